@@ -55,7 +55,7 @@ final class AgedStore
     {
         $queue = $this->queue;
         $old = array_map(fn (array $ids) => $ids[$round], $this->ids);
-        $held = new stdClass;
+        $reserved = new stdClass;
         return [
             'push' => fn () => $queue->push('new', payload($round), queue: QUEUE),
             'push_id' => fn () => $queue->push('new', payload($round), queue: QUEUE, id: "id$round"),
@@ -64,14 +64,14 @@ final class AgedStore
             'find_missing' => fn () => $queue->find("missing$round") === null,
             'wait' => fn () => $queue->wait($old['done'], 1) === null,
             'cancel' => fn () => $queue->cancel($old['ready']) && $queue->cancel($old['delayed']),
-            'reserve' => fn () => $held->job = $queue->reserve(QUEUE),
-            'settle' => fn () => $held->job->done() === null,
+            'reserve' => fn () => $reserved->job = $queue->reserve(QUEUE),
+            'settle' => fn () => $reserved->job->done() === null,
             ...$round % 2 ? ['retry' => fn () => $queue->retry($old['dead'])] : ['forget' => fn () => $queue->forget($old['dead'])],
         ];
     }
 }
 
-/* Returns the milliseconds of every operation. The stores take turns, so that changing load affects both. */
+/* Returns the milliseconds of every operation. The stores alternate, so that changing load affects both. */
 function compare_aged(string $smallDsn, string $agedDsn, string $jobs): array
 {
     $stores = ['small' => new AgedStore($smallDsn, 1_000), 'aged' => new AgedStore($agedDsn, (int) $jobs)];

@@ -4,7 +4,7 @@
  * jobqueue:work against queue:work with Laravel's own driver, on the same server and in the same skeleton application.
  * doc/internals/performance.md describes the rows.
  */
-final class Laravel extends Lab
+final class Laravel extends Benchmark
 {
     private const PROCESSES = 16;
     private string $app;
@@ -12,7 +12,7 @@ final class Laravel extends Lab
 
     public function run(): array
     {
-        $this->say('laravel');
+        $this->log('laravel');
         $this->install();
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
             $this->configure();
@@ -21,7 +21,7 @@ final class Laravel extends Lab
         }
         $this->memory('stock', array_fill(0, self::PROCESSES, ['queue:work']));
         $this->memory('bridge', [['jobqueue:work', '--processes=' . self::PROCESSES]]);
-        return $this->figures();
+        return $this->results();
     }
 
     /* One of the store workloads: the time of a dispatch in a web request. */
@@ -36,10 +36,10 @@ final class Laravel extends Lab
                     getenv('PYTHON') ?: 'python3', dirname(__DIR__) . '/fpm/fpm.py', __DIR__ . '/laravel_request.php', (string) $this->scaled(200)]);
                 if (!preg_match('/^[\d.\n]+$/', $output))
                     throw new RuntimeException("a dispatch on the $connection connection failed: " . substr($output, 0, 1000));
-                $this->note("fpm_$connection", median(array_map(floatval(...), explode("\n", $output))));
+                $this->record("fpm_$connection", median(array_map(floatval(...), explode("\n", $output))));
             }
         }
-        return $this->figures();
+        return $this->results();
     }
 
     private function install(): void
@@ -76,32 +76,32 @@ final class Laravel extends Lab
         $jobs = $this->scaled(5_000);
         $this->evaluate("for (\$i = 0; \$i < $jobs; \$i += 100)
             Queue::connection('$connection')->bulk(array_fill(0, 100, new Fixtures\\EmptyJob));");
-        [$start, $cpu] = [hrtime(true), Proc::endedCpu()];
+        [$start, $cpu] = [hrtime(true), Proc::exitedCpu()];
         $this->execute($this->artisan($command, $connection, "--max-jobs=$jobs", '--quiet'));
-        $this->note("laravel_{$connection}_rate", $jobs / ((hrtime(true) - $start) / 1e9));
-        $this->note("laravel_{$connection}_cpu", (Proc::endedCpu() - $cpu) * 1000 / $jobs);
+        $this->record("laravel_{$connection}_rate", $jobs / ((hrtime(true) - $start) / 1e9));
+        $this->record("laravel_{$connection}_cpu", (Proc::exitedCpu() - $cpu) * 1000 / $jobs);
         if ($this->evaluate("echo Queue::connection('$connection')->size();") !== '0')
             throw new RuntimeException("$command left jobs in the queue");
     }
 
-    /* Measures while every process is inside a job. Workers start one by one because stock workers contend for SQLite's lock. */
+    /* Throughput while every process is inside a job. Workers start one by one because stock workers contend for SQLite's lock. */
     private function memory(string $connection, array $commands): void
     {
-        @unlink($this->notes = "$this->storage/journal");
+        @unlink($this->ledger = "$this->storage/journal");
         @unlink("$this->storage/gate");
         $this->evaluate("Queue::connection('$connection')->bulk(array_fill(0, " . self::PROCESSES . ", job('a', fn () => wait_for_gate())));");
         $workers = [];
         try {
             foreach ($commands as $command) {
-                $workers[] = new Running($this->artisan(...[...$command, $connection]), talks: false);
-                $this->awaitNotes(count($workers), 60);
+                $workers[] = new Subprocess($this->artisan(...[...$command, $connection]), interactive: false);
+                $this->awaitLedgerLines(count($workers), 60);
             }
-            $this->awaitNotes(self::PROCESSES, 60);
-            $pids = array_merge(...array_map(fn (Running $worker) => $worker->family(), $workers));
-            $this->note("laravel_{$connection}_memory", array_sum(array_map(fn (int $pid) => Proc::memory($pid)['share'], $pids)));
+            $this->awaitLedgerLines(self::PROCESSES, 60);
+            $pids = array_merge(...array_map(fn (Subprocess $worker) => $worker->pids(), $workers));
+            $this->record("laravel_{$connection}_memory", array_sum(array_map(fn (int $pid) => Proc::memory($pid)['proportional'], $pids)));
         } finally {
             touch("$this->storage/gate");
-            array_walk($workers, fn (Running $worker) => $worker->stop());
+            array_walk($workers, fn (Subprocess $worker) => $worker->stop());
         }
     }
 

@@ -1,71 +1,72 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * ./dev bench [STORE...]: the product beside a bare C loop of the same promise, in one run on one machine; the targets
- * stand in TARGETS. `--json` prints everything as JSON, `--write` puts the tables into doc/internals/performance.md with the
- * reasons of reasons.php below what is not met, `--quick` takes a tenth of the jobs (for trying, not for figures).
- * `--against=TREE` compares with the build of another tree instead (./dev build was run there).
- * `./dev bench GROUP [STORE...]` runs only one of GROUPS.
+ * The entry point of ./dev bench [GROUP] [STORE...] [OPTION...]. Runs the benchmarks and compares each result with
+ * its entry in TARGETS. doc/internals/performance.md describes the workloads.
+ *
+ *     --json, --markdown  select the output format
+ *     --quick             uses a tenth of the jobs, to check that the benchmarks work
+ *     --against=TREE      compares this build with the one in another source tree
  */
-require __DIR__ . '/lab.php';
+require __DIR__ . '/benchmark.php';
 require __DIR__ . '/stores.php';
-require __DIR__ . '/measures.php';
+require __DIR__ . '/throughput.php';
 require __DIR__ . '/scheduling.php';
 require __DIR__ . '/laravel.php';
 require __DIR__ . '/store_workloads.php';
-require __DIR__ . '/against.php';
+require __DIR__ . '/compare_builds.php';
 
-const OPTIONS = ['--json', '--write', '--quick', '--against'];
+const OPTIONS = ['--json', '--markdown', '--quick', '--against'];
 /* Groups of measurements that can be selected by name. All of them run by default. */
-const GROUPS = ['throughput' => Measures::class, 'scheduling' => Scheduling::class, 'laravel' => Laravel::class,
+const GROUPS = ['throughput' => Throughput::class, 'scheduling' => Scheduling::class, 'laravel' => Laravel::class,
     'stores' => StoreWorkloads::class];
-/* name => [class, floor program's name] */
+/* name => [class, driver name] */
 const STORES = ['sqlite' => [SqliteStore::class, 'sqlite'], 'redis' => [RedisStore::class, 'redis'],
     'postgres' => [PostgresStore::class, 'pgsql'], 'mariadb' => [MariadbStore::class, 'mysql']];
-/* name => [meaning, unit, what it is compared with, relation, target or one for each of STORES]. With a "ratio" the
- * quotient is judged, else the figure itself; null: there for orientation. Rows without a figure are left out. */
+/* measurement => [description, unit, baseline measurement, comparison, target or one target per store].
+ * A comparison that ends in "ratio" applies to the measurement divided by its baseline. Rows without a target are informational. */
 const TARGETS = [
-    'push' => ['push one by one, each confirmed', '/s', 'floor_push', '>= ratio', 0.70],
-    'fresh' => ['push, a new handle for each', '/s', 'floor_fresh', null, null],
-    'push_many' => ['push in bulk', '/s', 'floor_push_many', '>= ratio', 0.60],
-    'drain' => ['drain, one child, PHP handler', '/s', 'floor_drain', '>= ratio', [0.50, 0.50, 0.60, 0.60]],
-    'python_push' => ['Python: push one by one, each confirmed', '/s', 'floor_push', '>= ratio', 0.70],
-    'python_push_many' => ['Python: push in bulk', '/s', 'floor_push_many', null, null],
-    'python_drain' => ['Python: drain, one child, beside PHP\'s', '/s', 'drain', '>= ratio', 0.70],
-    'drain2' => ['drain, two children', '/s', 'floor_drain', '>= ratio', [0.50, 0.50, 0.60, 0.60]],
-    'aof_push' => ['with append-only file: push one by one', '/s', 'floor_aof_push', '>= ratio', 0.70],
-    'aof_push_many' => ['with append-only file: push in bulk', '/s', 'floor_aof_push_many', '>= ratio', 0.60],
-    'aof_drain' => ['with append-only file: drain', '/s', 'floor_aof_drain', '>= ratio', 0.50],
-    'latency_p50' => ['push to handler start, idle worker, p50', 'ms', 'floor_latency_p50', '<', [1.0, 0.6, 1.5, null]],
-    'latency_p99' => ['push to handler start, idle worker, p99', 'ms', 'floor_latency_p99', '<', [5.0, 2.0, 5.0, null]],
-    'push_p50' => ['of that the push itself, p50', 'ms', null, null, null],
-    'push_p99' => ['of that the push itself, p99', 'ms', null, null, null],
-    'cost' => ['CPU of the whole worker per 10,000 jobs', 's', 'floor_cost', '<=', [0.25, 0.08, 0.12, 0.2]],
-    'store_cost' => ['CPU of the store per 10,000 jobs drained', 's', 'floor_store_cost', null, null],
+    'push' => ['single push', '/s', 'baseline_push', '>= ratio', 0.70],
+    'fresh' => ['single push, new connection each time', '/s', 'baseline_fresh', null, null],
+    'push_many' => ['bulk push', '/s', 'baseline_push_many', '>= ratio', 0.60],
+    'drain' => ['drain, one child, PHP handler', '/s', 'baseline_drain', '>= ratio', [0.50, 0.50, 0.60, 0.60]],
+    'python_push' => ['Python: single push', '/s', 'baseline_push', '>= ratio', 0.70],
+    'python_push_many' => ['Python: bulk push', '/s', 'baseline_push_many', null, null],
+    'python_drain' => ['Python: drain, one child, against PHP', '/s', 'drain', '>= ratio', 0.70],
+    'drain2' => ['drain, two children', '/s', 'baseline_drain', '>= ratio', [0.50, 0.50, 0.60, 0.60]],
+    'aof_push' => ['with append-only file: single push', '/s', 'baseline_aof_push', '>= ratio', 0.70],
+    'aof_push_many' => ['with append-only file: bulk push', '/s', 'baseline_aof_push_many', '>= ratio', 0.60],
+    'aof_drain' => ['with append-only file: drain', '/s', 'baseline_aof_drain', '>= ratio', 0.50],
+    'latency_p50' => ['push to handler start, idle worker, p50', 'ms', 'baseline_latency_p50', '<', [1.0, 0.6, 1.5, null]],
+    'latency_p99' => ['push to handler start, idle worker, p99', 'ms', 'baseline_latency_p99', '<', [5.0, 2.0, 5.0, null]],
+    'push_p50' => ['duration of that push, p50', 'ms', null, null, null],
+    'push_p99' => ['duration of that push, p99', 'ms', null, null, null],
+    'cost' => ['CPU of the whole worker per 10,000 jobs', 's', 'baseline_cost', '<=', [0.25, 0.08, 0.12, 0.2]],
+    'store_cost' => ['CPU of the store per 10,000 jobs drained', 's', 'baseline_store_cost', null, null],
     'depth' => ['drain with 1,000,000 waiting', '/s', 'depth_shallow', '>= ratio', 0.85],
-    'depth_delayed' => ['drain beside 1,000,000 delayed', '/s', 'depth_shallow', '>= ratio', 0.85],
-    'depth_dead' => ['drain beside 100,000 dead', '/s', 'depth_shallow', '>= ratio', 0.85],
+    'depth_delayed' => ['drain with 1,000,000 delayed jobs present', '/s', 'depth_shallow', '>= ratio', 0.85],
+    'depth_dead' => ['drain with 100,000 dead jobs present', '/s', 'depth_shallow', '>= ratio', 0.85],
     'trips_load' => ['round trips per job under load', '', null, '<=', 0.05],
     'commits_load' => ['commits per job under load', '', null, '<=', 0.05],
     'syscalls_load' => ['system calls per job under load', '', null, '<=', 0.5],
     'trips_single' => ['round trips per job, one at a time', '', null, '<=', 2.05],
     'transactions_single' => ['transactions per job, one at a time', '', null, '<=', 2.05],
-    'commits_single' => ['waits for the disk per job, one at a time', '', null, '<=', 1.05],
+    'commits_single' => ['disk syncs per job, one at a time', '', null, '<=', 1.05],
     'syscalls_single' => ['system calls per job, one at a time', '', null, null, null],
     'memory_master' => ['private memory of the master', 'MB', null, '<=', 8.0],
     'memory_dispatcher' => ['private memory of the dispatcher', 'MB', null, '<=', 8.0],
-    'memory_child' => ['memory of a child over a bare interpreter', 'MB', null, '<=', 2.0],
+    'memory_child' => ['memory of a child, minus a bare interpreter', 'MB', null, '<=', 2.0],
     'memory_worker' => ['proportional memory of the whole worker', 'MB', null, null, null],
-    'memory_job' => ['bytes per waiting job beyond its body of 120', '', null, '<=', 200],
-    'first_job' => ['interpreter up to first job', 'ms', null, '<=', 30.0],
-    'due_first' => ['100,000 due at once: due to first start', 'ms', null, '<', 100.0],
+    'memory_job' => ['bytes per waiting job excluding its body', '', null, '<=', 200],
+    'first_job' => ['time from startup to the first job', 'ms', null, '<=', 30.0],
+    'due_first' => ['100,000 due at once: delay of the first start', 'ms', null, '<', 100.0],
     'due_rate' => ['100,000 due at once: drain', '/s', 'due_drain', '>= ratio', 0.50],
     'due_once' => ['100,000 due at once: each ran once (1 = yes)', '', null, '>=', 1],
-    'due_stall' => ['100,000 due at once: longest push of another', 'ms', null, '<', 250.0],
-    'open_transaction' => ['800,000 jobs past an open transaction: drain', '/s', 'open_drain', '>= ratio', 0.50],
-    'beside_long_p50' => ['short jobs beside a long one, p50', 'ms', 'latency_p50', '<', [2.0, 2.0, 3.0, null]],
-    'beside_long_p99' => ['short jobs beside a long one, p99', 'ms', 'latency_p99', '<', [10.0, 10.0, 10.0, null]],
-    'killed_child' => ['child killed to its next job elsewhere', 'ms', null, '<=', 50.0],
+    'due_stall' => ['100,000 due at once: slowest concurrent push', 'ms', null, '<', 250.0],
+    'open_transaction' => ['drain during a long-running transaction', '/s', 'open_drain', '>= ratio', 0.50],
+    'beside_long_p50' => ['latency while one child is busy, p50', 'ms', 'latency_p50', '<', [2.0, 2.0, 3.0, null]],
+    'beside_long_p99' => ['latency while one child is busy, p99', 'ms', 'latency_p99', '<', [10.0, 10.0, 10.0, null]],
+    'killed_child' => ['time to resume after a child is killed', 'ms', null, '<=', 50.0],
     'idle_cpu' => ['CPU of an idle worker', '% of a core', null, '<', 1.0],
     'idle_store' => ['store commands of an idle worker, heartbeat included', '/s', null, '<=', [0.3, 0.5, 0.5, 2.3]],
     'schedule_uniform' => ['10 ms jobs, 64 children: share of ideal', '', null, '>=', 0.9],
@@ -107,24 +108,24 @@ function median(array $values): float
     return $values[intdiv(count($values), 2)];
 }
 
-/* Figures of the same repetition against each other, where there are as many of both. */
-function ratio(array $figures, string $name, string $base): float
+/* Returns the median of the per-repetition ratios, or the ratio of the medians if the repetitions are not paired. */
+function ratio(array $results, string $name, string $base): float
 {
-    [$a, $b] = [$figures[$name], $figures[$base]];
+    [$a, $b] = [$results[$name], $results[$base]];
     if (count($a) !== count($b))
         return median($a) / median($b);
     return median(array_map(fn ($x, $y) => $x / $y, $a, $b));
 }
 
-function judge(array $figures, string $store): array
+function evaluate(array $results, string $store): array
 {
     $rows = [];
-    foreach (array_intersect_key(TARGETS, $figures) as $name => [$meaning, $unit, $base, $relation, $targets]) {
+    foreach (array_intersect_key(TARGETS, $results) as $name => [$description, $unit, $base, $relation, $targets]) {
         $target = is_array($targets) ? $targets[array_search($store, array_keys(STORES), true)] : $targets;
         $relation = $target === null ? null : $relation;
-        $base = isset($figures[$base]) ? $base : null;
-        $value = median($figures[$name]);
-        $ratio = $base === null ? null : ratio($figures, $name, $base);
+        $base = isset($results[$base]) ? $base : null;
+        $value = median($results[$name]);
+        $ratio = $base === null ? null : ratio($results, $name, $base);
         $met = match ($relation) {
             '>= ratio' => $ratio >= $target,
             '<= ratio' => $ratio <= $target,
@@ -133,7 +134,7 @@ function judge(array $figures, string $store): array
             '<' => $value < $target,
             null => null,
         };
-        $rows[$name] = ['meaning' => $meaning, 'unit' => $unit, 'floor' => $base === null ? null : median($figures[$base]),
+        $rows[$name] = ['description' => $description, 'unit' => $unit, 'baseline' => $base === null ? null : median($results[$base]),
             'value' => $value, 'ratio' => $ratio, 'target' => $relation === null ? null : "$relation $target", 'met' => $met];
     }
     return $rows;
@@ -153,12 +154,12 @@ function number(?float $n, string $unit = ''): string
 
 function cells(array $row): array
 {
-    return [$row['meaning'], number($row['floor'], $row['unit']), number($row['value'], $row['unit']),
+    return [$row['description'], number($row['baseline'], $row['unit']), number($row['value'], $row['unit']),
         $row['ratio'] === null ? '' : sprintf('%.2f', $row['ratio']), $row['target'] ?? '',
-        match ($row['met']) { true => 'met', false => '(not met)', null => '' }];
+        match ($row['met']) { true => 'met', false => 'not met', null => '' }];
 }
 
-const HEADINGS = ['figure', 'beside', 'reached', 'ratio', 'target', 'verdict'];
+const HEADINGS = ['Measurement', 'Baseline', 'Result', 'Ratio', 'Target', 'Status'];
 
 function table(array $rows): string
 {
@@ -174,7 +175,7 @@ function markdown(array $rows): string
     return implode('', array_map(fn ($cells) => '| ' . implode(' | ', $cells) . " |\n", $lines));
 }
 
-/* Debian 12, PHP 8.2.1, 2 cores (their name) */
+/* Describes the operating system, the PHP version and the processor. */
 function machine(): string
 {
     preg_match('/^PRETTY_NAME="?([^"\n]+)/m', (string) @file_get_contents('/etc/os-release'), $system);
@@ -182,93 +183,68 @@ function machine(): string
     return sprintf('%s, PHP %s, %d cores (%s)', $system[1] ?? PHP_OS, PHP_VERSION, count($cores[1]), $cores[1][0] ?? 'unknown');
 }
 
-/* Below the table of a store: why is that not met? */
-function reasons(string $store, array $rows): string
-{
-    $known = (require __DIR__ . '/reasons.php')[$store] ?? [];
-    $text = '';
-    foreach ($rows as $name => $row)
-        if ($row['met'] === false)
-            $text .= "- *$row[meaning]* (not met): " . ($known[$name] ?? 'the reason is not known yet.') . "\n";
-    return $text === '' ? '' : "\n$text";
-}
-
-/* Puts the text between the marks of that store in doc/internals/performance.md. */
-function write_document(string $path, string $store, string $text): void
-{
-    $document = file_get_contents($path);
-    $pattern = "/(<!-- figures of $store -->\n).*?(<!-- end of figures -->)/s";
-    $new = preg_replace_callback($pattern, fn ($m) => "$m[1]$text$m[2]", $document, 1, $count);
-    if ($count !== 1)
-        throw new RuntimeException("$path has no marks <!-- figures of $store --> and <!-- end of figures -->");
-    file_put_contents($path, $new);
-    fwrite(STDERR, "bench: $path: figures of $store written\n");
-}
-
-function refuse(string $message): never
+function usage_error(string $message): never
 {
     fwrite(STDERR, "bench: $message\n");
     exit(2);
 }
 
-/* [options with their values, names of the stores to measure, classes of the groups to run] */
-function arguments(string $build, array $given): array
+/* Returns [options, store names, benchmark classes]. */
+function arguments(string $build, array $arguments): array
 {
-    $words = array_values(array_filter($given, fn ($word) => str_starts_with($word, '-')));
-    $groups = array_intersect_key(GROUPS, array_flip($given));
-    $names = array_values(array_diff($given, $words, array_keys(GROUPS)));
+    $flags = array_values(array_filter($arguments, fn ($argument) => str_starts_with($argument, '-')));
+    $groups = array_intersect_key(GROUPS, array_flip($arguments));
+    $names = array_values(array_diff($arguments, $flags, array_keys(GROUPS)));
     $options = [];
-    foreach ($words as $word) {
-        [$option, $value] = explode('=', $word, 2) + [1 => null];
+    foreach ($flags as $argument) {
+        [$option, $value] = explode('=', $argument, 2) + [1 => null];
         if (!in_array($option, OPTIONS, true))
-            refuse("unknown option \"$option\", known are " . implode(', ', OPTIONS));
+            usage_error("unknown option \"$option\" (allowed: " . implode(', ', OPTIONS) . ')');
         $options[$option] = $value;
     }
     foreach (array_diff($names, array_keys(STORES)) as $name)
-        refuse("unknown store or group \"$name\", expected one of " . implode(', ', array_keys(STORES + GROUPS)));
-    if ($groups && (array_key_exists('--write', $options) || array_key_exists('--against', $options)))
-        refuse('--write and --against cannot be limited to the group "' . array_key_first($groups) . '"');
-    if (array_key_exists('--quick', $options) && array_key_exists('--write', $options))
-        refuse('--quick gives no figures to keep, so not together with --write');
+        usage_error("unknown store or group \"$name\", expected one of " . implode(', ', array_keys(STORES + GROUPS)));
+    if ($groups && array_key_exists('--against', $options))
+        usage_error('--against cannot be limited to the group "' . array_key_first($groups) . '"');
     if (array_key_exists('--against', $options) && !is_file("{$options['--against']}/build/php-ext/modules/jobqueue.so"))
-        refuse("--against={$options['--against']}: no build there; it wants a tree in which ./dev build was run");
-    $built = array_keys(array_filter(STORES, fn ($store) => is_executable("$build/tests/bench/floor_$store[1]")));
+        usage_error("--against={$options['--against']}: no build found; run ./dev build in that tree");
+    $built = array_keys(array_filter(STORES, fn ($store) => is_executable("$build/tests/bench/baseline_$store[1]")));
     foreach (array_diff($names, $built) as $name)
-        refuse("$name is not built: its client library was missing when the tree was configured");
+        usage_error("$name is not built: its client library was missing when the tree was configured");
     return [$options, $names ?: $built, array_values($groups ?: GROUPS)];
 }
 
-/* The tree may be built again while it is measured: all parts use copies. */
-function keep_copies(string $build, string $copies): void
+/* Copies the library and the extension, so that a rebuild during the run does not affect it. */
+function copy_binaries(string $build, string $binaries): void
 {
-    @mkdir($copies, recursive: true);
+    @mkdir($binaries, recursive: true);
     foreach (glob("$build/.libs/libjobqueue.so*") as $file)
-        copy($file, "$copies/" . basename($file));
-    copy("$build/php-ext/modules/jobqueue.so", "$copies/jobqueue.so");
+        copy($file, "$binaries/" . basename($file));
+    copy("$build/php-ext/modules/jobqueue.so", "$binaries/jobqueue.so");
 }
 
-function keep_python(string $build): void
+function copy_python_package(string $build): void
 {
     exec('cp -r ' . escapeshellarg("$build/python-ext/lib/.") . ' ' . escapeshellarg("$build/bench/python"));
 }
 
-/* What $measure finds out on that store. */
+/* Starts the store, calls $measure with it, and returns the measurements with a description of the run. */
 function on_store(string $build, string $name, bool $quick, callable $measure): array
 {
-    [$class, $floor] = STORES[$name];
+    [$class, $driver] = STORES[$name];
     [$start, $load] = [microtime(true), sys_getloadavg()[0]];
-    $store = new $class($name, $floor, $build);
+    $store = new $class($name, $driver, $build);
     try {
         $title = $store->title();
-        $figures = $measure($store);
+        $results = $measure($store);
     } finally {
         $store->close();
     }
     return ['store' => $name, 'title' => $title, 'load' => [$load, sys_getloadavg()[0]], 'seconds' => round(microtime(true) - $start),
-        'quick' => $quick, 'raw' => $figures];
+        'quick' => $quick, 'raw' => $results];
 }
 
-function about(array $result): string
+function describe_run(array $result): string
 {
     return sprintf('%s. %s; load %.1f before and %.1f after, %d s', $result['title'], machine(), ...$result['load'], ...[$result['seconds']]);
 }
@@ -276,8 +252,8 @@ function about(array $result): string
 function compare(string $build, string $name, bool $quick): void
 {
     $result = on_store($build, $name, $quick, fn ($store) =>
-        (new Against($build, $store, $quick))->compare(['this' => "$build/bench/lib", 'other' => "$build/bench/other"]));
-    printf("%s\n\n%s\n", about($result), changes($result['raw']));
+        (new BuildComparison($build, $store, $quick))->compare(['this' => "$build/bench/lib", 'other' => "$build/bench/other"]));
+    printf("%s\n\n%s\n", describe_run($result), changes($result['raw']));
 }
 
 function report(string $build, string $name, array $options, array $groups): array
@@ -285,25 +261,23 @@ function report(string $build, string $name, array $options, array $groups): arr
     $quick = array_key_exists('--quick', $options);
     $result = on_store($build, $name, $quick, fn ($store) =>
         array_merge(...array_map(fn ($group) => (new $group($build, $store, $quick))->run(), $groups)));
-    $result['figures'] = judge($result['raw'], $name);
+    $result['results'] = evaluate($result['raw'], $name);
+    $format = array_key_exists('--markdown', $options) ? markdown(...) : table(...);
     if (!array_key_exists('--json', $options))
-        printf("%s%s\n\n%s\n", about($result), $quick ? '; --quick: a tenth of the jobs, no figures to keep' : '', table($result['figures']));
-    if (array_key_exists('--write', $options))
-        write_document(dirname(__DIR__, 2) . '/doc/internals/performance.md', $name,
-            about($result) . ".\n\n" . markdown($result['figures']) . reasons($name, $result['figures']));
+        printf("%s%s\n\n%s\n", describe_run($result), $quick ? '; --quick results are not representative' : '', $format($result['results']));
     return $result;
 }
 
 $build = $argv[1];
 [$options, $names, $groups] = arguments($build, array_slice($argv, 2));
-keep_copies($build, "$build/bench/lib");
+copy_binaries($build, "$build/bench/lib");
 if (isset($options['--against'])) {
-    keep_copies("{$options['--against']}/build", "$build/bench/other");
+    copy_binaries("{$options['--against']}/build", "$build/bench/other");
     foreach ($names as $name)
         compare($build, $name, array_key_exists('--quick', $options));
     exit;
 }
-keep_python($build);
+copy_python_package($build);
 $results = array_map(fn ($name) => report($build, $name, $options, $groups), $names);
 if (array_key_exists('--json', $options))
     echo json_encode(['machine' => machine(), 'stores' => $results], JSON_PRETTY_PRINT | JSON_UNESCAPED_SLASHES), "\n";

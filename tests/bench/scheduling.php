@@ -5,22 +5,22 @@
  *
  * A workload is a list of phases in push order. A phase is [number of jobs, duration in seconds, payload bytes].
  */
-final class Scheduling extends Lab
+final class Scheduling extends Benchmark
 {
     public function run(): array
     {
         foreach (['uniform', 'mixed', 'shortThenLong', 'urgent', 'smallThenLarge', 'finalAttempts'] as $workload) {
-            $this->say("scheduling: $workload");
+            $this->log("scheduling: $workload");
             for ($i = 0; $i < ($this->quick ? 1 : 3); $i++)
                 $this->$workload();
         }
-        return $this->figures();
+        return $this->results();
     }
 
     private function uniform(): void
     {
         $run = $this->runWorkload([[$this->scaled(20_000), 0.01, 0]], workers: 1, processes: 64);
-        $this->note('schedule_uniform', $run['efficiency']);
+        $this->record('schedule_uniform', $run['efficiency']);
     }
 
     private function mixed(): void
@@ -36,22 +36,22 @@ final class Scheduling extends Lab
             $fast = 0;
         }
         $run = $this->comparePrefetch('mixed', [...$phases, [$fast, 0.002, 0]], workers: 4, processes: 8);
-        $this->note('schedule_mixed', $run['efficiency']);
+        $this->record('schedule_mixed', $run['efficiency']);
     }
 
     private function shortThenLong(): void
     {
         $run = $this->runWorkload([[$this->scaled(3_000), 0, 0], [$this->scaled(48), 1, 0]], workers: 4, processes: 4);
-        $this->note('schedule_short_then_long', $run['efficiency']);
+        $this->record('schedule_short_then_long', $run['efficiency']);
     }
 
     /* The urgent job is pushed as soon as the first slow job starts, when the prefetch is at its largest. */
     private function urgent(): void
     {
         $dsn = $this->fresh();
-        $this->part('push_phases', $dsn, json_encode([[$this->scaled(3_000), 0, 0], [$this->scaled(200), 0.2, 0]]));
-        $this->part('await_urgent', $dsn, $this->notes);
-        $this->note('urgent_latency', $this->notes()[0] / 1e6);
+        $this->call('push_phases', $dsn, json_encode([[$this->scaled(3_000), 0, 0], [$this->scaled(200), 0.2, 0]]));
+        $this->call('await_urgent', $dsn, $this->ledger);
+        $this->record('urgent_latency', $this->ledger()[0] / 1e6);
     }
 
     private function smallThenLarge(): void
@@ -64,7 +64,7 @@ final class Scheduling extends Lab
     {
         $jobs = $this->scaled(10_000);
         foreach (['final_attempts' => 1, 'final_attempts8' => 8] as $name => $processes)
-            $this->note($name, $jobs / $this->runWorkload([[$jobs, 0, 0]], 1, $processes, ['tries' => 1])['seconds']);
+            $this->record($name, $jobs / $this->runWorkload([[$jobs, 0, 0]], 1, $processes, ['tries' => 1])['seconds']);
     }
 
     /* Records time and memory without prefetch and with the default. Returns the run with the default. */
@@ -72,8 +72,8 @@ final class Scheduling extends Lab
     {
         foreach (["no_prefetch_$name" => ['prefetch' => 0], $name => []] as $prefix => $options) {
             $run = $this->runWorkload($phases, $workers, $processes, $options);
-            $this->note("{$prefix}_time", $run['seconds']);
-            $this->note("{$prefix}_memory", $run['megabytes']);
+            $this->record("{$prefix}_time", $run['seconds']);
+            $this->record("{$prefix}_memory", $run['megabytes']);
         }
         return $run;
     }
@@ -87,14 +87,14 @@ final class Scheduling extends Lab
     private function runWorkload(array $phases, int $workers, int $processes, array $options = []): array
     {
         $dsn = $this->fresh();
-        $pushed = $this->part('push_phases', $dsn, json_encode($phases))['pushed'];
+        $pushed = $this->call('push_phases', $dsn, json_encode($phases))['pushed'];
         $running = [];
         for ($i = 0; $i < $workers; $i++)
-            $running[] = $this->start('drain_phases', $dsn, $processes, json_encode($options), $this->notes);
+            $running[] = $this->start('drain_phases', $dsn, $processes, json_encode($options), $this->ledger);
         foreach ($running as $worker)
             $worker->await();
 
-        $reports = array_map(fn ($line) => json_decode($line, true), $this->notes());
+        $reports = array_map(fn ($line) => json_decode($line, true), $this->ledger());
         $ran = array_sum(array_column($reports, 'jobs'));
         if (count($reports) !== $workers || $ran !== $pushed)
             throw new RuntimeException(count($reports) . " of $workers workers finished and ran $ran of $pushed jobs");

@@ -3,7 +3,7 @@
  *
  * Store workloads: planner statistics, old data, many workers and web requests. doc/internals/performance.md describes each row.
  */
-final class StoreWorkloads extends Lab
+final class StoreWorkloads extends Benchmark
 {
     public function run(): array
     {
@@ -14,10 +14,10 @@ final class StoreWorkloads extends Lab
             'sqlite' => [],
         };
         foreach ([...$workloads, 'agedStore'] as $workload) {
-            $this->say("stores: $workload");
+            $this->log("stores: $workload");
             $this->$workload();
         }
-        return $this->figures();
+        return $this->results();
     }
 
     private function analyzedDrain(): void
@@ -25,13 +25,13 @@ final class StoreWorkloads extends Lab
         $jobs = $this->scaled(200_000);
         $this->store->setAutovacuum(false); /* it would analyze the tables of the baseline, too */
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
-            $this->note('unanalyzed_drain', $this->drained($this->backlog($jobs), 1, 0, $jobs)[0]);
+            $this->record('unanalyzed_drain', $this->timeDrain($this->backlog($jobs), 1, 0, $jobs)[0]);
             $dsn = $this->backlog($jobs);
             $this->store->analyze();
-            [$rate] = $this->drained($dsn, 1, 0, $jobs);
-            $this->note('analyzed_drain', $rate);
-            $this->note('against_graphile', $rate);
-            $this->notePeer('graphile', $jobs);
+            [$rate] = $this->timeDrain($dsn, 1, 0, $jobs);
+            $this->record('analyzed_drain', $rate);
+            $this->record('against_graphile', $rate);
+            $this->recordPeer('graphile', $jobs);
         }
         $this->store->setAutovacuum(true);
     }
@@ -40,10 +40,10 @@ final class StoreWorkloads extends Lab
     {
         $jobs = $this->scaled(100_000);
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
-            $this->note('plain_drain', $this->drained($this->backlog($jobs), 1, 0, $jobs)[0]);
-            $this->note('tracked_drain', $this->drained($this->backlog($jobs, ['track' => true]), 1, 0, $jobs)[0]);
-            $this->note('kept_drain', $this->drained($this->backlog($jobs), 1, 0, $jobs, 'drain_and_keep')[0]);
-            $this->notePeer('bullmq', $jobs);
+            $this->record('plain_drain', $this->timeDrain($this->backlog($jobs), 1, 0, $jobs)[0]);
+            $this->record('tracked_drain', $this->timeDrain($this->backlog($jobs, ['track' => true]), 1, 0, $jobs)[0]);
+            $this->record('kept_drain', $this->timeDrain($this->backlog($jobs), 1, 0, $jobs, 'drain_and_keep')[0]);
+            $this->recordPeer('bullmq', $jobs);
         }
     }
 
@@ -51,7 +51,7 @@ final class StoreWorkloads extends Lab
     {
         foreach ((new Laravel($this->build, $this->store, $this->quick))->dispatchUnderFpm() as $name => $values)
             foreach ($values as $value)
-                $this->note($name, $value);
+                $this->record($name, $value);
     }
 
     private function idleWorkers(): void
@@ -60,17 +60,17 @@ final class StoreWorkloads extends Lab
         $this->store->trackCommands(true);
         foreach ([1, 30] as $count) {
             $dsn = $this->fresh();
-            $this->part('await_workers', $dsn, 0); /* creates the schema */
-            $workers = array_map(fn () => $this->start('stream', $dsn, $this->notes, 5_000), range(1, $count));
+            $this->call('await_workers', $dsn, 0); /* creates the schema */
+            $workers = array_map(fn () => $this->start('log_starts', $dsn, $this->ledger, 5_000), range(1, $count));
             try {
-                $this->part('await_workers', $dsn, $count);
+                $this->call('await_workers', $dsn, $count);
                 sleep(3); /* start-up maintenance ends and polling slows down */
                 $before = $this->store->commands();
-                $this->part('ping', $dsn, $jobs, 100);
-                $this->awaitNotes($jobs, 60);
-                $this->note("commands_with_$count", ($this->store->commands() - $before) / $jobs);
+                $this->call('push_paced', $dsn, $jobs, 100);
+                $this->awaitLedgerLines($jobs, 60);
+                $this->record("commands_with_$count", ($this->store->commands() - $before) / $jobs);
             } finally {
-                array_walk($workers, fn (Running $worker) => $worker->stop());
+                array_walk($workers, fn (Subprocess $worker) => $worker->stop());
             }
         }
         $this->store->trackCommands(false);
@@ -78,9 +78,9 @@ final class StoreWorkloads extends Lab
 
     private function agedStore(): void
     {
-        $times = $this->part('compare_aged', $this->fresh('small'), $this->fresh('aged'), $this->scaled(1_000_000));
+        $times = $this->call('compare_aged', $this->fresh('small'), $this->fresh('aged'), $this->scaled(1_000_000));
         foreach ($times as $name => $milliseconds)
-            $this->note($name, median($milliseconds));
+            $this->record($name, median($milliseconds));
         $this->store->drop('small');
         $this->store->drop('aged');
     }
@@ -88,15 +88,15 @@ final class StoreWorkloads extends Lab
     /* Returns the DSN of a new store with that many ready jobs. */
     private function backlog(int $jobs, array $pushOptions = []): string
     {
-        $this->part('push_backlog', $dsn = $this->fresh(), $jobs, json_encode($pushOptions));
+        $this->call('push_backlog', $dsn = $this->fresh(), $jobs, json_encode($pushOptions));
         return $dsn;
     }
 
-    private function notePeer(string $peer, int $jobs): void
+    private function recordPeer(string $peer, int $jobs): void
     {
         $rate = $this->execute(['env', "NODE_PATH={$this->installPeers()}", 'timeout', '600', 'node', __DIR__ . '/peers/drain.js',
             $peer, strtok($this->fresh('peer'), '?'), "$jobs"]);
-        $this->note("{$peer}_drain", (float) $rate);
+        $this->record("{$peer}_drain", (float) $rate);
         $this->store->drop('peer');
     }
 

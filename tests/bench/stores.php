@@ -1,41 +1,40 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * The stores that are measured: each has a place of its own (a folder, a private server), gives out empty queues, and
- * says what only it can say about itself.
+ * The stores to benchmark. Each class sets up a temporary directory or a private server, creates empty stores in it,
+ * and reports the server's own counters.
  */
 abstract class Store
 {
-    public const DURABLE = '';
-    public readonly string $folder;
+    public readonly string $directory;
 
-    public function __construct(public readonly string $name, public readonly string $floor, protected string $build)
+    public function __construct(public readonly string $name, public readonly string $driver, protected string $build)
     {
-        $this->folder = rtrim((string) shell_exec('mktemp -d'));
+        $this->directory = rtrim((string) shell_exec('mktemp -d'));
     }
 
-    /* What it is and what a commit there promises, in a few words. */
+    /* The server's version and durability settings. */
     abstract public function title(): string;
-    /* DSN of an empty queue of that name, which others of other names stand beside. */
+    /* Creates or empties the store with this name and returns its DSN. */
     abstract public function fresh(string $name): string;
     abstract public function drop(string $name): void;
-    /* What its floor is given. */
-    abstract public function floorAddress(): string;
+    /* The address argument of the baseline program. */
+    abstract public function baselineAddress(): string;
     abstract public function close(): void;
 
-    /* CPU seconds that the store's own processes have used; null: it has none. */
+    /* CPU seconds used by the server, or null if there is no server. */
     public function cpu(): ?float
     {
         return null;
     }
 
-    /* Processes to trace for what they sync. */
+    /* The server's processes. */
     public function pids(): array
     {
         return [];
     }
 
-    /* Writing transactions so far; null: it does not count them. */
+    /* The number of write transactions so far, or null if the store does not count them. */
     public function transactions(string $dsn): ?float
     {
         return null;
@@ -52,20 +51,20 @@ final class SqliteStore extends Store
     public function fresh(string $name): string
     {
         $this->drop($name);
-        return "sqlite:$this->folder/$name.db";
+        return "sqlite:$this->directory/$name.db";
     }
 
     public function drop(string $name): void
     {
-        array_map(unlink(...), glob("$this->folder/$name.db*"));
+        array_map(unlink(...), glob("$this->directory/$name.db*"));
     }
 
-    public function floorAddress(): string
+    public function baselineAddress(): string
     {
-        return "$this->folder/floor.db";
+        return "$this->directory/baseline.db";
     }
 
-    /* SQLite counts them in the head of its shared memory. Somebody must keep the file open. */
+    /* Reads the change counter in the WAL index header. It is valid only while some process keeps the database open. */
     public function transactions(string $dsn): ?float
     {
         return unpack('L', (string) file_get_contents(substr($dsn, 7) . '-shm', false, null, 8, 4))[1];
@@ -73,12 +72,7 @@ final class SqliteStore extends Store
 
     public function close(): void
     {
-        array_map(unlink(...), glob("$this->folder/*"));
-        rmdir($this->folder);
-    }
-}
-
-/* A private server, by tools/server: it ends with this process, however that ends. */
+        array_map(unlink(...), glob("$this->directory/* A private server started by tools/server. It exits with this process. */
 abstract class Server extends Store
 {
     protected const KIND = '';
@@ -87,12 +81,12 @@ abstract class Server extends Store
     protected int $port;
     protected int $pid;
 
-    public function __construct(string $name, string $floor, string $build)
+    public function __construct(string $name, string $driver, string $build)
     {
-        parent::__construct($name, $floor, $build);
-        $this->address = $this->tool('start', static::KIND, $this->folder, '--owner', (string) getmypid(), ...static::ARGUMENTS);
-        $this->port = (int) file_get_contents("$this->folder/port");
-        $this->pid = (int) strtok((string) file_get_contents("$this->folder/pid"), ' ');
+        parent::__construct($name, $driver, $build);
+        $this->address = $this->tool('start', static::KIND, $this->directory, '--owner', (string) getmypid(), ...static::ARGUMENTS);
+        $this->port = (int) file_get_contents("$this->directory/port");
+        $this->pid = (int) strtok((string) file_get_contents("$this->directory/pid"), ' ');
     }
 
     /* The number of commands or statements that the server has executed. Call trackCommands(true) before clients connect. */
@@ -111,13 +105,13 @@ abstract class Server extends Store
     {
         exec(implode(' ', array_map(escapeshellarg(...), $command)), $lines, $status);
         if ($status !== 0)
-            throw new RuntimeException("$command[0] ended with status $status");
+            throw new RuntimeException("$command[0] exited with status $status");
         return trim(implode("\n", $lines));
     }
 
     public function cpu(): ?float
     {
-        return Proc::everCpu($this->pid) + array_sum(array_map(Proc::everCpu(...), Proc::children($this->pid)));
+        return Proc::totalCpu($this->pid) + array_sum(array_map(Proc::totalCpu(...), Proc::children($this->pid)));
     }
 
     public function pids(): array
@@ -127,64 +121,64 @@ abstract class Server extends Store
 
     public function close(): void
     {
-        $this->tool('remove', $this->folder);
+        $this->tool('remove', $this->directory);
     }
 }
 
 final class RedisStore extends Server
 {
     protected const KIND = 'redis';
-    private array $numbers = [];
+    private array $databases = [];
 
     public function title(): string
     {
-        preg_match('/^redis_version:(\S+)/m', $this->ask('INFO', 'server'), $m);
+        preg_match('/^redis_version:(\S+)/m', $this->query('INFO', 'server'), $m);
         return "Redis $m[1], no append-only file";
     }
 
-    /* A database of its own; the floor has number 0. */
+    /* Each name gets its own database number. The baseline uses database 0. */
     public function fresh(string $name): string
     {
         $this->drop($name);
-        return "$this->address/" . $this->number($name);
+        return "$this->address/" . $this->database($name);
     }
 
-    private function number(string $name): int
+    private function database(string $name): int
     {
-        return $this->numbers[$name] ??= count($this->numbers) + 1;
+        return $this->databases[$name] ??= count($this->databases) + 1;
     }
 
     public function drop(string $name): void
     {
-        $this->ask('-n', (string) $this->number($name), 'FLUSHDB', 'SYNC');
+        $this->query('-n', (string) $this->database($name), 'FLUSHDB', 'SYNC');
     }
 
-    public function floorAddress(): string
+    public function baselineAddress(): string
     {
         return "127.0.0.1:$this->port";
     }
 
-    /* From here on every command goes into the append-only file, which is synced each second. */
+    /* Switches the append-only file, which Redis syncs once per second, on or off. */
     public function appendOnly(bool $on): void
     {
-        $this->ask('CONFIG', 'SET', 'appendonly', $on ? 'yes' : 'no');
-        for ($end = microtime(true) + 20; $on && $this->figure('persistence', 'aof_rewrite_in_progress') && microtime(true) < $end;)
+        $this->query('CONFIG', 'SET', 'appendonly', $on ? 'yes' : 'no');
+        for ($end = microtime(true) + 20; $on && $this->info('persistence', 'aof_rewrite_in_progress') && microtime(true) < $end;)
             usleep(20_000);
     }
 
     public function commands(): float
     {
-        return $this->figure('stats', 'total_commands_processed');
+        return $this->info('stats', 'total_commands_processed');
     }
 
-    public function figure(string $section, string $name): float
+    public function info(string $section, string $name): float
     {
-        return preg_match("/^$name:(\S+)/m", $this->ask('INFO', $section), $m) ? (float) $m[1] : 0;
+        return preg_match("/^$name:(\S+)/m", $this->query('INFO', $section), $m) ? (float) $m[1] : 0;
     }
 
-    private function ask(string ...$words): string
+    private function query(string ...$arguments): string
     {
-        return $this->command('redis-cli', '-e', '-p', "$this->port", ...$words);
+        return $this->command('redis-cli', '-e', '-p', "$this->port", ...$arguments);
     }
 }
 
@@ -196,7 +190,7 @@ final class PostgresStore extends Server
 
     public function title(): string
     {
-        return 'PostgreSQL ' . strtok($this->ask('SHOW server_version'), ' ') . ', fsync and synchronous_commit on';
+        return 'PostgreSQL ' . strtok($this->query('SHOW server_version'), ' ') . ', fsync and synchronous_commit on';
     }
 
     public function fresh(string $name): string
@@ -207,43 +201,43 @@ final class PostgresStore extends Server
 
     public function drop(string $name): void
     {
-        $this->ask("SET client_min_messages = warning; DROP SCHEMA IF EXISTS bench_$name CASCADE");
+        $this->query("SET client_min_messages = warning; DROP SCHEMA IF EXISTS bench_$name CASCADE");
     }
 
-    public function floorAddress(): string
+    public function baselineAddress(): string
     {
         return $this->address;
     }
 
     public function trackCommands(bool $on): void
     {
-        $this->ask($on ? "CREATE EXTENSION pg_stat_statements; ALTER ROLE CURRENT_USER SET pg_stat_statements.track = 'top'"
+        $this->query($on ? "CREATE EXTENSION pg_stat_statements; ALTER ROLE CURRENT_USER SET pg_stat_statements.track = 'top'"
             : 'DROP EXTENSION pg_stat_statements; ALTER ROLE CURRENT_USER RESET pg_stat_statements.track');
     }
 
     public function commands(): float
     {
-        return (float) $this->ask('SELECT sum(calls) FROM pg_stat_statements');
+        return (float) $this->query('SELECT sum(calls) FROM pg_stat_statements');
     }
 
     public function analyze(): void
     {
-        $this->ask('ANALYZE');
+        $this->query('ANALYZE');
     }
 
     public function setAutovacuum(bool $on): void
     {
-        $this->ask('ALTER SYSTEM SET autovacuum = ' . ($on ? 'on' : 'off'));
-        $this->ask('SELECT pg_reload_conf()');
+        $this->query('ALTER SYSTEM SET autovacuum = ' . ($on ? 'on' : 'off'));
+        $this->query('SELECT pg_reload_conf()');
     }
 
-    /* Does not count itself. */
+    /* This query does not use a transaction id itself. */
     public function transactions(string $dsn): ?float
     {
-        return (float) $this->ask('SELECT pg_snapshot_xmax(pg_current_snapshot())');
+        return (float) $this->query('SELECT pg_snapshot_xmax(pg_current_snapshot())');
     }
 
-    /* A transaction of somebody else's that stays open and sees what was there: end it by fclose of the pipe. */
+    /* Opens a transaction with a snapshot in another session. Closing the returned pipes ends it. */
     public function openTransaction(): array
     {
         $process = proc_open([$this->psql(), '-qXAt', $this->address], [['pipe', 'r'], ['pipe', 'w']], $pipes);
@@ -252,7 +246,7 @@ final class PostgresStore extends Server
         return [$process, $pipes];
     }
 
-    private function ask(string $sql): string
+    private function query(string $sql): string
     {
         return $this->command($this->psql(), '-qXAt', $this->address, '-c', $sql);
     }
@@ -270,33 +264,33 @@ final class MariadbStore extends Server
 
     public function title(): string
     {
-        return 'MariaDB ' . strtok($this->ask('SELECT version()'), '-') . ', innodb_flush_log_at_trx_commit=1';
+        return 'MariaDB ' . strtok($this->query('SELECT version()'), '-') . ', innodb_flush_log_at_trx_commit=1';
     }
 
     public function fresh(string $name): string
     {
         $this->drop($name);
-        $this->ask("CREATE DATABASE bench_$name");
+        $this->query("CREATE DATABASE bench_$name");
         return preg_replace('~/[^/]*$~', "/bench_$name", $this->address);
     }
 
     public function drop(string $name): void
     {
-        $this->ask("DROP DATABASE IF EXISTS bench_$name");
+        $this->query("DROP DATABASE IF EXISTS bench_$name");
     }
 
-    public function floorAddress(): string
+    public function baselineAddress(): string
     {
         return "127.0.0.1:$this->port:jobqueue:jobqueue";
     }
 
     public function commands(): float
     {
-        return (float) explode("\t", $this->ask("SHOW GLOBAL STATUS LIKE 'Questions'"))[1];
+        return (float) explode("\t", $this->query("SHOW GLOBAL STATUS LIKE 'Questions'"))[1];
     }
 
-    private function ask(string $sql): string
+    private function query(string $sql): string
     {
-        return $this->command('mariadb', '--no-defaults', '-S', "$this->folder/socket.mariadb", '-u', 'jobqueue', '-N', '-e', $sql);
+        return $this->command('mariadb', '--no-defaults', '-S', "$this->directory/socket.mariadb", '-u', 'jobqueue', '-N', '-e', $sql);
     }
 }

@@ -1,12 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The floor for SQLite: one table in a WAL file, every commit waits for the disk. A push is one
- * INSERT, in bulk a transaction of them; an exchange is one transaction of a fenced DELETE for each
- * job held and one UPDATE ... RETURNING.
+ * The SQLite baseline (see baseline.h): one table in WAL mode, with a sync on every commit. An
+ * exchange is one transaction that deletes each reserved job and runs one UPDATE ... RETURNING.
  *
- *     floor_sqlite FILE JOBS PHASE...
+ *     baseline_sqlite FILE JOBS PHASE...
  */
-#include "floor.h"
+#include "baseline.h"
 
 #include <sqlite3.h>
 
@@ -20,7 +19,7 @@ static const char pragmas[] = "PRAGMA journal_mode=WAL; PRAGMA synchronous=FULL;
                               "PRAGMA secure_delete=OFF; PRAGMA cache_size=-4000;";
 
 typedef enum { ST_BEGIN, ST_COMMIT, ST_PUSH, ST_RESERVE, ST_SETTLE, ST_COUNT } statement;
-static const char *const texts[ST_COUNT] = {
+static const char *const queries[ST_COUNT] = {
     "BEGIN IMMEDIATE", "COMMIT",
     "INSERT INTO job(id, queue, rank, at, name, body) VALUES(?1, 1, 9, ?2, 'bench.noop', ?3)",
     "UPDATE job SET worker=1, fence=fence+1 WHERE seq IN (SELECT seq FROM job WHERE queue=1 AND "
@@ -31,21 +30,21 @@ static sqlite3 *db;
 static sqlite3_stmt *prepared[ST_COUNT];
 static struct {
     int64_t seq, fence;
-} held[BATCH];
-static int held_count;
+} reserved[BATCH];
+static int reserved_count;
 
-static void check(int rc, const char *doing)
+static void check(int rc, const char *operation)
 {
     if (rc != SQLITE_OK && rc != SQLITE_ROW && rc != SQLITE_DONE)
-        fail(doing, sqlite3_errmsg(db));
+        fail(operation, sqlite3_errmsg(db));
 }
 
 static sqlite3_stmt *use(statement which)
 {
     if (!prepared[which])
-        check(sqlite3_prepare_v3(db, texts[which], -1, SQLITE_PREPARE_PERSISTENT, &prepared[which],
-                                 NULL),
-              texts[which]);
+        check(sqlite3_prepare_v3(db, queries[which], -1, SQLITE_PREPARE_PERSISTENT,
+                                 &prepared[which], NULL),
+              queries[which]);
     return prepared[which];
 }
 
@@ -53,7 +52,7 @@ static void run(statement which)
 {
     sqlite3_stmt *stmt = use(which);
 
-    check(sqlite3_step(stmt), texts[which]);
+    check(sqlite3_step(stmt), queries[which]);
     sqlite3_reset(stmt);
 }
 
@@ -63,7 +62,7 @@ static void open_sqlite(const char *address)
 
     check(sqlite3_open_v2(address, &db, flags, NULL), "open");
     check(sqlite3_exec(db, pragmas, NULL, NULL, NULL), "pragmas");
-    held_count = 0;
+    reserved_count = 0;
 }
 
 static void close_sqlite(void)
@@ -77,11 +76,11 @@ static void close_sqlite(void)
 
 static void reset_sqlite(void)
 {
-    held_count = 0;
+    reserved_count = 0;
     check(sqlite3_exec(db, schema, NULL, NULL, NULL), "schema");
 }
 
-static void push(const floor_job *job)
+static void push(const baseline_job *job)
 {
     sqlite3_stmt *stmt = use(ST_PUSH);
 
@@ -91,7 +90,7 @@ static void push(const floor_job *job)
     run(ST_PUSH);
 }
 
-static void push_bulk(const floor_job *jobs, int n)
+static void push_bulk(const baseline_job *jobs, int n)
 {
     run(ST_BEGIN);
     for (int i = 0; i < n; i++)
@@ -101,44 +100,44 @@ static void push_bulk(const floor_job *jobs, int n)
 
 static void settle_all(void)
 {
-    for (int i = 0; i < held_count; i++) {
-        sqlite3_bind_int64(use(ST_SETTLE), 1, held[i].seq);
-        sqlite3_bind_int64(use(ST_SETTLE), 2, held[i].fence);
+    for (int i = 0; i < reserved_count; i++) {
+        sqlite3_bind_int64(use(ST_SETTLE), 1, reserved[i].seq);
+        sqlite3_bind_int64(use(ST_SETTLE), 2, reserved[i].fence);
         run(ST_SETTLE);
         if (sqlite3_changes(db) != 1)
             fail("settling", "a lease was lost");
     }
 }
 
-static int reserve(floor_job *got)
+static int reserve(baseline_job *out)
 {
     sqlite3_stmt *stmt = use(ST_RESERVE);
     int n = 0, rc;
 
     sqlite3_bind_int(stmt, 1, BATCH);
     for (; (rc = sqlite3_step(stmt)) == SQLITE_ROW; n++) {
-        held[n].seq = sqlite3_column_int64(stmt, 0);
-        held[n].fence = sqlite3_column_int64(stmt, 1);
-        memcpy(got[n].id, sqlite3_column_text(stmt, 2), ID);
-        memcpy(got[n].body, sqlite3_column_blob(stmt, 4), BODY);
+        reserved[n].seq = sqlite3_column_int64(stmt, 0);
+        reserved[n].fence = sqlite3_column_int64(stmt, 1);
+        memcpy(out[n].id, sqlite3_column_text(stmt, 2), ID);
+        memcpy(out[n].body, sqlite3_column_blob(stmt, 4), BODY);
     }
     check(rc, "reserve");
     sqlite3_reset(stmt);
     return n;
 }
 
-static int exchange(floor_job *got)
+static int exchange(baseline_job *out)
 {
     run(ST_BEGIN);
     settle_all();
-    held_count = reserve(got);
+    reserved_count = reserve(out);
     run(ST_COMMIT);
-    return held_count;
+    return reserved_count;
 }
 
 int main(int argc, char **argv)
 {
-    static const floor_store store = {
+    static const baseline_store store = {
         .name = "sqlite",
         .singles = 3000,
         .fresh = 300,
@@ -150,5 +149,5 @@ int main(int argc, char **argv)
         .close = close_sqlite,
     };
 
-    return run_floor(&store, argc, argv);
+    return run_baseline(&store, argc, argv);
 }

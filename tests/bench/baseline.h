@@ -1,18 +1,22 @@
 /* SPDX-License-Identifier: MIT
  *
- * What the floors share: the phases, their clocks and their lines. A floor is a bare loop over one
- * store's own client library that keeps the promise of its driver with the fewest commands: ids are
- * unique, a push is confirmed, jobs are reserved in batches under a fence, and one exchange settles
- * a batch and reserves the next. No options, no counters, no names.
+ * The code that the baseline programs share. A baseline is a minimal loop over a store's client
+ * library that gives the driver's basic guarantees with the fewest commands: ids are unique, pushes
+ * are confirmed, and one exchange acknowledges a batch of jobs and reserves the next.
  *
- *     floor_NAME ADDRESS JOBS PHASE...
+ *     baseline_STORE ADDRESS JOBS PHASE...
  *
- * Phases: `push` (N single ones), `push_many`, `drain` (what push_many left), `fresh` (a connection
- * for each push), `latency` (a process that waits; pushes 20 ms apart), each with lines "name
- * figure": jobs a second, milliseconds, or CPU seconds of this program per 10,000 jobs.
+ *     push       pushes jobs one at a time
+ *     fresh      the same, with a new connection for each job
+ *     push_many  pushes JOBS jobs in bulk
+ *     drain      reserves and acknowledges the jobs from push_many
+ *     latency    pushes a job every 20 ms while another process waits for them
+ *
+ * Each phase prints "name value" lines: jobs per second, milliseconds, or CPU seconds per 10,000
+ * jobs.
  */
-#ifndef TESTS_BENCH_FLOOR_H
-#define TESTS_BENCH_FLOOR_H
+#ifndef TESTS_BENCH_BASELINE_H
+#define TESTS_BENCH_BASELINE_H
 
 #include <inttypes.h>
 #include <stdbool.h>
@@ -24,33 +28,33 @@
 #include <time.h>
 #include <unistd.h>
 
-/* BODY: what the payload of the measurements and its header come to. */
+/* BODY is the encoded size of the job that the jobqueue benchmarks push. */
 enum { BODY = 64, ID = 36, BATCH = 100, BULK = 500, PINGS = 200, PING_MS = 20 };
 
 typedef struct {
     char id[ID + 1];
-    char body[BODY]; /* begins with the moment of the push, in nanoseconds */
-} floor_job;
+    char body[BODY]; /* starts with the time of the push, in nanoseconds */
+} baseline_job;
 
 typedef struct {
     const char *name;
-    int singles, fresh; /* how many jobs these phases push */
+    int singles, fresh; /* job counts of the phases `push` and `fresh` */
     void (*open)(const char *address);
-    void (*reset)(void); /* an empty store */
-    void (*push)(const floor_job *job);
-    void (*push_bulk)(const floor_job *jobs, int n); /* all of them, or none */
-    /* Settles what is held, reserves up to BATCH and says how many; their bodies in `got`. */
-    int (*exchange)(floor_job *got);
-    void (*listen)(bool waiting); /* latency: on the side that waits, and on the one that pushes */
-    int (*await)(floor_job *got); /* sleeps until there is something, and reserves it */
+    void (*reset)(void); /* empties the store */
+    void (*push)(const baseline_job *job);
+    void (*push_bulk)(const baseline_job *jobs, int n); /* atomic */
+    /* Acknowledges the last batch and reserves up to BATCH jobs. Returns their number. */
+    int (*exchange)(baseline_job *out);
+    void (*listen)(bool waiting);    /* prepares the consumer or the producer for notifications */
+    int (*await)(baseline_job *out); /* waits for jobs and reserves them */
     void (*close)(void);
-} floor_store;
+} baseline_store;
 
-static const floor_store *the_floor;
+static const baseline_store *baseline;
 
-static inline void fail(const char *doing, const char *why)
+static inline void fail(const char *operation, const char *reason)
 {
-    fprintf(stderr, "floor_%s: %s: %s\n", the_floor->name, doing, why);
+    fprintf(stderr, "baseline_%s: %s: %s\n", baseline->name, operation, reason);
     exit(1);
 }
 
@@ -67,7 +71,7 @@ static inline double seconds(clockid_t which)
     return (double)nanoseconds(which) / 1e9;
 }
 
-static inline void make_job(floor_job *job)
+static inline void make_job(baseline_job *job)
 {
     static uint64_t next;
     int64_t now = nanoseconds(CLOCK_MONOTONIC);
@@ -83,10 +87,10 @@ static inline void make_job(floor_job *job)
 static inline void push_singly(int n)
 {
     for (int i = 0; i < n; i++) {
-        floor_job job;
+        baseline_job job;
 
         make_job(&job);
-        the_floor->push(&job);
+        baseline->push(&job);
     }
 }
 
@@ -96,40 +100,40 @@ static inline void phase_push(const char *address, int jobs)
 
     (void)address;
     (void)jobs;
-    the_floor->reset();
+    baseline->reset();
     push_singly(1);
     begin = seconds(CLOCK_MONOTONIC);
-    push_singly(the_floor->singles);
-    printf("push %.1f\n", the_floor->singles / (seconds(CLOCK_MONOTONIC) - begin));
+    push_singly(baseline->singles);
+    printf("push %.1f\n", baseline->singles / (seconds(CLOCK_MONOTONIC) - begin));
 }
 
 static inline void phase_push_many(const char *address, int jobs)
 {
-    static floor_job chunk[BULK];
+    static baseline_job chunk[BULK];
     double begin;
 
     (void)address;
-    the_floor->reset();
+    baseline->reset();
     begin = seconds(CLOCK_MONOTONIC);
     for (int done = 0; done < jobs; done += BULK) {
         for (int i = 0; i < BULK; i++)
             make_job(&chunk[i]);
-        the_floor->push_bulk(chunk, BULK);
+        baseline->push_bulk(chunk, BULK);
     }
     printf("push_many %.1f\n", jobs / (seconds(CLOCK_MONOTONIC) - begin));
 }
 
 static inline void phase_drain(const char *address, int jobs)
 {
-    static floor_job got[BATCH];
+    static baseline_job out[BATCH];
     double begin = seconds(CLOCK_MONOTONIC), cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
     int n, total = 0;
 
     (void)address;
-    while ((n = the_floor->exchange(got)) > 0) {
+    while ((n = baseline->exchange(out)) > 0) {
         for (int i = 0; i < n; i++)
-            if (got[i].body[BODY - 1] != 'x')
-                fail("drain", "a body came back changed");
+            if (out[i].body[BODY - 1] != 'x')
+                fail("drain", "a job's body was corrupted");
         total += n;
     }
     if (total != jobs)
@@ -143,12 +147,12 @@ static inline void phase_fresh(const char *address, int jobs)
     double begin = seconds(CLOCK_MONOTONIC);
 
     (void)jobs;
-    for (int i = 0; i < the_floor->fresh; i++) {
-        the_floor->close();
-        the_floor->open(address);
+    for (int i = 0; i < baseline->fresh; i++) {
+        baseline->close();
+        baseline->open(address);
         push_singly(1);
     }
-    printf("fresh %.1f\n", the_floor->fresh / (seconds(CLOCK_MONOTONIC) - begin));
+    printf("fresh %.1f\n", baseline->fresh / (seconds(CLOCK_MONOTONIC) - begin));
 }
 
 static inline int compare_numbers(const void *a, const void *b)
@@ -158,34 +162,34 @@ static inline int compare_numbers(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static inline void print_lateness(double *late, int n)
+static inline void print_latency(double *latency, int n)
 {
-    qsort(late, (size_t)n, sizeof(*late), compare_numbers);
-    printf("latency_p50 %.4f\n", late[n / 2]);
-    printf("latency_p99 %.4f\n", late[n * 99 / 100 - 1]);
+    qsort(latency, (size_t)n, sizeof(*latency), compare_numbers);
+    printf("latency_p50 %.4f\n", latency[n / 2]);
+    printf("latency_p99 %.4f\n", latency[n * 99 / 100 - 1]);
 }
 
-/* The waiting side: as a worker that does nothing else. */
+/* The consumer of the latency phase. */
 static inline void wait_for_pings(const char *address)
 {
-    static floor_job got[BATCH];
-    static double late[PINGS];
+    static baseline_job out[BATCH];
+    static double latency[PINGS];
     int count = 0;
 
-    the_floor->open(address);
-    the_floor->listen(true);
+    baseline->open(address);
+    baseline->listen(true);
     while (count < PINGS)
-        for (int n = the_floor->await(got); n > 0; n = the_floor->exchange(got)) {
+        for (int n = baseline->await(out); n > 0; n = baseline->exchange(out)) {
             int64_t now = nanoseconds(CLOCK_MONOTONIC), at;
 
             for (int i = 0; i < n && count < PINGS; i++) {
-                memcpy(&at, got[i].body, sizeof(at));
-                late[count++] = (double)(now - at) / 1e6;
+                memcpy(&at, out[i].body, sizeof(at));
+                latency[count++] = (double)(now - at) / 1e6;
             }
         }
-    print_lateness(late, PINGS);
+    print_latency(latency, PINGS);
     fflush(stdout);
-    the_floor->close();
+    baseline->close();
     _exit(0);
 }
 
@@ -196,14 +200,14 @@ static inline void phase_latency(const char *address, int jobs)
     pid_t pid;
 
     (void)jobs;
-    the_floor->reset();
-    the_floor->close();
+    baseline->reset();
+    baseline->close();
     fflush(stdout);
     pid = fork();
     if (pid == 0)
         wait_for_pings(address);
-    the_floor->open(address);
-    the_floor->listen(false);
+    baseline->open(address);
+    baseline->listen(false);
     usleep(300000);
     for (int i = 0; i < PINGS; i++) {
         push_singly(1);
@@ -213,7 +217,7 @@ static inline void phase_latency(const char *address, int jobs)
         fail("latency", "the waiting process failed");
 }
 
-static inline int run_floor(const floor_store *store, int argc, char **argv)
+static inline int run_baseline(const baseline_store *store, int argc, char **argv)
 {
     static const struct {
         const char *name;
@@ -225,9 +229,9 @@ static inline int run_floor(const floor_store *store, int argc, char **argv)
                   {"latency", phase_latency}};
     int jobs = argc > 3 ? atoi(argv[2]) : 0;
 
-    the_floor = store;
+    baseline = store;
     if (jobs < BULK || jobs % BULK != 0) {
-        fprintf(stderr, "usage: floor_%s ADDRESS JOBS PHASE... (JOBS: a multiple of %d)\n",
+        fprintf(stderr, "usage: baseline_%s ADDRESS JOBS PHASE... (JOBS: a multiple of %d)\n",
                 store->name, BULK);
         return 2;
     }

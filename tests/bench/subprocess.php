@@ -1,14 +1,15 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * One measurement in a process of its own: part.php NAME DSN ARGUMENT…; prints its figures as JSON. run.php
- * starts these, repeats them and sets them beside the floor.
+ * Usage: subprocess.php FUNCTION DSN ARGUMENT...
+ * Calls one of the producers or workers below and prints its result as JSON. The benchmarks start this script so that
+ * each measurement has a process of its own. Workers write their observations to a ledger file.
  */
 use JobQueue\{Bytes, Event, Job, Queue, Worker};
 
 require __DIR__ . '/aged.php';
 
-$up = hrtime(true); /* the interpreter is up */
+$startedAt = hrtime(true); /* when the interpreter started this script */
 const QUEUE = 'bench';
 
 function payload(int $i): array
@@ -22,7 +23,7 @@ function jobs(int $n, array $options = []): Generator
         yield ['noop', payload($i), 'queue' => QUEUE] + $options;
 }
 
-/* A worker of the usual kind, its handler, and what its child does at its end. */
+/* Runs a worker with one handler. Each child calls $end before it exits. */
 function work(string $dsn, int $processes, callable $handler, callable $end, array $options = []): array
 {
     $worker = new Worker(new Queue($dsn), ...(['processes' => $processes, 'output' => 'quiet'] + $options));
@@ -31,7 +32,7 @@ function work(string $dsn, int $processes, callable $handler, callable $end, arr
     return ['code' => $worker->run([QUEUE])];
 }
 
-/* One by one, each confirmed. */
+/* Pushes jobs one at a time. */
 function push(string $dsn, string $n): array
 {
     $queue = new Queue($dsn);
@@ -52,7 +53,7 @@ function push_fresh(string $dsn, string $n): array
     return ['rate' => $n / (hrtime(true) - $start) * 1e9];
 }
 
-/* Jobs whose bodies have that many bytes. */
+/* Pushes jobs whose encoded payloads have the given size. */
 function push_sized(string $dsn, string $n, string $bytes): array
 {
     $text = str_repeat('x', (int) $bytes - 2);
@@ -72,15 +73,15 @@ function push_many(string $dsn, string $n): array
     return ['rate' => $n / (hrtime(true) - $start) * 1e9];
 }
 
-/* Jobs that are all due at AT, a wall clock's second. */
-function delayed(string $dsn, string $n, string $at): array
+/* Pushes jobs that all become due at the Unix time $at. */
+function push_delayed(string $dsn, string $n, string $at): array
 {
     (new Queue($dsn))->pushMany(jobs((int) $n, ['at' => new DateTimeImmutable("@$at")]), fn (array $ids) => null);
     return ['pushed' => (int) $n];
 }
 
-/* Each child notes when its first and its last handler started; run.php adds them up. */
-function drain(string $dsn, string $processes, string $max, string $notes, array $options = []): array
+/* Each child records its first and last start time and its job count. */
+function drain(string $dsn, string $processes, string $max, string $ledger, array $options = []): array
 {
     $first = $last = 0;
     $count = 0;
@@ -88,15 +89,15 @@ function drain(string $dsn, string $processes, string $max, string $notes, array
         $last = hrtime(true);
         $first = $first ?: $last;
         $count++;
-    }, function () use (&$first, &$last, &$count, $notes): void {
+    }, function () use (&$first, &$last, &$count, $ledger): void {
         if ($count)
-            file_put_contents($notes, "$first $last $count\n", FILE_APPEND | LOCK_EX);
+            file_put_contents($ledger, "$first $last $count\n", FILE_APPEND | LOCK_EX);
     }, ['maxJobs' => (int) $max, 'stopWhenEmpty' => true] + $options);
 }
 
-function drain_and_keep(string $dsn, string $processes, string $max, string $notes): array
+function drain_and_keep(string $dsn, string $processes, string $max, string $ledger): array
 {
-    return drain($dsn, $processes, $max, $notes, ['keepDone' => 3600]);
+    return drain($dsn, $processes, $max, $ledger, ['keepDone' => 3600]);
 }
 
 function push_backlog(string $dsn, string $n, string $options): array
@@ -114,69 +115,68 @@ function await_workers(string $dsn, string $count): array
     return [];
 }
 
-/* All that waits becomes dead. */
-function kill_all(string $dsn): array
+/* Marks every waiting job as dead. */
+function bury_all(string $dsn): array
 {
-    ini_set('error_log', '/dev/null'); /* a line for each death */
-    return work($dsn, 1, fn (Job $job) => $job->fail('no more'), fn () => null, ['stopWhenEmpty' => true]);
+    ini_set('error_log', '/dev/null'); /* the worker logs every dead job */
+    return work($dsn, 1, fn (Job $job) => $job->fail('benchmark'), fn () => null, ['stopWhenEmpty' => true]);
 }
 
-/* From the moment the interpreter was up to the start of the first job, in nanoseconds. */
-function first(string $dsn, string $notes): array
+/* Records the nanoseconds from startup to the start of the first job. */
+function time_first_job(string $dsn, string $ledger): array
 {
-    global $up;
-    $worker = fn (Job $job) => file_put_contents($notes, hrtime(true) - $up . "\n");
+    global $startedAt;
+    $worker = fn (Job $job) => file_put_contents($ledger, hrtime(true) - $startedAt . "\n");
     return work($dsn, 1, $worker, fn () => null, ['maxJobs' => 1]);
 }
 
-/* Works until it is stopped; notes for each job how long after its push the handler started. */
-function serve(string $dsn, string $notes, string $processes = '1'): array
+/* Runs until stopped, and records the time from push to start for each job. */
+function serve(string $dsn, string $ledger, string $processes = '1'): array
 {
-    $late = [];
-    return work($dsn, (int) $processes, function (Job $job, mixed $payload) use (&$late): void {
+    $latency = [];
+    return work($dsn, (int) $processes, function (Job $job, mixed $payload) use (&$latency): void {
         if (isset($payload['at']))
-            $late[] = hrtime(true) - $payload['at'];
+            $latency[] = hrtime(true) - $payload['at'];
         if (isset($payload['sleep']))
             usleep($payload['sleep']);
-    }, function () use (&$late, $notes): void {
-        if ($late)
-            file_put_contents($notes, implode("\n", $late) . "\n", FILE_APPEND | LOCK_EX);
+    }, function () use (&$latency, $ledger): void {
+        if ($latency)
+            file_put_contents($ledger, implode("\n", $latency) . "\n", FILE_APPEND | LOCK_EX);
     });
 }
 
-/* Works until it is stopped; notes "id, moment, process" when each job starts, and takes a while over it. */
-function stream(string $dsn, string $notes, string $microseconds): array
+/* Runs until stopped. Each job records its id, start time and pid, and then sleeps. */
+function log_starts(string $dsn, string $ledger, string $microseconds): array
 {
-    return work($dsn, 1, function (Job $job, mixed $payload) use ($notes, $microseconds): void {
-        file_put_contents($notes, "$payload[id] " . hrtime(true) . ' ' . getmypid() . "\n", FILE_APPEND);
+    return work($dsn, 1, function (Job $job, mixed $payload) use ($ledger, $microseconds): void {
+        file_put_contents($ledger, "$payload[id] " . hrtime(true) . ' ' . getmypid() . "\n", FILE_APPEND);
         usleep((int) $microseconds);
     }, fn () => null);
 }
 
-/* Works until it has had N jobs or SECONDS are over: the first start after the wall clock's AT, in
- * milliseconds; jobs per second; how many different jobs, how many starts. */
-function burst(string $dsn, string $n, string $at, string $notes): array
+/* Runs $n jobs that become due at $at. Records the delay of the first start, the rate, and the total and distinct job counts. */
+function burst(string $dsn, string $n, string $at, string $ledger): array
 {
     $seen = str_repeat("\0", (int) $n);
     $first = $last = $count = 0;
-    $late = 0.0;
-    return work($dsn, 1, function (Job $job, mixed $payload) use (&$seen, &$first, &$last, &$count, &$late, $at): void {
+    $latency = 0.0;
+    return work($dsn, 1, function (Job $job, mixed $payload) use (&$seen, &$first, &$last, &$count, &$latency, $at): void {
         $last = hrtime(true);
         if ($count++ === 0) {
             $first = $last;
-            $late = (microtime(true) - (float) $at) * 1000;
+            $latency = (microtime(true) - (float) $at) * 1000;
         }
         $seen[$payload['id']] = "\1";
-    }, function () use (&$seen, &$first, &$last, &$count, &$late, $notes): void {
-        $row = ['late' => $late, 'rate' => ($count - 1) / max(1, $last - $first) * 1e9, 'count' => $count,
-            'different' => substr_count($seen, "\1")];
+    }, function () use (&$seen, &$first, &$last, &$count, &$latency, $ledger): void {
+        $row = ['latency' => $latency, 'rate' => ($count - 1) / max(1, $last - $first) * 1e9, 'count' => $count,
+            'distinct' => substr_count($seen, "\1")];
         if ($count)
-            file_put_contents($notes, json_encode($row));
+            file_put_contents($ledger, json_encode($row));
     }, ['maxJobs' => (int) $n, 'maxTime' => 30]);
 }
 
-/* Pushes every 5 ms into a queue of its own until the wall clock's UNTIL: the longest push, in milliseconds. */
-function bystander(string $dsn, string $until): array
+/* Pushes to another queue every 5 ms until the Unix time $until. Returns the slowest push in milliseconds. */
+function push_concurrently(string $dsn, string $until): array
 {
     $queue = new Queue($dsn);
     $longest = 0;
@@ -189,24 +189,24 @@ function bystander(string $dsn, string $until): array
     return ['longest' => $longest / 1e6, 'pushed' => $i];
 }
 
-/* One job that takes so long. */
-function long(string $dsn, string $microseconds): array
+/* Pushes one job that sleeps. */
+function push_slow_job(string $dsn, string $microseconds): array
 {
     (new Queue($dsn))->push('noop', ['sleep' => (int) $microseconds], queue: QUEUE);
     return ['pushed' => 1];
 }
 
-/* Keeps the store open (so that SQLite's -shm stays) until its input ends. */
-function hold(string $dsn): array
+/* Keeps the store open until standard input is closed, so that SQLite does not delete its -shm file. */
+function keep_open(string $dsn): array
 {
     $queue = new Queue($dsn);
-    $queue->push('noop', payload(0), queue: 'held');
+    $queue->push('noop', payload(0), queue: 'other');
     echo "open\n";
     fgets(STDIN);
-    return ['held' => 1];
+    return [];
 }
 
-/* The interpreter with nothing in it. */
+/* An idle interpreter without the extension, as the baseline for memory use. */
 function bare(): array
 {
     echo "open\n";
@@ -214,19 +214,19 @@ function bare(): array
     return [];
 }
 
-/* Pushes N jobs PAUSE milliseconds apart that carry the moment of their push: how long the pushes themselves took. */
-function ping(string $dsn, string $n, string $pause_ms): array
+/* Pushes timestamped jobs at a fixed interval. Returns percentiles of the push duration in milliseconds. */
+function push_paced(string $dsn, string $n, string $pause_ms): array
 {
     $queue = new Queue($dsn);
-    $took = [];
+    $durations = [];
     for ($i = 0; $i < $n; $i++) {
         $at = hrtime(true);
         $queue->push('noop', ['at' => $at] + payload($i), queue: QUEUE);
-        $took[] = (hrtime(true) - $at) / 1e6;
+        $durations[] = (hrtime(true) - $at) / 1e6;
         usleep((int) $pause_ms * 1000);
     }
-    sort($took);
-    return ['pushed' => (int) $n, 'p50' => $took[intdiv((int) $n, 2)], 'p99' => $took[max(0, (int) ($n * 0.99) - 1)]];
+    sort($durations);
+    return ['pushed' => (int) $n, 'p50' => $durations[intdiv((int) $n, 2)], 'p99' => $durations[max(0, (int) ($n * 0.99) - 1)]];
 }
 
 /* Pushes a scheduling workload; see scheduling.php. Payloads are random so that no store can compress them. */
@@ -243,22 +243,22 @@ function push_phases(string $dsn, string $json): array
     return ['pushed' => array_sum(array_column($phases, 0))];
 }
 
-/* Drains a scheduling workload and appends this worker's report to the notes. */
-function drain_phases(string $dsn, string $processes, string $options, string $notes): array
+/* Drains a scheduling workload and appends this worker's report to the ledger. */
+function drain_phases(string $dsn, string $processes, string $options, string $ledger): array
 {
     $start = hrtime(true);
     $worker = new Worker(new Queue($dsn), processes: (int) $processes, output: 'quiet', stopWhenEmpty: true);
     $worker->handle('noop', fn (Job $job, array $payload) => $payload['sleep'] ? usleep($payload['sleep']) : null);
-    $worker->on('worker.stopping', function (Event $event) use ($start, $notes): void {
+    $worker->on('worker.stopping', function (Event $event) use ($start, $ledger): void {
         $report = ['start' => $start, 'end' => hrtime(true), 'jobs' => $event->data['jobs'],
             'peak_kb' => getrusage(1)['ru_maxrss']];
-        file_put_contents($notes, json_encode($report) . "\n", FILE_APPEND | LOCK_EX);
+        file_put_contents($ledger, json_encode($report) . "\n", FILE_APPEND | LOCK_EX);
     });
     return ['code' => $worker->run([QUEUE], ...json_decode($options, true))];
 }
 
-/* The first slow job pushes a job to a higher queue. That job writes its wait in nanoseconds to the notes. */
-function await_urgent(string $dsn, string $notes): array
+/* The first slow job pushes a job to a higher queue. That job writes its wait in nanoseconds to the ledger. */
+function await_urgent(string $dsn, string $ledger): array
 {
     $queue = new Queue($dsn);
     $worker = new Worker($queue, processes: 1, output: 'quiet');
@@ -269,12 +269,12 @@ function await_urgent(string $dsn, string $notes): array
             usleep($payload['sleep']);
         }
     });
-    $worker->handle('urgent', function (Job $job, int $pushedAt) use ($worker, $notes): void {
-        file_put_contents($notes, hrtime(true) - $pushedAt . "\n");
+    $worker->handle('urgent', function (Job $job, int $pushedAt) use ($worker, $ledger): void {
+        file_put_contents($ledger, hrtime(true) - $pushedAt . "\n");
         $worker->stop();
     });
     return ['code' => $worker->run(['urgent', QUEUE])];
 }
 
-[, $part, $dsn] = $argv;
-echo json_encode($part($dsn, ...array_slice($argv, 3))), "\n";
+[, $function, $dsn] = $argv;
+echo json_encode($function($dsn, ...array_slice($argv, 3))), "\n";

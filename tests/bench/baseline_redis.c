@@ -1,16 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * The floor for Redis: streams. A push is one XADD, in bulk a pipeline of them. An exchange is one
- * trip: a script that looks up the batch in the pending list, compares owner and delivery count
- * (the fence) and removes it, and behind it the XREADGROUP for the next one.
+ * The Redis baseline (see baseline.h), on a stream. A push is one XADD. An exchange is one round
+ * trip: a script that checks the owner and delivery count of each reserved job and deletes it,
+ * followed by XREADGROUP.
  *
- *     floor_redis HOST:PORT JOBS PHASE...
+ *     baseline_redis HOST:PORT JOBS PHASE...
  */
-#include "floor.h"
+#include "baseline.h"
 
 #include <hiredis/hiredis.h>
 
-#define STREAM "{floor}:9"
+#define STREAM "{baseline}:9"
 
 static const char settle_script[] =
     "local from, to = ARGV[2], ARGV[#ARGV] "
@@ -26,9 +26,9 @@ static const char settle_script[] =
 
 static redisContext *redis;
 static char script_sha[41];
-static char held[BATCH][48];
-static size_t held_length[BATCH];
-static int held_count;
+static char reserved[BATCH][48];
+static size_t reserved_length[BATCH];
+static int reserved_count;
 
 static redisReply *next_reply(void)
 {
@@ -52,7 +52,7 @@ static void open_redis(const char *address)
     redis = redisConnect(host, port);
     if (!redis || redis->err)
         fail(address, redis ? redis->errstr : "no memory");
-    held_count = 0;
+    reserved_count = 0;
     if (script_sha[0])
         return;
     redisAppendCommand(redis, "SCRIPT LOAD %s", settle_script);
@@ -69,14 +69,14 @@ static void close_redis(void)
 
 static void reset_redis(void)
 {
-    held_count = 0;
+    reserved_count = 0;
     redisAppendCommand(redis, "DEL " STREAM);
     redisAppendCommand(redis, "XGROUP CREATE " STREAM " workers 0 MKSTREAM");
     freeReplyObject(next_reply());
     freeReplyObject(next_reply());
 }
 
-static void append_add(const floor_job *job)
+static void append_add(const baseline_job *job)
 {
     const char *argv[] = {"XADD", STREAM, "*", "i", job->id, "n", "noop", "b", job->body};
     const size_t length[] = {4, sizeof(STREAM) - 1, 1, 1, ID, 1, 4, 1, BODY};
@@ -84,13 +84,13 @@ static void append_add(const floor_job *job)
     redisAppendCommandArgv(redis, 9, argv, length);
 }
 
-static void push(const floor_job *job)
+static void push(const baseline_job *job)
 {
     append_add(job);
     freeReplyObject(next_reply());
 }
 
-static void push_bulk(const floor_job *jobs, int n)
+static void push_bulk(const baseline_job *jobs, int n)
 {
     for (int i = 0; i < n; i++)
         append_add(&jobs[i]);
@@ -99,46 +99,46 @@ static void push_bulk(const floor_job *jobs, int n)
 }
 
 /* [[stream, [[id, [field, value ...]] ...]]], or nil */
-static int take_entries(const redisReply *reply, floor_job *got)
+static int read_entries(const redisReply *reply, baseline_job *out)
 {
     const redisReply *entries;
 
-    held_count = 0;
+    reserved_count = 0;
     if (reply->type != REDIS_REPLY_ARRAY)
         return 0;
     entries = reply->element[0]->element[1];
     for (size_t i = 0; i < entries->elements; i++) {
         const redisReply *entry = entries->element[i], *fields = entry->element[1];
 
-        held_length[i] = entry->element[0]->len;
-        memcpy(held[i], entry->element[0]->str, held_length[i]);
-        memcpy(got[i].id, fields->element[1]->str, ID);
-        memcpy(got[i].body, fields->element[5]->str, BODY);
+        reserved_length[i] = entry->element[0]->len;
+        memcpy(reserved[i], entry->element[0]->str, reserved_length[i]);
+        memcpy(out[i].id, fields->element[1]->str, ID);
+        memcpy(out[i].body, fields->element[5]->str, BODY);
     }
-    held_count = (int)entries->elements;
-    return held_count;
+    reserved_count = (int)entries->elements;
+    return reserved_count;
 }
 
 static void append_settle(void)
 {
-    const char *argv[BATCH + 5] = {"EVALSHA", script_sha, "1", STREAM, "floor"};
+    const char *argv[BATCH + 5] = {"EVALSHA", script_sha, "1", STREAM, "baseline"};
     size_t length[BATCH + 5] = {7, 40, 1, sizeof(STREAM) - 1, 5};
 
-    for (int i = 0; i < held_count; i++) {
-        argv[5 + i] = held[i];
-        length[5 + i] = held_length[i];
+    for (int i = 0; i < reserved_count; i++) {
+        argv[5 + i] = reserved[i];
+        length[5 + i] = reserved_length[i];
     }
-    redisAppendCommandArgv(redis, 5 + held_count, argv, length);
+    redisAppendCommandArgv(redis, 5 + reserved_count, argv, length);
 }
 
-static int exchange(floor_job *got)
+static int exchange(baseline_job *out)
 {
     redisReply *reply;
-    int settled = held_count, n;
+    int settled = reserved_count, n;
 
     if (settled)
         append_settle();
-    redisAppendCommand(redis, "XREADGROUP GROUP workers floor COUNT %d STREAMS " STREAM " >",
+    redisAppendCommand(redis, "XREADGROUP GROUP workers baseline COUNT %d STREAMS " STREAM " >",
                        BATCH);
     if (settled) {
         reply = next_reply();
@@ -147,7 +147,7 @@ static int exchange(floor_job *got)
         freeReplyObject(reply);
     }
     reply = next_reply();
-    n = take_entries(reply, got);
+    n = read_entries(reply, out);
     freeReplyObject(reply);
     return n;
 }
@@ -157,22 +157,22 @@ static void listen_redis(bool waiting)
     (void)waiting;
 }
 
-static int await(floor_job *got)
+static int await(baseline_job *out)
 {
     redisReply *reply;
     int n;
 
     redisAppendCommand(redis,
-                       "XREADGROUP GROUP workers floor COUNT 1 BLOCK 1000 STREAMS " STREAM " >");
+                       "XREADGROUP GROUP workers baseline COUNT 1 BLOCK 1000 STREAMS " STREAM " >");
     reply = next_reply();
-    n = take_entries(reply, got);
+    n = read_entries(reply, out);
     freeReplyObject(reply);
     return n;
 }
 
 int main(int argc, char **argv)
 {
-    static const floor_store store = {
+    static const baseline_store store = {
         .name = "redis",
         .singles = 20000,
         .fresh = 2000,
@@ -186,5 +186,5 @@ int main(int argc, char **argv)
         .close = close_redis,
     };
 
-    return run_floor(&store, argc, argv);
+    return run_baseline(&store, argc, argv);
 }

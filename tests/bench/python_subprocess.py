@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Python's half of part.php: part.py NAME DSN ARGUMENT...; prints its figures as JSON."""
+"""Usage: python_subprocess.py FUNCTION DSN ARGUMENT...
+
+The Python counterparts of the producers and workers in subprocess.php. Prints the result as JSON.
+"""
 from __future__ import annotations
 
 import fcntl
@@ -24,7 +27,7 @@ def jobs(n: int) -> Iterator[tuple[str, Any, dict[str, Any]]]:
 
 
 def push(dsn: str, n: str) -> dict[str, float]:
-    """One by one, each confirmed."""
+    """Pushes jobs one at a time."""
     queue = Queue(dsn)
     queue.push("noop", payload(0), queue=QUEUE)
     start = monotonic_ns()
@@ -41,26 +44,26 @@ def push_many(dsn: str, n: str) -> dict[str, float]:
     return {"rate": int(n) / (monotonic_ns() - start) * 1e9}
 
 
-def drain(dsn: str, processes: str, most: str, notes: str) -> dict[str, int]:
-    """Each child notes when its first and its last handler started; run.php adds them up."""
+def drain(dsn: str, processes: str, max_jobs: str, ledger: str) -> dict[str, int]:
+    """Each child records its first and last start time and its job count."""
     first = last = count = 0
 
-    def noop(job: Job, given: Any) -> None:
+    def noop(job: Job, _payload: Any) -> None:
         nonlocal first, last, count
         last = monotonic_ns()
         first = first or last
         count += 1
 
-    def note(event: Event) -> None:
+    def record(event: Event) -> None:
         if count:
-            with open(notes, "a", encoding="ascii") as file:
+            with open(ledger, "a", encoding="ascii") as file:
                 fcntl.flock(file, fcntl.LOCK_EX)
                 print(first, last, count, file=file)
 
     worker = Worker(Queue(dsn), processes=int(processes), output="quiet")
     worker.handle("noop", noop)
-    worker.on("child.stopping", note)
-    return {"code": worker.run([QUEUE], max_jobs=int(most), stop_when_empty=True)}
+    worker.on("child.stopping", record)
+    return {"code": worker.run([QUEUE], max_jobs=int(max_jobs), stop_when_empty=True)}
 
 
 print(

@@ -1,27 +1,26 @@
 /* SPDX-License-Identifier: MIT
  *
- * The floor for MariaDB: one table. A push is one prepared INSERT, in bulk one INSERT with many
- * rows. There is no UPDATE ... RETURNING, so an exchange is two trips and one commit: settle the
- * batch under its fence and look for the next with SKIP LOCKED, then mark that and commit. Nothing
- * wakes who waits: it looks every POLL_MS.
+ * The MariaDB baseline (see baseline.h), with one table. There is no UPDATE ... RETURNING, so an
+ * exchange takes two round trips and one commit. The first deletes the reserved batch and selects
+ * the next with SKIP LOCKED. The second marks those rows as reserved. An idle consumer polls.
  *
- *     floor_mysql HOST:PORT:USER:DATABASE JOBS PHASE...
+ *     baseline_mysql HOST:PORT:USER:DATABASE JOBS PHASE...
  */
-#include "floor.h"
+#include "baseline.h"
 
 #include <mysql.h>
 
 enum { POLL_MS = 5, FLAGS = CLIENT_MULTI_STATEMENTS };
 
-#define INSERT_SQL "INSERT INTO floor_job(id, queue, rank, at, name, body) VALUES"
+#define INSERT_SQL "INSERT INTO baseline_job(id, queue, rank, at, name, body) VALUES"
 #define PUSH_SQL INSERT_SQL "(?, 1, 9, now(3), 'noop', ?)"
-#define LOOK_SQL                                                                               \
-    "SELECT seq, id, name, body, fence FROM floor_job FORCE INDEX(ready) WHERE queue = 1 AND " \
+#define LOOK_SQL                                                                                  \
+    "SELECT seq, id, name, body, fence FROM baseline_job FORCE INDEX(ready) WHERE queue = 1 AND " \
     "rank = 9 AND worker = 0 AND seq > %" PRId64 " ORDER BY seq LIMIT %d FOR UPDATE SKIP LOCKED"
 
 static const char *const schema[] = {
-    "DROP TABLE IF EXISTS floor_job",
-    "CREATE TABLE floor_job(seq bigint AUTO_INCREMENT PRIMARY KEY,"
+    "DROP TABLE IF EXISTS baseline_job",
+    "CREATE TABLE baseline_job(seq bigint AUTO_INCREMENT PRIMARY KEY,"
     " id varbinary(128) NOT NULL UNIQUE, queue int NOT NULL, rank smallint NOT NULL,"
     " at datetime(3) NOT NULL, worker int NOT NULL DEFAULT 0, nonce bigint NOT NULL DEFAULT 0,"
     " fence bigint NOT NULL DEFAULT 0, name varbinary(128) NOT NULL, body longblob,"
@@ -29,16 +28,16 @@ static const char *const schema[] = {
 
 static MYSQL *db;
 static MYSQL_STMT *push_stmt;
-static int64_t held[BATCH], reached;
-static int held_count;
+static int64_t reserved[BATCH], last_seq;
+static int reserved_count;
 static uint64_t nonce = 1;
 
 /* ---- connection ------------------------------------------------------------------------------ */
 
-static void check(int failed, const char *doing)
+static void check(int failed, const char *operation)
 {
     if (failed)
-        fail(doing, mysql_error(db));
+        fail(operation, mysql_error(db));
 }
 
 static void run(const char *sql, size_t n)
@@ -58,8 +57,8 @@ static void open_mysql(const char *address)
     if (!mysql_real_connect(db, host, user, NULL, database, (unsigned)port, NULL, FLAGS))
         fail("connecting", mysql_error(db));
     push_stmt = NULL;
-    held_count = 0;
-    reached = 0;
+    reserved_count = 0;
+    last_seq = 0;
 }
 
 static void close_mysql(void)
@@ -72,23 +71,23 @@ static void close_mysql(void)
 
 static void reset_mysql(void)
 {
-    held_count = 0;
-    reached = 0;
+    reserved_count = 0;
+    last_seq = 0;
     for (size_t i = 0; i < sizeof(schema) / sizeof(schema[0]); i++)
         run(schema[i], strlen(schema[i]));
 }
 
 /* ---- push ------------------------------------------------------------------------------------ */
 
-static char *put_row(char *p, const floor_job *job)
+static char *put_row(char *p, const baseline_job *job)
 {
     p += sprintf(p, "('%s', 1, 9, now(3), 'noop', '", job->id);
     p += mysql_real_escape_string(db, p, job->body, BODY);
     return p + sprintf(p, "')");
 }
 
-/* The first on a connection costs one trip this way, the others no parsing the other way. */
-static void push_as_text(const floor_job *job)
+/* The first push on a connection skips preparing, which would cost a round trip. */
+static void push_as_text(const baseline_job *job)
 {
     char sql[512], *end = put_row(stpcpy(sql, INSERT_SQL), job);
 
@@ -104,11 +103,11 @@ static MYSQL_STMT *prepare_push(void)
     return stmt;
 }
 
-static void push(const floor_job *job)
+static void push(const baseline_job *job)
 {
     static unsigned long id_length = ID, body_length = BODY;
     static const MYSQL *before;
-    static floor_job bound;
+    static baseline_job bound;
     MYSQL_BIND bind[2] = {
         {.buffer_type = MYSQL_TYPE_STRING, .buffer = bound.id, .length = &id_length},
         {.buffer_type = MYSQL_TYPE_BLOB, .buffer = bound.body, .length = &body_length}};
@@ -127,7 +126,7 @@ static void push(const floor_job *job)
         fail("push", mysql_stmt_error(push_stmt));
 }
 
-static void push_bulk(const floor_job *jobs, int n)
+static void push_bulk(const baseline_job *jobs, int n)
 {
     static char sql[512 * BULK];
     char *end = stpcpy(sql, INSERT_SQL);
@@ -142,20 +141,20 @@ static void push_bulk(const floor_job *jobs, int n)
 
 /* ---- exchange -------------------------------------------------------------------------------- */
 
-static char *put_held(char *p)
+static char *put_reserved(char *p)
 {
-    for (int i = 0; i < held_count; i++)
-        p += sprintf(p, "%s%" PRId64, i ? "," : "", held[i]);
+    for (int i = 0; i < reserved_count; i++)
+        p += sprintf(p, "%s%" PRId64, i ? "," : "", reserved[i]);
     return stpcpy(p, ")");
 }
 
-static void next_result(const char *doing)
+static void next_result(const char *operation)
 {
     if (mysql_next_result(db) != 0)
-        fail(doing, mysql_error(db));
+        fail(operation, mysql_error(db));
 }
 
-static int take_rows(floor_job *got)
+static int read_rows(baseline_job *out)
 {
     MYSQL_RES *rows = mysql_store_result(db);
     MYSQL_ROW row;
@@ -164,29 +163,29 @@ static int take_rows(floor_job *got)
     if (!rows)
         fail("reserve", mysql_error(db));
     while ((row = mysql_fetch_row(rows))) {
-        held[n] = strtoll(row[0], NULL, 10);
-        if (held[n] > reached)
-            reached = held[n];
-        memcpy(got[n].id, row[1], ID);
-        memcpy(got[n].body, row[3], BODY);
+        reserved[n] = strtoll(row[0], NULL, 10);
+        if (reserved[n] > last_seq)
+            last_seq = reserved[n];
+        memcpy(out[n].id, row[1], ID);
+        memcpy(out[n].body, row[3], BODY);
         n++;
     }
     mysql_free_result(rows);
     return n;
 }
 
-/* Trip one: settle and look. */
-static int settle_and_look(floor_job *got)
+/* The first round trip of an exchange. */
+static int settle_and_select(baseline_job *out)
 {
     static char sql[BATCH * 24 + 512];
     char *p = stpcpy(sql, "START TRANSACTION;");
-    int settled = held_count;
+    int settled = reserved_count;
 
     if (settled) {
-        p = put_held(stpcpy(p, "DELETE FROM floor_job WHERE seq IN ("));
+        p = put_reserved(stpcpy(p, "DELETE FROM baseline_job WHERE seq IN ("));
         p += sprintf(p, " AND nonce = %" PRIu64 ";", nonce);
     }
-    p += sprintf(p, LOOK_SQL, reached, BATCH);
+    p += sprintf(p, LOOK_SQL, last_seq, BATCH);
     run(sql, (size_t)(p - sql));
     next_result("settle");
     if (settled) {
@@ -194,32 +193,33 @@ static int settle_and_look(floor_job *got)
             fail("settling", "a lease was lost");
         next_result("reserve");
     }
-    return take_rows(got);
+    return read_rows(out);
 }
 
-/* Trip two: mark and commit. */
+/* The second round trip of an exchange. */
 static void mark_and_commit(void)
 {
     static char sql[BATCH * 24 + 512];
     char *p = sql;
 
     nonce++;
-    if (held_count) {
-        p += sprintf(p, "UPDATE floor_job SET worker = 1, fence = fence + 1, nonce = %" PRIu64 " ",
+    if (reserved_count) {
+        p += sprintf(p,
+                     "UPDATE baseline_job SET worker = 1, fence = fence + 1, nonce = %" PRIu64 " ",
                      nonce);
-        p = stpcpy(put_held(stpcpy(p, "WHERE seq IN (")), ";");
+        p = stpcpy(put_reserved(stpcpy(p, "WHERE seq IN (")), ";");
     }
     p = stpcpy(p, "COMMIT");
     run(sql, (size_t)(p - sql));
-    if (held_count)
+    if (reserved_count)
         next_result("commit");
 }
 
-static int exchange(floor_job *got)
+static int exchange(baseline_job *out)
 {
-    int n = settle_and_look(got);
+    int n = settle_and_select(out);
 
-    held_count = n;
+    reserved_count = n;
     mark_and_commit();
     return n;
 }
@@ -231,15 +231,15 @@ static void listen_mysql(bool waiting)
     (void)waiting;
 }
 
-static int await(floor_job *got)
+static int await(baseline_job *out)
 {
     usleep(POLL_MS * 1000);
-    return exchange(got);
+    return exchange(out);
 }
 
 int main(int argc, char **argv)
 {
-    static const floor_store store = {
+    static const baseline_store store = {
         .name = "mysql",
         .singles = 2000,
         .fresh = 200,
@@ -253,5 +253,5 @@ int main(int argc, char **argv)
         .close = close_mysql,
     };
 
-    return run_floor(&store, argc, argv);
+    return run_baseline(&store, argc, argv);
 }

@@ -1,68 +1,67 @@
 /* SPDX-License-Identifier: MIT
  *
- * The floor for PostgreSQL: one table, prepared statements, binary parameters. A push is one
- * INSERT; in bulk one INSERT of arrays. An exchange is one trip and one commit: a DELETE of the
- * batch under its fence and an UPDATE over SKIP LOCKED that starts behind the place reached. Who
- * waits listens; a push then notifies in the same transaction.
+ * The PostgreSQL baseline (see baseline.h): one table, prepared statements and binary parameters.
+ * An exchange is one round trip and one commit: a DELETE of the reserved batch and an UPDATE with
+ * SKIP LOCKED that resumes after the last reserved row. The latency phase uses LISTEN and NOTIFY.
  *
- *     floor_pgsql CONNINFO JOBS PHASE...
+ *     baseline_pgsql CONNINFO JOBS PHASE...
  */
-#include "floor.h"
+#include "baseline.h"
 
 #include <endian.h>
 #include <libpq-fe.h>
 #include <poll.h>
 
-#define PUSH_SQL                                              \
-    "INSERT INTO floor_job(id, queue, rank, at, name, body) " \
+#define PUSH_SQL                                                 \
+    "INSERT INTO baseline_job(id, queue, rank, at, name, body) " \
     "VALUES($1::text, 1, 9, now(), 'noop', $2::bytea)"
-#define BULK_SQL                                              \
-    "INSERT INTO floor_job(id, queue, rank, at, name, body) " \
+#define BULK_SQL                                                 \
+    "INSERT INTO baseline_job(id, queue, rank, at, name, body) " \
     "SELECT i, 1, 9, now(), 'noop', b FROM unnest($1::text[], $2::bytea[]) AS j(i, b)"
-#define SETTLE_SQL "DELETE FROM floor_job WHERE seq = ANY($1::bigint[]) AND nonce = $2::bigint"
-/* The places of one rank; `at` and `seq` grow together here as they do in a queue. */
-#define RESERVE_SQL                                                           \
-    "UPDATE floor_job SET nonce = $1::bigint, worker = 1, fence = fence + 1 " \
-    "FROM (SELECT seq AS s FROM floor_job WHERE queue = 1 AND rank = 9 "      \
-    "AND worker IS NULL AND seq > $3::bigint "                                \
-    "ORDER BY seq LIMIT $2::int FOR UPDATE SKIP LOCKED) AS x "                \
+#define SETTLE_SQL "DELETE FROM baseline_job WHERE seq = ANY($1::bigint[]) AND nonce = $2::bigint"
+/* Selects ready jobs of one priority, in the order of their due time. */
+#define RESERVE_SQL                                                              \
+    "UPDATE baseline_job SET nonce = $1::bigint, worker = 1, fence = fence + 1 " \
+    "FROM (SELECT seq AS s FROM baseline_job WHERE queue = 1 AND rank = 9 "      \
+    "AND worker IS NULL AND seq > $3::bigint "                                   \
+    "ORDER BY seq LIMIT $2::int FOR UPDATE SKIP LOCKED) AS x "                   \
     "WHERE seq = s RETURNING seq, id, name, body, fence"
 
 static const char schema[] =
-    "DROP TABLE IF EXISTS floor_job;"
-    "CREATE TABLE floor_job(seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,"
+    "DROP TABLE IF EXISTS baseline_job;"
+    "CREATE TABLE baseline_job(seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,"
     " id text NOT NULL UNIQUE, queue int NOT NULL, rank smallint NOT NULL,"
     " at timestamptz NOT NULL, worker int, nonce bigint, fence bigint NOT NULL DEFAULT 0,"
     " name text NOT NULL, body bytea);"
-    "CREATE INDEX floor_job_ready ON floor_job(queue, rank, seq) WHERE worker IS NULL;";
+    "CREATE INDEX baseline_job_ready ON baseline_job(queue, rank, seq) WHERE worker IS NULL;";
 
 typedef enum { ST_PUSH, ST_BULK, ST_SETTLE, ST_RESERVE, ST_NOTIFY, ST_COUNT } statement;
 static const char *const names[] = {"push", "bulk", "settle", "reserve", "notify"};
 
 static PGconn *db;
 static bool prepared[ST_COUNT], used;
-static int64_t held[BATCH], reached;
-static int held_count;
+static int64_t reserved[BATCH], last_seq;
+static int reserved_count;
 static uint64_t nonce = 1;
 static bool notifies;
 
-/* ---- answers --------------------------------------------------------------------------------- */
+/* ---- results --------------------------------------------------------------------------------- */
 
-static PGresult *check(PGresult *result, const char *doing)
+static PGresult *check(PGresult *result, const char *operation)
 {
     ExecStatusType status = PQresultStatus(result);
 
     if (status != PGRES_COMMAND_OK && status != PGRES_TUPLES_OK && status != PGRES_PIPELINE_SYNC)
-        fail(doing, PQerrorMessage(db));
+        fail(operation, PQerrorMessage(db));
     return result;
 }
 
-static PGresult *piped_result(const char *doing)
+static PGresult *piped_result(const char *operation)
 {
-    PGresult *result = check(PQgetResult(db), doing);
+    PGresult *result = check(PQgetResult(db), operation);
 
     if (PQgetResult(db))
-        fail(doing, "more than one answer");
+        fail(operation, "more than one result");
     return result;
 }
 
@@ -75,8 +74,8 @@ static void open_pgsql(const char *address)
         fail("connecting", PQerrorMessage(db));
     memset(prepared, 0, sizeof(prepared));
     used = false;
-    held_count = 0;
-    reached = 0;
+    reserved_count = 0;
+    last_seq = 0;
 }
 
 static void close_pgsql(void)
@@ -87,8 +86,8 @@ static void close_pgsql(void)
 
 static void reset_pgsql(void)
 {
-    held_count = 0;
-    reached = 0;
+    reserved_count = 0;
+    last_seq = 0;
     PQclear(check(PQexec(db, "SET client_min_messages = warning"), "reset"));
     PQclear(check(PQexec(db, schema), "schema"));
 }
@@ -96,7 +95,8 @@ static void reset_pgsql(void)
 /* Once per connection. */
 static void prepare_once(statement which)
 {
-    static const char *const sql[] = {PUSH_SQL, BULK_SQL, SETTLE_SQL, RESERVE_SQL, "NOTIFY floor"};
+    static const char *const sql[] = {PUSH_SQL, BULK_SQL, SETTLE_SQL, RESERVE_SQL,
+                                      "NOTIFY baseline"};
 
     if (!prepared[which])
         PQclear(check(PQprepare(db, names[which], sql[which], 0, NULL), sql[which]));
@@ -117,8 +117,8 @@ static void push_and_notify(const char *const *values, const int *lengths, const
     PQexitPipelineMode(db);
 }
 
-/* The first on a connection costs one trip this way, the others no parsing the other way. */
-static void push(const floor_job *job)
+/* The first push on a connection skips preparing, which would cost a round trip. */
+static void push(const baseline_job *job)
 {
     const char *values[] = {job->id, job->body};
     const int lengths[] = {ID, BODY}, formats[] = {1, 1};
@@ -149,7 +149,7 @@ static char *put64(char *p, uint64_t value)
     return p + 8;
 }
 
-/* The binary form of an array of one dimension without NULLs begins with this. */
+/* Writes the binary header of a one-dimensional array without NULLs. */
 static char *put_array_head(char *p, uint32_t type, int n)
 {
     p = put32(put32(put32(p, 1), 0), type);
@@ -158,7 +158,7 @@ static char *put_array_head(char *p, uint32_t type, int n)
 
 enum { OID_BYTEA = 17, OID_INT8 = 20, OID_TEXT = 25, ARRAY_HEAD = 20 };
 
-static void push_bulk(const floor_job *jobs, int n)
+static void push_bulk(const baseline_job *jobs, int n)
 {
     static char ids[ARRAY_HEAD + BULK * (4 + ID)], bodies[ARRAY_HEAD + BULK * (4 + BODY)];
     const char *values[] = {ids, bodies};
@@ -197,9 +197,9 @@ static void send_settle(void)
     const int formats[] = {1, 1};
     int lengths[] = {0, 8};
 
-    p = put_array_head(seqs, OID_INT8, held_count);
-    for (int i = 0; i < held_count; i++)
-        p = put64(put32(p, 8), (uint64_t)held[i]);
+    p = put_array_head(seqs, OID_INT8, reserved_count);
+    for (int i = 0; i < reserved_count; i++)
+        p = put64(put32(p, 8), (uint64_t)reserved[i]);
     lengths[0] = (int)(p - seqs);
     put64(fence, nonce);
     PQsendQueryPrepared(db, "settle", 2, values, lengths, formats, 1);
@@ -213,29 +213,29 @@ static void send_reserve(void)
 
     put64(fence, nonce + 1);
     put32(limit, BATCH);
-    put64(behind, (uint64_t)reached);
+    put64(behind, (uint64_t)last_seq);
     PQsendQueryPrepared(db, "reserve", 3, values, lengths, formats, 1);
 }
 
-static int take_rows(const PGresult *rows, floor_job *got)
+static int read_rows(const PGresult *rows, baseline_job *out)
 {
     int n = PQntuples(rows);
 
     for (int i = 0; i < n; i++) {
-        held[i] = read64(rows, i, 0);
-        if (held[i] > reached)
-            reached = held[i];
-        memcpy(got[i].id, PQgetvalue(rows, i, 1), ID);
-        memcpy(got[i].body, PQgetvalue(rows, i, 3), BODY);
+        reserved[i] = read64(rows, i, 0);
+        if (reserved[i] > last_seq)
+            last_seq = reserved[i];
+        memcpy(out[i].id, PQgetvalue(rows, i, 1), ID);
+        memcpy(out[i].body, PQgetvalue(rows, i, 3), BODY);
     }
     nonce++;
-    held_count = n;
+    reserved_count = n;
     return n;
 }
 
-static int exchange(floor_job *got)
+static int exchange(baseline_job *out)
 {
-    int settled = held_count, n;
+    int settled = reserved_count, n;
     PGresult *result;
 
     prepare_once(ST_SETTLE);
@@ -252,7 +252,7 @@ static int exchange(floor_job *got)
         PQclear(result);
     }
     result = piped_result("reserve");
-    n = take_rows(result, got);
+    n = read_rows(result, out);
     PQclear(result);
     PQclear(check(PQgetResult(db), "sync"));
     PQexitPipelineMode(db);
@@ -264,13 +264,13 @@ static int exchange(floor_job *got)
 static void listen_pgsql(bool waiting)
 {
     if (waiting)
-        PQclear(check(PQexec(db, "LISTEN floor"), "listen"));
+        PQclear(check(PQexec(db, "LISTEN baseline"), "listen"));
     else
         prepare_once(ST_NOTIFY);
     notifies = !waiting;
 }
 
-static int await(floor_job *got)
+static int await(baseline_job *out)
 {
     struct pollfd pfd = {.fd = PQsocket(db), .events = POLLIN};
     PGnotify *note;
@@ -279,12 +279,12 @@ static int await(floor_job *got)
     PQconsumeInput(db);
     while ((note = PQnotifies(db)))
         PQfreemem(note);
-    return exchange(got);
+    return exchange(out);
 }
 
 int main(int argc, char **argv)
 {
-    static const floor_store store = {
+    static const baseline_store store = {
         .name = "pgsql",
         .singles = 2000,
         .fresh = 200,
@@ -298,5 +298,5 @@ int main(int argc, char **argv)
         .close = close_pgsql,
     };
 
-    return run_floor(&store, argc, argv);
+    return run_baseline(&store, argc, argv);
 }

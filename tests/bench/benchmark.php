@@ -1,0 +1,319 @@
+<?php
+/* SPDX-License-Identifier: MIT
+ *
+ * The base class of the benchmarks, with helpers that start subprocesses and inspect them through /proc and strace.
+ */
+
+/* A running subprocess. An interactive one has pipes for its standard input and output. */
+final class Subprocess
+{
+    private $process;
+    public readonly int $pid;
+    private array $pipes = [];
+
+    public function __construct(array $command, bool $interactive)
+    {
+        $null = ['file', '/dev/null', 'r+'];
+        $this->process = proc_open($command, $interactive ? [['pipe', 'r'], ['pipe', 'w']] : [$null, $null], $this->pipes);
+        $this->pid = proc_get_status($this->process)['pid'];
+    }
+
+    /* Closes the process's input, which makes an interactive process exit, and waits for it. */
+    public function closeInput(): void
+    {
+        fclose($this->pipes[0]);
+        proc_close($this->process);
+    }
+
+    public function line(): string
+    {
+        return trim((string) fgets($this->pipes[1]));
+    }
+
+    public function isRunning(): bool
+    {
+        return proc_get_status($this->process)['running'];
+    }
+
+    public function signal(int $signal): void
+    {
+        proc_terminate($this->process, $signal);
+    }
+
+    public function await(): void
+    {
+        while ($this->isRunning())
+            usleep(5_000);
+        proc_close($this->process);
+    }
+
+    public function stop(): void
+    {
+        $this->signal(15);
+        $this->await();
+    }
+
+    /* Returns the pids of a worker's master, dispatcher and children, in that order. */
+    public function pids(): array
+    {
+        return [$this->pid, ...Proc::children($this->pid)];
+    }
+}
+
+final class Proc
+{
+    public static function children(int $pid): array
+    {
+        $text = trim((string) @file_get_contents("/proc/$pid/task/$pid/children"));
+        return $text === '' ? [] : array_map('intval', explode(' ', $text));
+    }
+
+    /* CPU seconds of a running single-threaded process and its descendants. */
+    public static function treeCpu(int $pid): float
+    {
+        $ns = (float) strtok((string) @file_get_contents("/proc/$pid/schedstat"), ' ');
+        return $ns / 1e9 + array_sum(array_map(self::treeCpu(...), self::children($pid)));
+    }
+
+    /* CPU seconds of a process and its exited children, with a resolution of 10 ms. */
+    public static function totalCpu(int $pid): float
+    {
+        $stat = (string) @file_get_contents("/proc/$pid/stat");
+        $fields = explode(' ', substr($stat, (int) strrpos($stat, ')') + 2));
+        return array_sum(array_slice($fields, 11, 4)) / 100;
+    }
+
+    /* CPU seconds of all exited descendants of this process. */
+    public static function exitedCpu(): float
+    {
+        $r = getrusage(1);
+        return $r['ru_utime.tv_sec'] + $r['ru_stime.tv_sec'] + ($r['ru_utime.tv_usec'] + $r['ru_stime.tv_usec']) / 1e6;
+    }
+
+    /* Returns the private, anonymous and proportional (PSS) memory of a process, in megabytes. */
+    public static function memory(int $pid): array
+    {
+        preg_match_all('/^(\w+):\s+(\d+) kB/m', file_get_contents("/proc/$pid/smaps_rollup"), $m);
+        $kb = array_combine($m[1], array_map('intval', $m[2]));
+        return ['private' => ($kb['Private_Clean'] + $kb['Private_Dirty']) / 1024, 'anonymous' => $kb['Anonymous'] / 1024,
+            'proportional' => $kb['Pss'] / 1024];
+    }
+}
+
+abstract class Benchmark
+{
+    /** @var array<string, list<float>> */
+    private array $results = [];
+    protected string $ledger;
+    protected string $trace;
+    private string $binaries;
+
+    public function __construct(protected string $build, protected Store $store, protected bool $quick)
+    {
+        $this->ledger = "$build/bench/ledger";
+        $this->trace = "$build/bench/strace";
+        $this->useBuild("$build/bench/lib");
+    }
+
+    /* Selects the directory with the library and the extension to measure. */
+    protected function useBuild(string $directory): void
+    {
+        $this->binaries = $directory;
+        putenv("LD_LIBRARY_PATH=$directory");
+    }
+
+    /** @return array<string, list<float>> */
+    public function results(): array
+    {
+        return $this->results;
+    }
+
+    protected function record(string $name, float $value): void
+    {
+        $this->results[$name][] = $value;
+    }
+
+    protected function log(string $text): void
+    {
+        fwrite(STDERR, "bench: {$this->store->name}: $text\n");
+    }
+
+    protected function scaled(int $n): int
+    {
+        return $this->quick ? intdiv($n, 10) : $n;
+    }
+
+    /* Yields three repetitions, and up to two more while the time limit lasts. With --quick, yields two. */
+    protected function repetitions(float $seconds): Generator
+    {
+        for ($i = 1, $end = microtime(true) + $seconds; $i <= ($this->quick ? 2 : 5) && ($i <= 3 || microtime(true) < $end); $i++)
+            yield $i;
+    }
+
+    /* Returns the DSN of an empty store, and clears the ledger in which the workers record their jobs. */
+    protected function fresh(string $name = 'queue'): string
+    {
+        @unlink($this->ledger);
+        return $this->store->fresh($name);
+    }
+
+    protected function ledger(): array
+    {
+        return is_file($this->ledger) ? file($this->ledger, FILE_IGNORE_NEW_LINES) : [];
+    }
+
+    protected function awaitLedgerLines(int $lines, float $seconds): void
+    {
+        for ($end = microtime(true) + $seconds; count($this->ledger()) < $lines; usleep(5_000))
+            if (microtime(true) > $end)
+                throw new RuntimeException("fewer than $lines jobs were started in $seconds s");
+    }
+
+    /* ---- processes ------------------------------------------------------------------------------ */
+
+    private function command(string $function, array $arguments): array
+    {
+        if (str_starts_with($function, 'python_'))
+            return ['env', "PYTHONPATH=$this->build/bench/python", 'PYTHONDONTWRITEBYTECODE=1', getenv('PYTHON') ?: 'python3',
+                __DIR__ . '/python_subprocess.py', substr($function, 7), ...array_map('strval', $arguments)];
+        $extension = $function === 'bare' ? [] : ['-d', "extension=$this->binaries/jobqueue.so"];
+        return [PHP_BINARY, ...$extension, __DIR__ . '/subprocess.php', $function, ...array_map('strval', $arguments)];
+    }
+
+    protected function start(string $function, mixed ...$arguments): Subprocess
+    {
+        return new Subprocess($this->command($function, $arguments), false);
+    }
+
+    protected function startInteractive(string $function, mixed ...$arguments): Subprocess
+    {
+        $running = new Subprocess($this->command($function, $arguments), true);
+        if ($running->line() !== 'open')
+            throw new RuntimeException("$function did not start");
+        return $running;
+    }
+
+    /* Starts a worker and waits until all its processes are idle. */
+    protected function serve(string $dsn, int $processes = 1): Subprocess
+    {
+        $this->call('push_paced', $dsn, 1, 0);
+        $this->call('drain', $dsn, 1, 0, '/dev/null');
+        $worker = $this->start('serve', $dsn, $this->ledger, $processes);
+        for ($end = microtime(true) + 10; count($worker->pids()) < $processes + 2 && microtime(true) < $end;)
+            usleep(5_000);
+        usleep(300_000);
+        return $worker;
+    }
+
+    /* Runs a function of subprocess.php in a new process and returns its result. */
+    protected function call(string $function, mixed ...$arguments): array
+    {
+        return $this->finish($function, $this->command($function, $arguments));
+    }
+
+    /* Like call(), under strace. */
+    protected function traced(string $function, mixed ...$arguments): array
+    {
+        return $this->finish($function, ['strace', '-f', '-qq', '-yy', '-o', $this->trace, ...$this->command($function, $arguments)]);
+    }
+
+    protected function trace(string $file, array $pids, array $options = []): Subprocess
+    {
+        $each = array_merge(...array_map(fn ($pid) => ['-p', "$pid"], $pids));
+        $strace = new Subprocess(['strace', '-f', '-qq', '-yy', '-o', $file, ...$options, ...$each], false);
+        usleep(500_000);
+        return $strace;
+    }
+
+    /* Runs a command and returns its output. */
+    protected function execute(array $command): string
+    {
+        exec($line = implode(' ', array_map(escapeshellarg(...), $command)), $output, $status);
+        if ($status !== 0)
+            throw new RuntimeException("$line exited with status $status:\n" . implode("\n", $output));
+        return implode("\n", $output);
+    }
+
+    private function finish(string $function, array $command): array
+    {
+        $process = proc_open($command, [['file', '/dev/null', 'r'], ['pipe', 'w']], $pipes);
+        $out = stream_get_contents($pipes[1]);
+        $status = proc_close($process);
+        $result = json_decode(trim((string) strrchr("\n" . trim($out), "\n")), true);
+        if ($status !== 0 || !is_array($result) || ($result['code'] ?? 0) !== 0)
+            throw new RuntimeException("$function exited with status $status: $out");
+        return $result;
+    }
+
+    /* Drains the queue. Returns [jobs per second between the first and last start, CPU seconds of the worker]. */
+    protected function timeDrain(string $dsn, int $processes, int $max, int $expected, string $function = 'drain'): array
+    {
+        @unlink($this->ledger);
+        $before = Proc::exitedCpu();
+        $this->call($function, $dsn, $processes, $max, $this->ledger);
+        $cpu = Proc::exitedCpu() - $before;
+        $rows = array_map(fn ($line) => array_map('intval', explode(' ', $line)), $this->ledger());
+        $count = array_sum(array_column($rows, 2));
+        if ($count < $expected)
+            throw new RuntimeException("$count of $expected jobs were run");
+        $span = max(array_column($rows, 1)) - min(array_column($rows, 0));
+        return [($count - 1) / $span * 1e9, $cpu];
+    }
+
+    /* ---- baselines ------------------------------------------------------------------------------- */
+
+    /* Runs phases of the baseline program and returns its measurements. */
+    protected function baseline(string ...$phases): array
+    {
+        $program = "$this->build/tests/bench/baseline_{$this->store->driver}";
+        $command = [$program, $this->store->baselineAddress(), (string) $this->scaled(100_000), ...$phases];
+        exec(implode(' ', array_map(escapeshellarg(...), $command)), $lines, $status);
+        if ($status !== 0)
+            throw new RuntimeException("baseline_{$this->store->driver} exited with status $status");
+        preg_match_all('/^(\w+) ([\d.eE+-]+)/m', implode("\n", $lines), $m);
+        return array_combine($m[1], array_map(floatval(...), $m[2]));
+    }
+
+    protected function recordBaseline(string ...$phases): void
+    {
+        foreach ($this->baseline(...$phases) as $name => $value)
+            $this->record("baseline_$name", $value);
+    }
+
+    /* ---- strace output --------------------------------------------------------------------------- */
+
+    /* Counts system calls and round trips. A round trip is a write to a TCP socket followed by a read. */
+    protected function calls(): array
+    {
+        $counts = ['all' => 0, 'trips' => 0];
+        $sent = [];
+        foreach (new SplFileObject($this->trace) as $line) {
+            if (!preg_match('/^(\d+) +(\w+)\((\d+)?(<TCP(?:v6)?:)?/', $line, $m))
+                continue;
+            $counts['all']++;
+            if (!isset($m[4]))
+                continue;
+            $socket = "$m[1] $m[3]";
+            if (in_array($m[2], ['write', 'writev', 'sendto', 'sendmsg'], true))
+                $sent[$socket] = true;
+            elseif (in_array($m[2], ['read', 'readv', 'recvfrom', 'recvmsg'], true)) {
+                $counts['trips'] += isset($sent[$socket]) ? 1 : 0;
+                unset($sent[$socket]);
+            }
+        }
+        return $counts;
+    }
+
+    /* Counts the syncs of the store's log in a trace, excluding those caused by SQLite checkpoints. */
+    protected function syncs(string $file): int
+    {
+        $count = 0;
+        foreach (new SplFileObject($file) as $line)
+            $count += match (preg_match('~^\d+ +f(?:data)?sync\(\d+<[^>]*?(-wal|pg_wal/[0-9A-F]+|ib_logfile\d+|\.db)>~', $line, $m) ? $m[1] : '') {
+                '' => 0,
+                '.db' => -2, /* a checkpoint also syncs the log twice */
+                default => 1,
+            };
+        return $count;
+    }
+}
