@@ -7,7 +7,6 @@
 
 #include <string.h>
 
-#include "core/config/conf_table.h"
 #include "core/job/failure_hook.h"
 #include "core/job/job_error.h"
 #include "core/job/retry.h"
@@ -38,7 +37,7 @@ int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_
         .action = JOBQ_CONTROL_PAUSE, .queue = jobq__slice(name, name ? n : 0), .ttl_ms = ttl_ms};
 
     jobq__error_clear();
-    if (ttl_ms < 0 || ttl_ms > (int64_t)JOBQ__TEN_YEARS_S * 1000)
+    if (ttl_ms < 0 || ttl_ms > JOBQ__TEN_YEARS_MS)
         return jobq__error_set_subject(JOBQ_EINVAL, "ttl", 3,
                                        "ttl must be 0 (until resumed) to 315619200 seconds, got "
                                        "%lld ms",

@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "core/admin/list.h"
-#include "core/config/conf_table.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -137,7 +136,7 @@ int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout
     jobq__error_clear();
     if (!queue || !info_out)
         return jobq__error_set(JOBQ_EINVAL, "queue and info_out must not be NULL");
-    if (timeout_ms < 0 || timeout_ms > (int64_t)JOBQ__TEN_YEARS_S * 1000)
+    if (timeout_ms < 0 || timeout_ms > JOBQ__TEN_YEARS_MS)
         return jobq__error_set_subject(JOBQ_EINVAL, "timeout", 7,
                                        "timeout must be 0 to 315619200 seconds, got %lld ms",
                                        (long long)timeout_ms);

@@ -278,7 +278,7 @@ static int check_due(const jobq_conf *o)
     if (jobq__conf_is_set(o, at_ms) && jobq__conf_is_set(o, delay_ms))
         return jobq__error_set_subject(JOBQ_EINVAL, "at", 2,
                                        "options \"at\" and \"delay\" cannot both be set");
-    if (o->s.at_ms > 0 && o->s.at_ms - jobq__clock_wall_ms() > (int64_t)JOBQ__TEN_YEARS_S * 1000)
+    if (o->s.at_ms > 0 && o->s.at_ms - jobq__clock_wall_ms() > JOBQ__TEN_YEARS_MS)
         return jobq__error_set_subject(JOBQ_EINVAL, "at", 2,
                                        "option \"at\" must be within ten years from now");
     return 0;

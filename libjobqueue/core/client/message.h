@@ -5,7 +5,6 @@
 #ifndef JOBQ_CORE_CLIENT_MESSAGE_H
 #define JOBQ_CORE_CLIENT_MESSAGE_H
 
-#include "core/config/conf_table.h"
 #include "core/job/id.h"
 #include "core/queue.h"
 #include "payload/envelope.h"

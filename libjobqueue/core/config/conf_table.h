@@ -58,7 +58,4 @@ int jobq__option_copy(const jobq__option *o, jobq__settings *to, jobq__arena *te
 /* Restores the default value. No arena is needed because defaults contain no strings. */
 void jobq__option_restore(const jobq__option *o, jobq__settings *s, const jobq__settings *defaults);
 
-/* The maximum of any duration: ten years, including three leap days. */
-#define JOBQ__TEN_YEARS_S 315619200
-
 #endif

@@ -9,6 +9,10 @@
 
 #include "util/buf.h"
 
+/* The maximum of any duration: ten years, including three leap days. */
+#define JOBQ__TEN_YEARS_S 315619200
+#define JOBQ__TEN_YEARS_MS ((int64_t)JOBQ__TEN_YEARS_S * 1000)
+
 enum { JOBQ__BACKOFF_MAX = 16 };
 
 /* Retry delays: either a list, or a base that doubles after each failure up to a cap. */

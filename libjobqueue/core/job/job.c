@@ -7,7 +7,6 @@
 
 #include <string.h>
 
-#include "core/config/conf_table.h"
 #include "core/job/failure_hook.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -248,7 +247,7 @@ static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t 
     if ((unsigned)outcome >= JOBQ_OUTCOMES)
         return jobq__error_set(JOBQ_EINVAL, "outcome must be one of JOBQ_OUTCOME_*, got %d",
                                (int)outcome);
-    if (delay_ms < -1 || delay_ms > (int64_t)JOBQ__TEN_YEARS_S * 1000)
+    if (delay_ms < -1 || delay_ms > JOBQ__TEN_YEARS_MS)
         return jobq__error_set(JOBQ_EINVAL, "delay must be 0 to 315619200 seconds, got %lld ms",
                                (long long)delay_ms);
     return 0;

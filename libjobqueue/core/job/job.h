@@ -55,13 +55,13 @@ struct jobq_job {
     uint8_t priority;
     jobq__policy policy;
     bool has_resolved_options; /* the worker's resolved_conf belongs to this job */
-    int64_t delivered_at_ms;       /* delivery time on the store's clock */
-    int64_t delivered_mono_ms;     /* delivery time on the monotonic clock */
+    int64_t delivered_at_ms;   /* delivery time on the store's clock */
+    int64_t delivered_mono_ms; /* delivery time on the monotonic clock */
     int64_t started_mono_ms;   /* when the handler started, or 0 */
     uint32_t concurrency_slot; /* concurrency slot within a child */
-    jobq__job_error job_error;     /* set by jobq_job_set_error; uses the arena below */
+    jobq__job_error job_error; /* set by jobq_job_set_error; uses the arena below */
     jobq__arena job_error_arena;
-    /* Progress and result (job_ops.c). */
+    /* Progress and result (handler_ops.c). */
     bool has_progress_or_result, has_percent, has_note, has_result, has_result_error;
     double percent;
     int result_format;
@@ -70,7 +70,7 @@ struct jobq_job {
     char fingerprint[65];   /* computed on first use */
     bool cooperative;       /* see jobq_job_set_cooperative */
     bool settled;           /* the attempt has ended with the outcome below */
-    bool lease_lost;           /* the store rejected the settlement because the lease was lost */
+    bool lease_lost;        /* the store rejected the settlement because the lease was lost */
     jobq_outcome outcome;
 };
 

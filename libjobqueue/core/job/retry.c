@@ -1,50 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * The retry policy: effective options, limits, retention, backoff, and one decision function for
- * each outcome.
+ * The retry policy: effective options, limits, retention, and one decision function for each
+ * outcome. The delay before a retry is computed in backoff.c.
  */
 #include "core/job/retry.h"
 
 #include <string.h>
 
-#include "core/config/conf_table.h"
+#include "core/job/backoff.h"
 
-enum {
-    SNOOZE_INITIAL_MS = 10000,
-    SNOOZE_MAX_MS = 60000,
-    SNOOZE_HANDOVER_MS = 1000,
-    TRACKED_MIN_MS = 3600000
-};
-static const int64_t max_delay_ms = (int64_t)JOBQ__TEN_YEARS_S * 1000;
-
-/* ---- names ----------------------------------------------------------------------------------- */
-
-#define ROW(value, name, word) [value] = (word),
-static const char *const reasons[] = {[0] = "", JOBQ__REASON_LIST(ROW)};
-#undef ROW
-enum { REASONS = sizeof(reasons) / sizeof(reasons[0]) };
-
-const char *jobq__reason_name(int reason)
-{
-    return reason > 0 && reason < REASONS ? reasons[reason] : "";
-}
-
-int jobq__reason_parse(const char *word)
-{
-    for (int i = 1; i < REASONS; i++)
-        if (strcmp(reasons[i], word) == 0)
-            return i;
-    return 0;
-}
-
-#define ROW(name, word) [name] = (word),
-static const char *const outcome_names[JOBQ_OUTCOMES] = {JOBQ_OUTCOME_LIST(ROW)};
-#undef ROW
-
-const char *jobq_outcome_name(jobq_outcome outcome)
-{
-    return (unsigned)outcome < JOBQ_OUTCOMES ? outcome_names[outcome] : "unknown";
-}
+enum { SNOOZE_HANDOVER_MS = 1000, TRACKED_MIN_MS = 3600000 };
+/* The delays of a job for which no worker has a handler: 10 s, doubling up to one minute. */
+static const jobq__backoff snooze_backoff = {.exponential = true, .list_ms = {10000, 60000}};
 
 bool jobq__outcome_was_started(jobq_outcome outcome)
 {
@@ -59,14 +26,6 @@ bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *sett
     if (outcome == JOBQ_OUTCOME_UNKNOWN_NAME || outcome == JOBQ_OUTCOME_UNSUPPORTED_VERSION)
         return settlement->op == JOBQ_OP_DEAD;
     return outcome != JOBQ_OUTCOME_UNSTARTED;
-}
-
-const char *jobq_outcome_display_name(jobq_outcome outcome)
-{
-    const bool final = outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER ||
-                       outcome == JOBQ_OUTCOME_NOT_RETRYABLE || outcome == JOBQ_OUTCOME_UNDECODABLE;
-
-    return jobq_outcome_name(final ? JOBQ_OUTCOME_FAILED : outcome);
 }
 
 /* ---- effective options ----------------------------------------------------------------------- */
@@ -183,16 +142,16 @@ static int reached_limit(const jobq__policy *policy, const jobq_counters *c, job
                          int64_t now_ms)
 {
     bool tries = reached(policy->tries, c->failures + c->crashes),
-         late = is_past(policy->retry_until_at_ms, now_ms);
+         past_deadline = is_past(policy->retry_until_at_ms, now_ms);
 
-    if (!tries && !late && !reached(policy->max_crashes, c->crashes) &&
+    if (!tries && !past_deadline && !reached(policy->max_crashes, c->crashes) &&
         !reached(policy->max_exceptions, c->exceptions))
         return JOBQ__REASON_NONE;
     if (last == JOBQ_OUTCOME_CRASHED || last == JOBQ_OUTCOME_LEASE_LOST)
         return JOBQ__REASON_CRASHED;
     if (last == JOBQ_OUTCOME_TIMED_OUT)
         return JOBQ__REASON_TIMED_OUT;
-    return late ? JOBQ__REASON_DEADLINE_PASSED : JOBQ__REASON_ATTEMPTS_EXHAUSTED;
+    return past_deadline ? JOBQ__REASON_DEADLINE_PASSED : JOBQ__REASON_ATTEMPTS_EXHAUSTED;
 }
 
 int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
@@ -237,8 +196,8 @@ static void set_dead(const jobq__policy *policy, int reason, jobq__disposition *
     out->keep_tombstone = false;
     out->keep_ms = policy->dead_retention_ms;
     if (out->keep_ms > 0)
-        out->keep_ms = max_ms(
-            out->keep_ms, max_ms(policy->dedup_ms, policy->tracked ? policy->keep_done_ms : 0));
+        out->keep_ms = max_ms(out->keep_ms,
+                              max_ms(policy->dedup_ms, policy->tracked ? policy->keep_done_ms : 0));
 }
 
 int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms)
@@ -251,11 +210,11 @@ int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_r
     return disposition.keep_ms;
 }
 
-void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int how,
+void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
                         int reason, jobq__disposition *out)
 {
     *out = (jobq__disposition){.counters = *counters};
-    if (how != JOBQ__START_DROP) {
+    if (start != JOBQ__START_DROP) {
         set_dead(policy, reason, out);
         return;
     }
@@ -278,41 +237,13 @@ bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counte
            reached(policy->max_crashes, counters->crashes + 1);
 }
 
-/* ---- backoff --------------------------------------------------------------------------------- */
-
-static int64_t exponential_delay(int64_t base_ms, int64_t cap_ms, int64_t times)
-{
-    for (; times > 0 && base_ms < cap_ms; times--)
-        base_ms = base_ms > cap_ms / 2 ? cap_ms : base_ms * 2;
-    return base_ms < cap_ms ? base_ms : cap_ms;
-}
-
-int64_t jobq__backoff_ms(const jobq__backoff *backoff, int64_t k)
-{
-    if (k < 1)
-        k = 1;
-    if (backoff->exponential)
-        return exponential_delay(backoff->list_ms[0], backoff->list_ms[1], k - 1);
-    if (backoff->count == 0)
-        return 0;
-    return backoff->list_ms[k < backoff->count ? k - 1 : backoff->count - 1];
-}
-
-static int64_t backoff_with_jitter(const jobq__policy *policy, int64_t k, double unit)
-{
-    int64_t ms = jobq__backoff_ms(&policy->backoff, k);
-
-    ms += (int64_t)((double)ms * policy->jitter * unit);
-    return ms < max_delay_ms ? ms : max_delay_ms;
-}
-
 /* ---- decisions by outcome -------------------------------------------------------------------- */
 
 typedef struct {
     const jobq__policy *policy;
     const jobq__attempt_end *end;
     int64_t now_ms;
-    double unit;
+    double random;
     jobq__disposition *out; /* its counters start as a copy of the job's */
 } decision;
 
@@ -324,10 +255,12 @@ static void bury(decision *d, int reason)
 static void schedule_retry(decision *d, int64_t delay_ms)
 {
     d->out->op = JOBQ_OP_RETRY;
-    d->out->delay_ms = delay_ms < 0 ? 0 : delay_ms < max_delay_ms ? delay_ms : max_delay_ms;
+    d->out->delay_ms = delay_ms < 0                    ? 0
+                       : delay_ms < JOBQ__TEN_YEARS_MS ? delay_ms
+                                                       : JOBQ__TEN_YEARS_MS;
 }
 
-/* Resets the counts of consecutive lease stalls and snoozes. */
+/* Resets the counts of consecutive stalls and snoozes. */
 static void reset_streaks(decision *d)
 {
     d->out->counters.stalls = 0;
@@ -335,7 +268,7 @@ static void reset_streaks(decision *d)
     d->out->counters.snoozed_since_ms = 0;
 }
 
-static void retry_or_bury(decision *d, int64_t k)
+static void retry_or_bury(decision *d, int64_t failures)
 {
     int reason = reached_limit(d->policy, &d->out->counters, d->end->outcome, d->now_ms);
 
@@ -344,7 +277,8 @@ static void retry_or_bury(decision *d, int64_t k)
     else if (d->end->delay_ms >= 0)
         schedule_retry(d, d->end->delay_ms);
     else
-        schedule_retry(d, backoff_with_jitter(d->policy, k, d->unit));
+        schedule_retry(d, jobq__backoff_add_jitter(jobq__backoff_ms(&d->policy->backoff, failures),
+                                                   d->policy->jitter, d->random));
 }
 
 static void decide_done(decision *d)
@@ -382,7 +316,7 @@ static void decide_crash(decision *d)
 
 /* A lost lease is retried immediately without charging an attempt, until consecutive stalls add up
  * to a crash. */
-static void decide_loss(decision *d)
+static void decide_stall(decision *d)
 {
     d->out->counters.stalls++;
     if (d->out->counters.stalls >= JOBQ__STALLS_PER_CRASH)
@@ -421,28 +355,29 @@ static void decide_final(decision *d)
     bury(d, reason[d->end->outcome]);
 }
 
-/* Snoozes a job that this worker has no handler for, until the timeout for unknown jobs expires. A
+/* Snoozes a job that this worker has no handler for, until unknown_handler_timeout expires. A
  * positive snoozed_since_ms is the start of that timeout. While another live worker has the handler,
  * the timeout is suspended and the field stores the negated elapsed time. */
 static void decide_unknown(decision *d)
 {
     jobq_counters *c = &d->out->counters;
     int64_t since = c->snoozed_since_ms, elapsed = since == 0  ? 0
-                                                  : since < 0 ? -since
-                                                              : d->now_ms - since;
+                                                   : since < 0 ? -since
+                                                               : d->now_ms - since;
 
     if (d->end->handler_exists_elsewhere) {
         c->snoozed_since_ms = elapsed > 0 ? -elapsed : -1;
         schedule_retry(d, SNOOZE_HANDOVER_MS);
         return;
     }
-    if (d->policy->unknown_handler_timeout_ms >= 0 && elapsed >= d->policy->unknown_handler_timeout_ms) {
+    if (d->policy->unknown_handler_timeout_ms >= 0 &&
+        elapsed >= d->policy->unknown_handler_timeout_ms) {
         bury(d, d->end->outcome == JOBQ_OUTCOME_UNKNOWN_NAME ? JOBQ__REASON_UNKNOWN_NAME
-                                                          : JOBQ__REASON_UNSUPPORTED_VERSION);
+                                                             : JOBQ__REASON_UNSUPPORTED_VERSION);
         return;
     }
     c->snoozed_since_ms = d->now_ms - elapsed;
-    schedule_retry(d, exponential_delay(SNOOZE_INITIAL_MS, SNOOZE_MAX_MS, c->snoozes));
+    schedule_retry(d, jobq__backoff_ms(&snooze_backoff, c->snoozes + 1));
     c->snoozes++;
 }
 
@@ -452,7 +387,7 @@ static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {
     [JOBQ_OUTCOME_EXITED] = decide_failure,
     [JOBQ_OUTCOME_TIMED_OUT] = decide_timeout,
     [JOBQ_OUTCOME_CRASHED] = decide_crash,
-    [JOBQ_OUTCOME_LEASE_LOST] = decide_loss,
+    [JOBQ_OUTCOME_LEASE_LOST] = decide_stall,
     [JOBQ_OUTCOME_RELEASED] = decide_release,
     [JOBQ_OUTCOME_CLEANUP_FAILED] = decide_exception,
     [JOBQ_OUTCOME_STOPPED] = decide_requeue,
@@ -465,11 +400,11 @@ static void (*const deciders[JOBQ_OUTCOMES])(decision *d) = {
 };
 
 void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counters,
-                        const jobq__attempt_end *end, int64_t now_ms, double unit,
+                        const jobq__attempt_end *end, int64_t now_ms, double random,
                         jobq__disposition *out)
 {
     /* cppcheck-suppress ctuuninitvar ; written, not read */
-    decision d = {policy, end, now_ms, unit, out};
+    decision d = {policy, end, now_ms, random, out};
 
     *out = (jobq__disposition){.counters = *counters};
     if ((unsigned)end->outcome < JOBQ_OUTCOMES)

@@ -27,10 +27,10 @@
     X(10, NOT_RETRYABLE, "not_retryable")            \
     X(11, CANCELLED, "cancelled")                    \
     X(12, RELEASED_TOO_OFTEN, "released_too_often")
-#define JOBQ__REASON_ENUM(value, name, word) JOBQ__REASON_##name = (value),
+#define JOBQ__REASON_ENUM(value, constant, name) JOBQ__REASON_##constant = (value),
 enum { JOBQ__REASON_NONE = 0, JOBQ__REASON_LIST(JOBQ__REASON_ENUM) };
 const char *jobq__reason_name(int reason); /* "" for none */
-int jobq__reason_parse(const char *word);  /* 0 for an unknown name */
+int jobq__reason_parse(const char *name);  /* 0 for an unknown name */
 
 /* A job's effective options. Push options override handler options, which override worker options.
  * The struct is kept in shared memory, so it must not contain pointers. */
@@ -74,9 +74,9 @@ enum { JOBQ__START_RUN, JOBQ__START_DEAD, JOBQ__START_DROP };
  * is RUN, sets *reason_out. */
 int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                           int *reason_out);
-/* Builds the disposition of a job that will not be started. Unless `how` is JOBQ__START_DROP, the
+/* Builds the disposition of a job that will not be started. Unless `start` is JOBQ__START_DROP, the
  * job becomes dead with `reason`. A dropped job is retained only if it is tracked or idempotent. */
-void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int how,
+void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counters, int start,
                         int reason, jobq__disposition *out);
 /* Returns the retention of a job that is cancelled while waiting, when no worker options apply. */
 int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms);
@@ -92,7 +92,8 @@ bool jobq__outcome_was_started(jobq_outcome outcome);
 /* Whether a delivery with this outcome and settlement adds an entry to the job's history. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);
 
-/* This many consecutive lease stalls count as one crash. */
+/* A stall is a delivery that ended because the worker's lease expired. It is not charged as an
+ * attempt, but this many consecutive stalls count as one crash. */
 enum { JOBQ__STALLS_PER_CRASH = 10 };
 
 /* The input to the retry decision. */
@@ -103,12 +104,10 @@ typedef struct {
     bool handler_exists_elsewhere; /* another live worker of the queue has the missing handler */
 } jobq__attempt_end;
 
-/* Decides what happens to a job after an attempt. `now_ms` is on the store's clock. `unit` is a
+/* Decides what happens to a job after an attempt. `now_ms` is on the store's clock. `random` is a
  * random number in [0, 1) for the jitter. */
 void jobq__retry_decide(const jobq__policy *policy, const jobq_counters *counters,
-                        const jobq__attempt_end *end, int64_t now_ms, double unit,
+                        const jobq__attempt_end *end, int64_t now_ms, double random,
                         jobq__disposition *out);
-/* Returns the delay after the k-th failure (k >= 1), without jitter. */
-int64_t jobq__backoff_ms(const jobq__backoff *backoff, int64_t k);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "core/job/backoff.h"
 #include "harness/harness.h"
 
 enum { NOW = 1000000 };

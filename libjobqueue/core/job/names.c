@@ -1,0 +1,70 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The names of job states, of the reasons why a job is dead, and of the outcomes of an attempt.
+ */
+#include <jobqueue/inspect.h>
+
+#include <string.h>
+
+#include "core/job/retry.h"
+#include "util/error.h"
+
+static const char *const state_names[JOBQ_STATES] = {[JOBQ_READY] = "ready",
+                                                     [JOBQ_DELAYED] = "delayed",
+                                                     [JOBQ_RESERVED] = "reserved",
+                                                     [JOBQ_DONE] = "done",
+                                                     [JOBQ_DEAD] = "dead"};
+
+const char *jobq_state_name(jobq_state state)
+{
+    return (unsigned)state < JOBQ_STATES ? state_names[state] : "unknown";
+}
+
+int jobq_state_parse(const char *name, jobq_state *state_out)
+{
+    jobq__error_clear();
+    for (int i = 0; name && i < JOBQ_STATES; i++) {
+        if (strcmp(state_names[i], name) == 0) {
+            *state_out = (jobq_state)i;
+            return 0;
+        }
+    }
+    return jobq__error_set_subject(
+        JOBQ_EINVAL, "state", 5,
+        "state must be ready, delayed, reserved, done or dead, got \"%.64s\"", name ? name : "");
+}
+
+#define ROW(value, constant, name) [value] = (name),
+static const char *const reasons[] = {[0] = "", JOBQ__REASON_LIST(ROW)};
+#undef ROW
+enum { REASONS = sizeof(reasons) / sizeof(reasons[0]) };
+
+const char *jobq__reason_name(int reason)
+{
+    return reason > 0 && reason < REASONS ? reasons[reason] : "";
+}
+
+int jobq__reason_parse(const char *name)
+{
+    for (int i = 1; i < REASONS; i++)
+        if (strcmp(reasons[i], name) == 0)
+            return i;
+    return 0;
+}
+
+#define ROW(constant, name) [constant] = (name),
+static const char *const outcome_names[JOBQ_OUTCOMES] = {JOBQ_OUTCOME_LIST(ROW)};
+#undef ROW
+
+const char *jobq_outcome_name(jobq_outcome outcome)
+{
+    return (unsigned)outcome < JOBQ_OUTCOMES ? outcome_names[outcome] : "unknown";
+}
+
+const char *jobq_outcome_display_name(jobq_outcome outcome)
+{
+    const bool final = outcome == JOBQ_OUTCOME_FAILED_BY_HANDLER ||
+                       outcome == JOBQ_OUTCOME_NOT_RETRYABLE || outcome == JOBQ_OUTCOME_UNDECODABLE;
+
+    return jobq_outcome_name(final ? JOBQ_OUTCOME_FAILED : outcome);
+}
