@@ -42,6 +42,12 @@ jobq_slice jobq_batch_copy(jobq_batch *batch, const void *p, size_t n)
     return jobq__slice(jobq__arena_copy(&batch->arena, p, n), n);
 }
 
+bool jobq__batch_copy_slice(jobq_batch *batch, jobq_slice *to, jobq_slice from)
+{
+    *to = from.p ? jobq_batch_copy(batch, from.p, from.n) : (jobq_slice){0};
+    return to->p || !from.p;
+}
+
 void *jobq_batch_alloc(jobq_batch *batch, size_t n)
 {
     return jobq__arena_alloc(&batch->arena, n);

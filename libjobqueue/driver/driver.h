@@ -21,6 +21,8 @@ struct jobq_batch {
 };
 void jobq__batch_reset(jobq_batch *batch); /* empties the batch but keeps its memory */
 void jobq__batch_free(jobq_batch *batch);
+/* Like jobq_batch_copy, but an absent slice stays absent. Returns false if out of memory. */
+bool jobq__batch_copy_slice(jobq_batch *batch, jobq_slice *to, jobq_slice from);
 
 typedef struct jobq__store jobq__store;
 

@@ -139,7 +139,7 @@ const jobq_driver *jobq__driver_find(const char *scheme, size_t n)
 }
 
 /* Checks that no required operation is NULL. They are the consecutive fields from `open` to
- * `now`. */
+ * `now`, and those that the driver's features imply. */
 static bool has_functions(const jobq_driver *d)
 {
     static const char none[sizeof(d->now)];
@@ -148,7 +148,8 @@ static bool has_functions(const jobq_driver *d)
     for (const char *p = (const char *)&d->open; p < end; p += sizeof(d->now))
         if (memcmp(p, none, sizeof(d->now)) == 0)
             return false;
-    return true;
+    return (d->execute_fenced || !(d->features & JOBQ_FEATURE_USER_STATEMENT)) &&
+           (d->tx_statement || !(d->features & JOBQ_FEATURE_TX_STATEMENT));
 }
 
 int jobq__driver_check(const jobq_driver *driver)

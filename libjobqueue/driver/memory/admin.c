@@ -6,7 +6,6 @@
 
 #include "driver/cursor.h"
 #include "driver/memory/memory.h"
-#include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 
@@ -20,14 +19,6 @@ static uint8_t reported_state(const mem_job *job, int64_t now_ms)
     return job->state;
 }
 
-static bool copy_slice(jobq_batch *out, jobq_slice *to, jobq_slice from)
-{
-    if (!from.p)
-        return true;
-    *to = jobq_batch_copy(out, from.p, from.n);
-    return to->p != NULL;
-}
-
 static bool copy_history(const mem_job *job, jobq_batch *out, jobq_record *r)
 {
     if (job->history_count == 0)
@@ -36,49 +27,30 @@ static bool copy_history(const mem_job *job, jobq_batch *out, jobq_record *r)
     if (!r->history)
         return false;
     for (size_t i = 0; i < job->history_count; i++)
-        if (!copy_slice(out, &r->history[i], job->history[i]))
+        if (!jobq__batch_copy_slice(out, &r->history[i], job->history[i]))
             return false;
     r->history_count = job->history_count;
     return true;
 }
 
-static bool copy_slices(const mem_job *job, jobq_batch *out, jobq_record *r, bool keys_only)
-{
-    if (!copy_slice(out, &r->id, job->id) || !copy_slice(out, &r->queue, job->queue) ||
-        !copy_slice(out, &r->name, job->name) || !copy_slice(out, &r->unique, job->unique))
-        return false;
-    if (keys_only)
-        return true;
-    return copy_slice(out, &r->header, job->header) && copy_slice(out, &r->body, job->body) &&
-           copy_slice(out, &r->error, job->error) && copy_slice(out, &r->stored_result, job->outcome) &&
-           copy_history(job, out, r);
-}
-
 static int copy_job(const mem_job *job, jobq_batch *out, bool keys_only, int64_t now_ms)
 {
-    jobq_record *r = jobq_batch_add(out);
+    jobq_record *r = jobq__memory_add_record(job, out, keys_only);
 
-    if (!r || !copy_slices(job, out, r, keys_only))
+    if (!r)
         return jobq__error_nomem();
-    r->counters = job->counters;
-    r->fence = job->fence;
-    r->enqueued_at_ms = job->enqueued_at_ms;
-    r->deadline_base_ms = job->deadline_base_ms;
-    r->available_at_ms = job->available_at_ms;
+    if (!keys_only && !(jobq__batch_copy_slice(out, &r->error, job->error) &&
+                        jobq__batch_copy_slice(out, &r->stored_result, job->stored_result) &&
+                        copy_history(job, out, r)))
+        return jobq__error_nomem();
     r->died_at_ms = job->died_at_ms;
     r->keep_until_ms = job->state >= MEM_DONE ? job->keep_until_ms : 0;
-    r->version = job->version;
-    r->priority = job->priority;
     r->reason = job->reason;
-    r->was_rescued = job->was_rescued;
-    r->cancel = job->cancel;
     r->state = reported_state(job, now_ms);
-    if (r->state == MEM_RESERVED) {
-        r->reserved_until_ms = job->worker->lease_expires_at_boot_ms + now_ms - jobq__clock_boot_ms();
-        if (!copy_slice(out, &r->reserved_by, job->worker->id))
-            return jobq__error_nomem();
-    }
-    return 0;
+    if (r->state != MEM_RESERVED)
+        return 0;
+    r->reserved_until_ms = job->worker->lease_expires_at_boot_ms + now_ms - jobq__clock_boot_ms();
+    return jobq__batch_copy_slice(out, &r->reserved_by, job->worker->id) ? 0 : jobq__error_nomem();
 }
 
 int jobq__memory_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out)
@@ -98,7 +70,7 @@ static void get_sort_key(const mem_job *job, uint8_t state, int64_t part[3])
     part[0] = part[1] = 0;
     part[2] = job->seq;
     if (state == MEM_READY)
-        part[0] = 9 - job->priority;
+        part[0] = JOBQ__TOP_PRIORITY - job->priority;
     if (state == MEM_READY || state == MEM_DELAYED)
         part[1] = job->available_at_ms;
     if (state == MEM_DEAD) { /* newest first */
@@ -217,7 +189,7 @@ int jobq__memory_queues(void *handle, jobq_batch *out)
     while ((queue = next_queue(handle, queue)) != NULL) {
         jobq_record *r = jobq_batch_add(out);
 
-        if (!r || !copy_slice(out, &r->queue, queue->name))
+        if (!r || !jobq__batch_copy_slice(out, &r->queue, queue->name))
             return jobq__error_nomem();
     }
     return 0;
@@ -244,7 +216,8 @@ static int update_dead_job(mem_store *store, const jobq_update_dead_params *m, j
     if (m->action == JOBQ_UPDATE_DEAD_RETRY && job->keep_until_ms > 0 &&
         job->keep_until_ms <= jobq__clock_wall_ms())
         return JOBQ_ELIMIT;
-    if (m->action == JOBQ_UPDATE_DEAD_RETRY && jobq__memory_key_owner(store, job->queue, job->unique))
+    if (m->action == JOBQ_UPDATE_DEAD_RETRY &&
+        jobq__memory_key_owner(store, job->queue, job->unique))
         return JOBQ_EEXISTS;
     if (m->dry_run)
         return 0;

@@ -7,7 +7,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-/* ---- pauses and the generation --------------------------------------------------------------- */
+/* ---- pauses and restarts --------------------------------------------------------------------- */
 
 static bool is_pause_of(const mem_pause *pause, jobq_slice queue)
 {
@@ -52,7 +52,7 @@ static int add_pause(mem_store *store, const jobq_control *c)
         *link = pause;
     }
     (*link)->until_ms = c->ttl_ms > 0 ? jobq__clock_wall_ms() + c->ttl_ms : 0;
-    store->control++;
+    store->control_version++;
     return 0;
 }
 
@@ -62,7 +62,7 @@ static int end_pause(mem_store *store, const jobq_control *c)
 
     if (*link)
         drop_pause(link);
-    store->control++;
+    store->control_version++;
     return 0;
 }
 
@@ -77,11 +77,7 @@ static int copy_pauses(const mem_store *store, jobq_control *c)
         if (pause->until_ms > 0 && pause->until_ms <= c->now_ms)
             continue;
         copy = jobq_batch_alloc(c->out, sizeof(*copy));
-        if (!copy)
-            return jobq__error_nomem();
-        if (pause->queue.p)
-            copy->queue = jobq_batch_copy(c->out, pause->queue.p, pause->queue.n);
-        if (pause->queue.p && !copy->queue.p)
+        if (!copy || !jobq__batch_copy_slice(c->out, &copy->queue, pause->queue))
             return jobq__error_nomem();
         copy->until_ms = pause->until_ms;
         *link = copy;
@@ -100,12 +96,12 @@ int jobq__memory_control(void *handle, jobq_control *c)
     else if (c->action == JOBQ_CONTROL_RESUME)
         rc = end_pause(store, c);
     else if (c->action == JOBQ_CONTROL_RESTART)
-        store->generation = ++store->control;
+        store->generation = ++store->control_version;
     if (rc < 0)
         return rc;
     c->now_ms = jobq__clock_wall_ms();
     c->generation = store->generation;
-    c->control_version = store->control;
+    c->control_version = store->control_version;
     return copy_pauses(store, c);
 }
 
@@ -131,7 +127,6 @@ int jobq__memory_cancel(void *handle, jobq_cancel_params *c)
 {
     mem_store *store = handle;
     mem_job *job = jobq__memory_by_id(store, c->id);
-    int rc = 0;
 
     c->result = JOBQ_ENOTFOUND;
     if (!job || job->state > MEM_RESERVED)
@@ -139,13 +134,12 @@ int jobq__memory_cancel(void *handle, jobq_cancel_params *c)
     if (job->state == MEM_RESERVED) {
         if (job->cancel != JOBQ_CANCEL_HARD)
             job->cancel = c->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
-        store->control++;
+        store->control_version++;
         c->result = JOBQ_EEXISTS;
         return 0;
     }
-    rc = bury(store, job, c);
-    c->result = rc;
-    return rc;
+    c->result = bury(store, job, c);
+    return c->result;
 }
 
 int jobq__memory_clear(void *handle, jobq_clear_params *c)

@@ -1,44 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settling and reserving.
+ * The exchange: settles finished jobs and reserves new ones.
  */
-#include <string.h>
-
 #include "driver/memory/memory.h"
 #include "util/clock.h"
 #include "util/error.h"
 
 /* ---- settle ---------------------------------------------------------------------------------- */
-
-static bool replace_slice(jobq_slice *to, jobq_slice text)
-{
-    jobq_slice copy;
-
-    if (!text.p)
-        return true;
-    if (!jobq__memory_copy(&copy, text))
-        return false;
-    jobq__memory_drop(to);
-    *to = copy;
-    return true;
-}
-
-bool jobq__memory_add_history(mem_job *job, jobq_slice entry)
-{
-    jobq_slice copy;
-
-    if (!entry.p)
-        return true;
-    if (!jobq__memory_copy(&copy, entry))
-        return false;
-    if (job->history_count == JOBQ__HISTORY_MAX) {
-        jobq__memory_drop(&job->history[0]);
-        memmove(job->history, job->history + 1, (JOBQ__HISTORY_MAX - 1) * sizeof(job->history[0]));
-        job->history_count--;
-    }
-    job->history[job->history_count++] = copy;
-    return true;
-}
 
 bool jobq__memory_add_failure_hook(mem_store *store, const jobq_push *hook)
 {
@@ -102,7 +70,8 @@ static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlemen
     if (!job || job->state != MEM_RESERVED || job->worker != worker ||
         !jobq__token_equal(jobq__memory_token(job), s->token))
         return 0;
-    if (!replace_slice(&job->error, s->error) || !replace_slice(&job->outcome, s->stored_result) ||
+    if ((s->error.p && !jobq__memory_assign(&job->error, s->error)) ||
+        (s->stored_result.p && !jobq__memory_assign(&job->stored_result, s->stored_result)) ||
         !jobq__memory_add_history(job, s->history) ||
         !jobq__memory_add_failure_hook(store, s->failure_hook))
         return jobq__error_nomem();
@@ -146,34 +115,6 @@ static mem_job *find_next_job(const mem_store *store, jobq_slice queue, bool inc
     return best;
 }
 
-static bool copy_out(const mem_job *job, jobq_batch *out)
-{
-    jobq_record *r = jobq_batch_add(out);
-
-    if (!r)
-        return false;
-    r->id = jobq_batch_copy(out, job->id.p, job->id.n);
-    r->queue = jobq_batch_copy(out, job->queue.p, job->queue.n);
-    r->name = jobq_batch_copy(out, job->name.p, job->name.n);
-    r->body = jobq_batch_copy(out, job->body.p, job->body.n);
-    if (job->header.p)
-        r->header = jobq_batch_copy(out, job->header.p, job->header.n);
-    if (job->unique.p)
-        r->unique = jobq_batch_copy(out, job->unique.p, job->unique.n);
-    r->token = jobq__memory_token(job);
-    r->counters = job->counters;
-    r->fence = job->fence;
-    r->enqueued_at_ms = job->enqueued_at_ms;
-    r->deadline_base_ms = job->deadline_base_ms;
-    r->available_at_ms = job->available_at_ms;
-    r->version = job->version;
-    r->priority = job->priority;
-    r->state = MEM_RESERVED;
-    r->was_rescued = job->was_rescued;
-    r->cancel = job->cancel;
-    return r->id.p && r->queue.p && r->name.p && r->body.p;
-}
-
 /* Also creates or renews the worker's record if necessary. */
 static bool reserve_job(mem_store *store, mem_job *job, const jobq_exchange *x)
 {
@@ -186,7 +127,7 @@ static bool reserve_job(mem_store *store, mem_job *job, const jobq_exchange *x)
     job->fence++;
     job->counters.deliveries++;
     job->nonce = ++store->last_nonce;
-    return copy_out(job, x->out);
+    return jobq__memory_add_delivery(job, x->out, false);
 }
 
 static int reserve_from(mem_store *store, const jobq_exchange *x, jobq_slice queue, size_t *count,
@@ -249,7 +190,7 @@ int jobq__memory_exchange(void *handle, jobq_exchange *x)
     if (x->want > 0 && x->queue_count > 0)
         rc = reserve(store, x);
     x->now_ms = now_ms;
-    x->control_version = store->control;
+    x->control_version = store->control_version;
     x->next_due_ms = jobq__memory_next_due(store, true, jobq__memory_worker(store, x->worker));
     return rc;
 }

@@ -2,8 +2,6 @@
  *
  * Worker records and maintenance: promoting due jobs, rescuing jobs and purging expired ones.
  */
-#include <string.h>
-
 #include "driver/memory/memory.h"
 #include "util/alloc.h"
 #include "util/buf.h"
@@ -29,7 +27,7 @@ static void free_worker(mem_worker *worker)
     jobq__memory_drop(&worker->id);
     jobq__memory_drop(&worker->host);
     jobq__memory_drop(&worker->queues);
-    jobq__memory_drop(&worker->names);
+    jobq__memory_drop(&worker->handlers);
     jobq__free(worker->running);
     jobq__free(worker);
 }
@@ -53,7 +51,7 @@ static int64_t count_reserved(const mem_store *store, const mem_worker *worker)
     return n;
 }
 
-static mem_worker *make_worker(mem_store *store, jobq_slice id)
+static mem_worker *add_worker(mem_store *store, jobq_slice id)
 {
     mem_worker *worker = jobq__zalloc(sizeof(*worker)), **link = &store->workers;
 
@@ -75,7 +73,7 @@ mem_worker *jobq__memory_ensure_worker(mem_store *store, jobq_slice id, int64_t 
     if (worker && !jobq__memory_expired(worker))
         return worker;
     if (!worker)
-        worker = make_worker(store, id);
+        worker = add_worker(store, id);
     if (worker) {
         worker->lease_ms = lease_ms;
         worker->lease_expires_at_boot_ms = jobq__clock_boot_ms() + lease_ms;
@@ -83,18 +81,15 @@ mem_worker *jobq__memory_ensure_worker(mem_store *store, jobq_slice id, int64_t 
     return worker;
 }
 
-static bool describe(mem_worker *worker, const jobq_renewal *r)
+static bool update_description(mem_worker *worker, const jobq_renewal *r)
 {
     if (!r->host.p)
         return true;
-    jobq__memory_drop(&worker->host);
-    jobq__memory_drop(&worker->queues);
-    jobq__memory_drop(&worker->names);
     worker->pid = r->pid;
     worker->processes = r->processes;
-    return jobq__memory_copy(&worker->host, r->host) &&
-           jobq__memory_copy(&worker->queues, r->queues) &&
-           jobq__memory_copy(&worker->names, r->handlers);
+    return jobq__memory_assign(&worker->host, r->host) &&
+           jobq__memory_assign(&worker->queues, r->queues) &&
+           jobq__memory_assign(&worker->handlers, r->handlers);
 }
 
 bool jobq__memory_set_running(mem_worker *worker, const jobq_lease_token *running, size_t count)
@@ -117,8 +112,8 @@ int jobq__memory_renew(void *handle, jobq_renewal *r)
     bool rescued;
 
     if (!worker)
-        worker = make_worker(store, r->worker);
-    if (!worker || !describe(worker, r) ||
+        worker = add_worker(store, r->worker);
+    if (!worker || !update_description(worker, r) ||
         !jobq__memory_set_running(worker, r->running, r->running_count))
         return jobq__error_nomem();
     rescued = worker->rescued;
@@ -127,7 +122,7 @@ int jobq__memory_renew(void *handle, jobq_renewal *r)
     worker->lease_expires_at_boot_ms = jobq__clock_boot_ms() + r->lease_ms;
     r->now_ms = jobq__clock_wall_ms();
     r->reserved = count_reserved(store, worker);
-    r->control_version = store->control;
+    r->control_version = store->control_version;
     if (rescued)
         return jobq__error_lease_expired("memory", r->worker);
     return 0;
@@ -148,30 +143,11 @@ int jobq__memory_list_reserved(void *handle, jobq_slice id, jobq_batch *out)
     mem_store *store = handle;
     const mem_worker *worker = jobq__memory_worker(store, id);
 
-    for (const mem_job *job = store->first; job && worker; job = job->next) {
-        jobq_record *r;
-
-        if (job->state != MEM_RESERVED || job->worker != worker)
-            continue;
-        r = jobq_batch_add(out);
-        if (!r)
+    for (const mem_job *job = store->first; job && worker; job = job->next)
+        if (job->state == MEM_RESERVED && job->worker == worker &&
+            !jobq__memory_add_delivery(job, out, true))
             return jobq__error_nomem();
-        r->id = jobq_batch_copy(out, job->id.p, job->id.n);
-        r->queue = jobq_batch_copy(out, job->queue.p, job->queue.n);
-        r->token = jobq__memory_token(job);
-        r->fence = job->fence;
-        r->state = MEM_RESERVED;
-        r->cancel = job->cancel;
-        if (!r->id.p || !r->queue.p)
-            return jobq__error_nomem();
-    }
     return 0;
-}
-
-static void copy_slice(jobq_batch *out, jobq_slice *to, jobq_slice from)
-{
-    if (from.p)
-        *to = jobq_batch_copy(out, from.p, from.n);
 }
 
 int jobq__memory_workers(void *handle, jobq_batch *out)
@@ -187,10 +163,10 @@ int jobq__memory_workers(void *handle, jobq_batch *out)
         r = jobq_batch_add_worker(out);
         if (!r)
             return jobq__error_nomem();
-        copy_slice(out, &r->id, worker->id);
-        copy_slice(out, &r->host, worker->host);
-        copy_slice(out, &r->queues, worker->queues);
-        copy_slice(out, &r->handlers, worker->names);
+        jobq__batch_copy_slice(out, &r->id, worker->id);
+        jobq__batch_copy_slice(out, &r->host, worker->host);
+        jobq__batch_copy_slice(out, &r->queues, worker->queues);
+        jobq__batch_copy_slice(out, &r->handlers, worker->handlers);
         r->pid = worker->pid;
         r->processes = worker->processes;
         r->started_at_ms = worker->started_at_ms;
@@ -239,13 +215,14 @@ static void add_crash_entry(mem_job *job, const jobq_maintenance *m)
     jobq__buf_free(&entry);
 }
 
-/* A job in the running list is charged a crash, and any other job a loss. `stalls_per_crash` consecutive
+/* A job in the running list is charged a crash, and any other job a stall. `stalls_per_crash` consecutive
  * stalls also count as a crash. */
 static void rescue_job(mem_job *job, const jobq_maintenance *m)
 {
     mem_worker *worker = job->worker;
 
-    if (was_running(worker, job) || (m->stalls_per_crash > 0 && job->counters.stalls + 1 >= m->stalls_per_crash)) {
+    if (was_running(worker, job) ||
+        (m->stalls_per_crash > 0 && job->counters.stalls + 1 >= m->stalls_per_crash)) {
         job->counters.crashes++;
         job->counters.stalls = 0;
         add_crash_entry(job, m);
@@ -286,6 +263,28 @@ static void purge_expired(mem_store *store, jobq_maintenance *m)
             m->handled++;
         }
     }
+}
+
+static void keep_earliest(int64_t *due, int64_t candidate)
+{
+    if (*due == 0 || candidate < *due)
+        *due = candidate;
+}
+
+int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *except)
+{
+    int64_t due = 0, wall_minus_boot = jobq__clock_wall_ms() - jobq__clock_boot_ms();
+
+    for (const mem_job *job = store->first; job; job = job->next) {
+        if (job->state == MEM_DELAYED && !job->successor)
+            keep_earliest(&due, job->available_at_ms);
+        if (job->state >= MEM_DONE && job->keep_until_ms > 0)
+            keep_earliest(&due, job->keep_until_ms);
+    }
+    for (const mem_worker *worker = store->workers; worker && with_workers; worker = worker->next)
+        if (worker != except && !worker->rescued)
+            keep_earliest(&due, worker->lease_expires_at_boot_ms + wall_minus_boot);
+    return due;
 }
 
 int jobq__memory_maintain(void *handle, jobq_maintenance *m)

@@ -13,10 +13,10 @@ enum { MEM_BUCKETS = 4096 };
 
 typedef struct mem_worker {
     struct mem_worker *next;
-    jobq_slice id, host, queues, names;
+    jobq_slice id, host, queues, handlers;
     int64_t pid, processes, started_at_ms, lease_ms;
     int64_t lease_expires_at_boot_ms; /* on the boot clock, so wall-clock jumps do not affect it */
-    bool rescued;                /* the lease expired and jobs were rescued */
+    bool rescued;                     /* the lease expired and jobs were rescued */
     jobq_lease_token *running;
     size_t running_count;
 } mem_worker;
@@ -25,7 +25,7 @@ typedef struct mem_job {
     struct mem_job *next, *prev; /* in push order */
     struct mem_job *same_bucket;
     int64_t seq;
-    jobq_slice id, queue, name, header, body, unique, error, outcome;
+    jobq_slice id, queue, name, header, body, unique, error, stored_result;
     jobq_slice history[JOBQ__HISTORY_MAX];
     size_t history_count;
     jobq_counters counters;
@@ -68,16 +68,19 @@ typedef struct {
     mem_minute *minutes;
     int64_t last_seq;
     uint64_t last_nonce;
-    int64_t generation, control;
+    int64_t generation, control_version;
 } mem_store;
 
 extern const jobq_driver jobq__memory_driver;
 
-/* connect.c */
-bool jobq__memory_copy(jobq_slice *to, jobq_slice from); /* false: no memory; absent stays absent */
+/* copy.c. These functions return false or NULL if out of memory. An absent slice stays absent. */
+bool jobq__memory_copy(jobq_slice *to, jobq_slice from);
+bool jobq__memory_assign(jobq_slice *to, jobq_slice from); /* also frees the old value */
 void jobq__memory_drop(jobq_slice *s);
-bool jobq__memory_add_history(mem_job *job, jobq_slice entry); /* false: no memory */
-int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *except);
+bool jobq__memory_add_history(mem_job *job, jobq_slice entry);
+/* Append a job to the batch. A delivery also has the lease token. */
+jobq_record *jobq__memory_add_record(const mem_job *job, jobq_batch *out, bool keys_only);
+bool jobq__memory_add_delivery(const mem_job *job, jobq_batch *out, bool keys_only);
 /* push.c */
 int jobq__memory_push(void *handle, jobq_push *items, size_t n);
 mem_job *jobq__memory_by_id(const mem_store *store, jobq_slice id);
@@ -96,6 +99,7 @@ int jobq__memory_deregister(void *handle, jobq_slice worker);
 int jobq__memory_list_reserved(void *handle, jobq_slice worker, jobq_batch *out);
 int jobq__memory_workers(void *handle, jobq_batch *out);
 int jobq__memory_maintain(void *handle, jobq_maintenance *m);
+int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *except);
 bool jobq__memory_expired(const mem_worker *worker);
 mem_worker *jobq__memory_worker(const mem_store *store, jobq_slice id);
 /* Creates the worker's record, or renews it if it has expired. Returns NULL if out of memory. */
@@ -115,10 +119,10 @@ int jobq__memory_clear(void *handle, jobq_clear_params *c);
 void jobq__memory_drop_pauses(mem_store *store);
 /* metrics.c */
 int jobq__memory_capacity(void *handle, jobq_capacity_params *l);
-int jobq__memory_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n);
+int jobq__memory_add_metrics(void *handle, const jobq_metrics_record *records, size_t n);
 int jobq__memory_read_metrics(void *handle, jobq_read_metrics_params *m);
 void jobq__memory_purge_metrics(mem_store *store, int64_t before_minute);
-/* audit.c */
+/* diagnose.c */
 int jobq__memory_audit(void *handle, jobq_audit *a);
 int jobq__memory_diagnose(void *handle, jobq_diagnose_params *e);
 /* wait.c */

@@ -23,7 +23,7 @@ int jobq__memory_capacity(void *handle, jobq_capacity_params *l)
 
 /* ---- metrics --------------------------------------------------------------------------------- */
 
-static mem_minute *minute_of(mem_store *store, const jobq_metrics_record *delta)
+static mem_minute *find_or_add_minute(mem_store *store, const jobq_metrics_record *delta)
 {
     mem_minute **link = &store->minutes, *entry;
 
@@ -44,17 +44,17 @@ static mem_minute *minute_of(mem_store *store, const jobq_metrics_record *delta)
     return entry;
 }
 
-int jobq__memory_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n)
+int jobq__memory_add_metrics(void *handle, const jobq_metrics_record *records, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        mem_minute *minute = minute_of(handle, &minutes[i]);
+        mem_minute *minute = find_or_add_minute(handle, &records[i]);
 
         if (!minute)
             return jobq__error_nomem();
         for (size_t k = 0; k < JOBQ_METRIC_COUNTERS; k++)
-            minute->sums.counts[k] += minutes[i].counts[k];
+            minute->sums.counts[k] += records[i].counts[k];
         for (size_t k = 0; k < JOBQ_METRIC_BUCKETS; k++)
-            minute->sums.run_ms[k] += minutes[i].run_ms[k];
+            minute->sums.run_ms[k] += records[i].run_ms[k];
     }
     return 0;
 }
@@ -75,8 +75,7 @@ int jobq__memory_read_metrics(void *handle, jobq_read_metrics_params *m)
         if (!copy)
             return jobq__error_nomem();
         *copy = minute->sums;
-        copy->queue = jobq_batch_copy(m->out, minute->queue.p, minute->queue.n);
-        if (!copy->queue.p)
+        if (!jobq__batch_copy_slice(m->out, &copy->queue, minute->queue))
             return jobq__error_nomem();
         *link = copy;
         link = &copy->next;

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Storing and removing jobs.
+ * Stores, looks up and removes jobs, and enforces unique keys and capacities.
  */
 #include <string.h>
 
@@ -28,8 +28,8 @@ mem_job *jobq__memory_by_id(const mem_store *store, jobq_slice id)
     return job;
 }
 
-static mem_job *with_key(const mem_store *store, jobq_slice queue, jobq_slice unique,
-                         bool successor)
+static mem_job *find_by_key(const mem_store *store, jobq_slice queue, jobq_slice unique,
+                            bool successor)
 {
     for (mem_job *job = store->first; job && unique.p; job = job->next)
         if (job->unique.p && job->state <= MEM_RESERVED && !job->key_free &&
@@ -41,12 +41,12 @@ static mem_job *with_key(const mem_store *store, jobq_slice queue, jobq_slice un
 
 mem_job *jobq__memory_key_owner(const mem_store *store, jobq_slice queue, jobq_slice unique)
 {
-    return with_key(store, queue, unique, false);
+    return find_by_key(store, queue, unique, false);
 }
 
 void jobq__memory_release_key(mem_store *store, mem_job *job)
 {
-    mem_job *successor = job->successor ? NULL : with_key(store, job->queue, job->unique, true);
+    mem_job *successor = job->successor ? NULL : find_by_key(store, job->queue, job->unique, true);
 
     job->key_free = true;
     if (successor)
@@ -56,7 +56,7 @@ void jobq__memory_release_key(mem_store *store, mem_job *job)
 static void free_job(mem_job *job)
 {
     jobq_slice *owned[] = {&job->id,   &job->queue,  &job->name,  &job->header,
-                           &job->body, &job->unique, &job->error, &job->outcome};
+                           &job->body, &job->unique, &job->error, &job->stored_result};
 
     for (size_t i = 0; i < sizeof(owned) / sizeof(owned[0]); i++)
         jobq__memory_drop(owned[i]);
@@ -85,7 +85,7 @@ void jobq__memory_remove(mem_store *store, mem_job *job)
     free_job(job);
 }
 
-static int64_t due_of(const jobq_push *item, int64_t now_ms)
+static int64_t due_time_ms(const jobq_push *item, int64_t now_ms)
 {
     int64_t due_ms =
         item->at_ms > 0 ? item->at_ms : now_ms + (item->delay_ms > 0 ? item->delay_ms : 0);
@@ -100,7 +100,7 @@ static mem_job *make_job(const jobq_push *item, int64_t now_ms)
     if (!job)
         return NULL;
     job->enqueued_at_ms = job->deadline_base_ms = now_ms;
-    job->available_at_ms = due_of(item, now_ms);
+    job->available_at_ms = due_time_ms(item, now_ms);
     job->state = job->available_at_ms > now_ms ? MEM_DELAYED : MEM_READY;
     job->version = item->version;
     job->priority = item->priority;
@@ -154,7 +154,7 @@ static bool is_full(mem_store *store, const mem_queue *queue)
     return queue->capacity > 0 && count >= queue->capacity;
 }
 
-static int store_new(mem_store *store, jobq_push *item, int64_t now_ms, bool successor)
+static int insert_job(mem_store *store, jobq_push *item, int64_t now_ms, bool successor)
 {
     const mem_queue *queue = jobq__memory_queue(store, item->queue);
     mem_job *job;
@@ -174,36 +174,24 @@ static int store_new(mem_store *store, jobq_push *item, int64_t now_ms, bool suc
     return 0;
 }
 
-static bool copy_over(jobq_slice *to, jobq_slice from)
-{
-    jobq_slice copy;
-
-    if (!jobq__memory_copy(&copy, from))
-        return false;
-    jobq__memory_drop(to);
-    *to = copy;
-    return true;
-}
-
 static bool replace_header(mem_job *job, jobq_slice header)
 {
-    jobq_slice copy;
+    jobq_slice old = job->header;
 
-    if (!jobq__memory_copy(&copy, header))
+    if (!jobq__memory_copy(&job->header, header))
         return false;
-    jobq__retention_merge(job->header, (void *)copy.p, copy.n);
-    jobq__memory_drop(&job->header);
-    job->header = copy;
+    jobq__retention_merge(old, (void *)job->header.p, job->header.n);
+    jobq__memory_drop(&old);
     return true;
 }
 
 static int add_alias(mem_store *store, const mem_job *job, const jobq_push *item)
 {
-    const int64_t remember_ms = jobq__retention_dedup_ms(item->header);
+    const int64_t dedup_ms = jobq__retention_dedup_ms(item->header);
     jobq_push tombstone = *item;
     mem_job *alias;
 
-    if (remember_ms <= 0)
+    if (dedup_ms <= 0)
         return 0;
     tombstone.header = tombstone.unique = (jobq_slice){0};
     tombstone.body = job->id;
@@ -212,19 +200,19 @@ static int add_alias(mem_store *store, const mem_job *job, const jobq_push *item
         return jobq__error_nomem();
     alias->state = MEM_DONE;
     alias->available_at_ms = job->available_at_ms;
-    alias->keep_until_ms = job->available_at_ms + remember_ms;
+    alias->keep_until_ms = job->available_at_ms + dedup_ms;
     link_job(store, alias);
     return 0;
 }
 
 /* An allocation failure can leave the job partly replaced, which is acceptable for a test store. */
-static int replace(mem_store *store, mem_job *job, jobq_push *item, int64_t now_ms)
+static int replace_job(mem_store *store, mem_job *job, jobq_push *item, int64_t now_ms)
 {
     const int64_t latest_ms = job->enqueued_at_ms + item->max_wait_ms;
-    int64_t due_ms = due_of(item, now_ms);
+    int64_t due_ms = due_time_ms(item, now_ms);
 
-    if (!copy_over(&job->name, item->name) || !replace_header(job, item->header) ||
-        !copy_over(&job->body, item->body))
+    if (!jobq__memory_assign(&job->name, item->name) || !replace_header(job, item->header) ||
+        !jobq__memory_assign(&job->body, item->body))
         return jobq__error_nomem();
     if (item->max_wait_ms > 0 && due_ms > latest_ms)
         due_ms = latest_ms < now_ms ? now_ms : latest_ms;
@@ -233,7 +221,7 @@ static int replace(mem_store *store, mem_job *job, jobq_push *item, int64_t now_
     job->priority = item->priority;
     job->was_rescued = false;
     job->cancel = JOBQ_CANCEL_NONE;
-    jobq__memory_drop(&job->outcome);
+    jobq__memory_drop(&job->stored_result);
     job->deadline_base_ms = now_ms;
     job->available_at_ms = due_ms;
     job->state = job->successor || due_ms > now_ms ? MEM_DELAYED : MEM_READY;
@@ -243,19 +231,19 @@ static int replace(mem_store *store, mem_job *job, jobq_push *item, int64_t now_
 }
 
 /* Handles a push whose unique key is owned by another job. */
-static int resolve_key_conflict(mem_store *store, mem_job *holder, jobq_push *item, int64_t now_ms)
+static int resolve_key_conflict(mem_store *store, mem_job *owner, jobq_push *item, int64_t now_ms)
 {
-    mem_job *successor = with_key(store, item->queue, item->unique, true);
+    mem_job *successor = find_by_key(store, item->queue, item->unique, true);
     int rc;
 
     if (item->on_duplicate != JOBQ_DUPLICATE_REPLACE) {
-        memcpy(item->key_owner, holder->id.p, holder->id.n + 1);
+        memcpy(item->key_owner, owner->id.p, owner->id.n + 1);
         item->result = 1;
         return 0;
     }
-    if (successor || holder->state != MEM_RESERVED)
-        return replace(store, successor ? successor : holder, item, now_ms);
-    rc = store_new(store, item, now_ms, true);
+    if (successor || owner->state != MEM_RESERVED)
+        return replace_job(store, successor ? successor : owner, item, now_ms);
+    rc = insert_job(store, item, now_ms, true);
     if (rc == 0 && item->result == 2) {
         memcpy(item->key_owner, item->id.p, item->id.n);
         item->key_owner[item->id.n] = '\0';
@@ -265,15 +253,15 @@ static int resolve_key_conflict(mem_store *store, mem_job *holder, jobq_push *it
 
 static int push_one(mem_store *store, jobq_push *item, int64_t now_ms)
 {
-    mem_job *holder;
+    mem_job *owner;
 
     if (jobq__memory_by_id(store, item->id)) {
         item->result = JOBQ_EEXISTS;
         return 0;
     }
-    holder = jobq__memory_key_owner(store, item->queue, item->unique);
-    return holder ? resolve_key_conflict(store, holder, item, now_ms)
-                  : store_new(store, item, now_ms, false);
+    owner = jobq__memory_key_owner(store, item->queue, item->unique);
+    return owner ? resolve_key_conflict(store, owner, item, now_ms)
+                 : insert_job(store, item, now_ms, false);
 }
 
 /* Deletes an expired job with this id, so that reuse of the id does not depend on maintenance. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waiting. No other thread or process can push to this store, so only a timer or wake_fd ends a
- * wait.
+ * Waits for jobs. No other thread or process can push to this store, so only a timer or wake_fd
+ * ends a wait.
  */
 #include "driver/memory/memory.h"
 #include "util/clock.h"
@@ -17,7 +17,7 @@ static bool has_ready(const mem_store *store, const jobq_wait *w)
     return false;
 }
 
-static bool has_ended(const mem_store *store, jobq_slice id)
+static bool has_finished(const mem_store *store, jobq_slice id)
 {
     const mem_job *job = id.p ? jobq__memory_by_id(store, id) : NULL;
 
@@ -28,16 +28,16 @@ int jobq__memory_wait(void *handle, const jobq_wait *w)
 {
     mem_store *store = handle;
     /* A caller that waits for one job ignores other due jobs. */
-    int64_t due = w->queue_count || !w->job.p ? jobq__memory_next_due(store, false, NULL) : 0;
-    int64_t left = due - jobq__clock_wall_ms();
-    bool due_first = due > 0 && (w->timeout_ms < 0 || left <= w->timeout_ms);
+    int64_t due_ms = w->queue_count || !w->job.p ? jobq__memory_next_due(store, false, NULL) : 0;
+    int64_t remaining_ms = due_ms - jobq__clock_wall_ms();
+    bool due_first = due_ms > 0 && (w->timeout_ms < 0 || remaining_ms <= w->timeout_ms);
     int rc;
 
-    if (has_ready(store, w) || has_ended(store, w->job) || (due > 0 && left <= 0))
+    if (has_ready(store, w) || has_finished(store, w->job) || (due_ms > 0 && remaining_ms <= 0))
         return JOBQ_WAIT_JOBS;
-    if (w->control_version && *w->control_version != store->control)
+    if (w->control_version && *w->control_version != store->control_version)
         return JOBQ_WAIT_CONTROL;
-    rc = jobq__fd_wait(w->wake_fd, due_first ? left : w->timeout_ms);
+    rc = jobq__fd_wait(w->wake_fd, due_first ? remaining_ms : w->timeout_ms);
     if (rc < 0)
         return jobq__error_wait_failed("memory");
     if (rc > 0)

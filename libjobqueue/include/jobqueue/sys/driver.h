@@ -29,8 +29,8 @@ typedef struct {
 typedef struct {
     int64_t deliveries; /* incremented by the store at each reservation */
     int64_t failures, crashes, releases, stalls;
-    int64_t exceptions;      /* failures caused by an exception (for max_exceptions) */
-    int64_t snoozes;           /* times postponed because no handler was registered */
+    int64_t exceptions;       /* failures caused by an exception (for max_exceptions) */
+    int64_t snoozes;          /* times postponed because no handler was registered */
     int64_t snoozed_since_ms; /* store time of the first such postponement, 0 = none */
 } jobq_counters;
 
@@ -49,11 +49,11 @@ typedef struct jobq_record {
     bool was_rescued; /* the job was rescued from an expired worker */
     uint8_t cancel;   /* pending JOBQ_CANCEL_* request; set by exchange, list_reserved and find */
     /* Set only by find and list: */
-    jobq_slice reserved_by; /* worker id */
-    jobq_slice error;       /* last error record */
-    jobq_slice stored_result;     /* the latest progress while reserved, then the result */
-    int64_t keep_until_ms;  /* when a done or dead job is purged, 0 = never */
-    jobq_slice *history;    /* entries, oldest first */
+    jobq_slice reserved_by;   /* worker id */
+    jobq_slice error;         /* last error record */
+    jobq_slice stored_result; /* the latest progress while reserved, then the result */
+    int64_t keep_until_ms;    /* when a done or dead job is purged, 0 = never */
+    jobq_slice *history;      /* entries, oldest first */
     size_t history_count;
     jobq_slice cursor; /* list only: the value of `after` that continues after this job */
 } jobq_record;
@@ -139,14 +139,14 @@ typedef struct jobq_pause {
 
 /* Reads or changes pauses and restart requests. The output describes the state after the change. */
 typedef struct {
-    int action;         /* JOBQ_CONTROL_* */
+    int action;       /* JOBQ_CONTROL_* */
     jobq_slice queue; /* PAUSE, RESUME: absent = the global pause, separate from per-queue ones */
     int64_t ttl_ms;   /* PAUSE: 0 = until resumed */
     jobq_batch *out;
     /* Output: */
-    jobq_pause *pauses; /* unexpired pauses, allocated in the batch */
-    int64_t generation; /* grows with every RESTART, 0 = never */
-    int64_t control_version;    /* see jobq_exchange */
+    jobq_pause *pauses;      /* unexpired pauses, allocated in the batch */
+    int64_t generation;      /* grows with every RESTART, 0 = never */
+    int64_t control_version; /* see jobq_exchange */
     int64_t now_ms;
 } jobq_control;
 
@@ -167,10 +167,10 @@ typedef struct {
     jobq_lease_token token;
     jobq_slice id, queue;
     int64_t delay_ms, keep_ms;
-    jobq_counters counters; /* RETRY, DEAD: the new values (deliveries is ignored) */
-    jobq_slice error;       /* replaces the last error; absent = keep what is there */
-    jobq_slice history;     /* appended, the last 10 are kept; absent = none */
-    jobq_slice stored_result;     /* DONE with keep_ms, DEAD, PROGRESS: opaque result or progress */
+    jobq_counters counters;   /* RETRY, DEAD: the new values (deliveries is ignored) */
+    jobq_slice error;         /* replaces the last error; absent = keep what is there */
+    jobq_slice history;       /* appended, the last 10 are kept; absent = none */
+    jobq_slice stored_result; /* DONE with keep_ms, DEAD, PROGRESS: opaque result or progress */
     /* An optional failure-hook job, inserted atomically with a successful settlement. It is skipped
      * if its id already exists. */
     const struct jobq_push *failure_hook;
@@ -229,7 +229,7 @@ typedef struct {
     int64_t pid, processes;
     /* Output: */
     int64_t now_ms;
-    int64_t reserved;    /* number of jobs reserved by this worker */
+    int64_t reserved;        /* number of jobs reserved by this worker */
     int64_t control_version; /* as in jobq_exchange */
 } jobq_renewal;
 
@@ -252,10 +252,11 @@ enum {
 typedef struct {
     const jobq_slice *queues;
     size_t queue_count;
-    int64_t timeout_ms;     /* -1 = no limit */
-    int64_t poll_ms;        /* maximum polling interval if the store has no notifications */
-    int wake_fd;            /* -1 = none; the driver polls it and does not read it */
-    const int64_t *control_version; /* last seen control version; a change ends the wait. NULL = ignore */
+    int64_t timeout_ms; /* -1 = no limit */
+    int64_t poll_ms;    /* maximum polling interval if the store has no notifications */
+    int wake_fd;        /* -1 = none; the driver polls it and does not read it */
+    const int64_t
+        *control_version; /* last seen control version; a change ends the wait. NULL = ignore */
     /* An optional job id. The wait also returns JOBQ_WAIT_JOBS when this job may have finished. If
      * queue_count is 0, other jobs do not end the wait, and `queues` points to this job's queue or
      * is NULL if that is unknown. */
@@ -263,9 +264,9 @@ typedef struct {
 } jobq_wait;
 
 typedef struct {
-    size_t limit;      /* maximum number of jobs to process */
-    int64_t stalls_per_crash;  /* this many consecutive stalls count as one crash */
-    bool allow_rescue; /* rescue jobs of expired workers; false just after an outage */
+    size_t limit;             /* maximum number of jobs to process */
+    int64_t stalls_per_crash; /* this many consecutive stalls count as one crash */
+    bool allow_rescue;        /* rescue jobs of expired workers; false just after an outage */
     /* Template of the history entry for a rescue that counts as a crash: `crash_entry_head`, the length of
      * the worker id as one byte, the id, `crash_entry_tail`. If the head is absent, no entry is
      * written. */
@@ -332,7 +333,7 @@ enum { JOBQ_UPDATE_DEAD_RETRY = 0, JOBQ_UPDATE_DEAD_DELETE = 1 };
 
 /* Retries or deletes dead jobs, in one transaction if the store supports it. */
 typedef struct {
-    int action;     /* JOBQ_UPDATE_DEAD_* */
+    int action;   /* JOBQ_UPDATE_DEAD_* */
     bool dry_run; /* compute the results without changing anything */
     const jobq_slice *ids;
     size_t count; /* at most max_batch */
@@ -507,12 +508,11 @@ typedef struct jobq_driver {
     int (*audit)(void *store, jobq_audit *a);
     /* Reports problems as findings. Fails only if the store cannot be queried at all. */
     int (*diagnose)(void *store, jobq_diagnose_params *e);
-    /* These two are called only if the driver has the corresponding feature flag. */
-    int (*execute_fenced)(void *store, jobq_fenced_params *e);
-    int (*tx_statement)(void *store, jobq_tx_params *r);
     int (*now)(void *store, int64_t *now_ms_out);
 
     /* --- optional --- */
+    int (*execute_fenced)(void *store, jobq_fenced_params *e); /* JOBQ_FEATURE_USER_STATEMENT */
+    int (*tx_statement)(void *store, jobq_tx_params *r);       /* JOBQ_FEATURE_TX_STATEMENT */
     /* Returns whether the connection may stay open between web requests. NULL means always. */
     bool (*can_persist)(void *store);
 } jobq_driver;

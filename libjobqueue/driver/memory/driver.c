@@ -1,27 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The memory driver's table, opening and closing.
+ * The memory driver's operation table, and the operations that open and close a store.
  */
 #include "driver/memory/memory.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-
-bool jobq__memory_copy(jobq_slice *to, jobq_slice from)
-{
-    char *copy = from.p ? jobq__memdup(from.p, from.n) : NULL;
-
-    if (from.p && !copy)
-        return false;
-    *to = jobq__slice(copy, from.n);
-    return true;
-}
-
-void jobq__memory_drop(jobq_slice *s)
-{
-    jobq__free((void *)s->p);
-    *s = jobq__slice(NULL, 0);
-}
 
 static int open_store(const jobq_driver_config *config, void **store_out)
 {
@@ -74,44 +58,6 @@ static int read_now(void *handle, int64_t *now_ms_out)
     return 0;
 }
 
-static int reject_fenced_statement(void *handle, jobq_fenced_params *e)
-{
-    (void)handle;
-    (void)e;
-    return jobq__error_set(JOBQ_EUNSUPPORTED,
-                           "the memory store does not support fenced statements");
-}
-
-static int reject_tx_statement(void *handle, jobq_tx_params *r)
-{
-    (void)handle;
-    (void)r;
-    return jobq__error_set(JOBQ_EUNSUPPORTED,
-                           "the memory store does not support transaction statements");
-}
-
-static void keep_earliest(int64_t *due, int64_t candidate)
-{
-    if (*due == 0 || candidate < *due)
-        *due = candidate;
-}
-
-int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *except)
-{
-    int64_t due = 0, wall_minus_boot = jobq__clock_wall_ms() - jobq__clock_boot_ms();
-
-    for (const mem_job *job = store->first; job; job = job->next) {
-        if (job->state == MEM_DELAYED && !job->successor)
-            keep_earliest(&due, job->available_at_ms);
-        if (job->state >= MEM_DONE && job->keep_until_ms > 0)
-            keep_earliest(&due, job->keep_until_ms);
-    }
-    for (const mem_worker *worker = store->workers; worker && with_workers; worker = worker->next)
-        if (worker != except && !worker->rescued)
-            keep_earliest(&due, worker->lease_expires_at_boot_ms + wall_minus_boot);
-    return due;
-}
-
 const jobq_driver jobq__memory_driver = {
     .abi = JOBQ_DRIVER_ABI,
     .size = sizeof(jobq_driver),
@@ -147,7 +93,5 @@ const jobq_driver jobq__memory_driver = {
     .capacity = jobq__memory_capacity,
     .add_metrics = jobq__memory_add_metrics,
     .read_metrics = jobq__memory_read_metrics,
-    .execute_fenced = reject_fenced_statement,
-    .tx_statement = reject_tx_statement,
     .now = read_now,
 };
