@@ -72,7 +72,7 @@ int jobq__store_control(jobq__store *store, jobq_control *c);
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c);
 int jobq__store_clear(jobq__store *store, jobq_clear_params *c);
 int jobq__store_capacity(jobq__store *store, jobq_capacity_params *l);
-int jobq__store_add_metrics(jobq__store *store, const jobq_metrics_record *minutes, size_t n);
+int jobq__store_add_metrics(jobq__store *store, const jobq_metrics_record *records, size_t n);
 int jobq__store_read_metrics(jobq__store *store, jobq_read_metrics_params *m);
 int jobq__store_audit(jobq__store *store, jobq_audit *a);
 int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e);
@@ -83,6 +83,7 @@ int jobq__store_now(jobq__store *store, int64_t *now_ms_out);
 /* driver/registry.c */
 /* Returns NULL with the error set if the scheme is unknown. */
 const jobq_driver *jobq__driver_find(const char *scheme, size_t n);
+void jobq__driver_list(char *out, size_t size);    /* the built-in drivers: "sqlite, memory" */
 int jobq__driver_check(const jobq_driver *driver); /* validates the operation table */
 
 /* Parses a DSN into `config`, allocating in `arena`, and calls `option` with the name and decoded

@@ -20,7 +20,7 @@ enum { SCHEME_MAX = 48, PORT_MAX = 65535 };
 
 static int dsn_error(const char *scheme, const char *what)
 {
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, "the %s DSN %s", scheme, what);
+    return jobq__error_config("the %s DSN %s", scheme, what);
 }
 
 size_t jobq__dsn_scheme_length(const char *dsn)
@@ -28,14 +28,6 @@ size_t jobq__dsn_scheme_length(const char *dsn)
     size_t n = strspn(dsn, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-._");
 
     return n > 0 && n <= SCHEME_MAX && dsn[n] == ':' ? n : 0;
-}
-
-static int hex_digit(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (char)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 /* Percent-decodes into the arena and appends a NUL. Returns false if malformed or out of memory. */
@@ -54,8 +46,8 @@ static bool decode(jobq__arena *arena, const char *p, size_t n, jobq_slice *out)
             text[used++] = p[i];
             continue;
         }
-        high = n - i > 2 ? hex_digit(p[i + 1]) : -1;
-        low = high >= 0 ? hex_digit(p[i + 2]) : -1;
+        high = n - i > 2 ? jobq__hex_digit(p[i + 1]) : -1;
+        low = high >= 0 ? jobq__hex_digit(p[i + 2]) : -1;
         if (low < 0 || (high == 0 && low == 0))
             return false;
         text[used++] = (char)(high * 16 + low);
@@ -83,14 +75,6 @@ static void split_user(dsn_parts *parts, const char *p, size_t n)
     }
 }
 
-static const char *last_at(const char *p, size_t n)
-{
-    while (n > 0)
-        if (p[--n] == '@')
-            return p + n;
-    return NULL;
-}
-
 static void split(const char *dsn, size_t scheme_n, dsn_parts *parts)
 {
     const char *rest = dsn + scheme_n + 1, *at;
@@ -105,7 +89,7 @@ static void split(const char *dsn, size_t scheme_n, dsn_parts *parts)
         n -= 2;
         parts->host = rest;
         parts->host_n = strcspn(rest, "/?");
-        at = last_at(parts->host, parts->host_n);
+        at = memrchr(parts->host, '@', parts->host_n);
         if (at) {
             split_user(parts, rest, (size_t)(at - rest));
             parts->host_n -= (size_t)(at + 1 - rest);
@@ -249,9 +233,8 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
     int rc;
 
     if (scheme_n == 0)
-        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                      "the DSN has no scheme (allowed: sqlite:FILE, "
-                                      "sqlite:///PATH, memory:, SCHEME://HOST/...)");
+        return jobq__error_config("the DSN has no scheme (allowed: sqlite:FILE, "
+                                  "sqlite:///PATH, memory:, SCHEME://HOST/...)");
     memset(&parsed, 0, sizeof(parsed));
     split(dsn, scheme_n, &parts);
     parsed.scheme = copy_scheme(dsn, scheme_n, arena);

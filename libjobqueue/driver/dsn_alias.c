@@ -144,9 +144,8 @@ static const scheme_alias *find_scheme(const char *name)
 
 static int conflict_error(const translation *t, const char *option)
 {
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                  "the %s DSN has contradictory settings for \"%s\"; remove one",
-                                  t->config->scheme, option);
+    return jobq__error_config("the %s DSN has contradictory settings for \"%s\"; remove one",
+                              t->config->scheme, option);
 }
 
 static int add_option(translation *t, const char *name, const char *value)
@@ -185,9 +184,8 @@ static int translate_option(translation *t, const char *name, const char *value)
     }
     if (!allowed[0])
         return add_option(t, name, value);
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                  "invalid value \"%.64s\" for option \"%s\" (allowed:%s)", value,
-                                  name, allowed);
+    return jobq__error_config("invalid value \"%.64s\" for option \"%s\" (allowed:%s)", value, name,
+                              allowed);
 }
 
 static int apply_tls(translation *t)
@@ -203,8 +201,7 @@ static int apply_tls(translation *t)
     else if (required && scheme->tls_scheme)
         t->config->scheme = scheme->tls_scheme;
     else if (required)
-        rc = jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                    "the %s DSN cannot use TLS; use rediss://", scheme->scheme);
+        rc = jobq__error_config("the %s DSN cannot use TLS; use rediss://", scheme->scheme);
     if (t->tls & TLS_VERIFY)
         return rc ? rc : add_option(t, "verify", "true");
     t->config->verify = !(t->tls & TLS_NO_VERIFY);

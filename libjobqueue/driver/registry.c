@@ -63,23 +63,23 @@ static const char *const reasons[] = {
 };
 
 #ifdef JOBQ_LEFT_OUT /* one bit per driver disabled with --without-NAME */
-#define WHY(bit) (JOBQ_LEFT_OUT & (bit) ? DISABLED : NOT_FOUND)
+#define REASON(bit) (JOBQ_LEFT_OUT & (bit) ? DISABLED : NOT_FOUND)
 #else
-#define WHY(bit) UNSPECIFIED
+#define REASON(bit) UNSPECIFIED
 #endif
 
 /* The optional drivers and their build dependencies. */
 static const struct {
-    const char *name, *schemes, *needs;
-    int why;
-} known[] = {
-    {"sqlite", "sqlite", "SQLite (Debian: libsqlite3-dev)", WHY(1)},
+    const char *name, *schemes, *dependency;
+    int reason;
+} optional_drivers[] = {
+    {"sqlite", "sqlite", "SQLite (Debian: libsqlite3-dev)", REASON(1)},
     {"redis", "redis rediss redis+unix redis-sentinel rediss-sentinel redis-cluster rediss-cluster",
-     "hiredis and OpenSSL (Debian: libhiredis-dev libssl-dev)", WHY(2)},
-    {"postgresql", "postgresql postgres", "libpq (Debian: libpq-dev)", WHY(4)},
-    {"mysql", "mysql mariadb", "libmariadb (Debian: libmariadb-dev)", WHY(8)},
+     "hiredis and OpenSSL (Debian: libhiredis-dev libssl-dev)", REASON(2)},
+    {"postgresql", "postgresql postgres", "libpq (Debian: libpq-dev)", REASON(4)},
+    {"mysql", "mysql mariadb", "libmariadb (Debian: libmariadb-dev)", REASON(8)},
 };
-enum { KNOWN = sizeof(known) / sizeof(known[0]) };
+enum { OPTIONAL_DRIVERS = sizeof(optional_drivers) / sizeof(optional_drivers[0]) };
 
 const char *jobq_driver_name(size_t i)
 {
@@ -97,7 +97,7 @@ static const char *next_scheme(void *payload, size_t i)
     return i < sizeof(all) / sizeof(all[0]) ? all[i] : NULL;
 }
 
-static void list_built(char *out, size_t size)
+void jobq__driver_list(char *out, size_t size)
 {
     size_t used = 0;
 
@@ -110,23 +110,21 @@ static int unknown_scheme_error(const char *scheme, size_t n)
     char name[64], built[256];
     const char *suggestion;
 
-    list_built(built, sizeof(built));
-    for (size_t i = 0; i < KNOWN; i++)
-        if (jobq__str_list_contains(known[i].schemes, scheme, n))
-            return jobq__error_set_driver(
-                JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                "the %s driver is not part of this build: %s%s (built in: %s)", known[i].name,
-                reasons[known[i].why], known[i].needs, built);
+    jobq__driver_list(built, sizeof(built));
+    for (size_t i = 0; i < OPTIONAL_DRIVERS; i++)
+        if (jobq__str_list_contains(optional_drivers[i].schemes, scheme, n))
+            return jobq__error_config(
+                "the %s driver is not part of this build: %s%s (built in: %s)",
+                optional_drivers[i].name, reasons[optional_drivers[i].reason],
+                optional_drivers[i].dependency, built);
     snprintf(name, sizeof(name), "%.*s", (int)(n < 60 ? n : 60), scheme);
     suggestion = strcmp(name, "sentinel") == 0 ? "redis-sentinel"
                                                : jobq__str_nearest(name, next_scheme, NULL);
     if (suggestion)
-        return jobq__error_set_driver(
-            JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
+        return jobq__error_config(
             "unknown store \"%s\" in the DSN, did you mean \"%s\"? (built in: %s)", name,
             suggestion, built);
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                  "unknown store \"%s\" in the DSN (built in: %s)", name, built);
+    return jobq__error_config("unknown store \"%s\" in the DSN (built in: %s)", name, built);
 }
 
 const jobq_driver *jobq__driver_find(const char *scheme, size_t n)
@@ -140,7 +138,7 @@ const jobq_driver *jobq__driver_find(const char *scheme, size_t n)
 
 /* Checks that no required operation is NULL. They are the consecutive fields from `open` to
  * `now`, and those that the driver's features imply. */
-static bool has_functions(const jobq_driver *d)
+static bool has_required_operations(const jobq_driver *d)
 {
     static const char none[sizeof(d->now)];
     const char *end = (const char *)(&d->now + 1);
@@ -168,7 +166,7 @@ int jobq__driver_check(const jobq_driver *driver)
     if (!driver->options)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver does not declare its options",
                                name);
-    if (!has_functions(driver))
+    if (!has_required_operations(driver))
         return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver lacks a required operation", name);
     if (driver->max_batch < 1 || driver->max_body < 1)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s driver's max_batch or max_body is 0",

@@ -38,8 +38,7 @@ static int resolve_connection_name(const char *name, const char **dsn_out)
     variable[used] = '\0';
     value = getenv(variable);
     if (!value || !*value)
-        return jobq__error_set_driver(
-            JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
+        return jobq__error_config(
             "connection \"%s\" is not configured: set %s, or pass a DSN such as sqlite:FILE", name,
             variable);
     *dsn_out = value;
@@ -190,22 +189,15 @@ static int read_dsn(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_c
     return jobq_conf_merge(conf, merged);
 }
 
-static int unsupported_option_error(const jobq_driver *driver, const char *name)
-{
-    return jobq__error_set_driver(
-        JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-        "the %s driver has no option \"%s\" (driver-specific options: %s)", driver->name, name,
-        driver->options[0] ? driver->options : "none");
-}
-
 /* Rejects options that the driver does not support, rather than ignoring them. */
 static int check_options(const jobq_driver *driver, const jobq_conf *conf)
 {
     for (size_t i = 0; i < sizeof(driver_options) / sizeof(driver_options[0]); i++)
         if (jobq__conf_is_set_at(conf, driver_options[i].setting) &&
-            !jobq__str_list_contains(driver->options, driver_options[i].name,
-                                     strlen(driver_options[i].name)))
-            return unsupported_option_error(driver, driver_options[i].name);
+            !supports_option(driver, driver_options[i].name))
+            return jobq__error_config(
+                "the %s driver has no option \"%s\" (driver-specific options: %s)", driver->name,
+                driver_options[i].name, driver->options[0] ? driver->options : "none");
     return 0;
 }
 
@@ -237,9 +229,8 @@ static int read_conf(jobq__store *store, const jobq_conf *conf)
 
 static int file_dsn_error(const jobq_driver *driver, const char *what)
 {
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                  "%s: %s; use %s:FILE or %s:///ABSOLUTE/FILE", driver->name, what,
-                                  driver->name, driver->name);
+    return jobq__error_config("%s: %s; use %s:FILE or %s:///ABSOLUTE/FILE", driver->name, what,
+                              driver->name, driver->name);
 }
 
 /* Makes the path absolute, so that a later chdir does not select another file. */
@@ -287,9 +278,8 @@ static int check_form(const jobq__store *store)
     if (!(store->driver->features & JOBQ_FEATURE_SHARED) ||
         (store->driver->features & JOBQ_FEATURE_FILE) || config->host.p)
         return 0;
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                  "the %s DSN lacks \"//\"; use %s://HOST/...", config->scheme,
-                                  config->scheme);
+    return jobq__error_config("the %s DSN lacks \"//\"; use %s://HOST/...", config->scheme,
+                              config->scheme);
 }
 
 static int set_up(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_conf *query)

@@ -6,6 +6,7 @@
 #include "driver/driver.h"
 
 #include <errno.h>
+#include <jobqueue/inspect.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -97,7 +98,7 @@ static int open_handle(jobq__store *store)
 
     if (store->cache.idle_since_ms)
         validate_cached(store);
-    if (store->handle && store->fork_generation == jobq__fork_generation())
+    if (jobq__store_is_open(store))
         return 0;
     jobq__store_disconnect(store);
     rc = check_files(store);
@@ -121,6 +122,11 @@ static int ensure_ready(jobq__store *store)
     return rc;
 }
 
+/* Calls a driver operation, after opening the store if necessary. */
+#define CALL_DRIVER(store, operation, ...)        \
+    (ensure_ready(store) < 0 ? jobq__error_code() \
+                             : (store)->driver->operation((store)->handle, __VA_ARGS__))
+
 /* Explicit migration. Clearing `migrate` tells the driver that this is not the automatic migration
  * at first use, so it also restores missing objects. */
 int jobq__store_schema(jobq__store *store)
@@ -143,9 +149,8 @@ static int check_length(const char *what, jobq_slice s, size_t min, size_t max)
 {
     if ((s.p || min == 0) && s.n >= min && s.n <= max)
         return 0;
-    return jobq__error_set_subject(JOBQ_EINVAL, what, strlen(what),
-                                   "the %s has %zu byte%s (allowed: %zu to %zu)", what, s.n,
-                                   jobq__plural((int64_t)s.n), min, max);
+    return jobq__error_invalid(what, "the %s has %zu byte%s (allowed: %zu to %zu)", what, s.n,
+                               jobq__plural((int64_t)s.n), min, max);
 }
 
 /* Rejects options that the store does not support, rather than ignoring them. */
@@ -302,16 +307,14 @@ static int settle_part(jobq__store *store, jobq_exchange *x, jobq_settlement *se
     return rc;
 }
 
-static int check_exchange(const jobq_exchange *x)
+static int check_lease(jobq_slice worker, int64_t lease_ms)
 {
-    int rc = check_length("worker", x->worker, 1, ID_MAX);
+    const int rc = check_length("worker", worker, 1, ID_MAX);
 
-    for (size_t i = 0; i < x->queue_count && rc == 0; i++)
-        rc = check_queue(x->queues[i]);
-    if (rc == 0 && x->lease_ms <= 0)
-        rc = jobq__error_set(JOBQ_EINVAL, "lease %lld ms is out of range (allowed: above 0)",
-                             (long long)x->lease_ms);
-    return rc;
+    if (rc < 0 || lease_ms > 0)
+        return rc;
+    return jobq__error_set(JOBQ_EINVAL, "lease %lld ms is out of range (allowed: above 0)",
+                           (long long)lease_ms);
 }
 
 static bool all_have_results(const jobq_exchange *x)
@@ -325,8 +328,10 @@ static bool all_have_results(const jobq_exchange *x)
 int jobq__store_exchange(jobq__store *store, jobq_exchange *x)
 {
     size_t max = store->driver->max_batch, done = 0, left, want;
-    int rc = check_exchange(x);
+    int rc = check_lease(x->worker, x->lease_ms);
 
+    for (size_t i = 0; i < x->queue_count && rc == 0; i++)
+        rc = check_queue(x->queues[i]);
     for (size_t i = 0; i < x->settle_count; i++)
         x->settle[i].result = JOBQ__UNCONFIRMED;
     if (rc == 0)
@@ -345,34 +350,24 @@ int jobq__store_exchange(jobq__store *store, jobq_exchange *x)
 
 int jobq__store_renew(jobq__store *store, jobq_renewal *r)
 {
-    int rc = check_length("worker", r->worker, 1, ID_MAX);
+    int rc = check_lease(r->worker, r->lease_ms);
 
-    if (rc == 0 && r->lease_ms <= 0)
-        rc = jobq__error_set(JOBQ_EINVAL, "lease %lld ms is out of range (allowed: above 0)",
-                             (long long)r->lease_ms);
-    rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->renew(store->handle, r);
+    return rc ? rc : CALL_DRIVER(store, renew, r);
 }
 
 int jobq__store_deregister(jobq__store *store, jobq_slice worker)
 {
-    int rc = ensure_ready(store);
-
-    return rc ? rc : store->driver->deregister(store->handle, worker);
+    return CALL_DRIVER(store, deregister, worker);
 }
 
 int jobq__store_list_reserved(jobq__store *store, jobq_slice worker, jobq_batch *out)
 {
-    int rc = ensure_ready(store);
-
-    return rc ? rc : store->driver->list_reserved(store->handle, worker, out);
+    return CALL_DRIVER(store, list_reserved, worker, out);
 }
 
 int jobq__store_leases(jobq__store *store, jobq_batch *out)
 {
-    int rc = ensure_ready(store);
-
-    return rc ? rc : store->driver->workers(store->handle, out);
+    return CALL_DRIVER(store, workers, out);
 }
 
 int jobq__store_workers(jobq__store *store, jobq_batch *out)
@@ -408,45 +403,36 @@ int jobq__store_wait(jobq__store *store, const jobq_wait *w)
 
 int jobq__store_maintain(jobq__store *store, jobq_maintenance *m)
 {
-    int rc = ensure_ready(store);
-
-    return rc ? rc : store->driver->maintain(store->handle, m);
+    return CALL_DRIVER(store, maintain, m);
 }
 
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out)
 {
-    int rc = ensure_ready(store);
-
-    return rc ? rc : store->driver->find(store->handle, queue, id, out);
+    return CALL_DRIVER(store, find, queue, id, out);
 }
 
 int jobq__store_list(jobq__store *store, jobq_list_params *l)
 {
     int rc = 0;
 
-    if (l->limit < 1 || l->state > 4)
+    if (l->limit < 1 || l->state > JOBQ_DEAD)
         rc = jobq__error_set(
             JOBQ_EINVAL,
             "cannot list jobs with limit %zu and state %d (allowed: limit 1 and above, state 0 to 4)",
             l->limit, l->state);
-    else if (l->state != 4 && !l->queue.p)
+    else if (l->state != JOBQ_DEAD && !l->queue.p)
         rc = jobq__error_set(JOBQ_EINVAL, "a queue is required to list jobs that are not dead");
-    rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->list(store->handle, l);
+    return rc ? rc : CALL_DRIVER(store, list, l);
 }
 
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out)
 {
-    int rc = ensure_ready(store);
-
-    return rc ? rc : store->driver->counts(store->handle, queue, counts_out);
+    return CALL_DRIVER(store, counts, queue, counts_out);
 }
 
 int jobq__store_all_queues(jobq__store *store, jobq_batch *out)
 {
-    int rc = ensure_ready(store);
-
-    return rc ? rc : store->driver->queues(store->handle, out);
+    return CALL_DRIVER(store, queues, out);
 }
 
 int jobq__store_queues(jobq__store *store, jobq_batch *out)
@@ -488,24 +474,21 @@ int jobq__store_control(jobq__store *store, jobq_control *c)
 {
     int rc = c->queue.p ? check_length("queue", c->queue, 1, QUEUE_MAX) : 0;
 
-    rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->control(store->handle, c);
+    return rc ? rc : CALL_DRIVER(store, control, c);
 }
 
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c)
 {
     int rc = check_length("id", c->id, 1, ID_MAX);
 
-    rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->cancel(store->handle, c);
+    return rc ? rc : CALL_DRIVER(store, cancel, c);
 }
 
 int jobq__store_clear(jobq__store *store, jobq_clear_params *c)
 {
     int rc = check_length("queue", c->queue, 1, QUEUE_MAX);
 
-    rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->clear(store->handle, c);
+    return rc ? rc : CALL_DRIVER(store, clear, c);
 }
 
 int jobq__store_capacity(jobq__store *store, jobq_capacity_params *l)
@@ -515,23 +498,19 @@ int jobq__store_capacity(jobq__store *store, jobq_capacity_params *l)
     if (rc == 0 && l->value < 0)
         rc = jobq__error_set(JOBQ_EINVAL, "capacity %lld is out of range (allowed: 0 and above)",
                              (long long)l->value);
-    rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->capacity(store->handle, l);
+    return rc ? rc : CALL_DRIVER(store, capacity, l);
 }
 
-int jobq__store_add_metrics(jobq__store *store, const jobq_metrics_record *minutes, size_t n)
+int jobq__store_add_metrics(jobq__store *store, const jobq_metrics_record *records, size_t n)
 {
-    int rc = n ? ensure_ready(store) : 0;
-
-    return rc || n == 0 ? rc : store->driver->add_metrics(store->handle, minutes, n);
+    return n ? CALL_DRIVER(store, add_metrics, records, n) : 0;
 }
 
 int jobq__store_read_metrics(jobq__store *store, jobq_read_metrics_params *m)
 {
     int rc = check_length("queue", m->queue, 1, QUEUE_MAX);
 
-    rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->read_metrics(store->handle, m);
+    return rc ? rc : CALL_DRIVER(store, read_metrics, m);
 }
 
 int jobq__store_audit(jobq__store *store, jobq_audit *a)
@@ -541,8 +520,7 @@ int jobq__store_audit(jobq__store *store, jobq_audit *a)
     if (rc == 0 && (a->limit < 1 || a->limit > AUDIT_MAX))
         rc = jobq__error_set(JOBQ_EINVAL, "audit limit %zu is out of range (allowed: 1 to %d)",
                              a->limit, AUDIT_MAX);
-    rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->audit(store->handle, a);
+    return rc ? rc : CALL_DRIVER(store, audit, a);
 }
 
 int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e)
@@ -559,8 +537,7 @@ int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e)
     if (rc == 0 && !(store->driver->features & JOBQ_FEATURE_USER_STATEMENT))
         rc = jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store does not support fenced statements",
                              store->driver->name);
-    rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->execute_fenced(store->handle, e);
+    return rc ? rc : CALL_DRIVER(store, execute_fenced, e);
 }
 
 int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r)
@@ -571,13 +548,10 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r)
         rc = jobq__error_set(JOBQ_EUNSUPPORTED,
                              "the %s store does not support transaction statements",
                              store->driver->name);
-    rc = rc ? rc : ensure_ready(store);
-    return rc ? rc : store->driver->tx_statement(store->handle, r);
+    return rc ? rc : CALL_DRIVER(store, tx_statement, r);
 }
 
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out)
 {
-    int rc = ensure_ready(store);
-
-    return rc ? rc : store->driver->now(store->handle, now_ms_out);
+    return CALL_DRIVER(store, now, now_ms_out);
 }

@@ -279,10 +279,7 @@ static long hex4(const char *p, size_t n)
     if (n < 5 || p[0] != 'u')
         return -1;
     for (int i = 1; i < 5; i++) {
-        int c = (unsigned char)p[i];
-        int digit = c >= '0' && c <= '9'                 ? c - '0'
-                    : (c | 32) >= 'a' && (c | 32) <= 'f' ? (c | 32) - 'a' + 10
-                                                         : -1;
+        const int digit = jobq__hex_digit(p[i]);
 
         if (digit < 0)
             return -1;

@@ -122,6 +122,25 @@ int jobq__error_set_driver(int code, int flags, const char *driver, int64_t nati
     return set_fields(code, flags, driver, native);
 }
 
+int jobq__error_invalid(const char *subject, const char *fmt, ...)
+{
+    va_list ap;
+
+    va_start(ap, fmt);
+    format_message(fmt, ap);
+    va_end(ap);
+    set_fields(JOBQ_EINVAL, 0, NULL, 0);
+    jobq__str_one_line(record.subject, sizeof(record.subject), subject, strlen(subject));
+    return JOBQ_EINVAL;
+}
+
+int jobq__error_mark_retryable(int64_t native)
+{
+    record.flags |= JOBQ__RETRYABLE;
+    record.native = native;
+    return record.code;
+}
+
 int jobq__error_nomem(void)
 {
     return jobq__error_set(JOBQ_ENOMEM, "out of memory");

@@ -30,6 +30,12 @@ int jobq__error_set_subject(int code, const char *subject, size_t n, const char 
     JOBQ_PRINTF(4, 5);
 int jobq__error_set_driver(int code, int flags, const char *driver, int64_t native, const char *fmt,
                            ...) JOBQ_PRINTF(5, 6);
+/* JOBQ_EINVAL. `subject` is the name of the invalid argument or option. */
+int jobq__error_invalid(const char *subject, const char *fmt, ...) JOBQ_PRINTF(2, 3);
+/* A fatal JOBQ_ECONF that no driver is involved in. */
+#define jobq__error_config(...) \
+    jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, __VA_ARGS__)
+int jobq__error_mark_retryable(int64_t native); /* updates the last error */
 int jobq__error_nomem(void);                    /* JOBQ_ENOMEM */
 void jobq__error_clear(void);                   /* on entry of every public call that can fail */
 void jobq__error_save(struct jobq_error *copy); /* preserves the error across another call */

@@ -138,6 +138,14 @@ size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n)
     return used;
 }
 
+int jobq__hex_digit(char c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    c = (char)(c | 0x20);
+    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+}
+
 bool jobq__str_int(const char *p, size_t n, int64_t *out)
 {
     char text[24];

@@ -24,6 +24,7 @@ size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n);
 
 /* Whether a space-separated list contains the n-byte word. */
 bool jobq__str_list_contains(const char *list, const char *word, size_t n);
+int jobq__hex_digit(char c); /* 0 to 15, or -1 if `c` is not a hexadecimal digit */
 /* Parse the entire string as a number. Return false for whitespace, a leading '+', hexadecimal,
  * overflow or NaN. */
 bool jobq__str_int(const char *p, size_t n, int64_t *out);

@@ -38,10 +38,10 @@ int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_
 
     jobq__error_clear();
     if (ttl_ms < 0 || ttl_ms > JOBQ__TEN_YEARS_MS)
-        return jobq__error_set_subject(JOBQ_EINVAL, "ttl", 3,
-                                       "ttl must be 0 (until resumed) to 315619200 seconds, got "
-                                       "%lld ms",
-                                       (long long)ttl_ms);
+        return jobq__error_invalid("ttl",
+                                   "ttl must be 0 (until resumed) to 315619200 seconds, got "
+                                   "%lld ms",
+                                   (long long)ttl_ms);
     return send_control(queue, &c);
 }
 

@@ -19,8 +19,8 @@ static int check_reason(const char *name, uint8_t *reason_out)
     int reason = name ? jobq__reason_parse(name) : 0;
 
     if (name && !reason)
-        return jobq__error_set_subject(
-            JOBQ_EINVAL, "reason", 6,
+        return jobq__error_invalid(
+            "reason",
             "reason must be attempts_exhausted, timed_out, crashed, deadline_passed, expired, "
             "undecodable, unknown_name, unsupported_version, failed_by_handler, not_retryable, "
             "cancelled or released_too_often, got \"%.64s\"",
@@ -38,9 +38,9 @@ static int check_filter(const jobq_filter *f)
                                "filter: size must be sizeof(jobq_filter) = %zu, got %zu",
                                sizeof(*f), f->size);
     if (f->older_than_ms < 0)
-        return jobq__error_set_subject(JOBQ_EINVAL, "older_than", 10,
-                                       "older_than must be 0 or more seconds, got %lld ms",
-                                       (long long)f->older_than_ms);
+        return jobq__error_invalid("older_than",
+                                   "older_than must be 0 or more seconds, got %lld ms",
+                                   (long long)f->older_than_ms);
     if (f->queue)
         rc = jobq__check_queue(f->queue, strlen(f->queue));
     if (rc == 0 && f->name)

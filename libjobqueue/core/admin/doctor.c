@@ -382,12 +382,9 @@ static int check_store_setup(doctor *d)
 
 static void check_library(doctor *d)
 {
-    char drivers[256] = "";
-    size_t n = 0;
+    char drivers[256];
 
-    for (size_t i = 0; jobq_driver_name(i) && n < sizeof(drivers); i++)
-        n += (size_t)snprintf(drivers + n, sizeof(drivers) - n, "%s%s", i ? ", " : "",
-                              jobq_driver_name(i));
+    jobq__driver_list(drivers, sizeof(drivers));
     report_finding(d, JOBQ_FINDING_OK, "library", NULL, "libjobqueue %s with %s", jobq_version(),
                    drivers);
 }

@@ -246,8 +246,7 @@ int jobq__list_check(size_t limit)
 {
     if (limit >= 1 && limit <= 1000)
         return 0;
-    return jobq__error_set_subject(JOBQ_EINVAL, "limit", 5, "limit must be 1 to 1000, got %lld",
-                                   (long long)limit);
+    return jobq__error_invalid("limit", "limit must be 1 to 1000, got %lld", (long long)limit);
 }
 
 int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state state, size_t limit,
@@ -261,9 +260,8 @@ int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state st
 
     jobq__error_clear();
     if ((unsigned)state >= JOBQ_STATES)
-        return jobq__error_set_subject(
-            JOBQ_EINVAL, "state", 5, "state must be ready, delayed, reserved, done or dead, got %d",
-            (int)state);
+        return jobq__error_invalid(
+            "state", "state must be ready, delayed, reserved, done or dead, got %d", (int)state);
     rc = jobq__check_queue(name, n);
     rc = rc < 0 ? rc : jobq__list_check(limit);
     return rc < 0 ? rc : jobq__list_load(queue, &l, list_out);

@@ -88,9 +88,8 @@ int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t mi
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
     if (rc == 0 && (minutes < 1 || minutes > MINUTES_MAX))
-        rc = jobq__error_set_subject(JOBQ_EINVAL, "minutes", 7,
-                                     "minutes must be an integer from 1 to 1440, got %lld",
-                                     (long long)minutes);
+        rc = jobq__error_invalid("minutes", "minutes must be an integer from 1 to 1440, got %lld",
+                                 (long long)minutes);
     rc = rc < 0 ? rc : jobq__queue_count_error(queue, jobq__store_now(queue->store, &now_ms));
     if (rc < 0)
         return rc;

@@ -83,14 +83,10 @@ static int wait_for_job(wait_context *w)
 /* The error is retryable because the job may still finish. */
 static int fail_pending(const wait_context *w, int64_t timeout_ms)
 {
-    struct jobq_error error;
-
     jobq__error_set_subject(JOBQ_EPENDING, w->id, w->n,
                             "job \"%.*s\" did not finish within %.10g s", (int)w->n, w->id,
                             (double)timeout_ms / 1000);
-    jobq__error_save(&error);
-    error.flags |= JOBQ__RETRYABLE;
-    return jobq__error_restore(&error);
+    return jobq__error_mark_retryable(0);
 }
 
 /* The message includes the job's last error. */
@@ -137,9 +133,8 @@ int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout
     if (!queue || !info_out)
         return jobq__error_set(JOBQ_EINVAL, "queue and info_out must not be NULL");
     if (timeout_ms < 0 || timeout_ms > JOBQ__TEN_YEARS_MS)
-        return jobq__error_set_subject(JOBQ_EINVAL, "timeout", 7,
-                                       "timeout must be 0 to 315619200 seconds, got %lld ms",
-                                       (long long)timeout_ms);
+        return jobq__error_invalid("timeout", "timeout must be 0 to 315619200 seconds, got %lld ms",
+                                   (long long)timeout_ms);
     w.until_mono_ms = jobq__clock_mono_ms() + timeout_ms;
     return set_wait_error(&w, wait_for_job(&w), timeout_ms);
 }

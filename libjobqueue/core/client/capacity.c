@@ -17,10 +17,10 @@ int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
     if (rc == 0 && (capacity < 0 || capacity > JOBQ__CAPACITY_MAX))
-        rc = jobq__error_set_subject(JOBQ_EINVAL, "capacity", 8,
-                                     "capacity must be an integer from 0 (no limit) to "
-                                     "1000000000000, got %lld",
-                                     (long long)capacity);
+        rc = jobq__error_invalid("capacity",
+                                 "capacity must be an integer from 0 (no limit) to "
+                                 "1000000000000, got %lld",
+                                 (long long)capacity);
     return rc < 0 ? rc : jobq__queue_count_error(queue, jobq__store_capacity(queue->store, &l));
 }
 
@@ -98,14 +98,10 @@ int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *k
 {
     const int64_t capacity = read_capacity(queue, name, known);
     char limit[48] = "";
-    struct jobq_error error;
 
     if (capacity > 0)
         snprintf(limit, sizeof(limit), " (capacity %lld)", (long long)capacity);
     jobq__error_set_subject(JOBQ_EFULL, name.p, name.n, "queue \"%.*s\" is full%s", (int)name.n,
                             (const char *)name.p, limit);
-    jobq__error_save(&error);
-    error.native = capacity;
-    error.flags |= JOBQ__RETRYABLE;
-    return jobq__error_restore(&error);
+    return jobq__error_mark_retryable(capacity);
 }

@@ -110,8 +110,7 @@ static int fail_context(const char *key, size_t n, const char *why)
     char printable[96];
 
     jobq__str_one_line(printable, sizeof(printable), key ? key : "", key ? n : 0);
-    return jobq__error_set_subject(JOBQ_EINVAL, "context", 7, "context key \"%s\": %s", printable,
-                                   why);
+    return jobq__error_invalid("context", "context key \"%s\": %s", printable, why);
 }
 
 static bool is_utf8(const char *p, size_t n)
@@ -276,11 +275,9 @@ static void fill_header(const jobq_message *m, int format, jobq__header *h)
 static int check_due(const jobq_conf *o)
 {
     if (jobq__conf_is_set(o, at_ms) && jobq__conf_is_set(o, delay_ms))
-        return jobq__error_set_subject(JOBQ_EINVAL, "at", 2,
-                                       "options \"at\" and \"delay\" cannot both be set");
+        return jobq__error_invalid("at", "options \"at\" and \"delay\" cannot both be set");
     if (o->s.at_ms > 0 && o->s.at_ms - jobq__clock_wall_ms() > JOBQ__TEN_YEARS_MS)
-        return jobq__error_set_subject(JOBQ_EINVAL, "at", 2,
-                                       "option \"at\" must be within ten years from now");
+        return jobq__error_invalid("at", "option \"at\" must be within ten years from now");
     return 0;
 }
 
@@ -315,8 +312,8 @@ static int check_dependent_options(const jobq_conf *o)
             continue;
         jobq__conf_format_merged_name(o, rules[i].name, name, sizeof(name));
         jobq__conf_format_merged_name(o, rules[i].needs, needs, sizeof(needs));
-        return jobq__error_set_subject(
-            JOBQ_EINVAL, name, strlen(name), "option \"%s\" needs option \"%s\"%s", name, needs,
+        return jobq__error_invalid(
+            name, "option \"%s\" needs option \"%s\"%s", name, needs,
             strcmp(rules[i].needs, "on_duplicate") == 0 ? " to be \"replace\"" : "");
     }
     return 0;

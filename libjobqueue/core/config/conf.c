@@ -256,10 +256,9 @@ static int fail_invalid_value(const jobq_conf *conf, const jobq__option *o, cons
 
     jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
     jobq__str_one_line(printable, sizeof(printable), p, n);
-    return jobq__error_set_subject(
-        JOBQ_EINVAL, styled_name, strlen(styled_name), "option \"%s\" must be %s%s, got \"%s%s\"",
-        styled_name, o->words && o->type == JOBQ__TYPE_INT ? "" : range_prefix[o->type], o->range,
-        printable, truncated ? "..." : "");
+    return jobq__error_invalid(styled_name, "option \"%s\" must be %s%s, got \"%s%s\"", styled_name,
+                               o->words && o->type == JOBQ__TYPE_INT ? "" : range_prefix[o->type],
+                               o->range, printable, truncated ? "..." : "");
 }
 
 static void mark_given(jobq_conf *conf, const jobq__option *o)

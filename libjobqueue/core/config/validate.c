@@ -25,9 +25,9 @@ static int fail_validation(const char *what, const char *allowed, const char *p,
     char printable[96];
 
     jobq__str_one_line(printable, sizeof(printable), p ? p : "", p ? n : 0);
-    return jobq__error_set_subject(
-        JOBQ_EINVAL, what, strlen(what), "%s must be %s, got %zu byte%s \"%s%s\"", what, allowed, n,
-        jobq__plural((int64_t)n), printable, n >= sizeof(printable) ? "..." : "");
+    return jobq__error_invalid(what, "%s must be %s, got %zu byte%s \"%s%s\"", what, allowed, n,
+                               jobq__plural((int64_t)n), printable,
+                               n >= sizeof(printable) ? "..." : "");
 }
 
 static bool is_label(const char *p, size_t n, size_t max)

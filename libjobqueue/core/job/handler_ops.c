@@ -43,8 +43,8 @@ int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n)
 
     jobq__error_clear();
     if (!(percent >= 0 && percent <= 100))
-        return jobq__error_set_subject(JOBQ_EINVAL, "percent", 7,
-                                       "progress must be a number from 0 to 100, got %g", percent);
+        return jobq__error_invalid("percent", "progress must be a number from 0 to 100, got %g",
+                                   percent);
     if ((rc = check_reserved(job)) < 0)
         return rc;
     if (!job->ops->progress)

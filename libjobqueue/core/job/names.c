@@ -29,9 +29,9 @@ int jobq_state_parse(const char *name, jobq_state *state_out)
             return 0;
         }
     }
-    return jobq__error_set_subject(
-        JOBQ_EINVAL, "state", 5,
-        "state must be ready, delayed, reserved, done or dead, got \"%.64s\"", name ? name : "");
+    return jobq__error_invalid(
+        "state", "state must be ready, delayed, reserved, done or dead, got \"%.64s\"",
+        name ? name : "");
 }
 
 #define ROW(value, constant, name) [value] = (name),

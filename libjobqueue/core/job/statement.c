@@ -14,7 +14,7 @@ enum { TEXT_MAX = 65536, PARAMS_MAX = 100 };
 
 static int fail_statement(const char *what, const char *why)
 {
-    return jobq__error_set_subject(JOBQ_EINVAL, what, strlen(what), "%s: %s", what, why);
+    return jobq__error_invalid(what, "%s: %s", what, why);
 }
 
 int jobq__statement_check(const char *what, const jobq_statement *statement)
@@ -63,9 +63,8 @@ int jobq__placeholders_check(int placeholders)
 {
     if (placeholders >= JOBQ_PLACEHOLDER_NATIVE && placeholders <= JOBQ_PLACEHOLDER_DOLLAR)
         return 0;
-    return jobq__error_set_subject(JOBQ_EINVAL, "placeholders", 12,
-                                   "placeholders must be one of JOBQ_PLACEHOLDER_*, got %d",
-                                   placeholders);
+    return jobq__error_invalid(
+        "placeholders", "placeholders must be one of JOBQ_PLACEHOLDER_*, got %d", placeholders);
 }
 
 static bool is_digit(char c)

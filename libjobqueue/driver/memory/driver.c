@@ -12,8 +12,7 @@ static int open_store(const jobq_driver_config *config, void **store_out)
     mem_store *store;
 
     if (config->path.n || config->host.n)
-        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                      "memory: the DSN must not have a host or a path");
+        return jobq__error_config("memory: the DSN must not have a host or a path");
     store = jobq__zalloc(sizeof(*store));
     if (!store)
         return jobq__error_nomem();
