@@ -468,3 +468,15 @@ int jobq__envelope_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_ou
         *h_out = in.h;
     return rc;
 }
+
+bool jobq__header_context(const jobq__header *h, size_t i, const char **key, size_t *key_n,
+                          const char **value, size_t *value_n)
+{
+    if (i >= h->context_count)
+        return false;
+    *key = h->context[i].key.p;
+    *key_n = h->context[i].key.n;
+    *value = h->context[i].value.p;
+    *value_n = h->context[i].value.n;
+    return true;
+}

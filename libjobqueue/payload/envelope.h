@@ -44,5 +44,8 @@ int jobq__envelope_write(jobq__buf *out, const jobq__header *h);
  * newer protocol version and JOBQ_EPAYLOAD for malformed input. The format is set even on failure,
  * provided that byte 1 is present. */
 int jobq__envelope_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out);
+/* Implements jobq_job_context and jobq_info_context. */
+bool jobq__header_context(const jobq__header *h, size_t i, const char **key, size_t *key_n,
+                          const char **value, size_t *value_n);
 
 #endif

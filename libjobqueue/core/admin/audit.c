@@ -10,7 +10,6 @@
 #include "core/admin/list.h"
 #include "core/job/failure_hook.h"
 #include "util/error.h"
-#include "util/str.h"
 
 enum { PAGE = 500, STATES_TEXT = 64 };
 
@@ -109,9 +108,7 @@ static int audit_queue(audit *a, jobq_slice queue)
         rc = jobq__queue_count_error(a->queue, jobq__store_audit(a->queue->store, &page));
         if (rc == 0)
             process_page(a, &page);
-        if (rc == 0 && a->progress && a->progress(a->payload, a->scanned) != 0)
-            rc = jobq__error_set(JOBQ_ECALLBACK, "stopped after %" PRId64 " job%s", a->scanned,
-                                 jobq__plural(a->scanned));
+        rc = rc < 0 ? rc : jobq__report_progress(a->progress, a->payload, a->scanned);
         page.after = page.next;
         if (!page.after.p)
             break;

@@ -5,8 +5,7 @@
  */
 #include <jobqueue/control.h>
 
-#include <string.h>
-
+#include "core/admin/list.h"
 #include "core/job/failure_hook.h"
 #include "core/job/job_error.h"
 #include "core/job/retry.h"
@@ -15,7 +14,6 @@
 #include "driver/retention_flags.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/str.h"
 
 enum { CLEAR_PAGE = 500 };
 
@@ -181,9 +179,7 @@ int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
     while (rc == 0 && c.more) {
         rc = jobq__queue_count_error(queue, jobq__store_clear(queue->store, &c));
         done += rc == 0 ? (int64_t)c.cleared : 0;
-        if (rc == 0 && progress && progress(payload, done) != 0)
-            rc = jobq__error_set(JOBQ_ECALLBACK, "stopped after %lld job%s", (long long)done,
-                                 jobq__plural(done));
+        rc = rc < 0 ? rc : jobq__report_progress(progress, payload, done);
     }
     return rc < 0 ? rc : done;
 }

@@ -7,7 +7,6 @@
 #include "core/job/retry.h"
 #include "util/alloc.h"
 #include "util/error.h"
-#include "util/str.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -49,35 +48,35 @@ static int check_filter(const jobq_filter *f)
 }
 
 /* A NULL filter matches all dead jobs. */
-static int build_listing(const jobq_filter *filter, size_t limit, jobq_list_params *l)
+static int build_listing(const jobq_filter *filter, size_t limit, jobq_list_params *listing)
 {
     int rc;
 
-    *l = (jobq_list_params){.state = JOBQ_DEAD, .limit = limit};
+    *listing = (jobq_list_params){.state = JOBQ_DEAD, .limit = limit};
     if (!filter)
         return 0;
     rc = check_filter(filter);
     if (rc == 0)
-        rc = check_reason(filter->reason, &l->reason);
-    l->queue = jobq__slice_text(filter->queue);
-    l->name = jobq__slice_text(filter->name);
-    l->older_than_ms = filter->older_than_ms;
+        rc = check_reason(filter->reason, &listing->reason);
+    listing->queue = jobq__slice_text(filter->queue);
+    listing->name = jobq__slice_text(filter->name);
+    listing->older_than_ms = filter->older_than_ms;
     return rc;
 }
 
 int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit, const char *after,
                     jobq_list **list_out)
 {
-    jobq_list_params l;
+    jobq_list_params listing;
     int rc;
 
     jobq__error_clear();
     rc = jobq__list_check(limit);
-    rc = rc < 0 ? rc : build_listing(filter, limit, &l);
+    rc = rc < 0 ? rc : build_listing(filter, limit, &listing);
     if (rc < 0)
         return rc;
-    l.after = jobq__slice_text(after);
-    return jobq__list_load(queue, &l, list_out);
+    listing.after = jobq__slice_text(after);
+    return jobq__list_load(queue, &listing, list_out);
 }
 
 /* ---- retrying and deleting ------------------------------------------------------------------- */
@@ -86,8 +85,10 @@ typedef struct {
     jobq_queue *queue;
     int action;
     bool dry_run;
+    int (*progress)(void *payload, int64_t done);
+    void *payload;
     int64_t done, skipped;
-    char conflict[JOBQ__ID_SIZE]; /* the first job whose unique key was held */
+    char conflict[JOBQ__ID_SIZE]; /* the first job whose unique key was in use */
 } bulk_action;
 
 int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter)
@@ -114,17 +115,17 @@ static int check_action(int action)
 }
 
 /* Applies the action to a page of ids in one store call, writing one code per id to `results`. */
-static int apply_to_ids(jobq_queue *queue, int action, const jobq_slice *ids, size_t n,
-                        bool dry_run, int *results)
+static int apply_to_ids(const bulk_action *bulk, const jobq_slice *ids, size_t n, int *results)
 {
-    jobq_update_dead_params m = {.action = action == JOBQ_DEAD_RETRY ? JOBQ_UPDATE_DEAD_RETRY
-                                                                     : JOBQ_UPDATE_DEAD_DELETE,
-                                 .dry_run = dry_run,
-                                 .ids = ids,
-                                 .count = n,
-                                 .results = results};
+    jobq_update_dead_params params = {.action = bulk->action == JOBQ_DEAD_RETRY
+                                                    ? JOBQ_UPDATE_DEAD_RETRY
+                                                    : JOBQ_UPDATE_DEAD_DELETE,
+                                      .dry_run = bulk->dry_run,
+                                      .ids = ids,
+                                      .count = n,
+                                      .results = results};
 
-    return jobq__queue_count_error(queue, jobq__store_update_dead(queue->store, &m));
+    return jobq__store_update_dead(bulk->queue->store, &params);
 }
 
 /* An id and its index in the caller's list. */
@@ -152,7 +153,7 @@ static int compare_indexes(const void *a, const void *b)
 /* Flags repeated ids, preserving the caller's order. Returns NULL if out of memory. */
 static id_entry *mark_duplicates(const char *const *ids, size_t n)
 {
-    id_entry *list = jobq__zalloc((n ? n : 1) * sizeof(*list));
+    id_entry *list = jobq__zalloc(n * sizeof(*list));
 
     if (!list)
         return NULL;
@@ -166,7 +167,7 @@ static id_entry *mark_duplicates(const char *const *ids, size_t n)
 }
 
 /* Processes one page of ids starting at *at, and advances *at. */
-static int apply_to_next_ids(bulk_action *m, const id_entry *list, size_t n, size_t *at,
+static int apply_to_next_ids(bulk_action *bulk, const id_entry *list, size_t n, size_t *position,
                              int *results)
 {
     jobq_slice ids[PAGE];
@@ -174,17 +175,17 @@ static int apply_to_next_ids(bulk_action *m, const id_entry *list, size_t n, siz
     size_t indexes[PAGE], count = 0;
     int rc;
 
-    for (; *at < n && count < PAGE; ++*at) {
-        if (!list[*at].duplicate) {
-            indexes[count] = *at;
-            ids[count++] = jobq__slice_text(list[*at].id);
+    for (; *position < n && count < PAGE; ++*position) {
+        if (!list[*position].duplicate) {
+            indexes[count] = *position;
+            ids[count++] = jobq__slice_text(list[*position].id);
         } else if (results) {
-            results[*at] = 0;
+            results[*position] = 0;
         }
     }
-    rc = apply_to_ids(m->queue, m->action, ids, count, m->dry_run, page_results);
+    rc = jobq__queue_count_error(bulk->queue, apply_to_ids(bulk, ids, count, page_results));
     for (size_t i = 0; i < count && rc == 0; i++) {
-        m->done += page_results[i] == 0;
+        bulk->done += page_results[i] == 0;
         if (results)
             results[indexes[i]] = page_results[i];
     }
@@ -194,7 +195,7 @@ static int apply_to_next_ids(bulk_action *m, const id_entry *list, size_t n, siz
 int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, const char *const *ids, size_t n,
                                     bool dry_run, int *results)
 {
-    bulk_action m = {.queue = queue, .action = action, .dry_run = dry_run};
+    bulk_action bulk = {.queue = queue, .action = action, .dry_run = dry_run};
     id_entry *list;
     int rc;
 
@@ -204,14 +205,16 @@ int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, const char *c
     list = mark_duplicates(ids, n);
     if (!list)
         return jobq__error_nomem();
-    for (size_t at = 0; at < n && rc == 0;)
-        rc = apply_to_next_ids(&m, list, n, &at, results);
+    for (size_t position = 0; position < n && rc == 0;)
+        rc = apply_to_next_ids(&bulk, list, n, &position, results);
     jobq__free(list);
-    return rc < 0 ? rc : m.done;
+    return rc < 0 ? rc : bulk.done;
 }
 
-static int apply_to_page(bulk_action *m, const jobq_batch *batch)
+/* Pages run from newest to oldest, so a retried job that fails again is not visited twice. */
+static int apply_to_page(void *context, const jobq_batch *batch)
 {
+    bulk_action *bulk = context;
     jobq_slice ids[PAGE];
     int results[PAGE];
     size_t n = 0;
@@ -219,65 +222,41 @@ static int apply_to_page(bulk_action *m, const jobq_batch *batch)
 
     for (const jobq_record *r = batch->first; r && n < PAGE; r = r->next)
         ids[n++] = r->id;
-    rc = apply_to_ids(m->queue, m->action, ids, n, m->dry_run, results);
+    rc = apply_to_ids(bulk, ids, n, results);
     for (size_t i = 0; i < n && rc == 0; i++) {
-        m->done += results[i] == 0;
+        bulk->done += results[i] == 0;
         /* JOBQ_ENOTFOUND is not counted: another client has already handled that job. */
-        m->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
-        if (results[i] == JOBQ_EEXISTS && !m->conflict[0] && ids[i].n < sizeof(m->conflict))
-            memcpy(m->conflict, ids[i].p, ids[i].n);
+        bulk->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
+        if (results[i] == JOBQ_EEXISTS && !bulk->conflict[0] && ids[i].n < sizeof(bulk->conflict))
+            memcpy(bulk->conflict, ids[i].p, ids[i].n);
     }
-    return rc;
-}
-
-/* Pages run from newest to oldest, so a retried job that fails again is not visited twice. */
-static int apply_to_all_pages(bulk_action *m, jobq_list_params *l,
-                              int (*progress)(void *payload, int64_t done), void *payload)
-{
-    jobq_batch batch = {0}, previous = {0};
-    int rc;
-
-    l->keys_only = true;
-    do {
-        jobq_batch old = previous;
-
-        previous = batch; /* the cursor points into this batch */
-        batch = old;
-        jobq__batch_reset(&batch);
-        /* cppcheck-suppress autoVariables ; read inside of this function only */
-        l->out = &batch;
-        l->next = (jobq_slice){0};
-        rc = jobq__queue_count_error(m->queue, jobq__store_list(m->queue->store, l));
-        rc = rc < 0 ? rc : apply_to_page(m, &batch);
-        l->after = l->next;
-        if (rc == 0 && progress && progress(payload, m->done) != 0)
-            rc = jobq__error_set(JOBQ_ECALLBACK, "stopped by the caller after %lld job%s",
-                                 (long long)m->done, jobq__plural(m->done));
-    } while (rc == 0 && l->after.p);
-    jobq__batch_free(&batch);
-    jobq__batch_free(&previous);
-    return rc;
+    return rc < 0 ? rc : jobq__report_progress(bulk->progress, bulk->payload, bulk->done);
 }
 
 int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter *filter,
                                 bool dry_run, int64_t *skipped_out,
                                 int (*progress)(void *payload, int64_t done), void *payload)
 {
-    bulk_action m = {.queue = queue, .action = action, .dry_run = dry_run};
-    jobq_list_params l;
+    bulk_action bulk = {.queue = queue,
+                        .action = action,
+                        .dry_run = dry_run,
+                        .progress = progress,
+                        .payload = payload};
+    jobq_list_params listing;
     int rc;
 
     jobq__error_clear();
     rc = check_action(action);
-    rc = rc < 0 ? rc : build_listing(filter, PAGE, &l);
-    rc = rc < 0 ? rc : apply_to_all_pages(&m, &l, progress, payload);
+    rc = rc < 0 ? rc : build_listing(filter, PAGE, &listing);
+    listing.keys_only = true;
+    rc = rc < 0 ? rc : jobq__list_each_page(queue->store, listing, apply_to_page, &bulk);
     if (rc < 0)
-        return rc;
+        return jobq__queue_count_error(queue, rc);
     if (skipped_out)
-        *skipped_out = m.skipped;
-    else if (m.conflict[0])
-        return jobq_queue_partial_error(queue, &(const char *){m.conflict}, 1,
+        *skipped_out = bulk.skipped;
+    else if (bulk.conflict[0])
+        return jobq_queue_partial_error(queue, &(const char *){bulk.conflict}, 1,
                                         &(int){JOBQ_EEXISTS});
     jobq__error_clear();
-    return m.done;
+    return bulk.done;
 }

@@ -60,35 +60,35 @@ static bool is_file(const doctor *d)
 
 static const char *advice_for(const doctor *d, const struct jobq_error *error)
 {
-    static const char file[] =
+    static const char check_file[] =
         "make the file and its directory writable, check that the disk is not full or read-only, and restore a corrupt file from a backup";
-    static const char correct[] =
+    static const char check_dsn[] =
         "check the DSN and the database, files and credentials that it refers to";
     static const struct {
         int code;
         const char *text;
-    } advices[] = {
+    } advice_by_code[] = {
         {JOBQ_ECONNECT,
          "check that the store is running, that the DSN's host and port are correct, and that no firewall blocks them"},
-        {JOBQ_ECONF, correct},
+        {JOBQ_ECONF, check_dsn},
         {JOBQ_ETIMEOUT, "check the load on the store, or increase read_timeout"},
         {JOBQ_EBUSY, "find the process that holds the lock, or increase read_timeout"}};
 
     if (error->flags & JOBQ__SCHEMA)
         return "upgrade an older store with `jobqueue migrate`, or update an older library";
     if (error->flags & JOBQ__FATAL)
-        return correct;
-    for (size_t i = 0; i < sizeof(advices) / sizeof(advices[0]); i++)
-        if (advices[i].code == error->code && !(is_file(d) && error->code == JOBQ_ECONNECT))
-            return advices[i].text;
-    return is_file(d) ? file : "check the server's log";
+        return check_dsn;
+    for (size_t i = 0; i < sizeof(advice_by_code) / sizeof(advice_by_code[0]); i++)
+        if (advice_by_code[i].code == error->code && !(is_file(d) && error->code == JOBQ_ECONNECT))
+            return advice_by_code[i].text;
+    return is_file(d) ? check_file : "check the server's log";
 }
 
 /* Reports the last error as a finding, preserves it and returns `rc`. If the schema is known to be
  * broken, reports the check as skipped and returns 0, so that the other checks run. */
 static int report_error(doctor *d, const char *check, int rc)
 {
-    struct jobq_error before;
+    struct jobq_error saved;
 
     if (d->schema_broken) {
         report_finding(d, JOBQ_FINDING_NOTE, check, "repair the schema, then run doctor again",
@@ -96,10 +96,10 @@ static int report_error(doctor *d, const char *check, int rc)
         d->incomplete = true;
         return 0;
     }
-    jobq__error_save(&before);
-    report_finding(d, JOBQ_FINDING_PROBLEM, check, advice_for(d, &before), "%s",
+    jobq__error_save(&saved);
+    report_finding(d, JOBQ_FINDING_PROBLEM, check, advice_for(d, &saved), "%s",
                    jobq_error_message(jobq_error_last()));
-    jobq__error_restore(&before);
+    jobq__error_restore(&saved);
     return rc;
 }
 
@@ -108,7 +108,7 @@ static int report_error(doctor *d, const char *check, int rc)
 /* Measures latency and clock skew. The fastest round trip gives the tightest bound on the skew. */
 static int measure_round_trips(doctor *d)
 {
-    int64_t best_us = INT64_MAX, started, took, wall, now;
+    int64_t best_us = INT64_MAX, started, elapsed_us, wall, now;
     int rc;
 
     for (int i = 0; i < PINGS; i++) {
@@ -117,12 +117,12 @@ static int measure_round_trips(doctor *d)
         rc = jobq__store_now(d->queue->store, &now);
         if (rc < 0)
             return rc;
-        took = jobq__clock_mono_us() - started;
-        d->slowest_us = took > d->slowest_us ? took : d->slowest_us;
-        if (took < best_us) {
-            best_us = took;
-            d->uncertainty_ms = took / 2000 + 1;
-            d->skew_ms = now - wall - took / 2000;
+        elapsed_us = jobq__clock_mono_us() - started;
+        d->slowest_us = elapsed_us > d->slowest_us ? elapsed_us : d->slowest_us;
+        if (elapsed_us < best_us) {
+            best_us = elapsed_us;
+            d->uncertainty_ms = elapsed_us / 2000 + 1;
+            d->skew_ms = now - wall - elapsed_us / 2000;
         }
     }
     return 0;
@@ -146,19 +146,20 @@ static int check_connection(doctor *d)
 static int check_clock(doctor *d)
 {
     int64_t skew = d->skew_ms < 0 ? -d->skew_ms : d->skew_ms;
-    bool far = skew > d->uncertainty_ms + SKEW_NOTE_MS,
-         too_far = skew > d->uncertainty_ms + SKEW_PROBLEM_MS;
+    bool is_skewed = skew > d->uncertainty_ms + SKEW_NOTE_MS,
+         is_severe = skew > d->uncertainty_ms + SKEW_PROBLEM_MS;
 
     if (jobq__store_driver(d->queue->store)->features & JOBQ_FEATURE_HOST_CLOCK)
         report_finding(d, JOBQ_FINDING_OK, "clock", NULL, "the store uses this host's clock");
     else
         report_finding(
             d,
-            too_far ? JOBQ_FINDING_PROBLEM
-            : far   ? JOBQ_FINDING_NOTE
-                    : JOBQ_FINDING_OK,
+            is_severe   ? JOBQ_FINDING_PROBLEM
+            : is_skewed ? JOBQ_FINDING_NOTE
+                        : JOBQ_FINDING_OK,
             "clock",
-            far ? "synchronise the clocks (chrony, systemd-timesyncd); leases are not affected, but absolute times and displayed timestamps are"
+            is_skewed
+                ? "synchronise the clocks (chrony, systemd-timesyncd); leases are not affected, but absolute times and displayed timestamps are"
                 : NULL,
             "the store's clock is %" PRId64 " ms %s this host's (+/- %" PRId64 " ms)", skew,
             d->skew_ms < 0 ? "behind" : "ahead of", d->uncertainty_ms);
@@ -188,6 +189,7 @@ static int check_lease(doctor *d)
 {
     const int64_t timeout = d->queue->conf->s.read_timeout_ms;
     size_t n = jobq_workers_count(d->workers);
+    const char *which = n ? "the shortest" : "the default";
     int64_t lease = n ? INT64_MAX : DEFAULT_LEASE_MS, worker_lease;
 
     for (size_t i = 0; i < n; i++) {
@@ -199,55 +201,55 @@ static int check_lease(doctor *d)
             d, JOBQ_FINDING_PROBLEM, "lease",
             "increase the workers' --lease, or reduce the latency between workers and store",
             "%s lease is %.10g s and a round trip took %.3g s; a lease shorter than %d round trips is likely to expire",
-            n ? "the shortest" : "the default", (double)lease / 1000, (double)d->slowest_us / 1e6,
-            MIN_ROUND_TRIPS);
+            which, (double)lease / 1000, (double)d->slowest_us / 1e6, MIN_ROUND_TRIPS);
     else if (timeout * 2 > lease)
         report_finding(
             d, JOBQ_FINDING_NOTE, "lease",
             "decrease read_timeout, or increase the workers' --lease",
             "%s lease is %.10g s; it may expire if one call blocks for read_timeout (%.10g s)",
-            n ? "the shortest" : "the default", (double)lease / 1000, (double)timeout / 1000);
+            which, (double)lease / 1000, (double)timeout / 1000);
     else
         report_finding(d, JOBQ_FINDING_OK, "lease", NULL,
-                       "%s lease is %.10g s and is renewed after a third of that time",
-                       n ? "the shortest" : "the default", (double)lease / 1000);
+                       "%s lease is %.10g s and is renewed after a third of that time", which,
+                       (double)lease / 1000);
     return 0;
 }
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
+/* Searches the i-th worker's queues or handlers, depending on the accessor `get`. */
+static bool worker_has(const jobq_workers *workers, size_t i,
+                       const char *(*get)(const jobq_workers *, size_t, size_t), const char *wanted)
+{
+    const char *name;
+
+    for (size_t k = 0; (name = get(workers, i, k)) != NULL; k++)
+        if (strcmp(name, wanted) == 0)
+            return true;
+    return false;
+}
+
 /* Returns true if a live worker serves the queue. Manual reservations list no queues, so they count
  * only if this queue has reserved jobs. */
 static bool is_served(const jobq_workers *workers, const char *queue, bool has_reserved)
 {
-    const char *watched;
-
-    for (size_t i = 0; i < jobq_workers_count(workers); i++) {
-        if (has_reserved && !jobq_workers_queue(workers, i, 0))
+    for (size_t i = 0; i < jobq_workers_count(workers); i++)
+        if ((has_reserved && !jobq_workers_queue(workers, i, 0)) ||
+            worker_has(workers, i, jobq_workers_queue, queue))
             return true;
-        for (size_t k = 0; (watched = jobq_workers_queue(workers, i, k)) != NULL; k++)
-            if (strcmp(watched, queue) == 0)
-                return true;
-    }
     return false;
 }
 
 static bool has_handler(const jobq_workers *workers, const char *queue, const jobq_info *info)
 {
-    const char *watched, *name;
-    char wanted[300];
+    char handler[300];
 
-    snprintf(wanted, sizeof(wanted), "%s@%" PRId64, jobq_info_text(info, JOBQ_INFO_NAME, NULL),
+    snprintf(handler, sizeof(handler), "%s@%" PRId64, jobq_info_text(info, JOBQ_INFO_NAME, NULL),
              jobq_info_number(info, JOBQ_INFO_VERSION));
-    for (size_t i = 0; i < jobq_workers_count(workers); i++) {
-        bool serves = false;
-
-        for (size_t k = 0; (watched = jobq_workers_queue(workers, i, k)) != NULL; k++)
-            serves = serves || strcmp(watched, queue) == 0;
-        for (size_t k = 0; serves && (name = jobq_workers_handler(workers, i, k)) != NULL; k++)
-            if (strcmp(name, wanted) == 0)
-                return true;
-    }
+    for (size_t i = 0; i < jobq_workers_count(workers); i++)
+        if (worker_has(workers, i, jobq_workers_queue, queue) &&
+            worker_has(workers, i, jobq_workers_handler, handler))
+            return true;
     return false;
 }
 
@@ -285,46 +287,47 @@ static int check_handlers(doctor *d, const char *queue)
 }
 
 /* A full queue is only a note, because the backpressure may be intended. */
-static void check_capacity(doctor *d, const char *name, const int64_t *v)
+static void check_capacity(doctor *d, const char *name, const int64_t *stats)
 {
-    const int64_t total = v[JOBQ_STAT_BACKLOG] + v[JOBQ_STAT_DEAD];
+    const int64_t total = stats[JOBQ_STAT_BACKLOG] + stats[JOBQ_STAT_DEAD];
 
-    if (v[JOBQ_STAT_CAPACITY] && total >= v[JOBQ_STAT_CAPACITY])
+    if (stats[JOBQ_STAT_CAPACITY] && total >= stats[JOBQ_STAT_CAPACITY])
         report_finding(
             d, JOBQ_FINDING_NOTE, "capacity",
             "start more workers, delete dead jobs, or increase the limit with \"jobqueue capacity\"",
             "queue \"%s\" is full: %" PRId64 " job%s (%" PRId64 " dead), capacity %" PRId64, name,
-            total, jobq__plural(total), v[JOBQ_STAT_DEAD], v[JOBQ_STAT_CAPACITY]);
+            total, jobq__plural(total), stats[JOBQ_STAT_DEAD], stats[JOBQ_STAT_CAPACITY]);
 }
 
 static int check_queue(doctor *d, const char *name)
 {
-    int64_t v[JOBQ_STATS], age, waiting;
-    int rc = jobq_queue_stats(d->queue, name, strlen(name), v);
+    int64_t stats[JOBQ_STATS], age, waiting;
+    int rc = jobq_queue_stats(d->queue, name, strlen(name), stats);
 
     if (rc < 0)
         return report_error(d, "workers", rc);
-    age = v[JOBQ_STAT_OLDEST_READY_AGE_MS];
-    waiting = v[JOBQ_STAT_READY] + v[JOBQ_STAT_DELAYED];
-    if (v[JOBQ_STAT_PAUSED])
+    age = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
+    waiting = stats[JOBQ_STAT_READY] + stats[JOBQ_STAT_DELAYED];
+    if (stats[JOBQ_STAT_PAUSED])
         report_finding(d, JOBQ_FINDING_NOTE, "paused",
                        "run \"jobqueue resume\" with the queue's name or with --all",
                        "queue \"%s\" is paused with %" PRId64 " waiting job%s", name, waiting,
                        jobq__plural(waiting));
-    check_capacity(d, name, v);
-    if (v[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
-        !is_served(d->workers, name, v[JOBQ_STAT_RESERVED] > 0))
+    check_capacity(d, name, stats);
+    if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
+        !is_served(d->workers, name, stats[JOBQ_STAT_RESERVED] > 0))
         report_finding(d, JOBQ_FINDING_PROBLEM, "workers",
                        "start a worker with this queue in its --queue list",
                        "queue \"%s\" has %" PRId64
                        " ready job%s and no live worker; the oldest has waited %" PRId64 " s",
-                       name, v[JOBQ_STAT_READY], jobq__plural(v[JOBQ_STAT_READY]), age / 1000);
-    return v[JOBQ_STAT_DELAYED] ? check_handlers(d, name) : 0;
+                       name, stats[JOBQ_STAT_READY], jobq__plural(stats[JOBQ_STAT_READY]),
+                       age / 1000);
+    return stats[JOBQ_STAT_DELAYED] ? check_handlers(d, name) : 0;
 }
 
 static int check_workers(doctor *d)
 {
-    const int before = d->problems;
+    const int problems_before = d->problems;
     char **names;
     size_t count;
     int rc = jobq_queue_names(d->queue, &names, &count);
@@ -334,7 +337,7 @@ static int check_workers(doctor *d)
     for (size_t i = 0; i < count && rc == 0; i++)
         rc = check_queue(d, names[i]);
     jobq_names_free(names, count);
-    if (rc == 0 && d->problems == before && !d->incomplete)
+    if (rc == 0 && d->problems == problems_before && !d->incomplete)
         report_finding(d, JOBQ_FINDING_OK, "workers", NULL,
                        "%zu live; no job has waited more than %d s in a queue without a worker",
                        jobq_workers_count(d->workers), WAIT_TOO_LONG_MS / 1000);
@@ -355,7 +358,7 @@ static bool is_schema_check(const char *check)
 
 /* This also runs after a failed connection, because the driver may be able to explain the
  * failure. */
-static int check_store(doctor *d)
+static int run_driver_checks(doctor *d)
 {
     jobq_batch batch = {0};
     jobq_diagnose_params e = {.out = &batch};
@@ -373,7 +376,7 @@ static int check_store(doctor *d)
 
 static int check_store_setup(doctor *d)
 {
-    int rc = check_store(d);
+    int rc = run_driver_checks(d);
 
     return rc < 0 ? report_error(d, "store", rc) : 0;
 }
@@ -392,11 +395,11 @@ static void check_library(doctor *d)
 /* Runs the driver's checks while preserving the connection error. */
 static void diagnose_connection_failure(doctor *d)
 {
-    struct jobq_error before;
+    struct jobq_error saved;
 
-    jobq__error_save(&before);
-    check_store(d);
-    jobq__error_restore(&before);
+    jobq__error_save(&saved);
+    run_driver_checks(d);
+    jobq__error_restore(&saved);
 }
 
 int jobq_queue_doctor(jobq_queue *queue, void (*found)(void *payload, const jobq_finding *finding),

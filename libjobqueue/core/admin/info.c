@@ -13,39 +13,29 @@
 #include "driver/retention_flags.h"
 #include "util/error.h"
 
-enum { OPTIONS_MAX = 12, OPTION_TEXT = 512 };
+enum { OPTIONS_MAX = 12, OPTION_VALUE_SIZE = 512 };
 
 struct jobq__info_option {
     const char *name;
-    char value[OPTION_TEXT];
+    char value[OPTION_VALUE_SIZE];
 };
 
 /* ---- fields ---------------------------------------------------------------------------------- */
 
-static jobq_slice text_field(const jobq_record *r, jobq_info_text_field which)
-{
-    switch (which) {
-    case JOBQ_INFO_ID:
-        return r->id;
-    case JOBQ_INFO_NAME:
-        return r->name;
-    case JOBQ_INFO_QUEUE:
-        return r->queue;
-    case JOBQ_INFO_RESERVED_BY:
-        return r->reserved_by;
-    case JOBQ_INFO_REASON:
-        return r->reason ? jobq__slice_text(jobq__reason_name(r->reason)) : (jobq_slice){0};
-    case JOBQ_INFO_UNIQUE:
-        return r->unique;
-    case JOBQ_INFO_CURSOR:
-        return r->cursor;
-    }
-    return (jobq_slice){0};
-}
-
 const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, size_t *n_out)
 {
-    jobq_slice s = text_field(info->record, which);
+    const jobq_record *r = info->record;
+    const jobq_slice values[] = {
+        [JOBQ_INFO_ID] = r->id,
+        [JOBQ_INFO_NAME] = r->name,
+        [JOBQ_INFO_QUEUE] = r->queue,
+        [JOBQ_INFO_RESERVED_BY] = r->reserved_by,
+        [JOBQ_INFO_REASON] = jobq__slice_text(r->reason ? jobq__reason_name(r->reason) : NULL),
+        [JOBQ_INFO_UNIQUE] = r->unique,
+        [JOBQ_INFO_CURSOR] = r->cursor,
+    };
+    const jobq_slice s =
+        (size_t)which < sizeof(values) / sizeof(values[0]) ? values[which] : (jobq_slice){0};
 
     if (n_out)
         *n_out = s.p ? s.n : 0;
@@ -88,13 +78,7 @@ static jobq_info *decode_header(const jobq_info *const_info)
     if (info->header_read)
         return info;
     info->header_read = true;
-    info->header_problem = jobq__envelope_read(info->record->header, &info->arena, &info->header);
-    if (info->header_problem) {
-        int format = info->header.format;
-
-        memset(&info->header, 0, sizeof(info->header));
-        info->header.format = format;
-    }
+    jobq__envelope_read(info->record->header, &info->arena, &info->header);
     return info;
 }
 
@@ -110,15 +94,7 @@ const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out
 bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t *key_n,
                        const char **value, size_t *value_n)
 {
-    const jobq__header *h = &decode_header(info)->header;
-
-    if (i >= h->context_count)
-        return false;
-    *key = h->context[i].key.p;
-    *key_n = h->context[i].key.n;
-    *value = h->context[i].value.p;
-    *value_n = h->context[i].value.n;
-    return true;
+    return jobq__header_context(&decode_header(info)->header, i, key, key_n, value, value_n);
 }
 
 int jobq_info_check(const jobq_info *info)
@@ -129,7 +105,7 @@ int jobq_info_check(const jobq_info *info)
     int rc;
 
     jobq__error_clear();
-    if (info->gone)
+    if (info->deleted)
         return jobq__error_set(JOBQ_EPAYLOAD,
                                "the payload is unavailable because the job was deleted");
     if (jobq__record_is_alias(r))
@@ -138,8 +114,8 @@ int jobq_info_check(const jobq_info *info)
                                (int)r->body.n, (const char *)r->body.p);
     if (jobq_info_number(info, JOBQ_INFO_STATE) == JOBQ_DONE && r->body.n == 0)
         return jobq__error_set(JOBQ_EPAYLOAD, "the job is done, and only its id was kept");
-    rc =
-        jobq__envelope_read(r->header, &arena, &header); /* decode again to set the error message */
+    /* Decode again to set the error message. */
+    rc = jobq__envelope_read(r->header, &arena, &header);
     jobq__arena_free(&arena);
     if (rc == 0)
         return jobq_payload_check(header.format, r->body.p, r->body.n);
@@ -151,7 +127,7 @@ int jobq_info_check(const jobq_info *info)
 /* ---- push options as strings ----------------------------------------------------------------- */
 
 /* Formats milliseconds as seconds without trailing zeros: 1500 becomes "1.5". */
-static size_t put_seconds(char *out, size_t size, int64_t ms)
+static size_t format_seconds(char *out, size_t size, int64_t ms)
 {
     int n = snprintf(out, size, "%lld.%03d", (long long)(ms / 1000), (int)(ms % 1000));
 
@@ -176,7 +152,7 @@ static void add_deadline_option(jobq_info *info, const char *name, int64_t ms, b
 
     if (!relative)
         *out++ = '@';
-    put_seconds(out, OPTION_TEXT - 1, ms);
+    format_seconds(out, OPTION_VALUE_SIZE - 1, ms);
 }
 
 static void add_backoff_option(jobq_info *info, const jobq__header *h)
@@ -185,29 +161,30 @@ static void add_backoff_option(jobq_info *info, const jobq__header *h)
     size_t used = 0;
 
     if (h->backoff_exponential)
-        used = (size_t)snprintf(out, OPTION_TEXT, "exponential:");
-    for (int i = 0; i < (h->backoff_exponential ? 2 : h->backoff_count) && used + 32 < OPTION_TEXT;
+        used = (size_t)snprintf(out, OPTION_VALUE_SIZE, "exponential:");
+    for (int i = 0;
+         i < (h->backoff_exponential ? 2 : h->backoff_count) && used + 32 < OPTION_VALUE_SIZE;
          i++) {
         if (i)
             out[used++] = ',';
-        used += put_seconds(out + used, OPTION_TEXT - used, h->backoff_ms[i]);
+        used += format_seconds(out + used, OPTION_VALUE_SIZE - used, h->backoff_ms[i]);
     }
 }
 
-static void make_options(jobq_info *info)
+static void build_options(jobq_info *info)
 {
     const jobq__header *h = &decode_header(info)->header;
 
-    if (info->options_made)
+    if (info->options_built)
         return;
     info->options = jobq__arena_alloc(&info->arena, OPTIONS_MAX * sizeof(*info->options));
     if (!info->options)
         return;
-    info->options_made = true;
+    info->options_built = true;
     if (h->has_tries)
-        snprintf(add_option(info, "tries"), OPTION_TEXT, "%lld", (long long)h->tries);
+        snprintf(add_option(info, "tries"), OPTION_VALUE_SIZE, "%lld", (long long)h->tries);
     if (h->has_timeout)
-        put_seconds(add_option(info, "timeout"), OPTION_TEXT, h->timeout_ms);
+        format_seconds(add_option(info, "timeout"), OPTION_VALUE_SIZE, h->timeout_ms);
     if (h->has_backoff)
         add_backoff_option(info, h);
     if (h->has_retry_until)
@@ -215,22 +192,22 @@ static void make_options(jobq_info *info)
     if (h->has_expires)
         add_deadline_option(info, "expires", h->expires_ms, h->expires_relative);
     if (h->drop_expired)
-        snprintf(add_option(info, "on_expire"), OPTION_TEXT, "drop");
+        snprintf(add_option(info, "on_expire"), OPTION_VALUE_SIZE, "drop");
     if (h->until_started)
-        snprintf(add_option(info, "unique_scope"), OPTION_TEXT, "until_started");
+        snprintf(add_option(info, "unique_scope"), OPTION_VALUE_SIZE, "until_started");
     if (h->idempotent_for_ms) {
-        snprintf(add_option(info, "idempotent"), OPTION_TEXT, "true");
-        put_seconds(add_option(info, "idempotent_for"), OPTION_TEXT, h->idempotent_for_ms);
+        snprintf(add_option(info, "idempotent"), OPTION_VALUE_SIZE, "true");
+        format_seconds(add_option(info, "idempotent_for"), OPTION_VALUE_SIZE, h->idempotent_for_ms);
     }
     if (h->track)
-        snprintf(add_option(info, "track"), OPTION_TEXT, "true");
+        snprintf(add_option(info, "track"), OPTION_VALUE_SIZE, "true");
 }
 
 bool jobq_info_option(const jobq_info *info, size_t i, const char **name, const char **value)
 {
     jobq_info *mutable_info = (jobq_info *)info;
 
-    make_options(mutable_info);
+    build_options(mutable_info);
     if (i >= mutable_info->option_count)
         return false;
     *name = mutable_info->options[i].name;
@@ -246,9 +223,9 @@ static const jobq__stored_result *decode_result(const jobq_info *const_info)
     jobq_info *info = (jobq_info *)const_info;
 
     if (!info->result_read && info->record->stored_result.p)
-        jobq__stored_result_read(info->record->stored_result, &info->arena, &info->outcome);
+        jobq__stored_result_read(info->record->stored_result, &info->arena, &info->result);
     info->result_read = true;
-    return &info->outcome;
+    return &info->result;
 }
 
 bool jobq_info_progress(const jobq_info *info, double *percent_out, const char **note_out)
@@ -263,7 +240,7 @@ bool jobq_info_progress(const jobq_info *info, double *percent_out, const char *
 }
 
 const void *jobq_info_result(const jobq_info *info, size_t *n_out, int *format_out,
-                             const char **refusal_out)
+                             const char **error_out)
 {
     const jobq__stored_result *o = decode_result(info);
 
@@ -271,8 +248,8 @@ const void *jobq_info_result(const jobq_info *info, size_t *n_out, int *format_o
         *n_out = o->body.p ? o->body.n : 0;
     if (format_out)
         *format_out = o->format;
-    if (refusal_out)
-        *refusal_out = o->error.p;
+    if (error_out)
+        *error_out = o->error.p;
     return o->body.p;
 }
 
@@ -285,7 +262,7 @@ static void set_output(const char **out, jobq_slice s)
 }
 
 bool jobq_info_error(const jobq_info *info, const char **class_name, const char **message,
-                     const char **where, const char **trace)
+                     const char **location, const char **trace)
 {
     jobq_info *mutable_info = (jobq_info *)info;
     jobq__job_error error;
@@ -297,7 +274,7 @@ bool jobq_info_error(const jobq_info *info, const char **class_name, const char 
             (jobq__job_error){.message = jobq__slice_text("the stored error cannot be decoded")};
     set_output(class_name, error.class_name);
     set_output(message, error.message);
-    set_output(where, error.where);
+    set_output(location, error.location);
     set_output(trace, error.trace);
     return true;
 }

@@ -11,6 +11,7 @@
 #include "driver/retention_flags.h"
 #include "util/alloc.h"
 #include "util/error.h"
+#include "util/str.h"
 
 struct jobq_list {
     jobq__page *page;
@@ -83,7 +84,7 @@ static int fail_not_found(const char *id, size_t n)
                                    id ? id : "");
 }
 
-int jobq__info_find(jobq_queue *queue, jobq_slice where, const char *id, size_t n,
+int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, size_t n,
                     jobq_info **info_out)
 {
     const jobq_record *record = NULL;
@@ -96,7 +97,7 @@ int jobq__info_find(jobq_queue *queue, jobq_slice where, const char *id, size_t 
     p = new_page();
     if (!p)
         return JOBQ_ENOMEM;
-    rc = jobq__store_resolve(queue->store, where, jobq__slice(id, n), &p->batch, &record);
+    rc = jobq__store_resolve(queue->store, queue_name, jobq__slice(id, n), &p->batch, &record);
     rc = jobq__queue_count_error(queue, rc);
     if (rc == JOBQ_ENOTFOUND || (rc == 0 && jobq__queue_is_internal(record->queue)))
         rc = fail_not_found(id, n);
@@ -153,13 +154,13 @@ static jobq_record *make_record(jobq__page *p, const jobq_record *hook,
     return record->name.p && record->queue.p ? record : NULL;
 }
 
-static int load_dead_job(jobq_queue *queue, jobq__page *p, const jobq_record *hook, bool *gone)
+static int load_dead_job(jobq_queue *queue, jobq__page *p, const jobq_record *hook, bool *deleted)
 {
     jobq__dead_job dead_job = {0};
     jobq_record *record;
     int rc;
 
-    *gone = false;
+    *deleted = false;
     if (!jobq__failure_hook_read(hook->body, &p->batch.arena, &dead_job))
         return jobq__error_set(JOBQ_EPAYLOAD, "cannot decode failure hook \"%.*s\"",
                                (int)hook->id.n, (const char *)hook->id.p);
@@ -172,7 +173,7 @@ static int load_dead_job(jobq_queue *queue, jobq__page *p, const jobq_record *ho
     jobq__error_clear();
     if (record && record->state == JOBQ_DEAD)
         return 0;
-    *gone = !record;
+    *deleted = !record;
     if (!record)
         record = make_record(p, hook, &dead_job);
     return record ? restore_dead_state(p, record, &dead_job) : jobq__error_nomem();
@@ -182,15 +183,15 @@ int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq
 {
     jobq__page *p = new_page();
     jobq_info *info = NULL;
-    bool gone = false;
-    int rc = p ? load_dead_job(queue, p, hook, &gone) : JOBQ_ENOMEM;
+    bool deleted = false;
+    int rc = p ? load_dead_job(queue, p, hook, &deleted) : JOBQ_ENOMEM;
 
     if (rc == 0)
         info = new_info(p, p->batch.first);
     release_page(p);
     if (!info)
         return rc < 0 ? rc : JOBQ_ENOMEM;
-    info->gone = gone;
+    info->deleted = deleted;
     *info_out = info;
     return 0;
 }
@@ -199,11 +200,7 @@ int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq
 
 static int fill_list(jobq_list *list)
 {
-    size_t n = 0;
-
-    for (const jobq_record *r = list->page->batch.first; r; r = r->next)
-        n++;
-    list->infos = jobq__zalloc((n ? n : 1) * sizeof(jobq_info *));
+    list->infos = jobq__zalloc(list->page->batch.count * sizeof(jobq_info *));
     if (!list->infos)
         return jobq__error_nomem();
     for (const jobq_record *r = list->page->batch.first; r; r = r->next) {
@@ -215,9 +212,9 @@ static int fill_list(jobq_list *list)
     return 0;
 }
 
-int jobq__list_load(jobq_queue *queue, const jobq_list_params *wanted, jobq_list **list_out)
+int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
 {
-    jobq_list_params l = *wanted;
+    jobq_list_params l = *params;
     jobq_list *list = jobq__zalloc(sizeof(*list));
     int rc;
 
@@ -240,6 +237,35 @@ int jobq__list_load(jobq_queue *queue, const jobq_list_params *wanted, jobq_list
     }
     *list_out = list;
     return 0;
+}
+
+int jobq__list_each_page(jobq__store *store, jobq_list_params params,
+                         int (*visit)(void *context, const jobq_batch *page), void *context)
+{
+    jobq_batch previous = {0}; /* owns the cursor */
+    int rc;
+
+    do {
+        jobq_batch page = {0};
+        jobq_list_params listing = params;
+
+        listing.out = &page;
+        rc = jobq__store_list(store, &listing);
+        rc = rc < 0 ? rc : visit(context, &page);
+        jobq__batch_free(&previous);
+        previous = page;
+        params.after = listing.next;
+    } while (rc == 0 && params.after.p);
+    jobq__batch_free(&previous);
+    return rc;
+}
+
+int jobq__report_progress(int (*progress)(void *payload, int64_t done), void *payload, int64_t done)
+{
+    if (!progress || progress(payload, done) == 0)
+        return 0;
+    return jobq__error_set(JOBQ_ECALLBACK, "stopped after %lld job%s", (long long)done,
+                           jobq__plural(done));
 }
 
 int jobq__list_check(size_t limit)

@@ -23,11 +23,10 @@ struct jobq_info {
     jobq__page *page;
     const jobq_record *record;
     jobq__arena arena; /* owns the decoded fields */
-    bool header_read, options_made, result_read;
-    bool gone; /* the job was deleted and is reconstructed from its failure hook */
-    int header_problem;
+    bool header_read, options_built, result_read;
+    bool deleted; /* the job was deleted and is reconstructed from its failure hook */
     jobq__header header;
-    jobq__stored_result outcome;
+    jobq__stored_result result;
     jobq__info_option *options;
     size_t option_count;
 };
@@ -36,12 +35,19 @@ struct jobq_info {
  * the details of the failure come from the hook's body. */
 int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out);
 
-/* Like jobq_queue_find, but searches only the queue `where` unless that is absent. */
-int jobq__info_find(jobq_queue *queue, jobq_slice where, const char *id, size_t n,
+/* Like jobq_queue_find, but searches only the queue `queue_name` unless that is absent. */
+int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, size_t n,
                     jobq_info **info_out);
 
 /* Loads one page of jobs. The caller owns *list_out. */
-int jobq__list_load(jobq_queue *queue, const jobq_list_params *wanted, jobq_list **list_out);
+int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
+/* Calls `visit` for each page of a listing until it returns a value other than 0. Returns that
+ * value, 0 after the last page, or the store's error. */
+int jobq__list_each_page(jobq__store *store, jobq_list_params params,
+                         int (*visit)(void *context, const jobq_batch *page), void *context);
+/* Calls the application's progress callback, if any. Returns JOBQ_ECALLBACK if it aborts. */
+int jobq__report_progress(int (*progress)(void *payload, int64_t done), void *payload,
+                          int64_t done);
 /* Returns 0 if the page size is between 1 and 1000, or JOBQ_EINVAL. */
 int jobq__list_check(size_t limit);
 

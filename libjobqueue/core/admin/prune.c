@@ -17,30 +17,31 @@ static int delete_hook(jobq__store *store, jobq_slice id)
 {
     int result;
     jobq_cancel_params cancel = {.id = id, .reason = JOBQ__REASON_CANCELLED, .keep_ms = 1};
-    jobq_update_dead_params forget = {
+    jobq_update_dead_params deletion = {
         .action = JOBQ_UPDATE_DEAD_DELETE, .ids = &id, .count = 1, .results = &result};
     const int rc = jobq__store_cancel(store, &cancel);
 
-    return rc < 0 ? rc : jobq__store_update_dead(store, &forget);
+    return rc < 0 ? rc : jobq__store_update_dead(store, &deletion);
 }
 
-static int list_hooks(jobq__store *store, jobq_slice name, jobq_list_params *listing)
+/* Builds the parameters that list the pending hooks of a queue. They point into `buffer`. */
+static jobq_list_params hook_listing(char buffer[JOBQ__QUEUE_SIZE], jobq_slice queue, size_t limit)
 {
-    char *internal_name = jobq_batch_alloc(listing->out, name.n + 2);
-
-    if (!internal_name)
-        return jobq__error_nomem();
-    listing->queue = jobq__failure_hook_queue(internal_name, name);
-    listing->state = JOBQ_READY;
-    return jobq__store_list(store, listing);
+    queue.n = queue.n < JOBQ__QUEUE_SIZE ? queue.n : JOBQ__QUEUE_SIZE - 1;
+    return (jobq_list_params){
+        .queue = jobq__failure_hook_queue(buffer, queue), .state = JOBQ_READY, .limit = limit};
 }
 
 void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_ms)
 {
+    char buffer[JOBQ__QUEUE_SIZE];
     jobq_batch hooks = {0};
-    jobq_list_params listing = {.limit = EXPIRED_HOOKS_PER_CALL, .keys_only = true, .out = &hooks};
-    int rc = list_hooks(queue->store, name, &listing);
+    jobq_list_params listing = hook_listing(buffer, name, EXPIRED_HOOKS_PER_CALL);
+    int rc;
 
+    listing.keys_only = true;
+    listing.out = &hooks;
+    rc = jobq__store_list(queue->store, &listing);
     for (const jobq_record *hook = hooks.first; hook && rc == 0; hook = hook->next)
         if (hook->enqueued_at_ms < now_ms - HOOK_RETENTION_MS)
             rc = delete_hook(queue->store, hook->id);
@@ -62,25 +63,21 @@ static int delete_hook_if_orphaned(jobq__store *store, const jobq_record *hook)
     return rc == JOBQ_ENOTFOUND ? delete_hook(store, hook->id) : rc;
 }
 
+static int delete_orphans_of_page(void *store, const jobq_batch *page)
+{
+    int rc = 0;
+
+    for (const jobq_record *hook = page->first; hook && rc == 0; hook = hook->next)
+        rc = delete_hook_if_orphaned(store, hook);
+    return rc;
+}
+
 static int delete_orphaned_hooks(jobq__store *store, jobq_slice name)
 {
-    jobq_batch previous = {0}; /* owns the cursor */
-    jobq_slice cursor = {0};
-    int rc;
+    char buffer[JOBQ__QUEUE_SIZE];
 
-    do {
-        jobq_batch page = {0};
-        jobq_list_params listing = {.limit = PAGE, .after = cursor, .out = &page};
-
-        rc = list_hooks(store, name, &listing);
-        for (const jobq_record *hook = page.first; hook && rc == 0; hook = hook->next)
-            rc = delete_hook_if_orphaned(store, hook);
-        jobq__batch_free(&previous);
-        previous = page;
-        cursor = listing.next;
-    } while (rc == 0 && cursor.p);
-    jobq__batch_free(&previous);
-    return rc;
+    return jobq__list_each_page(store, hook_listing(buffer, name, PAGE), delete_orphans_of_page,
+                                store);
 }
 
 /* `name` NULL means all queues. */

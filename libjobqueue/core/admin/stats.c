@@ -50,24 +50,24 @@ const char *jobq_metric_name(jobq_metric field)
     return (unsigned)field < JOBQ_METRICS ? names[field] : "unknown";
 }
 
-static int copy_metrics(const jobq_read_metrics_params *m, int64_t from, jobq_metrics **list_out,
+static int copy_metrics(const jobq_read_metrics_params *m, jobq_metrics **list_out,
                         size_t *count_out)
 {
     jobq_metrics *list;
     size_t n = 0;
 
-    for (const jobq_metrics_record *cell = m->records; cell; cell = cell->next)
+    for (const jobq_metrics_record *record = m->records; record; record = record->next)
         n++;
     list = jobq__zalloc((n + 1) * sizeof(*list));
     if (!list)
         return jobq__error_nomem();
     n = 0;
-    for (const jobq_metrics_record *cell = m->records; cell; cell = cell->next) {
-        if (cell->minute < from)
+    for (const jobq_metrics_record *record = m->records; record; record = record->next) {
+        if (record->minute < m->from_minute)
             continue;
-        list[n].at_ms = cell->minute * MINUTE_MS;
-        memcpy(list[n].counts, cell->counts, sizeof(list[n].counts));
-        memcpy(list[n++].runs, cell->run_ms, sizeof(list[0].runs));
+        list[n].at_ms = record->minute * MINUTE_MS;
+        memcpy(list[n].counts, record->counts, sizeof(list[n].counts));
+        memcpy(list[n++].runs, record->run_ms, sizeof(list[0].runs));
     }
     *list_out = list;
     *count_out = n;
@@ -95,7 +95,7 @@ int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t mi
         return rc;
     m.from_minute = now_ms / MINUTE_MS - minutes + 1;
     rc = jobq__queue_count_error(queue, jobq__store_read_metrics(queue->store, &m));
-    rc = rc < 0 ? rc : copy_metrics(&m, m.from_minute, list_out, count_out);
+    rc = rc < 0 ? rc : copy_metrics(&m, list_out, count_out);
     jobq__batch_free(&batch);
     return rc;
 }

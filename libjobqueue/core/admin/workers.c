@@ -11,47 +11,47 @@
 typedef struct {
     const char **items;
     size_t count;
-} lines;
+} string_list;
 
 typedef struct {
     const jobq_worker_record *record;
     const char *id, *host, *label;
-    lines queues, names;
-} row;
+    string_list queues, handlers;
+} worker_row;
 
 struct jobq_workers {
     jobq_batch batch;
-    row *rows;
+    worker_row *rows;
     size_t count;
 };
 
-static int copy_string(jobq_workers *w, const char **out, jobq_slice text)
+static int copy_string(jobq_workers *w, const char **out, jobq_slice string)
 {
-    *out = text.p ? jobq__arena_copy(&w->batch.arena, text.p, text.n) : NULL;
-    return text.p && !*out ? jobq__error_nomem() : 0;
+    *out = string.p ? jobq__arena_copy(&w->batch.arena, string.p, string.n) : NULL;
+    return string.p && !*out ? jobq__error_nomem() : 0;
 }
 
 /* The store keeps the host and the worker's name in one string: "host" or "host (name)". */
-static int split_host(jobq_workers *w, row *r, jobq_slice text)
+static int split_host(jobq_workers *w, worker_row *r, jobq_slice string)
 {
-    const char *space = text.p ? memchr(text.p, ' ', text.n) : NULL;
-    const size_t host_n = space ? (size_t)(space - (const char *)text.p) : text.n;
-    int rc = copy_string(w, &r->host, jobq__slice(text.p, host_n));
+    const char *space = string.p ? memchr(string.p, ' ', string.n) : NULL;
+    const size_t host_n = space ? (size_t)(space - (const char *)string.p) : string.n;
+    int rc = copy_string(w, &r->host, jobq__slice(string.p, host_n));
 
-    if (!space || text.n < host_n + 3)
+    if (!space || string.n < host_n + 3)
         return rc;
-    return rc ? rc : copy_string(w, &r->label, jobq__slice(space + 2, text.n - host_n - 3));
+    return rc ? rc : copy_string(w, &r->label, jobq__slice(space + 2, string.n - host_n - 3));
 }
 
 /* Splits a copy of a newline-terminated list, such as "high\ndefault\n", into C strings. */
-static int split_lines(jobq_workers *w, lines *out, jobq_slice text)
+static int split_lines(jobq_workers *w, string_list *out, jobq_slice string)
 {
-    char *p = text.p ? jobq__arena_copy(&w->batch.arena, text.p, text.n) : NULL, *newline;
+    char *p = string.p ? jobq__arena_copy(&w->batch.arena, string.p, string.n) : NULL, *newline;
     size_t count = 0;
 
-    if (!text.p)
+    if (!string.p)
         return 0;
-    for (size_t i = 0; p && i < text.n; i++)
+    for (size_t i = 0; p && i < string.n; i++)
         count += p[i] == '\n';
     out->items = jobq__arena_alloc(&w->batch.arena, (count + 1) * sizeof(*out->items));
     if (!p || !out->items)
@@ -63,7 +63,7 @@ static int split_lines(jobq_workers *w, lines *out, jobq_slice text)
     return 0;
 }
 
-static int fill_row(jobq_workers *w, row *r, const jobq_worker_record *record)
+static int fill_row(jobq_workers *w, worker_row *r, const jobq_worker_record *record)
 {
     int rc;
 
@@ -71,17 +71,14 @@ static int fill_row(jobq_workers *w, row *r, const jobq_worker_record *record)
     rc = copy_string(w, &r->id, record->id);
     rc = rc ? rc : split_host(w, r, record->host);
     rc = rc ? rc : split_lines(w, &r->queues, record->queues);
-    return rc ? rc : split_lines(w, &r->names, record->handlers);
+    return rc ? rc : split_lines(w, &r->handlers, record->handlers);
 }
 
 static int fill_rows(jobq_workers *w)
 {
-    size_t n = 0;
     int rc = 0;
 
-    for (const jobq_worker_record *r = w->batch.first_worker; r; r = r->next)
-        n++;
-    w->rows = jobq__zalloc((n ? n : 1) * sizeof(*w->rows));
+    w->rows = jobq__zalloc(w->batch.count * sizeof(*w->rows));
     if (!w->rows)
         return jobq__error_nomem();
     for (const jobq_worker_record *r = w->batch.first_worker; r && rc == 0; r = r->next)
@@ -115,7 +112,7 @@ size_t jobq_workers_count(const jobq_workers *workers)
 
 const char *jobq_workers_text(const jobq_workers *workers, size_t i, jobq_workers_text_field which)
 {
-    const row *r = i < jobq_workers_count(workers) ? &workers->rows[i] : NULL;
+    const worker_row *r = i < jobq_workers_count(workers) ? &workers->rows[i] : NULL;
 
     if (!r)
         return NULL;
@@ -124,43 +121,34 @@ const char *jobq_workers_text(const jobq_workers *workers, size_t i, jobq_worker
 
 int64_t jobq_workers_number(const jobq_workers *workers, size_t i, jobq_workers_number_field which)
 {
-    const jobq_worker_record *r;
+    static const jobq_worker_record none;
+    const jobq_worker_record *r = i < jobq_workers_count(workers) ? workers->rows[i].record : &none;
+    const int64_t values[] = {
+        [JOBQ_WORKERS_PID] = r->pid,
+        [JOBQ_WORKERS_PROCESSES] = r->processes,
+        [JOBQ_WORKERS_STARTED_AT_MS] = r->started_at_ms,
+        [JOBQ_WORKERS_LEASE_EXPIRES_AT_MS] = r->lease_expires_at_ms,
+        [JOBQ_WORKERS_LEASE_MS] = r->lease_ms,
+        [JOBQ_WORKERS_RUNNING] = r->running,
+        [JOBQ_WORKERS_RESERVED] = r->reserved,
+    };
 
-    if (i >= jobq_workers_count(workers))
-        return 0;
-    r = workers->rows[i].record;
-    switch (which) {
-    case JOBQ_WORKERS_PID:
-        return r->pid;
-    case JOBQ_WORKERS_PROCESSES:
-        return r->processes;
-    case JOBQ_WORKERS_STARTED_AT_MS:
-        return r->started_at_ms;
-    case JOBQ_WORKERS_LEASE_EXPIRES_AT_MS:
-        return r->lease_expires_at_ms;
-    case JOBQ_WORKERS_LEASE_MS:
-        return r->lease_ms;
-    case JOBQ_WORKERS_RUNNING:
-        return r->running;
-    case JOBQ_WORKERS_RESERVED:
-        return r->reserved;
-    }
-    return 0;
+    return (size_t)which < sizeof(values) / sizeof(values[0]) ? values[which] : 0;
 }
 
-static const char *line_at(const lines *l, size_t k)
+static const char *string_at(const string_list *l, size_t k)
 {
     return k < l->count ? l->items[k] : NULL;
 }
 
 const char *jobq_workers_queue(const jobq_workers *workers, size_t i, size_t k)
 {
-    return i < jobq_workers_count(workers) ? line_at(&workers->rows[i].queues, k) : NULL;
+    return i < jobq_workers_count(workers) ? string_at(&workers->rows[i].queues, k) : NULL;
 }
 
 const char *jobq_workers_handler(const jobq_workers *workers, size_t i, size_t k)
 {
-    return i < jobq_workers_count(workers) ? line_at(&workers->rows[i].names, k) : NULL;
+    return i < jobq_workers_count(workers) ? string_at(&workers->rows[i].handlers, k) : NULL;
 }
 
 void jobq_workers_free(jobq_workers *workers)

@@ -182,15 +182,7 @@ const void *jobq_job_body(const jobq_job *job, size_t *n_out, int *format_out)
 bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *key_n,
                       const char **value, size_t *value_n)
 {
-    const jobq__pair *pair = job->header.context;
-
-    if (i >= job->header.context_count)
-        return false;
-    *key = pair[i].key.p;
-    *key_n = pair[i].key.n;
-    *value = pair[i].value.p;
-    *value_n = pair[i].value.n;
-    return true;
+    return jobq__header_context(&job->header, i, key, key_n, value, value_n);
 }
 
 /* ---- the error ------------------------------------------------------------------------------- */
