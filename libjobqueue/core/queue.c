@@ -14,7 +14,7 @@
 #include "util/fork_generation.h"
 #include "util/str.h"
 
-#define ROW(name, word) word,
+#define ROW(constant, name) name,
 const char *const jobq__counter_names[JOBQ__COUNTERS] = {JOBQ__COUNTER_LIST(ROW)};
 #undef ROW
 

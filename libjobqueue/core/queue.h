@@ -7,6 +7,7 @@
 
 #include <jobqueue/queue.h>
 
+#include "core/config/validate.h"
 #include "core/job/id.h"
 #include "core/metrics.h"
 #include "core/rescue.h"
@@ -31,7 +32,7 @@
     X(RESULTS_LOST, "results_lost")     \
     X(DEAD, "dead")                     \
     X(LAST_AGE, "last_job_age_ms")
-#define JOBQ__COUNTER_ENUM(name, word) JOBQ__COUNT_##name,
+#define JOBQ__COUNTER_ENUM(constant, name) JOBQ__COUNT_##constant,
 enum { JOBQ__COUNTER_LIST(JOBQ__COUNTER_ENUM) JOBQ__COUNTERS };
 extern const char *const jobq__counter_names[JOBQ__COUNTERS];
 
@@ -95,16 +96,6 @@ void jobq__queue_warn_unknown(jobq_queue *queue, const char *const *names, size_
 /* Returns true if an operation that failed with `rc` may still have taken effect. */
 bool jobq__queue_error_is_ambiguous(int rc);
 
-/* Validators. Each returns 0, or JOBQ_EINVAL with a message that states the valid format. */
-int jobq__check_name(const char *p, size_t n);
-int jobq__check_queue(const char *p, size_t n);
-int jobq__check_id(const char *p, size_t n);
-int jobq__check_unique(const char *p, size_t n);
-int jobq__check_label(const char *p, size_t n);
-int jobq__check_prefix(const char *p, size_t n);
-int jobq__check_schema(const char *p, size_t n);
-int jobq__check_path(const char *p, size_t n);
-int jobq__check_output(const char *p, size_t n);
 /* Updates the failure counters for the return code of a store call, and returns `rc`. */
 int jobq__queue_count_error(jobq_queue *queue, int rc);
 

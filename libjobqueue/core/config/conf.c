@@ -48,7 +48,7 @@ const char *jobq__conf_format_name(const jobq_conf *conf, const char *snake, cha
 const char *jobq__conf_format_merged_name(const jobq_conf *conf, const char *snake, char *out,
                                           size_t size)
 {
-    return format_name(conf->words, snake, out, size);
+    return format_name(conf->merged_style, snake, out, size);
 }
 
 /* Converts a name in any style to snake_case, truncating it if necessary. */
@@ -104,12 +104,12 @@ const char *jobq__conf_next_name(void *payload, size_t i)
 
 static const char *scope_name(int scope)
 {
-    static const char *const words[] = {"the connection", "the worker", "the handler", "push"};
+    static const char *const names[] = {"the connection", "the worker", "the handler", "push"};
 
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (scope & 1 << i)
-            return words[i];
-    return "nothing";
+            return names[i];
+    return "no scope";
 }
 
 static int fail_wrong_scope(const jobq_conf *conf, const jobq__option *o)
@@ -193,10 +193,10 @@ static void cache_lookup(jobq_conf *conf, const jobq__option *o, const char *nam
 {
     const size_t n = strlen(name);
 
-    if (n >= sizeof(conf->found_name))
+    if (n >= sizeof(conf->cached_name))
         return;
-    memcpy(conf->found_name, name, n + 1);
-    conf->found = o;
+    memcpy(conf->cached_name, name, n + 1);
+    conf->cached_option = o;
 }
 
 /* Finds an option by its name in the conf's style. Sets the error and returns NULL on failure. */
@@ -206,8 +206,13 @@ static const jobq__option *find_option(jobq_conf *conf, const char *name)
     const jobq__option *o;
     const char *given = name;
 
-    if (conf->found && strcmp(name, conf->found_name) == 0)
-        return conf->found;
+    jobq__error_clear();
+    if (!conf || !name) {
+        jobq__error_set(JOBQ_EINVAL, "conf and name must not be NULL");
+        return NULL;
+    }
+    if (conf->cached_option && strcmp(name, conf->cached_name) == 0)
+        return conf->cached_option;
     if (conf->style == JOBQ_STYLE_KEBAB && strncmp(given, "--", 2) == 0)
         given += 2;
     to_snake(name, snake);
@@ -232,23 +237,6 @@ static const jobq__option *find_option(jobq_conf *conf, const char *name)
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
-/* The phrase between "must be" and the option's range in an error message. */
-static const char *const range_prefix[JOBQ__TYPES] = {
-    [JOBQ__TYPE_BOOL] = "",
-    [JOBQ__TYPE_INT] = "an integer from ",
-    [JOBQ__TYPE_BYTES] = "a number of bytes from ",
-    [JOBQ__TYPE_MEGABYTES] = "a number of megabytes from ",
-    [JOBQ__TYPE_SECONDS] = "a number of seconds from ",
-    [JOBQ__TYPE_NUMBER] = "a number from ",
-    [JOBQ__TYPE_TEXT] = "",
-    [JOBQ__TYPE_KEYWORD] = "",
-    [JOBQ__TYPE_ENUM] = "",
-    [JOBQ__TYPE_BACKOFF] = "",
-    [JOBQ__TYPE_NAMES] = "",
-    [JOBQ__TYPE_DEADLINE] = "",
-    [JOBQ__TYPE_TIME] = "",
-};
-
 static int fail_invalid_value(const jobq_conf *conf, const jobq__option *o, const char *p, size_t n)
 {
     char styled_name[NAME_SIZE], printable[80];
@@ -256,45 +244,36 @@ static int fail_invalid_value(const jobq_conf *conf, const jobq__option *o, cons
 
     jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
     jobq__str_one_line(printable, sizeof(printable), p, n);
-    return jobq__error_invalid(styled_name, "option \"%s\" must be %s%s, got \"%s%s\"", styled_name,
-                               o->words && o->type == JOBQ__TYPE_INT ? "" : range_prefix[o->type],
-                               o->range, printable, truncated ? "..." : "");
+    return jobq__error_invalid(
+        styled_name, "option \"%s\" must be %s%s, got \"%s%s\"", styled_name,
+        o->keywords && o->type == JOBQ__TYPE_INT ? "" : jobq__type_info[o->type].range_prefix,
+        o->range, printable, truncated ? "..." : "");
 }
 
-static void mark_given(jobq_conf *conf, const jobq__option *o)
+static void mark_set(jobq_conf *conf, const jobq__option *o)
 {
-    if (!conf->given[o->offset])
-        conf->given_rows[conf->given_count++] = (uint8_t)(o - jobq__options);
-    conf->given[o->offset] = 1;
+    if (!conf->is_set[o->offset])
+        conf->set_rows[conf->set_count++] = (uint8_t)(o - jobq__options);
+    conf->is_set[o->offset] = 1;
 }
 
 static int finish_set(jobq_conf *conf, const jobq__option *o, int rc, const char *p, size_t n)
 {
     if (rc == 0)
-        mark_given(conf, o);
+        mark_set(conf, o);
     else if (rc == JOBQ_EINVAL)
         fail_invalid_value(conf, o, p, n);
     return rc;
 }
 
-static int check_handle(const jobq_conf *conf, const char *name)
-{
-    jobq__error_clear();
-    if (!conf || !name)
-        return jobq__error_set(JOBQ_EINVAL, "conf and name must not be NULL");
-    return 0;
-}
-
 int jobq_conf_check(jobq_conf *conf, const char *name)
 {
-    if (check_handle(conf, name) < 0)
-        return JOBQ_EINVAL;
-    return find_option(conf, name) ? 0 : JOBQ_ECONF;
+    return find_option(conf, name) ? 0 : jobq__error_code();
 }
 
 const char *jobq_conf_expects(jobq_conf *conf, const char *name, int kind, const char *text)
 {
-    const jobq__option *o = check_handle(conf, name) == 0 ? find_option(conf, name) : NULL;
+    const jobq__option *o = find_option(conf, name);
 
     jobq__error_clear();
     return o ? jobq__option_expects(o, kind, text) : NULL;
@@ -302,31 +281,23 @@ const char *jobq_conf_expects(jobq_conf *conf, const char *name, int kind, const
 
 int jobq_conf_set(jobq_conf *conf, const char *name, const char *value, size_t n)
 {
-    const jobq__option *o;
+    const jobq__option *o = find_option(conf, name);
 
-    if (check_handle(conf, name) < 0)
-        return JOBQ_EINVAL;
-    o = find_option(conf, name);
     if (!o)
-        return JOBQ_ECONF;
+        return jobq__error_code();
     if (!value)
         return fail_invalid_value(conf, o, "", 0);
-    return finish_set(conf, o, jobq__option_parse(o, &conf->s, &conf->texts, value, n), value, n);
+    return finish_set(conf, o, jobq__option_parse(o, &conf->s, &conf->strings, value, n), value, n);
 }
 
 static int set_number(jobq_conf *conf, const char *name, double value, const char *printable)
 {
-    const jobq__option *o;
+    const jobq__option *o = find_option(conf, name);
 
-    if (check_handle(conf, name) < 0)
-        return JOBQ_EINVAL;
-    o = find_option(conf, name);
     if (!o)
-        return JOBQ_ECONF;
+        return jobq__error_code();
     if (o->type == JOBQ__TYPE_BOOL)
-        return finish_set(
-            conf, o, jobq__option_parse(o, &conf->s, &conf->texts, printable, strlen(printable)),
-            printable, strlen(printable));
+        return jobq_conf_set(conf, name, printable, strlen(printable));
     return finish_set(conf, o, jobq__option_number(o, &conf->s, value), printable,
                       strlen(printable));
 }
@@ -350,37 +321,29 @@ int jobq_conf_set_double(jobq_conf *conf, const char *name, double value)
 int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value)
 {
     const char *printable = value ? "true" : "false";
-    const jobq__option *o;
+    const jobq__option *o = find_option(conf, name);
 
-    if (check_handle(conf, name) < 0)
-        return JOBQ_EINVAL;
-    o = find_option(conf, name);
     if (!o)
-        return JOBQ_ECONF;
+        return jobq__error_code();
     if (o->type != JOBQ__TYPE_BOOL)
         return fail_invalid_value(conf, o, printable, strlen(printable));
-    return finish_set(conf, o,
-                      jobq__option_parse(o, &conf->s, &conf->texts, printable, strlen(printable)),
-                      printable, strlen(printable));
+    return jobq_conf_set(conf, name, printable, strlen(printable));
 }
 
 int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n)
 {
-    const jobq__option *o;
+    const jobq__option *o = find_option(conf, name);
     jobq__settings before;
     int rc;
 
-    if (check_handle(conf, name) < 0)
-        return JOBQ_EINVAL;
-    o = find_option(conf, name);
     if (!o)
-        return JOBQ_ECONF;
+        return jobq__error_code();
     if (o->type != JOBQ__TYPE_BACKOFF && o->type != JOBQ__TYPE_NAMES)
         return fail_invalid_value(conf, o, "a list", 6);
     before = conf->s;
-    if (!conf->given[o->offset] && o->type == JOBQ__TYPE_BACKOFF)
+    if (!conf->is_set[o->offset] && o->type == JOBQ__TYPE_BACKOFF)
         conf->s.backoff = (jobq__backoff){0}; /* replace the default list */
-    rc = value ? jobq__option_append(o, &conf->s, &conf->texts, value, n) : JOBQ_EINVAL;
+    rc = value ? jobq__option_append(o, &conf->s, &conf->strings, value, n) : JOBQ_EINVAL;
     if (rc < 0)
         conf->s = before;
     return finish_set(conf, o, rc, value ? value : "", value ? n : 0);
@@ -403,8 +366,8 @@ static void read_defaults(void)
     for (size_t i = 0; i < jobq__option_count; i++) {
         const jobq__option *o = &jobq__options[i];
 
-        if (o->fallback && !owns_strings(o))
-            jobq__option_parse(o, &defaults, NULL, o->fallback, strlen(o->fallback));
+        if (o->default_value && !owns_strings(o))
+            jobq__option_parse(o, &defaults, NULL, o->default_value, strlen(o->default_value));
     }
 }
 
@@ -425,7 +388,7 @@ jobq_conf *jobq_conf_new(int scope, int style)
         return NULL;
     }
     conf->scope = scope;
-    conf->style = conf->words = style;
+    conf->style = conf->merged_style = style;
     jobq__settings_default(&conf->s);
     return conf;
 }
@@ -434,13 +397,13 @@ void jobq_conf_free(jobq_conf *conf)
 {
     if (!conf)
         return;
-    jobq__arena_free(&conf->texts);
+    jobq__arena_free(&conf->strings);
     jobq__free(conf);
 }
 
 static void unset_option(jobq_conf *conf, const jobq__option *o)
 {
-    conf->given[o->offset] = 0;
+    conf->is_set[o->offset] = 0;
     jobq__option_restore(o, &conf->s, &defaults);
 }
 
@@ -449,27 +412,27 @@ void jobq_conf_reset(jobq_conf *conf)
 {
     if (!conf)
         return;
-    conf->words = conf->style;
-    for (size_t i = 0; i < conf->given_count; i++)
-        unset_option(conf, &jobq__options[conf->given_rows[i]]);
-    conf->given_count = 0;
-    jobq__arena_reset(&conf->texts);
+    conf->merged_style = conf->style;
+    for (size_t i = 0; i < conf->set_count; i++)
+        unset_option(conf, &jobq__options[conf->set_rows[i]]);
+    conf->set_count = 0;
+    jobq__arena_reset(&conf->strings);
 }
 
-int jobq_conf_merge(jobq_conf *conf, const jobq_conf *over)
+int jobq_conf_merge(jobq_conf *conf, const jobq_conf *overrides)
 {
     jobq__error_clear();
-    if (!conf || !over || conf->scope != over->scope)
+    if (!conf || !overrides || conf->scope != overrides->scope)
         return jobq__error_set(JOBQ_EINVAL,
                                "cannot merge option sets that are NULL or differ in scope");
-    conf->words = over->words;
-    conf->check_queue_names |= over->check_queue_names;
-    for (size_t i = 0; i < over->given_count; i++) {
-        const jobq__option *o = &jobq__options[over->given_rows[i]];
+    conf->merged_style = overrides->merged_style;
+    conf->check_queue_names |= overrides->check_queue_names;
+    for (size_t i = 0; i < overrides->set_count; i++) {
+        const jobq__option *o = &jobq__options[overrides->set_rows[i]];
 
-        if (jobq__option_copy(o, &conf->s, &conf->texts, &over->s) < 0)
+        if (jobq__option_copy(o, &conf->s, &conf->strings, &overrides->s) < 0)
             return jobq__error_nomem();
-        mark_given(conf, o);
+        mark_set(conf, o);
     }
     return 0;
 }
@@ -487,5 +450,5 @@ jobq_conf *jobq__conf_copy(const jobq_conf *conf)
 
 bool jobq__conf_is_set_at(const jobq_conf *conf, size_t offset)
 {
-    return conf->given[offset];
+    return conf->is_set[offset];
 }

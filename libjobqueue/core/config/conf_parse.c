@@ -18,7 +18,7 @@ static const int64_t max_timestamp = 253402300799;
 typedef struct {
     const jobq__option *o;
     void *field;
-    jobq__arena *texts;
+    jobq__arena *strings;
 } target;
 
 static void *field_of(const jobq__option *o, jobq__settings *s)
@@ -49,7 +49,7 @@ static int64_t to_ms(double seconds)
     return ms == 0 && seconds > 0 ? 1 : ms;
 }
 
-static int put_integer(const target *t, double value)
+static int store_integer(const target *t, double value)
 {
     if (!in_range(t->o, value) || value != floor(value))
         return JOBQ_EINVAL;
@@ -57,7 +57,7 @@ static int put_integer(const target *t, double value)
     return 0;
 }
 
-static int put_seconds(const target *t, double value)
+static int store_seconds(const target *t, double value)
 {
     if (!in_range(t->o, value))
         return JOBQ_EINVAL;
@@ -65,7 +65,7 @@ static int put_seconds(const target *t, double value)
     return 0;
 }
 
-static int put_double(const target *t, double value)
+static int store_double(const target *t, double value)
 {
     if (!in_range(t->o, value))
         return JOBQ_EINVAL;
@@ -73,7 +73,7 @@ static int put_double(const target *t, double value)
     return 0;
 }
 
-static int put_relative(const target *t, double value)
+static int store_relative_deadline(const target *t, double value)
 {
     if (!(value > 0 && value <= JOBQ__TEN_YEARS_S))
         return JOBQ_EINVAL;
@@ -82,7 +82,7 @@ static int put_relative(const target *t, double value)
 }
 
 /* 0 means "not set", so times up to the epoch are stored as 1 ms, which is also in the past. */
-static int put_epoch(const target *t, double value)
+static int store_unix_time(const target *t, double value)
 {
     if (!(fabs(value) <= (double)max_timestamp))
         return JOBQ_EINVAL;
@@ -90,7 +90,7 @@ static int put_epoch(const target *t, double value)
     return 0;
 }
 
-static int put_single_backoff(const target *t, double value)
+static int store_fixed_backoff(const target *t, double value)
 {
     if (!(value >= 0 && value <= JOBQ__TEN_YEARS_S))
         return JOBQ_EINVAL;
@@ -100,18 +100,19 @@ static int put_single_backoff(const target *t, double value)
 
 /* ---- strings --------------------------------------------------------------------------------- */
 
-static int find_keyword(const char *const *words, const char *p, size_t n)
+static int find_keyword(const char *const *keywords, const char *p, size_t n)
 {
-    for (int i = 0; words[i]; i++)
-        if (strlen(words[i]) == n && memcmp(words[i], p, n) == 0)
+    for (int i = 0; keywords[i]; i++)
+        if (strlen(keywords[i]) == n && memcmp(keywords[i], p, n) == 0)
             return i;
     return -1;
 }
 
 static int read_bool(const target *t, const char *p, size_t n)
 {
-    static const char *const words[] = {"false", "true", "0", "1", "no", "yes", "off", "on", NULL};
-    int i = find_keyword(words, p, n);
+    static const char *const keywords[] = {"false", "true", "0",  "1", "no",
+                                           "yes",   "off",  "on", NULL};
+    int i = find_keyword(keywords, p, n);
 
     if (i < 0)
         return JOBQ_EINVAL;
@@ -123,44 +124,39 @@ static int read_int(const target *t, const char *p, size_t n)
 {
     int64_t value;
 
-    if (t->o->words && find_keyword(t->o->words, p, n) == 0) {
+    if (t->o->keywords && find_keyword(t->o->keywords, p, n) == 0) {
         *(int64_t *)t->field = -1;
         return 0;
     }
-    return jobq__str_int(p, n, &value) ? put_integer(t, (double)value) : JOBQ_EINVAL;
+    return jobq__str_int(p, n, &value) ? store_integer(t, (double)value) : JOBQ_EINVAL;
 }
 
-static int read_seconds(const target *t, const char *p, size_t n)
+static int read_number(const target *t, const char *p, size_t n)
 {
     double value;
 
-    return jobq__str_double(p, n, &value) ? put_seconds(t, value) : JOBQ_EINVAL;
-}
-
-static int read_double(const target *t, const char *p, size_t n)
-{
-    double value;
-
-    return jobq__str_double(p, n, &value) ? put_double(t, value) : JOBQ_EINVAL;
+    if (!jobq__str_double(p, n, &value))
+        return JOBQ_EINVAL;
+    return t->o->type == JOBQ__TYPE_SECONDS ? store_seconds(t, value) : store_double(t, value);
 }
 
 /* Each string is prefixed with its capacity, so that setting an option again can reuse the arena's
  * memory. */
-static char *store_string(jobq__arena *texts, char *old, const char *p, size_t n)
+static char *store_string(jobq__arena *strings, char *old, const char *p, size_t n)
 {
-    enum { HEAD = 16 };
+    enum { PREFIX_SIZE = 16 };
     size_t cap = 0;
     char *base;
 
     if (old)
-        memcpy(&cap, old - HEAD, sizeof(cap));
+        memcpy(&cap, old - PREFIX_SIZE, sizeof(cap));
     if (cap <= n) {
-        cap = (n + 1 + HEAD) * 2;
-        base = jobq__arena_alloc(texts, HEAD + cap);
+        cap = (n + 1 + PREFIX_SIZE) * 2;
+        base = jobq__arena_alloc(strings, PREFIX_SIZE + cap);
         if (!base)
             return NULL;
         memcpy(base, &cap, sizeof(cap));
-        old = base + HEAD;
+        old = base + PREFIX_SIZE;
     }
     memcpy(old, p, n);
     old[n] = '\0';
@@ -174,7 +170,7 @@ static int read_string(const target *t, const char *p, size_t n)
 
     if (rc < 0)
         return rc;
-    text = store_string(t->texts, *(char **)t->field, p, n);
+    text = store_string(t->strings, *(char **)t->field, p, n);
     if (!text)
         return jobq__error_nomem();
     *(char **)t->field = text;
@@ -183,12 +179,12 @@ static int read_string(const target *t, const char *p, size_t n)
 
 static int read_keyword(const target *t, const char *p, size_t n)
 {
-    return find_keyword(t->o->words, p, n) < 0 ? JOBQ_EINVAL : read_string(t, p, n);
+    return find_keyword(t->o->keywords, p, n) < 0 ? JOBQ_EINVAL : read_string(t, p, n);
 }
 
 static int read_enum(const target *t, const char *p, size_t n)
 {
-    int i = find_keyword(t->o->words, p, n);
+    int i = find_keyword(t->o->keywords, p, n);
 
     if (i < 0)
         return JOBQ_EINVAL;
@@ -247,15 +243,15 @@ static int read_backoff(const target *t, const char *p, size_t n)
     return 0;
 }
 
-static int add_name(jobq__names *list, jobq__arena *texts, const char *p, size_t n)
+static int add_name(jobq__names *list, jobq__arena *strings, const char *p, size_t n)
 {
     char **names;
     char *name;
 
     if (n == 0 || n > 1024 || !jobq__utf8_valid(p, n) || memchr(p, '\0', n))
         return JOBQ_EINVAL;
-    names = jobq__arena_alloc(texts, (list->count + 1) * sizeof(*names));
-    name = names ? jobq__arena_copy(texts, p, n) : NULL;
+    names = jobq__arena_alloc(strings, (list->count + 1) * sizeof(*names));
+    name = names ? jobq__arena_copy(strings, p, n) : NULL;
     if (!name)
         return jobq__error_nomem();
     if (list->count)
@@ -274,7 +270,7 @@ static int read_names(const target *t, const char *p, size_t n)
     int rc;
 
     while (next_element(&p, &n, &element, &element_n))
-        if ((rc = add_name(&list, t->texts, element, element_n)) < 0)
+        if ((rc = add_name(&list, t->strings, element, element_n)) < 0)
             return rc;
     *(jobq__names *)t->field = list;
     return 0;
@@ -287,12 +283,13 @@ static bool parse_time(const char *p, size_t n, int64_t *ms_out)
 {
     int64_t seconds;
     uint32_t nanoseconds = 0;
-    double given;
+    double unix_seconds;
 
     if (n > 1 && p[0] == '@') {
-        if (!jobq__str_double(p + 1, n - 1, &given) || fabs(given) > (double)max_timestamp)
+        if (!jobq__str_double(p + 1, n - 1, &unix_seconds) ||
+            fabs(unix_seconds) > (double)max_timestamp)
             return false;
-        *ms_out = (int64_t)llround(given * 1000);
+        *ms_out = (int64_t)llround(unix_seconds * 1000);
         return true;
     }
     if (!jobq__rfc3339_parse(p, n, &seconds, &nanoseconds) || seconds > max_timestamp ||
@@ -318,7 +315,7 @@ static int read_deadline(const target *t, const char *p, size_t n)
     double seconds;
 
     if (jobq__str_double(p, n, &seconds))
-        return put_relative(t, seconds);
+        return store_relative_deadline(t, seconds);
     if (!parse_time(p, n, &ms))
         return JOBQ_EINVAL;
     *(jobq__deadline_option *)t->field = (jobq__deadline_option){true, false, ms <= 0 ? 1 : ms};
@@ -333,24 +330,24 @@ static const struct {
     size_t size;
 } types[JOBQ__TYPES] = {
     [JOBQ__TYPE_BOOL] = {read_bool, NULL, sizeof(bool)},
-    [JOBQ__TYPE_INT] = {read_int, put_integer, sizeof(int64_t)},
-    [JOBQ__TYPE_BYTES] = {read_int, put_integer, sizeof(int64_t)},
-    [JOBQ__TYPE_MEGABYTES] = {read_int, put_integer, sizeof(int64_t)},
-    [JOBQ__TYPE_SECONDS] = {read_seconds, put_seconds, sizeof(int64_t)},
-    [JOBQ__TYPE_NUMBER] = {read_double, put_double, sizeof(double)},
+    [JOBQ__TYPE_INT] = {read_int, store_integer, sizeof(int64_t)},
+    [JOBQ__TYPE_BYTES] = {read_int, store_integer, sizeof(int64_t)},
+    [JOBQ__TYPE_MEGABYTES] = {read_int, store_integer, sizeof(int64_t)},
+    [JOBQ__TYPE_SECONDS] = {read_number, store_seconds, sizeof(int64_t)},
+    [JOBQ__TYPE_NUMBER] = {read_number, store_double, sizeof(double)},
     [JOBQ__TYPE_TEXT] = {read_string, NULL, sizeof(char *)},
     [JOBQ__TYPE_KEYWORD] = {read_keyword, NULL, sizeof(char *)},
     [JOBQ__TYPE_ENUM] = {read_enum, NULL, sizeof(int)},
-    [JOBQ__TYPE_BACKOFF] = {read_backoff, put_single_backoff, sizeof(jobq__backoff)},
+    [JOBQ__TYPE_BACKOFF] = {read_backoff, store_fixed_backoff, sizeof(jobq__backoff)},
     [JOBQ__TYPE_NAMES] = {read_names, NULL, sizeof(jobq__names)},
-    [JOBQ__TYPE_DEADLINE] = {read_deadline, put_relative, sizeof(jobq__deadline_option)},
-    [JOBQ__TYPE_TIME] = {read_time, put_epoch, sizeof(int64_t)},
+    [JOBQ__TYPE_DEADLINE] = {read_deadline, store_relative_deadline, sizeof(jobq__deadline_option)},
+    [JOBQ__TYPE_TIME] = {read_time, store_unix_time, sizeof(int64_t)},
 };
 
-int jobq__option_parse(const jobq__option *o, jobq__settings *s, jobq__arena *texts, const char *p,
-                       size_t n)
+int jobq__option_parse(const jobq__option *o, jobq__settings *s, jobq__arena *strings,
+                       const char *p, size_t n)
 {
-    target t = {o, field_of(o, s), texts};
+    target t = {o, field_of(o, s), strings};
 
     return types[o->type].read(&t, p, n);
 }
@@ -362,8 +359,8 @@ int jobq__option_number(const jobq__option *o, jobq__settings *s, double value)
     return types[o->type].number ? types[o->type].number(&t, value) : JOBQ_EINVAL;
 }
 
-int jobq__option_append(const jobq__option *o, jobq__settings *s, jobq__arena *texts, const char *p,
-                        size_t n)
+int jobq__option_append(const jobq__option *o, jobq__settings *s, jobq__arena *strings,
+                        const char *p, size_t n)
 {
     if (o->type == JOBQ__TYPE_BACKOFF) {
         jobq__backoff *b = field_of(o, s);
@@ -371,7 +368,7 @@ int jobq__option_append(const jobq__option *o, jobq__settings *s, jobq__arena *t
         return b->exponential ? JOBQ_EINVAL : add_backoff(b, p, n);
     }
     if (o->type == JOBQ__TYPE_NAMES)
-        return add_name(field_of(o, s), texts, p, n);
+        return add_name(field_of(o, s), strings, p, n);
     return JOBQ_EINVAL;
 }
 
@@ -380,28 +377,28 @@ void jobq__option_restore(const jobq__option *o, jobq__settings *s, const jobq__
     memcpy(field_of(o, s), (const char *)defaults + o->offset, types[o->type].size);
 }
 
-static int copy_names(jobq__names *to, jobq__arena *texts, const jobq__names *from)
+static int copy_names(jobq__names *to, jobq__arena *strings, const jobq__names *from)
 {
     jobq__names list = {0};
 
     for (size_t i = 0; i < from->count; i++)
-        if (add_name(&list, texts, from->names[i], strlen(from->names[i])) < 0)
+        if (add_name(&list, strings, from->names[i], strlen(from->names[i])) < 0)
             return JOBQ_ENOMEM;
     *to = list;
     return 0;
 }
 
-int jobq__option_copy(const jobq__option *o, jobq__settings *to, jobq__arena *texts,
+int jobq__option_copy(const jobq__option *o, jobq__settings *to, jobq__arena *strings,
                       const jobq__settings *from)
 {
     const void *source = (const char *)from + o->offset;
     void *field = field_of(o, to);
 
     if (o->type == JOBQ__TYPE_NAMES)
-        return copy_names(field, texts, source);
+        return copy_names(field, strings, source);
     if (o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_KEYWORD) {
         const char *text = *(char *const *)source;
-        char *copy = store_string(texts, *(char **)field, text, strlen(text));
+        char *copy = store_string(strings, *(char **)field, text, strlen(text));
 
         if (!copy)
             return jobq__error_nomem();

@@ -74,18 +74,18 @@ typedef struct {
 
 enum { JOBQ__OPTIONS_MAX = 192 };
 
-/* `given` is indexed by field offset and marks the options that were set explicitly. The arena
- * `texts` owns all strings. */
+/* `is_set` is indexed by field offset and marks the options that were set explicitly. The arena
+ * `strings` owns all strings. */
 struct jobq_conf {
     int scope, style;
-    int words; /* naming style of the most recently merged set, used in errors */
-    uint8_t given[sizeof(jobq__settings)];
-    uint8_t given_rows[JOBQ__OPTIONS_MAX]; /* table indexes of the explicitly set options */
-    size_t given_count;
-    const struct jobq__option *found; /* cached lookup of found_name, or NULL */
-    char found_name[32];
+    int merged_style; /* naming style of the most recently merged set, used in errors */
+    uint8_t is_set[sizeof(jobq__settings)];
+    uint8_t set_rows[JOBQ__OPTIONS_MAX]; /* table indexes of the explicitly set options */
+    size_t set_count;
+    const struct jobq__option *cached_option; /* cached lookup of cached_name, or NULL */
+    char cached_name[32];
     bool check_queue_names; /* set by the console, where queue names are typed by hand */
-    jobq__arena texts;
+    jobq__arena strings;
     jobq__settings s; /* unset options have their default values */
 };
 

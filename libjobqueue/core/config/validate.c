@@ -2,10 +2,11 @@
  *
  * Validates names, ids, keys and paths supplied by the user.
  */
+#include "core/config/validate.h"
+
 #include <string.h>
 
 #include "core/job/id.h"
-#include "core/queue.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -61,10 +62,7 @@ int jobq__check_queue(const char *p, size_t n)
     if (is_label(p, n, 128) && !memchr(p, ',', n) && !has_space_at(p, n, false) &&
         !has_space_at(p, n, true))
         return 0;
-    return fail_validation(
-        "queue",
-        "1 to 128 bytes of UTF-8 without commas, control characters, or leading or trailing spaces",
-        p, n);
+    return fail_validation("queue", JOBQ__QUEUE_FORMAT, p, n);
 }
 
 static bool is_id_char(char c, bool first)
@@ -80,42 +78,27 @@ int jobq__check_id(const char *p, size_t n)
 
     for (size_t i = 0; valid && i < n; i++)
         valid = is_id_char(p[i], i == 0);
-    return valid
-               ? 0
-               : fail_validation(
-                     "id",
-                     "1 to 128 characters of A-Z a-z 0-9 _ . : - and begin with a letter or digit",
-                     p, n);
+    return valid ? 0 : fail_validation("id", JOBQ__ID_FORMAT, p, n);
 }
 
 int jobq__check_unique(const char *p, size_t n)
 {
-    if (p && n >= 1 && n <= 255 && jobq__utf8_valid(p, n) && !memchr(p, '\0', n))
-        return 0;
-    return fail_validation("unique key", "1 to 255 bytes of UTF-8 without NUL", p, n);
+    return n >= 1 && n <= 255 && jobq__utf8_valid(p, n) && !memchr(p, '\0', n) ? 0 : JOBQ_EINVAL;
 }
 
 int jobq__check_label(const char *p, size_t n)
 {
-    return is_label(p, n, 255)
-               ? 0
-               : fail_validation("name", "1 to 255 bytes of UTF-8 without control characters", p,
-                                 n);
+    return is_label(p, n, 255) ? 0 : JOBQ_EINVAL;
 }
 
 int jobq__check_path(const char *p, size_t n)
 {
-    return p && n >= 1 && n <= 4096 && !memchr(p, '\0', n)
-               ? 0
-               : fail_validation("path", "1 to 4096 bytes without NUL", p, n);
+    return n >= 1 && n <= 4096 && !memchr(p, '\0', n) ? 0 : JOBQ_EINVAL;
 }
 
 int jobq__check_prefix(const char *p, size_t n)
 {
-    return is_label(p, n, 128)
-               ? 0
-               : fail_validation("prefix", "1 to 128 bytes of UTF-8 without control characters", p,
-                                 n);
+    return is_label(p, n, 128) ? 0 : JOBQ_EINVAL;
 }
 
 /* Accepts plain SQL identifiers, except for the prefix pg_, which PostgreSQL reserves. */
@@ -127,22 +110,12 @@ int jobq__check_schema(const char *p, size_t n)
 
     for (size_t i = 0; i < n && valid; i++)
         valid = p[i] != '\0' && strchr(allowed, p[i]);
-    return valid
-               ? 0
-               : fail_validation("schema",
-                                 "1 to 63 letters, digits and _, not beginning with a digit or pg_",
-                                 p, n);
+    return valid ? 0 : JOBQ_EINVAL;
 }
 
 int jobq__check_output(const char *p, size_t n)
 {
-    static const char *const modes[] = {"auto", "jobs", "summary", "json", "quiet"};
-
-    for (size_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++)
-        if (n == strlen(modes[i]) && memcmp(p, modes[i], n) == 0)
-            return 0;
-    if (n && memchr(p, '/', n))
-        return jobq__check_path(p, n);
-    return fail_validation("output", "auto, jobs, summary, json, quiet, or a path with a slash", p,
-                           n);
+    if (jobq__str_list_contains("auto jobs summary json quiet", p, n))
+        return 0;
+    return memchr(p, '/', n) ? jobq__check_path(p, n) : JOBQ_EINVAL;
 }
