@@ -76,7 +76,7 @@ static void put_numbers(msgpack_packer *packer, const int64_t *numbers, size_t n
         msgpack_pack_int64(packer, numbers[i]);
 }
 
-static void put_text(msgpack_packer *packer, jobq_slice text)
+static void put_string(msgpack_packer *packer, jobq_slice text)
 {
     msgpack_pack_str(packer, text.n);
     if (text.n)
@@ -87,8 +87,8 @@ static void put_context(msgpack_packer *packer, const jobq__header *h)
 {
     msgpack_pack_map(packer, h->context_count);
     for (size_t i = 0; i < h->context_count; i++) {
-        put_text(packer, h->context[i].key);
-        put_text(packer, h->context[i].value);
+        put_string(packer, h->context[i].key);
+        put_string(packer, h->context[i].value);
     }
 }
 
@@ -101,7 +101,7 @@ static const char letters[F_COUNT + 1] = "toberRxXdksic";
 
 static void put_key(msgpack_packer *packer, field f)
 {
-    put_text(packer, (jobq_slice){&letters[f], 1});
+    put_string(packer, (jobq_slice){&letters[f], 1});
 }
 
 static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
@@ -191,9 +191,9 @@ typedef struct {
     jobq__header h;
 } header_reader;
 
-static int malformed(const char *what)
+static int malformed(const char *message)
 {
-    return jobq__error_set(JOBQ_EPAYLOAD, "job header is malformed: %s", what);
+    return jobq__error_set(JOBQ_EPAYLOAD, "job header is malformed: %s", message);
 }
 
 /* Reads a token. Returns 0 only after the complete map, because truncation is an error. */
@@ -208,26 +208,26 @@ static int next_token(header_reader *in, jobq_token *t)
     return rc == JOBQ_EPAYLOAD ? malformed(cause.message) : rc;
 }
 
-static int read_number(const jobq_token *t, int64_t *out, const char *what)
+static int read_number(const jobq_token *t, int64_t *out, const char *message)
 {
     if (t->kind != JOBQ_INT || t->as.integer < 0)
-        return malformed(what);
+        return malformed(message);
     *out = t->as.integer;
     return 0;
 }
 
 /* Fills backoff_ms and returns the number of entries. */
-static int read_numbers(header_reader *in, const jobq_token *list, size_t max, const char *what)
+static int read_numbers(header_reader *in, const jobq_token *list, size_t max, const char *message)
 {
     jobq_token t;
     int rc = 0;
 
     if (list->kind != JOBQ_LIST || list->as.count < 1 || list->as.count > max)
-        return malformed(what);
+        return malformed(message);
     for (size_t i = 0; i < list->as.count; i++) {
         rc = next_token(in, &t);
         if (rc > 0)
-            rc = read_number(&t, &in->h.backoff_ms[i], what);
+            rc = read_number(&t, &in->h.backoff_ms[i], message);
         if (rc < 0)
             return rc;
     }
@@ -249,21 +249,21 @@ static int read_backoff(header_reader *in, const jobq_token *t)
 
 static int read_exponential(header_reader *in, const jobq_token *t)
 {
-    static const char what[] =
+    static const char message[] =
         "\"e\" (exponential backoff) must be a list of two numbers of ms >= 0";
-    int n = read_numbers(in, t, 2, what);
+    int n = read_numbers(in, t, 2, message);
 
     if (n < 0)
         return n;
     if (n != 2)
-        return malformed(what);
+        return malformed(message);
     in->h.has_backoff = in->h.backoff_exponential = true;
     in->h.backoff_count = 0;
     return 0;
 }
 
 /* Returns a string that outlives the reader. It is copied unless it points into the input. */
-static int keep_text(header_reader *in, const jobq_token *t, jobq_slice *out)
+static int retain_string(header_reader *in, const jobq_token *t, jobq_slice *out)
 {
     const char *p = t->as.text.p, *from = in->map.p;
 
@@ -293,7 +293,7 @@ static int read_context(header_reader *in, const jobq_token *map)
     for (size_t i = 0; i < 2 * n && rc >= 0; i++) {
         rc = next_token(in, &t);
         if (rc > 0)
-            rc = keep_text(in, &t, t.key ? &pairs[i / 2].key : &pairs[i / 2].value);
+            rc = retain_string(in, &t, t.key ? &pairs[i / 2].key : &pairs[i / 2].value);
     }
     if (rc < 0)
         return rc;
@@ -302,10 +302,10 @@ static int read_context(header_reader *in, const jobq_token *map)
     return 0;
 }
 
-static int read_flag(const jobq_token *t, bool *out, const char *what)
+static int read_flag(const jobq_token *t, bool *out, const char *message)
 {
     if (t->kind != JOBQ_BOOL)
-        return malformed(what);
+        return malformed(message);
     *out = t->as.boolean;
     return 0;
 }

@@ -41,7 +41,7 @@ typedef struct {
 /* Appends the encoded header, which is empty for the defaults. Returns 0 or JOBQ_ENOMEM. */
 int jobq__envelope_write(jobq__buf *out, const jobq__header *h);
 /* Decodes a header. Context slices point into `bytes` or the arena. Returns JOBQ_EUNSUPPORTED for a
- * newer protocol version and JOBQ_EPAYLOAD for malformed input. The format is set even on failure,
+ * newer protocol version and JOBQ_EPAYLOAD for malformed input. On failure only the format is set,
  * provided that byte 1 is present. */
 int jobq__envelope_read(jobq_slice bytes, jobq__arena *arena, jobq__header *h_out);
 /* Implements jobq_job_context and jobq_info_context. */

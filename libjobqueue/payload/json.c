@@ -55,7 +55,7 @@ static bool needs_pairs(const json_frame *f, const jobq_token *key)
     bool only_key = f->left == 2 && !f->begun;
 
     return key->kind != JOBQ_STR ||
-           (only_key && jobq__json_form(key->as.text.p, key->as.text.n) != JOBQ__FORM_NONE);
+           (only_key && jobq__json_tag(key->as.text.p, key->as.text.n) != JOBQ__JSON_TAG_NONE);
 }
 
 static void mark_token(json_printer *j, const jobq_token *t)
@@ -249,8 +249,8 @@ int jobq_payload_from_json(jobq_writer *w, const char *text, size_t n)
 {
     jobq_reader r;
     jobq_token t;
-    int rc = jobq_payload_check(JOBQ_FORMAT_JSON, text,
-                                n); /* invalid input must not modify the writer */
+    /* Validate first, because invalid input must not modify the writer. */
+    int rc = jobq_payload_check(JOBQ_FORMAT_JSON, text, n);
 
     if (rc < 0)
         return rc;

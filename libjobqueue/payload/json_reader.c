@@ -3,6 +3,7 @@
  * The streaming JSON reader. It produces the same tokens as the MessagePack reader, using the
  * container lengths computed by json_count.c.
  */
+#include <math.h>
 #include <string.h>
 
 #include "payload/json_reader.h"
@@ -25,13 +26,13 @@ static uint32_t next_count(jobq_reader *r)
 
 /* ---- scalars --------------------------------------------------------------------------------- */
 
-static int expect(jobq_reader *r, char c, const char *what)
+static int expect(jobq_reader *r, char c, const char *message)
 {
     skip_whitespace(r);
     if (r->at == r->n)
-        return jobq__json_truncated(r, what);
+        return jobq__json_truncated(r, message);
     if (r->p[r->at] != c)
-        return jobq__json_malformed(r, r->at, what);
+        return jobq__json_malformed(r, r->at, message);
     r->at++;
     return 0;
 }
@@ -40,7 +41,7 @@ typedef struct {
     const char *p;
     size_t n, offset;
     int base; /* JOBQ__KEY_INPUT, or JOBQ__KEY_DECODED if the string had escapes */
-} text_value;
+} json_string;
 
 /* Unescapes r->p[from .. to) and appends it to `buf`. */
 static int decode_string(jobq_reader *r, jobq__buf *buf, size_t from, size_t to)
@@ -62,7 +63,7 @@ static int decode_string(jobq_reader *r, jobq__buf *buf, size_t from, size_t to)
 }
 
 /* The string literal at r->at, decoded into buf if it has escapes. */
-static int read_string(jobq_reader *r, jobq__buf *buf, text_value *out)
+static int read_string(jobq_reader *r, jobq__buf *buf, json_string *out)
 {
     size_t from = r->at + 1, end = jobq__json_skip_string(r, r->at), to = end - 1, start = buf->n;
     bool escapes = false;
@@ -79,41 +80,43 @@ static int read_string(jobq_reader *r, jobq__buf *buf, text_value *out)
         rc = decode_string(r, buf, from, to);
         if (rc < 0)
             return rc;
-        *out = (text_value){buf->p + start, buf->n - start, start, JOBQ__KEY_DECODED};
+        *out = (json_string){buf->p + start, buf->n - start, start, JOBQ__KEY_DECODED};
     } else {
-        *out = (text_value){r->p + from, to - from, from, JOBQ__KEY_INPUT};
+        *out = (json_string){r->p + from, to - from, from, JOBQ__KEY_INPUT};
     }
     r->at = end;
     return 0;
 }
 
-static int expect_string(jobq_reader *r, jobq__buf *buf, text_value *out, const char *what)
+static int expect_string(jobq_reader *r, jobq__buf *buf, json_string *out, const char *message)
 {
     skip_whitespace(r);
     if (r->at == r->n)
-        return jobq__json_truncated(r, what);
+        return jobq__json_truncated(r, message);
     if (r->p[r->at] != '"')
-        return jobq__json_malformed(r, r->at, what);
+        return jobq__json_malformed(r, r->at, message);
     return read_string(r, buf, out);
 }
 
 static int parse_literal(jobq_reader *r, jobq_token *t)
 {
     static const struct {
-        const char *word;
+        const char *literal;
         jobq_kind kind;
         bool value;
-    } words[] = {{"null", JOBQ_NIL, false}, {"true", JOBQ_BOOL, true}, {"false", JOBQ_BOOL, false}};
+    } literals[] = {
+        {"null", JOBQ_NIL, false}, {"true", JOBQ_BOOL, true}, {"false", JOBQ_BOOL, false}};
 
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-        size_t len = strlen(words[i].word), have = r->n - r->at < len ? r->n - r->at : len;
+    for (size_t i = 0; i < sizeof(literals) / sizeof(literals[0]); i++) {
+        size_t len = strlen(literals[i].literal),
+               available = r->n - r->at < len ? r->n - r->at : len;
 
-        if (memcmp(r->p + r->at, words[i].word, have) != 0)
+        if (memcmp(r->p + r->at, literals[i].literal, available) != 0)
             continue;
-        if (have < len)
+        if (available < len)
             return jobq__json_truncated(r, "incomplete literal");
-        t->kind = words[i].kind;
-        t->as.boolean = words[i].value;
+        t->kind = literals[i].kind;
+        t->as.boolean = literals[i].value;
         r->at += len;
         return 0;
     }
@@ -133,7 +136,11 @@ static int parse_number(jobq_reader *r, jobq_token *t)
             r, at, "an integer outside -9223372036854775808 to 18446744073709551615");
     if (!is_integer) {
         t->kind = JOBQ_DOUBLE;
-        if (!jobq__json_double(r->p + at, len, &t->as.number))
+        jobq__buf_add(&r->scratch, r->p + at, len); /* strtod needs a terminating NUL */
+        t->as.number = jobq__str_to_double(jobq__buf_text(&r->scratch));
+        if (r->scratch.failed)
+            return jobq__reader_nomem(r);
+        if (isinf(t->as.number))
             return jobq__json_malformed(r, at, "a number outside the range of a double");
     }
     r->at += len;
@@ -142,7 +149,7 @@ static int parse_number(jobq_reader *r, jobq_token *t)
 
 /* ---- tagged values: objects with one special key --------------------------------------------- */
 
-static int decode_bytes(jobq_reader *r, const text_value *text, jobq_token *t, size_t at)
+static int decode_bytes(jobq_reader *r, const json_string *text, jobq_token *t, size_t at)
 {
     size_t start = r->scratch.n;
 
@@ -160,7 +167,7 @@ static int decode_bytes(jobq_reader *r, const text_value *text, jobq_token *t, s
     return 0;
 }
 
-static int decode_time(jobq_reader *r, const text_value *text, jobq_token *t, size_t at)
+static int decode_time(jobq_reader *r, const json_string *text, jobq_token *t, size_t at)
 {
     t->kind = JOBQ_TIME;
     if (!jobq__rfc3339_parse(text->p, text->n, &t->as.time.seconds, &t->as.time.nanoseconds))
@@ -169,18 +176,19 @@ static int decode_time(jobq_reader *r, const text_value *text, jobq_token *t, si
     return 0;
 }
 
-static int decode_double(jobq_reader *r, const text_value *text, jobq_token *t, size_t at)
+static int decode_double(jobq_reader *r, const json_string *text, jobq_token *t, size_t at)
 {
     static const struct {
-        const char *word;
+        const char *literal;
         double value;
-    } words[] = {
+    } literals[] = {
         {"NaN", __builtin_nan("")}, {"Infinity", __builtin_inf()}, {"-Infinity", -__builtin_inf()}};
 
     t->kind = JOBQ_DOUBLE;
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-        if (strlen(words[i].word) == text->n && !memcmp(words[i].word, text->p, text->n)) {
-            t->as.number = words[i].value;
+    for (size_t i = 0; i < sizeof(literals) / sizeof(literals[0]); i++) {
+        if (strlen(literals[i].literal) == text->n &&
+            !memcmp(literals[i].literal, text->p, text->n)) {
+            t->as.number = literals[i].value;
             return 0;
         }
     }
@@ -188,9 +196,9 @@ static int decode_double(jobq_reader *r, const text_value *text, jobq_token *t, 
 }
 
 /* Parses the rest of a "$bytes", "$time" or "$double" object after its key. */
-static int parse_tagged_string(jobq_reader *r, jobq_token *t, int form)
+static int parse_tagged_string(jobq_reader *r, jobq_token *t, int tag)
 {
-    text_value text = {0};
+    json_string text = {0};
     size_t at;
     int rc = expect(r, ':', "a ':' is missing after an object's key");
 
@@ -202,9 +210,9 @@ static int parse_tagged_string(jobq_reader *r, jobq_token *t, int form)
         expect_string(r, &r->scratch, &text, "\"$bytes\", \"$time\" and \"$double\" need a string");
     if (rc < 0)
         return rc;
-    rc = form == JOBQ__FORM_BYTES  ? decode_bytes(r, &text, t, at)
-         : form == JOBQ__FORM_TIME ? decode_time(r, &text, t, at)
-                                   : decode_double(r, &text, t, at);
+    rc = tag == JOBQ__JSON_TAG_BYTES  ? decode_bytes(r, &text, t, at)
+         : tag == JOBQ__JSON_TAG_TIME ? decode_time(r, &text, t, at)
+                                      : decode_double(r, &text, t, at);
     return rc < 0 ? rc : expect(r, '}', "a '}' is missing");
 }
 
@@ -226,19 +234,19 @@ static int parse_object(jobq_reader *r, jobq_token *t, size_t at)
 {
     uint32_t count = next_count(r);
     size_t inside = ++r->at;
-    text_value key = {0};
-    int form = JOBQ__FORM_NONE, rc;
+    json_string key = {0};
+    int tag = JOBQ__JSON_TAG_NONE, rc;
 
     if (count == 1) {
         rc = expect_string(r, &r->scratch, &key, "an object's key must be a string");
         if (rc < 0)
             return rc;
-        form = jobq__json_form(key.p, key.n);
+        tag = jobq__json_tag(key.p, key.n);
     }
-    if (form == JOBQ__FORM_MAP)
+    if (tag == JOBQ__JSON_TAG_MAP)
         return parse_pairs(r, t, at);
-    if (form != JOBQ__FORM_NONE)
-        return parse_tagged_string(r, t, form);
+    if (tag != JOBQ__JSON_TAG_NONE)
+        return parse_tagged_string(r, t, tag);
     r->at = inside;
     t->kind = JOBQ_MAP;
     t->as.count = count;
@@ -247,7 +255,7 @@ static int parse_object(jobq_reader *r, jobq_token *t, size_t at)
 
 static int parse_value(jobq_reader *r, jobq_token *t)
 {
-    text_value text = {0};
+    json_string text = {0};
     size_t at;
     int rc;
 
@@ -296,7 +304,7 @@ static int begin_pair(jobq_reader *r, bool first)
 
 static int parse_key(jobq_reader *r, jobq__frame *f, jobq_token *t)
 {
-    text_value text = {0};
+    json_string text = {0};
     size_t at;
     int rc = 0;
 

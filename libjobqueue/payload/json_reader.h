@@ -7,14 +7,14 @@
 
 #include "payload/reader.h"
 
-static inline int jobq__json_truncated(jobq_reader *r, const char *what)
+static inline int jobq__json_truncated(jobq_reader *r, const char *message)
 {
-    return jobq__reader_fail(r, JOBQ_PROBLEM_TRUNCATED, r->n, what);
+    return jobq__reader_fail(r, JOBQ_PROBLEM_TRUNCATED, r->n, message);
 }
 
-static inline int jobq__json_malformed(jobq_reader *r, size_t at, const char *what)
+static inline int jobq__json_malformed(jobq_reader *r, size_t at, const char *message)
 {
-    return jobq__reader_fail(r, JOBQ_PROBLEM_MALFORMED, at, what);
+    return jobq__reader_fail(r, JOBQ_PROBLEM_MALFORMED, at, message);
 }
 
 static inline bool jobq__json_is_space(char c)

@@ -1,7 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * JSON numbers and strings. Doubles are passed to strtod as digits and an exponent, without a
- * decimal point, so that the application's locale has no effect.
+ * Parses and formats JSON numbers and strings, independently of the application's locale.
  */
 #include "payload/json_text.h"
 
@@ -11,37 +10,32 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *const forms[] = {[JOBQ__FORM_BYTES] = "$bytes",
-                                    [JOBQ__FORM_TIME] = "$time",
-                                    [JOBQ__FORM_DOUBLE] = "$double",
-                                    [JOBQ__FORM_MAP] = "$map"};
+#include "util/str.h"
 
-int jobq__json_form(const char *key, size_t n)
+static const char *const tags[] = {[JOBQ__JSON_TAG_BYTES] = "$bytes",
+                                   [JOBQ__JSON_TAG_TIME] = "$time",
+                                   [JOBQ__JSON_TAG_DOUBLE] = "$double",
+                                   [JOBQ__JSON_TAG_MAP] = "$map"};
+
+int jobq__json_tag(const char *key, size_t n)
 {
     if (n == 0 || key[0] != '$')
-        return JOBQ__FORM_NONE;
-    for (int i = JOBQ__FORM_BYTES; i <= JOBQ__FORM_MAP; i++)
-        if (strlen(forms[i]) == n && !memcmp(forms[i], key, n))
+        return JOBQ__JSON_TAG_NONE;
+    for (int i = JOBQ__JSON_TAG_BYTES; i <= JOBQ__JSON_TAG_MAP; i++)
+        if (strlen(tags[i]) == n && !memcmp(tags[i], key, n))
             return i;
-    return JOBQ__FORM_NONE;
+    return JOBQ__JSON_TAG_NONE;
 }
 
 /* ---- numbers --------------------------------------------------------------------------------- */
 
-static size_t count_digits(const char *p, size_t n)
-{
-    size_t i = 0;
-
-    while (i < n && p[i] >= '0' && p[i] <= '9')
-        i++;
-    return i;
-}
-
 /* Counts digits where at least one is required. Sets *truncated at the end of the input. */
 static size_t require_digits(const char *p, size_t n, bool *truncated)
 {
-    size_t len = count_digits(p, n);
+    size_t len = 0;
 
+    while (len < n && p[len] >= '0' && p[len] <= '9')
+        len++;
     if (len == 0)
         *truncated = n == 0;
     return len;
@@ -94,70 +88,6 @@ bool jobq__json_integer(const char *p, size_t n, jobq_token *out)
         out->kind = JOBQ_INT;
         out->as.integer = (int64_t)(negative ? 0 - value : value);
     }
-    return true;
-}
-
-/* More significant digits than any double needs to be rounded exactly (767). */
-enum { SIGNIFICANT = 800, EXPONENT_MAX = 1000000 };
-
-typedef struct {
-    char text[SIGNIFICANT + 32];
-    size_t n;
-    long long exponent; /* the value is text * 10^exponent */
-    bool inexact;       /* a nonzero digit was dropped */
-} decimal;
-
-static void add_digits(decimal *d, const char *p, size_t n, bool fraction)
-{
-    for (size_t i = 0; i < n; i++) {
-        if (d->n == 0 && p[i] == '0') {
-            d->exponent -= fraction;
-        } else if (d->n < SIGNIFICANT) {
-            d->text[d->n++] = p[i];
-            d->exponent -= fraction;
-        } else {
-            d->inexact |= p[i] != '0';
-            d->exponent += !fraction;
-        }
-    }
-}
-
-static long long read_exponent(const char *p, size_t n)
-{
-    size_t i = n > 0 && (p[0] == '-' || p[0] == '+');
-    long long value = 0;
-
-    for (; i < n; i++)
-        value = value > EXPONENT_MAX ? value : value * 10 + (p[i] - '0');
-    return n > 0 && p[0] == '-' ? -value : value;
-}
-
-bool jobq__json_double(const char *p, size_t n, double *out)
-{
-    decimal d = {.n = 0, .exponent = 0, .inexact = false};
-    size_t i = p[0] == '-', len = count_digits(p + i, n - i);
-    double value = 0;
-
-    add_digits(&d, p + i, len, false);
-    i += len;
-    if (i < n && p[i] == '.') {
-        len = count_digits(p + i + 1, n - i - 1);
-        add_digits(&d, p + i + 1, len, true);
-        i += len + 1;
-    }
-    if (i < n)
-        d.exponent += read_exponent(p + i + 1, n - i - 1);
-    if (d.n) {
-        if (d.inexact) { /* add a sticky digit so that ties round correctly */
-            d.text[d.n++] = '1';
-            d.exponent--;
-        }
-        snprintf(d.text + d.n, sizeof(d.text) - d.n, "e%lld", d.exponent);
-        value = strtod(d.text, NULL);
-    }
-    if (isinf(value))
-        return false;
-    *out = p[0] == '-' ? -value : value;
     return true;
 }
 

@@ -9,18 +9,22 @@
 
 #include "util/buf.h"
 
-/* Types that JSON lacks are written as tagged values ("forms"): objects whose only key is "$bytes",
+/* Types that JSON lacks are written as tagged values: objects whose only key is "$bytes",
  * "$time", "$double" or "$map". */
-enum { JOBQ__FORM_NONE, JOBQ__FORM_BYTES, JOBQ__FORM_TIME, JOBQ__FORM_DOUBLE, JOBQ__FORM_MAP };
-int jobq__json_form(const char *key, size_t n);
+enum {
+    JOBQ__JSON_TAG_NONE,
+    JOBQ__JSON_TAG_BYTES,
+    JOBQ__JSON_TAG_TIME,
+    JOBQ__JSON_TAG_DOUBLE,
+    JOBQ__JSON_TAG_MAP
+};
+int jobq__json_tag(const char *key, size_t n);
 
 /* Returns the length of the JSON number at p, or 0 if it is invalid. *is_integer is set if it has
  * no fraction or exponent, and *truncated if the input ends prematurely. */
 size_t jobq__json_number(const char *p, size_t n, bool *is_integer, bool *truncated);
-/* Convert a number accepted by jobq__json_number. Return false if it is outside -2^63 .. 2^64-1 or
- * the range of a double, respectively. */
+/* Converts an integer accepted by jobq__json_number. Returns false outside -2^63 .. 2^64-1. */
 bool jobq__json_integer(const char *p, size_t n, jobq_token *out);
-bool jobq__json_double(const char *p, size_t n, double *out);
 /* Appends the shortest representation that round-trips, always with a fraction or exponent. The
  * value must be finite. */
 void jobq__json_add_double(jobq__buf *out, double value);

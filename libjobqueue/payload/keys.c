@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "payload/json_text.h"
 #include "util/alloc.h"
 #include "util/rng.h"
 
@@ -49,70 +50,45 @@ void jobq__keys_reset(jobq__keys *keys)
 
 /* ---- key normalization ----------------------------------------------------------------------- */
 
-/* Parses an unsigned 64-bit decimal without leading zeros. */
-static bool parse_digits(const char *p, size_t n, uint64_t *out)
+/* Converts a string to an integer token if it is that integer's canonical decimal form. */
+static bool parse_integer_key(const char *p, size_t n, jobq_token *out)
 {
-    uint64_t value = 0;
+    bool is_integer, truncated;
 
-    if (n == 0 || n > 20 || (p[0] == '0' && n > 1))
-        return false;
-    for (size_t i = 0; i < n; i++) {
-        if (p[i] < '0' || p[i] > '9' || __builtin_mul_overflow(value, 10u, &value) ||
-            __builtin_add_overflow(value, (uint64_t)(p[i] - '0'), &value))
-            return false;
-    }
-    *out = value;
-    return true;
-}
-
-/* Converts a string to an integer key if it is that integer's canonical decimal form. */
-static bool parse_integer_key(const char *p, size_t n, jobq__key *out)
-{
-    bool negative = n > 0 && p[0] == '-';
-    uint64_t value;
-
-    if (!parse_digits(p + negative, n - negative, &value))
-        return false;
-    if (negative && (value == 0 || value > (uint64_t)INT64_MAX + 1))
-        return false;
-    out->word = negative ? 0 - value : value;
-    out->tag = !negative && value > INT64_MAX ? TAG_UINT : TAG_INT;
-    return true;
+    return n > 0 && (p[0] == '-' || (p[0] >= '0' && p[0] <= '9')) &&
+           jobq__json_number(p, n, &is_integer, &truncated) == n && is_integer &&
+           !(p[0] == '-' && p[1] == '0') && jobq__json_integer(p, n, out);
 }
 
 static jobq__key make_key(const jobq_token *token, int base, size_t offset)
 {
-    jobq__key key;
+    jobq_token parsed;
 
-    if (token->kind == JOBQ_INT) {
-        key.word = (uint64_t)token->as.integer;
-        key.tag = TAG_INT;
-    } else if (token->kind == JOBQ_UINT) {
-        key.word = token->as.unsigned_integer;
-        key.tag = TAG_UINT;
-    } else if (!parse_integer_key(token->as.text.p, token->as.text.n, &key)) {
-        key.word = offset;
-        key.tag = (uint64_t)token->as.text.n << TAG_BITS | (uint64_t)base;
-    }
-    return key;
+    if (token->kind == JOBQ_STR && parse_integer_key(token->as.text.p, token->as.text.n, &parsed))
+        token = &parsed;
+    if (token->kind == JOBQ_INT)
+        return (jobq__key){(uint64_t)token->as.integer, TAG_INT};
+    if (token->kind == JOBQ_UINT)
+        return (jobq__key){token->as.unsigned_integer, TAG_UINT};
+    return (jobq__key){offset, (uint64_t)token->as.text.n << TAG_BITS | (uint64_t)base};
 }
 
-static bool is_text(jobq__key key)
+static bool is_string(jobq__key key)
 {
     return !(key.tag & 2);
 }
 
-static const char *key_text(const jobq__keys *keys, jobq__key key)
+static const char *key_string(const jobq__keys *keys, jobq__key key)
 {
-    return keys->bases[key.tag & 1] + key.word;
+    return keys->bases[key.tag & 1] + key.value;
 }
 
 static bool same_key(const jobq__keys *keys, jobq__key a, jobq__key b)
 {
-    if (!is_text(a) || !is_text(b))
-        return a.tag == b.tag && a.word == b.word;
+    if (!is_string(a) || !is_string(b))
+        return a.tag == b.tag && a.value == b.value;
     return a.tag >> TAG_BITS == b.tag >> TAG_BITS &&
-           !memcmp(key_text(keys, a), key_text(keys, b), a.tag >> TAG_BITS);
+           !memcmp(key_string(keys, a), key_string(keys, b), a.tag >> TAG_BITS);
 }
 
 /* ---- SipHash-2-4 ----------------------------------------------------------------------------- */
@@ -149,14 +125,14 @@ static uint64_t sip_hash(const uint64_t seed[2], const char *p, size_t n)
     uint64_t v[4] = {seed[0] ^ 0x736f6d6570736575u, seed[1] ^ 0x646f72616e646f6du,
                      seed[0] ^ 0x6c7967656e657261u, seed[1] ^ 0x7465646279746573u};
     uint64_t word, last = (uint64_t)n << 56;
-    size_t whole = n & ~(size_t)7;
+    size_t aligned_n = n & ~(size_t)7;
 
-    for (size_t i = 0; i < whole; i += 8) {
+    for (size_t i = 0; i < aligned_n; i += 8) {
         memcpy(&word, p + i, 8);
         sip_word(v, word);
     }
-    for (size_t i = whole; i < n; i++)
-        last |= (uint64_t)(unsigned char)p[i] << 8 * (i - whole);
+    for (size_t i = aligned_n; i < n; i++)
+        last |= (uint64_t)(unsigned char)p[i] << 8 * (i - aligned_n);
     sip_word(v, last);
     v[2] ^= 0xff;
     for (int i = 0; i < 4; i++)
@@ -166,8 +142,8 @@ static uint64_t sip_hash(const uint64_t seed[2], const char *p, size_t n)
 
 static uint64_t hash_key(const jobq__keys *keys, jobq__key key)
 {
-    if (is_text(key))
-        return sip_hash(keys->seed, key_text(keys, key), key.tag >> TAG_BITS);
+    if (is_string(key))
+        return sip_hash(keys->seed, key_string(keys, key), key.tag >> TAG_BITS);
     return sip_hash(keys->seed, (const char *)&key, sizeof(key));
 }
 

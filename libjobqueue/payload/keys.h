@@ -15,8 +15,8 @@ enum { JOBQ__KEYS_INLINE = 32, JOBQ__KEYS_LINEAR = 16 };
 enum { JOBQ__KEY_INPUT = 0, JOBQ__KEY_DECODED = 1 };
 
 typedef struct {
-    uint64_t word; /* integer value or string offset */
-    uint64_t tag;  /* type and string length */
+    uint64_t value; /* integer value or string offset */
+    uint64_t tag;   /* type and string length */
 } jobq__key;
 
 /* One open map's part of the stacks. */

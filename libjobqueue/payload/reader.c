@@ -68,12 +68,12 @@ void jobq_reader_open(jobq_reader *r, int format, const void *p, size_t n)
     jobq__keys_reset(&r->keys);
     r->p = p ? p : "";
     r->n = n;
-    r->at = r->bracket = r->what_at = 0;
+    r->at = r->bracket = r->error_offset = 0;
     r->format = format;
     r->depth = r->code = 0;
     r->begun = false;
     r->problem = JOBQ_PROBLEM_NONE;
-    r->what = NULL;
+    r->message = NULL;
     r->pending = 1;
 }
 
@@ -94,16 +94,16 @@ static int report_error(const jobq_reader *r)
 
     if (r->code == JOBQ_ENOMEM)
         return jobq__error_nomem();
-    return jobq__error_set(r->code, "payload is %s at byte %zu: %s", names[r->problem], r->what_at,
-                           r->what);
+    return jobq__error_set(r->code, "payload is %s at byte %zu: %s", names[r->problem],
+                           r->error_offset, r->message);
 }
 
-int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *what)
+int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *message)
 {
     r->code = JOBQ_EPAYLOAD;
     r->problem = problem;
-    r->what = what;
-    r->what_at = at;
+    r->message = message;
+    r->error_offset = at;
     return report_error(r);
 }
 
@@ -113,14 +113,14 @@ int jobq__reader_nomem(jobq_reader *r)
     return report_error(r);
 }
 
-static int truncated(jobq_reader *r, size_t at, const char *what)
+static int truncated(jobq_reader *r, size_t at, const char *message)
 {
-    return jobq__reader_fail(r, JOBQ_PROBLEM_TRUNCATED, at, what);
+    return jobq__reader_fail(r, JOBQ_PROBLEM_TRUNCATED, at, message);
 }
 
-static int malformed(jobq_reader *r, size_t at, const char *what)
+static int malformed(jobq_reader *r, size_t at, const char *message)
 {
-    return jobq__reader_fail(r, JOBQ_PROBLEM_MALFORMED, at, what);
+    return jobq__reader_fail(r, JOBQ_PROBLEM_MALFORMED, at, message);
 }
 
 /* ---- containers and keys --------------------------------------------------------------------- */
@@ -192,7 +192,7 @@ enum {
  * OP_FIXEXT. */
 static const struct {
     uint8_t op, width;
-} heads[32] = {
+} formats[32] = {
     {OP_NIL, 0},    {OP_INVALID, 0}, {OP_BOOL, 0},   {OP_BOOL, 0},   {OP_BYTES, 1},
     {OP_BYTES, 2},  {OP_BYTES, 4},   {OP_EXT, 1},    {OP_EXT, 2},    {OP_EXT, 4},
     {OP_FLOAT, 4},  {OP_FLOAT, 8},   {OP_UINT, 1},   {OP_UINT, 2},   {OP_UINT, 4},
@@ -233,12 +233,12 @@ static void put_int(jobq_token *t, uint64_t value, size_t width)
 
 static void put_float(jobq_token *t, uint64_t bits, size_t width)
 {
-    uint32_t half = (uint32_t)bits;
+    uint32_t low_bits = (uint32_t)bits;
     float single;
 
     t->kind = JOBQ_DOUBLE;
     if (width == 4) {
-        memcpy(&single, &half, 4);
+        memcpy(&single, &low_bits, 4);
         t->as.number = (double)single;
     } else {
         memcpy(&t->as.number, &bits, 8);
@@ -262,7 +262,7 @@ static int parse_string(jobq_reader *r, jobq_token *t, jobq_kind kind, uint64_t 
 static int parse_ext(jobq_reader *r, jobq_token *t, uint64_t n, size_t at)
 {
     const char *p = r->p + r->at + 1;
-    uint64_t word;
+    uint64_t packed;
 
     if (n >= r->n - r->at)
         return truncated(r, at, "an extension extends past the end of the input");
@@ -270,10 +270,10 @@ static int parse_ext(jobq_reader *r, jobq_token *t, uint64_t n, size_t at)
         return malformed(r, at, "unsupported extension type (only the timestamp, -1, is allowed)");
     if (n != 4 && n != 8 && n != 12)
         return malformed(r, at, "a timestamp must have 4, 8 or 12 bytes");
-    word = big_endian(p, n == 12 ? 4 : (size_t)n);
+    packed = big_endian(p, n == 12 ? 4 : (size_t)n);
     t->kind = JOBQ_TIME;
-    t->as.time.nanoseconds = n == 4 ? 0 : n == 8 ? (uint32_t)(word >> 34) : (uint32_t)word;
-    t->as.time.seconds = n == 12 ? (int64_t)big_endian(p + 4, 8) : (int64_t)(word & 0x3ffffffffu);
+    t->as.time.nanoseconds = n == 4 ? 0 : n == 8 ? (uint32_t)(packed >> 34) : (uint32_t)packed;
+    t->as.time.seconds = n == 12 ? (int64_t)big_endian(p + 4, 8) : (int64_t)(packed & 0x3ffffffffu);
     if (t->as.time.nanoseconds > 999999999)
         return malformed(r, at, "a timestamp has more than 999999999 nanoseconds");
     r->at += (size_t)n + 1;
@@ -289,10 +289,10 @@ static int parse_container(jobq_reader *r, jobq_token *t, jobq_kind kind, uint64
 }
 
 /* A value whose first byte is one of c0 to df. */
-static int parse_typed(jobq_reader *r, jobq_token *t, unsigned head, size_t at)
+static int parse_typed(jobq_reader *r, jobq_token *t, unsigned format_byte, size_t at)
 {
-    unsigned op = heads[head - 0xc0].op;
-    size_t width = heads[head - 0xc0].width;
+    unsigned op = formats[format_byte - 0xc0].op;
+    size_t width = formats[format_byte - 0xc0].width;
     uint64_t number = 0;
 
     if (op == OP_FIXEXT)
@@ -307,7 +307,7 @@ static int parse_typed(jobq_reader *r, jobq_token *t, unsigned head, size_t at)
         return 0;
     case OP_BOOL:
         t->kind = JOBQ_BOOL;
-        t->as.boolean = head == 0xc3;
+        t->as.boolean = format_byte == 0xc3;
         return 0;
     case OP_FLOAT:
         put_float(t, number, width);
@@ -337,22 +337,22 @@ static int parse_typed(jobq_reader *r, jobq_token *t, unsigned head, size_t at)
 static int parse_value(jobq_reader *r, jobq_token *t)
 {
     size_t at = r->at;
-    unsigned head;
+    unsigned format_byte;
 
     if (at == r->n)
         return truncated(r, at, "a value is missing");
-    head = (unsigned char)r->p[r->at++];
-    if (head <= 0x7f || head >= 0xe0) {
-        put_int(t, head, 1);
+    format_byte = (unsigned char)r->p[r->at++];
+    if (format_byte <= 0x7f || format_byte >= 0xe0) {
+        put_int(t, format_byte, 1);
         return 0;
     }
-    if (head <= 0x8f)
-        return parse_container(r, t, JOBQ_MAP, head & 0x0f);
-    if (head <= 0x9f)
-        return parse_container(r, t, JOBQ_LIST, head & 0x0f);
-    if (head <= 0xbf)
-        return parse_string(r, t, JOBQ_STR, head & 0x1f, at);
-    return parse_typed(r, t, head, at);
+    if (format_byte <= 0x8f)
+        return parse_container(r, t, JOBQ_MAP, format_byte & 0x0f);
+    if (format_byte <= 0x9f)
+        return parse_container(r, t, JOBQ_LIST, format_byte & 0x0f);
+    if (format_byte <= 0xbf)
+        return parse_string(r, t, JOBQ_STR, format_byte & 0x1f, at);
+    return parse_typed(r, t, format_byte, at);
 }
 
 /* Validates the token if it is a map key, and opens it if it is a container. */
@@ -412,4 +412,22 @@ int jobq_reader_next(jobq_reader *r, jobq_token *token)
 {
     jobq__error_clear();
     return jobq__reader_step(r, token);
+}
+
+/* Every push calls this, so that workers can decode every accepted job. MessagePack bodies with
+ * small maps need no allocation. */
+int jobq_payload_check(int format, const void *p, size_t n)
+{
+    jobq_reader r;
+    jobq_token token;
+    int rc;
+
+    jobq__error_clear();
+    jobq__reader_init(&r);
+    jobq_reader_open(&r, format, p, n);
+    do
+        rc = jobq__reader_step(&r, &token);
+    while (rc > 0);
+    jobq__reader_fini(&r);
+    return rc;
 }

@@ -29,8 +29,8 @@ struct jobq_reader {
     bool begun; /* the root value has been started */
     int code;   /* first error, returned by all later calls */
     jobq_problem problem;
-    const char *what;
-    size_t what_at;
+    const char *message;
+    size_t error_offset;
     uint64_t pending;       /* values still expected by all open containers */
     jobq__buf scratch;      /* JSON: the current string, if it had escapes */
     jobq__buf decoded_keys; /* JSON: unescaped keys of the open maps */
@@ -46,7 +46,7 @@ void jobq__reader_fini(jobq_reader *r);
 int jobq__reader_step(jobq_reader *r, jobq_token *token);
 
 /* Puts the reader into the error state and returns JOBQ_EPAYLOAD. */
-int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *what);
+int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *message);
 int jobq__reader_nomem(jobq_reader *r);
 /* Opens a container of `count` values or pairs. */
 int jobq__reader_enter(jobq_reader *r, int kind, uint64_t count, size_t at);

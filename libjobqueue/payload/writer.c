@@ -37,9 +37,9 @@ static int save_error(jobq_writer *w, int code)
     return code;
 }
 
-static int fail_payload(jobq_writer *w, const char *what)
+static int fail_payload(jobq_writer *w, const char *message)
 {
-    return save_error(w, jobq__error_set(JOBQ_EPAYLOAD, "payload: %s", what));
+    return save_error(w, jobq__error_set(JOBQ_EPAYLOAD, "payload: %s", message));
 }
 
 static int fail_size(jobq_writer *w)

@@ -42,12 +42,12 @@ static void put_body(jobq_writer *w, const jobq__dead_job *dead_job)
 
 static jobq_slice copy_slice(jobq__arena *arena, const void *p, size_t n)
 {
-    const void *kept = p ? jobq__arena_copy(arena, p, n) : NULL;
+    const void *copy = p ? jobq__arena_copy(arena, p, n) : NULL;
 
-    return jobq__slice(kept, kept ? n : 0);
+    return jobq__slice(copy, copy ? n : 0);
 }
 
-static jobq_slice make_body(jobq__arena *arena, const jobq__dead_job *dead_job)
+static jobq_slice build_body(jobq__arena *arena, const jobq__dead_job *dead_job)
 {
     jobq_writer *w = jobq_writer_new(BODY_MAX);
     jobq_slice body = {0};
@@ -63,20 +63,21 @@ static jobq_slice make_body(jobq__arena *arena, const jobq__dead_job *dead_job)
 }
 
 /* The hook inherits only the timeout from the dead job's header. */
-static jobq_slice make_header(jobq__arena *arena, jobq_slice from)
+static jobq_slice build_header(jobq__arena *arena, jobq_slice from)
 {
     jobq__header dead = {0}, header = {.format = JOBQ_FORMAT_MSGPACK};
     jobq__buf buf = {0};
-    jobq_slice made = {0};
+    jobq_slice encoded = {0};
 
     if (jobq__envelope_read(from, arena, &dead) == 0 && dead.has_timeout) {
         header.has_timeout = true;
         header.timeout_ms = dead.timeout_ms;
     }
     if (jobq__envelope_write(&buf, &header) == 0)
-        made = copy_slice(arena, buf.n ? buf.p : "", buf.n); /* a default header has zero length */
+        encoded =
+            copy_slice(arena, buf.n ? buf.p : "", buf.n); /* a default header has zero length */
     jobq__buf_free(&buf);
-    return made;
+    return encoded;
 }
 
 jobq_slice jobq__failure_hook_queue(char *out, jobq_slice queue)
@@ -87,7 +88,7 @@ jobq_slice jobq__failure_hook_queue(char *out, jobq_slice queue)
     return jobq__slice(out, queue.n + 1);
 }
 
-static jobq_slice make_queue(jobq__arena *arena, jobq_slice queue)
+static jobq_slice build_queue_name(jobq__arena *arena, jobq_slice queue)
 {
     char *p = jobq__arena_alloc(arena, queue.n + 1);
 
@@ -102,13 +103,13 @@ const jobq_push *jobq__failure_hook_build(jobq__arena *arena, const jobq__dead_j
     if (!push)
         return NULL;
     jobq__id_new_job(id);
-    push->queue = make_queue(arena, dead_job->queue);
+    push->queue = build_queue_name(arena, dead_job->queue);
     if (push->queue.p)
         jobq__queue_tag(push->queue, id + JOBQ__TAG_OFFSET);
     push->id = copy_slice(arena, id, sizeof(id) - 1);
     push->name = copy_slice(arena, dead_job->name.p, dead_job->name.n);
-    push->header = make_header(arena, dead_job->header);
-    push->body = make_body(arena, dead_job);
+    push->header = build_header(arena, dead_job->header);
+    push->body = build_body(arena, dead_job);
     push->version = dead_job->version;
     push->fresh_id = true;
     return push->id.p && push->queue.p && push->name.p && push->header.p && push->body.p ? push
@@ -160,21 +161,11 @@ static bool read_pairs(jobq_reader *r, jobq__arena *arena, jobq__dead_job *out)
     if (rc != 1 || key.kind != JOBQ_MAP)
         return false;
     while ((rc = jobq_reader_next(r, &key)) == 1) {
-        char key_name[16];
-        jobq_token kept = key;
-
-        if (!key.key)
+        if (!key.key || jobq_reader_next(r, &value) != 1)
             return false;
-        if (key.kind == JOBQ_STR &&
-            key.as.text.n < sizeof(key_name)) { /* copy before the next read */
-            memcpy(key_name, key.as.text.p, key.as.text.n);
-            kept.as.text.p = key_name;
-        }
-        if (jobq_reader_next(r, &value) != 1)
-            return false;
-        if (value.kind == JOBQ_STR && kept.as.text.p == key_name)
-            set_string_field(&kept, &value, arena, out);
-        else if (value.kind == JOBQ_INT && is_key(&kept, "died"))
+        if (value.kind == JOBQ_STR)
+            set_string_field(&key, &value, arena, out);
+        else if (value.kind == JOBQ_INT && is_key(&key, "died"))
             out->died_at_ms = value.as.integer;
     }
     return rc == 0;
