@@ -12,7 +12,7 @@
 
 enum {
     MINUTE_MS = 60000,
-    KEPT_MINUTES = 24 * 60,
+    RETENTION_MINUTES = 24 * 60,
     CELLS_MAX = 2048,
     CELLS_INITIAL = 16,
     FLUSH_MAX_CELLS = 256, /* cells per write; the rest wait for the next flush */
@@ -65,13 +65,13 @@ static jobq_metrics_record *add_cell(jobq__metrics_buffer *buffer, jobq_slice qu
 /* A forked child discards inherited counts, because the parent will flush them. */
 static void reset_after_fork(jobq__metrics_buffer *buffer)
 {
-    const int64_t stamp = jobq__fork_generation();
+    const int64_t generation = jobq__fork_generation();
 
-    if (buffer->fork_generation == stamp)
+    if (buffer->fork_generation == generation)
         return;
-    buffer->fork_generation = stamp;
+    buffer->fork_generation = generation;
     buffer->count = 0;
-    buffer->at_ms = 0;
+    buffer->flush_at_ms = 0;
 }
 
 /* Finds or adds a cell, trying index *last first. Returns NULL if the event is not to be
@@ -100,9 +100,10 @@ static jobq_metrics_record *find_cell(jobq__metrics_buffer *buffer, size_t *last
 void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                               int64_t enqueued_at_ms, int64_t now_ms)
 {
-    jobq_metrics_record *cell = now_ms - enqueued_at_ms < (int64_t)KEPT_MINUTES * MINUTE_MS
-                                    ? find_cell(buffer, &buffer->pushed, queue, enqueued_at_ms)
-                                    : NULL;
+    jobq_metrics_record *cell =
+        now_ms - enqueued_at_ms < (int64_t)RETENTION_MINUTES * MINUTE_MS
+            ? find_cell(buffer, &buffer->last_push_cell, queue, enqueued_at_ms)
+            : NULL;
 
     if (cell)
         cell->counts[JOBQ_METRIC_PUSHED]++;
@@ -122,22 +123,23 @@ static const uint8_t kinds[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_NOT_RETRYABLE] = IS_FAILURE,
 };
 
-static size_t bucket_of(int64_t ran_us)
+static size_t bucket_of(int64_t duration_us)
 {
     size_t i = 0;
 
-    while (i + 1 < JOBQ_RUN_BUCKETS && ran_us > (int64_t)1000 << i)
+    while (i + 1 < JOBQ_RUN_BUCKETS && duration_us > (int64_t)1000 << i)
         i++;
     return i;
 }
 
 void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t now_ms,
                                  jobq_outcome outcome, const jobq__disposition *disposition,
-                                 int64_t ran_us)
+                                 int64_t duration_us)
 {
     const unsigned kind = kinds[outcome];
-    jobq_metrics_record *cell =
-        kind || ran_us >= 0 ? find_cell(buffer, &buffer->ended, queue, now_ms) : NULL;
+    jobq_metrics_record *cell = kind || duration_us >= 0
+                                    ? find_cell(buffer, &buffer->last_outcome_cell, queue, now_ms)
+                                    : NULL;
 
     if (!cell)
         return;
@@ -148,8 +150,8 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue,
     cell->counts[JOBQ_METRIC_TIMED_OUT] += (kind & IS_TIMEOUT) != 0;
     cell->counts[JOBQ_METRIC_RETRIED] +=
         (kind & (IS_FAILURE | IS_CRASH)) && disposition->op == JOBQ_OP_RETRY;
-    if (ran_us >= 0)
-        cell->run_ms[bucket_of(ran_us)]++;
+    if (duration_us >= 0)
+        cell->run_ms[bucket_of(duration_us)]++;
 }
 
 /* ---- flushing -------------------------------------------------------------------------------- */
@@ -159,9 +161,9 @@ int64_t jobq__metrics_next_flush(jobq__metrics_buffer *buffer, int64_t mono_ms)
     reset_after_fork(buffer);
     if (buffer->count == 0)
         return 0;
-    if (buffer->at_ms == 0)
-        buffer->at_ms = mono_ms + FLUSH_INTERVAL_MS;
-    return buffer->at_ms;
+    if (buffer->flush_at_ms == 0)
+        buffer->flush_at_ms = mono_ms + FLUSH_INTERVAL_MS;
+    return buffer->flush_at_ms;
 }
 
 bool jobq__metrics_flush_is_due(jobq__metrics_buffer *buffer, int64_t mono_ms)
@@ -185,7 +187,7 @@ int jobq__metrics_buffer_flush(jobq__metrics_buffer *buffer, jobq__store *store)
     int rc;
 
     reset_after_fork(buffer);
-    buffer->at_ms = 0;
+    buffer->flush_at_ms = 0;
     n = buffer->count < FLUSH_MAX_CELLS ? buffer->count : FLUSH_MAX_CELLS;
     if (n == 0)
         return 0;

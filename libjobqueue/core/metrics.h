@@ -14,9 +14,11 @@
 typedef struct {
     jobq_metrics_record *cells; /* one per queue and minute; `names` owns the queue names */
     size_t count, capacity;
-    size_t pushed, ended; /* indexes of the cells last used for a push and an outcome */
-    int64_t at_ms;        /* time of the next flush; 0 if none is scheduled */
-    int64_t fork_generation;        /* fork generation, so that a child does not flush its parent's counts */
+    size_t last_push_cell,
+        last_outcome_cell; /* indexes of the cells last used for a push and an outcome */
+    int64_t flush_at_ms;   /* time of the next flush; 0 if none is scheduled */
+    int64_t
+        fork_generation; /* fork generation, so that a child does not flush its parent's counts */
     jobq__arena names;
 } jobq__metrics_buffer; /* zero-initialise */
 
@@ -24,16 +26,15 @@ typedef struct {
  * counted for internal queues, if memory runs out, or if 2048 cells are already waiting. */
 void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                               int64_t enqueued_at_ms, int64_t now_ms);
-/* Counts an outcome that the store has confirmed. `ran_us` is -1 if the handler never started. */
+/* Counts an outcome that the store has confirmed. `duration_us` is -1 if the handler never started. */
 void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t now_ms,
                                  jobq_outcome outcome, const jobq__disposition *disposition,
-                                 int64_t ran_us);
+                                 int64_t duration_us);
 /* Returns the monotonic time of the next flush, or 0 if the buffer is empty. */
 int64_t jobq__metrics_next_flush(jobq__metrics_buffer *buffer, int64_t mono_ms);
 bool jobq__metrics_flush_is_due(jobq__metrics_buffer *buffer, int64_t mono_ms);
 /* Writes one batch to the store. Counts are kept for a retry only if they were not applied. */
 int jobq__metrics_buffer_flush(jobq__metrics_buffer *buffer, jobq__store *store);
-void jobq__metrics_buffer_free(
-    jobq__metrics_buffer *buffer); /* leaves the buffer empty and reusable */
+void jobq__metrics_buffer_free(jobq__metrics_buffer *buffer); /* the buffer can be reused */
 
 #endif

@@ -24,15 +24,15 @@ int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool force
     return until_ms;
 }
 
-int jobq__pauses_refresh(jobq_queue *queue, int64_t control)
+int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version)
 {
     jobq__pause_cache *pauses = &queue->pauses;
     jobq_control c = {.action = JOBQ_CONTROL_READ, .out = &pauses->batch};
     const int64_t now = jobq__clock_mono_ms();
     int rc;
 
-    if (pauses->known &&
-        (control < 0 ? now - pauses->read_mono_ms < POLL_MS : control == pauses->control_version))
+    if (pauses->known && (control_version < 0 ? now - pauses->read_mono_ms < POLL_MS
+                                              : control_version == pauses->control_version))
         return 0;
     pauses->known = false;
     pauses->first = NULL;

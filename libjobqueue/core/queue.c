@@ -267,7 +267,7 @@ int jobq_queue_migrate(jobq_queue *queue)
 
 int64_t jobq_queue_ping(jobq_queue *queue)
 {
-    int64_t started, now_ms, took;
+    int64_t started, now_ms, elapsed_us;
     int rc;
 
     jobq__error_clear();
@@ -275,6 +275,6 @@ int64_t jobq_queue_ping(jobq_queue *queue)
     started = jobq__clock_mono_us();
     if (rc == 0)
         rc = jobq__store_now(queue->store, &now_ms);
-    took = jobq__clock_mono_us() - started;
-    return rc < 0 ? jobq__queue_count_error(queue, rc) : took;
+    elapsed_us = jobq__clock_mono_us() - started;
+    return rc < 0 ? jobq__queue_count_error(queue, rc) : elapsed_us;
 }

@@ -13,7 +13,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { GAP_FIRST_MS = 10 };
+enum { FIRST_INTERVAL_MS = 10 };
 
 int jobq__error_job_not_found(jobq_slice id)
 {
@@ -59,25 +59,25 @@ int jobq__error_wait_failed(const char *driver)
                                   strerror(errno));
 }
 
-int jobq__poll_us(struct pollfd *fds, nfds_t n, int64_t left_us)
+int jobq__poll_us(struct pollfd *fds, nfds_t n, int64_t timeout_us)
 {
     struct timespec timeout = {0};
 
-    if (left_us > 0) {
-        timeout.tv_sec = left_us / 1000000;
-        timeout.tv_nsec = left_us % 1000000 * 1000;
+    if (timeout_us > 0) {
+        timeout.tv_sec = timeout_us / 1000000;
+        timeout.tv_nsec = timeout_us % 1000000 * 1000;
     }
     return ppoll(fds, n, &timeout, NULL);
 }
 
-int64_t jobq__poll_backoff(int64_t *gap_ms, int64_t max_ms)
+int64_t jobq__poll_backoff(int64_t *interval_ms, int64_t max_ms)
 {
-    const int64_t max = max_ms > GAP_FIRST_MS ? max_ms : GAP_FIRST_MS;
-    int64_t gap = *gap_ms < GAP_FIRST_MS ? GAP_FIRST_MS : *gap_ms;
+    const int64_t max = max_ms > FIRST_INTERVAL_MS ? max_ms : FIRST_INTERVAL_MS;
+    int64_t interval = *interval_ms < FIRST_INTERVAL_MS ? FIRST_INTERVAL_MS : *interval_ms;
 
-    gap = gap < max ? gap : max;
-    *gap_ms = gap * 3 / 2 < max ? gap * 3 / 2 : max;
-    return gap;
+    interval = interval < max ? interval : max;
+    *interval_ms = interval * 3 / 2 < max ? interval * 3 / 2 : max;
+    return interval;
 }
 
 int jobq__add_finding(jobq_diagnose_params *e, int severity, const char *check, const char *advice,

@@ -20,8 +20,7 @@ int jobq__error_invalid_cursor(void);                                 /* JOBQ_EI
 int jobq__error_lease_expired(const char *driver, jobq_slice worker); /* JOBQ_ELEASE */
 /* Fatal JOBQ_ECONF for a schema version other than `expected`. `location` may be NULL. */
 int jobq__error_schema_version(const char *driver, const char *location, int version, int expected);
-int jobq__error_wait_failed(
-    const char *driver); /* by errno: JOBQ_EINTR after a signal, else JOBQ_EIO */
+int jobq__error_wait_failed(const char *driver); /* JOBQ_EINTR or JOBQ_EIO, depending on errno */
 
 /* Appends a finding, truncated to 1000 bytes. Returns 0 or JOBQ_ENOMEM. */
 JOBQ_PRINTF(5, 6)
@@ -29,10 +28,10 @@ int jobq__add_finding(jobq_diagnose_params *e, int severity, const char *check, 
                       const char *fmt, ...);
 
 /* poll() with a timeout in microseconds. Does not block if the timeout is zero or negative. */
-int jobq__poll_us(struct pollfd *fds, nfds_t n, int64_t left_us);
-/* Returns the next polling interval, which grows from 10 ms to `max_ms`. *gap_ms is the backoff
+int jobq__poll_us(struct pollfd *fds, nfds_t n, int64_t timeout_us);
+/* Returns the next polling interval, which grows from 10 ms to `max_ms`. *interval_ms is the backoff
  * state; set it to 0 to restart. */
-int64_t jobq__poll_backoff(int64_t *gap_ms, int64_t max_ms);
+int64_t jobq__poll_backoff(int64_t *interval_ms, int64_t max_ms);
 
 /* Settlements and recorded starts must survive a power failure. A reservation alone need not wait
  * for the disk, because losing it only leaves the jobs ready. */

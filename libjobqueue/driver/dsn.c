@@ -18,9 +18,9 @@
 
 enum { SCHEME_MAX = 48, PORT_MAX = 65535 };
 
-static int dsn_error(const char *scheme, const char *what)
+static int dsn_error(const char *scheme, const char *problem)
 {
-    return jobq__error_config("the %s DSN %s", scheme, what);
+    return jobq__error_config("the %s DSN %s", scheme, problem);
 }
 
 size_t jobq__dsn_scheme_length(const char *dsn)

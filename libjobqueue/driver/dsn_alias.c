@@ -14,8 +14,8 @@
 #include "util/str.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
-#define YES "true on yes 1"
-#define NO "false off no 0"
+#define TRUE_VALUES "true on yes 1"
+#define FALSE_VALUES "false off no 0"
 
 enum { SQLITE = 1, REDIS = 2, PGSQL = 4, MYSQL = 8, SERVER = REDIS | PGSQL | MYSQL };
 
@@ -44,11 +44,11 @@ enum { TLS_OFF = 1, TLS_ON = 2, TLS_VERIFY = 4, TLS_NO_VERIFY = 8 };
 
 typedef struct {
     int stores;
-    int tls;            /* TLS_* that the parameter asks for */
+    int tls;            /* the TLS_* flags that the parameter implies */
     const char *names;  /* separated by spaces */
     const char *values; /* separated by spaces; NULL: any */
     const char *option; /* the option that it sets; NULL: none */
-    const char *value;  /* NULL: the parameter's own */
+    const char *value;  /* NULL: use the parameter's value */
 } option_alias;
 
 #define MYSQL_MODE "ssl-mode ssl_mode sslmode"
@@ -71,21 +71,21 @@ static const option_alias aliases[] = {
      NULL, NULL, NULL},
 
     {SERVER, 0, "socket_timeout", NULL, "read_timeout", NULL},
-    {PGSQL, 0, "pgbouncer", YES, "listen", "false"},
-    {PGSQL, 0, "pgbouncer", NO, NULL, NULL},
+    {PGSQL, 0, "pgbouncer", TRUE_VALUES, "listen", "false"},
+    {PGSQL, 0, "pgbouncer", FALSE_VALUES, NULL, NULL},
     {MYSQL, 0, "unix_socket socketPath", NULL, "socket", NULL},
     {REDIS, 0, "timeout socket_connect_timeout", NULL, "connect_timeout", NULL},
     {REDIS, 0, "database dbindex virtual_host", NULL, "db", NULL},
     {REDIS, 0, "auth", NULL, "password", NULL},
     {SERVER, 0, "username", NULL, "user", NULL},
 
-    {PGSQL, 0, "ssl", YES, "sslmode", "require"},
-    {PGSQL, 0, "ssl", NO, "sslmode", "disable"},
+    {PGSQL, 0, "ssl", TRUE_VALUES, "sslmode", "require"},
+    {PGSQL, 0, "ssl", FALSE_VALUES, "sslmode", "disable"},
     {PGSQL, 0, "ssl sslmode", "no-verify", "sslmode", "require"},
     {PGSQL, 0, "ssl sslmode", NULL, "sslmode", NULL}, /* libpq validates the value */
 
-    {MYSQL | REDIS, TLS_ON, "tls ssl useSSL requireSSL", YES, NULL, NULL},
-    {MYSQL | REDIS, TLS_OFF, "tls ssl useSSL", NO, NULL, NULL},
+    {MYSQL | REDIS, TLS_ON, "tls ssl useSSL requireSSL", TRUE_VALUES, NULL, NULL},
+    {MYSQL | REDIS, TLS_OFF, "tls ssl useSSL", FALSE_VALUES, NULL, NULL},
     {MYSQL, TLS_ON | TLS_NO_VERIFY, "tls", "skip-verify preferred", NULL, NULL},
     {MYSQL, TLS_OFF, MYSQL_MODE, "disabled disable", NULL, NULL},
     {MYSQL, TLS_ON | TLS_NO_VERIFY, MYSQL_MODE, "preferred prefer required require", NULL, NULL},
@@ -98,9 +98,9 @@ static const option_alias aliases[] = {
     {REDIS, TLS_ON | TLS_NO_VERIFY, "ssl_cert_reqs", "none cert_none", NULL, NULL},
     {REDIS, TLS_ON | TLS_VERIFY, "ssl_cert_reqs", "optional cert_optional required cert_required",
      NULL, NULL},
-    {MYSQL | REDIS, TLS_ON | TLS_VERIFY, VERIFY_FLAG " " HOST_FLAG, YES, NULL, NULL},
-    {MYSQL | REDIS, TLS_ON | TLS_NO_VERIFY, VERIFY_FLAG, NO, NULL, NULL},
-    {MYSQL | REDIS, TLS_ON, HOST_FLAG, NO, NULL, NULL},
+    {MYSQL | REDIS, TLS_ON | TLS_VERIFY, VERIFY_FLAG " " HOST_FLAG, TRUE_VALUES, NULL, NULL},
+    {MYSQL | REDIS, TLS_ON | TLS_NO_VERIFY, VERIFY_FLAG, FALSE_VALUES, NULL, NULL},
+    {MYSQL | REDIS, TLS_ON, HOST_FLAG, FALSE_VALUES, NULL, NULL},
     {MYSQL | REDIS, TLS_ON, "ssl-ca ssl_ca sslca ssl_ca_certs ssl[cafile]", NULL, "ca", NULL},
     {MYSQL | REDIS, TLS_ON, "ssl-cert ssl_cert ssl_certfile ssl[local_cert]", NULL, "cert", NULL},
     {MYSQL | REDIS, TLS_ON, "ssl-key ssl_key ssl_keyfile ssl[local_pk]", NULL, "key", NULL},
@@ -114,12 +114,12 @@ typedef struct {
 } translation;
 
 /* Ignores case. */
-static bool list_contains(const char *list, const char *word)
+static bool list_contains(const char *list, const char *item)
 {
     while (*list) {
         const size_t n = strcspn(list, " ");
 
-        if (strncasecmp(list, word, n) == 0 && word[n] == '\0')
+        if (strncasecmp(list, item, n) == 0 && item[n] == '\0')
             return true;
         list += n + (list[n] == ' ');
     }

@@ -10,10 +10,10 @@
 #include "driver/dsn.h"
 #include "util/process.h"
 
-static bool contains(const char *p, size_t n, const char *word)
+static bool contains(const char *p, size_t n, const char *fragment)
 {
-    for (size_t i = 0; i + strlen(word) <= n; i++)
-        if (strncasecmp(p + i, word, strlen(word)) == 0)
+    for (size_t i = 0; i + strlen(fragment) <= n; i++)
+        if (strncasecmp(p + i, fragment, strlen(fragment)) == 0)
             return true;
     return false;
 }
@@ -21,24 +21,24 @@ static bool contains(const char *p, size_t n, const char *word)
 /* A percent-encoded name could be any of the others. */
 static bool is_secret_name(const char *p, size_t n)
 {
-    static const char *const words[] = {"pass", "pwd", "secret", "auth", "token", "%"};
+    static const char *const fragments[] = {"pass", "pwd", "secret", "auth", "token", "%"};
 
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
-        if (contains(p, n, words[i]))
+    for (size_t i = 0; i < sizeof(fragments) / sizeof(fragments[0]); i++)
+        if (contains(p, n, fragments[i]))
             return true;
     return false;
 }
 
 /* Marks the values of secret parameters. Outside a query string (PDO's and libpq's key=value forms)
  * a value can be quoted, so it extends to the end. */
-static void mark_parameters(const char *dsn, bool *hidden)
+static void mark_parameters(const char *dsn, bool *is_secret)
 {
     for (size_t i = 0, name = 0; dsn[i]; i++) {
         if (dsn[i] == '=' && is_secret_name(dsn + name, i - name)) {
             const bool in_query = name > 0 && strchr("?&", dsn[name - 1]);
 
             if (in_query || !strstr(dsn, "://") || (name > 0 && dsn[name - 1] == ';'))
-                memset(hidden + i + 1, true, strcspn(dsn + i + 1, in_query ? "&" : ""));
+                memset(is_secret + i + 1, true, strcspn(dsn + i + 1, in_query ? "&" : ""));
         }
         if (strchr("?&;=", dsn[i]))
             name = i + 1;
@@ -63,7 +63,7 @@ static const char *find_credentials_end(const char *start)
     return end;
 }
 
-static void mark_credentials(const char *dsn, bool *hidden)
+static void mark_credentials(const char *dsn, bool *is_secret)
 {
     const size_t scheme_n = jobq__dsn_scheme_length(dsn);
     const bool is_sql = contains(dsn, scheme_n, "sql") || contains(dsn, scheme_n, "postg") ||
@@ -80,23 +80,23 @@ static void mark_credentials(const char *dsn, bool *hidden)
     if (colon)
         start = colon + 1;
     if (colon || !is_sql)
-        memset(hidden + (start - dsn), true, (size_t)(end - start));
+        memset(is_secret + (start - dsn), true, (size_t)(end - start));
 }
 
 const char *jobq__dsn_mask(const char *dsn, jobq__arena *arena)
 {
     const size_t n = strlen(dsn);
-    bool *hidden = jobq__arena_alloc(arena, n + 1);
+    bool *is_secret = jobq__arena_alloc(arena, n + 1);
     char *masked = jobq__arena_alloc(arena, 3 * n + 1), *out = masked;
 
-    if (!hidden || !masked)
+    if (!is_secret || !masked)
         return "***";
-    mark_parameters(dsn, hidden);
-    mark_credentials(dsn, hidden);
+    mark_parameters(dsn, is_secret);
+    mark_credentials(dsn, is_secret);
     for (size_t i = 0; i < n; i++)
-        if (!hidden[i])
+        if (!is_secret[i])
             *out++ = dsn[i];
-        else if (i == 0 || !hidden[i - 1])
+        else if (i == 0 || !is_secret[i - 1])
             out = stpcpy(out, "***");
     return masked;
 }

@@ -9,11 +9,12 @@
 
 #include "driver/common.h"
 
-enum { MARK_AT = 3, REMEMBER_AT = 6, TRACK_AT = 16 };
+enum { MARKER_OFFSET = 3, DEDUP_OFFSET = 6, TRACK_OFFSET = 16 };
 
 static bool has_retention_flags(const unsigned char *header, size_t n)
 {
-    return n > TRACK_AT && memcmp(header + MARK_AT, "\xa1\x69\xd3", REMEMBER_AT - MARK_AT) == 0;
+    return n > TRACK_OFFSET &&
+           memcmp(header + MARKER_OFFSET, "\xa1\x69\xd3", DEDUP_OFFSET - MARKER_OFFSET) == 0;
 }
 
 int64_t jobq__retention_dedup_ms(jobq_slice header)
@@ -24,7 +25,7 @@ int64_t jobq__retention_dedup_ms(jobq_slice header)
     if (!has_retention_flags(p, header.n))
         return 0;
     for (size_t i = 0; i < sizeof(ms); i++)
-        ms = ms << 8 | p[REMEMBER_AT + i];
+        ms = ms << 8 | p[DEDUP_OFFSET + i];
     return (int64_t)ms;
 }
 
@@ -35,9 +36,9 @@ void jobq__retention_merge(jobq_slice old, void *header, size_t n)
 
     if (!has_retention_flags(from, old.n) || !has_retention_flags(to, n))
         return;
-    memcpy(to + MARK_AT, from + MARK_AT, TRACK_AT - MARK_AT);
-    if (from[TRACK_AT] > to[TRACK_AT])
-        to[TRACK_AT] = from[TRACK_AT];
+    memcpy(to + MARKER_OFFSET, from + MARKER_OFFSET, TRACK_OFFSET - MARKER_OFFSET);
+    if (from[TRACK_OFFSET] > to[TRACK_OFFSET])
+        to[TRACK_OFFSET] = from[TRACK_OFFSET];
 }
 
 bool jobq__record_is_alias(const jobq_record *record)

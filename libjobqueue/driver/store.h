@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The fields of a store, shared by store_open.c, store_ops.c and the cache of persistent
+ * The state of a store handle, shared by store_open.c, store_ops.c and the cache of persistent
  * connections.
  */
 #ifndef JOBQ_DRIVER_STORE_H
@@ -11,14 +11,14 @@
 struct jobq__store {
     const jobq_driver *driver;
     jobq_driver_config config;
-    jobq__arena arena;      /* owns the strings in config */
-    const char *connection; /* connection name */
-    const char *given;      /* the complete DSN */
-    const char *shown;      /* the DSN with passwords masked */
-    const char *file;       /* full path, NULL: no file */
-    void *handle;           /* driver handle, NULL if not open */
-    int64_t fork_generation;          /* fork generation in which the handle was opened */
-    bool schema_done;       /* this handle has checked the schema */
+    jobq__arena arena;       /* owns the strings in config */
+    const char *connection;  /* connection name */
+    const char *dsn;         /* the complete DSN */
+    const char *masked_dsn;  /* the DSN with passwords masked */
+    const char *file;        /* full path, NULL: no file */
+    void *handle;            /* driver handle, NULL if not open */
+    int64_t fork_generation; /* fork generation in which the handle was opened */
+    bool schema_done;        /* this handle has checked the schema */
     struct {
         jobq_slice key;        /* absent: the store must not be cached */
         int64_t expires_ms;    /* monotonic; 0 until the store is first cached */

@@ -92,15 +92,15 @@ static int add_client_option(struct query *query, const char *name, const char *
 static const char *next_option(void *payload, size_t i)
 {
     const struct query *query = payload;
-    const char *const *own = query->store->driver->client_options, *name;
-    size_t ours = 0;
+    const char *const *client_name = query->store->driver->client_options, *name;
+    size_t library_count = 0;
 
-    while ((name = jobq__conf_next_name(query->conf, ours)) != NULL)
-        if (ours++ == i)
+    while ((name = jobq__conf_next_name(query->conf, library_count)) != NULL)
+        if (library_count++ == i)
             return name;
-    for (i -= ours; own && *own && i > 0; i--)
-        own++;
-    return own ? *own : NULL;
+    for (i -= library_count; client_name && *client_name && i > 0; i--)
+        client_name++;
+    return client_name ? *client_name : NULL;
 }
 
 /* Driver-specific options, with their offsets in the settings and in the driver config. */
@@ -227,9 +227,9 @@ static int read_conf(jobq__store *store, const jobq_conf *conf)
     return check_options(store->driver, conf);
 }
 
-static int file_dsn_error(const jobq_driver *driver, const char *what)
+static int file_dsn_error(const jobq_driver *driver, const char *problem)
 {
-    return jobq__error_config("%s: %s; use %s:FILE or %s:///ABSOLUTE/FILE", driver->name, what,
+    return jobq__error_config("%s: %s; use %s:FILE or %s:///ABSOLUTE/FILE", driver->name, problem,
                               driver->name, driver->name);
 }
 
@@ -271,7 +271,7 @@ static int resolve_file(jobq__store *store)
 
 /* Requires "//" in a server DSN. Otherwise the password would be parsed as part of the database
  * name and could appear in messages. */
-static int check_form(const jobq__store *store)
+static int check_has_authority(const jobq__store *store)
 {
     const jobq_driver_config *config = &store->config;
 
@@ -282,26 +282,26 @@ static int check_form(const jobq__store *store)
                               config->scheme);
 }
 
-static int set_up(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_conf *query)
+static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_conf *query)
 {
-    const char *given = NULL;
-    int rc = resolve(store, dsn, &given);
+    const char *resolved_dsn = NULL;
+    int rc = resolve(store, dsn, &resolved_dsn);
 
     if (rc < 0)
         return rc;
-    store->given = copy_string(store, given);
-    store->shown = jobq__dsn_mask(given, &store->arena);
-    if (!store->given)
+    store->dsn = copy_string(store, resolved_dsn);
+    store->masked_dsn = jobq__dsn_mask(resolved_dsn, &store->arena);
+    if (!store->dsn)
         return jobq__error_nomem();
     /* Check the scheme before the options, so that a missing driver is reported first. */
-    rc = jobq__dsn_parse(given, &store->arena, &store->config, NULL, NULL);
+    rc = jobq__dsn_parse(resolved_dsn, &store->arena, &store->config, NULL, NULL);
     if (rc < 0)
         return rc;
     store->driver = jobq__driver_find(store->config.scheme, strlen(store->config.scheme));
     if (!store->driver)
         return jobq__error_code();
-    rc = check_form(store);
-    rc = rc ? rc : read_dsn(store, given, conf, query);
+    rc = check_has_authority(store);
+    rc = rc ? rc : read_dsn(store, resolved_dsn, conf, query);
     if (rc < 0)
         return rc;
     rc = read_conf(store, conf);
@@ -312,12 +312,13 @@ int jobq__store_new(const char *dsn, jobq_conf *conf, jobq__store **store_out)
 {
     jobq__store *store = jobq__zalloc(sizeof(*store));
     jobq_conf *query = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
-    jobq_conf *own = conf ? NULL : jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
-    int rc = store && query && (conf || own) ? set_up(store, dsn, conf ? conf : own, query)
-                                             : jobq__error_nomem();
+    jobq_conf *defaults = conf ? NULL : jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
+    int rc = store && query && (conf || defaults)
+                 ? init_store(store, dsn, conf ? conf : defaults, query)
+                 : jobq__error_nomem();
 
     jobq_conf_free(query);
-    jobq_conf_free(own);
+    jobq_conf_free(defaults);
     if (rc < 0) {
         jobq__store_free(store);
         return rc;
@@ -345,7 +346,7 @@ int jobq__store_clone(const jobq__store *store, jobq_conf *conf, jobq__store **c
         return jobq__error_set(JOBQ_EUNSUPPORTED,
                                "the %s store cannot be shared between queue handles",
                                store->driver->name);
-    rc = jobq__store_new(store->given, conf, &copy);
+    rc = jobq__store_new(store->dsn, conf, &copy);
     rc = rc ? rc : copy_location(copy, store);
     if (rc < 0) {
         jobq__store_free(copy);
@@ -362,7 +363,7 @@ const jobq_driver *jobq__store_driver(const jobq__store *store)
 
 const char *jobq__store_masked_dsn(const jobq__store *store)
 {
-    return store->shown;
+    return store->masked_dsn;
 }
 
 const char *jobq__store_connection(const jobq__store *store)

@@ -28,7 +28,7 @@ enum {
 };
 
 /* A push does not validate a cached connection that has been idle for less than this. */
-enum { WARM_MS = 10000 };
+enum { RECENTLY_USED_MS = 10000 };
 
 /* ---- the handle ------------------------------------------------------------------------------ */
 
@@ -145,11 +145,11 @@ int jobq__store_schema(jobq__store *store)
 
 /* ---- push ------------------------------------------------------------------------------------ */
 
-static int check_length(const char *what, jobq_slice s, size_t min, size_t max)
+static int check_length(const char *field, jobq_slice s, size_t min, size_t max)
 {
     if ((s.p || min == 0) && s.n >= min && s.n <= max)
         return 0;
-    return jobq__error_invalid(what, "the %s has %zu byte%s (allowed: %zu to %zu)", what, s.n,
+    return jobq__error_invalid(field, "the %s has %zu byte%s (allowed: %zu to %zu)", field, s.n,
                                jobq__plural((int64_t)s.n), min, max);
 }
 
@@ -216,13 +216,13 @@ static int push_batches(jobq__store *store, jobq_push *items, size_t n)
     return rc;
 }
 
-/* A single push on a warm cached connection skips the validation to save a round trip. Instead it
+/* A single push on a recently used cached connection skips the validation to save a round trip. Instead it
  * is repeated on a new connection after errors that guarantee that nothing was stored. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 {
     const int64_t idle_since_ms = store->cache.idle_since_ms;
 
-    if (n == 1 && idle_since_ms && jobq__clock_mono_ms() - idle_since_ms < WARM_MS) {
+    if (n == 1 && idle_since_ms && jobq__clock_mono_ms() - idle_since_ms < RECENTLY_USED_MS) {
         int rc;
 
         store->cache.idle_since_ms = 0;

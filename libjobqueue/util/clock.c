@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The system's clocks.
+ * Reads the system clocks and applies the offsets that tests can set.
  */
 #include "util/clock.h"
 

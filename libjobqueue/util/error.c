@@ -13,10 +13,10 @@
 
 static _Thread_local struct jobq_error record;
 
-#define ROW(name, value, word, meaning) {value, word},
+#define ROW(constant, value, name, description) {value, name},
 static const struct {
     int code;
-    const char *word;
+    const char *name;
 } code_names[] = {JOBQ_ERROR_LIST(ROW)};
 #undef ROW
 
@@ -24,7 +24,7 @@ const char *jobq_error_name(int code)
 {
     for (size_t i = 0; i < sizeof(code_names) / sizeof(code_names[0]); i++)
         if (code_names[i].code == code)
-            return code_names[i].word;
+            return code_names[i].name;
     return "unknown";
 }
 

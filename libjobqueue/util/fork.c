@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See fork.h.
+ * Runs the registered suspend and resume functions around every fork.
  */
 #include "util/fork.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * See lock_fd.h.
+ * Open file description locks, and a list of released descriptors that cannot be closed yet.
+ * lock_fd.h explains why.
  */
 #include "util/lock_fd.h"
 

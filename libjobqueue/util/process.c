@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See process.h.
+ * Reads the process's descriptors, threads and command line from /proc/self.
  */
 #include "util/process.h"
 

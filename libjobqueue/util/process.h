@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Facts about the current process, read from /proc/self.
+ * Information about the current process, read from /proc/self.
  */
 #ifndef JOBQ_UTIL_PROCESS_H
 #define JOBQ_UTIL_PROCESS_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * getrandom in blocks of 256 bytes: one system call for sixteen ids.
+ * Random bytes, read from getrandom in blocks of 256 so that most ids need no system call.
  */
 #include "util/rng.h"
 
@@ -29,13 +29,13 @@ static uint64_t mix(uint64_t *state)
 
 static void refill(void)
 {
-    size_t have = 0;
+    size_t filled = 0;
 
-    while (have < sizeof(pool.bytes)) {
-        ssize_t n = getrandom(pool.bytes + have, sizeof(pool.bytes) - have, 0);
+    while (filled < sizeof(pool.bytes)) {
+        ssize_t n = getrandom(pool.bytes + filled, sizeof(pool.bytes) - filled, 0);
 
         if (n > 0)
-            have += (size_t)n;
+            filled += (size_t)n;
     }
     pool.left = sizeof(pool.bytes);
     pool.fork_generation = jobq__fork_generation();

@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-enum { BLOCK = 64, ROUNDS = 64, LENGTH_AT = BLOCK - 8 };
+enum { BLOCK = 64, ROUNDS = 64, LENGTH_OFFSET = BLOCK - 8 };
 
 static const uint32_t k[ROUNDS] = {
     0x428a2f98, 0x71374491, 0xb5c0fbcf, 0xe9b5dba5, 0x3956c25b, 0x59f111f1, 0x923f82a4, 0xab1c5ed5,
@@ -83,14 +83,14 @@ void jobq__sha256_add(jobq__sha256 *h, const void *data, size_t n)
 
 void jobq__sha256_end(jobq__sha256 *h, unsigned char out[JOBQ__SHA256_SIZE])
 {
-    static const unsigned char mark = 0x80, zeros[BLOCK];
+    static const unsigned char padding = 0x80, zeros[BLOCK];
     const uint64_t bits = h->bytes * 8;
     unsigned char length[8];
 
     for (int i = 0; i < 8; i++)
         length[i] = (unsigned char)(bits >> (56 - 8 * i));
-    jobq__sha256_add(h, &mark, 1);
-    jobq__sha256_add(h, zeros, (BLOCK + LENGTH_AT - h->bytes % BLOCK) % BLOCK);
+    jobq__sha256_add(h, &padding, 1);
+    jobq__sha256_add(h, zeros, (BLOCK + LENGTH_OFFSET - h->bytes % BLOCK) % BLOCK);
     jobq__sha256_add(h, length, sizeof(length));
     for (int i = 0; i < JOBQ__SHA256_SIZE; i++)
         out[i] = (unsigned char)(h->state[i / 4] >> (24 - 8 * (i % 4)));

@@ -20,7 +20,7 @@ static bool is_continuation(unsigned char c)
 }
 
 /* Lowest and highest second byte a lead byte allows. */
-static void second_range(unsigned char lead, unsigned char *low, unsigned char *high)
+static void second_byte_range(unsigned char lead, unsigned char *low, unsigned char *high)
 {
     *low = lead == 0xe0 ? 0xa0 : lead == 0xf0 ? 0x90 : 0x80;
     *high = lead == 0xed ? 0x9f : lead == 0xf4 ? 0x8f : 0xbf;
@@ -42,7 +42,7 @@ size_t jobq__utf8_step(const char *p, size_t n)
                                          : 0;
     if (len == 0 || n < len)
         return 0;
-    second_range(s[0], &low, &high);
+    second_byte_range(s[0], &low, &high);
     if (s[1] < low || s[1] > high)
         return 0;
     for (size_t i = 2; i < len; i++)
@@ -51,7 +51,7 @@ size_t jobq__utf8_step(const char *p, size_t n)
     return len;
 }
 
-static bool eight_are_ascii(const char *p, size_t n)
+static bool next_8_are_ascii(const char *p, size_t n)
 {
     uint64_t eight;
 
@@ -66,7 +66,7 @@ bool jobq__utf8_valid(const char *p, size_t n)
     size_t i = 0;
 
     while (i < n) {
-        size_t step = eight_are_ascii(p + i, n - i) ? 8 : jobq__utf8_step(p + i, n - i);
+        size_t step = next_8_are_ascii(p + i, n - i) ? 8 : jobq__utf8_step(p + i, n - i);
 
         if (step == 0)
             return false;
@@ -166,9 +166,9 @@ bool jobq__str_int(const char *p, size_t n, int64_t *out)
 
 /* The application may have set a locale with a decimal comma. */
 static locale_t c_locale;
-static pthread_once_t c_locale_made = PTHREAD_ONCE_INIT;
+static pthread_once_t c_locale_once = PTHREAD_ONCE_INIT;
 
-static void make_c_locale(void)
+static void create_c_locale(void)
 {
     c_locale = newlocale(LC_ALL_MASK, "C", (locale_t)0);
 }
@@ -185,7 +185,7 @@ bool jobq__str_double(const char *p, size_t n, double *out)
     text[n] = '\0';
     if (strspn(text, "0123456789.eE-+") != n)
         return false;
-    pthread_once(&c_locale_made, make_c_locale);
+    pthread_once(&c_locale_once, create_c_locale);
     value = strtod_l(text, &end, c_locale);
     if (*end != '\0' || isnan(value) || isinf(value))
         return false;
@@ -198,7 +198,7 @@ int jobq__vformat(char *out, size_t size, const char *fmt, va_list args)
     locale_t previous;
     int n;
 
-    pthread_once(&c_locale_made, make_c_locale);
+    pthread_once(&c_locale_once, create_c_locale);
     previous = uselocale(c_locale); /* affects only this thread */
     n = vsnprintf(out, size, fmt, args);
     uselocale(previous);
@@ -223,7 +223,7 @@ void jobq__str_put_double(char out[40], int digits, double value)
 
 double jobq__str_to_double(const char *text)
 {
-    pthread_once(&c_locale_made, make_c_locale);
+    pthread_once(&c_locale_once, create_c_locale);
     return strtod_l(text, NULL, c_locale);
 }
 
@@ -274,31 +274,31 @@ static size_t edit_distance(const char *a, const char *b)
 
 /* Matches an abbreviation ("vers" for "version"), or the candidate followed by another word
  * ("timeoutSeconds" for "timeout"). */
-static bool matches_prefix(const char *word, const char *candidate)
+static bool matches_prefix(const char *name, const char *candidate)
 {
-    const size_t n = strlen(word), m = strlen(candidate);
+    const size_t n = strlen(name), m = strlen(candidate);
 
     if (n <= m)
-        return n >= 3 && strncasecmp(word, candidate, n) == 0;
-    return m >= 4 && strncasecmp(word, candidate, m) == 0 &&
-           (strchr("_-.:", word[m]) || (word[m] >= 'A' && word[m] <= 'Z'));
+        return n >= 3 && strncasecmp(name, candidate, n) == 0;
+    return m >= 4 && strncasecmp(name, candidate, m) == 0 &&
+           (strchr("_-.:", name[m]) || (name[m] >= 'A' && name[m] <= 'Z'));
 }
 
-const char *jobq__str_nearest(const char *word, const char *(*next)(void *payload, size_t i),
+const char *jobq__str_nearest(const char *name, const char *(*next)(void *payload, size_t i),
                               void *payload)
 {
     const char *best = NULL, *prefix_match = NULL, *candidate;
-    const size_t n = strlen(word);
+    const size_t n = strlen(name);
     size_t best_distance = (n < 3 ? 3 : n) / 3 + 1, matches = 0; /* up to n / 3 edits */
 
     for (size_t i = 0; (candidate = next(payload, i)) != NULL; i++) {
-        size_t d = edit_distance(word, candidate);
+        size_t d = edit_distance(name, candidate);
 
         if (d < best_distance) {
             best_distance = d;
             best = candidate;
         }
-        if (matches_prefix(word, candidate)) {
+        if (matches_prefix(name, candidate)) {
             prefix_match = candidate;
             matches++;
         }
@@ -309,26 +309,26 @@ const char *jobq__str_nearest(const char *word, const char *(*next)(void *payloa
 void jobq__str_list(char *out, size_t size, const char *(*next)(void *payload, size_t i),
                     void *payload)
 {
-    const char *word;
+    const char *name;
     size_t used = 0;
 
     out[0] = '\0';
-    for (size_t i = 0; (word = next(payload, i)) != NULL; i++) {
-        const size_t n = strlen(word) + (used ? 2 : 0);
+    for (size_t i = 0; (name = next(payload, i)) != NULL; i++) {
+        const size_t n = strlen(name) + (used ? 2 : 0);
 
         if (used + n >= size)
             return;
-        snprintf(out + used, size - used, "%s%s", used ? ", " : "", word);
+        snprintf(out + used, size - used, "%s%s", used ? ", " : "", name);
         used += n;
     }
 }
 
-bool jobq__str_list_contains(const char *list, const char *word, size_t n)
+bool jobq__str_list_contains(const char *list, const char *name, size_t n)
 {
     while (*list) {
         size_t len = strcspn(list, " ");
 
-        if (len == n && memcmp(list, word, n) == 0)
+        if (len == n && memcmp(list, name, n) == 0)
             return true;
         list += len;
         list += strspn(list, " ");

@@ -22,8 +22,8 @@ size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n);
  * tab are escaped as "\xNN". Returns the length. */
 size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n);
 
-/* Whether a space-separated list contains the n-byte word. */
-bool jobq__str_list_contains(const char *list, const char *word, size_t n);
+/* Whether a space-separated list contains the n-byte name. */
+bool jobq__str_list_contains(const char *list, const char *name, size_t n);
 int jobq__hex_digit(char c); /* 0 to 15, or -1 if `c` is not a hexadecimal digit */
 /* Parse the entire string as a number. Return false for whitespace, a leading '+', hexadecimal,
  * overflow or NaN. */
@@ -39,10 +39,10 @@ int jobq__vformat(char *out, size_t size, const char *fmt, va_list args) JOBQ_PR
 /* Returns "" if n is 1, and "s" otherwise. */
 const char *jobq__plural(int64_t n);
 
-/* Suggests a candidate for a misspelled word, ignoring case. A unique prefix match is preferred,
+/* Suggests a candidate for a misspelled name, ignoring case. A unique prefix match is preferred,
  * then the closest candidate that differs in at most a third of the letters. Returns NULL if there
  * is none. `next` returns the i-th candidate, or NULL past the end. */
-const char *jobq__str_nearest(const char *word, const char *(*next)(void *payload, size_t i),
+const char *jobq__str_nearest(const char *name, const char *(*next)(void *payload, size_t i),
                               void *payload);
 /* Joins the candidates as "a, b, c", stopping at the first that does not fit. */
 void jobq__str_list(char *out, size_t size, const char *(*next)(void *payload, size_t i),

@@ -11,7 +11,7 @@
 #include "core/job/failure_hook.h"
 #include "util/error.h"
 
-enum { PAGE = 500, STATES_TEXT = 64 };
+enum { PAGE = 500, STATES_SIZE = 64 };
 
 typedef struct {
     jobq_queue *queue;
@@ -34,14 +34,14 @@ static void report_finding(audit *a, jobq_finding_severity severity, const char 
 /* ---- inconsistent jobs ----------------------------------------------------------------------- */
 
 /* Formats a bit mask of states, for example as "ready and dead". */
-static const char *format_states(unsigned states, char out[STATES_TEXT])
+static const char *format_states(unsigned states, char out[STATES_SIZE])
 {
     size_t n = 0;
 
     out[0] = '\0';
     for (int i = 0; i < JOBQ_STATES; i++)
         if (states & 1U << i)
-            n += (size_t)snprintf(out + n, STATES_TEXT - n, "%s%s", n ? " and " : "",
+            n += (size_t)snprintf(out + n, STATES_SIZE - n, "%s%s", n ? " and " : "",
                                   jobq_state_name((jobq_state)i));
     return out;
 }
@@ -55,25 +55,25 @@ static void report_inconsistency(audit *a, const jobq_orphan_record *entry)
 {
     const jobq_slice queue = jobq__failure_hook_source_queue(entry->queue);
     const char *kind = jobq__queue_is_internal(entry->queue) ? "failure hook" : "job";
-    char states[STATES_TEXT], what[STATES_TEXT + 64], text[600];
+    char states[STATES_SIZE], problem[STATES_SIZE + 64], text[600];
     const char *advice =
         "leave the store unchanged and report a bug, with the library version and recent operations";
 
     if (entry->ownerless) {
-        snprintf(what, sizeof(what), "is reserved by an unknown worker");
+        snprintf(problem, sizeof(problem), "is reserved by an unknown worker");
         advice = "start a worker, which rescues the job within a minute, then run the audit again";
     } else if (!entry->states) {
-        snprintf(what, sizeof(what), "is not in any state");
+        snprintf(problem, sizeof(problem), "is not in any state");
     } else if (is_single_state(entry->states)) {
-        snprintf(what, sizeof(what), "has a stale %s index entry",
+        snprintf(problem, sizeof(problem), "has a stale %s index entry",
                  format_states(entry->states, states));
     } else {
-        snprintf(what, sizeof(what), "is in more than one state: %s",
+        snprintf(problem, sizeof(problem), "is in more than one state: %s",
                  format_states(entry->states, states));
     }
     snprintf(text, sizeof(text), "%s \"%.*s\" of queue \"%.*s\" %s", kind, (int)entry->id.n,
              entry->id.p ? (const char *)entry->id.p : "", (int)queue.n, (const char *)queue.p,
-             what);
+             problem);
     report_finding(a, JOBQ_FINDING_PROBLEM, text, advice);
 }
 

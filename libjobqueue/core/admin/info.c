@@ -262,7 +262,7 @@ static void set_output(const char **out, jobq_slice s)
 }
 
 bool jobq_info_error(const jobq_info *info, const char **class_name, const char **message,
-                     const char **location, const char **trace)
+                     const char **where, const char **trace)
 {
     jobq_info *mutable_info = (jobq_info *)info;
     jobq__job_error error;
@@ -274,7 +274,7 @@ bool jobq_info_error(const jobq_info *info, const char **class_name, const char 
             (jobq__job_error){.message = jobq__slice_text("the stored error cannot be decoded")};
     set_output(class_name, error.class_name);
     set_output(message, error.message);
-    set_output(location, error.location);
+    set_output(where, error.where);
     set_output(trace, error.trace);
     return true;
 }

@@ -82,21 +82,21 @@ int jobq__capacity_apply(jobq_queue *queue, jobq_slice name)
 
 /* ---- full queues ----------------------------------------------------------------------------- */
 
-/* Reads the capacity for the error message, caching it in `known`. Returns 0 if the read fails. */
-static int64_t read_capacity(jobq_queue *queue, jobq_slice name, jobq__full_queue *known)
+/* Reads the capacity for the error message, caching it in `cache`. Returns 0 if the read fails. */
+static int64_t read_capacity(jobq_queue *queue, jobq_slice name, jobq__full_queue *cache)
 {
     jobq_capacity_params l = {.queue = name, .read = true};
 
-    if (known->queue.p && jobq__slice_equal(known->queue, name))
-        return known->capacity;
-    known->queue = name;
-    known->capacity = jobq__store_capacity(queue->store, &l) < 0 ? 0 : l.capacity;
-    return known->capacity;
+    if (cache->queue.p && jobq__slice_equal(cache->queue, name))
+        return cache->capacity;
+    cache->queue = name;
+    cache->capacity = jobq__store_capacity(queue->store, &l) < 0 ? 0 : l.capacity;
+    return cache->capacity;
 }
 
-int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *known)
+int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *cache)
 {
-    const int64_t capacity = read_capacity(queue, name, known);
+    const int64_t capacity = read_capacity(queue, name, cache);
     char limit[48] = "";
 
     if (capacity > 0)

@@ -19,6 +19,6 @@ typedef struct {
  * ignores it if the queue's capacity was ever set before. */
 int jobq__capacity_apply(jobq_queue *queue, jobq_slice name);
 /* Sets and returns a JOBQ_EFULL error that names the queue and its capacity. */
-int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *known);
+int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *cache);
 
 #endif

@@ -12,7 +12,7 @@
 #include "util/alloc.h"
 #include "util/str.h"
 
-enum { PAYLOAD_CEILING = 64 << 20 };
+enum { PAYLOAD_HARD_LIMIT = 64 << 20 };
 
 jobq_message *jobq_message_new(void)
 {
@@ -39,7 +39,7 @@ void jobq_message_free(jobq_message *m)
     jobq__buf_free(&m->name);
     jobq__buf_free(&m->body);
     jobq__buf_free(&m->header);
-    jobq__arena_free(&m->texts);
+    jobq__arena_free(&m->context_arena);
     jobq__arena_free(&m->guard_arena);
     jobq__batch_free(&m->scratch);
     jobq__free(m);
@@ -55,8 +55,8 @@ void jobq_message_reset(jobq_message *m)
     jobq__buf_reset(&m->name);
     jobq__buf_reset(&m->body);
     jobq__buf_reset(&m->header);
-    jobq__arena_reset(&m->texts);
-    m->body_given = m->guarded = false;
+    jobq__arena_reset(&m->context_arena);
+    m->has_body = m->has_guard = false;
     m->context = NULL;
     m->context_count = m->context_capacity = m->context_bytes = 0;
     m->result = 0;
@@ -80,7 +80,7 @@ int jobq_message_set_name(jobq_message *m, const char *p, size_t n)
 jobq_writer *jobq_message_payload(jobq_message *m)
 {
     if (!m->writer)
-        m->writer = jobq_writer_new(PAYLOAD_CEILING);
+        m->writer = jobq_writer_new(PAYLOAD_HARD_LIMIT);
     return m->writer;
 }
 
@@ -90,27 +90,27 @@ int jobq_message_set_body(jobq_message *m, int format, const void *p, size_t n)
     if (format != JOBQ_FORMAT_MSGPACK && format != JOBQ_FORMAT_JSON)
         return jobq__error_set(JOBQ_EINVAL, "body format must be msgpack (0) or json (1), got %d",
                                format);
-    if (n > PAYLOAD_CEILING)
+    if (n > PAYLOAD_HARD_LIMIT)
         return jobq__error_set(JOBQ_EPAYLOAD,
                                "the payload has %zu bytes, which exceeds the hard limit of %d", n,
-                               PAYLOAD_CEILING);
+                               PAYLOAD_HARD_LIMIT);
     jobq__buf_reset(&m->body);
     jobq__buf_add(&m->body, p, n);
     if (m->body.failed)
         return jobq__error_nomem();
-    m->body_given = true;
+    m->has_body = true;
     m->format = format;
     return 0;
 }
 
 /* ---- context --------------------------------------------------------------------------------- */
 
-static int fail_context(const char *key, size_t n, const char *why)
+static int fail_context(const char *key, size_t n, const char *problem)
 {
     char printable[96];
 
     jobq__str_one_line(printable, sizeof(printable), key ? key : "", key ? n : 0);
-    return jobq__error_invalid("context", "context key \"%s\": %s", printable, why);
+    return jobq__error_invalid("context", "context key \"%s\": %s", printable, problem);
 }
 
 static bool is_utf8(const char *p, size_t n)
@@ -141,7 +141,7 @@ static int grow_context(jobq_message *m)
 
     if (m->context_count < m->context_capacity)
         return 0;
-    pairs = jobq__arena_alloc(&m->texts, capacity * sizeof(*pairs));
+    pairs = jobq__arena_alloc(&m->context_arena, capacity * sizeof(*pairs));
     if (!pairs)
         return jobq__error_nomem();
     if (m->context_count)
@@ -163,8 +163,8 @@ int jobq_message_add_context(jobq_message *m, const char *key, size_t key_n, con
         rc = grow_context(m);
     if (rc < 0)
         return rc;
-    pair.key = jobq__slice(jobq__arena_copy(&m->texts, key, key_n), key_n);
-    pair.value = jobq__slice(jobq__arena_copy(&m->texts, value, value_n), value_n);
+    pair.key = jobq__slice(jobq__arena_copy(&m->context_arena, key, key_n), key_n);
+    pair.value = jobq__slice(jobq__arena_copy(&m->context_arena, value, value_n), value_n);
     if (!pair.key.p || !pair.value.p)
         return jobq__error_nomem();
     m->context[m->context_count++] = pair;
@@ -182,13 +182,13 @@ int jobq_message_set_guard(jobq_message *m, const jobq_statement *guard)
     int rc;
 
     jobq__error_clear();
-    m->guarded = false;
+    m->has_guard = false;
     jobq__arena_reset(&m->guard_arena);
     if (!guard)
         return 0;
     rc = jobq__statement_check("guard", guard);
     rc = rc < 0 ? rc : jobq__statement_copy(&m->guard_arena, guard, &m->guard);
-    m->guarded = rc == 0;
+    m->has_guard = rc == 0;
     return rc;
 }
 
@@ -201,9 +201,9 @@ const char *jobq_message_id(const jobq_message *m)
 
 const char *jobq_message_queue(const jobq_message *m, const jobq_queue *queue)
 {
-    const char *named = m->options->s.queue;
+    const char *name = m->options->s.queue;
 
-    return named ? named : jobq_queue_default(queue);
+    return name ? name : jobq_queue_default(queue);
 }
 
 int jobq_message_result(const jobq_message *m)
@@ -222,8 +222,8 @@ static int get_body(jobq_message *m, const void **p, size_t *n, int *format)
 {
     static const unsigned char nil[] = {0xc0};
 
-    *format = m->body_given ? m->format : JOBQ_FORMAT_MSGPACK;
-    if (m->body_given) {
+    *format = m->has_body ? m->format : JOBQ_FORMAT_MSGPACK;
+    if (m->has_body) {
         *p = m->body.p ? m->body.p : (const void *)"";
         *n = m->body.n;
         return 0;
@@ -292,7 +292,7 @@ static bool has_dependent_options(const jobq_conf *o)
 static int check_dependent_options(const jobq_conf *o)
 {
     const struct {
-        bool wrong;
+        bool violated;
         const char *name, *needs;
     } rules[] = {
         {!o->s.unique && jobq__conf_is_set(o, unique_scope), "unique_scope", "unique"},
@@ -308,7 +308,7 @@ static int check_dependent_options(const jobq_conf *o)
     char name[JOBQ__OPTION_NAME_SIZE], needs[JOBQ__OPTION_NAME_SIZE];
 
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++) {
-        if (!rules[i].wrong)
+        if (!rules[i].violated)
             continue;
         jobq__conf_format_merged_name(o, rules[i].name, name, sizeof(name));
         jobq__conf_format_merged_name(o, rules[i].needs, needs, sizeof(needs));
@@ -333,7 +333,7 @@ static void fill_item(jobq_message *m, const char *queue, jobq_push *item)
     item->priority = (uint8_t)s->priority;
     item->delay_ms = s->delay_ms;
     item->at_ms = s->at_ms;
-    item->guard = m->guarded ? &m->guard : NULL;
+    item->guard = m->has_guard ? &m->guard : NULL;
     item->max_wait_ms = s->max_wait_ms;
     item->idempotent = s->idempotent;
     item->on_duplicate = (uint8_t)s->on_duplicate;

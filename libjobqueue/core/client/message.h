@@ -14,13 +14,13 @@
 struct jobq_message {
     jobq__buf name, body, header;
     jobq_writer *writer; /* created on first use */
-    bool body_given;
+    bool has_body;
     int format;
-    jobq_conf *options; /* scope push */
-    jobq__arena texts;  /* owns the context */
+    jobq_conf *options;        /* scope push */
+    jobq__arena context_arena; /* owns the context */
     jobq__pair *context;
     size_t context_count, context_capacity, context_bytes;
-    bool guarded;
+    bool has_guard;
     jobq_statement guard; /* points into guard_arena */
     jobq__arena guard_arena;
     jobq_batch scratch; /* owns the output of jobq_queue_push_statement */

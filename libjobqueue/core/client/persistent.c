@@ -22,8 +22,7 @@ enum {
 
 typedef struct {
     jobq__store *store;
-    jobq__capacity_cache
-        capacity_applied; /* saves the round trip that applies the option `capacity` */
+    jobq__capacity_cache capacity_applied; /* saves a round trip per queue */
 } cache_entry;
 
 struct jobq_connection_cache {
@@ -57,7 +56,7 @@ static bool set_key(jobq__store *store, const jobq_conf *conf)
 {
     jobq__buf key = {0};
 
-    add_string(&key, store->given);
+    add_string(&key, store->dsn);
     add_string(&key, store->file); /* a relative path depends on the working directory */
     add_string(&key, store->connection);
     for (size_t i = 0; i < jobq__option_count; i++)

@@ -123,7 +123,7 @@ int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int placeholde
                               const jobq_statement **statement_out)
 {
     jobq_push item;
-    jobq_tx_params request = {.push = &item};
+    jobq_tx_params params = {.push = &item};
     int rc;
 
     jobq__error_clear();
@@ -133,13 +133,13 @@ int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int placeholde
     if (rc < 0 || (rc = prepare_item(queue, m, &item)) < 0)
         return record_result(queue, m, rc);
     jobq__batch_reset(&m->scratch);
-    request.out = &m->scratch;
-    rc = jobq__queue_count_error(queue, jobq__store_tx_statement(queue->store, &request));
+    params.out = &m->scratch;
+    rc = jobq__queue_count_error(queue, jobq__store_tx_statement(queue->store, &params));
     if (rc == 0)
-        rc = jobq__statement_adapt(&m->scratch.arena, placeholders, &request.statement);
+        rc = jobq__statement_adapt(&m->scratch.arena, placeholders, &params.statement);
     if (rc < 0)
         return record_failure(m, rc);
-    m->statement = request.statement;
+    m->statement = params.statement;
     *statement_out = &m->statement;
     return 0;
 }

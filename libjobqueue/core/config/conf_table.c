@@ -29,7 +29,7 @@ static const char *const map_keywords[] = {"array", "object", NULL};
 static const char *const synchronous_keywords[] = {"full", "normal", NULL};
 
 #define BACKOFF_FORMAT \
-    "seconds, a list like 10,60,300 (at most 16), or exponential:BASE,CAP; each 0 to 315619200"
+    "a number of seconds, a list like 10,60,300 (at most 16), or exponential:BASE,CAP; each 0 to 315619200"
 #define DEADLINE_FORMAT                                                                         \
     "seconds after the push (above 0, at most 315619200), an RFC 3339 time, or @SECONDS since " \
     "1970"
@@ -37,10 +37,8 @@ static const char *const synchronous_keywords[] = {"full", "normal", NULL};
 /* name, type, scopes, field, range, default, keywords, validator, description */
 const jobq__option jobq__options[] = {
     /* connection */
-    {"queue", JOBQ__TYPE_TEXT, C | P, FIELD(queue),
-     FORMAT(
-         "1 to 128 bytes of UTF-8 without commas, control characters, or leading or trailing spaces"),
-     "default", NULL, jobq__check_queue, "default queue for pushing and processing jobs"},
+    {"queue", JOBQ__TYPE_TEXT, C | P, FIELD(queue), FORMAT(JOBQ__QUEUE_FORMAT), "default", NULL,
+     jobq__check_queue, "default queue for pushing and processing jobs"},
     {"max_payload", JOBQ__TYPE_BYTES, C, FIELD(max_payload), RANGE(1, 67108864), "1048576", NULL,
      NULL, "maximum payload size in bytes"},
     {"capacity", JOBQ__TYPE_INT, C, FIELD(capacity), RANGE_0(0, 1000000000000, "no limit"), "0",

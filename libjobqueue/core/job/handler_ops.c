@@ -23,7 +23,7 @@ static int check_reserved(const jobq_job *job)
 
 /* ---- progress -------------------------------------------------------------------------------- */
 
-static int put_note(jobq_job *job, const char *note, size_t n)
+static int store_note(jobq_job *job, const char *note, size_t n)
 {
     char sanitized[JOBQ__PROGRESS_NOTE_MAX + 1];
     const jobq_slice text = {note, n};
@@ -49,7 +49,7 @@ int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n)
         return rc;
     if (!job->ops->progress)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "this job does not support progress reports");
-    if ((rc = put_note(job, note, n)) < 0)
+    if ((rc = store_note(job, note, n)) < 0)
         return rc;
     job->percent = percent;
     job->has_percent = job->has_progress_or_result = true;
@@ -64,13 +64,13 @@ bool jobq_job_is_kept(const jobq_job *job)
            !jobq__queue_is_internal(job->queue); /* failure hooks are never retained */
 }
 
-static int put_result(jobq_job *job, bool refusal, const void *p, size_t n)
+static int store_result(jobq_job *job, bool is_error, const void *p, size_t n)
 {
     jobq__buf_reset(&job->result);
     jobq__buf_add(&job->result, p, n);
     job->has_progress_or_result = true;
-    job->has_result = !refusal && !job->result.failed;
-    job->has_result_error = refusal && !job->result.failed;
+    job->has_result = !is_error && !job->result.failed;
+    job->has_result_error = is_error && !job->result.failed;
     return job->result.failed ? jobq__error_nomem() : 0;
 }
 
@@ -93,17 +93,17 @@ int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n)
     if ((rc = jobq_payload_check(format, body, n)) < 0)
         return rc;
     job->result_format = format;
-    return put_result(job, false, body, n);
+    return store_result(job, false, body, n);
 }
 
 void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n)
 {
     char sanitized[JOBQ__RESULT_ERROR_MAX + 1];
-    const jobq_slice given = {text ? text : "", text ? n : 0};
+    const jobq_slice message = {text ? text : "", text ? n : 0};
 
     if (jobq_job_is_kept(job))
-        put_result(job, true, sanitized,
-                   jobq__job_error_sanitize(sanitized, JOBQ__RESULT_ERROR_MAX, given));
+        store_result(job, true, sanitized,
+                     jobq__job_error_sanitize(sanitized, JOBQ__RESULT_ERROR_MAX, message));
 }
 
 void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out)
@@ -132,7 +132,7 @@ static int fail_lease_lost(const jobq_job *job)
                                    job->id);
 }
 
-static int acquire_store(jobq_job *job, jobq__job_store_access *r, bool for_done)
+static int acquire_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     int rc = check_reserved(job);
 
@@ -145,20 +145,20 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *r, bool for_done
     if (!job->ops->acquire_store)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "this job has no access to the store");
     jobq__batch_reset(&job->scratch);
-    return job->ops->acquire_store(job, r, for_done);
+    return job->ops->acquire_store(job, access, for_done);
 }
 
-static int release_store(jobq_job *job, jobq__job_store_access *r, bool for_done, int rc)
+static int release_store(jobq_job *job, jobq__job_store_access *access, bool for_done, int rc)
 {
-    r->result = rc;
+    access->result = rc;
     if (job->ops->release_store)
-        job->ops->release_store(job, r, for_done);
+        job->ops->release_store(job, access, for_done);
     return rc;
 }
 
 int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq_param *value_out)
 {
-    jobq__job_store_access r = {0};
+    jobq__job_store_access access = {0};
     jobq_fenced_params e;
     int rc;
 
@@ -166,18 +166,18 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
     if (!statement)
         return jobq__error_set(JOBQ_EINVAL, "statement must not be NULL");
     if ((rc = jobq__statement_check("execute_fenced", statement)) < 0 ||
-        (rc = acquire_store(job, &r, false)) < 0)
+        (rc = acquire_store(job, &access, false)) < 0)
         return rc;
-    e = (jobq_fenced_params){.worker = r.worker,
+    e = (jobq_fenced_params){.worker = access.worker,
                              .id = jobq__slice_text(job->id),
                              .queue = job->queue,
                              .token = job->token,
                              .statement = *statement,
                              .out = &job->scratch};
-    rc = jobq__store_execute_fenced(r.store, &e);
+    rc = jobq__store_execute_fenced(access.store, &e);
     if (rc == 0 && e.result == JOBQ_ELEASE)
         rc = fail_lease_lost(job);
-    rc = release_store(job, &r, false, rc);
+    rc = release_store(job, &access, false, rc);
     if (rc == 0 && value_out)
         *value_out = e.value;
     return rc;
@@ -203,38 +203,38 @@ static void build_done_settlement(jobq_job *job, jobq_settlement *s)
 }
 
 /* Allocates from job->scratch. Sets the error and returns NULL on failure. */
-static const jobq_statement *build_done_statement(jobq_job *job, const jobq__job_store_access *r,
-                                                  int placeholders)
+static const jobq_statement *
+build_done_statement(jobq_job *job, const jobq__job_store_access *access, int placeholders)
 {
-    jobq_statement *given = jobq_batch_alloc(&job->scratch, sizeof(*given));
+    jobq_statement *statement = jobq_batch_alloc(&job->scratch, sizeof(*statement));
     jobq_settlement s;
-    jobq_tx_params request = {.done = &s, .worker = r->worker, .out = &job->scratch};
+    jobq_tx_params params = {.done = &s, .worker = access->worker, .out = &job->scratch};
 
-    if (!given) {
+    if (!statement) {
         jobq__error_nomem();
         return NULL;
     }
     build_done_settlement(job, &s);
-    if (jobq__store_tx_statement(r->store, &request) < 0 ||
-        jobq__statement_adapt(&job->scratch.arena, placeholders, &request.statement) < 0)
+    if (jobq__store_tx_statement(access->store, &params) < 0 ||
+        jobq__statement_adapt(&job->scratch.arena, placeholders, &params.statement) < 0)
         return NULL;
-    *given = request.statement;
-    return given;
+    *statement = params.statement;
+    return statement;
 }
 
 static int get_done_statement(jobq_job *job, int placeholders, const jobq_statement **statement_out)
 {
-    const jobq_statement *given;
-    jobq__job_store_access r = {0};
+    const jobq_statement *statement;
+    jobq__job_store_access access = {0};
     int rc;
 
     if ((rc = jobq__placeholders_check(placeholders)) < 0 ||
-        (rc = acquire_store(job, &r, true)) < 0)
+        (rc = acquire_store(job, &access, true)) < 0)
         return rc;
-    given = build_done_statement(job, &r, placeholders);
-    rc = release_store(job, &r, true, given ? 0 : jobq__error_code());
+    statement = build_done_statement(job, &access, placeholders);
+    rc = release_store(job, &access, true, statement ? 0 : jobq__error_code());
     if (rc == 0)
-        *statement_out = given;
+        *statement_out = statement;
     return rc;
 }
 

@@ -19,17 +19,17 @@
 enum { COUNTER_BITS = 26 };
 
 static _Thread_local struct {
-    int64_t stamp, ms;
+    int64_t fork_generation, ms;
     uint32_t counter;
 } last;
 
-static void step_counter(void)
+static void advance_counter(void)
 {
-    int64_t now = jobq__clock_wall_ms(), stamp = jobq__fork_generation();
+    int64_t now = jobq__clock_wall_ms(), fork_generation = jobq__fork_generation();
 
-    if (stamp != last.stamp || now > last.ms) {
+    if (fork_generation != last.fork_generation || now > last.ms) {
         last.ms = now > last.ms ? now : last.ms;
-        last.stamp = stamp;
+        last.fork_generation = fork_generation;
         last.counter = (uint32_t)(jobq__rng_u64() & ((1u << (COUNTER_BITS - 1)) - 1));
         return;
     }
@@ -54,7 +54,7 @@ void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
     unsigned char b[16];
     uint32_t high, low;
 
-    step_counter();
+    advance_counter();
     high = last.counter >> 14;
     low = last.counter & 0x3fff;
     for (int i = 0; i < 6; i++)

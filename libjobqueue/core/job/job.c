@@ -54,7 +54,7 @@ static bool copy_slice(jobq_job *job, jobq_slice *to, jobq_slice from)
     return to->p != NULL;
 }
 
-static void fill_numbers(jobq_job *job, const jobq_record *record, int64_t now_ms)
+static void copy_scalar_fields(jobq_job *job, const jobq_record *record, int64_t now_ms)
 {
     job->counters = record->counters;
     job->token = record->token;
@@ -91,14 +91,14 @@ int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *wo
         !copy_slice(job, &job->name, record->name) || !copy_slice(job, &job->body, record->body) ||
         !copy_slice(job, &job->header_bytes, record->header))
         return jobq__error_nomem();
-    fill_numbers(job, record, now_ms);
+    copy_scalar_fields(job, record, now_ms);
     read_header(job, worker, handler);
     return job->header_error == JOBQ_ENOMEM ? JOBQ_ENOMEM : 0;
 }
 
 /* ---- fields ---------------------------------------------------------------------------------- */
 
-static const char *text(jobq_slice s, size_t *n_out)
+static const char *to_string(jobq_slice s, size_t *n_out)
 {
     if (n_out)
         *n_out = s.p ? s.n : 0;
@@ -112,13 +112,13 @@ const char *jobq_job_id(const jobq_job *job)
 
 const char *jobq_job_name(const jobq_job *job, size_t *n_out)
 {
-    return text(job->name, n_out);
+    return to_string(job->name, n_out);
 }
 
 const char *jobq_job_queue(const jobq_job *job, size_t *n_out)
 {
-    return text(jobq__failure_hook_source_queue(job->queue),
-                n_out); /* hide a hook's internal queue name */
+    /* Do not expose the internal queue name of a failure hook. */
+    return to_string(jobq__failure_hook_source_queue(job->queue), n_out);
 }
 
 int64_t jobq__job_store_now(const jobq_job *job)
@@ -128,11 +128,11 @@ int64_t jobq__job_store_now(const jobq_job *job)
 
 static int64_t remaining_ms(const jobq_job *job)
 {
-    int64_t ran = job->started_mono_ms ? jobq__clock_mono_ms() - job->started_mono_ms : 0;
+    int64_t elapsed_ms = job->started_mono_ms ? jobq__clock_mono_ms() - job->started_mono_ms : 0;
 
     if (job->policy.timeout_ms == 0)
         return -1;
-    return ran < job->policy.timeout_ms ? job->policy.timeout_ms - ran : 0;
+    return elapsed_ms < job->policy.timeout_ms ? job->policy.timeout_ms - elapsed_ms : 0;
 }
 
 int64_t jobq_job_get(const jobq_job *job, jobq_job_number which)
@@ -189,8 +189,8 @@ bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *k
 
 static jobq_slice copy_sanitized(jobq_job *job, const char *p, size_t n, size_t max)
 {
-    static const char missing[] = "the error could not be stored.";
-    jobq_slice given = {p, n};
+    static const char fallback[] = "the error could not be stored.";
+    jobq_slice raw = {p, n};
     size_t size = n < max / 4 ? n * 4 : max;
     char *out;
 
@@ -198,8 +198,8 @@ static jobq_slice copy_sanitized(jobq_job *job, const char *p, size_t n, size_t 
         return (jobq_slice){0};
     out = jobq__arena_alloc(&job->job_error_arena, size + 1);
     if (!out)
-        return jobq__slice(missing, sizeof(missing) - 1);
-    return jobq__slice(out, jobq__job_error_sanitize(out, size, given));
+        return jobq__slice(fallback, sizeof(fallback) - 1);
+    return jobq__slice(out, jobq__job_error_sanitize(out, size, raw));
 }
 
 void jobq_job_set_error(jobq_job *job, const char *class_name, size_t class_n, const char *message,
@@ -336,7 +336,7 @@ int jobq__job_interruption(const jobq_job *job)
 jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
 {
     const int interruption = jobq__job_interruption(job);
-    char text[128];
+    char message[128];
 
     if (interruption == JOBQ_INTERRUPT_NONE ||
         (outcome != JOBQ_OUTCOME_DONE && outcome != JOBQ_OUTCOME_FAILED &&
@@ -345,10 +345,10 @@ jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
     if (interruption == JOBQ_INTERRUPT_STOP)
         return JOBQ_OUTCOME_STOPPED;
     if (jobq__job_error_is_empty(&job->job_error)) {
-        jobq__format(text, sizeof(text),
+        jobq__format(message, sizeof(message),
                      "the handler returned after its timeout of %.6g s had expired",
                      (double)job->policy.timeout_ms / 1000);
-        jobq_job_set_error(job, NULL, 0, text, strlen(text), NULL, 0, NULL, 0);
+        jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
     }
     return JOBQ_OUTCOME_TIMED_OUT;
 }

@@ -75,7 +75,7 @@ struct jobq_job {
 };
 
 /* Initialises a job from a copy of the record, decodes its header and computes its policy. `worker`
- * and `handler` may be NULL. A bad header only sets header_problem. Returns 0 or JOBQ_ENOMEM. */
+ * and `handler` may be NULL. A bad header only sets header_error. Returns 0 or JOBQ_ENOMEM. */
 int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *worker,
                    const jobq_conf *handler, int64_t now_ms);
 /* Returns 0 for an unsettled job, JOBQ_ELEASE after a rejected settlement, and otherwise `code`. */

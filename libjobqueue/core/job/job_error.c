@@ -75,7 +75,7 @@ static void put_string(jobq__buf *out, jobq_slice text, size_t max)
     out->n = at + 5 + n;
 }
 
-static char *put_time(char *at, int64_t ms)
+static char *write_int64(char *at, int64_t ms)
 {
     *at++ = '\xd3'; /* int 64 */
     for (int i = 0; i < 8; i++)
@@ -87,7 +87,7 @@ static void put_int(jobq__buf *out, int64_t value)
 {
     char bytes[9];
 
-    put_time(bytes, value);
+    write_int64(bytes, value);
     jobq__buf_add(out, bytes, sizeof(bytes));
 }
 
@@ -135,14 +135,14 @@ void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
 
 /* The head is: list of 6, int 64, int 64, and the str 8 tag of the worker id. The tail is: a fixstr
  * of 10 bytes, nil, str 8. */
-void jobq__crash_entry_init(jobq__crash_entry *out, int64_t found_at_ms)
+void jobq__crash_entry_init(jobq__crash_entry *out, int64_t rescued_at_ms)
 {
     static const char message[] =
         "the worker's lease expired while the job was running or about to run";
     char *at = out->head;
 
     *at++ = '\x96';
-    at = put_time(put_time(at, found_at_ms), found_at_ms);
+    at = write_int64(write_int64(at, rescued_at_ms), rescued_at_ms);
     *at = '\xd9';
     memcpy(out->tail, "\xaalease_lost\xc0\xd9", 13);
     out->tail[13] = (char)(sizeof(message) - 1);
@@ -182,10 +182,10 @@ static bool read_strings(jobq_reader *r, jobq__arena *arena, jobq_slice *out, si
     return true;
 }
 
-/* Reads a list of exactly `int_count` integers and `text_count` strings or nils. If `flag` is not
+/* Reads a list of exactly `int_count` integers and `string_count` strings or nils. If `flag` is not
  * NULL, an optional boolean may follow. */
 static bool read_list(jobq_reader *r, jobq_slice bytes, jobq__arena *arena, int64_t *ints,
-                      size_t int_count, jobq_slice *texts, size_t text_count, bool *flag)
+                      size_t int_count, jobq_slice *strings, size_t string_count, bool *flag)
 {
     jobq_token token;
     bool flagged;
@@ -193,9 +193,9 @@ static bool read_list(jobq_reader *r, jobq_slice bytes, jobq__arena *arena, int6
     jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
     if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_LIST)
         return false;
-    flagged = flag && token.as.count == int_count + text_count + 1;
-    if (token.as.count != int_count + text_count + flagged || !read_ints(r, ints, int_count) ||
-        !read_strings(r, arena, texts, text_count))
+    flagged = flag && token.as.count == int_count + string_count + 1;
+    if (token.as.count != int_count + string_count + flagged || !read_ints(r, ints, int_count) ||
+        !read_strings(r, arena, strings, string_count))
         return false;
     if (flagged && (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_BOOL))
         return false;
@@ -205,10 +205,10 @@ static bool read_list(jobq_reader *r, jobq_slice bytes, jobq__arena *arena, int6
 }
 
 static bool read_record(jobq_slice bytes, jobq__arena *arena, int64_t *ints, size_t int_count,
-                        jobq_slice *texts, size_t text_count, bool *flag)
+                        jobq_slice *strings, size_t string_count, bool *flag)
 {
     jobq_reader *r = bytes.p ? jobq_reader_new() : NULL;
-    bool ok = r && read_list(r, bytes, arena, ints, int_count, texts, text_count, flag);
+    bool ok = r && read_list(r, bytes, arena, ints, int_count, strings, string_count, flag);
 
     jobq_reader_free(r);
     return ok;
@@ -216,25 +216,25 @@ static bool read_record(jobq_slice bytes, jobq__arena *arena, int64_t *ints, siz
 
 bool jobq__job_error_read(jobq_slice bytes, jobq__arena *arena, jobq__job_error *out)
 {
-    jobq_slice texts[4];
+    jobq_slice strings[4];
 
     memset(out, 0, sizeof(*out));
-    if (!read_record(bytes, arena, NULL, 0, texts, 4, NULL))
+    if (!read_record(bytes, arena, NULL, 0, strings, 4, NULL))
         return false;
-    *out = (jobq__job_error){texts[0], texts[1], texts[2], texts[3]};
+    *out = (jobq__job_error){strings[0], strings[1], strings[2], strings[3]};
     return true;
 }
 
 bool jobq__history_entry_read(jobq_slice bytes, jobq__arena *arena, jobq__history_entry *out)
 {
-    jobq_slice texts[4];
+    jobq_slice strings[4];
     int64_t times[2];
     bool shared = false;
 
     memset(out, 0, sizeof(*out));
-    if (!read_record(bytes, arena, times, 2, texts, 4, &shared))
+    if (!read_record(bytes, arena, times, 2, strings, 4, &shared))
         return false;
-    *out =
-        (jobq__history_entry){times[0], times[1], texts[0], texts[1], texts[2], texts[3], shared};
+    *out = (jobq__history_entry){times[0],   times[1],   strings[0], strings[1],
+                                 strings[2], strings[3], shared};
     return true;
 }

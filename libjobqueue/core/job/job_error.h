@@ -40,13 +40,13 @@ bool jobq__job_error_is_empty(const jobq__job_error *error);
 /* Both functions overwrite the buffer. */
 void jobq__job_error_write(jobq__buf *out, const jobq__job_error *error);
 void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry);
-/* A template for the history entry of an expired lease. The driver inserts the length of the worker
+/* A template for the history entry of a crash that is detected by an expired lease. The driver inserts the length of the worker
  * id (one byte) and the id between `head` and `tail`. */
 typedef struct {
     char head[20], tail[96];
     size_t tail_n;
 } jobq__crash_entry;
-void jobq__crash_entry_init(jobq__crash_entry *out, int64_t found_at_ms);
+void jobq__crash_entry_init(jobq__crash_entry *out, int64_t rescued_at_ms);
 /* Returns the output of jobq__job_error_write, or a fixed error if it ran out of memory. */
 jobq_slice jobq__job_error_bytes(const jobq__buf *out);
 /* Escapes unprintable bytes, truncates the string to `max` bytes and marks any truncation. `out`

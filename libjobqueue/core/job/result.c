@@ -17,13 +17,13 @@ static void put_number(jobq__buf *out, uint64_t value, int bytes)
         jobq__buf_addc(out, (char)(value >> 8 * bytes));
 }
 
-static void put_slice(jobq__buf *out, int head, jobq_slice s)
+static void put_slice(jobq__buf *out, int type_byte, jobq_slice s)
 {
     if (!s.p || s.n > UINT32_MAX) {
         jobq__buf_addc(out, '\xc0');
         return;
     }
-    jobq__buf_addc(out, (char)head);
+    jobq__buf_addc(out, (char)type_byte);
     put_number(out, s.n, 4);
     jobq__buf_add(out, s.p, s.n);
 }

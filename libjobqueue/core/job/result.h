@@ -2,10 +2,10 @@
  *
  * The stored encoding of a job's progress and result:
  *
- *     msgpack list [percent | nil, note | nil, format, result | nil, refusal | nil]
+ *     msgpack list [percent | nil, note | nil, format, result | nil, error | nil]
  *
  * `percent` is a double, `note` and `error` are strings, and `result` is binary data in `format`
- * (JOBQ_FORMAT_*). Later versions may append values.
+ * (JOBQ_FORMAT_*). `error` says why the result could not be stored. Later versions may append values.
  */
 #ifndef JOBQ_CORE_JOB_RESULT_H
 #define JOBQ_CORE_JOB_RESULT_H

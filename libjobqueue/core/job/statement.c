@@ -8,29 +8,29 @@
 
 #include "util/error.h"
 
-enum { TEXT_MAX = 65536, PARAMS_MAX = 100 };
+enum { STATEMENT_MAX = 65536, PARAMS_MAX = 100 };
 
 /* ---- user statements ------------------------------------------------------------------------- */
 
-static int fail_statement(const char *what, const char *why)
+static int fail_statement(const char *subject, const char *problem)
 {
-    return jobq__error_invalid(what, "%s: %s", what, why);
+    return jobq__error_invalid(subject, "%s: %s", subject, problem);
 }
 
-int jobq__statement_check(const char *what, const jobq_statement *statement)
+int jobq__statement_check(const char *subject, const jobq_statement *statement)
 {
-    if (!statement->text.p || statement->text.n < 1 || statement->text.n > TEXT_MAX ||
+    if (!statement->text.p || statement->text.n < 1 || statement->text.n > STATEMENT_MAX ||
         memchr(statement->text.p, '\0', statement->text.n))
-        return fail_statement(what, "a statement must have 1 to 65536 bytes without NUL");
+        return fail_statement(subject, "a statement must have 1 to 65536 bytes without NUL");
     if (statement->param_count > PARAMS_MAX || (statement->param_count && !statement->params))
-        return fail_statement(what, "a statement may have at most 100 parameters");
+        return fail_statement(subject, "a statement may have at most 100 parameters");
     for (size_t i = 0; i < statement->param_count; i++) {
         const jobq_param *p = &statement->params[i];
 
         if (p->type < JOBQ_PARAM_NULL || p->type > JOBQ_PARAM_BYTES)
-            return fail_statement(what, "a parameter's type must be one of JOBQ_PARAM_*");
+            return fail_statement(subject, "a parameter's type must be one of JOBQ_PARAM_*");
         if (p->type >= JOBQ_PARAM_TEXT && !p->bytes.p && p->bytes.n)
-            return fail_statement(what, "a parameter has a length but a NULL pointer");
+            return fail_statement(subject, "a parameter has a length but a NULL pointer");
     }
     return 0;
 }

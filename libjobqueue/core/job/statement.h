@@ -9,8 +9,8 @@
 
 #include "driver/driver.h"
 
-/* Returns 0 or JOBQ_EINVAL. `what` names the option or function in the error message. */
-int jobq__statement_check(const char *what, const jobq_statement *statement);
+/* Returns 0 or JOBQ_EINVAL. `subject` names the option or function in the error message. */
+int jobq__statement_check(const char *subject, const jobq_statement *statement);
 /* Makes a deep copy in the arena. Returns 0 or JOBQ_ENOMEM. */
 int jobq__statement_copy(jobq__arena *arena, const jobq_statement *from, jobq_statement *to);
 /* Returns 0 for a JOBQ_PLACEHOLDER_* value, or JOBQ_EINVAL. */
