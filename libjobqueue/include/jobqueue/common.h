@@ -8,6 +8,13 @@
  *
  * A "borrowed" pointer remains owned by the library and must not be freed. A `payload` argument
  * next to a callback is passed to that callback unchanged.
+ *
+ * Pointer arguments must not be NULL unless the function says so. Parameters with the suffix _out
+ * receive results. A parameter `n` is the length in bytes of the string or buffer before it, or the
+ * number of elements of an array. The _free functions accept NULL.
+ *
+ * Only one thread at a time may use an object, unless a function says otherwise. Different threads
+ * may use different objects concurrently. error.h describes how failures are reported.
  */
 #ifndef JOBQUEUE_COMMON_H
 #define JOBQUEUE_COMMON_H

@@ -30,8 +30,9 @@ enum {
 /* Creates an empty option set for a JOBQ_SCOPE_* and a JOBQ_STYLE_*. Free it with jobq_conf_free.
  * Returns NULL if out of memory. An option set is not thread-safe. @since 0.1 */
 JOBQ_API jobq_conf *jobq_conf_new(int scope, int style);
-JOBQ_API void jobq_conf_free(jobq_conf *conf);  /* accepts NULL */
-JOBQ_API void jobq_conf_reset(jobq_conf *conf); /* restores defaults; keeps scope and style */
+JOBQ_API void jobq_conf_free(jobq_conf *conf);
+/* Restores the defaults of all options. The scope and the style are kept. */
+JOBQ_API void jobq_conf_reset(jobq_conf *conf);
 
 /* These functions set the option `name`. A string value of `n` bytes is copied. Durations are in
  * seconds. Numbers are parsed strictly: whitespace, trailing characters and NaN are errors.
@@ -58,16 +59,16 @@ enum { JOBQ_VALUE_BOOL, JOBQ_VALUE_NUMBER, JOBQ_VALUE_TEXT, JOBQ_VALUE_LIST, JOB
 JOBQ_API const char *jobq_conf_expects(jobq_conf *conf, const char *name, int kind,
                                        const char *text);
 
-/* Copies the options that were set explicitly in `over` into `conf`. Returns 0, JOBQ_EINVAL if the
+/* Copies the options that were set explicitly in `overrides` into `conf`. Returns 0, JOBQ_EINVAL if the
  * scopes differ, or JOBQ_ENOMEM. */
-JOBQ_API int jobq_conf_merge(jobq_conf *conf, const jobq_conf *over);
+JOBQ_API int jobq_conf_merge(jobq_conf *conf, const jobq_conf *overrides);
 
 /* Describes the i-th option, for help and documentation. Any output pointer may be NULL. The
- * strings are static, and *scopes_out is a bit mask of JOBQ_SCOPE_*. Returns false if `i` is out of
+ * strings are static, *default_out is NULL if there is no default, and *scopes_out is a bit mask of JOBQ_SCOPE_*. Returns false if `i` is out of
  * range. */
 JOBQ_API bool jobq_conf_describe(size_t i, const char **name_out, const char **type_out,
                                  const char **range_out, const char **default_out, int *scopes_out,
-                                 const char **meaning_out);
+                                 const char **description_out);
 
 JOBQ_END_DECLS
 #endif

@@ -24,11 +24,11 @@ typedef struct {
     const char *source_option, *source_help;
     jobq_worker *ready_worker;
     /* Implements the `work` command; NULL if the program has none. `source` is the value of
-     * `source_option`, and `over` contains the worker options from the command line. `source` and
+     * `source_option`, and `overrides` contains the worker options from the command line. `source` and
      * `dsn` may be NULL, and `count` may be 0. Returns the exit code, or a negative error code
      * described by jobq_error_last. */
     int (*work)(void *payload, const char *source, const char *dsn, const char *const *queues,
-                size_t count, const jobq_conf *over);
+                size_t count, const jobq_conf *overrides);
     /* An extra line for the `version` command, such as "php 8.2.33". May be NULL. */
     const char *runtime;
 } jobq_console;

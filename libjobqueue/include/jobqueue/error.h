@@ -4,6 +4,9 @@
  *
  * On failure, a function returns one of the negative codes below, or NULL if it returns a pointer.
  * Every public function that can fail clears the last error on entry and sets it on failure.
+ *
+ * "A store error" in these headers means JOBQ_ECONNECT, EIO, ETIMEOUT, EPROTO, EBUSY, EUNKNOWN, or
+ * JOBQ_ECONF if the store rejects the credentials or has an incompatible schema.
  */
 #ifndef JOBQUEUE_ERROR_H
 #define JOBQUEUE_ERROR_H
@@ -45,7 +48,7 @@ JOBQ_BEGIN_DECLS
       "an inline job was interrupted; restart the process")                                      \
     X(JOBQ_EBUG, -22, "bug", "internal error; please report it as a bug")
 
-#define JOBQ__ERROR_ENUM(name, value, word, meaning) name = (value),
+#define JOBQ__ERROR_ENUM(constant, value, name, description) constant = (value),
 enum { JOBQ_OK = 0, JOBQ_ERROR_LIST(JOBQ__ERROR_ENUM) };
 
 typedef struct jobq_error jobq_error;

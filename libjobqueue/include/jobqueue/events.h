@@ -57,6 +57,7 @@ typedef struct jobq_event jobq_event;
 JOBQ_API const char *jobq_event_list(size_t i);
 /* Suggests an event name for a misspelled `name`. Returns NULL if none is similar. @since 0.1 */
 JOBQ_API const char *jobq_event_nearest(const char *name);
+/* Returns the event's name (borrowed), such as "job.retrying". */
 JOBQ_API const char *jobq_event_name(const jobq_event *event);
 /* Returns the event's job, or NULL. The job includes its payload but cannot be settled. It is
  * borrowed until the worker's next step. */

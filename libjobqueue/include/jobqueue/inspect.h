@@ -18,9 +18,10 @@ typedef enum {
     JOBQ_DEAD,
     JOBQ_STATES
 } jobq_state;
-JOBQ_API const char *jobq_state_name(jobq_state state); /* "ready" */
+/* Returns the state's name as a static string, such as "ready", or "unknown". */
+JOBQ_API const char *jobq_state_name(jobq_state state);
 /* Parses a state name. Returns 0 or JOBQ_EINVAL. */
-JOBQ_API int jobq_state_parse(const char *word, jobq_state *state_out);
+JOBQ_API int jobq_state_parse(const char *name, jobq_state *state_out);
 
 /* ---- job snapshots (returned pointers are borrowed from the jobq_info) ----------------------- */
 
@@ -30,15 +31,15 @@ typedef enum {
     JOBQ_INFO_ID,
     JOBQ_INFO_NAME,
     JOBQ_INFO_QUEUE,
-    JOBQ_INFO_RESERVED_BY,
-    JOBQ_INFO_REASON,
-    JOBQ_INFO_UNIQUE,
+    JOBQ_INFO_RESERVED_BY, /* id of the worker that has reserved the job */
+    JOBQ_INFO_REASON,      /* why the job is dead, such as "attempts_exhausted" */
+    JOBQ_INFO_UNIQUE,      /* the unique key */
     /* Listed jobs only. Pass it as `after` to continue the same listing, on any handle. It stays
      * valid when the job leaves the list. */
     JOBQ_INFO_CURSOR
 } jobq_info_text_field;
 typedef enum {
-    JOBQ_INFO_STATE,
+    JOBQ_INFO_STATE, /* a jobq_state; see jobq_job_number for the counters */
     JOBQ_INFO_VERSION,
     JOBQ_INFO_PRIORITY,
     JOBQ_INFO_ATTEMPT,
@@ -53,7 +54,7 @@ typedef enum {
     JOBQ_INFO_RESERVED_UNTIL_MS,
     JOBQ_INFO_DIED_AT_MS,
     JOBQ_INFO_KEPT_UNTIL_MS, /* when a done or dead job is deleted; 0 = never */
-    JOBQ_INFO_SNOOZED,       /* 1 if postponed because a worker had no handler for it */
+    JOBQ_INFO_SNOOZED,       /* 1 if snoozed because a worker had no handler for it */
     JOBQ_INFO_CANCEL         /* pending cancellation: 0 = none, 1 = requested, 2 = hard */
 } jobq_info_number_field;
 
@@ -63,6 +64,7 @@ JOBQ_API const char *jobq_info_text(const jobq_info *info, jobq_info_text_field 
                                     size_t *n_out);
 JOBQ_API int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which);
 JOBQ_API const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out);
+/* Reads the i-th key and value of the job's context. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_info_context(const jobq_info *info, size_t i, const char **key, size_t *key_n,
                                 const char **value, size_t *value_n);
 /* Reads the i-th push option as strings ("tries", "5"). Returns false if `i` is out of range. */
@@ -84,11 +86,12 @@ JOBQ_API bool jobq_info_attempt_shared(const jobq_info *info, size_t i);
  * there is no note. Returns false if the job has not reported any progress. @since 0.1 */
 JOBQ_API bool jobq_info_progress(const jobq_info *info, double *percent_out, const char **note_out);
 /* Returns the encoded result of a completed job, or NULL if there is none. If the result could not
- * be stored, *refusal_out gives the reason. Any output pointer may be NULL. @since 0.1 */
+ * be stored, *error_out gives the reason. Any output pointer may be NULL. @since 0.1 */
 JOBQ_API const void *jobq_info_result(const jobq_info *info, size_t *n_out, int *format_out,
-                                      const char **refusal_out);
+                                      const char **error_out);
 /* Returns 0 if the job's header and body can be decoded, or JOBQ_EPAYLOAD or JOBQ_ENOMEM. */
 JOBQ_API int jobq_info_check(const jobq_info *info);
+/* Frees a snapshot. Snapshots do not depend on the queue handle and may outlive it. */
 JOBQ_API void jobq_info_free(jobq_info *info);
 
 /* Finds a job by id in any queue. Free *info_out with jobq_info_free. If an idempotent push
@@ -112,9 +115,12 @@ JOBQ_API int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_
 /* ---- lists ----------------------------------------------------------------------------------- */
 
 typedef struct jobq_list jobq_list; /* a page of jobq_info */
+/* Returns the number of jobs in the page, or 0 if `list` is NULL. */
 JOBQ_API size_t jobq_list_count(const jobq_list *list);
-JOBQ_API const jobq_info *jobq_list_get(const jobq_list *list, size_t i); /* borrowed */
-JOBQ_API jobq_info *jobq_list_take(jobq_list *list, size_t i); /* free with jobq_info_free */
+/* Returns the i-th job (borrowed), or NULL if `i` is out of range or the job was taken. */
+JOBQ_API const jobq_info *jobq_list_get(const jobq_list *list, size_t i);
+/* Like jobq_list_get, but the caller owns the job and must free it with jobq_info_free. */
+JOBQ_API jobq_info *jobq_list_take(jobq_list *list, size_t i);
 /* Returns the cursor to pass as `after` for the next page (borrowed), or NULL on the last page. */
 JOBQ_API const char *jobq_list_next(const jobq_list *list);
 JOBQ_API void jobq_list_free(jobq_list *list);
@@ -163,8 +169,8 @@ JOBQ_API int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, cons
 JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
                                       const int *results);
 /* Retries or deletes the dead jobs that match `filter` (NULL: all), page by page, and returns their
- * number. `skipped_out` receives the number of jobs whose unique key is held or whose retention has
- * expired. If it is NULL, a held key results in JOBQ_EEXISTS after the other jobs were retried.
+ * number. `skipped_out` receives the number of jobs whose unique key is in use or whose retention has
+ * expired. If it is NULL, a key in use results in JOBQ_EEXISTS after the other jobs were retried.
  * `progress` (may be NULL) is called after each page; a non-zero result stops with
  * JOBQ_ECALLBACK. */
 JOBQ_API int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter *filter,
@@ -191,7 +197,7 @@ typedef enum {
     JOBQ_STAT_DELAYED,
     JOBQ_STAT_RESERVED,
     JOBQ_STAT_DEAD,
-    JOBQ_STAT_BACKLOG,
+    JOBQ_STAT_BACKLOG,             /* ready + delayed + reserved */
     JOBQ_STAT_OLDEST_READY_AGE_MS, /* -1 if no job is ready */
     JOBQ_STAT_CAPACITY,            /* 0: no limit */
     JOBQ_STAT_PAUSED,              /* 1 if paused individually or globally */
@@ -220,7 +226,8 @@ typedef struct {
      * The last bucket has no upper bound. */
     int64_t runs[JOBQ_RUN_BUCKETS];
 } jobq_metrics;
-JOBQ_API const char *jobq_metric_name(jobq_metric field); /* "timed_out" */
+/* Returns the counter's name as a static string, such as "timed_out", or "unknown". */
+JOBQ_API const char *jobq_metric_name(jobq_metric field);
 /* Reads a queue's metrics for the last `minutes` (1 to 1440), including the current minute, oldest
  * first. Minutes without activity are omitted. Workers write metrics about once a second. Free
  * *list_out with jobq_metrics_free. Returns 0 or an error code. @since 0.1 */
@@ -256,6 +263,7 @@ typedef enum {
 /* Lists the live workers. Free *workers_out with jobq_workers_free. Returns 0 or an error code.
  * @since 0.1 */
 JOBQ_API int jobq_queue_workers(jobq_queue *queue, jobq_workers **workers_out);
+/* Returns the number of workers in the snapshot, or 0 if `workers` is NULL. */
 JOBQ_API size_t jobq_workers_count(const jobq_workers *workers);
 /* These accessors return a field of the i-th worker, or NULL or 0 if `i` is out of range. Callers
  * of jobq_queue_reserve are listed with an id but no other description. */

@@ -16,23 +16,24 @@ typedef struct jobq_job jobq_job;
 
 /* The outcome of an attempt. */
 #define JOBQ_OUTCOME_LIST(X)                                                                       \
-    X(JOBQ_OUTCOME_DONE, "done")                           /* the handler returned */                \
-    X(JOBQ_OUTCOME_FAILED, "failed")                       /* failure: the handler threw */          \
-    X(JOBQ_OUTCOME_EXITED, "exited")                       /* failure: the handler called exit */    \
-    X(JOBQ_OUTCOME_TIMED_OUT, "timed_out")                 /* failure: the timeout expired */        \
-    X(JOBQ_OUTCOME_CRASHED, "crashed")                     /* crash: the process died */             \
-    X(JOBQ_OUTCOME_LEASE_LOST, "lease_lost")               /* loss: the worker's lease expired */    \
-    X(JOBQ_OUTCOME_RELEASED, "released")                   /* released; no attempt is charged */     \
-    X(JOBQ_OUTCOME_CLEANUP_FAILED, "cleanup_failed")       /* failure: a deferred cleanup threw */   \
-    X(JOBQ_OUTCOME_STOPPED, "stopped")                     /* requeued because of a shutdown */      \
-    X(JOBQ_OUTCOME_FAILED_BY_HANDLER, "failed_by_handler") /* dead: fail() was called */             \
-    X(JOBQ_OUTCOME_NOT_RETRYABLE, "not_retryable")         /* dead: non-retryable exception */       \
-    X(JOBQ_OUTCOME_UNDECODABLE, "undecodable")             /* dead: the payload cannot be decoded */ \
-    X(JOBQ_OUTCOME_UNKNOWN_NAME, "unknown_name")           /* postponed: no handler for the name */  \
-    X(JOBQ_OUTCOME_UNSUPPORTED_VERSION, "unsupported_version") /* postponed: unknown version */      \
+    X(JOBQ_OUTCOME_DONE, "done")                           /* the handler returned */              \
+    X(JOBQ_OUTCOME_FAILED, "failed")                       /* failure: the handler threw */        \
+    X(JOBQ_OUTCOME_EXITED, "exited")                       /* failure: the handler called exit */  \
+    X(JOBQ_OUTCOME_TIMED_OUT, "timed_out")                 /* failure: the timeout expired */      \
+    X(JOBQ_OUTCOME_CRASHED, "crashed")                     /* crash: the process died */           \
+    X(JOBQ_OUTCOME_LEASE_LOST, "lease_lost")               /* stall: the worker's lease expired */ \
+    X(JOBQ_OUTCOME_RELEASED, "released")                   /* released; no attempt is charged */   \
+    X(JOBQ_OUTCOME_CLEANUP_FAILED, "cleanup_failed")       /* failure: a deferred cleanup threw */ \
+    X(JOBQ_OUTCOME_STOPPED, "stopped")                     /* requeued because of a shutdown */    \
+    X(JOBQ_OUTCOME_FAILED_BY_HANDLER, "failed_by_handler") /* dead: fail() was called */           \
+    X(JOBQ_OUTCOME_NOT_RETRYABLE, "not_retryable")         /* dead: non-retryable exception */     \
+    X(JOBQ_OUTCOME_UNDECODABLE, "undecodable")   /* dead: the payload cannot be decoded */         \
+    X(JOBQ_OUTCOME_UNKNOWN_NAME, "unknown_name") /* snoozed: no handler for the name */            \
+    X(JOBQ_OUTCOME_UNSUPPORTED_VERSION, "unsupported_version") /* snoozed: unknown version */      \
     X(JOBQ_OUTCOME_UNSTARTED, "unstarted")                     /* requeued before it started */
-#define JOBQ__OUTCOME_ENUM(name, word) name,
+#define JOBQ__OUTCOME_ENUM(constant, name) constant,
 typedef enum { JOBQ_OUTCOME_LIST(JOBQ__OUTCOME_ENUM) JOBQ_OUTCOMES } jobq_outcome;
+/* Returns the outcome's name as a static string, such as "timed_out", or "unknown". */
 JOBQ_API const char *jobq_outcome_name(jobq_outcome outcome);
 /* Returns the outcome's name as shown in the history, events and logs. FAILED_BY_HANDLER,
  * NOT_RETRYABLE and UNDECODABLE appear as "failed", because the dead job's reason already
@@ -40,26 +41,29 @@ JOBQ_API const char *jobq_outcome_name(jobq_outcome outcome);
 JOBQ_API const char *jobq_outcome_display_name(jobq_outcome outcome);
 
 typedef enum {
-    JOBQ_JOB_DELIVERIES,
-    JOBQ_JOB_FAILURES,
-    JOBQ_JOB_CRASHES,
-    JOBQ_JOB_RELEASES,
-    JOBQ_JOB_STALLS,
-    JOBQ_JOB_ATTEMPT /* failures + crashes + 1 */,
-    JOBQ_JOB_FENCE,
-    JOBQ_JOB_VERSION,
-    JOBQ_JOB_PRIORITY,
-    JOBQ_JOB_ENQUEUED_AT_MS,
-    JOBQ_JOB_TRIES /* 0 = no limit */,
-    JOBQ_JOB_TIMEOUT_MS /* 0 = none */,
-    JOBQ_JOB_AGE_MS /* time since the first enqueue */,
-    JOBQ_JOB_REMAINING_MS /* time until the timeout; -1 = no timeout */
+    JOBQ_JOB_DELIVERIES, /* times the job was reserved, including this one */
+    JOBQ_JOB_FAILURES,   /* attempts that failed or timed out */
+    JOBQ_JOB_CRASHES,    /* attempts during which the process died */
+    JOBQ_JOB_RELEASES,   /* times the handler released the job */
+    JOBQ_JOB_STALLS,   /* consecutive deliveries lost to an expired lease, which are not attempts */
+    JOBQ_JOB_ATTEMPT,  /* failures + crashes + 1 */
+    JOBQ_JOB_FENCE,    /* fencing token; increases with every delivery and is never reset */
+    JOBQ_JOB_VERSION,  /* version of the payload format */
+    JOBQ_JOB_PRIORITY, /* 0 to 9; higher runs first */
+    JOBQ_JOB_ENQUEUED_AT_MS, /* time of the push */
+    JOBQ_JOB_TRIES,          /* maximum number of attempts; 0 = no limit */
+    JOBQ_JOB_TIMEOUT_MS,     /* 0 = none */
+    JOBQ_JOB_AGE_MS,         /* time since the push */
+    JOBQ_JOB_REMAINING_MS    /* time until the timeout; -1 = no timeout */
 } jobq_job_number;
 
+/* These accessors return NUL-terminated strings. `n_out` (may be NULL) receives the length. */
 JOBQ_API const char *jobq_job_id(const jobq_job *job);
-JOBQ_API const char *jobq_job_name(const jobq_job *job, size_t *n_out); /* n_out may be NULL */
+JOBQ_API const char *jobq_job_name(const jobq_job *job, size_t *n_out);
 JOBQ_API const char *jobq_job_queue(const jobq_job *job, size_t *n_out);
+/* Returns a numeric field, or 0 if `which` is unknown. */
 JOBQ_API int64_t jobq_job_get(const jobq_job *job, jobq_job_number which);
+/* Returns the encoded payload, for jobq_reader_open. `n_out` receives its size and `format_out` a JOBQ_FORMAT_*; both may be NULL. */
 JOBQ_API const void *jobq_job_body(const jobq_job *job, size_t *n_out, int *format_out);
 /* Reads the i-th key and value of the context. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *key_n,
@@ -102,7 +106,8 @@ JOBQ_API bool jobq_job_is_lost(const jobq_job *job);
  * the handler returns normally; any other outcome makes it dead. Outside a pool, this queries the
  * store at most about once a second. @since 0.1 */
 JOBQ_API bool jobq_job_is_cancelled(const jobq_job *job);
-JOBQ_API bool jobq_job_is_stopping(const jobq_job *job); /* the worker was asked to stop */
+/* Returns true if the worker was asked to stop, so that a long job can end early. */
+JOBQ_API bool jobq_job_is_stopping(const jobq_job *job);
 
 /* ---- progress, results and fenced statements ------------------------------------------------- */
 
@@ -130,8 +135,8 @@ JOBQ_API void jobq_job_set_result_error(jobq_job *job, const char *text, size_t 
  * SQL stores use a transaction of their own and roll it back on failure; Redis does not roll a
  * script back. *value_out (may be NULL) is the first column of the first row, or else the number of
  * rows changed; its bytes are borrowed until the job's next call. A child opens its own connection.
- * JOBQ_ELEASE: the lease is lost or the handler was interrupted, and nothing was executed.
- * JOBQ_EUNSUPPORTED on the memory store. @since 0.1 */
+ * *
+ * Returns 0, JOBQ_ELEASE if nothing was executed because the lease is lost or the handler was interrupted, JOBQ_EUNSUPPORTED on the memory store, JOBQ_EINVAL or a store error. @since 0.1 */
 JOBQ_API int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement,
                                      jobq_param *value_out);
 /* Builds a statement that completes the job inside the caller's own transaction (SQL stores only).
@@ -153,7 +158,7 @@ JOBQ_API const char *jobq_job_fingerprint(jobq_job *job);
  * NONE otherwise; a binding turns it into an exception. It is safe to call at any time.
  *
  * An interrupted handler may leave a transaction or a lock behind. Once its job is settled, the
- * worker therefore kills the job's subprocesses and jobq_worker_next hands out no further job in
+ * worker therefore kills the job's subprocesses and jobq_worker_next delivers no further job in
  * this process. */
 enum { JOBQ_INTERRUPT_NONE = 0, JOBQ_INTERRUPT_TIMEOUT = 1, JOBQ_INTERRUPT_STOP = 2 };
 JOBQ_API int jobq_job_interrupted(jobq_job *job);

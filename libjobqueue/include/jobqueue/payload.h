@@ -21,6 +21,7 @@ typedef struct jobq_writer jobq_writer;
  * NULL if out of memory. @since 0.1 */
 JOBQ_API jobq_writer *jobq_writer_new(size_t max);
 JOBQ_API void jobq_writer_free(jobq_writer *w);
+/* Discards the output and any error. The buffer is kept for reuse. */
 JOBQ_API void jobq_writer_reset(jobq_writer *w);
 
 /* Each function appends one value. A list must be followed by its `n` values, and a map by `n`
@@ -95,21 +96,23 @@ typedef enum {
 } jobq_problem;
 
 /* Creates a reader, or returns NULL if out of memory. Free it with jobq_reader_free.
- * jobq_reader_open does not copy the input, which must stay valid while it is read. @since 0.1 */
+ * @since 0.1 */
 JOBQ_API jobq_reader *jobq_reader_new(void);
 JOBQ_API void jobq_reader_free(jobq_reader *r);
+/* Starts reading `n` bytes in `format` (JOBQ_FORMAT_*), discarding any earlier input and error. The input is not copied and must stay valid while it is read. */
 JOBQ_API void jobq_reader_open(jobq_reader *r, int format, const void *p, size_t n);
 
 /* Reads the next token. Returns 1 if *token was set, 0 at the end of a valid input, or
  * JOBQ_EPAYLOAD. Duplicate map keys are invalid, and 1 and "1" count as the same key. The reader is
  * safe for untrusted input and uses at most 64 times the input size plus 64 KiB of memory. */
 JOBQ_API int jobq_reader_next(jobq_reader *r, jobq_token *token);
+/* Returns why jobq_reader_next failed with JOBQ_EPAYLOAD, or JOBQ_PROBLEM_NONE. */
 JOBQ_API jobq_problem jobq_reader_problem(const jobq_reader *r);
 
 /* Validates a body encoded in `format`. Returns 0, JOBQ_EPAYLOAD or JOBQ_ENOMEM. */
 JOBQ_API int jobq_payload_check(int format, const void *p, size_t n);
 
-/* ---- JSON conversion (see doc/reference/payload.md) ---------------------------------------------------- */
+/* ---- JSON conversion ------------------------------------------------------------------------- */
 
 /* Converts a body to NUL-terminated JSON. Free *text_out with jobq_text_free. Returns 0 or an error
  * code. */
@@ -117,7 +120,7 @@ JOBQ_API int jobq_payload_to_json(int format, const void *p, size_t n, char **te
                                   size_t *n_out);
 /* Parses one JSON value and appends it to the writer. Returns 0 or an error code. */
 JOBQ_API int jobq_payload_from_json(jobq_writer *w, const char *text, size_t n);
-JOBQ_API void jobq_text_free(char *text); /* accepts NULL */
+JOBQ_API void jobq_text_free(char *text);
 
 JOBQ_END_DECLS
 #endif

@@ -36,11 +36,14 @@ JOBQ_API int jobq_queue_clone(const jobq_queue *queue, jobq_queue **clone_out);
  * Returns JOBQ_EINVAL if it was created with a DSN, or an error of jobq_queue_new; the handle is
  * then unchanged. @since 0.1 */
 JOBQ_API int jobq_queue_select(jobq_queue *queue, const char *connection);
+/* Writes pending metrics, closes the connection and frees the handle. Free its workers and reserved jobs first. */
 JOBQ_API void jobq_queue_free(jobq_queue *queue);
-JOBQ_API const char *jobq_queue_driver(const jobq_queue *queue); /* "sqlite" */
+/* Returns the driver's name as a static string, such as "sqlite". */
+JOBQ_API const char *jobq_queue_driver(const jobq_queue *queue);
 /* Returns the connection's name, or "default" if it has none. */
 JOBQ_API const char *jobq_queue_connection(const jobq_queue *queue);
-JOBQ_API const char *jobq_queue_dsn(const jobq_queue *queue); /* password masked */
+/* Returns the DSN (borrowed) with its passwords masked. */
+JOBQ_API const char *jobq_queue_dsn(const jobq_queue *queue);
 /* Returns the default queue: the option `queue`, or "default". */
 JOBQ_API const char *jobq_queue_default(const jobq_queue *queue);
 
@@ -53,7 +56,8 @@ JOBQ_API void jobq_queue_disconnect(jobq_queue *queue);
  * @since 0.1 */
 JOBQ_API jobq_message *jobq_message_new(void);
 JOBQ_API void jobq_message_free(jobq_message *m);
-JOBQ_API void jobq_message_reset(jobq_message *m); /* clears the message but keeps its buffers */
+/* Clears the message and its options for reuse. The buffers are kept. */
+JOBQ_API void jobq_message_reset(jobq_message *m);
 /* Sets the job name, which is copied and must be 1 to 255 bytes of UTF-8 without control
  * characters. Returns 0, JOBQ_EINVAL or JOBQ_ENOMEM. */
 JOBQ_API int jobq_message_set_name(jobq_message *m, const char *p, size_t n);

@@ -66,7 +66,7 @@ JOBQ_API bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_
 /* Enables JOBQ_STEP_HOOK steps for the failure hooks of dead jobs. Otherwise the worker discards
  * the hooks. Call this before the worker starts. @since 0.1 */
 JOBQ_API void jobq_worker_set_failure_hooks(jobq_worker *worker, bool runs_hooks);
-/* Subscribes to an event. Only subscribed events are delivered to the children. */
+/* Subscribes to an event of events.h. Only subscribed events are delivered to the children. Returns 0, or JOBQ_EINVAL for an unknown event. */
 JOBQ_API int jobq_worker_listen(jobq_worker *worker, const char *event);
 /* Call this while handling the `looping` event to keep this process from starting jobs until the
  * next such event. Its unstarted jobs are requeued within a second. If all processes veto, the
@@ -92,6 +92,7 @@ typedef struct {
      * false. */
     void (*prepare_pool)(void *payload, char *client, size_t size);
 } jobq_worker_hooks;
+/* Installs a copy of the callbacks. Returns 0 or JOBQ_EINVAL. */
 JOBQ_API int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks);
 
 /* Sends the worker's log to `fd` in the format of output=jobs, unless `output` is passed to
@@ -120,7 +121,7 @@ enum {
     JOBQ_STEP_WAIT = 4 /* jobq_worker_poll only: nothing to do now */
 };
 
-/* Starts the worker on `queues`, or on the default queue if `count` is 0. `over` (worker scope, may
+/* Starts the worker on `queues`, or on the default queue if `count` is 0. `overrides` (worker scope, may
  * be NULL) overrides the options given to jobq_worker_new. Returns:
  *
  *     JOBQ_ROLE_MASTER  in the calling process, after the pool has exited with *code_out
@@ -130,7 +131,7 @@ enum {
  * After an error, nothing was started. JOBQ_EUNSUPPORTED means that the process has a database
  * connection open that children cannot share (see doc/guides/forking.md). */
 JOBQ_API int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t count,
-                               const jobq_conf *over, int *code_out);
+                               const jobq_conf *overrides, int *code_out);
 /* Waits for the next step and returns its JOBQ_STEP_*. Sets *job_out for JOB and HOOK, and
  * *event_out for EVENT; the worker owns both. After STOP, call jobq_worker_finish. */
 JOBQ_API int jobq_worker_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
@@ -178,7 +179,7 @@ JOBQ_API bool jobq_worker_is_spawned(void);
  * jobq_worker_next and jobq_worker_finish. */
 JOBQ_API int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t count);
 
-/* Has this child replaced after its current job is settled, for example after exit() or a failed
+/* Asks the master to replace this child after its current job is settled, for example after exit() or a failed
  * cleanup. `text` (may be NULL) gives the reason and is copied without allocating memory. */
 JOBQ_API void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n);
 /* Call this before settling a failed job that has left a database transaction open. The child is
@@ -198,6 +199,7 @@ JOBQ_API void jobq_worker_stop_with_code(jobq_worker *worker, uint8_t exit_code)
 /* Wakes an idle inline worker so that it polls the store again. Call this from a thread that has
  * used the memory store's handle between idle_enter and idle_leave. @since 0.1 */
 JOBQ_API void jobq_worker_wake(jobq_worker *worker);
+/* Returns true once the worker has started and is accepting jobs. */
 JOBQ_API bool jobq_worker_ready(const jobq_worker *worker);
 /* Returns the worker's id (borrowed): "host:pid:random", at most 64 characters. */
 JOBQ_API const char *jobq_worker_id(const jobq_worker *worker);

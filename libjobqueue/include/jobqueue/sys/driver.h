@@ -28,10 +28,11 @@ typedef struct {
 
 typedef struct {
     int64_t deliveries; /* incremented by the store at each reservation */
-    int64_t failures, crashes, releases, stalls;
-    int64_t exceptions;       /* failures caused by an exception (for max_exceptions) */
-    int64_t snoozes;          /* times postponed because no handler was registered */
-    int64_t snoozed_since_ms; /* store time of the first such postponement, 0 = none */
+    int64_t failures, crashes, releases;
+    int64_t stalls;     /* consecutive deliveries lost to an expired lease before the job started */
+    int64_t exceptions; /* failures caused by an exception (for max_exceptions) */
+    int64_t snoozes;    /* times postponed because no handler was registered */
+    int64_t snoozed_since_ms; /* store time of the first snooze, 0 = none; negative: see retry.c */
 } jobq_counters;
 
 /* A job as read from a store. `state` is a jobq_state. */
@@ -41,7 +42,7 @@ typedef struct jobq_record {
     jobq_lease_token token; /* set only by exchange and list_reserved */
     jobq_counters counters;
     int64_t fence; /* increases with every delivery and is never reset */
-    /* Relative deadlines count from deadline_base_ms: the last enqueue, manual retry or replacement. */
+    /* Relative deadlines count from deadline_base_ms: the push, manual retry or replacement. */
     int64_t enqueued_at_ms, deadline_base_ms;
     int64_t available_at_ms, reserved_until_ms, died_at_ms;
     int32_t version;
@@ -79,7 +80,7 @@ enum {
      *
      * The retention flags of both pushes are preserved (doc/internals/driver-contract.md). */
     JOBQ_DUPLICATE_REPLACE,
-    JOBQ_DUPLICATE_ERROR /* like KEEP, but a tx_statement reports "duplicate" instead of "conflict" */
+    JOBQ_DUPLICATE_ERROR /* like KEEP, but tx_statement reports "duplicate" instead of "conflict" */
 };
 
 typedef struct jobq_push {
@@ -163,12 +164,13 @@ enum {
     JOBQ_OP_PROGRESS  /* store `stored_result` as progress; the job stays reserved */
 };
 
+/* A change to a reserved job (JOBQ_OP_*), which applies only if the token is still valid. */
 typedef struct {
     jobq_lease_token token;
     jobq_slice id, queue;
     int64_t delay_ms, keep_ms;
     jobq_counters counters;   /* RETRY, DEAD: the new values (deliveries is ignored) */
-    jobq_slice error;         /* replaces the last error; absent = keep what is there */
+    jobq_slice error;         /* replaces the last error; absent = keep the stored one */
     jobq_slice history;       /* appended, the last 10 are kept; absent = none */
     jobq_slice stored_result; /* DONE with keep_ms, DEAD, PROGRESS: opaque result or progress */
     /* An optional failure-hook job, inserted atomically with a successful settlement. It is skipped
@@ -180,6 +182,7 @@ typedef struct {
     int result;
 } jobq_settlement;
 
+/* A worker's main operation, in one round trip: it settles finished jobs and reserves new ones. */
 typedef struct {
     jobq_slice worker; /* the id that the worker registered with renew */
     int64_t lease_ms;  /* requested lease duration */
@@ -249,6 +252,7 @@ enum {
     JOBQ_WAIT_CONTROL = 3 /* the control version may have changed */
 };
 
+/* Blocks until one of the queues may have a ready job, or for one of the other JOBQ_WAIT_* reasons. */
 typedef struct {
     const jobq_slice *queues;
     size_t queue_count;
@@ -263,6 +267,7 @@ typedef struct {
     jobq_slice job;
 } jobq_wait;
 
+/* Promotes due delayed jobs, rescues jobs of expired workers and purges expired jobs and metrics. */
 typedef struct {
     size_t limit;             /* maximum number of jobs to process */
     int64_t stalls_per_crash; /* this many consecutive stalls count as one crash */
@@ -277,6 +282,7 @@ typedef struct {
     int64_t now_ms, next_due_ms;
 } jobq_maintenance;
 
+/* Lists one page of the jobs in a state. Only dead jobs can be listed across queues. */
 typedef struct {
     jobq_slice queue;      /* absent = all (dead only) */
     jobq_slice name;       /* dead only; absent = any */
@@ -384,8 +390,8 @@ typedef struct jobq_finding_record {
 } jobq_finding_record;
 typedef struct {
     jobq_batch *out;
-    jobq_finding_record *findings,
-        *last; /* output; append with jobq__add_finding (driver/common.h) */
+    /* Output; append with jobq__add_finding (driver/common.h): */
+    jobq_finding_record *findings, *last;
 } jobq_diagnose_params;
 
 /* ---- application statements ------------------------------------------------------------------ */
@@ -493,8 +499,7 @@ typedef struct jobq_driver {
     int (*maintain)(void *store, jobq_maintenance *m);
     /* Finds a job in `queue`, or in any queue if that is absent. May return JOBQ_ENOTFOUND. */
     int (*find)(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
-    int (*list)(void *store,
-                jobq_list_params *l); /* jobs of one queue and state, dead jobs of all */
+    int (*list)(void *store, jobq_list_params *l);
     int (*counts)(void *store, jobq_slice queue, jobq_counts *counts_out);
     int (*queues)(void *store, jobq_batch *out); /* sets only `queue`; sorted by name */
     int (*update_dead)(void *store, jobq_update_dead_params *m); /* changes nothing on error */
