@@ -9,13 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void must(int condition)
-{
-    if (!condition)
-        abort();
-}
+#include "fuzz.h"
 
 static void set_line(jobq_conf *conf, const char *line, size_t n)
 {
@@ -30,14 +24,14 @@ static void set_line(jobq_conf *conf, const char *line, size_t n)
     memcpy(name, line, length);
     name[length] = '\0';
     rc = jobq_conf_set(conf, name, value, (size_t)(line + n - value));
-    must(rc >= 0 || jobq_error_code(jobq_error_last()) == rc);
+    require(rc >= 0 || jobq_error_code(jobq_error_last()) == rc);
     rc = jobq_conf_add(conf, name, value, (size_t)(line + n - value));
-    must(rc >= 0 || jobq_error_code(jobq_error_last()) == rc);
+    require(rc >= 0 || jobq_error_code(jobq_error_last()) == rc);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    jobq_conf *conf, *over;
+    jobq_conf *conf, *overrides;
     const char *p, *end;
     int scope, style;
 
@@ -46,20 +40,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     scope = 1 << (data[0] & 3);
     style = data[1] % 3;
     conf = jobq_conf_new(scope, style);
-    over = jobq_conf_new(scope, style);
-    must(conf && over);
+    overrides = jobq_conf_new(scope, style);
+    require(conf && overrides);
     p = (const char *)data + 2;
     end = (const char *)data + size;
     for (int line = 0; p < end; line++) {
         const char *stop = memchr(p, '\n', (size_t)(end - p));
 
         stop = stop ? stop : end;
-        set_line(line & 1 ? over : conf, p, (size_t)(stop - p));
+        set_line(line & 1 ? overrides : conf, p, (size_t)(stop - p));
         p = stop < end ? stop + 1 : end;
     }
-    must(jobq_conf_merge(conf, over) >= 0);
+    require(jobq_conf_merge(conf, overrides) >= 0);
     jobq_conf_reset(conf);
     jobq_conf_free(conf);
-    jobq_conf_free(over);
+    jobq_conf_free(overrides);
     return 0;
 }

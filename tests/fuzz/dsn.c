@@ -7,43 +7,37 @@
 #include <stdlib.h>
 #include <string.h>
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "fuzz.h"
 
-static void must(int condition)
+static int consume_option(void *payload, const char *name, const char *value, size_t n)
 {
-    if (!condition)
-        abort();
-}
+    size_t *checksum = payload;
 
-static int take_option(void *payload, const char *name, const char *value, size_t n)
-{
-    size_t *seen = payload;
-
-    *seen += strlen(name) + n + (n ? (unsigned char)value[n - 1] : 0u);
+    *checksum += strlen(name) + n + (n ? (unsigned char)value[n - 1] : 0u);
     return 0;
 }
 
-static size_t occurrences(const char *text, const char *word)
+static size_t occurrences(const char *text, const char *secret)
 {
     size_t n = 0;
 
-    for (text = strstr(text, word); text; text = strstr(text + 1, word))
+    for (text = strstr(text, secret); text; text = strstr(text + 1, secret))
         n++;
     return n;
 }
 
 /* Compares occurrence counts, because the same string may also appear elsewhere in the DSN. */
-static void check_hidden(const char *dsn, const char *shown, jobq_slice password)
+static void check_masked(const char *dsn, const char *masked, jobq_slice password)
 {
-    char *word = malloc(password.n + 1);
+    char *secret = malloc(password.n + 1);
 
-    must(word != NULL);
+    require(secret != NULL);
     if (password.n)
-        memcpy(word, password.p, password.n);
-    word[password.n] = '\0';
-    if (password.n && !strchr(word, '*') && !strchr(dsn, '%')) /* not percent-encoded */
-        must(occurrences(shown, word) < occurrences(dsn, word));
-    free(word);
+        memcpy(secret, password.p, password.n);
+    secret[password.n] = '\0';
+    if (password.n && !strchr(secret, '*') && !strchr(dsn, '%')) /* not percent-encoded */
+        require(occurrences(masked, secret) < occurrences(dsn, secret));
+    free(secret);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -51,23 +45,23 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char *dsn = malloc(size + 1);
     jobq__arena arena = {0};
     jobq_driver_config config;
-    size_t seen = 0;
-    const char *shown;
+    size_t checksum = 0;
+    const char *masked;
     int rc;
 
-    must(dsn != NULL);
+    require(dsn != NULL);
     if (size)
         memcpy(dsn, data, size);
     dsn[size] = '\0';
     memset(&config, 0, sizeof(config));
-    rc = jobq__dsn_parse(dsn, &arena, &config, take_option, &seen);
-    must(rc == 0 || jobq_error_code(jobq_error_last()) == rc);
+    rc = jobq__dsn_parse(dsn, &arena, &config, consume_option, &checksum);
+    require(rc == 0 || jobq_error_code(jobq_error_last()) == rc);
     if (rc == 0)
-        must(config.scheme != NULL && config.port >= 0 && config.port <= 65535);
-    shown = jobq__dsn_mask(dsn, &arena);
-    must(shown != NULL && strlen(shown) <= 2 * strlen(dsn) + 8);
+        require(config.scheme != NULL && config.port >= 0 && config.port <= 65535);
+    masked = jobq__dsn_mask(dsn, &arena);
+    require(masked != NULL && strlen(masked) <= 2 * strlen(dsn) + 8);
     if (rc == 0)
-        check_hidden(dsn, shown, config.password);
+        check_masked(dsn, masked, config.password);
     jobq__arena_free(&arena);
     free(dsn);
     return 0;

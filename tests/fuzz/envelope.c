@@ -7,13 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void must(int condition)
-{
-    if (!condition)
-        abort();
-}
+#include "fuzz.h"
 
 static int same_slice(jobq_slice a, jobq_slice b)
 {
@@ -22,21 +16,21 @@ static int same_slice(jobq_slice a, jobq_slice b)
 
 static void compare(const jobq__header *a, const jobq__header *b)
 {
-    must(a->format == b->format && a->has_tries == b->has_tries &&
-         a->has_timeout == b->has_timeout);
-    must(a->has_backoff == b->has_backoff && a->backoff_exponential == b->backoff_exponential);
-    must(a->has_retry_until == b->has_retry_until &&
-         a->retry_until_relative == b->retry_until_relative);
-    must(a->has_expires == b->has_expires && a->expires_relative == b->expires_relative);
-    must(a->drop_expired == b->drop_expired && a->backoff_count == b->backoff_count);
-    must(a->tries == b->tries && a->timeout_ms == b->timeout_ms);
-    must(a->retry_until_ms == b->retry_until_ms && a->expires_ms == b->expires_ms);
+    require(a->format == b->format && a->has_tries == b->has_tries &&
+            a->has_timeout == b->has_timeout);
+    require(a->has_backoff == b->has_backoff && a->backoff_exponential == b->backoff_exponential);
+    require(a->has_retry_until == b->has_retry_until &&
+            a->retry_until_relative == b->retry_until_relative);
+    require(a->has_expires == b->has_expires && a->expires_relative == b->expires_relative);
+    require(a->drop_expired == b->drop_expired && a->backoff_count == b->backoff_count);
+    require(a->tries == b->tries && a->timeout_ms == b->timeout_ms);
+    require(a->retry_until_ms == b->retry_until_ms && a->expires_ms == b->expires_ms);
     for (int i = 0; i < (a->backoff_exponential ? 2 : a->backoff_count); i++)
-        must(a->backoff_ms[i] == b->backoff_ms[i] && a->backoff_ms[i] >= 0);
-    must(a->context_count == b->context_count);
+        require(a->backoff_ms[i] == b->backoff_ms[i] && a->backoff_ms[i] >= 0);
+    require(a->context_count == b->context_count);
     for (size_t i = 0; i < a->context_count; i++)
-        must(same_slice(a->context[i].key, b->context[i].key) &&
-             same_slice(a->context[i].value, b->context[i].value));
+        require(same_slice(a->context[i].key, b->context[i].key) &&
+                same_slice(a->context[i].value, b->context[i].value));
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -47,14 +41,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     jobq__header first = {.format = 7}, second;
     int rc = jobq__envelope_read(bytes, &arena, &first);
 
-    must(rc == 0 || rc == JOBQ_EPAYLOAD || rc == JOBQ_EUNSUPPORTED);
+    require(rc == 0 || rc == JOBQ_EPAYLOAD || rc == JOBQ_EUNSUPPORTED);
     if (rc == 0) {
-        must(jobq__envelope_write(&out, &first) == 0);
+        require(jobq__envelope_write(&out, &first) == 0);
         bytes = (jobq_slice){out.p, out.n};
-        must(jobq__envelope_read(bytes, &arena, &second) == 0);
+        require(jobq__envelope_read(bytes, &arena, &second) == 0);
         compare(&first, &second);
     } else {
-        must(jobq_error_code(jobq_error_last()) == rc);
+        require(jobq_error_code(jobq_error_last()) == rc);
     }
     jobq__buf_free(&out);
     jobq__arena_free(&arena);

@@ -11,13 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
-
-static void must(int condition)
-{
-    if (!condition)
-        abort();
-}
+#include "fuzz.h"
 
 static int write_token(jobq_writer *w, const jobq_token *t)
 {
@@ -29,7 +23,7 @@ static int write_token(jobq_writer *w, const jobq_token *t)
     case JOBQ_INT:
         return jobq_writer_int(w, t->as.integer);
     case JOBQ_UINT:
-        must(t->as.unsigned_integer > INT64_MAX);
+        require(t->as.unsigned_integer > INT64_MAX);
         return jobq_writer_uint(w, t->as.unsigned_integer);
     case JOBQ_DOUBLE:
         return jobq_writer_double(w, t->as.number);
@@ -47,15 +41,15 @@ static int write_token(jobq_writer *w, const jobq_token *t)
     abort();
 }
 
-static void check_refused(int format, const uint8_t *body, size_t n, const jobq_reader *r)
+static void check_rejected(int format, const uint8_t *body, size_t n, const jobq_reader *r)
 {
     char *text;
     size_t length;
 
-    must(jobq_error_code(jobq_error_last()) == JOBQ_EPAYLOAD &&
-         jobq_reader_problem(r) != JOBQ_PROBLEM_NONE);
-    must(jobq_payload_check(format, body, n) == JOBQ_EPAYLOAD);
-    must(jobq_payload_to_json(format, body, n, &text, &length) == JOBQ_EPAYLOAD);
+    require(jobq_error_code(jobq_error_last()) == JOBQ_EPAYLOAD &&
+            jobq_reader_problem(r) != JOBQ_PROBLEM_NONE);
+    require(jobq_payload_check(format, body, n) == JOBQ_EPAYLOAD);
+    require(jobq_payload_to_json(format, body, n, &text, &length) == JOBQ_EPAYLOAD);
 }
 
 static void check_accepted(int format, const uint8_t *body, size_t n, jobq_writer *w, int has_nan)
@@ -65,14 +59,14 @@ static void check_accepted(int format, const uint8_t *body, size_t n, jobq_write
     size_t length, length_again, text_length;
     char *text;
 
-    must(jobq_payload_check(format, body, n) == 0);
-    must(jobq_writer_finish(w, &bytes, &length) == 0);
-    must(format == JOBQ_FORMAT_JSON || length <= 2 * n); /* a float becomes a double */
-    must(jobq_payload_to_json(format, body, n, &text, &text_length) == 0);
-    must(text[text_length] == '\0' && strlen(text) == text_length);
-    must(jobq_payload_from_json(again, text, text_length) == 0);
-    must(jobq_writer_finish(again, &bytes_again, &length_again) == 0);
-    must(length == length_again && (has_nan || !memcmp(bytes, bytes_again, length)));
+    require(jobq_payload_check(format, body, n) == 0);
+    require(jobq_writer_finish(w, &bytes, &length) == 0);
+    require(format == JOBQ_FORMAT_JSON || length <= 2 * n); /* a float becomes a double */
+    require(jobq_payload_to_json(format, body, n, &text, &text_length) == 0);
+    require(text[text_length] == '\0' && strlen(text) == text_length);
+    require(jobq_payload_from_json(again, text, text_length) == 0);
+    require(jobq_writer_finish(again, &bytes_again, &length_again) == 0);
+    require(length == length_again && (has_nan || !memcmp(bytes, bytes_again, length)));
     jobq_text_free(text);
     jobq_writer_free(again);
 }
@@ -88,14 +82,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     jobq_reader_open(r, format, body, n);
     while ((rc = jobq_reader_next(r, &t)) > 0) {
-        must(t.kind != JOBQ_LIST || t.as.count <= n);
-        must(t.kind != JOBQ_MAP || t.as.count <= n / 2);
-        must(write_token(w, &t) == 0);
+        require(t.kind != JOBQ_LIST || t.as.count <= n);
+        require(t.kind != JOBQ_MAP || t.as.count <= n / 2);
+        require(write_token(w, &t) == 0);
         has_nan |= t.kind == JOBQ_DOUBLE && isnan(t.as.number);
     }
-    must(jobq_reader_next(r, &t) == rc);
+    require(jobq_reader_next(r, &t) == rc);
     if (rc < 0)
-        check_refused(format, body, n, r);
+        check_rejected(format, body, n, r);
     else
         check_accepted(format, body, n, w, has_nan);
     jobq_reader_free(r);

@@ -9,29 +9,23 @@
 #include <stdlib.h>
 #include <string.h>
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "fuzz.h"
 
-static void must(int condition)
-{
-    if (!condition)
-        abort();
-}
-
-static void try_text(jobq_slice text)
+static void check_text(jobq_slice text)
 {
     const char *list = text.p;
     rds_address address;
     rds_entry entry;
 
     jobq__redis_parse_entry_id(text, &entry);
-    must(jobq__redis_slot(text.p, text.n) < RDS_SLOTS);
+    require(jobq__redis_slot(text.p, text.n) < RDS_SLOTS);
     while (*list)
         if (jobq__redis_next_address(&list, 6379, &address))
-            must(address.host[0] && address.port > 0 && address.port < 65536);
-    must(jobq__redis_key_of(text.p, text.n).n <= text.n);
+            require(address.host[0] && address.port > 0 && address.port < 65536);
+    require(jobq__redis_key_of(text.p, text.n).n <= text.n);
 }
 
-static void try_job(const rds_value *value)
+static void check_job(const rds_value *value)
 {
     jobq_batch batch = {0};
     rds_walk walk = {value, 0};
@@ -43,27 +37,27 @@ static void try_job(const rds_value *value)
     stored.entry = jobq__redis_next_string(&walk);
     stored.priority = (uint8_t)jobq__redis_next_int(&walk);
     stored.count = jobq__redis_next_int(&walk);
-    must(r != NULL && jobq__redis_read_job(&stored, value->count & 1, &batch, r, &flags) == 0);
-    must(r->id.p != NULL && r->name.p != NULL);
-    must(r->id.n <= stored.j.n + stored.entry.n + 32 && r->body.n <= stored.j.n);
+    require(r != NULL && jobq__redis_read_job(&stored, value->count & 1, &batch, r, &flags) == 0);
+    require(r->id.p != NULL && r->name.p != NULL);
+    require(r->id.n <= stored.j.n + stored.entry.n + 32 && r->body.n <= stored.j.n);
     jobq__batch_free(&batch);
 }
 
-static void walk_over(const rds_value *value, int depth)
+static void check_value(const rds_value *value, int depth)
 {
     rds_walk walk = {value, 0};
 
-    must(depth < 16 && value != NULL);
+    require(depth < 16 && value != NULL);
     jobq__redis_number_of(value);
     if (value->type == RDS_TEXT || value->type == RDS_STATUS || value->type == RDS_ERROR) {
-        must(value->p != NULL && value->p[value->n] == '\0' && value->count == 0);
-        try_text(jobq__slice(value->p, value->n));
+        require(value->p != NULL && value->p[value->n] == '\0' && value->count == 0);
+        check_text(jobq__slice(value->p, value->n));
     }
     for (size_t i = 0; i < value->count; i++)
-        walk_over(value->item[i], depth + 1);
+        check_value(value->item[i], depth + 1);
     if (value->type == RDS_LIST) {
         jobq__redis_next_time(&walk);
-        try_job(value);
+        check_job(value);
     }
 }
 
@@ -76,13 +70,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     void *reader = jobq__redis_reader_new(&link);
     int rc = 0;
 
-    must(reader != NULL);
+    require(reader != NULL);
     for (size_t at = 1; at < size && rc >= 0; at += step) {
         const size_t n = size - at < step ? size - at : step;
 
         rc = jobq__redis_reader_feed(reader, (const char *)data + at, n);
         while (rc >= 0 && (rc = jobq__redis_reader_next(reader, &value)) > 0)
-            walk_over(value, 0);
+            check_value(value, 0);
     }
     jobq__redis_reader_free(reader);
     jobq__arena_free(&link.arena);

@@ -11,7 +11,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "fuzz.h"
 
 /* The buffer has exactly the input's size so that a sanitizer detects reads past the end. */
 static int replay_file(const char *path)
@@ -36,7 +36,7 @@ static int replay_file(const char *path)
     return data && n == (size_t)st.st_size ? 1 : -1;
 }
 
-static int replay_folder(const char *path)
+static int replay_directory(const char *path)
 {
     DIR *dir = opendir(path);
     struct dirent *entry;
@@ -64,7 +64,7 @@ int main(int argc, char **argv)
 
     printf("1..%d\n", argc - 1);
     for (int i = 1; i < argc; i++) {
-        int files = replay_folder(argv[i]);
+        int files = replay_directory(argv[i]);
 
         printf("%sok %d - %s: %d inputs\n", files > 0 ? "" : "not ", i, argv[i], files);
         fflush(stdout);

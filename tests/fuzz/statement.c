@@ -9,15 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+#include "fuzz.h"
 
 enum { MAX_PARAMS = 110 };
-
-static void must(int condition)
-{
-    if (!condition)
-        abort();
-}
 
 /* Derives the parameters' types and lengths from the input. */
 static void make_params(jobq_param *params, size_t n, const uint8_t *data, size_t size)
@@ -31,18 +25,18 @@ static void make_params(jobq_param *params, size_t n, const uint8_t *data, size_
 }
 
 /* Rewriting must be idempotent, except for the format style, which doubles percent signs. */
-static void try_adapt(jobq__arena *arena, const jobq_statement *s)
+static void check_adapt(jobq__arena *arena, const jobq_statement *s)
 {
     for (int kind = JOBQ_PLACEHOLDER_NATIVE; kind <= JOBQ_PLACEHOLDER_DOLLAR; kind++) {
         jobq_statement one = *s, two;
         int rc = jobq__statement_adapt(arena, kind, &one);
 
-        must(rc == 0 || rc == JOBQ_EBUG);
+        require(rc == 0 || rc == JOBQ_EBUG);
         if (rc < 0 || kind == JOBQ_PLACEHOLDER_FORMAT)
             continue;
         two = one;
-        must(jobq__statement_adapt(arena, kind, &two) == 0);
-        must(one.text.n == two.text.n && !memcmp(one.text.p, two.text.p, one.text.n));
+        require(jobq__statement_adapt(arena, kind, &two) == 0);
+        require(one.text.n == two.text.n && !memcmp(one.text.p, two.text.p, one.text.n));
     }
 }
 
@@ -59,12 +53,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     s.text = jobq__slice(data + 1, size - 1);
     make_params(params, s.param_count, data + 1, size - 1);
     rc = jobq__statement_check("guard", &s);
-    must(rc == 0 || jobq_error_code(jobq_error_last()) == rc);
+    require(rc == 0 || jobq_error_code(jobq_error_last()) == rc);
     if (rc == 0) {
-        must(jobq__statement_copy(&arena, &s, &copy) == 0);
-        must(copy.text.n == s.text.n && !memcmp(copy.text.p, s.text.p, s.text.n));
-        must(copy.param_count == s.param_count && copy.params != s.params);
-        try_adapt(&arena, &copy);
+        require(jobq__statement_copy(&arena, &s, &copy) == 0);
+        require(copy.text.n == s.text.n && !memcmp(copy.text.p, s.text.p, s.text.n));
+        require(copy.param_count == s.param_count && copy.params != s.params);
+        check_adapt(&arena, &copy);
     }
     jobq__arena_free(&arena);
     return 0;

@@ -12,16 +12,13 @@
 
 #include "harness/harness.h"
 
-/* on_both() runs a test once on each of these stores. */
-static const char *const store_rounds[] = {"memory", "sqlite"};
-
-static inline int open_store(void **state, const char *round)
+static inline int open_store(void **state, const char *driver)
 {
     static int number;
     char dsn[128] = "memory:";
     jobq_queue *queue = NULL;
 
-    if (strcmp(round, "sqlite") == 0)
+    if (strcmp(driver, "sqlite") == 0)
         snprintf(dsn, sizeof(dsn), "sqlite:%s/%d.db", jobq_test_folder(), number++);
     if (jobq_queue_new(dsn, NULL, &queue) < 0) {
         print_error("%s: %s\n", dsn, jobq_error_message(jobq_error_last()));
@@ -33,12 +30,12 @@ static inline int open_store(void **state, const char *round)
 
 static inline int open_memory(void **state)
 {
-    return open_store(state, store_rounds[0]);
+    return open_store(state, "memory");
 }
 
 static inline int open_sqlite(void **state)
 {
-    return open_store(state, store_rounds[1]);
+    return open_store(state, "sqlite");
 }
 
 static inline int close_store(void **state)
@@ -47,13 +44,14 @@ static inline int close_store(void **state)
     return 0;
 }
 
-#define on_both(test)                                           \
-    {#test " (memory)", test, open_memory, close_store, NULL},  \
-    {                                                           \
-#test " (sqlite)", test, open_sqlite, close_store, NULL \
-    }
+/* Test table entries that pass a queue handle as the test's state. */
+#define on_store(test, store) \
+    ((struct CMUnitTest){#test " (" #store ")", test, open_##store, close_store, NULL})
+#define on_memory(test) on_store(test, memory)
+#define on_sqlite(test) on_store(test, sqlite)
+#define on_both(test) on_memory(test), on_sqlite(test)
 
-/* A message with that name, queue "q", the integer 7 as payload, and one option (may be NULL). */
+/* Builds a message for queue "q" with the payload 7 and one option (may be NULL). */
 static inline jobq_message *message(const char *name, const char *option, const char *value)
 {
     jobq_message *m = jobq_message_new();

@@ -25,10 +25,10 @@ static int record_option(void *payload, const char *name, const char *value, siz
 static void expect_slice(jobq_slice s, const char *text, const char *dsn)
 {
     if (s.n != strlen(text) || (s.n && memcmp(s.p, text, s.n) != 0))
-        fail_msg("%s: got \"%.*s\", wanted \"%s\"", dsn, (int)s.n, (const char *)s.p, text);
+        fail_msg("%s: got \"%.*s\", expected \"%s\"", dsn, (int)s.n, (const char *)s.p, text);
 }
 
-static void test_parts(void **state)
+static void test_splits_dsn_into_parts(void **state)
 {
     static const struct {
         const char *dsn, *scheme, *user, *password, *host, *path;
@@ -93,7 +93,7 @@ static void test_parts(void **state)
     }
 }
 
-static void test_refused(void **state)
+static void test_rejects_malformed_dsns(void **state)
 {
     static const struct {
         const char *dsn, *expected_error;
@@ -128,8 +128,8 @@ static void test_refused(void **state)
     }
 }
 
-/* rule P2. */
-static void test_p2_mask(void **state)
+/* Rule P2: passwords are masked, even in malformed DSNs. */
+static void test_p2_masks_passwords(void **state)
 {
     static const char *const rows[][2] = {
         {"sqlite:queue.db", "sqlite:queue.db"},
@@ -157,7 +157,7 @@ static void test_p2_mask(void **state)
         assert_string_equal(jobq__dsn_mask(rows[i][0], &arena), rows[i][1]);
 }
 
-static void expect_refusal(const char *dsn, const char *expected_error)
+static void expect_config_error(const char *dsn, const char *expected_error)
 {
     jobq__store *store = NULL;
 
@@ -169,25 +169,26 @@ static void expect_refusal(const char *dsn, const char *expected_error)
     assert_null(store);
 }
 
-static void test_stores_refused(void **state)
+static void test_rejects_invalid_store_settings(void **state)
 {
     (void)state;
     unsetenv("JOBQUEUE_DSN_REDIS");
-    expect_refusal("redis", "JOBQUEUE_DSN_REDIS");
-    expect_refusal("sqlite:", "has no file name");
-    expect_refusal("sqlite://relative.db", "must not contain a host");
-    expect_refusal("sqlite::memory:", "memory:");
-    expect_refusal("sqlite:///:memory:", "memory:");
-    expect_refusal("sqlite:q.db?synchronus=full", "synchronous");
-    expect_refusal("u:hunter2@host", "");
-    expect_refusal("sqlite:q.db?nope=1",
-                   "unknown option \"nope\" (allowed: queue, max_payload, capacity, migrate, "
-                   "persistent, read_timeout, synchronous, max_crashes, dead_retention)");
-    expect_refusal("sqlite:q.db?Track=1", "option \"track\" belongs to push");
-    expect_refusal("sqlite:q.db?BUSY_TIMEOUT=-1", "unknown option \"BUSY_TIMEOUT\" (allowed: ");
-    expect_refusal("sqlite:q.db?READ_TIMOUT=-1", "did you mean \"read_timeout\"?");
-    expect_refusal("sqlite:q.db?cap=-1", "did you mean \"capacity\"?");
-    expect_refusal("sqlite:q.db?MIGRATE=0", "did you mean \"migrate\"?");
+    expect_config_error("redis", "JOBQUEUE_DSN_REDIS");
+    expect_config_error("sqlite:", "has no file name");
+    expect_config_error("sqlite://relative.db", "must not contain a host");
+    expect_config_error("sqlite::memory:", "memory:");
+    expect_config_error("sqlite:///:memory:", "memory:");
+    expect_config_error("sqlite:q.db?synchronus=full", "synchronous");
+    expect_config_error("u:hunter2@host", "");
+    expect_config_error("sqlite:q.db?nope=1",
+                        "unknown option \"nope\" (allowed: queue, max_payload, capacity, migrate, "
+                        "persistent, read_timeout, synchronous, max_crashes, dead_retention)");
+    expect_config_error("sqlite:q.db?Track=1", "option \"track\" belongs to push");
+    expect_config_error("sqlite:q.db?BUSY_TIMEOUT=-1",
+                        "unknown option \"BUSY_TIMEOUT\" (allowed: ");
+    expect_config_error("sqlite:q.db?READ_TIMOUT=-1", "did you mean \"read_timeout\"?");
+    expect_config_error("sqlite:q.db?cap=-1", "did you mean \"capacity\"?");
+    expect_config_error("sqlite:q.db?MIGRATE=0", "did you mean \"migrate\"?");
 }
 
 static bool has_driver(const char *name)
@@ -201,7 +202,7 @@ static bool has_driver(const char *name)
 }
 
 /* Covers rule P2 with mistyped server DSNs and option names from other libraries. */
-static void test_p2_servers_refused(void **state)
+static void test_p2_rejects_invalid_server_dsns(void **state)
 {
     static const struct {
         const char *driver, *dsn, *expected_error;
@@ -233,10 +234,10 @@ static void test_p2_servers_refused(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         if (has_driver(rows[i].driver))
-            expect_refusal(rows[i].dsn, rows[i].expected_error);
+            expect_config_error(rows[i].dsn, rows[i].expected_error);
 }
 
-static void test_alias_waives_verification_only_by_itself(void **state)
+static void test_explicit_verification_overrides_alias(void **state)
 {
     static const struct {
         const char *dsn;
@@ -259,7 +260,7 @@ static void test_alias_waives_verification_only_by_itself(void **state)
     }
 }
 
-static void test_which_store(void **state)
+static void test_resolves_default_and_named_connections(void **state)
 {
     jobq__store *store = NULL;
 
@@ -283,7 +284,7 @@ static void test_which_store(void **state)
 }
 
 /* Explicit options override those in the query string. */
-static void test_given_options_win(void **state)
+static void test_explicit_options_override_dsn(void **state)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     jobq__store *store = NULL;
@@ -300,14 +301,14 @@ static void test_given_options_win(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_parts),
-        cmocka_unit_test(test_refused),
-        cmocka_unit_test(test_p2_mask),
-        cmocka_unit_test(test_stores_refused),
-        cmocka_unit_test(test_alias_waives_verification_only_by_itself),
-        cmocka_unit_test(test_which_store),
-        cmocka_unit_test(test_given_options_win),
-        cmocka_unit_test(test_p2_servers_refused),
+        cmocka_unit_test(test_splits_dsn_into_parts),
+        cmocka_unit_test(test_rejects_malformed_dsns),
+        cmocka_unit_test(test_p2_masks_passwords),
+        cmocka_unit_test(test_rejects_invalid_store_settings),
+        cmocka_unit_test(test_explicit_verification_overrides_alias),
+        cmocka_unit_test(test_resolves_default_and_named_connections),
+        cmocka_unit_test(test_explicit_options_override_dsn),
+        cmocka_unit_test(test_p2_rejects_invalid_server_dsns),
     };
     int failed = cmocka_run_group_tests_name("dsn", tests, NULL, NULL);
 

@@ -20,7 +20,7 @@ static bool is_built(const char *name)
     return false;
 }
 
-static void expect_refusal(const char *dsn, const char *expected_error)
+static void expect_config_error(const char *dsn, const char *expected_error)
 {
     jobq__store *store = NULL;
 
@@ -33,7 +33,7 @@ static void expect_refusal(const char *dsn, const char *expected_error)
 
 static const struct {
     const char *name, *dsn, *packages;
-} known[] = {
+} optional_drivers[] = {
     {"sqlite", "sqlite:q.db", "(Debian: libsqlite3-dev)"},
     {"redis", "redis://u:hunter2@h/0", "(Debian: libhiredis-dev libssl-dev)"},
     {"redis", "rediss://u:hunter2@h/0", "(Debian: libhiredis-dev libssl-dev)"},
@@ -50,20 +50,20 @@ static const struct {
 static void test_absent_drivers(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
+    for (size_t i = 0; i < sizeof(optional_drivers) / sizeof(optional_drivers[0]); i++) {
         jobq__store *store = NULL;
         char expected_error[80];
 
-        if (is_built(known[i].name)) {
-            assert_ok(jobq__store_new(known[i].dsn, NULL, &store));
-            assert_string_equal(jobq__store_driver(store)->name, known[i].name);
+        if (is_built(optional_drivers[i].name)) {
+            assert_ok(jobq__store_new(optional_drivers[i].dsn, NULL, &store));
+            assert_string_equal(jobq__store_driver(store)->name, optional_drivers[i].name);
             jobq__store_free(store);
             continue;
         }
         snprintf(expected_error, sizeof(expected_error), "the %s driver is not part of this build",
-                 known[i].name);
-        expect_refusal(known[i].dsn, expected_error);
-        assert_error_contains(known[i].packages);
+                 optional_drivers[i].name);
+        expect_config_error(optional_drivers[i].dsn, expected_error);
+        assert_error_contains(optional_drivers[i].packages);
         assert_error_contains("memory)"); /* the error lists the available drivers */
     }
 }
@@ -80,7 +80,7 @@ static void test_unknown_stores(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-        expect_refusal(rows[i][0], rows[i][1]);
+        expect_config_error(rows[i][0], rows[i][1]);
 }
 
 /* An option that belongs to another driver is an error. */
@@ -108,27 +108,27 @@ static void test_options_of_other_stores(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
         if (is_built(rows[i].driver))
-            expect_refusal(rows[i].dsn, rows[i].expected_error);
+            expect_config_error(rows[i].dsn, rows[i].expected_error);
 }
 
 /* Catches misspelled names in a driver's `options`. */
 static void expect_known_options(const jobq_driver *driver)
 {
-    static const char words[] =
+    static const char known_options[] =
         "synchronous prefix schema ca cert key verify listen connect_timeout";
     const char *p = driver->options;
 
     while (*p) {
         size_t n = strcspn(p, " ");
 
-        if (!jobq__str_list_contains(words, p, n))
+        if (!jobq__str_list_contains(known_options, p, n))
             fail_msg("the %s driver claims an option \"%.*s\"", driver->name, (int)n, p);
         p += n;
         p += *p == ' ';
     }
 }
 
-static void test_tables_of_this_build(void **state)
+static void test_built_in_driver_tables_are_valid(void **state)
 {
     size_t n = 0;
 
@@ -157,7 +157,7 @@ int main(void)
         cmocka_unit_test(test_absent_drivers),
         cmocka_unit_test(test_unknown_stores),
         cmocka_unit_test(test_options_of_other_stores),
-        cmocka_unit_test(test_tables_of_this_build),
+        cmocka_unit_test(test_built_in_driver_tables_are_valid),
     };
 
     return cmocka_run_group_tests_name("registry", tests, NULL, NULL);

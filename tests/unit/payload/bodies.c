@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers of the payload suites.
+ * Helpers that decode, format, rewrite and load payloads for the payload suites.
  */
 #include "unit/payload/bodies.h"
 
@@ -20,9 +20,9 @@ void body_from_hex(jobq__buf *out, const char *hex, size_t n)
     }
 }
 
-static void add_text(jobq__buf *out, char mark, const jobq_token *t)
+static void add_text(jobq__buf *out, char prefix, const jobq_token *t)
 {
-    jobq__buf_addf(out, "%c%zu:", mark, t->as.text.n);
+    jobq__buf_addf(out, "%c%zu:", prefix, t->as.text.n);
     jobq__buf_add(out, t->as.text.p, t->as.text.n);
 }
 
@@ -146,8 +146,8 @@ void body_load(jobq__buf *out, const char *path)
 
 uint64_t body_seed(void)
 {
-    const char *given = getenv("JOBQ_TEST_SEED");
-    uint64_t seed = given ? strtoull(given, NULL, 0) : 20261130;
+    const char *value = getenv("JOBQ_TEST_SEED");
+    uint64_t seed = value ? strtoull(value, NULL, 0) : 20261130;
 
     print_message("# seed: JOBQ_TEST_SEED=%" PRIu64 "\n", seed);
     return seed;

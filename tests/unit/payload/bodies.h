@@ -16,9 +16,9 @@ void body_from_hex(jobq__buf *out, const char *hex, size_t n);
  * 0 or a negative error code, with the cause in *problem_out. */
 int body_tokens(jobq__buf *out, int format, const void *p, size_t n, jobq_problem *problem_out);
 
-/* Hands a token to the matching writer call. */
+/* Appends a token with the matching writer function. */
 int body_write(jobq_writer *w, const jobq_token *t);
-/* Reads a body and writes it again, into a writer that was reset. */
+/* Resets the writer, then decodes a body and encodes it again. */
 int body_rewrite(jobq_writer *w, int format, const void *p, size_t n);
 
 /* Loads a file relative to the source root. Fails the test if the file is missing. */

@@ -20,15 +20,15 @@ static jobq_writer *new_writer(size_t max)
 
 static void assert_bytes(jobq_writer *w, const char *hex)
 {
-    jobq__buf wanted = {0};
+    jobq__buf expected = {0};
     const void *p;
     size_t n;
 
-    body_from_hex(&wanted, hex, strlen(hex));
+    body_from_hex(&expected, hex, strlen(hex));
     assert_ok(jobq_writer_finish(w, &p, &n));
-    assert_int_equal(n, wanted.n);
-    assert_memory_equal(p, wanted.p, n);
-    jobq__buf_free(&wanted);
+    assert_int_equal(n, expected.n);
+    assert_memory_equal(p, expected.p, n);
+    jobq__buf_free(&expected);
 }
 
 /* B008: a float with an integral value stays a float, and zero keeps its sign. */
@@ -57,7 +57,7 @@ static void test_doubles_stay_doubles(void **state)
     jobq_writer_free(w);
 }
 
-/* B002: integers of 64 bits are exact. */
+/* B002: 64-bit integers are encoded exactly. */
 static void test_integers_are_exact(void **state)
 {
     static const int64_t values[] = {130775545883395173, 9007199254740993, -9007199254740993,
@@ -75,7 +75,7 @@ static void test_integers_are_exact(void **state)
 }
 
 /* B006: strings are preserved byte for byte. */
-static void test_text_is_untouched(void **state)
+static void test_strings_are_preserved(void **state)
 {
     static const char *const texts[] = {"\xe6\x95\x8f\xe7\x90\xb3\xe5\xbc\xa0",
                                         "\xc3\xa9",
@@ -99,7 +99,7 @@ static void test_text_is_untouched(void **state)
     jobq_writer_free(w);
 }
 
-/* B010: integer keys, negative, sparse and in any order, stay as they are. */
+/* B010: negative, sparse and unordered integer keys are preserved. */
 static void test_integer_keys(void **state)
 {
     static const int64_t keys[] = {2, 0, -1};
@@ -117,7 +117,7 @@ static void test_integer_keys(void **state)
     jobq_writer_free(w);
 }
 
-static void test_counting(void **state)
+static void test_counts_container_elements(void **state)
 {
     jobq_writer *w = new_writer(1 << 20);
     const void *p = "untouched";
@@ -148,7 +148,7 @@ typedef struct {
     const char *expected_error;
     int code;
     int (*call)(jobq_writer *w);
-} refusal;
+} error_case;
 
 static int nil_key(jobq_writer *w)
 {
@@ -174,7 +174,7 @@ static int list_key(jobq_writer *w)
     return jobq_writer_list(w, 0);
 }
 
-static int bad_text(jobq_writer *w)
+static int invalid_utf8(jobq_writer *w)
 {
     return jobq_writer_str(w, "\xc3\x28", 2);
 }
@@ -196,7 +196,7 @@ static int too_many_bytes(jobq_writer *w)
     return jobq_writer_bytes(w, big, sizeof(big));
 }
 
-static int head_does_not_fit(jobq_writer *w)
+static int length_prefix_does_not_fit(jobq_writer *w)
 {
     char big[99] = {0};
 
@@ -215,36 +215,36 @@ static int too_deep(jobq_writer *w)
     return jobq_writer_map(w, 0);
 }
 
-static const refusal refusals[] = {
+static const error_case error_cases[] = {
     {"key must be a string or an integer", JOBQ_EPAYLOAD, nil_key},
     {"key must be a string or an integer", JOBQ_EPAYLOAD, double_key},
     {"key must be a string or an integer", JOBQ_EPAYLOAD, bytes_key},
     {"key must be a string or an integer", JOBQ_EPAYLOAD, list_key},
-    {"not valid UTF-8", JOBQ_EPAYLOAD, bad_text},
+    {"not valid UTF-8", JOBQ_EPAYLOAD, invalid_utf8},
     {"not valid UTF-8", JOBQ_EPAYLOAD, surrogate},
     {"nanoseconds", JOBQ_EPAYLOAD, nanoseconds},
     {"more than 100 bytes", JOBQ_ELIMIT, too_many_bytes},
-    {"more than 100 bytes", JOBQ_ELIMIT, head_does_not_fit},
+    {"more than 100 bytes", JOBQ_ELIMIT, length_prefix_does_not_fit},
     {"more than 100 bytes", JOBQ_ELIMIT, too_many_values},
     {"more than 64", JOBQ_EPAYLOAD, too_deep},
 };
 
 /* Rule A4: the error gives the cause, and later calls repeat it until the writer is reset. */
-static void test_refusals(void **state)
+static void test_errors_are_sticky(void **state)
 {
     jobq_writer *w = new_writer(100);
     const void *p;
     size_t n;
 
     (void)state;
-    for (size_t i = 0; i < sizeof(refusals) / sizeof(refusals[0]); i++) {
+    for (size_t i = 0; i < sizeof(error_cases) / sizeof(error_cases[0]); i++) {
         jobq_writer_reset(w);
-        assert_code(refusals[i].call(w), refusals[i].code);
-        assert_error_contains(refusals[i].expected_error);
-        assert_code(jobq_writer_int(w, 1), refusals[i].code);
-        assert_error_contains(refusals[i].expected_error);
-        assert_code(jobq_writer_finish(w, &p, &n), refusals[i].code);
-        assert_error_contains(refusals[i].expected_error);
+        assert_code(error_cases[i].call(w), error_cases[i].code);
+        assert_error_contains(error_cases[i].expected_error);
+        assert_code(jobq_writer_int(w, 1), error_cases[i].code);
+        assert_error_contains(error_cases[i].expected_error);
+        assert_code(jobq_writer_finish(w, &p, &n), error_cases[i].code);
+        assert_error_contains(error_cases[i].expected_error);
     }
     jobq_writer_reset(w);
     assert_ok(jobq_writer_nil(w));
@@ -253,7 +253,7 @@ static void test_refusals(void **state)
     jobq_writer_free(NULL);
 }
 
-static void test_exactly_max(void **state)
+static void test_accepts_output_of_maximum_size(void **state)
 {
     jobq_writer *w = new_writer(3);
 
@@ -268,11 +268,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_doubles_stay_doubles),
         cmocka_unit_test(test_integers_are_exact),
-        cmocka_unit_test(test_text_is_untouched),
+        cmocka_unit_test(test_strings_are_preserved),
         cmocka_unit_test(test_integer_keys),
-        cmocka_unit_test(test_counting),
-        cmocka_unit_test(test_refusals),
-        cmocka_unit_test(test_exactly_max),
+        cmocka_unit_test(test_counts_container_elements),
+        cmocka_unit_test(test_errors_are_sticky),
+        cmocka_unit_test(test_accepts_output_of_maximum_size),
     };
 
     return cmocka_run_group_tests_name("payload/writer (rules A2, A4; B002 B006 B008 B010)", tests,

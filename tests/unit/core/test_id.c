@@ -14,8 +14,8 @@
 #include "harness/harness.h"
 #include "util/clock.h"
 
-/* rule A1: UUIDv7 text (RFC 9562). */
-static void has_the_form_of_uuid_7(void **state)
+/* Rule A1: a generated id is a UUIDv7 string (RFC 9562). */
+static void job_id_is_uuid_v7(void **state)
 {
     char id[JOBQ__UUID_SIZE];
     char hex[13] = {0};
@@ -35,7 +35,7 @@ static void has_the_form_of_uuid_7(void **state)
     assert_int_equal(jobq__check_id(id, 36), 0);
 }
 
-static void ascends(void **state)
+static void job_ids_increase(void **state)
 {
     char before[JOBQ__UUID_SIZE], id[JOBQ__UUID_SIZE];
 
@@ -51,44 +51,45 @@ static void ascends(void **state)
     jobq__clock_shift(5000, 0);
 }
 
-static void differs_after_a_fork(void **state)
+static void ids_differ_after_fork(void **state)
 {
     enum { N = 200 };
-    char mine[N][JOBQ__UUID_SIZE], theirs[N][JOBQ__UUID_SIZE], worker[2][JOBQ__WORKER_ID_SIZE];
+    char own_ids[N][JOBQ__UUID_SIZE], child_ids[N][JOBQ__UUID_SIZE],
+        worker[2][JOBQ__WORKER_ID_SIZE];
     int fds[2], status;
     pid_t pid;
 
     (void)state;
-    jobq__id_new_job(mine[0]);
+    jobq__id_new_job(own_ids[0]);
     assert_int_equal(pipe(fds), 0);
     pid = fork();
     for (int i = 0; i < N; i++)
-        jobq__id_new_job(mine[i]);
+        jobq__id_new_job(own_ids[i]);
     jobq__id_new_worker(worker[0]);
     if (pid == 0) {
-        ssize_t n =
-            write(fds[1], mine, sizeof(mine)) + write(fds[1], worker[0], JOBQ__WORKER_ID_SIZE);
+        ssize_t n = write(fds[1], own_ids, sizeof(own_ids)) +
+                    write(fds[1], worker[0], JOBQ__WORKER_ID_SIZE);
 
-        _exit(n == (ssize_t)(sizeof(mine) + JOBQ__WORKER_ID_SIZE) ? 0 : 1);
+        _exit(n == (ssize_t)(sizeof(own_ids) + JOBQ__WORKER_ID_SIZE) ? 0 : 1);
     }
     close(fds[1]);
-    for (size_t have = 0; have < sizeof(theirs);) {
-        ssize_t n = read(fds[0], (char *)theirs + have, sizeof(theirs) - have);
+    for (size_t received = 0; received < sizeof(child_ids);) {
+        ssize_t n = read(fds[0], (char *)child_ids + received, sizeof(child_ids) - received);
 
         assert_true(n > 0);
-        have += (size_t)n;
+        received += (size_t)n;
     }
     assert_int_equal(read(fds[0], worker[1], JOBQ__WORKER_ID_SIZE), JOBQ__WORKER_ID_SIZE);
     close(fds[0]);
     assert_int_equal(waitpid(pid, &status, 0), pid);
     for (int i = 0; i < N; i++)
         for (int k = 0; k < N; k++)
-            assert_string_not_equal(mine[i], theirs[k]);
+            assert_string_not_equal(own_ids[i], child_ids[k]);
     assert_string_not_equal(worker[0], worker[1]);
 }
 
-/* rule G2: host:pid:random, at most 64 characters. */
-static void names_workers(void **state)
+/* Rule G2: a worker id is host:pid:random and has at most 64 characters. */
+static void worker_id_contains_pid(void **state)
 {
     char id[JOBQ__WORKER_ID_SIZE], again[JOBQ__WORKER_ID_SIZE], pid[32];
 
@@ -104,10 +105,10 @@ static void names_workers(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(has_the_form_of_uuid_7),
-        cmocka_unit_test(ascends),
-        cmocka_unit_test(differs_after_a_fork),
-        cmocka_unit_test(names_workers),
+        cmocka_unit_test(job_id_is_uuid_v7),
+        cmocka_unit_test(job_ids_increase),
+        cmocka_unit_test(ids_differ_after_fork),
+        cmocka_unit_test(worker_id_contains_pid),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

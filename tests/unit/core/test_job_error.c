@@ -27,7 +27,7 @@ static void errors_and_history_round_trip(void **state)
                     out;
     jobq__history_entry
         entry = {1, -2, slice_of("host:1:ab"), slice_of("failed"), {0}, slice_of("why"), false},
-        back;
+        decoded;
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 
@@ -39,23 +39,23 @@ static void errors_and_history_round_trip(void **state)
     assert_null(out.where.p);
     assert_string_equal(out.trace.p, "#0 main");
     jobq__history_entry_write(&buf, &entry);
-    assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
-    assert_int_equal(back.started_at_ms, 1);
-    assert_int_equal(back.ended_at_ms, -2);
-    assert_string_equal(back.outcome.p, "failed");
-    assert_null(back.class_name.p);
-    assert_false(jobq__history_entry_read(slice_of("nonsense"), &arena, &back));
+    assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &decoded));
+    assert_int_equal(decoded.started_at_ms, 1);
+    assert_int_equal(decoded.ended_at_ms, -2);
+    assert_string_equal(decoded.outcome.p, "failed");
+    assert_null(decoded.class_name.p);
+    assert_false(jobq__history_entry_read(slice_of("garbage"), &arena, &decoded));
     assert_false(jobq__job_error_read((jobq_slice){0}, &arena, &out));
     for (size_t n = 0; n < buf.n; n++) /* every truncated prefix is rejected */
-        assert_false(jobq__history_entry_read((jobq_slice){buf.p, n}, &arena, &back));
-    assert_false(back.shared);
+        assert_false(jobq__history_entry_read((jobq_slice){buf.p, n}, &arena, &decoded));
+    assert_false(decoded.shared);
     entry.shared = true;
     jobq__history_entry_write(&buf, &entry);
-    assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
-    assert_true(back.shared);
-    assert_string_equal(back.outcome.p, "failed");
+    assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &decoded));
+    assert_true(decoded.shared);
+    assert_string_equal(decoded.outcome.p, "failed");
     for (size_t n = 0; n < buf.n; n++)
-        assert_false(jobq__history_entry_read((jobq_slice){buf.p, n}, &arena, &back));
+        assert_false(jobq__history_entry_read((jobq_slice){buf.p, n}, &arena, &decoded));
     jobq__buf_free(&buf);
     jobq__arena_free(&arena);
 }
@@ -64,24 +64,24 @@ static void errors_and_history_round_trip(void **state)
 static void lease_lost_entry_is_readable(void **state)
 {
     const char id[] = "host:4711:ab";
-    jobq__crash_entry lost;
-    jobq__history_entry back;
+    jobq__crash_entry entry;
+    jobq__history_entry decoded;
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 
     (void)state;
-    jobq__crash_entry_init(&lost, 1796004964800);
-    jobq__buf_add(&buf, lost.head, sizeof(lost.head));
+    jobq__crash_entry_init(&entry, 1796004964800);
+    jobq__buf_add(&buf, entry.head, sizeof(entry.head));
     jobq__buf_addc(&buf, (char)strlen(id));
     jobq__buf_add(&buf, id, strlen(id));
-    jobq__buf_add(&buf, lost.tail, lost.tail_n);
-    assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
-    assert_int_equal(back.started_at_ms, 1796004964800);
-    assert_int_equal(back.ended_at_ms, 1796004964800);
-    assert_string_equal(back.worker.p, id);
-    assert_string_equal(back.outcome.p, "lease_lost");
-    assert_null(back.class_name.p);
-    assert_string_equal(back.message.p,
+    jobq__buf_add(&buf, entry.tail, entry.tail_n);
+    assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &decoded));
+    assert_int_equal(decoded.started_at_ms, 1796004964800);
+    assert_int_equal(decoded.ended_at_ms, 1796004964800);
+    assert_string_equal(decoded.worker.p, id);
+    assert_string_equal(decoded.outcome.p, "lease_lost");
+    assert_null(decoded.class_name.p);
+    assert_string_equal(decoded.message.p,
                         "the worker's lease expired while the job was running or about to run");
     jobq__buf_free(&buf);
     jobq__arena_free(&arena);
@@ -94,7 +94,7 @@ static void truncates_huge_strings(void **state)
     char *huge = malloc(n);
     jobq_slice text = {huge, n};
     jobq__job_error in = {text, text, text, text}, out;
-    jobq__history_entry entry = {1, 2, text, text, text, text, false}, back;
+    jobq__history_entry entry = {1, 2, text, text, text, text, false}, decoded;
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 
@@ -109,9 +109,9 @@ static void truncates_huge_strings(void **state)
     assert_true(jobq__utf8_valid(out.message.p, out.message.n));
     assert_non_null(strstr(out.message.p, "of 20971520 bytes]")); /* reports the original size */
     jobq__history_entry_write(&buf, &entry);
-    assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &back));
-    assert_true(back.message.n <= JOBQ__HISTORY_MESSAGE_MAX);
-    assert_true(jobq__utf8_valid(back.message.p, back.message.n));
+    assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &decoded));
+    assert_true(decoded.message.n <= JOBQ__HISTORY_MESSAGE_MAX);
+    assert_true(jobq__utf8_valid(decoded.message.p, decoded.message.n));
     jobq__buf_free(&buf);
     jobq__arena_free(&arena);
     free(huge);
@@ -119,10 +119,9 @@ static void truncates_huge_strings(void **state)
 
 static void escapes_unprintable_bytes(void **state)
 {
-    static const char dirty[] = "a\0b\xff\x1b[31m\ttab\nline";
+    static const char raw[] = "a\0b\xff\x1b[31m\ttab\nline";
     char out[128], again[128];
-    size_t n =
-        jobq__job_error_sanitize(out, sizeof(out) - 1, (jobq_slice){dirty, sizeof(dirty) - 1});
+    size_t n = jobq__job_error_sanitize(out, sizeof(out) - 1, (jobq_slice){raw, sizeof(raw) - 1});
 
     (void)state;
     assert_string_equal(out, "a\\x00b\\xff\\x1b[31m\ttab\nline");
@@ -148,7 +147,7 @@ static void sanitizes_within_every_size_limit(void **state)
 }
 
 /* Recording an error cannot fail. If allocation fails, a fixed message is stored instead. */
-static void survives_without_memory(void **state)
+static void survives_allocation_failure(void **state)
 {
     jobq__job_error in = {slice_of("C"), slice_of("message"), slice_of("x:1"), slice_of("t")}, out;
     jobq__history_entry entry = {.message = slice_of("m")};
@@ -170,7 +169,7 @@ static void survives_without_memory(void **state)
     jobq__arena_free(&arena);
 }
 
-static void a_job_keeps_its_error(void **state)
+static void job_stores_sanitized_error(void **state)
 {
     jobq_job job = {0};
     char *huge = malloc(1 << 20);
@@ -199,8 +198,8 @@ int main(void)
         cmocka_unit_test(truncates_huge_strings),
         cmocka_unit_test(escapes_unprintable_bytes),
         cmocka_unit_test(sanitizes_within_every_size_limit),
-        cmocka_unit_test(survives_without_memory),
-        cmocka_unit_test(a_job_keeps_its_error),
+        cmocka_unit_test(survives_allocation_failure),
+        cmocka_unit_test(job_stores_sanitized_error),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

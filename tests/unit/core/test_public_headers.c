@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Each public header compiles alone, as C11 and as C++11, without a warning.
+ * Tests that each public header compiles on its own, as C11 and as C++11, without warnings.
  */
 #include <dirent.h>
 #include <stdio.h>
@@ -9,7 +9,7 @@
 
 #include "harness/harness.h"
 
-static const char *setting(const char *name, const char *fallback)
+static const char *getenv_or(const char *name, const char *fallback)
 {
     const char *value = getenv(name);
 
@@ -21,21 +21,21 @@ static int compile(const char *compiler, const char *language, const char *heade
     char command[1024];
 
     snprintf(command, sizeof(command),
-             "printf '#include <jobqueue/%s>\nint nothing;\n' | %s -x %s -Wall -Wextra -Wpedantic "
+             "printf '#include <jobqueue/%s>\nint unused;\n' | %s -x %s -Wall -Wextra -Wpedantic "
              "-Werror -I'%s/libjobqueue/include' -fsyntax-only -",
-             header, compiler, language, setting("JOBQ_SRCDIR", "."));
+             header, compiler, language, getenv_or("JOBQ_SRCDIR", "."));
     return system(command);
 }
 
-static void compile_folder(const char *folder)
+static void compile_directory(const char *directory)
 {
     char path[512];
     struct dirent *entry;
     int count = 0;
     DIR *dir;
 
-    snprintf(path, sizeof(path), "%s/libjobqueue/include/jobqueue/%s", setting("JOBQ_SRCDIR", "."),
-             folder);
+    snprintf(path, sizeof(path), "%s/libjobqueue/include/jobqueue/%s",
+             getenv_or("JOBQ_SRCDIR", "."), directory);
     dir = opendir(path);
     assert_non_null(dir);
     while ((entry = readdir(dir)) != NULL) {
@@ -44,9 +44,9 @@ static void compile_folder(const char *folder)
 
         if (n < 2 || strcmp(entry->d_name + n - 2, ".h") != 0)
             continue;
-        snprintf(header, sizeof(header), "%s%s", folder, entry->d_name);
-        if (compile(setting("CC", "cc"), "c -std=c11", header) != 0 ||
-            compile(setting("CXX", "c++"), "c++ -std=c++11", header) != 0)
+        snprintf(header, sizeof(header), "%s%s", directory, entry->d_name);
+        if (compile(getenv_or("CC", "cc"), "c -std=c11", header) != 0 ||
+            compile(getenv_or("CXX", "c++"), "c++ -std=c++11", header) != 0)
             fail_msg("%s does not compile alone", header);
         count++;
     }
@@ -54,16 +54,16 @@ static void compile_folder(const char *folder)
     assert_true(count > 0);
 }
 
-static void compile_alone(void **state)
+static void each_header_compiles_alone(void **state)
 {
     (void)state;
-    compile_folder("");
-    compile_folder("sys/");
+    compile_directory("");
+    compile_directory("sys/");
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(compile_alone)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(each_header_compiles_alone)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

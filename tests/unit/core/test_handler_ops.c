@@ -33,7 +33,7 @@ static void push_tracked(jobq_queue *queue, char id[129])
 
 /* ---- progress and result --------------------------------------------------------------------- */
 
-static void shows_progress(void **state)
+static void stores_progress(void **state)
 {
     jobq_queue *queue = *state;
     const char *note;
@@ -70,10 +70,10 @@ static void shows_progress(void **state)
     jobq_job_free(job);
 }
 
-static void keeps_a_result(void **state)
+static void stores_result(void **state)
 {
     jobq_queue *queue = *state;
-    const char *refusal, *note;
+    const char *result_error, *note;
     const void *body;
     jobq_info *info;
     jobq_job *job;
@@ -92,14 +92,14 @@ static void keeps_a_result(void **state)
     jobq_job_free(job);
     info = find_job(queue, id);
     assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DONE);
-    body = jobq_info_result(info, &n, &format, &refusal);
+    body = jobq_info_result(info, &n, &format, &result_error);
     assert_int_equal(n, 9);
     assert_memory_equal(body, "{\"sum\":7}", 9);
     assert_int_equal(format, JOBQ_FORMAT_JSON);
-    assert_null(refusal);
+    assert_null(result_error);
     assert_true(jobq_info_progress(info, NULL, &note)); /* the last progress is retained */
     assert_string_equal(note, "half");
-    /* at least an hour */
+    /* A tracked job is retained for at least an hour. */
     assert_true(jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS) - jobq__clock_wall_ms() > 3590000);
     jobq_info_free(info);
 }
@@ -107,7 +107,7 @@ static void keeps_a_result(void **state)
 static void stores_result_error(void **state)
 {
     jobq_queue *queue = *state;
-    const char *refusal;
+    const char *result_error;
     jobq_info *info;
     jobq_job *job;
     char id[129];
@@ -118,8 +118,8 @@ static void stores_result_error(void **state)
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
     info = find_job(queue, id);
-    assert_null(jobq_info_result(info, NULL, NULL, &refusal));
-    assert_string_equal(refusal, "result: a Closure\ncannot be kept");
+    assert_null(jobq_info_result(info, NULL, NULL, &result_error));
+    assert_string_equal(result_error, "result: a Closure\ncannot be kept");
     jobq_info_free(info);
 }
 
@@ -139,7 +139,7 @@ static void discards_untracked_results(void **state)
     assert_code(jobq_queue_find(queue, id, strlen(id), &info), JOBQ_ENOTFOUND);
 }
 
-static void bounds_results(void **state)
+static void limits_result_size(void **state)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     char text[130];
@@ -164,7 +164,7 @@ static void bounds_results(void **state)
 static void reports_dropped_job(void **state)
 {
     jobq_message *m = message("n", "track", "true");
-    const char *refusal;
+    const char *result_error;
     jobq_info *info;
 
     assert_ok(jobq_conf_set(jobq_message_options(m), "expires", "@1", 2));
@@ -173,8 +173,8 @@ static void reports_dropped_job(void **state)
     assert_null(reserve(*state));
     info = find_job(*state, jobq_message_id(m));
     assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DONE);
-    assert_null(jobq_info_result(info, NULL, NULL, &refusal));
-    assert_string_equal(refusal, "the job expired before it started and was dropped");
+    assert_null(jobq_info_result(info, NULL, NULL, &result_error));
+    assert_string_equal(result_error, "the job expired before it started and was dropped");
     jobq_info_free(info);
     jobq_message_free(m);
 }
@@ -196,8 +196,8 @@ static void rejects_progress_after_lease_loss(void **state)
 
 static void validates_stored_result_encoding(void **state)
 {
-    static const char *const bad[] = {"", "\xc0", "\x94\xc0\xc0\x00\xc0",
-                                      "\x95\xc0\xc0\x05\xc0\xc0", "\x95\x01\xc0\x00\xc0\xc0"};
+    static const char *const invalid[] = {"", "\xc0", "\x94\xc0\xc0\x00\xc0",
+                                          "\x95\xc0\xc0\x05\xc0\xc0", "\x95\x01\xc0\x00\xc0\xc0"};
     const jobq__stored_result full = {.has_percent = true,
                                       .percent = 0.1,
                                       .note = {"n", 1},
@@ -208,9 +208,9 @@ static void validates_stored_result_encoding(void **state)
     jobq__stored_result out;
 
     (void)state;
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
-        assert_false(jobq__stored_result_read((jobq_slice){bad[i], i == 2 ? 5 : strlen(bad[i])},
-                                              &arena, &out));
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
+        assert_false(jobq__stored_result_read(
+            (jobq_slice){invalid[i], i == 2 ? 5 : strlen(invalid[i])}, &arena, &out));
     jobq__stored_result_write(&buf, &full);
     assert_true(jobq__stored_result_read((jobq_slice){buf.p, buf.n}, &arena, &out));
     assert_true(out.has_percent && out.percent == 0.1 && out.body.p && out.body.n == 0 &&
@@ -253,7 +253,7 @@ static void executes_fenced_statements(void **state)
                                  {.type = JOBQ_PARAM_INT, .integer = 5}};
     const jobq_statement insert = {{"INSERT INTO ledger VALUES (?1, ?2)", 34}, params, 2},
                          read = {{"SELECT what FROM ledger", 23}, NULL, 0},
-                         bad = {{"INSERT INTO nowhere VALUES (1)", 30}, NULL, 0};
+                         invalid = {{"INSERT INTO nowhere VALUES (1)", 30}, NULL, 0};
     jobq_queue *queue = *state;
     jobq_param value;
     jobq_job *job;
@@ -268,7 +268,7 @@ static void executes_fenced_statements(void **state)
     assert_ok(jobq_job_execute_fenced(job, &read, &value));
     assert_int_equal(value.type, JOBQ_PARAM_TEXT);
     assert_memory_equal(value.bytes.p, "paid", 4);
-    assert_true(jobq_job_execute_fenced(job, &bad, NULL) < 0);
+    assert_true(jobq_job_execute_fenced(job, &invalid, NULL) < 0);
     assert_ok(jobq_job_execute_fenced(job, &insert, NULL)); /* still usable after an error */
     ((jobq__reservation *)(void *)job)->job.token.word[2] += 2;
     assert_code(jobq_job_execute_fenced(job, &insert, NULL), JOBQ_ELEASE);
@@ -277,16 +277,17 @@ static void executes_fenced_statements(void **state)
     jobq_job_free(job);
 }
 
-static void has_no_effect_in_memory(void **state)
+static void memory_store_rejects_statements(void **state)
 {
     const jobq_statement one = {{"SELECT 1", 8}, NULL, 0};
-    const jobq_statement *given;
+    const jobq_statement *statement;
     jobq_job *job;
 
     push(*state, "n", NULL, NULL, NULL);
     job = reserve(*state);
     assert_code(jobq_job_execute_fenced(job, &one, NULL), JOBQ_EUNSUPPORTED);
-    assert_code(jobq_job_done_statement(job, JOBQ_PLACEHOLDER_NATIVE, &given), JOBQ_EUNSUPPORTED);
+    assert_code(jobq_job_done_statement(job, JOBQ_PLACEHOLDER_NATIVE, &statement),
+                JOBQ_EUNSUPPORTED);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
 }
@@ -318,7 +319,7 @@ static int execute_statement(sqlite3 *db, const jobq_statement *s)
 
 /* The job is completed in the application's transaction. A later acknowledgement is rejected by the
  * store, which counts as success. */
-static void ends_in_the_callers_transaction(void **state)
+static void completes_in_application_transaction(void **state)
 {
     jobq_queue *queue = *state;
     const jobq_statement *statement;
@@ -426,10 +427,10 @@ static void wait_reports_every_outcome(void **state)
     jobq_queue *queue = *state;
     jobq_info *info;
     jobq_job *job;
-    char id[129], dead[129], gone[129];
+    char id[129], dead_id[129], untracked_id[129];
     size_t n;
 
-    assert_code(wait_for(queue, "nobody", 0, &info), JOBQ_ENOTFOUND);
+    assert_code(wait_for(queue, "missing", 0, &info), JOBQ_ENOTFOUND);
     assert_code(wait_for(queue, "\x01", 0, &info), JOBQ_ENOTFOUND);
     assert_code(wait_for(queue, "a", -1, &info), JOBQ_EINVAL);
     push_tracked(queue, id);
@@ -445,19 +446,19 @@ static void wait_reports_every_outcome(void **state)
     assert_ok(wait_for(queue, id, 60000, &info));
     assert_non_null(jobq_info_result(info, &n, NULL, NULL));
     jobq_info_free(info);
-    push(queue, "n", "track", "true", dead);
+    push(queue, "n", "track", "true", dead_id);
     job = reserve(queue);
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
-    assert_code(wait_for(queue, dead, 60000, &info), JOBQ_EDEAD);
+    assert_code(wait_for(queue, dead_id, 60000, &info), JOBQ_EDEAD);
     assert_error_contains("is dead (failed_by_handler)");
     assert_string_equal(jobq_info_text(info, JOBQ_INFO_REASON, NULL), "failed_by_handler");
     jobq_info_free(info);
-    push(queue, "n", NULL, NULL, gone);
+    push(queue, "n", NULL, NULL, untracked_id);
     job = reserve(queue);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
-    assert_code(wait_for(queue, gone, 60000, &info), JOBQ_ENOTFOUND); /* it was not kept */
+    assert_code(wait_for(queue, untracked_id, 60000, &info), JOBQ_ENOTFOUND); /* not retained */
 }
 
 /* The wait returns when another process finishes the job. Other ready jobs do not end the wait. */
@@ -512,25 +513,20 @@ static void signal_interrupts_wait(void **state)
     sigaction(SIGALRM, &before, NULL);
 }
 
-#define on_sqlite(test)                             \
-    {                                               \
-#test, test, open_sqlite, close_store, NULL \
-    }
-
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        on_both(shows_progress),
-        on_both(keeps_a_result),
+    const struct CMUnitTest tests[] = {
+        on_both(stores_progress),
+        on_both(stores_result),
         on_both(stores_result_error),
         on_both(discards_untracked_results),
         on_both(reports_dropped_job),
-        cmocka_unit_test(bounds_results),
+        cmocka_unit_test(limits_result_size),
         on_both(rejects_progress_after_lease_loss),
         cmocka_unit_test(validates_stored_result_encoding),
         on_sqlite(executes_fenced_statements),
-        {"has_no_effect_in_memory", has_no_effect_in_memory, open_memory, close_store, NULL},
-        on_sqlite(ends_in_the_callers_transaction),
+        on_memory(memory_store_rejects_statements),
+        on_sqlite(completes_in_application_transaction),
         cmocka_unit_test(sha256_matches_test_vectors),
         on_both(equal_jobs_share_a_fingerprint),
         on_both(wait_reports_every_outcome),

@@ -16,7 +16,7 @@ static const struct {
     const char *name, *bytes;
     size_t n;
     jobq__header h;
-} written[] = {
+} valid_headers[] = {
     {"nothing", "", 0, {.format = JOBQ_FORMAT_MSGPACK}},
     {"json", "\1j", 2, {.format = JOBQ_FORMAT_JSON}},
     {"tries", "\1m\x81\xa1t\x05", 6, {.has_tries = true, .tries = 5}},
@@ -89,21 +89,22 @@ static void assert_same(const jobq__header *a, const jobq__header *b)
     }
 }
 
-static void test_written_and_read(void **state)
+static void test_round_trip(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < sizeof(written) / sizeof(written[0]); i++) {
+    for (size_t i = 0; i < sizeof(valid_headers) / sizeof(valid_headers[0]); i++) {
         jobq__buf out = {0};
         jobq__arena arena = {0};
         jobq__header h;
 
-        print_message("# %s\n", written[i].name);
-        assert_ok(jobq__envelope_write(&out, &written[i].h));
-        assert_int_equal(out.n, written[i].n);
+        print_message("# %s\n", valid_headers[i].name);
+        assert_ok(jobq__envelope_write(&out, &valid_headers[i].h));
+        assert_int_equal(out.n, valid_headers[i].n);
         if (out.n)
-            assert_memory_equal(out.p, written[i].bytes, out.n);
-        assert_ok(jobq__envelope_read((jobq_slice){written[i].bytes, written[i].n}, &arena, &h));
-        assert_same(&h, &written[i].h);
+            assert_memory_equal(out.p, valid_headers[i].bytes, out.n);
+        assert_ok(jobq__envelope_read((jobq_slice){valid_headers[i].bytes, valid_headers[i].n},
+                                      &arena, &h));
+        assert_same(&h, &valid_headers[i].h);
         jobq__buf_free(&out);
         jobq__arena_free(&arena);
     }
@@ -122,7 +123,7 @@ static int read_text(const char *bytes, size_t n, jobq__header *h)
 
 /* The header may be a JSON object (for jobs pushed from SQL) and may contain unknown keys from a
  * newer library. */
-static void test_json_and_unknown(void **state)
+static void test_accepts_json_and_unknown_keys(void **state)
 {
     static const char json[] =
         "\1j{\"t\":5,\"b\":[1,2],\"c\":{\"\\u0061\":\"\\u0062\\u0063\",\"d\":\"\"}}";
@@ -151,7 +152,7 @@ static const struct {
     const char *bytes;
     size_t n;
     const char *expected_error;
-} refused[] = {
+} malformed_headers[] = {
 #define ROW(literal, expected_error)                 \
     {                                                \
         literal, sizeof(literal) - 1, expected_error \
@@ -207,15 +208,16 @@ static const struct {
 #undef ROW
 };
 
-static void test_refused(void **state)
+static void test_rejects_malformed_headers(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
+    for (size_t i = 0; i < sizeof(malformed_headers) / sizeof(malformed_headers[0]); i++) {
         jobq__header h = {.tries = 42};
 
-        assert_code(read_text(refused[i].bytes, refused[i].n, &h), JOBQ_EPAYLOAD);
+        assert_code(read_text(malformed_headers[i].bytes, malformed_headers[i].n, &h),
+                    JOBQ_EPAYLOAD);
         assert_error_contains("job header is malformed: ");
-        assert_error_contains(refused[i].expected_error);
+        assert_error_contains(malformed_headers[i].expected_error);
         assert_int_equal(h.tries, 42);
     }
 }
@@ -238,9 +240,9 @@ static void test_newer_version(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_written_and_read),
-        cmocka_unit_test(test_json_and_unknown),
-        cmocka_unit_test(test_refused),
+        cmocka_unit_test(test_round_trip),
+        cmocka_unit_test(test_accepts_json_and_unknown_keys),
+        cmocka_unit_test(test_rejects_malformed_headers),
         cmocka_unit_test(test_newer_version),
     };
 

@@ -16,42 +16,42 @@
 enum { BATCH = 4 };
 
 static struct {
-    int opened, closed, forgotten, schemas, pushes, exchanges;
+    int opened, closed, after_fork_calls, schemas, pushes, exchanges;
     size_t sizes[32];
     int outage_at; /* the n-th exchange or push fails with JOBQ_EIO */
-} seen;
+} calls;
 
 static int fake_open(const jobq_driver_config *config, void **store_out)
 {
     (void)config;
-    seen.opened++;
-    *store_out = &seen;
+    calls.opened++;
+    *store_out = &calls;
     return 0;
 }
 
 static void fake_close(void *store)
 {
-    seen.closed += store != NULL;
+    calls.closed += store != NULL;
 }
 
 static void fake_after_fork(void *store)
 {
-    seen.forgotten += store != NULL;
+    calls.after_fork_calls += store != NULL;
 }
 
 static int fake_schema(void *store)
 {
     (void)store;
-    seen.schemas++;
+    calls.schemas++;
     return 0;
 }
 
 static int fake_push(void *store, jobq_push *items, size_t n)
 {
     (void)store;
-    seen.sizes[seen.pushes++] = n;
-    if (seen.pushes == seen.outage_at)
-        return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "fake", 5, "fake: away");
+    calls.sizes[calls.pushes++] = n;
+    if (calls.pushes == calls.outage_at)
+        return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "fake", 5, "fake: unavailable");
     for (size_t i = 0; i < n; i++)
         items[i].result = 0;
     return 0;
@@ -61,24 +61,17 @@ static int fake_push(void *store, jobq_push *items, size_t n)
 static int fake_exchange(void *store, jobq_exchange *x)
 {
     (void)store;
-    seen.sizes[seen.exchanges++] = x->settle_count;
-    if (seen.exchanges == seen.outage_at)
-        return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "fake", 5, "fake: away");
+    calls.sizes[calls.exchanges++] = x->settle_count;
+    if (calls.exchanges == calls.outage_at)
+        return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "fake", 5, "fake: unavailable");
     for (size_t i = 0; i < x->settle_count; i++)
         if ((x->settle[i].error.n == 3 && memcmp(x->settle[i].error.p, "bad", 3) == 0) ||
             x->settle[i].id.n == 5)
-            return jobq__error_set(JOBQ_EINVAL, "fake: refused");
+            return jobq__error_set(JOBQ_EINVAL, "fake: rejected");
     for (size_t i = 0; i < x->settle_count; i++)
         x->settle[i].result = x->settle[i].token.word[0] == 9 ? JOBQ_ELEASE : 0;
     x->now_ms = (int64_t)x->want;
     x->settled = true;
-    return 0;
-}
-
-static int fake_renew(void *store, jobq_renewal *r)
-{
-    (void)store;
-    (void)r;
     return 0;
 }
 
@@ -97,31 +90,10 @@ static int fake_list_reserved(void *store, jobq_slice worker, jobq_batch *out)
     return 0;
 }
 
-static int fake_all(void *store, jobq_batch *out)
+static int fake_list_nothing(void *store, jobq_batch *out)
 {
     (void)store;
     (void)out;
-    return 0;
-}
-
-static int fake_wait(void *store, const jobq_wait *w)
-{
-    (void)store;
-    (void)w;
-    return 0;
-}
-
-static int fake_maintain(void *store, jobq_maintenance *m)
-{
-    (void)store;
-    (void)m;
-    return 0;
-}
-
-static int fake_list(void *store, jobq_list_params *l)
-{
-    (void)store;
-    (void)l;
     return 0;
 }
 
@@ -130,34 +102,6 @@ static int fake_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     (void)store;
     (void)queue;
     (void)counts_out;
-    return 0;
-}
-
-static int fake_update_dead(void *store, jobq_update_dead_params *m)
-{
-    (void)store;
-    (void)m;
-    return 0;
-}
-
-static int fake_control(void *store, jobq_control *c)
-{
-    (void)store;
-    (void)c;
-    return 0;
-}
-
-static int fake_cancel(void *store, jobq_cancel_params *c)
-{
-    (void)store;
-    (void)c;
-    return 0;
-}
-
-static int fake_clear(void *store, jobq_clear_params *c)
-{
-    (void)store;
-    (void)c;
     return 0;
 }
 
@@ -178,17 +122,23 @@ static int fake_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *o
         (void)a;                                     \
         return 0;                                    \
     }
+FAKE(renew, jobq_renewal)
+FAKE(wait, const jobq_wait)
+FAKE(maintain, jobq_maintenance)
+FAKE(list, jobq_list_params)
+FAKE(update_dead, jobq_update_dead_params)
+FAKE(control, jobq_control)
+FAKE(cancel, jobq_cancel_params)
+FAKE(clear, jobq_clear_params)
 FAKE(capacity, jobq_capacity_params)
-FAKE(minutes, jobq_read_metrics_params)
+FAKE(read_metrics, jobq_read_metrics_params)
 FAKE(audit, jobq_audit)
-FAKE(examine, jobq_diagnose_params)
-FAKE(effect, jobq_fenced_params)
-FAKE(request, jobq_tx_params)
+FAKE(diagnose, jobq_diagnose_params)
 
-static int fake_add_metrics(void *store, const jobq_metrics_record *minutes, size_t n)
+static int fake_add_metrics(void *store, const jobq_metrics_record *records, size_t n)
 {
     (void)store;
-    (void)minutes;
+    (void)records;
     (void)n;
     return 0;
 }
@@ -217,24 +167,22 @@ static const jobq_driver fake = {
     .renew = fake_renew,
     .deregister = fake_deregister,
     .list_reserved = fake_list_reserved,
-    .workers = fake_all,
+    .workers = fake_list_nothing,
     .wait = fake_wait,
     .maintain = fake_maintain,
     .find = fake_find,
     .list = fake_list,
     .counts = fake_counts,
-    .queues = fake_all,
+    .queues = fake_list_nothing,
     .update_dead = fake_update_dead,
     .control = fake_control,
     .cancel = fake_cancel,
     .clear = fake_clear,
     .capacity = fake_capacity,
     .add_metrics = fake_add_metrics,
-    .read_metrics = fake_minutes,
+    .read_metrics = fake_read_metrics,
     .audit = fake_audit,
-    .diagnose = fake_examine,
-    .execute_fenced = fake_effect,
-    .tx_statement = fake_request,
+    .diagnose = fake_diagnose,
     .now = fake_now,
 };
 
@@ -243,7 +191,7 @@ static jobq__store store;
 static int set_up(void **state)
 {
     (void)state;
-    memset(&seen, 0, sizeof(seen));
+    memset(&calls, 0, sizeof(calls));
     memset(&store, 0, sizeof(store));
     store.driver = &fake;
     store.config.migrate = true;
@@ -266,7 +214,7 @@ static void test_missing_features(void **state)
     item.priority = 5;
     assert_code(jobq__store_push(&store, &item, 1), JOBQ_EUNSUPPORTED);
     assert_error_contains("the fake store does not support priorities");
-    assert_int_equal(seen.pushes, 0);
+    assert_int_equal(calls.pushes, 0);
     item.priority = 0;
     assert_ok(jobq__store_push(&store, &item, 1));
 }
@@ -278,15 +226,15 @@ static void test_opens_once(void **state)
     (void)state;
     assert_ok(jobq__store_now(&store, &now_ms));
     assert_ok(jobq__store_now(&store, &now_ms));
-    assert_int_equal(seen.opened, 1);
-    assert_int_equal(seen.schemas, 1);
+    assert_int_equal(calls.opened, 1);
+    assert_int_equal(calls.schemas, 1);
     jobq__store_disconnect(&store);
-    assert_int_equal(seen.closed, 1);
+    assert_int_equal(calls.closed, 1);
     assert_ok(jobq__store_now(&store, &now_ms));
-    assert_int_equal(seen.opened, 2);
+    assert_int_equal(calls.opened, 2);
 }
 
-/* rule K4. */
+/* Rule K4: a forked child opens its own connection and does not close its parent's. */
 static void test_k4_child_reconnects_after_fork(void **state)
 {
     int64_t now_ms;
@@ -299,12 +247,13 @@ static void test_k4_child_reconnects_after_fork(void **state)
     if (pid == 0) {
         int rc = jobq__store_now(&store, &now_ms);
 
-        _exit(rc == 0 && seen.forgotten == 1 && seen.closed == 0 && seen.opened == 2 ? 0 : 1);
+        _exit(rc == 0 && calls.after_fork_calls == 1 && calls.closed == 0 && calls.opened == 2 ? 0
+                                                                                               : 1);
     }
     waitpid(pid, &status, 0);
     assert_int_equal(status, 0);
     assert_ok(jobq__store_now(&store, &now_ms));
-    assert_int_equal(seen.opened, 1);
+    assert_int_equal(calls.opened, 1);
 }
 
 static void test_push_is_split(void **state)
@@ -319,10 +268,10 @@ static void test_push_is_split(void **state)
                                .name = jobq__slice("n", 1),
                                .version = 1};
     assert_ok(jobq__store_push(&store, items, 10));
-    assert_int_equal(seen.pushes, 3);
-    assert_int_equal(seen.sizes[0], 4);
-    assert_int_equal(seen.sizes[2], 2);
-    seen.outage_at = 5; /* the second of the next three */
+    assert_int_equal(calls.pushes, 3);
+    assert_int_equal(calls.sizes[0], 4);
+    assert_int_equal(calls.sizes[2], 2);
+    calls.outage_at = 5; /* the second of the next three */
     assert_code(jobq__store_push(&store, items, 10), JOBQ_EIO);
     for (int i = 0; i < 10; i++)
         assert_int_equal(items[i].result, i < BATCH ? 0 : JOBQ_EIO);
@@ -350,7 +299,7 @@ static void test_exchange_is_split(void **state)
     (void)state;
     s[9].token.word[0] = 9;
     assert_ok(jobq__store_exchange(&store, &x));
-    assert_int_equal(seen.exchanges, 3);
+    assert_int_equal(calls.exchanges, 3);
     assert_int_equal(x.now_ms, 2); /* the capacity left in the last batch */
     assert_int_equal(s[9].result, JOBQ_ELEASE);
     assert_true(x.settled);
@@ -358,7 +307,7 @@ static void test_exchange_is_split(void **state)
 
 /* One bad value cannot block a batch. Settlements are retried individually, and finally without
  * their error strings. */
-static void test_one_bad_value(void **state)
+static void test_rejected_value_does_not_block_batch(void **state)
 {
     jobq_slice queue = jobq__slice("q", 1);
     jobq_settlement s[4] = {{.result = 7},
@@ -390,26 +339,26 @@ static void test_outage_during_individual_retries(void **state)
     (void)state;
     for (int outage_at = 1; outage_at <= 6; outage_at++) {
         jobq_exchange x = exchange_of(s, 4, NULL, 0);
-        const int answered[] = {0, 0, 1, 2, 2, 3}; /* before the outage; the third is sent twice */
+        const int confirmed[] = {0, 0, 1, 2, 2, 3}; /* before the outage; the third is sent twice */
 
-        memset(&seen, 0, sizeof(seen));
-        seen.outage_at = outage_at;
+        memset(&calls, 0, sizeof(calls));
+        calls.outage_at = outage_at;
         assert_code(jobq__store_exchange(&store, &x), JOBQ_EIO);
         assert_false(x.settled);
         for (int i = 0; i < 4; i++)
-            assert_int_equal(s[i].result, i >= answered[outage_at - 1] ? JOBQ__UNCONFIRMED
-                                          : i == 0                     ? JOBQ_ELEASE
-                                                                       : 0);
+            assert_int_equal(s[i].result, i >= confirmed[outage_at - 1] ? JOBQ__UNCONFIRMED
+                                          : i == 0                      ? JOBQ_ELEASE
+                                                                        : 0);
     }
 }
 
-static void test_outage_is_passed_up(void **state)
+static void test_outage_is_reported(void **state)
 {
     jobq_settlement s[2] = {{.error = jobq__slice("bad", 3)}, {.op = JOBQ_OP_DONE}};
     jobq_exchange x = exchange_of(s, 2, NULL, 0);
 
     (void)state;
-    seen.outage_at = 2;
+    calls.outage_at = 2;
     assert_code(jobq__store_exchange(&store, &x), JOBQ_EIO);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_false(x.settled);
@@ -434,6 +383,9 @@ static void test_rejects_invalid_driver_tables(void **state)
     bad.open = NULL;
     assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
     bad = fake;
+    bad.features = JOBQ_FEATURE_TX_STATEMENT; /* without the operation */
+    assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
+    bad = fake;
     bad.max_batch = 0;
     assert_code(jobq__driver_check(&bad), JOBQ_EUNSUPPORTED);
     bad = fake;
@@ -442,7 +394,7 @@ static void test_rejects_invalid_driver_tables(void **state)
     assert_error_contains("does not declare its options");
 }
 
-static void test_arguments(void **state)
+static void test_rejects_invalid_arguments(void **state)
 {
     jobq_exchange x = exchange_of(NULL, 0, NULL, 0);
     jobq_list_params l = {.limit = 0};
@@ -454,7 +406,7 @@ static void test_arguments(void **state)
     assert_error_contains("lease");
     assert_code(jobq__store_renew(&store, &r), JOBQ_EINVAL);
     assert_code(jobq__store_list(&store, &l), JOBQ_EINVAL);
-    assert_int_equal(seen.opened, 0);
+    assert_int_equal(calls.opened, 0);
 }
 
 int main(void)
@@ -465,12 +417,12 @@ int main(void)
         cmocka_unit_test_setup(test_k4_child_reconnects_after_fork, set_up),
         cmocka_unit_test_setup(test_push_is_split, set_up),
         cmocka_unit_test_setup(test_exchange_is_split, set_up),
-        cmocka_unit_test_setup(test_one_bad_value, set_up),
+        cmocka_unit_test_setup(test_rejected_value_does_not_block_batch, set_up),
         cmocka_unit_test_setup(test_outage_during_individual_retries, set_up),
-        cmocka_unit_test_setup(test_outage_is_passed_up, set_up),
+        cmocka_unit_test_setup(test_outage_is_reported, set_up),
         cmocka_unit_test_setup(test_rejects_invalid_driver_tables, set_up),
-        cmocka_unit_test_setup(test_arguments, set_up),
+        cmocka_unit_test_setup(test_rejects_invalid_arguments, set_up),
     };
 
-    return cmocka_run_group_tests_name("front", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("store_ops", tests, NULL, NULL);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rule C5: the grace period before jobs are rescued, with a simulated clock.
+ * Tests the grace period before the jobs of an expired worker are rescued (rule C5), using a
+ * simulated clock.
  */
 #include <jobqueue/jobqueue.h>
 

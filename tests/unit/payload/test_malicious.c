@@ -22,38 +22,38 @@ static size_t memory_in_use(void)
 }
 
 /* Reads all tokens and samples memory use periodically and at the end. */
-static int read_measured(int format, const void *p, size_t n, size_t *most_out)
+static int read_measured(int format, const void *p, size_t n, size_t *peak_out)
 {
-    size_t before = memory_in_use(), most = 0;
+    size_t before = memory_in_use(), peak = 0;
     jobq_reader *r = jobq_reader_new();
     jobq_token t;
     int rc;
 
     jobq_reader_open(r, format, p, n);
     for (size_t i = 0; (rc = jobq_reader_next(r, &t)) > 0; i++) {
-        if (i % 4096 == 0 && memory_in_use() - before > most)
-            most = memory_in_use() - before;
+        if (i % 4096 == 0 && memory_in_use() - before > peak)
+            peak = memory_in_use() - before;
     }
-    if (memory_in_use() - before > most)
-        most = memory_in_use() - before;
+    if (memory_in_use() - before > peak)
+        peak = memory_in_use() - before;
     jobq_reader_free(r);
-    *most_out = most;
+    *peak_out = peak;
     return rc;
 }
 
-static void assert_bounded(int format, const jobq__buf *body, int wanted)
+static void assert_bounded(int format, const jobq__buf *body, int expected)
 {
-    size_t most;
+    size_t peak;
     const int64_t limit = getenv("JOBQUEUE_TEST_SLOW") ? 300000 : 5000;
-    int64_t start = jobq__clock_mono_ms(), took;
+    int64_t start = jobq__clock_mono_ms(), elapsed_ms;
 
-    assert_int_equal(read_measured(format, body->p, body->n, &most), wanted);
-    took = jobq__clock_mono_ms() - start;
-    if (most > 64 * body->n + 65536 || took > limit)
-        print_error("%zu bytes took %zu bytes of memory and %lld ms\n", body->n, most,
-                    (long long)took);
-    assert_true(most <= 64 * body->n + 65536);
-    assert_true(took <= limit);
+    assert_int_equal(read_measured(format, body->p, body->n, &peak), expected);
+    elapsed_ms = jobq__clock_mono_ms() - start;
+    if (peak > 64 * body->n + 65536 || elapsed_ms > limit)
+        print_error("%zu bytes took %zu bytes of memory and %lld ms\n", body->n, peak,
+                    (long long)elapsed_ms);
+    assert_true(peak <= 64 * body->n + 65536);
+    assert_true(elapsed_ms <= limit);
 }
 
 static const struct {
@@ -71,7 +71,7 @@ static const struct {
     {"81a161", 100000, "100,000 maps"},
     {"deffff00", 64, "64 maps of 65535"},
     {"c6ffffffff", 1, "bytes of 4G"},
-    {"dd00ffffff", 300000, "lists that promise what is there for one"},
+    {"dd00ffffff", 300000, "nested lists that each declare the whole input"},
 };
 
 /* B026: a few bytes declare a length of gigabytes. */
@@ -96,7 +96,7 @@ static void test_nested_declared_lengths_are_bounded(void **state)
     jobq__buf body = {0};
     jobq_reader *r = jobq_reader_new();
     jobq_token t;
-    uint64_t promised = 0;
+    uint64_t declared = 0;
 
     (void)state;
     for (int i = 0; i < 64; i++)
@@ -105,8 +105,8 @@ static void test_nested_declared_lengths_are_bounded(void **state)
         jobq__buf_addc(&body, '\0');
     jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, body.p, body.n);
     while (jobq_reader_next(r, &t) > 0)
-        promised += t.kind == JOBQ_LIST ? t.as.count : 0;
-    assert_true(promised <= body.n);
+        declared += t.kind == JOBQ_LIST ? t.as.count : 0;
+    assert_true(declared <= body.n);
     assert_int_equal(jobq_reader_problem(r), JOBQ_PROBLEM_TRUNCATED);
     jobq_reader_free(r);
     jobq__buf_free(&body);
@@ -143,24 +143,24 @@ static void test_many_keys(void **state)
     jobq_writer_free(w);
 }
 
-static void add_times(jobq__buf *b, const char *text, size_t times)
+static void add_repeated(jobq__buf *b, const char *text, size_t times)
 {
     for (size_t i = 0; i < times; i++)
         jobq__buf_adds(b, text);
 }
 
-/* The same for JSON: brackets, keys, escapes, numbers. */
+/* JSON with many brackets, keys, escapes or digits is also decoded in bounded time and memory. */
 static void test_json(void **state)
 {
     jobq__buf body = {0};
 
     (void)state;
-    add_times(&body, "[", 100000);
+    add_repeated(&body, "[", 100000);
     assert_bounded(JOBQ_FORMAT_JSON, &body, JOBQ_EPAYLOAD);
     jobq__buf_reset(&body);
-    add_times(&body, "[", 1);
-    add_times(&body, "[],", 300000);
-    add_times(&body, "[]]", 1);
+    add_repeated(&body, "[", 1);
+    add_repeated(&body, "[],", 300000);
+    add_repeated(&body, "[]]", 1);
     assert_bounded(JOBQ_FORMAT_JSON, &body, 0);
     jobq__buf_reset(&body);
     jobq__buf_adds(&body, "{");
@@ -169,11 +169,11 @@ static void test_json(void **state)
     assert_bounded(JOBQ_FORMAT_JSON, &body, 0);
     jobq__buf_reset(&body);
     jobq__buf_adds(&body, "0.");
-    add_times(&body, "1234567890", 100000);
+    add_repeated(&body, "1234567890", 100000);
     assert_bounded(JOBQ_FORMAT_JSON, &body, 0);
     jobq__buf_reset(&body);
     jobq__buf_adds(&body, "\"");
-    add_times(&body, "\\ud83d\\ude00", 100000);
+    add_repeated(&body, "\\ud83d\\ude00", 100000);
     jobq__buf_adds(&body, "\"");
     assert_bounded(JOBQ_FORMAT_JSON, &body, 0);
     jobq__buf_free(&body);
@@ -213,5 +213,5 @@ int main(void)
         cmocka_unit_test(test_reuse_shrinks),
     };
 
-    return cmocka_run_group_tests_name("payload/hostile (rule A6; B026)", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("payload/malicious (rule A6; B026)", tests, NULL, NULL);
 }

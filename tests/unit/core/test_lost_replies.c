@@ -26,7 +26,7 @@ static int try_reserve(jobq_queue *queue, jobq_job **job_out)
 
 /* Rule B5: the push is not resent. The error contains the job id so that the caller can look the
  * job up. */
-static void test_b5_push(void **state)
+static void test_b5_push_reports_unknown_outcome(void **state)
 {
     static const struct {
         scripted_moment moment;
@@ -49,7 +49,7 @@ static void test_b5_push(void **state)
 }
 
 /* In a batch push, each message reports an unknown outcome with its own id. */
-static void test_b5_push_many(void **state)
+static void test_b5_batch_reports_unknown_outcomes(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m[3];
@@ -68,7 +68,7 @@ static void test_b5_push_many(void **state)
 
 /* Rules B4, B5: the reply to setting the capacity is lost. No job was sent yet, so the error is
  * retryable. The next push sets the capacity again. */
-static void test_b5_capacity(void **state)
+static void test_b5_lost_capacity_reply_is_retryable(void **state)
 {
     static const scripted_moment moments[] = {SCRIPTED_BEFORE, SCRIPTED_AFTER};
     jobq_queue *queue;
@@ -125,7 +125,7 @@ static void test_k2_recovers_job_after_lost_reserve_reply(void **state)
 }
 
 /* A connection failure reserves nothing, so no reconciliation is needed. */
-static void test_k2_reserve_refused(void **state)
+static void test_k2_connect_failure_reserves_nothing(void **state)
 {
     jobq_queue *queue = *state;
     jobq_job *job = NULL;
@@ -199,15 +199,15 @@ static void test_k2_unsent_ack_can_be_retried(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_b5_push),
-        TEST(test_b5_push_many),
-        cmocka_unit_test(test_b5_capacity),
+        TEST(test_b5_push_reports_unknown_outcome),
+        TEST(test_b5_batch_reports_unknown_outcomes),
+        cmocka_unit_test(test_b5_lost_capacity_reply_is_retryable),
         TEST(test_k2_recovers_job_after_lost_reserve_reply),
-        TEST(test_k2_reserve_refused),
+        TEST(test_k2_connect_failure_reserves_nothing),
         TEST(test_c5_failure_suspends_rescue),
         TEST(test_k2_lost_ack_reply_is_unknown_outcome),
         TEST(test_k2_unsent_ack_can_be_retried),
     };
 
-    return cmocka_run_group_tests_name("core/lost_answers", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("core/lost_replies", tests, NULL, NULL);
 }

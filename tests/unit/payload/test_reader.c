@@ -14,7 +14,7 @@
 
 static const struct {
     const char *hex, *tokens;
-} readable[] = {
+} valid_cases[] = {
     /* non-minimal encodings are accepted */
     {"cc05", "i5 "},
     {"cf0000000000000005", "i5 "},
@@ -47,17 +47,17 @@ static const struct {
     {"82a161810101a16202", "{2} key s1:a {1} key i1 i1 key s1:b i2 "},
 };
 
-static void test_readable(void **state)
+static void test_reads_valid_bodies(void **state)
 {
     jobq__buf body = {0}, tokens = {0};
 
     (void)state;
-    for (size_t i = 0; i < sizeof(readable) / sizeof(readable[0]); i++) {
+    for (size_t i = 0; i < sizeof(valid_cases) / sizeof(valid_cases[0]); i++) {
         jobq__buf_reset(&body);
         jobq__buf_reset(&tokens);
-        body_from_hex(&body, readable[i].hex, strlen(readable[i].hex));
+        body_from_hex(&body, valid_cases[i].hex, strlen(valid_cases[i].hex));
         assert_ok(body_tokens(&tokens, JOBQ_FORMAT_MSGPACK, body.p, body.n, NULL));
-        assert_string_equal(jobq__buf_text(&tokens), readable[i].tokens);
+        assert_string_equal(jobq__buf_text(&tokens), valid_cases[i].tokens);
     }
     jobq__buf_free(&body);
     jobq__buf_free(&tokens);
@@ -67,7 +67,7 @@ static const struct {
     const char *hex;
     jobq_problem problem;
     const char *expected_error;
-} unreadable[] = {
+} invalid_cases[] = {
     {"", JOBQ_PROBLEM_TRUNCATED, "at byte 0: a value is missing"},
     {"93c0", JOBQ_PROBLEM_TRUNCATED, "declares more values"},
     {"93c0c0", JOBQ_PROBLEM_TRUNCATED, "at byte 0"},
@@ -101,7 +101,7 @@ static const struct {
 };
 
 /* Rules A2, A6: the error gives the cause and the offset, and later reads repeat it. */
-static void test_unreadable(void **state)
+static void test_rejects_invalid_bodies(void **state)
 {
     jobq__buf body = {0};
     jobq_reader *r = jobq_reader_new();
@@ -109,38 +109,38 @@ static void test_unreadable(void **state)
     int rc;
 
     (void)state;
-    for (size_t i = 0; i < sizeof(unreadable) / sizeof(unreadable[0]); i++) {
+    for (size_t i = 0; i < sizeof(invalid_cases) / sizeof(invalid_cases[0]); i++) {
         jobq__buf_reset(&body);
-        body_from_hex(&body, unreadable[i].hex, strlen(unreadable[i].hex));
+        body_from_hex(&body, invalid_cases[i].hex, strlen(invalid_cases[i].hex));
         jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, body.p, body.n);
         assert_int_equal(jobq_reader_problem(r), JOBQ_PROBLEM_NONE);
         while ((rc = jobq_reader_next(r, &t)) > 0)
             ;
         assert_code(rc, JOBQ_EPAYLOAD);
-        assert_int_equal(jobq_reader_problem(r), unreadable[i].problem);
-        assert_error_contains(unreadable[i].expected_error);
+        assert_int_equal(jobq_reader_problem(r), invalid_cases[i].problem);
+        assert_error_contains(invalid_cases[i].expected_error);
         assert_code(jobq_reader_next(r, &t), JOBQ_EPAYLOAD);
-        assert_error_contains(unreadable[i].expected_error);
+        assert_error_contains(invalid_cases[i].expected_error);
         assert_code(jobq_payload_check(JOBQ_FORMAT_MSGPACK, body.p, body.n), JOBQ_EPAYLOAD);
-        assert_error_contains(unreadable[i].expected_error);
+        assert_error_contains(invalid_cases[i].expected_error);
     }
     jobq_reader_free(r);
     jobq_reader_free(NULL);
     jobq__buf_free(&body);
 }
 
-/* Writes a map of n nil values with the keys "0", "1", ..., except that the last key is `twin`. */
-static void make_map(jobq_writer *w, size_t n, size_t twin, bool twin_as_int)
+/* Writes a map of n nil values with the keys "0", "1", ..., except that the last key is `last_key`. */
+static void make_map(jobq_writer *w, size_t n, size_t last_key, bool last_as_int)
 {
     char key[32];
 
     jobq_writer_reset(w);
     assert_ok(jobq_writer_map(w, n));
     for (size_t i = 0; i < n; i++) {
-        size_t number = i + 1 == n ? twin : i;
+        size_t number = i + 1 == n ? last_key : i;
 
         snprintf(key, sizeof(key), "%zu", number);
-        if (i + 1 == n && twin_as_int)
+        if (i + 1 == n && last_as_int)
             assert_ok(jobq_writer_int(w, (int64_t)number));
         else
             assert_ok(jobq_writer_str(w, key, strlen(key)));
@@ -149,7 +149,7 @@ static void make_map(jobq_writer *w, size_t n, size_t twin, bool twin_as_int)
 }
 
 /* Duplicate keys are detected exactly, including at the sizes where the lookup strategy changes. */
-static void test_equal_keys_at_every_size(void **state)
+static void test_duplicate_keys_at_every_size(void **state)
 {
     jobq_writer *w = jobq_writer_new(1 << 20);
     const void *p;
@@ -157,19 +157,19 @@ static void test_equal_keys_at_every_size(void **state)
 
     (void)state;
     for (size_t size = 2; size < 140; size += size < 70 ? 1 : 23) {
-        for (size_t twin = 0; twin < size; twin++) {
+        for (size_t last_key = 0; last_key < size; last_key++) {
             for (int as_int = 0; as_int < 2; as_int++) {
-                make_map(w, size, twin, as_int);
+                make_map(w, size, last_key, as_int);
                 assert_ok(jobq_writer_finish(w, &p, &n));
                 assert_int_equal(jobq_payload_check(JOBQ_FORMAT_MSGPACK, p, n),
-                                 twin + 1 == size ? 0 : JOBQ_EPAYLOAD);
+                                 last_key + 1 == size ? 0 : JOBQ_EPAYLOAD);
             }
         }
     }
     jobq_writer_free(w);
 }
 
-/* Large maps inside large maps: each keeps its own keys, also after an inner one has ended. */
+/* Nested large maps track their keys separately, even after an inner map has ended. */
 static void test_nested_large_maps(void **state)
 {
     jobq_writer *w = jobq_writer_new(16 << 20);
@@ -177,11 +177,11 @@ static void test_nested_large_maps(void **state)
     size_t n;
 
     (void)state;
-    for (int twin = 0; twin < 2; twin++) {
+    for (int duplicate = 0; duplicate < 2; duplicate++) {
         jobq_writer_reset(w);
         jobq_writer_map(w, 101);
         for (int i = 0; i < 101; i++) {
-            jobq_writer_int(w, twin && i == 100 ? 3 : i);
+            jobq_writer_int(w, duplicate && i == 100 ? 3 : i);
             jobq_writer_map(w, 50);
             for (int k = 0; k < 50; k++) {
                 jobq_writer_int(w, k);
@@ -189,13 +189,13 @@ static void test_nested_large_maps(void **state)
             }
         }
         assert_ok(jobq_writer_finish(w, &p, &n));
-        assert_int_equal(jobq_payload_check(JOBQ_FORMAT_MSGPACK, p, n), twin ? JOBQ_EPAYLOAD : 0);
+        assert_int_equal(jobq_payload_check(JOBQ_FORMAT_MSGPACK, p, n),
+                         duplicate ? JOBQ_EPAYLOAD : 0);
     }
     jobq_writer_free(w);
 }
 
-/* The hot path: nothing is allocated for an ordinary body, and a reader may be opened again and
- * again. */
+/* Reading an ordinary body allocates no memory, even if the reader is reopened many times. */
 static void test_no_allocation(void **state)
 {
     jobq__buf body = {0};
@@ -232,9 +232,9 @@ static void test_absent_body(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_readable),
-        cmocka_unit_test(test_unreadable),
-        cmocka_unit_test(test_equal_keys_at_every_size),
+        cmocka_unit_test(test_reads_valid_bodies),
+        cmocka_unit_test(test_rejects_invalid_bodies),
+        cmocka_unit_test(test_duplicate_keys_at_every_size),
         cmocka_unit_test(test_nested_large_maps),
         cmocka_unit_test(test_no_allocation),
         cmocka_unit_test(test_absent_body),

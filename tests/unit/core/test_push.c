@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests messages and pushing: the name formats of rule A1, the limits of rules A4, A5, A8, and
- * rules B1, B3, B5, B6, B9, N2.
+ * Tests messages and pushing: name formats (rule A1), size limits (rules A4, A5, A8), single and
+ * batch pushes, duplicates and due times (rules B1, B3, B5, B6, B9), and counters (rule N2).
  */
 #include <jobqueue/jobqueue.h>
 
@@ -19,8 +19,8 @@
 static const struct {
     int (*check)(const char *p, size_t n);
     const char *text;
-    bool good;
-} forms[] = {
+    bool valid;
+} format_cases[] = {
     {jobq__check_name, "mail.send", true},
     {jobq__check_name, "App\\Jobs\\Gone", true},
     {jobq__check_name, "\xe9\x9b\xbb\xe5\xad\x90 {x:y}, z", true},
@@ -61,9 +61,10 @@ static void validates_name_formats(void **state)
     char *huge = malloc(65536);
 
     (void)state;
-    for (size_t i = 0; i < sizeof(forms) / sizeof(forms[0]); i++)
-        if ((forms[i].check(forms[i].text, strlen(forms[i].text)) == 0) != forms[i].good)
-            fail_msg("row %zu: \"%s\"", i, forms[i].text);
+    for (size_t i = 0; i < sizeof(format_cases) / sizeof(format_cases[0]); i++)
+        if ((format_cases[i].check(format_cases[i].text, strlen(format_cases[i].text)) == 0) !=
+            format_cases[i].valid)
+            fail_msg("row %zu: \"%s\"", i, format_cases[i].text);
     memset(huge, 'x', 65536);
     assert_code(jobq__check_name(huge, 65536), JOBQ_EINVAL);
     assert_error_contains("65536 bytes");
@@ -74,7 +75,7 @@ static void validates_name_formats(void **state)
 
 /* ---- messages -------------------------------------------------------------------------------- */
 
-static void refuses_messages(void **state)
+static void rejects_invalid_messages(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m = jobq_message_new();
@@ -110,7 +111,7 @@ static void refuses_messages(void **state)
 }
 
 /* Covers rules A4, A5 and A8: a payload that cannot be decoded is not stored. */
-static void refuses_bodies(void **state)
+static void rejects_invalid_bodies(void **state)
 {
     static const struct {
         int format;
@@ -208,7 +209,7 @@ static void stores_job_with_its_options(void **state)
     jobq_message_free(m);
 }
 
-static void holds_unique_keys(void **state)
+static void deduplicates_by_unique_key(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m = message("n", "unique", "order 7");
@@ -254,7 +255,7 @@ static void pushes_many(void **state)
     free(m);
 }
 
-/* rules B9 and N1: a delayed job, a past time. */
+/* Rules B9 and N1: a job with a future due time is delayed, and one with a past time is ready. */
 static void resolves_due_times(void **state)
 {
     jobq_queue *queue = *state;
@@ -289,12 +290,12 @@ static void payload_defaults_to_nil(void **state)
 
 /* ---- a store that fails ---------------------------------------------------------------------- */
 
-static int lose_the_answer(void *store, jobq_push *items, size_t n)
+static int push_with_lost_reply(void *store, jobq_push *items, size_t n)
 {
     (void)store;
     (void)items;
     (void)n;
-    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "fake", 7, "the answer was lost");
+    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "fake", 7, "the reply was lost");
 }
 
 /* Covers rule B5 and case B052: when the reply is lost, the error contains the job id. */
@@ -306,7 +307,7 @@ static void reports_ids_after_lost_reply(void **state)
     jobq_message *m = message("n", NULL, NULL),
                  *more[2] = {message("a", NULL, NULL), message("b", NULL, NULL)};
 
-    fake.push = lose_the_answer;
+    fake.push = push_with_lost_reply;
     queue->store->driver = &fake;
     assert_code(jobq_queue_push(queue, m), JOBQ_EUNKNOWN);
     assert_string_equal(jobq_error_subject(jobq_error_last()), jobq_message_id(m));
@@ -330,7 +331,7 @@ static void validates_connection_options(void **state)
     jobq_queue *queue = NULL;
 
     (void)state;
-    assert_code(jobq_queue_new("nonsense://x", NULL, &queue), JOBQ_ECONF);
+    assert_code(jobq_queue_new("unknown://x", NULL, &queue), JOBQ_ECONF);
     assert_code(jobq_queue_new("memory:", w, &queue), JOBQ_EINVAL);
     assert_code(jobq_queue_new("memory:?quue=x", NULL, &queue), JOBQ_ECONF);
     assert_error_contains("queue");
@@ -351,10 +352,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(validates_name_formats),
         cmocka_unit_test(validates_connection_options),
-        on_both(refuses_messages),
-        on_both(refuses_bodies),
+        on_both(rejects_invalid_messages),
+        on_both(rejects_invalid_bodies),
         on_both(stores_job_with_its_options),
-        on_both(holds_unique_keys),
+        on_both(deduplicates_by_unique_key),
         on_both(pushes_many),
         on_both(resolves_due_times),
         on_both(payload_defaults_to_nil),

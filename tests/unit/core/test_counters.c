@@ -11,26 +11,26 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-static void assert_counted(int64_t (*counter)(const void *of, size_t i, const char **name),
-                           const void *of, const char *wanted)
+static void assert_counters(int64_t (*counter)(const void *source, size_t i, const char **name),
+                            const void *source, const char *expected)
 {
     char actual[512] = "";
     const char *name;
     size_t n = 0;
 
-    for (size_t i = 0; counter(of, i, &name) >= 0 && name; i++)
-        if (counter(of, i, NULL) && !strstr(name, "_ms")) /* durations are not reproducible */
+    for (size_t i = 0; counter(source, i, &name) >= 0 && name; i++)
+        if (counter(source, i, NULL) && !strstr(name, "_ms")) /* durations are not reproducible */
             n += (size_t)snprintf(actual + n, sizeof(actual) - n, "%s=%lld ", name,
-                                  (long long)counter(of, i, NULL));
-    assert_string_equal(actual, wanted);
+                                  (long long)counter(source, i, NULL));
+    assert_string_equal(actual, expected);
 }
 
-static int64_t of_queue(const void *queue, size_t i, const char **name)
+static int64_t queue_counter(const void *queue, size_t i, const char **name)
 {
     return jobq_queue_counter(queue, i, name);
 }
 
-static int64_t of_worker(const void *worker, size_t i, const char **name)
+static int64_t worker_counter(const void *worker, size_t i, const char **name)
 {
     return jobq_worker_counter(worker, i, name);
 }
@@ -40,46 +40,46 @@ static int simulate_outage(void *store, jobq_push *items, size_t n)
     (void)store;
     (void)items;
     (void)n;
-    return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "fake", 7, "the store is away");
+    return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "fake", 7, "the store is unavailable");
 }
 
-static void end_next(jobq_queue *queue, jobq_outcome ending)
+static void settle_next(jobq_queue *queue, jobq_outcome outcome)
 {
     jobq_job *job = reserve(queue);
 
     assert_non_null(job);
-    assert_ok(jobq_job_settle(job, ending, 0));
+    assert_ok(jobq_job_settle(job, outcome, 0));
     jobq_job_free(job);
 }
 
 /* Covers rule N2: each call is counted once, according to its outcome. */
-static void a_handle_counts(void **state)
+static void queue_counts_each_call(void **state)
 {
     jobq_queue *queue = *state;
     const jobq_driver *real = queue->store->driver;
     jobq_driver fake = *real;
     jobq_message *m = message("n", "id", "twice");
 
-    assert_counted(of_queue, queue, "");
+    assert_counters(queue_counter, queue, "");
     assert_null(reserve(queue));
-    assert_counted(of_queue, queue, "");
+    assert_counters(queue_counter, queue, "");
     assert_ok(jobq_queue_push(queue, m));
     assert_code(jobq_queue_push(queue, m), JOBQ_EEXISTS);
     push(queue, "n", NULL, NULL, NULL);
-    assert_counted(of_queue, queue, "pushed=2 push_rejected=1 ");
-    end_next(queue, JOBQ_OUTCOME_RELEASED);
-    end_next(queue, JOBQ_OUTCOME_DONE);
-    end_next(queue, JOBQ_OUTCOME_FAILED);
-    end_next(queue, JOBQ_OUTCOME_FAILED_BY_HANDLER);
+    assert_counters(queue_counter, queue, "pushed=2 push_rejected=1 ");
+    settle_next(queue, JOBQ_OUTCOME_RELEASED);
+    settle_next(queue, JOBQ_OUTCOME_DONE);
+    settle_next(queue, JOBQ_OUTCOME_FAILED);
+    settle_next(queue, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     fake.push = simulate_outage;
     queue->store->driver = &fake;
     assert_code(jobq_queue_push(queue, m), JOBQ_EIO);
     queue->store->driver = real;
     jobq_message_free(m);
     jobq_queue_disconnect(queue); /* counters do not need a connection */
-    assert_counted(of_queue, queue,
-                   "pushed=2 push_rejected=1 store_failures=1 received=4 done=1 failed=2 "
-                   "retried=1 released=1 dead=1 ");
+    assert_counters(queue_counter, queue,
+                    "pushed=2 push_rejected=1 store_failures=1 received=4 done=1 failed=2 "
+                    "retried=1 released=1 dead=1 ");
 }
 
 /* Starts the next job of "q" in an inline worker. Call finish_one() afterwards. */
@@ -107,7 +107,7 @@ static void finish_one(jobq_worker *worker)
 
 /* Covers rule N2: a worker's counters include its handle's pushes and the outcomes of its last
  * run. */
-static void a_worker_counts(void **state)
+static void worker_counts_include_queue(void **state)
 {
     jobq_queue *queue = *state;
     jobq_worker *worker;
@@ -115,14 +115,14 @@ static void a_worker_counts(void **state)
     push(queue, "n", NULL, NULL, NULL);
     assert_ok(jobq_job_retry(start_one(queue, &worker), 0));
     finish_one(worker);
-    assert_counted(of_worker, worker, "pushed=1 received=1 failed=1 retried=1 ");
+    assert_counters(worker_counter, worker, "pushed=1 received=1 failed=1 retried=1 ");
     assert_int_equal(jobq_worker_jobs_run(worker), 1);
     jobq_worker_free(worker);
 }
 
 /* Reserves the job, checks its enqueue time and age, and settles it. */
 static void expect_pushed_at(jobq_queue *queue, int64_t pushed_at, int64_t age_ms,
-                             jobq_outcome ending)
+                             jobq_outcome outcome)
 {
     jobq_job *job = reserve(queue);
 
@@ -130,7 +130,7 @@ static void expect_pushed_at(jobq_queue *queue, int64_t pushed_at, int64_t age_m
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS), pushed_at);
     assert_true(jobq_job_get(job, JOBQ_JOB_AGE_MS) >= age_ms);
     assert_true(jobq_job_get(job, JOBQ_JOB_AGE_MS) < age_ms + 30000);
-    assert_ok(jobq_job_settle(job, ending, 0));
+    assert_ok(jobq_job_settle(job, outcome, 0));
     jobq_job_free(job);
     jobq__clock_shift(60000, 60000);
 }
@@ -173,13 +173,13 @@ static int64_t reserved_until(jobq_queue *queue, const jobq_job *job)
 }
 
 /* Advances the clock and checks that extending moves the lease expiry by the same amount. */
-static void expect_extended(jobq_queue *queue, jobq_job *job, int64_t half_ms)
+static void expect_extended(jobq_queue *queue, jobq_job *job, int64_t advance_ms)
 {
     int64_t before = reserved_until(queue, job);
 
-    jobq__clock_shift(half_ms, half_ms);
+    jobq__clock_shift(advance_ms, advance_ms);
     assert_ok(jobq_job_extend(job));
-    assert_true(reserved_until(queue, job) >= before + half_ms - 1);
+    assert_true(reserved_until(queue, job) >= before + advance_ms - 1);
     assert_false(jobq_job_is_cancelled(job));
 }
 
@@ -207,7 +207,7 @@ static void extends_manual_reservation(void **state)
     jobq_job_free(job);
 }
 
-/* rule O1, inline. */
+/* Rule O1: an inline worker's job can extend its lease. */
 static void extends_inline(void **state)
 {
     jobq_queue *queue = *state;
@@ -227,7 +227,7 @@ static void extends_inline(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        on_both(a_handle_counts),        on_both(a_worker_counts),
+        on_both(queue_counts_each_call), on_both(worker_counts_include_queue),
         on_both(preserves_enqueue_time), on_both(extends_manual_reservation),
         on_both(extends_inline),
     };

@@ -12,7 +12,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-static void ends_as_done(void **state)
+static void completes_job(void **state)
 {
     jobq_queue *queue = *state;
     char id[129];
@@ -36,7 +36,7 @@ static void ends_as_done(void **state)
     assert_ok(jobq_job_extend(job));
     assert_ok(jobq_job_done(job));
     assert_code(jobq_job_done(job), JOBQ_EINVAL); /* rule D3 */
-    assert_error_contains("settled already (done)");
+    assert_error_contains("already settled (done)");
     assert_code(jobq_job_extend(job), JOBQ_ELEASE);
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
     jobq_job_free(job);
@@ -194,7 +194,7 @@ static void skips_undecodable_jobs(void **state)
 
 /* Covers rules C3 and C11: after a job is rescued, every operation on the old delivery fails and
  * has no effect. */
-static void loses_its_lease(void **state)
+static void rejects_operations_after_lease_loss(void **state)
 {
     static const char *const names[] = {"q"};
     jobq_queue *queue = *state;
@@ -208,7 +208,7 @@ static void loses_its_lease(void **state)
     end = jobq_test_deadline(10);
     while (assert_ok(jobq_queue_reserve(queue, names, 1, 30000, &again)) == 0) {
         jobq__clock_shift(1000, 1000);
-        jobq_test_pause(end, "the job is taken back", __FILE__, __LINE__);
+        jobq_test_pause(end, "the job is rescued", __FILE__, __LINE__);
     }
     unsetenv("JOBQUEUE_TEST_SHORT_LEASE");
     assert_string_equal(jobq_job_id(again), jobq_job_id(job));
@@ -217,7 +217,7 @@ static void loses_its_lease(void **state)
     assert_code(jobq_job_extend(job), JOBQ_ELEASE);
     assert_true(jobq_job_is_cancelled(job));
     assert_code(jobq_job_done(job), JOBQ_ELEASE);
-    assert_code(jobq_job_extend(job), JOBQ_ELEASE); /* lease lost, not "settled already" */
+    assert_code(jobq_job_extend(job), JOBQ_ELEASE); /* lease lost, not "already settled" */
     assert_error_contains("is lost");
     assert_code(jobq_job_fail(job), JOBQ_ELEASE);
     assert_error_contains("is lost");
@@ -229,7 +229,7 @@ static void loses_its_lease(void **state)
 
 /* Repeated reservations share one worker record, which is deleted when the idle lease is
  * released. */
-static void leaves_no_records(void **state)
+static void reuses_one_worker_record(void **state)
 {
     jobq_queue *queue = *state;
     jobq_batch batch = {0};
@@ -256,11 +256,11 @@ static int simulate_outage(void *store, jobq_exchange *x)
 {
     (void)store;
     (void)x;
-    return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "fake", 7, "the store is away");
+    return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "fake", 7, "the store is unavailable");
 }
 
 /* Covers rule D6: a failed settlement can be retried with the same token after an outage. */
-static void settles_when_the_store_is_back(void **state)
+static void settles_after_outage(void **state)
 {
     jobq_queue *queue = *state;
     const jobq_driver *real = queue->store->driver;
@@ -361,7 +361,7 @@ static void expired_hooks_are_deleted(void **state)
 }
 
 /* Rule L1: manual reservation also respects paused queues. */
-static void takes_nothing_from_paused_queues(void **state)
+static void skips_paused_queues(void **state)
 {
     static const char *const both[] = {"p", "q"};
     jobq_queue *queue = *state;
@@ -390,7 +390,7 @@ static void takes_nothing_from_paused_queues(void **state)
 }
 
 /* Rule L1: a resumed queue is detected even when another queue in the list was never paused. */
-static void takes_from_a_resumed_queue_beside_an_open_one(void **state)
+static void detects_resume_among_several_queues(void **state)
 {
     static const char *const both[] = {"p", "q"};
     jobq_queue *queue = *state;
@@ -406,7 +406,7 @@ static void takes_from_a_resumed_queue_beside_an_open_one(void **state)
     jobq_job_free(job);
 }
 
-static void refuses_arguments(void **state)
+static void rejects_invalid_arguments(void **state)
 {
     static const char *const names[] = {"q", "a,b"};
     jobq_queue *queue = *state;
@@ -423,20 +423,20 @@ static void refuses_arguments(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        on_both(ends_as_done),
+        on_both(completes_job),
         on_both(fails_until_dead),
         on_both(releases_and_delays),
         on_both(skips_expired_jobs),
         on_both(skips_undecodable_jobs),
-        on_both(loses_its_lease),
-        on_both(leaves_no_records),
-        on_both(settles_when_the_store_is_back),
+        on_both(rejects_operations_after_lease_loss),
+        on_both(reuses_one_worker_record),
+        on_both(settles_after_outage),
         on_both(cancels_reserved_jobs),
         on_both(failure_hooks_are_hidden),
         on_both(expired_hooks_are_deleted),
-        on_both(takes_nothing_from_paused_queues),
-        on_both(takes_from_a_resumed_queue_beside_an_open_one),
-        on_both(refuses_arguments),
+        on_both(skips_paused_queues),
+        on_both(detects_resume_among_several_queues),
+        on_both(rejects_invalid_arguments),
     };
 
     unsetenv("JOBQUEUE_TEST_SHORT_LEASE");

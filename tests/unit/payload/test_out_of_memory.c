@@ -15,7 +15,7 @@
 
 static jobq__buf large_json, large_body;
 
-/* A JSON object of many escaped keys with containers and text inside, and the same as msgpack. */
+/* Builds a JSON object with many escaped keys and nested values, and its MessagePack equivalent. */
 static int make_bodies(void **state)
 {
     jobq_writer *w = jobq_writer_new(1 << 20);
@@ -167,5 +167,5 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_each_allocation)};
 
-    return cmocka_run_group_tests_name("payload/memory_short", tests, make_bodies, free_bodies);
+    return cmocka_run_group_tests_name("payload/out_of_memory", tests, make_bodies, free_bodies);
 }

@@ -14,7 +14,7 @@
 
 static const struct {
     const char *text, *tokens;
-} readable[] = {
+} valid_cases[] = {
     {"null", "nil "},
     {" [ true , false ] \n", "[2] true false "},
     {"0", "i0 "},
@@ -61,23 +61,23 @@ static const struct {
      "{3} key s1:a i1 key s1:b {1} key s1:a i2 key s1:c i3 "},
 };
 
-static void test_readable(void **state)
+static void test_reads_valid_json(void **state)
 {
     jobq__buf tokens = {0};
 
     (void)state;
-    for (size_t i = 0; i < sizeof(readable) / sizeof(readable[0]); i++) {
-        size_t n = strlen(readable[i].tokens);
+    for (size_t i = 0; i < sizeof(valid_cases) / sizeof(valid_cases[0]); i++) {
+        size_t n = strlen(valid_cases[i].tokens);
 
         jobq__buf_reset(&tokens);
-        if (strstr(readable[i].text, "u0000"))
+        if (strstr(valid_cases[i].text, "u0000"))
             n = 10; /* has a NUL */
-        assert_ok(body_tokens(&tokens, JOBQ_FORMAT_JSON, readable[i].text, strlen(readable[i].text),
-                              NULL));
-        if (tokens.n != n || memcmp(tokens.p, readable[i].tokens, n) != 0)
-            print_error("%s\n  gave %.*s\n", readable[i].text, (int)tokens.n, tokens.p);
+        assert_ok(body_tokens(&tokens, JOBQ_FORMAT_JSON, valid_cases[i].text,
+                              strlen(valid_cases[i].text), NULL));
+        if (tokens.n != n || memcmp(tokens.p, valid_cases[i].tokens, n) != 0)
+            print_error("%s\n  gave %.*s\n", valid_cases[i].text, (int)tokens.n, tokens.p);
         assert_int_equal(tokens.n, n);
-        assert_memory_equal(tokens.p, readable[i].tokens, n);
+        assert_memory_equal(tokens.p, valid_cases[i].tokens, n);
     }
     jobq__buf_free(&tokens);
 }
@@ -107,7 +107,7 @@ static void test_long_fraction(void **state)
 static const struct {
     const char *text;
     jobq_problem problem;
-} unreadable[] = {
+} invalid_cases[] = {
     {"", JOBQ_PROBLEM_TRUNCATED},
     {"  ", JOBQ_PROBLEM_TRUNCATED},
     {"[", JOBQ_PROBLEM_TRUNCATED},
@@ -177,7 +177,7 @@ static const struct {
     {"{\"$time\":\"+292277026596-12-04T15:30:08Z\"}", JOBQ_PROBLEM_MALFORMED},
 };
 
-static void test_unreadable(void **state)
+static void test_rejects_invalid_json(void **state)
 {
     jobq__buf tokens = {0};
     jobq_problem problem;
@@ -185,15 +185,15 @@ static void test_unreadable(void **state)
     size_t n = 0;
 
     (void)state;
-    for (size_t i = 0; i < sizeof(unreadable) / sizeof(unreadable[0]); i++) {
-        const char *json = unreadable[i].text;
+    for (size_t i = 0; i < sizeof(invalid_cases) / sizeof(invalid_cases[0]); i++) {
+        const char *json = invalid_cases[i].text;
         int rc = body_tokens(&tokens, JOBQ_FORMAT_JSON, json, strlen(json), &problem);
 
-        if (rc != JOBQ_EPAYLOAD || problem != unreadable[i].problem)
-            print_error("%s: rc %d, problem %d, wanted %d\n", json, rc, (int)problem,
-                        (int)unreadable[i].problem);
+        if (rc != JOBQ_EPAYLOAD || problem != invalid_cases[i].problem)
+            print_error("%s: rc %d, problem %d, expected %d\n", json, rc, (int)problem,
+                        (int)invalid_cases[i].problem);
         assert_code(rc, JOBQ_EPAYLOAD);
-        assert_int_equal(problem, unreadable[i].problem);
+        assert_int_equal(problem, invalid_cases[i].problem);
         assert_code(jobq_payload_check(JOBQ_FORMAT_JSON, json, strlen(json)), JOBQ_EPAYLOAD);
         assert_code(jobq_payload_to_json(JOBQ_FORMAT_JSON, json, strlen(json), &text, &n),
                     JOBQ_EPAYLOAD);
@@ -230,7 +230,7 @@ static void test_depth(void **state)
 
 static const struct {
     const char *hex, *json;
-} printed[] = {
+} conversion_cases[] = {
     {"c0", "null"},
     {"93c3c200", "[true,false,0]"},
     {"cfffffffffffffffff", "18446744073709551615"},
@@ -270,7 +270,7 @@ static const struct {
      "{\"$map\":[[0,{\"$map\":[[1,2]]}],[\"a\",{\"$other\":1}]]}"},
 };
 
-static void test_printed(void **state)
+static void test_converts_to_and_from_json(void **state)
 {
     jobq__buf body = {0};
     jobq_writer *w = jobq_writer_new(1 << 20);
@@ -279,11 +279,11 @@ static void test_printed(void **state)
     size_t n;
 
     (void)state;
-    for (size_t i = 0; i < sizeof(printed) / sizeof(printed[0]); i++) {
+    for (size_t i = 0; i < sizeof(conversion_cases) / sizeof(conversion_cases[0]); i++) {
         jobq__buf_reset(&body);
-        body_from_hex(&body, printed[i].hex, strlen(printed[i].hex));
+        body_from_hex(&body, conversion_cases[i].hex, strlen(conversion_cases[i].hex));
         assert_ok(jobq_payload_to_json(JOBQ_FORMAT_MSGPACK, body.p, body.n, &text, &n));
-        assert_string_equal(text, printed[i].json);
+        assert_string_equal(text, conversion_cases[i].json);
         assert_int_equal(n, strlen(text));
         jobq_writer_reset(w);
         assert_ok(jobq_payload_from_json(w, text, n));
@@ -332,7 +332,7 @@ static void test_doubles_round_trip(void **state)
 }
 
 /* Invalid JSON leaves the writer unchanged. */
-static void test_bad_text_leaves_the_writer(void **state)
+static void test_invalid_json_leaves_writer_unchanged(void **state)
 {
     jobq_writer *w = jobq_writer_new(1 << 20);
     const void *p;
@@ -353,13 +353,13 @@ static void test_bad_text_leaves_the_writer(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_readable),
-        cmocka_unit_test(test_unreadable),
+        cmocka_unit_test(test_reads_valid_json),
+        cmocka_unit_test(test_rejects_invalid_json),
         cmocka_unit_test(test_depth),
         cmocka_unit_test(test_long_fraction),
-        cmocka_unit_test(test_printed),
+        cmocka_unit_test(test_converts_to_and_from_json),
         cmocka_unit_test(test_doubles_round_trip),
-        cmocka_unit_test(test_bad_text_leaves_the_writer),
+        cmocka_unit_test(test_invalid_json_leaves_writer_unchanged),
     };
 
     return cmocka_run_group_tests_name("payload/json (rule A8)", tests, NULL, NULL);

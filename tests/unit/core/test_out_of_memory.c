@@ -97,36 +97,36 @@ static int64_t push_guarded(fixture *f)
     const jobq_statement guard = {{"SELECT ?1", 9}, params, 1};
     const bool memory = strcmp(jobq_queue_driver(f->queue), "memory") == 0;
     jobq_message *m = jobq_message_new();
-    const jobq_statement *given;
+    const jobq_statement *statement;
     int rc = m ? jobq_message_set_name(m, "n", 1) : JOBQ_ENOMEM;
 
     rc = rc ? rc : jobq_conf_set(jobq_message_options(m), "queue", "q", 1);
     if (rc == 0 && !memory)
-        rc = jobq_queue_push_statement(f->queue, m, JOBQ_PLACEHOLDER_FORMAT, &given);
+        rc = jobq_queue_push_statement(f->queue, m, JOBQ_PLACEHOLDER_FORMAT, &statement);
     rc = rc ? rc : jobq_message_set_guard(m, memory ? NULL : &guard);
     rc = rc ? rc : jobq_queue_push(f->queue, m);
     jobq_message_free(m);
     return rc;
 }
 
-static int64_t push_limited(fixture *f)
+static int64_t push_with_capacity(fixture *f)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, 0);
     jobq_queue *queue = NULL;
-    fixture own = {0};
+    fixture limited = {0};
     int64_t rc = conf ? jobq_conf_set(conf, "capacity", "5", 1) : JOBQ_ENOMEM;
 
     (void)f;
     rc = rc ? rc : jobq_queue_new("memory:", conf, &queue);
-    own.queue = queue;
-    rc = rc ? rc : push_two(&own);
+    limited.queue = queue;
+    rc = rc ? rc : push_two(&limited);
     jobq_queue_free(queue);
     jobq_conf_free(conf);
     return rc;
 }
 
-/* A tracked job from its push to its result. */
-static int64_t track(fixture *f)
+/* Pushes a tracked job, completes it and reads its result. */
+static int64_t run_tracked_job(fixture *f)
 {
     static const char *const names[] = {"t"};
     jobq_message *m = jobq_message_new();
@@ -157,7 +157,7 @@ static int64_t track(fixture *f)
     return rc;
 }
 
-static void ignore(void *payload, const jobq_finding *finding)
+static void ignore_finding(void *payload, const jobq_finding *finding)
 {
     (void)payload;
     (void)finding;
@@ -170,7 +170,7 @@ static int64_t read_metrics_and_audit(fixture *f)
     int64_t rc = jobq_queue_metrics(f->queue, "q", 1, 60, &list, &n);
 
     jobq_metrics_free(list);
-    return rc < 0 ? rc : jobq_queue_audit(f->queue, ignore, NULL, NULL);
+    return rc < 0 ? rc : jobq_queue_audit(f->queue, ignore_finding, NULL, NULL);
 }
 
 static int64_t inspect_jobs(fixture *f)
@@ -210,15 +210,15 @@ static const struct {
     {"push", push_one},
     {"push_many", push_two},
     {"reserve", reserve_and_fail},
-    {"look", inspect_jobs},
-    {"mend", retry_dead_jobs},
+    {"inspect", inspect_jobs},
+    {"retry_dead", retry_dead_jobs},
     {"guard", push_guarded},
-    {"capacity", push_limited},
-    {"track", track},
-    {"watch", read_metrics_and_audit},
+    {"capacity", push_with_capacity},
+    {"track", run_tracked_job},
+    {"metrics", read_metrics_and_audit},
 };
 
-static void exhaust(fixture *f, size_t which, int sticky)
+static void fail_each_allocation(fixture *f, size_t which, int sticky)
 {
     for (int n = 1; n < 400; n++) {
         int64_t before = jobq__alloc_count(), rc;
@@ -237,10 +237,10 @@ static void exhaust(fixture *f, size_t which, int sticky)
         fail_msg("%s, allocation %d: %s (%s)", calls[which].name, n, jobq_error_name((int)rc),
                  jobq_error_message(jobq_error_last()));
     }
-    fail_msg("%s never ends", calls[which].name);
+    fail_msg("%s makes more than 400 allocations", calls[which].name);
 }
 
-static void every_call_survives(void **state)
+static void every_call_survives_allocation_failure(void **state)
 {
     fixture f = {.queue = *state};
 
@@ -254,14 +254,14 @@ static void every_call_survives(void **state)
                 jobq_job_free(job);
             }
             push(f.queue, "n", "tries", "1", NULL);
-            exhaust(&f, i, sticky);
+            fail_each_allocation(&f, i, sticky);
         }
     }
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {on_both(every_call_survives)};
+    const struct CMUnitTest tests[] = {on_both(every_call_survives_allocation_failure)};
 
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

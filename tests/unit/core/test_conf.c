@@ -21,52 +21,53 @@ enum {
 
 /* ---- valid values ---------------------------------------------------------------------------- */
 
-#define AT(field) offsetof(jobq__settings, field)
+#define FIELD(field) offsetof(jobq__settings, field)
 
 static const struct {
     int scope;
     const char *name, *value;
     size_t offset;
-    int64_t want;
-} good[] = {
-    {W, "tries", "0", AT(tries), 0},
-    {W, "tries", "1000000", AT(tries), 1000000},
-    {P, "timeout", "1.5", AT(timeout_ms), 1500},
-    {P, "timeout", "0", AT(timeout_ms), 0},
-    {P, "timeout", "0.0001", AT(timeout_ms), 1}, /* must not round down to 0 (disabled) */
-    {P, "delay", "1e3", AT(delay_ms), 1000000},
-    {P, "delay", "315619200", AT(delay_ms), 315619200000},
-    {P, "priority", "9", AT(priority), 9},
-    {P, "version", "2147483647", AT(version), 2147483647},
-    {P, "at", "@0.5", AT(at_ms), 500},
-    {P, "at", "@-7", AT(at_ms), 1},
-    {P, "at", "1970-01-01T00:00:00Z", AT(at_ms), 1},
-    {P, "at", "2026-11-30T10:00:00Z", AT(at_ms), 1796032800000},
-    {P, "at", "2026-11-30t10:00:00.25+01:00", AT(at_ms), 1796029200250},
-    {P, "at", "2026-11-30 10:00:00-00:30", AT(at_ms), 1796034600000},
-    {P, "at", "2024-02-29T23:59:59.999Z", AT(at_ms), 1709251199999},
-    {W, "processes", "1024", AT(processes), 1024},
-    {W, "lease", "1", AT(lease_ms), 1000},
-    {W, "prefetch", "auto", AT(prefetch), -1},
-    {W, "prefetch", "0", AT(prefetch), 0},
-    {W, "memory", "256", AT(memory_mb), 256},
-    {C, "max_payload", "67108864", AT(max_payload), 67108864},
-    {C, "read_timeout", "0.25", AT(read_timeout_ms), 250},
+    int64_t expected;
+} valid_cases[] = {
+    {W, "tries", "0", FIELD(tries), 0},
+    {W, "tries", "1000000", FIELD(tries), 1000000},
+    {P, "timeout", "1.5", FIELD(timeout_ms), 1500},
+    {P, "timeout", "0", FIELD(timeout_ms), 0},
+    {P, "timeout", "0.0001", FIELD(timeout_ms), 1}, /* must not round down to 0 (disabled) */
+    {P, "delay", "1e3", FIELD(delay_ms), 1000000},
+    {P, "delay", "315619200", FIELD(delay_ms), 315619200000},
+    {P, "priority", "9", FIELD(priority), 9},
+    {P, "version", "2147483647", FIELD(version), 2147483647},
+    {P, "at", "@0.5", FIELD(at_ms), 500},
+    {P, "at", "@-7", FIELD(at_ms), 1},
+    {P, "at", "1970-01-01T00:00:00Z", FIELD(at_ms), 1},
+    {P, "at", "2026-11-30T10:00:00Z", FIELD(at_ms), 1796032800000},
+    {P, "at", "2026-11-30t10:00:00.25+01:00", FIELD(at_ms), 1796029200250},
+    {P, "at", "2026-11-30 10:00:00-00:30", FIELD(at_ms), 1796034600000},
+    {P, "at", "2024-02-29T23:59:59.999Z", FIELD(at_ms), 1709251199999},
+    {W, "processes", "1024", FIELD(processes), 1024},
+    {W, "lease", "1", FIELD(lease_ms), 1000},
+    {W, "prefetch", "auto", FIELD(prefetch), -1},
+    {W, "prefetch", "0", FIELD(prefetch), 0},
+    {W, "memory", "256", FIELD(memory_mb), 256},
+    {C, "max_payload", "67108864", FIELD(max_payload), 67108864},
+    {C, "read_timeout", "0.25", FIELD(read_timeout_ms), 250},
 };
 
 static void parses_valid_values(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
-        jobq_conf *conf = jobq_conf_new(good[i].scope, JOBQ_STYLE_SNAKE);
-        int64_t got;
+    for (size_t i = 0; i < sizeof(valid_cases) / sizeof(valid_cases[0]); i++) {
+        jobq_conf *conf = jobq_conf_new(valid_cases[i].scope, JOBQ_STYLE_SNAKE);
+        int64_t actual;
 
-        assert_ok(jobq_conf_set(conf, good[i].name, good[i].value, strlen(good[i].value)));
-        memcpy(&got, (char *)&conf->s + good[i].offset, sizeof(got));
-        if (got != good[i].want)
-            fail_msg("%s=%s gives %lld, wanted %lld", good[i].name, good[i].value, (long long)got,
-                     (long long)good[i].want);
-        assert_true(jobq__conf_is_set_at(conf, good[i].offset));
+        assert_ok(jobq_conf_set(conf, valid_cases[i].name, valid_cases[i].value,
+                                strlen(valid_cases[i].value)));
+        memcpy(&actual, (char *)&conf->s + valid_cases[i].offset, sizeof(actual));
+        if (actual != valid_cases[i].expected)
+            fail_msg("%s=%s gives %lld, expected %lld", valid_cases[i].name, valid_cases[i].value,
+                     (long long)actual, (long long)valid_cases[i].expected);
+        assert_true(jobq__conf_is_set_at(conf, valid_cases[i].offset));
         jobq_conf_free(conf);
     }
 }
@@ -157,7 +158,7 @@ static void parses_name_lists_and_times(void **state)
 static const struct {
     int scope;
     const char *name, *value, *expected_error;
-} bad[] = {
+} invalid_cases[] = {
     {W, "tries", "abc",
      "option \"tries\" must be an integer from 0 to 1000000 (0 = no limit), got \"abc\""},
     {W, "tries", "", "got \"\""},
@@ -212,23 +213,24 @@ static const struct {
     {C, "synchronous", "off", "full or normal"},
 };
 
-static void refuses_values(void **state)
+static void rejects_invalid_values(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-        jobq_conf *conf = jobq_conf_new(bad[i].scope, JOBQ_STYLE_SNAKE);
+    for (size_t i = 0; i < sizeof(invalid_cases) / sizeof(invalid_cases[0]); i++) {
+        jobq_conf *conf = jobq_conf_new(invalid_cases[i].scope, JOBQ_STYLE_SNAKE);
         jobq__settings before = conf->s;
 
-        assert_code(jobq_conf_set(conf, bad[i].name, bad[i].value, strlen(bad[i].value)),
+        assert_code(jobq_conf_set(conf, invalid_cases[i].name, invalid_cases[i].value,
+                                  strlen(invalid_cases[i].value)),
                     JOBQ_EINVAL);
-        assert_error_contains(bad[i].expected_error);
-        assert_string_equal(jobq_error_subject(jobq_error_last()), bad[i].name);
+        assert_error_contains(invalid_cases[i].expected_error);
+        assert_string_equal(jobq_error_subject(jobq_error_last()), invalid_cases[i].name);
         assert_memory_equal(&before, &conf->s, sizeof(before)); /* no partial update */
         jobq_conf_free(conf);
     }
 }
 
-static void refuses_numbers_of_the_wrong_kind(void **state)
+static void rejects_invalid_numbers(void **state)
 {
     jobq_conf *w = jobq_conf_new(W, JOBQ_STYLE_SNAKE), *p = jobq_conf_new(P, JOBQ_STYLE_SNAKE);
 
@@ -255,7 +257,7 @@ static void refuses_numbers_of_the_wrong_kind(void **state)
 static const struct {
     int scope, style;
     const char *name, *expected_error;
-} unknown[] = {
+} unknown_name_cases[] = {
     {W, JOBQ_STYLE_CAMEL, "maxTme", "unknown option \"maxTme\", did you mean \"maxTime\"?"},
     {W, JOBQ_STYLE_CAMEL, "max_time", "did you mean \"maxTime\"?"},
     {W, JOBQ_STYLE_KEBAB, "--max-tmie", "did you mean \"--max-time\"?"},
@@ -277,36 +279,36 @@ static const struct {
     {P, JOBQ_STYLE_CAMEL, "idempotentfor", "did you mean \"idempotentFor\"?"},
 };
 
-static void refuses_names(void **state)
+static void rejects_unknown_names(void **state)
 {
     (void)state;
-    for (size_t i = 0; i < sizeof(unknown) / sizeof(unknown[0]); i++) {
-        jobq_conf *conf = jobq_conf_new(unknown[i].scope, unknown[i].style);
+    for (size_t i = 0; i < sizeof(unknown_name_cases) / sizeof(unknown_name_cases[0]); i++) {
+        jobq_conf *conf = jobq_conf_new(unknown_name_cases[i].scope, unknown_name_cases[i].style);
 
-        assert_code(jobq_conf_set(conf, unknown[i].name, "1", 1), JOBQ_ECONF);
-        assert_error_contains(unknown[i].expected_error);
-        assert_code(jobq_conf_set_int(conf, unknown[i].name, 1), JOBQ_ECONF);
-        assert_code(jobq_conf_set_bool(conf, unknown[i].name, true), JOBQ_ECONF);
-        assert_code(jobq_conf_add(conf, unknown[i].name, "1", 1), JOBQ_ECONF);
+        assert_code(jobq_conf_set(conf, unknown_name_cases[i].name, "1", 1), JOBQ_ECONF);
+        assert_error_contains(unknown_name_cases[i].expected_error);
+        assert_code(jobq_conf_set_int(conf, unknown_name_cases[i].name, 1), JOBQ_ECONF);
+        assert_code(jobq_conf_set_bool(conf, unknown_name_cases[i].name, true), JOBQ_ECONF);
+        assert_code(jobq_conf_add(conf, unknown_name_cases[i].name, "1", 1), JOBQ_ECONF);
         jobq_conf_free(conf);
     }
 }
 
-static void reads_three_spellings(void **state)
+static void accepts_each_naming_style(void **state)
 {
     static const struct {
         int style;
         const char *name;
-    } ways[] = {{JOBQ_STYLE_SNAKE, "max_time"},
-                {JOBQ_STYLE_CAMEL, "maxTime"},
-                {JOBQ_STYLE_KEBAB, "max-time"},
-                {JOBQ_STYLE_KEBAB, "--max-time"}};
+    } spellings[] = {{JOBQ_STYLE_SNAKE, "max_time"},
+                     {JOBQ_STYLE_CAMEL, "maxTime"},
+                     {JOBQ_STYLE_KEBAB, "max-time"},
+                     {JOBQ_STYLE_KEBAB, "--max-time"}};
 
     (void)state;
     for (size_t i = 0; i < 4; i++) {
-        jobq_conf *conf = jobq_conf_new(W, ways[i].style);
+        jobq_conf *conf = jobq_conf_new(W, spellings[i].style);
 
-        assert_ok(jobq_conf_set(conf, ways[i].name, "7", 1));
+        assert_ok(jobq_conf_set(conf, spellings[i].name, "7", 1));
         assert_int_equal(conf->s.max_time_ms, 7000);
         jobq_conf_free(conf);
     }
@@ -344,20 +346,21 @@ static void merges_only_explicit_options(void **state)
 
 static void option_table_is_consistent(void **state)
 {
-    const char *name, *type, *range, *fallback, *meaning;
+    const char *name, *type, *range, *default_value, *description;
     int scopes;
     size_t n = 0;
 
     (void)state;
-    for (; jobq_conf_describe(n, &name, &type, &range, &fallback, &scopes, &meaning); n++) {
+    for (; jobq_conf_describe(n, &name, &type, &range, &default_value, &scopes, &description);
+         n++) {
         jobq_conf *conf = jobq_conf_new(scopes & -scopes, JOBQ_STYLE_SNAKE);
 
         assert_true(scopes > 0 && scopes < 16);
-        assert_true(strlen(type) && strlen(range) && strlen(meaning));
+        assert_true(strlen(type) && strlen(range) && strlen(description));
         for (size_t k = 0; k < n; k++)
             assert_string_not_equal(jobq__options[k].name, name);
-        if (fallback) /* every default must be a valid value */
-            assert_ok(jobq_conf_set(conf, name, fallback, strlen(fallback)));
+        if (default_value) /* every default must be a valid value */
+            assert_ok(jobq_conf_set(conf, name, default_value, strlen(default_value)));
         jobq_conf_free(conf);
     }
     assert_int_equal(n, jobq__option_count);
@@ -365,8 +368,8 @@ static void option_table_is_consistent(void **state)
     assert_false(jobq_conf_describe(SIZE_MAX, NULL, NULL, NULL, NULL, NULL, NULL));
 }
 
-/* Defaults of rule G1. */
-static void has_the_defaults(void **state)
+/* Rule G1: the default option values. */
+static void has_documented_defaults(void **state)
 {
     jobq__settings s;
 
@@ -394,7 +397,7 @@ static void validates_names_without_values(void **state)
 {
     static const struct {
         const char *name, *message;
-    } wrong[] = {
+    } cases[] = {
         {"tiemout", "unknown option \"tiemout\", did you mean \"timeout\"?"},
         {"delay", "option \"delay\" belongs to push, not to the worker"},
         {"maxTime", "unknown option \"maxTime\", did you mean \"max_time\"?"},
@@ -404,9 +407,9 @@ static void validates_names_without_values(void **state)
     (void)state;
     assert_ok(jobq_conf_check(conf, "timeout"));
     assert_false(jobq__conf_is_set(conf, timeout_ms));
-    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
-        assert_code(jobq_conf_check(conf, wrong[i].name), JOBQ_ECONF);
-        assert_string_equal(jobq_error_message(jobq_error_last()), wrong[i].message);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        assert_code(jobq_conf_check(conf, cases[i].name), JOBQ_ECONF);
+        assert_string_equal(jobq_error_message(jobq_error_last()), cases[i].message);
     }
     assert_code(jobq_conf_add(conf, "processes", "2", 1), JOBQ_EINVAL);
     assert_non_null(strstr(jobq_error_message(jobq_error_last()), "got \"a list\""));
@@ -420,14 +423,14 @@ int main(void)
         cmocka_unit_test(parses_booleans),
         cmocka_unit_test(parses_backoffs),
         cmocka_unit_test(parses_name_lists_and_times),
-        cmocka_unit_test(refuses_values),
-        cmocka_unit_test(refuses_numbers_of_the_wrong_kind),
-        cmocka_unit_test(refuses_names),
+        cmocka_unit_test(rejects_invalid_values),
+        cmocka_unit_test(rejects_invalid_numbers),
+        cmocka_unit_test(rejects_unknown_names),
         cmocka_unit_test(validates_names_without_values),
-        cmocka_unit_test(reads_three_spellings),
+        cmocka_unit_test(accepts_each_naming_style),
         cmocka_unit_test(merges_only_explicit_options),
         cmocka_unit_test(option_table_is_consistent),
-        cmocka_unit_test(has_the_defaults),
+        cmocka_unit_test(has_documented_defaults),
     };
 
     unsetenv("JOBQUEUE_TEST_SHORT_LEASE");

@@ -49,14 +49,14 @@ static void validates_utf8(void **state)
             fail_msg("row %zu", i);
 }
 
-static void cuts_between_characters(void **state)
+static void truncates_at_character_boundary(void **state)
 {
     static const char text[] = "a\xc3\xa9\xe2\x82\xac\xf0\x9f\x98\x80";
-    static const size_t want[] = {0, 1, 1, 3, 3, 3, 6, 6, 6, 6, 10, 10};
+    static const size_t expected[] = {0, 1, 1, 3, 3, 3, 6, 6, 6, 6, 10, 10};
 
     (void)state;
     for (size_t max = 0; max < 12; max++)
-        assert_int_equal(jobq__utf8_truncate(text, 10, max), want[max]);
+        assert_int_equal(jobq__utf8_truncate(text, 10, max), expected[max]);
     assert_int_equal(jobq__utf8_truncate("\x80\x80\x80\x80\x80\x80", 6, 5),
                      5); /* no character boundary to preserve */
 }
@@ -64,8 +64,8 @@ static void cuts_between_characters(void **state)
 static const struct {
     const char *in;
     size_t n, size;
-    const char *line, *visible;
-} shown[] = {
+    const char *line, *escaped;
+} escape_cases[] = {
     {"plain", 5, 64, "plain", "plain"},
     {"a\nb\tc", 5, 64, "a b c", "a\nb\tc"},
     {"a\0b", 3, 64, "a b", "a\\x00b"},
@@ -86,13 +86,15 @@ static void escapes_for_display(void **state)
     char out[64];
 
     (void)state;
-    for (size_t i = 0; i < sizeof(shown) / sizeof(shown[0]); i++) {
-        assert_int_equal(jobq__str_one_line(out, shown[i].size, shown[i].in, shown[i].n),
-                         strlen(shown[i].line));
-        assert_string_equal(out, shown[i].line);
-        assert_int_equal(jobq__str_escape(out, shown[i].size, shown[i].in, shown[i].n),
-                         strlen(shown[i].visible));
-        assert_string_equal(out, shown[i].visible);
+    for (size_t i = 0; i < sizeof(escape_cases) / sizeof(escape_cases[0]); i++) {
+        assert_int_equal(
+            jobq__str_one_line(out, escape_cases[i].size, escape_cases[i].in, escape_cases[i].n),
+            strlen(escape_cases[i].line));
+        assert_string_equal(out, escape_cases[i].line);
+        assert_int_equal(
+            jobq__str_escape(out, escape_cases[i].size, escape_cases[i].in, escape_cases[i].n),
+            strlen(escape_cases[i].escaped));
+        assert_string_equal(out, escape_cases[i].escaped);
     }
 }
 
@@ -179,7 +181,7 @@ static void writes_doubles(void **state)
         {-1.7976931348623157e308, 17, "-1.7976931348623157e+308"},
         {4.9406564584124654e-324, 17, "4.9406564584124654e-324"},
     };
-    char text[40], own[40];
+    char text[40], localized[40];
     jobq__buf line = {0};
 
     (void)state;
@@ -199,8 +201,8 @@ static void writes_doubles(void **state)
         jobq__error_clear();
         jobq__buf_addf(&line, "%.1f", 2.5);
         assert_string_equal(jobq__buf_text(&line), k ? "2.52.5" : "2.5");
-        snprintf(own, sizeof(own), "%.1f", 0.5);
-        assert_string_equal(own, k ? "0,5" : "0.5");
+        snprintf(localized, sizeof(localized), "%.1f", 0.5);
+        assert_string_equal(localized, k ? "0,5" : "0.5");
     }
     assert_true(jobq__str_to_double("0.25 and more") > 0.2);
     assert_true(isinf(jobq__str_to_double("-Infinity")));
@@ -212,16 +214,17 @@ static void writes_doubles(void **state)
 
 static const char *candidate(void *payload, size_t i)
 {
-    static const char *const words[] = {"max_time", "max_jobs", "timeout", "tries", "top", NULL};
+    static const char *const candidates[] = {"max_time", "max_jobs", "timeout",
+                                             "tries",    "top",      NULL};
 
     (void)payload;
-    return words[i];
+    return candidates[i];
 }
 
 static void suggests_nearest_name(void **state)
 {
     static const struct {
-        const char *word, *want;
+        const char *input, *expected;
     } rows[] = {
         {"max_tme", "max_time"},
         {"timout", "timeout"},
@@ -246,19 +249,19 @@ static void suggests_nearest_name(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        const char *got = jobq__str_nearest(rows[i].word, candidate, NULL);
+        const char *actual = jobq__str_nearest(rows[i].input, candidate, NULL);
 
-        if (rows[i].want)
-            assert_string_equal(got ? got : "(none)", rows[i].want);
+        if (rows[i].expected)
+            assert_string_equal(actual ? actual : "(none)", rows[i].expected);
         else
-            assert_null(got);
+            assert_null(actual);
     }
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(validates_utf8),      cmocka_unit_test(cuts_between_characters),
+        cmocka_unit_test(validates_utf8),      cmocka_unit_test(truncates_at_character_boundary),
         cmocka_unit_test(escapes_for_display), cmocka_unit_test(reads_numbers),
         cmocka_unit_test(writes_doubles),      cmocka_unit_test(suggests_nearest_name),
     };

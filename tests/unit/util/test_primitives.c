@@ -17,7 +17,7 @@
 #include "util/fork_generation.h"
 #include "util/rng.h"
 
-static void grows_and_fails(void **state)
+static void buffer_grows_and_reports_failure(void **state)
 {
     jobq__buf b = {0};
 
@@ -70,31 +70,32 @@ static void arenas_keep_one_chunk(void **state)
 
 static void fork_changes_generation_and_rng(void **state)
 {
-    int64_t stamp = jobq__fork_generation();
-    uint64_t mine, theirs;
+    int64_t generation = jobq__fork_generation();
+    uint64_t own_random, child_random;
     int fds[2], status;
     pid_t pid;
 
     (void)state;
-    assert_int_equal(stamp, jobq__fork_generation());
+    assert_int_equal(generation, jobq__fork_generation());
     jobq__rng_u64();
     assert_int_equal(jobq__fd_pipe(fds), 0);
     pid = fork();
-    mine = jobq__rng_u64();
+    own_random = jobq__rng_u64();
     if (pid == 0)
-        _exit(jobq__fork_generation() != stamp && write(fds[1], &mine, sizeof(mine)) == sizeof(mine)
+        _exit(jobq__fork_generation() != generation &&
+                      write(fds[1], &own_random, sizeof(own_random)) == sizeof(own_random)
                   ? 0
                   : 1);
     assert_int_equal(waitpid(pid, &status, 0), pid);
     assert_int_equal(status, 0);
-    assert_int_equal(read(fds[0], &theirs, sizeof(theirs)), sizeof(theirs));
-    assert_true(mine != theirs);
+    assert_int_equal(read(fds[0], &child_random, sizeof(child_random)), sizeof(child_random));
+    assert_true(own_random != child_random);
     close(fds[0]);
     close(fds[1]);
     jobq__rng_seed(7);
-    mine = jobq__rng_u64();
+    own_random = jobq__rng_u64();
     jobq__rng_seed(7);
-    assert_true(mine == jobq__rng_u64());
+    assert_true(own_random == jobq__rng_u64());
     for (int i = 0; i < 1000; i++) {
         double u = jobq__rng_unit();
 
@@ -105,7 +106,7 @@ static void fork_changes_generation_and_rng(void **state)
 
 static void wakeup_pipe_signals_reader(void **state)
 {
-    jobq__fd_identity is, other;
+    jobq__fd_identity identity, other;
     int fds[2], more[2];
 
     (void)state;
@@ -117,13 +118,13 @@ static void wakeup_pipe_signals_reader(void **state)
     assert_int_equal(jobq__fd_wait(fds[0], 1000), 1);
     jobq__fd_drain(fds[0]);
     assert_int_equal(jobq__fd_wait(fds[0], 0), 0);
-    assert_true(jobq__fd_identify(fds[1], &is));
+    assert_true(jobq__fd_identify(fds[1], &identity));
     assert_true(jobq__fd_identify(more[1], &other));
-    assert_true(jobq__fd_is(fds[1], &is));
+    assert_true(jobq__fd_is(fds[1], &identity));
     assert_false(jobq__fd_is(fds[1], &other));
     close(fds[0]);
     close(fds[1]);
-    assert_false(jobq__fd_is(fds[1], &is));
+    assert_false(jobq__fd_is(fds[1], &identity));
     close(more[0]);
     close(more[1]);
 }
@@ -157,7 +158,7 @@ static void records_errors(void **state)
     assert_string_equal(jobq_error_name(-999), "unknown");
 }
 
-static void clocks_can_be_moved(void **state)
+static void clocks_can_be_shifted(void **state)
 {
     char boot[37];
     int64_t wall = jobq__clock_wall_ms(), mono = jobq__clock_mono_ms();
@@ -174,12 +175,12 @@ static void clocks_can_be_moved(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(grows_and_fails),
+        cmocka_unit_test(buffer_grows_and_reports_failure),
         cmocka_unit_test(arenas_keep_one_chunk),
         cmocka_unit_test(fork_changes_generation_and_rng),
         cmocka_unit_test(wakeup_pipe_signals_reader),
         cmocka_unit_test(records_errors),
-        cmocka_unit_test(clocks_can_be_moved),
+        cmocka_unit_test(clocks_can_be_shifted),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

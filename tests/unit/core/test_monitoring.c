@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests per-minute metrics (N1), the consistency audit (F1, N5), retention (F4) and lookups with
- * invalid ids.
+ * Tests per-minute metrics (N1), the consistency audit and doctor (F1, N5), lookups with
+ * invalid ids, and schema mismatches.
  */
 #include <jobqueue/jobqueue.h>
 
@@ -14,19 +14,19 @@
 
 /* ---- metrics --------------------------------------------------------------------------------- */
 
-static void run_job(jobq_queue *queue, jobq_outcome ending)
+static void run_job(jobq_queue *queue, jobq_outcome outcome)
 {
     jobq_job *job;
 
     push(queue, "n", "tries", "9", NULL);
     job = reserve(queue);
     assert_non_null(job);
-    assert_ok(jobq_job_settle(job, ending, ending == JOBQ_OUTCOME_RELEASED ? 60000 : 600000));
+    assert_ok(jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 60000 : 600000));
     jobq_job_free(job);
 }
 
 /* Sums the metrics of the last hour. */
-static void sum(jobq_queue *queue, int64_t counts[JOBQ_METRICS], int64_t *runs)
+static void sum_metrics(jobq_queue *queue, int64_t counts[JOBQ_METRICS], int64_t *runs)
 {
     jobq_metrics *list;
     int64_t before = 0;
@@ -59,10 +59,10 @@ static void counts_by_minute(void **state)
     run_job(queue, JOBQ_OUTCOME_TIMED_OUT);
     run_job(queue, JOBQ_OUTCOME_RELEASED);
     run_job(queue, JOBQ_OUTCOME_FAILED_BY_HANDLER);
-    sum(queue, counts, &runs);
+    sum_metrics(queue, counts, &runs);
     assert_int_equal(counts[JOBQ_METRIC_DONE], 0); /* still buffered */
     jobq__queue_flush_metrics(queue);
-    sum(queue, counts, &runs);
+    sum_metrics(queue, counts, &runs);
     assert_int_equal(counts[JOBQ_METRIC_PUSHED], 6);
     assert_int_equal(counts[JOBQ_METRIC_DONE], 2);
     assert_int_equal(counts[JOBQ_METRIC_FAILED], 3);
@@ -75,7 +75,7 @@ static void counts_by_minute(void **state)
     jobq__clock_shift(0, 1100);
     assert_null(reserve(queue)); /* the first call after one second flushes the metrics */
     jobq__clock_shift(0, -1100);
-    sum(queue, counts, &runs);
+    sum_metrics(queue, counts, &runs);
     assert_int_equal(counts[JOBQ_METRIC_DONE], 3);
     assert_code(jobq_queue_metrics(queue, "q", 1, 0, &list, &n), JOBQ_EINVAL);
     assert_code(jobq_queue_metrics(queue, "q", 1, 1441, &list, &n), JOBQ_EINVAL);
@@ -88,7 +88,7 @@ static void counts_by_minute(void **state)
 /* Closing a handle flushes its buffered metrics. */
 static void flushes_metrics_on_close(void **state)
 {
-    char dsn[160], counted[160];
+    char dsn[160];
     int64_t counts[JOBQ_METRICS], runs;
     jobq_queue *queue;
 
@@ -99,9 +99,8 @@ static void flushes_metrics_on_close(void **state)
     jobq_queue_disconnect(queue);
     run_job(queue, JOBQ_OUTCOME_DONE);
     jobq_queue_free(queue);
-    snprintf(counted, sizeof(counted), "%s", dsn);
-    assert_ok(jobq_queue_new(counted, NULL, &queue));
-    sum(queue, counts, &runs);
+    assert_ok(jobq_queue_new(dsn, NULL, &queue));
+    sum_metrics(queue, counts, &runs);
     assert_int_equal(counts[JOBQ_METRIC_DONE], 2);
     jobq_queue_free(queue);
 }
@@ -124,13 +123,13 @@ static void record_finding(void *payload, const jobq_finding *finding)
     snprintf(r->text + used, sizeof(r->text) - used, "%s\n", finding->text);
 }
 
-static int stop(void *payload, int64_t examined)
+static int abort_audit(void *payload, int64_t scanned)
 {
     (void)payload;
-    return examined >= 0;
+    return scanned >= 0;
 }
 
-static void audits(void **state)
+static void audit_counts_jobs_by_state(void **state)
 {
     jobq_queue *queue = *state;
     report r = {{0}, 0};
@@ -147,7 +146,7 @@ static void audits(void **state)
     if (!strstr(r.text, "queue \"q\": 1201 ready, 1 delayed, 1 reserved, 0 done, 1 dead; each in "
                         "one state"))
         fail_msg("%s", r.text);
-    assert_code(jobq_queue_audit(queue, record_finding, stop, &r), JOBQ_ECALLBACK);
+    assert_code(jobq_queue_audit(queue, record_finding, abort_audit, &r), JOBQ_ECALLBACK);
     assert_code(jobq_queue_audit(queue, NULL, NULL, NULL), JOBQ_EINVAL);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
@@ -205,11 +204,10 @@ static void doctor_reports_full_queue(void **state)
     assert_string_equal(r.text, "");
     assert_ok(jobq_queue_set_capacity(queue, "q", 1, 2));
     assert_ok(jobq_queue_doctor(queue, record_capacity_finding, &r));
-    assert_string_equal(r.text,
-                        "queue \"q\" is full: 2 jobs (1 dead), capacity 2\n");
+    assert_string_equal(r.text, "queue \"q\" is full: 2 jobs (1 dead), capacity 2\n");
 }
 
-/* ---- retention and ids ----------------------------------------------------------------------- */
+/* ---- invalid ids and schemas ----------------------------------------------------------------- */
 
 /* Rule L3: an invalid id is reported as not found. */
 static void invalid_id_is_not_found(void **state)
@@ -247,20 +245,12 @@ static void flags_schema_mismatch(void **state)
     jobq_queue_free(other);
 }
 
-#define on_sqlite(test)                             \
-    {                                               \
-#test, test, open_sqlite, close_store, NULL \
-    }
-
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        on_both(counts_by_minute),
-        cmocka_unit_test(flushes_metrics_on_close),
-        on_both(audits),
-        on_sqlite(audit_reports_orphaned_jobs),
-        on_both(doctor_reports_full_queue),
-        on_both(invalid_id_is_not_found),
+    const struct CMUnitTest tests[] = {
+        on_both(counts_by_minute),           cmocka_unit_test(flushes_metrics_on_close),
+        on_both(audit_counts_jobs_by_state), on_sqlite(audit_reports_orphaned_jobs),
+        on_both(doctor_reports_full_queue),  on_both(invalid_id_is_not_found),
         on_sqlite(flags_schema_mismatch),
     };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists, dead jobs and counts: rules F1, F4, N1.
+ * Tests listing and counting jobs, and retrying and deleting dead jobs (rules F1, F4, N1).
  */
 #include <jobqueue/jobqueue.h>
 
@@ -16,7 +16,7 @@ static void create_dead_job(jobq_queue *queue, const char *name, char id[129])
     jobq_job_free(job);
 }
 
-static void lists_by_pages(void **state)
+static void lists_in_pages(void **state)
 {
     jobq_queue *queue = *state;
     char ids[5][129];
@@ -84,7 +84,7 @@ static void filters_dead_jobs(void **state)
     assert_ok(jobq_queue_dead(queue, &filter, 10, NULL, &list));
     assert_int_equal(jobq_list_count(list), 0);
     jobq_list_free(list);
-    filter.reason = "bored";
+    filter.reason = "no_such_reason";
     assert_code(jobq_queue_dead(queue, &filter, 10, NULL, &list), JOBQ_EINVAL);
     assert_error_contains("attempts_exhausted");
     filter = (jobq_filter){.size = sizeof(filter), .older_than_ms = -1};
@@ -162,7 +162,7 @@ static void resolves_repeated_id_once(void **state)
         assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, N, false, NULL)), 0);
 }
 
-static int stop_at_once(void *payload, int64_t done)
+static int abort_after_first_page(void *payload, int64_t done)
 {
     (void)payload;
     return done > 0;
@@ -189,9 +189,9 @@ static void resolves_dead_jobs_by_filter(void **state)
                                                        &skipped, NULL, NULL)),
                      N);
     assert_int_equal(skipped, 1);
-    assert_code(
-        jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, false, NULL, stop_at_once, NULL),
-        JOBQ_ECALLBACK);
+    assert_code(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, false, NULL,
+                                        abort_after_first_page, NULL),
+                JOBQ_ECALLBACK);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD),
                      N + 1 - 499); /* the job with the key conflict was skipped */
     assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, false,
@@ -205,7 +205,7 @@ static void resolves_dead_jobs_by_filter(void **state)
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 0);
 }
 
-static void counts(void **state)
+static void counts_jobs_by_state(void **state)
 {
     jobq_queue *queue = *state;
     char **names;
@@ -250,13 +250,13 @@ static void parses_state_names(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        on_both(lists_by_pages),
+        on_both(lists_in_pages),
         on_both(detached_info_outlives_list),
         on_both(filters_dead_jobs),
         on_both(resolves_dead_jobs_by_id),
         on_both(resolves_dead_jobs_by_filter),
         on_both(resolves_repeated_id_once),
-        on_both(counts),
+        on_both(counts_jobs_by_state),
         cmocka_unit_test(parses_state_names),
     };
 

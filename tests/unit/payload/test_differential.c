@@ -30,7 +30,7 @@ static uint64_t random_u64(void)
     return random_state * 0x2545f4914f6cdd1du;
 }
 
-static size_t below(size_t n)
+static size_t random_below(size_t n)
 {
     return (size_t)(random_u64() >> 33) % n;
 }
@@ -39,7 +39,7 @@ static size_t below(size_t n)
 
 static int64_t random_int(void)
 {
-    return (int64_t)random_u64() >> below(64);
+    return (int64_t)random_u64() >> random_below(64);
 }
 
 static void random_text(jobq_writer *w)
@@ -53,8 +53,8 @@ static void random_text(jobq_writer *w)
                                         "\xf0\x9f\x98\x80",
                                         "0",
                                         "01",
-                                        "a text of more than thirty-one bytes, to be sure"};
-    const char *text = texts[below(sizeof(texts) / sizeof(texts[0]))];
+                                        "a string that is longer than thirty-one bytes"};
+    const char *text = texts[random_below(sizeof(texts) / sizeof(texts[0]))];
 
     jobq_writer_str(w, text, strlen(text));
 }
@@ -65,7 +65,7 @@ static void random_scalar(jobq_writer *w)
     double number;
 
     memcpy(&number, &bits, 8);
-    switch (below(8)) {
+    switch (random_below(8)) {
     case 0:
         jobq_writer_nil(w);
         break;
@@ -79,10 +79,10 @@ static void random_scalar(jobq_writer *w)
         jobq_writer_double(w, number);
         break;
     case 4:
-        jobq_writer_bytes(w, &bits, below(9));
+        jobq_writer_bytes(w, &bits, random_below(9));
         break;
     case 5:
-        jobq_writer_time(w, random_int(), (uint32_t)below(1000000000));
+        jobq_writer_time(w, random_int(), (uint32_t)random_below(1000000000));
         break;
     case 6:
         random_text(w);
@@ -94,10 +94,10 @@ static void random_scalar(jobq_writer *w)
 
 static void random_value(jobq_writer *w, size_t *budget, int depth)
 {
-    size_t n = below(6);
-    bool map = below(2);
+    size_t n = random_below(6);
+    bool map = random_below(2);
 
-    if (*budget < 3 || depth > 8 || below(3) == 0) {
+    if (*budget < 3 || depth > 8 || random_below(3) == 0) {
         random_scalar(w);
         *budget -= *budget > 0;
         return;
@@ -106,24 +106,25 @@ static void random_value(jobq_writer *w, size_t *budget, int depth)
     map ? jobq_writer_map(w, n) : jobq_writer_list(w, n);
     for (size_t i = 0; i < n; i++) {
         if (map)
-            below(2) ? random_text(w) : (void)jobq_writer_int(w, (int64_t)below(20) - 3);
+            random_below(2) ? random_text(w)
+                            : (void)jobq_writer_int(w, (int64_t)random_below(20) - 3);
         random_value(w, budget, depth + 1);
     }
 }
 
-static void damage(jobq__buf *body)
+static void corrupt(jobq__buf *body)
 {
-    static const unsigned char heads[] = {0xc0, 0xc1, 0xc4, 0xc7, 0xca, 0xcb, 0xcc, 0xcf, 0xd0,
-                                          0xd3, 0xd4, 0xd6, 0xd7, 0xd8, 0xd9, 0xda, 0xdc, 0xde,
-                                          0x80, 0x81, 0x90, 0x92, 0xa1, 0xff, 0x00, 0x31};
-    size_t at = body->n ? below(body->n) : 0;
+    static const unsigned char format_bytes[] = {
+        0xc0, 0xc1, 0xc4, 0xc7, 0xca, 0xcb, 0xcc, 0xcf, 0xd0, 0xd3, 0xd4, 0xd6, 0xd7,
+        0xd8, 0xd9, 0xda, 0xdc, 0xde, 0x80, 0x81, 0x90, 0x92, 0xa1, 0xff, 0x00, 0x31};
+    size_t at = body->n ? random_below(body->n) : 0;
 
-    switch (below(5)) {
+    switch (random_below(5)) {
     case 0:
         body->n = at;
         break;
     case 1:
-        jobq__buf_addc(body, (char)heads[below(sizeof(heads))]);
+        jobq__buf_addc(body, (char)format_bytes[random_below(sizeof(format_bytes))]);
         break;
     case 2:
         if (body->n)
@@ -131,7 +132,7 @@ static void damage(jobq__buf *body)
         break;
     default:
         if (body->n)
-            body->p[at] = (char)heads[below(sizeof(heads))];
+            body->p[at] = (char)format_bytes[random_below(sizeof(format_bytes))];
     }
 }
 
@@ -145,9 +146,9 @@ static void add_time(jobq__buf *out, const msgpack_object *o)
     jobq__buf_addf(out, "t%" PRId64 ".%09" PRIu32, time.tv_sec, time.tv_nsec);
 }
 
-static void add_text(jobq__buf *out, char mark, const char *p, size_t n)
+static void add_text(jobq__buf *out, char prefix, const char *p, size_t n)
 {
-    jobq__buf_addf(out, "%c%zu:", mark, n);
+    jobq__buf_addf(out, "%c%zu:", prefix, n);
     jobq__buf_add(out, p, n);
 }
 
@@ -212,7 +213,7 @@ static void add_object(jobq__buf *out, const msgpack_object *o)
 static bool key_text(const msgpack_object *o, char out[300])
 {
     jobq__buf text = {0};
-    bool fine = true;
+    bool is_key_type = true;
 
     if (o->type == MSGPACK_OBJECT_STR)
         jobq__buf_add(&text, o->via.str.ptr, o->via.str.size);
@@ -221,23 +222,23 @@ static bool key_text(const msgpack_object *o, char out[300])
     else if (o->type == MSGPACK_OBJECT_NEGATIVE_INTEGER)
         jobq__buf_addf(&text, "%" PRId64, o->via.i64);
     else
-        fine = false;
+        is_key_type = false;
     memset(out, 0, 300);
     snprintf(out, 300, "%zu:", text.n);
     memcpy(out + 32, text.p ? text.p : "", text.n < 260 ? text.n : 260);
     jobq__buf_free(&text);
-    return fine;
+    return is_key_type;
 }
 
-static bool keeps_rules(const msgpack_object *o);
+static bool is_valid_value(const msgpack_object *o);
 
-static bool map_keeps_rules(const msgpack_object_map *map)
+static bool is_valid_map(const msgpack_object_map *map)
 {
     char a[300], b[300];
 
     for (uint32_t i = 0; i < map->size; i++) {
-        if (!key_text(&map->ptr[i].key, a) || !keeps_rules(&map->ptr[i].key) ||
-            !keeps_rules(&map->ptr[i].val))
+        if (!key_text(&map->ptr[i].key, a) || !is_valid_value(&map->ptr[i].key) ||
+            !is_valid_value(&map->ptr[i].val))
             return false;
         for (uint32_t k = 0; k < i; k++)
             if (key_text(&map->ptr[k].key, b) && !memcmp(a, b, sizeof(a)))
@@ -246,7 +247,7 @@ static bool map_keeps_rules(const msgpack_object_map *map)
     return true;
 }
 
-static bool keeps_rules(const msgpack_object *o)
+static bool is_valid_value(const msgpack_object *o)
 {
     msgpack_timestamp time;
 
@@ -257,11 +258,11 @@ static bool keeps_rules(const msgpack_object *o)
         return msgpack_object_to_timestamp(o, &time) && time.tv_nsec <= 999999999;
     case MSGPACK_OBJECT_ARRAY:
         for (uint32_t i = 0; i < o->via.array.size; i++)
-            if (!keeps_rules(&o->via.array.ptr[i]))
+            if (!is_valid_value(&o->via.array.ptr[i]))
                 return false;
         return true;
     case MSGPACK_OBJECT_MAP:
-        return map_keeps_rules(&o->via.map);
+        return is_valid_map(&o->via.map);
     default:
         return true;
     }
@@ -270,47 +271,47 @@ static bool keeps_rules(const msgpack_object *o)
 /* ---- comparing ------------------------------------------------------------------------------- */
 
 typedef struct {
-    size_t taken, refused;
-} tally;
+    size_t accepted, rejected;
+} totals;
 
-static void show_body(const jobq__buf *body)
+static void print_body(const jobq__buf *body)
 {
     for (size_t i = 0; i < body->n; i++)
         print_error("%02x", (unsigned char)body->p[i]);
     print_error("\n");
 }
 
-static void compare(const jobq__buf *body, tally *t)
+static void compare(const jobq__buf *body, totals *t)
 {
-    msgpack_unpacked theirs;
-    jobq__buf ours_text = {0}, theirs_text = {0};
+    msgpack_unpacked reference;
+    jobq__buf actual = {0}, expected = {0};
     size_t off = 0;
     msgpack_unpack_return result;
     jobq_problem problem;
-    bool take;
-    int rc = body_tokens(&ours_text, JOBQ_FORMAT_MSGPACK, body->p, body->n, &problem);
+    bool should_accept;
+    int rc = body_tokens(&actual, JOBQ_FORMAT_MSGPACK, body->p, body->n, &problem);
 
-    msgpack_unpacked_init(&theirs);
-    result = msgpack_unpack_next(&theirs, body->p ? body->p : "", body->n, &off);
-    take = (result == MSGPACK_UNPACK_SUCCESS || result == MSGPACK_UNPACK_EXTRA_BYTES) &&
-           keeps_rules(&theirs.data);
-    if (take && off == body->n)
-        add_object(&theirs_text, &theirs.data);
-    take = take && off == body->n;
+    msgpack_unpacked_init(&reference);
+    result = msgpack_unpack_next(&reference, body->p ? body->p : "", body->n, &off);
+    should_accept = (result == MSGPACK_UNPACK_SUCCESS || result == MSGPACK_UNPACK_EXTRA_BYTES) &&
+                    is_valid_value(&reference.data);
+    if (should_accept && off == body->n)
+        add_object(&expected, &reference.data);
+    should_accept = should_accept && off == body->n;
     if (result != MSGPACK_UNPACK_NOMEM_ERROR) {
-        if (take != (rc == 0) || ours_text.failed ||
-            (take && strcmp(jobq__buf_text(&ours_text), jobq__buf_text(&theirs_text))))
-            show_body(body);
-        assert_int_equal(rc, take ? 0 : JOBQ_EPAYLOAD);
-        if (take)
-            assert_string_equal(jobq__buf_text(&ours_text), jobq__buf_text(&theirs_text));
+        if (should_accept != (rc == 0) || actual.failed ||
+            (should_accept && strcmp(jobq__buf_text(&actual), jobq__buf_text(&expected))))
+            print_body(body);
+        assert_int_equal(rc, should_accept ? 0 : JOBQ_EPAYLOAD);
+        if (should_accept)
+            assert_string_equal(jobq__buf_text(&actual), jobq__buf_text(&expected));
         if (problem == JOBQ_PROBLEM_TRUNCATED)
             assert_int_not_equal(result, MSGPACK_UNPACK_SUCCESS);
-        take ? t->taken++ : t->refused++;
+        should_accept ? t->accepted++ : t->rejected++;
     }
-    msgpack_unpacked_destroy(&theirs);
-    jobq__buf_free(&ours_text);
-    jobq__buf_free(&theirs_text);
+    msgpack_unpacked_destroy(&reference);
+    jobq__buf_free(&actual);
+    jobq__buf_free(&expected);
 }
 
 static bool has_long_count(const jobq__buf *body)
@@ -322,7 +323,7 @@ static void test_differential(void **state)
 {
     jobq_writer *w = jobq_writer_new(1 << 20);
     jobq__buf body = {0};
-    tally t = {0, 0};
+    totals t = {0, 0};
     const void *p;
     size_t n, budget;
 
@@ -330,19 +331,19 @@ static void test_differential(void **state)
     random_state = body_seed() | 1;
     for (int round = 0; round < ROUNDS; round++) {
         jobq_writer_reset(w);
-        budget = 1 + below(VALUES);
+        budget = 1 + random_below(VALUES);
         random_value(w, &budget, 0);
         assert_ok(jobq_writer_finish(w, &p, &n));
         jobq__buf_reset(&body);
         jobq__buf_add(&body, p, n);
-        for (size_t times = below(4); times > 0; times--)
-            damage(&body);
+        for (size_t times = random_below(4); times > 0; times--)
+            corrupt(&body);
         if (!has_long_count(&body))
             compare(&body, &t);
     }
-    print_message("# %zu bodies taken, %zu refused\n", t.taken, t.refused);
-    assert_true(t.taken > ROUNDS / 10);
-    assert_true(t.refused > ROUNDS / 10);
+    print_message("# %zu bodies accepted, %zu rejected\n", t.accepted, t.rejected);
+    assert_true(t.accepted > ROUNDS / 10);
+    assert_true(t.rejected > ROUNDS / 10);
     jobq_writer_free(w);
     jobq__buf_free(&body);
 }

@@ -39,7 +39,7 @@ static bool exists(jobq_queue *queue, const char *id)
     return rc == 0;
 }
 
-static void finish(jobq_queue *queue)
+static void complete_next_job(jobq_queue *queue)
 {
     jobq_job *job = reserve(queue);
 
@@ -48,7 +48,7 @@ static void finish(jobq_queue *queue)
     jobq_job_free(job);
 }
 
-static int64_t get_counter(const jobq_queue *queue, const char *word)
+static int64_t get_counter(const jobq_queue *queue, const char *counter)
 {
     const char *name;
     int64_t value;
@@ -56,14 +56,14 @@ static int64_t get_counter(const jobq_queue *queue, const char *word)
     for (size_t i = 0;; i++) {
         value = jobq_queue_counter(queue, i, &name);
         assert_non_null(name);
-        if (strcmp(name, word) == 0)
+        if (strcmp(name, counter) == 0)
             return value;
     }
 }
 
-/* ---- rule B4 --------------------------------------------------------------------------------- */
+/* ---- capacity (rule B4) ---------------------------------------------------------------------- */
 
-static void refuses_above_capacity(void **state)
+static void rejects_push_above_capacity(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m[3] = {make_message(1, NULL), make_message(2, NULL), make_message(3, NULL)};
@@ -79,7 +79,7 @@ static void refuses_above_capacity(void **state)
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_int_equal(get_counter(queue, "push_rejected"), 2);
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 2); /* nothing was trimmed */
-    finish(queue);
+    complete_next_job(queue);
     assert_int_equal(assert_ok(jobq_queue_push(queue, m[0])), 0);
     assert_ok(jobq_queue_set_capacity(queue, "q", 1, 0));
     assert_int_equal(assert_ok(jobq_queue_push(queue, m[1])), 0);
@@ -87,7 +87,7 @@ static void refuses_above_capacity(void **state)
         jobq_message_free(m[i]);
 }
 
-static void refuses_bad_capacities(void **state)
+static void rejects_invalid_capacities(void **state)
 {
     jobq_queue *queue = *state;
 
@@ -109,7 +109,7 @@ static jobq_queue *with_capacity(const char *dsn, const char *capacity)
 }
 
 /* The connection's capacity option applies to every queue whose capacity was never set. */
-static void applies_the_option_where_none_was_set(void **state)
+static void capacity_option_applies_only_if_unset(void **state)
 {
     jobq_message *m = make_message(1, NULL);
     jobq_queue *first, *second;
@@ -140,7 +140,7 @@ static void applies_the_option_where_none_was_set(void **state)
     jobq_message_free(m);
 }
 
-/* ---- rule B6 --------------------------------------------------------------------------------- */
+/* ---- unique keys (rule B6) ------------------------------------------------------------------- */
 
 static int64_t payload_of(jobq_queue *queue, const char *id)
 {
@@ -157,7 +157,7 @@ static int64_t payload_of(jobq_queue *queue, const char *id)
     return value;
 }
 
-static void keeps_refuses_or_replaces(void **state)
+static void applies_on_duplicate_modes(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *first = make_message(1, "unique", "k", NULL),
@@ -188,7 +188,7 @@ static void keeps_refuses_or_replaces(void **state)
 
 /* With unique_scope=until_started, the key is freed before the handler runs. A retry does not
  * reacquire it. */
-static void frees_the_key_at_the_start(void **state)
+static void releases_key_when_job_starts(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m = make_message(1, "unique", "k", "unique_scope", "until_started", "backoff",
@@ -219,7 +219,7 @@ static void frees_the_key_at_the_start(void **state)
 }
 
 /* With unique_scope=until_done, the key stays locked while the job runs or waits for a retry. */
-static void holds_the_key_to_the_end(void **state)
+static void keeps_key_until_job_is_done(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m = make_message(1, "unique", "k", "backoff", "0", NULL);
@@ -231,7 +231,7 @@ static void holds_the_key_to_the_end(void **state)
     assert_ok(jobq_job_retry(job, 0));
     jobq_job_free(job);
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 1);
-    finish(queue);
+    complete_next_job(queue);
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0);
     jobq_message_free(m);
 }
@@ -250,7 +250,7 @@ static void rejects_options_missing_a_prerequisite(void **state)
     };
     jobq_queue *queue = *state;
     jobq_message *m;
-    jobq_conf *given;
+    jobq_conf *kebab;
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         m = make_message(1, rows[i].name, rows[i].value, NULL);
@@ -264,24 +264,24 @@ static void rejects_options_missing_a_prerequisite(void **state)
     assert_error_contains("option \"max_wait\" needs option \"on_duplicate\" to be \"replace\"");
     jobq_message_free(m);
     m = make_message(1, NULL); /* errors use the caller's option naming style */
-    given = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_KEBAB);
-    assert_ok(jobq_conf_set(given, "max-wait", "5", 1));
-    assert_ok(jobq_conf_merge(jobq_message_options(m), given));
+    kebab = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_KEBAB);
+    assert_ok(jobq_conf_set(kebab, "max-wait", "5", 1));
+    assert_ok(jobq_conf_merge(jobq_message_options(m), kebab));
     assert_code(jobq_queue_push(queue, m), JOBQ_EINVAL);
     assert_error_contains("option \"--max-wait\" needs option \"--unique\"");
-    jobq_conf_free(given);
+    jobq_conf_free(kebab);
     jobq_message_free(m);
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* ---- rule B5 --------------------------------------------------------------------------------- */
+/* ---- idempotent ids (rule B5) ---------------------------------------------------------------- */
 
 static void advance_clock(int64_t ms)
 {
     jobq__clock_shift(ms, 0);
 }
 
-static void repeats_a_push_safely(void **state)
+static void deduplicates_idempotent_push(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m = make_message(1, "id", "order-7", "idempotent", "true", "idempotent_for", "60",
@@ -295,7 +295,7 @@ static void repeats_a_push_safely(void **state)
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 1);
     assert_string_equal(jobq_message_id(m), "order-7");
     assert_code(jobq_queue_push(queue, plain), JOBQ_EEXISTS);
-    finish(queue);
+    complete_next_job(queue);
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 1); /* the id is retained */
     assert_ok(jobq_queue_find(queue, "order-7", 7, &info));
     assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DONE);
@@ -314,7 +314,7 @@ static void repeats_a_push_safely(void **state)
     jobq_message_free(plain);
 }
 
-/* ---- rule B7 --------------------------------------------------------------------------------- */
+/* ---- guards (rule B7) ------------------------------------------------------------------------ */
 
 static void evaluates_guard(void **state)
 {
@@ -338,33 +338,33 @@ static void evaluates_guard(void **state)
     jobq_message_free(m);
 }
 
-static void memory_has_no_guard(void **state)
+static void memory_store_rejects_statements(void **state)
 {
     const jobq_statement guard = {{"SELECT 1", 8}, NULL, 0};
     jobq_message *m = make_message(1, NULL);
-    const jobq_statement *given;
+    const jobq_statement *statement;
 
     assert_ok(jobq_message_set_guard(m, &guard));
     assert_code(jobq_queue_push(*state, m), JOBQ_EUNSUPPORTED);
-    assert_code(jobq_queue_push_statement(*state, m, JOBQ_PLACEHOLDER_NATIVE, &given),
+    assert_code(jobq_queue_push_statement(*state, m, JOBQ_PLACEHOLDER_NATIVE, &statement),
                 JOBQ_EUNSUPPORTED);
     jobq_message_free(m);
 }
 
-/* ---- rule B8 --------------------------------------------------------------------------------- */
+/* ---- transaction statements (rule B8) -------------------------------------------------------- */
 
 static void builds_push_statement(void **state)
 {
     jobq_queue *queue = *state;
     jobq_message *m = make_message(1, "id", "a", NULL);
-    const jobq_statement *own, *format;
+    const jobq_statement *native, *format;
     size_t params;
 
-    assert_code(jobq_queue_push_statement(queue, m, 9, &own), JOBQ_EINVAL);
-    assert_ok(jobq_queue_push_statement(queue, m, JOBQ_PLACEHOLDER_NATIVE, &own));
+    assert_code(jobq_queue_push_statement(queue, m, 9, &native), JOBQ_EINVAL);
+    assert_ok(jobq_queue_push_statement(queue, m, JOBQ_PLACEHOLDER_NATIVE, &native));
     assert_string_equal(jobq_message_id(m), "a");
-    params = own->param_count;
-    assert_true(params > 3 && memchr(own->text.p, '?', own->text.n));
+    params = native->param_count;
+    assert_true(params > 3 && memchr(native->text.p, '?', native->text.n));
     assert_ok(jobq_queue_push_statement(queue, m, JOBQ_PLACEHOLDER_FORMAT, &format));
     assert_int_equal(format->param_count, params);
     assert_null(memchr(format->text.p, '?', format->text.n));
@@ -377,7 +377,7 @@ static void builds_push_statement(void **state)
 static void rewrites_placeholders(void **state)
 {
     static const struct {
-        const char *own;
+        const char *native;
         size_t params;
         const char *question, *format, *dollar;
     } rows[] = {
@@ -392,15 +392,15 @@ static void rewrites_placeholders(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        const char *const wanted[] = {rows[i].own, rows[i].question, rows[i].format,
-                                      rows[i].dollar};
+        const char *const expected[] = {rows[i].native, rows[i].question, rows[i].format,
+                                        rows[i].dollar};
 
         for (int style = JOBQ_PLACEHOLDER_NATIVE; style <= JOBQ_PLACEHOLDER_DOLLAR; style++) {
-            jobq_statement s = {{rows[i].own, strlen(rows[i].own)}, NULL, rows[i].params};
+            jobq_statement s = {{rows[i].native, strlen(rows[i].native)}, NULL, rows[i].params};
 
             assert_ok(jobq__statement_adapt(&arena, style, &s));
-            assert_int_equal(s.text.n, strlen(wanted[style]));
-            assert_memory_equal(s.text.p, wanted[style], s.text.n);
+            assert_int_equal(s.text.n, strlen(expected[style]));
+            assert_memory_equal(s.text.p, expected[style], s.text.n);
         }
     }
     {
@@ -411,24 +411,19 @@ static void rewrites_placeholders(void **state)
     jobq__arena_free(&arena);
 }
 
-#define on_sqlite(test)                             \
-    {                                               \
-#test, test, open_sqlite, close_store, NULL \
-    }
-
 int main(void)
 {
-    static const struct CMUnitTest tests[] = {
-        on_both(refuses_above_capacity),
-        on_both(refuses_bad_capacities),
-        cmocka_unit_test(applies_the_option_where_none_was_set),
-        on_both(keeps_refuses_or_replaces),
-        on_both(frees_the_key_at_the_start),
-        on_both(holds_the_key_to_the_end),
+    const struct CMUnitTest tests[] = {
+        on_both(rejects_push_above_capacity),
+        on_both(rejects_invalid_capacities),
+        cmocka_unit_test(capacity_option_applies_only_if_unset),
+        on_both(applies_on_duplicate_modes),
+        on_both(releases_key_when_job_starts),
+        on_both(keeps_key_until_job_is_done),
         on_both(rejects_options_missing_a_prerequisite),
-        on_both(repeats_a_push_safely),
+        on_both(deduplicates_idempotent_push),
         on_sqlite(evaluates_guard),
-        {"memory_has_no_guard", memory_has_no_guard, open_memory, close_store, NULL},
+        on_memory(memory_store_rejects_statements),
         on_sqlite(builds_push_statement),
         cmocka_unit_test(rewrites_placeholders),
     };

@@ -25,10 +25,10 @@ typedef struct {
     jobq_writer *writer; /* encodes the expected value */
     jobq__buf bytes, value;
     const char *name;
-    size_t good, bad;
+    size_t valid, invalid;
 } vectors;
 
-static void next_of(jobq_reader *r, jobq_token *t)
+static void next_token(jobq_reader *r, jobq_token *t)
 {
     assert_int_equal(assert_ok(jobq_reader_next(r, t)), 1);
 }
@@ -39,10 +39,10 @@ static bool is_text(const jobq_token *t, const char *text)
            !memcmp(t->as.text.p, text, t->as.text.n);
 }
 
-/* The body's next token, which must be of that kind. */
+/* Reads the body's next token and checks its kind. */
 static void next_body(vectors *v, jobq_token *t, jobq_kind kind)
 {
-    next_of(v->body, t);
+    next_token(v->body, t);
     assert_int_equal(t->kind, kind);
 }
 
@@ -50,7 +50,7 @@ static void check_int(vectors *v, const char *text)
 {
     jobq_token t;
 
-    next_of(v->body, &t);
+    next_token(v->body, &t);
     if (t.kind == JOBQ_UINT) {
         assert_true(t.as.unsigned_integer == strtoull(text, NULL, 10) &&
                     t.as.unsigned_integer > INT64_MAX);
@@ -64,17 +64,17 @@ static void check_int(vectors *v, const char *text)
 
 static void check_double(vectors *v, const char *text)
 {
-    double wanted = !strcmp(text, "NaN") ? NAN : !strcmp(text, "Infinity") ? INFINITY : -INFINITY;
+    double expected = !strcmp(text, "NaN") ? NAN : !strcmp(text, "Infinity") ? INFINITY : -INFINITY;
     uint64_t bits;
     jobq_token t;
 
     if (!strchr("NI-", text[0])) {
         bits = strtoull(text, NULL, 16);
-        memcpy(&wanted, &bits, 8);
+        memcpy(&expected, &bits, 8);
     }
     next_body(v, &t, JOBQ_DOUBLE);
-    assert_true(isnan(wanted) ? isnan(t.as.number) : !memcmp(&t.as.number, &wanted, 8));
-    assert_ok(jobq_writer_double(v->writer, wanted));
+    assert_true(isnan(expected) ? isnan(t.as.number) : !memcmp(&t.as.number, &expected, 8));
+    assert_ok(jobq_writer_double(v->writer, expected));
 }
 
 static void check_bytes(vectors *v, const char *text)
@@ -110,14 +110,14 @@ static void check_time(vectors *v, const char *text)
     assert_ok(jobq_writer_time(v->writer, seconds, micros * 1000));
 }
 
-static void check_str(vectors *v, const jobq_token *wanted)
+static void check_str(vectors *v, const jobq_token *expected)
 {
     jobq_token t;
 
     next_body(v, &t, JOBQ_STR);
-    assert_int_equal(t.as.text.n, wanted->as.text.n);
-    assert_memory_equal(t.as.text.p, wanted->as.text.p, t.as.text.n);
-    assert_ok(jobq_writer_str(v->writer, wanted->as.text.p, wanted->as.text.n));
+    assert_int_equal(t.as.text.n, expected->as.text.n);
+    assert_memory_equal(t.as.text.p, expected->as.text.p, t.as.text.n);
+    assert_ok(jobq_writer_str(v->writer, expected->as.text.p, expected->as.text.n));
 }
 
 static void check_value(vectors *v);
@@ -133,7 +133,7 @@ static void check_key(vectors *v, const jobq_token *key)
     jobq_token t;
 
     assert_true(key->key);
-    next_of(v->body, &t);
+    next_token(v->body, &t);
     assert_true(t.key);
     assert_int_equal(t.kind, key->kind);
     if (key->kind == JOBQ_STR) {
@@ -145,7 +145,7 @@ static void check_key(vectors *v, const jobq_token *key)
     assert_ok(body_write(v->writer, key));
 }
 
-/* A map, or {"@kind": text}. */
+/* Checks a map, or a tagged value of the form {"@kind": string}. */
 static void check_map(vectors *v, size_t n)
 {
     static const struct {
@@ -156,11 +156,11 @@ static void check_map(vectors *v, size_t n)
     char *text;
 
     for (size_t i = 0; i < n; i++) {
-        next_of(v->file, &key);
+        next_token(v->file, &key);
         for (size_t k = 0; k < 3; k++) {
             if (!is_text(&key, kinds[k].key))
                 continue;
-            next_of(v->file, &t);
+            next_token(v->file, &t);
             text = strndup(t.as.text.p, t.as.text.n);
             kinds[k].check(v, text);
             free(text);
@@ -184,44 +184,44 @@ static void check_map(vectors *v, size_t n)
 /* Compares the next expected value with the next decoded value. */
 static void check_value(vectors *v)
 {
-    jobq_token wanted, t;
+    jobq_token expected, t;
     char text[32];
 
-    next_of(v->file, &wanted);
-    switch (wanted.kind) {
+    next_token(v->file, &expected);
+    switch (expected.kind) {
     case JOBQ_NIL:
         next_body(v, &t, JOBQ_NIL);
         assert_ok(jobq_writer_nil(v->writer));
         break;
     case JOBQ_BOOL:
         next_body(v, &t, JOBQ_BOOL);
-        assert_int_equal(t.as.boolean, wanted.as.boolean);
-        assert_ok(jobq_writer_bool(v->writer, wanted.as.boolean));
+        assert_int_equal(t.as.boolean, expected.as.boolean);
+        assert_ok(jobq_writer_bool(v->writer, expected.as.boolean));
         break;
     case JOBQ_INT:
-        snprintf(text, sizeof(text), "%" PRId64, wanted.as.integer);
+        snprintf(text, sizeof(text), "%" PRId64, expected.as.integer);
         check_int(v, text);
         break;
     case JOBQ_STR:
-        check_str(v, &wanted);
+        check_str(v, &expected);
         break;
     case JOBQ_LIST:
         next_body(v, &t, JOBQ_LIST);
-        assert_int_equal(t.as.count, wanted.as.count);
-        assert_ok(jobq_writer_list(v->writer, wanted.as.count));
-        check_items(v, wanted.as.count);
+        assert_int_equal(t.as.count, expected.as.count);
+        assert_ok(jobq_writer_list(v->writer, expected.as.count));
+        check_items(v, expected.as.count);
         break;
     case JOBQ_UINT:
-        snprintf(text, sizeof(text), "%" PRIu64, wanted.as.unsigned_integer);
+        snprintf(text, sizeof(text), "%" PRIu64, expected.as.unsigned_integer);
         check_int(v, text);
         break;
     default:
-        assert_int_equal(wanted.kind, JOBQ_MAP);
-        check_map(v, wanted.as.count);
+        assert_int_equal(expected.kind, JOBQ_MAP);
+        check_map(v, expected.as.count);
     }
 }
 
-static void check_good(vectors *v)
+static void check_valid(vectors *v)
 {
     jobq_token t;
     const void *bytes;
@@ -239,10 +239,10 @@ static void check_good(vectors *v)
         assert_int_equal(n, v->bytes.n);
         assert_memory_equal(bytes, v->bytes.p, n);
     }
-    v->good++;
+    v->valid++;
 }
 
-static void check_bad(vectors *v)
+static void check_invalid(vectors *v)
 {
     static const char *const kinds[] = {[JOBQ_PROBLEM_NONE] = "none",
                                         [JOBQ_PROBLEM_TRUNCATED] = "truncated",
@@ -251,24 +251,24 @@ static void check_bad(vectors *v)
                                         [JOBQ_PROBLEM_TOO_DEEP] = "too deep"};
     jobq_problem problem;
     jobq__buf tokens = {0};
-    char wanted[32];
+    char expected[32];
 
     assert_code(body_tokens(&tokens, JOBQ_FORMAT_MSGPACK, v->bytes.p, v->bytes.n, &problem),
                 JOBQ_EPAYLOAD);
     assert_error_contains("at byte ");
-    snprintf(wanted, sizeof(wanted), "\"%s\"", kinds[problem]);
-    if (v->value.n != strlen(wanted) || memcmp(v->value.p, wanted, v->value.n) != 0)
-        print_error("%.40s: refused as %s, wanted %s\n", v->name, wanted,
+    snprintf(expected, sizeof(expected), "\"%s\"", kinds[problem]);
+    if (v->value.n != strlen(expected) || memcmp(v->value.p, expected, v->value.n) != 0)
+        print_error("%.40s: rejected as %s, expected %s\n", v->name, expected,
                     jobq__buf_text(&v->value));
-    assert_int_equal(v->value.n, strlen(wanted));
-    assert_memory_equal(v->value.p, wanted, v->value.n);
+    assert_int_equal(v->value.n, strlen(expected));
+    assert_memory_equal(v->value.p, expected, v->value.n);
     assert_code(jobq_payload_check(JOBQ_FORMAT_MSGPACK, v->bytes.p, v->bytes.n), JOBQ_EPAYLOAD);
     jobq__buf_free(&tokens);
-    v->bad++;
+    v->invalid++;
 }
 
 /* Copies a value from the file and rewrites its type tags. */
-static void take_value(jobq__buf *out, const char *p, size_t n)
+static void extract_value(jobq__buf *out, const char *p, size_t n)
 {
     const char *end = p + n;
 
@@ -289,31 +289,31 @@ static void take_value(jobq__buf *out, const char *p, size_t n)
 }
 
 /* Extracts and checks the entry that starts at `name`. Returns the end of its value. */
-static const char *take_entry(vectors *v, char *name)
+static const char *check_entry(vectors *v, char *name)
 {
     char *hex = strstr(name, "\n\"hex\": \"") + 9, *value, *end;
-    bool good;
+    bool valid;
 
     jobq__buf_reset(&v->bytes);
     body_from_hex(&v->bytes, hex, strcspn(hex, "\""));
     value = strchr(hex, '\n') + 1;
-    good = !strncmp(value, "\"value\"", 7);
+    valid = !strncmp(value, "\"value\"", 7);
     value = strstr(value, "\": ") + 3;
     end = strstr(value, "\n},\n{\n\"name\": ");
-    if (good && (!end || (strstr(value, "\n}\n],\n\"bad\": ") &&
-                          strstr(value, "\n}\n],\n\"bad\": ") < end)))
+    if (valid && (!end || (strstr(value, "\n}\n],\n\"bad\": ") &&
+                           strstr(value, "\n}\n],\n\"bad\": ") < end)))
         end = strstr(value, "\n}\n],\n\"bad\": ");
     if (!end)
         end = strchr(value, '\n');
     v->name = name;
-    take_value(&v->value, value, (size_t)(end - value));
-    (good ? check_good : check_bad)(v);
+    extract_value(&v->value, value, (size_t)(end - value));
+    (valid ? check_valid : check_invalid)(v);
     return end;
 }
 
 static void test_vectors(void **state)
 {
-    static const char mark[] = "\n\"name\": \"";
+    static const char entry_start[] = "\n\"name\": \"";
     const char *path = getenv("JOBQ_TEST_VECTORS");
     vectors v = {
         .file = jobq_reader_new(), .body = jobq_reader_new(), .writer = jobq_writer_new(1 << 20)};
@@ -324,10 +324,10 @@ static void test_vectors(void **state)
     body_load(&text, path ? path : "tests/interop/vectors/payload.json");
     jobq__buf_text(&text);
     at = text.p;
-    while ((at = strstr(at, mark)) != NULL)
-        at = text.p + (take_entry(&v, at + strlen(mark)) - text.p);
-    assert_true(v.good >= 94);
-    assert_true(v.bad >= 21);
+    while ((at = strstr(at, entry_start)) != NULL)
+        at = text.p + (check_entry(&v, at + strlen(entry_start)) - text.p);
+    assert_true(v.valid >= 94);
+    assert_true(v.invalid >= 21);
     jobq_reader_free(v.file);
     jobq_reader_free(v.body);
     jobq_writer_free(v.writer);
