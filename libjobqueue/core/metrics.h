@@ -26,7 +26,8 @@ typedef struct {
  * counted for internal queues, if memory runs out, or if 2048 cells are already waiting. */
 void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                               int64_t enqueued_at_ms, int64_t now_ms);
-/* Counts an outcome that the store has confirmed. `duration_us` is -1 if the handler never started. */
+/* Counts an outcome that the store has confirmed. `duration_us` is -1 if the handler never
+ * started. */
 void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t now_ms,
                                  jobq_outcome outcome, const jobq__disposition *disposition,
                                  int64_t duration_us);

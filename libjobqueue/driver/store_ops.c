@@ -216,8 +216,9 @@ static int push_batches(jobq__store *store, jobq_push *items, size_t n)
     return rc;
 }
 
-/* A single push on a recently used cached connection skips the validation to save a round trip. Instead it
- * is repeated on a new connection after errors that guarantee that nothing was stored. */
+/* A single push on a recently used cached connection skips the validation to save a round trip.
+ * Instead it is repeated on a new connection after errors that guarantee that nothing was
+ * stored. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 {
     const int64_t idle_since_ms = store->cache.idle_since_ms;
@@ -416,10 +417,10 @@ int jobq__store_list(jobq__store *store, jobq_list_params *l)
     int rc = 0;
 
     if (l->limit < 1 || l->state > JOBQ_DEAD)
-        rc = jobq__error_set(
-            JOBQ_EINVAL,
-            "cannot list jobs with limit %zu and state %d (allowed: limit 1 and above, state 0 to 4)",
-            l->limit, l->state);
+        rc = jobq__error_set(JOBQ_EINVAL,
+                             "cannot list jobs with limit %zu and state %d (allowed: limit 1 "
+                             "and above, state 0 to 4)",
+                             l->limit, l->state);
     else if (l->state != JOBQ_DEAD && !l->queue.p)
         rc = jobq__error_set(JOBQ_EINVAL, "a queue is required to list jobs that are not dead");
     return rc ? rc : CALL_DRIVER(store, list, l);

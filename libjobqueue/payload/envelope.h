@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The job header holds the body's format, the push options and the context (see doc/reference/payload.md):
+ * The job header holds the body's format, the push options and the context (see
+ * doc/reference/payload.md):
  *
  *   byte 0  protocol version (1); jobs with a newer version are postponed, not marked dead
  *   byte 1  body format: 'm' for MessagePack, 'j' for JSON

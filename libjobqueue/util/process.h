@@ -22,7 +22,8 @@ void jobq__process_unshare_file_positions(void);
  * change both later. Free the NULL-terminated array with jobq__free. NULL if it is not known. */
 char **jobq__process_arguments(void);
 const char *jobq__process_initial_directory(void);
-/* The writable memory that `ps` shows: NUL-separated arguments. Its size is 0 if it is not known. */
+/* The writable memory that `ps` shows: NUL-separated arguments. Its size is 0 if it is not
+ * known. */
 char *jobq__process_title(size_t *size_out);
 /* The executable's path (stored in `path`), or "/proc/self/exe" if the file has been replaced. */
 const char *jobq__process_executable(char *path, size_t size);

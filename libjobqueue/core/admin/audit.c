@@ -56,8 +56,8 @@ static void report_inconsistency(audit *a, const jobq_orphan_record *entry)
     const jobq_slice queue = jobq__failure_hook_source_queue(entry->queue);
     const char *kind = jobq__queue_is_internal(entry->queue) ? "failure hook" : "job";
     char states[STATES_SIZE], problem[STATES_SIZE + 64], text[600];
-    const char *advice =
-        "leave the store unchanged and report a bug, with the library version and recent operations";
+    const char *advice = "leave the store unchanged and report a bug, with the library "
+                         "version and recent operations";
 
     if (entry->ownerless) {
         snprintf(problem, sizeof(problem), "is reserved by an unknown worker");

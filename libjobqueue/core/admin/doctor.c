@@ -61,7 +61,8 @@ static bool is_file(const doctor *d)
 static const char *advice_for(const doctor *d, const struct jobq_error *error)
 {
     static const char check_file[] =
-        "make the file and its directory writable, check that the disk is not full or read-only, and restore a corrupt file from a backup";
+        "make the file and its directory writable, check that the disk is not full or read-only, "
+        "and restore a corrupt file from a backup";
     static const char check_dsn[] =
         "check the DSN and the database, files and credentials that it refers to";
     static const struct {
@@ -69,7 +70,8 @@ static const char *advice_for(const doctor *d, const struct jobq_error *error)
         const char *text;
     } advice_by_code[] = {
         {JOBQ_ECONNECT,
-         "check that the store is running, that the DSN's host and port are correct, and that no firewall blocks them"},
+         "check that the store is running, that the DSN's host and port are correct, "
+         "and that no firewall blocks them"},
         {JOBQ_ECONF, check_dsn},
         {JOBQ_ETIMEOUT, "check the load on the store, or increase read_timeout"},
         {JOBQ_EBUSY, "find the process that holds the lock, or increase read_timeout"}};
@@ -159,7 +161,8 @@ static int check_clock(doctor *d)
                         : JOBQ_FINDING_OK,
             "clock",
             is_skewed
-                ? "synchronise the clocks (chrony, systemd-timesyncd); leases are not affected, but absolute times and displayed timestamps are"
+                ? "synchronise the clocks (chrony, systemd-timesyncd); leases are not affected, "
+                  "but absolute times and displayed timestamps are"
                 : NULL,
             "the store's clock is %" PRId64 " ms %s this host's (+/- %" PRId64 " ms)", skew,
             d->skew_ms < 0 ? "behind" : "ahead of", d->uncertainty_ms);
@@ -200,7 +203,8 @@ static int check_lease(doctor *d)
         report_finding(
             d, JOBQ_FINDING_PROBLEM, "lease",
             "increase the workers' --lease, or reduce the latency between workers and store",
-            "%s lease is %.10g s and a round trip took %.3g s; a lease shorter than %d round trips is likely to expire",
+            "%s lease is %.10g s and a round trip took %.3g s; a lease shorter than %d "
+            "round trips is likely to expire",
             which, (double)lease / 1000, (double)d->slowest_us / 1e6, MIN_ROUND_TRIPS);
     else if (timeout * 2 > lease)
         report_finding(
@@ -276,7 +280,8 @@ static int check_handlers(doctor *d, const char *queue)
     if (first)
         report_finding(
             d, JOBQ_FINDING_PROBLEM, "handlers",
-            "start a worker with that handler; the jobs are marked dead after --unknown-handler-timeout",
+            "start a worker with that handler; the jobs are marked dead after "
+            "--unknown-handler-timeout",
             "queue \"%s\" has %zu%s job%s for which no live worker has a handler; the first is "
             "\"%s\" version %" PRId64,
             queue, n, n == SAMPLE_SIZE ? " or more" : "", jobq__plural((int64_t)n),
@@ -294,7 +299,8 @@ static void check_capacity(doctor *d, const char *name, const int64_t *stats)
     if (stats[JOBQ_STAT_CAPACITY] && total >= stats[JOBQ_STAT_CAPACITY])
         report_finding(
             d, JOBQ_FINDING_NOTE, "capacity",
-            "start more workers, delete dead jobs, or increase the limit with \"jobqueue capacity\"",
+            "start more workers, delete dead jobs, or increase the limit "
+            "with \"jobqueue capacity\"",
             "queue \"%s\" is full: %" PRId64 " job%s (%" PRId64 " dead), capacity %" PRId64, name,
             total, jobq__plural(total), stats[JOBQ_STAT_DEAD], stats[JOBQ_STAT_CAPACITY]);
 }

@@ -106,7 +106,8 @@ static int fail_not_found(const wait_context *w)
 {
     return jobq__error_set_subject(
         JOBQ_ENOTFOUND, w->id, w->n,
-        "no job has the id \"%.*s\"%s; a finished job is retained only if it was pushed with track or if keep_done is set",
+        "no job has the id \"%.*s\"%s; a finished job is retained only if it was pushed "
+        "with track or if keep_done is set",
         (int)(w->n < 128 ? w->n : 128), w->id, w->queue_name[0] ? " any more" : "");
 }
 

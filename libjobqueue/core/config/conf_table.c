@@ -28,8 +28,9 @@ static const char *const duplicate_keywords[] = {"keep", "replace", "error", NUL
 static const char *const map_keywords[] = {"array", "object", NULL};
 static const char *const synchronous_keywords[] = {"full", "normal", NULL};
 
-#define BACKOFF_FORMAT \
-    "a number of seconds, a list like 10,60,300 (at most 16), or exponential:BASE,CAP; each 0 to 315619200"
+#define BACKOFF_FORMAT                                             \
+    "a number of seconds, a list like 10,60,300 (at most 16), or " \
+    "exponential:BASE,CAP; each 0 to 315619200"
 #define DEADLINE_FORMAT                                                                         \
     "seconds after the push (above 0, at most 315619200), an RFC 3339 time, or @SECONDS since " \
     "1970"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates names, ids, keys and paths supplied by the user. Each function returns 0 or JOBQ_EINVAL.
+ * Validates names, ids, keys and paths supplied by the user. Each function returns 0 or
+ * JOBQ_EINVAL.
  */
 #ifndef JOBQ_CORE_CONFIG_VALIDATE_H
 #define JOBQ_CORE_CONFIG_VALIDATE_H

@@ -40,8 +40,8 @@ bool jobq__job_error_is_empty(const jobq__job_error *error);
 /* Both functions overwrite the buffer. */
 void jobq__job_error_write(jobq__buf *out, const jobq__job_error *error);
 void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry);
-/* A template for the history entry of a crash that is detected by an expired lease. The driver inserts the length of the worker
- * id (one byte) and the id between `head` and `tail`. */
+/* A template for the history entry of a crash that is detected by an expired lease. The driver
+ * inserts the length of the worker id (one byte) and the id between `head` and `tail`. */
 typedef struct {
     char head[20], tail[96];
     size_t tail_n;

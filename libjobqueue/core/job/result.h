@@ -5,7 +5,8 @@
  *     msgpack list [percent | nil, note | nil, format, result | nil, error | nil]
  *
  * `percent` is a double, `note` and `error` are strings, and `result` is binary data in `format`
- * (JOBQ_FORMAT_*). `error` says why the result could not be stored. Later versions may append values.
+ * (JOBQ_FORMAT_*). `error` says why the result could not be stored. Later versions may append
+ * values.
  */
 #ifndef JOBQ_CORE_JOB_RESULT_H
 #define JOBQ_CORE_JOB_RESULT_H

@@ -356,8 +356,8 @@ static void decide_final(decision *d)
 }
 
 /* Snoozes a job that this worker has no handler for, until unknown_handler_timeout expires. A
- * positive snoozed_since_ms is the start of that timeout. While another live worker has the handler,
- * the timeout is suspended and the field stores the negated elapsed time. */
+ * positive snoozed_since_ms is the start of that timeout. While another live worker has the
+ * handler, the timeout is suspended and the field stores the negated elapsed time. */
 static void decide_unknown(decision *d)
 {
     jobq_counters *c = &d->out->counters;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Copies data into the store, where each slice is a separate allocation, and out of it into a batch.
+ * Copies data into the store, where each slice is a separate allocation, and out of it into a
+ * batch.
  */
 #include <string.h>
 

@@ -61,6 +61,14 @@ static void settle_dead(mem_store *store, mem_job *job, const jobq_settlement *s
     job->died_at_ms = now_ms;
 }
 
+/* An absent error or result leaves the stored one unchanged. Returns false if out of memory. */
+static bool store_details(mem_job *job, const jobq_settlement *s)
+{
+    return (!s->error.p || jobq__memory_assign(&job->error, s->error)) &&
+           (!s->stored_result.p || jobq__memory_assign(&job->stored_result, s->stored_result)) &&
+           jobq__memory_add_history(job, s->history);
+}
+
 static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlement *s,
                       int64_t now_ms)
 {
@@ -70,10 +78,7 @@ static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlemen
     if (!job || job->state != MEM_RESERVED || job->worker != worker ||
         !jobq__token_equal(jobq__memory_token(job), s->token))
         return 0;
-    if ((s->error.p && !jobq__memory_assign(&job->error, s->error)) ||
-        (s->stored_result.p && !jobq__memory_assign(&job->stored_result, s->stored_result)) ||
-        !jobq__memory_add_history(job, s->history) ||
-        !jobq__memory_add_failure_hook(store, s->failure_hook))
+    if (!store_details(job, s) || !jobq__memory_add_failure_hook(store, s->failure_hook))
         return jobq__error_nomem();
     s->result = 0;
     if (s->op == JOBQ_OP_FREE_KEY)

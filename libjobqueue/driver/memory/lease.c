@@ -215,8 +215,8 @@ static void add_crash_entry(mem_job *job, const jobq_maintenance *m)
     jobq__buf_free(&entry);
 }
 
-/* A job in the running list is charged a crash, and any other job a stall. `stalls_per_crash` consecutive
- * stalls also count as a crash. */
+/* A job in the running list is charged a crash, and any other job a stall. `stalls_per_crash`
+ * consecutive stalls also count as a crash. */
 static void rescue_job(mem_job *job, const jobq_maintenance *m)
 {
     mem_worker *worker = job->worker;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sets of named options. doc/reference/configuration.md lists the type, range, default and scope of each
- * option.
+ * Sets of named options. doc/reference/configuration.md lists the type, range, default and scope of
+ * each option.
  */
 #ifndef JOBQUEUE_CONF_H
 #define JOBQUEUE_CONF_H
@@ -59,13 +59,13 @@ enum { JOBQ_VALUE_BOOL, JOBQ_VALUE_NUMBER, JOBQ_VALUE_TEXT, JOBQ_VALUE_LIST, JOB
 JOBQ_API const char *jobq_conf_expects(jobq_conf *conf, const char *name, int kind,
                                        const char *text);
 
-/* Copies the options that were set explicitly in `overrides` into `conf`. Returns 0, JOBQ_EINVAL if the
- * scopes differ, or JOBQ_ENOMEM. */
+/* Copies the options that were set explicitly in `overrides` into `conf`. Returns 0, JOBQ_EINVAL if
+ * the scopes differ, or JOBQ_ENOMEM. */
 JOBQ_API int jobq_conf_merge(jobq_conf *conf, const jobq_conf *overrides);
 
 /* Describes the i-th option, for help and documentation. Any output pointer may be NULL. The
- * strings are static, *default_out is NULL if there is no default, and *scopes_out is a bit mask of JOBQ_SCOPE_*. Returns false if `i` is out of
- * range. */
+ * strings are static, *default_out is NULL if there is no default, and *scopes_out is a bit mask of
+ * JOBQ_SCOPE_*. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_conf_describe(size_t i, const char **name_out, const char **type_out,
                                  const char **range_out, const char **default_out, int *scopes_out,
                                  const char **description_out);

@@ -24,8 +24,8 @@ typedef struct {
     const char *source_option, *source_help;
     jobq_worker *ready_worker;
     /* Implements the `work` command; NULL if the program has none. `source` is the value of
-     * `source_option`, and `overrides` contains the worker options from the command line. `source` and
-     * `dsn` may be NULL, and `count` may be 0. Returns the exit code, or a negative error code
+     * `source_option`, and `overrides` contains the worker options from the command line. `source`
+     * and `dsn` may be NULL, and `count` may be 0. Returns the exit code, or a negative error code
      * described by jobq_error_last. */
     int (*work)(void *payload, const char *source, const char *dsn, const char *const *queues,
                 size_t count, const jobq_conf *overrides);
@@ -34,8 +34,8 @@ typedef struct {
 } jobq_console;
 
 /* Runs the command in `argv`, where argv[0] is the program name. Writes to stdout and stderr and
- * returns the exit code (see doc/guides/command-line.md). Does not return in a worker's child process.
- * @since 0.1 */
+ * returns the exit code (see doc/guides/command-line.md). Does not return in a worker's child
+ * process. @since 0.1 */
 JOBQ_API int jobq_console_main(const jobq_console *console, int argc, char *const *argv);
 
 /* jobq_console_loaded registers a source file that `work --reload` watches for changes. Any process

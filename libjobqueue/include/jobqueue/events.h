@@ -18,8 +18,8 @@
  *     queue.paused      -     none; see jobq_event_queue
  *     queue.resumed     -     none; see jobq_event_queue
  *
- * delay, duration, retry and downtime are in seconds; attempt and failures are counts. Fields with unknown
- * values are omitted.
+ * delay, duration, retry and downtime are in seconds; attempt and failures are counts. Fields with
+ * unknown values are omitted.
  */
 #ifndef JOBQUEUE_EVENTS_H
 #define JOBQUEUE_EVENTS_H

@@ -160,8 +160,8 @@ JOBQ_API int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter
  * Returns the number of affected jobs or an error code. */
 JOBQ_API int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, const char *const *ids,
                                              size_t n, bool dry_run, int *results);
-/* Summarises the `results` of jobq_queue_resolve_dead_ids as one error, whose message gives the first id
- * and the count for each kind of failure. May query the store.
+/* Summarises the `results` of jobq_queue_resolve_dead_ids as one error, whose message gives the
+ * first id and the count for each kind of failure. May query the store.
  *
  * Returns 0 if all ids succeeded. Returns JOBQ_EEXISTS if all failures are unique key conflicts;
  * the error's subject is then the owner of the first key, or "" if unknown. Otherwise returns
@@ -169,9 +169,9 @@ JOBQ_API int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, cons
 JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
                                       const int *results);
 /* Retries or deletes the dead jobs that match `filter` (NULL: all), page by page, and returns their
- * number. `skipped_out` receives the number of jobs whose unique key is in use or whose retention has
- * expired. If it is NULL, a key in use results in JOBQ_EEXISTS after the other jobs were retried.
- * `progress` (may be NULL) is called after each page; a non-zero result stops with
+ * number. `skipped_out` receives the number of jobs whose unique key is in use or whose retention
+ * has expired. If it is NULL, a key in use results in JOBQ_EEXISTS after the other jobs were
+ * retried. `progress` (may be NULL) is called after each page; a non-zero result stops with
  * JOBQ_ECALLBACK. */
 JOBQ_API int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter *filter,
                                          bool dry_run, int64_t *skipped_out,

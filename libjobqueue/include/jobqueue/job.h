@@ -63,7 +63,8 @@ JOBQ_API const char *jobq_job_name(const jobq_job *job, size_t *n_out);
 JOBQ_API const char *jobq_job_queue(const jobq_job *job, size_t *n_out);
 /* Returns a numeric field, or 0 if `which` is unknown. */
 JOBQ_API int64_t jobq_job_get(const jobq_job *job, jobq_job_number which);
-/* Returns the encoded payload, for jobq_reader_open. `n_out` receives its size and `format_out` a JOBQ_FORMAT_*; both may be NULL. */
+/* Returns the encoded payload, for jobq_reader_open. `n_out` receives its size and `format_out` a
+ * JOBQ_FORMAT_*; both may be NULL. */
 JOBQ_API const void *jobq_job_body(const jobq_job *job, size_t *n_out, int *format_out);
 /* Reads the i-th key and value of the context. Returns false if `i` is out of range. */
 JOBQ_API bool jobq_job_context(const jobq_job *job, size_t i, const char **key, size_t *key_n,
@@ -135,8 +136,9 @@ JOBQ_API void jobq_job_set_result_error(jobq_job *job, const char *text, size_t 
  * SQL stores use a transaction of their own and roll it back on failure; Redis does not roll a
  * script back. *value_out (may be NULL) is the first column of the first row, or else the number of
  * rows changed; its bytes are borrowed until the job's next call. A child opens its own connection.
- * *
- * Returns 0, JOBQ_ELEASE if nothing was executed because the lease is lost or the handler was interrupted, JOBQ_EUNSUPPORTED on the memory store, JOBQ_EINVAL or a store error. @since 0.1 */
+ *
+ * Returns 0, JOBQ_ELEASE if nothing was executed because the lease is lost or the handler was
+ * interrupted, JOBQ_EUNSUPPORTED on the memory store, JOBQ_EINVAL or a store error. @since 0.1 */
 JOBQ_API int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement,
                                      jobq_param *value_out);
 /* Builds a statement that completes the job inside the caller's own transaction (SQL stores only).

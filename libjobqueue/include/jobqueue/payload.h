@@ -99,7 +99,8 @@ typedef enum {
  * @since 0.1 */
 JOBQ_API jobq_reader *jobq_reader_new(void);
 JOBQ_API void jobq_reader_free(jobq_reader *r);
-/* Starts reading `n` bytes in `format` (JOBQ_FORMAT_*), discarding any earlier input and error. The input is not copied and must stay valid while it is read. */
+/* Starts reading `n` bytes in `format` (JOBQ_FORMAT_*), discarding any earlier input and error. The
+ * input is not copied and must stay valid while it is read. */
 JOBQ_API void jobq_reader_open(jobq_reader *r, int format, const void *p, size_t n);
 
 /* Reads the next token. Returns 1 if *token was set, 0 at the end of a valid input, or

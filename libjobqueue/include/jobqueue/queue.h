@@ -36,7 +36,8 @@ JOBQ_API int jobq_queue_clone(const jobq_queue *queue, jobq_queue **clone_out);
  * Returns JOBQ_EINVAL if it was created with a DSN, or an error of jobq_queue_new; the handle is
  * then unchanged. @since 0.1 */
 JOBQ_API int jobq_queue_select(jobq_queue *queue, const char *connection);
-/* Writes pending metrics, closes the connection and frees the handle. Free its workers and reserved jobs first. */
+/* Writes pending metrics, closes the connection and frees the handle. Free its workers and reserved
+ * jobs first. */
 JOBQ_API void jobq_queue_free(jobq_queue *queue);
 /* Returns the driver's name as a static string, such as "sqlite". */
 JOBQ_API const char *jobq_queue_driver(const jobq_queue *queue);

@@ -66,7 +66,8 @@ JOBQ_API bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_
 /* Enables JOBQ_STEP_HOOK steps for the failure hooks of dead jobs. Otherwise the worker discards
  * the hooks. Call this before the worker starts. @since 0.1 */
 JOBQ_API void jobq_worker_set_failure_hooks(jobq_worker *worker, bool runs_hooks);
-/* Subscribes to an event of events.h. Only subscribed events are delivered to the children. Returns 0, or JOBQ_EINVAL for an unknown event. */
+/* Subscribes to an event of events.h. Only subscribed events are delivered to the children. Returns
+ * 0, or JOBQ_EINVAL for an unknown event. */
 JOBQ_API int jobq_worker_listen(jobq_worker *worker, const char *event);
 /* Call this while handling the `looping` event to keep this process from starting jobs until the
  * next such event. Its unstarted jobs are requeued within a second. If all processes veto, the
@@ -121,8 +122,8 @@ enum {
     JOBQ_STEP_WAIT = 4 /* jobq_worker_poll only: nothing to do now */
 };
 
-/* Starts the worker on `queues`, or on the default queue if `count` is 0. `overrides` (worker scope, may
- * be NULL) overrides the options given to jobq_worker_new. Returns:
+/* Starts the worker on `queues`, or on the default queue if `count` is 0. `overrides` (worker
+ * scope, may be NULL) takes precedence over the options given to jobq_worker_new. Returns:
  *
  *     JOBQ_ROLE_MASTER  in the calling process, after the pool has exited with *code_out
  *     JOBQ_ROLE_CHILD   in each new child process
@@ -179,8 +180,9 @@ JOBQ_API bool jobq_worker_is_spawned(void);
  * jobq_worker_next and jobq_worker_finish. */
 JOBQ_API int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t count);
 
-/* Asks the master to replace this child after its current job is settled, for example after exit() or a failed
- * cleanup. `text` (may be NULL) gives the reason and is copied without allocating memory. */
+/* Asks the master to replace this child after its current job is settled, for example after exit()
+ * or a failed cleanup. `text` (may be NULL) gives the reason and is copied without allocating
+ * memory. */
 JOBQ_API void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n);
 /* Call this before settling a failed job that has left a database transaction open. The child is
  * replaced, so that later jobs neither commit that transaction nor lose their writes in it. Outside

@@ -129,7 +129,8 @@ static void test_rejects_invalid_bodies(void **state)
     jobq__buf_free(&body);
 }
 
-/* Writes a map of n nil values with the keys "0", "1", ..., except that the last key is `last_key`. */
+/* Writes a map of n nil values with the keys "0", "1", ..., except that the last key is
+ * `last_key`. */
 static void make_map(jobq_writer *w, size_t n, size_t last_key, bool last_as_int)
 {
     char key[32];

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The interface that a store driver implements. doc/internals/driver-contract.md specifies the guarantees of
- * each operation, and tests/contract/ verifies them.
+ * The interface that a store driver implements. doc/internals/driver-contract.md specifies the
+ * guarantees of each operation, and tests/contract/ verifies them.
  *
  * A driver contains no policy. It does not count tries, and it treats headers and bodies as opaque
  * bytes, except for the retention flags (driver/retention_flags.h). It retries only transient store
@@ -32,7 +32,7 @@ typedef struct {
     int64_t stalls;     /* consecutive deliveries lost to an expired lease before the job started */
     int64_t exceptions; /* failures caused by an exception (for max_exceptions) */
     int64_t snoozes;    /* times postponed because no handler was registered */
-    int64_t snoozed_since_ms; /* store time of the first snooze, 0 = none; negative: see retry.c */
+    int64_t snoozed_since_ms; /* store time of the first snooze, 0 = none; may be negative */
 } jobq_counters;
 
 /* A job as read from a store. `state` is a jobq_state. */
@@ -252,29 +252,28 @@ enum {
     JOBQ_WAIT_CONTROL = 3 /* the control version may have changed */
 };
 
-/* Blocks until one of the queues may have a ready job, or for one of the other JOBQ_WAIT_* reasons. */
+/* Blocks until one of the queues may have a ready job, or for another JOBQ_WAIT_* reason. */
 typedef struct {
     const jobq_slice *queues;
     size_t queue_count;
-    int64_t timeout_ms; /* -1 = no limit */
-    int64_t poll_ms;    /* maximum polling interval if the store has no notifications */
-    int wake_fd;        /* -1 = none; the driver polls it and does not read it */
-    const int64_t
-        *control_version; /* last seen control version; a change ends the wait. NULL = ignore */
+    int64_t timeout_ms;             /* -1 = no limit */
+    int64_t poll_ms;                /* maximum polling interval if the store has no notifications */
+    int wake_fd;                    /* -1 = none; the driver polls it and does not read it */
+    const int64_t *control_version; /* last seen value; a change ends the wait. NULL = ignore */
     /* An optional job id. The wait also returns JOBQ_WAIT_JOBS when this job may have finished. If
      * queue_count is 0, other jobs do not end the wait, and `queues` points to this job's queue or
      * is NULL if that is unknown. */
     jobq_slice job;
 } jobq_wait;
 
-/* Promotes due delayed jobs, rescues jobs of expired workers and purges expired jobs and metrics. */
+/* Promotes due delayed jobs, rescues jobs of expired workers and purges expired data. */
 typedef struct {
     size_t limit;             /* maximum number of jobs to process */
     int64_t stalls_per_crash; /* this many consecutive stalls count as one crash */
     bool allow_rescue;        /* rescue jobs of expired workers; false just after an outage */
-    /* Template of the history entry for a rescue that counts as a crash: `crash_entry_head`, the length of
-     * the worker id as one byte, the id, `crash_entry_tail`. If the head is absent, no entry is
-     * written. */
+    /* Template of the history entry for a rescue that counts as a crash: `crash_entry_head`, the
+     * length of the worker id as one byte, the id, `crash_entry_tail`. If the head is absent, no
+     * entry is written. */
     jobq_slice crash_entry_head, crash_entry_tail;
     /* Output: */
     size_t handled;
