@@ -51,26 +51,18 @@ static zend_class_entry *class_of(const jobq_error *err, const char **subject_ou
     return php_jobq_ce_queue_exception;
 }
 
-static void set_message(zend_object *exception, zend_string *message)
-{
-    zval value;
-    ZVAL_STR(&value, message);
-    zend_update_property_ex(
-        instanceof_function(exception->ce, zend_ce_exception) ? zend_ce_exception : zend_ce_error,
-        exception, ZSTR_KNOWN(ZEND_STR_MESSAGE), &value);
-}
-
-static void make_exception(zval *out, zend_class_entry *ce, zend_string *message)
+static void make_exception(zval *out, zend_class_entry *ce, const char *message, size_t n)
 {
     object_init_ex(out, ce);
-    set_message(Z_OBJ_P(out), message);
+    zend_update_property_stringl(zend_get_exception_base(Z_OBJ_P(out)), Z_OBJ_P(out),
+                                 ZEND_STRL("message"), message, n);
 }
 
 void php_jobq_error_code(zend_object *exception, const char *error_code)
 {
     if (instanceof_function(exception->ce, php_jobq_ce_queue_exception)) {
-        zend_update_property_string(php_jobq_ce_queue_exception, exception, "errorCode",
-                                    sizeof("errorCode") - 1, error_code);
+        zend_update_property_string(php_jobq_ce_queue_exception, exception, ZEND_STRL("errorCode"),
+                                    error_code);
     }
 }
 
@@ -79,21 +71,19 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
     const char *subject;
     err = err ? err : jobq_error_last();
     zend_class_entry *ce = class_of(err, &subject);
-    const char *text = jobq_error_message(err);
-    zend_string *message = zend_string_init(text, strlen(text), 0);
-    make_exception(out, ce, message);
-    zend_string_release(message);
+    const char *message = jobq_error_message(err);
+    make_exception(out, ce, message, strlen(message));
     if (ce == zend_ce_value_error) {
         return;
     }
     php_jobq_error_code(Z_OBJ_P(out), jobq_error_name(jobq_error_code(err)));
-    zend_update_property_bool(php_jobq_ce_queue_exception, Z_OBJ_P(out), "retryable",
-                              sizeof("retryable") - 1, jobq_error_is_retryable(err));
+    zend_update_property_bool(php_jobq_ce_queue_exception, Z_OBJ_P(out), ZEND_STRL("retryable"),
+                              jobq_error_is_retryable(err));
     if (subject) {
-        const char *about = *jobq_error_subject(err) || ce != php_jobq_ce_payload
+        const char *value = *jobq_error_subject(err) || ce != php_jobq_ce_payload
                                 ? jobq_error_subject(err)
                                 : "payload";
-        zend_update_property_string(ce, Z_OBJ_P(out), subject, strlen(subject), about);
+        zend_update_property_string(ce, Z_OBJ_P(out), subject, strlen(subject), value);
     }
     if (ce == php_jobq_ce_full) {
         zend_update_property_long(ce, Z_OBJ_P(out), ZEND_STRL("capacity"),
@@ -101,13 +91,13 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
     }
 }
 
-void php_jobq_throw(const jobq_error *err)
+void php_jobq_throw_last(void)
 {
     zval exception;
     if (EG(exception)) {
         return;
     }
-    php_jobq_error_make(&exception, err);
+    php_jobq_error_make(&exception, NULL);
     zend_throw_exception_object(&exception);
 }
 
@@ -131,9 +121,17 @@ void php_jobq_throw_wait(int rc, const char *id, const jobq_info *info)
     zend_throw_exception_object(&exception);
 }
 
-void php_jobq_throw_last(void)
+zval *php_jobq_exception_property(zend_object *exception, zend_known_string_id name, zval *rv)
 {
-    php_jobq_throw(NULL);
+    return zend_read_property_ex(zend_get_exception_base(exception), exception, ZSTR_KNOWN(name),
+                                 true, rv);
+}
+
+zend_object *php_jobq_exception_previous(zend_object *exception)
+{
+    zval rv;
+    zval *previous = php_jobq_exception_property(exception, ZEND_STR_PREVIOUS, &rv);
+    return Z_TYPE_P(previous) == IS_OBJECT ? Z_OBJ_P(previous) : NULL;
 }
 
 static void throw_formatted(zend_class_entry *ce, const char *error_code, const char *fmt,
@@ -141,7 +139,7 @@ static void throw_formatted(zend_class_entry *ce, const char *error_code, const 
 {
     zval exception;
     zend_string *message = zend_vstrpprintf(0, fmt, args);
-    make_exception(&exception, ce, message);
+    make_exception(&exception, ce, ZSTR_VAL(message), ZSTR_LEN(message));
     zend_string_release(message);
     if (error_code) {
         php_jobq_error_code(Z_OBJ(exception), error_code);
@@ -180,13 +178,13 @@ void php_jobq_throw_payload(zend_string *path, const char *fmt, ...)
     THROW(php_jobq_ce_payload, jobq_error_name(JOBQ_EPAYLOAD));
     zval value;
     ZVAL_STR(&value, path);
-    zend_update_property(php_jobq_ce_payload, EG(exception), "path", sizeof("path") - 1, &value);
+    zend_update_property(php_jobq_ce_payload, EG(exception), ZEND_STRL("path"), &value);
 }
 
 void php_jobq_throw_not_found(zval *ids, const char *fmt, ...)
 {
     THROW(php_jobq_ce_not_found, jobq_error_name(JOBQ_ENOTFOUND));
-    zend_update_property(php_jobq_ce_not_found, EG(exception), "ids", sizeof("ids") - 1, ids);
+    zend_update_property(php_jobq_ce_not_found, EG(exception), ZEND_STRL("ids"), ids);
 }
 
 static void throw_with_code(zend_class_entry *ce, const char *error_code, const char *fmt, ...)
@@ -197,20 +195,20 @@ static void throw_with_code(zend_class_entry *ce, const char *error_code, const 
 void php_jobq_throw_interrupt(int kind, jobq_job *job)
 {
     if (kind == JOBQ_INTERRUPT_TIMEOUT) {
-        throw_with_code(php_jobq_ce_timeout, "timed_out", "the job is over its time limit of %H s",
+        throw_with_code(php_jobq_ce_timeout, "timed_out", "the job exceeded its timeout of %H s",
                         (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000.0);
     } else if (kind == JOBQ_INTERRUPT_STOP) {
         throw_with_code(php_jobq_ce_stop, "stopped",
                         jobq_job_is_cancelled(job)
-                            ? "the job is cancelled"
-                            : "the worker stops and cannot wait for the job");
+                            ? "the job was cancelled"
+                            : "the worker is stopping and cannot wait for the job");
     }
 }
 
 void php_jobq_throw_lease_lost(void)
 {
     throw_with_code(php_jobq_ce_lease_lost, jobq_error_name(JOBQ_ELEASE),
-                    "the lease of the job is lost: its result will be refused");
+                    "the job's lease was lost, so its outcome cannot be stored");
 }
 
 void php_jobq_error_take(zval *out)

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The module: registration of the classes, per-request state, the VM interrupt.
+ * The module entry: registers the classes, manages per-request state and hooks the VM interrupt.
  */
 #ifdef HAVE_CONFIG_H
 #include "config.h"
@@ -35,15 +35,15 @@ static void interrupt_vm(zend_execute_data *execute_data)
  * functions. */
 static bool library_is_old(void)
 {
-    Dl_info where = {0};
+    Dl_info library = {0};
     if (jobq_version_number() >= JOBQ_VERSION_NUMBER) {
         return false;
     }
-    dladdr((void *)(uintptr_t)jobq_version, &where);
-    zend_error(E_CORE_WARNING,
-               "jobqueue: this is the extension of %s, and the libjobqueue that was loaded is "
-               "older: %s (%s); remove that one, or install libjobqueue %s there",
-               JOBQ_VERSION, jobq_version(), where.dli_fname ? where.dli_fname : "?", JOBQ_VERSION);
+    dladdr((void *)(uintptr_t)jobq_version, &library);
+    zend_error(
+        E_CORE_WARNING,
+        "jobqueue: the extension has version %s, but the libjobqueue that was loaded is older: %s (%s); remove it, or replace it with libjobqueue %s",
+        JOBQ_VERSION, jobq_version(), library.dli_fname ? library.dli_fname : "?", JOBQ_VERSION);
     return true;
 }
 

@@ -8,37 +8,27 @@
 #include <ext/date/php_date.h>
 #include <zend_smart_str.h>
 
-static zend_result set_text(jobq_conf *conf, const char *name,
-                            int (*set)(jobq_conf *, const char *, const char *, size_t),
-                            zval *value)
+static zend_result add_list_item(jobq_conf *conf, const char *name, zval *value)
 {
-    smart_str text = {0};
-    int rc;
+    smart_str item = {0};
     switch (Z_TYPE_P(value)) {
     case IS_STRING:
-        rc = set(conf, name, Z_STRVAL_P(value), Z_STRLEN_P(value));
-        break;
+        return php_jobq_check(jobq_conf_add(conf, name, Z_STRVAL_P(value), Z_STRLEN_P(value)));
     case IS_LONG:
-        smart_str_append_long(&text, Z_LVAL_P(value));
-        smart_str_0(&text);
-        rc = set(conf, name, ZSTR_VAL(text.s), ZSTR_LEN(text.s));
+        smart_str_append_long(&item, Z_LVAL_P(value));
         break;
     case IS_DOUBLE:
-        smart_str_append_double(&text, Z_DVAL_P(value), 17, false);
-        smart_str_0(&text);
-        rc = set(conf, name, ZSTR_VAL(text.s), ZSTR_LEN(text.s));
+        smart_str_append_double(&item, Z_DVAL_P(value), 17, false);
         break;
     default:
-        php_jobq_throw_type("%s: a list of strings or numbers is expected, %s in it", name,
-                            zend_zval_type_name(value));
+        php_jobq_throw_type("%s: expected a list of strings or numbers, got an element of type %s",
+                            name, zend_zval_type_name(value));
         return FAILURE;
     }
-    smart_str_free(&text);
-    if (rc < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
-    }
-    return SUCCESS;
+    smart_str_0(&item);
+    int rc = jobq_conf_add(conf, name, ZSTR_VAL(item.s), ZSTR_LEN(item.s));
+    smart_str_free(&item);
+    return php_jobq_check(rc);
 }
 
 /* Checks that the option accepts this type, so that "no" is not taken as a bool. Numeric options
@@ -51,7 +41,7 @@ static zend_result check_kind(jobq_conf *conf, const char *name, int kind, zval 
         (kind == JOBQ_VALUE_TEXT && !jobq_conf_expects(conf, name, JOBQ_VALUE_NUMBER, NULL))) {
         return SUCCESS;
     }
-    php_jobq_throw_type("%s: %s is expected, %s given", name, expected, zend_zval_type_name(value));
+    php_jobq_throw_type("%s: expected %s, got %s", name, expected, zend_zval_type_name(value));
     return FAILURE;
 }
 
@@ -76,11 +66,7 @@ static int kind_of(const zval *value)
 /* Validates only the name, for values that may never reach a setter. */
 static zend_result check_option(jobq_conf *conf, const char *name)
 {
-    if (jobq_conf_check(conf, name) < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
-    }
-    return SUCCESS;
+    return php_jobq_check(jobq_conf_check(conf, name));
 }
 
 static zend_result set_list(jobq_conf *conf, const char *name, HashTable *list)
@@ -90,12 +76,12 @@ static zend_result set_list(jobq_conf *conf, const char *name, HashTable *list)
         return FAILURE;
     }
     if (zend_hash_num_elements(list) == 0) {
-        php_jobq_throw_usage("%s: the list is empty; leave the option out for its default", name);
+        php_jobq_throw_usage("%s: the list is empty; omit the option to use its default", name);
         return FAILURE;
     }
     ZEND_HASH_FOREACH_VAL (list, item) {
         ZVAL_DEREF(item);
-        if (set_text(conf, name, jobq_conf_add, item) == FAILURE) {
+        if (add_list_item(conf, name, item) == FAILURE) {
             return FAILURE;
         }
     }
@@ -117,20 +103,16 @@ static zend_result set_time(jobq_conf *conf, const char *name, zval *value)
                             ZSTR_VAL(Z_OBJCE_P(value)->name));
         return FAILURE;
     }
-    char text[64];
+    char date[64];
     struct tm tm;
     time_t when = (time_t)MAX(seconds, 0);
     if (!php_gmtime_r(&when, &tm) || tm.tm_year > 9999 - 1900) {
-        php_jobq_throw_usage("%s: the year must be 9999 at most", name);
+        php_jobq_throw_usage("%s: the year must be 9999 or earlier", name);
         return FAILURE;
     }
-    size_t n = strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &tm);
-    n += (size_t)snprintf(text + n, sizeof(text) - n, ".%03uZ", microseconds / 1000);
-    if (jobq_conf_set(conf, name, text, n) < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
-    }
-    return SUCCESS;
+    size_t n = strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &tm);
+    n += (size_t)snprintf(date + n, sizeof(date) - n, ".%03uZ", microseconds / 1000);
+    return php_jobq_check(jobq_conf_set(conf, name, date, n));
 }
 
 zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
@@ -168,23 +150,19 @@ zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
         }
         return FAILURE;
     }
-    if (rc < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
-    }
-    return SUCCESS;
+    return php_jobq_check(rc);
 }
 
 zend_result php_jobq_conf_named(jobq_conf *conf, zend_string *name, zval *value)
 {
     if (strlen(ZSTR_VAL(name)) != ZSTR_LEN(name)) {
-        php_jobq_throw_usage("an option's name holds a NUL byte");
+        php_jobq_throw_usage("an option name must not contain a NUL byte");
         return FAILURE;
     }
     return php_jobq_conf_set(conf, ZSTR_VAL(name), value);
 }
 
-zend_result php_jobq_conf_all(jobq_conf *conf, HashTable *options)
+zend_result php_jobq_conf_all(jobq_conf *conf, HashTable *options, const char *except)
 {
     zend_string *name;
     zval *value;
@@ -193,10 +171,11 @@ zend_result php_jobq_conf_all(jobq_conf *conf, HashTable *options)
     }
     ZEND_HASH_FOREACH_STR_KEY_VAL (options, name, value) {
         if (!name) {
-            php_jobq_throw_usage("options are given by name, not by position");
+            php_jobq_throw_usage("options must be passed by name, not by position");
             return FAILURE;
         }
-        if (php_jobq_conf_named(conf, name, value) == FAILURE) {
+        bool skip = except && zend_string_equals_cstr(name, except, strlen(except));
+        if (!skip && php_jobq_conf_named(conf, name, value) == FAILURE) {
             return FAILURE;
         }
     }
@@ -205,10 +184,10 @@ zend_result php_jobq_conf_all(jobq_conf *conf, HashTable *options)
 }
 
 /* A positive duration is never rounded to zero, which would mean "off" or "forever". */
-zend_result php_jobq_seconds(double seconds, const char *what, int64_t *ms_out)
+zend_result php_jobq_seconds(double seconds, const char *name, int64_t *ms_out)
 {
     if (!(seconds >= 0) || seconds > 1e12) {
-        php_jobq_throw_usage("%s must be a number of seconds, 0 or more", what);
+        php_jobq_throw_usage("%s must be a number of seconds, 0 or more", name);
         return FAILURE;
     }
     *ms_out = (int64_t)(seconds * 1000.0 + 0.5);
@@ -218,9 +197,9 @@ zend_result php_jobq_seconds(double seconds, const char *what, int64_t *ms_out)
 }
 
 /* Splits "high, default" at the commas and trims spaces. */
-static void split_names(zval *out, zend_string *text)
+static void split_names(zval *out, zend_string *comma_list)
 {
-    const char *p = ZSTR_VAL(text), *end = p + ZSTR_LEN(text);
+    const char *p = ZSTR_VAL(comma_list), *end = p + ZSTR_LEN(comma_list);
     while (p <= end) {
         const char *comma = memchr(p, ',', (size_t)(end - p));
         const char *stop = comma ? comma : end;
@@ -239,24 +218,25 @@ static void split_names(zval *out, zend_string *text)
 static zend_result check_name(zval *name)
 {
     if (Z_TYPE_P(name) != IS_STRING) {
-        php_jobq_throw_type("queues: a list of strings is expected, %s in it",
+        php_jobq_throw_type("queues: expected a list of strings, got an element of type %s",
                             zend_zval_type_name(name));
         return FAILURE;
     }
     if (Z_STRLEN_P(name) == 0 || strlen(Z_STRVAL_P(name)) != Z_STRLEN_P(name)) {
-        php_jobq_throw_usage("queues: a queue's name has 1 to 128 bytes and no control characters");
+        php_jobq_throw_usage(
+            "queues: a queue name must be 1 to 128 bytes without control characters");
         return FAILURE;
     }
     return SUCCESS;
 }
 
-zend_result php_jobq_names_read(php_jobq_names *names, HashTable *list, zend_string *text)
+zend_result php_jobq_names_read(php_jobq_names *names, HashTable *list, zend_string *comma_list)
 {
     zval *item;
     memset(names, 0, sizeof(*names));
     array_init(&names->list);
-    if (text) {
-        split_names(&names->list, text);
+    if (comma_list) {
+        split_names(&names->list, comma_list);
         list = Z_ARRVAL(names->list);
     }
     names->names = safe_emalloc(zend_hash_num_elements(list) + 1, sizeof(char *), 0);
@@ -267,7 +247,7 @@ zend_result php_jobq_names_read(php_jobq_names *names, HashTable *list, zend_str
             return FAILURE;
         }
         names->names[names->count++] = Z_STRVAL_P(item);
-        if (!text) {
+        if (!comma_list) {
             Z_TRY_ADDREF_P(item);
             add_next_index_zval(&names->list, item);
         }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internal declarations of the PHP extension. error.c converts library errors to exceptions, and
- * callback.c provides the protected calls in which user code runs.
+ * Internal declarations of the PHP extension. classes/ implements the PHP classes, codec/ converts
+ * between PHP values and the library's types, and worker/ runs user code for the worker.
  *
  * A function that returns FAILURE has thrown an exception.
  */
@@ -71,8 +71,7 @@ typedef struct php_jobq_queue {
 
 typedef struct {
     zend_string *name;
-    zend_long version;
-    zval callable;            /* a callable, or a string that is a class's or service's name */
+    zval callable;            /* a callable, or the name of a class or container service */
     zval failed;              /* the failure hook, or undefined */
     zend_class_entry *as_job; /* the #[AsJob] class to build from the payload, or NULL */
 } php_jobq_handler;
@@ -83,13 +82,13 @@ typedef struct {
     php_jobq_handler *handlers; /* same indexes as in the library */
     uint32_t handler_count, handler_capacity;
     zval resolver, middleware, listeners;
-    zval output; /* the constructor's `output` option, if it is a stream or callable */
-    zval line;   /* the output callable of the current run */
+    zval output;          /* the constructor's `output` option, if it is a stream or callable */
+    zval output_callable; /* the output callable of the current run */
     /* muted: the output callable must not be called. output_fatal: it had a fatal error, so the
      * process ends as soon as the library returns. */
     bool muted, output_fatal;
     int exit_status;     /* status that user code passed to exit() in inline mode */
-    bool child, started; /* started: child.started was fired in this process, inline */
+    bool child, started; /* started: an inline run has fired child.started */
     zend_object std;
 } php_jobq_worker;
 
@@ -114,6 +113,29 @@ typedef struct {
 #define php_jobq_queue_from(object) PHP_JOBQ_FROM(php_jobq_queue, object)
 #define php_jobq_worker_from(object) PHP_JOBQ_FROM(php_jobq_worker, object)
 #define php_jobq_job_from(object) PHP_JOBQ_FROM(php_jobq_job, object)
+
+/* Sets up the handlers of a class that has a native part and cannot be cloned. */
+static inline void php_jobq_handlers_init(zend_object_handlers *handlers, int offset,
+                                          zend_object_free_obj_t free_obj,
+                                          zend_object_get_gc_t get_gc)
+{
+    *handlers = std_object_handlers;
+    handlers->offset = offset;
+    handlers->free_obj = free_obj;
+    handlers->get_gc = get_gc;
+    handlers->clone_obj = NULL;
+}
+
+/* Returns the named arguments collected by a variadic parameter, or NULL. */
+static inline HashTable *php_jobq_named_arguments(zend_execute_data *execute_data)
+{
+    return EX_CALL_INFO() & ZEND_CALL_HAS_EXTRA_NAMED_PARAMS ? EX(extra_named_params) : NULL;
+}
+
+static inline const char *php_jobq_connection_name(const php_jobq_worker *worker)
+{
+    return jobq_queue_connection(php_jobq_queue_from(Z_OBJ(worker->queue))->queue);
+}
 
 /* Return the native part of the object. Throw and return NULL if its constructor was not called. */
 php_jobq_queue *php_jobq_queue_get(zval *object);
@@ -147,11 +169,22 @@ static inline void php_jobq_init_property(zend_object *object, uint32_t i, zval 
 /* Creates the exception for `err`, or for the last error if `err` is NULL. Usage errors become
  * \ValueError. */
 void php_jobq_error_make(zval *out, const jobq_error *err);
-void php_jobq_throw(const jobq_error *err);
+/* Throws the library's last error, unless an exception is already pending. */
 void php_jobq_throw_last(void);
+/* Throws the last error and returns FAILURE if the library's return code `rc` is negative. */
+static inline zend_result php_jobq_check(int64_t rc)
+{
+    if (UNEXPECTED(rc < 0)) {
+        php_jobq_throw_last();
+        return FAILURE;
+    }
+    return SUCCESS;
+}
+/* These throw \ValueError, \TypeError and \LogicException. */
 void php_jobq_throw_usage(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
 void php_jobq_throw_type(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
 void php_jobq_throw_logic(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
+/* These throw a QueueException or one of its subclasses. */
 void php_jobq_throw_unsupported(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
 void php_jobq_throw_payload(zend_string *path, const char *fmt, ...)
     ZEND_ATTRIBUTE_FORMAT(printf, 2, 3);
@@ -163,16 +196,30 @@ void php_jobq_error_take(zval *out);
 /* Throws the exception for an error code returned by jobq_queue_wait(). */
 void php_jobq_throw_wait(int rc, const char *id, const jobq_info *info);
 /* Sets the error code of a QueueException. */
-void php_jobq_error_code(zend_object *exception, const char *word);
+void php_jobq_error_code(zend_object *exception, const char *error_code);
+/* Reads a built-in property, such as ZEND_STR_MESSAGE, of any Throwable. Runs no user code. */
+zval *php_jobq_exception_property(zend_object *exception, zend_known_string_id name, zval *rv);
+zend_object *php_jobq_exception_previous(zend_object *exception); /* or NULL */
 
-/* ---- conf.c ---------------------------------------------------------------------------------- */
+/* ---- options.c ------------------------------------------------------------------------------- */
 
-/* Set options, and fail on an invalid name or value. A null value keeps the default. */
+/* Set options, and fail on an invalid name or value. A null value keeps the default. The option
+ * named by `except` (may be NULL) is skipped. */
 zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value);
 zend_result php_jobq_conf_named(jobq_conf *conf, zend_string *name, zval *value);
-zend_result php_jobq_conf_all(jobq_conf *conf, HashTable *options);
+zend_result php_jobq_conf_all(jobq_conf *conf, HashTable *options, const char *except);
 /* Converts seconds to milliseconds. Rejects negative values and NaN. */
-zend_result php_jobq_seconds(double seconds, const char *what, int64_t *ms_out);
+zend_result php_jobq_seconds(double seconds, const char *name, int64_t *ms_out);
+
+/* Parses a bool parameter without type coercion, regardless of strict_types. */
+#define PHP_JOBQ_PARAM_FLAG(dest)                                  \
+    Z_PARAM_PROLOGUE(0, 0);                                        \
+    if (Z_TYPE_P(_arg) != IS_TRUE && Z_TYPE_P(_arg) != IS_FALSE) { \
+        _expected_type = Z_EXPECTED_BOOL;                          \
+        _error_code = ZPP_ERROR_WRONG_ARG;                         \
+        break;                                                     \
+    }                                                              \
+    (dest) = Z_TYPE_P(_arg) == IS_TRUE;
 
 /* Converts "retry_until" to "retryUntil" and returns the length. */
 size_t php_jobq_camel(const char *snake, char *out, size_t size);
@@ -185,105 +232,10 @@ typedef struct {
     size_t count;
 } php_jobq_names;
 /* Reads queue names from a comma-separated string or a list of strings. */
-zend_result php_jobq_names_read(php_jobq_names *names, HashTable *list, zend_string *text);
+zend_result php_jobq_names_read(php_jobq_names *names, HashTable *list, zend_string *comma_list);
 void php_jobq_names_free(php_jobq_names *names);
 
-/* ---- value_write.c, value_read.c ------------------------------------------------------------- */
-
-/* Serializes a value. Throws PayloadException with the path of an unsupported value. */
-zend_result php_jobq_encode(jobq_writer *w, zval *value);
-zend_result php_jobq_encode_member(jobq_writer *w, zend_string *key, zval *value);
-/* Sets the job's result. Does nothing if the job is not retained after completion. */
-zend_result php_jobq_result_set(jobq_job *job, zval *result);
-/* Like php_jobq_result_set(), but records an error with the job instead of throwing. */
-void php_jobq_result_keep(jobq_job *job, zval *result);
-bool php_jobq_is_utf8(const char *p, size_t n);
-bool php_jobq_is_decimal(const char *p, size_t n);
-/* Reads a date object as Unix time. Returns false if the object is not initialized. */
-bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microseconds_out);
-/* Returns 0 or a negative library error code. Never throws. */
-int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, zval *out);
-void php_jobq_time_make(zval *out, int64_t seconds, uint32_t microseconds);
-void php_jobq_time_from_ms(zval *out, int64_t ms);
-void php_jobq_bigint_make(zval *out, uint64_t value);
-
-/* ---- callback.c: protected calls ------------------------------------------------------------- */
-
-/* How a protected call ended. After THREW, EG(exception) is pending. After EXITED, *status_out
- * holds the argument of exit(). After FATAL, the process must end. */
-typedef enum {
-    PHP_JOBQ_RETURNED,
-    PHP_JOBQ_THREW,
-    PHP_JOBQ_EXITED,
-    PHP_JOBQ_FATAL
-} php_jobq_call_status;
-
-/* Must be called once before the first protected call. */
-void php_jobq_fork_startup(void);
-/* Runs `body` under zend_try. A process forked inside `body` exits instead of returning. */
-php_jobq_call_status php_jobq_protected_call(void (*body)(void *argument), void *argument,
-                                             int *status_out);
-/* Calls a callable. Surplus arguments are dropped for internal functions, which reject them. */
-zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result);
-/* Throw a TypeError and return FAILURE if the function (may be NULL) or callable contains yield. */
-zend_result php_jobq_reject_generator(const zend_function *function);
-zend_result php_jobq_reject_generator_callable(zval *callable);
-/* Formats the last PHP error into a buffer without allocating memory. */
-size_t php_jobq_last_error(char *out, size_t size);
-/* Writes the pending exception to PHP's error log and clears it. */
-void php_jobq_report_exception(const char *where);
-void php_jobq_report(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
-/* Flushes the output and exits without running PHP's shutdown sequence. */
-ZEND_COLD void php_jobq_exit_process(int status);
-void php_jobq_end_output(void);
-
-/* ---- events.c -------------------------------------------------------------------------------- */
-
-/* Adds a listener, and fails on an unknown event. `producer` is true for a Queue's events. */
-zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, bool producer);
-static inline zval *php_jobq_listeners(zval *listeners, const char *name, size_t n)
-{
-    return Z_TYPE_P(listeners) == IS_ARRAY ? zend_hash_str_find(Z_ARRVAL_P(listeners), name, n)
-                                           : NULL;
-}
-/* Calls an event's listeners in order. If `strict`, the first exception stops the calls and stays
- * pending. Otherwise exceptions are logged. */
-php_jobq_call_status php_jobq_fire(zval *listeners, const char *name, zval *job, const char *queue,
-                                   size_t queue_n, const char *connection, zval *data, bool strict,
-                                   int *status_out);
-
-/* Calls the listeners of `looping`, and sets *vetoed_out if one returned false. */
-php_jobq_call_status php_jobq_fire_vetoable(zval *listeners, const char *name,
-                                            const char *connection, bool *vetoed_out,
-                                            int *status_out);
-
-/* Parses a bool parameter without type coercion, regardless of strict_types. */
-#define PHP_JOBQ_PARAM_FLAG(dest)                                  \
-    Z_PARAM_PROLOGUE(0, 0);                                        \
-    if (Z_TYPE_P(_arg) != IS_TRUE && Z_TYPE_P(_arg) != IS_FALSE) { \
-        _expected_type = Z_EXPECTED_BOOL;                          \
-        _error_code = ZPP_ERROR_WRONG_ARG;                         \
-        break;                                                     \
-    }                                                              \
-    (dest) = Z_TYPE_P(_arg) == IS_TRUE;
-
-/* ---- statement.c ----------------------------------------------------------------------------- */
-
-typedef struct {
-    jobq_statement statement; /* borrows its strings from the zval */
-    jobq_param *params;
-} php_jobq_statement;
-/* Reads [text] or [text, [parameter, ...]], or a plain string if allow_string is set. `what` names
- * the argument in errors. There is nothing to free after a failure. */
-zend_result php_jobq_statement_read(const char *what, bool allow_string, zval *value,
-                                    php_jobq_statement *out);
-void php_jobq_statement_free(php_jobq_statement *statement);
-void php_jobq_statement_make(zval *out, const jobq_statement *statement);
-void php_jobq_param_make(zval *out, const jobq_param *param);
-/* Converts the `placeholders` argument to JOBQ_PLACEHOLDER_*. */
-zend_result php_jobq_placeholders(zend_string *word, int *out);
-
-/* ---- push.c ---------------------------------------------------------------------------------- */
+/* ---- classes/queue_push.c -------------------------------------------------------------------- */
 
 /* Fills a message from a name and payload, or from a job object. */
 zend_result php_jobq_message_fill(jobq_message *m, zval *job, zval *payload);
@@ -296,7 +248,7 @@ zend_result php_jobq_extras_begin(php_jobq_queue *queue);
 zend_result php_jobq_extras_end(php_jobq_queue *queue, jobq_message *m);
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *job);
 
-/* ---- as_job.c, as_job_build.c ---------------------------------------------------------------- */
+/* ---- classes/as_job.c, as_job_build.c -------------------------------------------------------- */
 
 enum {
     PHP_JOBQ_AS_NAME,
@@ -311,7 +263,6 @@ enum {
     PHP_JOBQ_AS_UNIQUE,
     PHP_JOBQ_AS_FIELDS
 };
-extern const char *const php_jobq_as_field_names[PHP_JOBQ_AS_FIELDS];
 
 typedef struct {
     zval fields[PHP_JOBQ_AS_FIELDS]; /* undefined = not given */
@@ -331,73 +282,41 @@ jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry);
 zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out,
                                   bool *mismatch_out);
 
-/* ---- handler.c, attempt.c, fault.c, folder.c ------------------------------------------------- */
+/* ---- codec/value_write.c, value_read.c, result.c --------------------------------------------- */
 
-struct php_jobq_attempt {
-    php_jobq_worker *worker;
-    jobq_job *job;
-    zval object; /* the Job */
-    zval payload;
-    zval spec;    /* as registered or from the resolver: callable, object, or a class's name */
-    zval handler; /* the callable built from `spec` */
-    zend_class_entry *as_job;   /* build the handler's object from the payload */
-    int decoded;                /* return code of php_jobq_decode() */
-    bool has_handler, mismatch; /* mismatch: the payload does not match the constructor */
-    bool settled;
-    int interrupt;        /* the JOBQ_INTERRUPT_* that the attempt received */
-    bool exited, decided; /* exited: user code called exit() */
-    jobq_outcome outcome;
-    int64_t delay_ms;
-    zval exception; /* thrown by the handler; passed to listeners */
-    int output_level;
-    zend_long time_limit; /* max_execution_time before the job */
-    char *saved_cwd;      /* directory before the job's first chdir(), or NULL */
-    php_jobq_attempt *outer;
-};
+/* Serializes a value. Throws PayloadException with the path of an unsupported value. */
+zend_result php_jobq_encode(jobq_writer *w, zval *value);
+zend_result php_jobq_encode_member(jobq_writer *w, zend_string *key, zval *value);
+/* Sets the job's result. Does nothing if the job is not retained after completion. */
+zend_result php_jobq_result_set(jobq_job *job, zval *result);
+/* Like php_jobq_result_set(), but records an error with the job instead of throwing. */
+void php_jobq_result_set_or_report(jobq_job *job, zval *result);
+bool php_jobq_is_utf8(const char *p, size_t n);
+bool php_jobq_is_decimal(const char *p, size_t n);
+/* Reads a date object as Unix time. Returns false if the object is not initialized. */
+bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microseconds_out);
+/* Returns 0 or a negative library error code. Never throws. */
+int php_jobq_decode(int format, const void *p, size_t n, bool maps_as_objects, zval *out);
+void php_jobq_time_make(zval *out, int64_t seconds, uint32_t microseconds);
+void php_jobq_time_from_ms(zval *out, int64_t ms);
+/* Creates a BigInt or Bytes object and takes ownership of `string`. */
+void php_jobq_value_type_make(zval *out, zend_class_entry *ce, zend_string *string);
 
-/* Finds the handler. If none may run now, a->has_handler is false and a->outcome gives the reason.
- * Returns FAILURE after throwing. */
-zend_result php_jobq_handler_find(php_jobq_attempt *a);
-/* Builds a->handler from a->spec, instantiating a handler class or job class if necessary. */
-zend_result php_jobq_handler_build(php_jobq_attempt *a);
-/* Calls the handler through the middleware chain and records its result. */
-zend_result php_jobq_handler_run(php_jobq_attempt *a);
-/* Calls the middleware at `position`, or the handler after the last middleware. */
-zend_result php_jobq_chain_run(php_jobq_attempt *a, uint32_t position, zval *payload, zval *result);
-/* The closure given to a middleware as its $next. */
-void php_jobq_next_make(zval *out, php_jobq_attempt *a, uint32_t position, zval *payload);
+/* ---- codec/statement.c ----------------------------------------------------------------------- */
 
-/* Runs one job to its end and settles it. */
-php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job);
-/* Sets the attempt's outcome if a protected call failed. Returns whether the attempt continues. */
-bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status,
-                                   int status);
-/* Call after the handler: corrects the outcome if the handler swallowed an interruption. */
-void php_jobq_attempt_resolve(php_jobq_attempt *a);
-/* begin initializes an attempt. finish frees its values and settles the job. */
-void php_jobq_attempt_begin(php_jobq_attempt *a, php_jobq_worker *worker, jobq_job *job);
-php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *a);
-/* Fires job.failed and runs the failure hook of a dead job (failed.c). */
-php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job);
-/* Called by the VM between two instructions of user code. */
-void php_jobq_attempt_interrupt(php_jobq_attempt *a);
-/* Puts an exception into the job's error record; runs no user code. */
-void php_jobq_record_exception(jobq_job *job, zend_object *exception);
-void php_jobq_record_error(jobq_job *job, const char *class_name, const char *text, size_t n);
-/* Wrap chdir(), so that the working directory can be restored after each job. */
-void php_jobq_cwd_startup(void);
-void php_jobq_cwd_shutdown(void);
-void php_jobq_cwd_restore(php_jobq_attempt *a);
-
-/* ---- output.c -------------------------------------------------------------------------------- */
-
-/* Copies the `output` option to `out` if it is a stream or callable; otherwise `out` is
- * undefined. */
-zend_result php_jobq_output_take(HashTable *options, zval *out);
-/* Install the output before a run, and remove it afterwards. */
-zend_result php_jobq_output_apply(php_jobq_worker *worker, zval *output);
-void php_jobq_output_release(php_jobq_worker *worker);
-void php_jobq_output_reopen(void);
+typedef struct {
+    jobq_statement statement; /* borrows its strings from the zval */
+    jobq_param *params;
+} php_jobq_statement;
+/* Reads [SQL] or [SQL, [parameter, ...]], or a plain string if allow_string is set. `argument` is
+ * the name used in errors. There is nothing to free after a failure. */
+zend_result php_jobq_statement_read(const char *argument, bool allow_string, zval *value,
+                                    php_jobq_statement *out);
+void php_jobq_statement_free(php_jobq_statement *statement);
+void php_jobq_statement_make(zval *out, const jobq_statement *statement);
+void php_jobq_param_make(zval *out, const jobq_param *param);
+/* Converts the `placeholders` argument to JOBQ_PLACEHOLDER_*. */
+zend_result php_jobq_placeholders(zend_string *style, int *out);
 
 /* ---- codec/fields.c -------------------------------------------------------------------------- */
 
@@ -427,7 +346,132 @@ typedef struct {
 void php_jobq_context(zval *out, bool (*get)(const void *source, size_t i, php_jobq_pair *pair),
                       const void *source);
 
-/* ---- run.c ----------------------------------------------------------------------------------- */
+/* ---- worker/callback.c: protected calls ------------------------------------------------------ */
+
+/* How a protected call ended. After THREW, EG(exception) is pending. After EXITED, *status_out
+ * holds the argument of exit(). After FATAL, the process must end. */
+typedef enum {
+    PHP_JOBQ_RETURNED,
+    PHP_JOBQ_THREW,
+    PHP_JOBQ_EXITED,
+    PHP_JOBQ_FATAL
+} php_jobq_call_status;
+
+/* Must be called once before the first protected call. */
+void php_jobq_fork_startup(void);
+/* Runs `body` under zend_try. A process forked inside `body` exits instead of returning. */
+php_jobq_call_status php_jobq_protected_call(void (*body)(void *argument), void *argument,
+                                             int *status_out);
+/* Creates the callable [object, method]. */
+void php_jobq_method_callable(zval *out, zval *object, const char *method);
+/* Calls a callable. Surplus arguments are dropped for internal functions, which reject them. */
+zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result);
+/* Throw a TypeError and return FAILURE if the function (may be NULL) or callable contains yield. */
+zend_result php_jobq_reject_generator(const zend_function *function);
+zend_result php_jobq_reject_generator_callable(zval *callable);
+/* Formats the last PHP error into a buffer without allocating memory. */
+size_t php_jobq_last_error(char *out, size_t size);
+/* Writes the pending exception to PHP's error log and clears it. */
+void php_jobq_report_exception(const char *source);
+void php_jobq_report(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
+/* Flushes the output and exits without running PHP's shutdown sequence. */
+ZEND_COLD void php_jobq_exit_process(int status);
+void php_jobq_end_output(void);
+
+/* ---- worker/events.c ------------------------------------------------------------------------- */
+
+/* Adds a listener, and fails on an unknown event. `producer` is true for a Queue's events. */
+zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, bool producer);
+static inline zval *php_jobq_listeners(zval *listeners, const char *name, size_t n)
+{
+    return Z_TYPE_P(listeners) == IS_ARRAY ? zend_hash_str_find(Z_ARRVAL_P(listeners), name, n)
+                                           : NULL;
+}
+/* Calls an event's listeners in order. If `strict`, the first exception stops the calls and stays
+ * pending. Otherwise exceptions are logged. */
+php_jobq_call_status php_jobq_fire(zval *listeners, const char *name, zval *job, const char *queue,
+                                   size_t queue_n, const char *connection, zval *data, bool strict,
+                                   int *status_out);
+
+/* Calls the listeners of `looping`, and sets *vetoed_out if one returned false. */
+php_jobq_call_status php_jobq_fire_vetoable(zval *listeners, const char *name,
+                                            const char *connection, bool *vetoed_out,
+                                            int *status_out);
+
+/* ---- worker/handler.c, attempt.c, failure_hook.c, job_error.c, cwd.c ------------------------- */
+
+struct php_jobq_attempt {
+    php_jobq_worker *worker;
+    jobq_job *job;
+    zval object; /* the Job */
+    zval payload;
+    zval spec;    /* as registered or from the resolver: callable, object, or class name */
+    zval handler; /* the callable built from `spec` */
+    zend_class_entry *as_job;   /* build the handler's object from the payload */
+    int decoded;                /* return code of php_jobq_decode() */
+    bool has_handler, mismatch; /* mismatch: the payload does not match the constructor */
+    bool settled;
+    int interrupt;        /* the JOBQ_INTERRUPT_* that the attempt received */
+    bool exited, decided; /* exited: user code called exit() */
+    jobq_outcome outcome;
+    int64_t delay_ms;
+    zval exception; /* thrown by the handler; passed to listeners */
+    int output_level;
+    zend_long time_limit; /* max_execution_time before the job */
+    char *saved_cwd;      /* directory before the job's first chdir(), or NULL */
+    php_jobq_attempt *outer;
+};
+
+/* Finds the handler. If none may run now, a->has_handler is false and a->outcome gives the reason.
+ * Returns FAILURE after throwing. */
+zend_result php_jobq_handler_find(php_jobq_attempt *a);
+/* Builds a->handler from a->spec, instantiating a handler class or job class if necessary. */
+zend_result php_jobq_handler_build(php_jobq_attempt *a);
+/* Calls the handler through the middleware chain and records its result. */
+zend_result php_jobq_handler_run(php_jobq_attempt *a);
+/* Calls the middleware at `position`, or the handler after the last middleware. */
+zend_result php_jobq_chain_run(php_jobq_attempt *a, uint32_t position, zval *payload, zval *result);
+/* The closure given to a middleware as its $next. */
+void php_jobq_next_make(zval *out, php_jobq_attempt *a, uint32_t position, zval *payload);
+
+/* Runs one attempt of a job and settles it. */
+php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job);
+/* Sets the attempt's outcome if a protected call failed. Returns whether the attempt continues. */
+bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status,
+                                   int status);
+/* Runs `body` as a protected call and applies its status as above. */
+bool php_jobq_attempt_call(php_jobq_attempt *a, void (*body)(void *argument), void *argument);
+/* Calls php_jobq_handler_find() as a protected call. Returns whether a handler may run. */
+bool php_jobq_attempt_find_handler(php_jobq_attempt *a);
+/* Call after the handler: corrects the outcome if the handler swallowed an interruption. */
+void php_jobq_attempt_resolve(php_jobq_attempt *a);
+/* begin initializes an attempt. finish frees its values and settles the job. */
+void php_jobq_attempt_begin(php_jobq_attempt *a, php_jobq_worker *worker, jobq_job *job);
+php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *a);
+/* Fires job.failed and runs the failure hook of a dead job. */
+php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job);
+/* Called by the VM between two instructions of user code. */
+void php_jobq_attempt_interrupt(php_jobq_attempt *a);
+/* Set the job's last error. They run no user code. */
+void php_jobq_record_exception(jobq_job *job, zend_object *exception);
+void php_jobq_record_error(jobq_job *job, const char *class_name, const char *message, size_t n);
+void php_jobq_record_payload_error(jobq_job *job); /* from the library's last error */
+/* Wrap chdir(), so that the working directory can be restored after each job. */
+void php_jobq_cwd_startup(void);
+void php_jobq_cwd_shutdown(void);
+void php_jobq_cwd_restore(php_jobq_attempt *a);
+
+/* ---- worker/output.c ------------------------------------------------------------------------- */
+
+/* Copies the `output` option to `out` if it is a stream or callable; otherwise `out` is
+ * undefined. */
+zend_result php_jobq_output_read(HashTable *options, zval *out);
+/* Install the output before a run, and remove it afterwards. */
+zend_result php_jobq_output_apply(php_jobq_worker *worker, zval *output);
+void php_jobq_output_release(php_jobq_worker *worker);
+void php_jobq_output_reopen(void);
+
+/* ---- worker/run.c ---------------------------------------------------------------------------- */
 
 /* Runs the worker. Returns the exit code, or -1 with an exception pending; never returns in a
  * child. If `output` is undefined, the constructor's output is used. */
@@ -435,16 +479,18 @@ int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t coun
                  const jobq_conf *overrides, zval *output);
 /* Returns 1 if a job ran, 0 if there was none, or -1 with an exception pending. */
 int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t count);
-zend_result php_jobq_run_hooks(jobq_worker *worker);
+/* Installs the library's fork and signal hooks. */
+zend_result php_jobq_install_hooks(jobq_worker *worker);
 /* Reports a fatal error to the library, then exits (in a child) or bails out. Does not return. */
 ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker);
 
-/* ---- reload.c -------------------------------------------------------------------------------- */
+/* ---- worker/reload.c ------------------------------------------------------------------------- */
 
+/* Report newly included files, or the file of the pending exception, to `work --reload`. */
 void php_jobq_reload_report(void);
 void php_jobq_reload_report_exception(void);
 
-/* ---- process.c ------------------------------------------------------------------------------- */
+/* ---- worker/process.c ------------------------------------------------------------------------ */
 
 /* The library's prepare_pool hook: names an open PDO, mysqli or pgsql connection. */
 void php_jobq_process_find_connection(void *payload, char *client, size_t size);

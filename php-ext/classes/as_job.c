@@ -11,7 +11,7 @@
 
 zend_class_entry *php_jobq_ce_as_job;
 
-const char *const php_jobq_as_field_names[PHP_JOBQ_AS_FIELDS] = {
+static const char *const field_names[PHP_JOBQ_AS_FIELDS] = {
     "name",     "queue", "tries",   "timeout", "backoff",
     "priority", "delay", "expires", "version", "unique"};
 
@@ -35,8 +35,8 @@ ZEND_METHOD(JobQueue_AsJob, __construct)
             ZVAL_LONG(&missing, 1);
         }
         zval *value = i < n ? arguments + i : &missing;
-        zend_update_property(php_jobq_ce_as_job, Z_OBJ_P(ZEND_THIS), php_jobq_as_field_names[i],
-                             strlen(php_jobq_as_field_names[i]), value);
+        zend_update_property(php_jobq_ce_as_job, Z_OBJ_P(ZEND_THIS), field_names[i],
+                             strlen(field_names[i]), value);
     }
 }
 
@@ -57,8 +57,7 @@ static int field_of(const zend_attribute_arg *argument, uint32_t position)
         return position < PHP_JOBQ_AS_FIELDS ? (int)position : -1;
     }
     for (int i = 0; i < PHP_JOBQ_AS_FIELDS; i++) {
-        if (zend_string_equals_cstr(argument->name, php_jobq_as_field_names[i],
-                                    strlen(php_jobq_as_field_names[i]))) {
+        if (zend_string_equals_cstr(argument->name, field_names[i], strlen(field_names[i]))) {
             return i;
         }
     }
@@ -82,7 +81,7 @@ static zend_result read_attribute(zend_class_entry *ce, zend_attribute *attribut
         }
     }
     if (Z_TYPE(entry->fields[PHP_JOBQ_AS_NAME]) != IS_STRING) {
-        php_jobq_throw_usage("#[AsJob] of class %s: a name is needed", ZSTR_VAL(ce->name));
+        php_jobq_throw_usage("#[AsJob] of class %s: the name is required", ZSTR_VAL(ce->name));
         return FAILURE;
     }
     zval *version = &entry->fields[PHP_JOBQ_AS_VERSION],
@@ -90,7 +89,7 @@ static zend_result read_attribute(zend_class_entry *ce, zend_attribute *attribut
     if ((Z_TYPE_P(version) != IS_UNDEF && Z_TYPE_P(version) != IS_LONG) ||
         (Z_TYPE_P(unique) > IS_NULL && Z_TYPE_P(unique) != IS_STRING)) {
         php_jobq_throw_usage(
-            "#[AsJob] of class %s: version is an int, unique the name of a constructor parameter",
+            "#[AsJob] of class %s: version must be an int, and unique must name a constructor parameter",
             ZSTR_VAL(ce->name));
         return FAILURE;
     }
@@ -115,22 +114,23 @@ const php_jobq_as_job *php_jobq_as_job_of(zend_class_entry *ce)
     }
     zend_attribute *attribute = find_attribute(ce);
     if (!attribute) {
-        php_jobq_throw_usage("class %s is no job: it has no attribute #[JobQueue\\AsJob]",
-                             ZSTR_VAL(ce->name));
+        php_jobq_throw_usage(
+            "class %s is not a job class: it lacks the attribute #[JobQueue\\AsJob]",
+            ZSTR_VAL(ce->name));
         return NULL;
     }
-    zval holder;
+    zval pointer;
     entry = ecalloc(1, sizeof(*entry));
-    ZVAL_PTR(&holder, entry);
+    ZVAL_PTR(&pointer, entry);
     if (read_attribute(ce, attribute, entry) == FAILURE) {
-        free_entry(&holder);
+        free_entry(&pointer);
         return NULL;
     }
     if (!JQG(as_jobs)) {
         ALLOC_HASHTABLE(JQG(as_jobs));
         zend_hash_init(JQG(as_jobs), 8, NULL, free_entry, 0);
     }
-    zend_hash_update(JQG(as_jobs), ce->name, &holder);
+    zend_hash_update(JQG(as_jobs), ce->name, &pointer);
     return entry;
 }
 
@@ -138,6 +138,21 @@ zend_long php_jobq_as_job_version(const php_jobq_as_job *entry)
 {
     const zval *version = &entry->fields[PHP_JOBQ_AS_VERSION];
     return Z_TYPE_P(version) == IS_LONG ? Z_LVAL_P(version) : 1;
+}
+
+/* Copies the attribute's arguments listed in `fields`, if they are set, to `conf`. */
+static zend_result set_options(jobq_conf *conf, const php_jobq_as_job *entry, const int *fields,
+                               size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        zval value;
+        ZVAL_COPY_VALUE(&value, &entry->fields[fields[i]]);
+        if (Z_TYPE(value) > IS_NULL &&
+            php_jobq_conf_set(conf, field_names[fields[i]], &value) == FAILURE) {
+            return FAILURE;
+        }
+    }
+    return SUCCESS;
 }
 
 jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry)
@@ -148,14 +163,9 @@ jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry)
         php_jobq_throw_last();
         return NULL;
     }
-    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
-        zval value;
-        ZVAL_COPY_VALUE(&value, &entry->fields[fields[i]]);
-        if (Z_TYPE(value) > IS_NULL &&
-            php_jobq_conf_set(conf, php_jobq_as_field_names[fields[i]], &value) == FAILURE) {
-            jobq_conf_free(conf);
-            return NULL;
-        }
+    if (set_options(conf, entry, fields, sizeof(fields) / sizeof(fields[0])) == FAILURE) {
+        jobq_conf_free(conf);
+        return NULL;
     }
     return conf;
 }
@@ -176,7 +186,7 @@ static zval *property_of(zend_object *object, zend_string *name, zend_string *pa
     zval *value = OBJ_PROP(object, info->offset);
     ZVAL_DEREF(value);
     if (Z_TYPE_P(value) == IS_UNDEF) {
-        php_jobq_throw_payload(path, "%s: the property has no value", ZSTR_VAL(path));
+        php_jobq_throw_payload(path, "%s: the property is not initialized", ZSTR_VAL(path));
         return NULL;
     }
     return value;
@@ -222,9 +232,9 @@ static zval *unique_value(zend_object *object, zend_string *parameter)
         return value;
     }
     if (!EG(exception)) {
-        php_jobq_throw_usage("#[AsJob] of class %s: unique: $%s must be a constructor "
-                             "parameter that holds a string or an int",
-                             ZSTR_VAL(object->ce->name), ZSTR_VAL(parameter));
+        php_jobq_throw_usage(
+            "#[AsJob] of class %s: unique: $%s must be a constructor parameter that holds a string or an int",
+            ZSTR_VAL(object->ce->name), ZSTR_VAL(parameter));
     }
     return NULL;
 }
@@ -241,17 +251,13 @@ static zend_result set_unique(jobq_message *m, zend_object *object, const php_jo
     if (!value) {
         return FAILURE;
     }
-    zend_string *text = zval_get_string(value);
+    zend_string *string = zval_get_string(value);
     zend_string *key = zend_string_concat3(Z_STRVAL_P(name), Z_STRLEN_P(name), ":", 1,
-                                           ZSTR_VAL(text), ZSTR_LEN(text));
+                                           ZSTR_VAL(string), ZSTR_LEN(string));
     int rc = jobq_conf_set(jobq_message_options(m), "unique", ZSTR_VAL(key), ZSTR_LEN(key));
-    zend_string_release(text);
+    zend_string_release(string);
     zend_string_release(key);
-    if (rc < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
-    }
-    return SUCCESS;
+    return php_jobq_check(rc);
 }
 
 zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
@@ -265,14 +271,9 @@ zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
         php_jobq_throw_last();
         return FAILURE;
     }
-    for (size_t i = 0; i < sizeof(fixed_at_push) / sizeof(fixed_at_push[0]); i++) {
-        zval value;
-        ZVAL_COPY_VALUE(&value, &entry->fields[fixed_at_push[i]]);
-        if (Z_TYPE(value) > IS_NULL &&
-            php_jobq_conf_set(jobq_message_options(m), php_jobq_as_field_names[fixed_at_push[i]],
-                              &value) == FAILURE) {
-            return FAILURE;
-        }
+    if (set_options(jobq_message_options(m), entry, fixed_at_push,
+                    sizeof(fixed_at_push) / sizeof(fixed_at_push[0])) == FAILURE) {
+        return FAILURE;
     }
     return set_unique(m, object, entry) == FAILURE ? FAILURE : write_payload(m, object);
 }

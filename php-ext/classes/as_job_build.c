@@ -12,16 +12,17 @@
 
 static bool to_enum(zend_class_entry *ce, zval *value, zval *out)
 {
-    zend_object *one = NULL;
+    zend_object *enum_case = NULL;
     if (Z_TYPE_P(value) != ce->enum_backing_type || ce->enum_backing_type == IS_UNDEF) {
         return false;
     }
     zend_long number = Z_TYPE_P(value) == IS_LONG ? Z_LVAL_P(value) : 0;
-    zend_string *text = Z_TYPE_P(value) == IS_STRING ? Z_STR_P(value) : NULL;
-    if (zend_enum_get_case_by_value(&one, ce, number, text, true) == FAILURE || !one) {
+    zend_string *string = Z_TYPE_P(value) == IS_STRING ? Z_STR_P(value) : NULL;
+    if (zend_enum_get_case_by_value(&enum_case, ce, number, string, true) == FAILURE ||
+        !enum_case) {
         return false;
     }
-    ZVAL_OBJ_COPY(out, one);
+    ZVAL_OBJ_COPY(out, enum_case);
     return true;
 }
 
@@ -54,10 +55,7 @@ static bool to_class(zend_class_entry *ce, zval *value, zval *out)
     bool bigint = ce == php_jobq_ce_bigint && Z_TYPE_P(value) == IS_LONG;
     bool bytes = ce == php_jobq_ce_bytes && Z_TYPE_P(value) == IS_STRING;
     if (bigint || bytes) {
-        zval text;
-        object_init_ex(out, ce);
-        ZVAL_STR(&text, zval_get_string(value));
-        php_jobq_init_property(Z_OBJ_P(out), 0, &text);
+        php_jobq_value_type_make(out, ce, zval_get_string(value));
         return true;
     }
     return to_date(ce, value, out);
@@ -72,14 +70,14 @@ static bool to_named(const zend_type *type, zval *value, zval *out)
     return ce && to_class(ce, value, out);
 }
 
-/* As under strict_types: an int may become a float, no other scalar becomes another one, because
- * that would change it (1.5 to 1, 5 to true). */
-static bool is_other_scalar(zend_type type, const zval *value)
+/* As under strict_types, an int may widen to a float. Other scalar conversions are rejected,
+ * because they would change the value (1.5 to 1, 5 to true). */
+static bool needs_scalar_coercion(zend_type type, const zval *value)
 {
     const uint32_t scalars = MAY_BE_BOOL | MAY_BE_LONG | MAY_BE_DOUBLE | MAY_BE_STRING;
-    uint32_t mask = ZEND_TYPE_FULL_MASK(type), own = 1u << Z_TYPE_P(value);
-    bool widens = own == MAY_BE_LONG && (mask & MAY_BE_DOUBLE);
-    return (own & scalars) && (mask & scalars) && !(mask & own) && !widens;
+    uint32_t mask = ZEND_TYPE_FULL_MASK(type), actual = 1u << Z_TYPE_P(value);
+    bool widens = actual == MAY_BE_LONG && (mask & MAY_BE_DOUBLE);
+    return (actual & scalars) && (mask & scalars) && !(mask & actual) && !widens;
 }
 
 /* Converts a value to the parameter's type if possible. The engine rejects other mismatches. */
@@ -90,9 +88,9 @@ static void convert(zend_type type, zval *value, zval *out)
         return;
     }
     if (ZEND_TYPE_HAS_LIST(type)) {
-        const zend_type *single;
-        ZEND_TYPE_LIST_FOREACH (ZEND_TYPE_LIST(type), single) {
-            if (to_named(single, value, out)) {
+        const zend_type *member;
+        ZEND_TYPE_LIST_FOREACH (ZEND_TYPE_LIST(type), member) {
+            if (to_named(member, value, out)) {
                 return;
             }
         }
@@ -106,9 +104,9 @@ static void convert(zend_type type, zval *value, zval *out)
 /* ---- constructor call ------------------------------------------------------------------------ */
 
 static zend_result throw_mismatch(bool *mismatch_out, const char *fmt, zend_class_entry *ce,
-                                  const char *what)
+                                  const char *parameter)
 {
-    zend_string *path = strpprintf(0, "payload%s%s", *what ? "." : "", what);
+    zend_string *path = strpprintf(0, "payload%s%s", *parameter ? "." : "", parameter);
     if (!EG(exception)) {
         php_jobq_throw_payload(path, fmt, ZSTR_VAL(path), ZSTR_VAL(ce->name));
     }
@@ -141,7 +139,8 @@ static zend_result collect_arguments(zend_class_entry *ce, HashTable *payload, H
         const zend_arg_info *parameter = &constructor->op_array.arg_info[i];
         zval *value = zend_symtable_find(payload, parameter->name), converted;
         if (!value && i < constructor->common.required_num_args) {
-            return throw_mismatch(mismatch_out, "%s: missing; the constructor of %s needs it", ce,
+            return throw_mismatch(mismatch_out,
+                                  "%s: missing, but required by the constructor of %s", ce,
                                   ZSTR_VAL(parameter->name));
         }
         if (!value) {
@@ -149,7 +148,7 @@ static zend_result collect_arguments(zend_class_entry *ce, HashTable *payload, H
         }
         convert(parameter->type, value, &converted);
         zend_hash_update(named, parameter->name, &converted);
-        if (is_other_scalar(parameter->type, &converted)) {
+        if (needs_scalar_coercion(parameter->type, &converted)) {
             return throw_scalar_mismatch(ce, i, &converted, mismatch_out);
         }
     }
@@ -173,14 +172,13 @@ static bool is_argument_error(zend_class_entry *ce)
     if (!EG(exception) || !instanceof_function(EG(exception)->ce, zend_ce_type_error)) {
         return false;
     }
-    zval *message = zend_read_property_ex(zend_ce_error, EG(exception),
-                                          ZSTR_KNOWN(ZEND_STR_MESSAGE), true, &rv);
-    zend_string *start = strpprintf(0, "%s::__construct(): Argument #",
-                                    ZSTR_VAL(ce->constructor->common.scope->name));
-    bool is = Z_TYPE_P(message) == IS_STRING &&
-              strncmp(Z_STRVAL_P(message), ZSTR_VAL(start), ZSTR_LEN(start)) == 0;
-    zend_string_release(start);
-    return is;
+    zval *message = php_jobq_exception_property(EG(exception), ZEND_STR_MESSAGE, &rv);
+    zend_string *prefix = strpprintf(0, "%s::__construct(): Argument #",
+                                     ZSTR_VAL(ce->constructor->common.scope->name));
+    bool matches = Z_TYPE_P(message) == IS_STRING &&
+                   strncmp(Z_STRVAL_P(message), ZSTR_VAL(prefix), ZSTR_LEN(prefix)) == 0;
+    zend_string_release(prefix);
+    return matches;
 }
 
 static zend_result construct(zend_class_entry *ce, HashTable *named, zval *out, bool *mismatch_out)
@@ -209,7 +207,7 @@ zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out
     ZVAL_UNDEF(out);
     if (Z_TYPE_P(payload) > IS_NULL && Z_TYPE_P(payload) != IS_ARRAY) {
         return throw_mismatch(mismatch_out,
-                              "%s: a map of the constructor parameters of %s is needed", ce, "");
+                              "%s: expected a map of the constructor parameters of %s", ce, "");
     }
     HashTable *named = zend_new_array(8);
     /* A null payload means no arguments. */

@@ -20,10 +20,10 @@ ZEND_METHOD(JobQueue_Console, __construct)
 }
 
 /* Prints a usage error to stderr and returns its exit code. */
-static int usage(const char *fmt, const char *what)
+static int usage(const char *fmt, const char *argument)
 {
     char line[MAXPATHLEN + 256];
-    int n = snprintf(line, sizeof(line), fmt, what);
+    int n = snprintf(line, sizeof(line), fmt, argument);
     size_t length = n < 0 ? 0 : MIN((size_t)n, sizeof(line) - 1);
     if (write(STDERR_FILENO, line, length) < 0) {
         return 2; /* the exit code still reports the error */
@@ -87,29 +87,26 @@ static int load_worker(const char *source, zval *out)
 /* The state of the store before the application was loaded. */
 typedef struct {
     const char *requested_dsn; /* DSN from the command line, or NULL */
-    zend_string *masked_dsn;   /* DSN without its password, NULL: not known */
-    int64_t generation;        /* -1: not known */
+    zend_string *masked_dsn;   /* DSN without its password, or NULL if unknown */
+    int64_t generation;        /* restart generation; negative if unknown */
 } store_snapshot;
 
 /* Reads the restart generation before the application loads, so that a restart requested during
  * loading is not missed. Connection errors are left for the worker to handle. */
-static void read_generation(jobq_queue *queue, store_snapshot *before)
+static void read_generation(jobq_queue *queue, store_snapshot *snapshot)
 {
     const char *masked_dsn = jobq_queue_dsn(queue);
-    before->masked_dsn = zend_string_init(masked_dsn, strlen(masked_dsn), 0);
-    before->generation = jobq_queue_generation(queue);
-    if (before->generation < 0) {
-        before->generation = -1;
-    }
+    snapshot->masked_dsn = zend_string_init(masked_dsn, strlen(masked_dsn), 0);
+    snapshot->generation = jobq_queue_generation(queue);
 }
 
 /* Also makes the DSN of "work CONNECTION" the default for `new Queue()` in the bootstrap file.
  * Returns 0 or a negative library error code. */
-static int snapshot_store(const char *dsn, store_snapshot *before)
+static int snapshot_store(const char *dsn, store_snapshot *snapshot)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_CAMEL);
     jobq_queue *queue = NULL;
-    *before = (store_snapshot){.requested_dsn = dsn, .generation = -1};
+    *snapshot = (store_snapshot){.requested_dsn = dsn, .generation = -1};
     int rc = conf ? jobq_conf_set(conf, "migrate", ZEND_STRL("false")) : JOBQ_ENOMEM;
     rc = rc < 0 ? rc : jobq_queue_new(dsn, conf, &queue);
     jobq_conf_free(conf);
@@ -117,7 +114,7 @@ static int snapshot_store(const char *dsn, store_snapshot *before)
         return rc;
     }
     if (queue) {
-        read_generation(queue, before);
+        read_generation(queue, snapshot);
         jobq_queue_free(queue);
     }
     if (dsn) {
@@ -127,28 +124,28 @@ static int snapshot_store(const char *dsn, store_snapshot *before)
 }
 
 /* Returns 0, or an exit code if the bootstrap file and command line name different stores. */
-static int check_same_store(php_jobq_worker *worker, const store_snapshot *before)
+static int check_same_store(php_jobq_worker *worker, const store_snapshot *snapshot)
 {
     jobq_queue *queue = php_jobq_queue_from(Z_OBJ(worker->queue))->queue;
     bool same =
-        before->masked_dsn && strcmp(jobq_queue_dsn(queue), ZSTR_VAL(before->masked_dsn)) == 0;
-    if (same && before->generation >= 0) {
-        jobq_worker_set_generation(worker->worker, before->generation);
-    } else if (!same && before->requested_dsn) {
-        return usage("error: work CONNECTION: the worker of --bootstrap has a connection of its "
-                     "own, %s\n",
-                     jobq_queue_dsn(queue));
+        snapshot->masked_dsn && strcmp(jobq_queue_dsn(queue), ZSTR_VAL(snapshot->masked_dsn)) == 0;
+    if (same && snapshot->generation >= 0) {
+        jobq_worker_set_generation(worker->worker, snapshot->generation);
+    } else if (!same && snapshot->requested_dsn) {
+        return usage(
+            "error: work CONNECTION: the worker from --bootstrap uses a different connection, %s\n",
+            jobq_queue_dsn(queue));
     }
     return 0;
 }
 
 static int run_worker(zval *object, const char *const *queues, size_t count,
-                      const jobq_conf *overrides, const store_snapshot *before)
+                      const jobq_conf *overrides, const store_snapshot *snapshot)
 {
     zval output;
     ZVAL_UNDEF(&output);
     php_jobq_worker *worker = php_jobq_worker_get(object);
-    int code = worker && before ? check_same_store(worker, before) : 0;
+    int code = worker && snapshot ? check_same_store(worker, snapshot) : 0;
     if (!worker || code != 0) {
         return worker ? code : -1;
     }
@@ -158,26 +155,26 @@ static int run_worker(zval *object, const char *const *queues, size_t count,
 static int work(void *payload, const char *source, const char *dsn, const char *const *queues,
                 size_t count, const jobq_conf *overrides)
 {
-    zval *ready = payload, made;
-    store_snapshot before;
-    if (ready) {
+    zval *given_worker = payload, loaded_worker;
+    store_snapshot snapshot;
+    if (given_worker) {
         if (dsn) { /* for queues that handlers create */
             setenv("JOBQUEUE_DSN", dsn, 1);
         }
         php_jobq_reload_report();
-        int code = run_worker(ready, queues, count, overrides, NULL);
+        int code = run_worker(given_worker, queues, count, overrides, NULL);
         return code < 0 ? JOBQ_ECALLBACK : code;
     }
-    ZVAL_UNDEF(&made);
-    int code = snapshot_store(dsn, &before);
+    ZVAL_UNDEF(&loaded_worker);
+    int code = snapshot_store(dsn, &snapshot);
     if (code < 0) {
         return code;
     }
-    code = load_worker(source, &made);
-    code = code ? code : run_worker(&made, queues, count, overrides, &before);
-    zval_ptr_dtor(&made);
-    if (before.masked_dsn) {
-        zend_string_release(before.masked_dsn);
+    code = load_worker(source, &loaded_worker);
+    code = code ? code : run_worker(&loaded_worker, queues, count, overrides, &snapshot);
+    zval_ptr_dtor(&loaded_worker);
+    if (snapshot.masked_dsn) {
+        zend_string_release(snapshot.masked_dsn);
     }
     return code < 0 ? JOBQ_ECALLBACK : code;
 }
@@ -192,7 +189,7 @@ static char **make_argv(HashTable *list, int *argc_out)
     ZEND_HASH_FOREACH_VAL (list, item) {
         ZVAL_DEREF(item);
         if (Z_TYPE_P(item) != IS_STRING || strlen(Z_STRVAL_P(item)) != Z_STRLEN_P(item)) {
-            php_jobq_throw_type("argv: a list of strings without NUL bytes is expected");
+            php_jobq_throw_type("argv: expected a list of strings without NUL bytes");
             efree(argv);
             return NULL;
         }
@@ -207,12 +204,12 @@ static char **make_argv(HashTable *list, int *argc_out)
 /* Returns the name for usage messages. `php -r` and scripts on standard input have no file name. */
 static const char *program_name(int argc, char *const *argv)
 {
-    static const char *const nameless[] = {"", "-", "Standard input code", "Command line code"};
+    static const char *const placeholders[] = {"", "-", "Standard input code", "Command line code"};
     if (argc < 1) {
         return "jobqueue";
     }
-    for (size_t i = 0; i < sizeof(nameless) / sizeof(nameless[0]); i++) {
-        if (strcmp(argv[0], nameless[i]) == 0) {
+    for (size_t i = 0; i < sizeof(placeholders) / sizeof(placeholders[0]); i++) {
+        if (strcmp(argv[0], placeholders[i]) == 0) {
             return "jobqueue";
         }
     }
@@ -222,14 +219,14 @@ static const char *program_name(int argc, char *const *argv)
 ZEND_METHOD(JobQueue_Console, run)
 {
     HashTable *list;
-    zval *ready = NULL;
+    zval *given_worker = NULL;
     int argc;
     ZEND_PARSE_PARAMETERS_START(1, 2)
         Z_PARAM_ARRAY_HT(list)
         Z_PARAM_OPTIONAL
-        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(ready, php_jobq_ce_worker)
+        Z_PARAM_OBJECT_OF_CLASS_OR_NULL(given_worker, php_jobq_ce_worker)
     ZEND_PARSE_PARAMETERS_END();
-    php_jobq_worker *worker = ready ? php_jobq_worker_get(ready) : NULL;
+    php_jobq_worker *worker = given_worker ? php_jobq_worker_get(given_worker) : NULL;
     char **argv = EG(exception) ? NULL : make_argv(list, &argc);
     if (!argv) {
         RETURN_THROWS();
@@ -237,9 +234,9 @@ ZEND_METHOD(JobQueue_Console, run)
     const jobq_console console = {
         .size = sizeof(console),
         .program = program_name(argc, argv),
-        .payload = ready,
-        .source_option = ready ? NULL : "bootstrap",
-        .source_help = ready ? NULL : "FILE: a PHP file that returns a JobQueue\\Worker",
+        .payload = given_worker,
+        .source_option = given_worker ? NULL : "bootstrap",
+        .source_help = given_worker ? NULL : "FILE: a PHP file that returns a JobQueue\\Worker",
         .ready_worker = worker ? worker->worker : NULL,
         .work = work,
         .runtime = "php " PHP_VERSION,

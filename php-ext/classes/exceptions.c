@@ -18,8 +18,8 @@ ZEND_METHOD(JobQueue_QueueException, isRetryable)
 {
     zval rv;
     ZEND_PARSE_PARAMETERS_NONE();
-    zval *value = zend_read_property(php_jobq_ce_queue_exception, Z_OBJ_P(ZEND_THIS), "retryable",
-                                     sizeof("retryable") - 1, true, &rv);
+    zval *value = zend_read_property(php_jobq_ce_queue_exception, Z_OBJ_P(ZEND_THIS),
+                                     ZEND_STRL("retryable"), true, &rv);
     RETURN_BOOL(zend_is_true(value));
 }
 
@@ -38,11 +38,9 @@ ZEND_METHOD(JobQueue_RetryAfter, __construct)
         RETURN_THROWS();
     }
     zend_object *self = Z_OBJ_P(ZEND_THIS);
-    zend_update_property(php_jobq_ce_retry_after, self, "seconds", sizeof("seconds") - 1, seconds);
+    zend_update_property(php_jobq_ce_retry_after, self, ZEND_STRL("seconds"), seconds);
     if (message) {
-        zval value;
-        ZVAL_STR(&value, message);
-        zend_update_property_ex(zend_ce_exception, self, ZSTR_KNOWN(ZEND_STR_MESSAGE), &value);
+        zend_update_property_str(zend_ce_exception, self, ZEND_STRL("message"), message);
     }
     if (previous) {
         zend_update_property_ex(zend_ce_exception, self, ZSTR_KNOWN(ZEND_STR_PREVIOUS), previous);
@@ -50,34 +48,30 @@ ZEND_METHOD(JobQueue_RetryAfter, __construct)
     php_jobq_error_code(self, "retry_after");
 }
 
-static void set_text(zend_object *self, const char *name, size_t n, const char *text)
+/* Sets the property to null if `string` is NULL. */
+static void set_string(zend_object *self, const char *name, size_t n, const char *string)
 {
-    zval value;
-    if (text) {
-        ZVAL_STRING(&value, text);
+    if (string) {
+        zend_update_property_string(php_jobq_ce_recorded, self, name, n, string);
     } else {
-        ZVAL_NULL(&value);
+        zend_update_property_null(php_jobq_ce_recorded, self, name, n);
     }
-    zend_update_property(php_jobq_ce_recorded, self, name, n, &value);
-    zval_ptr_dtor(&value);
 }
 
 void php_jobq_recorded_make(zval *out, const jobq_info *info)
 {
-    const char *class_name = NULL, *message = NULL, *where = NULL, *trace = NULL;
-    zval text;
+    const char *class_name = NULL, *message = NULL, *location = NULL, *trace = NULL;
     ZVAL_NULL(out);
-    if (!jobq_info_error(info, &class_name, &message, &where, &trace)) {
+    if (!jobq_info_error(info, &class_name, &message, &location, &trace)) {
         return;
     }
     object_init_ex(out, php_jobq_ce_recorded);
     zend_object *self = Z_OBJ_P(out);
-    ZVAL_STRING(&text, message ? message : "");
-    zend_update_property_ex(zend_ce_exception, self, ZSTR_KNOWN(ZEND_STR_MESSAGE), &text);
-    zval_ptr_dtor(&text);
-    set_text(self, ZEND_STRL("className"), class_name);
-    set_text(self, ZEND_STRL("location"), where);
-    set_text(self, ZEND_STRL("recordedTrace"), trace);
+    zend_update_property_string(zend_ce_exception, self, ZEND_STRL("message"),
+                                message ? message : "");
+    set_string(self, ZEND_STRL("className"), class_name);
+    set_string(self, ZEND_STRL("location"), location);
+    set_string(self, ZEND_STRL("recordedTrace"), trace);
     php_jobq_error_code(self, "recorded");
 }
 

@@ -27,9 +27,9 @@ enum {
     P_CONTEXT,
     P_ENQUEUED_AT
 };
-static const jobq_job_number numbers[] = {JOBQ_JOB_VERSION, JOBQ_JOB_ATTEMPT,  JOBQ_JOB_FAILURES,
-                                          JOBQ_JOB_CRASHES, JOBQ_JOB_RELEASES, JOBQ_JOB_DELIVERIES,
-                                          JOBQ_JOB_STALLS,  JOBQ_JOB_FENCE};
+static const jobq_job_number integer_fields[] = {
+    JOBQ_JOB_VERSION,  JOBQ_JOB_ATTEMPT,    JOBQ_JOB_FAILURES, JOBQ_JOB_CRASHES,
+    JOBQ_JOB_RELEASES, JOBQ_JOB_DELIVERIES, JOBQ_JOB_STALLS,   JOBQ_JOB_FENCE};
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
@@ -74,17 +74,17 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     return NULL;
 }
 
-static void init_texts(zend_object *object, const jobq_job *job)
+static void init_strings(zend_object *object, const jobq_job *job)
 {
     zval value;
     size_t n;
     ZVAL_STRING(&value, jobq_job_id(job));
     php_jobq_init_property(object, P_ID, &value);
-    const char *text = jobq_job_name(job, &n);
-    ZVAL_STRINGL(&value, text, n);
+    const char *string = jobq_job_name(job, &n);
+    ZVAL_STRINGL(&value, string, n);
     php_jobq_init_property(object, P_NAME, &value);
-    text = jobq_job_queue(job, &n);
-    ZVAL_STRINGL(&value, text, n);
+    string = jobq_job_queue(job, &n);
+    ZVAL_STRINGL(&value, string, n);
     php_jobq_init_property(object, P_QUEUE, &value);
 }
 
@@ -102,9 +102,9 @@ void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload)
     self->job = job;
     self->kind = kind;
     self->delay_ms = -1;
-    init_texts(object, job);
-    for (uint32_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
-        ZVAL_LONG(&value, (zend_long)jobq_job_get(job, numbers[i]));
+    init_strings(object, job);
+    for (uint32_t i = 0; i < sizeof(integer_fields) / sizeof(integer_fields[0]); i++) {
+        ZVAL_LONG(&value, (zend_long)jobq_job_get(job, integer_fields[i]));
         php_jobq_init_property(object, P_VERSION + i, &value);
     }
     php_jobq_init_property(object, P_PAYLOAD, payload);
@@ -125,7 +125,7 @@ static php_jobq_job *this_job(zval *self)
 {
     php_jobq_job *job = php_jobq_job_from(Z_OBJ_P(self));
     if (!job->job) {
-        php_jobq_throw_logic("the job has ended");
+        php_jobq_throw_logic("the attempt has ended, so this Job can no longer be used");
         return NULL;
     }
     return job;
@@ -139,7 +139,7 @@ static php_jobq_job *require_undecided(zval *self, const char *method)
         return NULL;
     }
     if (job->kind == PHP_JOBQ_EVENT) {
-        php_jobq_throw_logic("%s(): a job of an event cannot be settled", method);
+        php_jobq_throw_logic("%s(): the job of this event is read-only", method);
         return NULL;
     }
     if (job->lost) {
@@ -147,7 +147,7 @@ static php_jobq_job *require_undecided(zval *self, const char *method)
         return NULL;
     }
     if (job->decided) {
-        php_jobq_throw_logic("%s(): the job's end is decided already (%s)", method,
+        php_jobq_throw_logic("%s(): the job's outcome is already set (%s)", method,
                              jobq_outcome_name(job->decision));
         return NULL;
     }
@@ -218,9 +218,9 @@ static php_jobq_job *require_reserved(zval *self, const char *method)
 {
     php_jobq_job *job = require_undecided(self, method);
     if (job && job->kind != PHP_JOBQ_RESERVED) {
-        php_jobq_throw_logic("%s() is for jobs of Queue::reserve(); a handler returns, throws, or "
-                             "calls release(), fail() or delete()",
-                             method);
+        php_jobq_throw_logic(
+            "%s() can only be called on a job from Queue::reserve(); a handler should return, throw, or call release(), fail() or delete()",
+            method);
         return NULL;
     }
     return job;
@@ -277,7 +277,7 @@ ZEND_METHOD(JobQueue_Job, defer)
         RETURN_THROWS();
     }
     if (job->kind != PHP_JOBQ_HANDLER) {
-        php_jobq_throw_logic("defer() is for handlers");
+        php_jobq_throw_logic("defer() can only be called in a handler");
         RETURN_THROWS();
     }
     if (Z_TYPE(job->defers) != IS_ARRAY) {
@@ -374,12 +374,13 @@ ZEND_METHOD(JobQueue_Job, remaining)
 
 /* ---- progress and statements ----------------------------------------------------------------- */
 
-/* Returns NULL after throwing if the job has ended or is the read-only job of an event. */
+/* Returns NULL after throwing if the attempt has ended, so this Job can no longer be used or is the read-only job of an event. */
 static php_jobq_job *require_active(zval *self, const char *method)
 {
     php_jobq_job *job = this_job(self);
     if (job && job->kind == PHP_JOBQ_EVENT) {
-        php_jobq_throw_logic("%s() is for handlers and Queue::reserve()", method);
+        php_jobq_throw_logic(
+            "%s() can only be called in a handler or on a job from Queue::reserve()", method);
         return NULL;
     }
     return job;
@@ -389,14 +390,14 @@ ZEND_METHOD(JobQueue_Job, fingerprint)
 {
     ZEND_PARSE_PARAMETERS_NONE();
     php_jobq_job *job = this_job(ZEND_THIS);
-    const char *text = job ? jobq_job_fingerprint(job->job) : NULL;
-    if (job && !text) {
+    const char *fingerprint = job ? jobq_job_fingerprint(job->job) : NULL;
+    if (job && !fingerprint) {
         php_jobq_throw_last();
     }
-    if (!text) {
+    if (!fingerprint) {
         RETURN_THROWS();
     }
-    RETURN_STRING(text);
+    RETURN_STRING(fingerprint);
 }
 
 ZEND_METHOD(JobQueue_Job, progress)
@@ -438,17 +439,17 @@ ZEND_METHOD(JobQueue_Job, executeFenced)
 
 ZEND_METHOD(JobQueue_Job, doneStatement)
 {
-    zend_string *word = NULL;
+    zend_string *style = NULL;
     zval *result = NULL;
     int placeholders = JOBQ_PLACEHOLDER_QUESTION;
     const jobq_statement *statement = NULL;
     ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
-        Z_PARAM_STR(word)
+        Z_PARAM_STR(style)
         Z_PARAM_ZVAL_OR_NULL(result)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_active(ZEND_THIS, "doneStatement");
-    if (!job || (word && php_jobq_placeholders(word, &placeholders) == FAILURE)) {
+    if (!job || (style && php_jobq_placeholders(style, &placeholders) == FAILURE)) {
         RETURN_THROWS();
     }
     if (result && php_jobq_result_set(job->job, result) == FAILURE) {
@@ -465,9 +466,5 @@ void php_jobq_register_job(void)
 {
     php_jobq_ce_job = register_class_JobQueue_Job();
     php_jobq_ce_job->create_object = create_job;
-    memcpy(&handlers, &std_object_handlers, sizeof(handlers));
-    handlers.offset = offsetof(php_jobq_job, std);
-    handlers.free_obj = free_job;
-    handlers.get_gc = get_gc;
-    handlers.clone_obj = NULL;
+    php_jobq_handlers_init(&handlers, offsetof(php_jobq_job, std), free_job, get_gc);
 }

@@ -54,8 +54,8 @@ void php_jobq_next_make(zval *out, php_jobq_attempt *a, uint32_t position, zval 
     next->position = position;
     ZVAL_COPY(&next->payload, payload);
     ZVAL_COPY(&next->job, &a->object);
-    zend_function *invoke = zend_hash_str_find_ptr(&php_jobq_ce_next->function_table, "__invoke",
-                                                   sizeof("__invoke") - 1);
+    zend_function *invoke =
+        zend_hash_str_find_ptr(&php_jobq_ce_next->function_table, ZEND_STRL("__invoke"));
     zend_create_fake_closure(out, invoke, php_jobq_ce_next, php_jobq_ce_next, &self);
     zval_ptr_dtor(&self);
 }
@@ -86,9 +86,5 @@ void php_jobq_register_next(void)
 {
     php_jobq_ce_next = register_class_JobQueue_Next();
     php_jobq_ce_next->create_object = create_next;
-    memcpy(&handlers, &std_object_handlers, sizeof(handlers));
-    handlers.offset = offsetof(next_object, std);
-    handlers.free_obj = free_next;
-    handlers.get_gc = get_gc;
-    handlers.clone_obj = NULL;
+    php_jobq_handlers_init(&handlers, offsetof(next_object, std), free_next, get_gc);
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Queue object and its methods for reserving and inspecting jobs. See push.c and push_many.c
- * for pushing, and dead.c for dead jobs.
+ * The Queue object and its methods for reserving and inspecting jobs. The other methods are in
+ * queue_*.c.
  */
 #include "php_jobqueue.h"
 
@@ -81,13 +81,13 @@ ZEND_METHOD(JobQueue_Queue, __construct)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_from(Z_OBJ_P(ZEND_THIS));
     if (queue->queue) {
-        zend_throw_error(NULL, "the Queue is constructed already");
+        zend_throw_error(NULL, "the Queue is already constructed");
         RETURN_THROWS();
     }
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_CAMEL);
     if (!conf || !(queue->message = queue->message ? queue->message : jobq_message_new())) {
         php_jobq_throw_last();
-    } else if (php_jobq_conf_all(conf, options) == SUCCESS &&
+    } else if (php_jobq_conf_all(conf, options, NULL) == SUCCESS &&
                jobq_queue_new(dsn, conf, &queue->queue) < 0) {
         php_jobq_throw_last();
     }
@@ -114,10 +114,7 @@ static zend_result decode_reserved(jobq_job *job, zval *payload)
         return FAILURE;
     }
     /* Mark the job as dead with its payload intact. The caller then reserves the next job. */
-    const char *text = jobq_error_message(jobq_error_last());
-    char copy[1024];
-    size_t length = (size_t)snprintf(copy, sizeof(copy), "%s", text);
-    php_jobq_record_error(job, "JobQueue\\PayloadException", copy, MIN(length, sizeof(copy) - 1));
+    php_jobq_record_payload_error(job);
     jobq_job_settle(job, JOBQ_OUTCOME_UNDECODABLE, -1);
     jobq_job_free(job);
     return FAILURE;
@@ -151,18 +148,18 @@ static void reserve(php_jobq_queue *queue, zval *self, const php_jobq_names *nam
 ZEND_METHOD(JobQueue_Queue, reserve)
 {
     HashTable *list = (HashTable *)&zend_empty_array;
-    zend_string *text = NULL;
+    zend_string *comma_list = NULL;
     double lease = 30;
     int64_t lease_ms;
     php_jobq_names names;
     ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
-        Z_PARAM_ARRAY_HT_OR_STR(list, text)
+        Z_PARAM_ARRAY_HT_OR_STR(list, comma_list)
         Z_PARAM_DOUBLE(lease)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
     if (!queue || php_jobq_seconds(lease, "lease", &lease_ms) == FAILURE ||
-        php_jobq_names_read(&names, list, text) == FAILURE) {
+        php_jobq_names_read(&names, list, comma_list) == FAILURE) {
         RETURN_THROWS();
     }
     reserve(queue, ZEND_THIS, &names, lease_ms, return_value);
@@ -313,12 +310,14 @@ static void run_interrupts(zend_execute_data *execute_data)
 static int wait_for(php_jobq_queue *queue, zend_string *id, int64_t timeout_ms,
                     zend_execute_data *execute_data, jobq_info **info_out)
 {
-    const double end = php_jobq_now() + (double)timeout_ms / 1000.0;
+    const double deadline = php_jobq_now() + (double)timeout_ms / 1000.0;
     for (;;) {
-        double left = end - php_jobq_now();
-        int64_t step_ms = left <= 0 ? 0 : left > 1 ? 1000 : (int64_t)(left * 1000) + 1;
-        int rc = jobq_queue_wait(queue->queue, ZSTR_VAL(id), ZSTR_LEN(id), step_ms, info_out);
-        if ((rc != JOBQ_EPENDING || left <= 0) && rc != JOBQ_EINTR) {
+        double remaining = deadline - php_jobq_now();
+        int64_t interval_ms = remaining <= 0  ? 0
+                              : remaining > 1 ? 1000
+                                              : (int64_t)(remaining * 1000) + 1;
+        int rc = jobq_queue_wait(queue->queue, ZSTR_VAL(id), ZSTR_LEN(id), interval_ms, info_out);
+        if ((rc != JOBQ_EPENDING || remaining <= 0) && rc != JOBQ_EINTR) {
             return rc;
         }
         run_interrupts(execute_data);
@@ -335,7 +334,7 @@ static void return_result(const jobq_info *info, zval *return_value)
     const char *result_error = NULL;
     const void *body = jobq_info_result(info, &n, &format, &result_error);
     if (result_error) {
-        php_jobq_throw_payload(ZSTR_EMPTY_ALLOC(), "the result could not be kept: %s",
+        php_jobq_throw_payload(ZSTR_EMPTY_ALLOC(), "the result could not be stored: %s",
                                result_error);
     } else if (body && php_jobq_decode(format, body, n, false, return_value) < 0) {
         php_jobq_throw_last();
@@ -345,7 +344,7 @@ static void return_result(const jobq_info *info, zval *return_value)
 /* Reports the total timeout, because the library's message covers only the last interval. */
 static void set_wait_timeout_message(const zend_string *id, double timeout)
 {
-    zend_string *message = zend_strpprintf_unchecked(0, "job \"%s\" had not ended after %.3H s",
+    zend_string *message = zend_strpprintf_unchecked(0, "job \"%s\" did not finish within %.3H s",
                                                      ZSTR_VAL(id), timeout);
     zend_update_property_str(zend_ce_exception, EG(exception), ZEND_STRL("message"), message);
     zend_string_release(message);
@@ -443,9 +442,5 @@ void php_jobq_register_queue(void)
 {
     php_jobq_ce_queue = register_class_JobQueue_Queue();
     php_jobq_ce_queue->create_object = create_queue;
-    memcpy(&handlers, &std_object_handlers, sizeof(handlers));
-    handlers.offset = offsetof(php_jobq_queue, std);
-    handlers.free_obj = free_queue;
-    handlers.get_gc = get_gc;
-    handlers.clone_obj = NULL;
+    php_jobq_handlers_init(&handlers, offsetof(php_jobq_queue, std), free_queue, get_gc);
 }

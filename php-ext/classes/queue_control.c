@@ -4,16 +4,7 @@
  */
 #include "php_jobqueue.h"
 
-#include <jobqueue/control.h>
-
 /* ---- pause, resume, restart ------------------------------------------------------------------ */
-
-static void throw_on_error(int64_t rc)
-{
-    if (rc < 0) {
-        php_jobq_throw_last();
-    }
-}
 
 ZEND_METHOD(JobQueue_Queue, pause)
 {
@@ -29,7 +20,7 @@ ZEND_METHOD(JobQueue_Queue, pause)
     if (!queue || php_jobq_seconds(ttl, "ttl", &ttl_ms) == FAILURE) {
         RETURN_THROWS();
     }
-    throw_on_error(jobq_queue_pause(queue->queue, name ? ZSTR_VAL(name) : NULL,
+    php_jobq_check(jobq_queue_pause(queue->queue, name ? ZSTR_VAL(name) : NULL,
                                     name ? ZSTR_LEN(name) : 0, ttl_ms));
 }
 
@@ -44,7 +35,7 @@ ZEND_METHOD(JobQueue_Queue, resume)
     if (!queue) {
         RETURN_THROWS();
     }
-    throw_on_error(
+    php_jobq_check(
         jobq_queue_resume(queue->queue, name ? ZSTR_VAL(name) : NULL, name ? ZSTR_LEN(name) : 0));
 }
 
@@ -55,7 +46,7 @@ ZEND_METHOD(JobQueue_Queue, restartWorkers)
     if (!queue) {
         RETURN_THROWS();
     }
-    throw_on_error(jobq_queue_restart_workers(queue->queue));
+    php_jobq_check(jobq_queue_restart_workers(queue->queue));
 }
 
 /* ---- cancel, clear, prune -------------------------------------------------------------------- */
@@ -77,7 +68,7 @@ ZEND_METHOD(JobQueue_Queue, cancel)
     if (rc == JOBQ_ENOTFOUND) {
         RETURN_FALSE;
     }
-    throw_on_error(rc);
+    php_jobq_check(rc);
     RETURN_TRUE;
 }
 
@@ -92,7 +83,7 @@ ZEND_METHOD(JobQueue_Queue, clear)
         RETURN_THROWS();
     }
     int64_t cleared = jobq_queue_clear(queue->queue, ZSTR_VAL(name), ZSTR_LEN(name), NULL, NULL);
-    throw_on_error(cleared);
+    php_jobq_check(cleared);
     RETURN_LONG((zend_long)cleared);
 }
 
@@ -113,6 +104,6 @@ ZEND_METHOD(JobQueue_Queue, prune)
         RETURN_THROWS();
     }
     int64_t pruned = jobq_queue_prune(queue->queue, no_age ? NULL : &filter, dry_run, NULL, NULL);
-    throw_on_error(pruned);
+    php_jobq_check(pruned);
     RETURN_LONG((zend_long)pruned);
 }

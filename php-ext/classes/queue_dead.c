@@ -15,13 +15,14 @@ typedef struct {
     jobq_filter filter;
 } list_query;
 
-static void return_page(const list_query *s, zend_long limit, const char *after, zval *return_value)
+static void return_page(const list_query *query, zend_long limit, const char *after,
+                        zval *return_value)
 {
-    jobq_queue *queue = s->queue->queue;
+    jobq_queue *queue = query->queue->queue;
     jobq_list *list = NULL;
-    int rc = s->name
-                 ? jobq_queue_jobs(queue, s->name, s->name_n, s->state, (size_t)limit, after, &list)
-                 : jobq_queue_dead(queue, &s->filter, (size_t)limit, after, &list);
+    int rc = query->name ? jobq_queue_jobs(queue, query->name, query->name_n, query->state,
+                                           (size_t)limit, after, &list)
+                         : jobq_queue_dead(queue, &query->filter, (size_t)limit, after, &list);
     if (rc < 0) {
         php_jobq_throw_last();
         return;
@@ -42,7 +43,7 @@ ZEND_METHOD(JobQueue_Queue, jobs)
     zend_long limit = 50;
     char *after = NULL;
     size_t after_n;
-    list_query s = {0};
+    list_query query = {0};
     ZEND_PARSE_PARAMETERS_START(2, 4)
         Z_PARAM_STR(name)
         Z_PARAM_OBJECT_OF_CLASS(state_object, php_jobq_ce_state)
@@ -54,14 +55,14 @@ ZEND_METHOD(JobQueue_Queue, jobs)
     if (!queue) {
         RETURN_THROWS();
     }
-    s.queue = queue;
-    s.name = ZSTR_VAL(name);
-    s.name_n = ZSTR_LEN(name);
-    if (!php_jobq_state_value(Z_OBJ_P(state_object), &s.state)) {
+    query.queue = queue;
+    query.name = ZSTR_VAL(name);
+    query.name_n = ZSTR_LEN(name);
+    if (!php_jobq_state_value(Z_OBJ_P(state_object), &query.state)) {
         php_jobq_throw_last();
         RETURN_THROWS();
     }
-    return_page(&s, limit, after, return_value);
+    return_page(&query, limit, after, return_value);
 }
 
 /* ---- filters --------------------------------------------------------------------------------- */
@@ -74,11 +75,8 @@ typedef struct {
 
 static zend_result make_filter(const filter_arguments *a, jobq_filter *out)
 {
-    memset(out, 0, sizeof(*out));
-    out->size = sizeof(*out);
-    out->queue = a->queue;
-    out->name = a->name;
-    out->reason = a->reason;
+    *out = (jobq_filter){
+        .size = sizeof(*out), .queue = a->queue, .name = a->name, .reason = a->reason};
     return a->no_age ? SUCCESS : php_jobq_seconds(a->older_than, "olderThan", &out->older_than_ms);
 }
 
@@ -88,7 +86,7 @@ ZEND_METHOD(JobQueue_Queue, dead)
     size_t queue_n, name_n, reason_n, after_n;
     zend_long limit = 50;
     char *after = NULL;
-    list_query s = {0};
+    list_query query = {0};
     ZEND_PARSE_PARAMETERS_START(0, 6)
         Z_PARAM_OPTIONAL
         Z_PARAM_PATH_OR_NULL(a.queue, queue_n)
@@ -99,11 +97,11 @@ ZEND_METHOD(JobQueue_Queue, dead)
         Z_PARAM_PATH_OR_NULL(after, after_n)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (!queue || make_filter(&a, &s.filter) == FAILURE) {
+    if (!queue || make_filter(&a, &query.filter) == FAILURE) {
         RETURN_THROWS();
     }
-    s.queue = queue;
-    return_page(&s, limit, after, return_value);
+    query.queue = queue;
+    return_page(&query, limit, after, return_value);
 }
 
 /* ---- retry, forget --------------------------------------------------------------------------- */
@@ -115,7 +113,7 @@ static zend_result read_ids(HashTable *list, const char **ids)
     ZEND_HASH_FOREACH_VAL (list, id) {
         ZVAL_DEREF(id);
         if (Z_TYPE_P(id) != IS_STRING) {
-            php_jobq_throw_type("ids: a list of strings is expected, %s in it",
+            php_jobq_throw_type("ids: expected a list of strings, got an element of type %s",
                                 zend_zval_type_name(id));
             return FAILURE;
         }
@@ -134,11 +132,11 @@ static void throw_partial_error(php_jobq_queue *queue, const char *const *ids, s
                                 const int *results)
 {
     zval list;
-    int why = jobq_queue_partial_error(queue->queue, ids, n, results);
-    if (why == 0) {
+    int rc = jobq_queue_partial_error(queue->queue, ids, n, results);
+    if (rc == 0) {
         return;
     }
-    if (why == JOBQ_EEXISTS) {
+    if (rc == JOBQ_EEXISTS) {
         php_jobq_throw_last();
         return;
     }
@@ -159,11 +157,12 @@ static void apply_to_ids(php_jobq_queue *queue, int action, HashTable *list, boo
     const char **ids = safe_emalloc(n, sizeof(*ids), 0);
     int *results = safe_emalloc(n, sizeof(*results), 0);
     if (read_ids(list, ids) == SUCCESS) {
-        int64_t done = jobq_queue_resolve_dead_ids(queue->queue, action, ids, n, dry_run, results);
-        if (done < 0) {
+        int64_t affected =
+            jobq_queue_resolve_dead_ids(queue->queue, action, ids, n, dry_run, results);
+        if (affected < 0) {
             php_jobq_throw_last();
         } else {
-            RETVAL_LONG((zend_long)done);
+            RETVAL_LONG((zend_long)affected);
             throw_partial_error(queue, ids, n, results);
         }
     }
@@ -178,13 +177,13 @@ static void apply_to_filter(php_jobq_queue *queue, int action, const filter_argu
     if (make_filter(a, &filter) == FAILURE) {
         return;
     }
-    int64_t done =
+    int64_t affected =
         jobq_queue_resolve_dead(queue->queue, action, &filter, dry_run, NULL, NULL, NULL);
-    if (done < 0) {
+    if (affected < 0) {
         php_jobq_throw_last();
         return;
     }
-    RETVAL_LONG((zend_long)done);
+    RETVAL_LONG((zend_long)affected);
 }
 
 static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all)
@@ -192,11 +191,11 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all
     filter_arguments a = {.no_age = true};
     size_t queue_n, name_n, reason_n;
     HashTable *list = NULL;
-    zend_string *one = NULL;
+    zend_string *single_id = NULL;
     bool given_all = false, dry_run = false;
     ZEND_PARSE_PARAMETERS_START(0, 7)
         Z_PARAM_OPTIONAL
-        Z_PARAM_ARRAY_HT_OR_STR_OR_NULL(list, one)
+        Z_PARAM_ARRAY_HT_OR_STR_OR_NULL(list, single_id)
         Z_PARAM_PATH_OR_NULL(a.queue, queue_n)
         Z_PARAM_PATH_OR_NULL(a.name, name_n)
         Z_PARAM_PATH_OR_NULL(a.reason, reason_n)
@@ -210,9 +209,9 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all
         RETURN_THROWS();
     }
     ZVAL_UNDEF(&single);
-    if (one) {
+    if (single_id) {
         array_init(&single);
-        add_next_index_str(&single, zend_string_copy(one));
+        add_next_index_str(&single, zend_string_copy(single_id));
         list = Z_ARRVAL(single);
     }
     bool by_id = list != NULL;

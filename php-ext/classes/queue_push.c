@@ -11,16 +11,15 @@ zend_result php_jobq_message_fill(jobq_message *m, zval *job, zval *payload)
     ZVAL_DEREF(job);
     if (Z_TYPE_P(job) == IS_OBJECT) {
         if (payload && Z_TYPE_P(payload) != IS_NULL) {
-            php_jobq_throw_usage("a job object carries its own payload: give either the object or "
-                                 "a name and a payload");
+            php_jobq_throw_usage(
+                "cannot pass a payload together with a job object; pass either the object or a name and a payload");
             return FAILURE;
         }
         return php_jobq_as_job_fill(m, Z_OBJ_P(job));
     }
     if (Z_TYPE_P(job) != IS_STRING) {
-        php_jobq_throw_type(
-            "a job is a name or an object of a class with #[JobQueue\\AsJob], %s given",
-            zend_zval_type_name(job));
+        php_jobq_throw_type("job: expected a name or an object with #[JobQueue\\AsJob], got %s",
+                            zend_zval_type_name(job));
         return FAILURE;
     }
     if (jobq_message_set_name(m, Z_STRVAL_P(job), Z_STRLEN_P(job)) < 0) {
@@ -61,7 +60,7 @@ void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *jo
     if (Z_TYPE(queue->listeners) != IS_ARRAY) {
         return;
     }
-    const char *to = jobq_message_queue(m, queue->queue);
+    const char *queue_name = jobq_message_queue(m, queue->queue);
     array_init_size(&data, 2);
     add_assoc_string(&data, "id", jobq_message_id(m));
     if (Z_TYPE_P(job) == IS_STRING) {
@@ -75,7 +74,7 @@ void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *jo
     }
     int status = 0;
     php_jobq_call_status call_status =
-        php_jobq_fire(&queue->listeners, "job.pushed", NULL, to, strlen(to),
+        php_jobq_fire(&queue->listeners, "job.pushed", NULL, queue_name, strlen(queue_name),
                       jobq_queue_connection(queue->queue), &data, false, &status);
     zval_ptr_dtor(&data);
     if (call_status == PHP_JOBQ_FATAL) {
@@ -88,21 +87,21 @@ void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *jo
 
 /* The parameters after $payload, in the order of the stub. $context is handled separately because
  * it is not a library option. */
-static const char *const names[] = {"queue",   "delay",  "at",    "priority", "id",
-                                    "version", "unique", "tries", "timeout",  "backoff"};
+static const char *const option_names[] = {"queue",   "delay",  "at",    "priority", "id",
+                                           "version", "unique", "tries", "timeout",  "backoff"};
 enum {
-    FIRST = 2,
-    OPTIONS = sizeof(names) / sizeof(names[0]),
-    CONTEXT = FIRST + OPTIONS,
+    FIRST_OPTION = 2,
+    OPTIONS = sizeof(option_names) / sizeof(option_names[0]),
+    CONTEXT = FIRST_OPTION + OPTIONS,
     PARAMETERS
 };
 
 /* The stub's types, one letter each: s string, n number, i integer, d date, b backoff. */
-static const char kinds[OPTIONS + 1] = "sndisisinb";
+static const char types[OPTIONS + 1] = "sndisisinb";
 
-static bool fits(char kind, const zval *value)
+static bool has_type(char type, const zval *value)
 {
-    switch (kind) {
+    switch (type) {
     case 's':
         return Z_TYPE_P(value) == IS_STRING;
     case 'i':
@@ -118,30 +117,30 @@ static bool fits(char kind, const zval *value)
     }
 }
 
-static const char *kind_text(char kind)
+static const char *type_name(char type)
 {
-    return kind == 's'   ? "?string"
-           : kind == 'i' ? "?int"
-           : kind == 'n' ? "int|float|null"
-           : kind == 'd' ? "?DateTimeInterface"
+    return type == 's'   ? "?string"
+           : type == 'i' ? "?int"
+           : type == 'n' ? "int|float|null"
+           : type == 'd' ? "?DateTimeInterface"
                          : "int|float|array|string|null";
 }
 
-/* Positional and named parameters arrive alike: one slot each, null or undefined when not given. */
+/* Each parameter, positional or named, has one slot, which is null or undefined if omitted. */
 static zend_result set_options(jobq_conf *conf, zval *arguments, uint32_t count)
 {
-    for (uint32_t i = 0; i < OPTIONS && FIRST + i < count; i++) {
-        zval *value = arguments + FIRST + i;
+    for (uint32_t i = 0; i < OPTIONS && FIRST_OPTION + i < count; i++) {
+        zval *value = arguments + FIRST_OPTION + i;
         ZVAL_DEREF(value);
         if (Z_TYPE_P(value) == IS_NULL || Z_TYPE_P(value) == IS_UNDEF) {
             continue;
         }
-        if (!fits(kinds[i], value)) {
-            zend_argument_type_error(FIRST + i + 1, "must be of type %s, %s given",
-                                     kind_text(kinds[i]), zend_zval_type_name(value));
+        if (!has_type(types[i], value)) {
+            zend_argument_type_error(FIRST_OPTION + i + 1, "must be of type %s, %s given",
+                                     type_name(types[i]), zend_zval_type_name(value));
             return FAILURE;
         }
-        if (php_jobq_conf_set(conf, names[i], value) == FAILURE) {
+        if (php_jobq_conf_set(conf, option_names[i], value) == FAILURE) {
             return FAILURE;
         }
     }
@@ -177,11 +176,7 @@ zend_result php_jobq_extras_begin(php_jobq_queue *queue)
 
 zend_result php_jobq_extras_end(php_jobq_queue *queue, jobq_message *m)
 {
-    if (jobq_conf_merge(jobq_message_options(m), queue->extras) < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
-    }
-    return SUCCESS;
+    return php_jobq_check(jobq_conf_merge(jobq_message_options(m), queue->extras));
 }
 
 static zend_result set_guard(jobq_message *m, zval *value)
@@ -196,11 +191,7 @@ static zend_result set_guard(jobq_message *m, zval *value)
     }
     int rc = jobq_message_set_guard(m, &guard.statement);
     php_jobq_statement_free(&guard);
-    if (rc < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
-    }
-    return SUCCESS;
+    return php_jobq_check(rc);
 }
 
 zend_result php_jobq_message_option(php_jobq_queue *queue, jobq_message *m, zend_string *name,
@@ -267,15 +258,10 @@ static php_jobq_queue *parse_push_arguments(zend_execute_data *execute_data, Has
     return fill(queue, ZEND_CALL_ARG(execute_data, 1), count, extra) == SUCCESS ? queue : NULL;
 }
 
-static HashTable *extra_named(zend_execute_data *execute_data)
-{
-    return ZEND_CALL_INFO(execute_data) & ZEND_CALL_HAS_EXTRA_NAMED_PARAMS ? EX(extra_named_params)
-                                                                           : NULL;
-}
-
 ZEND_METHOD(JobQueue_Queue, push)
 {
-    php_jobq_queue *queue = parse_push_arguments(execute_data, extra_named(execute_data));
+    php_jobq_queue *queue =
+        parse_push_arguments(execute_data, php_jobq_named_arguments(execute_data));
     if (!queue) {
         RETURN_THROWS();
     }
@@ -292,7 +278,7 @@ ZEND_METHOD(JobQueue_Queue, push)
 }
 
 /* Removes `placeholders` before validation, because it is not a push option. */
-static zend_result take_placeholders(HashTable *extra, int *out)
+static zend_result extract_placeholders(HashTable *extra, int *out)
 {
     zval *value = extra ? zend_hash_str_find(extra, ZEND_STRL("placeholders")) : NULL;
     *out = JOBQ_PLACEHOLDER_QUESTION;
@@ -312,10 +298,10 @@ static zend_result take_placeholders(HashTable *extra, int *out)
 /* Does not push. If the job is rejected later, the statement reports that in its result row. */
 ZEND_METHOD(JobQueue_Queue, pushStatement)
 {
-    HashTable *extra = extra_named(execute_data);
+    HashTable *extra = php_jobq_named_arguments(execute_data);
     const jobq_statement *statement = NULL;
     int placeholders;
-    if (take_placeholders(extra, &placeholders) == FAILURE) {
+    if (extract_placeholders(extra, &placeholders) == FAILURE) {
         RETURN_THROWS();
     }
     php_jobq_queue *queue = parse_push_arguments(execute_data, extra);

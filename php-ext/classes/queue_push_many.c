@@ -9,7 +9,7 @@
 
 typedef struct {
     php_jobq_queue *queue;
-    jobq_message **messages; /* made as needed, reused from chunk to chunk */
+    jobq_message **messages; /* allocated on demand and reused for each chunk */
     uint32_t allocated, used;
     zval names[JOBQ_PUSH_CHUNK]; /* name or job object of messages[i], for listeners */
     struct {
@@ -52,13 +52,13 @@ static void reset_chunk(bulk *b)
     b->bytes = 0;
 }
 
-static void deliver(bulk *b)
+static void report_results(bulk *b)
 {
-    zval fresh;
+    zval chunk;
     zval *list = &b->results;
     if (b->on_chunk) {
-        array_init_size(&fresh, b->count);
-        list = &fresh;
+        array_init_size(&chunk, b->count);
+        list = &chunk;
     }
     for (uint32_t i = 0; i < b->count; i++) {
         add_result(b, list, i);
@@ -71,9 +71,9 @@ static void deliver(bulk *b)
     reset_chunk(b);
     if (b->on_chunk) {
         if (!EG(exception)) {
-            php_jobq_call(b->on_chunk, 1, &fresh, NULL);
+            php_jobq_call(b->on_chunk, 1, &chunk, NULL);
         }
-        zval_ptr_dtor(&fresh);
+        zval_ptr_dtor(&chunk);
     }
 }
 
@@ -91,7 +91,7 @@ static void flush(bulk *b)
         reset_chunk(b);
         return;
     }
-    deliver(b);
+    report_results(b);
 }
 
 /* ---- one item -------------------------------------------------------------------------------- */
@@ -110,9 +110,9 @@ static zend_result fill_from_array(php_jobq_queue *queue, jobq_message *m, HashT
         ZVAL_DEREF(value);
         if (key ? php_jobq_message_option(queue, m, key, value) == FAILURE : index > 1) {
             if (!EG(exception)) {
-                php_jobq_throw_usage("a job to push is [name, payload, option: value ...]; nothing "
-                                     "is known of element " ZEND_LONG_FMT,
-                                     (zend_long)index);
+                php_jobq_throw_usage(
+                    "jobs: expected [name, payload, option => value, ...], got an extra element at index " ZEND_LONG_FMT,
+                    (zend_long)index);
             }
             return FAILURE;
         }
@@ -139,10 +139,9 @@ static bool is_job(zval *item)
         (Z_TYPE_P(item) == IS_ARRAY && zend_hash_index_find(Z_ARRVAL_P(item), 0))) {
         return true;
     }
-    php_jobq_throw_type("a job to push is [name, payload, option: value ...] or a job object, %s "
-                        "given",
-                        Z_TYPE_P(item) == IS_ARRAY ? "an array without a name"
-                                                   : zend_zval_type_name(item));
+    php_jobq_throw_type(
+        "jobs: expected [name, payload, option => value, ...] or a job object, got %s",
+        Z_TYPE_P(item) == IS_ARRAY ? "an array without a name" : zend_zval_type_name(item));
     return false;
 }
 

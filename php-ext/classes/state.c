@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The enum State and the library's states.
+ * Converts between the enum State and the library's job states.
  */
 #include "php_jobqueue.h"
 
@@ -14,9 +14,9 @@ static const char *const case_names[JOBQ_STATES] = {"Ready", "Delayed", "Reserve
 
 void php_jobq_state_make(zval *out, jobq_state state)
 {
-    zend_object *one = zend_enum_get_case_cstr(php_jobq_ce_state,
-                                               case_names[state < JOBQ_STATES ? state : JOBQ_DEAD]);
-    ZVAL_OBJ_COPY(out, one);
+    zend_object *enum_case = zend_enum_get_case_cstr(
+        php_jobq_ce_state, case_names[state < JOBQ_STATES ? state : JOBQ_DEAD]);
+    ZVAL_OBJ_COPY(out, enum_case);
 }
 
 bool php_jobq_state_value(zend_object *state, jobq_state *out)

@@ -24,14 +24,14 @@ bool php_jobq_is_decimal(const char *p, size_t n)
     return true;
 }
 
-static zend_result init_value(zval *self, zend_string *text)
+static zend_result init_value(zval *self, zend_string *string)
 {
     zval value;
     if (Z_TYPE_P(OBJ_PROP_NUM(Z_OBJ_P(self), 0)) != IS_UNDEF) {
-        php_jobq_throw_logic("the object has its value already");
+        php_jobq_throw_logic("the object is already constructed");
         return FAILURE;
     }
-    ZVAL_STR(&value, text);
+    ZVAL_STR(&value, string);
     php_jobq_init_property(Z_OBJ_P(self), 0, &value);
     return SUCCESS;
 }
@@ -46,21 +46,26 @@ static void return_value_of(zval *self, zval *out)
     }
 }
 
+void php_jobq_value_type_make(zval *out, zend_class_entry *ce, zend_string *string)
+{
+    object_init_ex(out, ce);
+    init_value(out, string);
+}
+
 ZEND_METHOD(JobQueue_BigInt, __construct)
 {
-    zend_string *text;
+    zend_string *string;
     zend_long number;
     ZEND_PARSE_PARAMETERS_START(1, 1)
-        Z_PARAM_STR_OR_LONG(text, number)
+        Z_PARAM_STR_OR_LONG(string, number)
     ZEND_PARSE_PARAMETERS_END();
-    if (text && !php_jobq_is_decimal(ZSTR_VAL(text), ZSTR_LEN(text))) {
-        php_jobq_throw_usage(
-            "a BigInt is written in decimal digits, without blanks or leading zeros");
+    if (string && !php_jobq_is_decimal(ZSTR_VAL(string), ZSTR_LEN(string))) {
+        php_jobq_throw_usage("a BigInt must be a decimal integer without spaces or leading zeros");
         RETURN_THROWS();
     }
-    text = text ? zend_string_copy(text) : zend_long_to_str(number);
-    if (init_value(ZEND_THIS, text) == FAILURE) {
-        zend_string_release(text);
+    string = string ? zend_string_copy(string) : zend_long_to_str(number);
+    if (init_value(ZEND_THIS, string) == FAILURE) {
+        zend_string_release(string);
         RETURN_THROWS();
     }
 }
@@ -73,12 +78,12 @@ ZEND_METHOD(JobQueue_BigInt, __toString)
 
 ZEND_METHOD(JobQueue_Bytes, __construct)
 {
-    zend_string *text;
+    zend_string *string;
     ZEND_PARSE_PARAMETERS_START(1, 1)
-        Z_PARAM_STR(text)
+        Z_PARAM_STR(string)
     ZEND_PARSE_PARAMETERS_END();
-    if (init_value(ZEND_THIS, zend_string_copy(text)) == FAILURE) {
-        zend_string_release(text);
+    if (init_value(ZEND_THIS, zend_string_copy(string)) == FAILURE) {
+        zend_string_release(string);
         RETURN_THROWS();
     }
 }

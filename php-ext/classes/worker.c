@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The Worker object and handler registration. The job loop is in run.c.
+ * The Worker object and handler registration. The job loop is in worker/run.c.
  */
 #include "php_jobqueue.h"
 
@@ -37,7 +37,7 @@ static void free_worker(zend_object *object)
     zval_ptr_dtor(&worker->middleware);
     zval_ptr_dtor(&worker->listeners);
     zval_ptr_dtor(&worker->output);
-    zval_ptr_dtor(&worker->line);
+    zval_ptr_dtor(&worker->output_callable);
     zval_ptr_dtor(&worker->queue);
     zend_object_std_dtor(object);
 }
@@ -51,7 +51,7 @@ static HashTable *get_gc(zend_object *object, zval **table, int *n)
     zend_get_gc_buffer_add_zval(buffer, &worker->middleware);
     zend_get_gc_buffer_add_zval(buffer, &worker->listeners);
     zend_get_gc_buffer_add_zval(buffer, &worker->output);
-    zend_get_gc_buffer_add_zval(buffer, &worker->line);
+    zend_get_gc_buffer_add_zval(buffer, &worker->output_callable);
     for (uint32_t i = 0; i < worker->handler_count; i++) {
         zend_get_gc_buffer_add_zval(buffer, &worker->handlers[i].callable);
         zend_get_gc_buffer_add_zval(buffer, &worker->handlers[i].failed);
@@ -70,19 +70,14 @@ php_jobq_worker *php_jobq_worker_get(zval *object)
     return worker;
 }
 
-static HashTable *named_of(zend_execute_data *execute_data)
-{
-    return ZEND_CALL_INFO(execute_data) & ZEND_CALL_HAS_EXTRA_NAMED_PARAMS ? EX(extra_named_params)
-                                                                           : NULL;
-}
-
-/* Builds an option set from camelCase options. Returns NULL after throwing. */
-static jobq_conf *conf_of(int scope, HashTable *options)
+/* Builds an option set from camelCase options, omitting `except` (may be NULL), which the caller
+ * handles itself. Returns NULL after throwing. */
+static jobq_conf *conf_of(int scope, HashTable *options, const char *except)
 {
     jobq_conf *conf = jobq_conf_new(scope, JOBQ_STYLE_CAMEL);
     if (!conf) {
         php_jobq_throw_last();
-    } else if (php_jobq_conf_all(conf, options) == FAILURE) {
+    } else if (php_jobq_conf_all(conf, options, except) == FAILURE) {
         jobq_conf_free(conf);
         conf = NULL;
     }
@@ -93,16 +88,10 @@ static jobq_conf *conf_of(int scope, HashTable *options)
  * which is otherwise undefined. */
 static jobq_conf *worker_conf_of(HashTable *options, zval *output)
 {
-    if (php_jobq_output_take(options, output) == FAILURE) {
+    if (php_jobq_output_read(options, output) == FAILURE) {
         return NULL;
     }
-    if (Z_TYPE_P(output) == IS_UNDEF) {
-        return conf_of(JOBQ_SCOPE_WORKER, options);
-    }
-    HashTable *others = zend_array_dup(options);
-    zend_hash_str_del(others, ZEND_STRL("output"));
-    jobq_conf *conf = conf_of(JOBQ_SCOPE_WORKER, others);
-    zend_array_release(others);
+    jobq_conf *conf = conf_of(JOBQ_SCOPE_WORKER, options, Z_ISUNDEF_P(output) ? NULL : "output");
     if (!conf) {
         zval_ptr_dtor(output);
         ZVAL_UNDEF(output);
@@ -113,14 +102,14 @@ static jobq_conf *worker_conf_of(HashTable *options, zval *output)
 ZEND_METHOD(JobQueue_Worker, __construct)
 {
     zval *queue, output;
-    HashTable *options = named_of(execute_data);
+    HashTable *options = php_jobq_named_arguments(execute_data);
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_OBJECT_OF_CLASS(queue, php_jobq_ce_queue)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_worker *worker = php_jobq_worker_from(Z_OBJ_P(ZEND_THIS));
     php_jobq_queue *handle = php_jobq_queue_get(queue);
     if (worker->worker) {
-        zend_throw_error(NULL, "the Worker is constructed already");
+        zend_throw_error(NULL, "the Worker is already constructed");
     }
     jobq_conf *conf = EG(exception) ? NULL : worker_conf_of(options, &output);
     if (!conf) {
@@ -132,7 +121,7 @@ ZEND_METHOD(JobQueue_Worker, __construct)
     } else {
         ZVAL_COPY_VALUE(&worker->output, &output);
         ZVAL_COPY(&worker->queue, queue);
-        php_jobq_run_hooks(worker->worker);
+        php_jobq_install_hooks(worker->worker);
     }
     jobq_conf_free(conf);
 }
@@ -170,9 +159,9 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
         return false;
     }
     if (!ce && Z_TYPE(worker->resolver) == IS_UNDEF) {
-        php_jobq_throw_usage("handler \"%s\" is neither a function nor a class (names of a "
-                             "container: set the resolver first)",
-                             Z_STRVAL_P(handler));
+        php_jobq_throw_usage(
+            "handler \"%s\" is neither a function nor a class; to use a container service, set the resolver first",
+            Z_STRVAL_P(handler));
         return false;
     }
     if (ce && !has_method(ce, ZEND_STRL("handle")) && !has_method(ce, ZEND_STRL("__invoke"))) {
@@ -206,7 +195,6 @@ static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_
     }
     php_jobq_handler *handler = &worker->handlers[worker->handler_count++];
     handler->name = zend_string_copy(name);
-    handler->version = version;
     ZVAL_COPY(&handler->callable, callable);
     ZVAL_UNDEF(&handler->failed);
     handler->as_job = as_job;
@@ -214,7 +202,7 @@ static zend_result add_handler(php_jobq_worker *worker, zend_string *name, zend_
 }
 
 /* Reads the callable of the `failed` option. Leaves *failed undefined if there is none. */
-static zend_result take_failed(HashTable *options, zval *failed)
+static zend_result read_failure_hook(HashTable *options, zval *failed)
 {
     zval *given = options ? zend_hash_str_find(options, ZEND_STRL("failed")) : NULL;
     ZVAL_UNDEF(failed);
@@ -231,25 +219,12 @@ static zend_result take_failed(HashTable *options, zval *failed)
     return php_jobq_reject_generator_callable(given);
 }
 
-/* Builds the handler options other than `failed`. Returns NULL after throwing. */
-static jobq_conf *handler_conf_of(HashTable *options)
-{
-    if (!options || !zend_hash_str_exists(options, ZEND_STRL("failed"))) {
-        return conf_of(JOBQ_SCOPE_HANDLER, options);
-    }
-    HashTable *others = zend_array_dup(options);
-    zend_hash_str_del(others, ZEND_STRL("failed"));
-    jobq_conf *conf = conf_of(JOBQ_SCOPE_HANDLER, others);
-    zend_array_release(others);
-    return conf;
-}
-
 ZEND_METHOD(JobQueue_Worker, handle)
 {
     zend_string *name;
     zval *handler, failed;
     zend_long version = 1;
-    HashTable *options = named_of(execute_data);
+    HashTable *options = php_jobq_named_arguments(execute_data);
     ZEND_PARSE_PARAMETERS_START(2, 3)
         Z_PARAM_STR(name)
         Z_PARAM_ZVAL(handler)
@@ -257,15 +232,15 @@ ZEND_METHOD(JobQueue_Worker, handle)
         Z_PARAM_LONG(version)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
-    if (!worker || !check_handler(worker, handler) || take_failed(options, &failed) == FAILURE) {
+    if (!worker || !check_handler(worker, handler) ||
+        read_failure_hook(options, &failed) == FAILURE) {
         RETURN_THROWS();
     }
     if (options && zend_hash_str_exists(options, ZEND_STRL("asyncConcurrency"))) {
-        php_jobq_throw_usage(
-            "unknown option \"asyncConcurrency\": Python alone has async handlers");
+        php_jobq_throw_usage("unknown option \"asyncConcurrency\": only Python has async handlers");
         RETURN_THROWS();
     }
-    jobq_conf *conf = handler_conf_of(options);
+    jobq_conf *conf = conf_of(JOBQ_SCOPE_HANDLER, options, "failed");
     if (!conf || add_handler(worker, name, version, handler, NULL, conf) == FAILURE) {
         RETURN_THROWS();
     }
@@ -280,7 +255,7 @@ static zend_result register_class(php_jobq_worker *worker, zend_string *class_na
     zend_class_entry *ce = zend_lookup_class(class_name);
     if (!ce) {
         if (!EG(exception)) {
-            php_jobq_throw_usage("there is no class \"%s\"", ZSTR_VAL(class_name));
+            php_jobq_throw_usage("class \"%s\" not found", ZSTR_VAL(class_name));
         }
         return FAILURE;
     }
@@ -406,16 +381,17 @@ ZEND_METHOD(JobQueue_Worker, on)
 
 ZEND_METHOD(JobQueue_Worker, run)
 {
-    HashTable *list = (HashTable *)&zend_empty_array, *options = named_of(execute_data);
-    zend_string *text = NULL;
+    HashTable *list = (HashTable *)&zend_empty_array,
+              *options = php_jobq_named_arguments(execute_data);
+    zend_string *comma_list = NULL;
     php_jobq_names names;
     zval output;
     ZEND_PARSE_PARAMETERS_START(0, 1)
         Z_PARAM_OPTIONAL
-        Z_PARAM_ARRAY_HT_OR_STR(list, text)
+        Z_PARAM_ARRAY_HT_OR_STR(list, comma_list)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
-    if (!worker || php_jobq_names_read(&names, list, text) == FAILURE) {
+    if (!worker || php_jobq_names_read(&names, list, comma_list) == FAILURE) {
         RETURN_THROWS();
     }
     jobq_conf *overrides = worker_conf_of(options, &output);
@@ -431,14 +407,14 @@ ZEND_METHOD(JobQueue_Worker, run)
 ZEND_METHOD(JobQueue_Worker, runNext)
 {
     HashTable *list = (HashTable *)&zend_empty_array;
-    zend_string *text = NULL;
+    zend_string *comma_list = NULL;
     php_jobq_names names;
     ZEND_PARSE_PARAMETERS_START(0, 1)
         Z_PARAM_OPTIONAL
-        Z_PARAM_ARRAY_HT_OR_STR(list, text)
+        Z_PARAM_ARRAY_HT_OR_STR(list, comma_list)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
-    if (!worker || php_jobq_names_read(&names, list, text) == FAILURE) {
+    if (!worker || php_jobq_names_read(&names, list, comma_list) == FAILURE) {
         RETURN_THROWS();
     }
     int found = php_jobq_run_next(worker, names.names, names.count);
@@ -498,9 +474,5 @@ void php_jobq_register_worker(void)
 {
     php_jobq_ce_worker = register_class_JobQueue_Worker();
     php_jobq_ce_worker->create_object = create_worker;
-    memcpy(&object_handlers, &std_object_handlers, sizeof(object_handlers));
-    object_handlers.offset = offsetof(php_jobq_worker, std);
-    object_handlers.free_obj = free_worker;
-    object_handlers.get_gc = get_gc;
-    object_handlers.clone_obj = NULL;
+    php_jobq_handlers_init(&object_handlers, offsetof(php_jobq_worker, std), free_worker, get_gc);
 }

@@ -45,18 +45,17 @@ static zend_string *format_result_error(zval *message)
 }
 
 /* The job is done even if its result cannot be stored. Readers get the error instead. */
-void php_jobq_result_keep(jobq_job *job, zval *result)
+void php_jobq_result_set_or_report(jobq_job *job, zval *result)
 {
     zval rv;
     if (EG(exception) || php_jobq_result_set(job, result) == SUCCESS) {
         return;
     }
-    zval *message = zend_read_property_ex(zend_get_exception_base(EG(exception)), EG(exception),
-                                          ZSTR_KNOWN(ZEND_STR_MESSAGE), true, &rv);
-    zend_string *text = format_result_error(message);
+    zval *message = php_jobq_exception_property(EG(exception), ZEND_STR_MESSAGE, &rv);
+    zend_string *error = format_result_error(message);
     zend_clear_exception();
-    jobq_job_set_result_error(job, ZSTR_VAL(text), ZSTR_LEN(text));
-    php_jobq_report("jobqueue: the result of job %s cannot be kept: %s", jobq_job_id(job),
-                    ZSTR_VAL(text));
-    zend_string_release(text);
+    jobq_job_set_result_error(job, ZSTR_VAL(error), ZSTR_LEN(error));
+    php_jobq_report("jobqueue: cannot store the result of job %s: %s", jobq_job_id(job),
+                    ZSTR_VAL(error));
+    zend_string_release(error);
 }

@@ -1,38 +1,37 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts between library statements and their PHP form, a string or [text, [parameters]].
+ * Converts between library statements and their PHP form, a string or [SQL, [parameters]].
  */
 #include "php_jobqueue.h"
 
-static zend_result reject_parameter(const char *what, uint32_t i, zval *value)
+static zend_result reject_parameter(const char *argument, uint32_t i, zval *value)
 {
     php_jobq_throw_type(
-        "%s: parameter %u: null, bool, int, float, string, Bytes or BigInt is expected, "
-        "%s given",
-        what, i + 1, zend_zval_type_name(value));
+        "%s: parameter %u: expected null, bool, int, float, string, Bytes or BigInt, got %s",
+        argument, i + 1, zend_zval_type_name(value));
     return FAILURE;
 }
 
-static void set_bytes(jobq_param *param, int type, zend_string *text)
+static void set_bytes(jobq_param *param, int type, zend_string *string)
 {
     param->type = type;
-    param->bytes = (jobq_slice){ZSTR_VAL(text), ZSTR_LEN(text)};
+    param->bytes = (jobq_slice){ZSTR_VAL(string), ZSTR_LEN(string)};
 }
 
-static zend_result read_object(const char *what, uint32_t i, zval *value, jobq_param *param)
+static zend_result read_object(const char *argument, uint32_t i, zval *value, jobq_param *param)
 {
     bool bytes = Z_OBJCE_P(value) == php_jobq_ce_bytes;
     if (!bytes && Z_OBJCE_P(value) != php_jobq_ce_bigint) {
-        return reject_parameter(what, i, value);
+        return reject_parameter(argument, i, value);
     }
-    zval *text = OBJ_PROP_NUM(Z_OBJ_P(value), 0);
-    if (Z_TYPE_P(text) == IS_STRING) {
-        set_bytes(param, bytes ? JOBQ_PARAM_BYTES : JOBQ_PARAM_TEXT, Z_STR_P(text));
+    zval *string = OBJ_PROP_NUM(Z_OBJ_P(value), 0);
+    if (Z_TYPE_P(string) == IS_STRING) {
+        set_bytes(param, bytes ? JOBQ_PARAM_BYTES : JOBQ_PARAM_TEXT, Z_STR_P(string));
     }
     return SUCCESS;
 }
 
-static zend_result read_param(const char *what, uint32_t i, zval *value, jobq_param *param)
+static zend_result read_param(const char *argument, uint32_t i, zval *value, jobq_param *param)
 {
     ZVAL_DEREF(value);
     switch (Z_TYPE_P(value)) {
@@ -55,20 +54,19 @@ static zend_result read_param(const char *what, uint32_t i, zval *value, jobq_pa
                   Z_STR_P(value));
         return SUCCESS;
     case IS_OBJECT:
-        return read_object(what, i, value, param);
+        return read_object(argument, i, value, param);
     default:
-        return reject_parameter(what, i, value);
+        return reject_parameter(argument, i, value);
     }
 }
 
-static zend_result read_params(const char *what, HashTable *list, php_jobq_statement *out)
+static zend_result read_params(const char *argument, HashTable *list, php_jobq_statement *out)
 {
     zval *value;
     uint32_t i = 0;
-    out->params = safe_emalloc(zend_hash_num_elements(list) + 1, sizeof(*out->params), 0);
-    memset(out->params, 0, (zend_hash_num_elements(list) + 1) * sizeof(*out->params));
+    out->params = ecalloc(zend_hash_num_elements(list) + 1, sizeof(*out->params));
     ZEND_HASH_FOREACH_VAL (list, value) {
-        if (read_param(what, i, value, &out->params[i]) == FAILURE) {
+        if (read_param(argument, i, value, &out->params[i]) == FAILURE) {
             php_jobq_statement_free(out);
             return FAILURE;
         }
@@ -80,7 +78,7 @@ static zend_result read_params(const char *what, HashTable *list, php_jobq_state
     return SUCCESS;
 }
 
-zend_result php_jobq_statement_read(const char *what, bool allow_string, zval *value,
+zend_result php_jobq_statement_read(const char *argument, bool allow_string, zval *value,
                                     php_jobq_statement *out)
 {
     memset(out, 0, sizeof(*out));
@@ -89,22 +87,22 @@ zend_result php_jobq_statement_read(const char *what, bool allow_string, zval *v
         out->statement.text = (jobq_slice){Z_STRVAL_P(value), Z_STRLEN_P(value)};
         return SUCCESS;
     }
-    zval *text = Z_TYPE_P(value) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL_P(value), 0) : NULL;
-    zval *params = text ? zend_hash_index_find(Z_ARRVAL_P(value), 1) : NULL;
-    if (text) {
-        ZVAL_DEREF(text);
+    zval *source = Z_TYPE_P(value) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL_P(value), 0) : NULL;
+    zval *params = source ? zend_hash_index_find(Z_ARRVAL_P(value), 1) : NULL;
+    if (source) {
+        ZVAL_DEREF(source);
     }
     if (params) {
         ZVAL_DEREF(params);
     }
-    if (!text || Z_TYPE_P(text) != IS_STRING || (params && Z_TYPE_P(params) != IS_ARRAY) ||
+    if (!source || Z_TYPE_P(source) != IS_STRING || (params && Z_TYPE_P(params) != IS_ARRAY) ||
         zend_hash_num_elements(Z_ARRVAL_P(value)) > (params ? 2 : 1)) {
-        php_jobq_throw_type("%s: %s[text of the statement, [parameter, ...]] is expected", what,
-                            allow_string ? "a text or " : "");
+        php_jobq_throw_type("%s: expected %s[statement, [parameter, ...]]", argument,
+                            allow_string ? "a string or " : "");
         return FAILURE;
     }
-    out->statement.text = (jobq_slice){Z_STRVAL_P(text), Z_STRLEN_P(text)};
-    return params ? read_params(what, Z_ARRVAL_P(params), out) : SUCCESS;
+    out->statement.text = (jobq_slice){Z_STRVAL_P(source), Z_STRLEN_P(source)};
+    return params ? read_params(argument, Z_ARRVAL_P(params), out) : SUCCESS;
 }
 
 void php_jobq_statement_free(php_jobq_statement *statement)
@@ -147,20 +145,15 @@ void php_jobq_statement_make(zval *out, const jobq_statement *statement)
     add_next_index_zval(out, &params);
 }
 
-zend_result php_jobq_placeholders(zend_string *word, int *out)
+zend_result php_jobq_placeholders(zend_string *style, int *out)
 {
-    static const struct {
-        const char *word;
-        int placeholders;
-    } words[] = {{"?", JOBQ_PLACEHOLDER_QUESTION}, {"$", JOBQ_PLACEHOLDER_DOLLAR}};
-    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
-        if (zend_string_equals_cstr(word, words[i].word, strlen(words[i].word))) {
-            *out = words[i].placeholders;
-            return SUCCESS;
-        }
+    const bool question = zend_string_equals_literal(style, "?");
+    if (question || zend_string_equals_literal(style, "$")) {
+        *out = question ? JOBQ_PLACEHOLDER_QUESTION : JOBQ_PLACEHOLDER_DOLLAR;
+        return SUCCESS;
     }
-    php_jobq_throw_usage("placeholders must be \"?\" (PDO, mysqli, SQLite3) or \"$\" "
-                         "(pg_query_params), \"%s\" given",
-                         ZSTR_VAL(word));
+    php_jobq_throw_usage(
+        "placeholders must be \"?\" (PDO, mysqli, SQLite3) or \"$\" (pg_query_params), \"%s\" given",
+        ZSTR_VAL(style));
     return FAILURE;
 }

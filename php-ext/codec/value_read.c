@@ -17,7 +17,7 @@ typedef struct {
 
 static int read_value(decoder *d, const jobq_token *token, zval *out);
 
-/* ---- dates, large integers ------------------------------------------------------------------- */
+/* ---- dates ----------------------------------------------------------------------------------- */
 
 /* "2026-11-30 10:00:01.000250 UTC"; beyond the years 1 to 9999 "@seconds.microseconds". */
 static size_t format_time(char *out, size_t size, int64_t seconds, uint32_t microseconds)
@@ -38,24 +38,16 @@ static size_t format_time(char *out, size_t size, int64_t seconds, uint32_t micr
 
 void php_jobq_time_make(zval *out, int64_t seconds, uint32_t microseconds)
 {
-    char text[64];
-    size_t n = format_time(text, sizeof(text), seconds, microseconds);
+    char date[64];
+    size_t n = format_time(date, sizeof(date), seconds, microseconds);
     php_date_instantiate(php_date_get_immutable_ce(), out);
-    php_date_initialize(Z_PHPDATE_P(out), text, n, NULL, NULL, 0);
+    php_date_initialize(Z_PHPDATE_P(out), date, n, NULL, NULL, 0);
 }
 
 void php_jobq_time_from_ms(zval *out, int64_t ms)
 {
     int64_t seconds = ms / 1000 - (ms % 1000 < 0);
     php_jobq_time_make(out, seconds, (uint32_t)(ms - seconds * 1000) * 1000);
-}
-
-void php_jobq_bigint_make(zval *out, uint64_t value)
-{
-    zval text;
-    object_init_ex(out, php_jobq_ce_bigint);
-    ZVAL_STR(&text, zend_u64_to_str(value));
-    php_jobq_init_property(Z_OBJ_P(out), 0, &text);
 }
 
 /* ---- containers ------------------------------------------------------------------------------ */
@@ -104,9 +96,9 @@ static int read_list(decoder *d, size_t count, zval *out)
     return 0;
 }
 
-static void put(decoder *d, HashTable *table, const jobq_token *key, zval *value)
+static void add_entry(decoder *d, HashTable *table, const jobq_token *key, zval *value)
 {
-    zend_string *text;
+    zend_string *name;
     if (key->kind == JOBQ_STR && !d->objects) {
         zend_symtable_str_update(table, key->as.text.p, key->as.text.n, value);
         return;
@@ -116,13 +108,13 @@ static void put(decoder *d, HashTable *table, const jobq_token *key, zval *value
         return;
     }
     if (key->kind == JOBQ_STR) {
-        text = zend_string_init(key->as.text.p, key->as.text.n, 0);
+        name = zend_string_init(key->as.text.p, key->as.text.n, 0);
     } else {
-        text = key->kind == JOBQ_INT ? zend_long_to_str((zend_long)key->as.integer)
+        name = key->kind == JOBQ_INT ? zend_long_to_str((zend_long)key->as.integer)
                                      : zend_u64_to_str(key->as.unsigned_integer);
     }
-    zend_hash_update(table, text, value);
-    zend_string_release(text);
+    zend_hash_update(table, name, value);
+    zend_string_release(name);
 }
 
 static HashTable *make_table(decoder *d, size_t count, zval *out)
@@ -159,7 +151,7 @@ static int read_map(decoder *d, size_t count, zval *out)
         if (rc >= 0) {
             rc = read_value(d, &token, &value);
         }
-        put(d, table, &key, &value);
+        add_entry(d, table, &key, &value);
         if (long_key) {
             zend_string_release(long_key);
         }
@@ -183,7 +175,8 @@ static int read_value(decoder *d, const jobq_token *token, zval *out)
         ZVAL_LONG(out, (zend_long)token->as.integer);
         return 0;
     case JOBQ_UINT:
-        php_jobq_bigint_make(out, token->as.unsigned_integer);
+        php_jobq_value_type_make(out, php_jobq_ce_bigint,
+                                 zend_u64_to_str(token->as.unsigned_integer));
         return 0;
     case JOBQ_DOUBLE:
         ZVAL_DOUBLE(out, token->as.number);

@@ -14,29 +14,29 @@
 
 /* The path to the current value: a linked list on the stack, formatted only for errors. */
 typedef struct path {
-    const struct path *up;
+    const struct path *parent;
     zend_string *key; /* NULL if `index` applies */
     zend_long index;
     unsigned depth; /* nesting depth */
 } path;
 
-static zend_result write_value(jobq_writer *w, zval *value, const path *at);
+static zend_result write_value(jobq_writer *w, zval *value, const path *location);
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
-static void append_key(smart_str *out, const path *at)
+static void append_key(smart_str *out, const path *location)
 {
-    if (!at->up) {
+    if (!location->parent) {
         smart_str_appends(out, "payload");
         return;
     }
-    append_key(out, at->up);
+    append_key(out, location->parent);
     smart_str_appendc(out, '.');
-    if (!at->key) {
-        smart_str_append_long(out, at->index);
-    } else if (php_jobq_is_utf8(ZSTR_VAL(at->key), ZSTR_LEN(at->key))) {
-        for (size_t i = 0; i < ZSTR_LEN(at->key) && i < 200; i++) {
-            char c = ZSTR_VAL(at->key)[i];
+    if (!location->key) {
+        smart_str_append_long(out, location->index);
+    } else if (php_jobq_is_utf8(ZSTR_VAL(location->key), ZSTR_LEN(location->key))) {
+        for (size_t i = 0; i < ZSTR_LEN(location->key) && i < 200; i++) {
+            char c = ZSTR_VAL(location->key)[i];
             smart_str_appendc(out, (unsigned char)c < ' ' || c == 127 ? '?' : c);
         }
     } else {
@@ -44,37 +44,33 @@ static void append_key(smart_str *out, const path *at)
     }
 }
 
-static zend_result reject_value(const path *at, const char *what)
+static zend_result reject_value(const path *location, const char *fmt, ...)
 {
-    smart_str text = {0};
-    append_key(&text, at);
-    smart_str_0(&text);
-    php_jobq_throw_payload(text.s, "%s: %s", ZSTR_VAL(text.s), what);
-    smart_str_free(&text);
+    smart_str name = {0};
+    va_list args;
+    va_start(args, fmt);
+    zend_string *reason = zend_vstrpprintf(0, fmt, args);
+    va_end(args);
+    append_key(&name, location);
+    smart_str_0(&name);
+    php_jobq_throw_payload(name.s, "%s: %s", ZSTR_VAL(name.s), ZSTR_VAL(reason));
+    zend_string_release(reason);
+    smart_str_free(&name);
     return FAILURE;
 }
 
-static zend_result reject_named(const path *at, const char *before, const char *name,
-                                const char *after)
-{
-    zend_string *text = strpprintf(0, "%s%s%s", before, name, after);
-    zend_result result = reject_value(at, ZSTR_VAL(text));
-    zend_string_release(text);
-    return result;
-}
-
-static inline zend_result check(int rc, const path *at)
+static inline zend_result check(int rc, const path *location)
 {
     static const char prefix[] = "payload: "; /* already part of the path */
     if (EXPECTED(rc >= 0)) {
         return SUCCESS;
     }
-    const char *text = jobq_error_message(jobq_error_last());
-    return reject_value(at,
-                        text + (strncmp(text, prefix, sizeof(prefix) - 1) == 0) * strlen(prefix));
+    const char *message = jobq_error_message(jobq_error_last());
+    const size_t n = sizeof(prefix) - 1;
+    return reject_value(location, "%s", strncmp(message, prefix, n) == 0 ? message + n : message);
 }
 
-/* ---- text ------------------------------------------------------------------------------------ */
+/* ---- strings --------------------------------------------------------------------------------- */
 
 /* Returns the length of the UTF-8 sequence at p, or 0 if it is invalid, overlong or a surrogate. */
 static size_t utf8_sequence_length(const unsigned char *p, size_t n)
@@ -99,52 +95,53 @@ static size_t utf8_sequence_length(const unsigned char *p, size_t n)
     return 0;
 }
 
-bool php_jobq_is_utf8(const char *text, size_t n)
+bool php_jobq_is_utf8(const char *string, size_t n)
 {
-    const unsigned char *p = (const unsigned char *)text;
+    const unsigned char *p = (const unsigned char *)string;
     while (n > 0) {
-        uint64_t eight;
-        if (n >= 8 && (memcpy(&eight, p, 8), (eight & UINT64_C(0x8080808080808080)) == 0)) {
+        uint64_t block;
+        if (n >= 8 && (memcpy(&block, p, 8), (block & UINT64_C(0x8080808080808080)) == 0)) {
             p += 8;
             n -= 8;
             continue;
         }
-        size_t step = *p < 0x80 ? 1 : utf8_sequence_length(p, n);
-        if (step == 0) {
+        size_t length = *p < 0x80 ? 1 : utf8_sequence_length(p, n);
+        if (length == 0) {
             return false;
         }
-        p += step;
-        n -= step;
+        p += length;
+        n -= length;
     }
     return true;
 }
 
-static zend_result write_string(jobq_writer *w, zend_string *text, const path *at)
+static zend_result write_string(jobq_writer *w, zend_string *string, const path *location)
 {
-    if (php_jobq_is_utf8(ZSTR_VAL(text), ZSTR_LEN(text))) {
-        return check(jobq_writer_str(w, ZSTR_VAL(text), ZSTR_LEN(text)), at);
+    if (php_jobq_is_utf8(ZSTR_VAL(string), ZSTR_LEN(string))) {
+        return check(jobq_writer_str(w, ZSTR_VAL(string), ZSTR_LEN(string)), location);
     }
-    return check(jobq_writer_bytes(w, ZSTR_VAL(text), ZSTR_LEN(text)), at);
+    return check(jobq_writer_bytes(w, ZSTR_VAL(string), ZSTR_LEN(string)), location);
 }
 
 /* ---- containers ------------------------------------------------------------------------------ */
 
-static zend_result write_key(jobq_writer *w, zend_string *key, zend_ulong index, const path *at)
+static zend_result write_key(jobq_writer *w, zend_string *key, zend_ulong index,
+                             const path *location)
 {
     if (!key) {
-        return check(jobq_writer_int(w, (zend_long)index), at);
+        return check(jobq_writer_int(w, (zend_long)index), location);
     }
     if (!php_jobq_is_utf8(ZSTR_VAL(key), ZSTR_LEN(key))) {
-        return reject_value(at, "a key that is not UTF-8 cannot be queued");
+        return reject_value(location, "cannot serialize a key that is not valid UTF-8");
     }
-    return check(jobq_writer_str(w, ZSTR_VAL(key), ZSTR_LEN(key)), at);
+    return check(jobq_writer_str(w, ZSTR_VAL(key), ZSTR_LEN(key)), location);
 }
 
-static zend_result write_list(jobq_writer *w, HashTable *table, const path *at)
+static zend_result write_list(jobq_writer *w, HashTable *table, const path *location)
 {
     zval *value;
-    path inner = {at, NULL, 0, at->depth + 1};
-    if (check(jobq_writer_list(w, zend_hash_num_elements(table)), at) == FAILURE) {
+    path inner = {location, NULL, 0, location->depth + 1};
+    if (check(jobq_writer_list(w, zend_hash_num_elements(table)), location) == FAILURE) {
         return FAILURE;
     }
     ZEND_HASH_FOREACH_VAL (table, value) {
@@ -169,16 +166,16 @@ static uint32_t count_values(HashTable *table)
     return n;
 }
 
-static zend_result write_map(jobq_writer *w, HashTable *table, const path *at)
+static zend_result write_map(jobq_writer *w, HashTable *table, const path *location)
 {
     zval *value;
     zend_string *key;
     zend_ulong index;
-    if (check(jobq_writer_map(w, count_values(table)), at) == FAILURE) {
+    if (check(jobq_writer_map(w, count_values(table)), location) == FAILURE) {
         return FAILURE;
     }
     ZEND_HASH_FOREACH_KEY_VAL_IND (table, index, key, value) {
-        path inner = {at, key, (zend_long)index, at->depth + 1};
+        path inner = {location, key, (zend_long)index, location->depth + 1};
         if (write_key(w, key, index, &inner) == FAILURE ||
             write_value(w, value, &inner) == FAILURE) {
             return FAILURE;
@@ -188,17 +185,17 @@ static zend_result write_map(jobq_writer *w, HashTable *table, const path *at)
     return SUCCESS;
 }
 
-static zend_result write_array(jobq_writer *w, HashTable *table, bool object, const path *at)
+static zend_result write_array(jobq_writer *w, HashTable *table, bool object, const path *location)
 {
-    if (at->depth >= JOBQ_MAX_DEPTH) {
-        return reject_value(at, "more than 64 containers inside one another cannot be queued");
+    if (location->depth >= JOBQ_MAX_DEPTH) {
+        return reject_value(location, "cannot serialize more than 64 levels of nesting");
     }
     if (GC_IS_RECURSIVE(table)) {
-        return reject_value(at, "recursion cannot be queued");
+        return reject_value(location, "cannot serialize a recursive structure");
     }
     GC_TRY_PROTECT_RECURSION(table);
-    zend_result result =
-        !object && zend_array_is_list(table) ? write_list(w, table, at) : write_map(w, table, at);
+    zend_result result = !object && zend_array_is_list(table) ? write_list(w, table, location)
+                                                              : write_map(w, table, location);
     GC_TRY_UNPROTECT_RECURSION(table);
     return result;
 }
@@ -216,108 +213,107 @@ bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microsecon
     return true;
 }
 
-static zend_result write_time(jobq_writer *w, zval *object, const path *at)
+static zend_result write_time(jobq_writer *w, zval *object, const path *location)
 {
     int64_t seconds;
     uint32_t microseconds;
     if (!php_jobq_time_read(object, &seconds, &microseconds)) {
-        return reject_value(at, "a date whose constructor was not called cannot be queued");
+        return reject_value(location, "cannot serialize an uninitialized date");
     }
-    return check(jobq_writer_time(w, seconds, microseconds * 1000), at);
+    return check(jobq_writer_time(w, seconds, microseconds * 1000), location);
 }
 
-static zend_result write_bigint(jobq_writer *w, zend_object *object, const path *at)
+static zend_result write_bigint(jobq_writer *w, zend_object *object, const path *location)
 {
     zval *value = OBJ_PROP_NUM(object, 0);
     if (Z_TYPE_P(value) != IS_STRING) {
-        return reject_value(at, "a BigInt without a value cannot be queued");
+        return reject_value(location, "cannot serialize an uninitialized BigInt");
     }
-    const char *text = Z_STRVAL_P(value);
-    if (!php_jobq_is_decimal(text, Z_STRLEN_P(value))) { /* possible after unserialize() */
-        return reject_value(at, "a BigInt that holds no decimal digits cannot be queued");
+    const char *string = Z_STRVAL_P(value);
+    if (!php_jobq_is_decimal(string, Z_STRLEN_P(value))) { /* possible after unserialize() */
+        return reject_value(location, "cannot serialize a BigInt that is not a decimal integer");
     }
     errno = 0;
-    if (*text == '-') {
-        long long number = strtoll(text, NULL, 10);
-        return errno
-                   ? reject_named(at, "the integer ", text, " is below -2^63 and cannot be queued")
-                   : check(jobq_writer_int(w, number), at);
+    if (*string == '-') {
+        long long number = strtoll(string, NULL, 10);
+        return errno ? reject_value(location, "cannot serialize %s: it is below -2^63", string)
+                     : check(jobq_writer_int(w, number), location);
     }
-    unsigned long long number = strtoull(text, NULL, 10);
-    return errno ? reject_named(at, "the integer ", text, " is above 2^64-1 and cannot be queued")
-                 : check(jobq_writer_uint(w, number), at);
+    unsigned long long number = strtoull(string, NULL, 10);
+    return errno ? reject_value(location, "cannot serialize %s: it is above 2^64-1", string)
+                 : check(jobq_writer_uint(w, number), location);
 }
 
-static zend_result write_enum(jobq_writer *w, zend_object *object, const path *at)
+static zend_result write_enum(jobq_writer *w, zend_object *object, const path *location)
 {
     if (object->ce->enum_backing_type == IS_UNDEF) {
-        return reject_named(at, "a case of ", ZSTR_VAL(object->ce->name),
-                            ", an enum without values, cannot be queued");
+        return reject_value(location, "cannot serialize the non-backed enum %s",
+                            ZSTR_VAL(object->ce->name));
     }
-    return write_value(w, zend_enum_fetch_case_value(object), at);
+    return write_value(w, zend_enum_fetch_case_value(object), location);
 }
 
-static zend_result write_std_class(jobq_writer *w, zend_object *object, const path *at)
+static zend_result write_std_class(jobq_writer *w, zend_object *object, const path *location)
 {
     if (GC_IS_RECURSIVE(object)) {
-        return reject_value(at, "recursion cannot be queued");
+        return reject_value(location, "cannot serialize a recursive structure");
     }
     GC_PROTECT_RECURSION(object);
-    zend_result result = write_array(w, zend_std_get_properties(object), true, at);
+    zend_result result = write_array(w, zend_std_get_properties(object), true, location);
     GC_UNPROTECT_RECURSION(object);
     return result;
 }
 
-static zend_result write_object(jobq_writer *w, zval *value, const path *at)
+static zend_result write_object(jobq_writer *w, zval *value, const path *location)
 {
     zend_object *object = Z_OBJ_P(value);
     zend_class_entry *ce = object->ce;
     if (ce == zend_standard_class_def) {
-        return write_std_class(w, object, at);
+        return write_std_class(w, object, location);
     }
     if (ce == php_jobq_ce_bigint) {
-        return write_bigint(w, object, at);
+        return write_bigint(w, object, location);
     }
     if (ce == php_jobq_ce_bytes && Z_TYPE_P(OBJ_PROP_NUM(object, 0)) == IS_STRING) {
         zend_string *bytes = Z_STR_P(OBJ_PROP_NUM(object, 0));
-        return check(jobq_writer_bytes(w, ZSTR_VAL(bytes), ZSTR_LEN(bytes)), at);
+        return check(jobq_writer_bytes(w, ZSTR_VAL(bytes), ZSTR_LEN(bytes)), location);
     }
     if (ce->ce_flags & ZEND_ACC_ENUM) {
-        return write_enum(w, object, at);
+        return write_enum(w, object, location);
     }
     if (instanceof_function(ce, php_date_get_interface_ce())) {
-        return write_time(w, value, at);
+        return write_time(w, value, location);
     }
     if (ce == zend_ce_closure) {
-        return reject_value(at, "a Closure cannot be queued");
+        return reject_value(location, "cannot serialize a Closure");
     }
-    return reject_named(at, "an object of class ", ZSTR_VAL(ce->name), " cannot be queued");
+    return reject_value(location, "cannot serialize an object of class %s", ZSTR_VAL(ce->name));
 }
 
-static zend_result write_value(jobq_writer *w, zval *value, const path *at)
+static zend_result write_value(jobq_writer *w, zval *value, const path *location)
 {
     ZVAL_DEREF(value);
     switch (Z_TYPE_P(value)) {
     case IS_UNDEF:
     case IS_NULL:
-        return check(jobq_writer_nil(w), at);
+        return check(jobq_writer_nil(w), location);
     case IS_FALSE:
     case IS_TRUE:
-        return check(jobq_writer_bool(w, Z_TYPE_P(value) == IS_TRUE), at);
+        return check(jobq_writer_bool(w, Z_TYPE_P(value) == IS_TRUE), location);
     case IS_LONG:
-        return check(jobq_writer_int(w, Z_LVAL_P(value)), at);
+        return check(jobq_writer_int(w, Z_LVAL_P(value)), location);
     case IS_DOUBLE:
-        return check(jobq_writer_double(w, Z_DVAL_P(value)), at);
+        return check(jobq_writer_double(w, Z_DVAL_P(value)), location);
     case IS_STRING:
-        return write_string(w, Z_STR_P(value), at);
+        return write_string(w, Z_STR_P(value), location);
     case IS_ARRAY:
-        return write_array(w, Z_ARRVAL_P(value), false, at);
+        return write_array(w, Z_ARRVAL_P(value), false, location);
     case IS_OBJECT:
-        return write_object(w, value, at);
+        return write_object(w, value, location);
     case IS_RESOURCE:
-        return reject_value(at, "a resource cannot be queued");
+        return reject_value(location, "cannot serialize a resource");
     default:
-        return reject_value(at, "a value of this kind cannot be queued");
+        return reject_value(location, "cannot serialize a value of this type");
     }
 }
 

@@ -5,8 +5,8 @@
  *     decode -> find handler -> job.processing -> build handler -> middleware, handler
  *            -> outcome event -> cleanups -> destructors -> settle
  *
- * Each step that can run user code is a protected call. apply_call_status() turns the result of
- * such a call into the job's outcome.
+ * Each step that can run user code is a protected call. php_jobq_attempt_apply_status() turns the
+ * result of such a call into the job's outcome.
  */
 #include "php_jobqueue.h"
 
@@ -28,9 +28,9 @@ static bool is_not_retryable(php_jobq_attempt *a, zend_class_entry *thrown)
         return true;
     }
     for (size_t i = 0; (name = jobq_worker_dont_retry(a->worker->worker, a->job, i)); i++) {
-        zend_string *text = zend_string_init(name, strlen(name), 0);
-        zend_class_entry *ce = zend_lookup_class_ex(text, NULL, ZEND_FETCH_CLASS_NO_AUTOLOAD);
-        zend_string_release(text);
+        zend_string *key = zend_string_init(name, strlen(name), 0);
+        zend_class_entry *ce = zend_lookup_class_ex(key, NULL, ZEND_FETCH_CLASS_NO_AUTOLOAD);
+        zend_string_release(key);
         if (ce && instanceof_function(thrown, ce)) {
             return true;
         }
@@ -42,16 +42,10 @@ static bool is_not_retryable(php_jobq_attempt *a, zend_class_entry *thrown)
 static bool is_timeout(zend_object *exception)
 {
     for (int i = 0; exception && i < 16; i++) {
-        zval rv;
         if (exception->ce == php_jobq_ce_timeout) {
             return true;
         }
-        zend_class_entry *base = instanceof_function(exception->ce, zend_ce_exception)
-                                     ? zend_ce_exception
-                                     : zend_ce_error;
-        zval *previous =
-            zend_read_property_ex(base, exception, ZSTR_KNOWN(ZEND_STR_PREVIOUS), true, &rv);
-        exception = Z_TYPE_P(previous) == IS_OBJECT ? Z_OBJ_P(previous) : NULL;
+        exception = php_jobq_exception_previous(exception);
     }
     return false;
 }
@@ -59,8 +53,8 @@ static bool is_timeout(zend_object *exception)
 static int64_t retry_after(zend_object *exception)
 {
     zval rv;
-    zval *seconds = zend_read_property(php_jobq_ce_retry_after, exception, "seconds",
-                                       sizeof("seconds") - 1, true, &rv);
+    zval *seconds =
+        zend_read_property(php_jobq_ce_retry_after, exception, ZEND_STRL("seconds"), true, &rv);
     double value = zval_get_double(seconds);
     return value >= 0 && value < 1e12 ? (int64_t)(value * 1000.0 + 0.5) : -1;
 }
@@ -103,7 +97,7 @@ static void handle_exception(php_jobq_attempt *a)
 {
     ZVAL_OBJ_COPY(&a->exception, EG(exception));
     if (apply_explicit_outcome(a)) {
-        php_jobq_report_exception("the handler, after it had decided the job's end,");
+        php_jobq_report_exception("a handler that had already set the job's outcome");
         return;
     }
     php_jobq_record_exception(a->job, EG(exception));
@@ -111,21 +105,27 @@ static void handle_exception(php_jobq_attempt *a)
     zend_clear_exception();
 }
 
-static void handle_exit(php_jobq_attempt *a, int status)
+/* The process must not run another job after user code has called exit(). */
+static void retire_after_exit(php_jobq_attempt *a, int status, const char *reason)
 {
-    char text[64];
-    int n = snprintf(text, sizeof(text), "the handler called exit(%d)", status);
     a->exited = true;
     a->worker->exit_status = status;
-    jobq_worker_retire(a->worker->worker, text, (size_t)n);
+    jobq_worker_retire(a->worker->worker, reason, strlen(reason));
+}
+
+static void handle_exit(php_jobq_attempt *a, int status)
+{
+    char message[64];
+    int n = snprintf(message, sizeof(message), "the handler called exit(%d)", status);
+    retire_after_exit(a, status, message);
     if (!apply_explicit_outcome(a)) {
-        php_jobq_record_error(a->job, NULL, text, (size_t)n);
+        php_jobq_record_error(a->job, NULL, message, (size_t)n);
         set_outcome(a, JOBQ_OUTCOME_EXITED, -1);
     }
 }
 
-/* Returns whether the attempt continues with its next step. */
-static bool apply_call_status(php_jobq_attempt *a, php_jobq_call_status call_status, int status)
+bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status,
+                                   int status)
 {
     switch (call_status) {
     case PHP_JOBQ_RETURNED:
@@ -150,10 +150,11 @@ void php_jobq_attempt_resolve(php_jobq_attempt *a)
     }
 }
 
-bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status,
-                                   int status)
+bool php_jobq_attempt_call(php_jobq_attempt *a, void (*body)(void *argument), void *argument)
 {
-    return apply_call_status(a, call_status, status);
+    int status = 0;
+    php_jobq_call_status call_status = php_jobq_protected_call(body, argument, &status);
+    return php_jobq_attempt_apply_status(a, call_status, status);
 }
 
 /* ---- steps ----------------------------------------------------------------------------------- */
@@ -171,18 +172,13 @@ static void decode_body(void *argument)
 /* Decoding is protected because a large payload can exhaust the memory, which counts as a crash. */
 static bool decode(php_jobq_attempt *a)
 {
-    int status = 0;
-    php_jobq_call_status call_status = php_jobq_protected_call(decode_body, a, &status);
-    if (!apply_call_status(a, call_status, status)) {
+    if (!php_jobq_attempt_call(a, decode_body, a)) {
         return false;
     }
     if (a->decoded >= 0) {
         return true;
     }
-    const char *text = jobq_error_message(jobq_error_last());
-    char copy[1024]; /* jobq_job_set_error() invalidates `text` */
-    snprintf(copy, sizeof(copy), "%s", text);
-    php_jobq_record_error(a->job, "JobQueue\\PayloadException", copy, strlen(copy));
+    php_jobq_record_payload_error(a->job);
     set_outcome(a, a->decoded == JOBQ_ENOMEM ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_UNDECODABLE, -1);
     return false;
 }
@@ -192,14 +188,9 @@ static void find_body(void *argument)
     php_jobq_handler_find(argument);
 }
 
-static bool find_handler(php_jobq_attempt *a)
+bool php_jobq_attempt_find_handler(php_jobq_attempt *a)
 {
-    int status = 0;
-    php_jobq_call_status call_status = php_jobq_protected_call(find_body, a, &status);
-    if (!apply_call_status(a, call_status, status)) {
-        return false;
-    }
-    return a->has_handler;
+    return php_jobq_attempt_call(a, find_body, a) && a->has_handler;
 }
 
 static php_jobq_call_status fire(php_jobq_attempt *a, const char *name, zval *data, bool strict,
@@ -207,10 +198,8 @@ static php_jobq_call_status fire(php_jobq_attempt *a, const char *name, zval *da
 {
     size_t n;
     const char *queue = jobq_job_queue(a->job, &n);
-    const char *connection =
-        jobq_queue_connection(php_jobq_queue_from(Z_OBJ(a->worker->queue))->queue);
-    return php_jobq_fire(&a->worker->listeners, name, &a->object, queue, n, connection, data,
-                         strict, status);
+    return php_jobq_fire(&a->worker->listeners, name, &a->object, queue, n,
+                         php_jobq_connection_name(a->worker), data, strict, status);
 }
 
 static void handler_body(void *argument)
@@ -227,11 +216,11 @@ static void run_handler(php_jobq_attempt *a)
     php_jobq_job_make(&a->object, a->job, PHP_JOBQ_HANDLER, &a->payload);
     Z_TRY_ADDREF(a->payload); /* one for the object, one for the call */
     php_jobq_call_status call_status = fire(a, "job.processing", NULL, true, &status);
-    if (!apply_call_status(a, call_status, status) || a->interrupt != JOBQ_INTERRUPT_NONE) {
+    if (!php_jobq_attempt_apply_status(a, call_status, status) ||
+        a->interrupt != JOBQ_INTERRUPT_NONE) {
         return;
     }
-    call_status = php_jobq_protected_call(handler_body, a, &status);
-    if (apply_call_status(a, call_status, status)) {
+    if (php_jobq_attempt_call(a, handler_body, a)) {
         apply_explicit_outcome(a);
     }
 }
@@ -252,7 +241,7 @@ static void fire_outcome_event(php_jobq_attempt *a)
     zval data;
     const char *name = a->outcome == JOBQ_OUTCOME_RELEASED ? "job.released"
                        : a->outcome == JOBQ_OUTCOME_DONE   ? "job.processed"
-                                                         : NULL;
+                                                           : NULL;
     if (Z_TYPE(a->worker->listeners) != IS_ARRAY) {
         return;
     }
@@ -275,9 +264,7 @@ static void fire_outcome_event(php_jobq_attempt *a)
     if (call_status == PHP_JOBQ_FATAL) {
         php_jobq_fatal(a->worker);
     } else if (call_status == PHP_JOBQ_EXITED) {
-        a->exited = true;
-        a->worker->exit_status = status;
-        jobq_worker_retire(a->worker->worker, ZEND_STRL("a listener called exit()"));
+        retire_after_exit(a, status, "a listener called exit()");
     }
 }
 
@@ -299,9 +286,9 @@ static void handle_cleanup_failure(php_jobq_attempt *a, php_jobq_call_status cal
         php_jobq_record_exception(a->job, EG(exception));
         php_jobq_report_exception("a deferred cleanup");
     } else {
-        char text[64];
-        int n = snprintf(text, sizeof(text), "a deferred cleanup called exit(%d)", status);
-        php_jobq_record_error(a->job, NULL, text, (size_t)n);
+        char message[64];
+        int n = snprintf(message, sizeof(message), "a deferred cleanup called exit(%d)", status);
+        php_jobq_record_error(a->job, NULL, message, (size_t)n);
     }
     a->exited |= call_status == PHP_JOBQ_EXITED;
     a->worker->exit_status = status;
@@ -357,9 +344,7 @@ static void release_values(php_jobq_attempt *a)
     } else if (call_status == PHP_JOBQ_THREW) {
         php_jobq_report_exception("a destructor");
     } else if (call_status == PHP_JOBQ_EXITED) {
-        a->exited = true;
-        a->worker->exit_status = status;
-        jobq_worker_retire(a->worker->worker, ZEND_STRL("a destructor called exit()"));
+        retire_after_exit(a, status, "a destructor called exit()");
     }
 }
 
@@ -422,7 +407,7 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
 {
     php_jobq_attempt a;
     php_jobq_attempt_begin(&a, worker, job);
-    if (decode(&a) && find_handler(&a)) {
+    if (decode(&a) && php_jobq_attempt_find_handler(&a)) {
         run_handler(&a);
         php_jobq_attempt_resolve(&a);
         finalize_outcome(&a);
@@ -442,7 +427,8 @@ static void call_on_interrupt(php_jobq_attempt *a, bool timed_out)
         return;
     }
     if (!job->decided) {
-        jobq_job_record_outcome(a->job, timed_out ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_STOPPED, -1);
+        jobq_job_record_outcome(a->job, timed_out ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_STOPPED,
+                                -1);
     }
     ZVAL_COPY_VALUE(&callback, &job->on_interrupt);
     ZVAL_UNDEF(&job->on_interrupt);

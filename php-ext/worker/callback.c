@@ -97,10 +97,10 @@ zend_result php_jobq_reject_generator(const zend_function *function)
     if (!function || !(function->common.fn_flags & ZEND_ACC_GENERATOR)) {
         return SUCCESS;
     }
-    php_jobq_throw_type("%s() at %s:%u is a generator, so calling it does not run its body; use "
-                        "return instead of yield",
-                        ZSTR_VAL(function->common.function_name),
-                        ZSTR_VAL(function->op_array.filename), function->op_array.line_start);
+    php_jobq_throw_type(
+        "%s() at %s:%u is a generator, so calling it does not run its body; use return instead of yield",
+        ZSTR_VAL(function->common.function_name), ZSTR_VAL(function->op_array.filename),
+        function->op_array.line_start);
     return FAILURE;
 }
 
@@ -128,16 +128,24 @@ static void reject_unfinished_generator(zval *result)
     }
 }
 
+void php_jobq_method_callable(zval *out, zval *object, const char *method)
+{
+    array_init_size(out, 2);
+    Z_ADDREF_P(object);
+    add_next_index_zval(out, object);
+    add_next_index_string(out, method);
+}
+
 zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result)
 {
     zend_fcall_info fci;
     zend_fcall_info_cache fcc;
-    char *problem = NULL;
+    char *error = NULL;
     zval unused;
-    if (zend_fcall_info_init(callable, 0, &fci, &fcc, NULL, &problem) == FAILURE) {
-        php_jobq_throw_type("not callable: %s", problem ? problem : "no such function");
-        if (problem) {
-            efree(problem);
+    if (zend_fcall_info_init(callable, 0, &fci, &fcc, NULL, &error) == FAILURE) {
+        php_jobq_throw_type("not callable: %s", error ? error : "no such function");
+        if (error) {
+            efree(error);
         }
         return FAILURE;
     }
@@ -174,32 +182,30 @@ void php_jobq_report(const char *fmt, ...)
 {
     va_list args;
     va_start(args, fmt);
-    zend_string *text = zend_vstrpprintf(0, fmt, args);
+    zend_string *message = zend_vstrpprintf(0, fmt, args);
     va_end(args);
     /* Stored text must not control a terminal: replace C0 and C1 control characters. */
-    for (size_t i = 0; i < ZSTR_LEN(text); i++) {
-        unsigned char *c = (unsigned char *)ZSTR_VAL(text) + i;
+    for (size_t i = 0; i < ZSTR_LEN(message); i++) {
+        unsigned char *c = (unsigned char *)ZSTR_VAL(message) + i;
         if (c[0] < ' ' || c[0] == 0x7f) {
             c[0] = ' ';
         } else if (c[0] == 0xc2 && c[1] >= 0x80 && c[1] < 0xa0) {
             c[0] = c[1] = ' ';
         }
     }
-    php_log_err(ZSTR_VAL(text));
-    zend_string_release(text);
+    php_log_err(ZSTR_VAL(message));
+    zend_string_release(message);
 }
 
-void php_jobq_report_exception(const char *where)
+void php_jobq_report_exception(const char *source)
 {
     zval rv;
     zend_object *exception = EG(exception);
     if (!exception) {
         return;
     }
-    zend_class_entry *base =
-        instanceof_function(exception->ce, zend_ce_exception) ? zend_ce_exception : zend_ce_error;
-    zval *message = zend_read_property_ex(base, exception, ZSTR_KNOWN(ZEND_STR_MESSAGE), true, &rv);
-    php_jobq_report("jobqueue: %s threw %s: %s", where, ZSTR_VAL(exception->ce->name),
+    zval *message = php_jobq_exception_property(exception, ZEND_STR_MESSAGE, &rv);
+    php_jobq_report("jobqueue: %s threw %s: %s", source, ZSTR_VAL(exception->ce->name),
                     Z_TYPE_P(message) == IS_STRING ? Z_STRVAL_P(message) : "");
     zend_clear_exception();
 }

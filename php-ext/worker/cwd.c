@@ -48,8 +48,8 @@ void php_jobq_cwd_restore(php_jobq_attempt *a)
         return;
     }
     if (VCWD_CHDIR(a->saved_cwd) != 0) {
-        php_jobq_report("jobqueue: cannot go back to the folder \"%s\" after job %s", a->saved_cwd,
-                        jobq_job_id(a->job));
+        php_jobq_report("jobqueue: cannot restore the working directory \"%s\" after job %s",
+                        a->saved_cwd, jobq_job_id(a->job));
     }
     efree(a->saved_cwd);
     a->saved_cwd = NULL;

@@ -23,14 +23,14 @@ static bool is_event(const char *name)
 
 static void throw_unknown_event(const char *name, bool producer)
 {
-    const char *near = jobq_event_nearest(name);
+    const char *suggestion = jobq_event_nearest(name);
     if (is_event(name)) {
         php_jobq_throw_usage("\"%s\" is an event of a %s, not of a %s", name,
                              producer ? "Worker" : "Queue", producer ? "Queue" : "Worker");
         return;
     }
-    if (near && is_producer_event(near) == producer) {
-        php_jobq_throw_usage("unknown event \"%s\", did you mean \"%s\"?", name, near);
+    if (suggestion && is_producer_event(suggestion) == producer) {
+        php_jobq_throw_usage("unknown event \"%s\", did you mean \"%s\"?", name, suggestion);
         return;
     }
     smart_str known = {0};
@@ -41,8 +41,8 @@ static void throw_unknown_event(const char *name, bool producer)
         }
     }
     smart_str_0(&known);
-    php_jobq_throw_usage("unknown event \"%s\"; a %s has %s", name, producer ? "Queue" : "Worker",
-                         known.s ? ZSTR_VAL(known.s) : "none");
+    php_jobq_throw_usage("unknown event \"%s\" (allowed for a %s: %s)", name,
+                         producer ? "Queue" : "Worker", known.s ? ZSTR_VAL(known.s) : "none");
     smart_str_free(&known);
 }
 
@@ -65,9 +65,9 @@ zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, 
     }
     zval *list = zend_hash_find(Z_ARRVAL_P(listeners), name);
     if (!list) {
-        zval fresh;
-        array_init(&fresh);
-        list = zend_hash_add_new(Z_ARRVAL_P(listeners), name, &fresh);
+        zval empty;
+        array_init(&empty);
+        list = zend_hash_add_new(Z_ARRVAL_P(listeners), name, &empty);
     }
     Z_TRY_ADDREF_P(callable);
     add_next_index_zval(list, callable);
@@ -103,9 +103,9 @@ static php_jobq_call_status call_all(zval *found, zval *event, const char *name,
             *vetoed_out = true;
         }
         if (call_status == PHP_JOBQ_THREW && !strict) {
-            zend_string *where = strpprintf(0, "a listener of %s", name);
-            php_jobq_report_exception(ZSTR_VAL(where));
-            zend_string_release(where);
+            zend_string *source = strpprintf(0, "a listener of %s", name);
+            php_jobq_report_exception(ZSTR_VAL(source));
+            zend_string_release(source);
             call_status = PHP_JOBQ_RETURNED;
         }
         if (call_status != PHP_JOBQ_RETURNED) {

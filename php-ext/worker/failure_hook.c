@@ -17,7 +17,7 @@ typedef struct {
 
 /* ---- hook arguments -------------------------------------------------------------------------- */
 
-static void make_values(void *argument)
+static void make_arguments(void *argument)
 {
     hook *h = argument;
     /* On the last try, omit the payload, because decoding it may have caused the crashes. */
@@ -26,7 +26,7 @@ static void make_values(void *argument)
     php_jobq_recorded_make(&h->exception, h->dead);
 }
 
-static void release_values(void *argument)
+static void release_arguments(void *argument)
 {
     hook *h = argument;
     zval *values[] = {&h->callable, &h->info, &h->exception};
@@ -38,7 +38,7 @@ static void release_values(void *argument)
 
 /* ---- log line and event ---------------------------------------------------------------------- */
 
-static void log_death(const jobq_info *dead)
+static void log_dead_job(const jobq_info *dead)
 {
     const char *message = NULL;
     jobq_info_error(dead, NULL, &message, NULL, NULL);
@@ -54,8 +54,7 @@ static bool fire(hook *h)
     size_t queue_n;
     int status = 0;
     const char *queue = jobq_info_text(h->dead, JOBQ_INFO_QUEUE, &queue_n);
-    const char *connection =
-        jobq_queue_connection(php_jobq_queue_from(Z_OBJ(worker->queue))->queue);
+    const char *connection = php_jobq_connection_name(worker);
     zval data;
     if (!php_jobq_listeners(&worker->listeners, ZEND_STRL("job.failed"))) {
         return true;
@@ -81,14 +80,6 @@ static bool has_failed_method(zend_class_entry *ce)
         ce ? zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("failed")) : NULL;
     return method && (method->common.fn_flags & ZEND_ACC_PUBLIC) &&
            !(method->common.fn_flags & ZEND_ACC_ABSTRACT);
-}
-
-static void bind_failed_method(hook *h, zval *object)
-{
-    array_init_size(&h->callable, 2);
-    Z_ADDREF_P(object);
-    add_next_index_zval(&h->callable, object);
-    add_next_index_string(&h->callable, "failed");
 }
 
 /* Returns the object that a callable is bound to, or NULL. */
@@ -127,7 +118,7 @@ static bool decode(hook *h)
         return true;
     }
     if (jobq_info_check(h->dead) < 0 || php_jobq_decode(format, body, n, false, &a->payload) < 0) {
-        php_jobq_report("jobqueue: %s::failed() is not called: %s", ZSTR_VAL(a->as_job->name),
+        php_jobq_report("jobqueue: cannot call %s::failed(): %s", ZSTR_VAL(a->as_job->name),
                         jobq_error_message(jobq_error_last()));
         return false;
     }
@@ -143,13 +134,13 @@ static void build(hook *h)
     if (php_jobq_handler_build(a) == FAILURE) {
         if (a->mismatch) {
             a->mismatch = false;
-            php_jobq_report_exception("a failed() method is not called: rebuilding its job");
+            php_jobq_report_exception("cannot call failed(): constructing the job object");
         }
         return;
     }
     zval *object = object_of(&a->handler);
     if (object && has_failed_method(Z_OBJCE_P(object))) {
-        bind_failed_method(h, object);
+        php_jobq_method_callable(&h->callable, object, "failed");
     }
 }
 
@@ -162,7 +153,7 @@ static void find_hook(hook *h)
         Z_TYPE(a->worker->handlers[index].failed) != IS_UNDEF) {
         ZVAL_COPY(&h->callable, &a->worker->handlers[index].failed);
     } else if (object && has_failed_method(Z_OBJCE_P(object))) {
-        bind_failed_method(h, object);
+        php_jobq_method_callable(&h->callable, object, "failed");
     } else if (needs_building(a)) {
         build(h);
     }
@@ -181,20 +172,7 @@ static void run_body(void *argument)
     php_jobq_call(&h->callable, 2, arguments, NULL);
 }
 
-static void find_body(void *argument)
-{
-    hook *h = argument;
-    php_jobq_handler_find(&h->attempt);
-}
-
 /* ---- entry point ----------------------------------------------------------------------------- */
-
-static bool run_protected(hook *h, void (*body)(void *argument))
-{
-    int status = 0;
-    php_jobq_call_status call_status = php_jobq_protected_call(body, h, &status);
-    return php_jobq_attempt_apply_status(&h->attempt, call_status, status);
-}
 
 /* Reports the dead job on the first try, and again after a crash, which may have prevented it. */
 static bool should_report(const jobq_job *job)
@@ -205,32 +183,25 @@ static bool should_report(const jobq_job *job)
 static void run(hook *h)
 {
     php_jobq_attempt *a = &h->attempt;
-    if (!run_protected(h, find_body)) {
-        return;
-    }
-    if (!a->has_handler) {
+    if (!php_jobq_attempt_find_handler(a)) {
         return;
     }
     if (should_report(a->job)) {
-        log_death(h->dead);
+        log_dead_job(h->dead);
     }
-    if (!run_protected(h, make_values) || (should_report(a->job) && !fire(h)) ||
+    if (!php_jobq_attempt_call(a, make_arguments, h) || (should_report(a->job) && !fire(h)) ||
         a->interrupt != JOBQ_INTERRUPT_NONE) {
         return;
     }
-    run_protected(h, run_body);
+    php_jobq_attempt_call(a, run_body, h);
 }
 
 php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job)
 {
     hook h = {.dead = jobq_worker_dead(worker->worker)};
-    int status = 0;
     php_jobq_attempt_begin(&h.attempt, worker, job);
     run(&h);
     php_jobq_attempt_resolve(&h.attempt);
-    php_jobq_call_status call_status = php_jobq_protected_call(release_values, &h, &status);
-    if (call_status != PHP_JOBQ_RETURNED) {
-        php_jobq_attempt_apply_status(&h.attempt, call_status, status);
-    }
+    php_jobq_attempt_call(&h.attempt, release_arguments, &h);
     return php_jobq_attempt_finish(&h.attempt);
 }

@@ -146,14 +146,11 @@ static zend_result make_object(zend_string *name, zval *out)
     return SUCCESS;
 }
 
-/* [object, 'handle'], or the object itself when it can be called. */
+/* Sets `out` to [object, 'handle'], or to the object itself if it is callable. */
 static zend_result callable_of(zval *object, zval *out)
 {
-    if (zend_hash_str_exists(&Z_OBJCE_P(object)->function_table, "handle", sizeof("handle") - 1)) {
-        array_init_size(out, 2);
-        Z_ADDREF_P(object);
-        add_next_index_zval(out, object);
-        add_next_index_string(out, "handle");
+    if (zend_hash_str_exists(&Z_OBJCE_P(object)->function_table, ZEND_STRL("handle"))) {
+        php_jobq_method_callable(out, object, "handle");
         return SUCCESS;
     }
     if (zend_is_callable(object, 0, NULL)) {
@@ -211,7 +208,7 @@ zend_result php_jobq_handler_build(php_jobq_attempt *a)
     case IS_OBJECT:
         return callable_of(&a->spec, &a->handler);
     default:
-        php_jobq_throw_type("a handler is a callable, an object or a class's name, %s given",
+        php_jobq_throw_type("handler: expected a callable, an object or a class name, got %s",
                             zend_zval_type_name(&a->spec));
         return FAILURE;
     }
@@ -226,7 +223,7 @@ static uint32_t handler_argument_count(const php_jobq_attempt *a)
         return 2;
     }
     const zend_function *handle =
-        zend_hash_str_find_ptr(&a->as_job->function_table, "handle", sizeof("handle") - 1);
+        zend_hash_str_find_ptr(&a->as_job->function_table, ZEND_STRL("handle"));
     return !handle || (handle->common.fn_flags & ZEND_ACC_VARIADIC) || handle->common.num_args > 2
                ? 2
                : handle->common.num_args;
@@ -255,7 +252,7 @@ zend_result php_jobq_handler_run(php_jobq_attempt *a)
     ZVAL_UNDEF(&result);
     zend_result rc = php_jobq_chain_run(a, 0, &a->payload, &result);
     if (rc == SUCCESS && !EG(exception) && Z_TYPE(result) > IS_NULL) {
-        php_jobq_result_keep(a->job, &result);
+        php_jobq_result_set_or_report(a->job, &result);
     }
     zval_ptr_dtor(&result);
     return rc;

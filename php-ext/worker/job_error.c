@@ -9,16 +9,9 @@
 
 enum { TRACE_MAX = 60 * 1024, CHAIN_MAX = 16 };
 
-static zval *read_property(zend_object *exception, zend_known_string_id which, zval *rv)
+static void append_frame_field(smart_str *out, HashTable *frame, zend_known_string_id name)
 {
-    zend_class_entry *base =
-        instanceof_function(exception->ce, zend_ce_exception) ? zend_ce_exception : zend_ce_error;
-    return zend_read_property_ex(base, exception, ZSTR_KNOWN(which), true, rv);
-}
-
-static void append_text(smart_str *out, HashTable *frame, zend_known_string_id which)
-{
-    zval *value = zend_hash_find(frame, ZSTR_KNOWN(which));
+    zval *value = zend_hash_find(frame, ZSTR_KNOWN(name));
     if (value && Z_TYPE_P(value) == IS_STRING) {
         smart_str_append(out, Z_STR_P(value));
     }
@@ -32,16 +25,16 @@ static void append_frame(smart_str *out, zend_long number, HashTable *frame)
     smart_str_append_long(out, number);
     smart_str_appendc(out, ' ');
     if (zend_hash_exists(frame, ZSTR_KNOWN(ZEND_STR_FILE))) {
-        append_text(out, frame, ZEND_STR_FILE);
+        append_frame_field(out, frame, ZEND_STR_FILE);
         smart_str_appendc(out, '(');
         smart_str_append_long(out, line && Z_TYPE_P(line) == IS_LONG ? Z_LVAL_P(line) : 0);
         smart_str_appends(out, "): ");
     } else {
         smart_str_appends(out, "[internal function]: ");
     }
-    append_text(out, frame, ZEND_STR_CLASS);
-    append_text(out, frame, ZEND_STR_TYPE);
-    append_text(out, frame, ZEND_STR_FUNCTION);
+    append_frame_field(out, frame, ZEND_STR_CLASS);
+    append_frame_field(out, frame, ZEND_STR_TYPE);
+    append_frame_field(out, frame, ZEND_STR_FUNCTION);
     smart_str_appends(out, "()\n");
 }
 
@@ -49,7 +42,7 @@ static void append_trace(smart_str *out, zend_object *exception)
 {
     zval rv, *frame;
     zend_long number = 0;
-    zval *trace = read_property(exception, ZEND_STR_TRACE, &rv);
+    zval *trace = php_jobq_exception_property(exception, ZEND_STR_TRACE, &rv);
     if (Z_TYPE_P(trace) == IS_ARRAY) {
         ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(trace), frame) {
             if (Z_TYPE_P(frame) == IS_ARRAY && smart_str_get_len(out) < TRACE_MAX) {
@@ -63,32 +56,25 @@ static void append_trace(smart_str *out, zend_object *exception)
     smart_str_appends(out, " {main}");
 }
 
-static void append_where(smart_str *out, zend_object *exception)
+static void append_location(smart_str *out, zend_object *exception)
 {
     zval rv;
-    zval *file = read_property(exception, ZEND_STR_FILE, &rv);
+    zval *file = php_jobq_exception_property(exception, ZEND_STR_FILE, &rv);
     if (Z_TYPE_P(file) == IS_STRING) {
         smart_str_append(out, Z_STR_P(file));
     }
-    zval *line = read_property(exception, ZEND_STR_LINE, &rv);
+    zval *line = php_jobq_exception_property(exception, ZEND_STR_LINE, &rv);
     smart_str_appendc(out, ':');
     smart_str_append_long(out, Z_TYPE_P(line) == IS_LONG ? Z_LVAL_P(line) : 0);
-}
-
-static zend_object *previous_of(zend_object *exception)
-{
-    zval rv;
-    zval *previous = read_property(exception, ZEND_STR_PREVIOUS, &rv);
-    return Z_TYPE_P(previous) == IS_OBJECT ? Z_OBJ_P(previous) : NULL;
 }
 
 static void append_chain(smart_str *out, zend_object *exception)
 {
     zval rv;
-    for (int i = 0; i < CHAIN_MAX && (exception = previous_of(exception)) &&
+    for (int i = 0; i < CHAIN_MAX && (exception = php_jobq_exception_previous(exception)) &&
                     smart_str_get_len(out) < TRACE_MAX;
          i++) {
-        zval *message = read_property(exception, ZEND_STR_MESSAGE, &rv);
+        zval *message = php_jobq_exception_property(exception, ZEND_STR_MESSAGE, &rv);
         smart_str_appends(out, "\nPrevious: ");
         smart_str_append(out, exception->ce->name);
         smart_str_appends(out, ": ");
@@ -96,7 +82,7 @@ static void append_chain(smart_str *out, zend_object *exception)
             smart_str_appendl(out, Z_STRVAL_P(message), MIN(Z_STRLEN_P(message), 4096));
         }
         smart_str_appends(out, " in ");
-        append_where(out, exception);
+        append_location(out, exception);
         smart_str_appendc(out, '\n');
         append_trace(out, exception);
     }
@@ -104,26 +90,33 @@ static void append_chain(smart_str *out, zend_object *exception)
 
 void php_jobq_record_exception(jobq_job *job, zend_object *exception)
 {
-    smart_str where = {0}, trace = {0};
+    smart_str location = {0}, trace = {0};
     zval rv;
-    zval *message = read_property(exception, ZEND_STR_MESSAGE, &rv);
-    append_where(&where, exception);
+    zval *message = php_jobq_exception_property(exception, ZEND_STR_MESSAGE, &rv);
+    append_location(&location, exception);
     append_trace(&trace, exception);
     append_chain(&trace, exception);
-    smart_str_0(&where);
+    smart_str_0(&location);
     smart_str_0(&trace);
     zend_string *name = exception->ce->name;
     size_t name_n = strlen(ZSTR_VAL(name)); /* omits the NUL and path in an anonymous class name */
-    bool text = Z_TYPE_P(message) == IS_STRING;
-    jobq_job_set_error(job, ZSTR_VAL(name), name_n, text ? Z_STRVAL_P(message) : "",
-                       text ? Z_STRLEN_P(message) : 0, ZSTR_VAL(where.s), ZSTR_LEN(where.s),
-                       ZSTR_VAL(trace.s), ZSTR_LEN(trace.s));
-    smart_str_free(&where);
+    bool has_message = Z_TYPE_P(message) == IS_STRING;
+    jobq_job_set_error(job, ZSTR_VAL(name), name_n, has_message ? Z_STRVAL_P(message) : "",
+                       has_message ? Z_STRLEN_P(message) : 0, ZSTR_VAL(location.s),
+                       ZSTR_LEN(location.s), ZSTR_VAL(trace.s), ZSTR_LEN(trace.s));
+    smart_str_free(&location);
     smart_str_free(&trace);
 }
 
-void php_jobq_record_error(jobq_job *job, const char *class_name, const char *text, size_t n)
+void php_jobq_record_error(jobq_job *job, const char *class_name, const char *message, size_t n)
 {
-    jobq_job_set_error(job, class_name, class_name ? strlen(class_name) : 0, text, n, NULL, 0, NULL,
-                       0);
+    jobq_job_set_error(job, class_name, class_name ? strlen(class_name) : 0, message, n, NULL, 0,
+                       NULL, 0);
+}
+
+void php_jobq_record_payload_error(jobq_job *job)
+{
+    char message[1024]; /* a copy, because jobq_job_set_error() invalidates the last error */
+    snprintf(message, sizeof(message), "%s", jobq_error_message(jobq_error_last()));
+    php_jobq_record_error(job, "JobQueue\\PayloadException", message, strlen(message));
 }

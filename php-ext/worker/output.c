@@ -14,25 +14,26 @@ static php_stream *stream_of(zval *value)
 
 static void throw_invalid_output(const char *given)
 {
-    php_jobq_throw_type("output: auto, jobs, summary, json, quiet, a path with a slash, an open "
-                        "stream with a file descriptor, or a callable is expected, %s given",
-                        given);
+    php_jobq_throw_type(
+        "output: expected auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable, got %s",
+        given);
 }
 
 static bool check_stream(zval *value)
 {
     php_stream *stream = stream_of(value);
     if (!stream) {
-        throw_invalid_output("a closed resource, or one that is no stream,");
+        throw_invalid_output("a closed or non-stream resource");
     } else if (php_stream_can_cast(stream, PHP_STREAM_AS_FD) == FAILURE && !EG(exception)) {
-        zend_string *given = strpprintf(0, "a stream of kind %s without one", stream->ops->label);
+        zend_string *given =
+            strpprintf(0, "a %s stream without a file descriptor", stream->ops->label);
         throw_invalid_output(ZSTR_VAL(given));
         zend_string_release(given);
     }
     return !EG(exception);
 }
 
-zend_result php_jobq_output_take(HashTable *options, zval *out)
+zend_result php_jobq_output_read(HashTable *options, zval *out)
 {
     zval *value = options ? zend_hash_str_find(options, ZEND_STRL("output")) : NULL;
     ZVAL_UNDEF(out);
@@ -68,32 +69,28 @@ static zend_result use_stream(php_jobq_worker *worker, zval *value)
     }
     if (php_stream_cast(stream, PHP_STREAM_AS_FD | PHP_STREAM_CAST_INTERNAL, (void **)&fd, 0) ==
         FAILURE) {
-        throw_invalid_output("a stream that has none now");
+        throw_invalid_output("a stream without a file descriptor");
         return FAILURE;
     }
-    if (jobq_worker_set_output_fd(worker->worker, fd) < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
-    }
-    return SUCCESS;
+    return php_jobq_check(jobq_worker_set_output_fd(worker->worker, fd));
 }
 
 typedef struct {
     zval *callable, line;
-    const char *text;
+    const char *data;
     size_t n;
 } call;
 
 static void call_output(void *argument)
 {
     call *c = argument;
-    ZVAL_STRINGL(&c->line, c->text, c->n); /* may exhaust the memory, too */
+    ZVAL_STRINGL(&c->line, c->data, c->n); /* may exhaust the memory, too */
     php_jobq_call(c->callable, 1, &c->line, NULL);
 }
 
 /* An exception or exit() in the callable does not stop the worker. A fatal error does, but only
  * after the library has returned, because longjmp must not cross library frames. */
-static void deliver_line(void *payload, const char *text, size_t n)
+static void deliver_line(void *payload, const char *data, size_t n)
 {
     php_jobq_worker *worker = payload;
     if (worker->muted) {
@@ -101,15 +98,14 @@ static void deliver_line(void *payload, const char *text, size_t n)
     }
     zend_object *pending = EG(exception);
     int saved_status = EG(exit_status), status = 0;
-    call c = {.callable = &worker->line, .text = text, .n = n};
+    call c = {.callable = &worker->output_callable, .data = data, .n = n};
     EG(exception) = NULL;
     switch (php_jobq_protected_call(call_output, &c, &status)) {
     case PHP_JOBQ_THREW:
         php_jobq_report_exception("the output callable");
         break;
     case PHP_JOBQ_EXITED:
-        php_jobq_report("jobqueue: the output callable called exit(%d), which ends nothing here",
-                        status);
+        php_jobq_report("jobqueue: the output callable called exit(%d), which is ignored", status);
         break;
     case PHP_JOBQ_FATAL:
         worker->muted = worker->output_fatal = true;
@@ -134,7 +130,7 @@ zend_result php_jobq_output_apply(php_jobq_worker *worker, zval *output)
     if (Z_TYPE_P(output) == IS_RESOURCE) {
         return use_stream(worker, output);
     }
-    ZVAL_COPY(&worker->line, output);
+    ZVAL_COPY(&worker->output_callable, output);
     if (jobq_worker_set_output_line(worker->worker, deliver_line, worker, NULL) < 0) {
         php_jobq_throw_last();
         php_jobq_output_release(worker);
@@ -155,9 +151,9 @@ void php_jobq_output_reopen(void)
 
 void php_jobq_output_release(php_jobq_worker *worker)
 {
-    zval line;
+    zval callable;
     jobq_worker_set_output_fd(worker->worker, -1);
-    ZVAL_COPY_VALUE(&line, &worker->line);
-    ZVAL_UNDEF(&worker->line);
-    zval_ptr_dtor(&line);
+    ZVAL_COPY_VALUE(&callable, &worker->output_callable);
+    ZVAL_UNDEF(&worker->output_callable);
+    zval_ptr_dtor(&callable);
 }

@@ -6,24 +6,22 @@
 
 #include <jobqueue/console.h>
 
-#include <zend_exceptions.h>
-
 /* PHP only appends to its list of files, so a count identifies those added since the last call. */
 void php_jobq_reload_report(void)
 {
     if (EXPECTED(!jobq_console_reloads())) {
         return;
     }
-    uint32_t at = 0;
+    uint32_t count = 0;
     zend_string *path;
     ZEND_HASH_FOREACH_STR_KEY(&EG(included_files), path)
     {
-        if (path && at++ >= JQG(files_reported)) {
+        if (path && count++ >= JQG(files_reported)) {
             jobq_console_loaded(ZSTR_VAL(path), ZSTR_LEN(path));
         }
     }
     ZEND_HASH_FOREACH_END();
-    JQG(files_reported) = at;
+    JQG(files_reported) = count;
 }
 
 /* A file that failed to compile is not in the list, so take its name from the exception. */
@@ -33,8 +31,7 @@ void php_jobq_reload_report_exception(void)
     if (!jobq_console_reloads() || !EG(exception)) {
         return;
     }
-    zval *file = zend_read_property_ex(zend_get_exception_base(EG(exception)), EG(exception),
-                                       ZSTR_KNOWN(ZEND_STR_FILE), true, &rv);
+    zval *file = php_jobq_exception_property(EG(exception), ZEND_STR_FILE, &rv);
     if (Z_TYPE_P(file) == IS_STRING) {
         jobq_console_loaded(Z_STRVAL_P(file), Z_STRLEN_P(file));
     }

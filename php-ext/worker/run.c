@@ -31,7 +31,7 @@ static void interrupt(void *payload)
     zend_atomic_bool_store_ex((zend_atomic_bool *)payload, true);
 }
 
-zend_result php_jobq_run_hooks(jobq_worker *worker)
+zend_result php_jobq_install_hooks(jobq_worker *worker)
 {
     const jobq_worker_hooks hooks = {
         .size = sizeof(hooks),
@@ -52,10 +52,10 @@ zend_result php_jobq_run_hooks(jobq_worker *worker)
 
 ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker)
 {
-    char text[4096];
-    size_t n = php_jobq_last_error(text, sizeof(text));
+    char message[4096];
+    size_t n = php_jobq_last_error(message, sizeof(message));
     worker->muted = true;
-    jobq_worker_fatal(worker->worker, text, n);
+    jobq_worker_fatal(worker->worker, message, n);
     JQG(attempt) = NULL;
     if (!worker->child) {
         zend_bailout();
@@ -68,17 +68,13 @@ ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker)
     php_jobq_exit_process(255);
 }
 
-static const char *connection_of(php_jobq_worker *worker)
-{
-    return jobq_queue_connection(php_jobq_queue_from(Z_OBJ(worker->queue))->queue);
-}
-
 /* Fires an event that has no job. Returns true if a listener called exit(). */
 static bool fire(php_jobq_worker *worker, const char *name, zval *data)
 {
     int status = 0;
-    php_jobq_call_status call_status = php_jobq_fire(&worker->listeners, name, NULL, NULL, 0,
-                                                     connection_of(worker), data, false, &status);
+    php_jobq_call_status call_status =
+        php_jobq_fire(&worker->listeners, name, NULL, NULL, 0, php_jobq_connection_name(worker),
+                      data, false, &status);
     if (call_status == PHP_JOBQ_FATAL) {
         php_jobq_fatal(worker);
     }
@@ -112,11 +108,11 @@ static void fire_stopping(php_jobq_worker *worker, int code)
 
 static void event_data(const jobq_event *event, zval *out)
 {
-    const char *key, *text;
+    const char *key, *string;
     double number;
     bool is_number;
     array_init(out);
-    for (size_t i = 0; jobq_event_data(event, i, &key, &text, &number, &is_number); i++) {
+    for (size_t i = 0; jobq_event_data(event, i, &key, &string, &number, &is_number); i++) {
         char camel_name[64];
         zval value;
         if (is_number && number == (double)(zend_long)number) {
@@ -124,7 +120,7 @@ static void event_data(const jobq_event *event, zval *out)
         } else if (is_number) {
             ZVAL_DOUBLE(&value, number);
         } else {
-            ZVAL_STRING(&value, text ? text : "");
+            ZVAL_STRING(&value, string ? string : "");
         }
         zend_hash_str_update(Z_ARRVAL_P(out), camel_name,
                              php_jobq_camel(key, camel_name, sizeof(camel_name)), &value);
@@ -159,7 +155,8 @@ static void fire_looping(php_jobq_worker *worker)
     bool vetoed = false;
     int status = 0;
     handle_listener_status(worker, php_jobq_fire_vetoable(&worker->listeners, "looping",
-                                                          connection_of(worker), &vetoed, &status));
+                                                          php_jobq_connection_name(worker), &vetoed,
+                                                          &status));
     if (vetoed) {
         jobq_worker_veto(worker->worker);
     }
@@ -182,8 +179,9 @@ static void deliver_event(php_jobq_worker *worker, jobq_event *event)
     queue = jobq_event_queue(event, &queue_n);
     event_data(event, &data);
     event_job(job, &object);
-    handle_listener_status(worker, php_jobq_fire(&worker->listeners, name, &object, queue, queue_n,
-                                                 connection_of(worker), &data, false, &status));
+    handle_listener_status(worker,
+                           php_jobq_fire(&worker->listeners, name, &object, queue, queue_n,
+                                         php_jobq_connection_name(worker), &data, false, &status));
     if (Z_TYPE(object) == IS_OBJECT) {
         php_jobq_job_detach(php_jobq_job_from(Z_OBJ(object)));
     }
@@ -248,16 +246,16 @@ static void run_child(php_jobq_worker *worker)
 static void handle_native_exit(int status, void *payload)
 {
     const php_jobq_attempt *a = JQG(attempt);
-    char text[160];
+    char message[160];
     (void)payload;
     if (!a || a->settled) {
         return;
     }
-    int n = snprintf(text, sizeof(text),
-                     "PHP or an extension ended the process with exit(%d), as PHP does when the "
-                     "system has no more memory",
-                     status);
-    jobq_worker_fatal(a->worker->worker, text, (size_t)n);
+    int n = snprintf(
+        message, sizeof(message),
+        "PHP or an extension ended the process with exit(%d); the system may be out of memory",
+        status);
+    jobq_worker_fatal(a->worker->worker, message, (size_t)n);
     _exit(status);
 }
 
@@ -292,13 +290,13 @@ static int rethrow_exit(int status)
     return -1;
 }
 
-static int run_inline(php_jobq_worker *worker, bool silent, int64_t *jobs_out)
+static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_out)
 {
     bool exited = false;
     if (worker->output_fatal) {
         php_jobq_fatal(worker);
     }
-    if (!silent || !worker->started) {
+    if (!single_job || !worker->started) {
         worker->started = true;
         exited = fire(worker, "child.started", NULL);
         worker->exit_status = EG(exit_status);
@@ -309,7 +307,7 @@ static int run_inline(php_jobq_worker *worker, bool silent, int64_t *jobs_out)
     if (rc < 0) {
         php_jobq_throw_last();
     }
-    if (!silent) {
+    if (!single_job) {
         zend_object *pending = EG(exception);
         EG(exception) = NULL;
         fire_child_stopping(worker);
@@ -332,23 +330,23 @@ static int run_inline(php_jobq_worker *worker, bool silent, int64_t *jobs_out)
 /* Without this setting, PHP aborts a handler whose output pipe is closed. Returns the old value. */
 static bool set_ignore_user_abort(bool ignore)
 {
-    bool before = PG(ignore_user_abort);
+    bool previous = PG(ignore_user_abort);
     PG(ignore_user_abort) = ignore;
-    return before;
+    return previous;
 }
 
 /* ---- entry points ---------------------------------------------------------------------------- */
 
-static bool may_run(void)
+static bool check_can_run(void)
 {
     if (strcmp(sapi_module.name, "cli") != 0 && strcmp(sapi_module.name, "phpdbg") != 0) {
         php_jobq_throw_unsupported(
-            "a worker runs from the command line only, not under the SAPI \"%s\"",
+            "a worker can only run from the command line, not under the SAPI \"%s\"",
             sapi_module.name);
         return false;
     }
     if (JQG(running)) {
-        php_jobq_throw_logic("a worker is running in this process already");
+        php_jobq_throw_logic("a worker is already running in this process");
         return false;
     }
     return true;
@@ -408,7 +406,7 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
 int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t count,
                  const jobq_conf *overrides, zval *output)
 {
-    if (!may_run()) {
+    if (!check_can_run()) {
         return -1;
     }
     flush_output();
@@ -428,7 +426,7 @@ int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t
 {
     int64_t jobs = 0;
     int status = EG(exit_status);
-    if (!may_run()) {
+    if (!check_can_run()) {
         return -1;
     }
     if (jobq_worker_start_one(worker->worker, queues, count) < 0) {
