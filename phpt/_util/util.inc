@@ -1,80 +1,79 @@
 <?php
-// Helpers of the phpt suite: a store of one's own, refused calls as text, waiting on conditions.
+// Helpers for the phpt suite: private stores, a journal shared between processes, and exception output.
 
 use JobQueue\Queue;
 use JobQueue\Worker;
 
 /**
- * A fresh store: of the kind that JOBQUEUE_TEST_STORE names (redis, postgres, mariadb; on the server of
- * JOBQUEUE_TEST_REDIS ... under a name of its own), else SQLite. Its folder is removed when the process that
- * made it ends.
+ * Returns the DSN of a new, empty store. JOBQUEUE_TEST_STORE selects redis, postgres or mariadb, on the server in
+ * JOBQUEUE_TEST_REDIS and so on; the default is SQLite. The store's test_dir() is removed when this process exits.
  */
 function store(string $query = ''): string
 {
     $name = 't' . bin2hex(random_bytes(6));
-    $folder = sys_get_temp_dir() . "/jobqueue-phpt-$name";
-    mkdir($folder, 0700);
+    $directory = sys_get_temp_dir() . "/jobqueue-phpt-$name";
+    mkdir($directory, 0700);
     $pid = getmypid();
-    register_shutdown_function(static function () use ($folder, $pid): void {
+    register_shutdown_function(static function () use ($directory, $pid): void {
         if (getmypid() === $pid) {
-            array_map('unlink', glob("$folder/*") ?: []);
-            @rmdir($folder);
+            array_map('unlink', glob("$directory/*") ?: []);
+            @rmdir($directory);
         }
     });
-    $dsn = match ($kind = getenv('JOBQUEUE_TEST_STORE') ?: 'sqlite') {
-        'sqlite' => "sqlite://$folder/queue.db$query",
+    $dsn = match (store_kind()) {
+        'sqlite' => "sqlite://$directory/queue.db$query",
         'redis' => with_options(getenv('JOBQUEUE_TEST_REDIS'), $query, "prefix=$name"),
         'postgres' => with_options(getenv('JOBQUEUE_TEST_POSTGRES'), $query, "schema=$name"),
         'mariadb' => with_options(database(getenv('JOBQUEUE_TEST_MARIADB'), $name), $query),
     };
-    folder($dsn, $folder);
+    test_dir($dsn, $directory);
     return $dsn;
 }
 
-/** What only SQLite knows is left out. */
+/** Appends options to a server's DSN, omitting those that only SQLite supports. */
 function with_options(string $dsn, string ...$options): string
 {
     $options = array_filter(explode('&', strtr(implode('&', $options), ['?' => ''])), fn ($o) => $o !== '' && !str_starts_with($o, 'synchronous='));
     return $dsn . ($options ? '?' : '') . implode('&', $options);
 }
 
-/** The server's DSN with another database, which is created. */
+/** Creates a MariaDB database and returns its DSN. */
 function database(string $dsn, string $name): string
 {
     ['host' => $host, 'port' => $port, 'user' => $user] = parse_url($dsn);
-    exec("mariadb --no-defaults -h $host -P $port -u $user -e 'CREATE DATABASE $name' 2>&1", $said, $status);
+    exec("mariadb --no-defaults -h $host -P $port -u $user -e 'CREATE DATABASE $name' 2>&1", $output, $status);
     if ($status) {
-        throw new RuntimeException(implode("\n", $said));
+        throw new RuntimeException(implode("\n", $output));
     }
     return substr($dsn, 0, strrpos($dsn, '/') + 1) . $name;
 }
 
-/** The folder of a store of store(): for files of the test. */
-function folder(string $dsn, ?string $is = null): string
+/** Returns the temporary directory that belongs to a store(). Only store() passes $initial. */
+function test_dir(string $dsn, ?string $initial = null): string
 {
-    static $folders = [];
-    return $folders[$dsn] ??= $is;
+    static $directories = [];
+    return $directories[$dsn] ??= $initial;
 }
 
-/** A file beside the store, for what children have to say. */
-function notes(string $dsn): string
+/** The journal is a file through which child processes report to the test. */
+function journal_path(string $dsn): string
 {
-    return folder($dsn) . '/notes';
+    return test_dir($dsn) . '/journal';
 }
 
-function note(string $dsn, string $line): void
+function record(string $dsn, string $line): void
 {
-    file_put_contents(notes($dsn), "$line\n", FILE_APPEND | LOCK_EX);
+    file_put_contents(journal_path($dsn), "$line\n", FILE_APPEND | LOCK_EX);
 }
 
-/** @return list<string> */
-function noted(string $dsn): array
+/** @return list<string> the lines written by record() */
+function journal(string $dsn): array
 {
-    return is_file(notes($dsn)) ? file(notes($dsn), FILE_IGNORE_NEW_LINES) : [];
+    return is_file(journal_path($dsn)) ? file(journal_path($dsn), FILE_IGNORE_NEW_LINES) : [];
 }
 
-/** Class and message of what it throws. */
-function refused(callable $call): void
+/** Prints the class and message of the exception that $call throws. */
+function print_exception(callable $call): void
 {
     try {
         $call();
@@ -84,8 +83,8 @@ function refused(callable $call): void
     }
 }
 
-/** Class only, for messages that differ by driver. */
-function refused_as(callable $call): string
+/** Returns only the exception's class, for messages that differ between drivers. */
+function exception_class(callable $call): string
 {
     try {
         $call();
@@ -95,7 +94,7 @@ function refused_as(callable $call): string
     }
 }
 
-/** Pushes, reserves, and gives the payload as it came out. */
+/** Pushes a value, reserves the job and returns the decoded payload. */
 function round_trip(Queue $queue, mixed $value): mixed
 {
     $queue->push('round.trip', $value);
@@ -104,26 +103,26 @@ function round_trip(Queue $queue, mixed $value): mixed
     return $job->payload;
 }
 
-/** A pool that ends when nothing is left, quiet. */
+/** Runs the worker without output until its queues are empty. */
 function work(Worker $worker, array|string $queues = [], mixed ...$options): int
 {
     return $worker->run($queues, ...$options + ['stopWhenEmpty' => true, 'output' => 'quiet']);
 }
 
-function wait_until(callable $condition, string $what, float $seconds = 20): void
+function wait_until(callable $condition, string $description, float $seconds = 20): void
 {
-    $end = microtime(true) + $seconds;
+    $deadline = microtime(true) + $seconds;
     while (!$condition()) {
-        if (microtime(true) > $end) {
-            echo "waited $seconds s for: $what\n";
+        if (microtime(true) > $deadline) {
+            echo "waited $seconds s for: $description\n";
             return;
         }
         usleep(2000);
     }
 }
 
-/** The one line about a dead or waiting job that most tests look at. */
-function line(?JobQueue\JobInfo $info): string
+/** Formats a job's name, state, reason, last outcome and counters, or returns "gone". */
+function job_summary(?JobQueue\JobInfo $info): string
 {
     if (!$info) {
         return 'gone';
@@ -133,33 +132,33 @@ function line(?JobQueue\JobInfo $info): string
     return "{$info->name} {$info->state->value} " . ($info->reason ?? '-') . " $last failures={$info->failures} crashes={$info->crashes} releases={$info->releases}";
 }
 
-/** The kind of the store: sqlite, redis, postgres or mariadb. */
-function kind(): string
+/** Returns sqlite, redis, postgres or mariadb. */
+function store_kind(): string
 {
     return getenv('JOBQUEUE_TEST_STORE') ?: 'sqlite';
 }
 
-/** A statement with one number for guard or effect, as the kind of store wants it. */
+/** Builds a guard or fenced statement with integer parameters, in the current store's syntax. */
 function statement(string $sqlite, string $redis, mixed ...$params): array
 {
     $n = 0;
-    return [match (kind()) {
+    return [match (store_kind()) {
         'redis' => $redis,
         'postgres' => preg_replace_callback('/\?/', function () use (&$n) { return '$' . ++$n . '::bigint'; }, $sqlite),
         default => $sqlite,
     }, $params];
 }
 
-/** The application's own connection to a store's database. */
+/** Opens an application connection to the store's database. */
 function pdo(string $dsn): PDO
 {
     $url = parse_url($dsn);
-    $pdo = match (kind()) {
-        'sqlite' => new PDO('sqlite:' . folder($dsn) . '/queue.db', options: [PDO::ATTR_TIMEOUT => 20]),
+    $pdo = match (store_kind()) {
+        'sqlite' => new PDO('sqlite:' . test_dir($dsn) . '/queue.db', options: [PDO::ATTR_TIMEOUT => 20]),
         'postgres' => new PDO("pgsql:host={$url['host']};port={$url['port']};dbname=" . trim($url['path'], '/'), $url['user']),
         'mariadb' => new PDO("mysql:host={$url['host']};port={$url['port']};dbname=" . trim($url['path'], '/') . ';charset=utf8mb4', $url['user']),
     };
-    if (kind() === 'postgres') {
+    if (store_kind() === 'postgres') {
         parse_str($url['query'] ?? '', $query);
         $pdo->exec("SET search_path TO {$query['schema']}_app");
         $pdo->exec("CREATE SCHEMA IF NOT EXISTS {$query['schema']}_app");
@@ -167,7 +166,7 @@ function pdo(string $dsn): PDO
     return $pdo;
 }
 
-/** Runs [sql, params] and gives its row, if it has one. */
+/** Executes [sql, params] and returns the first row, or false. */
 function run_statement(PDO $pdo, array $statement): array|false
 {
     [$sql, $params] = $statement;

@@ -1,5 +1,5 @@
 --TEST--
-The exception classes: hierarchy, fields, RetryAfter (api 2)
+The exception classes: hierarchy, fields, RetryAfter
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -14,7 +14,7 @@ foreach (['ConnectionException', 'OutcomeUnknown', 'DuplicateJob', 'QueueFull', 
 $e = new JobQueue\RetryAfter(2.5, 'later', new Exception('why'));
 var_dump($e->seconds, $e->getMessage(), $e->getPrevious()->getMessage(), $e->errorCode, $e->isRetryable());
 foreach ([-1, NAN, INF] as $bad) {
-    refused(fn () => new JobQueue\RetryAfter($bad));
+    print_exception(fn () => new JobQueue\RetryAfter($bad));
 }
 var_dump(interface_exists(JobQueue\NotRetryable::class));
 foreach (['Queue', 'Worker', 'Job', 'JobInfo', 'Stats', 'Event', 'BigInt', 'Bytes', 'AsJob', 'Console'] as $name) {
@@ -27,7 +27,7 @@ echo (new ReflectionClass(JobQueue\AsJob::class))->getAttributes()[0]->newInstan
 class Fine {}
 $fine = (new ReflectionClass('Fine'))->getAttributes()[0]->newInstance();
 var_dump($fine->name, $fine->queue, $fine->tries, $fine->backoff, $fine->version, $fine->unique);
-refused(fn () => new JobQueue\AsJob('x', timeout: 'abc'));
+print_exception(fn () => new JobQueue\AsJob('x', timeout: 'abc'));
 ?>
 --EXPECT--
 ConnectionException ok

@@ -1,5 +1,5 @@
 --TEST--
-Wrong DSNs and options; passwords never shown (rules B1, P2)
+Invalid DSNs and options are rejected, and passwords are never shown (rules B1, P2)
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -13,14 +13,14 @@ foreach ([
     fn () => new Queue('memory:', ['maxPayload' => -1]), fn () => new Queue('memory:', ['queue' => []]), fn () => new Queue([]),
     fn () => (new Queue('memory:'))->__construct('memory:'),
 ] as $call) {
-    echo refused_as($call), "\n";
+    echo exception_class($call), "\n";
 }
 try {
     new Queue('mongodb://user:secret@host/');
 } catch (ValueError $e) {
     var_dump(str_contains($e->getMessage(), 'secret'), str_contains($e->getTraceAsString(), 'secret'), str_contains(print_r($e->getTrace(), true), 'secret'));
 }
-$queue = new Queue('sqlite:///nonexistent/folder/queue.db');
+$queue = new Queue('sqlite:///nonexistent/directory/queue.db');
 try {
     $queue->push('x');
 } catch (JobQueue\ConnectionException $e) {

@@ -1,5 +1,5 @@
 --TEST--
-A malformed DSN is a usage error, not a connection error; an unknown option lists the valid ones (rule J1; api: errors)
+A malformed DSN is a usage error, not a connection error; an unknown option lists the valid ones (rule J1)
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -7,17 +7,17 @@ jobqueue
 require __DIR__ . '/../_util/util.inc';
 use JobQueue\Queue;
 
-// Also of a store that is not part of the build.
+// These are usage errors even if the driver is not built in.
 $malformed = ['', 'foo:bar', 'sqlite:', 'sqlite://o.db', 'sqlite::memory:', 'memory:x', 'mysql://', 'mysql://a,b/d', 'mysql:d',
     'redis://h/x', 'redis://h?prefix=', 'redis://a,b', 'redis+unix://', 'redis-sentinel://h', 'redis-cluster://', 'postgresql:x'];
 foreach ($malformed as $dsn) {
-    echo str_pad($dsn, 20), refused_as(fn () => (new Queue($dsn))->push('x')), "\n";
+    echo str_pad($dsn, 20), exception_class(fn () => (new Queue($dsn))->push('x')), "\n";
 }
-refused(fn () => new Queue('memory:?nope=1'));
-refused(fn () => new Queue('memory:', ['nope' => 1]));
-refused(fn () => new Queue('memory:?Track=1'));
-refused(fn () => new Queue('memory:?READ_TIMOUT=-1'));
-refused(fn () => (new Queue('memory:'))->pause(','));
+print_exception(fn () => new Queue('memory:?nope=1'));
+print_exception(fn () => new Queue('memory:', ['nope' => 1]));
+print_exception(fn () => new Queue('memory:?Track=1'));
+print_exception(fn () => new Queue('memory:?READ_TIMOUT=-1'));
+print_exception(fn () => (new Queue('memory:'))->pause(','));
 ?>
 --EXPECTF--
                     ValueError

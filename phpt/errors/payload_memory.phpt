@@ -5,7 +5,7 @@ jobqueue
 --SKIPIF--
 <?php
 if (getenv('JOBQUEUE_SANITIZED') || getenv('USE_ZEND_ALLOC') === '0') {
-    die('skip memory_limit does not bind here');
+    die('skip memory_limit has no effect here');
 }
 ?>
 --INI--
@@ -21,12 +21,12 @@ $dsn = store('?max_payload=33554432&synchronous=normal');
 $queue = new Queue($dsn);
 $large = $queue->push('any', array_fill(0, 7000000, null), tries: 2, backoff: 0);
 $queue->push('any', 'after');
-$worker = (new Worker($queue, processes: 1))->handle('any', fn ($job, $payload) => note($dsn, gettype($payload)));
+$worker = (new Worker($queue, processes: 1))->handle('any', fn ($job, $payload) => record($dsn, gettype($payload)));
 gc_mem_caches();
 ini_set('memory_limit', '64M');
 var_dump(work($worker));
 ini_set('memory_limit', '1G');
-echo implode("\n", noted($dsn)), "\n", line($queue->find($large)), "\n";
+echo implode("\n", journal($dsn)), "\n", job_summary($queue->find($large)), "\n";
 echo $queue->find($large)->lastError['message'], "\n";
 ?>
 --EXPECTF--

@@ -6,7 +6,7 @@ sqlite3
 --SKIPIF--
 <?php
 if (!is_file(__DIR__ . '/../../tests/interop/vectors/payload.json') && !is_file((string) getenv('JOBQ_SRCDIR') . '/tests/interop/vectors/payload.json')) {
-    die('skip the vectors are not beside this suite');
+    die('skip the test vectors are not available');
 }
 ?>
 --FILE--
@@ -14,15 +14,15 @@ if (!is_file(__DIR__ . '/../../tests/interop/vectors/payload.json') && !is_file(
 require __DIR__ . '/../_util/util.inc';
 use JobQueue\{BigInt, Bytes, Queue};
 
-class NotHere extends Exception {}
+class NotRepresentable extends Exception {}
 
-/** The typed JSON form as a PHP value; $push: as it has to be given to push(), else as it comes out. */
+/** Converts a vector's typed JSON to the value to push (if $push is set) or to the expected decoded value. */
 function value(mixed $form, bool $push): mixed
 {
     if ($form instanceof stdClass) {
         [$kind, $inner] = [array_key_first((array) $form), current((array) $form)];
         return match ($kind) {
-            '$int' => bccomp_int($inner) ? (int) $inner : new BigInt($inner),
+            '$int' => fits_in_int($inner) ? (int) $inner : new BigInt($inner),
             '$double' => match ($inner) { 'NaN' => NAN, 'Infinity' => INF, '-Infinity' => -INF, default => unpack('E', hex2bin($inner))[1] },
             '$bytes' => $push ? new Bytes(base64_decode($inner)) : base64_decode($inner),
             '$time' => new DateTimeImmutable(str_pad(strstr($inner, '-', true), 4, '0', STR_PAD_LEFT) . strstr($inner, '-')),
@@ -32,7 +32,7 @@ function value(mixed $form, bool $push): mixed
     return is_array($form) ? array_map(fn ($item) => value($item, $push), $form) : $form;
 }
 
-function bccomp_int(string $digits): bool
+function fits_in_int(string $digits): bool
 {
     return (string) (int) $digits === $digits;
 }
@@ -45,7 +45,7 @@ function pairs(array $pairs, bool $push): mixed
         $key = value($key, false);
         $key = $key instanceof BigInt ? (string) $key : $key;
         if ($push && !$strings && is_string($key)) {
-            throw new NotHere; // mixed keys of which PHP may change one
+            throw new NotRepresentable; // PHP may convert a string key among mixed keys
         }
         if (is_array($map)) {
             $map[$key] = value($item, $push);
@@ -54,7 +54,7 @@ function pairs(array $pairs, bool $push): mixed
         }
     }
     if ($push && is_array($map) && array_is_list($map)) {
-        throw new NotHere; // would be a list
+        throw new NotRepresentable; // PHP would encode it as a list
     }
     return $map;
 }
@@ -77,7 +77,7 @@ $queue->migrate();
 $db = new SQLite3(substr(strtok($dsn, '?'), strlen('sqlite://')));
 $db->busyTimeout(5000);
 $update = $db->prepare('UPDATE jobqueue_job SET body = :body WHERE id = :id');
-$put = function (string $body, string $id) use ($queue, $update) {
+$storeBody = function (string $body, string $id) use ($queue, $update) {
     $queue->push('vector', null, id: $id);
     $update->bindValue(':body', $body, SQLITE3_BLOB);
     $update->bindValue(':id', $id);
@@ -87,7 +87,7 @@ $put = function (string $body, string $id) use ($queue, $update) {
 
 $read = $written = 0;
 foreach ($vectors->good as $i => $vector) {
-    $put(hex2bin($vector->hex), "good-$i");
+    $storeBody(hex2bin($vector->hex), "good-$i");
     $job = $queue->reserve();
     $expected = value($vector->value, false);
     if (!$job) {
@@ -98,7 +98,7 @@ foreach ($vectors->good as $i => $vector) {
     $job->done();
     try {
         $given = value($vector->value, true);
-    } catch (NotHere) {
+    } catch (NotRepresentable) {
         $written++;
         continue;
     }
@@ -107,11 +107,11 @@ foreach ($vectors->good as $i => $vector) {
     $bytes === $vector->hex || (is_float($given) && is_nan($given)) ? $written++ : print("$vector->name: written as $bytes, not $vector->hex\n");
     $queue->reserve()->done();
 }
-echo $read === count($vectors->good) && $written === $read ? "all good ones\n" : "$read read, $written written\n";
+echo $read === count($vectors->good) && $written === $read ? "all valid payloads match\n" : "$read read, $written written\n";
 
-$refused = 0;
+$rejected = 0;
 foreach ($vectors->bad as $i => $vector) {
-    $put(hex2bin($vector->hex), "bad-$i");
+    $storeBody(hex2bin($vector->hex), "bad-$i");
     $info = $queue->find("bad-$i");
     if ($info->payload !== null || $info->payloadError === null) {
         echo "$vector->name: was read\n";
@@ -119,14 +119,14 @@ foreach ($vectors->bad as $i => $vector) {
     $job = $queue->reserve();
     $info = $queue->find("bad-$i");
     if ($job || $info->reason !== 'undecodable' || bin2hex($db->querySingle("SELECT body FROM jobqueue_job WHERE id = 'bad-$i'")) !== $vector->hex) {
-        echo "$vector->name: ", $job ? 'handed out' : "$info->reason", "\n";
+        echo "$vector->name: ", $job ? 'delivered' : "$info->reason", "\n";
         $job?->delete();
         continue;
     }
-    $refused++;
+    $rejected++;
 }
-echo $refused === count($vectors->bad) ? "all bad ones\n" : "$refused refused\n";
+echo $rejected === count($vectors->bad) ? "all malformed payloads are rejected\n" : "$rejected rejected\n";
 ?>
 --EXPECT--
-all good ones
-all bad ones
+all valid payloads match
+all malformed payloads are rejected

@@ -1,5 +1,5 @@
 --TEST--
-Job classes: pushed by their properties, rebuilt by named arguments with declared types (rules B2, A7; api 2)
+Job classes: pushed by their properties, rebuilt by named arguments with declared types (rules B2, A7)
 --EXTENSIONS--
 jobqueue
 --INI--
@@ -20,14 +20,14 @@ final class SendMail
     public function handle(Job $job): void
     {
         global $dsn;
-        note($dsn, json_encode([$job->name, $job->payload['number'], $this->number, $this->kind, get_class($this->when), $this->when->format('c'), get_class($this->day),
+        record($dsn, json_encode([$job->name, $job->payload['number'], $this->number, $this->kind, get_class($this->when), $this->when->format('c'), get_class($this->day),
             (string) $this->large, bin2hex((string) $this->raw), $this->ratio, $this->rows, $this->either]));
     }
 }
-#[AsJob('plain')] class Plain { public function handle() { global $dsn; note($dsn, 'plain ' . func_num_args()); } }
-#[AsJob('both')] class Both { public function __construct(public int $n) {} public function handle(Job $job, mixed $payload) { global $dsn; note($dsn, "both $payload[n] $this->n"); } }
+#[AsJob('plain')] class Plain { public function handle() { global $dsn; record($dsn, 'plain ' . func_num_args()); } }
+#[AsJob('both')] class Both { public function __construct(public int $n) {} public function handle(Job $job, mixed $payload) { global $dsn; record($dsn, "both $payload[n] $this->n"); } }
 #[AsJob('strict')] class Strict { public function __construct(public int $n, public ?Kind $k = null) { if ($n === 13) throw new DomainException('unlucky'); } public function handle() {} }
-#[AsJob('lost')] class NoProperty { public function __construct(int $n) {} public function handle() {} }
+#[AsJob('no.property')] class NoProperty { public function __construct(int $n) {} public function handle() {} }
 #[AsJob('empty')] class NoHandle {}
 class NoAttribute { public function handle() {} }
 class Child extends Plain {}
@@ -45,23 +45,23 @@ foreach ([new Plain, new Both(4)] as $job) {
 $ids = [
     'wrong type' => $queue->push('strict', ['n' => 'abc']), 'missing' => $queue->push('strict', []), 'unknown' => $queue->push('strict', ['n' => 1, 'x' => 2]),
     'no map' => $queue->push('strict', 5), 'no case' => $queue->push('strict', ['n' => 1, 'k' => 'nope']), 'throws' => $queue->push('strict', ['n' => 13]),
-    'fits' => $queue->push('strict', ['n' => 1, 'k' => 'inv']),
+    'valid' => $queue->push('strict', ['n' => 1, 'k' => 'inv']),
 ];
 $worker = new Worker($queue, processes: 1);
 $worker->register(SendMail::class, Plain::class, Both::class)->register('Strict');
 work($worker, 'mail,default');
-echo implode("\n", noted($dsn)), "\n";
+echo implode("\n", journal($dsn)), "\n";
 foreach ($ids as $what => $id) {
     $info = $queue->find($id);
-    echo "$what: ", $info ? line($info) . ' | ' . $info->lastError['message'] : 'done', "\n";
+    echo "$what: ", $info ? job_summary($info) . ' | ' . $info->lastError['message'] : 'done', "\n";
 }
-refused(fn () => $queue->push(new NoAttribute));
-refused(fn () => $queue->push(new Child));
-refused(fn () => $queue->push(new NoProperty(1)));
-refused(fn () => $queue->push(new Plain, 5));
-refused(fn () => $worker->register(NoHandle::class));
-refused(fn () => $worker->register('Missing'));
-refused(fn () => $worker->register(NoAttribute::class));
+print_exception(fn () => $queue->push(new NoAttribute));
+print_exception(fn () => $queue->push(new Child));
+print_exception(fn () => $queue->push(new NoProperty(1)));
+print_exception(fn () => $queue->push(new Plain, 5));
+print_exception(fn () => $worker->register(NoHandle::class));
+print_exception(fn () => $worker->register('Missing'));
+print_exception(fn () => $worker->register(NoAttribute::class));
 ?>
 --EXPECTF--
 mail.send mail 2 3 %s number kind when day large raw ratio rows either
@@ -72,16 +72,16 @@ int(9)
 plain 0
 both 4 4
 wrong type: strict dead undecodable failed failures=0 crashes=0 releases=0 | Strict::__construct(): Argument #1 ($n) must be of type int, string given
-missing: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload.n: missing; the constructor of Strict needs it
+missing: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload.n: missing, but required by the constructor of Strict
 unknown: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload.x: the constructor of Strict has no such parameter
-no map: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload: a map of the constructor parameters of Strict is needed
+no map: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload: expected a map of the constructor parameters of Strict
 no case: strict dead undecodable failed failures=0 crashes=0 releases=0 | Strict::__construct(): Argument #2 ($k) must be of type ?Kind, string given
 throws: strict delayed - failed failures=1 crashes=0 releases=0 | unlucky
-fits: done
-ValueError: class NoAttribute is no job: it has no attribute #[JobQueue\AsJob]
-ValueError: class Child is no job: it has no attribute #[JobQueue\AsJob]
+valid: done
+ValueError: class NoAttribute is not a job class: it lacks the attribute #[JobQueue\AsJob]
+ValueError: class Child is not a job class: it lacks the attribute #[JobQueue\AsJob]
 JobQueue\PayloadException: payload.n: class NoProperty has no property for its constructor parameter $n
-ValueError: a job object carries its own payload: give either the object or a name and a payload
+ValueError: cannot pass a payload together with a job object; pass either the object or a name and a payload
 ValueError: job class NoHandle has no method handle()
-ValueError: there is no class "Missing"
-ValueError: class NoAttribute is no job: it has no attribute #[JobQueue\AsJob]
+ValueError: class "Missing" not found
+ValueError: class NoAttribute is not a job class: it lacks the attribute #[JobQueue\AsJob]

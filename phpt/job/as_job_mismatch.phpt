@@ -1,5 +1,5 @@
 --TEST--
-Job classes: scalars are not coerced, maps convert to stdClass, and no payload means no arguments (rules A5, A7; api 2)
+Job classes: scalars are not coerced, maps convert to stdClass, and no payload means no arguments (rules A5, A7)
 --EXTENSIONS--
 jobqueue
 --INI--
@@ -13,7 +13,7 @@ use JobQueue\{AsJob, Queue, Worker};
 {
     public function __construct(public int $i = 1, public float $f = 2.0, public bool $b = false, public string $s = '', public int|string|null $u = null,
         public ?stdClass $o = null, public $free = null) {}
-    public function handle(): void { global $dsn; note($dsn, json_encode($this, JSON_PRESERVE_ZERO_FRACTION)); }
+    public function handle(): void { global $dsn; record($dsn, json_encode($this, JSON_PRESERVE_ZERO_FRACTION)); }
 }
 
 $dsn = store();
@@ -29,7 +29,7 @@ foreach ([['i' => 1.5], ['i' => 1.0], ['i' => '5'], ['i' => true], ['b' => 1], [
     $ids[] = $queue->push('typed', $payload);
 }
 work($worker);
-echo implode("\n", noted($dsn)), "\n";
+echo implode("\n", journal($dsn)), "\n";
 foreach ($ids as $id) {
     $info = $queue->find($id);
     echo json_encode($info->payload, JSON_PRESERVE_ZERO_FRACTION), ' ', $info->reason, ' ', preg_replace('/.*#\d /', '', $info->lastError['message']), "\n";

@@ -19,32 +19,32 @@ try {
 }
 $queue->push('elsewhere', null, queue: 'other');
 
-// held and dead jobs count, finished ones do not; a replay is not blocked
+// Reserved and dead jobs count, finished ones do not. Retrying a dead job is never blocked.
 $queue->reserve('small')->fail('no');
-$held = $queue->reserve('small');
-echo refused_as(fn () => $queue->push('d', null, queue: 'small')), "\n";
-$held->done();
+$reserved = $queue->reserve('small');
+echo exception_class(fn () => $queue->push('d', null, queue: 'small')), "\n";
+$reserved->done();
 $id = $queue->push('d', null, queue: 'small');
-echo refused_as(fn () => $queue->push('e', null, queue: 'small')), "\n";
+echo exception_class(fn () => $queue->push('e', null, queue: 'small')), "\n";
 echo $queue->retry(name: 'a'), ' ', $queue->stats('small')->capacity, ' ', $queue->stats('other')->capacity, "\n";
 
-// of many, those that fit are stored
+// pushMany() stores the jobs that fit.
 $queue->setCapacity('bulk', 2);
 $results = $queue->pushMany(array_map(fn ($i) => ['n', $i, 'queue' => 'bulk'], range(1, 4)));
 echo implode(' ', array_map(fn ($r) => is_string($r) ? 'stored' : $r::class, $results)), "\n";
 $queue->setCapacity('bulk', 0);
 echo strlen($queue->push('n', 5, queue: 'bulk')), "\n";
 
-// a connection's value holds where none was ever set
+// The connection's capacity applies to queues that never had one.
 $limited = new Queue($dsn, ['capacity' => 1]);
 $limited->push('x', null, queue: 'fresh');
-echo refused_as(fn () => $limited->push('x', null, queue: 'fresh')), ' ', $queue->stats('fresh')->capacity, "\n";
+echo exception_class(fn () => $limited->push('x', null, queue: 'fresh')), ' ', $queue->stats('fresh')->capacity, "\n";
 $limited->push('n', 6, queue: 'bulk');
 echo $queue->stats('bulk')->ready, ' ', $queue->stats('bulk')->capacity, "\n";
-refused(fn () => $queue->setCapacity('small', -1));
-refused(fn () => $queue->setCapacity('', 1));
-foreach ([0.9, '5', true, null] as $odd) {
-    refused(fn () => $queue->setCapacity('small', $odd)); // never 0, which is no limit
+print_exception(fn () => $queue->setCapacity('small', -1));
+print_exception(fn () => $queue->setCapacity('', 1));
+foreach ([0.9, '5', true, null] as $invalid) {
+    print_exception(fn () => $queue->setCapacity('small', $invalid)); // must not be coerced to 0 (unlimited)
 }
 echo $queue->stats('small')->capacity, "\n";
 ?>

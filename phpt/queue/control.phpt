@@ -19,22 +19,22 @@ echo $paused(), "\n";
 $queue->resume();
 echo $paused(), "\n";
 $queue->pause('mail', ttl: 0.05);
-$queue->pause('tiny', ttl: 0.0001); // rule L1: short, not for ever as 0
+$queue->pause('tiny', ttl: 0.0001); // must not be rounded to 0, which means forever (rule L1)
 for ($i = 0; $i < 400 && $queue->stats('mail')->paused; $i++) {
     usleep(10_000);
 }
-echo 'run out: ', $paused(), $queue->stats('tiny')->paused ? ' tiny' : '', "\n";
+echo 'expired: ', $paused(), $queue->stats('tiny')->paused ? ' tiny' : '', "\n";
 $queue->pause('mail', 0);
 $queue->pause(queue: 'mail', ttl: 3600);
 $queue->resume(queue: 'mail');
 $queue->resume('mail');
-refused(fn () => $queue->pause('a,b'));
-refused(fn () => $queue->pause('mail', -1));
-refused(fn () => $queue->pause('mail', NAN));
-refused(fn () => $queue->pause('mail', 1e12));
+print_exception(fn () => $queue->pause('a,b'));
+print_exception(fn () => $queue->pause('mail', -1));
+print_exception(fn () => $queue->pause('mail', NAN));
+print_exception(fn () => $queue->pause('mail', 1e12));
 $queue->restartWorkers();
 
-// cancel: what waits is dead; unknown ids are false
+// cancel() makes a waiting job dead, and returns false for an unknown id.
 $id = $queue->push('a', ['n' => 1], queue: 'mail', unique: 'key');
 var_dump($queue->find($id)->unique, $queue->find($queue->push('b', queue: 'mail', delay: 60))->unique);
 var_dump($queue->cancel($id), $queue->cancel($id), $queue->cancel('unknown', hard: true), $queue->cancel("\0"));
@@ -47,25 +47,25 @@ $job = $queue->reserve('mail');
 var_dump($queue->cancel('c'), $queue->find('c')->state === State::Reserved);
 $job->done();
 
-// clear: ready and delayed ones go, dead ones stay
+// clear() deletes ready and delayed jobs, but not dead ones.
 foreach (range(1, 1200) as $i) {
     $jobs[] = ['d', $i, 'queue' => 'mail', 'delay' => $i % 2 ? 0 : 60];
 }
 $queue->pushMany($jobs);
 var_dump($queue->clear('mail'), $queue->clear('mail'), $queue->stats('mail')->backlog, $queue->stats('mail')->dead);
-refused(fn () => $queue->clear(''));
+print_exception(fn () => $queue->clear(''));
 
-// prune: by age alone
+// prune() deletes dead jobs only if an age is given.
 var_dump($queue->prune(), $queue->prune(dryRun: true, olderThan: 0), $queue->prune(olderThan: 3600), $queue->prune(false, 0), $queue->prune(olderThan: 0));
-refused(fn () => $queue->prune(olderThan: -1));
-// a flag is true or false, never what is merely true
+print_exception(fn () => $queue->prune(olderThan: -1));
+// Flags must be booleans; truthy values are rejected.
 foreach ([-1, 'no', 0, null] as $flag) {
-    refused(fn () => $queue->prune($flag));
+    print_exception(fn () => $queue->prune($flag));
 }
-refused(fn () => $queue->cancel('x', hard: 1));
-refused(fn () => $queue->retry(all: 'no'));
-refused(fn () => $queue->doctor(audit: 1));
-// finished jobs whose time is over, in several steps
+print_exception(fn () => $queue->cancel('x', hard: 1));
+print_exception(fn () => $queue->retry(all: 'no'));
+print_exception(fn () => $queue->doctor(audit: 1));
+// prune() deletes more than one page of finished jobs whose retention has expired.
 $queue->pushMany(array_map(fn ($i) => ['k', $i, 'queue' => 'keep'], range(1, 1200)));
 (new Worker($queue, processes: 0, output: 'quiet', keepDone: 2))->handle('k', fn () => null)->run('keep', stopWhenEmpty: true);
 $kept = count($queue->jobs('keep', State::Done, 1000));
@@ -80,7 +80,7 @@ paused open open {"queue":"mail","ready":0,"delayed":0,"reserved":0,"dead":0,"pa
 paused paused paused
 paused paused paused
 open open open
-run out: open open open
+expired: open open open
 ValueError: queue must be 1 to 128 bytes of UTF-8 without commas, control characters, or leading or trailing spaces, got 3 bytes "a,b"
 ValueError: ttl must be a number of seconds, 0 or more
 ValueError: ttl must be a number of seconds, 0 or more

@@ -20,11 +20,11 @@ echo $names($queue->dead()), ' | ', $names($queue->dead('one')), ' | ', $names($
     $names($queue->dead(reason: 'failed_by_handler', limit: 2)), ' | ', $names($queue->dead(olderThan: 3600)), "\n";
 echo $queue->stats('one')->dead, ' ', $queue->stats('two')->dead, "\n";
 
-refused(fn () => $queue->retry());
-refused(fn () => $queue->retry([]));
-refused(fn () => $queue->forget([], queue: 'one'));
-refused(fn () => $queue->flush([])); // never all of them
-refused(fn () => $queue->retry('x', name: 'a'));
+print_exception(fn () => $queue->retry());
+print_exception(fn () => $queue->retry([]));
+print_exception(fn () => $queue->forget([], queue: 'one'));
+print_exception(fn () => $queue->flush([])); // an empty list must not select all jobs
+print_exception(fn () => $queue->retry('x', name: 'a'));
 var_dump($queue->retry(name: 'a', dryRun: true), $queue->stats('one')->ready);
 var_dump($queue->retry(name: 'a'), $queue->stats('one')->ready);
 $info = $queue->find($ids[0]);
@@ -36,34 +36,34 @@ try {
 }
 var_dump($queue->find($ids[2]), $queue->find($ids[0])?->state->value);
 
-// its unique key is held: skipped and reported
-$holder = $queue->push('u', null, queue: 'two', unique: 'key');
+// A job whose unique key is in use is skipped and reported.
+$owner = $queue->push('u', null, queue: 'two', unique: 'key');
 try {
     $queue->retry($ids[4]);
 } catch (JobQueue\DuplicateJob $e) {
-    var_dump($e->id === $holder, $e->getMessage() === "job \"$ids[4]\" skipped: its unique key is in use by job \"$holder\"");
+    var_dump($e->id === $owner, $e->getMessage() === "job \"$ids[4]\" skipped: its unique key is in use by job \"$owner\"");
 }
 try {
     $queue->retry([$ids[4], 'unknown']);
 } catch (JobQueue\NotFound $e) {
     var_dump($e->ids === [$ids[4], 'unknown'], $e->getMessage()
-        === "no dead job has the id \"unknown\"; job \"$ids[4]\" skipped: its unique key is in use by job \"$holder\"");
+        === "no dead job has the id \"unknown\"; job \"$ids[4]\" skipped: its unique key is in use by job \"$owner\"");
 }
-echo refused_as(fn () => $queue->retry(all: true)), "\n";
+echo exception_class(fn () => $queue->retry(all: true)), "\n";
 var_dump($queue->forget(all: true), count($queue->jobs('two', State::Ready)));
-// kept for a time that is over: it cannot be put back, collected already or not (rule F4)
+// A job cannot be retried after its retention has expired, even before it is purged (rule F4)
 $brief = new Queue($dsn, ['deadRetention' => 0.001]);
-$over = $brief->push('brief', null, queue: 'brief');
+$expired = $brief->push('brief', null, queue: 'brief');
 $brief->reserve('brief')->fail('no');
-wait_until(function () use ($queue, $over) {
+wait_until(function () use ($queue, $expired) {
     try {
-        $queue->retry($over, dryRun: true);
+        $queue->retry($expired, dryRun: true);
         return false;
     } catch (JobQueue\NotFound $e) {
-        return $e->ids === [$over] && preg_match('/retention .* has expired|no dead job/', $e->getMessage());
+        return $e->ids === [$expired] && preg_match('/retention .* has expired|no dead job/', $e->getMessage());
     }
 }, 'the end of its retention');
-// pages by cursor, on this handle and on another
+// A cursor works on this connection and on another one.
 $queue->pushMany(array_map(fn ($i) => ["p$i", null, 'queue' => 'pages'], range(1, 7)));
 $pages = [];
 for ($after = null; $page = $queue->jobs('pages', State::Ready, 3, $after); $after = end($page)->cursor) {
@@ -77,10 +77,10 @@ $first = $queue->dead('pages', limit: 2);
 $other = new Queue($dsn);
 echo $names($first), ' | ', $names($queue->dead('pages', limit: 4, after: $first[1]->cursor)), ' | ', $names($other->dead('pages', limit: 4, after: $first[1]->cursor)), ' | ',
     $names($other->dead('pages', after: $first[0]->cursor)), "\n";
-refused(fn () => $queue->dead(after: 'unknown'));
-refused(fn () => $queue->dead(limit: 0));
-refused(fn () => $queue->dead(olderThan: -1));
-echo refused_as(fn () => $queue->dead(reason: 'whatever')), "\n";
+print_exception(fn () => $queue->dead(after: 'unknown'));
+print_exception(fn () => $queue->dead(limit: 0));
+print_exception(fn () => $queue->dead(olderThan: -1));
+echo exception_class(fn () => $queue->dead(reason: 'whatever')), "\n";
 ?>
 --EXPECT--
 u c b a a | b a a | a a | u c | 

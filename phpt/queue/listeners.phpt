@@ -1,5 +1,5 @@
 --TEST--
-job.pushed: after the store has confirmed; a throwing listener changes nothing (rule M2)
+job.pushed fires after the store confirms the push; a listener that throws has no effect (rule M2)
 --EXTENSIONS--
 jobqueue
 --INI--
@@ -25,10 +25,10 @@ ini_set('error_log', '/dev/null');
 $queue->on('job.pushed', fn () => throw new DomainException('listener'));
 echo strlen($queue->push('a')), "\n";
 $queue->pushMany([['b', null, 'queue' => 'more'], ['c', fn () => 1], new SendMail(2)]);
-$queue->push(new SendMail(3)); // known by its job's name, never by the class
-refused(fn () => $queue->on('job.done', 'strlen'));
-refused(fn () => $queue->on('job.processed', 'strlen'));
-// a listener that holds the queue is a cycle the collector finds
+$queue->push(new SendMail(3)); // the event has the job's name, not the class name
+print_exception(fn () => $queue->on('job.done', 'strlen'));
+print_exception(fn () => $queue->on('job.processed', 'strlen'));
+// The garbage collector finds the cycle between the queue and its listener.
 $queue = null;
 var_dump(gc_collect_cycles() > 0);
 ?>
@@ -38,6 +38,6 @@ job.pushed a 36 default default NULL 1
 job.pushed b 36 default more NULL 2
 job.pushed mail.send 36 default default NULL 2
 job.pushed mail.send 36 default default NULL 3
-ValueError: unknown event "job.done"; a Queue has job.pushed
+ValueError: unknown event "job.done" (allowed for a Queue: job.pushed)
 ValueError: "job.processed" is an event of a Worker, not of a Queue
 bool(true)

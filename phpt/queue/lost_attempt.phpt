@@ -21,7 +21,7 @@ foreach ($info->history as $entry) {
     echo $entry['outcome'], ': ', $entry['message'], "\n";
     var_dump($entry['worker'] === $info->reservedBy, $entry['worker'] !== '', abs($entry['ended']->getTimestamp() - time()) < 60);
 }
-echo refused_as(fn () => $lost->done()), "\n";
+echo exception_class(fn () => $lost->done()), "\n";
 ?>
 --EXPECT--
 crashed 1: the process or the worker that ran the job died

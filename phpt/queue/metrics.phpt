@@ -8,7 +8,7 @@ require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Job, Queue, Worker};
 
 $dsn = store();
-ini_set('error_log', folder($dsn) . '/errors');
+ini_set('error_log', test_dir($dsn) . '/errors');
 $queue = new Queue($dsn);
 $worker = new Worker($queue, processes: 2, tries: 2, backoff: 0, output: 'quiet');
 $worker->handle('good', fn () => null);
@@ -18,28 +18,28 @@ foreach (['good', 'good', 'good', 'bad', 'again'] as $name) {
     $queue->push($name);
 }
 work($worker);
-$total = function (string $name, string $what) use (&$queue) {
-    return array_sum(array_column($queue->stats($name)->perMinute, $what));
+$total = function (string $name, string $metric) use (&$queue) {
+    return array_sum(array_column($queue->stats($name)->perMinute, $metric));
 };
-foreach (['pushed', 'done', 'failed', 'retried', 'crashed', 'released', 'timedOut'] as $what) {
-    echo "$what ", $total('default', $what), "\n";
+foreach (['pushed', 'done', 'failed', 'retried', 'crashed', 'released', 'timedOut'] as $metric) {
+    echo "$metric ", $total('default', $metric), "\n";
 }
 $minute = $queue->stats('default')->perMinute[0];
 echo abs($minute['at']->getTimestamp() - time()) < 300 ? 'now' : 'another time', ' ', array_sum(array_merge(...array_map(fn ($m) => array_column($m['runs'], 'count'), $queue->stats('default')->perMinute))), "\n";
 $json = json_decode(json_encode($queue->stats('default')), true);
 echo implode(' ', array_keys($json)), "\n", implode(' ', array_keys($json['per_minute'][0])), ' ', implode(' ', array_keys($json['per_minute'][0]['runs'][0])), "\n";
 
-// taken by hand they count alike
-(function () use ($dsn) { // told at the end of the object
+// Jobs from reserve() are counted as well.
+(function () use ($dsn) { // the metrics are flushed when the Queue is destroyed
     $queue = new Queue($dsn);
-    $queue->push('hand', null, queue: 'hand');
-    $queue->reserve('hand')->done();
+    $queue->push('manual', null, queue: 'manual');
+    $queue->reserve('manual')->done();
 })();
-echo $total('hand', 'pushed'), ' ', $total('hand', 'done'), ' ', json_encode($queue->stats('hand', 0)->perMinute), ' ', json_encode($queue->allStats()['hand']->perMinute), "\n";
-refused(fn () => $queue->stats('hand', 1441));
+echo $total('manual', 'pushed'), ' ', $total('manual', 'done'), ' ', json_encode($queue->stats('manual', 0)->perMinute), ' ', json_encode($queue->allStats()['manual']->perMinute), "\n";
+print_exception(fn () => $queue->stats('manual', 1441));
 
 $checks = array_filter($queue->doctor(audit: true), fn ($finding) => $finding['check'] === 'audit');
-echo count($checks) > 0 ? 'audited' : 'not audited', ' ', in_array('problem', array_column($checks, 'severity'), true) ? 'unwell' : 'well', "\n";
+echo count($checks) > 0 ? 'audited' : 'not audited', ' ', in_array('problem', array_column($checks, 'severity'), true) ? 'unhealthy' : 'healthy', "\n";
 ?>
 --EXPECTF--
 pushed 5
@@ -54,4 +54,4 @@ queue ready delayed reserved dead paused backlog oldest_ready_age capacity per_m
 at pushed done failed retried crashed released timed_out runs up_to count
 1 1 [] []
 ValueError: minutes must be between 0 and 1440, 1441 given
-audited well
+audited healthy

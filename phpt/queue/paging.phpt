@@ -7,8 +7,8 @@ jobqueue
 require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Queue, State};
 
-// a worker drains what is being looked at: the last job of each page is gone before the next one
-function leave(Queue $queue, string $queueName, string $last): void
+// Completes all jobs up to $last, like a worker that drains the queue while it is being listed.
+function complete_until(Queue $queue, string $queueName, string $last): void
 {
     while (($job = $queue->reserve($queueName)) && $job->id !== $last) {
         $job->done();
@@ -23,10 +23,10 @@ foreach ([store(), 'memory:'] as $dsn) {
     $seen = [];
     for ($after = null; $page = $queue->jobs('ready', State::Ready, 10, $after); $after = end($page)->cursor) {
         $seen[] = $page[0]->id . '-' . end($page)->id . ' ' . count($page);
-        leave($queue, 'ready', end($page)->id);
+        complete_until($queue, 'ready', end($page)->id);
     }
     echo implode(', ', $seen), "\n";
-    // also behind the last page: what came later is there
+    // The last page's cursor finds jobs that were pushed later.
     $push(51, 52, 'ready');
     echo implode(' ', array_map(fn ($info) => $info->id, $queue->jobs('ready', State::Ready, 10, $after))), "\n";
 
@@ -37,12 +37,12 @@ foreach ([store(), 'memory:'] as $dsn) {
     $seen = [];
     for ($after = null; $page = $queue->dead('dead', limit: 10, after: $after); $after = end($page)->cursor) {
         $seen[] = $page[0]->id . '-' . end($page)->id . ' ' . count($page);
-        echo $queue->forget([end($page)->id, end($page)->id]); // an id given twice is one
+        echo $queue->forget([end($page)->id, end($page)->id]); // a repeated id counts once
     }
     echo "\n", implode(', ', $seen), "\n", $queue->stats('dead')->dead, "\n";
-    refused(fn () => (new Queue($dsn))->dead('dead', after: 'dead01'));
-    refused(fn () => $queue->dead('dead', after: 'never'));
-    refused(fn () => $queue->forget(['never', 'never']));
+    print_exception(fn () => (new Queue($dsn))->dead('dead', after: 'dead01'));
+    print_exception(fn () => $queue->dead('dead', after: 'never'));
+    print_exception(fn () => $queue->forget(['never', 'never']));
 }
 ?>
 --EXPECT--

@@ -46,7 +46,7 @@ $worker->handle('job', fn () => $push(['queue' => 'results']));
 echo 'worker: ', work($worker), ' ', (new Queue($dsn))->stats('results')->ready, "\n";
 
 foreach ([$dsn, store()] as $each) {
-    chdir(folder($each));
+    chdir(test_dir($each));
     (new Queue('sqlite:relative.db'))->push('job');
     echo 'relative path: ', (new Queue('sqlite:relative.db'))->stats('default')->ready, "\n";
 }

@@ -18,42 +18,42 @@ foreach ($results as $i => $result) {
 var_dump($results[3], $results[4]->id, $queue->find($results[12])->context, $queue->find($results[2])->priority);
 
 $before = memory_get_usage();
-$chunks = $most = $count = 0;
-$left = $queue->pushMany((function () {
+$chunks = $largest = $count = 0;
+$returned = $queue->pushMany((function () {
     for ($i = 0; $i < 20000; $i++) {
         yield ['bulk', ['i' => $i], 'queue' => 'bulk'];
     }
-})(), function (array $chunk) use (&$chunks, &$most, &$count) {
+})(), function (array $chunk) use (&$chunks, &$largest, &$count) {
     $chunks++;
-    $most = max($most, count($chunk));
+    $largest = max($largest, count($chunk));
     $count += count(array_filter($chunk, 'is_string'));
 });
-var_dump($left, $count, $most <= 500, $chunks >= 40, memory_get_usage() - $before < 200000, $queue->stats('bulk')->ready);
+var_dump($returned, $count, $largest <= 500, $chunks >= 40, memory_get_usage() - $before < 200000, $queue->stats('bulk')->ready);
 
-// an exception of the generator comes up after what it yielded is stored
-refused(fn () => $queue->pushMany((function () {
+// A generator's exception propagates after the jobs that it yielded are stored.
+print_exception(fn () => $queue->pushMany((function () {
     yield ['x', 1, 'queue' => 'broken'];
     yield ['x', 2, 'queue' => 'broken'];
     throw new DomainException('no more');
 })()));
 var_dump($queue->stats('broken')->ready);
-refused(fn () => $queue->pushMany([['x', 1, 'queue' => 'listener']], fn () => throw new DomainException('chunk')));
+print_exception(fn () => $queue->pushMany([['x', 1, 'queue' => 'listener']], fn () => throw new DomainException('chunk')));
 var_dump($queue->stats('listener')->ready, $queue->pushMany([]));
 
-// the same mistake is the same exception from push
+// push() and pushMany() report the same mistake with the same exception.
 foreach ([['prio' => 1], ['tries' => -1], ['guard' => 'neither SQL nor Lua']] as $options) {
     try {
         $queue->push('same', null, ...$options);
     } catch (Throwable $e) {
-        $among = $queue->pushMany([['same', null] + $options])[0];
-        var_dump($among::class === $e::class && $among->getMessage() === $e->getMessage());
+        $fromBulk = $queue->pushMany([['same', null] + $options])[0];
+        var_dump($fromBulk::class === $e::class && $fromBulk->getMessage() === $e->getMessage());
     }
 }
-// what is no job at all is refused at once; what came before it is stored
+// An item that is not a job fails the whole call. Earlier items are stored.
 foreach ([array_fill(0, 20000, ['name' => 'x', 'payload' => 1]), [5], [null], [[]], [['x', 1, 'queue' => 'first'], 5]] as $jobs) {
-    refused(fn () => $queue->pushMany($jobs));
+    print_exception(fn () => $queue->pushMany($jobs));
 }
-refused(fn () => $queue->pushMany([new stdClass()]));
+print_exception(fn () => $queue->pushMany([new stdClass()]));
 var_dump($queue->stats('first')->ready);
 ?>
 --EXPECT--
@@ -93,10 +93,10 @@ array(0) {
 bool(true)
 bool(true)
 bool(true)
-TypeError: a job to push is [name, payload, option: value ...] or a job object, an array without a name given
-TypeError: a job to push is [name, payload, option: value ...] or a job object, int given
-TypeError: a job to push is [name, payload, option: value ...] or a job object, null given
-TypeError: a job to push is [name, payload, option: value ...] or a job object, an array without a name given
-TypeError: a job to push is [name, payload, option: value ...] or a job object, int given
-ValueError: class stdClass is no job: it has no attribute #[JobQueue\AsJob]
+TypeError: jobs: expected [name, payload, option => value, ...] or a job object, got an array without a name
+TypeError: jobs: expected [name, payload, option => value, ...] or a job object, got int
+TypeError: jobs: expected [name, payload, option => value, ...] or a job object, got null
+TypeError: jobs: expected [name, payload, option => value, ...] or a job object, got an array without a name
+TypeError: jobs: expected [name, payload, option => value, ...] or a job object, got int
+ValueError: class stdClass is not a job class: it lacks the attribute #[JobQueue\AsJob]
 int(1)

@@ -18,7 +18,7 @@ echo implode(' ', array_keys($options)), "\n";
 var_dump($info->options['tries'], $info->options['timeout'], $info->options['backoff'] ?? null);
 var_dump($info->availableAt > $info->enqueuedAt, $info->diedAt, $info->lastError, $info->history, $info->payloadError);
 
-// the key is held: the first's id comes back
+// The unique key is in use, so the first job's id is returned.
 var_dump($queue->push('mail.send', ['n' => 2], queue: 'mail:{fast} ünï', unique: 'k') === $id);
 var_dump($queue->push('mail.send', null, queue: 'other', unique: 'k') !== $id);
 try {
@@ -26,7 +26,7 @@ try {
 } catch (JobQueue\DuplicateJob $e) {
     echo get_class($e), " {$e->id} {$e->errorCode} ", var_export($e->isRetryable(), true), "\n";
 }
-// at in the past is now
+// A past `at` makes the job ready immediately.
 $past = $queue->push('x', at: new DateTime('-1 hour'), queue: 'past');
 echo $queue->find($past)->state->value, "\n";
 
@@ -39,7 +39,7 @@ foreach ([
     fn () => $queue->push('x', context: ['a' => 1]), fn () => $queue->push('x', context: ['a' => str_repeat('x', 9000)]),
     fn () => $queue->push('x', delay: '5'), fn () => $queue->push(new stdClass), fn () => $queue->push('x', delay: 1, at: new DateTime),
 ] as $call) {
-    echo refused_as($call), "\n";
+    echo exception_class($call), "\n";
 }
 var_dump($queue->stats('default')->backlog);
 ?>

@@ -18,37 +18,37 @@ var_dump($queue->find($job->id)->state === State::Reserved, $job->age() >= 0, $j
 $job->extend();
 $job->checkpoint();
 $job->done();
-refused(fn () => $job->release());
+print_exception(fn () => $job->release());
 var_dump($queue->find($job->id));
 
 $job = $queue->reserve(['work']);
 $job->retry(0.001, new DomainException('again'));
 $info = $queue->find($job->id);
-echo line($info), ' ', $info->lastError['class'], ' ', $info->lastError['message'], "\n";
+echo job_summary($info), ' ', $info->lastError['class'], ' ', $info->lastError['message'], "\n";
 
 $job = $queue->reserve('work');
 $job->fail(new LogicException('never', 0, new RuntimeException('deeper')));
-echo line($info = $queue->find($job->id)), "\n";
+echo job_summary($info = $queue->find($job->id)), "\n";
 var_dump(str_contains($info->lastError['trace'], 'Previous: RuntimeException: deeper'), basename($info->lastError['location']));
 
 wait_until(fn () => ($job = $queue->reserve('work')) !== null, 'the retried job is due');
-refused(fn () => $queue->reserve('a', -1));
-refused(fn () => $queue->reserve([5]));
-refused(fn () => $queue->reserve(','));
-refused(fn () => clone $job);
-refused(fn () => serialize($queue));
-refused(fn () => (new ReflectionClass(JobQueue\Job::class))->newInstanceWithoutConstructor());
+print_exception(fn () => $queue->reserve('a', -1));
+print_exception(fn () => $queue->reserve([5]));
+print_exception(fn () => $queue->reserve(','));
+print_exception(fn () => clone $job);
+print_exception(fn () => serialize($queue));
+print_exception(fn () => (new ReflectionClass(JobQueue\Job::class))->newInstanceWithoutConstructor());
 unset($job);
 
-// a lapsed lease: the old holder changes nothing
+// After its lease has expired, the previous owner cannot settle the job.
 putenv('JOBQUEUE_TEST_SHORT_LEASE=1');
 $queue->push('fenced', null, queue: 'fence');
 $stale = $queue->reserve('fence', lease: 1);
 $fresh = null;
-wait_until(function () use ($queue, &$fresh) { return $fresh = $queue->reserve('fence'); }, 'the lease to lapse');
+wait_until(function () use ($queue, &$fresh) { return $fresh = $queue->reserve('fence'); }, 'the lease to expire');
 var_dump($fresh->fence > $stale->fence, $fresh->id === $stale->id);
 foreach (['done', 'release', 'delete', 'extend'] as $method) {
-    echo $method, ' ', refused_as(fn () => $stale->$method()), "\n";
+    echo $method, ' ', exception_class(fn () => $stale->$method()), "\n";
 }
 $fresh->done();
 ?>
@@ -59,15 +59,15 @@ bool(true)
 bool(true)
 bool(false)
 bool(false)
-LogicException: release(): the job's end is decided already (done)
+LogicException: release(): the job's outcome is already set (done)
 NULL
 low %s - failed failures=1 crashes=0 releases=0 DomainException again
 low2 dead failed_by_handler failed failures=%d crashes=0 releases=0
 bool(true)
 string(%d) "reserve.php:%d"
 ValueError: lease must be a number of seconds, 0 or more
-TypeError: queues: a list of strings is expected, int in it
-ValueError: queues: a queue's name has 1 to 128 bytes and no control characters
+TypeError: queues: expected a list of strings, got an element of type int
+ValueError: queues: a queue name must be 1 to 128 bytes without control characters
 Error: Trying to clone an uncloneable object of class JobQueue\Job
 Exception: Serialization of 'JobQueue\Queue' is not allowed
 ReflectionException: Class JobQueue\Job is an internal class marked as final that cannot be instantiated without invoking its constructor

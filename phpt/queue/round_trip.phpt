@@ -22,17 +22,17 @@ $same = [
     'numeric' => ['7355750935770677725' => 't', '007' => 1, '-5' => 2, '9223372036854775808' => 3, '1.0' => 4],
     'surrogate bytes' => "\xed\xa0\x80", 'overlong' => "\xc0\xaf", 'long' => str_repeat('x', 70000),
 ];
-foreach ($same as $what => $value) {
+foreach ($same as $label => $value) {
     if (round_trip($queue, $value) !== $value) {
-        echo "$what: ";
+        echo "$label: ";
         var_dump(round_trip($queue, $value));
     }
 }
 var_dump(is_nan(round_trip($queue, NAN)), 1 / round_trip($queue, 1e-320) > 0, fdiv(1, round_trip($queue, -0.0)) === -INF);
 
-$holed = [1, 2, 3];
-unset($holed[1]);
-var_dump(round_trip($queue, $holed) === [0 => 1, 2 => 3]);
+$sparse = [1, 2, 3];
+unset($sparse[1]);
+var_dump(round_trip($queue, $sparse) === [0 => 1, 2 => 3]);
 var_dump(round_trip($queue, [Suit::Hearts, Level::High]) === ['h', 3]);
 var_dump(round_trip($queue, (object) ['a' => 1, '5' => (object) []]) === ['a' => 1, 5 => []]);
 var_dump((string) round_trip($queue, new Bytes('plain')));
@@ -42,11 +42,11 @@ var_dump($large instanceof BigInt, $large->value, "$large");
 
 foreach ([new DateTime('2026-10-25 02:30:00.190432 Europe/Berlin'), new DateTimeImmutable('@-1.5'), new DateTimeImmutable('0001-01-01 UTC'),
              new DateTimeImmutable('@317368281600.25')] as $date) {
-    $back = round_trip($queue, $date);
-    echo get_class($back), ' ', $back->format('Y-m-d H:i:s.u e'), ' ', var_export($back == $date, true), "\n";
+    $decoded = round_trip($queue, $date);
+    echo get_class($decoded), ' ', $decoded->format('Y-m-d H:i:s.u e'), ' ', var_export($decoded == $date, true), "\n";
 }
 
-// references are flattened, shared values copied
+// References and shared objects are stored by value.
 $a = [1 => ['a' => 'x'], 30 => ['b' => 'y'], 2 => ['c' => 'z']];
 $a[0]['children'][2] = &$a[1];
 var_dump(round_trip($queue, $a) === [1 => ['a' => 'x'], 30 => ['b' => 'y'], 2 => ['c' => 'z'], 0 => ['children' => [2 => ['a' => 'x']]]]);

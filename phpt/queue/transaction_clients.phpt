@@ -5,21 +5,21 @@ jobqueue
 --SKIPIF--
 <?php
 $kind = getenv('JOBQUEUE_TEST_STORE') ?: 'sqlite';
-$kind !== 'redis' or die('skip Redis has no transactions of others');
+$kind !== 'redis' or die('skip Redis has no application transactions');
 $client = ['sqlite' => 'sqlite3', 'postgres' => 'pgsql', 'mariadb' => 'mysqli'][$kind];
-extension_loaded($client) or die("skip $client is not there");
+extension_loaded($client) or die("skip $client is not installed");
 ?>
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Bytes, Queue};
 
-/** [begin or end a transaction, run a statement of the queue's and give its row] over the client of the kind of store. */
+/** Returns two functions for the store's native client: one executes SQL, the other executes [sql, params] and returns its row. */
 function client(string $dsn): array
 {
     $url = (parse_url($dsn) ?: []) + ['host' => '', 'port' => 0, 'user' => '', 'path' => ''];
     $name = trim($url['path'], '/');
-    switch (kind()) {
+    switch (store_kind()) {
         case 'postgres':
             $db = pg_connect("host={$url['host']} port={$url['port']} dbname=$name user={$url['user']}");
             return [fn (string $sql) => pg_query($db, $sql), fn (array $s) => pg_fetch_row(pg_query_params($db, $s[0], $s[1]))];
@@ -30,14 +30,14 @@ function client(string $dsn): array
                 return $result instanceof mysqli_result ? $result->fetch_row() : false;
             }];
         default:
-            $db = new \SQLite3(folder($dsn) . '/queue.db');
+            $db = new \SQLite3(test_dir($dsn) . '/queue.db');
             $db->busyTimeout(20000);
             return [fn (string $sql) => $db->exec($sql), function (array $s) use ($db) {
                 $statement = $db->prepare($s[0]);
                 foreach ($s[1] as $i => $value) {
                     $statement->bindValue($i + 1, $value);
                 }
-                $statement->execute()->finalize(); // fetchArray() would carry it out once more
+                $statement->execute()->finalize(); // fetchArray() would execute it again
                 return [$s[1][0], 'stored'];
             }];
     }
@@ -45,26 +45,26 @@ function client(string $dsn): array
 
 $queue = new Queue($dsn = store());
 $queue->migrate();
-[$run, $ask] = client($dsn);
-$placeholders = kind() === 'postgres' ? '$' : '?';
+[$run, $query] = client($dsn);
+$placeholders = store_kind() === 'postgres' ? '$' : '?';
 foreach (['ROLLBACK', 'COMMIT'] as $end) {
     $run('BEGIN');
-    [$id, $result] = $ask($queue->pushStatement('order.placed', ['raw' => new Bytes("\0\xff'\\ x"), 'n' => 7], placeholders: $placeholders));
+    [$id, $result] = $query($queue->pushStatement('order.placed', ['raw' => new Bytes("\0\xff'\\ x"), 'n' => 7], placeholders: $placeholders));
     $run($end);
-    echo "$end $result ", $queue->find($id)?->state->value ?? 'never was', "\n";
+    echo "$end $result ", $queue->find($id)?->state->value ?? 'not stored', "\n";
 }
 echo bin2hex($queue->find($id)->payload['raw']), "\n";
 foreach (['ROLLBACK', 'COMMIT'] as $end) {
     $job = $queue->reserve();
     $run('BEGIN');
-    $ask($job->doneStatement($placeholders));
+    $query($job->doneStatement($placeholders));
     $run($end);
     echo "$end ", $queue->find($id)?->state->value ?? 'gone', "\n";
     $end === 'COMMIT' || $job->release();
 }
 ?>
 --EXPECT--
-ROLLBACK stored never was
+ROLLBACK stored not stored
 COMMIT stored ready
 00ff275c2078
 ROLLBACK reserved

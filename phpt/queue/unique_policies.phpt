@@ -16,7 +16,7 @@ try {
     var_dump($e->id === $first);
 }
 
-// debounce: what is carried and when is the last one's
+// Debouncing: the last push determines the payload and the delay.
 var_dump($queue->push('sync', 4, unique: 'account 7', onDuplicate: 'replace', maxWait: 600, delay: 60) === $first);
 $info = $queue->find($first);
 echo $info->state->value, ' ', $info->payload, "\n";
@@ -24,36 +24,36 @@ $queue->push('sync', 5, unique: 'account 7', onDuplicate: 'replace', maxWait: 60
 $job = $queue->reserve();
 echo $job->id === $first ? 'the first' : 'another', ' ', $job->payload, "\n";
 
-// while the holder runs, one follower is kept
-$follower = $queue->push('sync', 6, unique: 'account 7', onDuplicate: 'replace');
-var_dump($follower !== $first, $queue->push('sync', 7, unique: 'account 7', onDuplicate: 'replace') === $follower);
+// While the key's owner runs, one successor is kept.
+$successor = $queue->push('sync', 6, unique: 'account 7', onDuplicate: 'replace');
+var_dump($successor !== $first, $queue->push('sync', 7, unique: 'account 7', onDuplicate: 'replace') === $successor);
 var_dump($queue->reserve());
 $job->done();
 $job = $queue->reserve();
-echo $job->id === $follower ? 'the follower' : 'another', ' ', $job->payload, "\n";
+echo $job->id === $successor ? 'the successor' : 'another', ' ', $job->payload, "\n";
 $job->done();
 
-// until_started: free from the first start on, a retry does not take it again
+// until_started releases the key when the job first starts.
 $worker = new Worker($queue, processes: 1, output: 'quiet');
 $worker->handle('scan', function ($job, $n) use ($dsn) {
     $other = new Queue($dsn);
     $n > 1 || $other->push('scan', 2, unique: 'disk', uniqueScope: 'until_started');
-    note($dsn, "scan $n");
+    record($dsn, "scan $n");
 });
 $queue->push('scan', 1, unique: 'disk', uniqueScope: 'until_started');
 work($worker);
-echo implode(', ', noted($dsn)), "\n";
+echo implode(', ', journal($dsn)), "\n";
 
-// an id may be pushed again and again
+// An idempotent push can be repeated.
 $id = $queue->push('bill', 1, id: 'bill-7', idempotent: true);
 var_dump($queue->push('bill', 1, id: 'bill-7', idempotent: true), $queue->stats('default')->ready);
-echo refused_as(fn () => $queue->push('bill', 1, id: 'bill-7')), "\n";
+echo exception_class(fn () => $queue->push('bill', 1, id: 'bill-7')), "\n";
 $queue->reserve()->done();
 var_dump($queue->push('bill', 1, id: 'bill-7', idempotent: true), $queue->stats('default')->ready);
 
 foreach ([['onDuplicate' => 'replace'], ['uniqueScope' => 'until_started'], ['unique' => 'k', 'maxWait' => 5], ['idempotent' => true],
     ['id' => 'x', 'idempotentFor' => 5], ['unique' => 'k', 'onDuplicate' => 'drop']] as $options) {
-    refused(fn () => $queue->push('x', null, ...$options));
+    print_exception(fn () => $queue->push('x', null, ...$options));
 }
 ?>
 --EXPECTF--
@@ -66,7 +66,7 @@ the first 5
 bool(true)
 bool(true)
 NULL
-the follower 7
+the successor 7
 scan 1, scan 2
 string(6) "bill-7"
 int(1)

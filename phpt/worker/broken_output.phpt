@@ -12,23 +12,23 @@ $queue = new Queue($dsn);
 $worker = new Worker($queue, processes: 1, tries: 1);
 $worker->handle('breaks', function () use ($dsn) {
     fclose(STDOUT);
-    echo "nobody sees this\n";
-    note($dsn, 'went on after the write failed');
+    echo "discarded output\n";
+    record($dsn, 'continued after the write failed');
 });
 $worker->handle('prints', function () use ($dsn) {
-    print "the next job has its output back\n";
-    note($dsn, 'the next one, too');
+    print "output works again in the next job\n";
+    record($dsn, 'the next job ran');
 });
 $queue->push('breaks');
 $queue->push('prints');
 echo work($worker), "\n";
-echo implode("\n", noted($dsn)), "\n";
+echo implode("\n", journal($dsn)), "\n";
 var_dump(count($queue->dead()), ini_get('ignore_user_abort'));
 ?>
 --EXPECT--
-the next job has its output back
+output works again in the next job
 0
-went on after the write failed
-the next one, too
+continued after the write failed
+the next job ran
 int(0)
 string(1) "0"

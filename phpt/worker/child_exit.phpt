@@ -17,30 +17,30 @@ use Monolog\Handler\{BufferHandler, StreamHandler};
 class Cleanup
 {
     public function __construct(private string $owner) {}
-    public function __destruct() { note($GLOBALS['dsn'], "destructor of the $this->owner"); }
+    public function __destruct() { record($GLOBALS['dsn'], "destructor of the $this->owner"); }
 }
 
 $queue = new Queue($dsn = store());
-$file = new StreamHandler(notes($dsn));
+$file = new StreamHandler(journal_path($dsn));
 $file->setFormatter(new Monolog\Formatter\LineFormatter("%message%\n"));
 $log = new Monolog\Logger('app', [new BufferHandler($file)]);
 $log->info('record of the master');
 $cleanup = new Cleanup('master');
 register_shutdown_function(fn () => print "shutdown function of the master\n");
-$connect = fn () => in_array(kind(), ['sqlite', 'redis']) ? new PDO('sqlite:' . folder($dsn) . '/app.db') : pdo($dsn);
+$connect = fn () => in_array(store_kind(), ['sqlite', 'redis']) ? new PDO('sqlite:' . test_dir($dsn) . '/app.db') : pdo($dsn);
 $connect()->exec('CREATE TABLE app (n integer)');
 
 $worker = new Worker($queue, tries: 1, recycleJobs: 1);
 $worker->handle('plain', function () use ($log, $dsn) {
     $log->info('record of the job');
     $GLOBALS['cleanup'] = new Cleanup('job');
-    register_shutdown_function('note', $dsn, 'shutdown function of the job');
+    register_shutdown_function('record', $dsn, 'shutdown function of the job');
 });
 $worker->handle('slow', function () use ($log, $connect) {
     $log->info('record before the timeout');
     $pdo = $connect();
     $pdo->beginTransaction();
-    register_shutdown_function(fn () => refused_as(fn () => @$pdo->commit()));
+    register_shutdown_function(fn () => exception_class(fn () => @$pdo->commit()));
     $pdo->exec('INSERT INTO app VALUES (1)');
     sleep(30);
 }, timeout: 0.5);
@@ -50,7 +50,7 @@ foreach (['plain', 'slow', 'plain'] as $name) {
 work($worker);
 $log->close();
 $cleanup = null;
-$counts = array_count_values(noted($dsn));
+$counts = array_count_values(journal($dsn));
 ksort($counts);
 foreach ($counts as $line => $count) {
     echo "$count $line\n";

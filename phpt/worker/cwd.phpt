@@ -14,22 +14,22 @@ $queue = new Queue($dsn);
 chdir(__DIR__);
 foreach ([1, 0] as $processes) {
     $worker = new Worker($queue, processes: $processes, tries: 1);
-    $worker->handle('walks', function (Job $job, bool $throws) use ($dsn) {
+    $worker->handle('changes directory', function (Job $job, bool $throws) use ($dsn) {
         chdir('/usr');
         chdir('/');
-        $job->defer(fn () => note($dsn, 'cleans up in ' . getcwd()));
+        $job->defer(fn () => record($dsn, 'cleans up in ' . getcwd()));
         if ($throws) {
             throw new Exception('lost');
         }
     });
-    $worker->handle('looks', fn () => note($dsn, basename(getcwd())));
+    $worker->handle('inspect', fn () => record($dsn, basename(getcwd())));
     foreach ([true, false] as $throws) {
-        $queue->push('walks', $throws);
-        $queue->push('looks');
+        $queue->push('changes directory', $throws);
+        $queue->push('inspect');
     }
     work($worker);
 }
-echo implode("\n", noted($dsn)), "\n";
+echo implode("\n", journal($dsn)), "\n";
 chdir('/');
 echo getcwd(), "\n";
 ?>

@@ -13,9 +13,9 @@ $dsn = store();
 $queue = new Queue($dsn);
 $worker = new Worker($queue, processes: 1);
 $worker->middleware(function (Job $job, mixed $payload, callable $next) use ($dsn) {
-    note($dsn, "  outer in $job->name");
+    record($dsn, "  outer in $job->name");
     $result = $next($job, $payload);
-    note($dsn, "  outer out " . json_encode($result));
+    record($dsn, "  outer out " . json_encode($result));
     return $result;
 }, function (Job $job, mixed $payload, Closure $next) use ($dsn) {
     if ($job->name === 'skipped') {
@@ -28,25 +28,25 @@ $worker->middleware(function (Job $job, mixed $payload, callable $next) use ($ds
 });
 foreach (['worker.starting', 'worker.stopping', 'child.started', 'child.stopping', 'job.processing', 'job.processed', 'job.released', 'job.exception'] as $name) {
     $worker->on($name, function (Event $e) use ($dsn) {
-        note($dsn, $e->name . ($e->job ? " {$e->job->name}" : '') . (isset($e->data['exception']) ? ' ' . $e->data['exception']->getMessage() : '')
+        record($dsn, $e->name . ($e->job ? " {$e->job->name}" : '') . (isset($e->data['exception']) ? ' ' . $e->data['exception']->getMessage() : '')
             . (isset($e->data['delay']) ? " {$e->data['delay']}" : '') . (isset($e->data['reason']) ? " {$e->data['reason']} {$e->data['code']}" : ''));
     });
 }
 $worker->on('job.processed', fn () => throw new Exception('listener'));
 $worker->on('job.processing', fn (Event $e) => $e->job->name === 'unwanted' ? throw new Exception('not this one') : null);
-$say = fn ($job, $payload) => note($dsn, "    run $job->name " . json_encode($payload)) ?? 'result';
+$handler = fn ($job, $payload) => record($dsn, "    run $job->name " . json_encode($payload)) ?? 'result';
 foreach (['plain', 'changed', 'skipped', 'vetoed', 'unwanted'] as $name) {
-    $worker->handle($name, $say);
+    $worker->handle($name, $handler);
 }
-$worker->handle('released', fn (Job $job) => $job->release(30) ?? $job->defer(fn () => note($dsn, '    cleanup')));
+$worker->handle('released', fn (Job $job) => $job->release(30) ?? $job->defer(fn () => record($dsn, '    cleanup')));
 $worker->handle('defers', function (Job $job) use ($dsn) {
     foreach ([1, 2] as $i) {
-        $job->defer(fn () => note($dsn, "    cleanup $i"));
+        $job->defer(fn () => record($dsn, "    cleanup $i"));
     }
     throw new Exception('thrown');
 });
 $worker->handle('cleanup fails', function (Job $job) use ($dsn) {
-    $job->defer(fn () => note($dsn, '    cleanup runs all the same'));
+    $job->defer(fn () => record($dsn, '    cleanup still runs'));
     $job->defer(fn () => throw new Exception('dirty'));
 });
 $ids = [];
@@ -54,12 +54,12 @@ foreach (['plain', 'changed', 'skipped', 'vetoed', 'unwanted', 'released', 'defe
     $ids[] = $queue->push($name, ['n' => 1]);
 }
 work($worker, [], maxJobs: 8);
-echo implode("\n", noted($dsn)), "\n";
+echo implode("\n", journal($dsn)), "\n";
 foreach ($ids as $id) {
-    echo ($info = $queue->find($id)) ? line($info) . ' ' . ($info->lastError['message'] ?? '') . "\n" : '';
+    echo ($info = $queue->find($id)) ? job_summary($info) . ' ' . ($info->lastError['message'] ?? '') . "\n" : '';
 }
-refused(fn () => $worker->middleware('nonsense'));
-refused(fn () => $worker->on('job.pushed', 'strlen'));
+print_exception(fn () => $worker->middleware('undefined_function'));
+print_exception(fn () => $worker->on('job.pushed', 'strlen'));
 ?>
 --EXPECTF--
 worker.starting
@@ -97,7 +97,7 @@ job.processing cleanup fails
   outer in cleanup fails
   outer out null
 job.processed cleanup fails
-    cleanup runs all the same
+    cleanup still runs
 %A
 worker.stopping ran 8 jobs 0
 vetoed delayed - failed failures=1 crashes=0 releases=0 veto

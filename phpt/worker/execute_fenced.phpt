@@ -1,5 +1,5 @@
 --TEST--
-effect(): the caller's statement under the job's lease; fingerprint (rules O1, O2, C11)
+executeFenced() runs a statement only under a valid lease; fingerprint() (rules O1, O2, C11)
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -11,32 +11,32 @@ $dsn = store();
 $queue = new Queue($dsn);
 $queue->migrate();
 $table = 'app_' . bin2hex(random_bytes(4));
-$key = kind() === 'redis' ? json_encode($table) : '';
-if (kind() !== 'redis') {
-    pdo($dsn)->exec("CREATE TABLE " . ($table = (kind() === 'postgres' ? 'public.' : '') . $table) . " (n BIGINT)");
+$key = store_kind() === 'redis' ? json_encode($table) : '';
+if (store_kind() !== 'redis') {
+    pdo($dsn)->exec("CREATE TABLE " . ($table = (store_kind() === 'postgres' ? 'public.' : '') . $table) . " (n BIGINT)");
 }
 $add = fn (int $n) => statement("INSERT INTO $table (n) VALUES (?)", "return redis.call('RPUSH', $key, ARGV[1])", $n);
 $sum = statement("SELECT coalesce(sum(n), 0) FROM $table", "local s = 0 for _, n in ipairs(redis.call('LRANGE', $key, 0, -1)) do s = s + n end return s");
 foreach ([0, 1] as $processes) {
     $worker = new Worker($queue, processes: $processes, output: 'quiet');
-    $worker->handle('book', function (Job $job, $n) use ($add, $sum, $dsn) {
-        note($dsn, json_encode([$job->executeFenced($add($n)), (int) $job->executeFenced($sum)]));
+    $worker->handle('insert', function (Job $job, $n) use ($add, $sum, $dsn) {
+        record($dsn, json_encode([$job->executeFenced($add($n)), (int) $job->executeFenced($sum)]));
     });
-    $queue->push('book', 5);
-    $queue->push('book', 6);
+    $queue->push('insert', 5);
+    $queue->push('insert', 6);
     work($worker);
 }
-echo implode(' ', noted($dsn)), "\n";
+echo implode(' ', journal($dsn)), "\n";
 
-// not under a lease that is lost, and not when the statement itself is wrong
+// A lost lease and an invalid statement both throw.
 putenv('JOBQUEUE_TEST_SHORT_LEASE=1');
 $queue->push('fenced', ['a' => 1], queue: 'fence', id: 'one');
 $stale = $queue->reserve('fence', lease: 1);
-wait_until(function () use ($queue, &$fresh) { return $fresh = $queue->reserve('fence'); }, 'the lease to lapse');
-echo refused_as(fn () => $stale->executeFenced($add(1000))), "\n";
-echo refused_as(fn () => $fresh->executeFenced(['neither SQL nor Lua'])), "\n";
+wait_until(function () use ($queue, &$fresh) { return $fresh = $queue->reserve('fence'); }, 'the lease to expire');
+echo exception_class(fn () => $stale->executeFenced($add(1000))), "\n";
+echo exception_class(fn () => $fresh->executeFenced(['neither SQL nor Lua'])), "\n";
 var_dump((int) $fresh->executeFenced($sum));
-refused(fn () => $fresh->executeFenced(['SELECT 1', 'x']));
+print_exception(fn () => $fresh->executeFenced(['SELECT 1', 'x']));
 $same = $fresh->fingerprint();
 var_dump(strlen($same), $stale->fingerprint() === $same);
 $fresh->done();
@@ -52,7 +52,7 @@ foreach ([['fenced', ['a' => 1], true], ['fenced', ['a' => 2], false], ['other',
 JobQueue\LeaseLost
 %r(ValueError|JobQueue\\[A-Za-z]+)%r
 int(22)
-TypeError: effect: [text of the statement, [parameter, ...]] is expected
+TypeError: executeFenced: expected [statement, [parameter, ...]]
 int(64)
 bool(true)
 bool(true)

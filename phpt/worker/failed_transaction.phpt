@@ -11,13 +11,13 @@ require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Queue, Worker};
 
 $queue = new Queue($dsn = store());
-$connect = fn () => in_array(kind(), ['sqlite', 'redis']) ? new PDO('sqlite:' . folder($dsn) . '/app.db') : pdo($dsn);
+$connect = fn () => in_array(store_kind(), ['sqlite', 'redis']) ? new PDO('sqlite:' . test_dir($dsn) . '/app.db') : pdo($dsn);
 $connect()->exec('CREATE TABLE app (n integer)');
 
 $worker = new Worker($queue, processes: 1, tries: 1);
 $worker->handle('insert', function ($job, int $n) use ($connect, $dsn) {
     static $pdo;
-    note($dsn, "job $n: " . ($pdo ? 'same child' : 'new child'));
+    record($dsn, "job $n: " . ($pdo ? 'same child' : 'new child'));
     $pdo ??= $connect();
     if ($n === 2) {
         $pdo->beginTransaction();
@@ -31,7 +31,7 @@ foreach ([1, 2, 3] as $n) {
     $queue->push('insert', $n);
 }
 work($worker);
-echo implode("\n", noted($dsn)), "\n";
+echo implode("\n", journal($dsn)), "\n";
 echo implode(' ', $connect()->query('SELECT n FROM app ORDER BY n')->fetchAll(PDO::FETCH_COLUMN));
 --EXPECT--
 job 1: new child

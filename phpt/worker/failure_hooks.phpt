@@ -9,82 +9,82 @@ use JobQueue\{AsJob, Event, Job, JobInfo, Queue, RecordedException, Worker};
 
 final class Mailer
 {
-    public function __construct() { note($GLOBALS['dsn'], 'built'); }
+    public function __construct() { record($GLOBALS['dsn'], 'built'); }
     public function handle(Job $job, mixed $payload): void { throw new DomainException("no route to $payload[to]"); }
     public function failed(JobInfo $info, ?Throwable $e): void
     {
-        note($GLOBALS['dsn'], "Mailer::failed {$info->payload['to']} " . get_class($e) . " {$e->className} {$e->getMessage()} " . basename(explode(':', $e->location)[0]));
+        record($GLOBALS['dsn'], "Mailer::failed {$info->payload['to']} " . get_class($e) . " {$e->className} {$e->getMessage()} " . basename(explode(':', $e->location)[0]));
     }
 }
-final class Silent
+final class NoHook
 {
-    public function handle(Job $job): void { $job->fail('by its own word'); }
+    public function handle(Job $job): void { $job->fail('failed explicitly'); }
 }
 #[AsJob(name: 'report', tries: 1)]
 final class Report
 {
     public function __construct(public readonly int $number) {}
     public function handle(): void { throw new LogicException('nothing to report'); }
-    public function failed(JobInfo $info): void { note($GLOBALS['dsn'], "Report::failed $this->number $info->reason"); }
+    public function failed(JobInfo $info): void { record($GLOBALS['dsn'], "Report::failed $this->number $info->reason"); }
 }
 
 $dsn = store();
-ini_set('error_log', folder($dsn) . '/errors');
+ini_set('error_log', test_dir($dsn) . '/errors');
 $queue = new Queue($dsn);
 $worker = new Worker($queue, processes: 1, tries: 1, timeoutGrace: 0.3);
 $hook = function (JobInfo $info, ?Throwable $e) use ($dsn) {
-    note($dsn, "failed $info->name $info->reason {$info->state->value} " . json_encode($info->payload) . ' ' . ($e ? var_export($e->className, true) . " {$e->getMessage()}" : 'null'));
+    record($dsn, "failed $info->name $info->reason {$info->state->value} " . json_encode($info->payload) . ' ' . ($e ? var_export($e->className, true) . " {$e->getMessage()}" : 'null'));
 };
 $worker->handle('throws', fn () => throw new DomainException('no', 7), failed: $hook);
 $worker->handle('fails', fn (Job $job) => $job->fail('enough'), failed: $hook);
 $worker->handle('crashes', fn () => posix_kill(getmypid(), SIGSEGV), failed: $hook);
 $worker->handle('fatal', fn () => eval('abstract final class Impossible {}'), failed: $hook);
 $worker->handle('slow', fn () => sleep(60), timeout: 0.2, failed: $hook);
-$worker->handle('expired', fn () => note($dsn, 'never'), failed: $hook);
-$worker->handle('cancelled', fn () => note($dsn, 'never'), failed: $hook);
+$worker->handle('expired', fn () => record($dsn, 'never'), failed: $hook);
+$worker->handle('cancelled', fn () => record($dsn, 'never'), failed: $hook);
 $worker->handle('mail', Mailer::class);
 $worker->handle('object', [new Mailer, 'handle']);
-$worker->handle('silent', Silent::class);
+$worker->handle('silent', NoHook::class);
 $worker->register(Report::class);
 $worker->on('job.failed', function (Event $e) use ($dsn) {
-    note($dsn, "event {$e->data['info']->name} {$e->queue} {$e->data['reason']} " . ($e->data['id'] === $e->data['info']->id ? 'same id' : 'other id') . ' ' . var_export($e->job, true)
+    record($dsn, "event {$e->data['info']->name} {$e->queue} {$e->data['reason']} " . ($e->data['id'] === $e->data['info']->id ? 'same id' : 'other id') . ' ' . var_export($e->job, true)
         . ' ' . ($e->data['exception'] ? $e->data['exception']->errorCode : 'null'));
 });
 $worker->on('job.failed', fn () => throw new Exception('a listener changes nothing'));
 
 $ids = [];
-foreach (['throws', 'fails', 'crashes', 'fatal', 'slow', 'expired', 'cancelled', 'mail', 'object', 'silent', 'misfit'] as $name) {
+foreach (['throws', 'fails', 'crashes', 'fatal', 'slow', 'expired', 'cancelled', 'mail', 'object', 'silent', 'mismatch'] as $name) {
     $payload = ['to' => 'ada'];
     $ids[$name] = match ($name) {
         'expired' => $queue->push($name, $payload, expires: new DateTimeImmutable('@1')),
         'cancelled' => $queue->push($name, $payload, delay: 100),
-        'misfit' => $queue->push('report', ['number' => 'not one']),
+        'mismatch' => $queue->push('report', ['number' => 'not one']),
         default => $queue->push($name, $payload),
     };
 }
 $queue->push(new Report(12), id: 'r12');
 $queue->cancel($ids['cancelled']);
 var_dump(work($worker), $worker->statistics()['failed'], $worker->statistics()['dead']);
-$all = noted($dsn);
+$all = journal($dsn);
 sort($all);
 echo implode("\n", $all), "\n--\n";
-$log = array_filter(file(folder($dsn) . '/errors', FILE_IGNORE_NEW_LINES), fn ($line) => str_contains($line, 'permanently'));
+$log = array_filter(file(test_dir($dsn) . '/errors', FILE_IGNORE_NEW_LINES), fn ($line) => str_contains($line, 'permanently'));
 $lines = array_map(fn ($line) => strtr(substr($line, strpos($line, '] ') + 2), array_combine($ids, array_map(fn ($id) => 'ID', $ids))), $log);
 sort($lines);
 echo implode("\n", $lines), "\n--\n";
 var_dump(count($queue->dead()), $queue->queues());
-refused(fn () => $worker->handle('other', 'strlen', failed: 'no such function'));
-refused(fn () => (new Worker($queue))->handle('other', 'strlen', faild: 'strlen'));
-refused(fn () => (new Worker($queue))->on('job.faild', 'strlen'));
-refused(fn () => (new Worker($queue))->on('job.pushed', 'strlen'));
-refused(fn () => $queue->on('job.failed', 'strlen'));
+print_exception(fn () => $worker->handle('other', 'strlen', failed: 'no such function'));
+print_exception(fn () => (new Worker($queue))->handle('other', 'strlen', faild: 'strlen'));
+print_exception(fn () => (new Worker($queue))->on('job.faild', 'strlen'));
+print_exception(fn () => (new Worker($queue))->on('job.pushed', 'strlen'));
+print_exception(fn () => $queue->on('job.failed', 'strlen'));
 ?>
 --EXPECT--
 int(0)
 int(8)
 int(11)
-Mailer::failed ada JobQueue\RecordedException DomainException no route to ada failed_hooks.php
-Mailer::failed ada JobQueue\RecordedException DomainException no route to ada failed_hooks.php
+Mailer::failed ada JobQueue\RecordedException DomainException no route to ada failure_hooks.php
+Mailer::failed ada JobQueue\RecordedException DomainException no route to ada failure_hooks.php
 Report::failed 12 attempts_exhausted
 built
 built
@@ -106,7 +106,7 @@ failed crashes crashed dead {"to":"ada"} NULL killed by signal 11 (SIGSEGV)
 failed expired expired dead {"to":"ada"} null
 failed fails failed_by_handler dead {"to":"ada"} NULL enough
 failed fatal attempts_exhausted dead {"to":"ada"} 'CompileError' Cannot use the final modifier on an abstract class
-failed slow timed_out dead {"to":"ada"} 'JobQueue\\TimeoutException' the job is over its time limit of 0.2 s
+failed slow timed_out dead {"to":"ada"} 'JobQueue\\TimeoutException' the job exceeded its timeout of 0.2 s
 failed throws attempts_exhausted dead {"to":"ada"} 'DomainException' no
 --
 Queue job cancelled ID failed permanently: cancelled
@@ -118,8 +118,8 @@ Queue job mail ID failed permanently: no route to ada
 Queue job object ID failed permanently: no route to ada
 Queue job report ID failed permanently: Report::__construct(): Argument #1 ($number) must be of type int, string given
 Queue job report r12 failed permanently: nothing to report
-Queue job silent ID failed permanently: by its own word
-Queue job slow ID failed permanently: the job is over its time limit of 0.2 s
+Queue job silent ID failed permanently: failed explicitly
+Queue job slow ID failed permanently: the job exceeded its timeout of 0.2 s
 Queue job throws ID failed permanently: no
 --
 int(12)

@@ -13,11 +13,11 @@ use JobQueue\{Console, Job, Queue, Worker};
 // With preload=false the children execute this file too.
 $isChild = (bool) getenv('TEST_DSN');
 $dsn = getenv('TEST_DSN') ?: store();
-$directory = getenv('TEST_DIRECTORY') ?: folder($dsn);
+$directory = getenv('TEST_DIRECTORY') ?: test_dir($dsn);
 putenv("TEST_DSN=$dsn");
 putenv("TEST_DIRECTORY=$directory");
 
-$pdo = kind() === 'sqlite' ? new PDO("sqlite:$directory/app.db") : pdo($dsn);
+$pdo = store_kind() === 'sqlite' ? new PDO("sqlite:$directory/app.db") : pdo($dsn);
 $pdo->exec('CREATE TABLE IF NOT EXISTS app (n integer)');
 $loadedBy = getmypid();
 $queue = new Queue($dsn);
@@ -25,7 +25,7 @@ $worker = new Worker($queue, processes: 2, tries: 1, output: 'quiet');
 $worker->handle('echo', fn (Job $job, int $n) => $loadedBy === getmypid() ? $pdo->query("SELECT $n")->fetchColumn() : -1);
 if (!$isChild) {
     $ids = array_map(fn (int $n) => $queue->push('echo', $n, track: true), range(1, 9));
-    refused(fn () => work($worker));
+    print_exception(fn () => work($worker));
 }
 var_dump(Console::run(['app', 'work', '--preload=false', '--stop-when-empty'], $worker));
 echo implode(' ', array_map(fn (string $id) => $queue->wait($id, timeout: 5), $ids)), "\n";

@@ -16,11 +16,11 @@ $redis->connect($host, $port);
 $master = $redis->rawCommand('CLIENT', 'ID');
 $queue = new Queue($dsn = store());
 $worker = new Worker($queue, tries: 1, recycleJobs: 1);
-$worker->handle('id', fn () => note($dsn, $redis->rawCommand('CLIENT', 'ID')));
+$worker->handle('id', fn () => record($dsn, $redis->rawCommand('CLIENT', 'ID')));
 $queue->push('id');
 $queue->push('id');
 work($worker);
-var_dump(count(array_unique([$master, ...noted($dsn)])), $redis->rawCommand('CLIENT', 'ID') === $master);
+var_dump(count(array_unique([$master, ...journal($dsn)])), $redis->rawCommand('CLIENT', 'ID') === $master);
 --EXPECTF--
 warning: connections opened before the fork are closed in each child: %s
 int(3)

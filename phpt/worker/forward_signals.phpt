@@ -24,7 +24,7 @@ $worker->handle('wait', function () use ($worker) {
 });
 $queue->push('wait');
 var_dump(work($worker));
-refused(fn () => $worker->stop(256));
+print_exception(fn () => $worker->stop(256));
 ?>
 --EXPECTF--
 int(42)

@@ -16,7 +16,7 @@ class LazyHook { public function handle() {} public function failed() { yield; }
 
 $queue = new Queue(store());
 $worker = new Worker($queue);
-refused(fn () => $worker->handle('a', 'lazy'));
+print_exception(fn () => $worker->handle('a', 'lazy'));
 foreach ([
     fn () => $worker->handle('b', LazyJob::class),
     fn () => $worker->handle('c', LazyHook::class),
@@ -26,7 +26,7 @@ foreach ([
     fn () => $worker->on('job.processing', 'lazy'),
     fn () => $queue->on('job.pushed', 'lazy'),
 ] as $register) {
-    echo refused_as($register), "\n";
+    echo exception_class($register), "\n";
 }
 
 $cases = ['wrapped', 'resolved', 'deferred', 'middleware', 'listener'];

@@ -1,5 +1,5 @@
 --TEST--
-Kinds of handlers, resolvers, registration errors (rules F3, G6; api 2)
+Kinds of handlers, resolvers, registration errors (rules F3, G6)
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -10,9 +10,9 @@ use JobQueue\{Job, Queue, Worker};
 class WithHandle { private int $calls = 0; public function handle(Job $job, $payload) { echo 'handle ', ++$this->calls, " $payload\n"; } }
 class WithInvoke { public function __invoke(Job $job, $payload) { echo "invoke $payload\n"; } }
 class Statics { public static function run(Job $job, $payload) { echo "static $payload\n"; } public function method(Job $job) { echo "method\n"; } }
-class Needs { public function __construct(private string $what) {} public function handle() { echo "needs $this->what\n"; } }
+class WithDependency { public function __construct(private string $dependency) {} public function handle() { echo "dependency $this->dependency\n"; } }
 class Neither {}
-class Container { public function has(string $id) { return $id === 'from.container' || $id === Needs::class; } public function get(string $id) { return new Needs("container $id"); } }
+class Container { public function has(string $id) { return $id === 'from.container' || $id === WithDependency::class; } public function get(string $id) { return new WithDependency("container $id"); } }
 
 $queue = new Queue('memory:');
 $run = function (Worker $worker) { while ($worker->runNext()); };
@@ -27,7 +27,7 @@ $run($worker);
 var_dump($queue->stats('default')->backlog);
 
 $worker = (new Worker($queue))->resolver(function (string $name) {
-    echo "asked for $name\n";
+    echo "resolving $name\n";
     return ['one' => fn ($job, $payload) => print("closure $payload\n"), 'two' => 'WithInvoke', 'three' => new WithHandle][$name] ?? null;
 });
 foreach (['one', 'two', 'three'] as $name) {
@@ -35,24 +35,24 @@ foreach (['one', 'two', 'three'] as $name) {
 }
 $id = $queue->push('four', null, queue: 'resolved');
 while ($worker->runNext('resolved'));
-echo line($queue->find($id)), "\n";
+echo job_summary($queue->find($id)), "\n";
 
-$worker = (new Worker($queue))->resolver(new Container)->handle('registered', Needs::class)->handle('service', 'from.container');
+$worker = (new Worker($queue))->resolver(new Container)->handle('registered', WithDependency::class)->handle('service', 'from.container');
 foreach (['from.container', 'registered', 'service'] as $name) {
     $queue->push($name, null, queue: 'container');
 }
 while ($worker->runNext('container'));
 
-refused(fn () => $worker->handle('registered', 'strlen'));
-refused(fn () => (new Worker($queue))->handle('x', 'no_such_thing'));
-refused(fn () => $worker->handle('x', Neither::class));
-refused(fn () => $worker->handle('x', [new Statics, 'nothing']));
-refused(fn () => $worker->handle('x', 'strlen', version: 0));
-refused(fn () => $worker->handle('x', 'strlen', asyncConcurrency: 2));
-refused(fn () => $worker->resolver(new Neither));
+print_exception(fn () => $worker->handle('registered', 'strlen'));
+print_exception(fn () => (new Worker($queue))->handle('x', 'no_such_thing'));
+print_exception(fn () => $worker->handle('x', Neither::class));
+print_exception(fn () => $worker->handle('x', [new Statics, 'nothing']));
+print_exception(fn () => $worker->handle('x', 'strlen', version: 0));
+print_exception(fn () => $worker->handle('x', 'strlen', asyncConcurrency: 2));
+print_exception(fn () => $worker->resolver(new Neither));
 foreach ([fn () => $worker->handle('', 'strlen'), fn () => $worker->handle('y', 'strlen', delay: 1), fn () => $worker->handle('y', 'strlen', failed: 'strlen'),
     fn () => $worker->handle('y', 'strlen', maps: 'tree')] as $call) {
-    echo refused_as($call), "\n";
+    echo exception_class($call), "\n";
 }
 $worker = (new Worker($queue))->handle('maps', fn ($job, $payload) => print(get_class($payload) . ' ' . $payload->{'5'} . ' ' . get_class($payload->in) . "\n"), maps: 'object');
 $queue->push('maps', [5 => 'five', 'in' => ['x' => 1], 'list' => []], queue: 'maps');
@@ -67,25 +67,25 @@ method
 invoke 5
 version 2
 int(0)
-asked for one
-asked for one
+resolving one
+resolving one
 closure one
-asked for two
+resolving two
 %Ainvoke two
-asked for three
-asked for three
+resolving three
+resolving three
 handle 1 three
-asked for four
+resolving four
 four delayed - %s failures=0 crashes=0 releases=0
-needs container from.container
-needs container Needs
-needs container from.container
+dependency container from.container
+dependency container WithDependency
+dependency container from.container
 ValueError: %s
-ValueError: handler "no_such_thing" is neither a function nor a class (names of a container: set the resolver first)
+ValueError: handler "no_such_thing" is neither a function nor a class; to use a container service, set the resolver first
 ValueError: handler class Neither has neither handle() nor __invoke()
 TypeError: JobQueue\Worker::handle(): Argument #2 ($handler) must be of type callable|string, array given
 ValueError: version must be between 1 and 2147483647, 0 given
-ValueError: unknown option "asyncConcurrency": Python alone has async handlers
+ValueError: unknown option "asyncConcurrency": only Python has async handlers
 TypeError: JobQueue\Worker::resolver(): Argument #1 ($resolver) must be a callable or a container with has() and get(), Neither given
 ValueError
 ValueError

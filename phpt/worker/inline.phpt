@@ -1,5 +1,5 @@
 --TEST--
-processes 0: everything in one process, with its events, time limits, exit and fatal errors recorded (rules D4, D5, G8)
+An inline worker (processes: 0) fires events and records timeouts, exit() and fatal errors (rules D4, D5, G8)
 --EXTENSIONS--
 jobqueue
 --INI--
@@ -15,27 +15,27 @@ $queue = new Queue($dsn = store());
 $make = function () use ($queue, $dsn): Worker {
     $worker = new Worker($queue, processes: 0, output: 'quiet', timeout: 0.3);
     foreach (['worker.starting', 'child.started', 'child.stopping', 'worker.stopping'] as $name) {
-        $worker->on($name, fn ($e) => note($dsn, $e->name . ' ' . ($e->data['code'] ?? '')));
+        $worker->on($name, fn ($e) => record($dsn, $e->name . ' ' . ($e->data['code'] ?? '')));
     }
-    return $worker->handle('ok', fn (Job $job) => note($dsn, "ok $job->attempt"), timeout: 20)
+    return $worker->handle('ok', fn (Job $job) => record($dsn, "ok $job->attempt"), timeout: 20)
         ->handle('throws', fn () => throw new DomainException('x'))->handle('slow', fn () => sleep(9))
         ->handle('exits', fn () => exit(4))->handle('fatal', fn () => trigger_error('fatal', E_USER_ERROR))
         ->handle('dirty', fn (Job $job) => $job->defer(fn () => throw new DomainException('dirty')))
         ->handle('stops', fn () => $worker->stop(), timeout: 20)
-        ->handle('extends', fn (Job $job) => $job->extend() ?? note($dsn, 'extended ' . var_export($job->isStopping(), true)), timeout: 0);
+        ->handle('extends', fn (Job $job) => $job->extend() ?? record($dsn, 'extended ' . var_export($job->isStopping(), true)), timeout: 0);
 };
 foreach (['dirty', 'throws', 'extends', 'stops', 'ok', 'slow'] as $i => $name) {
     $queue->push($name, null, id: "$name$i");
 }
 var_dump($make()->run());
-echo implode(' | ', noted($dsn)), "\n";
+echo implode(' | ', journal($dsn)), "\n";
 foreach (['throws1', 'ok4'] as $id) {
-    echo line($queue->find($id)), "\n";
+    echo job_summary($queue->find($id)), "\n";
 }
-echo line($queue->find('dirty0')), "\n";
-unlink(notes($dsn));
+echo job_summary($queue->find('dirty0')), "\n";
+unlink(journal_path($dsn));
 var_dump($make()->run(stopWhenEmpty: true), $queue->stats('default')->ready);
-echo line($queue->find('slow5')), "\n";
+echo job_summary($queue->find('slow5')), "\n";
 
 // exit and a fatal error end the process; the jobs are recorded
 foreach (['exits', 'fatal'] as $name) {
@@ -46,7 +46,7 @@ foreach (['exits', 'fatal'] as $name) {
         exit(99);
     }
     pcntl_waitpid($pid, $status);
-    echo pcntl_wexitstatus($status), ' ', line($info = $queue->find($name)), ' ', preg_replace('/ in .*/', '', $info->lastError['message']), "\n";
+    echo pcntl_wexitstatus($status), ' ', job_summary($info = $queue->find($name)), ' ', preg_replace('/ in .*/', '', $info->lastError['message']), "\n";
 }
 ?>
 --SKIPIF--

@@ -16,10 +16,10 @@ $worker = new Worker($queue, processes: 1, tries: 1);
 $worker->handle('slow', function (Job $job) use ($dsn, &$state) {
     $state = 'dirty';
     try { sleep(60); } catch (Exception) { }
-    try { $job->executeFenced(['SELECT 1', []]); } catch (LeaseLost) { note($dsn, 'effect refused'); }
+    try { $job->executeFenced(['SELECT 1', []]); } catch (LeaseLost) { record($dsn, 'fenced statement rejected'); }
 }, timeout: 0.3);
-$worker->handle('next', function () use ($dsn, &$state) { note($dsn, "next job: $state"); });
-$worker->on('child.stopping', function () use ($dsn, &$state) { note($dsn, "stopping: $state"); });
+$worker->handle('next', function () use ($dsn, &$state) { record($dsn, "next job: $state"); });
+$worker->on('child.stopping', function () use ($dsn, &$state) { record($dsn, "stopping: $state"); });
 $id = $queue->push('slow');
 $queue->push('next');
 var_dump(work($worker), $queue->find($id)->reason);
@@ -27,16 +27,16 @@ var_dump(work($worker), $queue->find($id)->reason);
 $queue->push('slow');
 $queue->push('next');
 foreach ([1, 2] as $call) {
-    try { $worker->runNext(); } catch (QueueException $e) { note($dsn, $e->errorCode); }
+    try { $worker->runNext(); } catch (QueueException $e) { record($dsn, $e->errorCode); }
 }
-echo implode("\n", noted($dsn));
+echo implode("\n", journal($dsn));
 ?>
 --EXPECT--
 int(0)
 string(9) "timed_out"
-effect refused
+fenced statement rejected
 next job: clean
 stopping: clean
-effect refused
+fenced statement rejected
 restart_required
 restart_required

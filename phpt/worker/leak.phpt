@@ -1,9 +1,9 @@
 --TEST--
-Memory of a child stays flat over many jobs of every kind (case B144; tests/bench/leak.php does a million)
+Memory of a child stays flat over many jobs of every kind (case B144; tests/bench/leak.php runs a million)
 --EXTENSIONS--
 jobqueue
 --SKIPIF--
-<?php if (getenv('JOBQUEUE_SANITIZED') || getenv('USE_ZEND_ALLOC') === '0') die('skip memory is not PHP\'s own here'); ?>
+<?php if (getenv('JOBQUEUE_SANITIZED') || getenv('USE_ZEND_ALLOC') === '0') die('skip needs the default PHP allocator'); ?>
 --INI--
 error_log=/dev/null
 --FILE--
@@ -31,12 +31,12 @@ $worker->handle('mixed', function (Job $job, array $payload) {
 $worker->handle('memory', function (Job $job, string $phase) use ($dsn) {
     gc_collect_cycles();
     preg_match('/^RssAnon:\s+(\d+)/m', file_get_contents('/proc/self/status'), $m);
-    note($dsn, "$phase " . memory_get_usage() . " $m[1]");
+    record($dsn, "$phase " . memory_get_usage() . " $m[1]");
 });
 $queue->pushMany($make(3000, 'warm'), fn () => null);
 $queue->pushMany($make(6000, 'run'), fn () => null);
 work($worker, 'warm,run');
-[$warm, $run] = array_map(fn ($line) => explode(' ', $line), noted($dsn));
+[$warm, $run] = array_map(fn ($line) => explode(' ', $line), journal($dsn));
 echo $run[1] - $warm[1] < 6000 ? "zend flat\n" : 'grew by ' . ($run[1] - $warm[1]) . "\n", $run[2] - $warm[2] < 600 ? "rss flat\n" : "rss grew by " . ($run[2] - $warm[2]) . " KB\n";
 ?>
 --EXPECT--

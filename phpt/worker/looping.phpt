@@ -10,53 +10,53 @@ use JobQueue\{Event, Job, JobInfo, Queue, Worker};
 $dsn = store();
 $queue = new Queue($dsn);
 foreach (['one', 'two', 'three'] as $id) {
-    $queue->push('note', id: $id);
+    $queue->push('record', id: $id);
 }
 $worker = new Worker($queue, processes: 1);
-$worker->handle('note', fn (Job $job) => note($dsn, "run $job->id"));
+$worker->handle('record', fn (Job $job) => record($dsn, "run $job->id"));
 foreach (['looping', 'idle'] as $name) {
-    $worker->on($name, fn (Event $e) => note($dsn, $e->name . ' ' . var_export($e->job, true) . ' ' . json_encode($e->data)));
+    $worker->on($name, fn (Event $e) => record($dsn, $e->name . ' ' . var_export($e->job, true) . ' ' . json_encode($e->data)));
 }
-$worker->on('looping', fn () => throw new Exception('a throw is no veto'));
+$worker->on('looping', fn () => throw new Exception('an exception is not a veto'));
 ini_set('error_log', '/dev/null');
-// one that ends because the store is empty may end before its child has been idle
-$worker->on('idle', fn () => in_array('run three', noted($dsn), true) && $worker->stop());
+// stopWhenEmpty could stop the worker before its child has been idle, so stop it explicitly.
+$worker->on('idle', fn () => in_array('run three', journal($dsn), true) && $worker->stop());
 var_dump($worker->run(output: 'quiet', maxTime: 20));
-$noted = noted($dsn);
+$lines = journal($dsn);
 foreach (['one', 'two', 'three'] as $id) {
-    echo array_search("run $id", $noted) > 0 && str_starts_with($noted[array_search("run $id", $noted) - 1], 'looping') ? "asked before $id\n" : "not asked before $id\n";
+    echo array_search("run $id", $lines) > 0 && str_starts_with($lines[array_search("run $id", $lines) - 1], 'looping') ? "looping before $id\n" : "no looping before $id\n";
 }
-var_dump(in_array('idle NULL []', $noted, true), count(preg_grep('/^looping NULL \[\]$/', $noted)) + count(preg_grep('/^(idle|run)/', $noted)) === count($noted));
-echo "-- a veto, until the file is there\n";
+var_dump(in_array('idle NULL []', $lines, true), count(preg_grep('/^looping NULL \[\]$/', $lines)) + count(preg_grep('/^(idle|run)/', $lines)) === count($lines));
+echo "-- vetoed until the file exists\n";
 
-unlink(notes($dsn));
-$queue->push('note', id: 'four');
-$open = folder($dsn) . '/open';
+unlink(journal_path($dsn));
+$queue->push('record', id: 'four');
+$open = test_dir($dsn) . '/open';
 $worker = new Worker($queue, processes: 2, sleep: 0.02);
-$worker->handle('note', fn (Job $job) => note($dsn, "run $job->id"));
-$worker->on('looping', fn () => is_file($open) ?: note($dsn, 'closed') ?? false);
-var_dump($worker->run(stopWhenEmpty: true, stopWhenEmptyFor: 0.5)); // its children may come one after the other: they are asked again
-var_dump(in_array('run four', noted($dsn), true), count(noted($dsn)) >= 2, $queue->find('four')?->state->value, $queue->find('four')?->deliveries <= 3);
+$worker->handle('record', fn (Job $job) => record($dsn, "run $job->id"));
+$worker->on('looping', fn () => is_file($open) ?: record($dsn, 'closed') ?? false);
+var_dump($worker->run(stopWhenEmpty: true, stopWhenEmptyFor: 0.5)); // allows time for both children to start and veto
+var_dump(in_array('run four', journal($dsn), true), count(journal($dsn)) >= 2, $queue->find('four')?->state->value, $queue->find('four')?->deliveries <= 3);
 touch($open);
-var_dump(work($worker), noted($dsn)[array_key_last(noted($dsn))]);
+var_dump(work($worker), journal($dsn)[array_key_last(journal($dsn))]);
 unlink($open);
 echo "-- inline\n";
-$queue->push('note', id: 'five');
+$queue->push('record', id: 'five');
 $inline = new Worker($queue, processes: 0, sleep: 0.02);
-$inline->handle('note', fn (Job $job) => note($dsn, "run $job->id"));
+$inline->handle('record', fn (Job $job) => record($dsn, "run $job->id"));
 $inline->on('looping', fn () => is_file($open));
-$inline->on('idle', fn () => note($dsn, 'idle'));
+$inline->on('idle', fn () => record($dsn, 'idle'));
 var_dump(work($inline), $queue->find('five')->state->value);
 touch($open);
-var_dump(work($inline), $queue->find('five')?->state->value, array_slice(noted($dsn), -2));
+var_dump(work($inline), $queue->find('five')?->state->value, array_slice(journal($dsn), -2));
 echo "-- paused and resumed, in order and once\n";
-unlink(notes($dsn));
+unlink(journal_path($dsn));
 $queue->pause('mail');
 $worker = new Worker($queue, processes: 1);
 $worker->handle('stop', fn () => $worker->stop());
 foreach (['queue.paused', 'queue.resumed'] as $name) {
     $worker->on($name, function (Event $e) use ($dsn, $queue) {
-        note($dsn, "$e->name $e->queue");
+        record($dsn, "$e->name $e->queue");
         match ("$e->name $e->queue") {
             'queue.paused mail' => $queue->pause('sms'),
             'queue.paused sms' => $queue->resume('sms'),
@@ -65,16 +65,16 @@ foreach (['queue.paused', 'queue.resumed'] as $name) {
     });
 }
 var_dump($worker->run(['mail', 'sms'], output: 'quiet', maxTime: 20));
-echo implode("\n", noted($dsn)), "\n";
+echo implode("\n", journal($dsn)), "\n";
 ?>
 --EXPECTF--
 int(0)
-asked before one
-asked before two
-asked before three
+looping before one
+looping before two
+looping before three
 bool(true)
 bool(true)
--- a veto, until the file is there
+-- vetoed until the file exists
 Worker %s watching default (2 processes)
 Stopping: Nothing left to do (vetoed: default)
 Ran 0 jobs

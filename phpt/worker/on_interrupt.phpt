@@ -15,21 +15,21 @@ $queue = new Queue($dsn);
 $worker = new Worker($queue, tries: 1, timeout: 0.5);
 $worker->handle('slow', function (Job $job, bool $kill) use ($dsn) {
     $job->onInterrupt(function (bool $timedOut) use ($dsn, $kill) {
-        note($dsn, 'callback ' . json_encode($timedOut));
+        record($dsn, 'callback ' . json_encode($timedOut));
         if ($kill) posix_kill(getmypid(), 9);
     });
     try {
         sleep(60);
     } finally {
-        note($dsn, 'finally');
+        record($dsn, 'finally');
     }
 });
 foreach ([false, true] as $kill) {
     $id = $queue->push('slow', $kill);
     work($worker);
-    note($dsn, $queue->find($id)->reason);
+    record($dsn, $queue->find($id)->reason);
 }
-echo implode("\n", noted($dsn));
+echo implode("\n", journal($dsn));
 ?>
 --EXPECTF--
 callback true

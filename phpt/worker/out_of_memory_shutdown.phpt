@@ -16,12 +16,12 @@ $dsn = store();
 $queue = new JobQueue\Queue($dsn);
 $worker = new JobQueue\Worker($queue, tries: 1);
 $worker->handle('allocate', function (JobQueue\Job $job, int $bytes) use ($dsn) {
-    register_shutdown_function(fn () => note($dsn, error_get_last()['message']));
+    register_shutdown_function(fn () => record($dsn, error_get_last()['message']));
     return str_repeat('x', $bytes);
 });
 $queue->push('allocate', 1 << 30);
 work($worker);
-echo implode("\n", noted($dsn));
+echo implode("\n", journal($dsn));
 ?>
 --EXPECTF--
 Allowed memory size of %d bytes exhausted%s

@@ -17,15 +17,15 @@ $ids = $queue->pushMany((function () {
 $queue->push('count', 'later', queue: 'low', delay: 60);
 $worker = new Worker($queue, processes: 2);
 $same = $worker->handle('count', function (JobQueue\Job $job, int $n) use ($dsn) {
-    note($dsn, "$job->id $n $job->attempt $job->deliveries " . getmypid());
+    record($dsn, "$job->id $n $job->attempt $job->deliveries " . getmypid());
 });
 var_dump($same === $worker, work($worker, 'high,low'));
-$seen = array_map(fn ($line) => explode(' ', $line), noted($dsn));
+$seen = array_map(fn ($line) => explode(' ', $line), journal($dsn));
 var_dump(count($seen), count(array_unique(array_column($seen, 0))), array_diff($ids, array_column($seen, 0)), array_unique(array_column($seen, 2)));
 var_dump(in_array((string) getmypid(), array_column($seen, 4), true), $queue->stats('low')->delayed, $queue->stats('low')->backlog);
 echo $worker->statistics()['done'], ' ', preg_match('/^[^:]+:\d+:\w+$/', $worker->id()), ' ', var_export($worker->ready(), true), "\n";
 
-// at most that many, failures included
+// maxJobs and once limit the number of jobs.
 foreach (range(1, 10) as $i) {
     $queue->push('count', $i, queue: 'limited');
 }
@@ -33,7 +33,7 @@ var_dump(work($worker, 'limited', maxJobs: 3), $queue->stats('limited')->ready);
 var_dump(work($worker, ['limited'], once: true, processes: 1), $queue->stats('limited')->ready, work($worker, 'nothing', once: true));
 foreach ([fn () => $worker->run(process: 1), fn () => $worker->run(processes: -1), fn () => $worker->run(timeout: 'soon'), fn () => new Worker($queue, lease: 0),
     fn () => new Worker($queue, delay: 1), fn () => $worker->run([1]), fn () => new Worker($queue, 5), fn () => new Worker(processes: 2)] as $call) {
-    echo refused_as($call), "\n";
+    echo exception_class($call), "\n";
 }
 ?>
 --EXPECT--

@@ -1,5 +1,5 @@
 --TEST--
-Option precedence: push, handler, command line, run(), constructor, default (rules B2, G1; api 1)
+Option precedence: push, handler, command line, run(), constructor, default (rules B2, G1)
 --EXTENSIONS--
 jobqueue
 --INI--
@@ -12,27 +12,27 @@ use JobQueue\{Console, Queue, Worker};
 
 $queue = new Queue(store());
 
-/** How often the job failed, with tries as given at each place. */
-function failures(?int $push = null, ?int $handler = null, ?int $line = null, ?int $run = null, ?int $constructor = null): int
+/** Returns how often a job fails when `tries` is set at the given levels. */
+function failures(?int $push = null, ?int $handler = null, ?int $commandLine = null, ?int $run = null, ?int $constructor = null): int
 {
     global $queue;
     $given = fn (?int $tries) => $tries === null ? [] : ['tries' => $tries];
     $worker = new Worker($queue, ...$given($constructor), backoff: 0, output: 'quiet', stopWhenEmpty: true);
     $worker->handle('throws', fn () => throw new Exception('no'), 1, ...$given($handler));
     $id = $queue->push('throws', tries: $push);
-    if ($line === null) {
+    if ($commandLine === null) {
         $worker->run([], ...$given($run));
     } else {
-        Console::run(['x', 'work', "--tries=$line"], $worker);
+        Console::run(['x', 'work', "--tries=$commandLine"], $worker);
     }
     return $queue->find($id)->failures;
 }
 echo 'default ', failures(), "\n";
 echo 'constructor ', failures(constructor: 5), "\n";
 echo 'run ', failures(run: 4, constructor: 5), "\n";
-echo 'command line ', failures(line: 6, constructor: 5), "\n";
+echo 'command line ', failures(commandLine: 6, constructor: 5), "\n";
 echo 'handler ', failures(handler: 2, run: 4, constructor: 5), "\n";
-echo 'handler ', failures(handler: 2, line: 6, constructor: 5), "\n";
+echo 'handler ', failures(handler: 2, commandLine: 6, constructor: 5), "\n";
 echo 'push ', failures(push: 1, handler: 2, run: 4, constructor: 5), "\n";
 ?>
 --EXPECT--

@@ -8,7 +8,7 @@ require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Job, JobDead, NotFound, Queue, WaitTimeout, Worker};
 
 $dsn = store();
-ini_set('error_log', folder($dsn) . '/errors');
+ini_set('error_log', test_dir($dsn) . '/errors');
 $queue = new Queue($dsn);
 $worker = new Worker($queue, processes: 2, tries: 1, output: 'quiet');
 $worker->handle('report', function (Job $job, $rows) use ($dsn) {
@@ -17,15 +17,15 @@ $worker->handle('report', function (Job $job, $rows) use ($dsn) {
     wait_until(function () use ($dsn, $job, &$seen) {
         return $seen = (new Queue($dsn))->find($job->id)?->progress;
     }, 'the progress to be seen');
-    note($dsn, "{$seen['percent']} {$seen['note']}");
+    record($dsn, "{$seen['percent']} {$seen['note']}");
     return ['rows' => $rows, 'raw' => new JobQueue\Bytes("\0\xff")];
 });
 $worker->handle('big', fn () => str_repeat('x', 500_000));
-$worker->handle('odd', fn () => fn () => 1);
+$worker->handle('unserializable', fn () => fn () => 1);
 $worker->handle('nothing', fn () => null);
 $worker->handle('fails', fn () => throw new DomainException('no'));
 $ids = [];
-foreach (['report' => 7, 'big' => 1, 'odd' => 1, 'nothing' => 1, 'fails' => 1] as $name => $payload) {
+foreach (['report' => 7, 'big' => 1, 'unserializable' => 1, 'nothing' => 1, 'fails' => 1] as $name => $payload) {
     $ids[$name] = $queue->push($name, $payload, track: true);
 }
 $ids['untracked'] = $queue->push('nothing');
@@ -37,10 +37,10 @@ foreach (['report', 'untracked'] as $name) {
     }
 }
 var_dump(work($worker));
-echo implode("\n", noted($dsn)), "\n";
+echo implode("\n", journal($dsn)), "\n";
 $result = $queue->wait($ids['report'], 5);
 echo $result['rows'], ' ', bin2hex($result['raw']), ' ', strlen($queue->wait($ids['big'], 5)), ' ', json_encode($queue->wait($ids['nothing'], 5)), "\n";
-refused(fn () => $queue->wait($ids['odd'], 5));
+print_exception(fn () => $queue->wait($ids['unserializable'], 5));
 try {
     $queue->wait($ids['fails'], 5);
 } catch (JobDead $e) {
@@ -55,20 +55,20 @@ foreach (['untracked' => $ids['untracked'], 'unknown' => 'no-such-job'] as $id) 
 }
 $info = $queue->find($ids['report']);
 echo "{$info->state->value} {$info->progress['percent']} {$info->result['rows']} ", $info->keptUntil->getTimestamp() >= time() + 3000 ? 'an hour' : 'less', "\n";
-echo $queue->find($ids['odd'])->resultError, "\n", substr_count(file_get_contents(folder($dsn) . '/errors'), 'cannot be kept'), "\n";
+echo $queue->find($ids['unserializable'])->resultError, "\n", substr_count(file_get_contents(test_dir($dsn) . '/errors'), 'cannot store the result'), "\n";
 
-// after reserve: done(result); a result that cannot be queued leaves the job as it was
-$id = $queue->push('by.hand', null, track: true);
+// After reserve(), done() stores a result. An unserializable result leaves the job reserved.
+$id = $queue->push('manual', null, track: true);
 $job = $queue->reserve();
 $job->progress(99.5);
-refused(fn () => $job->done(STDIN));
+print_exception(fn () => $job->done(STDIN));
 $job->done(['sum' => 12.5]);
 echo json_encode($queue->wait($id, 0)), ' ', $queue->find($id)->progress['percent'], "\n";
-refused(fn () => $queue->wait($id, -1));
+print_exception(fn () => $queue->wait($id, -1));
 $queue->push('other');
 $job = $queue->reserve();
 foreach ([101, -1, NAN] as $percent) {
-    refused(fn () => $job->progress($percent));
+    print_exception(fn () => $job->progress($percent));
 }
 ?>
 --EXPECTF--
@@ -77,14 +77,14 @@ bool(true)
 int(0)
 40 half of it
 7 00ff 500000 null
-JobQueue\PayloadException: the result could not be kept: result: a Closure cannot be queued
+JobQueue\PayloadException: the result could not be stored: result: cannot serialize a Closure
 its id attempts_exhausted no
 bool(true)
 bool(true)
 done 40 7 an hour
-result: a Closure cannot be queued
+result: cannot serialize a Closure
 1
-JobQueue\PayloadException: payload: a resource cannot be queued
+JobQueue\PayloadException: payload: cannot serialize a resource
 {"sum":12.5} 99.5
 ValueError: timeout must be a number of seconds, 0 or more
 ValueError: %Aprogress%A

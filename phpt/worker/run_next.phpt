@@ -8,7 +8,7 @@ require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Job, Queue, Worker};
 
 register_shutdown_function(function () use (&$dsn) {
-    echo "shutdown\n", line((new Queue($dsn))->find('last')), "\n";
+    echo "shutdown\n", job_summary((new Queue($dsn))->find('last')), "\n";
 });
 $dsn = store();
 $queue = new Queue($dsn);
@@ -16,10 +16,10 @@ $worker = new Worker($queue, timeout: 0.3);
 $worker->handle('ok', fn (Job $job) => print("ok $job->id " . var_export($job->remaining() <= 0.3, true) . "\n"));
 $worker->handle('throws', fn () => throw new DomainException('no'));
 $worker->handle('nested', function () use ($worker, $queue) {
-    refused(fn () => $worker->runNext());
-    refused(fn () => $worker->run());
+    print_exception(fn () => $worker->runNext());
+    print_exception(fn () => $worker->run());
     $inner = (new Worker($queue))->handle('inner', fn () => print("inner\n"));
-    refused(fn () => $inner->runNext('inner'));
+    print_exception(fn () => $inner->runNext('inner'));
 }, timeout: 10);
 $worker->handle('keeps', function (Job $job) { $GLOBALS['kept'] = $job; });
 $worker->handle('exits', fn () => exit(7));
@@ -33,8 +33,8 @@ $queue->push('nested', queue: 'nested');
 $worker->runNext('nested');
 $queue->push('keeps', queue: 'kept');
 $worker->runNext('kept');
-refused(fn () => $kept->release());
-refused(fn () => $kept->age());
+print_exception(fn () => $kept->release());
+print_exception(fn () => $kept->age());
 var_dump($kept->name);
 $queue->push('exits', id: 'last', queue: 'exits');
 $worker->runNext('exits');
@@ -47,11 +47,11 @@ bool(true)
 NULL
 bool(true)
 int(1)
-LogicException: a worker is running in this process already
-LogicException: a worker is running in this process already
-LogicException: a worker is running in this process already
-LogicException: the job has ended
-LogicException: the job has ended
+LogicException: a worker is already running in this process
+LogicException: a worker is already running in this process
+LogicException: a worker is already running in this process
+LogicException: the attempt has ended, so this Job can no longer be used
+LogicException: the attempt has ended, so this Job can no longer be used
 string(5) "keeps"
 shutdown
 exits delayed - exited failures=1 crashes=0 releases=0

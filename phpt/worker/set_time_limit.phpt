@@ -13,7 +13,7 @@ $queue->push('limits');
 $id = $queue->push('loops');
 $worker = new Worker($queue, processes: 1, output: 'quiet', stopWhenEmpty: true);
 $worker->handle('limits', function () { set_time_limit(1); });
-$worker->handle('loops', function () { // the limit counts processor time
+$worker->handle('loops', function () { // the limit counts CPU time
     $used = fn () => ($u = getrusage())['ru_utime.tv_sec'] + $u['ru_utime.tv_usec'] / 1e6;
     for ($end = $used() + 1.3; $used() < $end;);
 }, keepDone: 60);

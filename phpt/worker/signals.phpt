@@ -12,46 +12,46 @@ use JobQueue\{Job, Queue, StopException, Worker};
 
 $queue = new Queue($dsn = store());
 $worker = new Worker($queue, timeout: 60, processes: 2, output: 'quiet');
-$worker->handle('polite', function (Job $job) use ($dsn) {
-    note($dsn, 'begin');
+$worker->handle('polling', function (Job $job) use ($dsn) {
+    record($dsn, 'begin');
     wait_until(fn () => $job->isStopping(), 'isStopping');
-    note($dsn, 'seen');
+    record($dsn, 'seen');
 });
-$worker->handle('stubborn', function (Job $job) use ($dsn) {
-    note($dsn, 'begin');
+$worker->handle('blocking', function (Job $job) use ($dsn) {
+    record($dsn, 'begin');
     try {
         sleep(30);
     } finally {
-        note($dsn, 'finally');
+        record($dsn, 'finally');
     }
 });
 $worker->handle('thrower', function () use ($dsn) {
-    note($dsn, 'begin');
+    record($dsn, 'begin');
     try {
         sleep(30);
     } catch (StopException $e) {
         throw new DomainException('another');
     }
 });
-foreach (['polite' => 1, 'stubborn' => 2, 'thrower' => 2] as $name => $terms) {
-    @unlink(notes($dsn));
+foreach (['polling' => 1, 'blocking' => 2, 'thrower' => 2] as $name => $signals) {
+    @unlink(journal_path($dsn));
     $queue->push($name, id: $name);
     $pid = pcntl_fork();
     if (!$pid) {
         exit($worker->run());
     }
-    wait_until(fn () => in_array('begin', noted($dsn)), "$name begins");
+    wait_until(fn () => in_array('begin', journal($dsn)), "$name begins");
     posix_kill($pid, SIGTERM);
-    if ($terms > 1) {
-        usleep(300000); // two signals of one instant count once
+    if ($signals > 1) {
+        usleep(300000); // simultaneous signals would be merged
         posix_kill($pid, SIGTERM);
     }
     pcntl_waitpid($pid, $status);
-    echo pcntl_wexitstatus($status), ' ', implode(' ', noted($dsn)), ' ', line($queue->find($name)), "\n";
+    echo pcntl_wexitstatus($status), ' ', implode(' ', journal($dsn)), ' ', job_summary($queue->find($name)), "\n";
     $queue->find($name) && $queue->reserve()?->delete();
 }
 ?>
 --EXPECT--
 0 begin seen gone
-13 begin finally stubborn ready - stopped failures=0 crashes=0 releases=0
+13 begin finally blocking ready - stopped failures=0 crashes=0 releases=0
 13 begin thrower ready - stopped failures=0 crashes=0 releases=0

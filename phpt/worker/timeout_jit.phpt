@@ -1,11 +1,11 @@
 --TEST--
-Interrupts in hot loops with opcache and JIT: many time limits, no wrong frame, the next job untouched (case B070)
+Timeouts interrupt JIT-compiled loops and never affect the next job (case B070)
 --EXTENSIONS--
 jobqueue
 opcache
 --SKIPIF--
 <?php
-if (getenv('JOBQUEUE_SANITIZED') || getenv('USE_ZEND_ALLOC') === '0') die('skip JIT code under a checker');
+if (getenv('JOBQUEUE_SANITIZED') || getenv('USE_ZEND_ALLOC') === '0') die('skip memory checkers do not support JIT code');
 ?>
 --INI--
 error_log=/dev/null
@@ -24,12 +24,12 @@ $queue = new Queue($dsn);
 $worker = new Worker($queue, processes: 2, timeout: 0.02, timeoutGrace: 2, backoff: 100);
 $worker->handle('hot', fn () => hot(), tries: 1);
 $worker->handle('generator', function () { foreach ((function () { for ($i = 0;; $i++) yield $i => step([$i], 0); })() as $x); }, tries: 1);
-$worker->handle('quick', fn () => note($dsn, 'quick'), timeout: 30);
+$worker->handle('quick', fn () => record($dsn, 'quick'), timeout: 30);
 foreach (range(1, 40) as $i) {
     $queue->push($i % 2 ? 'hot' : 'generator');
     $queue->push('quick');
 }
-var_dump(work($worker), count(noted($dsn)));
+var_dump(work($worker), count(journal($dsn)));
 $reasons = array_count_values(array_map(fn ($info) => "$info->reason $info->crashes", $queue->dead(limit: 100)));
 var_dump($reasons);
 ?>

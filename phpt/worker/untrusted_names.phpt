@@ -9,32 +9,32 @@ use JobQueue\{AsJob, Job, Queue, Worker};
 
 class Evil
 {
-    public function __construct(public mixed $x = null) { said('constructed'); }
-    public function __wakeup() { said('woken'); }
-    public function __destruct() { said('destroyed'); }
-    public function __invoke() { said('invoked'); }
-    public function handle() { said('handled'); }
-    public static function run() { said('run'); }
+    public function __construct(public mixed $x = null) { report('constructed'); }
+    public function __wakeup() { report('woken'); }
+    public function __destruct() { report('destroyed'); }
+    public function __invoke() { report('invoked'); }
+    public function handle() { report('handled'); }
+    public static function run() { report('run'); }
 }
-#[AsJob('good')] class Good { public function __construct(public mixed $value) {} public function handle(Job $job) { $job->extend(); said(get_debug_type($this->value)); } }
-function evil() { said('called'); }
+#[AsJob('good')] class Good { public function __construct(public mixed $value) {} public function handle(Job $job) { $job->extend(); report(get_debug_type($this->value)); } }
+function evil() { report('called'); }
 
 $dsn = store();
-function said(string $what): void { note($GLOBALS['dsn'], $what); }
-spl_autoload_register(fn (string $class) => said("autoload $class"));
+function report(string $event): void { record($GLOBALS['dsn'], $event); }
+spl_autoload_register(fn (string $class) => report("autoload $class"));
 
-file_put_contents($file = dirname(notes($dsn)) . '/evil.php', '<?php said("included");');
+file_put_contents($file = dirname(journal_path($dsn)) . '/evil.php', '<?php report("included");');
 $queue = new Queue($dsn);
 $worker = (new Worker($queue, processes: 1))->register(Good::class);
-$names = ['Evil', '\\Evil', 'Evil::run', 'Evil@handle', 'Evil::class', 'evil', 'said', 'Good', 'NotThere', $file, "file://$file", 'php://input', 'O:4:"Evil":0:{}'];
+$names = ['Evil', '\\Evil', 'Evil::run', 'Evil@handle', 'Evil::class', 'evil', 'report', 'Good', 'Missing', $file, "file://$file", 'php://input', 'O:4:"Evil":0:{}'];
 foreach ($names as $i => $name) {
     $queue->push($name, [], id: "job-$i");
 }
-// what looks like an object in a payload stays what it is
+// Payload values that resemble objects or callables remain plain data.
 foreach ([['class' => 'Evil', '__class' => 'Evil', "\0Evil\0x" => 1], 'O:4:"Evil":1:{s:1:"x";N;}', ['$object' => 'Evil'], 'Evil::run'] as $value) {
     $queue->push('good', ['value' => $value]);
 }
-echo work($worker), "\n", implode("\n", noted($dsn)), "\n";
+echo work($worker), "\n", implode("\n", journal($dsn)), "\n";
 $states = array_map(function (int $i) use ($queue): string {
     $info = $queue->find("job-$i");
     return "{$info->state->value}, counted " . $info->failures + $info->crashes;

@@ -5,7 +5,7 @@ jobqueue
 --SKIPIF--
 <?php
 if (!function_exists('proc_open')) die('skip proc_open');
-if (getenv('JOBQUEUE_SANITIZED')) die('skip a sanitizer has its own words when memory is exhausted');
+if (getenv('JOBQUEUE_SANITIZED')) die('skip a sanitizer prints its own report when memory is exhausted');
 ?>
 --INI--
 error_log=/dev/null
@@ -14,7 +14,7 @@ error_log=/dev/null
 require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Job, Queue, Worker};
 
-/* The worker runs in a process of its own: this one reads what it prints. */
+/* The test runs this file again as the worker and reads its output. */
 if (($argv[1] ?? '') === 'work') {
     $worker = new Worker(new Queue($argv[2]), processes: 3, tries: 1, output: $argv[3] ?? 'jobs');
     $worker->on('child.started', function () { echo "child begins\n"; });
@@ -26,7 +26,7 @@ if (($argv[1] ?? '') === 'work') {
         }
     });
     $worker->handle('dies', function (Job $job) {
-        echo "last words of {$job->id}";
+        echo "unterminated line of {$job->id}";
         posix_kill(getmypid(), SIGKILL);
     });
     $worker->handle('fatal', function (Job $job) {
@@ -37,7 +37,7 @@ if (($argv[1] ?? '') === 'work') {
     });
     $worker->handle('program', function (Job $job) {
         echo 'begun by PHP, ';
-        passthru("printf 'gone on by a program\\n'; printf 'a whole line of it\\n'");
+        passthru("printf 'continued by a program\\n'; printf 'a whole line from it\\n'");
         system('echo to standard error >&2');
     });
     $worker->handle('buffers', function (Job $job) {
@@ -48,8 +48,8 @@ if (($argv[1] ?? '') === 'work') {
     exit($worker->run(stopWhenEmpty: true));
 }
 
-/* With the options that PHP was started with here. */
-function run_apart(string $dsn, string $output): array
+/* Runs the worker in a new process with the same PHP options. Returns the exit code, output lines and stderr. */
+function run_worker_process(string $dsn, string $output): array
 {
     $command = explode("\0", file_get_contents('/proc/self/cmdline'));
     $command = array_slice($command, 0, array_search('-f', $command, true));
@@ -62,7 +62,7 @@ function run_apart(string $dsn, string $output): array
 
 function index_of(string $line, array $lines): int
 {
-    $found = array_filter($lines, fn ($is) => str_ends_with(preg_replace('/ \d+ ms$/', '', $is), $line));
+    $found = array_filter($lines, fn ($candidate) => str_ends_with(preg_replace('/ \d+ ms$/', '', $candidate), $line));
     if (count($found) !== 1) {
         exit("$line: " . count($found) . " times in\n" . implode("\n", $lines) . "\n");
     }
@@ -77,14 +77,14 @@ for ($i = 0; $i < 12; $i++) {
 foreach (['dies', 'fatal', 'program', 'buffers', 'bytes'] as $name) {
     $queue->push($name, id: $name);
 }
-[$code, $lines, $err] = run_apart($dsn, 'jobs');
+[$code, $lines, $err] = run_worker_process($dsn, 'jobs');
 echo "exit code $code\n";
 for ($i = 0; $i < 12; $i++) {
     $end = index_of("Processed: prints p$i", $lines);
-    for ($n = 0, $at = -1; $n < 20; $n++) {
+    for ($n = 0, $previous = -1; $n < 20; $n++) {
         $next = index_of("<p$i $n p$i>", $lines);
-        echo $next > $at && $next < $end ? '' : "p$i $n: $at, $next, $end\n";
-        $at = $next;
+        echo $next > $previous && $next < $end ? '' : "p$i $n: $previous, $next, $end\n";
+        $previous = $next;
     }
 }
 $known = '/^(child begins|<p\d+ \d+ p\d+>|\[20.*|Worker .*|Stopping: .*|Ran \d+ jobs|)$/';
@@ -95,22 +95,22 @@ echo $err;
 
 $queue->push('program');
 $queue->push('prints', id: 'json');
-[$code, $lines] = run_apart($dsn, 'json');
+[$code, $lines] = run_worker_process($dsn, 'json');
 echo "exit code $code, ", count(array_filter($lines, fn ($line) => json_decode($line) === null)), " lines that are not JSON\n";
-$texts = array_column(array_map(fn ($line) => json_decode($line, true), $lines), 'text');
-echo in_array('begun by PHP, gone on by a program', $texts, true) ? 'whole' : implode("\n", $texts), ', ',
-    count(preg_grep('/^<json \d+ json>$/', $texts)), "\n";
+$printed = array_column(array_map(fn ($line) => json_decode($line, true), $lines), 'text');
+echo in_array('begun by PHP, continued by a program', $printed, true) ? 'whole' : implode("\n", $printed), ', ',
+    count(preg_grep('/^<json \d+ json>$/', $printed)), "\n";
 ?>
 --EXPECTF--
 exit code 0
 [
     "\u0000\ufffd\u001b[1m",
     "Fatal error: Allowed memory size of %s in %swhole_lines.php on line %d",
-    "a whole line of it",
-    "begun by PHP, gone on by a program",
+    "a whole line from it",
+    "begun by PHP, continued by a program",
     "kept till the end",
-    "last words of dies",
-    "so far so good, "
+    "so far so good, ",
+    "unterminated line of dies"
 ]
 to standard error
 exit code 0, 0 lines that are not JSON
