@@ -13,12 +13,12 @@ static const struct {
     zend_class_entry **ce;
     const char *subject; /* the property that receives jobq_error_subject() */
 } error_classes[] = {
-    {JOBQ_ECONNECT, &php_jobq_ce_connection, NULL},
-    {JOBQ_EIO, &php_jobq_ce_connection, NULL},
-    {JOBQ_ETIMEOUT, &php_jobq_ce_connection, NULL},
-    {JOBQ_EBUSY, &php_jobq_ce_connection, NULL},
-    {JOBQ_EPROTO, &php_jobq_ce_connection, NULL},
-    {JOBQ_EINTR, &php_jobq_ce_connection, NULL},
+    {JOBQ_ECONNECT, &php_jobq_ce_store, NULL},
+    {JOBQ_EIO, &php_jobq_ce_store, NULL},
+    {JOBQ_ETIMEOUT, &php_jobq_ce_store, NULL},
+    {JOBQ_EBUSY, &php_jobq_ce_store, NULL},
+    {JOBQ_EPROTO, &php_jobq_ce_store, NULL},
+    {JOBQ_EINTR, &php_jobq_ce_store, NULL},
     {JOBQ_EUNKNOWN, &php_jobq_ce_outcome_unknown, "id"},
     {JOBQ_EEXISTS, &php_jobq_ce_duplicate, "id"},
     {JOBQ_ELEASE, &php_jobq_ce_lease_lost, NULL},
@@ -40,7 +40,7 @@ static zend_class_entry *class_of(const jobq_error *err, const char **subject_ou
     }
     if (code == JOBQ_ECONF) {
         /* An error from a driver (wrong password, newer schema) is not a usage error. */
-        return *jobq_error_driver(err) ? php_jobq_ce_connection : zend_ce_value_error;
+        return *jobq_error_driver(err) ? php_jobq_ce_store : zend_ce_value_error;
     }
     for (size_t i = 0; i < sizeof(error_classes) / sizeof(error_classes[0]); i++) {
         if (error_classes[i].code == code) {

@@ -42,7 +42,7 @@ extern zend_class_entry *php_jobq_ce_queue, *php_jobq_ce_worker, *php_jobq_ce_ne
     *php_jobq_ce_console, *php_jobq_ce_bigint, *php_jobq_ce_bytes, *php_jobq_ce_as_job,
     *php_jobq_ce_state;
 extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
-    *php_jobq_ce_queue_exception, *php_jobq_ce_connection, *php_jobq_ce_outcome_unknown,
+    *php_jobq_ce_queue_exception, *php_jobq_ce_store, *php_jobq_ce_outcome_unknown,
     *php_jobq_ce_duplicate, *php_jobq_ce_lease_lost, *php_jobq_ce_payload, *php_jobq_ce_not_found,
     *php_jobq_ce_timeout, *php_jobq_ce_stop, *php_jobq_ce_retry_after, *php_jobq_ce_full,
     *php_jobq_ce_guard, *php_jobq_ce_dead, *php_jobq_ce_wait;

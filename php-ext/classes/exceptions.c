@@ -9,7 +9,7 @@
 #include "exceptions_arginfo.h"
 
 zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
-    *php_jobq_ce_queue_exception, *php_jobq_ce_connection, *php_jobq_ce_outcome_unknown,
+    *php_jobq_ce_queue_exception, *php_jobq_ce_store, *php_jobq_ce_outcome_unknown,
     *php_jobq_ce_duplicate, *php_jobq_ce_lease_lost, *php_jobq_ce_payload, *php_jobq_ce_not_found,
     *php_jobq_ce_timeout, *php_jobq_ce_stop, *php_jobq_ce_recorded, *php_jobq_ce_retry_after,
     *php_jobq_ce_full, *php_jobq_ce_guard, *php_jobq_ce_dead, *php_jobq_ce_wait;
@@ -81,8 +81,8 @@ void php_jobq_register_exceptions(void)
     php_jobq_ce_not_retryable = register_class_JobQueue_NotRetryable();
     php_jobq_ce_queue_exception = register_class_JobQueue_QueueException(
         spl_ce_RuntimeException, php_jobq_ce_exception_interface);
-    php_jobq_ce_connection =
-        register_class_JobQueue_ConnectionException(php_jobq_ce_queue_exception);
+    php_jobq_ce_store =
+        register_class_JobQueue_StoreException(php_jobq_ce_queue_exception);
     php_jobq_ce_outcome_unknown =
         register_class_JobQueue_OutcomeUnknown(php_jobq_ce_queue_exception);
     php_jobq_ce_duplicate = register_class_JobQueue_DuplicateJob(php_jobq_ce_queue_exception);
@@ -93,8 +93,8 @@ void php_jobq_register_exceptions(void)
     php_jobq_ce_lease_lost = register_class_JobQueue_LeaseLost(php_jobq_ce_queue_exception);
     php_jobq_ce_payload = register_class_JobQueue_PayloadException(php_jobq_ce_queue_exception);
     php_jobq_ce_not_found = register_class_JobQueue_NotFound(php_jobq_ce_queue_exception);
-    php_jobq_ce_timeout = register_class_JobQueue_TimeoutException(php_jobq_ce_queue_exception);
-    php_jobq_ce_stop = register_class_JobQueue_StopException(php_jobq_ce_queue_exception);
+    php_jobq_ce_timeout = register_class_JobQueue_JobTimeout(php_jobq_ce_queue_exception);
+    php_jobq_ce_stop = register_class_JobQueue_JobStop(php_jobq_ce_queue_exception);
     php_jobq_ce_recorded = register_class_JobQueue_RecordedException(php_jobq_ce_queue_exception);
     php_jobq_ce_retry_after = register_class_JobQueue_RetryAfter(php_jobq_ce_queue_exception);
 }

@@ -25,7 +25,7 @@ class QueueException extends \RuntimeException implements ExceptionInterface
     public function isRetryable(): bool {}
 }
 
-final class ConnectionException extends QueueException
+final class StoreException extends QueueException
 {
 }
 
@@ -80,11 +80,11 @@ final class NotFound extends QueueException
     public array $ids = [];
 }
 
-final class TimeoutException extends QueueException
+final class JobTimeout extends QueueException
 {
 }
 
-final class StopException extends QueueException
+final class JobStop extends QueueException
 {
 }
 

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 8d1d20370181c4e6058cfa435fd1ef6e14cf022c */
+ * Stub hash: da4428ec605b5ca3d81d8bb82c637e5c0b66c880 */
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_QueueException_isRetryable, 0, 0, _IS_BOOL, 0)
 ZEND_END_ARG_INFO()
@@ -31,7 +31,7 @@ static const zend_function_entry class_JobQueue_QueueException_methods[] = {
 };
 
 
-static const zend_function_entry class_JobQueue_ConnectionException_methods[] = {
+static const zend_function_entry class_JobQueue_StoreException_methods[] = {
 	ZEND_FE_END
 };
 
@@ -81,12 +81,12 @@ static const zend_function_entry class_JobQueue_NotFound_methods[] = {
 };
 
 
-static const zend_function_entry class_JobQueue_TimeoutException_methods[] = {
+static const zend_function_entry class_JobQueue_JobTimeout_methods[] = {
 	ZEND_FE_END
 };
 
 
-static const zend_function_entry class_JobQueue_StopException_methods[] = {
+static const zend_function_entry class_JobQueue_JobStop_methods[] = {
 	ZEND_FE_END
 };
 
@@ -146,11 +146,11 @@ static zend_class_entry *register_class_JobQueue_QueueException(zend_class_entry
 	return class_entry;
 }
 
-static zend_class_entry *register_class_JobQueue_ConnectionException(zend_class_entry *class_entry_JobQueue_QueueException)
+static zend_class_entry *register_class_JobQueue_StoreException(zend_class_entry *class_entry_JobQueue_QueueException)
 {
 	zend_class_entry ce, *class_entry;
 
-	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "ConnectionException", class_JobQueue_ConnectionException_methods);
+	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "StoreException", class_JobQueue_StoreException_methods);
 	class_entry = zend_register_internal_class_ex(&ce, class_entry_JobQueue_QueueException);
 	class_entry->ce_flags |= ZEND_ACC_FINAL;
 
@@ -317,22 +317,22 @@ static zend_class_entry *register_class_JobQueue_NotFound(zend_class_entry *clas
 	return class_entry;
 }
 
-static zend_class_entry *register_class_JobQueue_TimeoutException(zend_class_entry *class_entry_JobQueue_QueueException)
+static zend_class_entry *register_class_JobQueue_JobTimeout(zend_class_entry *class_entry_JobQueue_QueueException)
 {
 	zend_class_entry ce, *class_entry;
 
-	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "TimeoutException", class_JobQueue_TimeoutException_methods);
+	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "JobTimeout", class_JobQueue_JobTimeout_methods);
 	class_entry = zend_register_internal_class_ex(&ce, class_entry_JobQueue_QueueException);
 	class_entry->ce_flags |= ZEND_ACC_FINAL;
 
 	return class_entry;
 }
 
-static zend_class_entry *register_class_JobQueue_StopException(zend_class_entry *class_entry_JobQueue_QueueException)
+static zend_class_entry *register_class_JobQueue_JobStop(zend_class_entry *class_entry_JobQueue_QueueException)
 {
 	zend_class_entry ce, *class_entry;
 
-	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "StopException", class_JobQueue_StopException_methods);
+	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "JobStop", class_JobQueue_JobStop_methods);
 	class_entry = zend_register_internal_class_ex(&ce, class_entry_JobQueue_QueueException);
 	class_entry->ce_flags |= ZEND_ACC_FINAL;
 

@@ -83,8 +83,8 @@ final class Job
      * Throws if the job should not continue. Call it where a long handler can safely stop.
      *
      * @throws LeaseLost
-     * @throws TimeoutException
-     * @throws StopException
+     * @throws JobTimeout
+     * @throws JobStop
      */
     public function checkpoint(): void {}
 

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: fc7c7de9f57d189d0903f6adee60e9f9b0f1cbe9 */
+ * Stub hash: 6df241951c747df518628772f72b4eba1e7b86e0 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

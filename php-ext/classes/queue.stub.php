@@ -7,7 +7,7 @@ namespace JobQueue;
 /**
  * A client for a job store. It connects on first use, and then creates or migrates the schema
  * unless the migrate option is false. A forked child can keep using the object and gets its own
- * connection. Any method that accesses the store can throw ConnectionException. Invalid arguments
+ * connection. Any method that accesses the store can throw StoreException. Invalid arguments
  * throw \ValueError or \TypeError before anything is sent.
  *
  * The connection outlives the object and the request: the next Queue with the same DSN and options

@@ -115,7 +115,7 @@ class QueueException extends \RuntimeException implements ExceptionInterface
     public function isRetryable(): bool {}
 }
 
-final class ConnectionException extends QueueException
+final class StoreException extends QueueException
 {
 }
 
@@ -170,11 +170,11 @@ final class NotFound extends QueueException
     public array $ids = [];
 }
 
-final class TimeoutException extends QueueException
+final class JobTimeout extends QueueException
 {
 }
 
-final class StopException extends QueueException
+final class JobStop extends QueueException
 {
 }
 
@@ -274,8 +274,8 @@ final class Job
      * Throws if the job should not continue. Call it where a long handler can safely stop.
      *
      * @throws LeaseLost
-     * @throws TimeoutException
-     * @throws StopException
+     * @throws JobTimeout
+     * @throws JobStop
      */
     public function checkpoint(): void {}
 
@@ -407,7 +407,7 @@ final class Next
 /**
  * A client for a job store. It connects on first use, and then creates or migrates the schema
  * unless the migrate option is false. A forked child can keep using the object and gets its own
- * connection. Any method that accesses the store can throw ConnectionException. Invalid arguments
+ * connection. Any method that accesses the store can throw StoreException. Invalid arguments
  * throw \ValueError or \TypeError before anything is sent.
  *
  * The connection outlives the object and the request: the next Queue with the same DSN and options

@@ -6,7 +6,7 @@ jobqueue
 <?php
 require __DIR__ . '/../_util/util.inc';
 
-foreach (['ConnectionException', 'OutcomeUnknown', 'DuplicateJob', 'QueueFull', 'GuardFailed', 'JobDead', 'WaitTimeout', 'LeaseLost', 'PayloadException', 'NotFound', 'TimeoutException', 'StopException', 'RetryAfter'] as $name) {
+foreach (['StoreException', 'OutcomeUnknown', 'DuplicateJob', 'QueueFull', 'GuardFailed', 'JobDead', 'WaitTimeout', 'LeaseLost', 'PayloadException', 'NotFound', 'JobTimeout', 'JobStop', 'RetryAfter'] as $name) {
     $class = "JobQueue\\$name";
     echo $name, ' ', is_subclass_of($class, JobQueue\QueueException::class) && is_subclass_of($class, RuntimeException::class)
         && is_subclass_of($class, JobQueue\ExceptionInterface::class) ? 'ok' : 'no', "\n";
@@ -30,7 +30,7 @@ var_dump($fine->name, $fine->queue, $fine->tries, $fine->backoff, $fine->version
 print_exception(fn () => new JobQueue\AsJob('x', timeout: 'abc'));
 ?>
 --EXPECT--
-ConnectionException ok
+StoreException ok
 OutcomeUnknown ok
 DuplicateJob ok
 QueueFull ok
@@ -40,8 +40,8 @@ WaitTimeout ok
 LeaseLost ok
 PayloadException ok
 NotFound ok
-TimeoutException ok
-StopException ok
+JobTimeout ok
+JobStop ok
 RetryAfter ok
 float(2.5)
 string(5) "later"

@@ -23,7 +23,7 @@ try {
 $queue = new Queue('sqlite:///nonexistent/directory/queue.db');
 try {
     $queue->push('x');
-} catch (JobQueue\ConnectionException $e) {
+} catch (JobQueue\StoreException $e) {
     echo get_parent_class($e), ' ', $e instanceof JobQueue\ExceptionInterface ? 'ok' : 'no', ' ', $e->errorCode !== '' ? 'code' : '', "\n";
 }
 ?>

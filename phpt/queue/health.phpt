@@ -54,4 +54,4 @@ flush: 5 2 0 0 3 0
 ValueError: reason must be %s, got "because"
 ["severity","check","text","advice"] healthy
 2 named
-JobQueue\ConnectionException: sqlite: /nowhere/at/all.db: %s
+JobQueue\StoreException: sqlite: /nowhere/at/all.db: %s

@@ -10,7 +10,7 @@ error_log=/dev/null
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
-use JobQueue\{Job, Queue, StopException, Worker};
+use JobQueue\{Job, Queue, JobStop, Worker};
 
 $queue = new Queue($dsn = store());
 $worker = new Worker($queue, timeout: 60, timeoutGrace: 1, processes: 1, output: 'quiet');
@@ -25,7 +25,7 @@ $worker->handle('checks', function (Job $job) use ($dsn) {
         usleep(5000);
         try {
             $job->checkpoint();
-        } catch (StopException $e) {
+        } catch (JobStop $e) {
             record($dsn, $e->getMessage());
             throw $e;
         }
@@ -40,7 +40,7 @@ $worker->handle('sleeps', function () use ($dsn) {
     record($dsn, 'begin');
     try {
         sleep(30);
-    } catch (StopException $e) {
+    } catch (JobStop $e) {
         record($dsn, $e->getMessage());
         throw $e;
     }
@@ -81,6 +81,6 @@ throws: begin; dead cancelled
 sleeps: begin, the job was cancelled; dead cancelled
 dead cancelled
 bool(false)
-JobQueue\StopException
+JobQueue\JobStop
 dead cancelled
 0

@@ -106,7 +106,7 @@ failed crashes crashed dead {"to":"ada"} NULL killed by signal 11 (SIGSEGV)
 failed expired expired dead {"to":"ada"} null
 failed fails failed_by_handler dead {"to":"ada"} NULL enough
 failed fatal attempts_exhausted dead {"to":"ada"} 'CompileError' Cannot use the final modifier on an abstract class
-failed slow timed_out dead {"to":"ada"} 'JobQueue\\TimeoutException' the job exceeded its timeout of 0.2 s
+failed slow timed_out dead {"to":"ada"} 'JobQueue\\JobTimeout' the job exceeded its timeout of 0.2 s
 failed throws attempts_exhausted dead {"to":"ada"} 'DomainException' no
 --
 Queue job cancelled ID failed permanently: cancelled

@@ -1,5 +1,5 @@
 --TEST--
-SIGTERM is visible to the job and lets it finish; a second SIGTERM throws StopException without using a try (rules C11, H1)
+SIGTERM is visible to the job and lets it finish; a second SIGTERM throws JobStop without using a try (rules C11, H1)
 --EXTENSIONS--
 jobqueue
 posix
@@ -8,7 +8,7 @@ posix
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
-use JobQueue\{Job, Queue, StopException, Worker};
+use JobQueue\{Job, Queue, JobStop, Worker};
 
 $queue = new Queue($dsn = store());
 $worker = new Worker($queue, timeout: 60, processes: 2, output: 'quiet');
@@ -29,7 +29,7 @@ $worker->handle('thrower', function () use ($dsn) {
     record($dsn, 'begin');
     try {
         sleep(30);
-    } catch (StopException $e) {
+    } catch (JobStop $e) {
         throw new DomainException('another');
     }
 });

@@ -7,7 +7,7 @@ error_log=/dev/null
 --FILE--
 <?php
 require __DIR__ . '/../_util/util.inc';
-use JobQueue\{Job, Queue, TimeoutException, Worker};
+use JobQueue\{Job, Queue, JobTimeout, Worker};
 
 $dsn = store();
 $queue = new Queue($dsn);
@@ -15,9 +15,9 @@ $worker = new Worker($queue, processes: 4, timeout: 0.3, timeoutGrace: 2);
 $cleaned = fn (Job $job) => $job->defer(fn () => record($dsn, "cleaned $job->name"));
 $worker->handle('sleeps', function (Job $job) use ($cleaned) { $cleaned($job); sleep(20); });
 $worker->handle('loops', function (Job $job) use ($cleaned) { $cleaned($job); for ($i = 0;; $i++); });
-$worker->handle('wraps', function () { try { usleep(9000000); } catch (TimeoutException $e) { throw new RuntimeException('wrapped', 0, $e); } });
-$worker->handle('swallows', function () { while (true) { try { usleep(9000000); } catch (TimeoutException $e) { } } });
-$worker->handle('finishes', function () use ($dsn) { try { sleep(20); } catch (TimeoutException $e) { record($dsn, $e->getMessage() . ' ' . $e->errorCode); } });
+$worker->handle('wraps', function () { try { usleep(9000000); } catch (JobTimeout $e) { throw new RuntimeException('wrapped', 0, $e); } });
+$worker->handle('swallows', function () { while (true) { try { usleep(9000000); } catch (JobTimeout $e) { } } });
+$worker->handle('finishes', function () use ($dsn) { try { sleep(20); } catch (JobTimeout $e) { record($dsn, $e->getMessage() . ' ' . $e->errorCode); } });
 $worker->handle('fiber', function () { (new Fiber(function () { while (true); }))->start(); });
 $worker->handle('own limit', function (Job $job) use ($dsn) { usleep(600000); record($dsn, 'own ' . var_export($job->remaining() > 5, true)); }, timeout: 10);
 $worker->handle('no limit', function (Job $job) use ($dsn) { usleep(600000); record($dsn, 'none ' . var_export($job->remaining(), true)); });
