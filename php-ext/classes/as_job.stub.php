@@ -28,6 +28,10 @@ final class AsJob
     public readonly int $version;
     public readonly ?string $unique;
 
-    /** @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff */
+    /**
+     * The arguments have the same meaning as in Queue::push(). Durations are in seconds.
+     *
+     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     */
     public function __construct(string $name, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $priority = null, int|float|null $delay = null, int|float|string|null $expires = null, int $version = 1, ?string $unique = null) {}
 }

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 701c60123baa3842fe93d8bfdda7c4e4bda72327 */
+ * Stub hash: 4d3fdef17322a8e74b59d0709cf8f7ad8a9707ee */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_AsJob___construct, 0, 0, 1)
 	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)

@@ -11,8 +11,10 @@ namespace JobQueue;
  */
 final class BigInt implements \Stringable
 {
+    /** The decimal digits, with an optional minus sign. */
     public readonly string $value;
 
+    /** @throws \ValueError the string is not a decimal integer, or has spaces or leading zeros */
     public function __construct(int|string $value) {}
 
     public function __toString(): string {}

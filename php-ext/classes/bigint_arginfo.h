@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 16176a50a82b7e1c9d30e14dd90ceb849afa980b */
+ * Stub hash: 180cd3067c9647df608861d8e3989e7a1275433e */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_BigInt___construct, 0, 0, 1)
 	ZEND_ARG_TYPE_MASK(0, value, MAY_BE_LONG|MAY_BE_STRING, NULL)

@@ -13,9 +13,12 @@ namespace JobQueue;
  */
 final class Event
 {
+    /** For example "job.processed". */
     public readonly string $name;
     public readonly ?Job $job;
+    /** The queue that the event concerns, if any. */
     public readonly ?string $queue;
+    /** The connection's name, or "default". */
     public readonly string $connection;
     /** @var array<string, mixed> */
     public readonly array $data;

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: a563103a53ae2d9ceb5ffb8eba7453d870aff3b9 */
+ * Stub hash: 8cb3ee6514873bca11ed1fb979b9cab8c710b1b1 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Event___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -4,6 +4,7 @@
 
 namespace JobQueue;
 
+/** Implemented by all jobqueue exceptions. Invalid arguments throw \ValueError or \TypeError instead. */
 interface ExceptionInterface extends \Throwable
 {
 }
@@ -15,6 +16,7 @@ interface NotRetryable
 {
 }
 
+/** The base class of jobqueue exceptions. */
 class QueueException extends \RuntimeException implements ExceptionInterface
 {
     /** A stable, machine-readable error code. */
@@ -25,15 +27,18 @@ class QueueException extends \RuntimeException implements ExceptionInterface
     public function isRetryable(): bool {}
 }
 
+/** The store could not be reached, failed, or did not respond in time. */
 final class StoreException extends QueueException
 {
 }
 
+/** The store's reply was lost, so the job with this id may or may not have been stored. */
 final class OutcomeUnknown extends QueueException
 {
     public string $id = "";
 }
 
+/** The id or unique key is in use by the job named in $id. */
 final class DuplicateJob extends QueueException
 {
     public string $id = "";
@@ -65,25 +70,30 @@ final class WaitTimeout extends QueueException
     public string $id = "";
 }
 
+/** This attempt no longer owns the job, so the store rejected the operation. */
 final class LeaseLost extends QueueException
 {
 }
 
+/** A payload or result cannot be encoded or decoded. $path locates the value, for example "payload.user.callback". */
 final class PayloadException extends QueueException
 {
     public string $path = "";
 }
 
+/** The jobs listed in $ids were not found. Any other requested jobs were processed. */
 final class NotFound extends QueueException
 {
     /** @var list<string> */
     public array $ids = [];
 }
 
+/** Thrown in a handler that exceeds its timeout. A child that keeps running is killed. */
 final class JobTimeout extends QueueException
 {
 }
 
+/** Thrown in a handler when its job is cancelled, or when the worker stops and cannot wait for it. */
 final class JobStop extends QueueException
 {
 }
@@ -95,9 +105,11 @@ final class RecordedException extends QueueException
     public readonly ?string $className;
     /** "file:line" */
     public readonly ?string $location;
+    /** The stack trace of the original exception, without argument values. */
     public readonly ?string $recordedTrace;
 }
 
+/** Throw this in a handler to fail the attempt and retry after $seconds instead of the backoff. */
 class RetryAfter extends QueueException
 {
     public readonly int|float $seconds;

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: da4428ec605b5ca3d81d8bb82c637e5c0b66c880 */
+ * Stub hash: 6c5bc805ce40b7987c21e32ac708f5e55ffa0e11 */
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_QueueException_isRetryable, 0, 0, _IS_BOOL, 0)
 ZEND_END_ARG_INFO()

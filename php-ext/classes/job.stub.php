@@ -18,21 +18,34 @@ namespace JobQueue;
 final class Job
 {
     public readonly string $id;
+    /** The name that selects the handler. */
     public readonly string $name;
     public readonly string $queue;
+    /** The payload version, which selects the handler together with the name. */
     public readonly int $version;
     /** The number of this attempt: failures + crashes + 1. */
     public readonly int $attempt;
+    /** Attempts that threw, timed out or called exit(). */
     public readonly int $failures;
+    /** Attempts during which the process or worker died. */
     public readonly int $crashes;
+    /** Calls of release(), which do not use up a try. */
     public readonly int $releases;
+    /** How often the job has been reserved. */
     public readonly int $deliveries;
+    /** Deliveries that ended with an expired lease but did not use up a try. */
     public readonly int $stalls;
     /** Increases with each delivery of this job. Not comparable between jobs. */
     public readonly int $fence;
+    /** The decoded payload. */
     public readonly mixed $payload;
-    /** @var array<string, string> */
+    /**
+     * The string metadata given to push().
+     *
+     * @var array<string, string>
+     */
     public readonly array $context;
+    /** When the job was first pushed, by the store's clock. */
     public readonly \DateTimeImmutable $enqueuedAt;
 
     private function __construct() {}
@@ -88,7 +101,7 @@ final class Job
      */
     public function checkpoint(): void {}
 
-    /** Seconds since the first enqueue, by the store's clock. */
+    /** Returns the seconds since the job was first pushed, by the store's clock. */
     public function age(): float {}
 
     /** Returns the seconds until the timeout, or null if the job has no timeout. */
@@ -106,13 +119,13 @@ final class Job
     public function progress(int|float $percent, ?string $note = null): void {}
 
     /**
-     * Executes a statement in the store, atomically with a check that this attempt still owns the job. An expired lease is accepted
-     * until the job has been rescued. Throws LeaseLost after that, or after a timeout (PostgreSQL, MariaDB,
-     * SQLite: in a transaction of its own; Redis: a script, which is not rolled back when it fails).
+     * Executes a statement in the store, atomically with a check that this attempt still owns the job. An expired lease is
+     * accepted until the job has been rescued or has timed out. SQL runs in its own transaction. On Redis the statement is
+     * a Lua script, which is not rolled back if it fails.
      *
-     * @param array $statement [text, [parameter, ...]] with the store's own placeholders; a script finds them in ARGV
+     * @param array $statement [SQL or script, [parameter, ...]] with the store's own placeholders; a script reads ARGV
      * @phpstan-param array{0: string, 1?: list<int|float|string|bool|Bytes|BigInt|null>} $statement
-     * @return mixed first column of the first row, else the number of rows changed
+     * @return mixed the first column of the first row, or else the number of rows changed
      * @throws LeaseLost the statement was not executed
      */
     public function executeFenced(array $statement): mixed {}

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 6df241951c747df518628772f72b4eba1e7b86e0 */
+ * Stub hash: 2996da575f0437532f572eeb8a9e6105876c0503 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -13,36 +13,71 @@ namespace JobQueue;
 final class JobInfo
 {
     public readonly string $id;
+    /** The name that selects the handler. */
     public readonly string $name;
     public readonly string $queue;
+    /** The payload version, which selects the handler together with the name. */
     public readonly int $version;
     public readonly State $state;
+    /** The number of the current or next attempt: failures + crashes + 1. */
     public readonly int $attempt;
+    /** Attempts that threw, timed out or called exit(). */
     public readonly int $failures;
+    /** Attempts during which the process or worker died. */
     public readonly int $crashes;
+    /** Calls of release(), which do not use up a try. */
     public readonly int $releases;
+    /** How often the job has been reserved. */
     public readonly int $deliveries;
+    /** Deliveries that ended with an expired lease but did not use up a try. */
     public readonly int $stalls;
+    /** 0 to 9; higher runs first within a queue. */
     public readonly int $priority;
+    /** The unique key. */
     public readonly ?string $unique;
+    /** The decoded payload, or null if $payloadError is set. */
     public readonly mixed $payload;
+    /** The reason why the payload is not available. */
     public readonly ?string $payloadError;
-    /** @var array<string, string> */
+    /**
+     * The string metadata given to push().
+     *
+     * @var array<string, string>
+     */
     public readonly array $context;
     /** @var array<string, int|float|string|bool> the options given to push() */
     public readonly array $options;
+    /** When the job was first pushed, by the store's clock. */
     public readonly \DateTimeImmutable $enqueuedAt;
+    /** When the job becomes or became ready. */
     public readonly ?\DateTimeImmutable $availableAt;
+    /** When the reservation's lease expires. */
     public readonly ?\DateTimeImmutable $reservedUntil;
+    /** The id of the worker that has reserved the job. */
     public readonly ?string $reservedBy;
+    /** When the job became dead. */
     public readonly ?\DateTimeImmutable $diedAt;
+    /** Why the job is dead: attempts_exhausted, timed_out, crashed, cancelled, ... */
     public readonly ?string $reason;
-    /** @var array{class: ?string, message: ?string, location: ?string, trace: ?string}|null */
+    /**
+     * The error of the last failed attempt.
+     *
+     * @var array{class: ?string, message: ?string, location: ?string, trace: ?string}|null
+     */
     public readonly ?array $lastError;
-    /** @var list<array{started: \DateTimeImmutable, ended: \DateTimeImmutable, worker: ?string, outcome: ?string, class: ?string, message: ?string, shared?: true}> */
+    /**
+     * Up to 10 attempts, oldest first. "shared" marks a crash of a process that was also running other jobs.
+     *
+     * @var list<array{started: \DateTimeImmutable, ended: \DateTimeImmutable, worker: ?string, outcome: ?string, class: ?string, message: ?string, shared?: true}>
+     */
     public readonly array $history;
-    /** @var array{percent: float, note: ?string}|null */
+    /**
+     * The values last passed to Job::progress().
+     *
+     * @var array{percent: float, note: ?string}|null
+     */
     public readonly ?array $progress;
+    /** The handler's return value, if the job is done and was retained. */
     public readonly mixed $result;
     /** The reason why the job's result could not be stored or decoded. */
     public readonly ?string $resultError;

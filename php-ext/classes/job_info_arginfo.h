@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 11613c1dcf9e745e6a808edf4316bc52fca7a3d1 */
+ * Stub hash: 3e7bab1639ac37bab23ed4aba602a519efa6ae3a */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_JobInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

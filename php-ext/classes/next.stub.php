@@ -15,5 +15,6 @@ final class Next
 {
     private function __construct() {}
 
+    /** Calls the remaining middleware and the handler, and returns their result. $payload replaces the payload if given. */
     public function __invoke(?Job $job = null, mixed $payload = null): mixed {}
 }

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: b2907b4acbd77c0e99813d1b0259bdd99c7168ba */
+ * Stub hash: 3506ebe3c1ecfabe2c68996abac1c6978a517b6a */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Next___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

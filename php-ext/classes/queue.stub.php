@@ -38,6 +38,12 @@ final class Queue
      * @param string|object $job the job's name, or an object of a class with #[AsJob]
      * @param mixed $payload null, bool, int, float, string, array, stdClass, DateTimeInterface, backed enum, BigInt, Bytes
      * @param int|float|null $delay seconds until the job is ready
+     * @param \DateTimeInterface|null $at the time at which the job is ready; cannot be combined with $delay
+     * @param string|null $id a custom id; the default is a UUIDv7
+     * @param int|null $tries the maximum number of attempts, or 0 for unlimited; like $timeout and $backoff, it
+     *     overrides the handler's and the worker's setting
+     * @param int|float|null $timeout seconds that an attempt may run, or 0 for unlimited
+     * @param int|float|array|string|null $backoff seconds before a retry, a list with one value per retry, or "exponential:BASE,CAP"
      * @param int|null $priority 0 to 9, higher first within its queue
      * @param string|null $unique deduplication key; if a waiting or running job in the queue has the same key,
      *     its id is returned and nothing is stored (see onDuplicate)
@@ -47,7 +53,7 @@ final class Queue
      * @param mixed $options retryUntil, expires, onExpire (dead, drop), track, uniqueScope (until_done, until_started),
      *     onDuplicate (keep, replace, error), maxWait, idempotent, idempotentFor, guard ([statement, [parameter, ...]])
      * @throws PayloadException a value cannot be serialized; the exception's path locates it
-     * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is taken
+     * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is in use
      * @throws QueueFull the queue's capacity is reached
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
@@ -56,7 +62,7 @@ final class Queue
 
     /**
      * Returns the SQL and parameters that push this job inside your own transaction (PostgreSQL, MariaDB, MySQL, SQLite).
-     * The statement returns one row: id, and result (stored, held, replaced, full or duplicate). For held, id names the job
+     * The statement returns one row: id, and result (stored, conflict, replaced, full or duplicate). For conflict, id names the job
      * that has the unique key or idempotent id. On MariaDB and MySQL with binary logging, the statement can be a CALL,
      * after which PDO needs closeCursor() (see doc/operations/mariadb.md).
      *
@@ -101,6 +107,8 @@ final class Queue
     public function stats(string $queue, int $minutes = 60): Stats {}
 
     /**
+     * Returns the statistics of all queues. $minutes is as in stats().
+     *
      * @return array
      * @phpstan-return array<string, Stats> keyed by queue name
      */
@@ -116,8 +124,10 @@ final class Queue
     public function counters(): array {}
 
     /**
+     * Returns the store's queue names in sorted order.
+     *
      * @return array
-     * @phpstan-return list<string> names, sorted
+     * @phpstan-return list<string>
      */
     public function queues(): array {}
 
@@ -137,7 +147,7 @@ final class Queue
     public function wait(string $id, int|float $timeout): mixed {}
 
     /**
-     * A page of the jobs of one queue in one state, in the order in which they will run.
+     * Returns a page of the jobs of one queue in one state, in the order in which they will run.
      *
      * @param int $limit 1 to 1000
      * @param string|null $after the cursor of the last job on the previous page
@@ -147,7 +157,7 @@ final class Queue
     public function jobs(string $queue, State $state, int $limit = 50, ?string $after = null): array {}
 
     /**
-     * A page of dead jobs, newest first.
+     * Returns a page of dead jobs, newest first.
      *
      * @param string|null $reason attempts_exhausted, timed_out, crashed, ...
      * @param int|float|null $olderThan minimum number of seconds since the job died
@@ -162,6 +172,7 @@ final class Queue
      * @param array|string|null $ids one id or a non-empty list of ids
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
+     * @param bool $dryRun only count the jobs; $queue, $name, $reason and $olderThan filter as in dead()
      * @return int the number of jobs requeued
      * @throws NotFound if some ids do not belong to a retained dead job, after the others were retried
      * @throws DuplicateJob if another job holds the unique key of a selected job, after the others were retried
@@ -184,7 +195,7 @@ final class Queue
 
     /**
      * Deletes finished jobs whose retention has expired, and dead jobs older than $olderThan
-     * seconds. Returns the number of dead jobs deleted.
+     * seconds. Returns the number of dead jobs deleted. $dryRun only counts them.
      */
     public function prune(bool $dryRun = false, int|float|null $olderThan = null): int {}
 
@@ -214,6 +225,7 @@ final class Queue
      */
     public function pause(?string $queue = null, int|float $ttl = 0): void {}
 
+    /** Ends a queue's pause, or the global pause if $queue is null. */
     public function resume(?string $queue = null): void {}
 
     /**
@@ -223,7 +235,7 @@ final class Queue
     public function restartWorkers(): void {}
 
     /**
-     * The live workers of the store.
+     * Returns the store's live workers. lease is in seconds.
      *
      * @return array
      * @phpstan-return list<array{id: string, host: string, name: ?string, queues: list<string>, handlers: list<string>, pid: int, processes: int, running: int, reserved: int, startedAt: ?\DateTimeImmutable, leaseExpiresAt: ?\DateTimeImmutable, lease: float}>

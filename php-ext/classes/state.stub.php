@@ -7,9 +7,14 @@ namespace JobQueue;
 /** The state of a job. */
 enum State: string
 {
+    /** Can run now. */
     case Ready = "ready";
+    /** Waits for a delay or a retry backoff. */
     case Delayed = "delayed";
+    /** Is prefetched or running. */
     case Reserved = "reserved";
+    /** Has succeeded, and is retained because of track or keepDone. */
     case Done = "done";
+    /** Has failed permanently or was cancelled. */
     case Dead = "dead";
 }

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: c7f43b0460b7c7accb52c097639006efb8749a16 */
+ * Stub hash: c31518a85504d846d7863a32d1f6b04b0ce0c239 */
 
 
 

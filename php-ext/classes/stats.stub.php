@@ -16,11 +16,17 @@ namespace JobQueue;
 final class Stats implements \JsonSerializable
 {
     public readonly string $queue;
+    /** Jobs that can run now. */
     public readonly int $ready;
+    /** Jobs that wait for a delay or a retry backoff. */
     public readonly int $delayed;
+    /** Jobs that a worker has reserved, including running ones. */
     public readonly int $reserved;
+    /** Jobs that failed permanently or were cancelled. */
     public readonly int $dead;
+    /** Whether this queue, or the whole store, is paused. */
     public readonly bool $paused;
+    /** ready + delayed + reserved */
     public readonly int $backlog;
     public readonly ?float $oldestReadyAge;
     public readonly int $capacity;
@@ -30,6 +36,8 @@ final class Stats implements \JsonSerializable
     private function __construct() {}
 
     /**
+     * Returns the properties with snake_case keys and RFC 3339 times.
+     *
      * @return array
      * @phpstan-return array<string, mixed>
      */

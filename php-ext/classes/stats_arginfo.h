@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: e98f23e0b11cdda708ab18b20b26550da882be10 */
+ * Stub hash: f324ff51ae4c96bfc3eedd9304672426a47487bd */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Stats___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -15,7 +15,7 @@ final class Worker
 {
     /**
      * @param mixed $options worker options by name: processes, tries, timeout, backoff, lease, memory ... (doc/reference/configuration.md)
-     * @throws \ValueError an option that is unknown, misplaced or out of its range
+     * @throws \ValueError an option is unknown, is not a worker option, or is out of range
      */
     public function __construct(Queue $queue, mixed ...$options) {}
 
@@ -95,11 +95,11 @@ final class Worker
     /** Returns whether the worker is currently accepting jobs. */
     public function ready(): bool {}
 
-    /** "host:pid:random", at most 64 characters. */
+    /** Returns the worker's id, "host:pid:random", which has at most 64 characters. */
     public function id(): string {}
 
     /**
-     * Counters of the whole worker and of the queue object.
+     * Returns the counters of the whole worker and of its Queue: received, done, failed, dead and others.
      *
      * @return array
      * @phpstan-return array<string, int>
