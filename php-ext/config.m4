@@ -1,6 +1,6 @@
 dnl SPDX-License-Identifier: MIT
 dnl The extension bundles the core by default; --with-libjobqueue links an installed one (or a build tree:
-dnl JOBQUEUE_INCDIR and JOBQUEUE_LIBDIR in the environment say where its headers and library lie).
+dnl JOBQUEUE_INCDIR and JOBQUEUE_LIBDIR in the environment locate its headers and library).
 PHP_ARG_ENABLE([jobqueue],
   [whether to enable the job queue],
   [AS_HELP_STRING([--enable-jobqueue], [Enable the job queue])], [yes])
@@ -23,33 +23,33 @@ PHP_ARG_WITH([jobqueue-mysql],
   [AS_HELP_STRING([--with-jobqueue-mysql], [Job queue: the MariaDB and MySQL driver (needs libmariadb); default: when found])],
   [auto], [no])
 
-dnl Before configure looks for a compiler and says less about it when there is none.
+dnl Check the compiler before Autoconf does, whose own error does not name the missing package.
 m4_divert_text([INIT_PREPARE], [
 jobqueue_cc=$CC
 for jobqueue_tool in cc gcc; do
   test -n "$jobqueue_cc" || jobqueue_cc=`command -v $jobqueue_tool`
 done
 if test -z "$jobqueue_cc"; then
-  echo "configure: error: jobqueue: no C compiler is here (Debian: apt-get install build-essential)" >&2
+  echo "configure: error: jobqueue: no C compiler found (Debian: apt-get install build-essential)" >&2
   exit 1
 fi
-if ! jobqueue_said=`echo 'int main(void) { return 0; }' | $jobqueue_cc $CFLAGS $LDFLAGS -x c -o conftest.cc - 2>&1`; then
-  printf '%s\n' "$jobqueue_said" "configure: error: jobqueue: the C compiler $jobqueue_cc makes no program (Debian: apt-get install build-essential)" >&2
+if ! jobqueue_output=`echo 'int main(void) { return 0; }' | $jobqueue_cc $CFLAGS $LDFLAGS -x c -o conftest.cc - 2>&1`; then
+  printf '%s\n' "$jobqueue_output" "configure: error: jobqueue: the C compiler $jobqueue_cc cannot build a program (Debian: apt-get install build-essential)" >&2
   exit 1
 fi
 rm -f conftest.cc
 ])
 
-dnl JOBQUEUE_NEEDS(MODULE >= VERSION, PACKAGE): notes it in jobqueue_missing and jobqueue_packages when pkg-config does not have it
+dnl JOBQUEUE_NEEDS(MODULE >= VERSION, PACKAGE): if pkg-config lacks the module, appends to jobqueue_missing and jobqueue_packages
 AC_DEFUN([JOBQUEUE_NEEDS], [
   if ! $PKG_CONFIG --exists "$1"; then
     jobqueue_old=`$PKG_CONFIG --modversion "m4_bpatsubst([$1], [ .*])" 2>/dev/null`
-    jobqueue_missing="${jobqueue_missing:+$jobqueue_missing and }$1${jobqueue_old:+ (here is $jobqueue_old)}"
+    jobqueue_missing="${jobqueue_missing:+$jobqueue_missing and }$1${jobqueue_old:+ (found $jobqueue_old)}"
     jobqueue_packages="$jobqueue_packages $2"
   fi
 ])
 
-dnl JOBQUEUE_DRIVER(FOLDER, WANTED, MODULES, PACKAGES): takes the driver when its client library is there; "auto" goes on without
+dnl JOBQUEUE_DRIVER(DIRECTORY, WANTED, MODULES, PACKAGES): enables the driver if its client library is installed; with "auto" a missing library is not an error
 AC_DEFUN([JOBQUEUE_DRIVER], [
   AC_MSG_CHECKING([for the job queue driver $1])
   jobqueue_with=0
@@ -58,13 +58,13 @@ AC_DEFUN([JOBQUEUE_DRIVER], [
     jobqueue_modules="$jobqueue_modules `echo '$3' | sed 's/ *>= *[[0-9.]]*//g'`"
     AC_MSG_RESULT([yes])
   elif test "$2" != "no" && test "$2" != "auto"; then
-    AC_MSG_ERROR([the job queue driver $1 needs $3 (Debian: apt-get install $4); --without-jobqueue-$1 leaves it out])
+    AC_MSG_ERROR([the job queue driver $1 needs $3 (Debian: apt-get install $4); --without-jobqueue-$1 omits it])
   else
-    jobqueue_left_out="$jobqueue_left_out $1"
+    jobqueue_omitted="$jobqueue_omitted $1"
     if test "$2" = "no"; then
-      AC_MSG_RESULT([no, as told])
+      AC_MSG_RESULT([no, disabled])
     else
-      AC_MSG_RESULT([no, it would need $3 (Debian: apt-get install $4)])
+      AC_MSG_RESULT([no, requires $3 (Debian: apt-get install $4)])
     fi
   fi
   jobqueue_cflags="$jobqueue_cflags -DJOBQ_WITH_[]m4_toupper([$1])=$jobqueue_with"
@@ -73,7 +73,7 @@ AC_DEFUN([JOBQUEUE_DRIVER], [
 if test "$PHP_JOBQUEUE" != "no"; then
   jobqueue_php=`$PHP_CONFIG --version`
   if test `$PHP_CONFIG --vernum` -lt 80200; then
-    AC_MSG_ERROR([jobqueue needs PHP 8.2 or later, and $PHP_CONFIG is of PHP $jobqueue_php; another one is taken with phpize and --with-php-config of that version (Debian 12: php8.2-dev)])
+    AC_MSG_ERROR([jobqueue needs PHP 8.2 or later, but $PHP_CONFIG belongs to PHP $jobqueue_php; use the phpize and --with-php-config of a newer version (Debian 12: php8.2-dev)])
   fi
   test -n "$PKG_CONFIG" || AC_PATH_PROG([PKG_CONFIG], [pkg-config], [no])
   if test "$PKG_CONFIG" = "no" || test -z "$PKG_CONFIG"; then
@@ -104,21 +104,21 @@ if test "$PHP_JOBQUEUE" != "no"; then
       jobqueue_incdir=`$PKG_CONFIG --variable=includedir libjobqueue`
       jobqueue_libdir=`$PKG_CONFIG --variable=libdir libjobqueue`
     else
-      AC_MSG_ERROR([pkg-config knows no libjobqueue (Debian: apt-get install libjobqueue-dev); --with-libjobqueue=DIR says where it lies, without it the core is compiled in])
+      AC_MSG_ERROR([pkg-config cannot find libjobqueue (Debian: apt-get install libjobqueue-dev); pass --with-libjobqueue=DIR, or omit the option to compile the library in])
     fi
     if test ! -f "$jobqueue_incdir/jobqueue/jobqueue.h"; then
       AC_MSG_ERROR([libjobqueue: no jobqueue/jobqueue.h in "$jobqueue_incdir" (Debian: apt-get install libjobqueue-dev)])
     fi
     AC_MSG_CHECKING([for the version of libjobqueue])
-    jobqueue_own=
+    jobqueue_required=
     for jobqueue_core in PHP_EXT_SRCDIR()/libjobqueue PHP_EXT_SRCDIR()/../libjobqueue; do
-      test -n "$jobqueue_own" || jobqueue_own=`sed -n 's/^#define JOBQ_VERSION "\(.*\)"/\1/p' "$jobqueue_core/include/jobqueue/version.h" 2>/dev/null`
+      test -n "$jobqueue_required" || jobqueue_required=`sed -n 's/^#define JOBQ_VERSION "\(.*\)"/\1/p' "$jobqueue_core/include/jobqueue/version.h" 2>/dev/null`
     done
     jobqueue_installed=`sed -n 's/^#define JOBQ_VERSION "\(.*\)"/\1/p' "$jobqueue_incdir/jobqueue/version.h" 2>/dev/null`
     AC_MSG_RESULT([$jobqueue_installed])
-    jobqueue_newer=`printf '%s\n' "$jobqueue_own" "$jobqueue_installed" | sort -V | tail -n 1`
-    if test -n "$jobqueue_own" && test "$jobqueue_newer" != "$jobqueue_installed"; then
-      AC_MSG_ERROR([this is the extension of jobqueue $jobqueue_own, and the libjobqueue in "$jobqueue_incdir" is older: $jobqueue_installed (Debian: libjobqueue-dev of $jobqueue_own); without --with-libjobqueue the core is compiled in])
+    jobqueue_newer=`printf '%s\n' "$jobqueue_required" "$jobqueue_installed" | sort -V | tail -n 1`
+    if test -n "$jobqueue_required" && test "$jobqueue_newer" != "$jobqueue_installed"; then
+      AC_MSG_ERROR([the extension has version $jobqueue_required, but the libjobqueue in "$jobqueue_incdir" is older: $jobqueue_installed (Debian: libjobqueue-dev $jobqueue_required); omit --with-libjobqueue to compile the library in])
     fi
     test -e "$jobqueue_libdir/libjobqueue.so" || AC_MSG_ERROR([libjobqueue: no libjobqueue.so in "$jobqueue_libdir" (Debian: apt-get install libjobqueue-dev)])
     PHP_ADD_INCLUDE([$jobqueue_incdir])
@@ -143,7 +143,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     fi
     AC_MSG_RESULT([yes])
     jobqueue_modules="$jobqueue_modules sqlite3"
-    jobqueue_left_out=
+    jobqueue_omitted=
     JOBQUEUE_DRIVER([redis], [$PHP_JOBQUEUE_REDIS], [hiredis >= 0.14 openssl >= 1.1.1], [libhiredis-dev libssl-dev])
     JOBQUEUE_DRIVER([pgsql], [$PHP_JOBQUEUE_PGSQL], [libpq >= 14], [libpq-dev])
     JOBQUEUE_DRIVER([mysql], [$PHP_JOBQUEUE_MYSQL], [libmariadb >= 3.1], [libmariadb-dev])
@@ -151,12 +151,12 @@ if test "$PHP_JOBQUEUE" != "no"; then
     PHP_EVAL_LIBLINE([`$PKG_CONFIG --libs $jobqueue_modules`], [JOBQUEUE_SHARED_LIBADD])
     PHP_ADD_LIBRARY([m], [], [JOBQUEUE_SHARED_LIBADD])
     jobqueue_files=`cd "$jobqueue_core/" && find . -name '*.c' | sort | sed 's,^\./,libjobqueue/,'`
-    for jobqueue_driver in $jobqueue_left_out; do
+    for jobqueue_driver in $jobqueue_omitted; do
       jobqueue_files=`echo "$jobqueue_files" | grep -v "^libjobqueue/driver/$jobqueue_driver/"`
     done
     jobqueue_sources="$jobqueue_sources "`echo $jobqueue_files`
-    for jobqueue_folder in `cd "$jobqueue_core/" && find . -name '*.c' | sed 's,^\./,,; s,/*[[^/]]*$,,' | sort -u`; do
-      PHP_ADD_BUILD_DIR([$ext_builddir/libjobqueue/$jobqueue_folder])
+    for jobqueue_directory in `cd "$jobqueue_core/" && find . -name '*.c' | sed 's,^\./,,; s,/*[[^/]]*$,,' | sort -u`; do
+      PHP_ADD_BUILD_DIR([$ext_builddir/libjobqueue/$jobqueue_directory])
     done
     jobqueue_embedded=$abs_builddir/PHP_EXT_BUILDDIR([jobqueue])/embedded
     $SHELL "$jobqueue_core/embed-sql.sh" "$jobqueue_embedded" || AC_MSG_ERROR([jobqueue: cannot embed the SQL files])

@@ -7,12 +7,12 @@
  */
 
 /* Not in the option table, because a guard is not a scalar. */
-const GUARD = ['array|string|null', 'array{0: string, 1?: list<int|float|string|bool|null>}|string|null', 'a statement, or [statement, [parameter, ...]]: stored only when it is true'];
+const GUARD = ['array|string|null', 'array{0: string, 1?: list<int|float|string|bool|null>}|string|null', 'a statement, or [statement, [parameter, ...]]: the job is stored only if it is true'];
 /* method => [section of configuration.md, parameters that are not library options] */
 const METHODS = [
     'Worker::__construct' => ['Worker', []],
     'Worker::run' => ['Worker', []],
-    'Worker::handle' => ['Handler', ['failed' => ['?callable', '(callable(JobInfo, ?\Throwable): mixed)|null', 'runs when a job of it has died']]],
+    'Worker::handle' => ['Handler', ['failed' => ['?callable', '(callable(JobInfo, ?\Throwable): mixed)|null', 'the failure hook, called when a job of this handler becomes dead']]],
     'Queue::push' => ['Push', ['guard' => GUARD]],
     'Queue::pushStatement' => ['Push', ['guard' => GUARD, 'placeholders' => ['string', "'?'|'$'", '"?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)', '"?"']]],
 ];
@@ -45,43 +45,43 @@ function camel(string $name): string
     return lcfirst(str_replace('_', '', ucwords($name, '_')));
 }
 
-/** @return array<string, array{string, string, string}> name => type, checkers' type, meaning */
-function options(string $file, string $part): array
+/** @return array<string, array{string, string, string}> name => [PHP type, static analysis type, description] */
+function options(string $file, string $section): array
 {
-    $section = preg_match("/^## $part\\n(.*?)(?=^## |\\z)/ms", file_get_contents($file), $m) ? $m[1] : fail("$file has no part $part");
-    preg_match_all('/^\| `(\w+)` \| ([^|]*?) +\| (.*?) +\| (.*?) ?\| (.*?) +\|$/m', $section, $rows, PREG_SET_ORDER) ?: fail("$part has no options");
+    $table = preg_match("/^## $section\\n(.*?)(?=^## |\\z)/ms", file_get_contents($file), $m) ? $m[1] : fail("$file has no section $section");
+    preg_match_all('/^\| `(\w+)` \| ([^|]*?) +\| (.*?) +\| (.*?) ?\| (.*?) +\|$/m', $table, $rows, PREG_SET_ORDER) ?: fail("$section has no options");
     $options = [];
-    foreach ($rows as [, $name, $kind, $allowed, $default, $meaning]) {
-        [$type, $checked] = KINDS[$kind] ?? fail("the option $name is a $kind, which this program does not know");
-        if (str_starts_with($meaning, 'Python:'))
+    foreach ($rows as [, $name, $kind, $allowed, $default, $description]) {
+        [$type, $analysed] = KINDS[$kind] ?? fail("the option $name has the unknown type $kind; add it to KINDS");
+        if (str_starts_with($description, 'Python:'))
             continue;
-        [$type, $checked] = WIDER[$name] ?? [$type, $checked];
+        [$type, $analysed] = WIDER[$name] ?? [$type, $analysed];
         if ($kind === 'keyword' && preg_match('/^\w+(, \w+)*( or \w+)$/', $allowed)) {
-            $checked = "'" . implode("'|'", preg_split('/, | or /', $allowed)) . "'|null";
+            $analysed = "'" . implode("'|'", preg_split('/, | or /', $allowed)) . "'|null";
         } elseif ($kind === 'integer' && str_starts_with($allowed, 'auto')) {
-            [$type, $checked] = ['int|string|null', "int|'auto'|null"];
+            [$type, $analysed] = ['int|string|null', "int|'auto'|null"];
         }
-        $options[camel($name)] = [$type, $checked, str_replace('\|', '|', $meaning) . ($default === '' ? '' : " (default $default)")];
+        $options[camel($name)] = [$type, $analysed, str_replace('\|', '|', $description) . ($default === '' ? '' : " (default $default)")];
     }
     return $options;
 }
 
-/* One method: its options become parameters, in its comment and in its signature. */
+/* Replaces $options with one parameter per option, in a method's comment and signature. */
 function expand(string $class, string $comment, string $signature, string $file): string
 {
     preg_match('/function (\w+)\(/', $signature, $m);
-    [$part, $more] = METHODS["$class::$m[1]"] ?? fail("$class::$m[1] has options, and this program does not know which");
-    $told = $parameters = '';
-    foreach (options($file, $part) + $more as $name => $option) {
+    [$section, $extra] = METHODS["$class::$m[1]"] ?? fail("$class::$m[1] takes options but is not listed in METHODS");
+    $tags = $parameters = '';
+    foreach (options($file, $section) + $extra as $name => $option) {
         if (preg_match("/\\$$name\\b/", $signature))
             continue;
-        [$type, $checked, $meaning] = $option;
-        $told .= "     * @param $type \$$name $meaning\n" . ($checked === $type ? '' : "     * @phpstan-param $checked \$$name\n");
+        [$type, $analysed, $description] = $option;
+        $tags .= "     * @param $type \$$name $description\n" . ($analysed === $type ? '' : "     * @phpstan-param $analysed \$$name\n");
         $parameters .= ", $type \$$name = " . ($option[3] ?? 'null');
     }
-    /* the text of the parameter $options may go over several lines */
-    $comment = preg_replace_callback('/^     \* @param mixed \$options .*\n(?:     \*     .*\n)*/m', fn () => $told, $comment, 1, $count);
-    $count === 1 or fail("the comment of $class::$m[1] does not speak of \$options");
+    /* The description of $options may span several lines. */
+    $comment = preg_replace_callback('/^     \* @param mixed \$options .*\n(?:     \*     .*\n)*/m', fn () => $tags, $comment, 1, $count);
+    $count === 1 or fail("the comment of $class::$m[1] does not describe \$options");
     return $comment . str_replace(', mixed ...$options', $parameters, $signature);
 }
 
@@ -89,8 +89,8 @@ function expand(string $class, string $comment, string $signature, string $file)
 function item(string $file): string
 {
     $shape = 'array{0: string, 1?: mixed';
-    foreach (options($file, 'Push') as $name => [, $checked])
-        $shape .= ", $name?: $checked";
+    foreach (options($file, 'Push') as $name => [, $analysed])
+        $shape .= ", $name?: $analysed";
     return $shape . ', context?: array<string, string>, guard?: ' . GUARD[1] . '}';
 }
 
