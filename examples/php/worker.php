@@ -12,7 +12,7 @@ require_once __DIR__ . '/jobs/SendInvoice.php';
 $worker = new Worker(new Queue(), tries: 3, timeout: 60);
 $worker->register(Shop\SendInvoice::class);
 
-// a plain handler: any callable
+// Any callable can be a handler.
 $worker->handle('thumbnail.make', function (Job $job, mixed $payload): void {
     echo "thumbnail of {$payload['file']}, {$payload['width']} pixels wide\n";
 });

@@ -6,18 +6,17 @@
  */
 use JobQueue\Queue;
 
-const FOLDER = 'SIGNUP_FOLDER'; // The data directory comes from the environment and defaults to the current directory.
-
-function place(string $name): string
+/** Returns a path in the data directory, which defaults to the current directory. */
+function data_path(string $name): string
 {
-    return (getenv(FOLDER) ?: getcwd()) . "/$name";
+    return (getenv('SIGNUP_FOLDER') ?: getcwd()) . "/$name";
 }
 
 function database(): PDO
 {
     static $pdo;
     if (!$pdo) {
-        $pdo = new PDO('sqlite:' . place('signup.db'), options: [PDO::ATTR_TIMEOUT => 10]);
+        $pdo = new PDO('sqlite:' . data_path('signup.db'), options: [PDO::ATTR_TIMEOUT => 10]);
         $pdo->exec('CREATE TABLE IF NOT EXISTS users (id INTEGER PRIMARY KEY, email TEXT UNIQUE, mail_job TEXT, picture_job TEXT)');
     }
     return $pdo;
@@ -26,7 +25,7 @@ function database(): PDO
 function queue(): Queue
 {
     static $queue;
-    return $queue ??= new Queue('sqlite:' . place('signup.db'));
+    return $queue ??= new Queue('sqlite:' . data_path('signup.db'));
 }
 
 /** Pushes a job inside the caller's transaction and returns its id. */
@@ -48,9 +47,9 @@ function sign_up(string $email, string $picture): int
     try {
         $pdo->prepare('INSERT INTO users (email) VALUES (?)')->execute([$email]);
         $user = (int) $pdo->lastInsertId();
-        $mail = push_in_transaction('mail.welcome', ['user' => $user], queue: 'mail');
-        $small = push_in_transaction('picture.shrink', ['user' => $user, 'picture' => new JobQueue\Bytes($picture)], track: true);
-        $pdo->prepare('UPDATE users SET mail_job = ?, picture_job = ? WHERE id = ?')->execute([$mail, $small, $user]);
+        $mailJob = push_in_transaction('mail.welcome', ['user' => $user], queue: 'mail');
+        $pictureJob = push_in_transaction('picture.shrink', ['user' => $user, 'picture' => new JobQueue\Bytes($picture)], track: true);
+        $pdo->prepare('UPDATE users SET mail_job = ?, picture_job = ? WHERE id = ?')->execute([$mailJob, $pictureJob, $user]);
         $pdo->commit();
     } catch (Throwable $e) {
         $pdo->rollBack();

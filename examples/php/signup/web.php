@@ -27,10 +27,10 @@ function page(): string
     }
     return "<!doctype html><title>Sign-up</title>\n<form method=post action=/users enctype=multipart/form-data>"
         . "<input name=email type=email required> <input name=picture type=file required> <button>Sign up</button></form>\n"
-        . "<table><tr><th>Who</th><th>Mail</th><th>Picture</th></tr>\n$rows</table>\n";
+        . "<table><tr><th>User</th><th>Mail</th><th>Picture</th></tr>\n$rows</table>\n";
 }
 
-function answer(string $method, string $path): string
+function respond(string $method, string $path): string
 {
     if ($method === 'POST' && $path === '/users') {
         $file = $_FILES['picture']['tmp_name'] ?? '';
@@ -47,11 +47,11 @@ function answer(string $method, string $path): string
         return page();
     }
     http_response_code(404);
-    return "nothing here\n";
+    return "not found\n";
 }
 
 try {
-    echo answer($_SERVER['REQUEST_METHOD'], parse_url($_SERVER['REQUEST_URI'], PHP_URL_PATH));
+    echo respond($_SERVER['REQUEST_METHOD'], parse_url($_SERVER['REQUEST_URI'], PHP_URL_PATH));
 } catch (PDOException | JobQueue\QueueException $e) {
     http_response_code(503);
     echo htmlspecialchars($e->getMessage()), "\n";

@@ -10,7 +10,7 @@ use Illuminate\Support\Str;
 /** Creates the driver from a connection in config/queue.php. The README describes the keys. */
 final class Connector implements ConnectorInterface
 {
-    private const KNOWN = ['driver', 'dsn', 'queue', 'retry_after', 'after_commit', 'options'];
+    private const CONFIG_KEYS = ['driver', 'dsn', 'queue', 'retry_after', 'after_commit', 'options'];
 
     /** The largest payload that the library supports. */
     private const MAX_PAYLOAD_BYTES = 64 << 20;
@@ -21,15 +21,15 @@ final class Connector implements ConnectorInterface
         if (! extension_loaded('jobqueue')) {
             throw new \RuntimeException('the extension jobqueue is not loaded in this PHP (php --ri jobqueue)');
         }
-        $unknown = array_diff(array_keys($config), self::KNOWN);
+        $unknown = array_diff(array_keys($config), self::CONFIG_KEYS);
         if ($unknown) {
             throw new \InvalidArgumentException(sprintf(
-                'queue connection: unknown key "%s" (allowed: %s)', reset($unknown), implode(', ', self::KNOWN)));
+                'queue connection: unknown key "%s" (allowed: %s)', reset($unknown), implode(', ', self::CONFIG_KEYS)));
         }
         $lease = $config['retry_after'] ?? 90;
         if (! is_numeric($lease) || $lease < 1) {
             throw new \InvalidArgumentException(sprintf(
-                'queue connection: retry_after is %s (allowed: seconds, from 1)', var_export($lease, true)));
+                'queue connection: retry_after must be at least 1 second, got %s', var_export($lease, true)));
         }
 
         return new Queue(

@@ -7,7 +7,7 @@ namespace JobQueue\Laravel;
 use JobQueue\Job as Native;
 use JobQueue\JobInfo;
 
-/** Gives the pool one handler object, with a failed hook, for all Laravel jobs. */
+/** Gives the pool one handler object, with a failure hook, for all Laravel jobs. */
 final class Handler
 {
     /**

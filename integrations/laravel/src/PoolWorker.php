@@ -162,7 +162,7 @@ final class PoolWorker extends Worker
     }
 
     /**
-     * Runs the steps of daemon() that lie between two jobs, and returns whether this child may start a job. It also runs when
+     * Runs the steps of daemon() that come between two jobs, and returns whether this child may start a job. It also runs when
      * the child becomes idle, so that Looping listeners clean up right after a job.
      */
     private function prepareForJob(): bool
@@ -237,7 +237,7 @@ final class PoolWorker extends Worker
         posix_kill(getmypid(), SIGKILL);
     }
 
-    /** Laravel's timeout logic is only reachable as a SIGALRM handler. The pool keeps the time, so the alarm is cancelled. */
+    /** Laravel's timeout logic is only reachable as a SIGALRM handler. The pool enforces the timeout, so the alarm is cancelled. */
     private function runTimeoutHandler(Job $job): void
     {
         $this->callInherited('registerTimeoutHandler', ['job' => $job]);

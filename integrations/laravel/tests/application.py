@@ -26,7 +26,7 @@ app(Illuminate\Contracts\Debug\ExceptionHandler::class)
 def differential(scenario):
     """Makes a test that runs the scenario with each worker.
 
-    The scenario's assertions must hold for all of them. In addition, the bridge must produce the
+    The scenario's assertions must hold for all of them. In addition, the integration must produce the
     same trace and the same return value as the stock driver.
     """
 
@@ -183,7 +183,7 @@ class Application:
 
     def failed_jobs(self):
         exceptions = self.query("SELECT exception FROM failed_jobs")
-        return [text.split()[0].rstrip(":").split("\\")[-1] for text in exceptions]
+        return [exception.split()[0].rstrip(":").split("\\")[-1] for exception in exceptions]
 
     def trace(self):
         """What the application observed, in order.

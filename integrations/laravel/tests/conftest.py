@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Fixtures of the Laravel suite. The README of the bridge lists the environment variables."""
+"""Fixtures of the Laravel suite. ../README.md lists the environment variables."""
 import os
 import subprocess
 from pathlib import Path

@@ -106,11 +106,11 @@ def test_state_is_reset_between_jobs(app):
 
 @differential
 def test_database_used_during_boot_keeps_transactions_atomic(app):
-    app.on_boot("Cache::get('settings'); app()->instance('held', DB::connection());")
+    app.on_boot("Cache::get('settings'); app()->instance('connection', DB::connection());")
     app.php(
         r"""
         dispatch(job('transfer', function () {
-            app('held')->getPdo()->query('SELECT 1');
+            app('connection')->getPdo()->query('SELECT 1');
             DB::transaction(function () {
                 insert('debit');
                 Cache::get('rate');
@@ -128,9 +128,9 @@ def test_database_used_during_boot_keeps_transactions_atomic(app):
 def test_redis_used_during_boot_keeps_its_database(app):
     app.configure({"database.redis.default": {"url": os.environ["JOBQUEUE_TEST_REDIS"] + "/5"}})
     app.on_boot(
-        f"app()->instance('held', app('redis')->connection())->setex('{app.queue}', 600, 'found');"
+        f"app()->instance('connection', app('redis')->connection())->setex('{app.queue}', 600, 'found');"
     )
-    app.php(f"dispatch(job('read', fn () => record(app('held')->get('{app.queue}'))));")
+    app.php(f"dispatch(job('read', fn () => record(app('connection')->get('{app.queue}'))));")
     app.work()
     assert app.notes() == ["read 1", "found"]
 

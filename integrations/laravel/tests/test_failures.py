@@ -22,13 +22,13 @@ def test_retry_until_and_max_exceptions(app):
     app.php(
         r"""
         $later = time() + 3600;
-        dispatch(job('patient', fn ($job) => throw_if($job->attempts() < 5), tries: 2, retryUntil: $later));
+        dispatch(job('until', fn ($job) => throw_if($job->attempts() < 5), tries: 2, retryUntil: $later));
         dispatch(job('limited', fn () => throw new DomainException, retryUntil: $later, maxExceptions: 2));
         dispatch(job('expired', retryUntil: time() - 1));
         """
     )
     app.work()
-    assert app.notes()[-1] == "patient 5"
+    assert app.notes()[-1] == "until 5"
     assert app.failed_jobs() == ["MaxAttemptsExceededException", "DomainException"]
 
 
