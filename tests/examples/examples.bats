@@ -8,7 +8,7 @@ SIGNUP_ROW='<td>ann@example.com</td><td>ready</td><td>ready</td>'
 
 setup() {
     cd "$BATS_TEST_TMPDIR"
-    export JOBQUEUE_DSN=sqlite:$PWD/queue.db SIGNUP_FOLDER=$PWD/signup
+    export JOBQUEUE_DSN=sqlite:$PWD/queue.db SIGNUP_DIR=$PWD/signup
     export PYTHONPATH=$PYTHON_PACKAGE:$EXAMPLES/python PYTHONDONTWRITEBYTECODE=1
     mkdir signup
     # A grey picture of 4 by 2 pixels.

@@ -9,7 +9,7 @@ use JobQueue\Queue;
 /** Returns a path in the data directory, which defaults to the current directory. */
 function data_path(string $name): string
 {
-    return (getenv('SIGNUP_FOLDER') ?: getcwd()) . "/$name";
+    return (getenv('SIGNUP_DIR') ?: getcwd()) . "/$name";
 }
 
 function database(): PDO

@@ -10,7 +10,7 @@ from typing import Any
 
 from jobqueue import Queue
 
-FOLDER = Path(os.environ.get("SIGNUP_FOLDER", "."))  # the data directory
+FOLDER = Path(os.environ.get("SIGNUP_DIR", "."))  # the data directory
 FILE = FOLDER / "signup.db"
 
 queue = Queue(f"sqlite:{FILE}")
