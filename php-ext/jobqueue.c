@@ -40,10 +40,11 @@ static bool library_is_old(void)
         return false;
     }
     dladdr((void *)(uintptr_t)jobq_version, &library);
-    zend_error(
-        E_CORE_WARNING,
-        "jobqueue: the extension has version %s, but the libjobqueue that was loaded is older: %s (%s); remove it, or replace it with libjobqueue %s",
-        JOBQ_VERSION, jobq_version(), library.dli_fname ? library.dli_fname : "?", JOBQ_VERSION);
+    zend_error(E_CORE_WARNING,
+               "jobqueue: the extension has version %s, but the libjobqueue that was loaded is "
+               "older: %s (%s); remove it, or replace it with libjobqueue %s",
+               JOBQ_VERSION, jobq_version(), library.dli_fname ? library.dli_fname : "?",
+               JOBQ_VERSION);
     return true;
 }
 

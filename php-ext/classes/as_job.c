@@ -88,9 +88,9 @@ static zend_result read_attribute(zend_class_entry *ce, zend_attribute *attribut
          *unique = &entry->fields[PHP_JOBQ_AS_UNIQUE];
     if ((Z_TYPE_P(version) != IS_UNDEF && Z_TYPE_P(version) != IS_LONG) ||
         (Z_TYPE_P(unique) > IS_NULL && Z_TYPE_P(unique) != IS_STRING)) {
-        php_jobq_throw_usage(
-            "#[AsJob] of class %s: version must be an int, and unique must name a constructor parameter",
-            ZSTR_VAL(ce->name));
+        php_jobq_throw_usage("#[AsJob] of class %s: version must be an int, and unique must name a "
+                             "constructor parameter",
+                             ZSTR_VAL(ce->name));
         return FAILURE;
     }
     return SUCCESS;
@@ -233,7 +233,8 @@ static zval *unique_value(zend_object *object, zend_string *parameter)
     }
     if (!EG(exception)) {
         php_jobq_throw_usage(
-            "#[AsJob] of class %s: unique: $%s must be a constructor parameter that holds a string or an int",
+            "#[AsJob] of class %s: unique: $%s must be a constructor parameter that holds "
+            "a string or an int",
             ZSTR_VAL(object->ce->name), ZSTR_VAL(parameter));
     }
     return NULL;

@@ -219,7 +219,8 @@ static php_jobq_job *require_reserved(zval *self, const char *method)
     php_jobq_job *job = require_undecided(self, method);
     if (job && job->kind != PHP_JOBQ_RESERVED) {
         php_jobq_throw_logic(
-            "%s() can only be called on a job from Queue::reserve(); a handler should return, throw, or call release(), fail() or delete()",
+            "%s() can only be called on a job from Queue::reserve(); a handler should "
+            "return, throw, or call release(), fail() or delete()",
             method);
         return NULL;
     }
@@ -374,7 +375,7 @@ ZEND_METHOD(JobQueue_Job, remaining)
 
 /* ---- progress and statements ----------------------------------------------------------------- */
 
-/* Returns NULL after throwing if the attempt has ended, so this Job can no longer be used or is the read-only job of an event. */
+/* Returns NULL after throwing if the attempt has ended or the job belongs to an event. */
 static php_jobq_job *require_active(zval *self, const char *method)
 {
     php_jobq_job *job = this_job(self);

@@ -36,7 +36,7 @@ static void free_queue(zend_object *object)
     }
     jobq_message_free(queue->message);
     jobq_conf_free(queue->extras);
-    /* Nothing is cached while a worker runs, because it forks and its jobs may close descriptors. */
+    /* Nothing is cached while a worker runs: it forks, and its jobs may close descriptors. */
     jobq_connection_cache_release(JQG(running) ? NULL : JQG(connections), queue->queue);
     zval_ptr_dtor(&queue->listeners);
     zend_object_std_dtor(object);

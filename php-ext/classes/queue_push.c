@@ -12,7 +12,8 @@ zend_result php_jobq_message_fill(jobq_message *m, zval *job, zval *payload)
     if (Z_TYPE_P(job) == IS_OBJECT) {
         if (payload && Z_TYPE_P(payload) != IS_NULL) {
             php_jobq_throw_usage(
-                "cannot pass a payload together with a job object; pass either the object or a name and a payload");
+                "cannot pass a payload together with a job object; pass either the object "
+                "or a name and a payload");
             return FAILURE;
         }
         return php_jobq_as_job_fill(m, Z_OBJ_P(job));

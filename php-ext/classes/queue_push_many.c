@@ -111,7 +111,8 @@ static zend_result fill_from_array(php_jobq_queue *queue, jobq_message *m, HashT
         if (key ? php_jobq_message_option(queue, m, key, value) == FAILURE : index > 1) {
             if (!EG(exception)) {
                 php_jobq_throw_usage(
-                    "jobs: expected [name, payload, option => value, ...], got an extra element at index " ZEND_LONG_FMT,
+                    "jobs: expected [name, payload, option => value, ...], got an extra "
+                    "element at index " ZEND_LONG_FMT,
                     (zend_long)index);
             }
             return FAILURE;

@@ -159,9 +159,9 @@ static bool check_handler(php_jobq_worker *worker, zval *handler)
         return false;
     }
     if (!ce && Z_TYPE(worker->resolver) == IS_UNDEF) {
-        php_jobq_throw_usage(
-            "handler \"%s\" is neither a function nor a class; to use a container service, set the resolver first",
-            Z_STRVAL_P(handler));
+        php_jobq_throw_usage("handler \"%s\" is neither a function nor a class; to use a container "
+                             "service, set the resolver first",
+                             Z_STRVAL_P(handler));
         return false;
     }
     if (ce && !has_method(ce, ZEND_STRL("handle")) && !has_method(ce, ZEND_STRL("__invoke"))) {

@@ -153,7 +153,8 @@ zend_result php_jobq_placeholders(zend_string *style, int *out)
         return SUCCESS;
     }
     php_jobq_throw_usage(
-        "placeholders must be \"?\" (PDO, mysqli, SQLite3) or \"$\" (pg_query_params), \"%s\" given",
+        "placeholders must be \"?\" (PDO, mysqli, SQLite3) or \"$\" (pg_query_params), "
+        "\"%s\" given",
         ZSTR_VAL(style));
     return FAILURE;
 }

@@ -15,7 +15,8 @@ static php_stream *stream_of(zval *value)
 static void throw_invalid_output(const char *given)
 {
     php_jobq_throw_type(
-        "output: expected auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable, got %s",
+        "output: expected auto, jobs, summary, json, quiet, a path with a slash, an open "
+        "stream with a file descriptor, or a callable, got %s",
         given);
 }
 

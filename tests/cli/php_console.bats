@@ -86,7 +86,7 @@ check_reload() {
     use_named_connection
     echo '<?php return new JobQueue\Worker(new JobQueue\Queue("memory:"));' >bootstrap.php
     capture 2 "${PHP[@]}" app/console.php work shop --bootstrap=bootstrap.php
-    assert_stderr_contains 'has a connection of its own, memory:'
+    assert_stderr_contains 'uses a different connection, memory:'
 }
 
 @test "work CONNECTION switches the application's worker if its queue has no DSN" {
