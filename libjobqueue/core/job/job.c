@@ -346,7 +346,7 @@ jobq_outcome jobq_job_resolve_outcome(jobq_job *job, jobq_outcome outcome)
         return JOBQ_OUTCOME_STOPPED;
     if (jobq__job_error_is_empty(&job->job_error)) {
         jobq__format(message, sizeof(message),
-                     "the handler returned after its timeout of %.6g s had expired",
+                     "the job exceeded its timeout of %.6g s; the handler returned too late",
                      (double)job->policy.timeout_ms / 1000);
         jobq_job_set_error(job, NULL, 0, message, strlen(message), NULL, 0, NULL, 0);
     }
