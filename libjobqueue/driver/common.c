@@ -18,7 +18,7 @@ enum { FIRST_INTERVAL_MS = 10 };
 int jobq__error_job_not_found(jobq_slice id)
 {
     return jobq__error_set_subject(JOBQ_ENOTFOUND, id.p, id.n, "no job has the id \"%.*s\"",
-                                   (int)id.n, (const char *)id.p);
+                                   (int)(id.n < 128 ? id.n : 128), (const char *)id.p);
 }
 
 int jobq__error_invalid_cursor(void)

@@ -112,11 +112,11 @@ size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n)
     return used;
 }
 
-size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n)
+size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n, size_t *consumed_out)
 {
-    size_t used = 0;
+    size_t used = 0, i = 0;
 
-    for (size_t i = 0; i < n;) {
+    while (i < n) {
         size_t step = jobq__utf8_step(p + i, n - i);
         unsigned char c = (unsigned char)p[i];
         bool raw = step > 1 || (step == 1 && ((c >= 0x20 && c != 0x7f) || c == '\n' || c == '\t'));
@@ -135,6 +135,7 @@ size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n)
     }
     if (size)
         out[used] = '\0';
+    *consumed_out = i;
     return used;
 }
 

@@ -19,8 +19,9 @@ size_t jobq__utf8_truncate(const char *p, size_t n, size_t max);
  * become spaces, bytes that are not UTF-8 become '?'. Returns the length. */
 size_t jobq__str_one_line(char *out, size_t size, const char *p, size_t n);
 /* Copies a string for storage. Invalid UTF-8 and ASCII control characters other than newline and
- * tab are escaped as "\xNN". Returns the length. */
-size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n);
+ * tab are escaped as "\xNN". Returns the length; *consumed_out is the number of input bytes that
+ * fit. */
+size_t jobq__str_escape(char *out, size_t size, const char *p, size_t n, size_t *consumed_out);
 
 /* Whether a space-separated list contains the n-byte name. */
 bool jobq__str_list_contains(const char *list, const char *name, size_t n);

@@ -8,6 +8,7 @@
 
 #include "core/job/failure_hook.h"
 #include "core/job/job_error.h"
+#include "driver/common.h"
 #include "driver/retention_flags.h"
 #include "util/alloc.h"
 #include "util/error.h"
@@ -77,13 +78,6 @@ void jobq_list_free(jobq_list *list)
 
 /* ---- finding --------------------------------------------------------------------------------- */
 
-static int fail_not_found(const char *id, size_t n)
-{
-    return jobq__error_set_subject(JOBQ_ENOTFOUND, id ? id : "", id ? n : 0,
-                                   "no job has the id \"%.*s\"", (int)(n < 128 ? n : 128),
-                                   id ? id : "");
-}
-
 int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, size_t n,
                     jobq_info **info_out)
 {
@@ -93,14 +87,14 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
     int rc;
 
     if (jobq__check_id(id, n) < 0) /* no job can have an invalid id */
-        return fail_not_found(id, n);
+        return jobq__error_job_not_found(id ? jobq__slice(id, n) : jobq__slice_text(""));
     p = new_page();
     if (!p)
         return JOBQ_ENOMEM;
     rc = jobq__store_resolve(queue->store, queue_name, jobq__slice(id, n), &p->batch, &record);
     rc = jobq__queue_count_error(queue, rc);
     if (rc == JOBQ_ENOTFOUND || (rc == 0 && jobq__queue_is_internal(record->queue)))
-        rc = fail_not_found(id, n);
+        rc = jobq__error_job_not_found(jobq__slice(id, n));
     if (rc == 0 && !(info = new_info(p, record)))
         rc = JOBQ_ENOMEM;
     release_page(p);

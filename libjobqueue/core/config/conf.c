@@ -204,7 +204,7 @@ static const jobq__option *find_option(jobq_conf *conf, const char *name)
 {
     char snake[NAME_SIZE], styled_name[NAME_SIZE];
     const jobq__option *o;
-    const char *given = name;
+    const char *bare_name = name;
 
     jobq__error_clear();
     if (!conf || !name) {
@@ -213,15 +213,15 @@ static const jobq__option *find_option(jobq_conf *conf, const char *name)
     }
     if (conf->cached_option && strcmp(name, conf->cached_name) == 0)
         return conf->cached_option;
-    if (conf->style == JOBQ_STYLE_KEBAB && strncmp(given, "--", 2) == 0)
-        given += 2;
+    if (conf->style == JOBQ_STYLE_KEBAB && strncmp(bare_name, "--", 2) == 0)
+        bare_name += 2;
     to_snake(name, snake);
     o = find_row(snake);
     if (o) {
         const char *expected =
             jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
 
-        if (strcmp(given, expected + (conf->style == JOBQ_STYLE_KEBAB ? 2 : 0)) != 0)
+        if (strcmp(bare_name, expected + (conf->style == JOBQ_STYLE_KEBAB ? 2 : 0)) != 0)
             o = NULL;
     }
     if (!o)

@@ -20,40 +20,20 @@ static const char fallback_error[] = "\x94\xc0\xbe" /* list of 4, nil, string of
 
 /* ---- truncation ------------------------------------------------------------------------------ */
 
-/* Returns how many input bytes fit into `max` bytes after escaping. */
-static size_t count_fitting_bytes(const char *p, size_t n, size_t max)
-{
-    size_t used = 0, i = 0;
-
-    while (i < n) {
-        size_t step = jobq__utf8_step(p + i, n - i);
-        unsigned char c = (unsigned char)p[i];
-        bool raw = step > 1 || (step == 1 && ((c >= 0x20 && c != 0x7f) || c == '\n' || c == '\t'));
-
-        if (used + (raw ? step : 4) > max)
-            break;
-        used += raw ? step : 4;
-        i += raw ? step : 1;
-    }
-    return i;
-}
-
 size_t jobq__job_error_sanitize(char *out, size_t max, jobq_slice text)
 {
-    size_t kept = count_fitting_bytes(text.p, text.n, max), used;
+    size_t consumed, used = jobq__str_escape(out, max + 1, text.p, text.n, &consumed);
 
-    if (kept == text.n)
-        return jobq__str_escape(out, max + 1, text.p, text.n);
+    if (consumed == text.n)
+        return used;
     if (max <= (size_t)4 * SUFFIX_MAX) {
-        used = jobq__str_escape(out, max - 3 + 1, text.p,
-                                count_fitting_bytes(text.p, text.n, max - 3));
+        used = jobq__str_escape(out, max - 3 + 1, text.p, text.n, &consumed);
         memcpy(out + used, "...", 4);
         return used + 3;
     }
-    kept = count_fitting_bytes(text.p, text.n, max - SUFFIX_MAX);
-    used = jobq__str_escape(out, max - SUFFIX_MAX + 1, text.p, kept);
-    return used + (size_t)snprintf(out + used, SUFFIX_MAX, " [truncated to %zu of %zu bytes]", kept,
-                                   text.n);
+    used = jobq__str_escape(out, max - SUFFIX_MAX + 1, text.p, text.n, &consumed);
+    return used + (size_t)snprintf(out + used, SUFFIX_MAX, " [truncated to %zu of %zu bytes]",
+                                   consumed, text.n);
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */

@@ -84,6 +84,7 @@ static const struct {
 static void escapes_for_display(void **state)
 {
     char out[64];
+    size_t consumed;
 
     (void)state;
     for (size_t i = 0; i < sizeof(escape_cases) / sizeof(escape_cases[0]); i++) {
@@ -91,9 +92,9 @@ static void escapes_for_display(void **state)
             jobq__str_one_line(out, escape_cases[i].size, escape_cases[i].in, escape_cases[i].n),
             strlen(escape_cases[i].line));
         assert_string_equal(out, escape_cases[i].line);
-        assert_int_equal(
-            jobq__str_escape(out, escape_cases[i].size, escape_cases[i].in, escape_cases[i].n),
-            strlen(escape_cases[i].escaped));
+        assert_int_equal(jobq__str_escape(out, escape_cases[i].size, escape_cases[i].in,
+                                          escape_cases[i].n, &consumed),
+                         strlen(escape_cases[i].escaped));
         assert_string_equal(out, escape_cases[i].escaped);
     }
 }
