@@ -268,18 +268,18 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
 /* An in-process store requires inline mode. */
 static int choose_mode(jobq_worker *worker)
 {
-    jobq__settings *s = &worker->run_conf->s;
+    jobq__settings *settings = &worker->run_conf->s;
     char option[64];
 
     if (jobq__store_driver(worker->queue->store)->features & JOBQ_FEATURE_SHARED)
         return 0;
-    if (s->processes && jobq__conf_is_set(worker->run_conf, processes))
+    if (settings->processes && jobq__conf_is_set(worker->run_conf, processes))
         return jobq__error_set_subject(
             JOBQ_EINVAL, "processes", 9,
             "%s must be 0 with \"%s\", because that store exists only in this process",
             jobq__conf_format_name(worker->run_conf, "processes", option, sizeof(option)),
             jobq_queue_dsn(worker->queue));
-    s->processes = 0;
+    settings->processes = 0;
     return 0;
 }
 

@@ -31,6 +31,17 @@ int jobq__reservation_renew(jobq_queue *queue, const char *id, int64_t lease_ms,
     return jobq__queue_count_error(queue, jobq__store_renew(queue->store, &renewal));
 }
 
+int jobq__reservation_send(jobq__reservation *res, const char *worker, jobq_settlement *settlement)
+{
+    jobq_exchange exchange = {.worker = jobq__slice_text(worker),
+                              .lease_ms = res->lease_ms,
+                              .settle = settlement,
+                              .settle_count = 1,
+                              .out = &res->queue->batch};
+
+    return jobq__store_exchange(res->queue->store, &exchange);
+}
+
 /* The handle's counter for each outcome. */
 static const int8_t counter_of[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_DONE] = JOBQ__COUNT_DONE,
@@ -170,23 +181,18 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     jobq__reservation *res = reservation_of(job);
     jobq__disposition disposition;
     jobq_settlement settlement;
-    jobq_exchange exchange = {.worker = jobq__slice_text(res->worker),
-                              .lease_ms = res->lease_ms,
-                              .settle = &settlement,
-                              .settle_count = 1};
     int rc;
 
     jobq__reservation_decide(res, outcome, delay_ms, &disposition);
     jobq__reservation_settlement(res, res->worker, outcome, &disposition, &settlement);
-    exchange.out = &res->queue->batch;
-    rc = jobq__store_exchange(res->queue->store, &exchange);
+    rc = jobq__reservation_send(res, res->worker, &settlement);
     if (rc == 0 && settlement.result == JOBQ_EINVAL && settlement.stored_result.p) {
         /* The store has rejected the result, for example because of its packet size limit. Settling
          * again without it keeps the completed job from running twice. */
         settlement.stored_result =
             jobq__result_error_encode(&res->result, JOBQ__RESULT_REJECTED_TEXT);
         settlement.result = 0;
-        rc = jobq__store_exchange(res->queue->store, &exchange);
+        rc = jobq__reservation_send(res, res->worker, &settlement);
     }
     rc = is_done_elsewhere(res, rc, settlement.result)
              ? 0
@@ -200,7 +206,7 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
         count_outcome(res, outcome, &disposition);
         release_worker_record(res);
         if (settlement.failure_hook)
-            jobq__prune_expired_hooks(res->queue, job->queue, exchange.now_ms);
+            jobq__prune_expired_hooks(res->queue, job->queue, jobq__job_store_now(job));
     } else if (rc == JOBQ_ELEASE) {
         res->lost = true;
     }
@@ -275,12 +281,7 @@ static void free_reservation(jobq_job *job)
 
 static int send_settlement(jobq__reservation *res, jobq_settlement *settlement)
 {
-    jobq_exchange exchange = {.worker = jobq__slice_text(res->worker),
-                              .lease_ms = res->lease_ms,
-                              .settle = settlement,
-                              .settle_count = 1,
-                              .out = &res->queue->batch};
-    const int rc = jobq__store_exchange(res->queue->store, &exchange);
+    const int rc = jobq__reservation_send(res, res->worker, settlement);
 
     if (rc == 0 && settlement->result == JOBQ_ELEASE)
         res->lost = true;
@@ -336,7 +337,7 @@ static const jobq__job_ops reservation_ops = {
     .release_store = release_store,
 };
 
-jobq__reservation *jobq__reservation_new(jobq_queue *queue)
+jobq__reservation *jobq__reservation_new(jobq_queue *queue, int64_t lease_ms)
 {
     jobq__reservation *res = jobq__zalloc(sizeof(*res));
 
@@ -345,6 +346,7 @@ jobq__reservation *jobq__reservation_new(jobq_queue *queue)
         return NULL;
     }
     res->queue = queue;
+    res->lease_ms = lease_ms;
     res->job.ops = &reservation_ops;
     res->job.max_result = queue->conf->s.max_payload;
     return res;

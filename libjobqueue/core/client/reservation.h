@@ -24,7 +24,7 @@ typedef struct {
 } jobq__reservation;
 
 /* Returns NULL if out of memory. Free the reservation by passing its job to jobq_job_free. */
-jobq__reservation *jobq__reservation_new(jobq_queue *queue);
+jobq__reservation *jobq__reservation_new(jobq_queue *queue, int64_t lease_ms);
 /* Creates or renews a worker record. `running` (may be NULL) is the delivery to mark as running. */
 int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
                             const jobq_lease_token *running);
@@ -35,6 +35,9 @@ void jobq__reservation_decide(jobq__reservation *reservation, jobq_outcome outco
 void jobq__reservation_settlement(jobq__reservation *reservation, const char *worker,
                                   jobq_outcome outcome, const jobq__disposition *disposition,
                                   jobq_settlement *out);
+/* Sends one settlement on behalf of `worker`. Returns the result of the store call. */
+int jobq__reservation_send(jobq__reservation *reservation, const char *worker,
+                           jobq_settlement *settlement);
 /* Sets the error message for a settlement's result code. Returns 0 or the negative code. */
 int jobq__reservation_error(const jobq_job *job, int result);
 

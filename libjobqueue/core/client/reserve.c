@@ -200,7 +200,6 @@ static int mark_running(reserve_context *ctx)
     int rc;
 
     memcpy(res->worker, ctx->queue->idle_lease.id, sizeof(res->worker));
-    res->lease_ms = ctx->lease_ms;
     ctx->queue->idle_lease.id[0] = '\0';
     rc = jobq__reservation_renew(ctx->queue, res->worker, res->lease_ms, &res->job.token);
     res->until_mono_ms = now + res->lease_ms;
@@ -235,13 +234,8 @@ static bool may_deliver(jobq__reservation *res, jobq__start_rejection *rejection
  * and may still be reserved. */
 static int send_settlement(reserve_context *ctx, jobq_settlement *settlement)
 {
-    jobq_exchange exchange = {.worker = jobq__slice_text(ctx->queue->idle_lease.id),
-                              .lease_ms = ctx->lease_ms,
-                              .settle = settlement,
-                              .settle_count = 1,
-                              .out = &ctx->queue->batch};
-    int rc =
-        jobq__queue_count_error(ctx->queue, jobq__store_exchange(ctx->queue->store, &exchange));
+    const int rc = jobq__queue_count_error(
+        ctx->queue, jobq__reservation_send(ctx->res, ctx->queue->idle_lease.id, settlement));
 
     if (rc < 0)
         mark_lease_in_doubt(ctx->queue);
@@ -317,7 +311,7 @@ static int choose_queues(reserve_context *ctx)
     return rc < 0 ? rc : ctx->active_count > 0;
 }
 
-/* The exchange that fetched the job may have reported a new pause. Returns 1, 0 or an error code. */
+/* The exchange that fetched the job may have reported a new pause. Returns 1, 0 or an error. */
 static int is_paused_now(reserve_context *ctx)
 {
     const int rc = jobq__pauses_refresh(ctx->queue, ctx->control_version);
@@ -436,7 +430,7 @@ int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t coun
             QUEUES_MAX);
     rc = check_lease(lease_ms);
     rc = rc < 0 ? rc : init_queue_list(&ctx, queues, count);
-    ctx.res = rc == 0 ? jobq__reservation_new(queue) : NULL;
+    ctx.res = rc == 0 ? jobq__reservation_new(queue, lease_ms) : NULL;
     if (rc == 0)
         rc = ctx.res ? reserve_job(&ctx) : JOBQ_ENOMEM;
     jobq__free((void *)ctx.queues);

@@ -169,10 +169,10 @@ static bool complete_startup(jobq_worker *worker)
     char text[160];
 
     if (mb > 0) {
-        int n = snprintf(
-            text, sizeof(text),
-            "the child has %lld MB of private memory before its first job; the memory limit is %lld MB",
-            (long long)mb, (long long)worker->run_conf->s.memory_mb);
+        int n = snprintf(text, sizeof(text),
+                         "the child has %lld MB of private memory before its first job; "
+                         "the memory limit is %lld MB",
+                         (long long)mb, (long long)worker->run_conf->s.memory_mb);
 
         jobq__child_retire(worker, text, (size_t)n);
         return false;

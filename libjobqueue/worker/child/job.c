@@ -17,8 +17,6 @@
 
 enum { PAYLOAD_RETAINED_MAX = 65536 };
 
-/* ---- one job --------------------------------------------------------------------------------- */
-
 static int check_process(const jobq_job *job)
 {
     if (jobq__worker_is_forked(job->owner))
@@ -32,11 +30,14 @@ static bool is_hook(const jobq_job *job)
     return jobq__queue_is_internal(job->queue);
 }
 
+static struct jobq__child *child_of(const jobq_job *job)
+{
+    return ((const jobq_worker *)job->owner)->child;
+}
+
 static jobq__child_attempt *attempt_of(const jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
-
-    return &worker->child->attempts[job->concurrency_slot];
+    return &child_of(job)->attempts[job->concurrency_slot];
 }
 
 static uint64_t number_of(const jobq_job *job)
@@ -46,9 +47,7 @@ static uint64_t number_of(const jobq_job *job)
 
 static jobq__run *run_of(const jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
-
-    return jobq__slot_run(worker->child->slot, job->concurrency_slot);
+    return jobq__slot_run(child_of(job)->slot, job->concurrency_slot);
 }
 
 /* ---- running and settling -------------------------------------------------------------------- */
@@ -193,18 +192,16 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
 
 static bool is_job_lost(const jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
     const uint64_t number = number_of(job);
 
-    return number && jobq__slot_is_marked(worker->child->slot, number, JOBQ__MARK_LOST);
+    return number && jobq__slot_is_marked(child_of(job)->slot, number, JOBQ__MARK_LOST);
 }
 
 static bool is_job_cancelled(const jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
     const uint64_t number = number_of(job);
 
-    return number && jobq__slot_is_marked(worker->child->slot, number, JOBQ__MARK_CANCELLED);
+    return number && jobq__slot_is_marked(child_of(job)->slot, number, JOBQ__MARK_CANCELLED);
 }
 
 /* The dispatcher renews the lease, so this only checks that it has not been lost. */
@@ -287,7 +284,7 @@ static const jobq__job_ops job_ops = {
     .release_store = release_store,
 };
 
-/* ---- messages -------------------------------------------------------------------------------- */
+/* ---- starting -------------------------------------------------------------------------------- */
 
 void jobq__child_release_message(struct jobq__child *child)
 {
@@ -299,7 +296,7 @@ void jobq__child_release_message(struct jobq__child *child)
     jobq__ring_release(&child->slot->jobs, child->cursor);
 }
 
-static int fail_memory(jobq_worker *worker)
+static int fail_out_of_memory(jobq_worker *worker)
 {
     static const char text[] = "out of memory while receiving a job";
 
@@ -377,7 +374,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     tag_subprocesses(child, &child->attempts[i]);
     jobq__child_check_recycle_due(worker);
     if (!fill_attempt(worker, message, i, now_ms)) /* may release `message` */
-        return fail_memory(worker);
+        return fail_out_of_memory(worker);
     atomic_store(&run->number, number);
     if (timeout_ms)
         jobq__child_wake_master(worker);
@@ -392,5 +389,5 @@ int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *message
         jobq__decode_event(message, NULL, &worker->child->event_job, &worker->child->event);
 
     *event_out = &worker->child->event;
-    return rc < 0 ? fail_memory(worker) : rc;
+    return rc < 0 ? fail_out_of_memory(worker) : rc;
 }

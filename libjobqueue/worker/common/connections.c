@@ -28,24 +28,26 @@ typedef struct {
     } peer;
     socklen_t peer_size;
     char address[128]; /* "10.0.0.5:6379", "[::1]:6379", "/run/redis.sock" or "@abstract" */
-} connection;
+} connection_info;
 
 /* ---- classifying a descriptor ---------------------------------------------------------------- */
 
 /* Returns false if the peer has no address, as in a socket pair. */
-static bool format_address(connection *c)
+static bool format_address(connection_info *info)
 {
-    const char *path = c->peer.local.sun_path;
+    const char *path = info->peer.local.sun_path;
     char host[64], port[8];
 
-    if (c->peer.any.sa_family == AF_UNIX) {
-        snprintf(c->address, sizeof(c->address), "%c%.107s", path[0] ? path[0] : '@', path + 1);
-        return c->peer_size > sizeof(sa_family_t);
+    if (info->peer.any.sa_family == AF_UNIX) {
+        snprintf(info->address, sizeof(info->address), "%c%.107s", path[0] ? path[0] : '@',
+                 path + 1);
+        return info->peer_size > sizeof(sa_family_t);
     }
-    if (getnameinfo(&c->peer.any, c->peer_size, host, sizeof(host), port, sizeof(port),
+    if (getnameinfo(&info->peer.any, info->peer_size, host, sizeof(host), port, sizeof(port),
                     NI_NUMERICHOST | NI_NUMERICSERV) != 0)
         return false;
-    snprintf(c->address, sizeof(c->address), strchr(host, ':') ? "[%s]:%s" : "%s:%s", host, port);
+    snprintf(info->address, sizeof(info->address), strchr(host, ':') ? "[%s]:%s" : "%s:%s", host,
+             port);
     return true;
 }
 
@@ -79,19 +81,19 @@ static bool is_worker_output(const jobq_worker *worker, int fd)
             (worker->sink.kind == JOBQ__SINK_FD && jobq__fd_is(worker->sink.fd, &identity)));
 }
 
-/* Returns true, and fills `c`, if `fd` is a connection that only one process may use. */
-static bool is_exclusive(const jobq_worker *worker, int fd, connection *c)
+/* Returns true, and fills `info`, if `fd` is a connection that only one process may use. */
+static bool is_exclusive(const jobq_worker *worker, int fd, connection_info *info)
 {
     int type;
     socklen_t size = sizeof(type);
 
-    memset(c, 0, sizeof(*c));
-    c->peer_size = sizeof(c->peer);
+    memset(info, 0, sizeof(*info));
+    info->peer_size = sizeof(info->peer);
     return fd > STDERR_FILENO && getsockopt(fd, SOL_SOCKET, SO_TYPE, &type, &size) == 0 &&
            (type == SOCK_STREAM || type == SOCK_SEQPACKET) &&
-           getpeername(fd, &c->peer.any, &c->peer_size) == 0 && format_address(c) &&
-           !is_system_log(c->address) && !is_worker_output(worker, fd) &&
-           !contains(worker->run_conf->s.shared_sockets, c->address);
+           getpeername(fd, &info->peer.any, &info->peer_size) == 0 && format_address(info) &&
+           !is_system_log(info->address) && !is_worker_output(worker, fd) &&
+           !contains(worker->run_conf->s.shared_sockets, info->address);
 }
 
 static bool has_received_nothing(int fd)
@@ -106,14 +108,14 @@ static bool has_received_nothing(int fd)
 
 /* ---- replacing it ---------------------------------------------------------------------------- */
 
-static int reconnect(const connection *c)
+static int reconnect(const connection_info *info)
 {
-    const int fd = socket(c->peer.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    const int fd = socket(info->peer.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     struct pollfd connected = {.fd = fd, .events = POLLOUT};
 
     if (fd < 0)
         return -1;
-    if ((connect(fd, &c->peer.any, c->peer_size) == 0 || errno == EINPROGRESS) &&
+    if ((connect(fd, &info->peer.any, info->peer_size) == 0 || errno == EINPROGRESS) &&
         poll(&connected, 1, RECONNECT_TIMEOUT_MS) == 1 && connected.revents == POLLOUT)
         return fd;
     close(fd);
@@ -133,23 +135,23 @@ static int open_disconnected_socket(void)
 typedef struct {
     const jobq_worker *worker;
     jobq__buf *addresses;
-} scan;
+} scan_context;
 
 /* The number stays in use. Otherwise the client would write to the next file that is opened. */
 static int detach_one(void *payload, int fd)
 {
-    const scan *s = payload;
-    connection c;
+    const scan_context *context = payload;
+    connection_info info;
     int replacement;
 
-    if (!is_exclusive(s->worker, fd, &c))
+    if (!is_exclusive(context->worker, fd, &info))
         return 0;
-    replacement = has_received_nothing(fd) ? reconnect(&c) : -1;
+    replacement = has_received_nothing(fd) ? reconnect(&info) : -1;
     if (replacement < 0)
         replacement = open_disconnected_socket();
     if (replacement < 0) {
         dprintf(STDERR_FILENO, "error: cannot detach a child from the connection to %s: %s\n",
-                c.address, strerror(errno));
+                info.address, strerror(errno));
         _exit(1);
     }
     fcntl(replacement, F_SETFL, fcntl(fd, F_GETFL));
@@ -160,36 +162,36 @@ static int detach_one(void *payload, int fd)
 
 void jobq__connections_detach(const jobq_worker *worker)
 {
-    jobq__process_each_fd(detach_one, &(scan){.worker = worker});
+    jobq__process_each_fd(detach_one, &(scan_context){.worker = worker});
 }
 
 static int mark_one(void *payload, int fd)
 {
-    const scan *s = payload;
-    connection c;
+    const scan_context *context = payload;
+    connection_info info;
 
-    if (is_exclusive(s->worker, fd, &c))
+    if (is_exclusive(context->worker, fd, &info))
         fcntl(fd, F_SETFD, FD_CLOEXEC);
     return 0;
 }
 
 void jobq__connections_close_on_exec(const jobq_worker *worker)
 {
-    jobq__process_each_fd(mark_one, &(scan){.worker = worker});
+    jobq__process_each_fd(mark_one, &(scan_context){.worker = worker});
 }
 
 static int list_one(void *payload, int fd)
 {
-    const scan *s = payload;
-    connection c;
+    const scan_context *context = payload;
+    connection_info info;
 
-    if (is_exclusive(s->worker, fd, &c) && !has_received_nothing(fd) &&
-        !contains(jobq__buf_text(s->addresses), c.address))
-        jobq__buf_addf(s->addresses, "%s%s", s->addresses->n ? ", " : "", c.address);
+    if (is_exclusive(context->worker, fd, &info) && !has_received_nothing(fd) &&
+        !contains(jobq__buf_text(context->addresses), info.address))
+        jobq__buf_addf(context->addresses, "%s%s", context->addresses->n ? ", " : "", info.address);
     return 0;
 }
 
 void jobq__connections_list(const jobq_worker *worker, jobq__buf *out)
 {
-    jobq__process_each_fd(list_one, &(scan){.worker = worker, .addresses = out});
+    jobq__process_each_fd(list_one, &(scan_context){.worker = worker, .addresses = out});
 }

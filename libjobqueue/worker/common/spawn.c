@@ -62,11 +62,11 @@ static off_t map_file(int fd, jobq__shared *shared, uint32_t slots)
 static int create_memory_file(void)
 {
     const int fd = memfd_create("jobqueue", MFD_CLOEXEC);
-    const int moved = fd < 0 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
+    const int copy = fd < 0 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
 
     if (fd >= 0)
         close(fd);
-    return moved;
+    return copy;
 }
 
 int jobq__spawn_prepare(const jobq_worker *worker)

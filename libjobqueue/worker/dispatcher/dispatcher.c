@@ -53,7 +53,7 @@ static void close_range_of(unsigned first, unsigned last)
         close((int)fd);
 }
 
-static int lower(int fd, int from, int best)
+static int min_fd(int fd, int from, int best)
 {
     return fd >= from && (best < 0 || fd < best) ? fd : best;
 }
@@ -62,20 +62,20 @@ static int lower(int fd, int from, int best)
 static int next_needed_fd(const jobq_worker *worker, const int relay[4], int from)
 {
     const jobq__shared *shared = &worker->shared;
-    int best = lower(shared->dispatcher_wakeup[0], from, -1);
+    int best = min_fd(shared->dispatcher_wakeup[0], from, -1);
 
-    best = lower(shared->dispatcher_wakeup[1], from, best);
-    best = lower(shared->master_wakeup[1], from, best);
-    best = lower(worker->sink.kind == JOBQ__SINK_FD ? worker->sink.fd : -1, from, best);
+    best = min_fd(shared->dispatcher_wakeup[1], from, best);
+    best = min_fd(shared->master_wakeup[1], from, best);
+    best = min_fd(worker->sink.kind == JOBQ__SINK_FD ? worker->sink.fd : -1, from, best);
     for (int i = 0; i < 4; i++)
-        best = lower(relay[i], from, best);
+        best = min_fd(relay[i], from, best);
     for (uint32_t i = 0; shared->slot_wakeups && i < shared->control_block->slot_count; i++)
-        best = lower(shared->slot_wakeups[i][1], from, best);
+        best = min_fd(shared->slot_wakeups[i][1], from, best);
     return best;
 }
 
 /* Closes inherited descriptors, so that the application's sockets and files are not kept open. */
-static void close_others(const jobq_worker *worker, const int relay[4])
+static void close_inherited_fds(const jobq_worker *worker, const int relay[4])
 {
     unsigned from = 3;
     int next;
@@ -103,25 +103,25 @@ static int init_children(jobq__scheduler *scheduler)
     return 0;
 }
 
-static jobq__scheduler *begin(jobq_worker *worker, bool restarted, const int relay[4])
+static jobq__scheduler *create_scheduler(jobq_worker *worker, bool restarted, const int relay[4])
 {
     jobq__scheduler *scheduler = NULL;
 
-    close_others(worker, relay);
+    close_inherited_fds(worker, relay);
     if (jobq__scheduler_new(worker, worker->shared.deliveries, worker->shared.delivery_count,
                             &scheduler) < 0 ||
         init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
         _exit(1); /* out of memory; the master forks a new dispatcher */
     jobq__logger_relay(scheduler->logger, relay);
     scheduler->control->silent = restarted;
-    scheduler->input.maintain_at_ms =
-        scheduler->now_ms; /* promote due jobs before the first fetch */
+    /* Promote due jobs before the first fetch. */
+    scheduler->input.maintain_at_ms = scheduler->now_ms;
     if (restarted)
         jobq__results_recover(scheduler);
     return scheduler;
 }
 
-static bool add_to(int epoll, int fd)
+static bool watch_fd(int epoll, int fd)
 {
     struct epoll_event event = {.events = EPOLLIN};
 
@@ -134,7 +134,7 @@ static int create_wakeup_epoll(const jobq__shared *shared, pid_t master)
     int epoll = epoll_create1(EPOLL_CLOEXEC);
     int pidfd = (int)syscall(SYS_pidfd_open, master, 0);
 
-    if (epoll >= 0 && add_to(epoll, pidfd) && add_to(epoll, shared->dispatcher_wakeup[0]))
+    if (epoll >= 0 && watch_fd(epoll, pidfd) && watch_fd(epoll, shared->dispatcher_wakeup[0]))
         return epoll;
     if (epoll >= 0)
         close(epoll);
@@ -215,15 +215,15 @@ static void refresh_state(dispatcher_state *dispatcher)
         scheduler->input.renew_at_ms = scheduler->now_ms;
 }
 
-static void publish(const jobq__scheduler *scheduler)
+static void publish_state(const jobq__scheduler *scheduler)
 {
     const bool connected = jobq__scheduler_is_connected(scheduler),
                ready = is_serving(scheduler) && connected;
-    const bool is_new = connected && !atomic_load(&scheduler->control_block->registered);
+    const bool newly_registered = connected && !atomic_load(&scheduler->control_block->registered);
 
-    if (is_new)
+    if (newly_registered)
         atomic_store(&scheduler->control_block->registered, 1);
-    if ((jobq__ready_set(scheduler->worker, ready) && ready) || is_new)
+    if ((jobq__ready_set(scheduler->worker, ready) && ready) || newly_registered)
         jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]); /* the master notifies systemd */
     atomic_store_explicit(&scheduler->control_block->assigned, (uint32_t)scheduler->jobs->assigned,
                           memory_order_relaxed);
@@ -244,7 +244,7 @@ static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 /* ---- waiting --------------------------------------------------------------------------------- */
 
 /* Whether a dead child needs attention, rather than just waiting for its results to be stored. */
-static bool is_freshly_dead(const jobq__child_state *child)
+static bool needs_death_handling(const jobq__child_state *child)
 {
     return atomic_load(&child->slot->state) == JOBQ__SLOT_DEAD &&
            (child->assigned.count > 0 || child->unsettled == 0);
@@ -270,7 +270,7 @@ static bool has_pending_work(const dispatcher_state *dispatcher)
         const jobq__child_state *child = &scheduler->children[i];
 
         if (atomic_load(&child->slot->results.head) != child->cursor ||
-            availability_changed(child) || is_freshly_dead(child))
+            availability_changed(child) || needs_death_handling(child))
             return true;
     }
     return false;
@@ -319,7 +319,7 @@ static bool run_round(dispatcher_state *dispatcher)
     jobq__scheduler_execute(dispatcher->scheduler, &actions,
                             max_rescued_jobs(dispatcher->scheduler));
     jobq__results_release(dispatcher->scheduler);
-    publish(dispatcher->scheduler);
+    publish_state(dispatcher->scheduler);
     if (actions.finished || is_overdue(dispatcher))
         return true;
     wait_for_events(dispatcher, &actions);
@@ -349,7 +349,7 @@ _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted, const 
 {
     dispatcher_state dispatcher = {.parent = worker->master_pid, .relay = relay};
 
-    dispatcher.scheduler = begin(worker, restarted, relay);
+    dispatcher.scheduler = create_scheduler(worker, restarted, relay);
     dispatcher.parent_seen_ms = dispatcher.scheduler->now_ms;
     dispatcher.epoll_fd = create_wakeup_epoll(&worker->shared, dispatcher.parent);
     while (!run_round(&dispatcher))

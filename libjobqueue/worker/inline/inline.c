@@ -66,7 +66,7 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
 /* ---- events ---------------------------------------------------------------------------------- */
 
 /* The event is dropped if memory ran out while encoding or decoding it. */
-static int deliver(jobq_worker *worker, jobq_event **event_out)
+static int next_event(jobq_worker *worker, jobq_event **event_out)
 {
     struct jobq__inline *state = worker->inline_state;
     const jobq__buf *bytes = &state->scheduler->events->first->bytes;
@@ -213,7 +213,7 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
                                worker->job.id);
     jobq__hook_close(worker);
     for (;;) {
-        if (state->scheduler->events->first && (rc = deliver(worker, event_out)) != 0)
+        if (state->scheduler->events->first && (rc = next_event(worker, event_out)) != 0)
             return rc;
         if ((rc = next_loop_event(worker, event_out)) != 0)
             return rc;
@@ -266,8 +266,8 @@ static int create_scheduler(jobq_worker *worker, bool single_job)
     if (rc == 0)
         state->scheduler->control->single_job = single_job;
     if (rc == 0 && !single_job) {
-        state->scheduler->input.maintain_at_ms =
-            state->scheduler->now_ms; /* promote before the first fetch */
+        /* Promote due jobs before the first fetch. */
+        state->scheduler->input.maintain_at_ms = state->scheduler->now_ms;
         rc = jobq__logger_new(worker, &state->scheduler->logger);
     }
     return rc;

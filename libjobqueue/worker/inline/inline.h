@@ -26,7 +26,7 @@ struct jobq__inline {
     uint64_t tag;                      /* of the current job, see subprocess.h */
     jobq__heartbeat_thread *heartbeat; /* while a job without a timeout runs, otherwise NULL */
     int stop_signals;
-    bool timeout_delivered, stop_delivered;
+    bool timeout_received, stop_received; /* the handler has received that interrupt */
     int64_t notify_at_ms;
     jobq__notifier notifier; /* disabled for run_next */
     bool has_timer;

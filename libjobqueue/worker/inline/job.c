@@ -44,8 +44,8 @@ static void set_timer(struct jobq__inline *state, int64_t at_ms)
 /* Returns the time of the next interrupt, or 0. */
 static int64_t next_interrupt(const struct jobq__inline *state)
 {
-    int64_t timeout = state->timeout_delivered ? 0 : state->deadline_ms,
-            drain = state->stop_delivered ? 0 : state->drain_at_ms;
+    int64_t timeout = state->timeout_received ? 0 : state->deadline_ms,
+            drain = state->stop_received ? 0 : state->drain_at_ms;
 
     if (!state->current)
         return 0;
@@ -200,11 +200,17 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
     jobq__jobs_end(scheduler, inflight, outcome);
 }
 
+/* Returns NULL once the worker has finished. */
+static struct jobq__inline *state_of(const jobq_job *job)
+{
+    return ((const jobq_worker *)job->owner)->inline_state;
+}
+
 static int check_current(const jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
+    struct jobq__inline *state = state_of(job);
 
-    if (!worker->inline_state || !worker->inline_state->current)
+    if (!state || !state->current)
         return jobq__error_set_subject(JOBQ_EINVAL, job->id, strlen(job->id),
                                        "job %s is already settled", job->id);
     return 0;
@@ -238,8 +244,7 @@ static int lease_lost_error(const jobq_job *job)
 
 static bool is_job_lost(const jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
-    const struct jobq__inline *state = worker->inline_state;
+    struct jobq__inline *state = state_of(job);
 
     return state && state->current &&
            (state->current->lost || jobq__heartbeat_thread_lost_lease(state->heartbeat));
@@ -247,39 +252,35 @@ static bool is_job_lost(const jobq_job *job)
 
 static int extend_job(jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
-    jobq__inflight *inflight;
+    struct jobq__inline *state = state_of(job);
     int rc = check_current(job);
 
     if (rc < 0)
         return rc;
-    inflight = worker->inline_state->current;
     if (!is_job_lost(job))
-        rc = jobq__heartbeat_send(worker->inline_state->scheduler,
-                                  jobq__inline_lease(worker->inline_state->scheduler, &job->policy),
-                                  inflight);
+        rc = jobq__heartbeat_send(
+            state->scheduler, jobq__inline_lease(state->scheduler, &job->policy), state->current);
     if (is_job_lost(job))
         return lease_lost_error(job);
     if (rc == 0)
-        jobq__control_poll_cancellations(worker->inline_state->scheduler);
+        jobq__control_poll_cancellations(state->scheduler);
     return rc;
 }
 
 /* Polls the store, because the loop does not run while the handler does. */
 static bool is_job_cancelled(const jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
-    const jobq__inflight *inflight = worker->inline_state ? worker->inline_state->current : NULL;
+    struct jobq__inline *state = state_of(job);
+    const jobq__inflight *inflight = state ? state->current : NULL;
 
     if (inflight && !inflight->lost && inflight->cancel != JOBQ_CANCEL_HARD)
-        jobq__control_poll_cancellations(worker->inline_state->scheduler);
+        jobq__control_poll_cancellations(state->scheduler);
     return inflight && inflight->cancel != JOBQ_CANCEL_NONE;
 }
 
 static int report_progress(jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
-    struct jobq__inline *state = worker->inline_state;
+    struct jobq__inline *state = state_of(job);
     int rc = check_current(job);
 
     if (rc < 0)
@@ -297,34 +298,33 @@ static int report_progress(jobq_job *job)
 
 static int acquire_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
-    const jobq_worker *worker = job->owner;
+    struct jobq__inline *state = state_of(job);
     const int rc = check_current(job);
 
     (void)for_done;
     if (rc < 0)
         return rc;
-    access->store = worker->inline_state->scheduler->store;
-    access->worker = worker->inline_state->scheduler->id;
+    access->store = state->scheduler->store;
+    access->worker = state->scheduler->id;
     return 0;
 }
 
 static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
-    const jobq_worker *worker = job->owner;
+    struct jobq__inline *state = state_of(job);
 
     if (for_done && access->result == 0)
-        worker->inline_state->current->has_done_statement = true;
+        state->current->has_done_statement = true;
 }
 
 static bool is_job_stopping(const jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
+    struct jobq__inline *state = state_of(job);
 
-    if (!worker->inline_state)
+    if (!state)
         return true;
-    jobq__inline_handle_signals(worker->inline_state);
-    return atomic_load(&worker->inline_state->scheduler->control_block->stop) !=
-           JOBQ__SHUTDOWN_NONE;
+    jobq__inline_handle_signals(state);
+    return atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE;
 }
 
 static bool is_stop_due(const struct jobq__inline *state, int64_t now_ms)
@@ -336,8 +336,7 @@ static bool is_stop_due(const struct jobq__inline *state, int64_t now_ms)
 
 static int receive_interrupt(jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
-    struct jobq__inline *state = worker->inline_state;
+    struct jobq__inline *state = state_of(job);
     int64_t now_ms = jobq__clock_mono_ms();
     int kind = JOBQ_INTERRUPT_NONE;
 
@@ -345,17 +344,16 @@ static int receive_interrupt(jobq_job *job)
         return kind;
     jobq__inline_handle_signals(state);
     is_job_cancelled(job);
-    if (!state->stop_delivered && is_stop_due(state, now_ms)) {
-        state->stop_delivered = true;
+    if (!state->stop_received && is_stop_due(state, now_ms)) {
+        state->stop_received = true;
         if (state->current->cancel != JOBQ_CANCEL_HARD &&
             atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_HARD)
             jobq__scheduler_count(state->scheduler, JOBQ__COUNT_DRAIN_EXPIRED, 1);
         if (state->current->cancel != JOBQ_CANCEL_HARD)
             stop_interrupted(state, JOBQ__STOP_NONE);
         kind = JOBQ_INTERRUPT_STOP;
-    } else if (!state->timeout_delivered && state->deadline_ms > 0 &&
-               now_ms >= state->deadline_ms) {
-        state->timeout_delivered = true;
+    } else if (!state->timeout_received && state->deadline_ms > 0 && now_ms >= state->deadline_ms) {
+        state->timeout_received = true;
         kind = JOBQ_INTERRUPT_TIMEOUT;
     }
     if (kind != JOBQ_INTERRUPT_NONE)
@@ -365,14 +363,13 @@ static int receive_interrupt(jobq_job *job)
 
 static int get_interruption(const jobq_job *job)
 {
-    const jobq_worker *worker = job->owner;
-    const struct jobq__inline *state = worker->inline_state;
+    struct jobq__inline *state = state_of(job);
 
     if (!state || !state->current)
         return JOBQ_INTERRUPT_NONE;
-    if (state->timeout_delivered)
+    if (state->timeout_received)
         return JOBQ_INTERRUPT_TIMEOUT;
-    if (state->stop_delivered)
+    if (state->stop_received)
         return JOBQ_INTERRUPT_STOP;
     /* The timer's signal may have aborted a system call without the handler asking why. */
     return state->has_timer && state->deadline_ms > 0 && jobq__clock_mono_ms() >= state->deadline_ms
@@ -418,7 +415,7 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     state->current = inflight;
     state->tag = jobq__subprocess_tag(state->tag);
     state->started_us = jobq__clock_mono_us();
-    state->timeout_delivered = state->stop_delivered = false;
+    state->timeout_received = state->stop_received = false;
     state->deadline_ms = inflight->delivery->policy.timeout_ms > 0
                              ? state->started_us / 1000 + inflight->delivery->policy.timeout_ms
                              : 0;
@@ -434,7 +431,7 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     worker->job.ops = &job_ops;
     worker->job.owner = worker;
     worker->job.started_mono_ms = state->started_us / 1000;
-    /* just requested by another thread */
+    /* Another thread may have requested a stop just now. */
     if (atomic_load(&scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE)
         begin_drain(state);
 }

@@ -22,9 +22,9 @@ static char *data_at(const jobq__ring *ring, char *base, uint64_t offset)
 /* Bytes to skip so that `need` fits in one piece. */
 static uint64_t skip_for(const jobq__ring *ring, uint64_t head, uint64_t need)
 {
-    uint64_t rest = ring->size - (head & (ring->size - 1));
+    uint64_t remaining = ring->size - (head & (ring->size - 1));
 
-    return rest < need ? rest : 0;
+    return remaining < need ? remaining : 0;
 }
 
 void *jobq__ring_reserve(jobq__ring *ring, char *base, size_t n)
@@ -53,22 +53,23 @@ const void *jobq__ring_peek(const jobq__ring *ring, const char *base, uint64_t *
                             size_t *n_out)
 {
     uint64_t head = atomic_load_explicit(&ring->head, memory_order_acquire);
-    uint64_t at = *cursor, position = at & (ring->size - 1);
+    uint64_t offset = *cursor, position = offset & (ring->size - 1);
     const char *data = base + ring->offset;
     uint32_t n;
 
-    if (at == head || head - at > ring->size)
+    if (offset == head || head - offset > ring->size)
         return NULL;
     n = *(const uint32_t *)(const void *)(data + position);
     if (n == WRAP) {
-        at += ring->size - position;
+        offset += ring->size - position;
         position = 0;
         n = *(const uint32_t *)(const void *)data;
     }
     /* A handler may have corrupted the ring. Treat an invalid length as the end. */
-    if (head - at > ring->size || padded(n) > ring->size - position || padded(n) > head - at)
+    if (head - offset > ring->size || padded(n) > ring->size - position ||
+        padded(n) > head - offset)
         return NULL;
-    *cursor = at + padded(n);
+    *cursor = offset + padded(n);
     *n_out = n;
     return data + position + HEAD;
 }

@@ -52,9 +52,9 @@ typedef struct {
  *   FREE --fork--> STARTING --child is ready--> LIVE --reaped--> DEAD --jobs settled--> FREE */
 enum { JOBQ__SLOT_FREE, JOBQ__SLOT_STARTING, JOBQ__SLOT_LIVE, JOBQ__SLOT_DEAD };
 
-/* State of a delivery, stored as number << 2 | state in records[number % JOBQ__SLOT_CAPACITY]. The child
- * (to RUNNING) and the dispatcher (to REVOKED) compete for an ASSIGNED job by compare-and-swap. The
- * child sets ENDED after publishing the result. */
+/* State of a delivery, stored as number << 2 | state in states[number % JOBQ__SLOT_CAPACITY].
+ * The child (to RUNNING) and the dispatcher (to REVOKED) compete for an ASSIGNED job by
+ * compare-and-swap. The child sets ENDED after publishing the result. */
 enum { JOBQ__ASSIGNED, JOBQ__RUNNING, JOBQ__ENDED, JOBQ__REVOKED };
 enum { JOBQ__SLOT_CAPACITY = 2048 };
 
@@ -107,7 +107,7 @@ typedef struct {
     _Atomic int32_t pid;               /* master */
     _Atomic int32_t wait_status;       /* master, before DEAD: as from waitpid */
     jobq__atomic_u32 wakeup;           /* futex, incremented by any process to wake the child */
-    jobq__atomic_u32 sleeping;         /* child; the waking process swaps BY_FD to AWAKE */
+    jobq__atomic_u32 sleeping;         /* child; a wakeup by pipe resets it to AWAKE */
     jobq__atomic_u32 exit_requested;   /* dispatcher or master: exit after the running job */
     jobq__atomic_u32 vetoed;           /* child: a `looping` listener has vetoed new jobs */
     jobq__atomic_u32 retiring;         /* child: will exit after the running job */
@@ -238,7 +238,7 @@ bool jobq__slot_begin(jobq__slot *slot, uint64_t number);
 /* Dispatcher: ASSIGNED -> REVOKED. Returns false if the job has started. */
 bool jobq__slot_revoke(jobq__slot *slot, uint64_t number);
 void jobq__slot_end(jobq__slot *slot, uint64_t number); /* child: RUNNING -> ENDED */
-unsigned jobq__slot_delivery_state(const jobq__slot *slot, uint64_t number); /* its state */
+unsigned jobq__slot_delivery_state(const jobq__slot *slot, uint64_t number);
 /* Only the dispatcher may set marks. */
 void jobq__slot_mark(jobq__slot *slot, uint64_t number, unsigned mark);
 bool jobq__slot_is_marked(const jobq__slot *slot, uint64_t number, unsigned mark);

@@ -238,14 +238,14 @@ static int64_t prepare(jobq__capture *capture, const int fds[2], int64_t now_ms,
     return wait_ms;
 }
 
-static bool read_streams(jobq__capture *capture, bool dispatchers)
+static bool read_streams(jobq__capture *capture, bool from_dispatcher)
 {
     bool received = false;
 
     for (size_t i = 0; i < capture->count; i++) {
         jobq__stream *stream = &capture->streams[i];
 
-        if ((stream->slot == JOBQ__CAPTURE_DISPATCHER) != dispatchers ||
+        if ((stream->slot == JOBQ__CAPTURE_DISPATCHER) != from_dispatcher ||
             capture->polls[2 + i].fd < 0)
             continue;
         if (is_readable(capture, i))

@@ -18,52 +18,52 @@ enum { ERROR_TEXT_MAX = 24 * 1024 };
 /* ---- helpers --------------------------------------------------------------------------------- */
 
 /* Appends a JSON string, truncated once it is `limit` bytes long. */
-static void add_text(jobq__buf *b, const char *p, size_t n, size_t limit)
+static void add_string(jobq__buf *buf, const char *p, size_t n, size_t limit)
 {
-    const size_t start = b->n;
+    const size_t start = buf->n;
 
-    jobq__buf_addc(b, '"');
-    for (const char *end = p + n; p < end && b->n - start < limit;) {
+    jobq__buf_addc(buf, '"');
+    for (const char *end = p + n; p < end && buf->n - start < limit;) {
         size_t step = jobq__utf8_step(p, (size_t)(end - p));
         unsigned c = (unsigned char)*p;
 
         if (step == 0)
-            jobq__buf_adds(b, "\xef\xbf\xbd");
+            jobq__buf_adds(buf, "\xef\xbf\xbd");
         else if (c == '"' || c == '\\')
-            jobq__buf_addf(b, "\\%c", (int)c);
+            jobq__buf_addf(buf, "\\%c", (int)c);
         else if (c < 0x20 || c == 0x7f)
-            jobq__buf_addf(b, "\\u%04x", c);
+            jobq__buf_addf(buf, "\\u%04x", c);
         else if (c == 0xc2 && (unsigned char)p[1] < 0xa0) /* terminals interpret C1 controls */
-            jobq__buf_addf(b, "\\u%04x", (unsigned)(unsigned char)p[1]);
+            jobq__buf_addf(buf, "\\u%04x", (unsigned)(unsigned char)p[1]);
         else
-            jobq__buf_add(b, p, step);
+            jobq__buf_add(buf, p, step);
         p += step ? step : 1;
     }
-    jobq__buf_addc(b, '"');
+    jobq__buf_addc(buf, '"');
 }
 
-static void add_field(jobq__buf *b, const char *key, const char *p, size_t n)
+static void add_field(jobq__buf *buf, const char *key, const char *p, size_t n)
 {
     if (!p)
         return;
-    jobq__buf_addf(b, ",\"%s\":", key);
-    add_text(b, p, n, SIZE_MAX);
+    jobq__buf_addf(buf, ",\"%s\":", key);
+    add_string(buf, p, n, SIZE_MAX);
 }
 
-static void add_error_field(jobq__buf *b, const char *key, jobq_slice text)
+static void add_error_field(jobq__buf *buf, const char *key, jobq_slice text)
 {
     if (!text.p)
         return;
-    jobq__buf_addf(b, ",\"%s\":", key);
-    add_text(b, text.p, text.n, ERROR_TEXT_MAX);
+    jobq__buf_addf(buf, ",\"%s\":", key);
+    add_string(buf, text.p, text.n, ERROR_TEXT_MAX);
 }
 
-static void add_field_text(jobq__buf *b, const char *key, const char *text)
+static void add_field_text(jobq__buf *buf, const char *key, const char *text)
 {
-    add_field(b, key, text, text ? strlen(text) : 0);
+    add_field(buf, key, text, text ? strlen(text) : 0);
 }
 
-static void begin(const jobq__logger *logger, jobq__buf *b, const char *event)
+static void begin_object(const jobq__logger *logger, jobq__buf *buf, const char *event)
 {
     int64_t ms = jobq__clock_wall_ms();
     time_t t = (time_t)(ms / 1000);
@@ -72,22 +72,22 @@ static void begin(const jobq__logger *logger, jobq__buf *b, const char *event)
 
     gmtime_r(&t, &tm);
     strftime(timestamp, sizeof(timestamp), "%Y-%m-%dT%H:%M:%S", &tm);
-    jobq__buf_addf(b, "{\"time\":\"%s.%03dZ\",\"event\":\"%s\"", timestamp, (int)(ms % 1000),
+    jobq__buf_addf(buf, "{\"time\":\"%s.%03dZ\",\"event\":\"%s\"", timestamp, (int)(ms % 1000),
                    event);
-    add_field_text(b, "worker", logger->worker->shared.control_block->worker_id);
+    add_field_text(buf, "worker", logger->worker->shared.control_block->worker_id);
 }
 
-static void end(jobq__logger *logger)
+static void end_object(jobq__logger *logger)
 {
     jobq__buf_addc(&logger->line, '}');
 }
 
-static void add_job(jobq__buf *b, const jobq__delivery *delivery)
+static void add_job(jobq__buf *buf, const jobq__delivery *delivery)
 {
-    add_field_text(b, "id", delivery->id);
-    add_field(b, "name", delivery->name, delivery->name_n);
-    add_field(b, "queue", delivery->queue, delivery->queue_n);
-    jobq__buf_addf(b, ",\"attempt\":%lld,\"tries\":%lld",
+    add_field_text(buf, "id", delivery->id);
+    add_field(buf, "name", delivery->name, delivery->name_n);
+    add_field(buf, "queue", delivery->queue, delivery->queue_n);
+    jobq__buf_addf(buf, ",\"attempt\":%lld,\"tries\":%lld",
                    (long long)(delivery->counters.failures + delivery->counters.crashes + 1),
                    (long long)delivery->policy.tries);
 }
@@ -98,76 +98,76 @@ static void format_start(jobq__logger *logger)
 {
     const jobq_worker *worker = logger->worker;
 
-    begin(logger, &logger->line, "starting");
+    begin_object(logger, &logger->line, "starting");
     if (worker->run_conf->s.name)
         add_field_text(&logger->line, "name", worker->run_conf->s.name);
     jobq__buf_adds(&logger->line, ",\"queues\":[");
     for (size_t i = 0; i < worker->queue_count; i++) {
         jobq__buf_adds(&logger->line, i ? "," : "");
-        add_text(&logger->line, worker->queues[i], strlen(worker->queues[i]), SIZE_MAX);
+        add_string(&logger->line, worker->queues[i], strlen(worker->queues[i]), SIZE_MAX);
     }
     jobq__buf_addf(&logger->line, "],\"processes\":%lld", (long long)worker->run_conf->s.processes);
-    end(logger);
+    end_object(logger);
 }
 
 static void format_processing(jobq__logger *logger, const jobq__delivery *delivery)
 {
-    begin(logger, &logger->line, "processing");
+    begin_object(logger, &logger->line, "processing");
     add_job(&logger->line, delivery);
-    end(logger);
+    end_object(logger);
 }
 
 /* Formats integers, so that the decimal point does not depend on the locale. */
-static void add_seconds(jobq__buf *b, const char *key, int64_t ms)
+static void add_seconds(jobq__buf *buf, const char *key, int64_t ms)
 {
     ms = ms > 0 ? ms : 0;
-    jobq__buf_addf(b, ",\"%s\":%lld.%03d", key, (long long)(ms / 1000), (int)(ms % 1000));
+    jobq__buf_addf(buf, ",\"%s\":%lld.%03d", key, (long long)(ms / 1000), (int)(ms % 1000));
 }
 
 static void format_end(jobq__logger *logger, const jobq__log_attempt *attempt)
 {
     const jobq__disposition *disposition = attempt->disposition;
-    jobq__buf *b = &logger->line;
+    jobq__buf *buf = &logger->line;
 
-    begin(logger, b, attempt->event);
-    add_job(b, attempt->delivery);
-    add_field_text(b, "outcome", jobq_outcome_display_name(attempt->outcome));
+    begin_object(logger, buf, attempt->event);
+    add_job(buf, attempt->delivery);
+    add_field_text(buf, "outcome", jobq_outcome_display_name(attempt->outcome));
     if (attempt->duration_ms >= 0)
-        add_seconds(b, "duration", attempt->duration_ms);
+        add_seconds(buf, "duration", attempt->duration_ms);
     if (disposition->op == JOBQ_OP_RETRY)
-        add_seconds(b, "delay", disposition->delay_ms);
+        add_seconds(buf, "delay", disposition->delay_ms);
     if (disposition->op == JOBQ_OP_DEAD)
-        add_field_text(b, "reason", jobq__reason_name(disposition->reason));
+        add_field_text(buf, "reason", jobq__reason_name(disposition->reason));
     if (attempt->job_error) {
-        add_error_field(b, "class", attempt->job_error->class_name);
-        add_error_field(b, "message", attempt->job_error->message);
-        add_error_field(b, "location", attempt->job_error->where);
+        add_error_field(buf, "class", attempt->job_error->class_name);
+        add_error_field(buf, "message", attempt->job_error->message);
+        add_error_field(buf, "location", attempt->job_error->where);
         if (attempt->with_trace)
-            add_error_field(b, "trace", attempt->job_error->trace);
+            add_error_field(buf, "trace", attempt->job_error->trace);
     }
-    end(logger);
+    end_object(logger);
 }
 
 static void format_info(jobq__logger *logger, const char *text)
 {
-    begin(logger, &logger->line, "info");
+    begin_object(logger, &logger->line, "info");
     add_field_text(&logger->line, "message", text);
-    end(logger);
+    end_object(logger);
 }
 
 static void format_pause(jobq__logger *logger, bool paused, jobq_slice queue)
 {
-    begin(logger, &logger->line, paused ? "paused" : "resumed");
+    begin_object(logger, &logger->line, paused ? "paused" : "resumed");
     add_field(&logger->line, "queue", queue.p, queue.n);
-    end(logger);
+    end_object(logger);
 }
 
 static void format_stop(jobq__logger *logger, const char *reason, int64_t jobs_run, int code)
 {
-    begin(logger, &logger->line, "stopping");
+    begin_object(logger, &logger->line, "stopping");
     add_field_text(&logger->line, "reason", reason);
     jobq__buf_addf(&logger->line, ",\"jobs\":%lld,\"code\":%d", (long long)jobs_run, code);
-    end(logger);
+    end_object(logger);
 }
 
 const jobq__log_formatter jobq__log_formatter_json = {format_start, format_processing, format_end,
@@ -180,10 +180,10 @@ void jobq__json_output(jobq__logger *logger, pid_t child, const char *p, size_t 
     do {
         const size_t cut = jobq__utf8_truncate(p, n, TEXT_MAX);
 
-        begin(logger, &logger->line, "output");
+        begin_object(logger, &logger->line, "output");
         jobq__buf_addf(&logger->line, ",\"child\":%lld", (long long)child);
         add_field(&logger->line, "text", p, cut);
-        end(logger);
+        end_object(logger);
         jobq__buf_addc(&logger->line, '\n');
         if (!logger->line.failed)
             jobq__output_forward(&logger->out, logger->line.p, logger->line.n);
@@ -195,6 +195,6 @@ void jobq__json_output(jobq__logger *logger, pid_t child, const char *p, size_t 
 
 void jobq__json_dropped(void *logger, jobq__buf *line, int64_t dropped)
 {
-    begin(logger, line, "dropped");
+    begin_object(logger, line, "dropped");
     jobq__buf_addf(line, ",\"lines\":%lld}\n", (long long)dropped);
 }

@@ -329,7 +329,7 @@ void jobq__logger_starting(jobq__logger *logger)
     write_line_now(logger, &logger->out);
 }
 
-static void format(jobq__buf *b, const char *fmt, va_list ap)
+static void format_message(jobq__buf *b, const char *fmt, va_list ap)
 {
     char text[2048];
 
@@ -343,7 +343,7 @@ static void log_to_stderr(jobq__logger *logger, const char *prefix,
     if (!logger)
         return;
     jobq__buf_adds(&logger->line, prefix);
-    format(&logger->line, fmt, ap);
+    format_message(&logger->line, fmt, ap);
     jobq__text_error(&logger->line, job_error);
     jobq__text_trace(&logger->line, job_error);
     write_line_now(logger, logger->err_to);
@@ -385,7 +385,7 @@ void jobq__logger_info(jobq__logger *logger, const char *fmt, ...)
     if (!is_enabled(logger))
         return;
     va_start(ap, fmt);
-    format(&text, fmt, ap);
+    format_message(&text, fmt, ap);
     va_end(ap);
     logger->formatter->info(logger, jobq__buf_text(&text));
     write_line_now(logger, &logger->out);

@@ -15,8 +15,8 @@ void jobq__logger_starting(jobq__logger *logger);              /* "Worker ID wat
 void jobq__logger_processing(jobq__logger *logger, const jobq__delivery *delivery);
 /* Warns about queues from the command line that the store does not list. Connects to the store. */
 void jobq__logger_check_queues(jobq__logger *logger);
-/* Logs a settled attempt. duration_ms is -1 if it never ran, `job_error` may be NULL, and `status` is
- * the settlement's result code. */
+/* Logs a settled attempt. duration_ms is -1 if it never ran, `job_error` may be NULL, and `status`
+ * is the settlement's result code. */
 void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jobq_outcome outcome,
                         const jobq__disposition *disposition, int64_t duration_ms,
                         const jobq__job_error *job_error, int status);

@@ -72,11 +72,11 @@ static void begin_line(jobq__logger *logger, const char *verb, const jobq__deliv
 /* Describes a settlement that the store did not confirm. */
 static void add_status(jobq__buf *line, jobq_outcome outcome, int status)
 {
-    const char *problem = status == JOBQ_ELEASE ? "was rejected: the worker no longer owns the job"
-                          : status == JOBQ_EUNKNOWN ? "may or may not have been stored"
-                                                    : "could not be stored";
+    const char *detail = status == JOBQ_ELEASE ? "was rejected: the worker no longer owns the job"
+                         : status == JOBQ_EUNKNOWN ? "may or may not have been stored"
+                                                   : "could not be stored";
 
-    jobq__buf_addf(line, " result (%s) %s", jobq_outcome_name(outcome), problem);
+    jobq__buf_addf(line, " result (%s) %s", jobq_outcome_name(outcome), detail);
 }
 
 void jobq__text_error(jobq__buf *line, const jobq__job_error *job_error)

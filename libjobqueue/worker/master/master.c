@@ -237,7 +237,7 @@ static void update_clock(jobq__master *master)
     master->wake_ms = now_ms + JOBQ__IDLE_TICK_MS;
 }
 
-static int loop(jobq__master *master)
+static int run_loop(jobq__master *master)
 {
     for (;;) {
         update_clock(master);
@@ -352,7 +352,7 @@ int jobq__master_run(jobq_worker *worker, int *code_out)
         return rc;
     }
     jobq__preflight_warn(worker, master.logger);
-    if (loop(&master) == JOBQ_ROLE_CHILD)
+    if (run_loop(&master) == JOBQ_ROLE_CHILD)
         return JOBQ_ROLE_CHILD;
     log_shutdown(&master, code_out);
     clean_up(&master);

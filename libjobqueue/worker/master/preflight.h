@@ -7,8 +7,8 @@
 
 #include "worker/log/logger.h"
 
-/* Before the first fork. Returns JOBQ_EUNSUPPORTED if the application has a database or subprocess connection
- * open that children could neither share nor reopen. */
+/* Before the first fork. Returns JOBQ_EUNSUPPORTED if the application has a database or
+ * subprocess connection open that children could neither share nor reopen. */
 int jobq__preflight_check(const jobq_worker *worker);
 /* Warns about the threads and connections that children will not have. */
 void jobq__preflight_warn(const jobq_worker *worker, jobq__logger *logger);

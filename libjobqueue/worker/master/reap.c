@@ -30,14 +30,14 @@ static void describe_status(int status, char *out, size_t size)
 
 static void describe_death(jobq__master *master, const jobq__slot *slot, int status)
 {
-    char how[128];
+    char cause[128];
     const size_t n = atomic_load(&slot->fatal_n);
 
-    describe_status(status, how, sizeof(how));
+    describe_status(status, cause, sizeof(cause));
     if (n && n <= JOBQ__FATAL_SIZE)
         jobq__str_one_line(master->last_death, sizeof(master->last_death), slot->fatal, n);
     else
-        snprintf(master->last_death, sizeof(master->last_death), "%s", how);
+        snprintf(master->last_death, sizeof(master->last_death), "%s", cause);
 }
 
 static bool has_started_child(const jobq__master *master)
@@ -158,9 +158,9 @@ static void record_successful_start(jobq__master *master, uint32_t i)
 /* ---- the dispatcher -------------------------------------------------------------------------- */
 
 /* Stops without a dispatcher. Other workers rescue the reserved jobs when the lease expires. */
-static void give_up(jobq__master *master, const char *how)
+static void give_up(jobq__master *master, const char *cause)
 {
-    jobq__logger_error(master->logger, "the dispatcher keeps failing at startup: %s", how);
+    jobq__logger_error(master->logger, "the dispatcher keeps failing at startup: %s", cause);
     jobq__control_block_set_exit_code(master->control_block, 1);
     jobq__master_stop(master, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_NONE);
     atomic_store(&master->control_block->settled, 1);
@@ -171,16 +171,16 @@ static void replace_dispatcher(jobq__master *master, int status)
     const bool made_progress =
         atomic_load(&master->control_block->watchdog_deadline_ms) != master->first_watchdog_ms;
     const bool exited_early = master->now_ms - master->dispatcher_forked_ms < EARLY_EXIT_MS;
-    char how[128];
+    char cause[128];
 
-    describe_status(status, how, sizeof(how));
+    describe_status(status, cause, sizeof(cause));
     master->dispatcher_failures = made_progress ? 0 : master->dispatcher_failures + 1;
     if (master->dispatcher_failures >= DEATHS_ALLOWED) {
-        give_up(master, how);
+        give_up(master, cause);
         return;
     }
     if (!master->dispatcher_killed)
-        jobq__logger_error(master->logger, "the dispatcher died (%s); restarting it", how);
+        jobq__logger_error(master->logger, "the dispatcher died (%s); restarting it", cause);
     master->dispatcher_at_ms =
         master->now_ms + (exited_early ? BACKOFF_FIRST_MS << master->dispatcher_failures : 0);
 }
@@ -219,14 +219,14 @@ void jobq__master_check_dispatcher(jobq__master *master)
 static void reap_orphans(const jobq__master *master)
 {
     siginfo_t info = {0};
-    bool ours;
+    bool is_ours;
 
     while (getpid() == 1 && waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
            info.si_pid) {
-        ours = info.si_pid == master->dispatcher;
+        is_ours = info.si_pid == master->dispatcher;
         for (uint32_t i = 0; i < master->control_block->slot_count; i++)
-            ours = ours || info.si_pid == master->children[i].pid;
-        if (ours)
+            is_ours = is_ours || info.si_pid == master->children[i].pid;
+        if (is_ours)
             return; /* reaped in the next round */
         waitpid(info.si_pid, NULL, WNOHANG);
         info.si_pid = 0;

@@ -131,28 +131,18 @@ static void forward_signal(const jobq__master *master, int number)
             kill(master->children[i].pid, number);
 }
 
+/* SIGCHLD only wakes the loop. */
 void jobq__master_handle_signals(jobq__master *master)
 {
     int number;
 
     while ((number = jobq__signals_next()) != 0) {
-        switch (number) {
-        case SIGTERM:
-        case SIGINT:
-        case SIGQUIT:
-        case SIGHUP:
-            request_stop(master, number);
-            break;
-        case SIGUSR1:
+        if (number == SIGUSR1)
             log_status(master);
-            break;
-        case SIGUSR2:
-        case SIGCONT:
+        else if (number == SIGUSR2 || number == SIGCONT)
             set_paused(master, number == SIGUSR2);
-            break;
-        default: /* SIGCHLD only wakes the loop */
-            break;
-        }
+        else if (number == SIGTERM || number == SIGINT || number == SIGQUIT || number == SIGHUP)
+            request_stop(master, number);
         if (master->worker->run_conf->s.forward_signals)
             forward_signal(master, number);
     }

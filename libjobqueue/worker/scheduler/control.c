@@ -232,11 +232,11 @@ void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, 
  * request is noticed. */
 static void compare_generation(jobq__scheduler *scheduler, int64_t generation)
 {
-    const int64_t ours = atomic_load(&scheduler->control_block->generation);
+    const int64_t known = atomic_load(&scheduler->control_block->generation);
 
-    if (ours < 0 || generation < ours)
+    if (known < 0 || generation < known)
         atomic_store(&scheduler->control_block->generation, generation);
-    else if (generation > ours && !scheduler->control->single_job)
+    else if (generation > known && !scheduler->control->single_job)
         scheduler->input.restart = true;
 }
 

@@ -171,11 +171,11 @@ static void set_standbys(jobq__scheduler *scheduler)
     for (int rank = 0; rank < 3; rank++)
         for (size_t i = 0; i < scheduler->child_count; i++) {
             jobq__child_state *child = &scheduler->children[i];
-            const int own = child->assigned.count > 0                ? 0
-                            : atomic_load(&child->slot->recycle_due) ? 1
-                                                                     : 2;
+            const int child_rank = child->assigned.count > 0                ? 0
+                                   : atomic_load(&child->slot->recycle_due) ? 1
+                                                                            : 2;
 
-            if (!child->open || own != rank)
+            if (!child->open || child_rank != rank)
                 continue;
             child->standby = remaining == 0;
             child->open = !child->standby;

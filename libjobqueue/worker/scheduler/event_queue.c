@@ -14,7 +14,7 @@ enum { EVENTS_MAX = 256 };
 /* A child whose job has been running for this long receives no events. */
 enum { LONG_JOB_MS = 100 };
 
-static bool is_listened(const jobq_worker *worker, const char *event)
+static bool has_listener(const jobq_worker *worker, const char *event)
 {
     const char *name;
 
@@ -24,32 +24,29 @@ static bool is_listened(const jobq_worker *worker, const char *event)
     return false;
 }
 
-static jobq__pending_event *append_event(jobq__scheduler *scheduler)
+/* Appends an event and returns its buffer. Returns NULL if it has no listener or the queue is full. */
+static jobq__buf *append_event(jobq__scheduler *scheduler, const char *event)
 {
-    jobq__pending_event *pending =
-        scheduler->events->count < EVENTS_MAX ? jobq__zalloc(sizeof(*pending)) : NULL;
+    jobq__event_queue *events = scheduler->events;
+    jobq__pending_event *pending;
 
-    if (!pending)
+    if (!has_listener(scheduler->worker, event) || events->count >= EVENTS_MAX ||
+        !(pending = jobq__zalloc(sizeof(*pending))))
         return NULL;
-    if (scheduler->events->last)
-        scheduler->events->last->next = pending;
-    else
-        scheduler->events->first = pending;
-    scheduler->events->last = pending;
-    scheduler->events->count++;
-    return pending;
+    *(events->last ? &events->last->next : &events->first) = pending;
+    events->last = pending;
+    events->count++;
+    return &pending->bytes;
 }
 
-/* The event is dropped if the queue is full. */
 void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event,
                                    const jobq__inflight *inflight, int64_t duration_ms,
                                    const jobq__job_error *job_error)
 {
+    jobq__buf *bytes = append_event(scheduler, event), data = {0};
     jobq__job_message message = {0};
-    jobq__buf data = {0};
-    jobq__pending_event *pending;
 
-    if (!is_listened(scheduler->worker, event) || !(pending = append_event(scheduler)))
+    if (!bytes)
         return;
     jobq__event_write(&data, inflight->delivery, inflight->outcome, &inflight->disposition,
                       duration_ms, job_error);
@@ -60,15 +57,14 @@ void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event
     message.data_n = (uint32_t)data.n;
     if (message.body_n > JOBQ__JOB_RING / 4)
         message.body_n = 0;
-    jobq__buf_add(&pending->bytes, &message, sizeof(message));
-    if (jobq__buf_reserve(&pending->bytes,
+    jobq__buf_add(bytes, &message, sizeof(message));
+    if (jobq__buf_reserve(bytes,
                           message.id_n + message.queue_n + message.name_n + message.header_n))
-        pending->bytes.n = (size_t)(jobq__message_put_strings(pending->bytes.p + pending->bytes.n,
-                                                              &message, inflight) -
-                                    pending->bytes.p);
-    jobq__buf_add(&pending->bytes, event, message.event_n);
-    jobq__buf_add(&pending->bytes, data.p, data.n);
-    jobq__buf_add(&pending->bytes, inflight->record ? inflight->record->body.p : NULL,
+        bytes->n =
+            (size_t)(jobq__message_put_strings(bytes->p + bytes->n, &message, inflight) - bytes->p);
+    jobq__buf_add(bytes, event, message.event_n);
+    jobq__buf_add(bytes, data.p, data.n);
+    jobq__buf_add(bytes, inflight->record ? inflight->record->body.p : NULL,
                   (size_t)message.body_n);
     jobq__buf_free(&data);
 }
@@ -77,20 +73,19 @@ void jobq__event_queue_add(jobq__scheduler *scheduler, const char *event, jobq_s
                            const jobq__event_field *data, size_t n)
 {
     jobq__job_message message = {.kind = JOBQ__MSG_EVENT};
-    jobq__buf bytes = {0};
-    jobq__pending_event *pending;
+    jobq__buf *bytes = append_event(scheduler, event), fields = {0};
 
-    if (!is_listened(scheduler->worker, event) || !(pending = append_event(scheduler)))
+    if (!bytes)
         return;
-    jobq__event_write_data(&bytes, data, n);
+    jobq__event_write_data(&fields, data, n);
     message.queue_n = (uint32_t)queue.n;
     message.event_n = (uint32_t)strlen(event);
-    message.data_n = (uint32_t)bytes.n;
-    jobq__buf_add(&pending->bytes, &message, sizeof(message));
-    jobq__buf_add(&pending->bytes, queue.p, queue.n);
-    jobq__buf_add(&pending->bytes, event, message.event_n);
-    jobq__buf_add(&pending->bytes, bytes.p, bytes.n);
-    jobq__buf_free(&bytes);
+    message.data_n = (uint32_t)fields.n;
+    jobq__buf_add(bytes, &message, sizeof(message));
+    jobq__buf_add(bytes, queue.p, queue.n);
+    jobq__buf_add(bytes, event, message.event_n);
+    jobq__buf_add(bytes, fields.p, fields.n);
+    jobq__buf_free(&fields);
 }
 
 /* To preserve order, a child with unread events also receives the next ones. */

@@ -27,6 +27,7 @@ void jobq__event_queue_deliver(jobq__scheduler *scheduler);
 /* Whether an event is waiting for a child, or may follow from a job whose child is exiting. */
 bool jobq__event_queue_pending(const jobq__scheduler *scheduler);
 void jobq__event_queue_drop(jobq__scheduler *scheduler); /* removes the oldest event */
+/* Both functions drop the event if the queue is full. */
 void jobq__event_queue_add_for_job(jobq__scheduler *scheduler, const char *event,
                                    const jobq__inflight *inflight, int64_t duration_ms,
                                    const jobq__job_error *job_error);

@@ -22,13 +22,13 @@ enum {
 
 /* ---- the queues ------------------------------------------------------------------------------ */
 
-static bool make_hook_queue_name(jobq_slice *hook_queues, jobq_slice queue)
+static bool create_hook_queue_name(jobq_slice *hook_queue, jobq_slice queue)
 {
     char *p = jobq__alloc(queue.n + 1);
 
     if (!p)
         return false;
-    *hook_queues = jobq__failure_hook_queue(p, queue);
+    *hook_queue = jobq__failure_hook_queue(p, queue);
     return true;
 }
 
@@ -41,7 +41,7 @@ int jobq__hooks_init(jobq__scheduler *scheduler)
     if (!scheduler->hooks->queues || !scheduler->hooks->watched)
         return jobq__error_nomem();
     for (size_t i = 0; i < n; i++)
-        if (!make_hook_queue_name(&scheduler->hooks->queues[i], scheduler->queues[i]))
+        if (!create_hook_queue_name(&scheduler->hooks->queues[i], scheduler->queues[i]))
             return jobq__error_nomem();
     return 0;
 }

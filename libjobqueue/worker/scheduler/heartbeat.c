@@ -61,10 +61,11 @@ static void lose_all(jobq__scheduler *scheduler)
 
 static int fail_renewal(jobq__scheduler *scheduler, int rc)
 {
-    const bool only = scheduler->input.reserve_failures == 0 || scheduler->outage->renewals_only;
+    const bool renewals_only =
+        scheduler->input.reserve_failures == 0 || scheduler->outage->renewals_only;
 
     jobq__outage_record_failure(scheduler, rc);
-    scheduler->outage->renewals_only = only;
+    scheduler->outage->renewals_only = renewals_only;
     scheduler->input.renewable = false;
     return rc;
 }

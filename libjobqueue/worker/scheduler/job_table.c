@@ -295,25 +295,25 @@ void jobq__jobs_release_batch(jobq__scheduler *scheduler, jobq__fetch_batch *fet
 void jobq__jobs_detach_record(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const jobq_record *record = inflight->record;
-    jobq__fetch_batch *own =
+    jobq__fetch_batch *private_batch =
         record && inflight->fetch->batch.count > 1 ? jobq__jobs_acquire_batch(scheduler) : NULL;
     jobq_record *copy;
 
-    if (!own)
+    if (!private_batch)
         return;
     /* After the start, only the header and the body are read from the record. */
-    copy = jobq_batch_add(&own->batch);
+    copy = jobq_batch_add(&private_batch->batch);
     if (copy) {
-        copy->header = jobq_batch_copy(&own->batch, record->header.p, record->header.n);
-        copy->body = jobq_batch_copy(&own->batch, record->body.p, record->body.n);
+        copy->header = jobq_batch_copy(&private_batch->batch, record->header.p, record->header.n);
+        copy->body = jobq_batch_copy(&private_batch->batch, record->body.p, record->body.n);
     }
     if (!copy || !copy->header.p || !copy->body.p) {
-        jobq__jobs_release_batch(scheduler, own);
+        jobq__jobs_release_batch(scheduler, private_batch);
         return;
     }
     if (--inflight->fetch->jobs == 0)
         jobq__jobs_release_batch(scheduler, inflight->fetch);
-    own->jobs = 1;
-    inflight->fetch = own;
+    private_batch->jobs = 1;
+    inflight->fetch = private_batch;
     inflight->record = copy;
 }

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Selects the scheduler's next actions. This file reads no clock, makes no store calls and
- * allocates no memory. `limits` lists the stop conditions by precedence.
+ * allocates no memory.
  */
 #include "worker/scheduler/policy.h"
 
@@ -16,6 +16,11 @@ enum {
     HOOKS_PER_FETCH = 16
 };
 
+static bool is_stopping(const jobq__policy_input *input)
+{
+    return input->stop != JOBQ__SHUTDOWN_NONE;
+}
+
 static bool is_backing_off(const jobq__policy_input *input)
 {
     return input->reserve_failures > 0 && input->now_ms < input->retry_at_ms;
@@ -25,11 +30,6 @@ static bool is_backing_off(const jobq__policy_input *input)
 static bool is_due(const jobq__policy_input *input, int64_t at_ms)
 {
     return at_ms > 0 && input->now_ms >= at_ms;
-}
-
-static bool is_maintenance_due(const jobq__policy_input *input)
-{
-    return is_due(input, input->maintain_at_ms);
 }
 
 static bool has_no_jobs(const jobq__policy_input *input)
@@ -45,7 +45,8 @@ static bool is_empty(const jobq__policy_input *input)
         (!input->poll_hooks && (input->all_paused || (input->store_empty && !input->woken)));
 
     return none_ready && input->control_changed_at_ms == 0 && !input->paused &&
-           input->reserve_failures == 0 && has_no_jobs(input) && !is_maintenance_due(input);
+           input->reserve_failures == 0 && has_no_jobs(input) &&
+           !is_due(input, input->maintain_at_ms);
 }
 
 /* Job limits wait for the failure hooks and events of this worker's jobs, except in an outage. */
@@ -56,11 +57,6 @@ static bool waits_for_hooks(const jobq__policy_input *input)
 }
 
 /* ---- stop conditions ------------------------------------------------------------------------- */
-
-static bool restart_requested(const jobq__policy_input *input)
-{
-    return input->restart;
-}
 
 static bool over_max_jobs(const jobq__policy_input *input)
 {
@@ -85,59 +81,35 @@ static bool ran_out_of_jobs(const jobq__policy_input *input)
            input->now_ms - input->empty_since_ms >= input->stop_when_empty_for_ms;
 }
 
-static bool ran_once(const jobq__policy_input *input)
-{
-    return input->once && input->jobs_run >= 1 && !waits_for_hooks(input);
-}
-
 static bool over_max_failures(const jobq__policy_input *input)
 {
     return input->max_reserve_failures > 0 &&
            input->reserve_failures >= input->max_reserve_failures;
 }
 
-static int64_t number_of_jobs(const jobq__policy_input *input)
-{
-    return input->jobs_run;
-}
-
-static int64_t number_of_seconds(const jobq__policy_input *input)
-{
-    return (input->now_ms - input->started_ms) / 1000;
-}
-
-static int64_t number_of_failures(const jobq__policy_input *input)
-{
-    return input->reserve_failures;
-}
-
-static const struct {
-    uint32_t reason;
-    int exit_code;
-    bool (*reached)(const jobq__policy_input *input);
-    int64_t (*number)(const jobq__policy_input *input);
-} limits[] = {
-    {JOBQ__STOP_RESTART, 0, restart_requested, NULL},
-    {JOBQ__STOP_MAX_JOBS, 0, over_max_jobs, number_of_jobs},
-    {JOBQ__STOP_MAX_TIME, 0, over_max_time, number_of_seconds},
-    {JOBQ__STOP_EMPTY, 0, ran_out_of_jobs, NULL},
-    {JOBQ__STOP_ONCE, 0, ran_once, NULL},
-    {JOBQ__STOP_STORE_FAILURES, 1, over_max_failures, number_of_failures},
-};
-
+/* The conditions are tested in order of precedence. */
 static void decide_limits(const jobq__policy_input *input, jobq__actions *out)
 {
-    for (size_t i = 0; input->stop == JOBQ__SHUTDOWN_NONE && i < sizeof(limits) / sizeof(limits[0]);
-         i++) {
-        if (!limits[i].reached(input))
-            continue;
-        /* Otherwise a series of short-lived workers would never rescue a dead worker's jobs. */
-        if (input->awaits_rescue && limits[i].reason != JOBQ__STOP_RESTART)
-            return;
-        out->stop_reason = limits[i].reason;
-        out->stop_number = limits[i].number ? limits[i].number(input) : 0;
-        out->exit_code = limits[i].exit_code;
+    /* A worker waits for a pending rescue. Otherwise a series of short-lived workers would never
+     * rescue a dead worker's jobs. */
+    if (is_stopping(input) || (input->awaits_rescue && !input->restart))
         return;
+    if (input->restart) {
+        out->stop_reason = JOBQ__STOP_RESTART;
+    } else if (over_max_jobs(input)) {
+        out->stop_reason = JOBQ__STOP_MAX_JOBS;
+        out->stop_number = input->jobs_run;
+    } else if (over_max_time(input)) {
+        out->stop_reason = JOBQ__STOP_MAX_TIME;
+        out->stop_number = (input->now_ms - input->started_ms) / 1000;
+    } else if (ran_out_of_jobs(input)) {
+        out->stop_reason = JOBQ__STOP_EMPTY;
+    } else if (input->once && input->jobs_run >= 1 && !waits_for_hooks(input)) {
+        out->stop_reason = JOBQ__STOP_ONCE;
+    } else if (over_max_failures(input)) {
+        out->stop_reason = JOBQ__STOP_STORE_FAILURES;
+        out->stop_number = input->reserve_failures;
+        out->exit_code = 1;
     }
 }
 
@@ -163,7 +135,7 @@ static int64_t jobs_to_fetch(const jobq__policy_input *input)
     int64_t max = remaining_jobs(input);
     int64_t want = unmet_demand(input);
 
-    if (input->stop != JOBQ__SHUTDOWN_NONE || input->paused || input->all_paused ||
+    if (is_stopping(input) || input->paused || input->all_paused ||
         input->now_ms < input->rest_until_ms)
         return 0;
     return want < max ? want : max;
@@ -173,21 +145,9 @@ static int64_t hooks_to_fetch(const jobq__policy_input *input)
 {
     int64_t want = unmet_demand(input);
 
-    if (!input->poll_hooks || input->stop != JOBQ__SHUTDOWN_NONE || input->paused)
+    if (!input->poll_hooks || is_stopping(input) || input->paused)
         return 0;
     return want < HOOKS_PER_FETCH ? want : HOOKS_PER_FETCH;
-}
-
-static void decide_renewal(const jobq__policy_input *input, jobq__actions *out)
-{
-    out->renew =
-        input->now_ms >= input->renew_at_ms && (!is_backing_off(input) || input->renewable);
-}
-
-static void decide_maintenance(const jobq__policy_input *input, jobq__actions *out)
-{
-    out->maintain =
-        input->stop == JOBQ__SHUTDOWN_NONE && is_maintenance_due(input) && !is_backing_off(input);
 }
 
 static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
@@ -196,7 +156,7 @@ static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
     bool fetch = want > 0 && (!input->store_empty || input->woken);
     bool settle = input->unsettled > 0;
     /* Only an exchange ends an outage, so a busy or paused worker sends an empty one. */
-    bool probe = input->reserve_failures > 0 && input->stop == JOBQ__SHUTDOWN_NONE;
+    bool probe = input->reserve_failures > 0 && !is_stopping(input);
 
     if (is_backing_off(input))
         return;
@@ -219,31 +179,18 @@ static bool waits_on_store(const jobq__policy_input *input)
  * wait reports control changes. */
 static bool must_poll_control(const jobq__policy_input *input)
 {
-    return input->jobs_assigned > 0 ||
-           (input->stop == JOBQ__SHUTDOWN_NONE && !waits_on_store(input));
+    return input->jobs_assigned > 0 || (!is_stopping(input) && !waits_on_store(input));
 }
 
 static void decide_control(const jobq__policy_input *input, jobq__actions *out)
 {
-    bool changed =
-        input->control_changed_at_ms > 0 && input->now_ms >= input->control_changed_at_ms;
-    bool due = input->control_at_ms > 0 && input->now_ms >= input->control_at_ms && !out->renew &&
-               !out->exchange && must_poll_control(input);
+    bool changed = is_due(input, input->control_changed_at_ms);
+    bool due = is_due(input, input->control_at_ms) && !out->renew && !out->exchange &&
+               must_poll_control(input);
 
-    if (is_backing_off(input) || (input->stop != JOBQ__SHUTDOWN_NONE && input->jobs_assigned == 0))
+    if (is_backing_off(input) || (is_stopping(input) && input->jobs_assigned == 0))
         return;
     out->control = changed || due;
-}
-
-static void decide_metrics(const jobq__policy_input *input, jobq__actions *out)
-{
-    out->flush_metrics = is_due(input, input->metrics_at_ms) && !is_backing_off(input);
-}
-
-static void decide_requeue(const jobq__policy_input *input, jobq__actions *out)
-{
-    out->requeue = (input->stop != JOBQ__SHUTDOWN_NONE || input->paused) &&
-                   (input->prefetched > 0 || input->jobs_assigned > 0);
 }
 
 /* Unstarted jobs are rescued when the lease expires, so they delay a shutdown only briefly. */
@@ -264,7 +211,7 @@ static void decide_end(const jobq__policy_input *input, jobq__actions *out)
     bool outage = input->reserve_failures > 0;
     int64_t idle_ms = input->idle_since_ms > 0 ? input->now_ms - input->idle_since_ms : 0;
 
-    if (input->stop == JOBQ__SHUTDOWN_NONE || input->jobs_assigned > 0)
+    if (!is_stopping(input) || input->jobs_assigned > 0)
         return;
     if (outage && input->results > 0)
         out->give_up = may_abandon_results(input) && idle_ms >= input->lease_ms;
@@ -300,11 +247,11 @@ static void wait_for_calls(const jobq__policy_input *input, int64_t *wait)
         wake_by(wait, input, input->renew_at_ms);
     if (is_backing_off(input))
         return;
-    if (input->stop == JOBQ__SHUTDOWN_NONE) {
+    if (!is_stopping(input)) {
         wake_by(wait, input, input->maintain_at_ms);
         wake_by(wait, input, input->hooks_at_ms);
     }
-    if (input->stop == JOBQ__SHUTDOWN_NONE || input->jobs_assigned > 0)
+    if (!is_stopping(input) || input->jobs_assigned > 0)
         wake_by(wait, input, input->control_changed_at_ms);
     if (must_poll_control(input))
         wake_by(wait, input, input->control_at_ms);
@@ -317,8 +264,7 @@ static void wait_for_end(const jobq__policy_input *input, int64_t *wait)
 {
     if (input->results > 0 && !may_abandon_results(input))
         return;
-    if (input->stop != JOBQ__SHUTDOWN_NONE && input->reserve_failures > 0 &&
-        input->idle_since_ms > 0)
+    if (is_stopping(input) && input->reserve_failures > 0 && input->idle_since_ms > 0)
         wake_by(wait, input,
                 input->idle_since_ms + (input->results > 0 ? input->lease_ms : REQUEUE_TIMEOUT_MS));
 }
@@ -326,7 +272,7 @@ static void wait_for_end(const jobq__policy_input *input, int64_t *wait)
 /* Limits the wait to the next time-based stop condition or the end of a pause. */
 static void wait_for_limits(const jobq__policy_input *input, int64_t *wait)
 {
-    if (input->stop != JOBQ__SHUTDOWN_NONE)
+    if (is_stopping(input))
         return;
     wake_by(wait, input, input->pause_end_ms);
     wake_by(wait, input, input->confirm_empty_at_ms);
@@ -355,14 +301,17 @@ static void decide_wait(const jobq__policy_input *input, jobq__actions *out)
 
 void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions *out)
 {
+    const bool backing_off = is_backing_off(input);
+
     *out = (jobq__actions){0};
+    out->renew = input->now_ms >= input->renew_at_ms && (!backing_off || input->renewable);
+    out->maintain = !is_stopping(input) && is_due(input, input->maintain_at_ms) && !backing_off;
+    out->flush_metrics = is_due(input, input->metrics_at_ms) && !backing_off;
+    out->requeue = (is_stopping(input) || input->paused) &&
+                   (input->prefetched > 0 || input->jobs_assigned > 0);
     decide_limits(input, out);
-    decide_renewal(input, out);
-    decide_maintenance(input, out);
     decide_exchange(input, out);
     decide_control(input, out);
-    decide_metrics(input, out);
-    decide_requeue(input, out);
     decide_end(input, out);
     decide_wait(input, out);
 }
