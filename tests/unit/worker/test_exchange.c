@@ -34,12 +34,12 @@ typedef struct {
     jobq__scheduler *scheduler;
 } fixture;
 
-static fixture the_fixture;
+static fixture shared_fixture;
 
 static int set_up(void **state)
 {
     const char *queues[] = {"default"};
-    fixture *f = &the_fixture;
+    fixture *f = &shared_fixture;
 
     memset(f, 0, sizeof(*f));
     assert_ok(jobq_queue_new("memory:", NULL, &f->queue));
@@ -72,28 +72,28 @@ static int tear_down(void **state)
 static void push(fixture *f, int n)
 {
     for (int i = 0; i < n; i++) {
-        jobq_message *m = jobq_message_new();
+        jobq_message *message = jobq_message_new();
 
-        assert_ok(jobq_message_set_name(m, "a", 1));
-        assert_ok(jobq_queue_push(f->queue, m));
-        jobq_message_free(m);
+        assert_ok(jobq_message_set_name(message, "a", 1));
+        assert_ok(jobq_queue_push(f->queue, message));
+        jobq_message_free(message);
     }
 }
 
-static int64_t stat_of(fixture *f, jobq_stat which)
+static int64_t get_stat(fixture *f, jobq_stat kind)
 {
     int64_t values[JOBQ_STATS];
 
     assert_ok(jobq_queue_stats(f->queue, "default", 7, values));
-    return values[which];
+    return values[kind];
 }
 
-static int64_t get_counter(const fixture *f, int which)
+static int64_t get_counter(const fixture *f, int kind)
 {
-    return atomic_load(&f->scheduler->control_block->counters[which]);
+    return atomic_load(&f->scheduler->control_block->counters[kind]);
 }
 
-/* Completes the first n held jobs. */
+/* Completes the first n prefetched jobs. */
 static void finish_prefetched(fixture *f, int n)
 {
     for (; n > 0; n--) {
@@ -104,7 +104,7 @@ static void finish_prefetched(fixture *f, int n)
 }
 
 /* Advances the clock past the retry backoff and renews the lease. */
-static void pass_backoff(fixture *f)
+static void skip_backoff(fixture *f)
 {
     jobq__clock_shift(40000, 40000);
     f->scheduler->now_ms = jobq__clock_mono_ms();
@@ -115,10 +115,10 @@ static void pass_backoff(fixture *f)
 /* Makes the store calls of one loop iteration. */
 static void call_store(fixture *f, int64_t want)
 {
-    jobq__actions step = {.exchange = true, .want = want};
+    jobq__actions actions = {.exchange = true, .want = want};
 
     f->scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__scheduler_execute(f->scheduler, &step, want);
+    jobq__scheduler_execute(f->scheduler, &actions, want);
 }
 
 static void push_and_fetch(fixture *f, int n)
@@ -128,17 +128,19 @@ static void push_and_fetch(fixture *f, int n)
     assert_int_equal(f->scheduler->jobs->prefetched.count, n);
 }
 
-static void assert_job_counts(fixture *f, size_t held, size_t ended, int64_t ready,
+static void assert_job_counts(fixture *f, size_t prefetched, size_t ended, int64_t ready,
                               int64_t reserved)
 {
-    assert_int_equal(f->scheduler->jobs->prefetched.count, held);
+    assert_int_equal(f->scheduler->jobs->prefetched.count, prefetched);
     assert_int_equal(f->scheduler->jobs->ended.count, ended);
-    assert_int_equal(stat_of(f, JOBQ_STAT_READY), ready);
-    assert_int_equal(stat_of(f, JOBQ_STAT_RESERVED), reserved);
+    assert_int_equal(get_stat(f, JOBQ_STAT_READY), ready);
+    assert_int_equal(get_stat(f, JOBQ_STAT_RESERVED), reserved);
 }
 
 /* ---- unknown outcomes ------------------------------------------------------------------------ */
 
+/* Rule K2: jobs that a delayed fetch reserves after the reconciliation are found once the worker is
+ * idle. */
 static void test_k2_fetch_executed_after_reconciliation(void **state)
 {
     fixture *f = *state;
@@ -152,7 +154,7 @@ static void test_k2_fetch_executed_after_reconciliation(void **state)
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
     call_store(f, 2);
-    pass_backoff(f);
+    skip_backoff(f);
     call_store(f, 0);
     assert_ok(jobq__store_exchange(f->queue->store, &late));
     call_store(f, 2);
@@ -176,7 +178,7 @@ static void test_k2_reconciles_after_lost_reply(void **state)
     assert_job_counts(f, 0, 2, 1, 2);
     call_store(f, 0); /* still backing off */
     assert_int_equal(scripted_count(SCRIPTED_HELD), 0);
-    pass_backoff(f);
+    skip_backoff(f);
     call_store(f, 0);
     assert_int_equal(scripted_count(SCRIPTED_HELD), 1);
     assert_job_counts(f, 0, 0, 3, 0);
@@ -196,15 +198,15 @@ static void test_k2_lost_fetch_keeps_attempts_and_order(void **state)
     push(f, 3);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__exchange_run(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
-    pass_backoff(f);
+    skip_backoff(f);
     call_store(f, 3);
     assert_job_counts(f, 3, 0, 0, 3);
-    for (const jobq__inflight *t = f->scheduler->jobs->prefetched.first; t; t = t->next) {
-        assert_int_equal(t->delivery->counters.failures + t->delivery->counters.crashes +
-                             t->delivery->counters.stalls + t->delivery->counters.releases,
+    for (const jobq__inflight *job = f->scheduler->jobs->prefetched.first; job; job = job->next) {
+        assert_int_equal(job->delivery->counters.failures + job->delivery->counters.crashes +
+                             job->delivery->counters.stalls + job->delivery->counters.releases,
                          0);
-        if (t->next)
-            assert_true(strcmp(t->delivery->id, t->next->delivery->id) < 0); /* push order */
+        if (job->next)
+            assert_true(strcmp(job->delivery->id, job->next->delivery->id) < 0); /* push order */
     }
 }
 
@@ -219,7 +221,7 @@ static void test_k2_resends_unapplied_settlements(void **state)
         scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, code ? JOBQ_EIO : JOBQ_EUNKNOWN);
         assert_true(jobq__exchange_run(f->scheduler, 0, 0) < 0);
         assert_job_counts(f, 0, 2, 0, 2);
-        pass_backoff(f);
+        skip_backoff(f);
         call_store(f, 0);
         assert_job_counts(f, 0, 0, 0, 0);
         assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2 * (code + 1));
@@ -236,7 +238,7 @@ static void test_k2_completes_partially_applied_batch(void **state)
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_HALFWAY, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     assert_job_counts(f, 0, 4, 0, 3);
-    pass_backoff(f);
+    skip_backoff(f);
     call_store(f, 0);
     assert_job_counts(f, 0, 0, 0, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 3);
@@ -250,18 +252,18 @@ static void test_k2_late_settlement_is_not_a_lost_lease(void **state)
 {
     fixture *f = *state;
     jobq_settlement late;
-    jobq_exchange x = {.worker = f->scheduler->id, .lease_ms = LEASE_MS, .settle = &late};
+    jobq_exchange exchange = {.worker = f->scheduler->id, .lease_ms = LEASE_MS, .settle = &late};
 
     push_and_fetch(f, 1);
     finish_prefetched(f, 1);
     jobq__settlement_prepare(f->scheduler, f->scheduler->jobs->ended.first, &late);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
-    pass_backoff(f);
+    skip_backoff(f);
     jobq__reconcile_run(f->scheduler);
     assert_job_counts(f, 0, 1, 0, 1);
-    x.settle_count = 1;
-    assert_ok(jobq__store_exchange(f->queue->store, &x)); /* now it arrives */
+    exchange.settle_count = 1;
+    assert_ok(jobq__store_exchange(f->queue->store, &exchange)); /* the delayed request arrives */
     call_store(f, 0);
     assert_job_counts(f, 0, 0, 0, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 0);
@@ -269,7 +271,7 @@ static void test_k2_late_settlement_is_not_a_lost_lease(void **state)
 }
 
 /* A reservation that timed out may still have been applied. */
-static void test_k2_timeout(void **state)
+static void test_k2_requeues_jobs_of_timed_out_fetch(void **state)
 {
     fixture *f = *state;
 
@@ -277,7 +279,7 @@ static void test_k2_timeout(void **state)
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
     assert_int_equal(jobq__exchange_run(f->scheduler, 2, 0), JOBQ_ETIMEOUT);
     assert_job_counts(f, 0, 0, 0, 2);
-    pass_backoff(f);
+    skip_backoff(f);
     call_store(f, 0);
     assert_job_counts(f, 0, 0, 2, 0);
 }
@@ -291,14 +293,14 @@ static void test_k2_retries_failed_reconciliation(void **state)
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__exchange_run(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
     scripted_fail(SCRIPTED_HELD, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
-    pass_backoff(f);
+    skip_backoff(f);
     call_store(f, 0);
     assert_job_counts(f, 0, 0, 0, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    pass_backoff(f);
+    skip_backoff(f);
     call_store(f, 0); /* requeues the jobs, but the reply is lost */
     assert_true(f->scheduler->reconcile->needed);
-    pass_backoff(f);
+    skip_backoff(f);
     call_store(f, 0);
     assert_job_counts(f, 0, 0, 2, 0);
     assert_false(f->scheduler->reconcile->needed);
@@ -313,7 +315,7 @@ static void test_k2_reconciles_in_batches(void **state)
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__exchange_run(f->scheduler, 5, 0), JOBQ_EUNKNOWN);
     f->scheduler->settlements->max = 2;
-    pass_backoff(f);
+    skip_backoff(f);
     for (int i = 0; i < 3; i++) {
         assert_true(f->scheduler->reconcile->needed);
         call_store(f, 0);
@@ -322,8 +324,8 @@ static void test_k2_reconciles_in_batches(void **state)
     assert_job_counts(f, 0, 0, 5, 0);
 }
 
-/* The worker keeps the jobs that it held before the reply was lost. */
-static void test_k2_keeps_held_jobs(void **state)
+/* The worker keeps the jobs that it had fetched before the reply was lost. */
+static void test_k2_keeps_prefetched_jobs(void **state)
 {
     fixture *f = *state;
 
@@ -332,7 +334,7 @@ static void test_k2_keeps_held_jobs(void **state)
     finish_prefetched(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__exchange_run(f->scheduler, 1, 0), JOBQ_EUNKNOWN);
-    pass_backoff(f);
+    skip_backoff(f);
     call_store(f, 0);
     assert_job_counts(f, 2, 0, 1, 2);
 }
@@ -340,7 +342,7 @@ static void test_k2_keeps_held_jobs(void **state)
 /* ---- partial failures ------------------------------------------------------------------------ */
 
 /* Rule D6: settlements committed before the fetch failed count as confirmed. */
-static void test_d6_settled_before(void **state)
+static void test_d6_confirms_settlements_before_failed_fetch(void **state)
 {
     fixture *f = *state;
 
@@ -356,7 +358,7 @@ static void test_d6_settled_before(void **state)
 
 /* Rule C3: a batch is rejected, and the store becomes busy during the individual retries. Completed
  * settlements are not resent, which would look like a lost lease. */
-static void test_c3_refused_then_busy(void **state)
+static void test_c3_rejected_batch_then_busy_store(void **state)
 {
     fixture *f = *state;
 
@@ -367,7 +369,7 @@ static void test_c3_refused_then_busy(void **state)
     assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EBUSY);
     assert_job_counts(f, 0, 2, 0, 2);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
-    pass_backoff(f);
+    skip_backoff(f);
     call_store(f, 0);
     assert_job_counts(f, 0, 0, 0, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 4);
@@ -414,9 +416,9 @@ static void test_c5_any_failed_call_suspends_rescue(void **state)
 {
     fixture *f = *state;
 
-    for (scripted_call which = SCRIPTED_EXCHANGE; which <= SCRIPTED_MAINTAIN; which++) {
-        scripted_fail(which, 1, SCRIPTED_BEFORE, JOBQ_EIO);
-        switch (which) {
+    for (scripted_call kind = SCRIPTED_EXCHANGE; kind <= SCRIPTED_MAINTAIN; kind++) {
+        scripted_fail(kind, 1, SCRIPTED_BEFORE, JOBQ_EIO);
+        switch (kind) {
         case SCRIPTED_EXCHANGE:
             jobq__exchange_run(f->scheduler, 1, 0);
             break;
@@ -446,7 +448,7 @@ static void test_c5_any_failed_call_suspends_rescue(void **state)
 }
 
 /* A worker keeps its jobs after an outage longer than the lease if they were not rescued. */
-static void test_c5_renewed_late(void **state)
+static void test_c5_late_renewal_keeps_jobs(void **state)
 {
     fixture *f = *state;
 
@@ -458,27 +460,27 @@ static void test_c5_renewed_late(void **state)
     f->scheduler->now_ms = jobq__clock_mono_ms();
     assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ECONNECT);
     scripted_away(0);
-    pass_backoff(f);
+    skip_backoff(f);
     call_store(f, 0);
     assert_job_counts(f, 2, 0, 0, 2);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 1);
 }
 
-/* If another worker rescued the jobs, held jobs are dropped and the pending result is rejected as a
- * lost lease. */
+/* If another worker rescued the jobs, prefetched jobs are dropped and the pending result is
+ * rejected as a lost lease. */
 static void test_c5_drops_jobs_rescued_by_a_peer(void **state)
 {
     fixture *f = *state;
-    jobq_maintenance m = {.limit = 100, .allow_rescue = true, .stalls_per_crash = 10};
-    jobq__crash_entry lost = {0};
+    jobq_maintenance maintenance = {.limit = 100, .allow_rescue = true, .stalls_per_crash = 10};
+    jobq__crash_entry entry = {0};
 
     push_and_fetch(f, 3);
     finish_prefetched(f, 1);
     jobq__clock_shift(2 * LEASE_MS, 2 * LEASE_MS);
-    jobq__crash_entry_init(&lost, jobq__clock_wall_ms());
-    m.crash_entry_head = jobq__slice(lost.head, sizeof(lost.head));
-    m.crash_entry_tail = jobq__slice(lost.tail, lost.tail_n);
-    assert_ok(jobq__store_maintain(f->queue->store, &m));
+    jobq__crash_entry_init(&entry, jobq__clock_wall_ms());
+    maintenance.crash_entry_head = jobq__slice(entry.head, sizeof(entry.head));
+    maintenance.crash_entry_tail = jobq__slice(entry.tail, entry.tail_n);
+    assert_ok(jobq__store_maintain(f->queue->store, &maintenance));
     f->scheduler->now_ms = jobq__clock_mono_ms();
     assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ELEASE);
     assert_job_counts(f, 0, 1, 3, 0);
@@ -488,7 +490,7 @@ static void test_c5_drops_jobs_rescued_by_a_peer(void **state)
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 0);
 }
 
-/* Losing the reply to a renewal does not affect the held jobs. */
+/* Losing the reply to a renewal does not affect the prefetched jobs. */
 static void test_k2_lost_renewal_reply_is_harmless(void **state)
 {
     fixture *f = *state;
@@ -496,7 +498,7 @@ static void test_k2_lost_renewal_reply_is_harmless(void **state)
     push_and_fetch(f, 2);
     scripted_fail(SCRIPTED_RENEW, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
     assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ETIMEOUT);
-    pass_backoff(f);
+    skip_backoff(f);
     assert_int_equal(f->scheduler->input.reserve_failures, 0);
     finish_prefetched(f, 2);
     call_store(f, 0);
@@ -505,20 +507,20 @@ static void test_k2_lost_renewal_reply_is_harmless(void **state)
 }
 
 /* Two consecutive renewals that report an unexpected job count trigger reconciliation. */
-static void test_k2_counts_differ(void **state)
+static void test_k2_count_mismatch_triggers_reconciliation(void **state)
 {
     fixture *f = *state;
     jobq_batch lost = {0};
-    jobq_exchange x = {.worker = f->scheduler->id,
-                       .lease_ms = LEASE_MS,
-                       .queues = f->scheduler->queues,
-                       .queue_count = 1,
-                       .want = 1,
-                       .want_bytes = 1,
-                       .out = &lost};
+    jobq_exchange exchange = {.worker = f->scheduler->id,
+                              .lease_ms = LEASE_MS,
+                              .queues = f->scheduler->queues,
+                              .queue_count = 1,
+                              .want = 1,
+                              .want_bytes = 1,
+                              .out = &lost};
 
     push(f, 1);
-    assert_ok(jobq__store_exchange(f->queue->store, &x)); /* bypasses the scheduler */
+    assert_ok(jobq__store_exchange(f->queue->store, &exchange)); /* bypasses the scheduler */
     jobq__batch_free(&lost);
     assert_job_counts(f, 0, 0, 0, 1);
     assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
@@ -544,10 +546,10 @@ static void test_c9_interrupted_wait(void **state)
 }
 
 /* Rule K1: by default the worker keeps retrying, and counts every failure. */
-static void test_k1_backoff(void **state)
+static void test_k1_retries_indefinitely_by_default(void **state)
 {
     fixture *f = *state;
-    jobq__actions step;
+    jobq__actions actions;
 
     scripted_away(JOBQ_ECONNECT);
     for (int i = 1; i <= 40; i++) {
@@ -556,14 +558,14 @@ static void test_k1_backoff(void **state)
         assert_true(jobq__outage_is_backing_off(f->scheduler));
     }
     jobq__scheduler_update_input(f->scheduler);
-    jobq__policy_decide_actions(&f->scheduler->input, &step);
-    assert_int_equal(step.stop_reason, JOBQ__STOP_NONE);
+    jobq__policy_decide_actions(&f->scheduler->input, &actions);
+    assert_int_equal(actions.stop_reason, JOBQ__STOP_NONE);
     assert_int_equal(get_counter(f, JOBQ__COUNT_STORE_FAILURES), 40);
 }
 
 /* Rule K1: when the worker gives up, a result that it already sent may have been stored and is not
  * counted as lost. */
-static void test_k1_given_up(void **state)
+static void test_k1_abandons_results(void **state)
 {
     fixture *f = *state;
 
@@ -578,31 +580,29 @@ static void test_k1_given_up(void **state)
     assert_int_equal(get_counter(f, JOBQ__COUNT_RESULTS_LOST), 2);
 }
 
-#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-
 /* ---- unique keys, transactional completion and metrics --------------------------------------- */
 
 /* Lets the lease expire and rescues the jobs as another worker would. */
 static void lose_lease(void)
 {
-    jobq_maintenance m = {.limit = 100, .stalls_per_crash = 10, .allow_rescue = true};
-    fixture *f = &the_fixture;
+    jobq_maintenance maintenance = {.limit = 100, .stalls_per_crash = 10, .allow_rescue = true};
+    fixture *f = &shared_fixture;
 
     jobq__clock_shift(40000, 40000);
-    assert_ok(jobq__store_maintain(f->queue->store, &m));
+    assert_ok(jobq__store_maintain(f->queue->store, &maintenance));
     f->scheduler->now_ms = jobq__clock_mono_ms();
 }
 
-static jobq__inflight *take_keyed(fixture *f)
+static jobq__inflight *fetch_unique_job(fixture *f)
 {
-    jobq_message *m = jobq_message_new();
-    jobq_conf *options = jobq_message_options(m);
+    jobq_message *message = jobq_message_new();
+    jobq_conf *options = jobq_message_options(message);
 
-    assert_ok(jobq_message_set_name(m, "a", 1));
+    assert_ok(jobq_message_set_name(message, "a", 1));
     assert_ok(jobq_conf_set(options, "unique", "key", 3));
     assert_ok(jobq_conf_set(options, "unique_scope", "until_started", 13));
-    assert_ok(jobq_queue_push(f->queue, m));
-    jobq_message_free(m);
+    assert_ok(jobq_queue_push(f->queue, message));
+    jobq_message_free(message);
     assert_ok(jobq__exchange_run(f->scheduler, 1, 0));
     assert_non_null(f->scheduler->jobs->prefetched.first);
     return f->scheduler->jobs->prefetched.first;
@@ -610,17 +610,17 @@ static jobq__inflight *take_keyed(fixture *f)
 
 /* Rule B6: freeing the unique key is retried after an outage or a lost reply. The job does not
  * start until that succeeds. */
-static void test_b6_key_in_an_outage(void **state)
+static void test_b6_retries_key_release_after_outage(void **state)
 {
     fixture *f = *state;
-    jobq__inflight *inflight = take_keyed(f);
+    jobq__inflight *inflight = fetch_unique_job(f);
 
     for (int moment = SCRIPTED_BEFORE; moment <= SCRIPTED_AFTER; moment++) {
         scripted_fail(SCRIPTED_EXCHANGE, 1, (scripted_moment)moment, JOBQ_EUNKNOWN);
         assert_false(jobq__exchange_free_key(f->scheduler, inflight));
         assert_int_equal(inflight->phase, JOBQ__INFLIGHT_PREFETCHED);
         assert_false(inflight->maybe_settled); /* no outcome was sent */
-        pass_backoff(f);
+        skip_backoff(f);
     }
     assert_true(jobq__exchange_free_key(f->scheduler, inflight));
     assert_int_equal(f->scheduler->write_ahead->pending, 0);
@@ -631,12 +631,12 @@ static void test_b6_key_in_an_outage(void **state)
     assert_job_counts(f, 0, 0, 0, 0);
 }
 
-/* Rule B6: if the store refuses to free the key, the lease is lost. The worker drops the job
+/* Rule B6: if the store rejects the key release, the lease is lost. The worker drops the job
  * without starting or settling it. */
-static void test_b6_key_refused(void **state)
+static void test_b6_rejected_key_release_drops_job(void **state)
 {
     fixture *f = *state;
-    jobq__inflight *inflight = take_keyed(f);
+    jobq__inflight *inflight = fetch_unique_job(f);
 
     lose_lease();
     assert_false(jobq__exchange_free_key(f->scheduler, inflight));
@@ -647,7 +647,7 @@ static void test_b6_key_refused(void **state)
 
 /* Rule O1: a rejected settlement counts as done only if the handler requested the done statement.
  * If the lease is known to be lost, the handler must also have succeeded. */
-static void test_o1_refusals(void **state)
+static void test_o1_rejected_settlement_with_done_statement(void **state)
 {
     static const struct {
         bool has_statement, lost;
@@ -711,6 +711,8 @@ static void test_n1_metrics_are_stored_once(void **state)
     jobq_metrics_free(list);
 }
 
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -720,25 +722,25 @@ int main(void)
         TEST(test_k2_completes_partially_applied_batch),
         TEST(test_k2_late_settlement_is_not_a_lost_lease),
         TEST(test_k2_fetch_executed_after_reconciliation),
-        TEST(test_k2_timeout),
+        TEST(test_k2_requeues_jobs_of_timed_out_fetch),
         TEST(test_k2_retries_failed_reconciliation),
         TEST(test_k2_reconciles_in_batches),
-        TEST(test_k2_keeps_held_jobs),
-        TEST(test_d6_settled_before),
-        TEST(test_c3_refused_then_busy),
+        TEST(test_k2_keeps_prefetched_jobs),
+        TEST(test_d6_confirms_settlements_before_failed_fetch),
+        TEST(test_c3_rejected_batch_then_busy_store),
         TEST(test_c5_failure_suspends_rescue),
         TEST(test_k1_retry_delay),
         TEST(test_c5_any_failed_call_suspends_rescue),
-        TEST(test_c5_renewed_late),
+        TEST(test_c5_late_renewal_keeps_jobs),
         TEST(test_c5_drops_jobs_rescued_by_a_peer),
         TEST(test_k2_lost_renewal_reply_is_harmless),
-        TEST(test_k2_counts_differ),
+        TEST(test_k2_count_mismatch_triggers_reconciliation),
         TEST(test_c9_interrupted_wait),
-        TEST(test_k1_backoff),
-        TEST(test_k1_given_up),
-        TEST(test_b6_key_in_an_outage),
-        TEST(test_b6_key_refused),
-        TEST(test_o1_refusals),
+        TEST(test_k1_retries_indefinitely_by_default),
+        TEST(test_k1_abandons_results),
+        TEST(test_b6_retries_key_release_after_outage),
+        TEST(test_b6_rejected_key_release_drops_job),
+        TEST(test_o1_rejected_settlement_with_done_statement),
         TEST(test_n1_metrics_are_stored_once),
     };
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests the logger: the lines of rule G4, JSON output, summaries above 100 jobs per second, and
+ * Tests the logger: text lines (rule G4), JSON output, summaries above 100 jobs per second, and
  * writing to a full or broken pipe (cases B118, B149).
  */
 #include "harness/harness.h"
@@ -28,7 +28,7 @@ typedef struct {
     size_t n;
 } fixture;
 
-static void begin(fixture *f, const char *output)
+static void set_up(fixture *f, const char *output)
 {
     static char queue[] = "mail";
     static char *queues[] = {queue};
@@ -68,14 +68,14 @@ static const char *read_all(fixture *f)
     return f->text;
 }
 
-static const char *unstamped(fixture *f)
+static const char *without_timestamp(fixture *f)
 {
     const char *text = read_all(f);
 
     return text[0] == '[' && strchr(text, ']') ? strchr(text, ']') + 2 : text;
 }
 
-static void end(fixture *f)
+static void tear_down(fixture *f)
 {
     jobq__logger_free(f->logger);
     jobq_conf_free(f->worker.run_conf);
@@ -96,9 +96,9 @@ typedef struct {
     {                                         \
         .op = JOBQ_OP_RETRY, .delay_ms = (ms) \
     }
-#define DEAD(why)                                        \
-    {                                                    \
-        .op = JOBQ_OP_DEAD, .reason = JOBQ__REASON_##why \
+#define DEAD(name)                                        \
+    {                                                     \
+        .op = JOBQ_OP_DEAD, .reason = JOBQ__REASON_##name \
     }
 static const line_case lines[] = {
     {JOBQ_OUTCOME_DONE,
@@ -121,8 +121,8 @@ static const line_case lines[] = {
      "Cancelled: invoice.send id-1 before it started\n"},
     {JOBQ_OUTCOME_FAILED, DEAD(CANCELLED), 4200, "no route", 0,
      "Cancelled: invoice.send id-1 after 4.2 s: no route\n"},
-    {JOBQ_OUTCOME_TIMED_OUT, RETRY_IN(10000), 60000, "over its time limit of 60 s", 0,
-     "Timed out: invoice.send id-1 attempt 1/3, retrying in 10 s: over its time limit of 60 s\n"},
+    {JOBQ_OUTCOME_TIMED_OUT, RETRY_IN(10000), 60000, "timed out after 60 s", 0,
+     "Timed out: invoice.send id-1 attempt 1/3, retrying in 10 s: timed out after 60 s\n"},
     {JOBQ_OUTCOME_CRASHED, RETRY_IN(10000), 5, "killed by signal 9 (SIGKILL)", 0,
      "Crashed: invoice.send id-1 attempt 1/3, retrying in 10 s: killed by signal 9 (SIGKILL)\n"},
     {JOBQ_OUTCOME_STOPPED,
@@ -158,21 +158,21 @@ static void log_case(fixture *f, const line_case *c)
                        c->message ? &job_error : NULL, c->status);
 }
 
-/* Rule G4. */
-static void table_of_lines(void **state)
+/* Rule G4: the text line for each combination of outcome, disposition and settlement status. */
+static void formats_each_outcome(void **state)
 {
     static fixture f;
 
     (void)state;
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
-        begin(&f, "jobs");
+        set_up(&f, "jobs");
         log_case(&f, &lines[i]);
-        assert_string_equal(unstamped(&f), lines[i].line);
-        end(&f);
+        assert_string_equal(without_timestamp(&f), lines[i].line);
+        tear_down(&f);
     }
 }
 
-static void time_is_local(void **state)
+static void text_time_is_local_and_json_is_utc(void **state)
 {
     static fixture f;
     int64_t wall = jobq__clock_wall_ms();
@@ -182,26 +182,26 @@ static void time_is_local(void **state)
     setenv("TZ", "XYZ-05:30", 1);
     tzset();
     jobq__clock_shift(1796032801000 - wall, 0); /* 2026-11-30 10:00:01 UTC */
-    begin(&f, "jobs");
+    set_up(&f, "jobs");
     log_case(&f, &lines[0]);
     assert_int_equal(
         sscanf(read_all(&f), "[%d-%d-%d %d:%d:%d] ", &year, &month, &day, &hour, &minute, &second),
         6);
     assert_int_equal(hour * 60 + minute, 15 * 60 + 30);
-    end(&f);
-    begin(&f, "json");
+    tear_down(&f);
+    set_up(&f, "json");
     log_case(&f, &lines[0]);
     assert_non_null(strstr(read_all(&f), "\"time\":\"2026-11-30T10:00:"));
-    end(&f);
+    tear_down(&f);
     jobq__clock_shift(wall - 1796032801000, 0);
 }
 
-static void first_and_last_lines(void **state)
+static void logs_start_stop_and_errors(void **state)
 {
     static fixture f;
 
     (void)state;
-    begin(&f, "auto");
+    set_up(&f, "auto");
     assert_ok(jobq_conf_set(f.worker.run_conf, "processes", "2", 1));
     jobq__logger_starting(f.logger);
     jobq__logger_stopping(f.logger, "asked to shut down", 12, 0);
@@ -210,7 +210,7 @@ static void first_and_last_lines(void **state)
         read_all(&f),
         "Worker host:1:abc watching mail (2 processes)\nStopping: asked to shut down\nRan 12 jobs\n"
         "error: could not do it\n");
-    end(&f);
+    tear_down(&f);
 }
 
 /* Job names are untrusted. They must not inject terminal escapes or break the JSON. */
@@ -219,20 +219,20 @@ static void json_output_is_escaped(void **state)
     static fixture f;
     static const char name[] = "a\"\\\x1b\n\xc2\x9b\xff\xc3\xa9";
     jobq__job_error job_error = {.message = jobq__slice("x\0y", 3)};
-    jobq__disposition back = RETRY_IN(1500);
+    jobq__disposition retry = RETRY_IN(1500);
 
     (void)state;
-    begin(&f, "json");
+    set_up(&f, "json");
     strcpy(f.delivery.name, name);
     f.delivery.name_n = sizeof(name) - 1;
-    jobq__logger_ended(f.logger, &f.delivery, JOBQ_OUTCOME_FAILED, &back, 7, &job_error, 0);
+    jobq__logger_ended(f.logger, &f.delivery, JOBQ_OUTCOME_FAILED, &retry, 7, &job_error, 0);
     assert_non_null(
         strstr(read_all(&f), "\"name\":\"a\\\"\\\\\\u001b\\u000a\\u009b\xef\xbf\xbd\xc3\xa9\""));
     assert_non_null(strstr(
         f.text,
         "\"attempt\":1,\"tries\":3,\"outcome\":\"failed\",\"duration\":0.007,\"delay\":1.500,"
         "\"message\":\"x\\u0000y\"}"));
-    end(&f);
+    tear_down(&f);
 }
 
 static void json_output_ignores_locale(void **state)
@@ -250,22 +250,22 @@ static void logs_pause_resume_and_cancel(void **state)
     const jobq__disposition dead = DEAD(CANCELLED);
 
     (void)state;
-    begin(&f, "auto");
+    set_up(&f, "auto");
     jobq__logger_paused(f.logger, true, jobq__slice_text("ma\til"));
-    assert_string_equal(unstamped(&f), "Paused: ma il\n");
-    end(&f);
-    begin(&f, "summary");
+    assert_string_equal(without_timestamp(&f), "Paused: ma il\n");
+    tear_down(&f);
+    set_up(&f, "summary");
     jobq__logger_paused(f.logger, false, jobq__slice_text("mail"));
-    assert_string_equal(unstamped(&f), "Resumed: mail\n");
-    end(&f);
-    begin(&f, "json");
+    assert_string_equal(without_timestamp(&f), "Resumed: mail\n");
+    tear_down(&f);
+    set_up(&f, "json");
     jobq__logger_paused(f.logger, true, jobq__slice_text("ma\"il"));
     jobq__logger_ended(f.logger, &f.delivery, JOBQ_OUTCOME_STOPPED, &dead, -1, NULL, 0);
     assert_non_null(strstr(
         read_all(&f), "\"event\":\"paused\",\"worker\":\"host:1:abc\",\"queue\":\"ma\\\"il\"}\n"));
     assert_non_null(strstr(f.text, "\"event\":\"cancelled\""));
     assert_non_null(strstr(f.text, "\"outcome\":\"stopped\",\"reason\":\"cancelled\"}\n"));
-    end(&f);
+    tear_down(&f);
 }
 
 static void quiet_mode_logs_nothing(void **state)
@@ -273,17 +273,17 @@ static void quiet_mode_logs_nothing(void **state)
     static fixture f;
 
     (void)state;
-    begin(&f, "quiet");
+    set_up(&f, "quiet");
     jobq__logger_starting(f.logger);
     jobq__logger_processing(f.logger, &f.delivery);
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
         log_case(&f, &lines[i]);
     jobq__logger_stopping(f.logger, "x", 1, 0);
     assert_string_equal(read_all(&f), "");
-    end(&f);
+    tear_down(&f);
 }
 
-static int count(const char *text, const char *part)
+static int count_occurrences(const char *text, const char *part)
 {
     int n = 0;
 
@@ -299,7 +299,7 @@ static void summarizes_at_high_rates(void **state)
     static fixture f;
 
     (void)state;
-    begin(&f, "auto");
+    set_up(&f, "auto");
     jobq__logger_tick(f.logger, jobq__clock_mono_ms());
     for (int i = 0; i < 500; i++) {
         log_case(&f, &lines[0]);
@@ -309,10 +309,10 @@ static void summarizes_at_high_rates(void **state)
     read_all(&f);
     jobq__clock_shift(0, 1100);
     read_all(&f);
-    assert_int_equal(count(f.text, "Processed: invoice.send"), 100);
-    assert_int_equal(count(f.text, "Processed: 400 more jobs in 1."), 1);
-    assert_int_equal(count(f.text, "Failed: "), 5);
-    end(&f);
+    assert_int_equal(count_occurrences(f.text, "Processed: invoice.send"), 100);
+    assert_int_equal(count_occurrences(f.text, "Processed: 400 more jobs in 1."), 1);
+    assert_int_equal(count_occurrences(f.text, "Failed: "), 5);
+    tear_down(&f);
 }
 
 /* Rule G4: released jobs are not counted as processed. */
@@ -321,25 +321,25 @@ static void summarizes_releases_separately(void **state)
     static fixture f;
 
     (void)state;
-    begin(&f, "summary");
+    set_up(&f, "summary");
     jobq__logger_tick(f.logger, jobq__clock_mono_ms());
     for (int i = 0; i < 30; i++)
         log_case(&f, &lines[i % 3 ? 1 : 0]);
     read_all(&f);
     jobq__clock_shift(0, 1100);
     read_all(&f);
-    assert_int_equal(count(f.text, "Processed: 10 jobs in 1."), 1);
-    assert_int_equal(count(f.text, "Released: 20 jobs in 1."), 1);
-    end(&f);
+    assert_int_equal(count_occurrences(f.text, "Processed: 10 jobs in 1."), 1);
+    assert_int_equal(count_occurrences(f.text, "Released: 20 jobs in 1."), 1);
+    tear_down(&f);
 }
 
 /* The logger never blocks. Lines that do not fit in the pipe are dropped and counted. */
-static void full_pipe(void **state)
+static void drops_lines_when_pipe_is_full(void **state)
 {
     static fixture f;
 
     (void)state;
-    begin(&f, "jobs");
+    set_up(&f, "jobs");
     for (int i = 0; i < 20000; i++) {
         log_case(&f, &lines[0]);
         jobq__output_flush(&f.logger->out, i);
@@ -348,17 +348,17 @@ static void full_pipe(void **state)
     read_all(&f);
     log_case(&f, &lines[0]);
     read_all(&f);
-    assert_int_equal(count(f.text, " lines dropped\n"), 1);
+    assert_int_equal(count_occurrences(f.text, " lines dropped\n"), 1);
     assert_int_equal(f.text[f.n - 1], '\n');
-    end(&f);
+    tear_down(&f);
 }
 
-static void broken_pipe(void **state)
+static void survives_broken_pipe(void **state)
 {
     static fixture f;
 
     (void)state;
-    begin(&f, "jobs");
+    set_up(&f, "jobs");
     signal(SIGPIPE, SIG_DFL);
     close(f.pipe[0]);
     log_case(&f, &lines[0]);
@@ -366,32 +366,32 @@ static void broken_pipe(void **state)
     log_case(&f, &lines[0]);
     jobq__logger_tick(f.logger, 2);
     f.pipe[0] = -1;
-    end(&f);
+    tear_down(&f);
 }
 
-static void full_disk(void **state)
+static void drops_lines_when_disk_is_full(void **state)
 {
     static fixture f;
     int fd = open("/dev/full", O_WRONLY | O_CLOEXEC);
 
     (void)state;
-    begin(&f, "jobs");
+    set_up(&f, "jobs");
     jobq__output_init(&f.logger->out, fd);
     log_case(&f, &lines[0]);
     jobq__logger_tick(f.logger, 1);
     assert_int_equal(f.logger->out.dropped, 1);
-    end(&f);
+    tear_down(&f);
     close(fd);
 }
 
 /* When writing succeeds again, the logger reports the number of dropped lines. */
-static void full_disk_counts(void **state)
+static void reports_dropped_lines(void **state)
 {
     static fixture f;
     int fd = open("/dev/full", O_WRONLY | O_CLOEXEC);
 
     (void)state;
-    begin(&f, "jobs");
+    set_up(&f, "jobs");
     jobq__output_init(&f.logger->out, fd);
     for (int i = 0; i < 7; i++) {
         log_case(&f, &lines[0]);
@@ -400,14 +400,14 @@ static void full_disk_counts(void **state)
     f.logger->out.fd = f.pipe[1];
     log_case(&f, &lines[0]);
     read_all(&f);
-    assert_int_equal(count(f.text, "7 lines dropped\n["), 1);
-    assert_int_equal(count(f.text, "Processed: "), 1);
-    end(&f);
+    assert_int_equal(count_occurrences(f.text, "7 lines dropped\n["), 1);
+    assert_int_equal(count_occurrences(f.text, "Processed: "), 1);
+    tear_down(&f);
     close(fd);
 }
 
 /* The log file is recreated after rotation. */
-static void rotated_file(void **state)
+static void reopens_rotated_file(void **state)
 {
     static fixture f;
     char path[256], old[300];
@@ -415,7 +415,7 @@ static void rotated_file(void **state)
     (void)state;
     snprintf(path, sizeof(path), "%s/log", jobq_test_folder());
     snprintf(old, sizeof(old), "%s.1", path);
-    begin(&f, "jobs");
+    set_up(&f, "jobs");
     jobq__logger_free(f.logger);
     assert_ok(jobq_conf_set(f.worker.run_conf, "output", path, strlen(path)));
     assert_ok(jobq__logger_new(&f.worker, &f.logger));
@@ -426,10 +426,10 @@ static void rotated_file(void **state)
     jobq__logger_tick(f.logger, 7000);
     assert_int_equal(access(path, F_OK), 0);
     assert_int_equal(access(old, F_OK), 0);
-    end(&f);
+    tear_down(&f);
 }
 
-static void bad_path(void **state)
+static void rejects_invalid_path(void **state)
 {
     jobq_worker worker = {.run_conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE)};
     jobq__logger *logger = NULL;
@@ -473,21 +473,21 @@ static void events_round_trip(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(table_of_lines),
-        cmocka_unit_test(time_is_local),
-        cmocka_unit_test(first_and_last_lines),
+        cmocka_unit_test(formats_each_outcome),
+        cmocka_unit_test(text_time_is_local_and_json_is_utc),
+        cmocka_unit_test(logs_start_stop_and_errors),
         cmocka_unit_test(json_output_is_escaped),
         cmocka_unit_test(json_output_ignores_locale),
         cmocka_unit_test(logs_pause_resume_and_cancel),
         cmocka_unit_test(quiet_mode_logs_nothing),
         cmocka_unit_test(summarizes_at_high_rates),
         cmocka_unit_test(summarizes_releases_separately),
-        cmocka_unit_test(full_pipe),
-        cmocka_unit_test(broken_pipe),
-        cmocka_unit_test(full_disk),
-        cmocka_unit_test(full_disk_counts),
-        cmocka_unit_test(rotated_file),
-        cmocka_unit_test(bad_path),
+        cmocka_unit_test(drops_lines_when_pipe_is_full),
+        cmocka_unit_test(survives_broken_pipe),
+        cmocka_unit_test(drops_lines_when_disk_is_full),
+        cmocka_unit_test(reports_dropped_lines),
+        cmocka_unit_test(reopens_rotated_file),
+        cmocka_unit_test(rejects_invalid_path),
         cmocka_unit_test(events_round_trip),
     };
 

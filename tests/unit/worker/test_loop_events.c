@@ -50,7 +50,7 @@ static bool emits_idle(void)
     return jobq__loop_idle(worker, &event, &emitted) == JOBQ_STEP_EVENT;
 }
 
-/* Covers rule M1: `looping` is emitted exactly once before each job. */
+/* Rule M1: `looping` is emitted exactly once before each job. */
 static void test_m1_before_each_job(void **state)
 {
     (void)state;
@@ -62,7 +62,7 @@ static void test_m1_before_each_job(void **state)
     }
 }
 
-/* Covers rule M1: `looping` is emitted again for a job that arrives while `idle` listeners run,
+/* Rule M1: `looping` is emitted again for a job that arrives while `idle` listeners run,
  * because the earlier result may be stale. */
 static void test_m1_after_idle(void **state)
 {
@@ -76,8 +76,8 @@ static void test_m1_after_idle(void **state)
     assert_true(emits_idle());
 }
 
-/* Covers rule M1: an idle worker emits `looping` once per `sleep` interval. */
-static void test_m1_by_time(void **state)
+/* Rule M1: an idle worker emits `looping` once per `sleep` interval. */
+static void test_m1_on_timer(void **state)
 {
     (void)state;
     assert_true(emits_looping_on_timer());
@@ -88,7 +88,7 @@ static void test_m1_by_time(void **state)
     assert_true(emits_looping_on_timer());
 }
 
-/* Covers rule M1: a veto lasts until the next `looping` event and suppresses `idle`. */
+/* Rule M1: a veto lasts until the next `looping` event and suppresses `idle`. */
 static void test_m1_veto(void **state)
 {
     (void)state;
@@ -112,16 +112,16 @@ static void test_m1_no_events_without_listeners(void **state)
     assert_int_equal(jobq__loop_wait_ms(worker, now_ms, 60000), 60000);
 }
 
-#define ROW(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        ROW(test_m1_before_each_job),
-        ROW(test_m1_after_idle),
-        ROW(test_m1_by_time),
-        ROW(test_m1_veto),
-        ROW(test_m1_no_events_without_listeners),
+        TEST(test_m1_before_each_job),
+        TEST(test_m1_after_idle),
+        TEST(test_m1_on_timer),
+        TEST(test_m1_veto),
+        TEST(test_m1_no_events_without_listeners),
     };
 
     return cmocka_run_group_tests_name("worker/loop_events", tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prefetch bounds (rule C13) and write-ahead starts (rules C5, B6). The tests play the children
- * through real slots, use the memory store, and control the clock.
+ * Prefetch bounds (rule C13) and write-ahead starts (rules C5, B6). The tests simulate the
+ * children through real slots, use the memory store, and control the clock.
  */
 #include "harness/harness.h"
 
@@ -22,7 +22,7 @@
 #include "worker/scheduler/write_ahead.h"
 #include "worker/worker.h"
 
-enum { LEASE_MS = 30000, CHILDREN = 2, BIG = 200 * 1024 };
+enum { LEASE_MS = 30000, CHILDREN = 2, LARGE_BODY = 200 * 1024 };
 
 typedef struct {
     jobq_queue *queue;
@@ -30,7 +30,7 @@ typedef struct {
     jobq__scheduler *scheduler;
 } fixture;
 
-static fixture the_fixture;
+static fixture shared_fixture;
 
 static void add_handler(fixture *f, const char *name, const char *option, const char *value)
 {
@@ -54,7 +54,7 @@ static void create_children(fixture *f)
         atomic_store(&scheduler->children[i].slot->state, JOBQ__SLOT_LIVE);
 }
 
-/* `concurrency` is the async_concurrency of the "wide" handler. */
+/* `concurrency` is the async_concurrency of the "async" handler. */
 static void open_scheduler(fixture *f, const char *concurrency)
 {
     const char *queues[] = {"default"};
@@ -64,9 +64,9 @@ static void open_scheduler(fixture *f, const char *concurrency)
     assert_ok(jobq_queue_new("memory:", NULL, &f->queue));
     scripted_make(f->queue);
     assert_ok(jobq_worker_new(f->queue, NULL, &f->worker));
-    add_handler(f, "last", "tries", "1");
+    add_handler(f, "one_try", "tries", "1");
     add_handler(f, "plain", "tries", "5");
-    add_handler(f, "wide", "async_concurrency", concurrency);
+    add_handler(f, "async", "async_concurrency", concurrency);
     assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL));
     f->worker->run_conf->s.processes = CHILDREN; /* bypasses the memory store's check */
     assert_ok(jobq__shared_new(&f->worker->shared, CHILDREN,
@@ -80,8 +80,8 @@ static void open_scheduler(fixture *f, const char *concurrency)
 
 static int set_up(void **state)
 {
-    open_scheduler(&the_fixture, "1");
-    *state = &the_fixture;
+    open_scheduler(&shared_fixture, "1");
+    *state = &shared_fixture;
     return 0;
 }
 
@@ -101,24 +101,26 @@ static int tear_down(void **state)
 static void push(fixture *f, const char *name, int n, size_t bytes, const char *unique)
 {
     for (int i = 0; i < n; i++) {
-        jobq_message *m = jobq_message_new();
+        jobq_message *message = jobq_message_new();
         char *body = malloc(bytes + 2);
 
         memset(body, 'x', bytes + 2);
         body[0] = body[bytes + 1] = '"';
-        assert_ok(jobq_message_set_name(m, name, strlen(name)));
-        assert_ok(jobq_message_set_body(m, JOBQ_FORMAT_JSON, body, bytes + 2));
+        assert_ok(jobq_message_set_name(message, name, strlen(name)));
+        assert_ok(jobq_message_set_body(message, JOBQ_FORMAT_JSON, body, bytes + 2));
         if (unique) {
-            assert_ok(jobq_conf_set(jobq_message_options(m), "unique", unique, strlen(unique)));
-            assert_ok(jobq_conf_set(jobq_message_options(m), "unique_scope", "until_started", 13));
+            assert_ok(
+                jobq_conf_set(jobq_message_options(message), "unique", unique, strlen(unique)));
+            assert_ok(
+                jobq_conf_set(jobq_message_options(message), "unique_scope", "until_started", 13));
         }
-        assert_ok(jobq_queue_push(f->queue, m));
-        jobq_message_free(m);
+        assert_ok(jobq_queue_push(f->queue, message));
+        jobq_message_free(message);
         free(body);
     }
 }
 
-static void take(fixture *f, int n)
+static void fetch_jobs(fixture *f, int n)
 {
     const size_t before = f->scheduler->jobs->prefetched.count;
 
@@ -157,7 +159,7 @@ static size_t assigned_count(const fixture *f, int child)
 }
 
 /* Simulates the child starting its first assigned job. */
-static jobq__inflight *begin(fixture *f, int child)
+static jobq__inflight *start_job(fixture *f, int child)
 {
     jobq__child_state *child_state = &f->scheduler->children[child];
     jobq__inflight *inflight = child_state->assigned.first;
@@ -171,7 +173,7 @@ static jobq__inflight *begin(fixture *f, int child)
 }
 
 /* Simulates the child finishing the job. The result is not yet sent to the store. */
-static void end(fixture *f, jobq__inflight *inflight)
+static void finish_job(fixture *f, jobq__inflight *inflight)
 {
     jobq__slot *slot = f->scheduler->children[inflight->delivery->slot].slot;
 
@@ -195,38 +197,38 @@ typedef struct {
 /* Simulates a host failure: the lease expires and another worker rescues the jobs. */
 static rescue_counts simulate_host_failure(fixture *f)
 {
-    jobq_maintenance m = {.limit = 1000, .allow_rescue = true, .stalls_per_crash = 10};
-    jobq_renewal r = {.worker = jobq__slice_text("next"), .lease_ms = LEASE_MS};
-    jobq_exchange x = {.worker = jobq__slice_text("next"),
-                       .lease_ms = LEASE_MS,
-                       .queues = f->scheduler->queues,
-                       .queue_count = 1,
-                       .want = 1000,
-                       .want_rescued = 1000};
-    jobq__crash_entry lost = {0};
+    jobq_maintenance maintenance = {.limit = 1000, .allow_rescue = true, .stalls_per_crash = 10};
+    jobq_renewal renewal = {.worker = jobq__slice_text("next"), .lease_ms = LEASE_MS};
+    jobq_exchange exchange = {.worker = jobq__slice_text("next"),
+                              .lease_ms = LEASE_MS,
+                              .queues = f->scheduler->queues,
+                              .queue_count = 1,
+                              .want = 1000,
+                              .want_rescued = 1000};
+    jobq__crash_entry entry = {0};
     jobq_batch fetched = {0};
-    rescue_counts sum = {0};
+    rescue_counts counts = {0};
 
     advance_clock(2 * LEASE_MS);
-    jobq__crash_entry_init(&lost, jobq__clock_wall_ms());
-    m.crash_entry_head = jobq__slice(lost.head, sizeof(lost.head));
-    m.crash_entry_tail = jobq__slice(lost.tail, lost.tail_n);
-    assert_ok(jobq__store_maintain(f->queue->store, &m));
-    assert_ok(jobq__store_renew(f->queue->store, &r));
-    x.out = &fetched;
-    assert_ok(jobq__store_exchange(f->queue->store, &x));
+    jobq__crash_entry_init(&entry, jobq__clock_wall_ms());
+    maintenance.crash_entry_head = jobq__slice(entry.head, sizeof(entry.head));
+    maintenance.crash_entry_tail = jobq__slice(entry.tail, entry.tail_n);
+    assert_ok(jobq__store_maintain(f->queue->store, &maintenance));
+    assert_ok(jobq__store_renew(f->queue->store, &renewal));
+    exchange.out = &fetched;
+    assert_ok(jobq__store_exchange(f->queue->store, &exchange));
     for (const jobq_record *record = fetched.first; record; record = record->next)
-        ++*(record->counters.crashes > 0 ? &sum.crashed : &sum.others);
+        ++*(record->counters.crashes > 0 ? &counts.crashed : &counts.others);
     jobq__batch_free(&fetched);
-    return sum;
+    return counts;
 }
 
 static void assert_rescue_counts(fixture *f, int crashed, int others)
 {
-    const rescue_counts sum = simulate_host_failure(f);
+    const rescue_counts counts = simulate_host_failure(f);
 
-    assert_int_equal(sum.crashed, crashed);
-    assert_int_equal(sum.others, others);
+    assert_int_equal(counts.crashed, crashed);
+    assert_int_equal(counts.others, others);
 }
 
 /* ---- write-ahead starts ---------------------------------------------------------------------- */
@@ -234,8 +236,8 @@ static void assert_rescue_counts(fixture *f, int crashed, int others)
 static void start_final_attempts(fixture *f, int count)
 {
     record_short_jobs(f, 100);
-    push(f, "last", count, 0, NULL);
-    take(f, count);
+    push(f, "one_try", count, 0, NULL);
+    fetch_jobs(f, count);
     assign(f);
     assert_int_equal(f->scheduler->jobs->assigned, 0);
     settle(f);
@@ -259,8 +261,8 @@ static void test_c5_one_exchange_settles_and_starts(void **state)
     start_final_attempts(f, 20);
     exchanges = scripted_count(SCRIPTED_EXCHANGE);
     renewals = scripted_count(SCRIPTED_RENEW);
-    end(f, begin(f, 0));
-    end(f, begin(f, 1));
+    finish_job(f, start_job(f, 0));
+    finish_job(f, start_job(f, 1));
     assign(f);
     settle(f);
     assign(f);
@@ -275,18 +277,18 @@ static void test_c5_finished_job_stays_listed_until_settled(void **state)
     fixture *f = *state;
 
     start_final_attempts(f, 20);
-    end(f, begin(f, 0));
+    finish_job(f, start_job(f, 0));
     assign(f);
     assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
     assert_rescue_counts(f, CHILDREN, 18);
 }
 
-static void test_c5_revoked_job_is_unlisted(void **state)
+static void test_c5_revoked_job_leaves_running_list(void **state)
 {
     fixture *f = *state;
 
     start_final_attempts(f, 2);
-    begin(f, 0);
+    start_job(f, 0);
     atomic_store(&f->scheduler->children[1].slot->vetoed, 1);
     assign(f);
     assert_rescue_counts(f, 1, 1);
@@ -296,8 +298,8 @@ static void test_c5_no_start_after_a_lost_reply(void **state)
 {
     fixture *f = *state;
 
-    push(f, "last", 2, 0, NULL);
-    take(f, 2);
+    push(f, "one_try", 2, 0, NULL);
+    fetch_jobs(f, 2);
     assign(f);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
@@ -310,8 +312,8 @@ static void test_c5_no_start_after_a_rescue(void **state)
 {
     fixture *f = *state;
 
-    push(f, "last", 2, 0, NULL);
-    take(f, 2);
+    push(f, "one_try", 2, 0, NULL);
+    fetch_jobs(f, 2);
     assign(f);
     assert_rescue_counts(f, 0, 2);
     settle(f);
@@ -325,7 +327,7 @@ static void test_c5_record_starts_covers_every_attempt(void **state)
 
     f->worker->run_conf->s.record_starts = true;
     push(f, "plain", 5, 0, NULL);
-    take(f, 5);
+    fetch_jobs(f, 5);
     assign(f);
     settle(f);
     assert_rescue_counts(f, CHILDREN, 3);
@@ -339,8 +341,8 @@ static void test_c5_lists_one_job_per_async_slot(void **state)
     open_scheduler(f, "4");
     f->worker->run_conf->s.record_starts = true;
     record_short_jobs(f, 100);
-    push(f, "wide", 20, 0, NULL);
-    take(f, 20);
+    push(f, "async", 20, 0, NULL);
+    fetch_jobs(f, 20);
     assign(f);
     settle(f);
     assign(f);
@@ -355,10 +357,10 @@ static void test_b6_key_is_freed_only_for_a_free_slot(void **state)
     record_short_jobs(f, 100);
     push(f, "plain", 2, 0, NULL);
     push(f, "plain", 1, 0, "k");
-    take(f, 3);
+    fetch_jobs(f, 3);
     assign(f);
     assert_int_equal(f->scheduler->write_ahead->pending, 0);
-    end(f, begin(f, 0));
+    finish_job(f, start_job(f, 0));
     assign(f);
     assert_int_equal(f->scheduler->write_ahead->pending, 1);
     assert_int_equal(assigned_count(f, 0), 0);
@@ -376,16 +378,16 @@ static void test_c1_nothing_overtakes_a_final_attempt(void **state)
 
     record_short_jobs(f, 100);
     push(f, "plain", 2, 0, NULL);
-    push(f, "last", 1, 0, NULL);
+    push(f, "one_try", 1, 0, NULL);
     push(f, "plain", 5, 0, NULL);
-    take(f, 8);
+    fetch_jobs(f, 8);
     assign(f);
     assert_int_equal(f->scheduler->jobs->assigned, 2);
-    end(f, begin(f, 0));
+    finish_job(f, start_job(f, 0));
     assign(f);
     settle(f);
     assign(f);
-    assert_string_equal(begin(f, 0)->delivery->name, "last");
+    assert_string_equal(start_job(f, 0)->delivery->name, "one_try");
 }
 
 static void test_g1_one_child_drains_for_an_exclusive_job(void **state)
@@ -394,16 +396,16 @@ static void test_g1_one_child_drains_for_an_exclusive_job(void **state)
 
     tear_down(state);
     open_scheduler(f, "4");
-    push(f, "wide", 2, 0, NULL);
+    push(f, "async", 2, 0, NULL);
     push(f, "plain", 1, 0, NULL);
-    push(f, "wide", 3, 0, NULL);
-    take(f, 6);
+    push(f, "async", 3, 0, NULL);
+    fetch_jobs(f, 6);
     assign(f);
     assert_int_equal(assigned_count(f, 0), 1);
     assert_int_equal(assigned_count(f, 1), 4);
-    end(f, begin(f, 0));
+    finish_job(f, start_job(f, 0));
     assign(f);
-    assert_string_equal(begin(f, 0)->delivery->name, "plain");
+    assert_string_equal(start_job(f, 0)->delivery->name, "plain");
 }
 
 /* ---- prefetch -------------------------------------------------------------------------------- */
@@ -429,12 +431,12 @@ static void test_c13_timeout_returns_all_unstarted_jobs(void **state)
 
     record_short_jobs(f, 20);
     push(f, "plain", 30, 0, NULL);
-    take(f, 20);
+    fetch_jobs(f, 20);
     assign(f);
-    begin(f, 0);
-    begin(f, 1);
+    start_job(f, 0);
+    start_job(f, 1);
     advance_clock(119);
-    take(f, 10);
+    fetch_jobs(f, 10);
     assign(f);
     assert_int_equal(f->scheduler->jobs->ended.count, 0);
     advance_clock(1);
@@ -448,12 +450,12 @@ static void test_c13_large_payloads_stop_prefetching(void **state)
     fixture *f = *state;
 
     record_short_jobs(f, 400);
-    push(f, "plain", 60, BIG, NULL);
+    push(f, "plain", 60, LARGE_BODY, NULL);
     for (assign(f); f->scheduler->input.demand > (int64_t)f->scheduler->jobs->prefetched.count;
          assign(f)) {
         assert_ok(jobq__exchange_run(f->scheduler, f->scheduler->input.demand, 0));
-        assert_in_range(f->scheduler->jobs->prefetched.count * BIG, 1,
-                        2 * JOBQ__PREFETCH_BYTES + BIG);
+        assert_in_range(f->scheduler->jobs->prefetched.count * LARGE_BODY, 1,
+                        2 * JOBQ__PREFETCH_BYTES + LARGE_BODY);
     }
 }
 
@@ -462,14 +464,14 @@ static void test_c13_long_job_releases_its_fetch_batch(void **state)
     fixture *f = *state;
     const jobq__inflight *inflight;
 
-    push(f, "plain", 10, BIG, NULL);
-    take(f, 10);
+    push(f, "plain", 10, LARGE_BODY, NULL);
+    fetch_jobs(f, 10);
     assign(f);
-    inflight = begin(f, 0);
+    inflight = start_job(f, 0);
     advance_clock(1000);
     assign(f);
     assert_int_equal(inflight->fetch->batch.count, 1);
-    assert_int_equal(inflight->record->body.n, BIG + 2);
+    assert_int_equal(inflight->record->body.n, LARGE_BODY + 2);
 }
 
 static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
@@ -510,7 +512,7 @@ int main(void)
         TEST(test_c5_lists_one_job_per_slot),
         TEST(test_c5_one_exchange_settles_and_starts),
         TEST(test_c5_finished_job_stays_listed_until_settled),
-        TEST(test_c5_revoked_job_is_unlisted),
+        TEST(test_c5_revoked_job_leaves_running_list),
         TEST(test_c5_no_start_after_a_lost_reply),
         TEST(test_c5_no_start_after_a_rescue),
         TEST(test_c5_record_starts_covers_every_attempt),

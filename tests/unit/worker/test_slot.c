@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests delivery records while the child and the dispatcher race for them and the child is killed
+ * Tests delivery states while the child and the dispatcher race for them and the child is killed
  * at random. Every delivery must have exactly one outcome, and only the running job may be charged
  * with a crash (rule C5, case B074).
  */
@@ -24,46 +24,46 @@ enum { DELIVERIES = 80000 };
 #else
 enum { DELIVERIES = 400000 };
 #endif
-enum { KILL_AFTER_MAX = 8000, REVOKE_ONE_IN = 12, HELD_MAX = 64 };
+enum { KILL_AFTER_MAX = 8000, REVOKE_ONE_IN = 12, ASSIGNED_MAX = 64 };
 
 /* The child's log of each delivery. It is in shared memory, so it survives a kill. */
 typedef struct {
-    unsigned char begun[DELIVERIES + 1], published[DELIVERIES + 1];
-} ledger;
+    unsigned char started[DELIVERIES + 1], published[DELIVERIES + 1];
+} delivery_log;
 
-enum { FATE_NONE, FATE_RESULT, FATE_REVOKED, FATE_BLAMED, FATE_UNSTARTED };
+enum { OUTCOME_NONE, OUTCOME_RESULT, OUTCOME_REVOKED, OUTCOME_CRASHED, OUTCOME_UNSTARTED };
 
 typedef struct {
     jobq__shared shared;
     jobq__slot *slot;
-    ledger *child_log;
-    unsigned char *fate;
+    delivery_log *child_log;
+    unsigned char *outcome;
     uint64_t next, oldest; /* assigned: oldest <= number < next */
     uint64_t cursor;
     pid_t child;
-    int64_t kills, revoked, blamed, unstarted, results, wrong;
+    int64_t kills, revoked, crashed, unstarted, results, wrong;
     int64_t kill_at; /* result count that triggers the next kill */
     unsigned seed;
 } race_state;
 
-static void child_loop(race_state *g)
+static void child_loop(race_state *race)
 {
-    jobq__slot *slot = g->slot;
+    jobq__slot *slot = race->slot;
 
     for (;;) {
         const uint32_t seen = atomic_load(&slot->wakeup);
         uint64_t cursor = atomic_load(&slot->jobs.tail), number;
         size_t n;
-        const void *m = jobq__ring_peek(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
+        const void *message = jobq__ring_peek(&slot->jobs, jobq__slot_base(slot), &cursor, &n);
         void *buffer;
 
-        if (!m) {
+        if (!message) {
             jobq__slot_sleep(slot, seen, 1000);
             continue;
         }
-        memcpy(&number, m, sizeof(number));
+        memcpy(&number, message, sizeof(number));
         if (jobq__slot_begin(slot, number)) {
-            g->child_log->begun[number]++;
+            race->child_log->started[number]++;
             if (number % 16 == 0)
                 sched_yield(); /* some run longer */
             while (!(buffer =
@@ -71,120 +71,122 @@ static void child_loop(race_state *g)
                 sched_yield();
             memcpy(buffer, &number, sizeof(number));
             jobq__ring_publish(&slot->results, sizeof(number));
-            g->child_log->published[number]++;
+            race->child_log->published[number]++;
             jobq__slot_end(slot, number);
         }
         jobq__ring_release(&slot->jobs, cursor);
     }
 }
 
-static void start_child(race_state *g)
+static void start_child(race_state *race)
 {
-    g->child = fork();
-    assert_true(g->child >= 0);
-    if (g->child == 0) {
+    race->child = fork();
+    assert_true(race->child >= 0);
+    if (race->child == 0) {
         prctl(PR_SET_PDEATHSIG, SIGKILL); /* an orphan would keep the test's output open */
-        child_loop(g);
+        child_loop(race);
     }
 }
 
-static void set_fate(race_state *g, uint64_t number, unsigned char fate, int64_t *count)
+static void set_outcome(race_state *race, uint64_t number, unsigned char outcome, int64_t *count)
 {
-    g->wrong += g->fate[number] != FATE_NONE;
-    g->fate[number] = fate;
+    race->wrong += race->outcome[number] != OUTCOME_NONE;
+    race->outcome[number] = outcome;
     ++*count;
 }
 
-static void drain(race_state *g)
+static void drain(race_state *race)
 {
     uint64_t number;
     size_t n;
-    const void *m;
+    const void *message;
 
-    while ((m = jobq__ring_peek(&g->slot->results, jobq__slot_base(g->slot), &g->cursor, &n))) {
-        memcpy(&number, m, sizeof(number));
-        set_fate(g, number, FATE_RESULT, &g->results);
-        jobq__ring_release(&g->slot->results, g->cursor);
+    while ((message = jobq__ring_peek(&race->slot->results, jobq__slot_base(race->slot),
+                                      &race->cursor, &n))) {
+        memcpy(&number, message, sizeof(number));
+        set_outcome(race, number, OUTCOME_RESULT, &race->results);
+        jobq__ring_release(&race->slot->results, race->cursor);
     }
-    while (g->oldest < g->next && g->fate[g->oldest])
-        g->oldest++;
+    while (race->oldest < race->next && race->outcome[race->oldest])
+        race->oldest++;
 }
 
-static void assign_jobs(race_state *g)
+static void assign_jobs(race_state *race)
 {
     void *buffer;
 
-    while (g->next <= DELIVERIES && g->next - g->oldest < HELD_MAX) {
-        buffer = jobq__ring_reserve(&g->slot->jobs, jobq__slot_base(g->slot), sizeof(g->next));
+    while (race->next <= DELIVERIES && race->next - race->oldest < ASSIGNED_MAX) {
+        buffer =
+            jobq__ring_reserve(&race->slot->jobs, jobq__slot_base(race->slot), sizeof(race->next));
         if (!buffer)
             return;
-        memcpy(buffer, &g->next, sizeof(g->next));
-        atomic_store(&g->slot->states[g->next % JOBQ__SLOT_CAPACITY],
-                     jobq__packed_state(g->next, JOBQ__ASSIGNED));
-        jobq__ring_publish(&g->slot->jobs, sizeof(g->next));
-        g->next++;
-        jobq__slot_wake(g->slot);
+        memcpy(buffer, &race->next, sizeof(race->next));
+        atomic_store(&race->slot->states[race->next % JOBQ__SLOT_CAPACITY],
+                     jobq__packed_state(race->next, JOBQ__ASSIGNED));
+        jobq__ring_publish(&race->slot->jobs, sizeof(race->next));
+        race->next++;
+        jobq__slot_wake(race->slot);
     }
 }
 
-static void revoke_some(race_state *g)
+static void revoke_some(race_state *race)
 {
-    const uint64_t number = g->next - 1;
+    const uint64_t number = race->next - 1;
 
-    if (rand_r(&g->seed) % REVOKE_ONE_IN == 0 && number >= g->oldest && !g->fate[number] &&
-        jobq__slot_revoke(g->slot, number))
-        set_fate(g, number, FATE_REVOKED, &g->revoked);
+    if (rand_r(&race->seed) % REVOKE_ONE_IN == 0 && number >= race->oldest &&
+        !race->outcome[number] && jobq__slot_revoke(race->slot, number))
+        set_outcome(race, number, OUTCOME_REVOKED, &race->revoked);
 }
 
-/* Reads pending results first. Of the remaining records, a RUNNING one crashed and ASSIGNED ones
+/* Reads pending results first. Of the remaining deliveries, a RUNNING one crashed and ASSIGNED ones
  * never started. */
-static void classify_after_crash(race_state *g)
+static void classify_after_crash(race_state *race)
 {
-    int64_t blamed = 0;
+    int64_t crashed = 0;
 
-    drain(g);
-    for (uint64_t number = g->oldest; number < g->next; number++) {
-        if (g->fate[number])
+    drain(race);
+    for (uint64_t number = race->oldest; number < race->next; number++) {
+        if (race->outcome[number])
             continue;
-        if (jobq__slot_delivery_state(g->slot, number) == JOBQ__RUNNING)
-            set_fate(g, number, FATE_BLAMED, &blamed);
-        else if (jobq__slot_delivery_state(g->slot, number) == JOBQ__ASSIGNED)
-            set_fate(g, number, FATE_UNSTARTED, &g->unstarted);
+        if (jobq__slot_delivery_state(race->slot, number) == JOBQ__RUNNING)
+            set_outcome(race, number, OUTCOME_CRASHED, &crashed);
+        else if (jobq__slot_delivery_state(race->slot, number) == JOBQ__ASSIGNED)
+            set_outcome(race, number, OUTCOME_UNSTARTED, &race->unstarted);
         else
-            g->wrong++;
+            race->wrong++;
     }
-    g->blamed += blamed;
-    g->wrong += blamed > 1;
-    g->oldest = g->next;
+    race->crashed += crashed;
+    race->wrong += crashed > 1;
+    race->oldest = race->next;
 }
 
-static void kill_child(race_state *g)
+static void kill_child(race_state *race)
 {
-    kill(g->child, SIGKILL);
-    waitpid(g->child, NULL, 0);
-    g->kills++;
-    classify_after_crash(g);
-    jobq__slot_clear(g->slot);
-    g->cursor = 0;
+    kill(race->child, SIGKILL);
+    waitpid(race->child, NULL, 0);
+    race->kills++;
+    classify_after_crash(race);
+    jobq__slot_clear(race->slot);
+    race->cursor = 0;
 }
 
-static int64_t count_wrong_fates(const race_state *g)
+static int64_t count_wrong_outcomes(const race_state *race)
 {
     int64_t wrong = 0;
 
     for (uint64_t i = 1; i <= DELIVERIES; i++) {
-        const int begun = g->child_log->begun[i], published = g->child_log->published[i];
+        const int started = race->child_log->started[i], published = race->child_log->published[i];
 
-        switch (g->fate[i]) {
-        case FATE_RESULT: /* `published` may be 0 if the kill came just after the result */
-            wrong += begun > 1;
+        switch (race->outcome[i]) {
+        case OUTCOME_RESULT: /* `published` may be 0 if the kill came just after the result */
+            wrong += started > 1;
             break;
-        case FATE_BLAMED:
+        case OUTCOME_CRASHED:
             wrong += published != 0;
             break;
-        case FATE_REVOKED:
-        case FATE_UNSTARTED:
-            wrong += begun != 0;
+        case OUTCOME_REVOKED:
+        case OUTCOME_UNSTARTED:
+            wrong += started != 0;
             break;
         default:
             wrong++;
@@ -203,39 +205,39 @@ static void *map(size_t n)
 
 static void test_race_and_kills(void **state)
 {
-    race_state g = {.next = 1, .oldest = 1, .seed = 12345, .kill_at = 1000};
+    race_state race = {.next = 1, .oldest = 1, .seed = 12345, .kill_at = 1000};
     const int64_t end_ms = jobq__clock_mono_ms() + (getenv("JOBQUEUE_TEST_SLOW") ? 550000 : 120000);
 
     (void)state;
-    assert_ok(jobq__shared_new(&g.shared, 1, 1, 0, 0));
-    g.slot = jobq__slot_at(&g.shared, 0);
-    g.child_log = map(sizeof(ledger));
-    g.fate = calloc(1, DELIVERIES + 1);
-    start_child(&g);
-    while (g.oldest <= DELIVERIES && jobq__clock_mono_ms() < end_ms) {
-        assign_jobs(&g);
-        revoke_some(&g);
-        drain(&g);
-        if (g.results >= g.kill_at) {
-            kill_child(&g);
-            start_child(&g);
-            g.kill_at = g.results + 1 + rand_r(&g.seed) % KILL_AFTER_MAX;
+    assert_ok(jobq__shared_new(&race.shared, 1, 1, 0, 0));
+    race.slot = jobq__slot_at(&race.shared, 0);
+    race.child_log = map(sizeof(delivery_log));
+    race.outcome = calloc(1, DELIVERIES + 1);
+    start_child(&race);
+    while (race.oldest <= DELIVERIES && jobq__clock_mono_ms() < end_ms) {
+        assign_jobs(&race);
+        revoke_some(&race);
+        drain(&race);
+        if (race.results >= race.kill_at) {
+            kill_child(&race);
+            start_child(&race);
+            race.kill_at = race.results + 1 + rand_r(&race.seed) % KILL_AFTER_MAX;
         }
     }
-    assert_int_equal(g.oldest, DELIVERIES + 1);
-    kill_child(&g);
-    print_message("%lld results, %lld revoked, %lld unstarted, %lld blamed in %lld kills\n",
-                  (long long)g.results, (long long)g.revoked, (long long)g.unstarted,
-                  (long long)g.blamed, (long long)g.kills);
-    assert_int_equal(g.wrong, 0);
-    assert_int_equal(count_wrong_fates(&g), 0);
-    assert_true(g.kills > 5 && g.revoked > 100 && g.results > DELIVERIES / 4);
-    free(g.fate);
-    munmap(g.child_log, sizeof(ledger));
-    jobq__shared_free(&g.shared);
+    assert_int_equal(race.oldest, DELIVERIES + 1);
+    kill_child(&race);
+    print_message("%lld results, %lld revoked, %lld unstarted, %lld crashed in %lld kills\n",
+                  (long long)race.results, (long long)race.revoked, (long long)race.unstarted,
+                  (long long)race.crashed, (long long)race.kills);
+    assert_int_equal(race.wrong, 0);
+    assert_int_equal(count_wrong_outcomes(&race), 0);
+    assert_true(race.kills > 5 && race.revoked > 100 && race.results > DELIVERIES / 4);
+    free(race.outcome);
+    munmap(race.child_log, sizeof(delivery_log));
+    jobq__shared_free(&race.shared);
 }
 
-static void test_records(void **state)
+static void test_delivery_states(void **state)
 {
     jobq__slot *slot = map(sizeof(*slot));
 
@@ -249,13 +251,13 @@ static void test_records(void **state)
     assert_false(jobq__slot_begin(slot, 7));
     assert_int_equal(jobq__slot_delivery_state(slot, 7), JOBQ__RUNNING);
     atomic_store(&slot->states[8], jobq__packed_state(8 + JOBQ__SLOT_CAPACITY, JOBQ__ASSIGNED));
-    assert_false(jobq__slot_begin(slot, 8)); /* the record belongs to another delivery */
+    assert_false(jobq__slot_begin(slot, 8)); /* the entry belongs to another delivery */
     assert_int_equal(jobq__slot_delivery_state(slot, 8), JOBQ__ENDED);
     assert_true(jobq__slot_revoke(slot, 8 + JOBQ__SLOT_CAPACITY));
     assert_false(jobq__slot_begin(slot, 8 + JOBQ__SLOT_CAPACITY));
     jobq__slot_end(slot, 7);
     assert_int_equal(atomic_load(&slot->states[7]), jobq__packed_state(7, JOBQ__ENDED));
-    /* Ending a delivery must not affect a newer one that has already reused its record. */
+    /* Ending a delivery must not affect a newer one that has already reused its entry. */
     atomic_store(&slot->states[9], jobq__packed_state(9 + JOBQ__SLOT_CAPACITY, JOBQ__ASSIGNED));
     jobq__slot_end(slot, 9);
     assert_true(jobq__slot_begin(slot, 9 + JOBQ__SLOT_CAPACITY));
@@ -288,7 +290,7 @@ static void test_wakeup_is_never_missed(void **state)
 }
 
 /* The stop level can only increase, and the first reason is kept. */
-static void test_stop(void **state)
+static void test_stop_level_only_increases(void **state)
 {
     jobq__control_block *control_block = map(sizeof(*control_block));
 
@@ -354,9 +356,9 @@ static int64_t read_for(jobq__slot *slot, int64_t ms)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + ms;
     char bytes[JOBQ__PROGRESS_SIZE];
-    int64_t good = 0;
+    int64_t complete = 0;
 
-    while (jobq__clock_mono_ms() < end_ms || good == 0) {
+    while (jobq__clock_mono_ms() < end_ms || complete == 0) {
         uint64_t number = 0;
         const size_t n = jobq__slot_read_progress(slot, 1, &number, bytes);
 
@@ -365,16 +367,16 @@ static int64_t read_for(jobq__slot *slot, int64_t ms)
         assert_int_equal(n, 1 + number % JOBQ__PROGRESS_SIZE);
         for (size_t i = 0; i < n; i++)
             assert_int_equal((unsigned char)bytes[i], number % 251);
-        good++;
+        complete++;
     }
-    return good;
+    return complete;
 }
 
 static void test_progress_reads_are_never_torn(void **state)
 {
     jobq__shared shared;
     jobq__slot *slot;
-    int64_t good = 0;
+    int64_t complete = 0;
 
     (void)state;
     assert_ok(jobq__shared_new(&shared, 1, 3, 0, 5000));
@@ -384,11 +386,11 @@ static void test_progress_reads_are_never_torn(void **state)
 
         if (pid == 0)
             write_progress_forever(slot);
-        good += read_for(slot, 20);
+        complete += read_for(slot, 20);
         assert_int_equal(kill(pid, SIGKILL), 0);
         assert_int_equal(waitpid(pid, NULL, 0), pid);
     }
-    assert_true(good >= 20);
+    assert_true(complete >= 20);
     assert_true(atomic_load(&slot->progress_updates) > 0);
     jobq__shared_free(&shared);
 }
@@ -396,9 +398,12 @@ static void test_progress_reads_are_never_torn(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_records),        cmocka_unit_test(test_wakeup_is_never_missed),
-        cmocka_unit_test(test_stop),           cmocka_unit_test(test_child_maps_only_its_own_slot),
-        cmocka_unit_test(test_race_and_kills), cmocka_unit_test(test_progress_reads_are_never_torn),
+        cmocka_unit_test(test_delivery_states),
+        cmocka_unit_test(test_wakeup_is_never_missed),
+        cmocka_unit_test(test_stop_level_only_increases),
+        cmocka_unit_test(test_child_maps_only_its_own_slot),
+        cmocka_unit_test(test_race_and_kills),
+        cmocka_unit_test(test_progress_reads_are_never_torn),
     };
 
     return cmocka_run_group_tests_name("worker/slot", tests, NULL, NULL);

@@ -23,17 +23,21 @@ static const struct {
     jobq__timeout_input input;
     int64_t now_ms;
     bool hard;
-    jobq__timeout_decision want;
+    jobq__timeout_decision expected;
 } cases[] = {
-    {"I3 nothing runs", {.deadline_ms = 100}, 5000, true, {WAIT, 0, NEVER}},
-    {"no limit", {.running = 7}, 5000, false, {WAIT, 0, NEVER}},
-    {"not yet", {.running = 7, .deadline_ms = 1000, .grace_ms = 5000}, 999, false, {WAIT, 0, 1000}},
-    {"I1 at T the exception",
+    {"rule I3: no job is running", {.deadline_ms = 100}, 5000, true, {WAIT, 0, NEVER}},
+    {"the job has no timeout", {.running = 7}, 5000, false, {WAIT, 0, NEVER}},
+    {"the timeout has not expired",
+     {.running = 7, .deadline_ms = 1000, .grace_ms = 5000},
+     999,
+     false,
+     {WAIT, 0, 1000}},
+    {"rule I1: the job is interrupted at its deadline",
      {.running = 7, .deadline_ms = 1000, .grace_ms = 5000},
      1000,
      false,
      {INTERRUPT, TIMEOUT, 2000}},
-    {"an earlier job's stop counts for nothing",
+    {"an interrupt of an earlier job is ignored",
      {.running = 7,
       .deadline_ms = 9000,
       .grace_ms = 5000,
@@ -44,7 +48,7 @@ static const struct {
      8000,
      false,
      {WAIT, 0, 9000}},
-    {"asked, not delivered: once more",
+    {"the signal is repeated until it is received",
      {.running = 7,
       .deadline_ms = 1000,
       .grace_ms = 5000,
@@ -54,7 +58,7 @@ static const struct {
      1999,
      false,
      {REPEAT, 0, 2000}},
-    {"I1 not delivered within 1 s",
+    {"rule I1: killed if the interrupt is not received within 1 s",
      {.running = 7,
       .deadline_ms = 1000,
       .grace_ms = 5000,
@@ -64,7 +68,7 @@ static const struct {
      2000,
      false,
      {KILL, JOBQ__KILL_TIMEOUT, NEVER}},
-    {"I1 not delivered within a shorter grace",
+    {"rule I1: a shorter grace period lowers that limit",
      {.running = 7,
       .deadline_ms = 1000,
       .grace_ms = 200,
@@ -74,7 +78,7 @@ static const struct {
      1200,
      false,
      {KILL, JOBQ__KILL_TIMEOUT, NEVER}},
-    {"I1 delivered: the full grace from then on",
+    {"rule I1: the grace period starts when the interrupt is received",
      {.running = 7,
       .deadline_ms = 1000,
       .grace_ms = 5000,
@@ -86,7 +90,7 @@ static const struct {
      6899,
      false,
      {WAIT, 0, 6900}},
-    {"I1 delivered and swallowed",
+    {"rule I1: killed if the handler ignores the interrupt",
      {.running = 7,
       .deadline_ms = 1000,
       .grace_ms = 5000,
@@ -98,12 +102,12 @@ static const struct {
      6900,
      false,
      {KILL, JOBQ__KILL_TIMEOUT, NEVER}},
-    {"grace 0: the exception first",
+    {"without grace, the job is still interrupted first",
      {.running = 7, .deadline_ms = 1000},
      1000,
      false,
      {INTERRUPT, TIMEOUT, 1000}},
-    {"grace 0: the kill right behind",
+    {"without grace, the kill follows immediately",
      {.running = 7,
       .deadline_ms = 1000,
       .interrupt_sent = 7,
@@ -112,17 +116,17 @@ static const struct {
      1000,
      false,
      {KILL, JOBQ__KILL_TIMEOUT, NEVER}},
-    {"H1 hard stop",
+    {"rule H1: a hard stop interrupts the job",
      {.running = 7, .deadline_ms = 9000, .grace_ms = 5000},
      1000,
      true,
      {INTERRUPT, STOP, 2000}},
-    {"H1 hard stop without a limit",
+    {"rule H1: a hard stop interrupts a job without a timeout",
      {.running = 7, .grace_ms = 300},
      1000,
      true,
      {INTERRUPT, STOP, 1300}},
-    {"H1 kill of a hard stop blames nobody",
+    {"rule H1: a kill during a hard stop is not a timeout",
      {.running = 7,
       .deadline_ms = 1500,
       .grace_ms = 5000,
@@ -132,12 +136,12 @@ static const struct {
      2000,
      true,
      {KILL, JOBQ__KILL_STOP, NEVER}},
-    {"L3 cancelled by force",
+    {"rule L3: a forced cancellation interrupts the job",
      {.running = 7, .deadline_ms = 9000, .grace_ms = 5000, .cancelled = true},
      1000,
      false,
      {INTERRUPT, STOP, 2000}},
-    {"L3 deaf to it: killed",
+    {"rule L3: killed if it ignores a forced cancellation",
      {.running = 7,
       .grace_ms = 5000,
       .interrupt_sent = 7,
@@ -147,12 +151,12 @@ static const struct {
      2000,
      false,
      {KILL, JOBQ__KILL_STOP, NEVER}},
-    {"over its limit when the hard stop comes: timed out",
+    {"an overdue job times out even during a hard stop",
      {.running = 7, .deadline_ms = 1000, .grace_ms = 5000},
      1500,
      true,
      {INTERRUPT, TIMEOUT, 2500}},
-    {"timed out already when the hard stop comes: stays so",
+    {"a hard stop does not override an earlier timeout",
      {.running = 7,
       .deadline_ms = 1000,
       .grace_ms = 5000,
@@ -166,22 +170,23 @@ static const struct {
      {KILL, JOBQ__KILL_TIMEOUT, NEVER}},
 };
 
-static void test_table(void **state)
+static void test_decisions(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         jobq__timeout_decision decision;
 
         jobq__timeout_decide(&cases[i].input, cases[i].now_ms, cases[i].hard, &decision);
-        if (decision.action != cases[i].want.action || decision.kind != cases[i].want.kind ||
-            decision.next_ms != cases[i].want.next_ms)
+        if (decision.action != cases[i].expected.action ||
+            decision.kind != cases[i].expected.kind ||
+            decision.next_ms != cases[i].expected.next_ms)
             fail_msg("%s: action %d kind %u next %lld", cases[i].title, decision.action,
                      decision.kind, (long long)decision.next_ms);
     }
 }
 
 /* Timeouts apply only to a running delivery, not to one that is finished or merely assigned. */
-static void test_read(void **state)
+static void test_reads_only_running_delivery(void **state)
 {
     static jobq__slot slot;
     jobq__timeout_input input;
@@ -202,7 +207,8 @@ static void test_read(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_table), cmocka_unit_test(test_read)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_decisions),
+                                       cmocka_unit_test(test_reads_only_running_delivery)};
 
     return cmocka_run_group_tests_name("worker/timeout", tests, NULL, NULL);
 }

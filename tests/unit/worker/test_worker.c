@@ -46,11 +46,11 @@ static jobq_conf *conf_of(int scope, const char *name, const char *value)
     return conf;
 }
 
-/* Rule G6. */
-static void test_handlers(void **state)
+/* Rule G6: a handler is identified by its name and version. */
+static void test_registers_handlers(void **state)
 {
     fixture *f = *state;
-    jobq_conf *wrong = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_SNAKE);
+    jobq_conf *push_conf = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_SNAKE);
 
     assert_ok(jobq_worker_handle(f->worker, "a", 1, 1, NULL));
     assert_ok(jobq_worker_handle(f->worker, "a", 1, 2, NULL));
@@ -59,15 +59,15 @@ static void test_handlers(void **state)
     assert_error_contains("a handler for \"a\" version 2 is already registered");
     assert_code(jobq_worker_handle(f->worker, "b", 1, 0, NULL), JOBQ_EINVAL);
     assert_code(jobq_worker_handle(f->worker, "", 0, 1, NULL), JOBQ_EINVAL);
-    assert_code(jobq_worker_handle(f->worker, "b", 1, 1, wrong), JOBQ_EINVAL);
+    assert_code(jobq_worker_handle(f->worker, "b", 1, 1, push_conf), JOBQ_EINVAL);
     assert_int_equal(jobq__worker_find_handler(f->worker, jobq__slice("a", 1), 2), 1);
     assert_int_equal(jobq__worker_find_handler(f->worker, jobq__slice("ab", 2), 1), 2);
     assert_int_equal(jobq__worker_find_handler(f->worker, jobq__slice("ab", 2), 2), -1);
     assert_int_equal(jobq__worker_find_handler(f->worker, jobq__slice("b", 1), 1), -1);
-    jobq_conf_free(wrong);
+    jobq_conf_free(push_conf);
 }
 
-static void test_names(void **state)
+static void test_lists_handlers_and_queues(void **state)
 {
     fixture *f = *state;
     const char *const queues[] = {"high", "default", "high"};
@@ -88,7 +88,7 @@ static void test_names(void **state)
 
 /* The memory store is private to one process, so the worker runs inline and rejects child
  * processes. */
-static void test_memory_is_inline(void **state)
+static void test_memory_store_runs_inline(void **state)
 {
     fixture *f = *state;
     jobq_conf *two = conf_of(JOBQ_SCOPE_WORKER, "processes", "2");
@@ -101,35 +101,35 @@ static void test_memory_is_inline(void **state)
 }
 
 /* Options for one run override those given to the constructor. */
-static void test_options(void **state)
+static void test_run_options_override_constructor(void **state)
 {
     fixture *f = *state;
-    jobq_conf *made = conf_of(JOBQ_SCOPE_WORKER, "max_jobs", "5"),
-              *over = conf_of(JOBQ_SCOPE_WORKER, "lease", "12");
+    jobq_conf *initial = conf_of(JOBQ_SCOPE_WORKER, "max_jobs", "5"),
+              *overrides = conf_of(JOBQ_SCOPE_WORKER, "lease", "12");
     jobq_worker *worker;
 
-    assert_ok(jobq_worker_new(f->queue, made, &worker));
-    assert_ok(jobq__worker_prepare(worker, NULL, 0, over));
+    assert_ok(jobq_worker_new(f->queue, initial, &worker));
+    assert_ok(jobq__worker_prepare(worker, NULL, 0, overrides));
     assert_int_equal(worker->run_conf->s.max_jobs, 5);
     assert_int_equal(worker->run_conf->s.lease_ms, 12000);
     assert_ok(jobq__worker_prepare(worker, NULL, 0, NULL));
     assert_int_not_equal(worker->run_conf->s.lease_ms, 12000);
     jobq_worker_free(worker);
-    jobq_conf_free(made);
-    jobq_conf_free(over);
+    jobq_conf_free(initial);
+    jobq_conf_free(overrides);
 }
 
 /* The handler's option overrides the worker's. */
 static void test_dont_retry(void **state)
 {
     fixture *f = *state;
-    jobq_conf *of_worker = conf_of(JOBQ_SCOPE_WORKER, "dont_retry", "W"),
-              *of_handler = conf_of(JOBQ_SCOPE_HANDLER, "dont_retry", "H");
+    jobq_conf *worker_conf = conf_of(JOBQ_SCOPE_WORKER, "dont_retry", "W"),
+              *handler_conf = conf_of(JOBQ_SCOPE_HANDLER, "dont_retry", "H");
     jobq_job job = {.version = 1, .name = {"own", 3}};
     jobq_worker *worker;
 
-    assert_ok(jobq_worker_new(f->queue, of_worker, &worker));
-    assert_ok(jobq_worker_handle(worker, "own", 3, 1, of_handler));
+    assert_ok(jobq_worker_new(f->queue, worker_conf, &worker));
+    assert_ok(jobq_worker_handle(worker, "own", 3, 1, handler_conf));
     assert_ok(jobq_worker_handle(worker, "plain", 5, 1, NULL));
     assert_string_equal(jobq_worker_dont_retry(worker, &job, 0), "H");
     assert_null(jobq_worker_dont_retry(worker, &job, 1));
@@ -140,8 +140,8 @@ static void test_dont_retry(void **state)
     assert_int_equal(jobq_worker_find(worker, &job), -1);
     assert_false(jobq_worker_maps_as_objects(worker, &job));
     jobq_worker_free(worker);
-    jobq_conf_free(of_worker);
-    jobq_conf_free(of_handler);
+    jobq_conf_free(worker_conf);
+    jobq_conf_free(handler_conf);
 }
 
 static void test_not_started(void **state)
@@ -164,7 +164,7 @@ static void test_not_started(void **state)
     assert_null(name);
 }
 
-static void test_listen(void **state)
+static void test_rejects_unknown_event(void **state)
 {
     fixture *f = *state;
 
@@ -175,13 +175,13 @@ static void test_listen(void **state)
 
 /* Rule L2: creating a worker reads the restart generation, but succeeds even if the store is
  * unreachable. */
-static void test_without_a_store(void **state)
+static void test_creation_with_unreachable_store(void **state)
 {
     jobq_queue *queue;
     jobq_worker *worker;
 
     (void)state;
-    assert_ok(jobq_queue_new("sqlite:/no/such/folder/q.db", NULL, &queue));
+    assert_ok(jobq_queue_new("sqlite:/no/such/directory/q.db", NULL, &queue));
     assert_ok(jobq_worker_new(queue, NULL, &worker));
     assert_int_equal(worker->generation, -1);
     assert_int_equal(jobq_error_code(jobq_error_last()), 0);
@@ -191,12 +191,12 @@ static void test_without_a_store(void **state)
     jobq_queue_free(queue);
 }
 
-static void test_stop_texts(void **state)
+static void test_stop_messages(void **state)
 {
     static const struct {
         uint32_t reason;
         int64_t number;
-        const char *want;
+        const char *expected;
     } rows[] = {{JOBQ__STOP_SIGNAL, 0, "asked to shut down"},
                 {JOBQ__STOP_RESTART, 0, "restart requested"},
                 {JOBQ__STOP_MAX_JOBS, 12, "ran 12 jobs"},
@@ -215,7 +215,7 @@ static void test_stop_texts(void **state)
         atomic_store(&control_block.stop_reason, rows[i].reason);
         atomic_store(&control_block.stop_number, rows[i].number);
         jobq__control_block_stop_message(&control_block, text, sizeof(text));
-        assert_string_equal(text, rows[i].want);
+        assert_string_equal(text, rows[i].expected);
     }
     strcpy(control_block.stop_detail, " (paused: mail)"); /* rule G3 */
     atomic_store(&control_block.stop_reason, JOBQ__STOP_EMPTY);
@@ -228,7 +228,7 @@ static void test_stop_texts(void **state)
 
 /* Rule H3: repeated wakeups from threads must not fill the 65536-byte pipe, or a signal would be
  * lost. */
-static void test_wakes_leave_room_for_signals(void **state)
+static void test_wakeups_do_not_fill_signal_pipe(void **state)
 {
     (void)state;
     assert_ok(jobq__signals_install(false));
@@ -249,16 +249,16 @@ static void test_wakes_leave_room_for_signals(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_handlers),
-        TEST(test_names),
-        TEST(test_memory_is_inline),
-        TEST(test_options),
+        TEST(test_registers_handlers),
+        TEST(test_lists_handlers_and_queues),
+        TEST(test_memory_store_runs_inline),
+        TEST(test_run_options_override_constructor),
         TEST(test_dont_retry),
         TEST(test_not_started),
-        TEST(test_listen),
-        cmocka_unit_test(test_stop_texts),
-        cmocka_unit_test(test_without_a_store),
-        cmocka_unit_test(test_wakes_leave_room_for_signals),
+        TEST(test_rejects_unknown_event),
+        cmocka_unit_test(test_stop_messages),
+        cmocka_unit_test(test_creation_with_unreachable_store),
+        cmocka_unit_test(test_wakeups_do_not_fill_signal_pipe),
     };
 
     return cmocka_run_group_tests_name("worker/worker", tests, NULL, NULL);
