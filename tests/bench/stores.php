@@ -72,7 +72,12 @@ final class SqliteStore extends Store
 
     public function close(): void
     {
-        array_map(unlink(...), glob("$this->directory/* A private server started by tools/server. It exits with this process. */
+        array_map(unlink(...), glob("$this->directory/*"));
+        rmdir($this->directory);
+    }
+}
+
+/* A private server started by tools/server. It exits with this process. */
 abstract class Server extends Store
 {
     protected const KIND = '';
