@@ -12,7 +12,7 @@
 #include <string.h>
 #include <sys/wait.h>
 
-enum { STATUS_RELEASE = 75, /* sysexits.h: EX_TEMPFAIL */ USAGE = 2 };
+enum { EXIT_USAGE = 2, EXIT_RELEASE = 75 /* EX_TEMPFAIL in sysexits.h */ };
 
 typedef struct {
     char **args;
@@ -29,7 +29,7 @@ static int fail_with(jobq_job *job, jobq_outcome outcome, const char *class_name
 /* Records an error such as "exit status 3: <last line of stderr>". A timeout is mentioned first. */
 static int fail_with_status(jobq_job *job, const program_result *result, jobq_outcome outcome)
 {
-    char message[PROGRAM_LINE + 192];
+    char message[LAST_LINE_SIZE + 192];
     const char *class_name = WIFSIGNALED(result->status) ? "Signal" : "ExitStatus";
     int n = 0;
 
@@ -42,10 +42,10 @@ static int fail_with_status(jobq_job *job, const program_result *result, jobq_ou
     else
         n += snprintf(message + n, sizeof(message) - (size_t)n, "exit status %d",
                       WEXITSTATUS(result->status));
-    if (result->line_n) {
+    if (result->last_line_n) {
         memcpy(message + n, ": ", 2);
-        memcpy(message + n + 2, result->line, result->line_n);
-        n += 2 + (int)result->line_n;
+        memcpy(message + n + 2, result->last_line, result->last_line_n);
+        n += 2 + (int)result->last_line_n;
     }
     return fail_with(job, outcome, class_name, message, (size_t)n);
 }
@@ -67,7 +67,7 @@ static int classify_exit(jobq_job *job, const exec_program *program, const progr
         return fail_with_status(job, result, JOBQ_OUTCOME_TIMED_OUT);
     if (WIFEXITED(result->status) && WEXITSTATUS(result->status) == 0)
         return JOBQ_OUTCOME_DONE;
-    if (WIFEXITED(result->status) && WEXITSTATUS(result->status) == STATUS_RELEASE)
+    if (WIFEXITED(result->status) && WEXITSTATUS(result->status) == EXIT_RELEASE)
         return JOBQ_OUTCOME_RELEASED;
     return fail_with_status(job, result, JOBQ_OUTCOME_FAILED);
 }
@@ -116,19 +116,19 @@ static int run_worker(jobq_queue *queue, exec_program *program, const char *cons
 /* Resolves the program at startup, so that a wrong path does not fail every job. */
 static int find_program(exec_program *program, const char *source)
 {
-    const char *problem;
+    const char *error;
     int rc;
 
-    program->args = words_split(source, &problem);
+    program->args = split_args(source, &error);
     if (!program->args) {
-        fprintf(stderr, "error: --exec: \"%s\" %s\n", source, problem);
-        return USAGE;
+        fprintf(stderr, "error: --exec: \"%s\" %s\n", source, error);
+        return EXIT_USAGE;
     }
     rc = program_find(program->args[0], program->path, sizeof(program->path));
     if (rc == 0)
         return 0;
     fprintf(stderr, "error: --exec: cannot run \"%s\": %s\n", program->args[0], strerror(rc));
-    return USAGE;
+    return EXIT_USAGE;
 }
 
 int exec_work(void *payload, const char *source, const char *dsn, const char *const *queues,
@@ -147,6 +147,6 @@ int exec_work(void *payload, const char *source, const char *dsn, const char *co
             jobq_queue_free(queue);
         }
     }
-    words_free(program.args);
+    free(program.args);
     return rc;
 }

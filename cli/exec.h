@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Runs an external program for each job. exec.c implements the worker, program.c spawns and waits
- * for the program, words.c splits its command line, and fields.c builds its environment.
+ * for the program, split_args.c splits its command line, and environment.c builds its environment.
  */
 #ifndef JOBQUEUE_CLI_EXEC_H
 #define JOBQUEUE_CLI_EXEC_H
@@ -13,15 +13,14 @@
 int exec_work(void *payload, const char *source, const char *dsn, const char *const *queues,
               size_t count, const jobq_conf *overrides);
 
-/* ---- words.c --------------------------------------------------------------------------------- */
+/* ---- split_args.c ---------------------------------------------------------------------------- */
 
 /* Splits a command line at unquoted whitespace. A backslash escapes the next character; inside
- * double quotes it only escapes " and \. Returns a NULL-terminated array to be freed with
- * words_free, or NULL with *problem_out set. */
-char **words_split(const char *text, const char **problem_out);
-void words_free(char **words);
+ * double quotes it only escapes " and \. Returns a NULL-terminated array in a single allocation,
+ * which the caller frees, or NULL with *error_out set. */
+char **split_args(const char *command_line, const char **error_out);
 
-/* ---- fields.c -------------------------------------------------------------------------------- */
+/* ---- environment.c --------------------------------------------------------------------------- */
 
 /* Returns the current environment plus the job's JOBQUEUE_* variables, or NULL if out of memory. */
 char **job_env_new(const jobq_job *job);
@@ -29,14 +28,14 @@ void job_env_free(char **env);
 
 /* ---- program.c ------------------------------------------------------------------------------- */
 
-enum { PROGRAM_LINE = 1024 };
+enum { LAST_LINE_SIZE = 1024 };
 
 typedef struct {
-    int start_errno;         /* nonzero if the program could not be started */
-    int status;              /* from waitpid */
-    int interrupt;           /* JOBQ_INTERRUPT_* received while it ran */
-    char line[PROGRAM_LINE]; /* last non-blank line of stderr */
-    size_t line_n;
+    int start_errno;                /* nonzero if the program could not be started */
+    int status;                     /* from waitpid */
+    int interrupt;                  /* JOBQ_INTERRUPT_* received while it ran */
+    char last_line[LAST_LINE_SIZE]; /* last non-blank line of stderr */
+    size_t last_line_n;
 } program_result;
 
 /* Resolves an executable, searching $PATH if the name has no slash. Returns 0 or an errno. */

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The program `jobqueue`: the library's console, and a worker that runs a program per job (--exec).
+ * The jobqueue program: the library's command line, with a `work` command that runs an external
+ * program for each job (--exec).
  */
 #include <jobqueue/console.h>
 #include <stdio.h>
@@ -22,7 +23,7 @@ int main(int argc, char **argv)
 
     if (code >= 0)
         return code;
-    for (int i = 1; i < argc; i++) /* masking overwrites the original strings */
+    for (int i = 1; i < argc; i++) /* hiding passwords from ps overwrites the originals */
         if (!(argv[i] = strdup(argv[i]))) {
             perror("jobqueue");
             return 1;

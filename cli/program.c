@@ -25,30 +25,30 @@ enum { BUFFER_SIZE = 4096, POLL_MS = 20 };
 
 /* ---- interrupt wakeup ------------------------------------------------------------------------ */
 
-static volatile sig_atomic_t wake_fd = -1; /* write end */
-static int wake_in = -1;
-static pid_t wake_owner;
+static volatile sig_atomic_t wakeup_write_fd = -1;
+static int wakeup_read_fd = -1;
+static pid_t wakeup_owner;
 
 void program_interrupt(void *payload)
 {
     int saved = errno;
 
     (void)payload;
-    if (wake_fd >= 0 && write(wake_fd, "!", 1) < 0)
+    if (wakeup_write_fd >= 0 && write(wakeup_write_fd, "!", 1) < 0)
         errno = saved; /* a full pipe means that a wakeup is pending */
     errno = saved;
 }
 
-/* Each child of the pool has a pipe of its own. */
-static void open_wake(void)
+/* The pipe is created after the fork, so that each worker child has its own. */
+static void open_wakeup_pipe(void)
 {
     int fds[2];
 
-    if (wake_owner == getpid() || pipe2(fds, O_CLOEXEC | O_NONBLOCK) != 0)
+    if (wakeup_owner == getpid() || pipe2(fds, O_CLOEXEC | O_NONBLOCK) != 0)
         return;
-    wake_owner = getpid();
-    wake_in = fds[0];
-    wake_fd = fds[1];
+    wakeup_owner = getpid();
+    wakeup_read_fd = fds[0];
+    wakeup_write_fd = fds[1];
 }
 
 /* ---- path lookup ----------------------------------------------------------------------------- */
@@ -67,7 +67,7 @@ static int check_program(const char *path)
 int program_find(const char *name, char *path, size_t size)
 {
     const char *dirs = getenv("PATH");
-    int problem = ENOENT, rc;
+    int error = ENOENT, rc;
 
     if (strchr(name, '/')) {
         if ((size_t)snprintf(path, size, "%s", name) >= size)
@@ -84,36 +84,43 @@ int program_find(const char *name, char *path, size_t size)
         if (rc == 0)
             return 0;
         if (rc == EACCES)
-            problem = EACCES;
+            error = EACCES;
     }
-    return problem;
+    return error;
 }
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-/* Copies the payload into an in-memory file. */
-static int make_input(const char *p, size_t n)
+static bool write_all(int fd, const char *p, size_t n)
 {
-    int fd = memfd_create("payload", MFD_CLOEXEC);
-    size_t done = 0;
-
-    while (fd >= 0 && done < n) {
-        ssize_t wrote = write(fd, p + done, n - done);
+    while (n) {
+        ssize_t wrote = write(fd, p, n);
 
         if (wrote < 0 && errno == EINTR)
             continue;
-        if (wrote <= 0) {
-            close(fd);
-            return -1;
-        }
-        done += (size_t)wrote;
+        if (wrote <= 0)
+            return false;
+        p += wrote;
+        n -= (size_t)wrote;
+    }
+    return true;
+}
+
+/* Copies the payload into an in-memory file. Returns its descriptor, or -1. */
+static int create_input_file(const char *p, size_t n)
+{
+    int fd = memfd_create("payload", MFD_CLOEXEC);
+
+    if (fd >= 0 && !write_all(fd, p, n)) {
+        close(fd);
+        return -1;
     }
     if (fd >= 0)
         lseek(fd, 0, SEEK_SET);
     return fd;
 }
 
-/* No signal is blocked, ignored or caught in the new program. */
+/* Resets the signal mask and all signal dispositions for the program. */
 static int set_signals(posix_spawnattr_t *attr)
 {
     sigset_t none, all;
@@ -212,37 +219,23 @@ typedef struct {
     size_t n;
 } error_stream;
 
-static void write_stderr(const char *p, size_t n)
-{
-    while (n) {
-        ssize_t wrote = write(STDERR_FILENO, p, n);
-
-        if (wrote < 0 && errno == EINTR)
-            continue;
-        if (wrote <= 0)
-            return; /* stderr is not writable; drop the output */
-        p += wrote;
-        n -= (size_t)wrote;
-    }
-}
-
 static void save_last_line(program_result *result, const char *p, size_t n)
 {
     while (n && strchr(" \t\r\n", p[n - 1]) && p[n - 1])
         n--;
     if (n == 0)
         return;
-    result->line_n = n < sizeof(result->line) ? n : sizeof(result->line);
-    memcpy(result->line, p, result->line_n);
+    result->last_line_n = n < sizeof(result->last_line) ? n : sizeof(result->last_line);
+    memcpy(result->last_line, p, result->last_line_n);
 }
 
 /* Forwards complete lines and buffers the remainder. */
-static void forward_lines(error_stream *s, size_t more, program_result *result)
+static void forward_lines(error_stream *s, size_t added, program_result *result)
 {
     size_t begin = 0;
 
-    s->n += more;
-    for (size_t i = s->n - more; i < s->n; i++)
+    s->n += added;
+    for (size_t i = s->n - added; i < s->n; i++)
         if (s->pending[i] == '\n') {
             save_last_line(result, s->pending + begin, i - begin);
             begin = i + 1;
@@ -251,7 +244,7 @@ static void forward_lines(error_stream *s, size_t more, program_result *result)
         save_last_line(result, s->pending, s->n);
         begin = s->n;
     }
-    write_stderr(s->pending, begin);
+    write_all(STDERR_FILENO, s->pending, begin);
     s->n -= begin;
     memmove(s->pending, s->pending + begin, s->n);
 }
@@ -277,9 +270,9 @@ static void finish_stderr(error_stream *s, program_result *result)
 {
     read_stderr(s, result);
     save_last_line(result, s->pending, s->n);
-    write_stderr(s->pending, s->n);
+    write_all(STDERR_FILENO, s->pending, s->n);
     if (s->n)
-        write_stderr("\n", 1);
+        write_all(STDERR_FILENO, "\n", 1);
     if (s->fd >= 0)
         close(s->fd); /* a descendant of the program still has the write end open */
 }
@@ -302,7 +295,7 @@ static void forward_interrupt(jobq_job *job, pid_t pid, program_result *result)
     char drained[64];
     int interrupt;
 
-    while (wake_in >= 0 && read(wake_in, drained, sizeof(drained)) > 0)
+    while (wakeup_read_fd >= 0 && read(wakeup_read_fd, drained, sizeof(drained)) > 0)
         continue; /* drain before checking, so that no wakeup is lost */
     interrupt = jobq_job_interrupted(job);
     if (interrupt == JOBQ_INTERRUPT_NONE)
@@ -316,10 +309,11 @@ static void wait_for_exit(jobq_job *job, pid_t pid, error_stream *errors, progra
     int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
 
     while (!has_exited(pid, result)) {
-        struct pollfd fds[] = {{pidfd, POLLIN, 0}, {errors->fd, POLLIN, 0}, {wake_in, POLLIN, 0}};
+        struct pollfd fds[] = {
+            {pidfd, POLLIN, 0}, {errors->fd, POLLIN, 0}, {wakeup_read_fd, POLLIN, 0}};
 
         forward_interrupt(job, pid, result);
-        poll(fds, 3, pidfd >= 0 && wake_in >= 0 ? -1 : POLL_MS);
+        poll(fds, 3, pidfd >= 0 && wakeup_read_fd >= 0 ? -1 : POLL_MS);
         read_stderr(errors, result);
     }
     if (pidfd >= 0)
@@ -330,11 +324,11 @@ void program_run(jobq_job *job, const char *path, char *const *args, char *const
                  const char *input, size_t n, program_result *result)
 {
     error_stream errors = {.fd = -1};
-    int in = make_input(input, n), fds[2] = {-1, -1};
+    int in = create_input_file(input, n), fds[2] = {-1, -1};
     pid_t pid = -1;
 
     memset(result, 0, sizeof(*result));
-    open_wake();
+    open_wakeup_pipe();
     if (in < 0 || pipe2(fds, O_CLOEXEC) != 0)
         result->start_errno = errno;
     else

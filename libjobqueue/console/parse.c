@@ -3,15 +3,13 @@
  * Parses argv into a command, options and positional arguments. Errors suggest a similar name, or
  * the command that a misplaced option belongs to.
  */
+#include "console/parse.h"
+
 #include <string.h>
 
-#include "console/console.h"
+#include "console/format/print.h"
+#include "console/options.h"
 #include "util/str.h"
-
-/* Old names of options. */
-static const struct {
-    const char *command, *from, *to;
-} renamed[] = {{"work", "delay", "backoff"}};
 
 /* ---- errors for unknown and misplaced options ------------------------------------------------ */
 
@@ -28,12 +26,12 @@ static const char *nearest_option(jobq__cli *cli, const char *name)
     jobq__option_view view;
 
     for (size_t i = 0; jobq__option_at(&cli->binding, cli->command, i, &view); i++)
-        if (!jobq__arg_list_add(cli, &known, jobq__cli_format(cli, "%s", view.name)))
+        if (jobq__arg_list_add(cli, &known, jobq__cli_format(cli, "%s", view.name)) != 0)
             return NULL;
     return jobq__str_nearest(name, next_candidate, &known);
 }
 
-/* Lists where the option is valid: commands, the DSN or handler registration. Returns "" if the
+/* Lists buffer the option is valid: commands, the DSN or handler registration. Returns "" if the
  * option is unknown. */
 static const char *list_valid_uses(const jobq__cli *cli, const char *name, jobq__buf *out)
 {
@@ -42,7 +40,7 @@ static const char *list_valid_uses(const jobq__cli *cli, const char *name, jobq_
     size_t i;
 
     for (i = 0; (command = jobq__command_at(i)) != NULL; i++)
-        if (jobq__option_find(cli, command, name, &view) && !view.hidden)
+        if (jobq__option_find(cli, command, name, &view) && *view.description) /* not hidden */
             jobq__buf_addf(out, "%s\"%s\"", out->n ? ", " : "", command->name);
     for (i = 0; jobq__option_in_scope(JOBQ_SCOPE_CONNECTION, i, &view); i++)
         if (strcmp(view.name, name) == 0)
@@ -74,17 +72,17 @@ static int reject_source(jobq__cli *cli, const char *name)
 
 static int reject_option(jobq__cli *cli, const char *name)
 {
-    jobq__buf where = {0};
-    const char *text = jobq__cli_format(cli, "%s", list_valid_uses(cli, name, &where));
+    jobq__buf buffer = {0};
+    const char *uses = jobq__cli_format(cli, "%s", list_valid_uses(cli, name, &buffer));
     const char *nearest = nearest_option(cli, name);
 
-    jobq__buf_free(&where);
-    if (*text && cli->command)
+    jobq__buf_free(&buffer);
+    if (*uses && cli->command)
         return jobq__cli_usage(cli, "\"%s\" does not accept --%s; it is an option of %s",
-                               cli->command->name, name, text);
-    if (*text)
+                               cli->command->name, name, uses);
+    if (*uses)
         return jobq__cli_usage(
-            cli, "option --%s must come after the command; it is an option of %s", name, text);
+            cli, "option --%s must come after the command; it is an option of %s", name, uses);
     if (reject_source(cli, name))
         return JOBQ__EXIT_USAGE;
     if (nearest)
@@ -97,13 +95,12 @@ static int reject_option(jobq__cli *cli, const char *name)
 
 /* ---- parsing --------------------------------------------------------------------------------- */
 
-static const char *current_name(const jobq__cli *cli, const char *name)
+/* Accepts --delay, which is Laravel's former name for the worker's --backoff. */
+static const char *resolve_option_alias(const jobq__cli *cli, const char *name)
 {
-    for (size_t i = 0; cli->command && i < sizeof(renamed) / sizeof(renamed[0]); i++)
-        if (strcmp(cli->command->name, renamed[i].command) == 0 &&
-            strcmp(name, renamed[i].from) == 0)
-            return renamed[i].to;
-    return name;
+    const bool is_work = cli->command && strcmp(cli->command->name, "work") == 0;
+
+    return is_work && strcmp(name, "delay") == 0 ? "backoff" : name;
 }
 
 static int set_conf(jobq__cli *cli, const jobq__option_view *view, const char *value)
@@ -115,29 +112,28 @@ static int set_conf(jobq__cli *cli, const jobq__option_view *view, const char *v
     return 0;
 }
 
-/* `next` is the following argument. *took_next_out is set if it was consumed as the value. */
-static int parse_long_option(jobq__cli *cli, const char *text, const char *next,
-                             bool *took_next_out)
+/* `next` is the following argument. *consumed_next_out is set if it was consumed as the value. */
+static int parse_long_option(jobq__cli *cli, const char *arg, const char *next,
+                             bool *consumed_next_out)
 {
-    const char *sign = strchr(text, '='), *value;
+    const char *equals = strchr(arg, '='), *value;
     char name[sizeof(((jobq__option_view *)0)->name)];
     jobq__option_view view;
-    size_t n = sign ? (size_t)(sign - text) : strlen(text);
+    size_t n = equals ? (size_t)(equals - arg) : strlen(arg);
 
-    *took_next_out = false;
     if (n >= sizeof(name))
-        return jobq__cli_usage(cli, "unknown option --%.60s...", text);
-    memcpy(name, text, n);
+        return jobq__cli_usage(cli, "unknown option --%.60s...", arg);
+    memcpy(name, arg, n);
     name[n] = '\0';
-    if (!jobq__option_find(cli, cli->command, current_name(cli, name), &view))
+    if (!jobq__option_find(cli, cli->command, resolve_option_alias(cli, name), &view))
         return reject_option(cli, name);
-    value = sign ? sign + 1 : NULL;
+    value = equals ? equals + 1 : NULL;
     if (!value && jobq__option_needs_value(&view)) {
         if (!next || (strncmp(next, "--", 2) == 0))
             return jobq__cli_usage(cli, "option --%s needs a value: --%s=%s", name, name,
                                    view.placeholder);
         value = next;
-        *took_next_out = true;
+        *consumed_next_out = true;
     }
     if (view.conf_name)
         return set_conf(cli, &view, value ? value : "true"); /* a bare flag means true */
@@ -175,42 +171,41 @@ static int parse_positional(jobq__cli *cli, const char *arg)
 {
     if (!cli->command)
         return parse_command(cli, arg);
-    return jobq__arg_list_add(cli, &cli->parsed.args, arg) ? 0
-                                                           : jobq__cli_usage(cli, "out of memory");
+    return jobq__arg_list_add(cli, &cli->parsed.args, arg);
 }
 
 /* "-" and negative numbers are positional arguments. */
-static bool looks_like_option(const char *text)
+static bool is_option(const char *arg)
 {
-    return text[0] == '-' && text[1] != '\0' && !(text[1] >= '0' && text[1] <= '9');
+    return arg[0] == '-' && arg[1] != '\0' && !(arg[1] >= '0' && arg[1] <= '9');
 }
 
-static int parse_option(jobq__cli *cli, const char *text, const char *next, bool *took_next_out)
+static int parse_option(jobq__cli *cli, const char *arg, const char *next, bool *consumed_next_out)
 {
-    *took_next_out = false;
-    if (strcmp(text, "--version") == 0 && !cli->command)
+    *consumed_next_out = false;
+    if (strcmp(arg, "--version") == 0 && !cli->command)
         return parse_command(cli, "version");
-    if (text[1] == '-')
-        return parse_long_option(cli, text + 2, next, took_next_out);
-    if (strcmp(text, "-h") == 0)
-        return parse_long_option(cli, "help", next, took_next_out);
+    if (arg[1] == '-')
+        return parse_long_option(cli, arg + 2, next, consumed_next_out);
+    if (strcmp(arg, "-h") == 0)
+        return parse_long_option(cli, "help", next, consumed_next_out);
     return jobq__cli_usage(cli, "unknown option %s; only long options (--name=VALUE) are supported",
-                           text);
+                           arg);
 }
 
-int jobq__options_parse(jobq__cli *cli, int argc, char *const *argv)
+int jobq__cli_parse(jobq__cli *cli, int argc, char *const *argv)
 {
-    bool options_allowed = true, took_next;
+    bool options_allowed = true, consumed_next;
     int code = 0;
 
     for (int i = 1; i < argc && code == 0; i++) {
-        if (!options_allowed || !looks_like_option(argv[i])) {
+        if (!options_allowed || !is_option(argv[i])) {
             code = parse_positional(cli, argv[i]);
         } else if (strcmp(argv[i], "--") == 0) {
             options_allowed = false;
         } else {
-            code = parse_option(cli, argv[i], i + 1 < argc ? argv[i + 1] : NULL, &took_next);
-            i += took_next;
+            code = parse_option(cli, argv[i], i + 1 < argc ? argv[i + 1] : NULL, &consumed_next);
+            i += consumed_next;
         }
     }
     return code;

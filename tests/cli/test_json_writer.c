@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "console/console.h"
+#include "console/format/json.h"
 
 typedef struct {
     const char *input;
@@ -43,14 +43,13 @@ static void assert_written_as_expected(const escape_case *c, bool raw)
     char *out = NULL;
     size_t n;
     FILE *f = open_memstream(&out, &n);
-    jobq__json j;
+    jobq__json j = {.out = f};
 
     assert_non_null(f);
-    jobq__json_begin(&j, f);
     if (raw)
         jobq__json_raw(&j, NULL, c->input, c->n);
     else
-        jobq__json_text(&j, NULL, c->input, c->n);
+        jobq__json_string_n(&j, NULL, c->input, c->n);
     fclose(f);
     assert_string_equal(out, c->expected);
     free(out);
@@ -78,8 +77,7 @@ static void test_nested_document(void **state)
     jobq__json j;
 
     (void)state;
-    jobq__json_begin(&j, f);
-    jobq__json_open(&j, NULL, '{');
+    j = jobq__json_begin(f);
     jobq__json_int(&j, "a", -5);
     jobq__json_open(&j, "l", '[');
     jobq__json_close(&j, ']');

@@ -4,7 +4,10 @@
  */
 #include <string.h>
 
-#include "console/console.h"
+#include "console/format/json.h"
+#include "console/format/print.h"
+#include "console/help/generate.h"
+#include "console/options.h"
 #include "util/str.h"
 
 /* ---- config ---------------------------------------------------------------------------------- */
@@ -21,34 +24,32 @@ enum { SCOPES = sizeof(scopes) / sizeof(scopes[0]) };
 typedef struct {
     const char *name, *type, *range, *default_value, *description;
     int scopes;
-} config_row;
+} option_description;
 
-static bool config_at(size_t i, config_row *row)
+static bool describe_option(size_t i, option_description *option)
 {
-    return jobq_conf_describe(i, &row->name, &row->type, &row->range, &row->default_value,
-                              &row->scopes, &row->description);
+    return jobq_conf_describe(i, &option->name, &option->type, &option->range,
+                              &option->default_value, &option->scopes, &option->description);
 }
 
 static void print_config_json(void)
 {
-    config_row row;
-    jobq__json j;
+    option_description option;
+    jobq__json j = jobq__json_begin(stdout);
 
-    jobq__json_begin(&j, stdout);
-    jobq__json_open(&j, NULL, '{');
     jobq__json_open(&j, "options", '[');
-    for (size_t i = 0; config_at(i, &row); i++) {
+    for (size_t i = 0; describe_option(i, &option); i++) {
         jobq__json_open(&j, NULL, '{');
-        jobq__json_string(&j, "name", row.name);
-        jobq__json_string(&j, "type", row.type);
-        jobq__json_string(&j, "range", row.range);
-        jobq__json_string(&j, "default", row.default_value);
+        jobq__json_string(&j, "name", option.name);
+        jobq__json_string(&j, "type", option.type);
+        jobq__json_string(&j, "range", option.range);
+        jobq__json_string(&j, "default", option.default_value);
         jobq__json_open(&j, "scopes", '[');
         for (size_t k = 0; k < SCOPES; k++)
-            if (row.scopes & scopes[k].scope)
+            if (option.scopes & scopes[k].scope)
                 jobq__json_string(&j, NULL, scopes[k].name);
         jobq__json_close(&j, ']');
-        jobq__json_string(&j, "description", row.description);
+        jobq__json_string(&j, "description", option.description);
         jobq__json_close(&j, '}');
     }
     jobq__json_close(&j, ']');
@@ -57,26 +58,27 @@ static void print_config_json(void)
 
 static const char *format_scopes(jobq__cli *cli, int set)
 {
-    const char *text = "";
+    const char *list = "";
 
     for (size_t k = 0; k < SCOPES; k++)
         if (set & scopes[k].scope)
-            text = *text ? jobq__cli_format(cli, "%s, %s", text, scopes[k].name) : scopes[k].name;
-    return text;
+            list = *list ? jobq__cli_format(cli, "%s, %s", list, scopes[k].name) : scopes[k].name;
+    return list;
 }
 
 static void print_config(jobq__cli *cli)
 {
     bool color = cli->terminal.color_out;
-    config_row row;
+    option_description option;
 
-    for (size_t i = 0; config_at(i, &row); i++) {
-        printf("%s%s%s (%s)\n", jobq__terminal_style(color, JOBQ__STYLE_BOLD), row.name,
-               jobq__terminal_style(color, JOBQ__STYLE_OFF), format_scopes(cli, row.scopes));
-        printf("    %s\n", row.description);
-        printf("    %s; default %s%s%s\n", row.type, row.default_value ? row.default_value : "none",
-               strcmp(row.range, row.type) ? "; " : "",
-               strcmp(row.range, row.type) ? row.range : "");
+    for (size_t i = 0; describe_option(i, &option); i++) {
+        printf("%s%s%s (%s)\n", jobq__terminal_style(color, JOBQ__STYLE_BOLD), option.name,
+               jobq__terminal_style(color, JOBQ__STYLE_OFF), format_scopes(cli, option.scopes));
+        printf("    %s\n", option.description);
+        printf("    %s; default %s%s%s\n", option.type,
+               option.default_value ? option.default_value : "none",
+               strcmp(option.range, option.type) ? "; " : "",
+               strcmp(option.range, option.type) ? option.range : "");
     }
     puts("\nSet connection options in the DSN (?read_timeout=5), worker and push options on the "
          "command line (--max-time=60), and handler options when registering the handler.");
@@ -84,7 +86,7 @@ static void print_config(jobq__cli *cli)
 
 int jobq__cmd_config(jobq__cli *cli)
 {
-    if (cli->parsed.json && !cli->parsed.quiet)
+    if (jobq__cli_prints_json(cli))
         print_config_json();
     if (jobq__cli_prints_text(cli))
         print_config(cli);
@@ -95,10 +97,8 @@ int jobq__cmd_config(jobq__cli *cli)
 
 static void print_version_json(const jobq__cli *cli)
 {
-    jobq__json j;
+    jobq__json j = jobq__json_begin(stdout);
 
-    jobq__json_begin(&j, stdout);
-    jobq__json_open(&j, NULL, '{');
     jobq__json_string(&j, "version", jobq_version());
     jobq__json_open(&j, "drivers", '[');
     for (size_t i = 0; jobq_driver_name(i); i++)
@@ -110,7 +110,7 @@ static void print_version_json(const jobq__cli *cli)
 
 int jobq__cmd_version(jobq__cli *cli)
 {
-    if (cli->parsed.json && !cli->parsed.quiet)
+    if (jobq__cli_prints_json(cli))
         print_version_json(cli);
     if (!jobq__cli_prints_text(cli))
         return JOBQ__EXIT_OK;
@@ -125,34 +125,33 @@ int jobq__cmd_version(jobq__cli *cli)
 
 /* ---- help ------------------------------------------------------------------------------------ */
 
-static void print_option(const jobq__option_view *o)
+static void print_option(jobq__cli *cli, const jobq__option_view *o)
 {
-    char left[96];
+    const char *value_help = jobq__option_value_help(cli, o);
+    char syntax[96];
 
-    jobq__option_syntax(o, left, sizeof(left));
-    printf("  %-28s %s\n", left, o->description);
-    if (o->default_value && *o->placeholder)
-        printf("  %-28s   default %s; %s\n", "", o->default_value, o->range);
-    else if (o->range && *o->placeholder)
-        printf("  %-28s   %s\n", "", o->range);
+    jobq__option_syntax(o, syntax, sizeof(syntax));
+    printf("  %-28s %s\n", syntax, o->description);
+    if (value_help)
+        printf("  %-28s   %s\n", "", value_help);
 }
 
-static void print_options(const jobq__cli *cli, const jobq__command *command, bool global)
+static void print_options(jobq__cli *cli, const jobq__command *command, bool global)
 {
     jobq__option_view o;
-    bool any = false;
+    bool printed_title = false;
 
     for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &o); i++) {
         if (o.global != global)
             continue;
-        if (!any)
+        if (!printed_title)
             puts(global ? "\nGlobal options:" : "\nOptions:");
-        any = true;
-        print_option(&o);
+        printed_title = true;
+        print_option(cli, &o);
     }
 }
 
-static void print_commands(const jobq__cli *cli)
+static void print_commands(jobq__cli *cli)
 {
     const jobq__command *c;
 
@@ -165,19 +164,19 @@ static void print_commands(const jobq__cli *cli)
            cli->program);
 }
 
-static void print_command(const jobq__cli *cli, const jobq__command *c)
+static void print_command(jobq__cli *cli, const jobq__command *c)
 {
     printf("Usage: %s %s [OPTION...]%s%s\n\n%s: %s.\n", cli->program, c->name,
            *c->arguments ? " " : "", c->arguments, c->name, c->summary);
     if (c->details)
         puts(c->details);
-    if (c->aliases)
-        printf("Aliases: %s\n", c->aliases);
+    for (size_t i = 0; c->aliases[i]; i++)
+        printf("%s %s%s", i ? "," : "Aliases:", c->aliases[i], c->aliases[i + 1] ? "" : "\n");
     print_options(cli, c, false);
     print_options(cli, c, true);
     printf("\nExit codes: %s. All commands exit with 1 if the store is unreachable and 2 for "
            "invalid usage or configuration.\n",
-           c->exits);
+           c->exit_codes ? c->exit_codes : "0 success");
 }
 
 int jobq__cmd_help(jobq__cli *cli)

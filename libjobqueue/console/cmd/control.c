@@ -7,7 +7,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "console/console.h"
+#include "console/commands.h"
+#include "console/format/json.h"
+#include "console/format/print.h"
 #include "core/queue.h"
 #include "util/str.h"
 
@@ -17,25 +19,14 @@
 static int split_queue_names(jobq__cli *cli, jobq__arg_list *out)
 {
     const jobq__arg_list *args = &cli->parsed.args;
+    int code = 0;
 
-    for (size_t i = 0; i < args->count; i++)
-        for (const char *p = args->items[i];; p++) {
-            size_t n = strcspn(p, ",");
-            const char *name = jobq__arena_copy(&cli->arena, p, n);
-
-            if (n == 0)
-                return jobq__cli_usage(cli, "%s: \"%s\" contains an empty name", cli->command->name,
-                                       args->items[i]);
-            if (!name || !jobq__arg_list_add(cli, out, name))
-                return jobq__cli_usage(cli, "out of memory");
-            p += n;
-            if (*p == '\0')
-                break;
-        }
-    return 0;
+    for (size_t i = 0; i < args->count && code == 0; i++)
+        code = jobq__arg_list_split(cli, out, args->items[i], cli->command->name);
+    return code;
 }
 
-static void print_note(void *cli, const char *message)
+static void print_notice(void *cli, const char *message)
 {
     jobq__cli_notice(cli, "%s", message);
 }
@@ -45,48 +36,44 @@ static int open_for_queues(jobq__cli *cli, const jobq__arg_list *queues)
 {
     const int code = jobq__cli_open(cli);
 
-    if (code == 0 && !cli->parsed.all && !cli->missing)
-        jobq__queue_warn_unknown(cli->queue, queues->items, queues->count, print_note, cli);
+    if (code == 0 && !cli->parsed.all && !cli->store_missing)
+        jobq__queue_warn_unknown(cli->queue, queues->items, queues->count, print_notice, cli);
     return code;
 }
 
 /* With --all, `queues` receives a single NULL entry. */
-static int read_queues(jobq__cli *cli, jobq__arg_list *queues)
+static int parse_queues(jobq__cli *cli, jobq__arg_list *queues)
 {
-    const jobq__cli_args *g = &cli->parsed;
+    const jobq__cli_args *parsed = &cli->parsed;
 
-    if (g->all && g->args.count)
+    if (parsed->all && parsed->args.count)
         return jobq__cli_usage(cli, "%s takes either queues or --all, not both",
                                cli->command->name);
-    if (!g->all && !g->args.count)
+    if (!parsed->all && !parsed->args.count)
         return jobq__cli_usage(cli, "%s needs QUEUE... or --all", cli->command->name);
-    if (g->all)
-        return jobq__arg_list_add(cli, queues, NULL) ? 0 : jobq__cli_usage(cli, "out of memory");
+    if (parsed->all)
+        return jobq__arg_list_add(cli, queues, NULL);
     return split_queue_names(cli, queues);
 }
 
 static void print_pause_json(const jobq__cli *cli, const jobq__arg_list *queues, bool pause)
 {
-    jobq__json j;
+    jobq__json j = jobq__json_begin(stdout);
 
-    jobq__json_begin(&j, stdout);
-    jobq__json_open(&j, NULL, '{');
     jobq__json_open(&j, "queues", '[');
     for (size_t i = 0; i < queues->count && queues->items[i]; i++)
         jobq__json_string(&j, NULL, queues->items[i]);
     jobq__json_close(&j, ']');
     jobq__json_bool(&j, "all", cli->parsed.all);
     jobq__json_bool(&j, "paused", pause);
-    if (pause && cli->parsed.ttl_ms)
-        jobq__json_real(&j, "ttl", (double)cli->parsed.ttl_ms / 1000);
-    else if (pause)
-        jobq__json_null(&j, "ttl");
+    if (pause)
+        jobq__json_seconds(&j, "ttl", cli->parsed.ttl_ms ? cli->parsed.ttl_ms : -1);
     jobq__json_close(&j, '}');
 }
 
 static const char *queue_label(jobq__cli *cli, const char *queue)
 {
-    return queue ? jobq__cli_sanitize(cli, queue, strlen(queue)) : "all queues";
+    return queue ? jobq__cli_sanitize(cli, queue) : "all queues";
 }
 
 static void print_pause(jobq__cli *cli, const char *queue, bool pause)
@@ -127,13 +114,13 @@ static int change_pause(jobq__cli *cli, const char *queue, bool pause)
 static int change_pauses(jobq__cli *cli, bool pause)
 {
     jobq__arg_list queues = {0};
-    int code = read_queues(cli, &queues);
+    int code = parse_queues(cli, &queues);
 
     if (code == 0)
         code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)
         code = change_pause(cli, queues.items[i], pause);
-    if (code == 0 && cli->parsed.json && !cli->parsed.quiet)
+    if (code == 0 && jobq__cli_prints_json(cli))
         print_pause_json(cli, &queues, pause);
     return code;
 }
@@ -154,16 +141,15 @@ int jobq__cmd_restart(jobq__cli *cli)
 {
     int code = jobq__cli_open(cli);
     int64_t generation;
-    jobq__json j;
 
     if (code)
         return code;
     if (jobq_queue_restart_workers(cli->queue) < 0 ||
         (generation = jobq_queue_generation(cli->queue)) < 0)
         return jobq__cli_fail(cli);
-    if (cli->parsed.json && !cli->parsed.quiet) {
-        jobq__json_begin(&j, stdout);
-        jobq__json_open(&j, NULL, '{');
+    if (jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
         jobq__json_int(&j, "generation", generation);
         jobq__json_close(&j, '}');
     }
@@ -181,7 +167,7 @@ typedef struct {
 
 static int cancel_one(jobq__cli *cli, const char *id, cancel_totals *totals)
 {
-    const char *label = jobq__cli_sanitize(cli, id, strlen(id));
+    const char *label = jobq__cli_sanitize(cli, id);
     int rc = jobq_queue_cancel(cli->queue, id, strlen(id), cli->parsed.hard);
 
     if (rc == JOBQ_ENOTFOUND) {
@@ -205,16 +191,15 @@ int jobq__cmd_cancel(jobq__cli *cli)
 {
     const jobq__arg_list *args = &cli->parsed.args;
     cancel_totals totals = {0};
-    jobq__json j;
     int code = jobq__cli_open(cli);
 
     for (size_t i = 0; i < args->count && code == 0; i++)
         code = cancel_one(cli, args->items[i], &totals);
     if (code)
         return code;
-    if (cli->parsed.json && !cli->parsed.quiet) {
-        jobq__json_begin(&j, stdout);
-        jobq__json_open(&j, NULL, '{');
+    if (jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
         jobq__json_int(&j, "cancelled", totals.cancelled);
         jobq__json_int(&j, "requested", totals.requested);
         jobq__json_int(&j, "unknown", totals.unknown);
@@ -224,16 +209,6 @@ int jobq__cmd_cancel(jobq__cli *cli)
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */
-
-static int count_waiting(jobq__cli *cli, const char *queue, int64_t *waiting_out)
-{
-    int64_t values[JOBQ_STATS];
-
-    if (jobq_queue_stats(cli->queue, queue, strlen(queue), values) < 0)
-        return jobq__cli_fail(cli);
-    *waiting_out = values[JOBQ_STAT_READY] + values[JOBQ_STAT_DELAYED];
-    return 0;
-}
 
 /* Prompts for confirmation. End of input counts as "no". */
 static bool confirm_clear(const char *queue, int64_t waiting)
@@ -250,27 +225,21 @@ static bool confirm_clear(const char *queue, int64_t waiting)
     return strcmp(line, "y") == 0 || strcmp(line, "Y") == 0 || strcmp(line, "yes") == 0;
 }
 
-static int show_progress(void *payload, int64_t done)
-{
-    jobq__progress_show(payload, done);
-    return 0;
-}
-
 static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared)
 {
-    const char *label = jobq__cli_sanitize(cli, queue, strlen(queue));
+    const char *label = jobq__cli_sanitize(cli, queue);
     jobq__progress progress;
-    int64_t waiting = 0, done;
-    int code = count_waiting(cli, queue, &waiting);
+    int64_t stats[JOBQ_STATS], waiting, done;
 
-    if (code)
-        return code;
+    if (jobq_queue_stats(cli->queue, queue, strlen(queue), stats) < 0)
+        return jobq__cli_fail(cli);
+    waiting = stats[JOBQ_STAT_READY] + stats[JOBQ_STAT_DELAYED];
     if (!cli->parsed.force && waiting && !confirm_clear(label, waiting)) {
         jobq__cli_notice(cli, "%s was not cleared", label);
         return JOBQ__EXIT_FAILED;
     }
-    jobq__progress_begin(&progress, cli, "clearing", waiting);
-    done = jobq_queue_clear(cli->queue, queue, strlen(queue), show_progress, &progress);
+    progress = jobq__cli_progress(cli, "clearing", waiting);
+    done = jobq_queue_clear(cli->queue, queue, strlen(queue), jobq__progress_show, &progress);
     jobq__progress_end(&progress);
     if (done < 0)
         return jobq__cli_fail(cli);
@@ -284,19 +253,18 @@ int jobq__cmd_clear(jobq__cli *cli)
 {
     jobq__arg_list queues = {0};
     int64_t cleared = 0;
-    jobq__json j;
     int code = split_queue_names(cli, &queues);
 
-    if (code == 0 && !cli->parsed.force && (isatty(STDIN_FILENO) != 1 || !cli->terminal.err))
+    if (code == 0 && !cli->parsed.force && (isatty(STDIN_FILENO) != 1 || !cli->terminal.tty_err))
         code = jobq__cli_usage(
             cli, "clear deletes jobs permanently and needs --force when not run from a terminal");
     if (code == 0)
         code = open_for_queues(cli, &queues);
     for (size_t i = 0; i < queues.count && code == 0; i++)
         code = clear_one(cli, queues.items[i], &cleared);
-    if (code == 0 && cli->parsed.json && !cli->parsed.quiet) {
-        jobq__json_begin(&j, stdout);
-        jobq__json_open(&j, NULL, '{');
+    if (code == 0 && jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
         jobq__json_int(&j, "cleared", cleared);
         jobq__json_close(&j, '}');
     }

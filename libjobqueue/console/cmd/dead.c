@@ -5,12 +5,14 @@
  */
 #include <string.h>
 
-#include "console/console.h"
+#include "console/format/json.h"
+#include "console/format/print.h"
+#include "console/options.h"
 
 typedef struct {
     int operation;          /* JOBQ_DEAD_* */
     const char *done_label; /* summary label and JSON key, such as "retried" */
-    const char *verb;       /* progress bar label */
+    const char *progress_label;
 } dead_action;
 
 typedef struct {
@@ -18,37 +20,24 @@ typedef struct {
     int64_t expired; /* skipped because retention expired; only counted for explicit ids */
 } dead_totals;
 
-bool jobq__filter_make(const jobq__cli_args *g, jobq_filter *out)
-{
-    *out = (jobq_filter){sizeof(*out), g->queue, g->name, g->reason,
-                         g->older_than_ms > 0 ? g->older_than_ms : 0};
-    return g->queue || g->name || g->reason || g->older_than_ms >= 0;
-}
-
 static const dead_action retry_action = {JOBQ_DEAD_RETRY, "retried", "retrying"};
 static const dead_action forget_action = {JOBQ_DEAD_FORGET, "forgotten", "forgetting"};
 static const dead_action flush_action = {JOBQ_DEAD_FORGET, "forgotten", "flushing"};
 static const dead_action prune_action = {JOBQ_DEAD_FORGET, "pruned", "pruning"};
 
-static int show_progress(void *payload, int64_t done)
-{
-    jobq__progress_show(payload, done);
-    return 0;
-}
-
 /* Estimates the total for the progress bar. Returns 0 if that would require a scan. */
 static int64_t count_dead(jobq__cli *cli)
 {
-    const jobq__cli_args *g = &cli->parsed;
+    const jobq__cli_args *parsed = &cli->parsed;
     int64_t values[JOBQ_STATS], sum = 0;
     char **names;
     size_t count;
 
-    if (g->name || g->reason || g->older_than_ms > 0 || !cli->terminal.err ||
+    if (parsed->name || parsed->reason || parsed->older_than_ms > 0 || !cli->terminal.tty_err ||
         jobq_queue_names(cli->queue, &names, &count) < 0)
         return 0;
     for (size_t i = 0; i < count; i++)
-        if ((!g->queue || strcmp(g->queue, names[i]) == 0) &&
+        if ((!parsed->queue || strcmp(parsed->queue, names[i]) == 0) &&
             jobq_queue_stats(cli->queue, names[i], strlen(names[i]), values) == 0)
             sum += values[JOBQ_STAT_DEAD];
     jobq_names_free(names, count);
@@ -57,15 +46,20 @@ static int64_t count_dead(jobq__cli *cli)
 
 static int apply_to_filter(jobq__cli *cli, const dead_action *action, dead_totals *totals)
 {
-    const jobq__cli_args *g = &cli->parsed;
+    const jobq__cli_args *parsed = &cli->parsed;
     jobq_filter filter;
     jobq__progress progress;
     int64_t done;
 
-    jobq__filter_make(g, &filter);
-    jobq__progress_begin(&progress, cli, action->verb, count_dead(cli));
-    done = jobq_queue_resolve_dead(cli->queue, action->operation, &filter, g->dry_run,
-                                   &totals->skipped, show_progress, &progress);
+    jobq__filter_make(parsed, &filter);
+    progress = jobq__cli_progress(cli, action->progress_label,
+                                  action == &prune_action ? 0 : count_dead(cli));
+    if (action == &prune_action)
+        done =
+            jobq_queue_prune(cli->queue, &filter, parsed->dry_run, jobq__progress_show, &progress);
+    else
+        done = jobq_queue_resolve_dead(cli->queue, action->operation, &filter, parsed->dry_run,
+                                       &totals->skipped, jobq__progress_show, &progress);
     jobq__progress_end(&progress);
     if (done < 0)
         return jobq__cli_fail(cli);
@@ -113,24 +107,23 @@ static const char *skip_reason(const jobq__cli *cli, const dead_totals *totals)
 /* "3 retried, 1 skipped (unique key in use), 1 unknown" */
 static void print_totals(jobq__cli *cli, const dead_action *action, const dead_totals *totals)
 {
-    bool dry = cli->parsed.dry_run;
-    jobq__json j;
+    bool dry_run = cli->parsed.dry_run;
 
     if (cli->parsed.quiet)
         return;
     if (cli->parsed.json) {
-        jobq__json_begin(&j, stdout);
-        jobq__json_open(&j, NULL, '{');
+        jobq__json j = jobq__json_begin(stdout);
+
         jobq__json_int(&j, action->done_label, totals->done);
         jobq__json_int(&j, "skipped", totals->skipped);
         jobq__json_int(&j, "unknown", totals->unknown);
-        jobq__json_bool(&j, "dry_run", dry);
+        jobq__json_bool(&j, "dry_run", dry_run);
         jobq__json_close(&j, '}');
         return;
     }
-    printf("%lld %s%s", (long long)totals->done, dry ? "would be " : "", action->done_label);
+    printf("%lld %s%s", (long long)totals->done, dry_run ? "would be " : "", action->done_label);
     if (totals->skipped)
-        printf(", %lld %sskipped (%s)", (long long)totals->skipped, dry ? "would be " : "",
+        printf(", %lld %sskipped (%s)", (long long)totals->skipped, dry_run ? "would be " : "",
                skip_reason(cli, totals));
     if (totals->unknown)
         printf(", %lld unknown", (long long)totals->unknown);
@@ -138,31 +131,31 @@ static void print_totals(jobq__cli *cli, const dead_action *action, const dead_t
 }
 
 /* "retry all" is "retry --all". */
-static void parse_all_argument(jobq__cli_args *g)
+static void parse_all_argument(jobq__cli_args *parsed)
 {
-    if (g->args.count == 1 && strcmp(g->args.items[0], "all") == 0) {
-        g->all = true;
-        g->args.count = 0;
+    if (parsed->args.count == 1 && strcmp(parsed->args.items[0], "all") == 0) {
+        parsed->all = true;
+        parsed->args.count = 0;
     }
 }
 
 static int run_action(jobq__cli *cli, const dead_action *action)
 {
-    jobq__cli_args *g = &cli->parsed;
+    jobq__cli_args *parsed = &cli->parsed;
     jobq_filter filter;
     bool filtered;
     dead_totals totals = {0};
     int code;
 
     if (action == &retry_action)
-        parse_all_argument(g);
-    filtered = jobq__filter_make(g, &filter) || g->all || action == &flush_action;
-    if (jobq_selection_check(g->args.count > 0, g->args.count, filtered) < 0)
+        parse_all_argument(parsed);
+    filtered = jobq__filter_make(parsed, &filter) || parsed->all || action == &flush_action;
+    if (jobq_selection_check(parsed->args.count > 0, parsed->args.count, filtered) < 0)
         return jobq__cli_fail(cli);
     code = jobq__cli_open(cli);
     if (code == 0)
-        code = g->args.count ? apply_to_ids(cli, action, &totals)
-                             : apply_to_filter(cli, action, &totals);
+        code = parsed->args.count ? apply_to_ids(cli, action, &totals)
+                                  : apply_to_filter(cli, action, &totals);
     if (code)
         return code;
     print_totals(cli, action, &totals);
@@ -184,27 +177,9 @@ int jobq__cmd_flush(jobq__cli *cli)
     return run_action(cli, &flush_action);
 }
 
-/* ---- prune ----------------------------------------------------------------------------------- */
-
 int jobq__cmd_prune(jobq__cli *cli)
 {
-    const jobq__cli_args *g = &cli->parsed;
-    dead_totals totals = {0};
-    jobq_filter filter;
-    jobq__progress progress;
-    int code;
-
-    if (g->older_than_ms < 0)
+    if (cli->parsed.older_than_ms < 0)
         return jobq__cli_usage(cli, "prune needs --older-than=SECONDS or --hours=N");
-    code = jobq__cli_open(cli);
-    if (code)
-        return code;
-    jobq__filter_make(g, &filter);
-    jobq__progress_begin(&progress, cli, prune_action.verb, 0);
-    totals.done = jobq_queue_prune(cli->queue, &filter, g->dry_run, show_progress, &progress);
-    jobq__progress_end(&progress);
-    if (totals.done < 0)
-        return jobq__cli_fail(cli);
-    print_totals(cli, &prune_action, &totals);
-    return totals.done ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
+    return run_action(cli, &prune_action);
 }

@@ -4,17 +4,19 @@
  */
 #include <string.h>
 
-#include "console/console.h"
+#include "console/commands.h"
+#include "console/format/json.h"
+#include "console/format/print.h"
 
 typedef struct {
     jobq__cli *cli;
     jobq__json json;
     jobq__progress progress;
-} report;
+} doctor_report;
 
 static void print_finding_json(void *payload, const jobq_finding *f)
 {
-    report *r = payload;
+    doctor_report *r = payload;
 
     jobq__json_open(&r->json, NULL, '{');
     jobq_finding_fields(f, JOBQ__JSON_FIELDS(&r->json));
@@ -24,7 +26,7 @@ static void print_finding_json(void *payload, const jobq_finding *f)
 /* Prints the severity, the check's name, the finding and any advice. */
 static void print_finding(void *payload, const jobq_finding *f)
 {
-    report *r = payload;
+    doctor_report *r = payload;
     jobq__cli *cli = r->cli;
     bool color = cli->terminal.color_out && f->severity == JOBQ_FINDING_PROBLEM;
 
@@ -33,24 +35,23 @@ static void print_finding(void *payload, const jobq_finding *f)
     jobq__progress_end(&r->progress);
     printf("%s%-8s%s %-11s %s", jobq__terminal_style(color, JOBQ__STYLE_RED),
            jobq_finding_severity_name(f->severity), jobq__terminal_style(color, JOBQ__STYLE_OFF),
-           f->check, jobq__cli_sanitize(cli, f->text, strlen(f->text)));
+           f->check, jobq__cli_sanitize(cli, f->text));
     if (f->advice)
-        printf(": %s", jobq__cli_sanitize(cli, f->advice, strlen(f->advice)));
+        printf(": %s", jobq__cli_sanitize(cli, f->advice));
     putchar('\n');
     fflush(stdout); /* the next check may take long */
 }
 
-static int show_progress(void *payload, int64_t checked)
+static int show_audit_progress(void *payload, int64_t checked)
 {
-    report *r = payload;
+    doctor_report *r = payload;
 
-    jobq__progress_show(&r->progress, checked);
-    return 0;
+    return jobq__progress_show(&r->progress, checked);
 }
 
 /* Runs the health checks and, with --audit, the audit. Returns the number of problems or a negative
  * error code. */
-static int run_checks(report *r, bool json)
+static int run_checks(doctor_report *r, bool json)
 {
     void (*const print)(void *, const jobq_finding *) = json ? print_finding_json : print_finding;
     int problems = jobq_queue_doctor(r->cli->queue, print, r);
@@ -58,35 +59,27 @@ static int run_checks(report *r, bool json)
 
     if (problems < 0 || !r->cli->parsed.audit)
         return problems;
-    jobq__progress_begin(&r->progress, r->cli, "jobs checked:", 0);
-    inconsistent = jobq_queue_audit(r->cli->queue, print, show_progress, r);
+    r->progress = jobq__cli_progress(r->cli, "jobs checked:", 0);
+    inconsistent = jobq_queue_audit(r->cli->queue, print, show_audit_progress, r);
     jobq__progress_end(&r->progress);
     return inconsistent < 0 ? (int)inconsistent : problems + (inconsistent > 0);
 }
 
-/* Store errors have the same exit codes as in other commands. */
-static int report_status(jobq__cli *cli, int problems)
-{
-    if (problems < 0)
-        return jobq__cli_fail(cli);
-    return problems ? JOBQ__EXIT_ALARM : JOBQ__EXIT_OK;
-}
-
 int jobq__cmd_doctor(jobq__cli *cli)
 {
-    report r = {.cli = cli};
-    bool json = cli->parsed.json && !cli->parsed.quiet;
+    doctor_report r = {.cli = cli};
+    bool json = jobq__cli_prints_json(cli);
     int problems, code = jobq__cli_open(cli);
 
     if (code)
         return code;
     if (json) {
-        jobq__json_begin(&r.json, stdout);
-        jobq__json_open(&r.json, NULL, '{');
+        r.json = jobq__json_begin(stdout);
         jobq__json_open(&r.json, "findings", '[');
     }
     problems = run_checks(&r, json);
-    code = report_status(cli, problems);
+    if (problems)
+        code = problems < 0 ? jobq__cli_fail(cli) : JOBQ__EXIT_ALARM;
     if (json) {
         jobq__json_close(&r.json, ']');
         jobq__json_bool(&r.json, "healthy", problems == 0);

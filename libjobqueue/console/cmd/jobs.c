@@ -1,23 +1,26 @@
 /* SPDX-License-Identifier: MIT
  *
- * Read-only job inspection: the jobs, failed and show commands.
+ * Read-only job inspection: the jobs, dead and show commands.
  */
 #include <string.h>
-#include <unistd.h>
 
-#include "console/console.h"
+#include "console/format/job.h"
+#include "console/format/print.h"
+#include "console/format/table.h"
+#include "console/options.h"
 
-/* ---- jobs, failed ---------------------------------------------------------------------------- */
+/* ---- jobs, dead ------------------------------------------------------------------------------ */
 
 static void print_list_json(jobq__cli *cli, const jobq_list *list)
 {
-    jobq__json j;
+    jobq__json j = jobq__json_begin(stdout);
 
-    jobq__json_begin(&j, stdout);
-    jobq__json_open(&j, NULL, '{');
     jobq__json_open(&j, "jobs", '[');
-    for (size_t i = 0; i < jobq_list_count(list); i++)
-        jobq__job_json(cli, &j, NULL, jobq_list_get(list, i));
+    for (size_t i = 0; i < jobq_list_count(list); i++) {
+        jobq__json_open(&j, NULL, '{');
+        jobq__job_json(cli, &j, jobq_list_get(list, i));
+        jobq__json_close(&j, '}');
+    }
     jobq__json_close(&j, ']');
     jobq__json_string(&j, "next", jobq_list_next(list));
     jobq__json_close(&j, '}');
@@ -25,15 +28,8 @@ static void print_list_json(jobq__cli *cli, const jobq_list *list)
 
 static const char *format_last_error(jobq__cli *cli, const jobq_info *info)
 {
-    const char *class_name, *message;
-
-    if (jobq_info_number(info, JOBQ_INFO_SNOOZED))
-        return "snoozed: no matching handler yet";
-    if (!jobq_info_error(info, &class_name, &message, NULL, NULL))
-        return "";
-    if (!message || !*message)
-        message = class_name;
-    return jobq__cli_sanitize(cli, message, message ? strlen(message) : 0);
+    return jobq_info_number(info, JOBQ_INFO_SNOOZED) ? "snoozed: no matching handler yet"
+                                                     : jobq__job_error_summary(cli, info);
 }
 
 static void print_dead(jobq__cli *cli, const jobq_list *list)
@@ -45,65 +41,65 @@ static void print_dead(jobq__cli *cli, const jobq_list *list)
     for (size_t i = 0; i < jobq_list_count(list); i++) {
         const jobq_info *info = jobq_list_get(list, i);
 
-        jobq__table_add(&t, jobq__job_text(cli, info, JOBQ_INFO_ID));
-        jobq__table_add(&t, jobq__job_text(cli, info, JOBQ_INFO_QUEUE));
-        jobq__table_add(&t, jobq__job_text(cli, info, JOBQ_INFO_NAME));
-        jobq__table_addf(&t, "%lld",
-                         (long long)(jobq_info_number(info, JOBQ_INFO_FAILURES) +
-                                     jobq_info_number(info, JOBQ_INFO_CRASHES)));
+        jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_ID));
+        jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_QUEUE));
+        jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_NAME));
+        jobq__table_add_int(&t, jobq_info_number(info, JOBQ_INFO_FAILURES) +
+                                    jobq_info_number(info, JOBQ_INFO_CRASHES));
         jobq__table_add(&t, jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_DIED_AT_MS)));
-        jobq__table_add(&t, jobq__job_text(cli, info, JOBQ_INFO_REASON));
+        jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_REASON));
         jobq__table_add(&t, format_last_error(cli, info));
     }
     jobq__table_end(&t);
 }
 
-static void print_waiting(jobq__cli *cli, const jobq_list *list)
+static void print_jobs(jobq__cli *cli, const jobq_list *list)
 {
     static const struct {
         const char *title;
         jobq_info_number_field field;
-    } due[JOBQ_STATES] = {[JOBQ_READY] = {"READY SINCE", JOBQ_INFO_AVAILABLE_AT_MS},
-                          [JOBQ_DELAYED] = {"DUE", JOBQ_INFO_AVAILABLE_AT_MS},
-                          [JOBQ_RESERVED] = {"RESERVED UNTIL", JOBQ_INFO_RESERVED_UNTIL_MS},
-                          [JOBQ_DONE] = {"KEPT UNTIL", JOBQ_INFO_KEPT_UNTIL_MS},
-                          [JOBQ_DEAD] = {"DIED", JOBQ_INFO_DIED_AT_MS}};
+    } time_columns[JOBQ_STATES] = {
+        [JOBQ_READY] = {"READY SINCE", JOBQ_INFO_AVAILABLE_AT_MS},
+        [JOBQ_DELAYED] = {"DUE", JOBQ_INFO_AVAILABLE_AT_MS},
+        [JOBQ_RESERVED] = {"RESERVED UNTIL", JOBQ_INFO_RESERVED_UNTIL_MS},
+        [JOBQ_DONE] = {"KEPT UNTIL", JOBQ_INFO_KEPT_UNTIL_MS},
+        [JOBQ_DEAD] = {"DIED", JOBQ_INFO_DIED_AT_MS}};
     jobq_state state = cli->parsed.state;
     bool reserved = state == JOBQ_RESERVED;
     jobq__table t;
 
-    jobq__table_begin(&t, cli, "ID", "NAME", ">PRIORITY", ">ATTEMPT", "ENQUEUED", due[state].title,
-                      reserved ? "WORKER" : "LAST ERROR", (char *)NULL);
+    jobq__table_begin(&t, cli, "ID", "NAME", ">PRIORITY", ">ATTEMPT", "ENQUEUED",
+                      time_columns[state].title, reserved ? "WORKER" : "LAST ERROR", (char *)NULL);
     for (size_t i = 0; i < jobq_list_count(list); i++) {
         const jobq_info *info = jobq_list_get(list, i);
 
-        jobq__table_add(&t, jobq__job_text(cli, info, JOBQ_INFO_ID));
-        jobq__table_add(&t, jobq__job_text(cli, info, JOBQ_INFO_NAME));
-        jobq__table_addf(&t, "%lld", (long long)jobq_info_number(info, JOBQ_INFO_PRIORITY));
-        jobq__table_addf(&t, "%lld", (long long)jobq_info_number(info, JOBQ_INFO_ATTEMPT));
+        jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_ID));
+        jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_NAME));
+        jobq__table_add_int(&t, jobq_info_number(info, JOBQ_INFO_PRIORITY));
+        jobq__table_add_int(&t, jobq_info_number(info, JOBQ_INFO_ATTEMPT));
         jobq__table_add(&t, jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_ENQUEUED_AT_MS)));
-        jobq__table_add(&t, jobq__cli_time(cli, jobq_info_number(info, due[state].field)));
-        jobq__table_add(&t, reserved ? jobq__job_text(cli, info, JOBQ_INFO_RESERVED_BY)
+        jobq__table_add(&t, jobq__cli_time(cli, jobq_info_number(info, time_columns[state].field)));
+        jobq__table_add(&t, reserved ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY)
                                      : format_last_error(cli, info));
     }
     jobq__table_end(&t);
 }
 
-static void print_page(jobq__cli *cli, const jobq_list *list,
-                       void (*print)(jobq__cli *, const jobq_list *))
+/* Prints and frees a page of jobs. Returns the number of jobs. */
+static size_t print_page(jobq__cli *cli, jobq_list *list,
+                         void (*print_table)(jobq__cli *, const jobq_list *))
 {
-    const char *next = jobq_list_next(list);
+    const size_t count = jobq_list_count(list);
 
-    if (cli->parsed.json) {
-        if (!cli->parsed.quiet)
-            print_list_json(cli, list);
-        return;
+    if (jobq__cli_prints_json(cli))
+        print_list_json(cli, list);
+    if (jobq__cli_prints_text(cli) && count) {
+        print_table(cli, list);
+        if (jobq_list_next(list))
+            jobq__cli_notice(cli, "for the next page, use --after=%s", jobq_list_next(list));
     }
-    if (!jobq__cli_prints_text(cli) || jobq_list_count(list) == 0)
-        return;
-    print(cli, list);
-    if (next)
-        jobq__cli_notice(cli, "for the next page, use --after=%s", next);
+    jobq_list_free(list);
+    return count;
 }
 
 int jobq__cmd_jobs(jobq__cli *cli)
@@ -118,31 +114,27 @@ int jobq__cmd_jobs(jobq__cli *cli)
     if (jobq_queue_jobs(cli->queue, queue, strlen(queue), cli->parsed.state,
                         (size_t)cli->parsed.limit, cli->parsed.after, &list) < 0)
         return jobq__cli_fail(cli);
-    count = jobq_list_count(list);
-    print_page(cli, list, cli->parsed.state == JOBQ_DEAD ? print_dead : print_waiting);
-    jobq_list_free(list);
+    count = print_page(cli, list, cli->parsed.state == JOBQ_DEAD ? print_dead : print_jobs);
     if (count == 0 && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "no %s jobs in queue \"%s\"", jobq_state_name(cli->parsed.state),
                          queue);
     return count ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
 }
 
-int jobq__cmd_failed(jobq__cli *cli)
+int jobq__cmd_dead(jobq__cli *cli)
 {
-    const jobq__cli_args *g = &cli->parsed;
+    const jobq__cli_args *parsed = &cli->parsed;
     jobq_filter filter;
-    bool filtered = jobq__filter_make(g, &filter) || g->after;
+    bool filtered = jobq__filter_make(parsed, &filter) || parsed->after;
     jobq_list *list;
     size_t count;
     int code = jobq__cli_open(cli);
 
     if (code)
         return code;
-    if (jobq_queue_dead(cli->queue, &filter, (size_t)g->limit, g->after, &list) < 0)
+    if (jobq_queue_dead(cli->queue, &filter, (size_t)parsed->limit, parsed->after, &list) < 0)
         return jobq__cli_fail(cli);
-    count = jobq_list_count(list);
-    print_page(cli, list, print_dead);
-    jobq_list_free(list);
+    count = print_page(cli, list, print_dead);
     if (count == 0 && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "no dead jobs%s", filtered ? " match" : "");
     return count || !filtered ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
@@ -167,24 +159,19 @@ int jobq__cmd_show(jobq__cli *cli)
 {
     const char *id = cli->parsed.args.items[0];
     jobq_info *info;
-    jobq__json j;
-    int code;
+    int code = jobq__cli_open(cli);
 
-    code = jobq__cli_open(cli);
     if (code)
         return code;
     if (jobq_queue_find(cli->queue, id, strlen(id), &info) < 0)
         return jobq__cli_fail(cli);
     if (cli->parsed.raw && cli->parsed.json) {
-        jobq__job_export(cli, stdout, info);
-    } else if (cli->parsed.raw && isatty(STDOUT_FILENO)) {
+        jobq__job_export(cli, info);
+    } else if (cli->parsed.raw && cli->terminal.tty_out) {
         code = jobq__cli_usage(cli, "--raw writes binary data: redirect it to a file or a pipe");
     } else if (cli->parsed.raw) {
         print_raw(info);
-    } else if (!cli->parsed.quiet && cli->parsed.json) {
-        jobq__json_begin(&j, stdout);
-        jobq__job_json(cli, &j, NULL, info);
-    } else if (!cli->parsed.quiet) {
+    } else {
         jobq__job_print(cli, info);
     }
     jobq_info_free(info);

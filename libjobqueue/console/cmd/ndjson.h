@@ -14,8 +14,8 @@
  *   "format"  the encoding of "raw": "msgpack" (default) or "json"
  *   "guard"   "SQL" or ["SQL", [value, ...]]
  *
- * `base` provides default options and may be NULL. Returns 0, or sets the thread's error and
+ * `defaults` provides push options and may be NULL. Returns 0, or sets the thread's error and
  * returns its code. */
-int jobq__ndjson_parse(const char *p, size_t n, const jobq_conf *base, jobq_message *m);
+int jobq__ndjson_parse(const char *p, size_t n, const jobq_conf *defaults, jobq_message *m);
 
 #endif

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * A snapshot of the active pauses, so that many queues can be checked with one store request.
+ * Reads the store's active pauses for the workers and top commands.
  */
+#include "console/cmd/pauses.h"
+
 #include "core/pauses.h"
-#include "console/console.h"
 #include "util/error.h"
 
 int jobq__pauses_fetch(jobq__cli *cli, jobq__pauses *out)
@@ -21,17 +22,12 @@ int jobq__pauses_fetch(jobq__cli *cli, jobq__pauses *out)
     return rc;
 }
 
-int jobq__pauses_read(jobq__cli *cli, jobq__pauses *out)
-{
-    return jobq__pauses_fetch(cli, out) < 0 ? jobq__cli_fail(cli) : 0;
-}
-
-bool jobq__pauses_have(const jobq__pauses *pauses, const char *queue)
+bool jobq__pauses_affect(const jobq__pauses *pauses, const char *queue)
 {
     return jobq__pause_until(pauses->first, jobq__slice_text(queue), false) != JOBQ__NOT_PAUSED;
 }
 
-bool jobq__pauses_have_own(const jobq__pauses *pauses, const char *queue)
+bool jobq__pauses_contain(const jobq__pauses *pauses, const char *queue)
 {
     for (const jobq_pause *p = pauses->first; !queue && p; p = p->next)
         if (!p->queue.p)

@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "console/cmd/push_guard.h"
-#include "console/console.h"
+#include "console/commands.h"
+#include "console/format/json.h"
+#include "console/format/print.h"
 #include "core/config/settings.h"
 #include "util/error.h"
 
@@ -14,10 +16,10 @@ static int add_contexts(jobq__cli *cli, jobq_message *m)
     const jobq__arg_list *contexts = &cli->parsed.contexts;
 
     for (size_t i = 0; i < contexts->count; i++) {
-        const char *pair = contexts->items[i], *sign = strchr(pair, '=');
+        const char *pair = contexts->items[i], *equals = strchr(pair, '=');
 
-        if (jobq_message_add_context(m, pair, (size_t)(sign - pair), sign + 1, strlen(sign + 1)) <
-            0)
+        if (jobq_message_add_context(m, pair, (size_t)(equals - pair), equals + 1,
+                                     strlen(equals + 1)) < 0)
             return -1;
     }
     return 0;
@@ -69,7 +71,7 @@ static int build_message(jobq__cli *cli, jobq_message *m)
 /* Explains a push that replaced a job or was skipped as a duplicate. */
 static const char *explain_result(const jobq__cli *cli, int result)
 {
-    if (result == 2)
+    if (result == JOBQ__PUSH_REPLACED)
         return "replaced the waiting job that has the same unique key";
     return jobq__conf_is_set(cli->conf, idempotent)
                ? "not stored: a job with this id or unique key already exists"
@@ -78,25 +80,24 @@ static const char *explain_result(const jobq__cli *cli, int result)
 
 static void print_result(jobq__cli *cli, const jobq_message *m, int result)
 {
-    jobq__json j;
-
     if (cli->parsed.quiet)
         return;
     if (cli->parsed.json) {
-        jobq__json_begin(&j, stdout);
-        jobq__json_open(&j, NULL, '{');
+        jobq__json j = jobq__json_begin(stdout);
+
         jobq__json_string(&j, "id", jobq_message_id(m));
-        jobq__json_bool(&j, "stored", result != 1);
-        jobq__json_bool(&j, "replaced", result == 2);
+        jobq__json_bool(&j, "stored", result != JOBQ__PUSH_DUPLICATE);
+        jobq__json_bool(&j, "replaced", result == JOBQ__PUSH_REPLACED);
         jobq__json_close(&j, '}');
         return;
     }
-    puts(jobq__cli_sanitize(cli, jobq_message_id(m), strlen(jobq_message_id(m))));
+    puts(jobq__cli_sanitize(cli, jobq_message_id(m)));
     if (result)
         jobq__cli_notice(cli, "%s", explain_result(cli, result));
 }
 
-/* If the store's reply was lost, also prints the id so that the user can check for the job. */
+/* If the outcome of the push is unknown, also prints the id so that the user can check for the
+ * job. */
 static int report_push_error(jobq__cli *cli, const jobq_message *m)
 {
     const jobq_error *err = jobq_error_last();

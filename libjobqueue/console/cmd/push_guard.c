@@ -48,13 +48,13 @@ static int copy_scalar(const jobq_token *token, jobq__arena *arena, jobq_param *
 static int parse_param(jobq_reader *reader, const char *arg, jobq__arena *arena, jobq_param *out)
 {
     const size_t n = strlen(arg);
-    jobq_token token, more;
+    jobq_token token, extra;
     int rc = 0;
 
     jobq_reader_open(reader, JOBQ_FORMAT_JSON, arg, n);
     if (jobq_payload_check(JOBQ_FORMAT_JSON, arg, n) == 0 && jobq_reader_next(reader, &token) == 1)
         rc = copy_scalar(&token, arena, out);
-    while (rc > 0 && jobq_reader_next(reader, &more) > 0)
+    while (rc > 0 && jobq_reader_next(reader, &extra) > 0)
         rc = 0;
     if (rc != 0)
         return rc < 0 ? rc : 0;
@@ -63,7 +63,7 @@ static int parse_param(jobq_reader *reader, const char *arg, jobq__arena *arena,
     return 0;
 }
 
-int jobq__guard_from_args(const char *text, const char *const *args, size_t count,
+int jobq__guard_from_args(const char *statement, const char *const *args, size_t count,
                           jobq__arena *arena, jobq_message *m)
 {
     jobq_param *params = jobq__arena_alloc(arena, (count + 1) * sizeof(*params));
@@ -77,7 +77,8 @@ int jobq__guard_from_args(const char *text, const char *const *args, size_t coun
     for (size_t i = 0; i < count && rc == 0; i++)
         rc = parse_param(reader, args[i], arena, &params[i]);
     if (rc == 0)
-        rc = jobq_message_set_guard(m, &(jobq_statement){{text, strlen(text)}, params, count});
+        rc = jobq_message_set_guard(
+            m, &(jobq_statement){{statement, strlen(statement)}, params, count});
     jobq_reader_free(reader);
     return rc;
 }
@@ -97,17 +98,17 @@ static int malformed(void)
                                           "and its parameters: [\"SELECT ?\", [1]]");
 }
 
-static int read_text(guard_parser *g, const jobq_token *token)
+static int read_statement(guard_parser *parser, const jobq_token *token)
 {
     if (token->kind != JOBQ_STR)
         return malformed();
-    g->statement.text.n = token->as.text.n;
-    g->statement.text.p = jobq__arena_copy(&g->arena, token->as.text.p, token->as.text.n);
-    return g->statement.text.p ? 0 : jobq__error_nomem();
+    parser->statement.text.n = token->as.text.n;
+    parser->statement.text.p = jobq__arena_copy(&parser->arena, token->as.text.p, token->as.text.n);
+    return parser->statement.text.p ? 0 : jobq__error_nomem();
 }
 
 /* Reads the parameters. The caller has consumed the list's opening token. */
-static int read_values(guard_parser *g, size_t count)
+static int read_params(guard_parser *parser, size_t count)
 {
     jobq_token token;
     int rc = 1;
@@ -115,55 +116,55 @@ static int read_values(guard_parser *g, size_t count)
     if (count > PARAMS_MAX)
         return malformed();
     for (size_t i = 0; i < count && rc > 0; i++) {
-        rc = jobq_reader_next(g->reader, &token);
-        rc = rc == 1 ? copy_scalar(&token, &g->arena, &g->params[i]) : rc;
+        rc = jobq_reader_next(parser->reader, &token);
+        rc = rc == 1 ? copy_scalar(&token, &parser->arena, &parser->params[i]) : rc;
         if (rc == 0)
             return malformed();
     }
-    g->statement.params = g->params;
-    g->statement.param_count = count;
+    parser->statement.params = parser->params;
+    parser->statement.param_count = count;
     return rc < 0 ? rc : 0;
 }
 
-static int read_guard(guard_parser *g)
+static int read_guard(guard_parser *parser)
 {
     jobq_token token;
     size_t parts;
-    int rc = jobq_reader_next(g->reader, &token);
+    int rc = jobq_reader_next(parser->reader, &token);
 
     if (rc != 1)
         return rc < 0 ? rc : malformed();
     if (token.kind != JOBQ_LIST)
-        return read_text(g, &token);
+        return read_statement(parser, &token);
     parts = token.as.count;
     if (parts < 1 || parts > 2)
         return malformed();
-    rc = jobq_reader_next(g->reader, &token);
-    rc = rc == 1 ? read_text(g, &token) : rc < 0 ? rc : malformed();
+    rc = jobq_reader_next(parser->reader, &token);
+    rc = rc == 1 ? read_statement(parser, &token) : rc < 0 ? rc : malformed();
     if (rc < 0 || parts == 1)
         return rc;
-    rc = jobq_reader_next(g->reader, &token);
+    rc = jobq_reader_next(parser->reader, &token);
     if (rc < 0)
         return rc;
-    return token.kind == JOBQ_LIST ? read_values(g, token.as.count) : malformed();
+    return token.kind == JOBQ_LIST ? read_params(parser, token.as.count) : malformed();
 }
 
 int jobq__guard_from_json(const char *p, size_t n, jobq_message *m)
 {
-    guard_parser *g = jobq__zalloc(sizeof(*g));
+    guard_parser *parser = jobq__zalloc(sizeof(*parser));
     int rc;
 
-    if (!g)
+    if (!parser)
         return jobq__error_nomem();
-    g->reader = jobq_reader_new();
-    rc = g->reader ? jobq_payload_check(JOBQ_FORMAT_JSON, p, n) : jobq__error_nomem();
+    parser->reader = jobq_reader_new();
+    rc = parser->reader ? jobq_payload_check(JOBQ_FORMAT_JSON, p, n) : jobq__error_nomem();
     if (rc == 0) {
-        jobq_reader_open(g->reader, JOBQ_FORMAT_JSON, p, n);
-        rc = read_guard(g);
+        jobq_reader_open(parser->reader, JOBQ_FORMAT_JSON, p, n);
+        rc = read_guard(parser);
     }
-    rc = rc ? rc : jobq_message_set_guard(m, &g->statement);
-    jobq_reader_free(g->reader);
-    jobq__arena_free(&g->arena);
-    jobq__free(g);
+    rc = rc ? rc : jobq_message_set_guard(m, &parser->statement);
+    jobq_reader_free(parser->reader);
+    jobq__arena_free(&parser->arena);
+    jobq__free(parser);
     return rc;
 }

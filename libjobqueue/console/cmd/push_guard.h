@@ -12,7 +12,7 @@
 
 /* Parses --guard and its --guard-param values. A value that is not a JSON scalar is used as a
  * literal string. */
-int jobq__guard_from_args(const char *text, const char *const *args, size_t count,
+int jobq__guard_from_args(const char *statement, const char *const *args, size_t count,
                           jobq__arena *arena, jobq_message *m);
 /* Parses the JSON form: "SQL" or ["SQL", [value, ...]]. */
 int jobq__guard_from_json(const char *p, size_t n, jobq_message *m);

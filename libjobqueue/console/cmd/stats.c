@@ -9,14 +9,18 @@
 #include <string.h>
 #include <time.h>
 
-#include "console/console.h"
+#include "console/commands.h"
+#include "console/format/json.h"
+#include "console/format/print.h"
+#include "console/format/table.h"
 #include "util/clock.h"
 
 typedef struct {
     const char *queue;
     int64_t values[JOBQ_STATS];
-    int64_t paused_until_ms;   /* 0: until it is resumed */
-    jobq__cli_metrics metrics; /* only with --minutes */
+    int64_t paused_until_ms; /* 0: until it is resumed */
+    jobq_metrics *metrics;   /* one entry per minute with activity; only with --minutes */
+    size_t minutes;
 } stats_row;
 
 static const jobq_stat columns[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_RESERVED,
@@ -34,7 +38,7 @@ static int fetch_row(jobq__cli *cli, stats_row *row)
         (row->values[JOBQ_STAT_PAUSED] &&
          jobq_queue_is_paused(cli->queue, row->queue, n, &row->paused_until_ms) < 0) ||
         (cli->parsed.minutes && jobq_queue_metrics(cli->queue, row->queue, n, cli->parsed.minutes,
-                                                   &row->metrics.list, &row->metrics.count) < 0))
+                                                   &row->metrics, &row->minutes) < 0))
         return jobq__cli_fail(cli);
     return 0;
 }
@@ -42,7 +46,7 @@ static int fetch_row(jobq__cli *cli, stats_row *row)
 static void free_metrics(const stats_row *rows, size_t n)
 {
     for (size_t i = 0; i < n; i++)
-        jobq_metrics_free(rows[i].metrics.list);
+        jobq_metrics_free(rows[i].metrics);
 }
 
 /* Fetches all rows before anything is printed, so that a failure cannot leave partial output. On
@@ -68,10 +72,8 @@ static stats_row *fetch_rows(jobq__cli *cli, const jobq__arg_list *queues, int *
 
 static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
 {
-    jobq__json j;
+    jobq__json j = jobq__json_begin(stdout);
 
-    jobq__json_begin(&j, stdout);
-    jobq__json_open(&j, NULL, '{');
     if (cli->parsed.watch_ms)
         jobq__json_time(&j, "time", jobq__clock_wall_ms());
     jobq__json_open(&j, "queues", '[');
@@ -82,7 +84,7 @@ static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
         jobq_stats_fields(row->queue, strlen(row->queue), row->values, JOBQ__JSON_FIELDS(&j));
         jobq__json_time(&j, "paused_until", row->paused_until_ms);
         if (cli->parsed.minutes)
-            jobq_metrics_fields(row->metrics.list, row->metrics.count, JOBQ__JSON_FIELDS(&j));
+            jobq_metrics_fields(row->metrics, row->minutes, JOBQ__JSON_FIELDS(&j));
         jobq__json_close(&j, '}');
     }
     jobq__json_close(&j, ']');
@@ -120,17 +122,50 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
         jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">RESERVED", ">DEAD", ">BACKLOG",
                           ">OLDEST", "PAUSED", (char *)NULL);
     for (size_t i = 0; i < n; i++) {
-        int64_t oldest = rows[i].values[JOBQ_STAT_OLDEST_READY_AGE_MS];
 
-        jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue, strlen(rows[i].queue)));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
         for (size_t k = 0; k < COLUMNS; k++)
-            jobq__table_addf(&t, "%lld", (long long)rows[i].values[columns[k]]);
+            jobq__table_add_int(&t, rows[i].values[columns[k]]);
         if (limited)
             jobq__table_add(&t, jobq__cli_limit(cli, rows[i].values[JOBQ_STAT_CAPACITY]));
-        jobq__table_add(&t, oldest < 0 ? "-" : jobq__cli_duration(cli, oldest));
+        jobq__table_add(&t, jobq__cli_duration(cli, rows[i].values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
         jobq__table_add(&t, format_paused(cli, &rows[i]));
     }
     jobq__table_end(&t);
+}
+
+static jobq_metrics sum_metrics(const stats_row *row)
+{
+    jobq_metrics sum = {0};
+
+    for (size_t i = 0; i < row->minutes; i++) {
+        for (int k = 0; k < JOBQ_METRICS; k++)
+            sum.counts[k] += row->metrics[i].counts[k];
+        for (int k = 0; k < JOBQ_RUN_BUCKETS; k++)
+            sum.runs[k] += row->metrics[i].runs[k];
+    }
+    return sum;
+}
+
+/* Formats the bucket that contains the quantile, such as "<= 64 ms", or "-" if no job ran. */
+static const char *format_quantile(jobq__cli *cli, const jobq_metrics *m, double quantile)
+{
+    int64_t total = 0, below = 0;
+    int i;
+
+    for (i = 0; i < JOBQ_RUN_BUCKETS; i++)
+        total += m->runs[i];
+    if (total == 0)
+        return "-";
+    for (i = 0; i < JOBQ_RUN_BUCKETS; i++) {
+        below += m->runs[i];
+        if ((double)below >= quantile * (double)total)
+            break;
+    }
+    if (i + 1 >= JOBQ_RUN_BUCKETS)
+        return jobq__cli_format(cli, "> %s",
+                                jobq__cli_duration(cli, INT64_C(1) << (JOBQ_RUN_BUCKETS - 2)));
+    return jobq__cli_format(cli, "<= %s", jobq__cli_duration(cli, INT64_C(1) << i));
 }
 
 static void print_metrics(jobq__cli *cli, const stats_row *rows, size_t n)
@@ -141,9 +176,17 @@ static void print_metrics(jobq__cli *cli, const stats_row *rows, size_t n)
         puts("\nin the last minute:");
     else
         printf("\nin the last %lld minutes:\n", (long long)cli->parsed.minutes);
-    jobq__cli_metrics_titles(cli, &t);
-    for (size_t i = 0; i < n; i++)
-        jobq__cli_metrics_row(cli, &t, rows[i].queue, &rows[i].metrics);
+    jobq__table_begin(&t, cli, "QUEUE", ">PUSHED", ">DONE", ">FAILED", ">RETRIED", ">CRASHED",
+                      ">RELEASED", ">TIMED OUT", ">P50 TIME", ">P95 TIME", (char *)NULL);
+    for (size_t i = 0; i < n; i++) {
+        const jobq_metrics sum = sum_metrics(&rows[i]);
+
+        jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
+        for (int k = 0; k < JOBQ_METRICS; k++)
+            jobq__table_add_int(&t, sum.counts[k]);
+        jobq__table_add(&t, format_quantile(cli, &sum, 0.5));
+        jobq__table_add(&t, format_quantile(cli, &sum, 0.95));
+    }
     jobq__table_end(&t);
 }
 
@@ -152,16 +195,15 @@ static void print_watch_header(jobq__cli *cli)
     const char *dsn = cli->display_dsn;
     int64_t now = jobq__clock_wall_ms();
 
-    if (cli->terminal.out)
-        fputs(jobq__cli_format(cli, "\033[H\033[J%s  %s  every %.10g s, press Ctrl-C to quit\n\n",
-                               jobq__cli_time(cli, now), jobq__cli_sanitize(cli, dsn, strlen(dsn)),
-                               (double)cli->parsed.watch_ms / 1000),
-              stdout);
+    if (cli->terminal.tty_out)
+        printf("\033[H\033[J%s  %s  every %.10g s, press Ctrl-C to quit\n\n",
+               jobq__cli_time(cli, now), jobq__cli_sanitize(cli, dsn),
+               (double)cli->parsed.watch_ms / 1000);
     else
         printf("%s\n", jobq__cli_time(cli, now));
 }
 
-static void print_all(jobq__cli *cli, const stats_row *rows, size_t n)
+static void print_tables(jobq__cli *cli, const stats_row *rows, size_t n)
 {
     if (cli->parsed.watch_ms)
         print_watch_header(cli);
@@ -180,10 +222,10 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
 
     if (!rows)
         return code;
-    if (cli->parsed.json && !cli->parsed.quiet)
+    if (jobq__cli_prints_json(cli))
         print_json(cli, rows, queues->count);
     if (jobq__cli_prints_text(cli))
-        print_all(cli, rows, queues->count);
+        print_tables(cli, rows, queues->count);
     free_metrics(rows, queues->count);
     return code;
 }
@@ -212,21 +254,21 @@ static bool wait_for_stop(const sigset_t *signals, int64_t ms)
 {
     const int64_t until = jobq__clock_mono_ms() + ms;
     int64_t left;
-    int got;
+    int received;
 
     do {
         left = until - jobq__clock_mono_ms();
         left = left > 0 ? left : 0;
-        got = sigtimedwait(signals, NULL,
-                           &(struct timespec){(time_t)(left / 1000), (left % 1000) * 1000000});
-    } while (got < 0 && errno == EINTR);
-    return got > 0;
+        received = sigtimedwait(signals, NULL,
+                                &(struct timespec){(time_t)(left / 1000), (left % 1000) * 1000000});
+    } while (received < 0 && errno == EINTR);
+    return received > 0;
 }
 
 /* Uses a temporary arena so that memory does not grow with each refresh. */
 static int refresh(jobq__cli *cli)
 {
-    int code = cli->missing ? jobq__cli_open(cli) : 0; /* the store may exist by now */
+    int code = cli->store_missing ? jobq__cli_open(cli) : 0; /* the store may exist by now */
     const jobq__arena saved = cli->arena;
 
     if (code)
@@ -234,7 +276,7 @@ static int refresh(jobq__cli *cli)
     cli->arena = (jobq__arena){0};
     jobq__terminal_detect(&cli->terminal, cli->parsed.no_color); /* it may be resized */
     code = show_snapshot(cli);
-    if (code == 0 && !cli->terminal.out && jobq__cli_prints_text(cli))
+    if (code == 0 && !cli->terminal.tty_out && jobq__cli_prints_text(cli))
         putchar('\n');
     fflush(stdout);
     jobq__arena_free(&cli->arena);
@@ -245,23 +287,23 @@ static int refresh(jobq__cli *cli)
 /* An error on the first refresh ends the command. Later errors are printed and retried. */
 static int watch(jobq__cli *cli)
 {
-    static const int stop_signals[] = {SIGINT, SIGTERM};
-    sigset_t signals, before;
+
+    sigset_t signals, saved_mask;
     bool succeeded = false, stop = false;
     int code = 0;
 
     sigemptyset(&signals);
-    for (size_t i = 0; i < 2; i++)
-        sigaddset(&signals, stop_signals[i]);
-    pthread_sigmask(SIG_BLOCK, &signals, &before);
-    if (cli->terminal.out)
+    sigaddset(&signals, SIGINT);
+    sigaddset(&signals, SIGTERM);
+    pthread_sigmask(SIG_BLOCK, &signals, &saved_mask);
+    if (cli->terminal.tty_out)
         setvbuf(stdout, NULL, _IOFBF, 1 << 16); /* write each frame at once */
     while (!stop) {
         code = refresh(cli);
         succeeded = succeeded || code == 0;
         stop = !succeeded || ferror(stdout) || wait_for_stop(&signals, cli->parsed.watch_ms);
     }
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    pthread_sigmask(SIG_SETMASK, &saved_mask, NULL);
     return succeeded ? JOBQ__EXIT_OK : code;
 }
 

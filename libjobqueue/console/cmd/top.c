@@ -13,11 +13,15 @@
 #include <termios.h>
 #include <unistd.h>
 
-#include "console/console.h"
+#include "console/cmd/pauses.h"
+#include "console/commands.h"
+#include "console/format/print.h"
+#include "console/format/table.h"
 #include "util/clock.h"
 #include "util/str.h"
 
-enum { REFRESH_MS = 1000, HEAD_LINES = 3, MIN_LINES = 8, CTRL_C = 3 };
+enum { REFRESH_MS = 1000, HEADER_ROWS = 3, MIN_ROWS = 8, CTRL_C = 3 };
+enum { FRAME_ROWS = 4 }; /* two table headings, the gap between the tables, and the status line */
 
 typedef struct {
     jobq__cli *cli;
@@ -26,19 +30,19 @@ typedef struct {
     int signals, height;
     bool stop, confirming; /* `confirming` is set while the retry prompt is shown */
     char message[256];     /* status line */
-} top;
+} top_view;
 
 /* ---- the terminal ---------------------------------------------------------------------------- */
 
 /* Disables line buffering and echo. Ctrl-C is read as a key, so that the terminal is always
  * restored on exit. */
-static bool enter_raw_mode(struct termios *before)
+static bool enter_raw_mode(struct termios *saved)
 {
     struct termios raw;
 
-    if (tcgetattr(STDIN_FILENO, before) != 0)
+    if (tcgetattr(STDIN_FILENO, saved) != 0)
         return false;
-    raw = *before;
+    raw = *saved;
     raw.c_lflag &= (tcflag_t) ~(ICANON | ECHO | ISIG);
     raw.c_cc[VMIN] = 0;
     raw.c_cc[VTIME] = 0;
@@ -46,41 +50,41 @@ static bool enter_raw_mode(struct termios *before)
     return tcsetattr(STDIN_FILENO, TCSADRAIN, &raw) == 0;
 }
 
-static void restore_terminal(const struct termios *before)
+static void restore_terminal(const struct termios *saved)
 {
     fputs("\033[?25h\033[?1049l", stdout);
     fflush(stdout);
-    tcsetattr(STDIN_FILENO, TCSADRAIN, before);
+    tcsetattr(STDIN_FILENO, TCSADRAIN, saved);
 }
 
 static int measure_height(void)
 {
     struct winsize size;
 
-    return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > MIN_LINES ? size.ws_row
-                                                                                   : MIN_LINES;
+    return ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > MIN_ROWS ? size.ws_row
+                                                                                  : MIN_ROWS;
 }
 
 JOBQ_PRINTF(2, 3)
-static void set_status(top *t, const char *fmt, ...)
+static void set_status(top_view *t, const char *fmt, ...)
 {
-    char text[sizeof(t->message)];
+    char status[sizeof(t->message)];
     va_list args;
 
     va_start(args, fmt);
-    jobq__vformat(text, sizeof(text), fmt, args);
+    jobq__vformat(status, sizeof(status), fmt, args);
     va_end(args);
-    jobq__str_one_line(t->message, sizeof(t->message), text, strlen(text));
+    jobq__str_one_line(t->message, sizeof(t->message), status, strlen(status));
 }
 
-static void set_error_status(top *t)
+static void set_error_status(top_view *t)
 {
     set_status(t, "error: %s", jobq_error_message(jobq_error_last()));
 }
 
 /* ---- drawing --------------------------------------------------------------------------------- */
 
-static bool read_names(top *t)
+static bool fetch_queue_names(top_view *t)
 {
     char **names;
     size_t count;
@@ -97,40 +101,35 @@ static bool read_names(top *t)
     return true;
 }
 
-static const char *format_paused(const jobq__pauses *pauses, const char *queue)
-{
-    return jobq__pauses_have(pauses, queue) ? "yes" : "no";
-}
-
 /* Scrolls so that the selected queue is visible. */
-static size_t first_visible(const top *t, size_t lines)
+static size_t first_visible(const top_view *t, size_t rows)
 {
-    return t->selected >= lines ? t->selected - lines + 1 : 0;
+    return t->selected >= rows ? t->selected - rows + 1 : 0;
 }
 
-static bool draw_queues(top *t, const jobq__pauses *pauses, size_t lines)
+static bool draw_queues(top_view *t, const jobq__pauses *pauses, size_t rows)
 {
     static const jobq_stat stats[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_RESERVED,
                                       JOBQ_STAT_DEAD};
-    const size_t first = first_visible(t, lines);
-    int64_t values[JOBQ_STATS], oldest;
+    const size_t first = first_visible(t, rows);
+    int64_t values[JOBQ_STATS];
     bool ok = true;
     jobq__table table;
 
     jobq__table_begin(&table, t->cli, " ", "QUEUE", ">READY", ">DELAYED", ">RESERVED", ">DEAD",
                       ">CAPACITY", ">OLDEST", "PAUSED", (char *)NULL);
-    for (size_t i = first; ok && i < t->count && i < first + lines; i++) {
+    for (size_t i = first; ok && i < t->count && i < first + rows; i++) {
         ok = jobq_queue_stats(t->cli->queue, t->names[i], strlen(t->names[i]), values) >= 0;
         if (!ok)
             break;
-        oldest = values[JOBQ_STAT_OLDEST_READY_AGE_MS];
+
         jobq__table_add(&table, i == t->selected ? ">" : " ");
-        jobq__table_add(&table, jobq__cli_sanitize(t->cli, t->names[i], strlen(t->names[i])));
+        jobq__table_add(&table, jobq__cli_sanitize(t->cli, t->names[i]));
         for (size_t k = 0; k < sizeof(stats) / sizeof(stats[0]); k++)
-            jobq__table_addf(&table, "%lld", (long long)values[stats[k]]);
+            jobq__table_add_int(&table, values[stats[k]]);
         jobq__table_add(&table, jobq__cli_limit(t->cli, values[JOBQ_STAT_CAPACITY]));
-        jobq__table_add(&table, oldest < 0 ? "-" : jobq__cli_duration(t->cli, oldest));
-        jobq__table_add(&table, format_paused(pauses, t->names[i]));
+        jobq__table_add(&table, jobq__cli_duration(t->cli, values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
+        jobq__table_add(&table, jobq__pauses_affect(pauses, t->names[i]) ? "yes" : "no");
     }
     if (!ok)
         set_error_status(t);
@@ -138,7 +137,7 @@ static bool draw_queues(top *t, const jobq__pauses *pauses, size_t lines)
     return ok;
 }
 
-static bool draw_workers(top *t, size_t lines)
+static bool draw_workers(top_view *t, size_t rows)
 {
     static const jobq_workers_number_field numbers[] = {
         JOBQ_WORKERS_PROCESSES, JOBQ_WORKERS_RUNNING, JOBQ_WORKERS_RESERVED};
@@ -151,14 +150,14 @@ static bool draw_workers(top *t, size_t lines)
     }
     jobq__table_begin(&table, t->cli, ">PROCESSES", ">RUNNING", ">RESERVED", "STARTED", "WORKER",
                       (char *)NULL);
-    for (size_t i = 0; i < jobq_workers_count(w) && i < lines; i++) {
+    for (size_t i = 0; i < jobq_workers_count(w) && i < rows; i++) {
         const char *id = jobq_workers_text(w, i, JOBQ_WORKERS_ID);
         const int64_t started_ms = jobq_workers_number(w, i, JOBQ_WORKERS_STARTED_AT_MS);
 
         for (size_t k = 0; k < sizeof(numbers) / sizeof(numbers[0]); k++)
-            jobq__table_addf(&table, "%lld", (long long)jobq_workers_number(w, i, numbers[k]));
+            jobq__table_add_int(&table, jobq_workers_number(w, i, numbers[k]));
         jobq__table_add(&table, jobq__cli_time(t->cli, started_ms));
-        jobq__table_add(&table, jobq__cli_sanitize(t->cli, id ? id : "-", id ? strlen(id) : 1));
+        jobq__table_add(&table, jobq__cli_sanitize(t->cli, id ? id : "-"));
     }
     putchar('\n');
     jobq__table_end(&table);
@@ -167,13 +166,14 @@ static bool draw_workers(top *t, size_t lines)
 }
 
 /* Queues use up to two thirds of the rows, and workers use the rest. */
-static void draw_all(top *t)
+static void draw_tables(top_view *t)
 {
-    const size_t available = (size_t)t->height - HEAD_LINES - 4, max_queues = available * 2 / 3;
+    const size_t available = (size_t)t->height - HEADER_ROWS - FRAME_ROWS,
+                 max_queues = available * 2 / 3;
     jobq__pauses pauses;
     size_t shown;
 
-    if (!read_names(t))
+    if (!fetch_queue_names(t))
         return;
     if (jobq__pauses_fetch(t->cli, &pauses) == 0) {
         shown = t->count < max_queues ? t->count : max_queues;
@@ -185,7 +185,7 @@ static void draw_all(top *t)
     jobq__pauses_free(&pauses);
 }
 
-static void draw(top *t)
+static void draw(top_view *t)
 {
     const jobq__arena saved = t->cli->arena;
 
@@ -193,9 +193,9 @@ static void draw(top *t)
     jobq__terminal_detect(&t->cli->terminal, t->cli->parsed.no_color);
     t->height = measure_height();
     printf("\033[H\033[J%s  %s\n", jobq__cli_time(t->cli, jobq__clock_wall_ms()),
-           jobq__cli_sanitize(t->cli, t->cli->display_dsn, strlen(t->cli->display_dsn)));
+           jobq__cli_sanitize(t->cli, t->cli->display_dsn));
     puts("up, down: select   p: pause or resume   a: all queues   r: retry dead jobs   q: quit\n");
-    draw_all(t);
+    draw_tables(t);
     printf("\033[%d;1H%s", t->height, t->message);
     fflush(stdout);
     jobq__arena_free(&t->cli->arena);
@@ -205,14 +205,14 @@ static void draw(top *t)
 /* ---- keys ------------------------------------------------------------------------------------ */
 
 /* Toggles the queue's own pause, or the global pause if `queue` is NULL. */
-static void toggle_pause(top *t, const char *queue)
+static void toggle_pause(top_view *t, const char *queue)
 {
     const size_t n = queue ? strlen(queue) : 0;
     jobq__pauses pauses;
     bool paused;
     int rc = jobq__pauses_fetch(t->cli, &pauses);
 
-    paused = rc == 0 && jobq__pauses_have_own(&pauses, queue);
+    paused = rc == 0 && jobq__pauses_contain(&pauses, queue);
     jobq__pauses_free(&pauses);
     if (rc == 0)
         rc = paused ? jobq_queue_resume(t->cli->queue, queue, n)
@@ -223,7 +223,7 @@ static void toggle_pause(top *t, const char *queue)
         set_status(t, "%s: %s", queue ? queue : "all queues", paused ? "resumed" : "paused");
 }
 
-static void retry_dead(top *t, const char *queue)
+static void retry_dead(top_view *t, const char *queue)
 {
     const jobq_filter filter = {.size = sizeof(filter), .queue = queue};
     int64_t skipped = 0;
@@ -237,7 +237,7 @@ static void retry_dead(top *t, const char *queue)
                    queue, (long long)done, (long long)skipped);
 }
 
-static void handle_confirmation(top *t, char key)
+static void handle_confirmation(top_view *t, char key)
 {
     t->confirming = false;
     if (key == 'y' || key == 'Y')
@@ -246,46 +246,7 @@ static void handle_confirmation(top *t, char key)
         set_status(t, "nothing was retried");
 }
 
-static void quit(top *t, const char *queue)
-{
-    (void)queue;
-    t->stop = true;
-}
-
-static void select_previous(top *t, const char *queue)
-{
-    (void)queue;
-    t->selected -= t->selected > 0;
-}
-
-static void select_next(top *t, const char *queue)
-{
-    (void)queue;
-    t->selected += t->selected + 1 < t->count;
-}
-
-static void pause_all(top *t, const char *queue)
-{
-    (void)queue;
-    toggle_pause(t, NULL);
-}
-
-static void prompt_retry(top *t, const char *queue)
-{
-    t->confirming = true;
-    set_status(t, "Retry all dead jobs of %s? [y/N]", queue);
-}
-
-static const struct {
-    char key;
-    bool needs_queue;
-    void (*action)(top *t, const char *queue);
-} key_bindings[] = {
-    {'q', false, quit},        {CTRL_C, false, quit},     {'k', false, select_previous},
-    {'j', false, select_next}, {'p', true, toggle_pause}, {'a', false, pause_all},
-    {'r', true, prompt_retry}};
-
-static void handle_key(top *t, char key)
+static void handle_key(top_view *t, char key)
 {
     const char *queue = t->selected < t->count ? t->names[t->selected] : NULL;
 
@@ -294,13 +255,34 @@ static void handle_key(top *t, char key)
         handle_confirmation(t, key);
         return;
     }
-    for (size_t i = 0; i < sizeof(key_bindings) / sizeof(key_bindings[0]); i++)
-        if (key_bindings[i].key == key && (queue || !key_bindings[i].needs_queue))
-            key_bindings[i].action(t, queue);
+    switch (key) {
+    case 'q':
+    case CTRL_C:
+        t->stop = true;
+        break;
+    case 'k':
+        t->selected -= t->selected > 0;
+        break;
+    case 'j':
+        t->selected += t->selected + 1 < t->count;
+        break;
+    case 'a':
+        toggle_pause(t, NULL);
+        break;
+    case 'p':
+        if (queue)
+            toggle_pause(t, queue);
+        break;
+    case 'r':
+        t->confirming = queue != NULL;
+        if (queue)
+            set_status(t, "Retry all dead jobs of %s? [y/N]", queue);
+        break;
+    }
 }
 
 /* Arrow keys arrive as three-byte escape sequences. */
-static void read_keys(top *t)
+static void read_keys(top_view *t)
 {
     char keys[64];
     const ssize_t n = read(STDIN_FILENO, keys, sizeof(keys));
@@ -317,7 +299,7 @@ static void read_keys(top *t)
 
 /* ---- event loop ------------------------------------------------------------------------------ */
 
-static int open_signals(sigset_t *before)
+static int open_signals(sigset_t *saved)
 {
     static const int handled[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGWINCH};
     sigset_t set;
@@ -325,11 +307,11 @@ static int open_signals(sigset_t *before)
     sigemptyset(&set);
     for (size_t i = 0; i < sizeof(handled) / sizeof(handled[0]); i++)
         sigaddset(&set, handled[i]);
-    pthread_sigmask(SIG_BLOCK, &set, before);
+    pthread_sigmask(SIG_BLOCK, &set, saved);
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
-static void wait_for_input(top *t, int64_t ms)
+static void wait_for_input(top_view *t, int64_t ms)
 {
     struct pollfd fds[] = {{t->signals, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
     struct signalfd_siginfo info;
@@ -344,7 +326,7 @@ static void wait_for_input(top *t, int64_t ms)
         t->stop = true;
 }
 
-static void run_loop(top *t)
+static void run_loop(top_view *t)
 {
     const int64_t refresh_ms = t->cli->parsed.watch_ms ? t->cli->parsed.watch_ms : REFRESH_MS;
 
@@ -356,15 +338,15 @@ static void run_loop(top *t)
 
 int jobq__cmd_top(jobq__cli *cli)
 {
-    top t = {.cli = cli};
-    struct termios before;
+    top_view t = {.cli = cli};
+    struct termios saved;
     sigset_t mask;
     int code;
 
     if (cli->parsed.json || cli->parsed.quiet)
         return jobq__cli_usage(
             cli, "top does not accept --json or --quiet; use \"stats --watch\" instead");
-    if (!cli->terminal.out || isatty(STDIN_FILENO) != 1)
+    if (!cli->terminal.tty_out || isatty(STDIN_FILENO) != 1)
         return jobq__cli_usage(cli, "top needs a terminal; use \"stats --watch\" instead");
     code = jobq__cli_open(cli);
     if (code)
@@ -372,9 +354,9 @@ int jobq__cmd_top(jobq__cli *cli)
     if (jobq_queue_ping(cli->queue) < 0) /* fail early if the store is unreachable */
         return jobq__cli_fail(cli);
     t.signals = open_signals(&mask);
-    if (enter_raw_mode(&before))
+    if (enter_raw_mode(&saved))
         run_loop(&t);
-    restore_terminal(&before);
+    restore_terminal(&saved);
     if (t.signals >= 0)
         close(t.signals);
     pthread_sigmask(SIG_SETMASK, &mask, NULL);

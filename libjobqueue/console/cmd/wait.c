@@ -4,57 +4,38 @@
  */
 #include <string.h>
 
-#include "console/console.h"
+#include "console/commands.h"
+#include "console/format/job.h"
+#include "console/format/print.h"
 
-#define FOREVER_MS (INT64_C(315619200) * 1000)
+#define FOREVER_MS (INT64_C(315619200) * 1000) /* ten years, the longest supported wait */
 
-/* Prints "null" if the job has no result. Reports an unreadable result and returns false. */
-static bool print_result(jobq__cli *cli, const jobq_info *info)
+/* Prints "null" if the job has no result. Returns the exit code. */
+static int print_result(jobq__cli *cli, const jobq_info *info)
 {
-    const char *problem;
-    size_t n;
-    char *text = jobq__job_result(cli, info, &n, &problem);
+    const jobq__decoded result = jobq__job_result(cli, info);
 
-    if (problem) {
-        jobq__cli_error(cli, "the job is done, but its result is unavailable: %s", problem);
-        return false;
+    if (result.error) {
+        jobq__cli_error(cli, "the job is done, but its result is unavailable: %s", result.error);
+        return JOBQ__EXIT_FAILED;
     }
     if (!cli->parsed.quiet) {
-        jobq__json_print_safe(stdout, text ? text : "null", text ? n : 4);
+        jobq__json_print_safe(stdout, result.json ? result.json : "null",
+                              result.json ? result.length : 4);
         putchar('\n');
     }
-    jobq_text_free(text);
-    return true;
+    jobq_text_free(result.json);
+    return JOBQ__EXIT_OK;
 }
 
-static int print_job(jobq__cli *cli, const jobq_info *info, int rc)
+/* Prints why the job is dead. Returns the exit code. */
+static int report_dead(jobq__cli *cli, const jobq_info *info)
 {
-    jobq__json j;
+    const char *error = jobq__job_error_summary(cli, info);
 
-    if (cli->parsed.json) {
-        if (!cli->parsed.quiet) {
-            jobq__json_begin(&j, stdout);
-            jobq__job_json(cli, &j, NULL, info);
-        }
-        return rc == 0 ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
-    }
-    if (rc < 0)
-        return JOBQ__EXIT_FAILED;
-    return print_result(cli, info) ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
-}
-
-/* Prints why the job is dead, including its last error. */
-static void report_dead(jobq__cli *cli, const jobq_info *info)
-{
-    const char *class_name = NULL, *message = NULL;
-    const char *id = jobq__job_text(cli, info, JOBQ_INFO_ID),
-               *reason = jobq__job_text(cli, info, JOBQ_INFO_REASON);
-
-    jobq_info_error(info, &class_name, &message, NULL, NULL);
-    if (!message || !*message)
-        message = class_name;
-    jobq__cli_error(cli, "job \"%s\" is dead (%s)%s%s", id, reason, message && *message ? ": " : "",
-                    message ? message : "");
+    jobq__cli_error(cli, "job \"%s\" is dead (%s)%s%s", jobq__job_string(cli, info, JOBQ_INFO_ID),
+                    jobq__job_string(cli, info, JOBQ_INFO_REASON), *error ? ": " : "", error);
+    return JOBQ__EXIT_FAILED;
 }
 
 int jobq__cmd_wait(jobq__cli *cli)
@@ -71,8 +52,11 @@ int jobq__cmd_wait(jobq__cli *cli)
     if (rc < 0 && !info)
         return jobq__cli_fail(cli);
     if (rc < 0)
-        report_dead(cli, info);
-    code = print_job(cli, info, rc);
+        code = report_dead(cli, info);
+    if (cli->parsed.json)
+        jobq__job_print(cli, info);
+    else if (rc >= 0)
+        code = print_result(cli, info);
     jobq_info_free(info);
     return code;
 }

@@ -1,90 +1,73 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prints a job as text or as JSON (see doc/guides/command-line.md for the fields). If the body cannot be
- * decoded, the other fields are still printed.
+ * Prints a job as text or as JSON (see doc/guides/command-line.md for the fields). If the body
+ * cannot be decoded, the other fields are still printed.
  */
+#include "console/format/job.h"
+
 #include <string.h>
 
-#include "console/console.h"
+#include "console/format/print.h"
+#include "console/format/table.h"
+#include "payload/json_text.h"
 #include "util/str.h"
 
-const char *jobq__job_text(jobq__cli *cli, const jobq_info *info, jobq_info_text_field which)
+const char *jobq__job_string(jobq__cli *cli, const jobq_info *info, jobq_info_text_field field)
 {
     size_t n = 0;
-    const char *p = jobq_info_text(info, which, &n);
+    const char *p = jobq_info_text(info, field, &n);
 
-    return jobq__cli_sanitize(cli, p, n);
+    return jobq__cli_sanitize_n(cli, p, n);
 }
 
-char *jobq__job_payload(jobq__cli *cli, const jobq_info *info, size_t *n_out,
-                        const char **problem_out)
+const char *jobq__job_error_summary(jobq__cli *cli, const jobq_info *info)
 {
-    char *text = NULL;
-    const void *body;
-    size_t n;
-    int format;
+    const char *class_name, *message;
 
-    *n_out = 0;
-    *problem_out = NULL;
-    if (jobq_info_check(info) == 0) {
-        body = jobq_info_body(info, &n, &format);
-        if (jobq_payload_to_json(format, body, n, &text, n_out) == 0)
-            return text;
-    }
-    *problem_out = jobq__cli_format(cli, "%s", jobq_error_message(jobq_error_last()));
-    return NULL;
+    if (!jobq_info_error(info, &class_name, &message, NULL, NULL))
+        return "";
+    return jobq__cli_sanitize(cli, message && *message ? message : class_name);
 }
 
-char *jobq__job_result(jobq__cli *cli, const jobq_info *info, size_t *n_out,
-                       const char **problem_out)
+static jobq__decoded decode_payload(jobq__cli *cli, const jobq_info *info)
 {
-    const char *rejection = NULL;
-    char *text = NULL;
+    jobq__decoded out = {0};
     size_t n;
     int format;
-    const void *result = jobq_info_result(info, &n, &format, &rejection);
+    const void *body = jobq_info_body(info, &n, &format);
 
-    *n_out = 0;
-    *problem_out = rejection ? jobq__cli_format(cli, "%s", rejection) : NULL;
-    if (result && jobq_payload_to_json(format, result, n, &text, n_out) < 0)
-        *problem_out = jobq__cli_format(cli, "%s", jobq_error_message(jobq_error_last()));
-    return text;
+    if (jobq_info_check(info) != 0 ||
+        jobq_payload_to_json(format, body, n, &out.json, &out.length) < 0)
+        out.error = jobq__cli_format(cli, "%s", jobq_error_message(jobq_error_last()));
+    return out;
+}
+
+jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info)
+{
+    jobq__decoded out = {0};
+    size_t n;
+    int format;
+    const void *result = jobq_info_result(info, &n, &format, &out.error);
+
+    if (result && jobq_payload_to_json(format, result, n, &out.json, &out.length) < 0)
+        out.error = jobq__cli_format(cli, "%s", jobq_error_message(jobq_error_last()));
+    return out;
 }
 
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
-static const struct {
-    const char *key, *singular;
-    jobq_info_number_field field;
-} counters[] = {{"deliveries", "delivery", JOBQ_INFO_DELIVERIES},
-                {"failures", "failure", JOBQ_INFO_FAILURES},
-                {"crashes", "crash", JOBQ_INFO_CRASHES},
-                {"releases", "release", JOBQ_INFO_RELEASES},
-                {"stalls", "stall", JOBQ_INFO_STALLS}};
-enum { COUNTERS = sizeof(counters) / sizeof(counters[0]) };
-
-/* Writes a payload or result together with its error member, and frees `text`. */
-static void put_body(jobq__json *j, const char *key, char *text, size_t n, const char *problem_key,
-                     const char *problem)
+/* Writes a payload or result together with its error member, and frees it. */
+static void put_decoded(jobq__json *j, const char *key, const char *error_key, jobq__decoded value)
 {
-    if (text)
-        jobq__json_raw(j, key, text, n);
+    if (value.json)
+        jobq__json_raw(j, key, value.json, value.length);
     else
         jobq__json_null(j, key);
-    jobq__json_string(j, problem_key, problem);
-    jobq_text_free(text);
+    jobq__json_string(j, error_key, value.error);
+    jobq_text_free(value.json);
 }
 
-static void put_payload(jobq__cli *cli, jobq__json *j, const jobq_info *info)
-{
-    const char *problem;
-    size_t n;
-    char *text = jobq__job_payload(cli, info, &n, &problem);
-
-    put_body(j, "payload", text, n, "payload_error", problem);
-}
-
-void jobq__job_context_json(jobq__json *j, const jobq_info *info)
+static void put_context(jobq__json *j, const jobq_info *info)
 {
     const char *key, *value;
     char name[8200];
@@ -92,15 +75,15 @@ void jobq__job_context_json(jobq__json *j, const jobq_info *info)
 
     jobq__json_open(j, "context", '{');
     for (size_t i = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++) {
-        memcpy(name, key, key_n < sizeof(name) ? key_n : sizeof(name) - 1);
-        name[key_n < sizeof(name) ? key_n : sizeof(name) - 1] = '\0';
-        jobq__json_text(j, name, value, value_n);
+        snprintf(name, sizeof(name), "%.*s", (int)key_n, key);
+        jobq__json_string_n(j, name, value, value_n);
     }
     jobq__json_close(j, '}');
 }
 
-/* Option values are strings. Numbers and "true" are converted to their JSON types. */
-void jobq__job_options_json(jobq__json *j, const jobq_info *info)
+/* Writes the push options, except those for idempotency, which depend on the id. Option values are
+ * strings; numbers and "true" are converted to their JSON types. */
+static void put_options(jobq__json *j, const jobq_info *info)
 {
     const char *name, *value;
     double number;
@@ -117,20 +100,6 @@ void jobq__job_options_json(jobq__json *j, const jobq_info *info)
     }
 }
 
-static const char *state_name(const jobq_info *info)
-{
-    return jobq_state_name((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE));
-}
-
-static void put_result(jobq__cli *cli, jobq__json *j, const jobq_info *info)
-{
-    const char *problem;
-    size_t n;
-    char *text = jobq__job_result(cli, info, &n, &problem);
-
-    put_body(j, "result", text, n, "result_error", problem);
-}
-
 /* Returns the kind of cancellation requested, or NULL if there is none. */
 static const char *cancel_name(const jobq_info *info)
 {
@@ -140,87 +109,136 @@ static const char *cancel_name(const jobq_info *info)
     return cancel >= 0 && cancel < 3 ? names[cancel] : NULL;
 }
 
-void jobq__job_json(jobq__cli *cli, jobq__json *j, const char *key, const jobq_info *info)
+void jobq__job_json(jobq__cli *cli, jobq__json *j, const jobq_info *info)
 {
-    jobq__json_open(j, key, '{');
     jobq_info_fields(info, JOBQ__JSON_FIELDS(j));
-    put_payload(cli, j, info);
-    jobq__job_context_json(j, info);
+    put_decoded(j, "payload", "payload_error", decode_payload(cli, info));
+    put_context(j, info);
     jobq__json_bool(j, "snoozed", jobq_info_number(info, JOBQ_INFO_SNOOZED) != 0);
     jobq__json_string(j, "cancel", cancel_name(info));
-    put_result(cli, j, info);
-    jobq__json_close(j, '}');
+    put_decoded(j, "result", "result_error", jobq__job_result(cli, info));
+}
+
+/* ---- export ---------------------------------------------------------------------------------- */
+
+static void put_raw_body(jobq__cli *cli, jobq__json *j, const jobq_info *info)
+{
+    jobq__buf encoded = {0};
+    size_t n;
+    int format;
+    const void *body = jobq_info_body(info, &n, &format);
+
+    jobq__buf_adds(&encoded, "{\"$bytes\":\"");
+    jobq__base64_add(&encoded, body, n);
+    jobq__buf_adds(&encoded, "\"}");
+    jobq__json_string(j, "format", format == JOBQ_FORMAT_JSON ? "json" : "msgpack");
+    if (encoded.failed)
+        jobq__cli_error(cli, "out of memory");
+    jobq__json_raw(j, "raw", encoded.failed ? "null" : encoded.p, encoded.failed ? 4 : encoded.n);
+    jobq__buf_free(&encoded);
+}
+
+static void put_if_set(jobq__json *j, const char *key, const jobq_info *info,
+                       jobq_info_text_field field)
+{
+    size_t n = 0;
+    const char *p = jobq_info_text(info, field, &n);
+
+    if (p)
+        jobq__json_string_n(j, key, p, n);
+}
+
+void jobq__job_export(jobq__cli *cli, const jobq_info *info)
+{
+    jobq__json j = jobq__json_begin(stdout);
+
+    put_if_set(&j, "name", info, JOBQ_INFO_NAME);
+    put_if_set(&j, "queue", info, JOBQ_INFO_QUEUE);
+    jobq__json_int(&j, "version", jobq_info_number(info, JOBQ_INFO_VERSION));
+    jobq__json_int(&j, "priority", jobq_info_number(info, JOBQ_INFO_PRIORITY));
+    put_if_set(&j, "unique", info, JOBQ_INFO_UNIQUE);
+    put_options(&j, info);
+    put_context(&j, info);
+    put_raw_body(cli, &j, info);
+    jobq__json_close(&j, '}');
 }
 
 /* ---- text ------------------------------------------------------------------------------------ */
 
-static void print_field(const char *label, const char *text)
+static void print_field(const char *label, const char *string)
 {
-    if (*text)
-        printf("%-10s %s\n", label, text);
+    if (*string)
+        printf("%-10s %s\n", label, string);
 }
 
 static void print_state(jobq__cli *cli, const jobq_info *info)
 {
-    const char *reason = jobq__job_text(cli, info, JOBQ_INFO_REASON),
-               *by = jobq__job_text(cli, info, JOBQ_INFO_RESERVED_BY);
-    const char *text = state_name(info);
+    const char *reason = jobq__job_string(cli, info, JOBQ_INFO_REASON),
+               *worker = jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY);
+    const char *string = jobq_state_name((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE));
 
     if (*reason)
-        text = jobq__cli_format(cli, "%s (%s)", text, reason);
-    if (*by)
-        text = jobq__cli_format(cli, "%s by %s", text, by);
+        string = jobq__cli_format(cli, "%s (%s)", string, reason);
+    if (*worker)
+        string = jobq__cli_format(cli, "%s by %s", string, worker);
     if (jobq_info_number(info, JOBQ_INFO_SNOOZED))
-        text = jobq__cli_format(cli, "%s, snoozed: waiting for a worker with a matching handler",
-                                text);
+        string = jobq__cli_format(cli, "%s, snoozed: waiting for a worker with a matching handler",
+                                  string);
     if (cancel_name(info))
-        text = jobq__cli_format(cli, "%s, cancellation requested (%s)", text, cancel_name(info));
-    print_field("state", text);
+        string =
+            jobq__cli_format(cli, "%s, cancellation requested (%s)", string, cancel_name(info));
+    print_field("state", string);
 }
 
 static void print_counters(const jobq_info *info)
 {
+    static const struct {
+        const char *plural, *singular;
+        jobq_info_number_field field;
+    } counters[] = {{"deliveries", "delivery", JOBQ_INFO_DELIVERIES},
+                    {"failures", "failure", JOBQ_INFO_FAILURES},
+                    {"crashes", "crash", JOBQ_INFO_CRASHES},
+                    {"releases", "release", JOBQ_INFO_RELEASES},
+                    {"stalls", "stall", JOBQ_INFO_STALLS}};
+
     const int64_t state = jobq_info_number(info, JOBQ_INFO_STATE);
     const bool dead = state == JOBQ_DEAD; /* a dead job's next attempt is not counted */
 
     printf("%-10s %lld", dead || state == JOBQ_DONE ? "attempts" : "attempt",
            (long long)jobq_info_number(info, JOBQ_INFO_ATTEMPT) - dead);
-    for (size_t i = 0; i < COUNTERS; i++) {
+    for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++) {
         const long long n = jobq_info_number(info, counters[i].field);
 
-        printf("%s%lld %s", i ? ", " : " (", n, n == 1 ? counters[i].singular : counters[i].key);
+        printf("%s%lld %s", i ? ", " : " (", n, n == 1 ? counters[i].singular : counters[i].plural);
     }
     puts(")");
 }
 
-static void print_pairs(jobq__cli *cli, const jobq_info *info)
+static void print_options_and_context(jobq__cli *cli, const jobq_info *info)
 {
     const char *key, *value;
     size_t key_n, value_n;
 
     for (size_t i = 0; jobq_info_option(info, i, &key, &value); i++)
-        print_field(
-            i ? "" : "options",
-            jobq__cli_format(cli, "%s = %s", key, jobq__cli_sanitize(cli, value, strlen(value))));
+        print_field(i ? "" : "options",
+                    jobq__cli_format(cli, "%s = %s", key, jobq__cli_sanitize(cli, value)));
     for (size_t i = 0; jobq_info_context(info, i, &key, &key_n, &value, &value_n); i++)
         print_field(i ? "" : "context",
-                    jobq__cli_format(cli, "%s = %s", jobq__cli_sanitize(cli, key, key_n),
-                                     jobq__cli_sanitize(cli, value, value_n)));
+                    jobq__cli_format(cli, "%s = %s", jobq__cli_sanitize_n(cli, key, key_n),
+                                     jobq__cli_sanitize_n(cli, value, value_n)));
 }
 
-static void print_payload(jobq__cli *cli, const jobq_info *info)
+/* Prints a payload or result, and frees it. */
+static void print_decoded(jobq__cli *cli, const char *label, jobq__decoded value)
 {
-    const char *problem;
-    size_t n;
-    char *text = jobq__job_payload(cli, info, &n, &problem);
-
-    printf("%-10s ", "payload");
-    if (text)
-        jobq__json_print_safe(stdout, text, n);
-    else
-        printf("cannot be decoded:  %s", problem);
-    putchar('\n');
-    jobq_text_free(text);
+    if (value.json) {
+        printf("%-10s ", label);
+        jobq__json_print_safe(stdout, value.json, value.length);
+        putchar('\n');
+    } else if (value.error) {
+        printf("%-10s unavailable: %s\n", label, jobq__cli_sanitize(cli, value.error));
+    }
+    jobq_text_free(value.json);
 }
 
 static void print_progress(jobq__cli *cli, const jobq_info *info)
@@ -230,42 +248,25 @@ static void print_progress(jobq__cli *cli, const jobq_info *info)
 
     if (!jobq_info_progress(info, &percent, &note))
         return;
-    note = note ? jobq__cli_sanitize(cli, note, strlen(note)) : "";
+    note = jobq__cli_sanitize(cli, note);
     print_field("progress", jobq__cli_format(cli, "%.3g %%%s%s", percent, *note ? ": " : "", note));
 }
 
-static void print_result(jobq__cli *cli, const jobq_info *info)
-{
-    const char *problem;
-    size_t n;
-    char *text = jobq__job_result(cli, info, &n, &problem);
-
-    if (!text && !problem)
-        return;
-    printf("%-10s ", "result");
-    if (text)
-        jobq__json_print_safe(stdout, text, n);
-    else
-        printf("unavailable:  %s", jobq__cli_sanitize(cli, problem, strlen(problem)));
-    putchar('\n');
-    jobq_text_free(text);
-}
-
 /* Prints indented lines, sanitized so that stored text cannot inject escape sequences. */
-static void print_block(jobq__cli *cli, const char *text)
+static void print_block(jobq__cli *cli, const char *string)
 {
-    while (text && *text) {
-        size_t n = strcspn(text, "\n");
+    while (string && *string) {
+        size_t n = strcspn(string, "\n");
 
-        printf("           %s\n", jobq__cli_sanitize(cli, text, n));
-        text += n + (text[n] == '\n');
+        printf("           %s\n", jobq__cli_sanitize_n(cli, string, n));
+        string += n + (string[n] == '\n');
     }
 }
 
 static const char *format_error(jobq__cli *cli, const char *class_name, const char *message)
 {
-    class_name = jobq__cli_sanitize(cli, class_name, class_name ? strlen(class_name) : 0);
-    message = jobq__cli_sanitize(cli, message, message ? strlen(message) : 0);
+    class_name = jobq__cli_sanitize(cli, class_name);
+    message = jobq__cli_sanitize(cli, message);
     return *class_name && *message ? jobq__cli_format(cli, "%s: %s", class_name, message)
            : *message              ? message
                                    : class_name;
@@ -273,19 +274,18 @@ static const char *format_error(jobq__cli *cli, const char *class_name, const ch
 
 static void print_error(jobq__cli *cli, const jobq_info *info)
 {
-    const char *class_name, *message, *where, *trace;
+    const char *class_name, *message, *location, *trace;
     bool color = cli->terminal.color_out, has_class;
     const char *title;
 
-    if (!jobq_info_error(info, &class_name, &message, &where, &trace))
+    if (!jobq_info_error(info, &class_name, &message, &location, &trace))
         return;
     has_class = class_name && *class_name;
     title = has_class ? class_name : message ? message : "";
     printf("%-10s %s%s%s", "last error", jobq__terminal_style(color, JOBQ__STYLE_RED),
-           jobq__cli_sanitize(cli, title, strlen(title)),
-           jobq__terminal_style(color, JOBQ__STYLE_OFF));
-    if (where && *where)
-        printf(" at %s", jobq__cli_sanitize(cli, where, strlen(where)));
+           jobq__cli_sanitize(cli, title), jobq__terminal_style(color, JOBQ__STYLE_OFF));
+    if (location && *location)
+        printf(" at %s", jobq__cli_sanitize(cli, location));
     putchar('\n');
     if (has_class)
         print_block(cli, message);
@@ -309,23 +309,22 @@ static void print_history(jobq__cli *cli, const jobq_info *info)
         jobq__table_add(&t, jobq__cli_time(cli, started));
         jobq__table_add(&t, started && ended >= started ? jobq__cli_duration(cli, ended - started)
                                                         : "");
-        jobq__table_add(&t, jobq_info_attempt_shared(info, i)
-                                ? "crashed (shared process)"
-                                : jobq__cli_sanitize(cli, outcome, outcome ? strlen(outcome) : 0));
-        jobq__table_add(&t, jobq__cli_sanitize(cli, worker, worker ? strlen(worker) : 0));
+        jobq__table_add(&t, jobq_info_attempt_shared(info, i) ? "crashed (shared process)"
+                                                              : jobq__cli_sanitize(cli, outcome));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, worker));
         jobq__table_add(&t, format_error(cli, class_name, message));
     }
     if (jobq_info_attempt(info, 0, NULL, NULL, NULL, NULL, NULL, NULL))
         jobq__table_end(&t);
 }
 
-void jobq__job_print(jobq__cli *cli, const jobq_info *info)
+static void print_details(jobq__cli *cli, const jobq_info *info)
 {
-    print_field("id", jobq__job_text(cli, info, JOBQ_INFO_ID));
+    print_field("id", jobq__job_string(cli, info, JOBQ_INFO_ID));
     print_field("name", jobq__cli_format(cli, "%s (version %lld)",
-                                         jobq__job_text(cli, info, JOBQ_INFO_NAME),
+                                         jobq__job_string(cli, info, JOBQ_INFO_NAME),
                                          (long long)jobq_info_number(info, JOBQ_INFO_VERSION)));
-    print_field("queue", jobq__job_text(cli, info, JOBQ_INFO_QUEUE));
+    print_field("queue", jobq__job_string(cli, info, JOBQ_INFO_QUEUE));
     print_state(cli, info);
     print_field(
         "priority",
@@ -337,11 +336,23 @@ void jobq__job_print(jobq__cli *cli, const jobq_info *info)
     print_field("until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_RESERVED_UNTIL_MS)));
     print_field("died", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_DIED_AT_MS)));
     print_field("kept until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS)));
-    print_field("unique", jobq__job_text(cli, info, JOBQ_INFO_UNIQUE));
-    print_pairs(cli, info);
-    print_payload(cli, info);
+    print_field("unique", jobq__job_string(cli, info, JOBQ_INFO_UNIQUE));
+    print_options_and_context(cli, info);
+    print_decoded(cli, "payload", decode_payload(cli, info));
     print_progress(cli, info);
-    print_result(cli, info);
+    print_decoded(cli, "result", jobq__job_result(cli, info));
     print_error(cli, info);
     print_history(cli, info);
+}
+
+void jobq__job_print(jobq__cli *cli, const jobq_info *info)
+{
+    if (jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
+        jobq__job_json(cli, &j, info);
+        jobq__json_close(&j, '}');
+    } else if (jobq__cli_prints_text(cli)) {
+        print_details(cli, info);
+    }
 }

@@ -3,30 +3,31 @@
  * A streaming JSON writer. To keep the output safe on a terminal, it escapes all control
  * characters, including C1, and replaces invalid UTF-8 with U+FFFD.
  */
+#include "console/format/json.h"
+
 #include <math.h>
 #include <string.h>
 #include <time.h>
 
-#include "console/console.h"
 #include "util/str.h"
 
-void jobq__json_begin(jobq__json *j, FILE *out)
+jobq__json jobq__json_begin(FILE *out)
 {
-    memset(j, 0, sizeof(*j));
-    j->out = out;
+    fputc('{', out);
+    return (jobq__json){.out = out, .depth = 1};
 }
 
-static bool is_c1(const char *p, size_t step)
+static bool is_c1_control(const char *p, size_t length)
 {
-    return step == 2 && (unsigned char)p[0] == 0xc2 && (unsigned char)p[1] < 0xa0;
+    return length == 2 && (unsigned char)p[0] == 0xc2 && (unsigned char)p[1] < 0xa0;
 }
 
-/* `step` is the length of the UTF-8 sequence, or 0 for an invalid byte. */
-static void put_character(FILE *out, const char *p, size_t step)
+/* `length` is the length of the UTF-8 sequence, or 0 for an invalid byte. */
+static void put_character(FILE *out, const char *p, size_t length)
 {
     unsigned char c = (unsigned char)*p;
 
-    if (step == 0)
+    if (length == 0)
         fputs("\\ufffd", out);
     else if (c == '"' || c == '\\')
         fprintf(out, "\\%c", c);
@@ -34,20 +35,20 @@ static void put_character(FILE *out, const char *p, size_t step)
         fputs("\\n", out);
     else if (c < 0x20 || c == 0x7f)
         fprintf(out, "\\u%04x", c);
-    else if (is_c1(p, step))
+    else if (is_c1_control(p, length))
         fprintf(out, "\\u%04x", (unsigned char)p[1]);
     else
-        fwrite(p, 1, step, out);
+        fwrite(p, 1, length, out);
 }
 
 static void put_string(FILE *out, const char *p, size_t n)
 {
     fputc('"', out);
     for (size_t i = 0; i < n;) {
-        size_t step = jobq__utf8_step(p + i, n - i);
+        size_t length = jobq__utf8_step(p + i, n - i);
 
-        put_character(out, p + i, step);
-        i += step ? step : 1;
+        put_character(out, p + i, length);
+        i += length ? length : 1;
     }
     fputc('"', out);
 }
@@ -55,9 +56,9 @@ static void put_string(FILE *out, const char *p, size_t n)
 /* Writes the comma and key that precede a value. */
 static void begin_value(jobq__json *j, const char *key)
 {
-    if (j->comma[j->depth])
+    if (j->needs_comma[j->depth])
         fputc(',', j->out);
-    j->comma[j->depth] = true;
+    j->needs_comma[j->depth] = true;
     if (key) {
         put_string(j->out, key, strlen(key));
         fputc(':', j->out);
@@ -69,7 +70,7 @@ void jobq__json_open(jobq__json *j, const char *key, char bracket)
     begin_value(j, key);
     fputc(bracket, j->out);
     j->depth++;
-    j->comma[j->depth] = false;
+    j->needs_comma[j->depth] = false;
 }
 
 void jobq__json_close(jobq__json *j, char bracket)
@@ -79,7 +80,7 @@ void jobq__json_close(jobq__json *j, char bracket)
         fputc('\n', j->out);
 }
 
-void jobq__json_text(jobq__json *j, const char *key, const char *p, size_t n)
+void jobq__json_string_n(jobq__json *j, const char *key, const char *p, size_t n)
 {
     begin_value(j, key);
     if (p)
@@ -88,9 +89,9 @@ void jobq__json_text(jobq__json *j, const char *key, const char *p, size_t n)
         fputs("null", j->out);
 }
 
-void jobq__json_string(jobq__json *j, const char *key, const char *text)
+void jobq__json_string(jobq__json *j, const char *key, const char *string)
 {
-    jobq__json_text(j, key, text, text ? strlen(text) : 0);
+    jobq__json_string_n(j, key, string, string ? strlen(string) : 0);
 }
 
 void jobq__json_int(jobq__json *j, const char *key, int64_t value)
@@ -101,11 +102,11 @@ void jobq__json_int(jobq__json *j, const char *key, int64_t value)
 
 void jobq__json_real(jobq__json *j, const char *key, double value)
 {
-    char text[40];
+    char string[40];
 
     begin_value(j, key);
-    jobq__str_put_double(text, 15, isfinite(value) ? value : 0.0);
-    fputs(text, j->out);
+    jobq__str_put_double(string, 15, isfinite(value) ? value : 0.0);
+    fputs(string, j->out);
 }
 
 void jobq__json_bool(jobq__json *j, const char *key, bool value)
@@ -116,7 +117,7 @@ void jobq__json_bool(jobq__json *j, const char *key, bool value)
 
 void jobq__json_null(jobq__json *j, const char *key)
 {
-    jobq__json_text(j, key, NULL, 0);
+    jobq__json_string_n(j, key, NULL, 0);
 }
 
 void jobq__json_limit(jobq__json *j, const char *key, int64_t value)
@@ -127,17 +128,25 @@ void jobq__json_limit(jobq__json *j, const char *key, int64_t value)
         jobq__json_null(j, key);
 }
 
+void jobq__json_seconds(jobq__json *j, const char *key, int64_t ms)
+{
+    if (ms >= 0)
+        jobq__json_real(j, key, (double)ms / 1000);
+    else
+        jobq__json_null(j, key);
+}
+
 void jobq__json_time(jobq__json *j, const char *key, int64_t at_ms)
 {
     time_t seconds = (time_t)(at_ms / 1000);
     struct tm tm;
-    char text[48];
+    char string[48];
     size_t n;
 
-    n = at_ms > 0 && gmtime_r(&seconds, &tm) ? strftime(text, 40, "%Y-%m-%dT%H:%M:%S", &tm) : 0;
+    n = at_ms > 0 && gmtime_r(&seconds, &tm) ? strftime(string, 40, "%Y-%m-%dT%H:%M:%S", &tm) : 0;
     if (n)
-        n += (size_t)snprintf(text + n, sizeof(text) - n, ".%03dZ", (int)(at_ms % 1000));
-    jobq__json_text(j, key, n ? text : NULL, n);
+        n += (size_t)snprintf(string + n, sizeof(string) - n, ".%03dZ", (int)(at_ms % 1000));
+    jobq__json_string_n(j, key, n ? string : NULL, n);
 }
 
 void jobq__json_print_safe(FILE *out, const char *p, size_t n)
@@ -145,7 +154,7 @@ void jobq__json_print_safe(FILE *out, const char *p, size_t n)
     size_t from = 0;
 
     for (size_t i = 0; i < n; i++) {
-        bool c1 = i + 1 < n && is_c1(p + i, 2);
+        bool c1 = i + 1 < n && is_c1_control(p + i, 2);
 
         if (!c1 && (unsigned char)p[i] >= 0x20 && p[i] != 0x7f)
             continue;
@@ -171,7 +180,7 @@ void jobq__json_field(void *j, const jobq_field *field)
     switch (field->type) {
     case JOBQ_FIELD_NULL:
     case JOBQ_FIELD_STRING:
-        jobq__json_text(j, field->name, field->string, field->length);
+        jobq__json_string_n(j, field->name, field->string, field->length);
         break;
     case JOBQ_FIELD_BOOL:
         jobq__json_bool(j, field->name, field->integer);

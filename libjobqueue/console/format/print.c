@@ -2,18 +2,19 @@
  *
  * Prints errors and notices, maps errors to exit codes, and formats values for display.
  */
+#include "console/format/print.h"
+
 #include <stdarg.h>
 #include <string.h>
 #include <time.h>
 
-#include "console/console.h"
 #include "driver/dsn.h"
 #include "util/str.h"
 
 enum { LINE_SIZE = 2048 };
 
 JOBQ_PRINTF(4, 0)
-static void print_message(const char *prefix, const char *style, const char *off, const char *fmt,
+static void print_message(const char *prefix, const char *style, const char *reset, const char *fmt,
                           va_list args)
 {
     char raw[LINE_SIZE], line[LINE_SIZE];
@@ -25,7 +26,7 @@ static void print_message(const char *prefix, const char *style, const char *off
     if (strchr(raw, '"')) /* a quoted argument may be a misplaced DSN */
         jobq__dsn_mask_within(strchr(raw, '"'));
     jobq__str_one_line(line, sizeof(line), raw, strlen(raw));
-    fprintf(stderr, "%s%s%s %s\n", style, prefix, off, line);
+    fprintf(stderr, "%s%s%s %s\n", style, prefix, reset, line);
 }
 
 JOBQ_PRINTF(2, 0)
@@ -93,19 +94,35 @@ bool jobq__cli_prints_text(const jobq__cli *cli)
     return !cli->parsed.quiet && !cli->parsed.json;
 }
 
-const char *jobq__cli_sanitize(jobq__cli *cli, const char *p, size_t n)
+bool jobq__cli_prints_json(const jobq__cli *cli)
 {
-    char *text = p ? jobq__arena_alloc(&cli->arena, n + 1) : NULL;
+    return !cli->parsed.quiet && cli->parsed.json;
+}
 
-    if (!text)
+jobq__progress jobq__cli_progress(const jobq__cli *cli, const char *label, int64_t total)
+{
+    return (jobq__progress){
+        .enabled = cli->terminal.tty_err && !cli->parsed.quiet, .label = label, .total = total};
+}
+
+const char *jobq__cli_sanitize(jobq__cli *cli, const char *string)
+{
+    return jobq__cli_sanitize_n(cli, string, string ? strlen(string) : 0);
+}
+
+const char *jobq__cli_sanitize_n(jobq__cli *cli, const char *p, size_t n)
+{
+    char *string = p ? jobq__arena_alloc(&cli->arena, n + 1) : NULL;
+
+    if (!string)
         return "";
-    jobq__str_one_line(text, n + 1, p, n);
-    return text;
+    jobq__str_one_line(string, n + 1, p, n);
+    return string;
 }
 
 const char *jobq__cli_format(jobq__cli *cli, const char *fmt, ...)
 {
-    char *text = NULL;
+    char *string = NULL;
     va_list args;
     int n;
 
@@ -113,13 +130,13 @@ const char *jobq__cli_format(jobq__cli *cli, const char *fmt, ...)
     n = jobq__vformat(NULL, 0, fmt, args);
     va_end(args);
     if (n >= 0)
-        text = jobq__arena_alloc(&cli->arena, (size_t)n + 1);
-    if (!text)
+        string = jobq__arena_alloc(&cli->arena, (size_t)n + 1);
+    if (!string)
         return "";
     va_start(args, fmt);
-    jobq__vformat(text, (size_t)n + 1, fmt, args);
+    jobq__vformat(string, (size_t)n + 1, fmt, args);
     va_end(args);
-    return text;
+    return string;
 }
 
 const char *jobq__cli_limit(jobq__cli *cli, int64_t n)
@@ -131,12 +148,12 @@ const char *jobq__cli_time(jobq__cli *cli, int64_t at_ms)
 {
     time_t seconds = (time_t)(at_ms / 1000);
     struct tm tm;
-    char text[40];
+    char string[40];
 
     if (at_ms == 0 || !localtime_r(&seconds, &tm) ||
-        !strftime(text, sizeof(text), "%Y-%m-%d %H:%M:%S", &tm))
+        !strftime(string, sizeof(string), "%Y-%m-%d %H:%M:%S", &tm))
         return "";
-    return jobq__cli_format(cli, "%s", text);
+    return jobq__cli_format(cli, "%s", string);
 }
 
 const char *jobq__cli_duration(jobq__cli *cli, int64_t ms)
@@ -151,6 +168,8 @@ const char *jobq__cli_duration(jobq__cli *cli, int64_t ms)
                  {INT64_MAX, 86400000, "d"}};
     size_t i = 0;
 
+    if (ms < 0)
+        return "-";
     while (ms >= units[i].below && units[i].below != INT64_MAX)
         i++;
     return jobq__cli_format(cli, "%lld %s", (long long)(ms / units[i].unit), units[i].suffix);

@@ -3,10 +3,12 @@
  * Text tables. Each column is as wide as its widest cell, and the last is truncated to fit the
  * terminal.
  */
+#include "console/format/table.h"
+
 #include <stdarg.h>
 #include <string.h>
 
-#include "console/console.h"
+#include "console/format/print.h"
 #include "util/str.h"
 
 /* Approximate ranges of double-width characters: East Asian wide forms and emoji. */
@@ -16,13 +18,13 @@ static const struct {
             {0xfe30, 0xfe6f}, {0xff00, 0xff60}, {0x1f300, 0x1faff}, {0x20000, 0x3fffd}};
 
 /* Returns the display width of a valid UTF-8 sequence. */
-static size_t char_width(const unsigned char *p, size_t step)
+static size_t char_width(const unsigned char *p, size_t length)
 {
-    uint32_t c = step == 3 ? p[0] & 15u : p[0] & 7u;
+    uint32_t c = length == 3 ? p[0] & 15u : p[0] & 7u;
 
-    if (step < 3)
+    if (length < 3)
         return 1;
-    for (size_t i = 1; i < step; i++)
+    for (size_t i = 1; i < length; i++)
         c = c << 6 | (p[i] & 63u);
     for (size_t i = 0; i < sizeof(wide) / sizeof(wide[0]); i++)
         if (c >= wide[i].first && c <= wide[i].last)
@@ -30,44 +32,41 @@ static size_t char_width(const unsigned char *p, size_t step)
     return 1;
 }
 
-/* Returns how many bytes fit into a display width of `max`. *cells_out is the width used. */
-static size_t fit_text(const char *text, size_t max, size_t *cells_out)
+/* Returns how many bytes fit into a display width of `max`. *width_out is the width used. */
+static size_t fitting_length(const char *cell, size_t max, size_t *width_out)
 {
-    size_t n = strlen(text), i = 0, cells = 0;
+    size_t n = strlen(cell), i = 0, width = 0;
 
     while (i < n) {
-        size_t step = jobq__utf8_step(text + i, n - i);
-        size_t more = step ? char_width((const unsigned char *)text + i, step) : 1;
+        size_t length = jobq__utf8_step(cell + i, n - i);
+        size_t next_width = length ? char_width((const unsigned char *)cell + i, length) : 1;
 
-        if (cells + more > max)
+        if (width + next_width > max)
             break;
-        cells += more;
-        i += step ? step : 1;
+        width += next_width;
+        i += length ? length : 1;
     }
-    *cells_out = cells;
+    *width_out = width;
     return i;
 }
 
-void jobq__table_add(jobq__table *t, const char *text)
+void jobq__table_add(jobq__table *t, const char *cell)
 {
-    size_t cells;
+    size_t width;
 
-    fit_text(text, SIZE_MAX / 2, &cells);
-    if (cells > t->column[t->at].width)
-        t->column[t->at].width = cells;
-    jobq__buf_add(&t->text, text, strlen(text) + 1);
-    t->at = (t->at + 1) % t->columns;
+    fitting_length(cell, SIZE_MAX / 2, &width);
+    if (width > t->column[t->next_column].width)
+        t->column[t->next_column].width = width;
+    jobq__buf_add(&t->cells, cell, strlen(cell) + 1);
+    t->next_column = (t->next_column + 1) % t->columns;
 }
 
-void jobq__table_addf(jobq__table *t, const char *fmt, ...)
+void jobq__table_add_int(jobq__table *t, int64_t value)
 {
-    char text[512];
-    va_list args;
+    char cell[24];
 
-    va_start(args, fmt);
-    jobq__vformat(text, sizeof(text), fmt, args);
-    va_end(args);
-    jobq__table_add(t, text);
+    snprintf(cell, sizeof(cell), "%lld", (long long)value);
+    jobq__table_add(t, cell);
 }
 
 void jobq__table_begin(jobq__table *t, const jobq__cli *cli, ...)
@@ -84,22 +83,22 @@ void jobq__table_begin(jobq__table *t, const jobq__cli *cli, ...)
     va_start(args, cli);
     for (size_t i = 0; i < t->columns; i++) {
         title = va_arg(args, const char *);
-        t->column[i].right = *title == '>';
-        jobq__table_add(t, title + t->column[i].right);
+        t->column[i].align_right = *title == '>';
+        jobq__table_add(t, title + t->column[i].align_right);
     }
     va_end(args);
 }
 
-static void print_cell(const jobq__table *t, size_t column, const char *text, size_t max_width)
+static void print_cell(const jobq__table *t, size_t column, const char *cell, size_t max_width)
 {
     bool last = column + 1 == t->columns;
-    size_t cells, n = fit_text(text, last ? max_width : SIZE_MAX / 2, &cells);
-    size_t pad = t->column[column].width > cells ? t->column[column].width - cells : 0;
+    size_t width, n = fitting_length(cell, last ? max_width : SIZE_MAX / 2, &width);
+    size_t pad = t->column[column].width > width ? t->column[column].width - width : 0;
 
-    if (t->column[column].right)
+    if (t->column[column].align_right)
         printf("%*s", (int)pad, "");
-    fwrite(text, 1, n, stdout);
-    if (!t->column[column].right && !last)
+    fwrite(cell, 1, n, stdout);
+    if (!t->column[column].align_right && !last)
         printf("%*s", (int)pad, "");
     fputs(last ? "\n" : "  ", stdout);
 }
@@ -116,11 +115,11 @@ static size_t last_column_width(const jobq__table *t)
 
 void jobq__table_end(jobq__table *t)
 {
-    const char *p = t->text.p, *end = p + t->text.n;
+    const char *p = t->cells.p, *end = p + t->cells.n;
     size_t max_width = last_column_width(t);
     bool color = t->cli->terminal.color_out;
 
-    if (t->text.failed) {
+    if (t->cells.failed) {
         jobq__cli_error(t->cli, "out of memory");
         p = end;
     }
@@ -133,5 +132,5 @@ void jobq__table_end(jobq__table *t)
         if (cell + 1 == t->columns)
             fputs(jobq__terminal_style(color, JOBQ__STYLE_OFF), stdout);
     }
-    jobq__buf_free(&t->text);
+    jobq__buf_free(&t->cells);
 }

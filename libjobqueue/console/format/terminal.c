@@ -2,20 +2,22 @@
  *
  * Terminal detection, colours and the progress bar.
  */
+#include "console/format/terminal.h"
+
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include "console/console.h"
 #include "util/clock.h"
 
 /* A non-empty NO_COLOR disables colour; see https://no-color.org. */
-static bool color_is_wanted(void)
+static bool color_is_enabled(void)
 {
-    const char *no = getenv("NO_COLOR"), *term = getenv("TERM");
+    const char *no_color = getenv("NO_COLOR"), *term = getenv("TERM");
 
-    return !(no && *no) && term && *term && strcmp(term, "dumb") != 0;
+    return !(no_color && *no_color) && term && *term && strcmp(term, "dumb") != 0;
 }
 
 static int measure_width(int fd)
@@ -27,13 +29,13 @@ static int measure_width(int fd)
 
 void jobq__terminal_detect(jobq__terminal *t, bool no_color)
 {
-    bool color = !no_color && color_is_wanted();
+    bool color = !no_color && color_is_enabled();
 
-    t->out = isatty(STDOUT_FILENO) == 1;
-    t->err = isatty(STDERR_FILENO) == 1;
-    t->color_out = t->out && color;
-    t->color_err = t->err && color;
-    t->width = t->out ? measure_width(STDOUT_FILENO) : 0;
+    t->tty_out = isatty(STDOUT_FILENO) == 1;
+    t->tty_err = isatty(STDERR_FILENO) == 1;
+    t->color_out = t->tty_out && color;
+    t->color_err = t->tty_err && color;
+    t->width = t->tty_out ? measure_width(STDOUT_FILENO) : 0;
 }
 
 const char *jobq__terminal_style(bool color, jobq__style style)
@@ -43,37 +45,30 @@ const char *jobq__terminal_style(bool color, jobq__style style)
     return color ? sequences[style] : "";
 }
 
-void jobq__progress_begin(jobq__progress *p, const jobq__cli *cli, const char *verb, int64_t total)
-{
-    p->verb = verb;
-    p->total = total;
-    p->drawn_ms = 0;
-    p->drawn = false;
-    p->on = cli->terminal.err && !cli->parsed.quiet;
-}
-
-void jobq__progress_show(jobq__progress *p, int64_t done)
+int jobq__progress_show(void *progress, int64_t done)
 {
     enum { BAR = 30, REDRAW_MS = 100 };
+    jobq__progress *p = progress;
     int64_t now = jobq__clock_mono_ms();
     char bar[BAR + 1];
     int filled;
 
-    if (!p->on || (p->drawn && now - p->drawn_ms < REDRAW_MS))
-        return;
+    if (!p->enabled || (p->drawn && now - p->drawn_ms < REDRAW_MS))
+        return 0;
     p->drawn = true;
     p->drawn_ms = now;
     if (p->total <= 0) {
-        fprintf(stderr, "\r\033[K%s %lld", p->verb, (long long)done);
+        fprintf(stderr, "\r\033[K%s %lld", p->label, (long long)done);
     } else {
         filled = done >= p->total ? BAR : (int)(done * BAR / p->total);
         memset(bar, '.', BAR);
         memset(bar, '#', (size_t)filled);
         bar[BAR] = '\0';
-        fprintf(stderr, "\r\033[K%s [%s] %lld of %lld", p->verb, bar, (long long)done,
+        fprintf(stderr, "\r\033[K%s [%s] %lld of %lld", p->label, bar, (long long)done,
                 (long long)p->total);
     }
     fflush(stderr);
+    return 0;
 }
 
 void jobq__progress_end(jobq__progress *p)

@@ -88,9 +88,9 @@ void jobq_console_loaded(const char *path, size_t n)
 /* ---- in the parent --------------------------------------------------------------------------- */
 
 /* The child runs in a background process group, so it must not read from the terminal. */
-static int set_files(posix_spawn_file_actions_t *actions, int channel)
+static int set_files(posix_spawn_file_actions_t *actions, int pipe_fd)
 {
-    int rc = posix_spawn_file_actions_adddup2(actions, channel, channel); /* survives the exec */
+    int rc = posix_spawn_file_actions_adddup2(actions, pipe_fd, pipe_fd); /* survives the exec */
 
     if (rc == 0 && isatty(STDIN_FILENO) == 1)
         rc = posix_spawn_file_actions_addopen(actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
@@ -109,7 +109,7 @@ static int set_attributes(posix_spawnattr_t *attr)
     return posix_spawnattr_setflags(attr, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
 }
 
-static int spawn(char *const *argv, int channel, pid_t *pid_out)
+static int spawn(char *const *argv, int pipe_fd, pid_t *pid_out)
 {
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attr;
@@ -120,7 +120,7 @@ static int spawn(char *const *argv, int channel, pid_t *pid_out)
         return rc;
     rc = posix_spawnattr_init(&attr);
     if (rc == 0) {
-        rc = set_files(&actions, channel);
+        rc = set_files(&actions, pipe_fd);
         rc = rc ? rc : set_attributes(&attr);
         rc = rc ? rc
                 : posix_spawn(pid_out, jobq__process_executable(path, sizeof(path)), &actions,
@@ -131,16 +131,16 @@ static int spawn(char *const *argv, int channel, pid_t *pid_out)
     return rc;
 }
 
-pid_t jobq__reload_spawn(int channel)
+pid_t jobq__reload_spawn(int pipe_fd)
 {
     char value[64];
     pid_t pid = -1;
     char **argv = jobq__process_arguments();
     int rc = ENOENT; /* if /proc is not mounted */
 
-    snprintf(value, sizeof(value), "%d:%ld", channel, (long)getpid());
+    snprintf(value, sizeof(value), "%d:%ld", pipe_fd, (long)getpid());
     if (argv)
-        rc = setenv(reload_env, value, 1) == 0 ? spawn(argv, channel, &pid) : errno;
+        rc = setenv(reload_env, value, 1) == 0 ? spawn(argv, pipe_fd, &pid) : errno;
     unsetenv(reload_env);
     jobq__free(argv);
     errno = rc;

@@ -15,23 +15,24 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "console/format/print.h"
 #include "util/clock.h"
 
 enum { POLL_MS = 300, PATH_SIZE = 8192, SIGNAL_EXIT_BASE = 128 };
 
 static const int stop_signals[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
-static const int other_signals[] = {SIGUSR1, SIGUSR2, SIGCONT};
+static const int forwarded_signals[] = {SIGUSR1, SIGUSR2, SIGCONT};
 enum {
     STOP_SIGNALS = sizeof(stop_signals) / sizeof(stop_signals[0]),
-    OTHER_SIGNALS = sizeof(other_signals) / sizeof(other_signals[0])
+    FORWARDED_SIGNALS = sizeof(forwarded_signals) / sizeof(forwarded_signals[0])
 };
 
 typedef struct {
     jobq__cli *cli;
     jobq__watch_list files;
-    int signals, channel; /* signalfd, and the pipe from the child (or -1) */
-    char line[PATH_SIZE]; /* partially received path */
-    size_t line_n;
+    int signals, pipe_fd;     /* signalfd, and the pipe from the child (or -1) */
+    char received[PATH_SIZE]; /* partially received path */
+    size_t received_n;
     pid_t child;              /* 0 if no child is running */
     bool loaded, first;       /* the child has reported a file; it is the first child */
     bool restarting, exiting; /* a file change or a signal is stopping the child */
@@ -42,7 +43,7 @@ typedef struct {
 
 /* Creates the pipe. The child's end is opened read-write, so that it gets no SIGPIPE if the parent
  * has exited. */
-static int open_channel(int fds_out[2])
+static int open_pipe(int fds_out[2])
 {
     char name[64];
     int fds[2];
@@ -69,11 +70,11 @@ static int start_child(reloader *r)
     const char *path;
     int fds[2];
 
-    if (open_channel(fds) != 0)
+    if (open_pipe(fds) != 0)
         return report_spawn_error(r);
     jobq__watch_list_poll(&r->files, &path); /* earlier changes need no further restart */
     r->changed = r->loaded = r->restarting = false;
-    r->line_n = 0;
+    r->received_n = 0;
     fflush(NULL);
     r->child = jobq__reload_spawn(fds[1]);
     close(fds[1]);
@@ -82,37 +83,37 @@ static int start_child(reloader *r)
         close(fds[0]);
         return report_spawn_error(r);
     }
-    r->channel = fds[0];
+    r->pipe_fd = fds[0];
     return 0;
 }
 
 static void watch_received_paths(reloader *r)
 {
-    char *begin = r->line, *end;
+    char *begin = r->received, *end;
 
-    while ((end = memchr(begin, '\n', r->line_n)) != NULL) {
+    while ((end = memchr(begin, '\n', r->received_n)) != NULL) {
         jobq__watch_list_add(&r->files, begin, (size_t)(end - begin));
         r->loaded = true;
-        r->line_n -= (size_t)(end + 1 - begin);
+        r->received_n -= (size_t)(end + 1 - begin);
         begin = end + 1;
     }
-    memmove(r->line, begin, r->line_n);
-    if (r->line_n == sizeof(r->line))
-        r->line_n = 0; /* discard an overlong path */
+    memmove(r->received, begin, r->received_n);
+    if (r->received_n == sizeof(r->received))
+        r->received_n = 0; /* discard an overlong path */
 }
 
 static void read_paths(reloader *r)
 {
     ssize_t n = 1;
 
-    while (r->channel >= 0 && n > 0) {
-        n = read(r->channel, r->line + r->line_n, sizeof(r->line) - r->line_n);
+    while (r->pipe_fd >= 0 && n > 0) {
+        n = read(r->pipe_fd, r->received + r->received_n, sizeof(r->received) - r->received_n);
         if (n > 0) {
-            r->line_n += (size_t)n;
+            r->received_n += (size_t)n;
             watch_received_paths(r);
         } else if (n == 0) {
-            close(r->channel); /* all writers have exited */
-            r->channel = -1;
+            close(r->pipe_fd); /* all writers have exited */
+            r->pipe_fd = -1;
         }
     }
 }
@@ -138,9 +139,9 @@ static int handle_child_exit(reloader *r, int status)
     const int code = decode_status(status);
 
     read_paths(r);
-    if (r->channel >= 0)
-        close(r->channel);
-    r->channel = -1;
+    if (r->pipe_fd >= 0)
+        close(r->pipe_fd);
+    r->pipe_fd = -1;
     r->child = 0;
     if (r->exiting)
         return code;
@@ -158,9 +159,9 @@ static int handle_child_exit(reloader *r, int status)
 static int reap_child(reloader *r)
 {
     int status = 0;
-    pid_t ended = r->child ? waitpid(r->child, &status, WNOHANG) : 0;
+    pid_t reaped = r->child ? waitpid(r->child, &status, WNOHANG) : 0;
 
-    return ended > 0 || (ended < 0 && errno == ECHILD) ? handle_child_exit(r, status) : -1;
+    return reaped > 0 || (reaped < 0 && errno == ECHILD) ? handle_child_exit(r, status) : -1;
 }
 
 /* ---- signals --------------------------------------------------------------------------------- */
@@ -195,7 +196,7 @@ static int handle_signals(reloader *r)
     return r->exiting && !r->child ? JOBQ__EXIT_OK : reap_child(r);
 }
 
-static int open_signals(sigset_t *before)
+static int open_signals(sigset_t *saved_mask)
 {
     sigset_t set;
 
@@ -203,9 +204,9 @@ static int open_signals(sigset_t *before)
     sigaddset(&set, SIGCHLD);
     for (size_t i = 0; i < STOP_SIGNALS; i++)
         sigaddset(&set, stop_signals[i]);
-    for (size_t i = 0; i < OTHER_SIGNALS; i++)
-        sigaddset(&set, other_signals[i]);
-    pthread_sigmask(SIG_BLOCK, &set, before);
+    for (size_t i = 0; i < FORWARDED_SIGNALS; i++)
+        sigaddset(&set, forwarded_signals[i]);
+    pthread_sigmask(SIG_BLOCK, &set, saved_mask);
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
@@ -236,14 +237,14 @@ static int poll_changes(reloader *r)
 
 static int run_loop(reloader *r)
 {
-    int64_t next_poll_ms = jobq__clock_mono_ms() + POLL_MS, left;
+    int64_t next_poll_ms = jobq__clock_mono_ms() + POLL_MS, remaining_ms;
     int code = start_child(r) ? JOBQ__EXIT_FAILED : -1;
 
     while (code < 0) {
-        struct pollfd fds[] = {{r->signals, POLLIN, 0}, {r->channel, POLLIN, 0}};
+        struct pollfd fds[] = {{r->signals, POLLIN, 0}, {r->pipe_fd, POLLIN, 0}};
 
-        left = next_poll_ms - jobq__clock_mono_ms();
-        if (poll(fds, 2, left > 0 ? (int)left : 0) < 0 && errno != EINTR)
+        remaining_ms = next_poll_ms - jobq__clock_mono_ms();
+        if (poll(fds, 2, remaining_ms > 0 ? (int)remaining_ms : 0) < 0 && errno != EINTR)
             return JOBQ__EXIT_FAILED;
         read_paths(r);
         code = handle_signals(r);
@@ -257,20 +258,20 @@ static int run_loop(reloader *r)
 
 int jobq__reload_run(jobq__cli *cli)
 {
-    reloader r = {.cli = cli, .channel = -1, .first = true};
+    reloader r = {.cli = cli, .pipe_fd = -1, .first = true};
     const char *const entry_files[] = {cli->program_file, cli->parsed.source};
-    sigset_t before;
+    sigset_t saved_mask;
     int code = JOBQ__EXIT_FAILED;
 
     for (size_t i = 0; i < 2; i++)
         if (entry_files[i])
             jobq__watch_list_add(&r.files, entry_files[i], strlen(entry_files[i]));
-    r.signals = open_signals(&before);
+    r.signals = open_signals(&saved_mask);
     if (r.signals >= 0) {
         code = run_loop(&r);
         close(r.signals);
     }
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    pthread_sigmask(SIG_SETMASK, &saved_mask, NULL);
     jobq__watch_list_free(&r.files);
     return code;
 }

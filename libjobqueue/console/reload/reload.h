@@ -8,7 +8,7 @@
 
 #include <sys/types.h>
 
-#include "console/console.h"
+#include "console/cli.h"
 
 /* ---- watch.c --------------------------------------------------------------------------------- */
 
@@ -29,9 +29,9 @@ void jobq__watch_list_free(jobq__watch_list *files);
 /* Whether this process was started by a reload parent. The first call saves the pipe descriptor
  * from JOBQUEUE_RELOAD and removes that variable from the environment. */
 bool jobq__reload_is_child(void);
-/* Runs this process's command line in a new process group. `channel` is the child's end of the
+/* Runs this process's command line in a new process group. `pipe_fd` is the child's end of the
  * pipe. Returns the child's pid, or -1 with errno set. */
-pid_t jobq__reload_spawn(int channel);
+pid_t jobq__reload_spawn(int pipe_fd);
 
 /* ---- reload.c -------------------------------------------------------------------------------- */
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the environment of a job's program.
+ * Builds the environment for the program of work --exec: the worker's own, plus JOBQUEUE_ID and
+ * the other variables that describe the job.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,16 +13,16 @@ extern char **environ;
 
 typedef struct {
     const char *name;
-    jobq_job_number which;
-} number_field;
+    jobq_job_number field;
+} job_variable;
 
-static const number_field numbers[] = {
+static const job_variable numbers[] = {
     {"VERSION", JOBQ_JOB_VERSION},       {"PRIORITY", JOBQ_JOB_PRIORITY},
     {"ATTEMPT", JOBQ_JOB_ATTEMPT},       {"FAILURES", JOBQ_JOB_FAILURES},
     {"CRASHES", JOBQ_JOB_CRASHES},       {"RELEASES", JOBQ_JOB_RELEASES},
     {"DELIVERIES", JOBQ_JOB_DELIVERIES}, {"STALLS", JOBQ_JOB_STALLS},
     {"FENCE", JOBQ_JOB_FENCE},           {"TRIES", JOBQ_JOB_TRIES}};
-static const number_field times[] = {{"TIMEOUT", JOBQ_JOB_TIMEOUT_MS},
+static const job_variable times[] = {{"TIMEOUT", JOBQ_JOB_TIMEOUT_MS},
                                      {"ENQUEUED_AT", JOBQ_JOB_ENQUEUED_AT_MS}};
 enum {
     NUMBERS = sizeof(numbers) / sizeof(numbers[0]),
@@ -29,27 +30,22 @@ enum {
     STRINGS = 4
 };
 
+/* Returns "JOBQUEUE_name=value", or NULL if out of memory. */
 static char *format_variable(const char *name, const char *value, size_t n)
 {
-    const size_t head = strlen("JOBQUEUE_") + strlen(name) + 1;
-    char *text = malloc(head + n + 1);
+    char *entry;
 
-    if (text) {
-        snprintf(text, head + 1, "JOBQUEUE_%s=", name);
-        memcpy(text + head, value, n);
-        text[head + n] = '\0';
-    }
-    return text;
+    return asprintf(&entry, "JOBQUEUE_%s=%.*s", name, (int)n, value) < 0 ? NULL : entry;
 }
 
-static char *format_number(const number_field *f, int64_t value, int64_t unit)
+static char *format_number(const job_variable *f, int64_t value, int64_t unit)
 {
-    char text[48];
-    int n = unit == 1 ? snprintf(text, sizeof(text), "%lld", (long long)value)
-                      : snprintf(text, sizeof(text), "%lld.%03lld", (long long)(value / unit),
+    char string[48];
+    int n = unit == 1 ? snprintf(string, sizeof(string), "%lld", (long long)value)
+                      : snprintf(string, sizeof(string), "%lld.%03lld", (long long)(value / unit),
                                  (long long)(value % unit));
 
-    return format_variable(f->name, text, (size_t)n);
+    return format_variable(f->name, string, (size_t)n);
 }
 
 /* Encodes the context as a JSON object, using the payload writer for escaping. */
@@ -59,7 +55,7 @@ static char *format_context(const jobq_job *job)
     const char *key, *value;
     size_t key_n, value_n, count = 0, n;
     const void *body;
-    char *json = NULL, *text;
+    char *json = NULL, *string;
 
     while (jobq_job_context(job, count, &key, &key_n, &value, &value_n))
         count++;
@@ -71,10 +67,10 @@ static char *format_context(const jobq_job *job)
     }
     if (w && jobq_writer_finish(w, &body, &n) == 0)
         (void)(jobq_payload_to_json(JOBQ_FORMAT_MSGPACK, body, n, &json, &n) == 0);
-    text = json ? format_variable("CONTEXT", json, n) : format_variable("CONTEXT", "{}", 2);
+    string = json ? format_variable("CONTEXT", json, n) : format_variable("CONTEXT", "{}", 2);
     jobq_text_free(json);
     jobq_writer_free(w);
-    return text;
+    return string;
 }
 
 /* Whether a job variable overrides this inherited environment entry. */
@@ -91,19 +87,19 @@ static bool is_overridden(const char *entry, char *const *env, size_t count)
 static size_t add_job_variables(char **env, const jobq_job *job)
 {
     size_t n, count = 0;
-    const char *text;
+    const char *string;
 
-    text = jobq_job_id(job);
-    env[count++] = format_variable("ID", text, strlen(text));
-    text = jobq_job_name(job, &n);
-    env[count++] = format_variable("NAME", text, n);
-    text = jobq_job_queue(job, &n);
-    env[count++] = format_variable("QUEUE", text, n);
+    string = jobq_job_id(job);
+    env[count++] = format_variable("ID", string, strlen(string));
+    string = jobq_job_name(job, &n);
+    env[count++] = format_variable("NAME", string, n);
+    string = jobq_job_queue(job, &n);
+    env[count++] = format_variable("QUEUE", string, n);
     env[count++] = format_context(job);
     for (size_t i = 0; i < NUMBERS; i++)
-        env[count++] = format_number(&numbers[i], jobq_job_get(job, numbers[i].which), 1);
+        env[count++] = format_number(&numbers[i], jobq_job_get(job, numbers[i].field), 1);
     for (size_t i = 0; i < TIMES; i++)
-        env[count++] = format_number(&times[i], jobq_job_get(job, times[i].which), 1000);
+        env[count++] = format_number(&times[i], jobq_job_get(job, times[i].field), 1000);
     return count;
 }
 
@@ -131,8 +127,8 @@ char **job_env_new(const jobq_job *job)
             job_env_free(env);
             return NULL;
         }
-    for (size_t i = 0, own = count; i < inherited; i++)
-        if (!is_overridden(environ[i], env, own))
+    for (size_t i = 0, job_variables = count; i < inherited; i++)
+        if (!is_overridden(environ[i], env, job_variables))
             env[count++] = environ[i];
     return env;
 }

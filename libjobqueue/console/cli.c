@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Opens the store for a command, and builds argument lists.
+ */
+#include "console/cli.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "console/format/print.h"
+#include "core/queue.h"
+#include "worker/worker.h"
+
+/* Whether the store's file is missing from an existing directory. The driver reports a missing
+ * directory itself. */
+static bool store_is_missing(jobq__cli *cli)
+{
+    const char *file = jobq__store_file(cli->queue->store);
+    const char *slash = file ? strrchr(file, '/') : NULL;
+    const char *directory =
+        slash ? jobq__arena_copy(&cli->arena, file, slash > file ? (size_t)(slash - file) : 1)
+              : NULL;
+
+    return directory && access(file, F_OK) != 0 && errno == ENOENT && access(directory, X_OK) == 0;
+}
+
+/* Read-only commands must not create a store, because the path may be misspelled. Most print a
+ * notice and use an empty store. Monitoring commands fail, since an empty store would look
+ * healthy. */
+static int handle_missing_store(jobq__cli *cli)
+{
+    const char *dsn = jobq_queue_dsn(cli->queue);
+    const bool reported = cli->store_missing;
+
+    cli->store_missing = cli->if_missing != JOBQ__IF_MISSING_CREATE && store_is_missing(cli);
+    if (!cli->store_missing)
+        return 0;
+    if (cli->if_missing == JOBQ__IF_MISSING_WARN) {
+        if (cli->queue->conf->s.migrate) /* otherwise the driver reports an error */
+            jobq__cli_notice(cli, "creating a new store at %s", dsn);
+        cli->store_missing = false;
+        return 0;
+    }
+    if (cli->if_missing == JOBQ__IF_MISSING_FAIL)
+        return jobq__cli_usage(cli, "there is no store at %s", dsn);
+    if (!reported)
+        jobq__cli_notice(
+            cli, "there is no store at %s; create it with \"%s migrate\" or by pushing a job", dsn,
+            cli->program);
+    cli->display_dsn = jobq__cli_format(cli, "%s", dsn);
+    if (cli->owns_queue)
+        jobq_queue_free(cli->queue);
+    cli->owns_queue = jobq_queue_new("memory:", NULL, &cli->queue) == 0;
+    return cli->owns_queue ? 0 : jobq__cli_fail(cli);
+}
+
+int jobq__cli_open(jobq__cli *cli)
+{
+    if (cli->owns_queue)
+        jobq_queue_free(cli->queue);
+    cli->owns_queue = false;
+    if (cli->binding.ready_worker) {
+        cli->queue = cli->binding.ready_worker->queue;
+    } else if (jobq_queue_new(cli->parsed.dsn, NULL, &cli->queue) < 0) {
+        return jobq__cli_fail(cli);
+    } else {
+        cli->owns_queue = true;
+    }
+    cli->display_dsn = jobq_queue_dsn(cli->queue);
+    return handle_missing_store(cli);
+}
+
+int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item)
+{
+    const size_t n = list->count;
+    const char **grown;
+
+    if ((n & (n - 1)) == 0) { /* the array is full at each power of two */
+        grown = jobq__arena_alloc(&cli->arena, (n ? 2 * n : 1) * sizeof(*grown));
+        if (!grown)
+            return jobq__cli_usage(cli, "out of memory");
+        if (n)
+            memcpy(grown, list->items, n * sizeof(*grown));
+        list->items = grown;
+    }
+    list->items[list->count++] = item;
+    return 0;
+}
+
+int jobq__arg_list_split(jobq__cli *cli, jobq__arg_list *list, const char *string,
+                         const char *origin)
+{
+    for (const char *p = string;; p++) {
+        const size_t n = strcspn(p, ",");
+        const char *item = jobq__arena_copy(&cli->arena, p, n);
+        int code;
+
+        if (n == 0)
+            return jobq__cli_usage(cli, "%s: \"%s\" contains an empty name", origin, string);
+        code = item ? jobq__arg_list_add(cli, list, item) : jobq__cli_usage(cli, "out of memory");
+        p += n;
+        if (code || *p == '\0')
+            return code;
+    }
+}

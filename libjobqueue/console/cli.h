@@ -1,0 +1,71 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The state of one invocation of the command line: its parsed arguments and its store connection.
+ * commands.c has the command table, options.c the option table, and cmd/ the commands themselves.
+ */
+#ifndef JOBQ_CONSOLE_CLI_H
+#define JOBQ_CONSOLE_CLI_H
+
+#include <jobqueue/console.h>
+#include <jobqueue/fields.h>
+#include <stdio.h>
+
+#include "console/format/terminal.h"
+#include "util/buf.h"
+
+enum { JOBQ__EXIT_OK = 0, JOBQ__EXIT_FAILED = 1, JOBQ__EXIT_USAGE = 2, JOBQ__EXIT_ALARM = 3 };
+
+/* What a command does if the store's file does not exist: create it silently, create it and print a
+ * notice, treat the store as empty, or fail. */
+typedef enum {
+    JOBQ__IF_MISSING_CREATE,
+    JOBQ__IF_MISSING_WARN,
+    JOBQ__IF_MISSING_EMPTY,
+    JOBQ__IF_MISSING_FAIL
+} jobq__if_missing;
+
+typedef struct {
+    const char **items;
+    size_t count;
+} jobq__arg_list;
+
+/* The console's own options, named as on the command line. `args` are the positional arguments. */
+typedef struct {
+    const char *dsn, *queue, *name, *reason, *after, *source, *completion, *guard;
+    jobq__arg_list queues, contexts, guard_params, args;
+    int64_t limit, older_than_ms, max_age_ms; /* the durations are -1 if not given */
+    int64_t watch_ms;                         /* 0: not given */
+    int64_t ttl_ms;                           /* 0: none */
+    int64_t minutes;                          /* 0: not given */
+    int64_t wait_ms;                          /* -1: not given */
+    jobq_state state;
+    bool json, quiet, no_color, help, all, dry_run, daemon, man, raw, hard, force, reload, audit;
+} jobq__cli_args;
+
+typedef struct {
+    jobq_console binding;               /* copied; fields unknown to an older binding are zero */
+    const char *program, *program_file; /* display name and argv[0] */
+    const struct jobq__command *command;
+    jobq__cli_args parsed;
+    jobq_conf *conf;   /* options of the command's scope, NULL when it has none */
+    jobq_queue *queue; /* set by jobq__cli_open */
+    bool owns_queue;
+    jobq__if_missing if_missing;
+    bool store_missing; /* the store does not exist, and `queue` is an empty substitute */
+    const char *display_dsn;
+    jobq__terminal terminal;
+    jobq__arena arena; /* freed when the command returns */
+} jobq__cli;
+
+/* These functions return 0, or print an error and return the exit code. */
+
+/* Opens or reopens cli->queue without connecting. */
+int jobq__cli_open(jobq__cli *cli);
+/* Appends a string to the list without copying it. */
+int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item);
+/* Appends the items of a comma-separated string. `origin` is the prefix of the error message for an
+ * empty item. */
+int jobq__arg_list_split(jobq__cli *cli, jobq__arg_list *list, const char *string,
+                         const char *origin);
+
+#endif

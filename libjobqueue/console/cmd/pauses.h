@@ -1,0 +1,23 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A snapshot of the active pauses, so that many queues can be checked with one store request.
+ */
+#ifndef JOBQ_CONSOLE_CMD_PAUSES_H
+#define JOBQ_CONSOLE_CMD_PAUSES_H
+
+#include "console/cli.h"
+
+typedef struct {
+    struct jobq_batch *batch;
+    const struct jobq_pause *first;
+} jobq__pauses;
+
+/* Fetches the active pauses. Returns 0 or an error code. Free `out` in both cases. */
+int jobq__pauses_fetch(jobq__cli *cli, jobq__pauses *out);
+/* Whether the queue is paused, individually or by the global pause. */
+bool jobq__pauses_affect(const jobq__pauses *pauses, const char *queue);
+/* Whether the queue is paused individually. A NULL queue tests for the global pause. */
+bool jobq__pauses_contain(const jobq__pauses *pauses, const char *queue);
+void jobq__pauses_free(jobq__pauses *pauses);
+
+#endif

@@ -1,0 +1,97 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The work command: validates its options, then calls the binding's `work` callback.
+ */
+#include <jobqueue/control.h>
+#include <string.h>
+
+#include "console/format/print.h"
+#include "console/options.h"
+#include "console/reload/reload.h"
+#include "core/config/settings.h"
+#include "worker/worker.h"
+
+/* The connection is either an argument ("work redis", "work sqlite:queue.db") or --dsn. */
+static int select_connection(jobq__cli *cli, const char **dsn_out)
+{
+    jobq__cli_args *parsed = &cli->parsed;
+
+    if (parsed->args.count && parsed->dsn)
+        return jobq__cli_usage(cli, "work takes either --dsn or \"%s\", not both",
+                               parsed->args.items[0]);
+    if (parsed->args.count && cli->binding.ready_worker) {
+        jobq_worker *worker = cli->binding.ready_worker;
+
+        if (strcmp(parsed->args.items[0], jobq_queue_connection(worker->queue)) == 0)
+            return 0;
+        if (jobq_queue_select(worker->queue, parsed->args.items[0]) < 0)
+            return jobq__cli_fail(cli);
+        jobq_worker_set_generation(worker, jobq_queue_generation(worker->queue));
+    }
+    *dsn_out = parsed->args.count ? parsed->args.items[0] : parsed->dsn;
+    return 0;
+}
+
+/* --json and --quiet are short for --output. */
+static int select_output(jobq__cli *cli)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    const char *output = parsed->json ? "json" : "quiet";
+
+    if (!parsed->json && !parsed->quiet)
+        return 0;
+    if ((parsed->json && parsed->quiet) || jobq__conf_is_set(cli->conf, output))
+        return jobq__cli_usage(cli, "only one of --json, --quiet and --output can be given");
+    return jobq_conf_set(cli->conf, "output", output, strlen(output)) < 0 ? jobq__cli_fail(cli) : 0;
+}
+
+/* The binding's source option (--exec, --bootstrap or --app) is required, unless the application
+ * supplied a worker. In that case it is rejected. */
+static int check_source(const jobq__cli *cli)
+{
+    const bool has_worker = cli->binding.ready_worker != NULL,
+               has_source = cli->parsed.source != NULL;
+    jobq__option_view source;
+
+    if (!cli->binding.source_option || has_worker != has_source)
+        return 0;
+    jobq__option_at(&cli->binding, cli->command, 0, &source);
+    if (has_worker)
+        return jobq__cli_usage(
+            cli, "--%s cannot be used because the application has already created its worker",
+            source.name);
+    return jobq__cli_usage(cli, "work needs --%s=%s%s", source.name, source.placeholder,
+                           strcmp(source.name, "exec")
+                               ? ""
+                               : "; for PHP handlers use \"php artisan work\", "
+                                 "for Python handlers \"python -m jobqueue work --app\"");
+}
+
+int jobq__cmd_work(jobq__cli *cli)
+{
+    const jobq_console *binding = &cli->binding;
+    const jobq__cli_args *parsed = &cli->parsed;
+    const char *dsn = NULL;
+    int code;
+
+    if (!binding->work)
+        return jobq__cli_usage(cli, "%s cannot run jobs", cli->program);
+    code = check_source(cli);
+    if (code == 0)
+        code = select_connection(cli, &dsn);
+    if (code == 0)
+        code = select_output(cli);
+    if (code)
+        return code;
+    if (parsed->daemon)
+        jobq__cli_notice(cli, "--daemon is ignored: a worker always runs until it is stopped");
+    if (parsed->reload && !jobq__reload_is_child())
+        return jobq__reload_run(cli);
+    cli->conf->check_queue_names = parsed->queues.count > 0;
+    fflush(stdout);
+    code = binding->work(binding->payload, parsed->source, dsn, parsed->queues.items,
+                         parsed->queues.count, cli->conf);
+    if (code == JOBQ_ECALLBACK)
+        return JOBQ__EXIT_FAILED; /* the binding reports its own error */
+    return code < 0 ? jobq__cli_fail(cli) : code;
+}

@@ -1,0 +1,326 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The command table, which drives parsing, help, the manual page and shell completion.
+ */
+#include "console/commands.h"
+
+#include <string.h>
+
+#include "util/str.h"
+
+static const char dead_job_exit_codes[] =
+    "0 success, 1 no job matched, or some jobs were skipped or not found";
+
+static const jobq__command commands[] = {
+    {
+        .name = "work",
+        .aliases = {"listen"},
+        .arguments = "[CONNECTION|DSN]",
+        .summary = "start a worker and process jobs",
+        .details = "Queues are processed in the order given. On SIGTERM, SIGINT, SIGQUIT or "
+                   "SIGHUP, the worker finishes its running jobs and exits.",
+        .options = JOBQ__OPTS_WORK,
+        .scope = JOBQ_SCOPE_WORKER,
+        .max_args = 1,
+        .exit_codes = "0 normal shutdown, 1 unrecoverable store failure, 12 an inline worker "
+                      "exceeded its memory limit, 13 a job was interrupted",
+        .run = jobq__cmd_work,
+    },
+    {
+        .name = "push",
+        .arguments = "[NAME [JSON] | -]",
+        .summary = "add a job to a queue and print its id",
+        .details = "JSON is the payload and defaults to null. \"push -\" reads one job per line "
+                   "from standard input, as {\"name\": ..., \"payload\": ...}. A line may also "
+                   "contain push options, spelled with underscores. \"push --raw\" without a name "
+                   "reads the output of \"show --raw --json\".",
+        .options = JOBQ__OPTS_CONTEXT | JOBQ__OPTS_RAW | JOBQ__OPTS_GUARD,
+        .scope = JOBQ_SCOPE_PUSH,
+        .max_args = 2,
+        .exit_codes = "0 stored or skipped as a duplicate, 1 a job was rejected (for example, the "
+                      "queue is full, the guard is false or the id exists)",
+        .run = jobq__cmd_push,
+    },
+    {
+        .name = "stats",
+        .aliases = {"status"},
+        .arguments = "[QUEUE...]",
+        .summary = "show job counts for each queue",
+        .options = JOBQ__OPTS_WATCH | JOBQ__OPTS_MINUTES,
+        .max_args = -1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .run = jobq__cmd_stats,
+    },
+    {
+        .name = "jobs",
+        .arguments = "QUEUE",
+        .summary = "list a queue's jobs in one state, in execution order",
+        .options = JOBQ__OPTS_STATE | JOBQ__OPTS_PAGE,
+        .min_args = 1,
+        .max_args = 1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes = "0 success, 1 no jobs found",
+        .run = jobq__cmd_jobs,
+    },
+    {
+        .name = "show",
+        .arguments = "ID",
+        .summary = "show the details of a job",
+        .options = JOBQ__OPTS_RAW,
+        .min_args = 1,
+        .max_args = 1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes = "0 success, 1 job not found",
+        .run = jobq__cmd_show,
+    },
+    {
+        .name = "wait",
+        .arguments = "ID",
+        .summary = "wait for a job to finish and print its result as JSON",
+        .details = "The job must have been pushed with --track. With --json, the output is the "
+                   "same as for \"show --json\".",
+        .options = JOBQ__OPTS_WAIT,
+        .min_args = 1,
+        .max_args = 1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes =
+            "0 the job succeeded, 1 the job is dead or was not found, or the wait timed out",
+        .run = jobq__cmd_wait,
+    },
+    {
+        .name = "dead",
+        .aliases = {"failed"},
+        .arguments = "",
+        .summary = "list dead (permanently failed) jobs, newest first",
+        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_PAGE,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes = "0 success, 1 no job matched the filter",
+        .run = jobq__cmd_dead,
+    },
+    {
+        .name = "retry",
+        .arguments = "[ID...|all]",
+        .summary = "requeue dead jobs and reset their attempt counters",
+        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_ALL_DEAD | JOBQ__OPTS_DRY_RUN,
+        .max_args = -1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes = dead_job_exit_codes,
+        .run = jobq__cmd_retry,
+    },
+    {
+        .name = "forget",
+        .arguments = "[ID...]",
+        .summary = "delete dead jobs",
+        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_ALL_DEAD | JOBQ__OPTS_DRY_RUN,
+        .max_args = -1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes = dead_job_exit_codes,
+        .run = jobq__cmd_forget,
+    },
+    {
+        .name = "flush",
+        .arguments = "",
+        .summary = "delete all matching dead jobs without confirmation",
+        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_ALL_DEAD | JOBQ__OPTS_DRY_RUN | JOBQ__OPTS_HOURS,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes = dead_job_exit_codes,
+        .run = jobq__cmd_flush,
+    },
+    {
+        .name = "prune",
+        .aliases = {"prune-failed"},
+        .arguments = "",
+        .summary = "delete old dead jobs and expired completed jobs",
+        .details = "Use --older-than or --hours to set how long dead jobs are kept. This command "
+                   "is intended to run from cron.",
+        .options = JOBQ__OPTS_FILTER | JOBQ__OPTS_DRY_RUN | JOBQ__OPTS_HOURS,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .exit_codes = "0 success, 1 no dead job was old enough",
+        .run = jobq__cmd_prune,
+    },
+    {
+        .name = "cancel",
+        .arguments = "ID...",
+        .summary = "cancel waiting or running jobs",
+        .details = "A waiting job is marked dead. A running job is asked to stop, and counts as "
+                   "done if its handler still returns normally. Use --hard to interrupt it.",
+        .options = JOBQ__OPTS_HARD,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .min_args = 1,
+        .max_args = -1,
+        .exit_codes = "0 success, 1 an id did not match a waiting or running job",
+        .run = jobq__cmd_cancel,
+    },
+    {
+        .name = "clear",
+        .arguments = "QUEUE...",
+        .summary = "delete the waiting jobs of queues, after confirmation",
+        .details =
+            "Ready and delayed jobs are deleted permanently. Running and dead jobs are kept.",
+        .options = JOBQ__OPTS_FORCE,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .min_args = 1,
+        .max_args = -1,
+        .exit_codes = "0 success, 1 not confirmed",
+        .run = jobq__cmd_clear,
+    },
+    {
+        .name = "capacity",
+        .arguments = "QUEUE [N]",
+        .summary = "show or set the maximum number of jobs in a queue",
+        .details = "Ready, delayed, reserved and dead jobs all count towards the limit. A full "
+                   "queue rejects pushes, and existing jobs are never removed. Set N to 0 for no "
+                   "limit.",
+        .min_args = 1,
+        .max_args = 2,
+        .if_missing = JOBQ__IF_MISSING_WARN,
+        .run = jobq__cmd_capacity,
+    },
+    {
+        .name = "pause",
+        .arguments = "[QUEUE...]",
+        .summary = "stop workers from fetching jobs from queues",
+        .details = "Running jobs finish normally, and pushes are still accepted. The global pause "
+                   "set by --all is separate from the pauses of individual queues.",
+        .options = JOBQ__OPTS_ALL_QUEUES | JOBQ__OPTS_TTL,
+        .max_args = -1,
+        .if_missing = JOBQ__IF_MISSING_WARN,
+        .run = jobq__cmd_pause,
+    },
+    {
+        .name = "resume",
+        .aliases = {"continue"},
+        .arguments = "[QUEUE...]",
+        .summary = "resume paused queues",
+        .options = JOBQ__OPTS_ALL_QUEUES,
+        .max_args = -1,
+        .if_missing = JOBQ__IF_MISSING_WARN,
+        .run = jobq__cmd_resume,
+    },
+    {
+        .name = "restart",
+        .arguments = "",
+        .summary = "ask all workers to finish their running jobs and exit",
+        .details = "Run this after a deployment. A process manager such as systemd or Supervisor "
+                   "must start the workers again.",
+        .if_missing = JOBQ__IF_MISSING_WARN,
+        .run = jobq__cmd_restart,
+    },
+    {
+        .name = "workers",
+        .arguments = "",
+        .summary = "list live workers",
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .run = jobq__cmd_workers,
+    },
+    {
+        .name = "top",
+        .arguments = "",
+        .summary = "show an interactive view of queues and workers",
+        .details = "Select a queue with the up and down keys. Press \"p\" to pause or resume it, "
+                   "\"r\" to retry its dead jobs, \"a\" to pause or resume all queues, and \"q\" "
+                   "to quit.",
+        .options = JOBQ__OPTS_WATCH,
+        .if_missing = JOBQ__IF_MISSING_FAIL,
+        .run = jobq__cmd_top,
+    },
+    {
+        .name = "monitor",
+        .arguments = "QUEUE:MAX...",
+        .summary = "check queues against size and age thresholds",
+        .details = "MAX applies to the backlog: ready, delayed and reserved jobs. With --max-age, "
+                   "\":MAX\" is optional. Separate queues with spaces or commas.",
+        .options = JOBQ__OPTS_AGE,
+        .min_args = 1,
+        .max_args = -1,
+        .if_missing = JOBQ__IF_MISSING_FAIL,
+        .exit_codes = "0 all queues are within their thresholds, 3 a threshold was exceeded",
+        .run = jobq__cmd_monitor,
+    },
+    {
+        .name = "migrate",
+        .aliases = {"queue:table", "install"},
+        .arguments = "",
+        .summary = "create or update the store's schema",
+        .run = jobq__cmd_migrate,
+    },
+    {
+        .name = "ping",
+        .arguments = "",
+        .summary = "measure the round-trip time to the store",
+        .if_missing = JOBQ__IF_MISSING_WARN,
+        .run = jobq__cmd_ping,
+    },
+    {
+        .name = "doctor",
+        .arguments = "",
+        .summary = "check the store's configuration, the connection and the workers",
+        .options = JOBQ__OPTS_AUDIT,
+        .if_missing = JOBQ__IF_MISSING_WARN,
+        .exit_codes = "0 no problems, 3 a problem was found",
+        .run = jobq__cmd_doctor,
+    },
+    {
+        .name = "config",
+        .arguments = "",
+        .summary = "list all options with their defaults, ranges and scopes",
+        .run = jobq__cmd_config,
+    },
+    {
+        .name = "version",
+        .arguments = "",
+        .summary = "show the version and the available drivers",
+        .run = jobq__cmd_version,
+    },
+    {
+        .name = "help",
+        .arguments = "[COMMAND]",
+        .summary = "show help for a command",
+        .options = JOBQ__OPTS_GENERATE,
+        .max_args = 1,
+        .run = jobq__cmd_help,
+    },
+};
+
+enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
+
+const jobq__command *jobq__command_at(size_t i)
+{
+    return i < COMMANDS ? &commands[i] : NULL;
+}
+
+static const char *without_prefix(const char *name)
+{
+    return strncmp(name, "queue:", 6) == 0 ? name + 6 : name;
+}
+
+const jobq__command *jobq__command_find(const char *name)
+{
+    for (const jobq__command *c = commands; c < commands + COMMANDS; c++) {
+        if (strcmp(c->name, without_prefix(name)) == 0)
+            return c;
+        for (const char *const *alias = c->aliases; *alias; alias++)
+            if (strcmp(*alias, name) == 0 || strcmp(*alias, without_prefix(name)) == 0)
+                return c;
+    }
+    return NULL;
+}
+
+/* Enumerates candidates for spelling suggestions: command names, then aliases. */
+static const char *candidate_at(void *payload, size_t i)
+{
+    (void)payload;
+    if (i < COMMANDS)
+        return commands[i].name;
+    i -= COMMANDS;
+    for (const jobq__command *c = commands; c < commands + COMMANDS; c++)
+        for (const char *const *alias = c->aliases; *alias; alias++)
+            if (i-- == 0)
+                return *alias;
+    return NULL;
+}
+
+const char *jobq__command_nearest(const char *name)
+{
+    return jobq__str_nearest(without_prefix(name), candidate_at, NULL);
+}

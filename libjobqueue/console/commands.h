@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The command table, and the entry points of the commands in cmd/.
+ */
+#ifndef JOBQ_CONSOLE_COMMANDS_H
+#define JOBQ_CONSOLE_COMMANDS_H
+
+#include "console/cli.h"
+
+/* Option groups that a command can accept. options.c assigns each option to a group. */
+enum {
+    JOBQ__OPTS_GLOBAL = 1 << 0, /* --dsn, --json, --quiet, --no-color, --help */
+    JOBQ__OPTS_STATE = 1 << 1,
+    JOBQ__OPTS_PAGE = 1 << 2,     /* --limit, --after */
+    JOBQ__OPTS_FILTER = 1 << 3,   /* --queue, --name, --reason, --older-than */
+    JOBQ__OPTS_ALL_DEAD = 1 << 4, /* --all, meaning all dead jobs */
+    JOBQ__OPTS_CONTEXT = 1 << 5,
+    JOBQ__OPTS_WORK = 1 << 6,     /* --queue, --reload, --daemon and the source option */
+    JOBQ__OPTS_GENERATE = 1 << 7, /* --man and --completion, both hidden */
+    JOBQ__OPTS_RAW = 1 << 8,
+    JOBQ__OPTS_WATCH = 1 << 9,
+    JOBQ__OPTS_AGE = 1 << 10,
+    JOBQ__OPTS_DRY_RUN = 1 << 11,
+    JOBQ__OPTS_HOURS = 1 << 12,
+    JOBQ__OPTS_ALL_QUEUES = 1 << 13, /* --all, meaning all queues */
+    JOBQ__OPTS_TTL = 1 << 14,
+    JOBQ__OPTS_HARD = 1 << 15,
+    JOBQ__OPTS_FORCE = 1 << 16,
+    JOBQ__OPTS_GUARD = 1 << 17,
+    JOBQ__OPTS_MINUTES = 1 << 18,
+    JOBQ__OPTS_WAIT = 1 << 19,
+    JOBQ__OPTS_AUDIT = 1 << 20
+};
+
+typedef struct jobq__command {
+    const char *name;
+    const char *aliases[3]; /* NULL-terminated */
+    const char *arguments;  /* syntax for the usage line, or "" */
+    const char *summary;
+    const char *details; /* additional help text, or NULL */
+    unsigned options;    /* JOBQ__OPTS_* in addition to JOBQ__OPTS_GLOBAL */
+    int scope;           /* JOBQ_SCOPE_* of the library options it accepts, or 0 */
+    jobq__if_missing if_missing;
+    int min_args, max_args;     /* max_args is -1 for no limit */
+    const char *exit_codes;     /* help text; NULL if there is only "0 success" */
+    int (*run)(jobq__cli *cli); /* returns the exit code */
+} jobq__command;
+
+/* Returns the i-th command, or NULL past the end. */
+const jobq__command *jobq__command_at(size_t i);
+/* Finds a command by name or alias, with an optional "queue:" prefix. Returns NULL if unknown. */
+const jobq__command *jobq__command_find(const char *name);
+/* Suggests a command for a misspelled name. Returns NULL if none is similar. */
+const char *jobq__command_nearest(const char *name);
+
+/* Results of a successful jobq_queue_push. */
+enum { JOBQ__PUSH_STORED, JOBQ__PUSH_DUPLICATE, JOBQ__PUSH_REPLACED };
+
+int jobq__cmd_work(jobq__cli *cli);
+int jobq__cmd_push(jobq__cli *cli);
+int jobq__cmd_push_stdin(jobq__cli *cli);
+int jobq__cmd_stats(jobq__cli *cli);
+int jobq__cmd_jobs(jobq__cli *cli);
+int jobq__cmd_show(jobq__cli *cli);
+int jobq__cmd_wait(jobq__cli *cli);
+int jobq__cmd_capacity(jobq__cli *cli);
+int jobq__cmd_dead(jobq__cli *cli);
+int jobq__cmd_retry(jobq__cli *cli);
+int jobq__cmd_forget(jobq__cli *cli);
+int jobq__cmd_flush(jobq__cli *cli);
+int jobq__cmd_prune(jobq__cli *cli);
+int jobq__cmd_cancel(jobq__cli *cli);
+int jobq__cmd_clear(jobq__cli *cli);
+int jobq__cmd_pause(jobq__cli *cli);
+int jobq__cmd_resume(jobq__cli *cli);
+int jobq__cmd_restart(jobq__cli *cli);
+int jobq__cmd_workers(jobq__cli *cli);
+int jobq__cmd_top(jobq__cli *cli);
+int jobq__cmd_monitor(jobq__cli *cli);
+int jobq__cmd_doctor(jobq__cli *cli);
+int jobq__cmd_migrate(jobq__cli *cli);
+int jobq__cmd_ping(jobq__cli *cli);
+int jobq__cmd_config(jobq__cli *cli);
+int jobq__cmd_version(jobq__cli *cli);
+int jobq__cmd_help(jobq__cli *cli);
+
+#endif

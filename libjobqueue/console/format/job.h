@@ -1,0 +1,32 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Prints a job as text or as JSON.
+ */
+#ifndef JOBQ_CONSOLE_FORMAT_JOB_H
+#define JOBQ_CONSOLE_FORMAT_JOB_H
+
+#include "console/cli.h"
+#include "console/format/json.h"
+
+/* A payload or result, converted to JSON. Both pointers are NULL if the job has no result. */
+typedef struct {
+    char *json; /* free with jobq_text_free */
+    size_t length;
+    const char *error; /* why there is no JSON; valid as long as the jobq_info */
+} jobq__decoded;
+
+jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info);
+/* Returns a sanitized string field, or "" if it is not set. */
+const char *jobq__job_string(jobq__cli *cli, const jobq_info *info, jobq_info_text_field field);
+/* Returns the sanitized message of the last error, its class if the message is empty, or "". */
+const char *jobq__job_error_summary(jobq__cli *cli, const jobq_info *info);
+
+/* Writes the job's members into an open JSON object. */
+void jobq__job_json(jobq__cli *cli, jobq__json *j, const jobq_info *info);
+/* Prints the job in the format selected by --json and --quiet. */
+void jobq__job_print(jobq__cli *cli, const jobq_info *info);
+/* Prints a line of JSON from which "push -" recreates the job. The body is copied byte for byte, so
+ * that an undecodable body can be repaired and pushed again. */
+void jobq__job_export(jobq__cli *cli, const jobq_info *info);
+
+#endif

@@ -1,0 +1,41 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Looks up and applies command-line options, for the parser, the help and the completion scripts.
+ */
+#ifndef JOBQ_CONSOLE_OPTIONS_H
+#define JOBQ_CONSOLE_OPTIONS_H
+
+#include "console/commands.h"
+
+/* A common description of console options and library options. */
+typedef struct {
+    char name[48];        /* kebab-case, without the leading dashes */
+    char placeholder[24]; /* "SECONDS"; "[=SECONDS]" if optional; "" for a flag */
+    const char *description;
+    const char *default_value, *range;         /* NULL for console options */
+    const char *conf_name;                     /* library option name; NULL for console options */
+    const struct jobq__cli_option *definition; /* NULL for library options */
+    bool global;
+} jobq__option_view;
+
+/* Gets the command's i-th option, or the i-th global option if `command` is NULL. Returns false
+ * past the end. */
+bool jobq__option_at(const jobq_console *binding, const jobq__command *command, size_t i,
+                     jobq__option_view *out);
+/* Gets the i-th library option of a scope. Returns false past the end. */
+bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out);
+/* Finds an option by name, including hidden options. */
+bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const char *name,
+                       jobq__option_view *out);
+bool jobq__option_needs_value(const jobq__option_view *view);
+/* Formats the option's syntax, such as "--limit=N", "--watch[=SECONDS]" or "--all". */
+void jobq__option_syntax(const jobq__option_view *view, char *out, size_t size);
+/* Returns "default X; RANGE", only the range, or NULL if the option has neither. */
+const char *jobq__option_value_help(jobq__cli *cli, const jobq__option_view *view);
+/* Sets a console option. `value` is NULL if none was given. Returns 0, or prints an error and
+ * returns the exit code. */
+int jobq__option_apply(jobq__cli *cli, const jobq__option_view *view, const char *value);
+/* Builds a job filter from the parsed options. Returns true if any filter option was given. */
+bool jobq__filter_make(const jobq__cli_args *parsed, jobq_filter *out);
+
+#endif
