@@ -76,20 +76,28 @@ bin_PROGRAMS = jobqueue
 jobqueue_SOURCES = $(CLI_C)
 jobqueue_CPPFLAGS = $(USER_CPPFLAGS)
 jobqueue_LDADD = libjobqueue.la
-dist_man1_MANS = $(MAN_LIST)
-bashcompletiondir = $(datadir)/bash-completion/completions
-dist_bashcompletion_DATA = cli/completion/jobqueue.bash
-zshcompletiondir = $(datadir)/zsh/site-functions
-dist_zshcompletion_DATA = cli/completion/_jobqueue
 
-# bash-completion expects a file named after the program. The .pc file is rewritten because
-# `make install prefix=...` may override the configured prefix.
+# The program generates its own manual page and completion scripts. A cross build cannot run the
+# program and therefore omits them.
+bashcompletiondir = $(datadir)/bash-completion/completions
+zshcompletiondir = $(datadir)/zsh/site-functions
+if !CROSS_COMPILING
+nodist_man1_MANS = cli/jobqueue.1
+nodist_bashcompletion_DATA = cli/bash/jobqueue
+nodist_zshcompletion_DATA = cli/zsh/_jobqueue
+endif
+GENERATED_HELP = cli/jobqueue.1 cli/bash/jobqueue cli/zsh/_jobqueue
+cli/jobqueue.1: HELP_OPTION = --man
+cli/bash/jobqueue: HELP_OPTION = --completion=bash
+cli/zsh/_jobqueue: HELP_OPTION = --completion=zsh
+$(GENERATED_HELP): jobqueue$(EXEEXT)
+	$(AM_V_GEN)$(MKDIR_P) $(@D) && ./jobqueue help $(HELP_OPTION) >$@.tmp && mv $@.tmp $@
+
+# Rewrites the .pc file, because `make install prefix=...` may override the configured prefix.
 install-data-hook:
-	cd '$(DESTDIR)$(bashcompletiondir)' && mv -f jobqueue.bash jobqueue
 	sed 's|^prefix=.*|prefix=$(prefix)|' libjobqueue.pc >'$(DESTDIR)$(pkgconfigdir)/libjobqueue.pc'
 # libtool cannot uninstall from a directory whose name contains a space.
 uninstall-hook:
-	rm -f '$(DESTDIR)$(bashcompletiondir)/jobqueue'
 	rm -f '$(DESTDIR)$(libdir)'/libjobqueue.la '$(DESTDIR)$(libdir)'/libjobqueue.so*
 
 # ---- tests, fuzz targets, benchmarks -, examples ------------------------------------------------
@@ -151,7 +159,7 @@ phpt/%.store:
 	@$(MKDIR_P) phpt && touch $@
 .PRECIOUS: phpt/%.store
 
-CLEANFILES = $(EXTRA_PROGRAMS) $(EMBEDDED_SQL) $(EMBEDDED_LUA)
+CLEANFILES = $(EXTRA_PROGRAMS) $(EMBEDDED_SQL) $(EMBEDDED_LUA) $(GENERATED_HELP)
 DISTCLEANFILES = .srcdir
 EXTRA_DIST = autogen.sh dev .ci README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE composer.json mkdocs.yml sources.am \
     libjobqueue/libjobqueue.sym libjobqueue/embed-sql.sh $(LIBRARY_SQL) libjobqueue/embed-lua.sh $(LIBRARY_LUA)

@@ -81,6 +81,7 @@ AS_IF([test "x$with_mysql" = xno], [JOBQ_LEFT_OUT="$JOBQ_LEFT_OUT|8"])
 
 PKG_CHECK_MODULES([CMOCKA], [cmocka], [have_cmocka=yes], [have_cmocka=no])
 AM_CONDITIONAL([HAVE_CMOCKA], [test "$have_cmocka" = yes])
+AM_CONDITIONAL([CROSS_COMPILING], [test "x$cross_compiling" = xyes])
 
 AC_SEARCH_LIBS([pow], [m])
 
