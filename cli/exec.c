@@ -34,7 +34,7 @@ static int fail_with_status(jobq_job *job, const program_result *result, jobq_ou
     int n = 0;
 
     if (outcome == JOBQ_OUTCOME_TIMED_OUT)
-        n = snprintf(message, sizeof(message), "over its time limit of %g s: ",
+        n = snprintf(message, sizeof(message), "the job exceeded its timeout of %g s: ",
                      (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000);
     if (WIFSIGNALED(result->status))
         n += snprintf(message + n, sizeof(message) - (size_t)n, "killed by signal %d (%s)",

@@ -79,7 +79,7 @@ END
     write_interruptible_script handler
     push a --id=a
     run_worker ./handler --tries=1 --timeout=0.5
-    assert_job a '"reason":"timed_out"' 'over its time limit of 0.5 s: exit status 0: stopped'
+    assert_job a '"reason":"timed_out"' 'exceeded its timeout of 0.5 s: exit status 0: stopped'
 }
 
 @test "a program that ignores SIGTERM is killed after the grace period (rules I1, I2)" {
@@ -93,7 +93,7 @@ END
     run_worker ./handler --tries=1 --timeout=0.5 --timeout-grace=0.5
     [ $((SECONDS - start)) -lt 20 ]
     wait_until has_exited "$(<handler.pid)"
-    assert_job a '"reason":"timed_out"' 'over its time limit of '
+    assert_job a '"reason":"timed_out"' 'exceeded its timeout of '
 }
 
 @test "a second SIGTERM stops the program and requeues the job (rule H1)" {
