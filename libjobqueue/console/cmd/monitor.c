@@ -109,24 +109,32 @@ static void print_check(jobq__cli *cli, const queue_check *check)
            jobq__terminal_style(color, JOBQ__STYLE_OFF));
 }
 
-int jobq__cmd_monitor(jobq__cli *cli)
+/* Parses all arguments into an array allocated in the arena. Returns 0 or the exit code. */
+static int parse_checks(jobq__cli *cli, queue_check **checks_out, size_t *count_out)
 {
     jobq__arg_list specs = {0};
-    queue_check *checks;
-    int64_t over = 0;
-    size_t n;
     int code = 0;
 
     for (size_t i = 0; i < cli->parsed.args.count && code == 0; i++)
         code = jobq__arg_list_split(cli, &specs, cli->parsed.args.items[i], "monitor");
     if (code)
         return code;
-    n = specs.count;
-    checks = jobq__arena_alloc(&cli->arena, n * sizeof(*checks));
-    if (!checks)
+    *count_out = specs.count;
+    *checks_out = jobq__arena_alloc(&cli->arena, specs.count * sizeof(**checks_out));
+    if (!*checks_out)
         return jobq__cli_usage(cli, "out of memory");
-    for (size_t i = 0; i < n && code == 0; i++)
-        code = parse_check(cli, specs.items[i], &checks[i]);
+    for (size_t i = 0; i < specs.count && code == 0; i++)
+        code = parse_check(cli, specs.items[i], &(*checks_out)[i]);
+    return code;
+}
+
+int jobq__cmd_monitor(jobq__cli *cli)
+{
+    queue_check *checks = NULL;
+    int64_t over = 0;
+    size_t n = 0;
+    int code = parse_checks(cli, &checks, &n);
+
     if (code == 0)
         code = jobq__cli_open(cli);
     if (code == 0)
