@@ -3,8 +3,8 @@
  * Test fixture that runs a worker in a separate process, with handlers that succeed or misbehave in
  * various ways. The handlers record what they do in the ledger, a text file outside the store.
  */
-#ifndef JOBQ_TESTS_PROCESS_POOL_H
-#define JOBQ_TESTS_PROCESS_POOL_H
+#ifndef JOBQ_TESTS_INTEGRATION_POOL_H
+#define JOBQ_TESTS_INTEGRATION_POOL_H
 
 #include "harness/harness.h"
 

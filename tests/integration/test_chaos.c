@@ -12,7 +12,7 @@
  * number of workers and JOBQUEUE_TEST_SEED the random seed.
  */
 #include "harness/stores.h"
-#include "integration/crowd.h"
+#include "integration/clients.h"
 #include "integration/pool.h"
 
 #include <sys/wait.h>
@@ -518,7 +518,7 @@ int main(void)
     static const store_test tests[] = {STORE_TEST(test_random_faults_lose_no_job)};
     const struct CMUnitTest on_file[] = {
         cmocka_unit_test_teardown(test_random_faults_lose_no_job_sqlite, tear_down_file)};
-    const int failed = stores_run("process/chaos", tests, 1, set_up, tear_down);
+    const int failed = stores_run("integration/chaos", tests, 1, set_up, tear_down);
 
-    return failed + cmocka_run_group_tests_name("process/chaos", on_file, NULL, NULL);
+    return failed + cmocka_run_group_tests_name("integration/chaos", on_file, NULL, NULL);
 }

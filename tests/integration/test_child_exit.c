@@ -60,5 +60,5 @@ int main(void)
                                         pool_tear_down),
     };
 
-    return cmocka_run_group_tests_name("process/child_exit", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("integration/child_exit", tests, NULL, NULL);
 }

@@ -177,5 +177,5 @@ int main(void)
         TEST(test_b056_buried),
     };
 
-    return cmocka_run_group_tests_name("process/container", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("integration/container", tests, NULL, NULL);
 }

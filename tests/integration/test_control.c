@@ -569,8 +569,8 @@ int main(void)
         STORE_TEST(test_l3_outlives_the_worker),
     };
     static const store_test servers[] = {STORE_TEST(test_l3_cancel_survives_outage)};
-    const int bad = stores_run_all("process/control", tests, sizeof(tests) / sizeof(tests[0]),
+    const int bad = stores_run_all("integration/control", tests, sizeof(tests) / sizeof(tests[0]),
                                    set_up, tear_down);
 
-    return stores_run("process/control", servers, 1, set_up_server, tear_down) || bad;
+    return stores_run("integration/control", servers, 1, set_up_server, tear_down) || bad;
 }

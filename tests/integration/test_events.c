@@ -344,6 +344,6 @@ int main(void)
         STORE_TEST_WITHOUT(test_outage_and_recovery_events, SERVERS),
     };
 
-    return stores_run_all("process/events", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+    return stores_run_all("integration/events", tests, sizeof(tests) / sizeof(tests[0]), set_up,
                           tear_down);
 }

@@ -354,8 +354,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_handler_closes_descriptors, set_up, pool_tear_down),
         cmocka_unit_test_setup_teardown(test_handler_blocks_sigurg, set_up, pool_tear_down),
     };
-    const int failed = stores_run_all("process/kill", tests, sizeof(tests) / sizeof(tests[0]),
+    const int failed = stores_run_all("integration/kill", tests, sizeof(tests) / sizeof(tests[0]),
                                       set_up, pool_tear_down);
 
-    return failed + cmocka_run_group_tests_name("process/kill", others, NULL, NULL);
+    return failed + cmocka_run_group_tests_name("integration/kill", others, NULL, NULL);
 }

@@ -747,5 +747,5 @@ int main(void)
         TEST(test_d7_detached_process_holds_pipe),
     };
 
-    return cmocka_run_group_tests_name("process/output", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("integration/output", tests, NULL, NULL);
 }

@@ -403,8 +403,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_memory_at_start, pool_set_up, pool_tear_down),
         cmocka_unit_test_setup_teardown(test_g7_crash_loop, pool_set_up, pool_tear_down),
     };
-    const int failed = stores_run_all("process/pool", tests, sizeof(tests) / sizeof(tests[0]),
+    const int failed = stores_run_all("integration/pool", tests, sizeof(tests) / sizeof(tests[0]),
                                       pool_set_up, pool_tear_down);
 
-    return failed + cmocka_run_group_tests_name("process/pool", others, NULL, NULL);
+    return failed + cmocka_run_group_tests_name("integration/pool", others, NULL, NULL);
 }

@@ -285,8 +285,8 @@ int main(void)
         cmocka_unit_test(test_restored),
         cmocka_unit_test(test_forked_by_handler),
     };
-    const int failed = stores_run_all("process/signals", tests, sizeof(tests) / sizeof(tests[0]),
+    const int failed = stores_run_all("integration/signals", tests, sizeof(tests) / sizeof(tests[0]),
                                       pool_set_up, pool_tear_down);
 
-    return failed + cmocka_run_group_tests_name("process/signals", others, NULL, NULL);
+    return failed + cmocka_run_group_tests_name("integration/signals", others, NULL, NULL);
 }

@@ -154,6 +154,6 @@ int main(void)
         STORE_TEST(test_killed_master),    STORE_TEST(test_invalid_path_is_rejected),
     };
 
-    return stores_run_all("process/ready", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+    return stores_run_all("integration/readiness", tests, sizeof(tests) / sizeof(tests[0]), set_up,
                           tear_down);
 }

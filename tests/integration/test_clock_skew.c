@@ -164,5 +164,5 @@ int main(void)
         STORE_TEST(test_skewed_producer),
     };
 
-    return stores_run("process/clock", tests, sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
+    return stores_run("integration/clock_skew", tests, sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
 }

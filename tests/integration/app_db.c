@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * See own.h. A client library is used only if the corresponding driver is built.
+ * See app_db.h. A client library is used only if the corresponding driver is built.
  */
-#include "integration/own.h"
+#include "integration/app_db.h"
 
 #include <sqlite3.h>
 #include <stdio.h>

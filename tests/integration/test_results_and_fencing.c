@@ -5,8 +5,8 @@
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"
-#include "integration/crowd.h"
-#include "integration/own.h"
+#include "integration/clients.h"
+#include "integration/app_db.h"
 
 #include <sys/socket.h>
 
@@ -677,6 +677,6 @@ int main(void)
         STORE_TEST(test_b5_repeated_pushes),
     };
 
-    return stores_run_all("process/effects", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+    return stores_run_all("integration/results_and_fencing", tests, sizeof(tests) / sizeof(tests[0]), set_up,
                           pool_tear_down);
 }

@@ -458,6 +458,6 @@ int main(void)
         STORE_TEST(test_l3_cancels_one),
     };
 
-    return stores_run_all("process/seats", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+    return stores_run_all("integration/async", tests, sizeof(tests) / sizeof(tests[0]), set_up,
                           tear_down);
 }

@@ -4,7 +4,7 @@
  * concurrency slot is in doubt when a whole worker dies.
  */
 #include "harness/stores.h"
-#include "integration/crowd.h"
+#include "integration/clients.h"
 
 static int set_up(void **state)
 {
@@ -250,6 +250,6 @@ int main(void)
         STORE_TEST(test_c5_never_twice),
     };
 
-    return stores_run_all("process/last_tries", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+    return stores_run_all("integration/final_attempts", tests, sizeof(tests) / sizeof(tests[0]), set_up,
                           pool_tear_down);
 }

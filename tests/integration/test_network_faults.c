@@ -666,5 +666,5 @@ int main(void)
         STORE_TEST(test_wait_cut),
     };
 
-    return stores_run("process/cuts", tests, sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
+    return stores_run("integration/network_faults", tests, sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
 }

@@ -506,5 +506,5 @@ int main(void)
         STORE_TEST(test_c5_disconnected_worker),
     };
 
-    return stores_run("process/stores", tests, sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
+    return stores_run("integration/server_outage", tests, sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
 }

@@ -3,8 +3,8 @@
  * A group of client processes that push, modify and inspect jobs while a worker runs. They record
  * their results in the pool's ledger.
  */
-#ifndef JOBQ_TESTS_PROCESS_CROWD_H
-#define JOBQ_TESTS_PROCESS_CROWD_H
+#ifndef JOBQ_TESTS_INTEGRATION_CLIENTS_H
+#define JOBQ_TESTS_INTEGRATION_CLIENTS_H
 
 #include "integration/pool.h"
 

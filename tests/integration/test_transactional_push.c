@@ -4,8 +4,8 @@
  * producers that are killed at random.
  */
 #include "harness/stores.h"
-#include "integration/crowd.h"
-#include "integration/own.h"
+#include "integration/clients.h"
+#include "integration/app_db.h"
 
 enum { PRODUCERS = 4, ROUNDS = 15 };
 
@@ -180,6 +180,6 @@ int main(void)
         STORE_TEST_WITHOUT(test_b8_transactions_under_kills, 1u << STORE_REDIS),
     };
 
-    return stores_run_all("process/producers", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,
+    return stores_run_all("integration/transactional_push", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,
                           pool_tear_down);
 }

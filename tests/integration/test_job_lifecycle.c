@@ -447,6 +447,6 @@ int main(void)
         STORE_TEST(test_g3_empty_for),
     };
 
-    return stores_run_all("process/rules", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,
+    return stores_run_all("integration/job_lifecycle", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,
                           pool_tear_down);
 }

@@ -2,8 +2,8 @@
  *
  * A minimal SQL client that stands in for the application's own database connection.
  */
-#ifndef JOBQ_TESTS_PROCESS_OWN_H
-#define JOBQ_TESTS_PROCESS_OWN_H
+#ifndef JOBQ_TESTS_INTEGRATION_APP_DB_H
+#define JOBQ_TESTS_INTEGRATION_APP_DB_H
 
 #include <jobqueue/statement.h>
 #include <stdbool.h>

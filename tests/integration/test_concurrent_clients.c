@@ -4,7 +4,7 @@
  * (rules B4 to B6, N1, N5).
  */
 #include "harness/stores.h"
-#include "integration/crowd.h"
+#include "integration/clients.h"
 
 #include <fcntl.h>
 #include <sys/file.h>
@@ -680,6 +680,6 @@ int main(void)
         STORE_TEST(test_f4_replays_under_kills),
     };
 
-    return stores_run_all("process/guarantees", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+    return stores_run_all("integration/concurrent_clients", tests, sizeof(tests) / sizeof(tests[0]), set_up,
                           pool_tear_down);
 }

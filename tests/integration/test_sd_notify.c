@@ -206,5 +206,5 @@ int main(void)
         TEST(test_g5_ignores_unusable_settings),
     };
 
-    return cmocka_run_group_tests_name("process/notify", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("integration/sd_notify", tests, NULL, NULL);
 }

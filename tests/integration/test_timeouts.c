@@ -119,8 +119,8 @@ int main(void)
     const struct CMUnitTest others[] = {
         cmocka_unit_test_setup_teardown(test_all_overrun, pool_set_up, pool_tear_down),
     };
-    const int failed = stores_run_all("process/limits", tests, sizeof(tests) / sizeof(tests[0]),
+    const int failed = stores_run_all("integration/timeouts", tests, sizeof(tests) / sizeof(tests[0]),
                                       pool_set_up, pool_tear_down);
 
-    return failed + cmocka_run_group_tests_name("process/limits", others, NULL, NULL);
+    return failed + cmocka_run_group_tests_name("integration/timeouts", others, NULL, NULL);
 }

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * See crowd.h.
+ * See clients.h.
  */
-#include "integration/crowd.h"
+#include "integration/clients.h"
 
 #include <sys/prctl.h>
 #include <sys/wait.h>

@@ -121,5 +121,5 @@ int main(void)
 
     if (!JOBQ_WITH_REDIS)
         return 0;
-    return cmocka_run_group_tests_name("process/cluster", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("integration/redis_cluster", tests, NULL, NULL);
 }

@@ -607,6 +607,6 @@ int main(void)
         STORE_TEST(test_j1_bad_dsns),
     };
 
-    return stores_run("process/refusals", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+    return stores_run("integration/server_errors", tests, sizeof(tests) / sizeof(tests[0]), set_up,
                       tear_down);
 }
