@@ -481,7 +481,7 @@ static void test_tls_fails_closed(void **state)
         assert_error_contains("requires TLS");
         jobq__store_free(other);
     }
-    assert_int_equal(proxy_carried(tap, TO_SERVER), 0);
+    assert_int_equal(proxy_bytes(tap, TO_SERVER), 0);
     proxy_stop(tap);
     server_remove(plain);
 }

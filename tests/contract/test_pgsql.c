@@ -478,7 +478,7 @@ static void test_refused_password(void **state)
     (void)state;
     execute("DO $$ BEGIN CREATE ROLE locked LOGIN PASSWORD 'right'; "
             "EXCEPTION WHEN duplicate_object THEN END $$");
-    snprintf(path, sizeof(path), "%s/data/pg_hba.conf", server_folder(postgres));
+    snprintf(path, sizeof(path), "%s/data/pg_hba.conf", server_directory(postgres));
     f = fopen(path, "r+");
     assert_non_null(f);
     {

@@ -476,7 +476,7 @@ static bool is_replicated(server *replica, int sentinel)
 /* rule K2: the driver discovers the master through Sentinel and follows a failover. */
 static void test_k2_sentinel(void **state)
 {
-    const char *directory = jobq_test_folder();
+    const char *directory = jobq_test_tmpdir();
     server *first = server_start("redis", false), *second = server_start("redis", false);
     int port = server_free_port();
     char text[300];
@@ -552,7 +552,7 @@ static void test_p2_sni_without_verification(void **state)
 /* rule P2: chain and name are verified by default. */
 static void test_p2_tls(void **state)
 {
-    const char *directory = jobq_test_folder();
+    const char *directory = jobq_test_tmpdir();
     int port = server_free_port();
     char text[512], ca[128];
     server *own;
@@ -1417,10 +1417,10 @@ static void test_a_lost_wakeup_only_delays_the_job(void **state)
 
     (void)state;
     assert_int_equal(wait_for_jobs(worker, 1), JOBQ_WAIT_TIMEOUT);
-    proxy_swallow(network, TO_CLIENT);
+    proxy_discard(network, TO_CLIENT);
     push_job("a", "q");
     poll(NULL, 0, 200);
-    proxy_pass(network);
+    proxy_clear_faults(network);
     assert_int_equal(wait_for_jobs(worker, 20000), JOBQ_WAIT_JOBS);
     jobq__store_free(worker);
     proxy_stop(network);
@@ -1445,7 +1445,7 @@ static server *start_replica(const server *master)
 /* The old master stays writable during a planned failover, but must receive no further push. */
 static void test_k2_planned_sentinel_failover(void **state)
 {
-    const char *directory = jobq_test_folder();
+    const char *directory = jobq_test_tmpdir();
     server *master = server_start("redis", false), *replica = start_replica(master);
     const int port = server_free_port();
     char text[200];

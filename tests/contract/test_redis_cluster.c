@@ -281,14 +281,14 @@ static void run_worker(void)
 /* Migrates a slot slowly, so that its keys are split between two nodes for a while. */
 static void move_slowly(int slot, size_t from, size_t to)
 {
-    cluster_announce(&redis, slot, from, to);
+    cluster_begin_migration(&redis, slot, from, to);
     poll(NULL, 0, 100);
-    cluster_send_keys(&redis, slot, from, to, 1);
+    cluster_migrate_keys(&redis, slot, from, to, 1);
     poll(NULL, 0, 200);
-    while (cluster_send_keys(&redis, slot, from, to, 100) > 0)
+    while (cluster_migrate_keys(&redis, slot, from, to, 100) > 0)
         ;
     poll(NULL, 0, 100);
-    cluster_conclude(&redis, slot, to);
+    cluster_finish_migration(&redis, slot, to);
     poll(NULL, 0, 200);
 }
 
@@ -386,7 +386,7 @@ static void test_k2_lost_master(void **state)
     while (!down && tries++ < 200) {
         assert_true(push_result("b", "q") < 0);
         assert_true(jobq_error_is_retryable(jobq_error_last()));
-        down = strstr(cluster_tell(&own, (lost + 1) % CLUSTER_MASTERS, "cluster info"),
+        down = strstr(cluster_command(&own, (lost + 1) % CLUSTER_MASTERS, "cluster info"),
                       "cluster_state:fail") != NULL;
         poll(NULL, 0, 50);
     }
@@ -394,7 +394,7 @@ static void test_k2_lost_master(void **state)
     assert_true(push_result("c", "s1") < 0); /* regardless of the queue's node */
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     server_restart(own.nodes[lost]);
-    cluster_await(&own);
+    cluster_wait_healthy(&own);
     tries = 0;
     while (push_result("b", "q") < 0 && tries++ < 100)
         poll(NULL, 0, 50);
@@ -426,7 +426,7 @@ static void test_configuration_errors(void **state)
     snprintf(where, sizeof(where), "%s/1", redis.dsn);
     expect_connect_error(where, "no other database than 0");
     for (size_t i = 0; i < CLUSTER_MASTERS; i++)
-        cluster_tell(&redis, i, "config set requirepass secret");
+        cluster_command(&redis, i, "config set requirepass secret");
     jobq__store_disconnect(store);
     expect_connect_error(redis.dsn, "NOAUTH");
     snprintf(where, sizeof(where), "redis-cluster://:secret@%s?prefix=secret",
@@ -437,7 +437,7 @@ static void test_configuration_errors(void **state)
     assert_int_equal(jobq__store_push(other, &item, 1), 0);
     jobq__store_free(other);
     for (size_t i = 0; i < CLUSTER_MASTERS; i++)
-        cluster_tell(&redis, i, "-a secret config set requirepass ''");
+        cluster_command(&redis, i, "-a secret config set requirepass ''");
 }
 
 /* rule P2: TLS works with a single-node cluster that does not announce its address. */
@@ -523,10 +523,10 @@ static void test_n5_diagnose_server_settings(void **state)
 
     (void)state;
     push_job("a", "q");
-    cluster_tell(&redis, 1, "config set maxmemory-policy allkeys-lru");
+    cluster_command(&redis, 1, "config set maxmemory-policy allkeys-lru");
     jobq__batch_reset(&got);
     assert_ok(jobq__store_diagnose(store, &e));
-    cluster_tell(&redis, 1, "config set maxmemory-policy noeviction");
+    cluster_command(&redis, 1, "config set maxmemory-policy noeviction");
     for (const jobq_finding_record *r = e.findings; r; r = r->next) {
         masters += strcmp(r->check, "eviction") == 0;
         slots += strcmp(r->check, "cluster") == 0 && r->severity == JOBQ_DIAGNOSE_OK;
@@ -590,7 +590,7 @@ static void test_wait_replicas_asks_the_master_of_the_queue(void **state)
 
         item = job_item(queue, queue);
         assert_code(jobq__store_push(other, &item, 1), JOBQ_EUNKNOWN);
-        assert_non_null(strstr(cluster_tell(&redis, node, "client list"), "cmd=wait"));
+        assert_non_null(strstr(cluster_command(&redis, node, "client list"), "cmd=wait"));
     }
     jobq__store_free(other);
 }

@@ -32,7 +32,7 @@ static int files;
 
 static const char *fresh_dsn(void)
 {
-    snprintf(path, sizeof(path), "%s/queue-%d.db", jobq_test_folder(), ++files);
+    snprintf(path, sizeof(path), "%s/queue-%d.db", jobq_test_tmpdir(), ++files);
     snprintf(dsn, sizeof(dsn), "sqlite://%s?synchronous=normal&read_timeout=5", path);
     return dsn;
 }
@@ -111,23 +111,23 @@ static void test_bad_files(void **state)
     FILE *f;
 
     (void)state;
-    snprintf(text, sizeof(text), "sqlite://%s", jobq_test_folder());
+    snprintf(text, sizeof(text), "sqlite://%s", jobq_test_tmpdir());
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
     assert_error_contains("folder");
     jobq__store_free(other);
-    snprintf(text, sizeof(text), "sqlite://%s/none/q.db", jobq_test_folder());
+    snprintf(text, sizeof(text), "sqlite://%s/none/q.db", jobq_test_tmpdir());
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONNECT);
     assert_error_contains("folder does not exist");
     assert_true(jobq_error_is_fatal(jobq_error_last())); /* a wrong path: waiting will not help */
     jobq__store_free(other);
-    snprintf(text, sizeof(text), "%s/text.db", jobq_test_folder());
+    snprintf(text, sizeof(text), "%s/text.db", jobq_test_tmpdir());
     f = fopen(text, "w");
     for (int i = 0; i < 500; i++)
         fputs("this is no database\n", f);
     fclose(f);
-    snprintf(text, sizeof(text), "sqlite://%s/text.db", jobq_test_folder());
+    snprintf(text, sizeof(text), "sqlite://%s/text.db", jobq_test_tmpdir());
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
     assert_error_contains("not an sqlite database");
@@ -142,7 +142,7 @@ static void test_migrate_false(void **state)
     int64_t now_ms;
 
     (void)state;
-    snprintf(text, sizeof(text), "sqlite://%s/absent.db?migrate=false", jobq_test_folder());
+    snprintf(text, sizeof(text), "sqlite://%s/absent.db?migrate=false", jobq_test_tmpdir());
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
     assert_error_contains("jobqueue migrate");
@@ -502,7 +502,7 @@ static void test_k3_disk_full(void **state)
     int stored = 0, rc = 0;
 
     (void)state;
-    snprintf(directory, sizeof(directory), "%s/small", jobq_test_folder());
+    snprintf(directory, sizeof(directory), "%s/small", jobq_test_tmpdir());
     if (!mount_small(directory, "size=2m")) {
         print_message("skipped: a small file system needs root and mount\n");
         skip();
@@ -544,7 +544,7 @@ static void test_k3_read_only(void **state)
     jobq_push item = job_item("b", "q");
 
     (void)state;
-    snprintf(directory, sizeof(directory), "%s/ro", jobq_test_folder());
+    snprintf(directory, sizeof(directory), "%s/ro", jobq_test_tmpdir());
     if (!mount_small(directory, "size=4m")) {
         print_message("skipped: a read-only file system needs root and mount\n");
         skip();
@@ -905,7 +905,7 @@ static void test_b8_locked_new_file(void **state)
     char file[400], text[512];
 
     (void)state;
-    snprintf(file, sizeof(file), "%s/fresh.db", jobq_test_folder());
+    snprintf(file, sizeof(file), "%s/fresh.db", jobq_test_tmpdir());
     snprintf(text, sizeof(text), "sqlite://%s?read_timeout=0.3", file);
     for (int wal = 0; wal < 2; wal++) {
         unlink(file);
@@ -1681,7 +1681,7 @@ static void test_n5_read_only(void **state)
     jobq_queue *queue;
 
     (void)state;
-    snprintf(directory, sizeof(directory), "%s/ro-look", jobq_test_folder());
+    snprintf(directory, sizeof(directory), "%s/ro-look", jobq_test_tmpdir());
     if (!mount_small(directory, "size=80m")) {
         print_message("skipped: a read-only file system needs root and mount\n");
         skip();

@@ -14,7 +14,7 @@
 
 enum { SLOTS = 16384, TRIES = 600 };
 
-const char *cluster_tell(const cluster *c, size_t node, const char *fmt, ...)
+const char *cluster_command(const cluster *c, size_t node, const char *fmt, ...)
 {
     char text[1024];
     va_list ap;
@@ -27,13 +27,13 @@ const char *cluster_tell(const cluster *c, size_t node, const char *fmt, ...)
 
 static bool is_healthy(const cluster *c, size_t node)
 {
-    const char *info = cluster_tell(c, node, "cluster info");
+    const char *info = cluster_command(c, node, "cluster info");
 
     return strstr(info, "cluster_state:ok") && strstr(info, "cluster_known_nodes:3") &&
            strstr(info, "cluster_slots_ok:16384");
 }
 
-void cluster_await(const cluster *c)
+void cluster_wait_healthy(const cluster *c)
 {
     for (size_t i = 0; i < CLUSTER_MASTERS; i++) {
         int tries = 0;
@@ -50,12 +50,12 @@ void cluster_await(const cluster *c)
 static void form_cluster(const cluster *c)
 {
     for (int i = 0; i < CLUSTER_MASTERS; i++) {
-        cluster_tell(c, (size_t)i, "cluster addslots $(seq %d %d)", i * SLOTS / CLUSTER_MASTERS,
-                     (i + 1) * SLOTS / CLUSTER_MASTERS - 1);
-        cluster_tell(c, (size_t)i, "cluster set-config-epoch %d", i + 1);
+        cluster_command(c, (size_t)i, "cluster addslots $(seq %d %d)", i * SLOTS / CLUSTER_MASTERS,
+                        (i + 1) * SLOTS / CLUSTER_MASTERS - 1);
+        cluster_command(c, (size_t)i, "cluster set-config-epoch %d", i + 1);
     }
     for (size_t i = 1; i < CLUSTER_MASTERS; i++)
-        cluster_tell(c, 0, "cluster meet 127.0.0.1 %d", server_port(c->nodes[i]));
+        cluster_command(c, 0, "cluster meet 127.0.0.1 %d", server_port(c->nodes[i]));
 }
 
 void cluster_start(cluster *c, bool clock, int node_timeout_ms, const char *arguments)
@@ -71,7 +71,7 @@ void cluster_start(cluster *c, bool clock, int node_timeout_ms, const char *argu
                        server_port(c->nodes[i]));
     }
     form_cluster(c);
-    cluster_await(c);
+    cluster_wait_healthy(c);
 }
 
 void cluster_remove(cluster *c)
@@ -90,12 +90,12 @@ void cluster_shift(cluster *c, int64_t ms)
 
 int cluster_slot(const cluster *c, const char *key)
 {
-    return atoi(cluster_tell(c, 0, "cluster keyslot '%s'", key));
+    return atoi(cluster_command(c, 0, "cluster keyslot '%s'", key));
 }
 
 static void id_of(const cluster *c, size_t node, char *out, size_t size)
 {
-    snprintf(out, size, "%s", cluster_tell(c, node, "cluster myid"));
+    snprintf(out, size, "%s", cluster_command(c, node, "cluster myid"));
     out[strcspn(out, "\n")] = '\0';
 }
 
@@ -108,7 +108,7 @@ size_t cluster_owner(const cluster *c, int slot)
         int first, last;
 
         id_of(c, i, id, sizeof(id));
-        line = strstr(cluster_tell(c, i, "cluster nodes"), "myself");
+        line = strstr(cluster_command(c, i, "cluster nodes"), "myself");
         line = line ? strstr(line, "connected ") : NULL;
         for (line = line ? line + strlen("connected ") : NULL; line && *line && *line != '\n';) {
             char *end;
@@ -127,30 +127,30 @@ size_t cluster_owner(const cluster *c, int slot)
     return 0;
 }
 
-void cluster_announce(const cluster *c, int slot, size_t from, size_t to)
+void cluster_begin_migration(const cluster *c, int slot, size_t from, size_t to)
 {
     char id[64];
 
     id_of(c, from, id, sizeof(id));
-    cluster_tell(c, to, "cluster setslot %d importing %s", slot, id);
+    cluster_command(c, to, "cluster setslot %d importing %s", slot, id);
     id_of(c, to, id, sizeof(id));
-    cluster_tell(c, from, "cluster setslot %d migrating %s", slot, id);
+    cluster_command(c, from, "cluster setslot %d migrating %s", slot, id);
 }
 
-int cluster_send_keys(const cluster *c, int slot, size_t from, size_t to, int most)
+int cluster_migrate_keys(const cluster *c, int slot, size_t from, size_t to, int most)
 {
     char keys[4096];
     int sent = 0;
 
     snprintf(keys, sizeof(keys), "%s",
-             cluster_tell(c, from, "cluster getkeysinslot %d %d", slot, most));
+             cluster_command(c, from, "cluster getkeysinslot %d %d", slot, most));
     for (char *key = strtok(keys, "\n"); key; key = strtok(NULL, "\n")) {
         const char *answer;
 
         if (!*key)
             continue;
-        answer = cluster_tell(c, from, "migrate 127.0.0.1 %d '%s' 0 5000",
-                              server_port(c->nodes[to]), key);
+        answer = cluster_command(c, from, "migrate 127.0.0.1 %d '%s' 0 5000",
+                                 server_port(c->nodes[to]), key);
         if (strncmp(answer, "OK", 2) != 0 && strncmp(answer, "NOKEY", 5) != 0)
             fail_msg("migrate %s: %s", key, answer);
         sent++;
@@ -158,13 +158,13 @@ int cluster_send_keys(const cluster *c, int slot, size_t from, size_t to, int mo
     return sent;
 }
 
-void cluster_conclude(const cluster *c, int slot, size_t to)
+void cluster_finish_migration(const cluster *c, int slot, size_t to)
 {
     char id[64];
 
     id_of(c, to, id, sizeof(id));
-    cluster_tell(c, to, "cluster setslot %d node %s", slot, id);
+    cluster_command(c, to, "cluster setslot %d node %s", slot, id);
     for (size_t i = 0; i < CLUSTER_MASTERS; i++)
         if (i != to)
-            cluster_tell(c, i, "cluster setslot %d node %s", slot, id);
+            cluster_command(c, i, "cluster setslot %d node %s", slot, id);
 }

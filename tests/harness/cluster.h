@@ -20,16 +20,16 @@ void cluster_start(cluster *c, bool clock, int node_timeout_ms, const char *argu
 void cluster_remove(cluster *c);
 void cluster_shift(cluster *c, int64_t ms);
 /* Waits until every node reports a healthy cluster. */
-void cluster_await(const cluster *c);
+void cluster_wait_healthy(const cluster *c);
 
 /* Runs a command on a node with redis-cli and returns the output, like store_admin(). */
-const char *cluster_tell(const cluster *c, size_t node, const char *fmt, ...) JOBQ_PRINTF(3, 4);
+const char *cluster_command(const cluster *c, size_t node, const char *fmt, ...) JOBQ_PRINTF(3, 4);
 int cluster_slot(const cluster *c, const char *key);
 size_t cluster_owner(const cluster *c, int slot); /* returns the node's index */
 /* The three steps of a slot migration: mark the slot as migrating, move up to `most` keys
  * (returning the number moved), and set the new owner on all nodes. */
-void cluster_announce(const cluster *c, int slot, size_t from, size_t to);
-int cluster_send_keys(const cluster *c, int slot, size_t from, size_t to, int most);
-void cluster_conclude(const cluster *c, int slot, size_t to);
+void cluster_begin_migration(const cluster *c, int slot, size_t from, size_t to);
+int cluster_migrate_keys(const cluster *c, int slot, size_t from, size_t to, int most);
+void cluster_finish_migration(const cluster *c, int slot, size_t to);
 
 #endif

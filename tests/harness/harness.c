@@ -61,7 +61,7 @@ static void remove_folder(void)
         nftw(folder, remove_one, 16, FTW_DEPTH | FTW_PHYS);
 }
 
-const char *jobq_test_folder(void)
+const char *jobq_test_tmpdir(void)
 {
     if (folder_owner != getpid()) {
         strcpy(folder, "/tmp/jobqueue-test-XXXXXX");
@@ -80,9 +80,9 @@ bool jobq_test_comma_locale(void)
     if (setlocale(LC_ALL, "de_DE.UTF-8"))
         return true;
     snprintf(line, sizeof(line), "localedef -i de_DE -f UTF-8 %s/de_DE.UTF-8 >/dev/null 2>&1",
-             jobq_test_folder());
+             jobq_test_tmpdir());
     if (system(line) == 0) {
-        setenv("LOCPATH", jobq_test_folder(), 1);
+        setenv("LOCPATH", jobq_test_tmpdir(), 1);
         if (setlocale(LC_ALL, "de_DE.UTF-8"))
             return true;
     }

@@ -27,7 +27,7 @@ void jobq_test_error_contains(const char *text, const char *file, int line);
 
 /* Returns the borrowed path of this process's temporary directory, which is removed on normal
  * exit. */
-const char *jobq_test_folder(void);
+const char *jobq_test_tmpdir(void);
 /* Sets a locale with a decimal comma, generating it if necessary. If that fails, sets "C" and
  * returns false. Call setlocale(LC_ALL, "C") afterwards. */
 bool jobq_test_comma_locale(void);

@@ -413,27 +413,27 @@ const char *proxy_dsn(const proxy *p, const char *dsn, int server_port)
     return text;
 }
 
-void proxy_pass(proxy *p)
+void proxy_clear_faults(proxy *p)
 {
     send_command(p, PASS, 0, 0);
 }
 
-void proxy_delay(proxy *p, proxy_way way, int ms)
+void proxy_delay(proxy *p, proxy_direction way, int ms)
 {
     send_command(p, DELAY, (int)way, ms);
 }
 
-void proxy_swallow(proxy *p, proxy_way way)
+void proxy_discard(proxy *p, proxy_direction way)
 {
     send_command(p, SWALLOW, (int)way, 0);
 }
 
-void proxy_cut(proxy *p, proxy_way way, int64_t bytes)
+void proxy_cut(proxy *p, proxy_direction way, int64_t bytes)
 {
     send_command(p, CUT, (int)way, bytes);
 }
 
-void proxy_half_close(proxy *p, proxy_way way, int64_t bytes)
+void proxy_half_close(proxy *p, proxy_direction way, int64_t bytes)
 {
     send_command(p, HALF_CLOSE, (int)way, bytes);
 }
@@ -453,7 +453,7 @@ void proxy_refuse(proxy *p)
     send_command(p, REFUSE, 0, 0);
 }
 
-int64_t proxy_carried(proxy *p, proxy_way way)
+int64_t proxy_bytes(proxy *p, proxy_direction way)
 {
     return send_command(p, GET_COUNTERS, 0, 0).carried[way];
 }

@@ -12,7 +12,7 @@
 
 typedef struct proxy proxy;
 
-typedef enum { TO_SERVER, TO_CLIENT } proxy_way;
+typedef enum { TO_SERVER, TO_CLIENT } proxy_direction;
 
 /* Forwards to `port` on 127.0.0.1, or to the Unix socket `socket` if `port` is 0. */
 proxy *proxy_start(int port, const char *socket);
@@ -21,19 +21,19 @@ int proxy_port(const proxy *p);
 /* `dsn` with the server's port replaced by the proxy's. Borrowed until the next call. */
 const char *proxy_dsn(const proxy *p, const char *dsn, int server_port);
 
-void proxy_pass(proxy *p); /* clears all faults; closed connections stay closed */
-void proxy_delay(proxy *p, proxy_way way, int ms); /* delays each chunk */
-void proxy_swallow(proxy *p, proxy_way way);       /* discards data in that direction */
+void proxy_clear_faults(proxy *p); /* clears all faults; closed connections stay closed */
+void proxy_delay(proxy *p, proxy_direction way, int ms); /* delays each chunk */
+void proxy_discard(proxy *p, proxy_direction way);       /* discards data in that direction */
 /* Forwards `bytes` more bytes in that direction, then closes both ends of the connection that
  * reached the limit. Triggers once. */
-void proxy_cut(proxy *p, proxy_way way, int64_t bytes);
+void proxy_cut(proxy *p, proxy_direction way, int64_t bytes);
 /* Like proxy_cut(), but closes only that direction (FIN). */
-void proxy_half_close(proxy *p, proxy_way way, int64_t bytes);
+void proxy_half_close(proxy *p, proxy_direction way, int64_t bytes);
 void proxy_freeze(proxy *p); /* stops forwarding but keeps connections open */
 void proxy_drop(proxy *p);   /* resets all connections and accepts new ones */
 void proxy_refuse(proxy *p); /* resets all connections and refuses new ones */
 
-int64_t proxy_carried(proxy *p, proxy_way way); /* bytes so far */
+int64_t proxy_bytes(proxy *p, proxy_direction way); /* bytes so far */
 int proxy_connections(proxy *p);                /* accepted so far */
 int proxy_cuts(proxy *p);                       /* by proxy_cut and proxy_half_close so far */
 

@@ -12,7 +12,7 @@
 
 typedef struct {
     int left; /* calls until it happens, 0 = never */
-    scripted_moment moment;
+    scripted_timing moment;
     int code;
 } fault;
 
@@ -97,7 +97,7 @@ static int exchange(void *store, jobq_exchange *x)
         assert_true(settle_some(store, x, x->settle_count) == 0);
         x->settled = true;
         return inject_error(a.code);
-    case SCRIPTED_REFUSED:
+    case SCRIPTED_REJECTED:
         return inject_error(JOBQ_EINVAL);
     default:
         return real->exchange(store, x);
@@ -114,7 +114,7 @@ static int renew(void *store, jobq_renewal *r)
 
 static int held(void *store, jobq_slice worker, jobq_batch *out)
 {
-    const fault a = next_fault(SCRIPTED_HELD);
+    const fault a = next_fault(SCRIPTED_LIST_RESERVED);
 
     return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
                                        : finish_call(&a, real->list_reserved(store, worker, out));
@@ -139,7 +139,7 @@ static int maintain(void *store, jobq_maintenance *m)
 
 static int record_metrics(void *store, const jobq_metrics_record *minutes, size_t n)
 {
-    const fault a = next_fault(SCRIPTED_BOOK);
+    const fault a = next_fault(SCRIPTED_ADD_METRICS);
 
     return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
                                        : finish_call(&a, real->add_metrics(store, minutes, n));
@@ -153,7 +153,7 @@ static int capacity(void *store, jobq_capacity_params *l)
                                        : finish_call(&a, real->capacity(store, l));
 }
 
-void scripted_make(jobq_queue *queue)
+void scripted_install(jobq_queue *queue)
 {
     real = jobq__store_driver(queue->store);
     scripted = *real;
@@ -172,17 +172,17 @@ void scripted_make(jobq_queue *queue)
     queue->store->driver = &scripted;
 }
 
-void scripted_fail(scripted_call call, int after, scripted_moment moment, int code)
+void scripted_fail(scripted_call call, int after, scripted_timing moment, int code)
 {
     faults[call] = (fault){after, moment, code};
 }
 
-void scripted_then(scripted_call call, int after, scripted_moment moment, int code)
+void scripted_fail_again(scripted_call call, int after, scripted_timing moment, int code)
 {
     following[call] = (fault){after, moment, code};
 }
 
-void scripted_away(int code)
+void scripted_outage(int code)
 {
     outage_code = code;
 }
@@ -192,7 +192,7 @@ int scripted_count(scripted_call call)
     return counts[call];
 }
 
-bool scripted_took_back(void)
+bool scripted_rescue_allowed(void)
 {
     return rescue_allowed;
 }

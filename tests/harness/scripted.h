@@ -12,10 +12,10 @@ typedef enum {
     SCRIPTED_PUSH,
     SCRIPTED_EXCHANGE,
     SCRIPTED_RENEW,
-    SCRIPTED_HELD,
+    SCRIPTED_LIST_RESERVED,
     SCRIPTED_WAIT,
     SCRIPTED_MAINTAIN,
-    SCRIPTED_BOOK,
+    SCRIPTED_ADD_METRICS,
     SCRIPTED_CAPACITY,
     SCRIPTED_CALLS
 } scripted_call;
@@ -26,20 +26,20 @@ typedef enum {
     SCRIPTED_AFTER,   /* executes, but the reply is lost */
     SCRIPTED_HALFWAY, /* exchange only: fails after the first settlement */
     SCRIPTED_SETTLED, /* exchange only: confirms the settlements, then fails to reserve */
-    SCRIPTED_REFUSED  /* exchange only: fails with JOBQ_EINVAL regardless of `code` */
-} scripted_moment;
+    SCRIPTED_REJECTED /* exchange only: fails with JOBQ_EINVAL regardless of `code` */
+} scripted_timing;
 
 /* Enables fault injection on a queue that uses a "memory:" store. */
-void scripted_make(jobq_queue *queue);
+void scripted_install(jobq_queue *queue);
 /* The `after`-th call of that kind from now (1 = the next) fails with that code. */
-void scripted_fail(scripted_call call, int after, scripted_moment moment, int code);
+void scripted_fail(scripted_call call, int after, scripted_timing moment, int code);
 /* Schedules a second failure, `after` calls after the first. */
-void scripted_then(scripted_call call, int after, scripted_moment moment, int code);
+void scripted_fail_again(scripted_call call, int after, scripted_timing moment, int code);
 /* Simulates an outage: every scripted call fails with `code`. Pass 0 to end it. */
-void scripted_away(int code);
-/* How many calls of that kind there were since scripted_make. */
+void scripted_outage(int code);
+/* How many calls of that kind there were since scripted_install. */
 int scripted_count(scripted_call call);
 /* Returns whether the last maintenance call was allowed to rescue jobs. */
-bool scripted_took_back(void);
+bool scripted_rescue_allowed(void);
 
 #endif

@@ -136,7 +136,7 @@ const char *server_socket(const server *s)
     return s->socket;
 }
 
-const char *server_folder(const server *s)
+const char *server_directory(const server *s)
 {
     return s->folder;
 }

@@ -19,7 +19,7 @@ server *server_start_with(const char *kind, bool clock, const char *arguments);
 
 const char *server_dsn(const server *s);    /* "redis://127.0.0.1:23309" */
 const char *server_socket(const server *s); /* path of its Unix socket */
-const char *server_folder(const server *s); /* its files: data/ log … */
+const char *server_directory(const server *s); /* its files: data/ log … */
 int server_port(const server *s);
 /* Returns the DSN of the shared server from `./dev test`. If there is none, starts a private server
  * on the first call. */

@@ -24,7 +24,7 @@ static const struct {
 };
 static int under_test = STORE_SQLITE;
 
-const char *store_word(store_kind kind)
+const char *store_name(store_kind kind)
 {
     return kinds[kind].word;
 }
@@ -140,7 +140,7 @@ const char *store_fresh(void)
         make_database(dsn, sizeof(dsn), server_shared_dsn("mariadb"), name);
         break;
     default:
-        snprintf(dsn, sizeof(dsn), "sqlite:%s/%s.db?synchronous=normal", jobq_test_folder(), name);
+        snprintf(dsn, sizeof(dsn), "sqlite:%s/%s.db?synchronous=normal", jobq_test_tmpdir(), name);
     }
     return dsn;
 }

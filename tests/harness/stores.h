@@ -14,7 +14,7 @@
 typedef enum { STORE_REDIS, STORE_POSTGRES, STORE_MARIADB, STORE_KINDS } store_kind;
 enum { STORE_SQLITE = STORE_KINDS }; /* for stores_run_all only */
 
-const char *store_word(store_kind kind); /* the name to pass to server_start() */
+const char *store_name(store_kind kind); /* the name to pass to server_start() */
 bool store_is_built(store_kind kind);
 /* Starts a server whose acknowledged writes survive server_kill(). */
 server *store_start_durable(store_kind kind, bool clock);
@@ -47,9 +47,9 @@ int store_under_test(void); /* store_kind or STORE_SQLITE */
     {                 \
 #f, f, 0      \
     }
-#define STORE_TEST_WITHOUT(f, kinds) \
-    {                                \
-#f, f, (kinds)               \
+#define STORE_TEST_EXCEPT(f, kinds) \
+    {                               \
+#f, f, (kinds)              \
     }
 
 #endif

@@ -784,8 +784,8 @@ void pool_open_at(pool *p, const char *dsn, const char *worker_dsn)
     static int n;
 
     memset(p, 0, sizeof(*p));
-    snprintf(p->ledger, sizeof(p->ledger), "%s/%d.ledger", jobq_test_folder(), ++n);
-    snprintf(p->output, sizeof(p->output), "%s/%d.output", jobq_test_folder(), n);
+    snprintf(p->ledger, sizeof(p->ledger), "%s/%d.ledger", jobq_test_tmpdir(), ++n);
+    snprintf(p->output, sizeof(p->output), "%s/%d.output", jobq_test_tmpdir(), n);
     snprintf(p->dsn, sizeof(p->dsn), "%s", dsn ? dsn : store_fresh());
     snprintf(p->worker_dsn, sizeof(p->worker_dsn), "%s", worker_dsn ? worker_dsn : "");
     if (!dsn && store_under_test() == STORE_SQLITE)

@@ -479,7 +479,7 @@ static fixture here;
 
 static int set_up(void **state)
 {
-    here.server = server_start(store_word(*(store_kind *)*state), false);
+    here.server = server_start(store_name(*(store_kind *)*state), false);
     *state = &here;
     return 0;
 }
@@ -502,7 +502,7 @@ static void test_random_faults_lose_no_job_sqlite(void **state)
     static char dsn[200];
 
     (void)state;
-    snprintf(dsn, sizeof(dsn), "sqlite:%s/chaos.db?synchronous=normal", jobq_test_folder());
+    snprintf(dsn, sizeof(dsn), "sqlite:%s/chaos.db?synchronous=normal", jobq_test_tmpdir());
     run_chaos(&here, dsn);
 }
 

@@ -21,7 +21,7 @@ static int set_up(void **state)
 
     setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
     s.kind = *(store_kind *)*state;
-    s.server = server_start(store_word(s.kind), false);
+    s.server = server_start(store_name(s.kind), false);
     pool_open_at(&s.ahead, server_dsn(s.server), NULL);
     pool_open_at(&s.behind, server_dsn(s.server), NULL);
     s.ahead.clock_wrong_ms = HOUR_MS;

@@ -32,7 +32,7 @@ static int set_up(void **state)
 
     setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
     snprintf(f.dsn, sizeof(f.dsn), "%s", store_fresh());
-    snprintf(f.ledger, sizeof(f.ledger), "%s/events-%d.ledger", jobq_test_folder(), ++n);
+    snprintf(f.ledger, sizeof(f.ledger), "%s/events-%d.ledger", jobq_test_tmpdir(), ++n);
     snprintf(f.closed, sizeof(f.closed), "%s.closed", f.ledger);
     f.events = ends;
     f.fd = open(f.ledger, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
@@ -341,7 +341,7 @@ int main(void)
         STORE_TEST(test_crashed),
         STORE_TEST(test_paused),
         STORE_TEST(test_veto),
-        STORE_TEST_WITHOUT(test_outage_and_recovery_events, SERVERS),
+        STORE_TEST_EXCEPT(test_outage_and_recovery_events, SERVERS),
     };
 
     return stores_run_all("integration/events", tests, sizeof(tests) / sizeof(tests[0]), set_up,

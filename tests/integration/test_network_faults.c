@@ -39,7 +39,7 @@ static int set_up(void **state)
     const char *dsn;
 
     b.kind = *(store_kind *)*state;
-    b.server = server_start(store_word(b.kind), false);
+    b.server = server_start(store_name(b.kind), false);
     b.proxy = proxy_start(server_port(b.server), NULL);
     b.direct = open_store(server_dsn(b.server));
     dsn = proxy_dsn(b.proxy, server_dsn(b.server), server_port(b.server));
@@ -130,7 +130,7 @@ static void check_failure(int rc)
 /* ---- cuts ------------------------------------------------------------------------------------ */
 
 typedef struct {
-    proxy_way way;
+    proxy_direction way;
     bool half;
     int64_t at;
 } cut;
@@ -140,7 +140,7 @@ enum { POINTS = 7, CUTS = 2 * POINTS * 2 };
 /* Returns the k-th cut for an operation that transfers carried[] bytes in each direction. */
 static cut nth_cut(int k, const int64_t carried[2])
 {
-    const proxy_way way = k % 2 ? TO_CLIENT : TO_SERVER;
+    const proxy_direction way = k % 2 ? TO_CLIENT : TO_SERVER;
     const int point = k / 2 % POINTS;
 
     return (cut){.way = way, .half = k / 2 / POINTS, .at = carried[way] * point / POINTS};
@@ -161,10 +161,10 @@ static void measure(fixture *b, int (*act)(fixture *, int), int64_t carried[2])
 
     assert_ok(act(b, 900)); /* warm: statements prepared, scripts loaded */
     for (int way = 0; way < 2; way++)
-        before[way] = proxy_carried(b->proxy, (proxy_way)way);
+        before[way] = proxy_bytes(b->proxy, (proxy_direction)way);
     assert_ok(act(b, 901));
     for (int way = 0; way < 2; way++) {
-        carried[way] = proxy_carried(b->proxy, (proxy_way)way) - before[way];
+        carried[way] = proxy_bytes(b->proxy, (proxy_direction)way) - before[way];
         assert_true(carried[way] > 0);
     }
 }
@@ -199,7 +199,7 @@ static void test_b5_push_cut(void **state)
         rc[k] = push_numbered(b, k);
         if (rc[k] < 0)
             check_failure(rc[k]);
-        proxy_pass(b->proxy);
+        proxy_clear_faults(b->proxy);
     }
     usleep(100000); /* let the server finish requests it has already received */
     for (int k = 0; k < CUTS; k++) {
@@ -297,7 +297,7 @@ static void test_k2_exchange_cut(void **state)
         assert_ok(jobq__store_now(b->via, &(int64_t){0}));
         arm(b, &c);
         rc = exchange_numbered(b, k);
-        proxy_pass(b->proxy);
+        proxy_clear_faults(b->proxy);
         unknown += rc == JOBQ_EUNKNOWN;
         failed += rc < 0;
     }
@@ -468,9 +468,9 @@ static void test_k2_every_operation_cut(void **state)
         int64_t before = 0, length;
 
         assert_ok(acts[a].run(b->via));
-        before = proxy_carried(b->proxy, TO_CLIENT);
+        before = proxy_bytes(b->proxy, TO_CLIENT);
         assert_ok(acts[a].run(b->via));
-        length = proxy_carried(b->proxy, TO_CLIENT) - before;
+        length = proxy_bytes(b->proxy, TO_CLIENT) - before;
         for (int k = 0; k < 5; k++) {
             const cut c = {.way = k == 4 ? TO_SERVER : TO_CLIENT,
                            .half = k == 3,
@@ -482,7 +482,7 @@ static void test_k2_every_operation_cut(void **state)
             if (rc != 0)
                 check_failure(rc);
             failed += rc != 0;
-            proxy_pass(b->proxy);
+            proxy_clear_faults(b->proxy);
             rc = acts[a].run(b->via);
             if (rc != 0)
                 fail_msg("%s after a cut at byte %lld of the answer: %s", acts[a].name,
@@ -535,9 +535,9 @@ static void test_k2_dropped_replies(void **state)
 
     seed_jobs(b);
     expect_success(b);
-    proxy_swallow(b->proxy, TO_CLIENT);
+    proxy_discard(b->proxy, TO_CLIENT);
     expect_timeouts(b, "not to be heard");
-    proxy_pass(b->proxy);
+    proxy_clear_faults(b->proxy);
     expect_success(b);
 }
 
@@ -553,7 +553,7 @@ static void test_k2_refused(void **state)
         assert_code(acts[a].run(b->via), JOBQ_ECONNECT);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_false(jobq_error_is_fatal(jobq_error_last()));
-    proxy_pass(b->proxy);
+    proxy_clear_faults(b->proxy);
     expect_success(b);
 }
 
@@ -609,7 +609,7 @@ static void test_k2_late_answer(void **state)
         proxy_delay(b->proxy, TO_CLIENT, 800);
         snprintf(id, sizeof(id), "late-%d", i);
         check_failure(jobq__store_find(b->via, (jobq_slice){0}, TEXT(id), &out));
-        proxy_pass(b->proxy);
+        proxy_clear_faults(b->proxy);
         snprintf(id, sizeof(id), "late-%d", i + 1);
         jobq__batch_reset(&out);
         assert_ok(jobq__store_find(b->via, (jobq_slice){0}, TEXT(id), &out));
@@ -644,7 +644,7 @@ static void test_wait_cut(void **state)
     assert_true(rc == JOBQ_WAIT_JOBS || is_outage(rc));
     assert_true(jobq__clock_mono_ms() - began_ms < 10000);
     wait_until(waitpid(pid, NULL, WNOHANG) == pid, 10);
-    proxy_pass(b->proxy);
+    proxy_clear_faults(b->proxy);
     push(b->direct, "now", "q");
     if ((rc = jobq__store_wait(b->via, &w)) < 0) /* may detect the closed connection */
         rc = jobq__store_wait(b->via, &w);

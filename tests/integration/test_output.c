@@ -432,7 +432,7 @@ static void test_g4_full_log_disk(void **state)
     char directory[200], log[256], filler[256];
     int dropped = 0, logged;
 
-    snprintf(directory, sizeof(directory), "%s/disk", jobq_test_folder());
+    snprintf(directory, sizeof(directory), "%s/disk", jobq_test_tmpdir());
     mkdir(directory, 0700);
     if (geteuid() != 0 || mount("tmpfs", directory, "tmpfs", 0, "size=256k") != 0) {
         print_message("skipped: a small disk needs root and mount\n");

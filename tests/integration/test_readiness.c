@@ -63,7 +63,7 @@ static void test_not_before_ready(void **state)
     pool *p = *state;
     int watch = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
 
-    assert_true(inotify_add_watch(watch, jobq_test_folder(), IN_CREATE | IN_DELETE) >= 0);
+    assert_true(inotify_add_watch(watch, jobq_test_tmpdir(), IN_CREATE | IN_DELETE) >= 0);
     pool_start(p, with_file("processes=0"));
     wait_until(ready_file_exists(), 10);
     pool_push(p, "note", 0, "");

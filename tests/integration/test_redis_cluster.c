@@ -52,12 +52,12 @@ static void test_k2_moving_slot(void **state)
     for (int i = 0; i < 4; i++) {
         size_t from = cluster_owner(&s->redis, s->slot), to = (from + 1) % CLUSTER_MASTERS;
 
-        cluster_announce(&s->redis, s->slot, from, to);
-        cluster_send_keys(&s->redis, s->slot, from, to, 2);
+        cluster_begin_migration(&s->redis, s->slot, from, to);
+        cluster_migrate_keys(&s->redis, s->slot, from, to, 2);
         poll(NULL, 0, 100);
-        while (cluster_send_keys(&s->redis, s->slot, from, to, 100) > 0)
+        while (cluster_migrate_keys(&s->redis, s->slot, from, to, 100) > 0)
             ;
-        cluster_conclude(&s->redis, s->slot, to);
+        cluster_finish_migration(&s->redis, s->slot, to);
         poll(NULL, 0, 100);
     }
     wait_until(pool_ledger(p, "end nap") == 600, 60);
@@ -87,7 +87,7 @@ static void test_k2_lost_master(void **state)
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 40), 0);
     assert_int_equal(pool_ledger(p, "begin nap"), 200);
-    cluster_await(&s->redis);
+    cluster_wait_healthy(&s->redis);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
 }

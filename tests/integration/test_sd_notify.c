@@ -114,7 +114,7 @@ static void test_g5_socket(void **state)
     char path[256];
     fixture *f = *state;
 
-    snprintf(path, sizeof(path), "%s/notify", jobq_test_folder());
+    snprintf(path, sizeof(path), "%s/notify", jobq_test_tmpdir());
     unlink(path);
     if (strlen(path) >= sizeof(((struct sockaddr_un *)0)->sun_path))
         skip();

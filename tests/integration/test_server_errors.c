@@ -43,7 +43,7 @@ static int set_up(void **state)
     static fixture b;
 
     b.kind = *(store_kind *)*state;
-    b.server = server_start(store_word(b.kind), false);
+    b.server = server_start(store_name(b.kind), false);
     b.store = open_store(store_option(server_dsn(b.server), "read_timeout=20"));
     assert_ok(jobq__store_schema(b.store)); /* on a busy machine that takes longer than a second */
     jobq__store_free(b.store);
@@ -598,11 +598,11 @@ int main(void)
 {
     static const store_test tests[] = {
         STORE_TEST(test_k2_read_only),
-        STORE_TEST_WITHOUT(test_k3_out_of_memory, ONLY(STORE_REDIS)),
-        STORE_TEST_WITHOUT(test_k2_locks_of_others, 1u << STORE_REDIS),
-        STORE_TEST_WITHOUT(test_k2_redis_error_classes, ONLY(STORE_REDIS)),
-        STORE_TEST_WITHOUT(test_k2_redis_masterdown, ONLY(STORE_REDIS)),
-        STORE_TEST_WITHOUT(test_k2_redis_loading, ONLY(STORE_REDIS)),
+        STORE_TEST_EXCEPT(test_k3_out_of_memory, ONLY(STORE_REDIS)),
+        STORE_TEST_EXCEPT(test_k2_locks_of_others, 1u << STORE_REDIS),
+        STORE_TEST_EXCEPT(test_k2_redis_error_classes, ONLY(STORE_REDIS)),
+        STORE_TEST_EXCEPT(test_k2_redis_masterdown, ONLY(STORE_REDIS)),
+        STORE_TEST_EXCEPT(test_k2_redis_loading, ONLY(STORE_REDIS)),
         STORE_TEST(test_malformed_replies),
         STORE_TEST(test_j1_bad_dsns),
     };

@@ -207,7 +207,7 @@ static void wait_until_idle(fixture *s)
     const int64_t end_ms = jobq__clock_mono_ms() + 30000;
 
     while (since_ms == 0 || jobq__clock_mono_ms() - since_ms < 300) {
-        const int64_t carried = proxy_carried(s->proxy, TO_SERVER);
+        const int64_t carried = proxy_bytes(s->proxy, TO_SERVER);
 
         if (carried != before)
             since_ms = jobq__clock_mono_ms();
@@ -241,14 +241,14 @@ static void test_h2_term_in_an_outage(void **state)
     proxy_refuse(s->proxy);
     wait_until(pool_output_contains(p, "error: store call failed: "), 30);
     refused_ms = ms_to_end(p);
-    proxy_pass(s->proxy);
+    proxy_clear_faults(s->proxy);
     pool_start(p, "processes=1 max_reserve_failures=0");
     pool_push(p, "note", 0, NULL);
     wait_until(count_log_lines(p, "Processed: note") == 2, 20);
     wait_until_idle(s);
     proxy_freeze(s->proxy);
     silent_ms = ms_to_end(p);
-    proxy_pass(s->proxy);
+    proxy_clear_faults(s->proxy);
     print_message("ended %lld ms after TERM when refused, %lld ms when silent\n",
                   (long long)refused_ms, (long long)silent_ms);
     assert_true(refused_ms < 4000); /* there are no jobs to settle or requeue */
@@ -321,7 +321,7 @@ static void test_k2_cut(void **state)
     print_message("seed %u\n", seed);
     start_load(&s->pool);
     for (int i = 1; i <= 5; i++) {
-        const proxy_way way = rand_r(&seed) % 2 ? TO_SERVER : TO_CLIENT;
+        const proxy_direction way = rand_r(&seed) % 2 ? TO_SERVER : TO_CLIENT;
 
         wait_for_progress(&s->pool, 14 * i);
         if (i % 4 == 0)
@@ -341,9 +341,9 @@ static void test_k2_replies_dropped(void **state)
 
     start_load(&s->pool);
     wait_for_progress(&s->pool, 30);
-    proxy_swallow(s->proxy, TO_CLIENT);
+    proxy_discard(s->proxy, TO_CLIENT);
     wait_until(pool_output_contains(&s->pool, "error: store call failed: "), 20);
-    proxy_pass(s->proxy);
+    proxy_clear_faults(s->proxy);
     proxy_drop(s->proxy);
     assert_int_equal(pool_wait(&s->pool, 60), 0);
     check_ledger(&s->pool, "nap", LOAD);
@@ -425,7 +425,7 @@ static void test_c2_heartbeat_through_a_freeze(void **state)
     usleep(500000);
     proxy_freeze(s->proxy); /* affects only the first worker */
     usleep(1500000);
-    proxy_pass(s->proxy);
+    proxy_clear_faults(s->proxy);
     proxy_drop(s->proxy);
     wait_until(pool_ledger(p, "end nap") == 1, 20);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
@@ -478,7 +478,7 @@ static void test_c5_disconnected_worker(void **state)
     proxy_refuse(s->proxy);
     pool_start(&other, "processes=1");
     wait_until(pool_ledger(&other, "begin waits") == 1, 20);
-    proxy_pass(s->proxy);
+    proxy_clear_faults(s->proxy);
     pool_write(p, "said go");
     wait_until(pool_output_contains(p, "Lease lost: waits"), 20);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 1);

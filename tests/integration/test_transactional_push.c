@@ -177,7 +177,7 @@ int main(void)
 {
     static const store_test tests[] = {
         STORE_TEST(test_b7_guards_under_kills),
-        STORE_TEST_WITHOUT(test_b8_transactions_under_kills, 1u << STORE_REDIS),
+        STORE_TEST_EXCEPT(test_b8_transactions_under_kills, 1u << STORE_REDIS),
     };
 
     return stores_run_all("integration/transactional_push", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,

@@ -19,7 +19,7 @@ static inline int open_store(void **state, const char *driver)
     jobq_queue *queue = NULL;
 
     if (strcmp(driver, "sqlite") == 0)
-        snprintf(dsn, sizeof(dsn), "sqlite:%s/%d.db", jobq_test_folder(), number++);
+        snprintf(dsn, sizeof(dsn), "sqlite:%s/%d.db", jobq_test_tmpdir(), number++);
     if (jobq_queue_new(dsn, NULL, &queue) < 0) {
         print_error("%s: %s\n", dsn, jobq_error_message(jobq_error_last()));
         return -1;

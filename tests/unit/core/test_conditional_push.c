@@ -116,7 +116,7 @@ static void capacity_option_applies_only_if_unset(void **state)
     char dsn[128], name[32];
 
     (void)state;
-    snprintf(dsn, sizeof(dsn), "sqlite:%s/option.db", jobq_test_folder());
+    snprintf(dsn, sizeof(dsn), "sqlite:%s/option.db", jobq_test_tmpdir());
     first = with_capacity(dsn, "1");
     second = with_capacity(dsn, "7");
     assert_ok(jobq_queue_push(first, m));

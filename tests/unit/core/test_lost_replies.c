@@ -13,7 +13,7 @@ static int set_up(void **state)
     int rc = open_memory(state);
 
     if (rc == 0)
-        scripted_make(*state);
+        scripted_install(*state);
     return rc;
 }
 
@@ -29,7 +29,7 @@ static int try_reserve(jobq_queue *queue, jobq_job **job_out)
 static void test_b5_push_reports_unknown_outcome(void **state)
 {
     static const struct {
-        scripted_moment moment;
+        scripted_timing moment;
         int64_t stored;
     } cases[] = {{SCRIPTED_BEFORE, 0}, {SCRIPTED_AFTER, 1}};
     jobq_queue *queue = *state;
@@ -70,7 +70,7 @@ static void test_b5_batch_reports_unknown_outcomes(void **state)
  * retryable. The next push sets the capacity again. */
 static void test_b5_lost_capacity_reply_is_retryable(void **state)
 {
-    static const scripted_moment moments[] = {SCRIPTED_BEFORE, SCRIPTED_AFTER};
+    static const scripted_timing moments[] = {SCRIPTED_BEFORE, SCRIPTED_AFTER};
     jobq_queue *queue;
     jobq_message *m[2];
 
@@ -78,7 +78,7 @@ static void test_b5_lost_capacity_reply_is_retryable(void **state)
     for (int many = 0; many < 2; many++)
         for (size_t i = 0; i < 2; i++) {
             assert_ok(jobq_queue_new("memory:?capacity=5", NULL, &queue));
-            scripted_make(queue);
+            scripted_install(queue);
             m[0] = message("a", NULL, NULL);
             m[1] = message("b", NULL, NULL);
             scripted_fail(SCRIPTED_CAPACITY, 1, moments[i], JOBQ_EUNKNOWN);
@@ -111,7 +111,7 @@ static void test_k2_recovers_job_after_lost_reserve_reply(void **state)
         scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, codes[i]);
         assert_code(try_reserve(queue, &job), codes[i]);
         assert_int_equal(stat(queue, JOBQ_STAT_RESERVED), 1);
-        scripted_fail(SCRIPTED_HELD, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
+        scripted_fail(SCRIPTED_LIST_RESERVED, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
         assert_code(try_reserve(queue, &job), JOBQ_ECONNECT);
         assert_int_equal(try_reserve(queue, &job), 1);
         assert_string_equal(jobq_job_id(job), id);
@@ -134,7 +134,7 @@ static void test_k2_connect_failure_reserves_nothing(void **state)
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     assert_code(try_reserve(queue, &job), JOBQ_ECONNECT);
     assert_int_equal(try_reserve(queue, &job), 1);
-    assert_int_equal(scripted_count(SCRIPTED_HELD), 0);
+    assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 0);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
 }
@@ -146,16 +146,16 @@ static void test_c5_failure_suspends_rescue(void **state)
     jobq_job *job = NULL;
 
     assert_int_equal(try_reserve(queue, &job), 0);
-    assert_true(scripted_took_back());
+    assert_true(scripted_rescue_allowed());
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     jobq__clock_shift(2000, 2000); /* maintenance is due again */
     assert_code(try_reserve(queue, &job), JOBQ_ECONNECT);
     jobq__clock_shift(20000, 20000);
     assert_int_equal(try_reserve(queue, &job), 0);
-    assert_false(scripted_took_back());
+    assert_false(scripted_rescue_allowed());
     jobq__clock_shift(20000, 20000);
     assert_int_equal(try_reserve(queue, &job), 0);
-    assert_true(scripted_took_back());
+    assert_true(scripted_rescue_allowed());
 }
 
 /* The acknowledgement was stored but its reply was lost. Both the call and its rejected retry

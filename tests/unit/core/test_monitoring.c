@@ -93,7 +93,7 @@ static void flushes_metrics_on_close(void **state)
     jobq_queue *queue;
 
     (void)state;
-    snprintf(dsn, sizeof(dsn), "sqlite:%s/end.db", jobq_test_folder());
+    snprintf(dsn, sizeof(dsn), "sqlite:%s/end.db", jobq_test_tmpdir());
     assert_ok(jobq_queue_new(dsn, NULL, &queue));
     run_job(queue, JOBQ_OUTCOME_DONE);
     jobq_queue_disconnect(queue);

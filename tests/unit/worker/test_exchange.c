@@ -43,7 +43,7 @@ static int set_up(void **state)
 
     memset(f, 0, sizeof(*f));
     assert_ok(jobq_queue_new("memory:", NULL, &f->queue));
-    scripted_make(f->queue);
+    scripted_install(f->queue);
     assert_ok(jobq_worker_new(f->queue, NULL, &f->worker));
     assert_ok(jobq_worker_handle(f->worker, "a", 1, 1, NULL));
     assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL));
@@ -177,10 +177,10 @@ static void test_k2_reconciles_after_lost_reply(void **state)
     assert_true(f->scheduler->reconcile->needed);
     assert_job_counts(f, 0, 2, 1, 2);
     call_store(f, 0); /* still backing off */
-    assert_int_equal(scripted_count(SCRIPTED_HELD), 0);
+    assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 0);
     skip_backoff(f);
     call_store(f, 0);
-    assert_int_equal(scripted_count(SCRIPTED_HELD), 1);
+    assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 1);
     assert_job_counts(f, 0, 0, 3, 0);
     assert_false(f->scheduler->reconcile->needed);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 0);
@@ -292,7 +292,7 @@ static void test_k2_retries_failed_reconciliation(void **state)
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__exchange_run(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
-    scripted_fail(SCRIPTED_HELD, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
+    scripted_fail(SCRIPTED_LIST_RESERVED, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     skip_backoff(f);
     call_store(f, 0);
     assert_job_counts(f, 0, 0, 0, 2);
@@ -364,8 +364,8 @@ static void test_c3_rejected_batch_then_busy_store(void **state)
 
     push_and_fetch(f, 4);
     finish_prefetched(f, 4);
-    scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_REFUSED, 0);
-    scripted_then(SCRIPTED_EXCHANGE, 3, SCRIPTED_BEFORE, JOBQ_EBUSY);
+    scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_REJECTED, 0);
+    scripted_fail_again(SCRIPTED_EXCHANGE, 3, SCRIPTED_BEFORE, JOBQ_EBUSY);
     assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EBUSY);
     assert_job_counts(f, 0, 2, 0, 2);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
@@ -384,18 +384,18 @@ static void test_c5_failure_suspends_rescue(void **state)
     fixture *f = *state;
 
     jobq__maintenance_run(f->scheduler);
-    assert_true(scripted_took_back());
+    assert_true(scripted_rescue_allowed());
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     assert_int_equal(jobq__exchange_run(f->scheduler, 1, 0), JOBQ_ECONNECT);
     jobq__clock_shift(LEASE_MS - 1000, LEASE_MS - 1000);
     f->scheduler->now_ms = jobq__clock_mono_ms();
     assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
     jobq__maintenance_run(f->scheduler);
-    assert_false(scripted_took_back());
+    assert_false(scripted_rescue_allowed());
     jobq__clock_shift(2000, 2000);
     f->scheduler->now_ms = jobq__clock_mono_ms();
     jobq__maintenance_run(f->scheduler);
-    assert_true(scripted_took_back());
+    assert_true(scripted_rescue_allowed());
 }
 
 /* Rule K1: the backoff includes the failed call and is at most a third of the lease. */
@@ -425,7 +425,7 @@ static void test_c5_any_failed_call_suspends_rescue(void **state)
         case SCRIPTED_RENEW:
             jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL);
             break;
-        case SCRIPTED_HELD:
+        case SCRIPTED_LIST_RESERVED:
             jobq__reconcile_run(f->scheduler);
             break;
         case SCRIPTED_WAIT:
@@ -436,14 +436,14 @@ static void test_c5_any_failed_call_suspends_rescue(void **state)
         }
         assert_int_equal(f->scheduler->input.reserve_failures, 1);
         jobq__maintenance_run(f->scheduler);
-        assert_false(scripted_took_back());
+        assert_false(scripted_rescue_allowed());
         assert_ok(jobq__exchange_run(f->scheduler, 1, 0));
         assert_int_equal(f->scheduler->input.reserve_failures, 0);
         jobq__clock_shift(LEASE_MS + 1, LEASE_MS + 1);
         f->scheduler->now_ms = jobq__clock_mono_ms();
         assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
         jobq__maintenance_run(f->scheduler);
-        assert_true(scripted_took_back());
+        assert_true(scripted_rescue_allowed());
     }
 }
 
@@ -454,12 +454,12 @@ static void test_c5_late_renewal_keeps_jobs(void **state)
 
     push_and_fetch(f, 3);
     finish_prefetched(f, 1);
-    scripted_away(JOBQ_ECONNECT);
+    scripted_outage(JOBQ_ECONNECT);
     assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_ECONNECT);
     jobq__clock_shift(3 * LEASE_MS, 3 * LEASE_MS);
     f->scheduler->now_ms = jobq__clock_mono_ms();
     assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ECONNECT);
-    scripted_away(0);
+    scripted_outage(0);
     skip_backoff(f);
     call_store(f, 0);
     assert_job_counts(f, 2, 0, 0, 2);
@@ -525,10 +525,10 @@ static void test_k2_count_mismatch_triggers_reconciliation(void **state)
     assert_job_counts(f, 0, 0, 0, 1);
     assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
     call_store(f, 0);
-    assert_int_equal(scripted_count(SCRIPTED_HELD), 0);
+    assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 0);
     assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
     call_store(f, 0);
-    assert_int_equal(scripted_count(SCRIPTED_HELD), 1);
+    assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 1);
     assert_job_counts(f, 0, 0, 1, 0);
 }
 
@@ -551,7 +551,7 @@ static void test_k1_retries_indefinitely_by_default(void **state)
     fixture *f = *state;
     jobq__actions actions;
 
-    scripted_away(JOBQ_ECONNECT);
+    scripted_outage(JOBQ_ECONNECT);
     for (int i = 1; i <= 40; i++) {
         jobq__exchange_run(f->scheduler, 1, 0);
         assert_in_range(f->scheduler->input.retry_at_ms - f->scheduler->now_ms, 500, 2000);
@@ -574,7 +574,7 @@ static void test_k1_abandons_results(void **state)
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
     finish_prefetched(f, 2);
-    scripted_away(JOBQ_ECONNECT);
+    scripted_outage(JOBQ_ECONNECT);
     jobq__settlement_abandon_all(f->scheduler);
     assert_int_equal(f->scheduler->jobs->ended.count, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_RESULTS_LOST), 2);
@@ -616,7 +616,7 @@ static void test_b6_retries_key_release_after_outage(void **state)
     jobq__inflight *inflight = fetch_unique_job(f);
 
     for (int moment = SCRIPTED_BEFORE; moment <= SCRIPTED_AFTER; moment++) {
-        scripted_fail(SCRIPTED_EXCHANGE, 1, (scripted_moment)moment, JOBQ_EUNKNOWN);
+        scripted_fail(SCRIPTED_EXCHANGE, 1, (scripted_timing)moment, JOBQ_EUNKNOWN);
         assert_false(jobq__exchange_free_key(f->scheduler, inflight));
         assert_int_equal(inflight->phase, JOBQ__INFLIGHT_PREFETCHED);
         assert_false(inflight->maybe_settled); /* no outcome was sent */
@@ -695,14 +695,14 @@ static void test_n1_metrics_are_stored_once(void **state)
     finish_prefetched(f, 3);
     call_store(f, 0);
     assert_true(jobq__metrics_next_flush(f->scheduler->metrics, f->scheduler->now_ms) > 0);
-    scripted_fail(SCRIPTED_BOOK, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
+    scripted_fail(SCRIPTED_ADD_METRICS, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store),
                      JOBQ_ECONNECT);
-    scripted_fail(SCRIPTED_BOOK, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
+    scripted_fail(SCRIPTED_ADD_METRICS, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store),
                      JOBQ_EUNKNOWN);
     assert_ok(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store));
-    assert_int_equal(scripted_count(SCRIPTED_BOOK), 2);
+    assert_int_equal(scripted_count(SCRIPTED_ADD_METRICS), 2);
     assert_int_equal(jobq__metrics_next_flush(f->scheduler->metrics, f->scheduler->now_ms), 0);
     assert_ok(jobq_queue_metrics(f->queue, "default", 7, 5, &list, &count));
     assert_int_equal(count, 1);

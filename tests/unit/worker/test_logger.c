@@ -413,7 +413,7 @@ static void reopens_rotated_file(void **state)
     char path[256], old[300];
 
     (void)state;
-    snprintf(path, sizeof(path), "%s/log", jobq_test_folder());
+    snprintf(path, sizeof(path), "%s/log", jobq_test_tmpdir());
     snprintf(old, sizeof(old), "%s.1", path);
     set_up(&f, "jobs");
     jobq__logger_free(f.logger);

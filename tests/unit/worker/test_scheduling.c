@@ -62,7 +62,7 @@ static void open_scheduler(fixture *f, const char *concurrency)
     memset(f, 0, sizeof(*f));
     jobq__clock_freeze(true);
     assert_ok(jobq_queue_new("memory:", NULL, &f->queue));
-    scripted_make(f->queue);
+    scripted_install(f->queue);
     assert_ok(jobq_worker_new(f->queue, NULL, &f->worker));
     add_handler(f, "one_try", "tries", "1");
     add_handler(f, "plain", "tries", "5");
