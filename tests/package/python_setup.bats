@@ -37,7 +37,7 @@ import_fails() {
     output_matches "^ImportError: jobqueue: $1.* install $2\b"
 }
 
-@test "no compiler" { install_fails 'no C compiler.*build-essential' PATH="$(path_without compiler)"; }
+@test "no compiler" { install_fails 'C compiler .* not found.*build-essential' PATH="$(path_without compiler)"; }
 @test "a broken compiler" { install_fails 'build-essential' CC=false; }
 @test "no pkg-config" { install_fails 'pkg-config is missing.*install pkg-config' PATH="$(path_without pkg-config)"; }
 
@@ -51,7 +51,7 @@ sysconfig.get_path = lambda name, *a, **k: "/nowhere" if name == "include" else 
 @test "no setuptools" { backend_fails 'setuptools is missing .*python3-setuptools' 'sys.modules["setuptools"] = None'; }
 
 @test "no wheel" {
-    backend_fails 'wheel is missing .*python3-wheel' 'sys.modules["wheel"] = sys.modules["setuptools.command.bdist_wheel"] = None'
+    backend_fails 'wheel package is missing .*python3-wheel' 'sys.modules["wheel"] = sys.modules["setuptools.command.bdist_wheel"] = None'
 }
 
 @test "an unknown driver" { install_fails 'driver .?rediss.? .*\(allowed: redis, pgsql, mysql\)' JOBQUEUE_WITH=rediss; }
