@@ -139,7 +139,7 @@ static PyObject *job_interrupt(core_job *self, void *Py_UNUSED(closure))
 
 static PyObject *job_enqueued_at(core_job *self, void *Py_UNUSED(closure))
 {
-    return core_time_from_ms(self->state, self->enqueued_at_ms ? self->enqueued_at_ms : 1);
+    return core_time_from_ms(self->state, self->enqueued_at_ms);
 }
 
 static PyMemberDef members[] = {

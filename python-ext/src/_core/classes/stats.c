@@ -7,94 +7,33 @@
 
 #include <limits.h>
 
-/* ---- per-minute metrics ---------------------------------------------------------------------- */
-
-/* Lists the non-empty histogram buckets as {"up_to": seconds or None, "count": n}. */
-static PyObject *make_histogram(const jobq_metrics *minute)
-{
-    PyObject *runs = PyList_New(0);
-    for (int i = 0; runs && i < JOBQ_RUN_BUCKETS; i++) {
-        if (minute->runs[i] == 0) {
-            continue;
-        }
-        PyObject *up_to = i == JOBQ_RUN_BUCKETS - 1
-                              ? Py_NewRef(Py_None)
-                              : PyFloat_FromDouble((double)((int64_t)1 << i) / 1000.0);
-        PyObject *item =
-            up_to ? Py_BuildValue("{sNsL}", "up_to", up_to, "count", (long long)minute->runs[i])
-                  : NULL;
-        core_list_add(&runs, item);
-    }
-    return runs;
-}
-
-static PyObject *make_minute(core_state *state, const jobq_metrics *minute)
-{
-    PyObject *item = PyDict_New();
-    bool ok = item && core_dict_set(item, "at", core_time_from_ms(state, minute->at_ms));
-    for (int i = 0; ok && i < JOBQ_METRICS; i++) {
-        ok = core_dict_set(item, jobq_metric_name((jobq_metric)i),
-                           PyLong_FromLongLong(minute->counts[i]));
-    }
-    if (!ok || !core_dict_set(item, "runs", make_histogram(minute))) {
-        Py_CLEAR(item);
-    }
-    return item;
-}
-
-static PyObject *read_metrics(core_queue *self, const char *name, size_t n, int minutes)
-{
-    jobq_metrics *list = NULL;
-    size_t count = 0;
-    int rc = 0;
-    if (minutes > 0) {
-        CORE_CALL(self, rc, jobq_queue_metrics(self->queue, name, n, minutes, &list, &count));
-    }
-    if (!core_check(self->state, rc)) {
-        return NULL;
-    }
-    PyObject *result = PyList_New(0);
-    for (size_t i = 0; result && i < count; i++) {
-        core_list_add(&result, make_minute(self->state, &list[i]));
-    }
-    jobq_metrics_free(list);
-    return result;
-}
-
-/* ---- counts ---------------------------------------------------------------------------------- */
-
-static PyObject *make_age(int64_t ms)
-{
-    return ms < 0 ? Py_NewRef(Py_None) : PyFloat_FromDouble((double)ms / 1000.0);
-}
-
 static PyObject *read_stats(core_queue *self, const char *name, size_t n, int minutes)
 {
-    int64_t v[JOBQ_STATS];
+    int64_t values[JOBQ_STATS];
+    jobq_metrics *metrics = NULL;
+    size_t count = 0;
     int rc = 0;
-    CORE_CALL(self, rc, jobq_queue_stats(self->queue, name, n, v));
+    CORE_CALL(self, rc, jobq_queue_stats(self->queue, name, n, values));
+    if (core_check(self->state, rc) && minutes > 0) {
+        CORE_CALL(self, rc, jobq_queue_metrics(self->queue, name, n, minutes, &metrics, &count));
+    }
     if (!core_check(self->state, rc)) {
         return NULL;
     }
-    PyObject *per_minute = read_metrics(self, name, n, minutes);
-    PyObject *age = per_minute ? make_age(v[JOBQ_STAT_OLDEST_READY_AGE_MS]) : NULL;
-    if (!age) {
-        Py_XDECREF(per_minute);
-        return NULL;
-    }
-    return PyObject_CallFunction(core_get(self->state, CORE_STATS), "s#LLLLLNOLN", name,
-                                 (Py_ssize_t)n, (long long)v[JOBQ_STAT_READY],
-                                 (long long)v[JOBQ_STAT_DELAYED], (long long)v[JOBQ_STAT_RESERVED],
-                                 (long long)v[JOBQ_STAT_DEAD], (long long)v[JOBQ_STAT_BACKLOG], age,
-                                 v[JOBQ_STAT_PAUSED] ? Py_True : Py_False,
-                                 (long long)v[JOBQ_STAT_CAPACITY], per_minute);
+    core_record record;
+    const jobq_field_visitor *visitor = core_record_begin(&record, self->state);
+    jobq_stats_fields(name, n, values, visitor);
+    jobq_metrics_fields(metrics, count, visitor);
+    jobq_metrics_free(metrics);
+    return core_record_to_object(&record, CORE_STATS);
 }
 
 static bool check_minutes(long long minutes)
 {
-    enum { DAY = 1440 };
-    if (minutes < 0 || minutes > DAY) {
-        PyErr_Format(PyExc_ValueError, "minutes must be between 0 and %d, got %lld", DAY, minutes);
+    enum { MINUTES_PER_DAY = 1440 };
+    if (minutes < 0 || minutes > MINUTES_PER_DAY) {
+        PyErr_Format(PyExc_ValueError, "minutes must be between 0 and %d, got %lld",
+                     MINUTES_PER_DAY, minutes);
         return false;
     }
     return true;
@@ -113,8 +52,7 @@ PyObject *core_queue_stats(core_queue *self, PyObject *args, PyObject *kwargs)
     return read_stats(self, name.p, name.n, (int)minutes.value);
 }
 
-/* Returns the list of queue names or, if `stats` is set, a dict of their Stats. */
-static PyObject *list_queues(core_queue *self, bool stats, int minutes)
+PyObject *core_queue_queues(core_queue *self, PyObject *Py_UNUSED(args))
 {
     char **names = NULL;
     size_t count = 0;
@@ -123,21 +61,12 @@ static PyObject *list_queues(core_queue *self, bool stats, int minutes)
     if (!core_check(self->state, rc)) {
         return NULL;
     }
-    PyObject *result = stats ? PyDict_New() : PyList_New(0);
-    for (size_t i = 0; result && i < count; i++) {
-        PyObject *name = PyUnicode_FromString(names[i]);
-        PyObject *value =
-            name && stats ? read_stats(self, names[i], strlen(names[i]), minutes) : NULL;
-        const bool ok = name && (!stats ? PyList_Append(result, name) == 0
-                                        : value && PyDict_SetItem(result, name, value) == 0);
-        Py_XDECREF(name);
-        Py_XDECREF(value);
-        if (!ok) {
-            Py_CLEAR(result);
-        }
+    PyObject *list = PyList_New(0);
+    for (size_t i = 0; list && i < count; i++) {
+        core_list_add(&list, PyUnicode_FromString(names[i]));
     }
     jobq_names_free(names, count);
-    return result;
+    return list;
 }
 
 PyObject *core_queue_all_stats(core_queue *self, PyObject *args, PyObject *kwargs)
@@ -149,15 +78,18 @@ PyObject *core_queue_all_stats(core_queue *self, PyObject *args, PyObject *kwarg
         !check_minutes(minutes.value)) {
         return NULL;
     }
-    return list_queues(self, true, (int)minutes.value);
+    PyObject *names = core_queue_queues(self, NULL);
+    PyObject *result = names ? PyDict_New() : NULL;
+    for (Py_ssize_t i = 0; result && i < PyList_Size(names); i++) {
+        const char *name = core_read_cstring(PyList_GetItem(names, i), "queue");
+        if (!name || !core_dict_set(result, name,
+                                    read_stats(self, name, strlen(name), (int)minutes.value))) {
+            Py_CLEAR(result);
+        }
+    }
+    Py_XDECREF(names);
+    return result;
 }
-
-PyObject *core_queue_queues(core_queue *self, PyObject *Py_UNUSED(args))
-{
-    return list_queues(self, false, 0);
-}
-
-/* ---- capacity -------------------------------------------------------------------------------- */
 
 PyObject *core_queue_set_capacity(core_queue *self, PyObject *args, PyObject *kwargs)
 {

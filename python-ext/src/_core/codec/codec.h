@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts payloads, times and SQL statements between Python and the library.
+ * Converts payloads, times, records and SQL statements between Python and the library.
  */
 #ifndef JOBQUEUE_PYTHON_CODEC_H
 #define JOBQUEUE_PYTHON_CODEC_H
@@ -19,9 +19,22 @@ bool core_is_datetime(core_state *state, PyObject *value);
 /* Reads a datetime as Unix time. Raises ValueError if it has no time zone. */
 bool core_time_read(core_state *state, PyObject *value, int64_t *seconds_out,
                     uint32_t *microseconds_out);
-/* Create a datetime in UTC from Unix time. core_time_from_ms() returns None for 0. */
+/* Create a datetime in UTC from Unix time. */
 PyObject *core_time_make(core_state *state, int64_t seconds, uint32_t microseconds);
 PyObject *core_time_from_ms(core_state *state, int64_t ms);
+
+/* Collects the fields of a library record in a dict. */
+typedef struct {
+    core_state *state;
+    jobq_field_visitor visitor;
+    PyObject *dict;                       /* owned by the caller; NULL after a failure */
+    PyObject *open[JOBQ_FIELD_MAX_DEPTH]; /* the nested containers being filled; borrowed */
+    size_t depth;
+} core_record;
+/* Returns the visitor to pass to a jobq_*_fields() function. */
+const jobq_field_visitor *core_record_begin(core_record *record, core_state *state);
+/* Calls a class with the fields as keyword arguments, and releases the dict. */
+PyObject *core_record_to_object(core_record *record, core_import class);
 
 /* A statement from the application. Its strings are borrowed from `source` and `values`. */
 typedef struct {

@@ -59,9 +59,6 @@ PyObject *core_time_make(core_state *state, int64_t seconds, uint32_t microsecon
 
 PyObject *core_time_from_ms(core_state *state, int64_t ms)
 {
-    if (ms == 0) {
-        Py_RETURN_NONE;
-    }
     const int64_t seconds = ms / 1000 - (ms % 1000 < 0);
     return core_time_make(state, seconds, (uint32_t)(ms - seconds * 1000) * 1000);
 }
