@@ -11,4 +11,4 @@ with Queue() as queue:
     for result in queue.push_many(
         ("thumbnail.make", {"file": f"dog{i}.jpg", "width": 640}) for i in range(1, 4)
     ):
-        print(f"refused: {result}" if isinstance(result, QueueError) else result)
+        print(f"rejected: {result}" if isinstance(result, QueueError) else result)

@@ -15,10 +15,10 @@ from wsgiref.simple_server import make_server
 from jobqueue import Queue, StoreError
 from shop.jobs import send_invoice
 
-queue = Queue()  # connects when first used; a server that forks after that is fine
+queue = Queue()  # connects on first use, and reconnects if the server forks
 
 
-def answer(method: str, path: list[str]) -> tuple[str, dict[str, Any]]:
+def route(method: str, path: list[str]) -> tuple[str, dict[str, Any]]:
     if method == "POST" and len(path) == 2 and path[0] == "invoices" and path[1].isdigit():
         due = datetime.now(timezone.utc) + timedelta(days=30)
         return "202 Accepted", {"job": send_invoice.push(queue, invoice=int(path[1]), due=due)}
@@ -30,7 +30,7 @@ def answer(method: str, path: list[str]) -> tuple[str, dict[str, Any]]:
 
 def app(environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
     try:
-        status, body = answer(environ["REQUEST_METHOD"], environ["PATH_INFO"].strip("/").split("/"))
+        status, body = route(environ["REQUEST_METHOD"], environ["PATH_INFO"].strip("/").split("/"))
     except StoreError as error:  # nothing was stored: the client may try again
         status, body = "503 Service Unavailable", {"error": str(error)}
     start_response(status, [("Content-Type", "application/json")])

@@ -12,17 +12,17 @@ import pytest
 class Database:
     """An application connection with its own transactions and a table `app (n int)`."""
 
-    word = "%s"  # the client's placeholder syntax
+    placeholder = "%s"  # the client's placeholder syntax
 
     def __init__(self, dsn: str) -> None:
         self.connection = self.connect(dsn)
-        self.one("CREATE TABLE IF NOT EXISTS app (n integer)")
+        self.execute("CREATE TABLE IF NOT EXISTS app (n integer)")
         self.connection.commit()
 
     def connect(self, dsn: str) -> Any:
         raise NotImplementedError
 
-    def one(self, sql: str, params: Any = ()) -> Any:
+    def execute(self, sql: str, params: Any = ()) -> Any:
         """Executes a statement in the open transaction and returns the first row, or None."""
         cursor = self.connection.cursor()
         try:
@@ -31,25 +31,25 @@ class Database:
         finally:
             cursor.close()
 
-    def add(self, n: int) -> None:
-        self.one(f"INSERT INTO app (n) VALUES ({self.word})", (n,))
+    def insert(self, n: int) -> None:
+        self.execute(f"INSERT INTO app (n) VALUES ({self.placeholder})", (n,))
 
-    def numbers(self) -> list[int]:
-        """Reads the committed data."""
+    def committed_values(self) -> list[int]:
+        """Rolls back the open transaction and returns the values in the table."""
         self.connection.rollback()
         cursor = self.connection.cursor()
         cursor.execute("SELECT n FROM app ORDER BY n")
-        found = [row[0] for row in cursor.fetchall()]
+        values = [row[0] for row in cursor.fetchall()]
         cursor.close()
         self.connection.rollback()
-        return found
+        return values
 
     def close(self) -> None:
         self.connection.close()
 
 
 class Sqlite(Database):
-    word = "?"
+    placeholder = "?"
 
     def connect(self, dsn: str) -> Any:
         return sqlite3.connect(urlsplit(dsn).path, timeout=30)
@@ -70,15 +70,15 @@ class Postgres(Database):
 class Mariadb(Database):
     def connect(self, dsn: str) -> Any:
         pymysql = pytest.importorskip("pymysql")
-        at = urlsplit(dsn)
+        url = urlsplit(dsn)
         return pymysql.connect(
-            host=at.hostname, port=at.port, user=at.username, database=at.path.strip("/")
+            host=url.hostname, port=url.port, user=url.username, database=url.path.strip("/")
         )
 
 
 def open_database(dsn: str) -> Database:
     scheme = dsn.split(":")[0]
-    kinds = {"sqlite": Sqlite, "postgresql": Postgres, "mysql": Mariadb}
-    if scheme not in kinds:
-        pytest.skip("no transactions of the application's there")
-    return kinds[scheme](dsn)
+    clients = {"sqlite": Sqlite, "postgresql": Postgres, "mysql": Mariadb}
+    if scheme not in clients:
+        pytest.skip("this store has no SQL transactions")
+    return clients[scheme](dsn)

@@ -25,7 +25,7 @@ ROOT = Path(os.environ.get("JOBQ_SRCDIR") or Path(__file__).resolve().parents[2]
 
 
 @pytest.fixture(autouse=True)
-def no_loop_is_left() -> Iterator[None]:
+def close_event_loop() -> Iterator[None]:
     """pytest-asyncio leaves an event loop open after each test."""
     yield
     try:
@@ -38,7 +38,7 @@ def no_loop_is_left() -> Iterator[None]:
 
 
 @pytest.fixture
-def folder() -> Iterator[Path]:
+def directory() -> Iterator[Path]:
     """A temporary directory, in memory if possible, since these tests do not need a disk."""
     base = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
     path = Path(tempfile.mkdtemp(prefix="jobqueue-", dir=base))
@@ -47,8 +47,8 @@ def folder() -> Iterator[Path]:
 
 
 @pytest.fixture
-def dsn(folder: Path) -> str:
-    return f"sqlite://{folder}/queue.db?synchronous=normal"
+def dsn(directory: Path) -> str:
+    return f"sqlite://{directory}/queue.db?synchronous=normal"
 
 
 @pytest.fixture
@@ -56,34 +56,33 @@ def queue(dsn: str) -> Queue:
     return Queue(dsn)
 
 
-class Ended:
-    """The result of running a worker program, including the state of its store."""
+class WorkerRun:
+    """The exit code and output of a finished worker program, and access to its store."""
 
-    def __init__(self, code: int, out: str, err: str, queue: Queue, folder: Path) -> None:
+    def __init__(self, program: Program, code: int, out: str, err: str) -> None:
         self.code = code
         self.out = out
         self.err = err
-        self.queue = queue
-        self.folder = folder
+        self.queue = program.queue
+        self.records = program.records
 
     def dead(self, name: str) -> JobInfo:
-        found = self.queue.dead(name=name)
-        assert found, f"no dead job {name}; it said:\n{self.out}{self.err}"
-        return found[0]
-
-    def ledger(self) -> list[Any]:
-        path = self.folder / "ledger"
-        return [json.loads(line) for line in path.read_text().splitlines()] if path.exists() else []
+        """Returns the newest dead job with this name, which must exist."""
+        jobs = self.queue.dead(name=name)
+        assert jobs, f"no dead job {name}; the worker printed:\n{self.out}{self.err}"
+        return jobs[0]
 
 
+# A test's program can use `queue`, `worker`, @on(name, **options) to register a handler, and
+# record(*values) to pass JSON values from any of its processes to the test.
 HEAD = """
 import asyncio, contextvars, functools, json, logging, os, signal, subprocess, sys, threading, time
 from jobqueue import *
 queue = Queue({dsn!r})
 worker = Worker(queue, processes=1, tries=1, backoff=0.05, timeout=20, output="jobs")
-def note(*what):
-    fd = os.open({ledger!r}, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
-    os.write(fd, (json.dumps(what if len(what) > 1 else what[0]) + "\\n").encode())
+def record(*values):
+    fd = os.open({records!r}, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
+    os.write(fd, (json.dumps(values if len(values) > 1 else values[0]) + "\\n").encode())
     os.close(fd)
 def on(name, **options):
     def add(function):
@@ -100,60 +99,69 @@ if __name__ == "__main__":
 class Program:
     """A worker program whose source is inserted between HEAD and TAIL."""
 
-    def __init__(self, folder: Path, dsn: str) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path, dsn: str) -> None:
+        self.directory = directory
         self.dsn = dsn
         self.queue = Queue(dsn)
+        self.records_path = directory / "records"
 
-    def write(self, text: str, **options: Any) -> Path:
-        path = self.folder / "program.py"
-        head = HEAD.format(dsn=self.dsn, ledger=str(self.folder / "ledger"))
-        path.write_text(head + textwrap.dedent(text) + TAIL.format(options=options))
+    def records(self) -> list[Any]:
+        """Returns what the program has passed to record() so far, in order."""
+        lines = self.records_path.read_text().splitlines() if self.records_path.exists() else []
+        return [json.loads(line) for line in lines]
+
+    def write(self, source: str, **options: Any) -> Path:
+        """Writes the program to a file. The options are passed to worker.run()."""
+        path = self.directory / "program.py"
+        head = HEAD.format(dsn=self.dsn, records=str(self.records_path))
+        path.write_text(head + textwrap.dedent(source) + TAIL.format(options=options))
         return path
 
-    def start(self, text: str, **options: Any) -> subprocess.Popen[str]:
+    def start(self, source: str, **options: Any) -> subprocess.Popen[str]:
         env = {key: value for key, value in os.environ.items() if key != "PYTHONUNBUFFERED"}
         return subprocess.Popen(
-            [sys.executable, str(self.write(text, **options))],
+            [sys.executable, str(self.write(source, **options))],
             env=env,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             text=True,
-            cwd=self.folder,
+            cwd=self.directory,
         )
 
-    def end(self, process: subprocess.Popen[str], budget: float = 90) -> Ended:
+    def wait(self, process: subprocess.Popen[str], timeout: float = 90) -> WorkerRun:
         try:
-            out, err = process.communicate(timeout=budget)
+            out, err = process.communicate(timeout=timeout)
         except subprocess.TimeoutExpired:
             process.send_signal(signal.SIGKILL)
             out, err = process.communicate()
-            raise AssertionError(f"the worker did not end within {budget} s:\n{out}{err}") from None
+            raise AssertionError(
+                f"the worker did not exit within {timeout} s:\n{out}{err}"
+            ) from None
         assert "ResourceWarning" not in err, err
-        return Ended(process.returncode, out, err, self.queue, self.folder)
+        return WorkerRun(self, process.returncode, out, err)
 
-    def run(self, text: str, **options: Any) -> Ended:
-        return self.end(self.start(text, **options))
+    def run(self, source: str, **options: Any) -> WorkerRun:
+        return self.wait(self.start(source, **options))
 
 
 @pytest.fixture
-def program(folder: Path, dsn: str) -> Program:
-    return Program(folder, dsn)
+def program(directory: Path, dsn: str) -> Program:
+    return Program(directory, dsn)
 
 
-def wait_for(what: Callable[[], Any], text: str, budget: float = 30) -> Any:
-    """Waits until the condition is true. On timeout, reports what it was waiting for."""
-    end = time.monotonic() + budget
-    while not (found := what()):
-        assert time.monotonic() < end, f"waited {budget} s for {text}"
+def wait_for(condition: Callable[[], Any], description: str, timeout: float = 30) -> Any:
+    """Polls until the condition returns a true value, and returns that value."""
+    deadline = time.monotonic() + timeout
+    while not (value := condition()):
+        assert time.monotonic() < deadline, f"waited {timeout} s for {description}"
         time.sleep(0.01)
-    return found
+    return value
 
 
 def run_one(
     queue: Queue, handler: Callable[..., Any], payload: Any = None, **options: Any
 ) -> JobInfo | None:
-    """Pushes a job, runs it inline and returns its final record."""
+    """Pushes a job, runs it inline and returns its JobInfo, or None if it was deleted."""
     name = re.sub(r"\W", "", getattr(handler, "__name__", "handler")) or "handler"
     worker = Worker(queue, processes=0, tries=1)
     worker.handle(name, handler, **options)
@@ -162,5 +170,5 @@ def run_one(
     return queue.find(id)
 
 
-def never(job: Job, payload: Any) -> None:
+def must_not_run(job: Job, payload: Any) -> None:
     raise AssertionError("this handler must not run")

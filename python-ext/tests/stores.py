@@ -17,30 +17,30 @@ SERVERS = {
     "postgres": "JOBQUEUE_TEST_POSTGRES",
     "mariadb": "JOBQUEUE_TEST_MARIADB",
 }
-KINDS = ["sqlite", *SERVERS]
+STORES = ["sqlite", *SERVERS]
 
 
 def with_option(dsn: str, option: str) -> str:
     return dsn + ("&" if "?" in dsn else "?") + option
 
 
-def fresh(kind: str, folder: Path) -> Iterator[str]:
+def fresh_store(store: str, directory: Path) -> Iterator[str]:
     """Provides the DSN of a fresh store and removes the store afterwards."""
     name = "t" + secrets.token_hex(6)
-    if kind == "sqlite":
-        yield f"sqlite://{folder}/queue.db?synchronous=normal"
+    if store == "sqlite":
+        yield f"sqlite://{directory}/queue.db?synchronous=normal"
         return
-    server = os.environ.get(SERVERS[kind])
+    server = os.environ.get(SERVERS[store])
     if not server:
-        pytest.skip(f"no {kind} is here ({SERVERS[kind]})")
-    if kind == "redis":
+        pytest.skip(f"{SERVERS[store]} is not set")
+    if store == "redis":
         yield with_option(server, f"prefix={name}")
-    elif kind == "postgres":
+    elif store == "postgres":
         yield with_option(server, f"schema={name}")
     else:
-        at = urlsplit(server)
-        run = ["mariadb", "--no-defaults", "-h", str(at.hostname), "-P", str(at.port)]
-        run += ["-u", str(at.username)]
-        subprocess.run([*run, "-e", f"CREATE DATABASE {name}"], check=True, capture_output=True)
+        url = urlsplit(server)
+        client = ["mariadb", "--no-defaults", "-h", str(url.hostname), "-P", str(url.port)]
+        client += ["-u", str(url.username)]
+        subprocess.run([*client, "-e", f"CREATE DATABASE {name}"], check=True, capture_output=True)
         yield server.rpartition("/")[0] + "/" + name
-        subprocess.run([*run, "-e", f"DROP DATABASE {name}"], check=False, capture_output=True)
+        subprocess.run([*client, "-e", f"DROP DATABASE {name}"], check=False, capture_output=True)

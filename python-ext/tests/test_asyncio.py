@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Queue's methods for asyncio: they do not block the loop."""
+"""The asyncio variants of Queue's methods work and do not block the event loop."""
 from __future__ import annotations
 
 import asyncio
+import inspect
 import socket
 
 import pytest
@@ -13,16 +14,16 @@ pytestmark = pytest.mark.asyncio
 
 
 @task("a.task", queue="mail")
-async def a_task(n: int) -> None:
+async def mail_task(n: int) -> None:
     ...
 
 
-async def test_apush_and_friends(dsn: str) -> None:
+async def test_async_variants(dsn: str) -> None:
     async with Queue(dsn) as queue:
         id = await queue.apush("a", {"n": 1}, queue="mail", priority=2, context={"t": "1"})
-        found = await queue.afind(id)
-        assert found is not None and found.payload == {"n": 1} and found.priority == 2
-        assert await a_task.apush(queue, n=5)
+        info = await queue.afind(id)
+        assert info is not None and info.payload == {"n": 1} and info.priority == 2
+        assert await mail_task.apush(queue, n=5)
         results = await queue.apush_many([("b", 1), ("c", {1})])
         assert isinstance(results[0], str) and isinstance(results[1], PayloadError)
         with pytest.raises(PayloadError):
@@ -39,15 +40,15 @@ async def test_apush_and_friends(dsn: str) -> None:
         assert await queue.aping() >= 0 and len(await queue.aworkers()) >= 0
 
 
-async def test_many_at_once(queue: Queue) -> None:
+async def test_concurrent_pushes(queue: Queue) -> None:
     await asyncio.gather(*(queue.apush("a", i) for i in range(100)))
     assert queue.stats("default").ready == 100
 
 
-async def test_the_loop_goes_on_meanwhile() -> None:
+async def test_event_loop_keeps_running_during_a_call() -> None:
     """An unresponsive store blocks only the caller that is using it."""
-    with socket.create_server(("127.0.0.1", 0)) as silent:
-        port = silent.getsockname()[1]
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        port = server.getsockname()[1]
         queue = Queue(f"redis://127.0.0.1:{port}/0", read_timeout=0.5, connect_timeout=0.5)
         pushing = asyncio.create_task(queue.apush("a"))
         ticks = 0
@@ -55,3 +56,8 @@ async def test_the_loop_goes_on_meanwhile() -> None:
             await asyncio.sleep(0.01)
             ticks += 1
     assert pushing.exception() is not None and ticks > 5
+
+
+async def test_async_variants_have_the_signature_of_their_method(queue: Queue) -> None:
+    assert inspect.iscoroutinefunction(queue.apush) and queue.apush.__name__ == "apush"
+    assert inspect.signature(queue.apush) == inspect.signature(queue.push)

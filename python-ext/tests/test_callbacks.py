@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from conftest import Program, never
+from conftest import Program, must_not_run
 
 from jobqueue import Queue, Worker
 
@@ -34,7 +34,7 @@ def test_registration_rejects_generators(queue: Queue, function: Any) -> None:
     worker = Worker(queue)
     for register in (
         lambda: worker.handle("a", function),
-        lambda: worker.handle("a", never, failed=function),
+        lambda: worker.handle("a", must_not_run, failed=function),
         lambda: worker.middleware(function),
         lambda: worker.resolver(function),
         lambda: worker.on("job.processing", function),
@@ -57,7 +57,7 @@ def test_synchronous_callbacks_reject_coroutines(queue: Queue) -> None:
 def test_wrapped_generator_in_a_failure_hook_is_logged(queue: Queue, capfd: Any) -> None:
     hook = contextlib.contextmanager(generator)
     queue.push("a")
-    worker = Worker(queue, processes=0, tries=1).handle("a", never, failed=hook)
+    worker = Worker(queue, processes=0, tries=1).handle("a", must_not_run, failed=hook)
     worker.on("job.failed", lambda event: worker.stop()).run(max_time=60)
     assert "returned the generator generator()" in capfd.readouterr().err
 
@@ -67,12 +67,12 @@ def test_wrapped_callbacks_run_or_fail(program: Program, processes: int, concurr
     generators = ["handler", "middleware", "listener", "deferred"]
     for case in [*generators, "dropped", "nested", "returned"]:
         program.queue.push("a", case, id=case)
-    ended = program.run(
+    run = program.run(
         f"""
         def generator():
             yield
         async def body(case):
-            note(case)
+            record(case)
         @on("a", async_concurrency={concurrency})
         async def handler(job, case):
             if case == "deferred":
@@ -91,7 +91,7 @@ def test_wrapped_callbacks_run_or_fail(program: Program, processes: int, concurr
         processes=processes,
     )
     errors = {job.id: str(job.last_error) for job in program.queue.dead()}
-    assert sorted(ended.ledger()) == ["nested", "returned"]
+    assert sorted(run.records()) == ["nested", "returned"]
     assert "did not await call_next()" in errors.pop("dropped")
     assert sorted(errors) == sorted(generators)
     assert all("returned the generator" in error for error in errors.values())

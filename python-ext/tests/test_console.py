@@ -28,44 +28,45 @@ other = 3
 
 
 def console(
-    folder: Path, dsn: str, *arguments: str, **options: Any
+    directory: Path, dsn: str, *arguments: str, **options: Any
 ) -> subprocess.CompletedProcess[str]:
-    (folder / "shop").mkdir(exist_ok=True)
-    (folder / "shop/jobs.py").write_text(APP)
-    (folder / "shop/fixed.py").write_text(
+    """Writes a sample application and runs `python -m jobqueue` with the arguments."""
+    (directory / "shop").mkdir(exist_ok=True)
+    (directory / "shop/jobs.py").write_text(APP)
+    (directory / "shop/fixed.py").write_text(
         APP.replace('os.environ["JOBQUEUE_DSN"]', '"sqlite:fixed.db"')
     )
-    (folder / "shop/broken.py").write_text("import nothing_of_that_name\n")
+    (directory / "shop/broken.py").write_text("import missing_dependency\n")
     return subprocess.run(
         [sys.executable, "-m", "jobqueue", *arguments],
         capture_output=True,
         text=True,
         timeout=60,
-        cwd=folder,
+        cwd=directory,
         env={**os.environ, "JOBQUEUE_DSN": dsn},
         **options,
     )
 
 
-def test_commands(folder: Path, dsn: str) -> None:
-    pushed = console(folder, dsn, "push", "greet", '{"to": "Ada"}')
+def test_commands(directory: Path, dsn: str) -> None:
+    pushed = console(directory, dsn, "push", "greet", '{"to": "Ada"}')
     assert pushed.returncode == 0 and len(pushed.stdout.strip()) == 36
-    assert "default" in console(folder, dsn, "stats").stdout
-    version = console(folder, dsn, "version")
+    assert "default" in console(directory, dsn, "stats").stdout
+    version = console(directory, dsn, "version")
     assert "python 3." in version.stdout and version.returncode == 0
-    odd = console(folder, dsn, "stat")
-    assert odd.returncode == 2 and "stats" in odd.stderr
-    assert "--app" in console(folder, dsn, "work", "--help").stdout
+    rejected = console(directory, dsn, "stat")
+    assert rejected.returncode == 2 and "stats" in rejected.stderr
+    assert "--app" in console(directory, dsn, "work", "--help").stdout
 
 
-def test_work_runs_the_applications_worker(folder: Path, dsn: str) -> None:
+def test_work_runs_the_applications_worker(directory: Path, dsn: str) -> None:
     Queue(dsn).push("greet", {"to": "Ada"})
-    done = console(folder, dsn, "work", "--app=shop.jobs:worker", "--stop-when-empty")
-    assert done.returncode == 0, done.stderr
-    assert "hello Ada" in done.stdout and "Ran 1 job" in done.stdout
+    result = console(directory, dsn, "work", "--app=shop.jobs:worker", "--stop-when-empty")
+    assert result.returncode == 0, result.stderr
+    assert "hello Ada" in result.stdout and "Ran 1 job" in result.stdout
     Queue(dsn).push("greet", {"to": "Bea"}, queue="mail")
-    done = console(
-        folder,
+    result = console(
+        directory,
         dsn,
         "work",
         "--app=shop.jobs:nested.inner",
@@ -73,100 +74,103 @@ def test_work_runs_the_applications_worker(folder: Path, dsn: str) -> None:
         "--once",
         "--processes=0",
     )
-    assert done.returncode == 0 and "hello Bea" in done.stdout, done.stderr
+    assert result.returncode == 0 and "hello Bea" in result.stdout, result.stderr
 
 
 @pytest.mark.parametrize(
-    ("arguments", "word"),
+    ("arguments", "fragment"),
     [
         (["work"], "--app"),
         (["work", "--app=shop.jobs"], "MODULE:ATTR"),
-        (["work", "--app=shop.nothing:worker"], "no module"),
-        (["work", "--app=shop.jobs:nothing"], "nothing"),
+        (["work", "--app=shop.missing:worker"], "no module"),
+        (["work", "--app=shop.jobs:missing"], "missing"),
         (["work", "--app=shop.jobs:other"], "Worker"),
         (["work", "--app=shop.fixed:worker", "--dsn=memory:"], "differs from the one"),
-        (["work", "--app=shop.jobs:worker", "--nonsense"], "nonsense"),
+        (["work", "--app=shop.jobs:worker", "--bogus"], "bogus"),
     ],
 )
-def test_usage_errors(folder: Path, dsn: str, arguments: list[str], word: str) -> None:
-    """Rule J1."""
-    done = console(folder, dsn, *arguments)
-    assert done.returncode == 2 and word in done.stderr and "Traceback" not in done.stderr
+def test_usage_errors(directory: Path, dsn: str, arguments: list[str], fragment: str) -> None:
+    """Rule J1: a usage error exits with code 2 and no traceback."""
+    result = console(directory, dsn, *arguments)
+    assert result.returncode == 2 and fragment in result.stderr and "Traceback" not in result.stderr
 
 
-def test_an_application_that_cannot_be_loaded_shows_why(folder: Path, dsn: str) -> None:
-    done = console(folder, dsn, "work", "--app=shop.broken:worker")
+def test_import_error_shows_its_traceback(directory: Path, dsn: str) -> None:
+    result = console(directory, dsn, "work", "--app=shop.broken:worker")
     assert (
-        done.returncode == 1
-        and "nothing_of_that_name" in done.stderr
-        and "Traceback" in done.stderr
+        result.returncode == 1
+        and "missing_dependency" in result.stderr
+        and "Traceback" in result.stderr
     )
 
 
-def test_work_on_a_connection_of_the_command_line(folder: Path, dsn: str) -> None:
-    """`work DSN` is what Queue() in the application means."""
+def test_work_uses_the_dsn_argument(directory: Path, dsn: str) -> None:
+    """The DSN in `work DSN` becomes the default for Queue() in the application."""
     Queue(dsn).push("greet", {"to": "Dee"})
-    env_dsn = f"sqlite://{folder}/other.db"
-    done = console(folder, env_dsn, "work", dsn, "--app=shop.jobs:worker", "--stop-when-empty")
-    assert done.returncode == 0 and "hello Dee" in done.stdout, done.stderr
+    env_dsn = f"sqlite://{directory}/other.db"
+    result = console(directory, env_dsn, "work", dsn, "--app=shop.jobs:worker", "--stop-when-empty")
+    assert result.returncode == 0 and "hello Dee" in result.stdout, result.stderr
 
 
-def test_reload_starts_anew_when_a_module_changes(folder: Path, dsn: str) -> None:
+def test_reload_restarts_when_a_module_changes(directory: Path, dsn: str) -> None:
     """This includes modules that the application imported."""
     queue = Queue(dsn)
-    console(folder, dsn, "ping")
-    (folder / "words.py").write_text("WORD = 'before'\n")
-    (folder / "live.py").write_text(
-        "import words\nfrom jobqueue import Queue, Worker\n"
-        "def say(job, payload): print(words.WORD, flush=True)\n"
-        f"worker = Worker(Queue({dsn!r})).handle('say', say)\n"
+    console(directory, dsn, "ping")
+    (directory / "settings.py").write_text("MESSAGE = 'before'\n")
+    (directory / "live.py").write_text(
+        "import settings\nfrom jobqueue import Queue, Worker\n"
+        "def show(job, payload): print(settings.MESSAGE, flush=True)\n"
+        f"worker = Worker(Queue({dsn!r})).handle('show', show)\n"
     )
     env = {**os.environ, "JOBQUEUE_DSN": dsn, "PYTHONDONTWRITEBYTECODE": "1"}
     process = subprocess.Popen(
         [sys.executable, "-m", "jobqueue", "work", "--app=live:worker", "--reload"],
-        cwd=folder,
+        cwd=directory,
         env=env,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
         text=True,
     )
-    queue.push("say")
+    queue.push("show")
     wait_for(lambda: queue.stats("default").backlog == 0, "the first job")
-    (folder / "words.py").write_text("WORD = 'changed and longer'\n")
+    (directory / "settings.py").write_text("MESSAGE = 'changed and longer'\n")
     first = queue.workers()[0]["id"]
-    wait_for(lambda: any(one["id"] != first for one in queue.workers()), "another worker")
-    queue.push("say")
+    wait_for(lambda: any(w["id"] != first for w in queue.workers()), "another worker")
+    queue.push("show")
     wait_for(lambda: queue.stats("default").backlog == 0, "the second job")
     process.send_signal(signal.SIGTERM)
     out, _ = process.communicate(timeout=60)
     assert "before" in out and "changed and longer" in out, out
 
 
-def test_a_program_brings_its_own_worker(folder: Path, dsn: str) -> None:
-    (folder / "manage.py").write_text(
+def test_application_script_with_its_own_worker(directory: Path, dsn: str) -> None:
+    (directory / "manage.py").write_text(
         "import sys\nfrom shop.jobs import worker\nimport jobqueue\n"
         "sys.exit(jobqueue.console.run(sys.argv, worker))\n"
     )
-    console(folder, dsn, "push", "greet", '{"to": "Cy"}')
-    run = [sys.executable, "manage.py"]
+    console(directory, dsn, "push", "greet", '{"to": "Cy"}')
+    manage = [sys.executable, "manage.py"]
     env = {**os.environ, "JOBQUEUE_DSN": dsn}
-    done = subprocess.run(
-        [*run, "work", "--stop-when-empty"], cwd=folder, env=env, capture_output=True, text=True
+    result = subprocess.run(
+        [*manage, "work", "--stop-when-empty"],
+        cwd=directory,
+        env=env,
+        capture_output=True,
+        text=True,
     )
-    assert done.returncode == 0 and "hello Cy" in done.stdout, done.stderr
-    odd = subprocess.run(
-        [*run, "work", "--app=x:y"], cwd=folder, env=env, capture_output=True, text=True
+    assert result.returncode == 0 and "hello Cy" in result.stdout, result.stderr
+    rejected = subprocess.run(
+        [*manage, "work", "--app=x:y"], cwd=directory, env=env, capture_output=True, text=True
     )
-    assert odd.returncode == 2 and "app" in odd.stderr
+    assert rejected.returncode == 2 and "app" in rejected.stderr
 
 
-def test_signals_of_the_command_line(folder: Path, dsn: str) -> None:
-    """Ctrl-C terminates a watching command as it would a C program, and stops `work` gracefully."""
-    console(folder, dsn, "push", "greet", '{"to": "Ada"}')
+def test_ctrl_c_stops_work_gracefully(directory: Path, dsn: str) -> None:
+    console(directory, dsn, "push", "greet", '{"to": "Ada"}')
     env = {**os.environ, "JOBQUEUE_DSN": dsn, "PYTHONUNBUFFERED": "1"}
     process = subprocess.Popen(
         [sys.executable, "-m", "jobqueue", "work", "--app=shop.jobs:worker"],
-        cwd=folder,
+        cwd=directory,
         env=env,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -180,19 +184,19 @@ def test_signals_of_the_command_line(folder: Path, dsn: str) -> None:
 
 def test_work_selects_a_connection_for_the_applications_worker(program: Any) -> None:
     program.queue.push("a")
-    ended = program.run(
+    run = program.run(
         """
         from jobqueue import console
         os.environ["JOBQUEUE_DSN_OTHER"] = queue.dsn
         os.environ["JOBQUEUE_DSN"] = "sqlite:first.db?queue=first"
         assert console.run(["app", "work", "other"], worker) == 2  # it has an explicit DSN
         queue = Queue()
-        worker = Worker(queue).handle("a", lambda *_: note(queue.connection, Queue().connection))
+        worker = Worker(queue).handle("a", lambda *_: record(queue.connection, Queue().connection))
         assert not os.path.exists("first.db")
         sys.exit(console.run(["app", "work", "other", "--once"], worker))
         """
     )
-    assert ended.ledger() == [["other", "other"]], ended.err
+    assert run.records() == [["other", "other"]], run.err
 
 
 @pytest.mark.parametrize(
@@ -205,8 +209,8 @@ def test_work_selects_a_connection_for_the_applications_worker(program: Any) -> 
         "work --app=shop.jobs:worker --once --processes=0 --queue={}",
     ],
 )
-def test_a_misspelled_queue_gets_a_note(folder: Path, dsn: str, command: str) -> None:
+def test_misspelled_queue_gets_a_suggestion(directory: Path, dsn: str, command: str) -> None:
     Queue(dsn).push("greet", {"to": "you"}, queue="invoices")
-    wrong = console(folder, dsn, *command.format("invoises").split())
+    wrong = console(directory, dsn, *command.format("invoises").split())
     assert wrong.returncode == 0 and 'did you mean "invoices"?' in wrong.stderr
-    assert console(folder, dsn, *command.format("invoices").split()).stderr == ""
+    assert console(directory, dsn, *command.format("invoices").split()).stderr == ""

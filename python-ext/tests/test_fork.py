@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""What a child inherits from the application, and what runs when it exits (doc/guides/forking.md)."""
+"""What a child inherits from the application, and what runs at its exit (doc/guides/forking.md)."""
 from __future__ import annotations
 
 import os
@@ -19,20 +19,20 @@ from urllib.parse import urlsplit
 import pytest
 
 from clients import open_database
-from conftest import Ended, Program
-from stores import fresh
+from conftest import WorkerRun, Program
+from stores import fresh_store
 
 HERE = str(Path(__file__).parent)
 
 
-def run_jobs(program: Program, count: int, text: str, **options: Any) -> Ended:
+def run_jobs(program: Program, count: int, source: str, **options: Any) -> WorkerRun:
     """Runs jobs named "a" with the payloads 0 to count - 1. All must succeed."""
     program.queue.push_many([("a", n) for n in range(count)])
-    ended = program.run(text, **options)
+    run = program.run(source, **options)
     stats = program.queue.stats("default")
-    assert (ended.code, stats.dead, stats.backlog) == (0, 0, 0), ended.out + ended.err
-    assert "Traceback" not in ended.err, ended.err
-    return ended
+    assert (run.code, stats.dead, stats.backlog) == (0, 0, 0), run.out + run.err
+    assert "Traceback" not in run.err, run.err
+    return run
 
 
 @contextmanager
@@ -46,12 +46,13 @@ def tcp_server(handler: Any) -> Iterator[int]:
 
 
 @pytest.fixture(params=["sqlite", "postgres", "mariadb"])
-def database(request: pytest.FixtureRequest, folder: Path) -> Iterator[str]:
+def database(request: pytest.FixtureRequest, directory: Path) -> Iterator[str]:
     """The DSN of the application's own database."""
-    (folder / "app").mkdir()
-    yield from fresh(request.param, folder / "app")
+    (directory / "app").mkdir()
+    yield from fresh_store(request.param, directory / "app")
 
 
+@pytest.mark.slow
 def test_open_database_requires_loading_after_the_fork(program: Program, database: str) -> None:
     application = f"""
         sys.path.append({HERE!r})
@@ -59,11 +60,11 @@ def test_open_database_requires_loading_after_the_fork(program: Program, databas
         db = open_database({database!r})
         @on("a")
         def echo(job, n):
-            assert db.one(f"SELECT {{n}}")[0] == n
+            assert db.execute(f"SELECT {{n}}")[0] == n
         """
-    refused, url = program.run(application), urlsplit(database)
-    assert refused.code == 1 and "child.started" in refused.err
-    assert str(url.port or url.path) in refused.err
+    rejected, url = program.run(application), urlsplit(database)
+    assert rejected.code == 1 and "child.started" in rejected.err
+    assert str(url.port or url.path) in rejected.err
     assert program.run(application, check_connections=False).code == 0
     run_jobs(program, 30, application, processes=2, preload=False)
 
@@ -87,7 +88,7 @@ def test_django_reconnects(program: Program) -> None:
 
 @pytest.mark.parametrize("shared", [False, True])
 def test_unix_connection_is_shared_only_on_request(program: Program, shared: bool) -> None:
-    path = str(program.folder / "service.sock")
+    path = str(program.directory / "service.sock")
     application = f"""
         import contextlib, socket
         client = socket.socket(socket.AF_UNIX)
@@ -101,10 +102,10 @@ def test_unix_connection_is_shared_only_on_request(program: Program, shared: boo
     with socket.socket(socket.AF_UNIX) as server:
         server.bind(path)
         server.listen()
-        ended = run_jobs(program, 1, application, **({"shared_sockets": path} if shared else {}))
+        run = run_jobs(program, 1, application, **({"shared_sockets": path} if shared else {}))
         with server.accept()[0] as peer:
             assert peer.recv(100) == (b"child master" if shared else b"master")
-    assert (path in ended.err) != shared
+    assert (path in run.err) != shared
 
 
 def test_log_sockets_keep_working(program: Program) -> None:
@@ -140,8 +141,8 @@ def test_each_child_loads_the_application(program: Program) -> None:
         thread = threading.Thread(target=threading.Event().wait, daemon=True)
         thread.start()
         buffered = []
-        atexit.register(lambda: [note(item) for item in buffered])
-        worker.on("worker.starting", lambda event: note("starting"))
+        atexit.register(lambda: [record(item) for item in buffered])
+        worker.on("worker.starting", lambda event: record("starting"))
         @on("a", tries=2, backoff=0, async_concurrency=2)
         async def check(job, n):
             assert thread.is_alive() and os.path.exists("../ready")
@@ -153,12 +154,13 @@ def test_each_child_loads_the_application(program: Program) -> None:
             return text
         """
     large = program.queue.push("large", "x" * 900_000, track=True)
-    ready = str(program.folder / "ready")
-    ended = run_jobs(program, 2, application, preload=False, recycle_jobs=3, ready_file=ready)
-    assert ended.ledger() == ["starting"] + ["attempt"] * 4
+    ready = str(program.directory / "ready")
+    run = run_jobs(program, 2, application, preload=False, recycle_jobs=3, ready_file=ready)
+    assert run.records() == ["starting"] + ["attempt"] * 4
     assert program.queue.wait(large, timeout=5) == "x" * 900_000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "action",
     ["socket.getaddrinfo('localhost', 80)", "print(flush=True)", "queue.push('b', queue='other')"],
@@ -167,12 +169,12 @@ def test_fork_while_threads_are_busy(program: Program, action: str) -> None:
     application = f"""
         import socket
         @on("a")
-        def act(*_):
+        def action(*_):
             {action}
         def repeat():
             while True:
-                act()
-        act()
+                action()
+        action()
         pending = queue.push("b", queue="other", track=True)
         threading.Thread(target=Queue(queue.dsn).wait, args=(pending, 60), daemon=True).start()
         threading.Thread(target=repeat, daemon=True).start()
@@ -181,7 +183,7 @@ def test_fork_while_threads_are_busy(program: Program, action: str) -> None:
     assert "2 threads" in run_jobs(program, 40, application, recycle_jobs=1).err
 
 
-def test_exit_flushes_the_child_and_spares_the_master(program: Program) -> None:
+def test_child_exit_flushes_only_its_own_state(program: Program) -> None:
     application = """
         import atexit, tempfile
         from logging.handlers import MemoryHandler, QueueHandler, QueueListener
@@ -195,20 +197,22 @@ def test_exit_flushes_the_child_and_spares_the_master(program: Program) -> None:
         plain = open("plain", "a")
         directory = tempfile.TemporaryDirectory()
         logging.warning("master"), print("master", file=plain)
-        atexit.register(lambda: (note("master"), plain.close()))
+        atexit.register(lambda: (record("master"), plain.close()))
         kept = []
         @on("a")
         def work(job, n):
             kept.append(tempfile.TemporaryDirectory(dir=directory.name))
             logging.warning("job"), print("job", file=plain)
-            atexit.register(note, "atexit")
-            threading.Timer(0.1, note, ["thread"]).start()
-        worker.on("worker.stopping", lambda event: note(f"left {os.listdir(directory.name)}"))
+            atexit.register(record, "atexit")
+            threading.Timer(0.1, record, ["thread"]).start()
+        worker.on("worker.stopping", lambda event: record(f"left {os.listdir(directory.name)}"))
         """
-    ended = run_jobs(program, 3, application, recycle_jobs=1)
-    assert sorted(ended.ledger()) == ["atexit"] * 3 + ["left []", "master"] + ["thread"] * 3
+    run = run_jobs(program, 3, application, recycle_jobs=1)
+    assert sorted(run.records()) == ["atexit"] * 3 + ["left []", "master"] + ["thread"] * 3
     for name in "queued", "memory", "plain":
-        assert sorted((program.folder / name).read_text().split()) == ["job"] * 3 + ["master"], name
+        assert sorted((program.directory / name).read_text().split()) == ["job"] * 3 + [
+            "master"
+        ], name
 
 
 def test_logging_through_a_multiprocessing_queue(program: Program) -> None:
@@ -223,7 +227,7 @@ def test_logging_through_a_multiprocessing_queue(program: Program) -> None:
         worker.on("worker.stopping", lambda event: listener.stop())
         """
     run_jobs(program, 3, application, recycle_jobs=1)
-    assert sorted((program.folder / "log").read_text().split()) == ["job"] * 3 + ["master"]
+    assert sorted((program.directory / "log").read_text().split()) == ["job"] * 3 + ["master"]
 
 
 def test_sentry_receives_each_event_once(program: Program) -> None:
@@ -258,13 +262,13 @@ def test_blocked_exit_is_bounded(program: Program) -> None:
     application = """
         worker.handle("a", lambda job, n: threading.Thread(target=threading.Event().wait).start())
         """
-    ended = run_jobs(program, 3, application, recycle_jobs=1, timeout_grace=1)
-    assert "did not finish" in ended.err
+    run = run_jobs(program, 3, application, recycle_jobs=1, timeout_grace=1)
+    assert "did not finish" in run.err
 
 
 def test_exit_after_a_timeout_flushes_but_cannot_commit(program: Program, database: str) -> None:
     program.queue.push("a")
-    ended = program.run(
+    run = program.run(
         f"""
         import atexit, logging.handlers
         sys.path.append({HERE!r})
@@ -277,30 +281,30 @@ def test_exit_after_a_timeout_flushes_but_cannot_commit(program: Program, databa
         def work(job, payload):
             atexit.register(opened[0].connection.commit)
             log.warning("started")
-            opened[0].add(1)
+            opened[0].insert(1)
             time.sleep(30)
         """
     )
-    assert (program.folder / "log").read_text() == "started\n", ended.err
+    assert (program.directory / "log").read_text() == "started\n", run.err
     with closing(open_database(database)) as db:
-        assert db.numbers() == []
+        assert db.committed_values() == []
 
 
 def test_numpy_is_reseeded(program: Program) -> None:
     pytest.importorskip("numpy")
     application = """
         import numpy.random
-        worker.handle("a", lambda job, n: note(numpy.random.random()))
+        worker.handle("a", lambda job, n: record(numpy.random.random()))
         """
-    assert len(set(run_jobs(program, 3, application, recycle_jobs=1).ledger())) == 3
+    assert len(set(run_jobs(program, 3, application, recycle_jobs=1).records())) == 3
 
 
 def test_signal_mask_is_reset(program: Program) -> None:
     application = """
         signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM, signal.SIGALRM])
-        worker.handle("a", lambda job, n: note(len(signal.pthread_sigmask(signal.SIG_BLOCK, []))))
+        worker.handle("a", lambda job, n: record(len(signal.pthread_sigmask(signal.SIG_BLOCK, []))))
         """
-    assert run_jobs(program, 1, application).ledger() == [0]
+    assert run_jobs(program, 1, application).records() == [0]
 
 
 @pytest.mark.parametrize("processes", [0, 1])
@@ -313,8 +317,8 @@ def test_job_closes_standard_streams(program: Program, close: str, processes: in
             print("printed", flush=True), logging.error("logged")
             {close}
         """
-    ended = run_jobs(program, 3, application, processes=processes)
-    assert (ended.out.count("printed"), ended.err.count("logged")) == (3, 3)
+    run = run_jobs(program, 3, application, processes=processes)
+    assert (run.out.count("printed"), run.err.count("logged")) == (3, 3)
 
 
 def test_job_closes_unbuffered_stdout(program: Program) -> None:
@@ -346,7 +350,7 @@ def test_transaction_of_a_failed_job_is_not_committed(
         worker.on("child.stopping", lambda event: db().connection.commit())
         @on("a")
         async def insert(job, n):
-            db().add(n)
+            db().insert(n)
             if n == 0:
                 {failure}
             db().connection.commit()
@@ -355,11 +359,11 @@ def test_transaction_of_a_failed_job_is_not_committed(
         program.queue.push("a", 0, timeout=0.5)
         program.queue.push("a", 1)
         program.run(application)
-        assert db.numbers() == [1]
+        assert db.committed_values() == [1]
 
 
 def test_children_do_not_share_a_read_position(program: Program) -> None:
-    (program.folder / "data").write_text("abcdef")
+    (program.directory / "data").write_text("abcdef")
     application = """
         data = open("data", "rb", buffering=0)
         data.read(1)
@@ -370,11 +374,11 @@ def test_children_do_not_share_a_read_position(program: Program) -> None:
     run_jobs(program, 2, application, recycle_jobs=1)
 
 
-@pytest.mark.parametrize("kind", ["ThreadPoolExecutor", "ProcessPoolExecutor"])
-def test_executor_created_before_the_fork_works(program: Program, kind: str) -> None:
+@pytest.mark.parametrize("executor", ["ThreadPoolExecutor", "ProcessPoolExecutor"])
+def test_executor_created_before_the_fork_works(program: Program, executor: str) -> None:
     application = f"""
         import concurrent.futures
-        pool = concurrent.futures.{kind}(1)
+        pool = concurrent.futures.{executor}(1)
         pool.submit(int).result()
         @on("a")
         def echo(job, n):
@@ -383,19 +387,19 @@ def test_executor_created_before_the_fork_works(program: Program, kind: str) -> 
     run_jobs(program, 2, application, processes=2)
 
 
-def test_subprocess_that_answers_requests_is_not_shared(program: Program) -> None:
+def test_subprocess_with_pipes_in_both_directions_is_rejected(program: Program) -> None:
     application = """
         helper = subprocess.Popen("cat", stdin=subprocess.PIPE, stdout={})
         worker.handle("a", print)
         """
-    refused = program.run(application.format("subprocess.PIPE"))
-    assert refused.code == 1 and "pipes to and from process" in refused.err
+    rejected = program.run(application.format("subprocess.PIPE"))
+    assert rejected.code == 1 and "pipes to and from process" in rejected.err
     run_jobs(program, 1, application.format("None"))
 
 
 def test_job_changes_the_encoding_of_redirected_output(program: Program) -> None:
     program.queue.push("a")
     path = program.write("worker.handle('a', lambda *_: sys.stdout.reconfigure(encoding='utf-8'))")
-    with open(program.folder / "log", "w") as log:
+    with open(program.directory / "log", "w") as log:
         subprocess.run([sys.executable, path], stdout=log, check=True, timeout=60)
     assert not program.queue.dead()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Capacity, unique keys, guards, idempotent pushes, results, progress, effects: on every store."""
+"""Tests capacity, unique keys, guards, results, progress and fenced statements on every store."""
 from __future__ import annotations
 
 import asyncio
@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from clients import open_database
 from conftest import Program, wait_for
 from jobqueue import (
     DuplicateJob,
@@ -32,7 +33,7 @@ from jobqueue import (
     _core,
     task,
 )
-from stores import KINDS, fresh
+from stores import STORES, fresh_store
 
 # driver name -> a statement that tests whether its parameter is greater than five
 ABOVE_FIVE = {
@@ -56,23 +57,21 @@ READ = {
 }
 
 
-@pytest.fixture(params=KINDS)
-def dsn(request: pytest.FixtureRequest, folder: Path) -> Iterator[str]:
-    yield from fresh(request.param, folder)
+@pytest.fixture(params=STORES)
+def dsn(request: pytest.FixtureRequest, directory: Path) -> Iterator[str]:
+    yield from fresh_store(request.param, directory)
 
 
 @pytest.fixture
-def app(dsn: str, queue: Queue) -> Callable[[dict[str, str]], str]:
+def statement_for(dsn: str, queue: Queue) -> Callable[[dict[str, str]], str]:
     """Selects the statement for this store and makes sure that its table exists."""
-    from clients import open_database
-
     if queue.driver != "redis":
         open_database(dsn).close()
     schema = "app_" + dsn.rpartition("schema=")[2]
-    return lambda texts: texts[queue.driver].format(schema=schema)
+    return lambda statements: statements[queue.driver].format(schema=schema)
 
 
-def work(queue: Queue, handler: Any, name: str = "a", **options: Any) -> None:
+def run_inline(queue: Queue, handler: Any, name: str = "a", **options: Any) -> None:
     """Runs one job inline."""
     assert Worker(queue, processes=0, tries=1).handle(name, handler, **options).run_next()
 
@@ -81,7 +80,7 @@ def work(queue: Queue, handler: Any, name: str = "a", **options: Any) -> None:
 
 
 def test_capacity(queue: Queue) -> None:
-    """Rule B4: at capacity a push is refused and nothing is stored; dead jobs count; 0 lifts it."""
+    """Rule B4: at capacity a push is rejected. Dead jobs count, and 0 removes the limit."""
     queue.set_capacity("mail", 3)
     assert queue.stats("mail").capacity == 3
     for _ in range(2):
@@ -100,19 +99,19 @@ def test_capacity(queue: Queue) -> None:
         queue.push("a", queue="mail")
     assert queue.flush(all=True) == 1
 
-    def fits() -> bool:
+    def can_push() -> bool:
         try:
             return bool(queue.push("a", queue="mail"))
         except QueueFull:  # PostgreSQL may cache a slow count for a second
             return False
 
-    wait_for(fits, "room")
+    wait_for(can_push, "free capacity")
     queue.set_capacity("mail", 0)
     assert queue.push("a", queue="mail") and queue.stats("mail").capacity == 0
 
 
-def test_capacity_of_a_connection_sets_it_where_none_is(dsn: str) -> None:
-    """Rule B4."""
+def test_capacity_option_applies_only_to_queues_without_one(dsn: str) -> None:
+    """Rule B4: the DSN option does not override set_capacity()."""
     option = "&capacity=2" if "?" in dsn else "?capacity=2"
     queue = Queue(dsn + option)
     queue.push("a")
@@ -122,19 +121,19 @@ def test_capacity_of_a_connection_sets_it_where_none_is(dsn: str) -> None:
     assert queue.stats("default").capacity == 5
 
 
-def test_capacity_holds_against_many(dsn: str) -> None:
+def test_capacity_under_concurrent_pushes(dsn: str) -> None:
     """Rule B4: the limit is exact, except for concurrent pushes on PostgreSQL and MariaDB."""
     queue = Queue(dsn)
     queue.set_capacity("default", 50)
-    refused: list[Exception] = []
+    rejected: list[Exception] = []
 
     def push() -> None:
-        own = Queue(dsn)
+        own_queue = Queue(dsn)
         for _ in range(20):
             try:
-                own.push("a")
+                own_queue.push("a")
             except QueueFull as error:
-                refused.append(error)
+                rejected.append(error)
 
     threads = [threading.Thread(target=push) for _ in range(6)]
     for thread in threads:
@@ -143,7 +142,7 @@ def test_capacity_holds_against_many(dsn: str) -> None:
         thread.join()
     stored = queue.stats("default").ready
     slack = 5 if queue.driver in ("postgresql", "mysql") else 0
-    assert 50 <= stored <= 50 + slack and len(refused) == 120 - stored
+    assert 50 <= stored <= 50 + slack and len(rejected) == 120 - stored
 
 
 @pytest.mark.parametrize(
@@ -155,7 +154,7 @@ def test_bad_capacities(n: Any, error: type[Exception]) -> None:
 
 
 def test_unique_policies(queue: Queue) -> None:
-    """Rule B6: keep, error, replace."""
+    """Rule B6: the on_duplicate policies keep, error and replace."""
     first = queue.push("a", 1, unique="k", delay=60)
     assert queue.push("a", 2, unique="k") == first
     with pytest.raises(DuplicateJob) as caught:
@@ -170,7 +169,7 @@ def test_unique_policies(queue: Queue) -> None:
 
 
 def test_debounced_jobs_wait_no_longer_than_max_wait(queue: Queue) -> None:
-    """Rule B6."""
+    """Rule B6: replacing a job postpones it by at most max_wait."""
     id = queue.push("a", 1, unique="k", delay=60, on_duplicate="replace", max_wait=90)
     assert queue.push("a", 2, unique="k", delay=3600, on_duplicate="replace", max_wait=90) == id
     info = queue.find(id)
@@ -178,22 +177,22 @@ def test_debounced_jobs_wait_no_longer_than_max_wait(queue: Queue) -> None:
     assert info.available_at <= info.enqueued_at + timedelta(seconds=91)
 
 
-def test_a_key_until_started(program: Program) -> None:
+def test_unique_scope_until_started(program: Program) -> None:
     """Rule B6: with this scope, a running job does not block the next push."""
     first = program.queue.push("a", 1, unique="k", unique_scope="until_started")
     assert program.queue.push("a", 1, unique="k", unique_scope="until_started") == first
-    ended = program.run(
+    run = program.run(
         """
         @on("a")
         def a(job, payload):
             if payload == 1:
-                note(queue.push("a", 2, unique="k", unique_scope="until_started"))
+                record(queue.push("a", 2, unique="k", unique_scope="until_started"))
             else:
-                note(job.id)
+                record(job.id)
         """
     )
-    second, ran = ended.ledger()
-    assert second == ran != first, ended.err
+    second, ran = run.records()
+    assert second == ran != first, run.err
 
 
 def test_idempotent_pushes(queue: Queue) -> None:
@@ -204,25 +203,25 @@ def test_idempotent_pushes(queue: Queue) -> None:
     assert queue.stats("default").ready == 1
     with pytest.raises(DuplicateJob):
         queue.push("a", 1, id="order-7")
-    work(queue, lambda job, payload: None)
+    run_inline(queue, lambda job, payload: None)
     assert queue.push("a", 1, id="order-7", idempotent=True) == "order-7"
     assert queue.stats("default").ready == 0
 
 
 def test_guards(queue: Queue) -> None:
     """Rule B7: a false guard raises GuardFailed, and nothing is stored."""
-    text = ABOVE_FIVE[queue.driver]
+    sql = ABOVE_FIVE[queue.driver]
     with pytest.raises(GuardFailed) as caught:
-        queue.push("a", guard=[text, [5]])
+        queue.push("a", guard=[sql, [5]])
     assert caught.value.error_code == "guard_failed"
     assert queue.stats("default").ready == 0
-    assert queue.push("a", guard=(text, (6,))) and queue.push("a", guard=[text, [2**40]])
-    results = queue.push_many([("a", None, {"guard": [text, [n]]}) for n in (1, 9)])
+    assert queue.push("a", guard=(sql, (6,))) and queue.push("a", guard=[sql, [2**40]])
+    results = queue.push_many([("a", None, {"guard": [sql, [n]]}) for n in (1, 9)])
     assert isinstance(results[0], GuardFailed) and isinstance(results[1], str)
 
 
 @pytest.mark.parametrize(
-    ("guard", "error", "word"),
+    ("guard", "error", "fragment"),
     [
         ([], TypeError, "guard: expected a string or \\[string, parameters"),
         (7, TypeError, "guard: expected a string or \\[string, parameters"),
@@ -237,28 +236,30 @@ def test_guards(queue: Queue) -> None:
         ([b"SELECT 1"], TypeError, "guard: expected a string, got bytes"),
     ],
 )
-def test_bad_guards(guard: Any, error: type[Exception], word: str, folder: Path) -> None:
-    queue = Queue(f"sqlite:{folder}/bad.db")
-    with pytest.raises(error, match=word):
+def test_bad_guards(guard: Any, error: type[Exception], fragment: str, directory: Path) -> None:
+    queue = Queue(f"sqlite:{directory}/bad.db")
+    with pytest.raises(error, match=fragment):
         queue.push("a", guard=guard)
     assert queue.queues() == []
 
 
 @pytest.mark.parametrize(
-    ("options", "word"),
+    ("options", "fragment"),
     [
         ({"max_wait": 5}, "max_wait"),
         ({"unique": "k", "max_wait": 5}, "max_wait"),
         ({"on_duplicate": "replace"}, "on_duplicate"),
-        ({"unique": "k", "on_duplicate": "nonsense"}, "on_duplicate"),
+        ({"unique": "k", "on_duplicate": "bogus"}, "on_duplicate"),
         ({"unique_scope": "until_done"}, "unique_scope"),
         ({"idempotent": True}, "idempotent"),
         ({"id": "a", "idempotent_for": 5}, "idempotent_for"),
     ],
 )
-def test_options_that_mean_nothing_alone(folder: Path, options: dict[str, Any], word: str) -> None:
-    queue = Queue(f"sqlite:{folder}/bad.db")
-    with pytest.raises(ValueError, match=word):
+def test_option_without_its_prerequisite_is_rejected(
+    directory: Path, options: dict[str, Any], fragment: str
+) -> None:
+    queue = Queue(f"sqlite:{directory}/bad.db")
+    with pytest.raises(ValueError, match=fragment):
         queue.push("a", **options)
     assert queue.queues() == []
 
@@ -269,7 +270,8 @@ def test_options_that_mean_nothing_alone(folder: Path, options: dict[str, Any], 
 def test_results_and_progress(program: Program) -> None:
     """Rule N7: a tracked job's result can be awaited and read by job id."""
     ids = {
-        name: program.queue.push(name, track=True) for name in ("value", "nothing", "odd", "big")
+        name: program.queue.push(name, track=True)
+        for name in ("value", "nothing", "unserializable", "big")
     }
     ids["untracked"] = program.queue.push("value")
     dead = program.queue.push("raises", track=True)
@@ -281,8 +283,8 @@ def test_results_and_progress(program: Program) -> None:
             return {"text": "é", "bytes": b"\\xff", "list": [1, 2.5, None], "big": 2**64 - 1}
         @on("nothing")
         async def nothing(job, payload): job.progress(100.0)
-        @on("odd")
-        def odd(job, payload): return {"user": [1, object()]}
+        @on("unserializable")
+        def unserializable(job, payload): return {"user": [1, object()]}
         @on("big")
         def big(job, payload): return b"x" * (2 << 20)
         @on("raises")
@@ -292,39 +294,38 @@ def test_results_and_progress(program: Program) -> None:
         """
     )
     queue = program.queue
-    wanted = {"text": "é", "bytes": b"\xff", "list": [1, 2.5, None], "big": 2**64 - 1}
-    assert queue.wait(ids["value"], 30) == wanted
+    expected = {"text": "é", "bytes": b"\xff", "list": [1, 2.5, None], "big": 2**64 - 1}
+    assert queue.wait(ids["value"], 30) == expected
     assert queue.wait(ids["nothing"], 30) is None
     with pytest.raises(
         PayloadError, match="result.user.1: cannot serialize a value of type object"
     ) as caught:
-        queue.wait(ids["odd"], 30)
+        queue.wait(ids["unserializable"], 30)
     assert caught.value.path == "result"
     with pytest.raises(PayloadError, match="result"):
         queue.wait(ids["big"], 30)
-    with pytest.raises(JobDead, match=r"is dead \(attempts_exhausted\): .") as died:
+    with pytest.raises(JobDead, match=r"is dead \(attempts_exhausted\): .") as caught_dead:
         queue.wait(dead, 30)
-    assert (died.value.id, died.value.reason) == (dead, "attempts_exhausted")
-    assert died.value.info is not None and died.value.info.last_error
-    assert died.value.info.progress == {"percent": 10.0, "note": None}
-    ended = program.end(process)
-    assert "the result of odd" in ended.err and ended.code == 0
-    with pytest.raises(NotFound, match="pushed with track") as lost:
+    assert (caught_dead.value.id, caught_dead.value.reason) == (dead, "attempts_exhausted")
+    assert caught_dead.value.info is not None and caught_dead.value.info.last_error
+    assert caught_dead.value.info.progress == {"percent": 10.0, "note": None}
+    run = program.wait(process)
+    assert "the result of unserializable" in run.err and run.code == 0
+    with pytest.raises(NotFound, match="pushed with track") as missing:
         queue.wait(ids["untracked"], 0)
-    assert lost.value.ids == [ids["untracked"]]
+    assert missing.value.ids == [ids["untracked"]]
     info = queue.find(ids["value"])
-    assert info is not None and info.state is State.DONE and info.result == wanted
+    assert info is not None and info.state is State.DONE and info.result == expected
     assert info.progress == {"percent": 50.0, "note": "half"} and info.result_error is None
     assert info.kept_until and info.kept_until > datetime.now(timezone.utc) + timedelta(minutes=50)
-    bad = queue.find(ids["odd"])
+    bad = queue.find(ids["unserializable"])
     assert bad is not None and bad.state is State.DONE and bad.result is None
     assert bad.result_error and "result.user.1" in bad.result_error
 
 
-def test_a_result_that_the_server_does_not_take(folder: Path) -> None:
-    """Rules D1, N7, case B115: a result above MariaDB's packet limit does not prevent the job from
-    ending."""
-    for dsn in fresh("mariadb", folder):
+def test_result_too_large_for_the_server(directory: Path) -> None:
+    """Rules D1, N7: a result above MariaDB's packet limit does not keep the job from ending."""
+    for dsn in fresh_store("mariadb", directory):
         queue = Queue(dsn, max_payload=64 << 20)
         id = queue.push("a", track=True)
         job = queue.reserve()
@@ -335,8 +336,8 @@ def test_a_result_that_the_server_does_not_take(folder: Path) -> None:
             queue.wait(id, 5)
 
 
-def test_waiting_ends_in_time(queue: Queue) -> None:
-    """Rule N7."""
+def test_wait_times_out(queue: Queue) -> None:
+    """Rule N7: wait() raises WaitTimeout, or JobDead once the job is cancelled."""
     id = queue.push("a", track=True)
     for timeout in (0, 0.05, timedelta(milliseconds=50)):
         start = time.monotonic()
@@ -346,26 +347,26 @@ def test_waiting_ends_in_time(queue: Queue) -> None:
         assert caught.value.id == id and isinstance(caught.value, TimeoutError)
         assert caught.value.is_retryable()  # the job may still finish
     assert queue.cancel(id)
-    with pytest.raises(JobDead) as died:
+    with pytest.raises(JobDead) as caught_dead:
         queue.wait(id, 5)
-    assert died.value.reason == "cancelled"
+    assert caught_dead.value.reason == "cancelled"
     for bad, error in ((-1, ValueError), ("5", TypeError), (None, TypeError)):
         with pytest.raises(error, match="timeout"):
             queue.wait(id, bad)  # type: ignore[arg-type]
 
 
-def test_ctrl_c_ends_a_wait_whatever_it_hits(queue: Queue) -> None:
+def test_ctrl_c_ends_a_wait(queue: Queue) -> None:
     """Rule N7: this includes a signal that does not interrupt the system call, such as one that
     arrives just before it."""
     queue.push("a", track=True, id="never")
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
 
-    def hit() -> None:
+    def send_sigint() -> None:
         time.sleep(0.3)  # let wait() block; otherwise the test is weaker
         signal.pthread_kill(threading.get_ident(), signal.SIGINT)  # not to the waiting thread
 
-    thread = threading.Thread(target=hit)
-    begin = time.monotonic()
+    thread = threading.Thread(target=send_sigint)
+    start = time.monotonic()
     try:
         thread.start()
         with pytest.raises(KeyboardInterrupt):
@@ -373,10 +374,10 @@ def test_ctrl_c_ends_a_wait_whatever_it_hits(queue: Queue) -> None:
     finally:
         thread.join()
         signal.signal(signal.SIGINT, before)
-    assert time.monotonic() - begin < 20
+    assert time.monotonic() - start < 20
 
 
-def test_others_use_the_queue_while_one_waits(queue: Queue) -> None:
+def test_other_threads_can_use_the_queue_during_a_wait(queue: Queue) -> None:
     """Rule N7: another thread completes the awaited job through the same Queue."""
     id = queue.push("a", track=True)
     found: list[Any] = []
@@ -394,10 +395,10 @@ def test_others_use_the_queue_while_one_waits(queue: Queue) -> None:
     assert found == [{"n": 1}]
 
 
-def test_a_memory_store_is_waited_for_by_looking() -> None:
+def test_wait_polls_a_memory_store() -> None:
     queue = Queue("memory:")
     id = queue.push("a", track=True)
-    with pytest.raises(WaitTimeout, match="after 0.05 s"):
+    with pytest.raises(WaitTimeout, match="within 0.05 s"):
         queue.wait(id, 0.05)
     found: list[Any] = []
     waiter = threading.Thread(target=lambda: found.append(queue.wait(id, 30)))
@@ -414,36 +415,38 @@ async def test_await(queue: Queue) -> None:
     """Concurrent waits block neither the event loop nor its executor."""
     ids = [await queue.apush("a", n, track=True) for n in range(12)]
     waits = [asyncio.create_task(queue.await_(id, 30)) for id in ids]
-    gone = asyncio.create_task(queue.await_(ids[0], 30))
+    cancelled = asyncio.create_task(queue.await_(ids[0], 30))
     await asyncio.sleep(0.05)
-    gone.cancel()
+    cancelled.cancel()
     for _ in ids:
         job = await queue.areserve()
         assert job is not None
         await asyncio.to_thread(job.done, job.payload * 2)
     assert await asyncio.gather(*waits) == [n * 2 for n in range(12)]
     with pytest.raises(asyncio.CancelledError):
-        await gone
+        await cancelled
     with pytest.raises(NotFound):
-        await queue.await_("nobody", 1)
+        await queue.await_("missing", 1)
     waiting = await queue.apush("b", track=True)
-    with pytest.raises(WaitTimeout, match="did not finish within 0.1 s"):  # as asked
+    with pytest.raises(WaitTimeout, match="did not finish within 0.1 s"):  # the total wait
         await queue.await_(waiting, 0.1)
 
 
-def test_results_of_jobs_that_are_kept_by_the_worker(queue: Queue) -> None:
-    """Rule D1: keep_done alone keeps the result, too; without either nothing is encoded."""
+def test_keep_done_stores_the_result(queue: Queue) -> None:
+    """Rule D1: keep_done also stores the result. Without it or track, nothing is encoded."""
     first, second = queue.push("a"), queue.push("a")
-    work(queue, lambda job, payload: [1, "x"], keep_done=60)
-    work(queue, lambda job, payload: object())
+    run_inline(queue, lambda job, payload: [1, "x"], keep_done=60)
+    run_inline(queue, lambda job, payload: object())
     info = queue.find(first)
     assert info is not None and info.result == [1, "x"] and queue.find(second) is None
 
 
-def test_what_release_and_middleware_make_of_results(queue: Queue) -> None:
+def test_result_with_middleware_or_an_explicit_outcome(queue: Queue) -> None:
     """The outermost middleware's return value is the result. An explicit outcome has no result."""
     id = queue.push("a", track=True)
-    worker = Worker(queue, processes=0).middleware(lambda job, payload, go: {"in": go()})
+    worker = Worker(queue, processes=0).middleware(
+        lambda job, payload, call_next: {"in": call_next()}
+    )
     worker.handle("a", lambda job, payload: 5)
 
     def deletes(job: Job, payload: Any) -> int:
@@ -456,7 +459,7 @@ def test_what_release_and_middleware_make_of_results(queue: Queue) -> None:
     assert worker.run_next() and queue.wait(id, 0) is None
 
 
-def test_a_result_that_cannot_be_is_told_to_who_gives_it(queue: Queue) -> None:
+def test_done_rejects_an_unserializable_result(queue: Queue) -> None:
     """After reserve(), done() rejects the result, and the job can still be settled."""
     id = queue.push("a", track=True)
     job = queue.reserve()
@@ -479,7 +482,7 @@ def test_bad_progress(percent: Any) -> None:
 
 
 @pytest.mark.parametrize("note", [7, b"x", ["x"]])
-def test_bad_note(note: Any) -> None:
+def test_bad_progress_note(note: Any) -> None:
     queue = Queue("memory:")
     queue.push("n", track=True)
     job = queue.reserve()
@@ -488,21 +491,21 @@ def test_bad_note(note: Any) -> None:
         job.progress(5, note)
 
 
-def test_progress_of_running_jobs_is_seen(program: Program) -> None:
-    """Rule N7: plain and async handlers, while they run."""
+def test_progress_of_running_jobs_is_visible(program: Program) -> None:
+    """Rule N7: progress is visible while a synchronous or async handler runs."""
     queue = program.queue
-    ids = [queue.push(name, track=True) for name in ("plain", "side")]
+    ids = [queue.push(name, track=True) for name in ("plain", "concurrent")]
     process = program.start(
         """
-        def wait(): return os.path.exists("go")
+        def released(): return os.path.exists("continue")
         @on("plain")
         def plain(job, payload):
             job.progress(25, "plain")
-            while not wait(): time.sleep(0.02)
-        @on("side", async_concurrency=5)
-        async def side(job, payload):
-            job.progress(75, "side")
-            while not wait(): await asyncio.sleep(0.02)
+            while not released(): time.sleep(0.02)
+        @on("concurrent", async_concurrency=5)
+        async def concurrent(job, payload):
+            job.progress(75, "concurrent")
+            while not released(): await asyncio.sleep(0.02)
         """,
         processes=2,
     )
@@ -512,134 +515,136 @@ def test_progress_of_running_jobs_is_seen(program: Program) -> None:
         return info is not None and info.progress
 
     assert wait_for(lambda: seen(ids[0]), "progress") == {"percent": 25.0, "note": "plain"}
-    assert wait_for(lambda: seen(ids[1]), "progress") == {"percent": 75.0, "note": "side"}
-    (program.folder / "go").touch()
-    assert program.end(process).code == 0
+    assert wait_for(lambda: seen(ids[1]), "progress") == {"percent": 75.0, "note": "concurrent"}
+    (program.directory / "continue").touch()
+    assert program.wait(process).code == 0
     assert [queue.wait(id, 0) for id in ids] == [None, None]
 
 
-# ---- effects -------------------------------------------------------------------------------------
+# ---- fenced statements ---------------------------------------------------------------------------
 
 
-def test_effects(program: Program, app: Callable[[dict[str, str]], str]) -> None:
-    """Rule O1: a statement runs in the store under the job's lease; plain and async handlers."""
+def test_execute_fenced(program: Program, statement_for: Callable[[dict[str, str]], str]) -> None:
+    """Rule O1: synchronous and async handlers can run a statement under the job's lease."""
     queue = program.queue
-    for name in ("plain", "side"):
+    for name in ("plain", "concurrent"):
         queue.push(name, track=True, id=name)
-    write, read = app(WRITE), app(READ)
-    ended = program.run(
+    write, read = statement_for(WRITE), statement_for(READ)
+    run = program.run(
         f"""
         write, read = {write!r}, {read!r}
         @on("plain")
         def plain(job, payload):
             job.execute_fenced([write, [7]])
             return job.fingerprint()
-        @on("side", async_concurrency=5)
-        async def side(job, payload):
+        @on("concurrent", async_concurrency=5)
+        async def concurrent(job, payload):
             job.execute_fenced((write, (30,)))
             await asyncio.sleep(0)
             return job.execute_fenced(read)
         """
     )
-    assert ended.code == 0, ended.err
+    assert run.code == 0, run.err
     assert (
-        queue.wait("side", 0) in (37, 30)
+        queue.wait("concurrent", 0) in (37, 30)
         and queue.wait("plain", 0) == hashlib.sha256(b"plain\x001\x00" + b"\xc0").hexdigest()
     )
-    queue.push("look", track=True, id="look")
-    work(queue, lambda job, payload: job.execute_fenced([read]), "look")
-    assert queue.wait("look", 0) == 37
+    queue.push("read_back", track=True, id="read_back")
+    run_inline(queue, lambda job, payload: job.execute_fenced([read]), "read_back")
+    assert queue.wait("read_back", 0) == 37
 
 
-@pytest.mark.parametrize("kind", ["plain", "side"])
-def test_threads_push_while_a_handler_has_effects(
-    program: Program, app: Callable[[dict[str, str]], str], kind: str
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["plain", "concurrent"])
+def test_threads_push_during_fenced_statements(
+    program: Program, statement_for: Callable[[dict[str, str]], str], kind: str
 ) -> None:
-    """Rule O1: any thread may use a Queue, even the one used for effects and for settling the
-    job."""
+    """Rule O1: any thread may use a Queue, even the one that runs fenced statements and settles
+    the job."""
     queue = program.queue
     for n in range(30):
         queue.push(kind, track=True, id=f"job-{n}")
-    ended = program.run(
+    run = program.run(
         f"""
-        write = {app(WRITE)!r}
-        going, begun, threads, count, faults = threading.Event(), threading.Event(), [], [0], []
+        write = {statement_for(WRITE)!r}
+        keep_pushing, pushing = threading.Event(), threading.Event()
+        threads, count, errors = [], [0], []
         def push():
             try:
-                while going.is_set():
+                while keep_pushing.is_set():
                     queue.push("x", queue="others")
                     count[0] += 1
-                    begun.set()
+                    pushing.set()
             except Exception as error:
-                faults.append(error)
-                begun.set()
-        def begin(job):
-            going.clear()
+                errors.append(error)
+                pushing.set()
+        def start_pusher(job):
+            keep_pushing.clear()
             for thread in threads:
                 thread.join()
-            queue.close()  # the effect opens it, and the job's end closes it below the thread
+            queue.close()  # execute_fenced() reconnects; settling closes it again
             job.execute_fenced([write, [1]])
-            begun.clear()
-            going.set()
+            pushing.clear()
+            keep_pushing.set()
             threads[:] = [threading.Thread(target=push, daemon=True)]
             threads[0].start()
-            assert begun.wait(20)
-        def end():
-            assert not faults, faults
+            assert pushing.wait(20)
+        def pushed_count():
+            assert not errors, errors
             return count[0]
         @on("plain", timeout=60)
         def plain(job, payload):
-            begin(job)
+            start_pusher(job)
             for n in range(9):
                 job.execute_fenced([write, [1]])
-            return end()
-        @on("side", async_concurrency=1, timeout=60)
-        async def side(job, payload):
-            begin(job)
+            return pushed_count()
+        @on("concurrent", async_concurrency=1, timeout=60)
+        async def concurrent(job, payload):
+            start_pusher(job)
             for n in range(9):
                 job.execute_fenced([write, [1]])
                 await asyncio.sleep(0)
-            return end()
+            return pushed_count()
         """,
         queues="default",
     )
-    assert ended.code == 0, ended.err
+    assert run.code == 0, run.err
     pushed = max(queue.wait(f"job-{n}", 0) for n in range(30))
     assert queue.stats("others").ready >= pushed > 0
-    queue.push("look", track=True, id="look")
-    work(queue, lambda job, payload: job.execute_fenced(app(READ)), "look")
-    assert queue.wait("look", 0) == 300
+    queue.push("read_back", track=True, id="read_back")
+    run_inline(queue, lambda job, payload: job.execute_fenced(statement_for(READ)), "read_back")
+    assert queue.wait("read_back", 0) == 300
 
 
-def test_effects_of_a_stale_token_are_refused(
-    dsn: str, queue: Queue, app: Callable[[dict[str, str]], str]
+def test_fenced_statement_is_rejected_after_the_lease_expires(
+    dsn: str, queue: Queue, statement_for: Callable[[dict[str, str]], str]
 ) -> None:
-    """Rules O1, C3: an effect is not executed after the lease has expired."""
+    """Rules O1, C3: a fenced statement is not executed after the lease has expired."""
     queue.push("a")
     job = queue.reserve(lease=1)
     assert job is not None
-    assert job.execute_fenced([app(WRITE), [1]]) == 1
+    assert job.execute_fenced([statement_for(WRITE), [1]]) == 1
 
-    def taken() -> Job | None:
+    def reserve_again() -> Job | None:
         return Queue(dsn).reserve(lease=60)
 
-    other = wait_for(taken, "the lease to end", 60)
+    other = wait_for(reserve_again, "the lease to expire", 60)
     with pytest.raises(LeaseLost):
-        job.execute_fenced([app(WRITE), [100]])
+        job.execute_fenced([statement_for(WRITE), [100]])
     with pytest.raises(LeaseLost):
         job.progress(50)
-    assert other.execute_fenced(app(READ)) == 1
+    assert other.execute_fenced(statement_for(READ)) == 1
     other.done()
 
 
-def test_bad_effects(queue: Queue) -> None:
+def test_invalid_fenced_statements(queue: Queue) -> None:
     queue.push("a")
     job = queue.reserve()
     assert job is not None
     with pytest.raises(TypeError, match="execute_fenced: parameter 2"):
         job.execute_fenced(["SELECT 1", [1, []]])
     with pytest.raises((QueueError, ValueError)):
-        job.execute_fenced("nonsense")
+        job.execute_fenced("bogus")
     job.done()
     with pytest.raises(RuntimeError, match="ended"):
         job.execute_fenced("SELECT 1")
@@ -649,19 +654,19 @@ def test_fingerprints(queue: Queue) -> None:
     """Rule O2: the fingerprint depends on name, version and payload, but not on the id."""
     for _ in range(2):
         queue.push("a", {"n": 1}, version=2)
-    prints = []
+    fingerprints = []
     while job := queue.reserve():
-        prints.append(job.fingerprint())
+        fingerprints.append(job.fingerprint())
         job.done()
     body = _core.encode({"n": 1})
-    assert prints == [hashlib.sha256(b"a\x002\x00" + body).hexdigest()] * 2
+    assert fingerprints == [hashlib.sha256(b"a\x002\x00" + body).hexdigest()] * 2
 
 
 # ---- dead jobs, statistics, checks ---------------------------------------------------------------
 
 
-def test_dead_jobs_are_kept_for_a_time(queue: Queue) -> None:
-    """Rule F4: dead_retention is stamped by the worker that buries the job."""
+def test_dead_retention(queue: Queue) -> None:
+    """Rule F4: dead_retention comes from the worker that marks the job as dead."""
 
     def fails(job: Job, payload: Any) -> None:
         raise ValueError
@@ -673,27 +678,27 @@ def test_dead_jobs_are_kept_for_a_time(queue: Queue) -> None:
     assert info is not None and info.state is State.DEAD and info.kept_until is not None
     assert timedelta(minutes=59) < info.kept_until - datetime.now(timezone.utc) < timedelta(hours=2)
     assert queue.retry(id) == 1
-    work(queue, fails, dead_retention=0.05)
+    run_inline(queue, fails, dead_retention=0.05)
 
-    def over() -> bool:
+    def has_expired() -> bool:
         info = queue.find(id)  # None: already pruned
         return info is None or (info.kept_until or info.enqueued_at) < datetime.now(timezone.utc)
 
-    wait_for(over, "the end of its retention")
+    wait_for(has_expired, "the end of its retention")
     with pytest.raises(NotFound, match="retention .* has expired|no dead job") as caught:
         queue.retry(id)
     assert caught.value.ids == [id] and queue.stats("default").ready == 0
 
 
-def test_minutes(queue: Queue) -> None:
+def test_per_minute_metrics(queue: Queue) -> None:
     """Rule N1: per-minute metrics are the same on every store."""
 
-    def odd(job: Job, payload: Any) -> None:
+    def fail_odd_numbers(job: Job, payload: Any) -> None:
         if payload % 2:
             raise ValueError
 
     queue.push_many([("a", n, {"queue": "mail"}) for n in range(6)])
-    worker = Worker(queue, processes=0, tries=1, output="quiet").handle("a", odd)
+    worker = Worker(queue, processes=0, tries=1, output="quiet").handle("a", fail_odd_numbers)
     assert worker.run("mail", stop_when_empty=True) == 0
     stats = queue.stats("mail")
     sums = {
@@ -713,34 +718,34 @@ def test_minutes(queue: Queue) -> None:
         queue.stats("mail", minutes=1441)
 
 
-def test_the_audit_finds_nothing_wrong(queue: Queue, dsn: str) -> None:
+def test_audit_passes_under_load(queue: Queue, dsn: str) -> None:
     """Rule N5: the audit accounts for every job by id during concurrent pushes."""
     queue.push_many([("a", n) for n in range(50)])
     stop = threading.Event()
 
     def traffic() -> None:
-        own = Queue(dsn)
+        own_queue = Queue(dsn)
         while not stop.is_set():
-            own.push("a")
-            job = own.reserve()
+            own_queue.push("a")
+            job = own_queue.reserve()
             if job is not None:
                 job.done()
 
     thread = threading.Thread(target=traffic)
     thread.start()
     try:
-        found = [one for one in queue.doctor(audit=True) if one["check"] == "audit"]
+        found = [f for f in queue.doctor(audit=True) if f["check"] == "audit"]
     finally:
         stop.set()
         thread.join()
-    assert found and [one for one in found if one["severity"] == "problem"] == []
-    assert "audit" not in {one["check"] for one in queue.doctor()}
+    assert found and [f for f in found if f["severity"] == "problem"] == []
+    assert "audit" not in {finding["check"] for finding in queue.doctor()}
 
 
 # ---- tasks ---------------------------------------------------------------------------------------
 
 
-def test_tasks_have_results_and_policies(queue: Queue) -> None:
+def test_tasks_support_results_and_unique_policies(queue: Queue) -> None:
     @task("sum", track=True, unique="key", on_duplicate="replace", max_wait=60)
     def total(key: str, numbers: list[int]) -> int:
         return sum(numbers)

@@ -1,6 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""A push's guarantees survive later pushes and expire when requested (rules B5, B6, N7). Tested on
-every store with every push method."""
+"""A job stays tracked or idempotent when a later push replaces it, until its retention ends (rules
+B5, B6, N7). Tested on every store with every push method.
+
+When an idempotent push replaces another job, its id is kept as an alias of that job.
+"""
 from __future__ import annotations
 
 import json
@@ -15,20 +18,24 @@ import pytest
 from clients import open_database
 from conftest import wait_for
 from jobqueue import DuplicateJob, NotFound, Queue, State, WaitTimeout
-from stores import KINDS, fresh
+from stores import STORES, fresh_store
 
 Push = Callable[..., str]
-WAYS = [("memory", "push"), *((kind, way) for kind in KINDS for way in ("push", "many"))]
-WAYS += [(kind, "statement") for kind in KINDS if kind != "redis"]
-WAYS += [(kind, "function") for kind in KINDS if kind == "postgres"]
+# (store, method): push(), push_many(), push_statement(), or the SQL function jobqueue_push()
+PUSH_METHODS = [
+    ("memory", "push"),
+    *((store, method) for store in STORES for method in ("push", "many")),
+]
+PUSH_METHODS += [(store, "statement") for store in STORES if store != "redis"]
+PUSH_METHODS += [(store, "function") for store in STORES if store == "postgres"]
 DEBOUNCED: dict[str, Any] = {"unique": "k", "on_duplicate": "replace"}
 
-every_way = pytest.mark.parametrize(("kind", "way"), WAYS)
+every_push_method = pytest.mark.parametrize(("store", "method"), PUSH_METHODS)
 
 
 @pytest.fixture
-def dsn(kind: str, folder: Path) -> Iterator[str]:
-    yield from ["memory:"] if kind == "memory" else fresh(kind, folder)
+def dsn(store: str, directory: Path) -> Iterator[str]:
+    yield from ["memory:"] if store == "memory" else fresh_store(store, directory)
 
 
 @pytest.fixture
@@ -37,27 +44,28 @@ def queue(dsn: str) -> Queue:
 
 
 @pytest.fixture
-def push(way: str, dsn: str, queue: Queue) -> Iterator[Push]:
+def push(method: str, dsn: str, queue: Queue) -> Iterator[Push]:
     """push(payload, **options) returns the job id."""
 
     def in_transaction(payload: Any, **options: Any) -> str:
-        if way == "statement":
-            row = db.one(*queue.push_statement("a", payload, **options))
+        if method == "statement":
+            row = db.execute(*queue.push_statement("a", payload, **options))
         else:
-            call = f"SELECT * FROM {dsn.rpartition('schema=')[2]}.jobqueue_push(%s, 'a', %s::jsonb, %s)"
-            where = options.pop("queue", "default")
-            row = db.one(call, (where, json.dumps(payload), json.dumps(options)))
+            schema = dsn.rpartition("schema=")[2]
+            call = f"SELECT * FROM {schema}.jobqueue_push(%s, 'a', %s::jsonb, %s)"
+            queue_name = options.pop("queue", "default")
+            row = db.execute(call, (queue_name, json.dumps(payload), json.dumps(options)))
         db.connection.commit()
         return str(row[0])
 
-    def with_another(payload: Any, **options: Any) -> str:
-        return str(queue.push_many([("a", 0, {"queue": "beside"}), ("a", payload, options)])[1])
+    def in_batch(payload: Any, **options: Any) -> str:
+        return str(queue.push_many([("a", 0, {"queue": "unrelated"}), ("a", payload, options)])[1])
 
     queue.migrate()
-    if way == "push":
+    if method == "push":
         yield lambda payload, **options: queue.push("a", payload, **options)
-    elif way == "many":
-        yield with_another
+    elif method == "many":
+        yield in_batch
     else:
         with closing(open_database(dsn)) as db:
             yield in_transaction
@@ -65,25 +73,23 @@ def push(way: str, dsn: str, queue: Queue) -> Iterator[Push]:
 
 def drain(queue: Queue) -> list[Any]:
     """Completes each ready job with its payload as the result, and returns the payloads."""
-    ran = []
+    payloads = []
     while job := queue.reserve():
-        ran.append(job.payload)
+        payloads.append(job.payload)
         job.done(job.payload)
-    return ran
+    return payloads
 
 
-@every_way
+@every_push_method
 @pytest.mark.parametrize("tracked", [0, 1, 2])
-def test_a_job_is_tracked_when_one_of_its_pushes_was(
-    queue: Queue, push: Push, tracked: int
-) -> None:
+def test_job_is_tracked_if_any_of_its_pushes_was(queue: Queue, push: Push, tracked: int) -> None:
     (id,) = {push(n, track=n == tracked, **DEBOUNCED) for n in range(3)}
     assert drain(queue) == [2]
     assert queue.wait(id, 0) == 2
 
 
-@every_way
-def test_a_replaced_job_is_remembered_as_it_asked(queue: Queue, push: Push) -> None:
+@every_push_method
+def test_replaced_job_keeps_its_idempotency_window(queue: Queue, push: Push) -> None:
     """The job's other options come from the last push."""
     first: dict[str, Any] = dict(id="first", idempotent=True, idempotent_for=86400, unique="k")
     queue.push("a", 1, tries=7, timeout=9, **first)
@@ -96,8 +102,9 @@ def test_a_replaced_job_is_remembered_as_it_asked(queue: Queue, push: Push) -> N
     assert drain(queue) == []
 
 
-@every_way
-def test_a_follower_keeps_its_promises(queue: Queue, push: Push) -> None:
+@every_push_method
+def test_successor_stays_tracked_and_idempotent(queue: Queue, push: Push) -> None:
+    """A successor is a job that waits for a running job to give up its unique key."""
     push(0, **DEBOUNCED)
     running = queue.reserve()
     assert running
@@ -105,29 +112,29 @@ def test_a_follower_keeps_its_promises(queue: Queue, push: Push) -> None:
     assert push(2, id="two", idempotent=True, **DEBOUNCED) == "one"
     assert push(3, **DEBOUNCED) == "one"
     running.done()
-    assert wait_for(lambda: drain(queue), "the follower") == [3]
+    assert wait_for(lambda: drain(queue), "the successor") == [3]
     for id in ("one", "two"):
         assert push(4, id=id, idempotent=True, **DEBOUNCED) == id
         assert queue.wait(id, 0) == 3
     assert queue.stats("default").backlog == 0
 
 
-@every_way
-def test_a_push_that_replaced_can_be_repeated(queue: Queue, push: Push) -> None:
+@every_push_method
+def test_replacing_push_is_idempotent(queue: Queue, push: Push) -> None:
     """A repeated push does not overwrite a later push, run again or use capacity. Its id resolves
     to the job."""
     again = dict(id="again", idempotent=True, track=True, **DEBOUNCED)
     queue.set_capacity("default", 2)
-    holder = push(1, **DEBOUNCED)
-    assert push(2, **again) == holder
-    assert push(3, **DEBOUNCED) == holder
+    owner = push(1, **DEBOUNCED)
+    assert push(2, **again) == owner
+    assert push(3, **DEBOUNCED) == owner
     assert push(2, **again) == "again"
     with pytest.raises(DuplicateJob):
         queue.push("a", id="again")
     info = queue.find("again")
-    assert info and (info.id, info.state, info.payload) == (holder, State.READY, 3)
+    assert info and (info.id, info.state, info.payload) == (owner, State.READY, 3)
     (alias,) = queue.jobs("default", State.DONE)
-    assert alias.id == "again" and alias.payload is None and holder in str(alias.payload_error)
+    assert alias.id == "again" and alias.payload is None and owner in str(alias.payload_error)
     with pytest.raises(WaitTimeout):
         queue.wait("again", 0)
     push(4)
@@ -136,42 +143,42 @@ def test_a_push_that_replaced_can_be_repeated(queue: Queue, push: Push) -> None:
     assert drain(queue) == [] and queue.wait("again", 0) == 3
 
 
-@every_way
-def test_an_alias_leads_to_its_own_job_alone(queue: Queue, push: Push) -> None:
-    push(1, id="holder", **DEBOUNCED)
+@every_push_method
+def test_alias_does_not_resolve_to_a_later_job_with_the_same_id(queue: Queue, push: Push) -> None:
+    push(1, id="owner", **DEBOUNCED)
     push(2, id="alias", idempotent=True, **DEBOUNCED)
     assert queue.cancel("alias")
     (dead,) = queue.dead()
-    assert dead.id == "holder" and queue.forget("holder") == 1
+    assert dead.id == "owner" and queue.forget("owner") == 1
 
-    def has_a_namesake() -> bool:
+    def id_is_reused_later() -> bool:
         queue.clear("default")
-        info = queue.find(push(3, id="holder"))
+        info = queue.find(push(3, id="owner"))
         return bool(info and info.enqueued_at > dead.enqueued_at)
 
-    wait_for(has_a_namesake, "the next millisecond")
+    wait_for(id_is_reused_later, "the next millisecond")
     assert queue.find("alias") is None and not queue.cancel("alias")
     with pytest.raises(NotFound):
         queue.wait("alias", 0)
 
 
-@every_way
-def test_nothing_is_kept_that_nobody_asked_for(queue: Queue, push: Push) -> None:
-    push(1, id="holder", unique="k")
+@every_push_method
+def test_only_idempotent_ids_are_retained(queue: Queue, push: Push) -> None:
+    push(1, id="owner", unique="k")
     push(2, id="plain", **DEBOUNCED)
     push(3, id="alias", idempotent=True, **DEBOUNCED)
     assert drain(queue) == [3]
     assert [info.id for info in queue.jobs("default", State.DONE)] == ["alias"]
 
 
-@every_way
+@every_push_method
 @pytest.mark.parametrize(
-    "then", [{}, {"queue": "other"}, DEBOUNCED], ids=["same", "other", "keyed"]
+    "second_options", [{}, {"queue": "other"}, DEBOUNCED], ids=["same", "other", "keyed"]
 )
-def test_an_id_is_free_when_its_time_is_over(
-    queue: Queue, push: Push, then: dict[str, Any]
+def test_id_of_a_done_job_is_free_after_its_window(
+    queue: Queue, push: Push, second_options: dict[str, Any]
 ) -> None:
-    """This holds even if no worker has pruned the old job. The new job inherits nothing from it."""
+    """The old job need not have been pruned, and the new job inherits nothing from it."""
     hourly = dict(id="hourly", idempotent=True, idempotent_for=0.05)
     push(1, **hourly)
     failing = queue.reserve()
@@ -180,8 +187,8 @@ def test_an_id_is_free_when_its_time_is_over(
     wait_for(queue.reserve, "the retry").done()
 
     def is_stored() -> bool:
-        push(2, **hourly, **then)
-        return queue.stats(then.get("queue", "default")).ready == 1
+        push(2, **hourly, **second_options)
+        return queue.stats(second_options.get("queue", "default")).ready == 1
 
     wait_for(is_stored, "the id to be free")
     queue.prune()
@@ -191,9 +198,9 @@ def test_an_id_is_free_when_its_time_is_over(
     assert queue.jobs("default", State.DONE) == []
 
 
-@every_way
+@every_push_method
 @pytest.mark.parametrize("becomes", ["job", "alias"])
-def test_so_is_that_of_a_dead_job(queue: Queue, push: Push, becomes: str) -> None:
+def test_id_of_a_dead_job_is_free_after_its_window(queue: Queue, push: Push, becomes: str) -> None:
     hourly = dict(id="hourly", idempotent=True, idempotent_for=0.05, **DEBOUNCED)
     push(1, **hourly)
     wait_for(queue.reserve, "the job").fail("no")
@@ -205,19 +212,19 @@ def test_so_is_that_of_a_dead_job(queue: Queue, push: Push, becomes: str) -> Non
     assert drain(queue) == [2]
 
 
-@pytest.mark.parametrize(("kind", "way"), [("sqlite", "statement"), ("mariadb", "statement")])
-def test_deadlines_count_from_the_push_that_gave_them(dsn: str, queue: Queue, push: Push) -> None:
-    """Rule E3 for statements that have their own SQL. The driver contract suite covers the rest."""
+@pytest.mark.parametrize(("store", "method"), [("sqlite", "statement"), ("mariadb", "statement")])
+def test_deadlines_count_from_the_replacing_push(dsn: str, queue: Queue, push: Push) -> None:
+    """Rule E3 for push statements with their own SQL. The contract suite covers the rest."""
     push(1, **DEBOUNCED)
     with closing(open_database(dsn)) as db:
-        db.one("UPDATE jobqueue_job SET deadline_base = deadline_base - 3600000")
+        db.execute("UPDATE jobqueue_job SET deadline_base = deadline_base - 3600000")
         db.connection.commit()
     push(2, expires=600, **DEBOUNCED)
     assert drain(queue) == [2]
 
 
-@every_way
-def test_cancel_and_progress_were_about_the_old_payload(queue: Queue, push: Push) -> None:
+@every_push_method
+def test_replacing_a_job_clears_its_cancellation_and_progress(queue: Queue, push: Push) -> None:
     id = push(1, track=True, **DEBOUNCED)
     job = queue.reserve()
     assert job
@@ -229,14 +236,14 @@ def test_cancel_and_progress_were_about_the_old_payload(queue: Queue, push: Push
     assert drain(queue) == [2]
 
 
-@pytest.mark.parametrize("kind", ["memory", *KINDS])
-def test_a_cancelled_job_is_kept_as_long_as_promised(queue: Queue) -> None:
-    asked: dict[float, dict[str, Any]] = {
+@pytest.mark.parametrize("store", ["memory", *STORES])
+def test_cancelled_job_keeps_its_retention(queue: Queue) -> None:
+    retentions: dict[float, dict[str, Any]] = {
         0.05: {},
         3600: dict(track=True),
         90: dict(id="once", idempotent=True, idempotent_for=90),
     }
-    for seconds, options in asked.items():
+    for seconds, options in retentions.items():
         id = queue.push("a", **options)
         assert queue.cancel(id)
         info = queue.find(id)
@@ -244,25 +251,25 @@ def test_a_cancelled_job_is_kept_as_long_as_promised(queue: Queue) -> None:
         assert info.kept_until == info.died_at + timedelta(seconds=seconds)
 
 
-@pytest.mark.parametrize("kind", ["postgres", "mariadb"])
-@pytest.mark.parametrize("end", ["done", "fail"])
-def test_an_open_transaction_holds_up_nobody(dsn: str, queue: Queue, end: str) -> None:
+@pytest.mark.parametrize("store", ["postgres", "mariadb"])
+@pytest.mark.parametrize("finish", ["done", "fail"])
+def test_open_transaction_does_not_block_other_clients(dsn: str, queue: Queue, finish: str) -> None:
     """Rule B8: covers a new unique key, a replaced key and a reused id."""
     hourly: dict[str, Any] = dict(id="hourly", idempotent=True, idempotent_for=0.05)
     queue.push("a", **hourly)
-    getattr(queue.reserve(), end)("so it ended")
+    getattr(queue.reserve(), finish)("finished")
     queue.push("a", **DEBOUNCED)
     with closing(open_database(dsn)) as db:
 
-        def answer(**options: Any) -> Any:
-            return db.one(*queue.push_statement("a", **options))[1]
+        def push_result(**options: Any) -> Any:
+            return db.execute(*queue.push_statement("a", **options))[1]
 
-        wait_for(lambda: answer(**hourly) == "stored", "the id to be free")
-        assert answer(**DEBOUNCED) == "replaced"
-        assert answer(unique="new", on_duplicate="replace") == "stored"
+        wait_for(lambda: push_result(**hourly) == "stored", "the id to be free")
+        assert push_result(**DEBOUNCED) == "replaced"
+        assert push_result(unique="new", on_duplicate="replace") == "stored"
         queue.push("a")
-        for near in "ajlz":
-            queue.push("a", id=near, unique=near)
+        for neighbour in "ajlz":
+            queue.push("a", id=neighbour, unique=neighbour)
         queue.push("a", queue="other")
         wait_for(lambda: Queue(dsn, dead_retention=60).reserve("other"), "a job").fail("no")
         db.connection.commit()

@@ -27,46 +27,46 @@ def kill_if_running(pid: int) -> bool:
 
 
 @both_modes
-@pytest.mark.parametrize("place", ["handler", "listener", "cleanup", "cancel"])
-def test_interrupted_process_is_not_reused(program: Program, processes: int, place: str) -> None:
-    program.queue.push("slow", place, timeout=20 if place == "cancel" else 0.3)
+@pytest.mark.parametrize("location", ["handler", "listener", "cleanup", "cancel"])
+def test_interrupted_process_is_not_reused(program: Program, processes: int, location: str) -> None:
+    program.queue.push("slow", location, timeout=20 if location == "cancel" else 0.3)
     program.queue.push("next")
-    ended = program.run(
+    run = program.run(
         """
         dirty = []
         def hang():
             dirty.append(True)
             time.sleep(60)
-        @on("slow", failed=lambda info, error: note("hook", dirty))
-        def slow(job, place):
-            if place == "cleanup":
+        @on("slow", failed=lambda info, error: record("hook", dirty))
+        def slow(job, location):
+            if location == "cleanup":
                 job.defer(hang)
-            elif place == "handler":
+            elif location == "handler":
                 hang()
-            elif place == "cancel":
+            elif location == "cancel":
                 dirty.append(True)
                 queue.cancel(job.id, hard=True)
                 while True:
                     time.sleep(0.05)
-                    signal.raise_signal(signal.SIGURG)  # makes an inline worker ask the store
+                    signal.raise_signal(signal.SIGURG)  # makes an inline worker query the store
         worker.on("job.processed", lambda event: event.job.payload == "listener" and hang())
-        worker.on("child.stopping", lambda event: note("stopping", dirty))
-        worker.handle("next", lambda job, _: note("next", dirty))
+        worker.on("child.stopping", lambda event: record("stopping", dirty))
+        worker.handle("next", lambda job, _: record("next", dirty))
         """,
         processes=processes,
     )
-    assert [name for name, dirty in ended.ledger() if dirty] == []
-    assert (["next", []] in ended.ledger()) == bool(processes)
-    assert ended.code == (0 if processes else 13), ended.err
+    assert [name for name, dirty in run.records() if dirty] == []
+    assert (["next", []] in run.records()) == bool(processes)
+    assert run.code == (0 if processes else 13), run.err
 
 
 def test_interrupted_failure_hook_is_retried_in_a_new_child(program: Program) -> None:
     program.queue.push("fails")
-    ended = program.run(
+    run = program.run(
         """
         def hook(info, error):
-            first = not os.path.exists("ledger")
-            note(os.getpid())
+            first = not os.path.exists("records")
+            record(os.getpid())
             try:
                 time.sleep(60 if first else 0)
             except JobTimeout:
@@ -77,35 +77,35 @@ def test_interrupted_failure_hook_is_retried_in_a_new_child(program: Program) ->
         stop_when_empty=False,
         max_time=15,
     )
-    assert len(set(ended.ledger())) == 2
+    assert len(set(run.records())) == 2
 
 
 @both_modes
 def test_only_the_jobs_own_subprocesses_are_killed(program: Program, processes: int) -> None:
     program.queue.push("earlier")
     program.queue.push("slow", timeout=1)
-    ended = program.run(
+    run = program.run(
         """
         def daemon(new_session):
             command = "/bin/sleep 60 >/dev/null 2>&1 & echo $!"
-            note(int(subprocess.check_output(
+            record(int(subprocess.check_output(
                 command, shell=True, env={}, start_new_session=new_session)))
         worker.handle("earlier", lambda job, _: daemon(True))
         worker.handle("slow", lambda job, _: (daemon(False), daemon(True), time.sleep(60)))
         """,
         processes=processes,
     )
-    assert [kill_if_running(pid) for pid in ended.ledger()] == [True, False, False]
+    assert [kill_if_running(pid) for pid in run.records()] == [True, False, False]
 
 
 @both_modes
-@pytest.mark.parametrize("then", ["return", "raise", "delete"])
-def test_swallowed_timeout(program: Program, processes: int, then: str) -> None:
-    id = program.queue.push("slow", then, timeout=0.3, track=True)
-    ended = program.run(
+@pytest.mark.parametrize("action", ["return", "raise", "delete"])
+def test_swallowed_timeout(program: Program, processes: int, action: str) -> None:
+    id = program.queue.push("slow", action, timeout=0.3, track=True)
+    run = program.run(
         """
         @on("slow")
-        def slow(job, then):
+        def slow(job, action):
             try:
                 time.sleep(60)
             except Exception:
@@ -114,21 +114,21 @@ def test_swallowed_timeout(program: Program, processes: int, then: str) -> None:
                 try:
                     statement()
                 except LeaseLost:
-                    note("refused")
-            if then == "raise":
+                    record("rejected")
+            if action == "raise":
                 raise ValueError("unrelated")
-            if then == "delete":
+            if action == "delete":
                 job.delete()
-        worker.on("job.processed", lambda event: note("processed"))
+        worker.on("job.processed", lambda event: record("processed"))
         """,
         processes=processes,
     )
     info = program.queue.find(id)
     assert info is not None
-    if then == "delete":
-        assert (info.state, ended.ledger()) == ("done", ["refused", "refused", "processed"])
+    if action == "delete":
+        assert (info.state, run.records()) == ("done", ["rejected", "rejected", "processed"])
     else:
-        assert (info.reason, ended.ledger()) == ("timed_out", ["refused", "refused"])
+        assert (info.reason, run.records()) == ("timed_out", ["rejected", "rejected"])
 
 
 @pytest.mark.parametrize("concurrency", [1, 4])
@@ -136,11 +136,11 @@ def test_swallowed_timeout(program: Program, processes: int, then: str) -> None:
 def test_cancelled_task(program: Program, concurrency: int, awaits: str, children: int) -> None:
     """The child is replaced only if the cancelled task leaves something running."""
     program.queue.push("slow", awaits, timeout=0.3, tries=2, backoff=0)
-    ended = program.run(
+    run = program.run(
         f"""
         @on("slow", async_concurrency={concurrency})
         async def slow(job, awaits):
-            note(os.getpid())
+            record(os.getpid())
             if job.attempt == 2:
                 return
             if awaits == "thread":
@@ -150,19 +150,19 @@ def test_cancelled_task(program: Program, concurrency: int, awaits: str, childre
             await asyncio.sleep(60)
         """
     )
-    assert (len(ended.ledger()), len(set(ended.ledger()))) == (2, children)
+    assert (len(run.records()), len(set(run.records()))) == (2, children)
 
 
 @both_modes
-def test_job_cut_short_by_drain(program: Program, processes: int) -> None:
-    """Rule H1: the job is requeued even if it swallows the exception, and the exit code says so."""
+def test_job_interrupted_at_the_drain_deadline(program: Program, processes: int) -> None:
+    """Rule H1: the job is requeued even if it swallows the exception, and the exit code is 13."""
     id = program.queue.push("slow")
     process = program.start(
         """
         @on("slow")
         def slow(job, _):
             try:
-                note("began")
+                record("started")
                 time.sleep(60)
             except Exception:
                 pass
@@ -170,40 +170,40 @@ def test_job_cut_short_by_drain(program: Program, processes: int) -> None:
         processes=processes,
         drain=0.2,
     )
-    wait_for((program.folder / "ledger").exists, "the job to start")
+    wait_for(program.records_path.exists, "the job to start")
     process.send_signal(signal.SIGINT)
-    ended = program.end(process)
+    run = program.wait(process)
     info = program.queue.find(id)
     assert info is not None and (info.state, info.failures) == ("ready", 0)
-    assert ended.code == 13 and "Waiting for 1 running job" in ended.out
+    assert run.code == 13 and "Waiting for 1 running job" in run.out
 
 
 def test_subprocesses_do_not_outlive_a_killed_master(program: Program) -> None:
     program.queue.push("slow")
-    ended = program.run(
+    run = program.run(
         """
         @on("slow")
         def slow(job, _):
-            note(int(subprocess.check_output("sleep 60 >/dev/null 2>&1 & echo $!", shell=True)))
+            record(int(subprocess.check_output("sleep 60 >/dev/null 2>&1 & echo $!", shell=True)))
             os.kill(os.getppid(), signal.SIGKILL)
             time.sleep(60)
         """
     )
-    assert [kill_if_running(pid) for pid in ended.ledger()] == [False]
+    assert [kill_if_running(pid) for pid in run.records()] == [False]
 
 
 @pytest.mark.parametrize("limit", ["stop_when_empty", "once"])
 def test_timeout_event_reaches_the_next_child(program: Program, limit: str) -> None:
     program.queue.push("slow", timeout=0.3, tries=2, backoff=60)
-    ended = program.run(
+    run = program.run(
         """
         worker.handle("slow", lambda job, _: time.sleep(60))
         worker.on("child.started", lambda event: time.sleep(0.3))
-        worker.on("job.timed_out", lambda event: note("timed out"))
+        worker.on("job.timed_out", lambda event: record("timed out"))
         """,
         **{limit: True},
     )
-    assert ended.ledger() == ["timed out"]
+    assert run.records() == ["timed out"]
 
 
 def test_inline_exit_is_not_a_success(program: Program) -> None:
@@ -211,7 +211,7 @@ def test_inline_exit_is_not_a_success(program: Program) -> None:
     assert program.run('worker.handle("exits", lambda job, _: sys.exit())', processes=0).code == 13
 
 
-def test_run_next_refuses_to_continue(queue: Queue) -> None:
+def test_run_next_raises_after_an_interrupt(queue: Queue) -> None:
     worker = Worker(queue, tries=1, timeout=0.1)
     worker.handle("slow", lambda job, _: time.sleep(60))
     queue.push_many([("slow", None)] * 2)
@@ -222,14 +222,14 @@ def test_run_next_refuses_to_continue(queue: Queue) -> None:
     assert [info.reason for info in queue.dead()] == ["timed_out"]
 
 
-def test_run_next_reports_an_unusable_store(folder: Path) -> None:
-    (folder / "text").write_text("not a database" * 100)
+def test_run_next_reports_an_unusable_store(directory: Path) -> None:
+    (directory / "text").write_text("not a database" * 100)
     with pytest.raises(StoreError):
-        Worker(Queue(f"sqlite://{folder}/text")).run_next()
+        Worker(Queue(f"sqlite://{directory}/text")).run_next()
 
 
 def test_inline_job_without_timeout_keeps_its_lease(queue: Queue, dsn: str) -> None:
-    """Rule G8."""
+    """Rule G8: the lease is renewed while the handler runs."""
     stolen = []
 
     def outlast_lease(job: object, payload: object) -> None:
@@ -244,7 +244,7 @@ def test_inline_job_without_timeout_keeps_its_lease(queue: Queue, dsn: str) -> N
 
 def test_deleted_job_stays_deleted_when_its_child_dies(program: Program) -> None:
     job_id = program.queue.push("deletes")
-    ended = program.run(
+    run = program.run(
         """
         @on("deletes")
         def deletes(job, _):
@@ -254,4 +254,4 @@ def test_deleted_job_stays_deleted_when_its_child_dies(program: Program) -> None
         processes=1,
     )
     assert program.queue.find(job_id) is None
-    assert "a child died after settling" in ended.err
+    assert "a child died after settling" in run.err

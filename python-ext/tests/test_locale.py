@@ -29,30 +29,31 @@ print([finding["text"] for finding in queue.doctor() if finding["check"] == "con
 """
 
 
-def test_numbers_follow_no_locale(folder: Path) -> None:
+@pytest.mark.slow
+def test_numbers_ignore_the_locale(directory: Path) -> None:
     if shutil.which("localedef") is None:
-        pytest.skip("no localedef here")
-    made = subprocess.run(
-        ["localedef", "-i", "de_DE", "-f", "UTF-8", str(folder / "de_DE.UTF-8")],
+        pytest.skip("localedef is not installed")
+    compiled = subprocess.run(
+        ["localedef", "-i", "de_DE", "-f", "UTF-8", str(directory / "de_DE.UTF-8")],
         capture_output=True,
         check=False,
     )
-    if made.returncode != 0:
-        pytest.skip("the sources of locales are not here")
-    ended = subprocess.run(
+    if compiled.returncode != 0:
+        pytest.skip("the locale definitions are not installed")
+    run = subprocess.run(
         [sys.executable, "-c", PROGRAM],
-        env={**os.environ, "LOCPATH": str(folder)},
+        env={**os.environ, "LOCPATH": str(directory)},
         capture_output=True,
         text=True,
         timeout=60,
         check=False,
     )
-    assert ended.returncode == 0, ended.stderr
-    for said in (
+    assert run.returncode == 0, run.stderr
+    for expected in (
         "retrying in 1.5 s: ",
         "JobTimeout: the job exceeded its timeout of 0.25 s",
         "\nthe job exceeded its timeout of 0.25 s\n",
         "did not finish within 0.25 s",
         "round trips took 0.",
     ):
-        assert said in ended.stdout, ended.stdout
+        assert expected in run.stdout, run.stdout

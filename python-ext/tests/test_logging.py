@@ -18,16 +18,16 @@ def send(job, payload):
 @pytest.mark.parametrize("processes", [0, 1])
 def test_failure_has_class_and_traceback(program: Program, processes: int) -> None:
     program.queue.push("a", {})
-    ended = program.run(FAILING, processes=processes, output="auto")
-    assert "(attempts_exhausted): KeyError: 'email'\n" in ended.out
-    assert "\n    Traceback" in ended.out and ", in send\n" in ended.out
-    assert "retrying in 1 s: ZeroDivisionError: " in ended.err and "\n    Traceback" in ended.err
+    run = program.run(FAILING, processes=processes, output="auto")
+    assert "(attempts_exhausted): KeyError: 'email'\n" in run.out
+    assert "\n    Traceback" in run.out and ", in send\n" in run.out
+    assert "retrying in 1 s: ZeroDivisionError: " in run.err and "\n    Traceback" in run.err
 
 
 def test_json_failure_stays_one_object_however_large(program: Program) -> None:
     program.queue.push("a")
-    ended = program.run("""worker.handle("a", lambda job, p: {}['"' * 40000])""", output="json")
-    (failure,) = (o for o in map(json.loads, ended.out.splitlines()) if o["event"] == "failed")
+    run = program.run("""worker.handle("a", lambda job, p: {}['"' * 40000])""", output="json")
+    (failure,) = (o for o in map(json.loads, run.out.splitlines()) if o["event"] == "failed")
     assert failure["class"] == "KeyError" and "program.py:" in failure["location"]
     assert failure["trace"].startswith("Traceback")
 
@@ -39,27 +39,27 @@ def test_missing_handler_line_names_the_queue(program: Program) -> None:
 
 def test_memory_limit_is_checked_after_every_job_and_logged(program: Program) -> None:
     program.queue.push_many([("a",)] * 30)
-    ended = program.run(
+    run = program.run(
         """
         kept = []
         @on("a", tries=3)
         def leak(job, payload):
-            note(5 * len(kept))
+            record(5 * len(kept))
             kept.append(b"x" * (5 << 20))
         """,
         memory=32,
     )
-    assert len(ended.ledger()) == 30 and max(ended.ledger()) < 32
-    assert ended.out.count("above the memory limit of 32 MB") >= ended.ledger().count(0) - 1 > 0
+    assert len(run.records()) == 30 and max(run.records()) < 32
+    assert run.out.count("above the memory limit of 32 MB") >= run.records().count(0) - 1 > 0
 
 
 def test_pool_passes_each_line_to_a_callable_once(program: Program) -> None:
     program.queue.push_many([("a",)] * 3)
-    ended = program.run(
+    run = program.run(
         """
         worker = Worker(queue, recycle_jobs=1, output=lambda line: print(">", line))
         worker.handle("a", lambda job, payload: None)
         """
     )
-    assert all(line.startswith("> ") for line in ended.out.splitlines())
-    assert ended.out.count("watching") == 1 and ended.out.count("Processed") == 3
+    assert all(line.startswith("> ") for line in run.out.splitlines())
+    assert run.out.count("watching") == 1 and run.out.count("Processed") == 3

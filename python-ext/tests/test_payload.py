@@ -2,83 +2,37 @@
 """Payload encoding and decoding (rules A2 to A7)."""
 from __future__ import annotations
 
-import base64
-import json
-import math
-import struct
 from collections import OrderedDict, namedtuple
 from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta, timezone
 from decimal import Decimal
 from enum import Enum, IntEnum, StrEnum
-from pathlib import Path
 from typing import Any
 
 import pytest
 
-from conftest import ROOT
 from jobqueue import PayloadError, Queue, _core
-
-PLACES = [
-    ROOT / "tests/interop/vectors/payload.json",
-    Path(__file__).parent / "interop/vectors/payload.json",
-]
-vectors = json.loads(next(path for path in PLACES if path.is_file()).read_text())
+from payload_vectors import VECTORS, identical, to_value
 
 
-def value(form: Any) -> Any:
-    """The typed JSON form of the golden vectors as a Python value."""
-    if isinstance(form, list):
-        return [value(item) for item in form]
-    if not isinstance(form, dict):
-        return form
-    ((kind, inner),) = form.items()
-    if kind == "$int":
-        return int(inner)
-    if kind == "$double":
-        words = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf}
-        return words[inner] if inner in words else struct.unpack(">d", bytes.fromhex(inner))[0]
-    if kind == "$bytes":
-        return base64.b64decode(inner)
-    if kind == "$time":
-        year, rest = inner.split("-", 1)
-        return datetime.fromisoformat(f"{int(year):04}-{rest}")
-    assert kind == "$map"
-    return {value(key): value(item) for key, item in inner}
-
-
-def same(a: Any, b: Any) -> bool:
-    """Compares values, types and order: 1 is not 1.0, -0.0 is not 0.0, and NaN equals NaN."""
-    if type(a) is not type(b):
-        return False
-    if isinstance(a, dict):
-        pairs = zip(a.items(), b.items())
-        return len(a) == len(b) and all(same(x, y) and same(v, w) for (x, v), (y, w) in pairs)
-    if isinstance(a, list):
-        return len(a) == len(b) and all(map(same, a, b))
-    if isinstance(a, float):
-        return struct.pack(">d", a) == struct.pack(">d", b) or (math.isnan(a) and math.isnan(b))
-    return bool(a == b)
-
-
-@pytest.mark.parametrize("vector", vectors["good"], ids=lambda v: v["name"])
+@pytest.mark.parametrize("vector", VECTORS["good"], ids=lambda v: v["name"])
 def test_golden_bytes_are_read_and_written(vector: dict[str, Any]) -> None:
-    """Rule A5."""
-    body, wanted = bytes.fromhex(vector["hex"]), value(vector["value"])
-    assert same(_core.decode(body), wanted)
+    """Rule A5: each vector decodes to its value and encodes to its bytes."""
+    body, expected = bytes.fromhex(vector["hex"]), to_value(vector["value"])
+    assert identical(_core.decode(body), expected)
     if "NaN" not in vector["name"].replace("nan", "NaN"):
-        assert _core.encode(wanted) == body
+        assert _core.encode(expected) == body
 
 
-@pytest.mark.parametrize("vector", vectors["bad"], ids=lambda v: v["name"])
-def test_malformed_bytes_are_refused(vector: dict[str, Any]) -> None:
-    """Rule A6: the message names the kind of error."""
+@pytest.mark.parametrize("vector", VECTORS["bad"], ids=lambda v: v["name"])
+def test_malformed_bytes_are_rejected(vector: dict[str, Any]) -> None:
+    """Rule A6: a malformed body raises PayloadError."""
     with pytest.raises(PayloadError):
         _core.decode(bytes.fromhex(vector["hex"]))
 
 
-def test_the_vectors_are_there() -> None:
-    assert len(vectors["good"]) > 50 and len(vectors["bad"]) > 10
+def test_vectors_are_loaded() -> None:
+    assert len(VECTORS["good"]) > 50 and len(VECTORS["bad"]) > 10
 
 
 class Colour(Enum):
@@ -89,7 +43,7 @@ class Size(IntEnum):
     BIG = 3
 
 
-class Word(StrEnum):
+class Choice(StrEnum):
     YES = "yes"
 
 
@@ -102,7 +56,7 @@ class Address:
 Point = namedtuple("Point", "x y")
 
 
-def test_kinds_of_python(queue: Queue) -> None:
+def test_python_types(queue: Queue) -> None:
     """Rule A3: other supported types are encoded as plain values."""
     when = datetime(2026, 11, 30, 12, 0, 0, 250, timezone(timedelta(hours=2)))
     queue.push(
@@ -110,8 +64,8 @@ def test_kinds_of_python(queue: Queue) -> None:
         {
             "enum": Colour.RED,
             "int_enum": Size.BIG,
-            "str_enum": Word.YES,
-            Word.YES: 1,
+            "str_enum": Choice.YES,
+            Choice.YES: 1,
             "tuple": (1, (2,)),
             "point": Point(1, 2),
             "ordered": OrderedDict(b=1, a=2),
@@ -158,10 +112,10 @@ def cycle() -> Any:
 
 
 def deep(n: int) -> Any:
-    found: Any = 1
+    value: Any = 1
     for _ in range(n):
-        found = [found]
-    return found
+        value = [value]
+    return value
 
 
 class Custom:
@@ -173,12 +127,12 @@ def generator() -> Any:
 
 
 @dataclass
-class Holder:
+class Wrapper:
     inside: Any
 
 
 @pytest.mark.parametrize(
-    ("bad", "path", "word"),
+    ("bad", "path", "fragment"),
     [
         ({"a": datetime(2026, 1, 1)}, "payload.a", "naive datetime"),
         ({"a": [1, 2**64]}, "payload.a.1", "2^64"),
@@ -197,23 +151,25 @@ class Holder:
         (Decimal("1.5"), "payload", "Decimal"),
         (date(2026, 1, 1), "payload", "date"),
         (Address, "payload", "type"),
-        (Holder([1, {2}]), "payload.inside.1", "set"),
+        (Wrapper([1, {2}]), "payload.inside.1", "set"),
         (bytearray(b"x"), "payload", "bytearray"),
         (object, "payload", "type"),
     ],
 )
-def test_bad_values_are_refused_by_path(queue: Queue, bad: Any, path: str, word: str) -> None:
-    """Rule A4: refused before anything is stored."""
+def test_unsupported_value_is_reported_with_its_path(
+    queue: Queue, bad: Any, path: str, fragment: str
+) -> None:
+    """Rule A4: the value is rejected before anything is stored."""
     with pytest.raises(PayloadError) as caught:
         queue.push("bad", bad)
     assert caught.value.path == path
-    assert word in str(caught.value) and str(caught.value).startswith(path)
+    assert fragment in str(caught.value) and str(caught.value).startswith(path)
     assert caught.value.error_code == "payload" and not caught.value.is_retryable()
     assert queue.queues() == [] or queue.stats("default").backlog == 0
 
 
-def test_a_property_that_raises_comes_through(queue: Queue) -> None:
-    class Odd(Enum):
+def test_exception_from_a_property_propagates(queue: Queue) -> None:
+    class Broken(Enum):
         A = 1
 
         @property
@@ -221,18 +177,18 @@ def test_a_property_that_raises_comes_through(queue: Queue) -> None:
             raise LookupError("no value")
 
     with pytest.raises(LookupError):
-        queue.push("bad", [Odd.A])
+        queue.push("bad", [Broken.A])
 
 
 def test_depth_64_and_the_size_limit(dsn: str) -> None:
-    """Rule A4: 64 containers are fine; a body above max_payload is not."""
+    """Rule A4: 64 nested containers are accepted, and a body above max_payload is rejected."""
     queue = Queue(dsn, max_payload=1000)
     queue.push("deep", deep(64))
     with pytest.raises(PayloadError, match="1000"):
         queue.push("large", "x" * 1000)
 
 
-def test_a_body_that_no_datetime_holds(queue: Queue) -> None:
+def test_timestamp_outside_the_datetime_range(queue: Queue) -> None:
     """A timestamp in the year 20000 is valid in a payload, but undecodable in Python (rule A7)."""
     seconds = 568971820800
     body = b"\xc7\x0c\xff" + (0).to_bytes(4, "big") + seconds.to_bytes(8, "big")

@@ -2,12 +2,14 @@
 """Queue: pushing, reserving, inspection and administration."""
 from __future__ import annotations
 
+import gc
 import os
 import socket
 import sqlite3
 import sys
 import threading
 import time
+import weakref
 from collections.abc import Iterator
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
@@ -21,12 +23,12 @@ from jobqueue import (
     DuplicateJob,
     Event,
     Job,
+    JobStop,
     LeaseLost,
     NotFound,
     OutcomeUnknown,
     PayloadError,
     Queue,
-    QueueError,
     State,
     Stats,
     StoreError,
@@ -35,7 +37,7 @@ from jobqueue import (
 
 
 def test_push_confirms_and_stores_the_options(queue: Queue) -> None:
-    """Rules A1, B1, B2."""
+    """Rules A1, B1, B2: find() returns the job as it was pushed."""
     id = queue.push(
         "invoice.send",
         {"invoice": 7},
@@ -58,11 +60,11 @@ def test_push_confirms_and_stores_the_options(queue: Queue) -> None:
     assert info.options["tries"] == 5 and info.options["timeout"] == 1.5
     assert info.available_at is not None
     assert timedelta(seconds=50) < info.available_at - info.enqueued_at < timedelta(seconds=70)
-    assert queue.find("nothing-of-that-id") is None
+    assert queue.find("missing") is None
 
 
-def test_at_is_a_moment_with_a_zone(queue: Queue) -> None:
-    """Rule B9."""
+def test_at_requires_an_aware_datetime(queue: Queue) -> None:
+    """Rule B9: a future time delays the job, and a past one makes it ready."""
     later = datetime.now(timezone.utc) + timedelta(hours=1)
     info = queue.find(queue.push("a", at=later))
     assert info and info.available_at and abs(info.available_at - later) < timedelta(seconds=1)
@@ -73,9 +75,9 @@ def test_at_is_a_moment_with_a_zone(queue: Queue) -> None:
 
 
 @pytest.mark.parametrize(
-    ("options", "error", "word"),
+    ("options", "error", "fragment"),
     [
-        ({"nonsense": 1}, ValueError, "nonsense"),
+        ({"bogus": 1}, ValueError, "bogus"),
         ({"queu": "a"}, ValueError, "queue"),
         ({"processes": 2}, ValueError, "processes"),
         ({"delay": -1}, ValueError, "delay"),
@@ -93,10 +95,10 @@ def test_at_is_a_moment_with_a_zone(queue: Queue) -> None:
     ],
 )
 def test_usage_errors(
-    queue: Queue, options: dict[str, Any], error: type[Exception], word: str
+    queue: Queue, options: dict[str, Any], error: type[Exception], fragment: str
 ) -> None:
     """An invalid option raises an error that names it and the allowed values."""
-    with pytest.raises(error, match=word):
+    with pytest.raises(error, match=fragment):
         queue.push("a", None, **options)
     with pytest.raises(TypeError):
         queue.push()  # type: ignore[call-arg]
@@ -106,7 +108,7 @@ def test_usage_errors(
 
 
 def test_duplicate_ids_and_unique_keys(queue: Queue) -> None:
-    """Rules B5, B6."""
+    """Rules B5, B6: a reused id raises; a reused unique key returns the first id."""
     assert queue.push("a", id="my-1") == "my-1"
     with pytest.raises(DuplicateJob) as caught:
         queue.push("a", id="my-1")
@@ -115,22 +117,22 @@ def test_duplicate_ids_and_unique_keys(queue: Queue) -> None:
     assert queue.push("a", unique="k") == first
 
 
-def test_push_many_judges_singly(queue: Queue) -> None:
-    """Rule B3."""
+def test_push_many_accepts_or_rejects_each_job(queue: Queue) -> None:
+    """Rule B3: an invalid job does not affect the others."""
     results = queue.push_many(
         [
             ("a", 1),
             ("b", {1, 2}),
             ("c",),
             ("d", None, {"queue": "mail", "context": {"t": "1"}}),
-            ("e", 1, {"nonsense": 1}),
+            ("e", 1, {"bogus": 1}),
             ("a", 1, {"id": "x1"}),
             ("a", 1, {"id": "x1"}),
             (7, None),  # type: ignore[list-item]
         ]
     )
-    good = [isinstance(result, str) for result in results]
-    assert good == [True, False, True, True, False, True, False, False]
+    accepted = [isinstance(result, str) for result in results]
+    assert accepted == [True, False, True, True, False, True, False, False]
     assert isinstance(results[1], PayloadError) and results[1].path == "payload"
     assert type(results[4]) is ValueError and type(results[7]) is TypeError
     assert isinstance(results[6], DuplicateJob) and results[6].id == "x1"
@@ -140,7 +142,7 @@ def test_push_many_judges_singly(queue: Queue) -> None:
 @pytest.mark.parametrize(
     "options",
     [
-        {"nonsense": 1},
+        {"bogus": 1},
         {"tries": -1},
         {"unique": 5},
         {"track": "no"},
@@ -149,8 +151,10 @@ def test_push_many_judges_singly(queue: Queue) -> None:
         {"context": 5},
     ],
 )
-def test_a_mistake_is_the_same_class_in_push_many(queue: Queue, options: dict[str, Any]) -> None:
-    """Rule B3."""
+def test_push_many_returns_the_errors_that_push_raises(
+    queue: Queue, options: dict[str, Any]
+) -> None:
+    """Rule B3: the class and the message are the same."""
     with pytest.raises(Exception) as caught:
         queue.push("a", None, **options)
     (result,) = queue.push_many([("a", None, options)])
@@ -158,15 +162,15 @@ def test_a_mistake_is_the_same_class_in_push_many(queue: Queue, options: dict[st
     assert str(result) == str(caught.value)
 
 
-def test_push_many_refuses_what_is_no_job(queue: Queue) -> None:
-    """Rule B3: a caller would be unlikely to inspect 20,000 failed results."""
+def test_push_many_rejects_items_that_are_not_tuples(queue: Queue) -> None:
+    """Rule B3: it raises, because a caller is unlikely to inspect 20,000 failed results."""
     wrong: list[Any] = [{"name": "a", "payload": i} for i in range(20_000)]
-    given: list[Any] = [(wrong, "dict"), ([["a", 1]], "list"), ("text", "str"), ([()], "tuple")]
-    for jobs, kind in given:
+    cases: list[Any] = [(wrong, "dict"), ([["a", 1]], "list"), ("text", "str"), ([()], "tuple")]
+    for jobs, type_name in cases:
         with pytest.raises(TypeError) as caught:
             queue.push_many(jobs)
-        text = "push_many(): expected a tuple (name, payload, {option: value})"
-        assert str(caught.value) == f"{text}, got {kind}"
+        message = "push_many(): expected a tuple (name, payload, {option: value})"
+        assert str(caught.value) == f"{message}, got {type_name}"
     assert queue.stats("default").ready == 0
     with pytest.raises(TypeError, match="got dict"):
         queue.push_many([("before", 1), *wrong])
@@ -191,27 +195,30 @@ def test_push_many_from_a_generator_in_constant_memory(queue: Queue) -> None:
     assert queue.stats("default").ready == 1200
 
 
-def test_listeners_hear_of_pushes(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
+def test_job_pushed_event(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
     """Rules M1, M2: the event fires once per stored job, and a listener's exception has no
     effect."""
-    heard: list[Event] = []
+    events: list[Event] = []
 
     def fails(event: Event) -> None:
         raise ValueError("listener")
 
-    queue.on("job.pushed", heard.append).on("job.pushed", fails)
+    queue.on("job.pushed", events.append).on("job.pushed", fails)
     id = queue.push("a", unique="k")
     queue.push("a", unique="k")
     ids = queue.push_many([("b", 1, {"queue": "more"}), ("c", {1})])
-    assert [event.queue for event in heard] == ["default", "more"]
-    assert [event.data for event in heard] == [{"id": id, "name": "a"}, {"id": ids[0], "name": "b"}]
+    assert [event.queue for event in events] == ["default", "more"]
+    assert [event.data for event in events] == [
+        {"id": id, "name": "a"},
+        {"id": ids[0], "name": "b"},
+    ]
     assert "ValueError: listener" in caplog.text
     with pytest.raises(ValueError, match="job.pushed"):
-        queue.on("job.done", heard.append)
+        queue.on("job.done", events.append)
 
 
-def test_nothing_of_an_earlier_push(dsn: str) -> None:
-    """Rule B8: options of one push are not seen in the next one's statement."""
+def test_options_do_not_leak_into_the_next_push(dsn: str) -> None:
+    """Rule B8: the reused message buffer keeps no options from the previous push."""
     queue = Queue(dsn)
 
     def values(**options: Any) -> list[Any]:
@@ -226,8 +233,8 @@ def test_nothing_of_an_earlier_push(dsn: str) -> None:
 # ---- reserve -------------------------------------------------------------------------------------
 
 
-def test_reserve_and_its_ends(queue: Queue) -> None:
-    """Rules C4, D3, O3."""
+def test_reserve_then_release_retry_and_fail(queue: Queue) -> None:
+    """Rules C4, D3, O3: each outcome updates the counters and the history."""
     queue.push("a", {"n": 1}, context={"trace": "t"}, backoff=0)
     job = queue.reserve("default")
     assert job is not None and queue.reserve() is None
@@ -258,26 +265,26 @@ def test_reserve_and_its_ends(queue: Queue) -> None:
     assert info.history[1]["class"] == "ValueError" and info.history[1]["message"] == "no luck"
 
 
-def test_a_stale_token_is_refused(queue: Queue, dsn: str) -> None:
-    """Rule C3."""
+def test_settling_after_the_lease_expired_is_rejected(queue: Queue, dsn: str) -> None:
+    """Rule C3: only the current owner can settle a job."""
     queue.push("a")
     job = queue.reserve(lease=1)
     assert job is not None
     other = Queue(dsn)
-    end = time.monotonic() + 30
-    while (taken := other.reserve()) is None:
-        assert time.monotonic() < end, "waited for the lease to run out"
+    deadline = time.monotonic() + 30
+    while (redelivered := other.reserve()) is None:
+        assert time.monotonic() < deadline, "waited for the lease to expire"
         time.sleep(0.05)
     with pytest.raises(LeaseLost) as caught:
         job.done()
     assert caught.value.error_code == "lease_lost"
     with pytest.raises(LeaseLost):
         job.release()
-    taken.done()
+    redelivered.done()
 
 
-def test_reserve_takes_only_what_it_is_told(queue: Queue) -> None:
-    """Rule C1."""
+def test_reserve_follows_queue_order_and_priority(queue: Queue) -> None:
+    """Rule C1: earlier queues come first, then higher priorities."""
     queue.push("low", queue="low")
     queue.push("b", queue="high")
     queue.push("a", queue="high", priority=9)
@@ -294,14 +301,12 @@ def test_reserve_takes_only_what_it_is_told(queue: Queue) -> None:
         queue.reserve([1])  # type: ignore[list-item]
 
 
-def test_an_unreadable_body_is_buried_and_the_next_job_served(queue: Queue, folder: Path) -> None:
-    """Rules A7, C6."""
-    import sqlite3
-
+def test_reserve_skips_an_undecodable_job(queue: Queue, directory: Path) -> None:
+    """Rules A7, C6: the job becomes dead, and the next one is returned."""
     bad = queue.push("bad", {"a": 1})
     good = queue.push("good")
     queue.close()
-    with sqlite3.connect(folder / "queue.db") as db:
+    with sqlite3.connect(directory / "queue.db") as db:
         db.execute("UPDATE jobqueue_job SET body = ? WHERE id = ?", (b"\xc1", bad))
     db.close()
     job = queue.reserve()
@@ -314,17 +319,18 @@ def test_an_unreadable_body_is_buried_and_the_next_job_served(queue: Queue, fold
 # ---- inspection and administration ---------------------------------------------------------------
 
 
-def bury(queue: Queue, n: int, name: str = "a", to: str = "default") -> list[str]:
-    ids = queue.push_many([(name, i, {"queue": to}) for i in range(n)])
+def make_dead_jobs(queue: Queue, n: int, name: str = "a", queue_name: str = "default") -> list[str]:
+    """Creates n dead jobs and returns their ids."""
+    ids = queue.push_many([(name, i, {"queue": queue_name}) for i in range(n)])
     for _ in range(n):
-        job = queue.reserve(to)
+        job = queue.reserve(queue_name)
         assert job is not None
         job.fail("no")
     return [str(id) for id in ids]
 
 
 def test_stats(queue: Queue) -> None:
-    """Rule N1."""
+    """Rule N1: stats() counts jobs by state."""
     queue.push("a")
     queue.push("a", delay=60)
     stats = queue.stats("default")
@@ -351,10 +357,10 @@ def test_lists_page_by_cursor(queue: Queue) -> None:
     with pytest.raises(ValueError, match="limit"):
         queue.jobs("default", State.READY, limit=0)
     with pytest.raises(ValueError):
-        queue.jobs("default", "odd")
+        queue.jobs("default", "bogus")
 
 
-def test_doctor_and_who_reserves_by_hand(queue: Queue, dsn: str) -> None:
+def test_doctor_accounts_for_manual_reservations(queue: Queue, dsn: str) -> None:
     """Rule N5: reserving from one queue does not count as serving the others."""
 
     def problems() -> list[str]:
@@ -364,30 +370,30 @@ def test_doctor_and_who_reserves_by_hand(queue: Queue, dsn: str) -> None:
             if (f["severity"], f["check"]) == ("problem", "workers")
         ]
 
-    queue.push_many([("a", n, {"queue": "lonely"}) for n in range(2)])
+    queue.push_many([("a", n, {"queue": "unserved"}) for n in range(2)])
     with sqlite3.connect(dsn.partition("?")[0].removeprefix("sqlite://")) as file:
         for table in ("jobqueue_ready", "jobqueue_job"):
             file.execute(f"UPDATE {table} SET available_at = available_at - 120000")
     queue.push("b", queue="other")
     assert queue.reserve("other") is not None
-    assert len(problems()) == 1 and '"lonely" has 2 ready jobs' in problems()[0]
-    assert queue.reserve("lonely") is not None
+    assert len(problems()) == 1 and '"unserved" has 2 ready jobs' in problems()[0]
+    assert queue.reserve("unserved") is not None
     assert problems() == []
 
 
-def test_dead_jobs_are_mended(queue: Queue) -> None:
-    """Rule F4."""
-    ids = bury(queue, 4)
-    bury(queue, 1, "b")
+def test_retry_forget_and_flush(queue: Queue) -> None:
+    """Rule F4: dead jobs are selected by id or by filter."""
+    ids = make_dead_jobs(queue, 4)
+    make_dead_jobs(queue, 1, "b")
     assert len(queue.dead()) == 5 and [info.name for info in queue.dead(name="b")] == ["b"]
     assert len(queue.dead(reason="failed_by_handler", queue="default", limit=2)) == 2
     with pytest.raises(ValueError):
         queue.retry()
     with pytest.raises(ValueError):
         queue.forget(ids[:1], all=True)
-    for by in (queue.retry, queue.forget, queue.flush):  # never all of them
+    for method in (queue.retry, queue.forget, queue.flush):  # an empty list never selects all jobs
         with pytest.raises(ValueError, match="ids: the list is empty"):
-            by([], queue="default")
+            method([], queue="default")
     assert queue.retry(ids[0], dry_run=True) == 1 and queue.stats("default").dead == 5
     assert queue.retry(ids[0]) == 1
     with pytest.raises(NotFound) as caught:
@@ -397,31 +403,31 @@ def test_dead_jobs_are_mended(queue: Queue) -> None:
     assert queue.retry(name="a") == 2
     assert (
         queue.flush(dry_run=True) == 1
-        and queue.flush(name="nobody's") == 0
+        and queue.flush(name="missing") == 0
         and queue.flush() == 1
         and queue.dead() == []
     )
 
 
-def test_dead_jobs_whose_key_is_held(queue: Queue) -> None:
-    """Rules B6, F4: the job is skipped, and the error names the job that holds the key."""
+def test_retry_of_a_job_whose_unique_key_is_in_use(queue: Queue) -> None:
+    """Rules B6, F4: the job is skipped, and the error names the job that owns the key."""
     dead = queue.push("a", unique="key")
     job = queue.reserve()
     assert job is not None
     job.fail("no")
-    holder = queue.push("a", unique="key")
+    owner = queue.push("a", unique="key")
     with pytest.raises(DuplicateJob, match="its unique key is in use by job") as caught:
         queue.retry(dead)
-    assert caught.value.id == holder and caught.value.error_code == "duplicate"
-    others = bury(queue, 2, "b", "other")
-    with pytest.raises(NotFound, match='no dead job has the id "x".*in use by job') as missed:
+    assert caught.value.id == owner and caught.value.error_code == "duplicate"
+    others = make_dead_jobs(queue, 2, "b", "other")
+    with pytest.raises(NotFound, match='no dead job has the id "x".*in use by job') as partial:
         queue.retry([dead, others[0], "x", others[1]])
-    assert missed.value.ids == [dead, "x"] and queue.stats("other").ready == 2
+    assert partial.value.ids == [dead, "x"] and queue.stats("other").ready == 2
 
 
-def test_control(queue: Queue) -> None:
-    """Rules L1, L2, L3."""
-    id = queue.push("a")
+def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
+    """Rules L1, L2, L3: each control operation takes effect in the store."""
+    queue.push("a")
     queue.pause("default", ttl=60)
     assert queue.stats("default").paused and not queue.stats("other").paused
     queue.resume("default")
@@ -451,20 +457,17 @@ def test_control(queue: Queue) -> None:
         and queue.prune(older_than=3600) == 0
         and queue.prune(True, older_than=0) <= 1
     )
-    assert id
 
 
-def test_a_cancelled_job_is_told(queue: Queue) -> None:
-    """Rule L3: checkpoint raises, and the job is buried as cancelled."""
-    from jobqueue import JobStop
-
+def test_running_job_notices_its_cancellation(queue: Queue) -> None:
+    """Rule L3: checkpoint raises, and the job is dead with the reason `cancelled`."""
     seen: list[Any] = []
 
     def handler(job: Job, payload: Any) -> None:
         queue.cancel(job.id)
-        end = time.monotonic() + 30
+        deadline = time.monotonic() + 30
         while not job.is_cancelled():
-            assert time.monotonic() < end, "waited for is_cancelled"
+            assert time.monotonic() < deadline, "waited for is_cancelled"
             time.sleep(0.02)
         try:
             job.checkpoint()
@@ -479,7 +482,7 @@ def test_a_cancelled_job_is_told(queue: Queue) -> None:
 # ---- connections ---------------------------------------------------------------------------------
 
 
-def test_constructing_connects_to_nothing() -> None:
+def test_constructor_does_not_connect() -> None:
     queue = Queue("redis://:secret@127.0.0.1:1/0", connect_timeout=0.2)
     assert "secret" not in repr(queue) and "secret" not in queue.dsn and queue.driver == "redis"
     with pytest.raises(StoreError) as caught:
@@ -489,16 +492,16 @@ def test_constructing_connects_to_nothing() -> None:
 
 
 @pytest.mark.parametrize(
-    ("dsn", "options", "word"),
+    ("dsn", "options", "fragment"),
     [
-        ("nonsense://x", {}, "nonsense"),
+        ("bogus://x", {}, "bogus"),
         ("sqlite:x.db?capactiy=1", {}, "capac"),
         ("memory:", {"tries": 1}, "tries"),
         ("sqlite:\0x", {}, "NUL"),
     ],
 )
-def test_bad_connections(dsn: str, options: dict[str, Any], word: str) -> None:
-    with pytest.raises(ValueError, match=word):
+def test_bad_connections(dsn: str, options: dict[str, Any], fragment: str) -> None:
+    with pytest.raises(ValueError, match=fragment):
         Queue(dsn, **options)
 
 
@@ -529,8 +532,8 @@ def test_threads_share_a_queue(queue: Queue) -> None:
 
 def test_other_threads_run_while_the_store_is_slow() -> None:
     """The GIL is released, so an unresponsive store does not block other threads."""
-    with socket.create_server(("127.0.0.1", 0)) as silent:
-        port = silent.getsockname()[1]
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        port = server.getsockname()[1]
         queue = Queue(f"redis://127.0.0.1:{port}/0", read_timeout=0.5, connect_timeout=0.5)
         pushing = threading.Thread(target=lambda: pytest.raises(StoreError, queue.push, "a"))
         pushing.start()
@@ -542,7 +545,7 @@ def test_other_threads_run_while_the_store_is_slow() -> None:
 
 
 def test_a_forked_child_may_push(queue: Queue) -> None:
-    """Rule K4."""
+    """Rule K4: parent and child can both use the Queue after a fork."""
     queue.push("parent")
     pid = os.fork()
     if pid == 0:
@@ -558,9 +561,6 @@ def test_a_forked_child_may_push(queue: Queue) -> None:
 
 def test_objects_are_freed(dsn: str) -> None:
     """No reference cycle in the package keeps a connection open."""
-    import gc
-    import weakref
-
     queue = Queue(dsn)
     queue.on("job.pushed", lambda event: None)
     queue.push("a")
@@ -573,7 +573,7 @@ def test_objects_are_freed(dsn: str) -> None:
 
 
 def test_doctor_workers_ping_migrate(queue: Queue) -> None:
-    """Rule N5."""
+    """Rule N5: the diagnostic methods work on a healthy store."""
     queue.migrate()
     assert queue.ping() >= 0
     findings = queue.doctor()
@@ -587,7 +587,7 @@ def test_doctor_workers_ping_migrate(queue: Queue) -> None:
     job.done()
 
 
-def test_job_cannot_be_made_or_changed(queue: Queue) -> None:
+def test_job_cannot_be_constructed_or_modified(queue: Queue) -> None:
     with pytest.raises(TypeError):
         Job()  # type: ignore[call-arg]
     queue.push("a")

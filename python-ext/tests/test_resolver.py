@@ -14,43 +14,43 @@ def test_options_apply_and_order_is_kept(program: Program, processes: int) -> No
     names = ["plain"] * 20 + ["once", "plain", "long", "once", "final", "plain"]
     program.queue.push_many([(name, {"n": n}) for n, name in enumerate(names)])
     other_version = program.queue.push("once", {"n": -1}, version=2)
-    ended = program.run(
+    run = program.run(
         """
         @task("once", tries=1, failed=lambda info, error: print("hook ran"))
         def once(n):
-            note(n)
+            record(n)
             raise RuntimeError()
         @task("long", timeout=3000, keep_done=60)
         def long(job: Job, n):
-            note(n if job.remaining() > 2000 else "wrong timeout")
+            record(n if job.remaining() > 2000 else "wrong timeout")
         @task("final", dont_retry=[LookupError])
         def final(n):
-            note(n)
+            record(n)
             raise KeyError()
-        worker.handle("plain", lambda job, payload: note(payload["n"]))
+        worker.handle("plain", lambda job, payload: record(payload["n"]))
         worker.resolver({"once": once, "long": long, "final": final}.get)
         """,
         processes=processes,
         tries=3,
         verbose=True,
     )
-    assert ended.ledger() == list(range(len(names)))
-    assert ended.out.count("hook ran") == 2 and f"Ran {len(names)} jobs" in ended.out
-    assert ended.out.count("Processing: long") == 1
-    assert ended.dead("final").reason == "not_retryable"
+    assert run.records() == list(range(len(names)))
+    assert run.out.count("hook ran") == 2 and f"Ran {len(names)} jobs" in run.out
+    assert run.out.count("Processing: long") == 1
+    assert run.dead("final").reason == "not_retryable"
     postponed = program.queue.find(other_version)
     assert postponed is not None and postponed.state == "delayed"
 
 
-@pytest.mark.parametrize("whole_worker", [False, True])
-def test_a_final_attempt_runs_once_despite_a_crash(program: Program, whole_worker: bool) -> None:
+@pytest.mark.parametrize("kill_worker", [False, True])
+def test_a_final_attempt_runs_once_despite_a_crash(program: Program, kill_worker: bool) -> None:
     program.queue.push("charge")
     application = f"""
         @task("charge", tries=1, failed=lambda info, error: worker.stop())
         def charge():
-            note("charged")
+            record("charged")
             master = os.getppid()
-            if {whole_worker}:
+            if {kill_worker}:
                 os.kill(master, signal.SIGSTOP)
                 with open(f"/proc/{{master}}/task/{{master}}/children") as children:
                     os.kill(int(children.read().split()[0]), signal.SIGKILL)  # the dispatcher
@@ -58,13 +58,13 @@ def test_a_final_attempt_runs_once_despite_a_crash(program: Program, whole_worke
             os.kill(os.getpid(), signal.SIGKILL)
         worker.resolver(lambda name: charge)
         """
-    for _ in range(1 + whole_worker):
-        ended = program.run(application, tries=3, lease=1, stop_when_empty=False)
-    assert ended.ledger() == ["charged"] and ended.dead("charge").reason == "crashed"
+    for _ in range(1 + kill_worker):
+        run = program.run(application, tries=3, lease=1, stop_when_empty=False)
+    assert run.records() == ["charged"] and run.dead("charge").reason == "crashed"
 
 
 @pytest.mark.parametrize("resolved", [True, False])
-def test_a_new_worker_does_not_apply_its_own_lower_limit(queue: Queue, resolved: bool) -> None:
+def test_tries_of_the_task_override_those_of_the_worker(queue: Queue, resolved: bool) -> None:
     @task("a", tries=3, backoff=0)
     def fails() -> None:
         raise RuntimeError()

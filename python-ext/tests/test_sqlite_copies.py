@@ -23,7 +23,7 @@ def second_copy(tmp_path_factory: pytest.TempPathFactory) -> ctypes.CDLL:
     maps = Path("/proc/self/maps").read_text()
     if "libasan" in maps:
         pytest.skip("AddressSanitizer does not support RTLD_DEEPBIND")
-    library = next(word for word in maps.split() if "libsqlite3" in word)
+    library = next(field for field in maps.split() if "libsqlite3" in field)
     copy = shutil.copy(library, tmp_path_factory.mktemp("copy") / "second.so")
     return ctypes.CDLL(str(copy), os.RTLD_LOCAL | os.RTLD_DEEPBIND)
 

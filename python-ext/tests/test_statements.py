@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Invalid guard and effect statements (rules B7, O1) raise a usage error with the server's message.
+"""An invalid guard or fenced statement raises ValueError with the server's message (rules B7, O1).
 Nothing is stored, and the Queue remains usable."""
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from typing import Any
 
 import pytest
 
-from stores import KINDS, fresh
+from stores import STORES, fresh_store
 
 from jobqueue import Job, Queue, StoreError, Worker
 
-# mistake -> the server's error message
-MISTAKES: dict[str, dict[str, str]] = {
+# store -> invalid statement -> part of the server's error message
+INVALID: dict[str, dict[str, str]] = {
     "sqlite": {
         "SELECT nowhere": "no such column: nowhere",
         "SELECT 1 FROM nowhere": "no such table: nowhere",
@@ -42,48 +42,48 @@ MISTAKES: dict[str, dict[str, str]] = {
 }
 
 
-@pytest.fixture(params=KINDS)
-def store(request: pytest.FixtureRequest, folder: Path) -> Iterator[tuple[str, Queue]]:
-    for dsn in fresh(request.param, folder):
+@pytest.fixture(params=STORES)
+def store(request: pytest.FixtureRequest, directory: Path) -> Iterator[tuple[str, Queue]]:
+    for dsn in fresh_store(request.param, directory):
         yield request.param, Queue(dsn)
 
 
-def test_a_mistake_in_a_guard_is_the_callers(store: tuple[str, Queue]) -> None:
-    kind, queue = store
-    for text, said in MISTAKES[kind].items():
-        with pytest.raises(ValueError, match="the guard is refused") as caught:
-            queue.push("never", guard=[text, []])
-        assert said in str(caught.value)
+def test_invalid_guard_raises_value_error(store: tuple[str, Queue]) -> None:
+    name, queue = store
+    for statement, message in INVALID[name].items():
+        with pytest.raises(ValueError, match="the guard failed") as caught:
+            queue.push("never", guard=[statement, []])
+        assert message in str(caught.value)
         assert not isinstance(caught.value, StoreError)
     assert queue.stats("default").ready == 0
-    queue.push("goes.on")
+    queue.push("valid")
     assert queue.stats("default").ready == 1
 
 
-def test_a_mistake_in_an_effect_is_the_handlers(store: tuple[str, Queue]) -> None:
-    kind, queue = store
+def test_invalid_fenced_statement_raises_in_the_handler(store: tuple[str, Queue]) -> None:
+    name, queue = store
     seen: list[BaseException] = []
     worker = Worker(queue, processes=0, tries=1)
 
-    def handler(job: Job, text: Any) -> int:
+    def handler(job: Job, statement: Any) -> int:
         try:
-            job.execute_fenced([text, []])
+            job.execute_fenced([statement, []])
         except ValueError as error:
             seen.append(error)
         return 1
 
-    worker.handle("effect", handler)
-    for text, said in MISTAKES[kind].items():
-        id = queue.push("effect", text, track=True)
+    worker.handle("fenced", handler)
+    for statement, message in INVALID[name].items():
+        id = queue.push("fenced", statement, track=True)
         assert worker.run_next()
-        assert "the effect is refused" in str(seen[-1]) and said in str(seen[-1])
+        assert "the fenced statement failed" in str(seen[-1]) and message in str(seen[-1])
         assert queue.wait(id, timeout=30) == 1
-    assert len(seen) == len(MISTAKES[kind])
+    assert len(seen) == len(INVALID[name])
 
 
-def test_values_that_the_server_cannot_take_at_once(folder: Path) -> None:
+def test_statement_above_the_packet_limit(directory: Path) -> None:
     """A statement above max_allowed_packet is not sent, because MariaDB would disconnect."""
-    for dsn in fresh("mariadb", folder):
+    for dsn in fresh_store("mariadb", directory):
         queue = Queue(dsn)
         queue.push("first")
         for size in ((16 << 20) - 1, 40 << 20):
@@ -95,11 +95,11 @@ def test_values_that_the_server_cannot_take_at_once(folder: Path) -> None:
         assert queue.counters()["store_failures"] == 0
 
 
-def test_a_mistake_in_one_of_many(store: tuple[str, Queue]) -> None:
+def test_invalid_guard_in_push_many(store: tuple[str, Queue]) -> None:
     """Rule B3: the other items are stored, and each error describes its own item."""
-    kind, queue = store
-    (first, said), (second, also_said) = list(MISTAKES[kind].items())[:2]
-    good = "return 1" if kind == "redis" else "SELECT 1"
+    name, queue = store
+    (first, message), (second, second_message) = list(INVALID[name].items())[:2]
+    good = "return 1" if name == "redis" else "SELECT 1"
     results = queue.push_many(
         [
             ("a", 1),
@@ -109,6 +109,6 @@ def test_a_mistake_in_one_of_many(store: tuple[str, Queue]) -> None:
             ("a", 5, {"queue": "other"}),
         ]
     )
-    assert [isinstance(one, str) for one in results] == [True, False, True, False, True]
-    assert said in str(results[1]) and also_said in str(results[3])
+    assert [isinstance(result, str) for result in results] == [True, False, True, False, True]
+    assert message in str(results[1]) and second_message in str(results[3])
     assert queue.stats("default").ready == 2 and queue.stats("other").ready == 1

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Types: the package and its users under mypy --strict, the stub against the module."""
+"""Checks the package and a sample program with mypy --strict, and the stub with stubtest."""
 from __future__ import annotations
 
 import inspect
@@ -38,72 +38,85 @@ jobs: list[JobInfo] = queue.jobs("default", State.DEAD)
 async def main() -> str:
     return await queue.apush("a", {"n": 1}, delay=1)
 """
+# invalid line -> the error code that mypy must report
 BAD = {
     'send_invoice.push(queue, invoice="seven")': "arg-type",
-    "send_invoice.push(queue, odd=1)": "call-arg",
-    'queue.push("a", nonsense=1)': "call-arg",
+    "send_invoice.push(queue, unknown=1)": "call-arg",
+    'queue.push("a", bogus=1)': "call-arg",
     "send_invoice.push(invoice=7)": "call-arg",
     "queue.push(7)": "arg-type",
+    "asyncio.run(queue.apush(7))": "arg-type",
 }
 
 
-def where_it_is() -> dict[str, str]:
+def mypy_environment() -> dict[str, str]:
     """mypy finds an installed package by itself and rejects an explicit path to it."""
     package = Path(jobqueue.__file__).parents[1]
     return os.environ | ({} if package.name.endswith("-packages") else {"MYPYPATH": str(package)})
 
 
-def mypy(folder: Path, text: str, *options: str) -> subprocess.CompletedProcess[str]:
+def mypy(directory: Path, source: str, *options: str) -> subprocess.CompletedProcess[str]:
     pytest.importorskip("mypy")
-    (folder / "user.py").write_text(text)
+    (directory / "user.py").write_text(source)
     return subprocess.run(
-        [sys.executable, "-m", "mypy", "--strict", "--cache-dir", str(folder / "cache"), *options],
+        [
+            sys.executable,
+            "-m",
+            "mypy",
+            "--strict",
+            "--cache-dir",
+            str(directory / "cache"),
+            *options,
+        ],
         capture_output=True,
         text=True,
-        cwd=folder,
-        env=where_it_is(),
+        cwd=directory,
+        env=mypy_environment(),
     )
 
 
-def test_the_package_is_typed(folder: Path) -> None:
-    done = mypy(folder, "", "-p", "jobqueue")
-    assert done.returncode == 0, done.stdout
+@pytest.mark.slow
+def test_the_package_is_typed(directory: Path) -> None:
+    result = mypy(directory, "", "-p", "jobqueue")
+    assert result.returncode == 0, result.stdout
 
 
-def test_programs_are_checked(folder: Path) -> None:
-    done = mypy(folder, GOOD, "user.py")
-    assert done.returncode == 0, done.stdout
-    done = mypy(folder, GOOD + "\n".join(BAD) + "\n", "user.py")
+@pytest.mark.slow
+def test_programs_are_checked(directory: Path) -> None:
+    result = mypy(directory, GOOD, "user.py")
+    assert result.returncode == 0, result.stdout
+    result = mypy(directory, GOOD + "\n".join(BAD) + "\n", "user.py")
     first = GOOD.count("\n") + 1
     for i, code in enumerate(BAD.values()):
-        where = f"user.py:{first + i}:"
-        said = [line for line in done.stdout.splitlines() if line.startswith(where)]
-        assert any(code in line for line in said), f"{list(BAD)[i]}\n{done.stdout}"
+        prefix = f"user.py:{first + i}:"
+        errors = [line for line in result.stdout.splitlines() if line.startswith(prefix)]
+        assert any(code in line for line in errors), f"{list(BAD)[i]}\n{done.stdout}"
 
 
-def test_the_stub_is_the_module(folder: Path) -> None:
+@pytest.mark.slow
+def test_stub_matches_the_module(directory: Path) -> None:
     pytest.importorskip("mypy")
-    done = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-m", "mypy.stubtest", "jobqueue._core"],
         capture_output=True,
         text=True,
-        cwd=folder,
-        env=where_it_is(),
+        cwd=directory,
+        env=mypy_environment(),
     )
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
-def test_everything_public_says_what_it_does() -> None:
+def test_public_api_has_docstrings() -> None:
     for name in jobqueue.__all__:
-        found = getattr(jobqueue, name)
-        if callable(found):
-            assert inspect.getdoc(found), name
-    for kind in (jobqueue.Queue, jobqueue.Worker, jobqueue.Job):
-        for name, method in inspect.getmembers(kind, callable):
+        member = getattr(jobqueue, name)
+        if callable(member):
+            assert inspect.getdoc(member), name
+    for cls in (jobqueue.Queue, jobqueue.Worker, jobqueue.Job):
+        for name, method in inspect.getmembers(cls, callable):
             if not name.startswith("_"):
-                assert inspect.getdoc(method), f"{kind.__name__}.{name}"
+                assert inspect.getdoc(method), f"{cls.__name__}.{name}"
                 inspect.signature(method)
 
 
-def test_the_module_is_of_the_stable_abi() -> None:
+def test_module_uses_the_stable_abi() -> None:
     assert _core.__file__ and _core.__file__.endswith(".abi3.so")

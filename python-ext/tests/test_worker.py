@@ -5,17 +5,21 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import functools
+import gc
+import logging
 import os
 import signal
+import sys
 import threading
+import weakref
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from conftest import never, run_one
-
+import jobqueue
+from conftest import must_not_run, run_one
 from jobqueue import (
     Event,
     Job,
@@ -31,13 +35,13 @@ from jobqueue import (
 )
 
 
-def outcome(info: JobInfo | None) -> str:
+def last_outcome(info: JobInfo | None) -> str:
     assert info is not None
     return str(info.history[-1]["outcome"])
 
 
 def test_a_plain_handler_gets_job_and_payload(queue: Queue) -> None:
-    """Rule D1."""
+    """Rule D1: a job whose handler returns is deleted."""
     seen: list[Any] = []
     assert (
         run_one(
@@ -48,10 +52,10 @@ def test_a_plain_handler_gets_job_and_payload(queue: Queue) -> None:
     assert seen == [(Job, 1, {"a": [1]})]
 
 
-def test_the_error_is_kept(queue: Queue) -> None:
-    """Rules D2, F5: class, message, file:line, a trace with causes and without values."""
+def test_error_is_stored(queue: Queue) -> None:
+    """Rules D2, F5: class, message, location and traceback are stored, but no variables."""
 
-    class Odd(Exception):
+    class CustomError(Exception):
         pass
 
     def fails(job: Job, payload: Any) -> None:
@@ -59,12 +63,12 @@ def test_the_error_is_kept(queue: Queue) -> None:
         try:
             raise LookupError("no row")
         except LookupError as error:
-            raise Odd("caf\u00e9 \ud800\0 " + str(len(secret))) from error
+            raise CustomError("caf\u00e9 \ud800\0 " + str(len(secret))) from error
 
     info = run_one(queue, fails)
     assert info is not None and info.state is State.DEAD and info.reason == "attempts_exhausted"
     assert info.last_error is not None
-    assert str(info.last_error["class"]).endswith("Odd") and "café" in str(
+    assert str(info.last_error["class"]).endswith("CustomError") and "café" in str(
         info.last_error["message"]
     )
     assert str(info.last_error["location"]).startswith(__file__ + ":")
@@ -86,16 +90,16 @@ def test_passwords_stay_out_of_traces(queue: Queue) -> None:
     assert "redis://user:***@127.0.0.1:1/0" in trace and "hunter2" not in str(info)
 
 
-class BadText(Exception):
+class BrokenStr(Exception):
     def __str__(self) -> str:
         raise RuntimeError("no text")
 
 
 @pytest.mark.parametrize(
-    ("error", "outcome_", "reason"),
+    ("error", "expected_outcome", "reason"),
     [
         (ValueError("x"), "failed", "attempts_exhausted"),
-        (BadText(), "failed", "attempts_exhausted"),
+        (BrokenStr(), "failed", "attempts_exhausted"),
         (KeyboardInterrupt(), "failed", "attempts_exhausted"),
         (GeneratorExit(), "failed", "attempts_exhausted"),
         (asyncio.CancelledError(), "failed", "attempts_exhausted"),
@@ -107,27 +111,27 @@ class BadText(Exception):
     ids=lambda value: type(value).__name__ if isinstance(value, BaseException) else None,
 )
 @pytest.mark.parametrize("kind", ["plain", "async"])
-def test_what_is_raised(
-    queue: Queue, kind: str, error: BaseException, outcome_: str, reason: str
+def test_outcome_for_each_exception(
+    queue: Queue, kind: str, error: BaseException, expected_outcome: str, reason: str
 ) -> None:
-    """Rules D2, D4, E2."""
+    """Rules D2, D4, E2: any exception fails the attempt; some also prevent retries."""
 
     def plain(job: Job, payload: Any) -> None:
         raise error
 
-    async def later(job: Job, payload: Any) -> None:
+    async def async_handler(job: Job, payload: Any) -> None:
         await asyncio.sleep(0)
         raise error
 
-    info = run_one(queue, plain if kind == "plain" else later, dont_retry=[ArithmeticError])
-    assert outcome(info) == outcome_ and info is not None and info.reason == reason
+    info = run_one(queue, plain if kind == "plain" else async_handler, dont_retry=[ArithmeticError])
+    assert last_outcome(info) == expected_outcome and info is not None and info.reason == reason
 
 
 def test_a_recursion_error_is_a_failure(queue: Queue) -> None:
-    def again(job: Job, payload: Any) -> None:
-        again(job, payload)
+    def recurse(job: Job, payload: Any) -> None:
+        recurse(job, payload)
 
-    info = run_one(queue, again)
+    info = run_one(queue, recurse)
     assert info is not None and info.last_error and info.last_error["class"] == "RecursionError"
 
 
@@ -136,28 +140,28 @@ def test_system_exit_inline(queue: Queue, code: Any, status: int) -> None:
     """Rule D4: the outcome is recorded, and then the process exits as the handler requested."""
     worker = Worker(queue, processes=0, tries=1)
 
-    def leaves(job: Job, payload: Any) -> None:
+    def exits(job: Job, payload: Any) -> None:
         raise SystemExit(code)
 
-    worker.handle("a", leaves)
+    worker.handle("a", exits)
     id = queue.push("a")
     with pytest.raises(SystemExit) as caught:
         worker.run_next()
     assert caught.value.code == (status or 13)
     info = queue.find(id)
-    said = f"the handler called sys.exit({status})" + (f": {code}" if code == "bye" else "")
-    assert outcome(info) == "exited" and info is not None and info.last_error
-    assert info.last_error["message"] == said
+    message = f"the handler called sys.exit({status})" + (f": {code}" if code == "bye" else "")
+    assert last_outcome(info) == "exited" and info is not None and info.last_error
+    assert info.last_error["message"] == message
 
 
 def test_retry_after(queue: Queue) -> None:
-    """Rule E2."""
+    """Rule E2: RetryAfter replaces the backoff."""
 
-    def later(job: Job, payload: Any) -> None:
+    def busy(job: Job, payload: Any) -> None:
         raise RetryAfter(100, "busy")
 
     worker = Worker(queue, processes=0)
-    worker.handle("a", later)
+    worker.handle("a", busy)
     id = queue.push("a")
     assert worker.run_next() and not worker.run_next()
     info = queue.find(id)
@@ -171,23 +175,23 @@ def test_retry_after(queue: Queue) -> None:
 def test_release_fail_delete(queue: Queue) -> None:
     """Rule D3: explicit outcomes apply when the handler ends. The first one wins, and a later
     exception is reported."""
-    said: list[str] = []
+    errors: list[str] = []
 
-    def decides(job: Job, payload: Any) -> None:
+    def sets_outcome(job: Job, payload: Any) -> None:
         getattr(job, payload)(*(["why"] if payload == "fail" else []))
         try:
             job.release()
         except RuntimeError as error:
-            said.append(str(error))
+            errors.append(str(error))
         raise ValueError("after the decision")
 
-    released = run_one(queue, decides, "release")
+    released = run_one(queue, sets_outcome, "release")
     assert released is not None and released.state is State.READY and released.releases == 1
     queue.reserve().delete()  # type: ignore[union-attr]
-    failed = run_one(queue, decides, "fail")
+    failed = run_one(queue, sets_outcome, "fail")
     assert failed is not None and failed.reason == "failed_by_handler"
-    assert run_one(queue, decides, "delete") is None
-    assert len(said) == 3 and all("outcome is already set" in text for text in said)
+    assert run_one(queue, sets_outcome, "delete") is None
+    assert len(errors) == 3 and all("outcome is already set" in message for message in errors)
 
 
 def test_cleanups(queue: Queue) -> None:
@@ -197,15 +201,15 @@ def test_cleanups(queue: Queue) -> None:
     def handler(job: Job, payload: Any) -> None:
         job.defer(lambda: order.append(1))
         job.defer(lambda: (order.append(2), job.defer(lambda: order.append(3))))
-        assert job.defer(never_mind) is never_mind
+        assert job.defer(last_cleanup) is last_cleanup
         if payload:
             raise ValueError("handler")
 
-    def never_mind() -> None:
+    def last_cleanup() -> None:
         order.append(0)
 
     assert run_one(queue, handler) is None and order == [0, 2, 3, 1]
-    assert outcome(run_one(queue, handler, True)) == "failed" and len(order) == 8
+    assert last_outcome(run_one(queue, handler, True)) == "failed" and len(order) == 8
 
     def broken(job: Job, payload: Any) -> None:
         async def cleanup() -> None:
@@ -213,10 +217,10 @@ def test_cleanups(queue: Queue) -> None:
 
         job.defer(cleanup)
 
-    assert outcome(run_one(queue, broken)) == "cleanup_failed"
+    assert last_outcome(run_one(queue, broken)) == "cleanup_failed"
 
 
-def test_job_is_over_after_its_end(queue: Queue) -> None:
+def test_job_methods_raise_after_the_attempt(queue: Queue) -> None:
     kept: list[Job] = []
     run_one(queue, lambda job, payload: kept.append(job), {"a": 1})
     job = kept[0]
@@ -226,15 +230,15 @@ def test_job_is_over_after_its_end(queue: Queue) -> None:
             method()
 
 
-# ---- which handler -------------------------------------------------------------------------------
+# ---- handler selection ---------------------------------------------------------------------------
 
 
-class Callable_:
+class CallableObject:
     def __call__(self, job: Job, payload: Any) -> None:
         payload.append("called")
 
 
-class Async:
+class AsyncCallableObject:
     async def __call__(self, job: Job, payload: Any) -> None:
         await asyncio.sleep(0)
         payload.append("awaited")
@@ -254,18 +258,18 @@ async def coroutine(job: Job, payload: Any) -> None:
 
 
 @pytest.mark.parametrize(
-    ("handler", "wanted"),
+    ("handler", "expected"),
     [
-        (Callable_(), "called"),
-        (Async(), "awaited"),
+        (CallableObject(), "called"),
+        (AsyncCallableObject(), "awaited"),
         (coroutine, "coroutine"),
         (wrapped(coroutine), "coroutine"),
         (functools.partial(coroutine), "coroutine"),
-        (wrapped(Callable_()), "called") if False else (Callable_().__call__, "called"),
+        (CallableObject().__call__, "called"),
     ],
     ids=["object", "async object", "async def", "wrapped async def", "partial", "method"],
 )
-def test_callables_of_every_kind(queue: Queue, handler: Callable[..., Any], wanted: str) -> None:
+def test_callables_of_every_kind(queue: Queue, handler: Callable[..., Any], expected: str) -> None:
     payloads: list[Any] = []
 
     def keep(job: Job, payload: Any, call_next: Callable[..., Any]) -> Any:
@@ -274,36 +278,36 @@ def test_callables_of_every_kind(queue: Queue, handler: Callable[..., Any], want
 
     worker = Worker(queue, processes=0, tries=1).handle("a", handler).middleware(keep)
     id = queue.push("a", [])
-    assert worker.run_next() and queue.find(id) is None and payloads == [[wanted]]
+    assert worker.run_next() and queue.find(id) is None and payloads == [[expected]]
 
 
-def test_a_task_without_its_name_is_refused() -> None:
+def test_task_requires_a_name() -> None:
     """Other libraries allow a bare @task. Here the name is required, because it identifies the
     job."""
     with pytest.raises(TypeError, match="requires a job name"):
         task(print)  # type: ignore[arg-type]
 
 
-def test_a_misspelled_event_is_named(queue: Queue) -> None:
+def test_misspelled_event_gets_a_suggestion(queue: Queue) -> None:
     with pytest.raises(ValueError, match='did you mean "job.processed"'):
-        Worker(queue, processes=0).on("job.proccessed", never)
+        Worker(queue, processes=0).on("job.proccessed", must_not_run)
     with pytest.raises(ValueError, match='did you mean "job.pushed"'):
-        queue.on("job.push", never)
+        queue.on("job.push", must_not_run)
 
 
-def test_an_event_in_the_wrong_place_says_whose_it_is(queue: Queue) -> None:
+def test_event_of_the_other_class_is_explained(queue: Queue) -> None:
     """Rule M1: the wording matches the PHP extension."""
     with pytest.raises(ValueError, match='^"job.pushed" is an event of a Queue, not of a Worker$'):
-        Worker(queue, processes=0).on("job.pushed", never)
+        Worker(queue, processes=0).on("job.pushed", must_not_run)
     with pytest.raises(ValueError, match='^"job.failed" is an event of a Worker, not of a Queue$'):
-        queue.on("job.failed", never)
+        queue.on("job.failed", must_not_run)
     with pytest.raises(ValueError, match='^unknown event "nope"; a Worker has worker.starting, '):
-        Worker(queue, processes=0).on("nope", never)
+        Worker(queue, processes=0).on("nope", must_not_run)
     with pytest.raises(ValueError, match='^unknown event "nope"; a Queue has job.pushed$'):
-        queue.on("nope", never)
+        queue.on("nope", must_not_run)
 
 
-def test_arguments_that_fit_no_call_name_the_task(queue: Queue) -> None:
+def test_argument_error_names_the_task(queue: Queue) -> None:
     @task("y")
     def y(job: Job, a: int) -> None:
         ...
@@ -314,22 +318,22 @@ def test_arguments_that_fit_no_call_name_the_task(queue: Queue) -> None:
         y.push(queue, a=1, c=2)  # type: ignore[call-arg]
 
 
-def test_a_name_that_is_registered_twice_is_quoted(queue: Queue) -> None:
-    """Rule G6."""
-    worker = Worker(queue, processes=0).handle("a", never)
+def test_duplicate_registration_names_the_handler(queue: Queue) -> None:
+    """Rule G6: a name and version can have only one handler."""
+    worker = Worker(queue, processes=0).handle("a", must_not_run)
     with pytest.raises(ValueError, match='^a handler for "a" version 1 is already registered$'):
-        worker.handle("a", never)
+        worker.handle("a", must_not_run)
 
 
-def test_generators_are_refused(queue: Queue) -> None:
+def test_generators_are_rejected(queue: Queue) -> None:
     def plain(job: Job, payload: Any) -> Any:
         yield 1
 
-    async def later(job: Job, payload: Any) -> Any:
+    async def async_handler(job: Job, payload: Any) -> Any:
         yield 1
 
     worker = Worker(queue)
-    for function in (plain, later, functools.partial(plain)):
+    for function in (plain, async_handler, functools.partial(plain)):
         with pytest.raises(TypeError, match="generator"):
             worker.handle("a", function)
     with pytest.raises(TypeError, match="generator"):
@@ -341,27 +345,27 @@ def test_generators_are_refused(queue: Queue) -> None:
 
 
 def test_registration(queue: Queue) -> None:
-    """Rule G6."""
-    worker = Worker(queue).handle("a", never)
+    """Rule G6: handle() validates the name, version and options."""
+    worker = Worker(queue).handle("a", must_not_run)
     with pytest.raises(ValueError, match="already"):
-        worker.handle("a", never)
-    worker.handle("a", never, version=2)
+        worker.handle("a", must_not_run)
+    worker.handle("a", must_not_run, version=2)
     with pytest.raises(ValueError, match="version"):
-        worker.handle("b", never, version=0)
+        worker.handle("b", must_not_run, version=0)
     with pytest.raises(ValueError, match="processes"):
-        worker.handle("b", never, processes=2)
+        worker.handle("b", must_not_run, processes=2)
     with pytest.raises(ValueError, match="maps"):
-        worker.handle("b", never, maps="object")
-    with pytest.raises(ValueError, match="nonsense"):
-        Worker(queue, nonsense=1)
+        worker.handle("b", must_not_run, maps="object")
+    with pytest.raises(ValueError, match="bogus"):
+        Worker(queue, bogus=1)
     with pytest.raises(TypeError):
-        worker.register(never)  # type: ignore[arg-type]
+        worker.register(must_not_run)  # type: ignore[arg-type]
     assert len(worker.id()) <= 64 and worker.id().count(":") == 2 and not worker.ready()
 
 
-def test_unknown_names_and_versions_are_parked(queue: Queue) -> None:
-    """Rule F3."""
-    worker = Worker(queue, processes=0).handle("known", never)
+def test_unknown_names_and_versions_are_snoozed(queue: Queue) -> None:
+    """Rule F3: the job is delayed without using a try."""
+    worker = Worker(queue, processes=0).handle("known", must_not_run)
     for name, version in (("unknown", 1), ("known", 2)):
         id = queue.push(name, version=version)
         worker.run_next()
@@ -369,8 +373,8 @@ def test_unknown_names_and_versions_are_parked(queue: Queue) -> None:
         assert info is not None and info.state is State.DELAYED and info.failures == 0
 
 
-def test_a_resolver_is_asked(queue: Queue) -> None:
-    """Rules F3, G6."""
+def test_resolver_supplies_handlers(queue: Queue) -> None:
+    """Rules F3, G6: a name that the resolver does not know is snoozed."""
     seen: list[str] = []
 
     @task("by.task")
@@ -408,7 +412,7 @@ def send_invoice(
     return invoice, to, copy
 
 
-def test_a_task_is_pushed_by_its_arguments(queue: Queue) -> None:
+def test_task_arguments_become_the_payload(queue: Queue) -> None:
     assert isinstance(send_invoice, Task) and send_invoice.__doc__ == "Sends it."
     assert send_invoice(None, 7) == (7, "ada", False)
     info = queue.find(send_invoice.push(queue, 7, copy=True))
@@ -421,7 +425,7 @@ def test_a_task_is_pushed_by_its_arguments(queue: Queue) -> None:
     assert send_invoice.push(queue, 7) == info.id, "the unique key is NAME:VALUE, as in PHP"
     other = send_invoice.using(queue="slow", delay=60, unique="own").push(queue, invoice=8)
     assert (found := queue.find(other)) and found.queue == "slow" and found.state is State.DELAYED
-    for bad in ({}, {"invoice": 1, "odd": 2}):
+    for bad in ({}, {"invoice": 1, "unknown": 2}):
         with pytest.raises(TypeError):
             send_invoice.push(queue, **bad)  # type: ignore[arg-type]
     results = queue.push_many([send_invoice.message(invoice=20), send_invoice.message(21)])
@@ -437,8 +441,8 @@ def test_a_task_runs_with_its_payload(queue: Queue) -> None:
 
     @task("quoted")
     @wrapped
-    def quoted(own: "Job", a: int = 0) -> None:
-        ran.append((own.name, a))
+    def quoted(current: "Job", a: int = 0) -> None:
+        ran.append((current.name, a))
 
     worker = Worker(queue, tasks=[no_job, quoted, send_invoice], processes=0)
     queue.push_many(
@@ -454,12 +458,14 @@ def test_a_task_runs_with_its_payload(queue: Queue) -> None:
     [
         ([1], "payload"),
         ({}, "payload.invoice"),
-        ({"invoice": 1, "odd": 2}, "payload.odd"),
+        ({"invoice": 1, "unknown": 2}, "payload.unknown"),
         ("x", "payload"),
     ],
 )
-def test_a_payload_that_fits_no_call_is_undecodable(queue: Queue, payload: Any, path: str) -> None:
-    """Rule A7."""
+def test_payload_that_does_not_match_the_signature_is_undecodable(
+    queue: Queue, payload: Any, path: str
+) -> None:
+    """Rule A7: the job is dead at once, and the error gives the path."""
     worker = Worker(queue, tasks=[send_invoice], processes=0)
     id = queue.push("invoice.send", payload)
     assert worker.run_next()
@@ -469,7 +475,7 @@ def test_a_payload_that_fits_no_call_is_undecodable(queue: Queue, payload: Any, 
     assert info.last_error["class"] == "jobqueue.PayloadError"
 
 
-def test_tasks_that_cannot_be(queue: Queue) -> None:
+def test_invalid_task_definitions(queue: Queue) -> None:
     with pytest.raises(TypeError, match="positional-only"):
         task("a")(lambda x, /: x)
     with pytest.raises(ValueError, match="unique"):
@@ -480,9 +486,9 @@ def test_tasks_that_cannot_be(queue: Queue) -> None:
 
 
 @pytest.mark.parametrize(
-    ("options", "error", "word"),
+    ("options", "error", "fragment"),
     [
-        ({"nonsense": 3}, ValueError, "nonsense"),
+        ({"bogus": 3}, ValueError, "bogus"),
         ({"tires": 3}, ValueError, "tries"),
         ({"tries": "3"}, TypeError, "tries: expected a number"),
         ({"timeout": -1}, ValueError, "timeout"),
@@ -495,16 +501,16 @@ def test_tasks_that_cannot_be(queue: Queue) -> None:
         ({"async_concurrency": 5}, ValueError, "async"),
     ],
 )
-def test_tasks_are_judged_where_they_are_written(
-    options: dict[str, Any], error: type[Exception], word: str
+def test_decorator_validates_task_options(
+    options: dict[str, Any], error: type[Exception], fragment: str
 ) -> None:
-    """A wrong option of @task is an error at the decorator, not when a worker starts."""
+    """A wrong option of @task is reported by the decorator, not when a worker starts."""
     decorate = task("a", **options)
-    with pytest.raises(error, match=word):
+    with pytest.raises(error, match=fragment):
         decorate(lambda: None)
 
 
-def test_names_and_options_of_tasks_are_judged() -> None:
+def test_task_name_and_using_are_validated() -> None:
     with pytest.raises(ValueError, match="name"):
         task("")(lambda: None)
     with pytest.raises(TypeError, match="delay: expected a number"):
@@ -514,8 +520,6 @@ def test_names_and_options_of_tasks_are_judged() -> None:
 
 
 def test_delay_goes_to_the_default_queue(queue: Queue) -> None:
-    import jobqueue
-
     jobqueue.set_default(queue)
     try:
         assert queue.find(send_invoice.delay(invoice=3)) is not None
@@ -528,7 +532,7 @@ def test_delay_goes_to_the_default_queue(queue: Queue) -> None:
 
 
 def test_middleware_wraps_outermost_first(queue: Queue) -> None:
-    """Rule D8."""
+    """Rule D8: middleware can replace the payload and sees the result."""
     order: list[Any] = []
 
     def outer(job: Job, payload: Any, call_next: Callable[..., Any]) -> Any:
@@ -553,10 +557,10 @@ def test_middleware_wraps_outermost_first(queue: Queue) -> None:
         worker.middleware(outer)
 
 
-def test_middleware_that_does_not_go_on_ends_the_job(queue: Queue) -> None:
-    """Rule D8."""
+def test_middleware_can_skip_the_handler(queue: Queue) -> None:
+    """Rule D8: the job is done, and call_next() cannot be used afterwards."""
     kept: list[Callable[..., Any]] = []
-    worker = Worker(queue, processes=0, tries=1).handle("a", never)
+    worker = Worker(queue, processes=0, tries=1).handle("a", must_not_run)
     worker.middleware(lambda job, payload, call_next: kept.append(call_next))
     id = queue.push("a")
     assert worker.run_next() and queue.find(id) is None
@@ -564,10 +568,10 @@ def test_middleware_that_does_not_go_on_ends_the_job(queue: Queue) -> None:
         kept[0]()
 
 
-def test_a_plain_middleware_sees_an_async_handlers_error(queue: Queue) -> None:
+def test_synchronous_middleware_sees_an_async_handlers_error(queue: Queue) -> None:
     seen: list[str] = []
 
-    def mends(job: Job, payload: Any, call_next: Callable[..., Any]) -> None:
+    def catches(job: Job, payload: Any, call_next: Callable[..., Any]) -> None:
         try:
             call_next()
         except LookupError as error:
@@ -576,31 +580,31 @@ def test_a_plain_middleware_sees_an_async_handlers_error(queue: Queue) -> None:
     async def fails(job: Job, payload: Any) -> None:
         raise LookupError("from a coroutine")
 
-    worker = Worker(queue, processes=0, tries=1).handle("a", fails).middleware(mends)
+    worker = Worker(queue, processes=0, tries=1).handle("a", fails).middleware(catches)
     id = queue.push("a")
     assert worker.run_next() and queue.find(id) is None and seen == ["from a coroutine"]
 
 
-def test_events_of_a_job(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
-    """Rules M1, M2."""
-    heard: list[tuple[str, Any]] = []
+def test_job_events(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
+    """Rules M1, M2: only an exception from a job.processing listener fails the job."""
+    events: list[tuple[str, Any]] = []
     worker = Worker(queue, processes=0, tries=1)
 
     def listen(event: Event) -> None:
-        heard.append((event.name, event.data))
+        events.append((event.name, event.data))
         raise ValueError(f"listener of {event.name}")
 
     def veto(event: Event) -> None:
         if event.job and event.job.payload == "veto":
             raise PermissionError("not this one")
 
-    async def later(event: Event) -> None:
+    async def async_listener(event: Event) -> None:
         await asyncio.sleep(0)
-        heard.append(("async", event.queue))
+        events.append(("async", event.queue))
 
     for name in ("job.processed", "job.released", "job.exception", "child.started"):
         worker.on(name, listen)
-    worker.on("job.processing", veto).on("job.processed", later)
+    worker.on("job.processing", veto).on("job.processed", async_listener)
 
     def handler(job: Job, payload: Any) -> None:
         if payload == "release":
@@ -613,7 +617,7 @@ def test_events_of_a_job(queue: Queue, caplog: pytest.LogCaptureFixture) -> None
         queue.push("a", payload)
     while worker.run_next():
         pass
-    names = [name for name, _ in heard]
+    names = [name for name, _ in events]
     assert names == [
         "child.started",
         "job.processed",
@@ -622,18 +626,20 @@ def test_events_of_a_job(queue: Queue, caplog: pytest.LogCaptureFixture) -> None
         "job.exception",
         "job.exception",
     ]
-    assert heard[3][1] == {"delay": 100.0}
-    assert heard[4][1]["outcome"] == "failed" and isinstance(heard[4][1]["exception"], LookupError)
-    assert isinstance(heard[5][1]["exception"], PermissionError)
+    assert events[3][1] == {"delay": 100.0}
+    assert events[4][1]["outcome"] == "failed" and isinstance(
+        events[4][1]["exception"], LookupError
+    )
+    assert isinstance(events[5][1]["exception"], PermissionError)
     assert "listener of job.processed" in caplog.text
     with pytest.raises(ValueError, match="event of a Queue, not of a Worker"):
         worker.on("job.pushed", listen)
 
 
-def test_the_failed_hook(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
+def test_failure_hook(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
     """Rule F6: the failure hook runs after the dead job is stored, receives its details, logs one
     line and is retried."""
-    told: list[Any] = []
+    hook_calls: list[Any] = []
 
     def fails(job: Job, payload: Any) -> None:
         if payload == "fail":
@@ -644,9 +650,9 @@ def test_the_failed_hook(queue: Queue, caplog: pytest.LogCaptureFixture) -> None
         await asyncio.sleep(0)
         found = queue.find(info.id)
         assert found is not None and found.state is State.DEAD
-        told.append((info.payload, info.reason, error and f"{error.class_name}: {error}"))
-        if len(told) == 1:
-            raise ConnectionError("the mail server is away")
+        hook_calls.append((info.payload, info.reason, error and f"{error.class_name}: {error}"))
+        if len(hook_calls) == 1:
+            raise ConnectionError("the mail server is down")
 
     @task("by.task", tries=1, failed=failed)
     def by_task(n: int) -> None:
@@ -658,10 +664,14 @@ def test_the_failed_hook(queue: Queue, caplog: pytest.LogCaptureFixture) -> None
         queue.push("a", payload)
     by_task.push(queue, n=1)
     assert worker.run(stop_when_empty=True) == 0
-    assert len(told) == 4 and told[0] == ("raise", "attempts_exhausted", "LookupError: no row")
-    assert ("fail", "failed_by_handler", "None: no such customer") in told
-    assert ({"n": 1}, "attempts_exhausted", "ValueError: by\ntask") in told
-    assert told.count(("raise", "attempts_exhausted", "LookupError: no row")) == 2
+    assert len(hook_calls) == 4 and hook_calls[0] == (
+        "raise",
+        "attempts_exhausted",
+        "LookupError: no row",
+    )
+    assert ("fail", "failed_by_handler", "None: no such customer") in hook_calls
+    assert ({"n": 1}, "attempts_exhausted", "ValueError: by\ntask") in hook_calls
+    assert hook_calls.count(("raise", "attempts_exhausted", "LookupError: no row")) == 2
     lines = [r.getMessage() for r in caplog.records if "failed permanently" in r.getMessage()]
     assert len(lines) == 3 and any(line.endswith("failed permanently: no row") for line in lines)
     assert any(line.endswith("failed permanently: by task") for line in lines)  # one line each
@@ -673,66 +683,67 @@ def test_the_failed_hook(queue: Queue, caplog: pytest.LogCaptureFixture) -> None
 def test_job_failed_and_looping(queue: Queue) -> None:
     """Rules F6, M1: event contents. A looping listener that returns False prevents jobs from
     starting."""
-    heard: list[Event] = []
-    open_: list[bool] = [False]
+    events: list[Event] = []
+    allow_jobs: list[bool] = [False]
     worker = Worker(queue, processes=0, tries=1, output="quiet")
-    worker.handle("a", never).on("job.failed", heard.append)
-    worker.on("looping", lambda event: open_[0])
+    worker.handle("a", must_not_run).on("job.failed", events.append)
+    worker.on("looping", lambda event: allow_jobs[0])
     id = queue.push("a")
     assert not worker.run_next() and queue.stats("default").ready == 1
-    open_[0] = True
+    allow_jobs[0] = True
     assert worker.run(stop_when_empty=True) == 0
-    (event,) = heard
+    (event,) = events
     assert event.job is None and event.queue == "default" and event.data["id"] == id
     assert event.data["info"].reason == event.data["reason"] == "attempts_exhausted"
     assert event.data["exception"].class_name == "AssertionError"
 
 
-# ---- what a handler leaves behind ----------------------------------------------------------------
+# ---- isolation between jobs ----------------------------------------------------------------------
 
 
 def test_context_variables_end_with_their_job(queue: Queue) -> None:
-    """Rule D7."""
-    user: contextvars.ContextVar[str] = contextvars.ContextVar("user", default="nobody")
+    """Rule D7: each job runs in its own copy of the context."""
+    user: contextvars.ContextVar[str] = contextvars.ContextVar("user", default="anonymous")
     seen: list[str] = []
 
     def plain(job: Job, payload: Any) -> None:
         seen.append(user.get())
         user.set("plain")
 
-    async def later(job: Job, payload: Any) -> None:
+    async def async_handler(job: Job, payload: Any) -> None:
         seen.append(user.get())
-        user.set("later")
+        user.set("async")
 
-    for handler in (plain, later, plain, later):
+    for handler in (plain, async_handler, plain, async_handler):
         run_one(queue, handler)
-    assert seen == ["nobody"] * 4 and user.get() == "nobody"
+    assert seen == ["anonymous"] * 4 and user.get() == "anonymous"
 
 
-def test_the_folder_is_left_behind(queue: Queue, folder: Path) -> None:
-    """Rule D7."""
+def test_working_directory_is_restored(queue: Queue, directory: Path) -> None:
+    """Rule D7: a job's chdir() does not affect later code."""
     before = os.getcwd()
-    run_one(queue, lambda job, payload: os.chdir(folder))
+    run_one(queue, lambda job, payload: os.chdir(directory))
     assert os.getcwd() == before
 
 
-def test_what_the_handler_made_is_freed_before_the_settle(queue: Queue) -> None:
-    """Rule D1."""
-    import weakref
+def test_handler_objects_are_freed_before_the_job_is_settled(queue: Queue) -> None:
+    """Rule D1: finalizers run while the job is still reserved."""
 
-    class Made:
+    class Resource:
         pass
 
     found: list[Any] = []
     worker = Worker(queue, processes=0, tries=1)
 
-    def handler(job: Job, payload: Any) -> Made:
-        made = Made()
+    def handler(job: Job, payload: Any) -> Resource:
+        resource = Resource()
         id = job.id
-        found.append(weakref.ref(made, lambda _: found.append(getattr(queue.find(id), "state"))))
+        found.append(
+            weakref.ref(resource, lambda _: found.append(getattr(queue.find(id), "state")))
+        )
         if payload:
-            raise ValueError(made)
-        return made
+            raise ValueError(resource)
+        return resource
 
     worker.handle("a", handler)
     for payload in (False, True):
@@ -745,7 +756,7 @@ def test_what_the_handler_made_is_freed_before_the_settle(queue: Queue) -> None:
 
 
 def test_a_worker_runs_in_the_main_thread_only(queue: Queue) -> None:
-    """Rule G2."""
+    """Rule G2: Python delivers signals only to the main thread."""
     errors: list[BaseException] = []
 
     def run() -> None:
@@ -760,7 +771,7 @@ def test_a_worker_runs_in_the_main_thread_only(queue: Queue) -> None:
     assert len(errors) == 1 and "main thread" in str(errors[0])
 
 
-def test_a_worker_runs_not_in_a_loop_and_not_in_a_worker(queue: Queue) -> None:
+def test_worker_cannot_run_inside_an_event_loop_or_another_worker(queue: Queue) -> None:
     async def inside() -> None:
         Worker(queue).run()
 
@@ -794,7 +805,7 @@ def test_ctrl_c_during_run_next(queue: Queue) -> None:
 
 
 def test_inline_output_goes_to_a_callable(queue: Queue) -> None:
-    """Rule G4."""
+    """Rule G4: the callable receives each log line."""
     lines: list[str] = []
     queue.push("a")
     worker = Worker(queue, processes=0, output=lines.append).handle("a", lambda job, payload: None)
@@ -806,7 +817,7 @@ def test_inline_output_goes_to_a_callable(queue: Queue) -> None:
     with pytest.raises(TypeError, match="output"):
         Worker(queue, output=3)
     with pytest.raises(ValueError, match="output"):
-        Worker(queue, output="nonsense")
+        Worker(queue, output="bogus")
 
 
 def test_statistics_of_all_runs(queue: Queue) -> None:
@@ -822,7 +833,7 @@ def test_statistics_of_all_runs(queue: Queue) -> None:
     assert worker.statistics()["done"] == 4
 
 
-def test_run_options_go_over_the_constructors(queue: Queue) -> None:
+def test_run_options_override_constructor_options(queue: Queue) -> None:
     queue.push("a", queue="low")
     queue.push("a", queue="high")
     worker = Worker(queue, processes=3, output="quiet").handle("a", lambda job, payload: None)
@@ -833,12 +844,9 @@ def test_run_options_go_over_the_constructors(queue: Queue) -> None:
         worker.run(tires=3)
 
 
-def test_nothing_is_leaked_by_jobs(queue: Queue) -> None:
+@pytest.mark.slow
+def test_jobs_do_not_leak_memory(queue: Queue) -> None:
     """A long-lived child's memory use stays flat for all kinds of jobs and outcomes."""
-    import gc
-    import logging
-    import sys
-
     logging.disable()
     worker = Worker(Queue("memory:"), processes=0, tries=1, output="quiet")
     worker.register(send_invoice).middleware(lambda job, payload, call_next: call_next())
@@ -846,17 +854,17 @@ def test_nothing_is_leaked_by_jobs(queue: Queue) -> None:
     def fails(job: Job, payload: Any) -> None:
         raise ValueError(payload)
 
-    async def later(job: Job, payload: Any) -> None:
+    async def async_handler(job: Job, payload: Any) -> None:
         job.defer(lambda: None)
         await asyncio.sleep(0)
         raise LookupError(payload)
 
-    worker.handle("fails", fails).handle("later", later)
+    worker.handle("fails", fails).handle("async", async_handler)
 
     def rounds(n: int) -> int:
         for i in range(n):
             send_invoice.push(worker.queue, invoice=i)
-            worker.queue.push_many([("fails", {"a": [1, b"x"]}), ("later",), ("invoice.send", [])])
+            worker.queue.push_many([("fails", {"a": [1, b"x"]}), ("async",), ("invoice.send", [])])
             for name in ("mail", "default", "default", "default"):
                 assert worker.run_next(name)
             worker.queue.flush(all=True)

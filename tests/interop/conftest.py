@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Makes the store fixtures in python-ext/tests/stores.py importable."""
+"""Makes the helpers in python-ext/tests (stores.py, payload_vectors.py) importable."""
 from __future__ import annotations
 
 import sys

@@ -1,75 +1,75 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * The PHP half of tests/interop: peer.php COMMAND DSN [ARGUMENT…]; what it has to say goes to standard output as JSON.
+ * The PHP side of test_interop.py. Usage: peer.php COMMAND DSN [ARGUMENT]. Prints its result as JSON.
+ * "Vectors" are the values in vectors/payload.json that PHP can represent. MAPS is array or object.
  *
- *   push           pushes each golden value that PHP can hold as a job "echo" and says how many
- *   echo MAPS      a worker that pushes each "echo" back as "back" on the queue "answers", until there are none;
- *                  MAPS is array or object
- *   compare        works off "answers" and says which values have changed
- *   track          pushes each golden value as a tracked job "give" and says their ids by name
- *   results        reads the ids by name from standard input, waits for the results and says which have changed
- *   give MAPS      a worker whose handler of "give" tells how far it is and returns what it got
- *   mixed          a worker that notes "PHP id" for jobs "both" and "php.only"
- *   raise          a worker whose handler throws
- *   dead           the newest dead job's error as PHP reads it
+ *   push                pushes an "echo" job for each vector and prints their number
+ *   echo MAPS           runs the "echo" jobs by pushing each payload as a "reply" job to the queue "replies"
+ *   check-echoes        runs the "reply" jobs and lists the vectors that have changed
+ *   push-tracked        pushes a tracked "identity" job for each vector and prints the ids by vector name
+ *   check-results       reads those ids from standard input and lists the vectors whose result differs
+ *   return-values MAPS  runs the "identity" jobs, which report progress and return their value
+ *   pool FILE           runs a pool that appends "php NAME ID" to FILE for the jobs "both" and "php.only"
+ *   raise               runs the "php.raises" jobs, whose handler throws
+ *   dead                prints the newest dead job and its error
  */
 use JobQueue\{BigInt, Bytes, Job, Queue, Worker};
 
-class NotHere extends Exception {}
+class NotRepresentable extends Exception {}
 
-/** The typed JSON form of a golden value as it has to be given to push(). */
-function value(mixed $form): mixed
+/** Converts a vector's typed JSON to the value to push. */
+function toValue(mixed $typed): mixed
 {
-    if ($form instanceof stdClass) {
-        [$kind, $inner] = [array_key_first((array) $form), current((array) $form)];
+    if ($typed instanceof stdClass) {
+        [$kind, $inner] = [array_key_first((array) $typed), current((array) $typed)];
         return match ($kind) {
             '$int' => (string) (int) $inner === $inner ? (int) $inner : new BigInt($inner),
             '$double' => match ($inner) { 'NaN' => NAN, 'Infinity' => INF, '-Infinity' => -INF, default => unpack('E', hex2bin($inner))[1] },
             '$bytes' => new Bytes(base64_decode($inner)),
             '$time' => new DateTimeImmutable(str_pad(strstr($inner, '-', true), 4, '0', STR_PAD_LEFT) . strstr($inner, '-')),
-            '$map' => pairs($inner),
+            '$map' => toMap($inner),
         };
     }
-    return is_array($form) ? array_map('value', $form) : $form;
+    return is_array($typed) ? array_map('toValue', $typed) : $typed;
 }
 
-function pairs(array $pairs): mixed
+function toMap(array $pairs): mixed
 {
-    $strings = array_filter($pairs, fn ($pair) => !is_string($pair[0])) === [];
-    $map = $strings ? new stdClass : [];
+    $stringKeys = array_filter($pairs, fn ($pair) => !is_string($pair[0])) === [];
+    $map = $stringKeys ? new stdClass : [];
     foreach ($pairs as [$key, $item]) {
-        $key = value($key);
-        if (!$strings && !is_int($key)) {
-            throw new NotHere('mixed keys');
+        $key = toValue($key);
+        if (!$stringKeys && !is_int($key)) {
+            throw new NotRepresentable('mixed keys');
         }
         if (is_array($map)) {
-            $map[$key] = value($item);
+            $map[$key] = toValue($item);
         } else {
-            $map->{$key} = value($item);
+            $map->{$key} = toValue($item);
         }
     }
     if (is_array($map) && array_is_list($map)) {
-        throw new NotHere('would be a list');
+        throw new NotRepresentable('would be a list');
     }
     return $map;
 }
 
-/** Of what was pushed, what comes out: objects as arrays when the handler asked for no objects, Bytes as strings. */
-function seen(mixed $value): mixed
+/** Returns what a handler with maps: "array" receives for a pushed value: objects as arrays, Bytes as strings. */
+function asReceived(mixed $value): mixed
 {
     return match (true) {
         $value instanceof Bytes => $value->value,
-        $value instanceof stdClass => array_map('seen', (array) $value),
-        is_array($value) => array_map('seen', $value),
+        $value instanceof stdClass => array_map('asReceived', (array) $value),
+        is_array($value) => array_map('asReceived', $value),
         default => $value,
     };
 }
 
-function same(mixed $a, mixed $b): bool
+function identical(mixed $a, mixed $b): bool
 {
     if (is_array($a) && is_array($b)) {
-        return array_keys($a) === array_keys($b) && array_filter(array_map('same', $a, $b), fn ($ok) => !$ok) === [];
+        return array_keys($a) === array_keys($b) && array_filter(array_map('identical', $a, $b), fn ($ok) => !$ok) === [];
     }
     if (is_float($a) && is_float($b)) {
         return pack('E', $a) === pack('E', $b) || (is_nan($a) && is_nan($b));
@@ -77,27 +77,27 @@ function same(mixed $a, mixed $b): bool
     return is_object($a) ? is_object($b) && get_class($a) === get_class($b) && $a == $b : $a === $b;
 }
 
-/** @return array<string, mixed> name => value, of those that PHP can hold */
-function golden(): array
+/** @return array<string, mixed> vector name => value */
+function vectors(): array
 {
     $values = [];
     foreach (json_decode(file_get_contents(__DIR__ . '/vectors/payload.json'))->good as $vector) {
         try {
-            $values[$vector->name] = value($vector->value);
-        } catch (NotHere) {
+            $values[$vector->name] = toValue($vector->value);
+        } catch (NotRepresentable) {
         }
     }
     return $values;
 }
 
-function say(mixed $what): never
+function finish(mixed $result): never
 {
-    echo json_encode($what, JSON_UNESCAPED_UNICODE | JSON_THROW_ON_ERROR), "\n";
+    echo json_encode($result, JSON_UNESCAPED_UNICODE | JSON_THROW_ON_ERROR), "\n";
     exit;
 }
 
-/** Works off the queues until they are empty, in this process. */
-function work(Worker $worker, string $queues): void
+/** Runs jobs in this process until the queues are empty. */
+function drain(Worker $worker, string $queues): void
 {
     while ($worker->runNext($queues)) {
     }
@@ -109,52 +109,52 @@ $worker = new Worker($queue, processes: 0, tries: 1, output: 'quiet');
 
 switch ($command) {
     case 'push':
-        foreach (golden() as $name => $value) {
+        foreach (vectors() as $name => $value) {
             $queue->push('echo', ['name' => $name, 'value' => $value], context: ['trace' => "from PHP, $name"]);
         }
-        say(count(golden()));
+        finish(count(vectors()));
 
     case 'echo':
-        $worker->handle('echo', fn (Job $job, mixed $payload) => $queue->push('back', $payload, queue: 'answers', context: $job->context), maps: $argv[3]);
-        work($worker, 'default');
-        say(true);
+        $worker->handle('echo', fn (Job $job, mixed $payload) => $queue->push('reply', $payload, queue: 'replies', context: $job->context), maps: $argv[3]);
+        drain($worker, 'default');
+        finish(true);
 
-    case 'compare':
-        [$wanted, $odd, $n] = [golden(), [], 0];
-        $worker->handle('back', function (Job $job, array $payload) use ($wanted, &$odd, &$n): void {
+    case 'check-echoes':
+        [$expected, $changed, $n] = [vectors(), [], 0];
+        $worker->handle('reply', function (Job $job, array $payload) use ($expected, &$changed, &$n): void {
             ['name' => $name, 'value' => $value] = $payload;
-            if (!same($value, seen($wanted[$name])) || $job->context !== ['trace' => "from PHP, $name"]) {
-                $odd[] = $name;
+            if (!identical($value, asReceived($expected[$name])) || $job->context !== ['trace' => "from PHP, $name"]) {
+                $changed[] = $name;
             }
             $n++;
         });
-        work($worker, 'answers');
-        say(['compared' => $n, 'odd' => $odd]);
+        drain($worker, 'replies');
+        finish(['compared' => $n, 'changed' => $changed]);
 
-    case 'track':
-        say(array_map(fn ($value) => $queue->push('give', ['value' => $value], track: true), golden()));
+    case 'push-tracked':
+        finish(array_map(fn ($value) => $queue->push('identity', ['value' => $value], track: true), vectors()));
 
-    case 'results':
-        [$wanted, $odd] = [golden(), []];
+    case 'check-results':
+        [$expected, $changed] = [vectors(), []];
         $ids = json_decode(stream_get_contents(STDIN), true);
         foreach ($ids as $name => $id) {
             $info = $queue->find($id);
-            if (!same($queue->wait($id, 30), seen($wanted[$name])) || !same($info->result, seen($wanted[$name]))
+            if (!identical($queue->wait($id, 30), asReceived($expected[$name])) || !identical($info->result, asReceived($expected[$name]))
                 || $info->progress !== ['percent' => 12.5, 'note' => "from Python \u{1F4A5}"] || $info->state !== JobQueue\State::Done) {
-                $odd[] = $name;
+                $changed[] = $name;
             }
         }
-        say(['compared' => count($ids), 'odd' => $odd]);
+        finish(['compared' => count($ids), 'changed' => $changed]);
 
-    case 'give':
-        $worker->handle('give', function (Job $job, mixed $payload): mixed {
+    case 'return-values':
+        $worker->handle('identity', function (Job $job, mixed $payload): mixed {
             $job->progress(87.5, "from PHP \u{1F4A5}");
             return is_array($payload) ? $payload['value'] : $payload->value;
         }, maps: $argv[3]);
-        work($worker, 'default');
-        say(true);
+        drain($worker, 'default');
+        finish(true);
 
-    case 'mixed':
+    case 'pool':
         $pool = new Worker($queue, processes: 2, output: 'quiet');
         foreach (['both', 'php.only'] as $name) {
             $pool->handle($name, function (Job $job) use ($argv): void {
@@ -166,11 +166,11 @@ switch ($command) {
 
     case 'raise':
         $worker->handle('php.raises', fn () => throw new DomainException("no such invoice \u{1F4A5}", 7));
-        work($worker, 'default');
-        say(true);
+        drain($worker, 'default');
+        finish(true);
 
     case 'dead':
         $info = $queue->dead(limit: 1)[0];
-        say(['name' => $info->name, 'reason' => $info->reason, 'error' => $info->lastError, 'outcome' => $info->history[0]['outcome'],
+        finish(['name' => $info->name, 'reason' => $info->reason, 'error' => $info->lastError, 'outcome' => $info->history[0]['outcome'],
             'worker' => $info->history[0]['worker'], 'payload' => $info->payload]);
 }

@@ -1,119 +1,84 @@
 # SPDX-License-Identifier: MIT
-"""PHP and Python on one store: every kind of value, mixed pools, each other's errors.
+"""PHP and Python share a store: payloads, results and errors cross intact, and pools can mix.
 
-Runs on SQLite and on each server that JOBQUEUE_TEST_REDIS, _POSTGRES and _MARIADB name. PHP is
-TEST_PHP_EXECUTABLE with the extension JOBQUEUE_EXTENSION; peer.php is its half.
+Runs on SQLite and on each server that JOBQUEUE_TEST_REDIS, _POSTGRES and _MARIADB name. The PHP
+side is peer.php, run by TEST_PHP_EXECUTABLE with the extension JOBQUEUE_EXTENSION.
 """
 from __future__ import annotations
 
-import base64
 import json
-import math
 import os
 import signal
-import struct
 import subprocess
 import sys
 import textwrap
 import time
 from collections.abc import Callable, Iterator
-from datetime import datetime
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from jobqueue import Job, Queue, State, Worker
-from stores import KINDS, fresh
+from payload_vectors import VECTORS, identical, to_value
+from stores import STORES, fresh_store
 
 HERE = Path(__file__).resolve().parent
 
 
-@pytest.fixture(params=KINDS)
+@pytest.fixture(params=STORES)
 def dsn(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
-    """A store nobody has used before."""
-    yield from fresh(request.param, tmp_path)
+    yield from fresh_store(request.param, tmp_path)
 
 
 def php_command(*arguments: str) -> list[str]:
     program, extension = os.environ.get("TEST_PHP_EXECUTABLE"), os.environ.get("JOBQUEUE_EXTENSION")
     if not program or not extension:
-        pytest.skip("PHP is not here (TEST_PHP_EXECUTABLE, JOBQUEUE_EXTENSION)")
+        pytest.skip("TEST_PHP_EXECUTABLE or JOBQUEUE_EXTENSION is not set")
     return [program, "-d", f"extension={extension}", str(HERE / "peer.php"), *arguments]
 
 
-def php(*arguments: str, given: str | None = None) -> Any:
-    done = subprocess.run(
-        php_command(*arguments), capture_output=True, text=True, timeout=120, input=given
+def php(*arguments: str, stdin: str | None = None) -> Any:
+    result = subprocess.run(
+        php_command(*arguments), capture_output=True, text=True, timeout=120, input=stdin
     )
-    assert done.returncode == 0, done.stdout + done.stderr
-    return json.loads(done.stdout)
+    assert result.returncode == 0, result.stdout + result.stderr
+    return json.loads(result.stdout)
 
 
 # ---- values --------------------------------------------------------------------------------------
 
 
-def value(form: Any) -> Any:
-    """The typed JSON form of a golden value."""
-    if isinstance(form, list):
-        return [value(item) for item in form]
-    if not isinstance(form, dict):
-        return form
-    ((kind, inner),) = form.items()
-    if kind == "$int":
-        return int(inner)
-    if kind == "$double":
-        words = {"NaN": math.nan, "Infinity": math.inf, "-Infinity": -math.inf}
-        return words[inner] if inner in words else struct.unpack(">d", bytes.fromhex(inner))[0]
-    if kind == "$bytes":
-        return base64.b64decode(inner)
-    if kind == "$time":
-        year, rest = inner.split("-", 1)
-        return datetime.fromisoformat(f"{int(year):04}-{rest}")
-    return {value(key): value(item) for key, item in inner}
-
-
-def same(a: Any, b: Any) -> bool:
-    """Equal with kinds and order."""
-    if type(a) is not type(b):
-        return False
-    if isinstance(a, dict):
-        pairs = zip(a.items(), b.items())
-        return len(a) == len(b) and all(same(x, y) and same(v, w) for (x, v), (y, w) in pairs)
-    if isinstance(a, list):
-        return len(a) == len(b) and all(map(same, a, b))
-    if isinstance(a, float):
-        return struct.pack(">d", a) == struct.pack(">d", b) or (math.isnan(a) and math.isnan(b))
-    return bool(a == b)
-
-
-def maps_in(form: Any) -> Iterator[dict[Any, Any]]:
-    if isinstance(form, dict):
-        yield form
-        for item in form.values():
+def maps_in(value: Any) -> Iterator[dict[Any, Any]]:
+    if isinstance(value, dict):
+        yield value
+        for item in value.values():
             yield from maps_in(item)
-    elif isinstance(form, list):
-        for item in form:
+    elif isinstance(value, list):
+        for item in value:
             yield from maps_in(item)
 
 
-def through_php(found: Any) -> Any:
-    """What PHP makes of it: it has one kind of string."""
-    if isinstance(found, bytes):
+def after_php(value: Any) -> Any:
+    """Returns the value after a round trip through PHP, where valid UTF-8 bytes become a str."""
+    if isinstance(value, bytes):
         try:
-            return found.decode()
+            return value.decode()
         except UnicodeDecodeError:
-            return found
-    if isinstance(found, dict):
-        return {key: through_php(item) for key, item in found.items()}
-    return [through_php(item) for item in found] if isinstance(found, list) else found
+            return value
+    if isinstance(value, dict):
+        return {key: after_php(item) for key, item in value.items()}
+    return [after_php(item) for item in value] if isinstance(value, list) else value
 
 
-def fits(found: Any, maps: str) -> bool:
-    """Can a PHP handler with that `maps` hold it? Arrays make lists of some maps and integers of
-    some strings, objects make strings of integer keys."""
-    for one in maps_in(found):
-        keys = list(one)
+def survives_php(value: Any, maps: str) -> bool:
+    """Returns whether the value survives a PHP handler with this `maps` option.
+
+    As arrays, some maps turn into lists and numeric string keys into integers. As objects, integer
+    keys turn into strings.
+    """
+    for mapping in maps_in(value):
+        keys = list(mapping)
         numbers = [key for key in keys if isinstance(key, int)]
         digits = [key for key in keys if isinstance(key, str) and key.lstrip("-").isdigit()]
         if maps == "object" and numbers:
@@ -128,18 +93,15 @@ def fits(found: Any, maps: str) -> bool:
     return True
 
 
-GOLDEN = {
-    vector["name"]: value(vector["value"])
-    for vector in json.loads((HERE / "vectors/payload.json").read_text())["good"]
-}
+GOLDEN = {vector["name"]: to_value(vector["value"]) for vector in VECTORS["good"]}
 
 
 def echo_back(queue: Queue) -> int:
-    """A Python worker that pushes each "echo" back."""
+    """Runs each "echo" job by pushing its payload back, and returns the number of jobs."""
     worker = Worker(queue, processes=0, tries=1, output="quiet")
 
     def echo(job: Job, payload: Any) -> None:
-        queue.push("back", payload, queue="answers", context=job.context)
+        queue.push("reply", payload, queue="replies", context=job.context)
 
     worker.handle("echo", echo)
     n = 0
@@ -149,75 +111,77 @@ def echo_back(queue: Queue) -> int:
 
 
 def test_php_pushes_python_handles_php_compares(dsn: str) -> None:
-    """Rules A2, A5."""
+    """Rules A2, A5: every vector survives a round trip through Python."""
     pushed = php("push", dsn)
     assert pushed > 80
     queue = Queue(dsn)
     assert echo_back(queue) == pushed and queue.dead() == []
-    answer = php("compare", dsn)
-    assert answer == {"compared": pushed, "odd": []}
+    report = php("check-echoes", dsn)
+    assert report == {"compared": pushed, "changed": []}
 
 
 @pytest.mark.parametrize("maps", ["array", "object"])
 def test_python_pushes_php_handles_python_compares(dsn: str, maps: str) -> None:
-    """Rules A2, A5."""
-    values = {name: found for name, found in GOLDEN.items() if fits(found, maps)}
+    """Rules A2, A5: every vector that PHP can represent survives a round trip through it."""
+    values = {name: value for name, value in GOLDEN.items() if survives_php(value, maps)}
     assert len(values) > 80
     queue = Queue(dsn)
     queue.push_many(
-        ("echo", {"name": name, "value": found}, {"context": {"trace": f"from Python, {name} é"}})
-        for name, found in values.items()
+        ("echo", {"name": name, "value": value}, {"context": {"trace": f"from Python, {name} é"}})
+        for name, value in values.items()
     )
     php("echo", dsn, maps)
     assert queue.dead() == []
-    odd, n = [], 0
-    while job := queue.reserve("answers"):
+    changed, n = [], 0
+    while job := queue.reserve("replies"):
         name = job.payload["name"]
-        if not same(job.payload["value"], through_php(values[name])) or job.context != {
+        if not identical(job.payload["value"], after_php(values[name])) or job.context != {
             "trace": f"from Python, {name} é"
         }:
-            odd.append((name, job.payload["value"]))
-        job.done()
+            changed.append((name, job.payload["value"]))
+        job.result()
         n += 1
-    assert (odd, n) == ([], len(values))
+    assert (changed, n) == ([], len(values))
 
 
 # ---- results -------------------------------------------------------------------------------------
 
 
-def test_php_pushes_python_gives_results_php_reads(dsn: str) -> None:
-    """Rule N7: every kind of value, and progress."""
-    ids = php("track", dsn)
+def test_php_reads_results_from_python(dsn: str) -> None:
+    """Rule N7: PHP reads the result and the progress that a Python handler stored."""
+    ids = php("push-tracked", dsn)
     assert len(ids) > 80
     worker = Worker(Queue(dsn), processes=0, tries=1, output="quiet")
 
-    def give(job: Job, payload: Any) -> Any:
+    def identity(job: Job, payload: Any) -> Any:
         job.progress(12.5, "from Python \U0001f4a5")
         return payload["value"]
 
-    worker.handle("give", give)
+    worker.handle("identity", identity)
     while worker.run_next():
         pass
-    answer = php("results", dsn, given=json.dumps(ids))
-    assert answer == {"compared": len(ids), "odd": []}
+    report = php("check-results", dsn, stdin=json.dumps(ids))
+    assert report == {"compared": len(ids), "changed": []}
 
 
 @pytest.mark.parametrize("maps", ["array", "object"])
-def test_python_pushes_php_gives_results_python_reads(dsn: str, maps: str) -> None:
-    """Rule N7."""
-    values = {name: found for name, found in GOLDEN.items() if fits(found, maps)}
+def test_python_reads_results_from_php(dsn: str, maps: str) -> None:
+    """Rule N7: Python reads the result and the progress that a PHP handler stored."""
+    values = {name: value for name, value in GOLDEN.items() if survives_php(value, maps)}
     queue = Queue(dsn)
-    ids = {name: queue.push("give", {"value": found}, track=True) for name, found in values.items()}
-    php("give", dsn, maps)
-    odd = []
+    ids = {
+        name: queue.push("identity", {"value": value}, track=True) for name, value in values.items()
+    }
+    php("return-values", dsn, maps)
+    changed = []
     for name, id in ids.items():
         info = queue.find(id)
         assert info is not None and info.state is State.DONE and info.result_error is None, name
         assert info.progress == {"percent": 87.5, "note": "from PHP \U0001f4a5"}
-        wanted = through_php(values[name])
-        if not (same(info.result, wanted) and same(queue.wait(id, 0), wanted)):
-            odd.append((name, info.result))
-    assert odd == []
+        expected = after_php(values[name])
+        if not (identical(info.result, expected) and identical(queue.wait(id, 0), expected)):
+            changed.append((name, info.result))
+    assert changed == []
 
 
 # ---- pools ---------------------------------------------------------------------------------------
@@ -226,20 +190,20 @@ POOL = """
 import sys, time, os
 from jobqueue import *
 worker = Worker(Queue(sys.argv[1]), processes=2, output="quiet")
-def note(job, payload):
+def record(job, payload):
     time.sleep(0.002)
     fd = os.open(sys.argv[2], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
     os.write(fd, f"python {job.name} {job.id}\\n".encode())
     os.close(fd)
-async def anote(job, payload): note(job, payload)
-worker.handle("both", note).handle("python.only", anote)
+async def async_record(job, payload): record(job, payload)
+worker.handle("both", record).handle("python.only", async_record)
 sys.exit(worker.run())
 """
 
 
 def test_mixed_pools_on_one_queue(dsn: str, tmp_path: Path) -> None:
-    """Rules C3, F3: each job once, by a language that knows its name."""
-    ledger, program = tmp_path / "ledger", tmp_path / "pool.py"
+    """Rules C3, F3: each job runs once, in a pool that has a handler for it."""
+    records, program = tmp_path / "records", tmp_path / "pool.py"
     program.write_text(textwrap.dedent(POOL))
     queue = Queue(dsn)
     queue.migrate()
@@ -247,15 +211,15 @@ def test_mixed_pools_on_one_queue(dsn: str, tmp_path: Path) -> None:
     pools = [
         subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         for command in (
-            php_command("mixed", dsn, str(ledger)),
-            [sys.executable, str(program), dsn, str(ledger)],
+            php_command("pool", dsn, str(records)),
+            [sys.executable, str(program), dsn, str(records)],
         )
     ]
 
-    def until(what: Callable[[], bool], text: str) -> None:
-        end = time.monotonic() + 90
-        while not what():
-            assert time.monotonic() < end, f"waited for {text}"
+    def wait_until(condition: Callable[[], bool], description: str) -> None:
+        deadline = time.monotonic() + 90
+        while not condition():
+            assert time.monotonic() < deadline, f"waited for {description}"
             assert [pool.poll() for pool in pools] == [None, None], [
                 pool.communicate() for pool in pools
             ]
@@ -263,21 +227,21 @@ def test_mixed_pools_on_one_queue(dsn: str, tmp_path: Path) -> None:
 
     def both_have_run() -> bool:
         ids.extend(queue.push_many(("both", i) for i in range(8)))
-        said = ledger.read_text() if ledger.exists() else ""
-        return "php both" in said and "python both" in said
+        content = records.read_text() if records.exists() else ""
+        return "php both" in content and "python both" in content
 
     try:
-        until(lambda: len(queue.workers()) == 2, "the pools")
+        wait_until(lambda: len(queue.workers()) == 2, "the pools")
         for i in range(20):
             ids += [queue.push("php.only", i), queue.push("python.only", i)]
-        until(both_have_run, "jobs in both pools")
-        until(lambda: queue.stats("default").backlog == 0, "the last jobs")
+        wait_until(both_have_run, "jobs in both pools")
+        wait_until(lambda: queue.stats("default").backlog == 0, "the last jobs")
     finally:
         for pool in pools:
             pool.send_signal(signal.SIGTERM)
-        said = [pool.communicate(timeout=60)[0] for pool in pools]
-    assert [pool.returncode for pool in pools] == [0, 0], said
-    rows = [line.split() for line in ledger.read_text().splitlines()]
+        outputs = [pool.communicate(timeout=60)[0] for pool in pools]
+    assert [pool.returncode for pool in pools] == [0, 0], outputs
+    rows = [line.split() for line in records.read_text().splitlines()]
     assert (
         sorted(row[2] for row in rows) == sorted(str(id) for id in ids)
         and queue.stats("default").dead == 0
@@ -290,8 +254,8 @@ def test_mixed_pools_on_one_queue(dsn: str, tmp_path: Path) -> None:
 # ---- errors --------------------------------------------------------------------------------------
 
 
-def test_an_error_of_php_is_read_by_python(dsn: str) -> None:
-    """Rule F5."""
+def test_python_reads_an_error_from_php(dsn: str) -> None:
+    """Rule F5: the class, message, location and trace are stored."""
     queue = Queue(dsn)
     id = queue.push("php.raises", {"n": 1})
     php("raise", dsn)
@@ -305,8 +269,8 @@ def test_an_error_of_php_is_read_by_python(dsn: str) -> None:
     assert info.history[0]["outcome"] == "failed" and info.history[0]["class"] == "DomainException"
 
 
-def test_an_error_of_python_is_read_by_php(dsn: str) -> None:
-    """Rule F5."""
+def test_php_reads_an_error_from_python(dsn: str) -> None:
+    """Rule F5: the class, message, location and trace are stored."""
     queue = Queue(dsn)
     worker = Worker(queue, processes=0, tries=1, output="quiet")
 
@@ -316,14 +280,17 @@ def test_an_error_of_python_is_read_by_php(dsn: str) -> None:
     worker.handle("python.raises", raises)
     queue.push("python.raises", {"n": 1})
     assert worker.run_next()
-    told = php("dead", dsn)
-    assert (told["name"], told["reason"], told["outcome"], told["payload"]) == (
+    report = php("dead", dsn)
+    assert (report["name"], report["reason"], report["outcome"], report["payload"]) == (
         "python.raises",
         "attempts_exhausted",
         "failed",
         {"n": 1},
     )
-    assert told["error"]["class"] == "LookupError" and told["error"]["message"].startswith(
+    assert report["error"]["class"] == "LookupError" and report["error"]["message"].startswith(
         "no such invoice \U0001f4a5"
     )
-    assert "test_interop.py:" in told["error"]["location"] and "in raises" in told["error"]["trace"]
+    assert (
+        "test_interop.py:" in report["error"]["location"]
+        and "in raises" in report["error"]["trace"]
+    )

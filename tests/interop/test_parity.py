@@ -17,19 +17,19 @@ from typing import Any
 import pytest
 
 from jobqueue import Queue, Worker
-from stores import KINDS, fresh
+from stores import STORES, fresh_store
 
 sqlite_only = pytest.mark.parametrize("dsn", ["sqlite"], indirect=True)
 
 
-@pytest.fixture(params=KINDS)
+@pytest.fixture(params=STORES)
 def dsn(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
-    yield from fresh(request.param, tmp_path)
+    yield from fresh_store(request.param, tmp_path)
 
 
 @pytest.fixture
 def queue(dsn: str) -> Iterator[Queue]:
-    """Has the dead jobs a, b and c. The ready job "owner" holds the unique key of a."""
+    """Has the dead jobs a, b and c. The ready job "owner" has the unique key of a."""
     with closing(Queue(dsn)) as queue:
         for id in "abc":
             queue.push("mail", {"to": 1}, id=id, unique=id, track=True, tries=2, context={"k": "v"})

@@ -10,22 +10,22 @@ from typing import Any
 from jobqueue import Job, NotRetryable, Queue, RetryAfter, Worker, task
 
 
-class NoSuchCustomer(NotRetryable):
+class UnsupportedDelivery(NotRetryable):
     """A permanent error: retrying would not help."""
 
 
 @task("invoice.send", queue="mail", tries=5, timeout=30, backoff=[10, 60, 300], unique="invoice")
 def send_invoice(job: Job, invoice: int, due: datetime, by: str = "mail") -> None:
     if by == "pigeon":
-        raise NoSuchCustomer("nobody takes invoices by pigeon")
+        raise UnsupportedDelivery("invoices cannot be sent by pigeon")
     print(f"invoice {invoice}, due {due:%Y-%m-%d}, by {by} (attempt {job.attempt})")
 
 
-# async def: runs on the child's event loop, and is cancelled at its time limit
+# An async task runs on the worker's event loop and is cancelled when it times out.
 @task("rates.fetch", timeout=10)
 async def fetch_rates(job: Job, currencies: list[str]) -> None:
     if job.attempt == 1:
-        raise RetryAfter(0.2, "the bank asks for patience")
+        raise RetryAfter(0.2, "the bank's API is rate-limiting us")
     rates = await asyncio.gather(*(rate(currency) for currency in currencies))
     print("rates:", ", ".join(f"{c} {r:.2f}" for c, r in zip(currencies, rates)))
 
@@ -35,12 +35,13 @@ async def rate(currency: str) -> float:
     return len(currency) / 2
 
 
-# a plain handler; accepts jobs from PHP or Python
+# A handler without @task receives the payload as it was pushed, from PHP or Python.
 def make_thumbnail(job: Job, payload: Any) -> None:
     print(f"thumbnail of {payload['file']}, {payload['width']} pixels wide")
 
 
-def counted(job: Job, payload: Any, call_next: Callable[[], Any]) -> Any:
+def log_job(job: Job, payload: Any, call_next: Callable[[], Any]) -> Any:
+    """Middleware, which runs around every handler."""
     try:
         return call_next()
     finally:
@@ -49,4 +50,4 @@ def counted(job: Job, payload: Any, call_next: Callable[[], Any]) -> Any:
 
 worker = Worker(Queue(), tasks=[send_invoice, fetch_rates], tries=3, timeout=60)
 worker.handle("thumbnail.make", make_thumbnail)
-worker.middleware(counted)
+worker.middleware(log_job)

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: MIT
-"""A sign-up page whose mails, pictures and nightly report are made in the background."""
+"""A sign-up page that sends emails, resizes pictures and writes a report in the background."""

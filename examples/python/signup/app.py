@@ -10,15 +10,15 @@ from typing import Any
 
 from jobqueue import Queue
 
-FOLDER = Path(os.environ.get("SIGNUP_DIR", "."))  # the data directory
-FILE = FOLDER / "signup.db"
+DATA_DIR = Path(os.environ.get("SIGNUP_DIR", "."))
+DATABASE_PATH = DATA_DIR / "signup.db"
 
-queue = Queue(f"sqlite:{FILE}")
+queue = Queue(f"sqlite:{DATABASE_PATH}")
 
 
 def database() -> sqlite3.Connection:
     """Opens a new connection. No connection may be open while the worker forks."""
-    connection = sqlite3.connect(FILE, timeout=10, isolation_level=None)
+    connection = sqlite3.connect(DATABASE_PATH, timeout=10, isolation_level=None)
     connection.execute(
         "CREATE TABLE IF NOT EXISTS users "
         "(id INTEGER PRIMARY KEY, email TEXT UNIQUE, mail_job TEXT, picture_job TEXT)"
@@ -26,11 +26,13 @@ def database() -> sqlite3.Connection:
     return connection
 
 
-def push_in(connection: sqlite3.Connection, name: str, payload: Any, **options: Any) -> str:
+def push_in_transaction(
+    connection: sqlite3.Connection, name: str, payload: Any, **options: Any
+) -> str:
     """Pushes a job inside the caller's transaction and returns its id."""
     sql, params = queue.push_statement(name, payload, **options)
-    job, _result = connection.execute(sql, params).fetchone()
-    return str(job)
+    job_id, _result = connection.execute(sql, params).fetchone()
+    return str(job_id)
 
 
 def sign_up(email: str, picture: bytes) -> int:
@@ -40,12 +42,13 @@ def sign_up(email: str, picture: bytes) -> int:
     try:
         connection.execute("BEGIN IMMEDIATE")
         user = connection.execute("INSERT INTO users (email) VALUES (?)", [email]).lastrowid
-        mail = push_in(connection, "mail.welcome", {"user": user}, queue="mail")
-        small = push_in(
+        mail_job = push_in_transaction(connection, "mail.welcome", {"user": user}, queue="mail")
+        picture_job = push_in_transaction(
             connection, "picture.shrink", {"user": user, "picture": picture}, track=True
         )
         connection.execute(
-            "UPDATE users SET mail_job = ?, picture_job = ? WHERE id = ?", [mail, small, user]
+            "UPDATE users SET mail_job = ?, picture_job = ? WHERE id = ?",
+            [mail_job, picture_job, user],
         )
         connection.execute("COMMIT")
     finally:

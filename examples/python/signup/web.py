@@ -41,11 +41,11 @@ def page() -> str:
     )
     return (
         "<!doctype html><title>Sign-up</title>\n"
-        f"<table><tr><th>Who</th><th>Mail</th><th>Picture</th></tr>\n{rows}</table>\n"
+        f"<table><tr><th>User</th><th>Mail</th><th>Picture</th></tr>\n{rows}</table>\n"
     )
 
 
-def answer(environ: dict[str, Any]) -> tuple[str, str, str]:
+def route(environ: dict[str, Any]) -> tuple[str, str, str]:
     """Returns the status, content type and body."""
     method, path = environ["REQUEST_METHOD"], environ["PATH_INFO"]
     if method == "POST" and path == "/users":
@@ -54,28 +54,28 @@ def answer(environ: dict[str, Any]) -> tuple[str, str, str]:
         return "201 Created", "text/plain", f"{user}\n"
     if method == "GET" and path.startswith("/jobs/"):
         info = queue.find(path.removeprefix("/jobs/"))
-        found = (
+        status = (
             {"state": info.state, "progress": info.progress, "result": info.result} if info else {}
         )
         return (
             "200 OK",
             "application/json",
-            json.dumps(found or {"state": "done or unknown"}) + "\n",
+            json.dumps(status or {"state": "done or unknown"}) + "\n",
         )
     if method == "GET" and path == "/":
         return "200 OK", "text/html", page()
-    return "404 Not Found", "text/plain", "nothing here\n"
+    return "404 Not Found", "text/plain", "not found\n"
 
 
 def app(environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
     try:
-        status, kind, text = answer(environ)
+        status, content_type, body = route(environ)
     except (QueueError, sqlite3.Error) as error:  # nothing was stored: the client may try again
-        status, kind, text = "503 Service Unavailable", "text/plain", f"{error}\n"
+        status, content_type, body = "503 Service Unavailable", "text/plain", f"{error}\n"
     except (KeyError, ValueError) as error:
-        status, kind, text = "400 Bad Request", "text/plain", f"{error}\n"
+        status, content_type, body = "400 Bad Request", "text/plain", f"{error}\n"
     start_response(status, [("Content-Type", f"{kind}; charset=utf-8")])
-    return [text.encode()]
+    return [body.encode()]
 
 
 if __name__ == "__main__":
