@@ -3,8 +3,8 @@
  * Runs the driver contract suite on Redis, plus Redis-specific tests.
  */
 #include "contract/guarantees.h"
-#include "contract/redis_common.h"
 #include "contract/random_workload.h"
+#include "contract/redis_common.h"
 
 #include <netinet/in.h>
 #include <poll.h>
@@ -232,7 +232,7 @@ static void test_configuration_errors_are_fatal(void **state)
         {"redis://", "?verify=true", "use rediss://"},
         {"redis://", "/99", "DB index"},
         {"redis://", "/none", "not a number"},
-        {"redis-sentinel://", "", "no sentinels and master"},
+        {"redis-sentinel://", "", "sentinels and the master name"},
         {"redis-cluster://", "", "not part of a Redis Cluster"}, /* case B143 */
     };
     char address[64], text[160];
@@ -314,11 +314,11 @@ static void test_acl_errors_of_all_versions(void **state)
         {"ERR ACL failure in script: No permissions to access a key" SCRIPT_LOCATION,
          "access a key ("},
     };
-    rds_store fake = {.link = {.fd = -1}};
+    rds_store fake = {.conn = {.fd = -1}};
 
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        const rds_value value = {.type = RDS_ERROR, .p = rows[i].text, .n = strlen(rows[i].text)};
+        const rds_reply value = {.type = RDS_ERROR, .p = rows[i].text, .n = strlen(rows[i].text)};
 
         assert_code(jobq__redis_reply_error(&fake, &value), JOBQ_ECONF);
         assert_true(jobq_error_is_fatal(jobq_error_last()));
@@ -336,7 +336,7 @@ static void test_server_detection(void **state)
     } rows[] = {
         {"# Server\r\nredis_version:7.0.15\r\nredis_mode:standalone\r\n", "Redis 7.0.15", NULL},
         {"# Server\r\nredis_version:6.0.16\r\nredis_mode:standalone\r\n", "Redis 6.0.16",
-         "version 6.0 (needed: 6.2 or newer)"},
+         "version 6.0, but 6.2 or later is required"},
         {"# Server\r\nredis_version:8.0.2\r\nredis_mode:cluster\r\n", "Redis 8.0.2",
          "is part of a Redis Cluster"},
         {"# Server\r\nredis_version:7.2.4\r\nserver_name:valkey\r\nvalkey_version:8.1.1\r\n"
@@ -347,12 +347,12 @@ static void test_server_detection(void **state)
         {"# Server\r\nredis_version:7.2.4\r\nvalkey_version:8.1.1\r\nserver_mode:sentinel\r\n",
          "Valkey 8.1.1", "is a Sentinel"},
     };
-    rds_store fake = {.link = {.fd = -1}};
+    rds_store fake = {.conn = {.fd = -1}};
 
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        const rds_value info = {.type = RDS_TEXT, .p = rows[i].info, .n = strlen(rows[i].info)};
-        const rds_value nothing = {.type = RDS_LIST};
+        const rds_reply info = {.type = RDS_STRING, .p = rows[i].info, .n = strlen(rows[i].info)};
+        const rds_reply nothing = {.type = RDS_ARRAY};
         char name[64];
         int rc = jobq__redis_check_server(&fake, &info, &nothing);
 
@@ -1032,7 +1032,7 @@ static void test_n5_orphaned_successor(void **state)
 /* Jobs with unique keys, successors, progress or results leave no keys behind after they expire. */
 static void test_guarantees_leave_no_trace(void **state)
 {
-    static const char *const parts[] = {"jobs",   "dead",   "delayed", "unique",    "rescued",
+    static const char *const parts[] = {"jobs",   "dead",     "delayed", "unique",    "rescued",
                                         "detail", "delivery", "ids",     "successor", "expiry"};
     jobq_settlement s;
 
@@ -1067,7 +1067,7 @@ static void test_guarantees_leave_no_trace(void **state)
 /* A random workload leaves no job data behind. */
 static void test_traffic_leaves_no_trace(void **state)
 {
-    static const char *const parts[] = {"jobs",   "dead",   "delayed", "unique",    "rescued",
+    static const char *const parts[] = {"jobs",   "dead",     "delayed", "unique",    "rescued",
                                         "detail", "delivery", "ids",     "successor", "expiry"};
     const char *seed = getenv("JOBQUEUE_TEST_SEED");
 
@@ -1176,7 +1176,8 @@ static void test_commands_per_plain_job(void **state)
 
 static void test_other_layouts_are_rejected(void **state)
 {
-    static const char *const rows[][2] = {{"layout-1", "pre-release"}, {"schema-2", "update the library"}};
+    static const char *const rows[][2] = {{"layout-1", "pre-release"},
+                                          {"schema-2", "update the library"}};
     jobq_push item = job_item("a", "q");
 
     (void)state;
@@ -1205,7 +1206,7 @@ static void test_n5_diagnose_server_settings(void **state)
     assert_int_equal(
         severity_of("version", strstr(redis_cli("info server"), "valkey_") ? "Valkey " : "Redis "),
         JOBQ_DIAGNOSE_OK);
-    assert_int_equal(severity_of("rights", ""), JOBQ_DIAGNOSE_OK);
+    assert_int_equal(severity_of("privileges", ""), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("schema", "1"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("replicas", "no replica"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("sentinel", ""), -1);
@@ -1213,7 +1214,7 @@ static void test_n5_diagnose_server_settings(void **state)
     assert_int_equal(severity_of("eviction", "allkeys-lru"), JOBQ_DIAGNOSE_PROBLEM);
     store_admin(own, STORE_REDIS, "config set maxmemory-policy noeviction");
     store_admin(own, STORE_REDIS, "config set appendfsync no");
-    assert_int_equal(severity_of("durability", "power cut"), JOBQ_DIAGNOSE_NOTE);
+    assert_int_equal(severity_of("durability", "power failure"), JOBQ_DIAGNOSE_NOTE);
     store_admin(own, STORE_REDIS, "config set appendonly no");
     assert_int_equal(severity_of("durability", "append-only"), JOBQ_DIAGNOSE_PROBLEM);
     store_admin(own, STORE_REDIS, "config set maxmemory 1");
@@ -1228,8 +1229,8 @@ static void test_n5_diagnose_server_settings(void **state)
     snprintf(text, sizeof(text), "redis://app:x@127.0.0.1:%d", server_port(own));
     jobq__store_free(store);
     store = contract_open(text);
-    assert_int_equal(severity_of("rights", "ZPOPMAX"), JOBQ_DIAGNOSE_PROBLEM);
-    assert_int_equal(severity_of("rights", "HSCAN"), JOBQ_DIAGNOSE_PROBLEM);
+    assert_int_equal(severity_of("privileges", "ZPOPMAX"), JOBQ_DIAGNOSE_PROBLEM);
+    assert_int_equal(severity_of("privileges", "HSCAN"), JOBQ_DIAGNOSE_PROBLEM);
     store_admin(own, STORE_REDIS, "replicaof 127.0.0.1 1");
     assert_int_equal(severity_of("replicas", "replica"), JOBQ_DIAGNOSE_PROBLEM);
     server_remove(own);

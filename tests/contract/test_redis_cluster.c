@@ -424,7 +424,7 @@ static void test_configuration_errors(void **state)
     (void)state;
     expect_connect_error(server_dsn(redis.nodes[0]), "redis-cluster://");
     snprintf(where, sizeof(where), "%s/1", redis.dsn);
-    expect_connect_error(where, "no other database than 0");
+    expect_connect_error(where, "only database 0");
     for (size_t i = 0; i < CLUSTER_MASTERS; i++)
         cluster_command(&redis, i, "config set requirepass secret");
     jobq__store_disconnect(store);

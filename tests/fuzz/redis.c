@@ -11,53 +11,54 @@
 
 #include "fuzz.h"
 
-static void check_text(jobq_slice text)
+static void check_text(jobq_slice string)
 {
-    const char *list = text.p;
+    const char *list = string.p;
     rds_address address;
-    rds_entry entry;
+    rds_entry_id entry;
 
-    jobq__redis_parse_entry_id(text, &entry);
-    require(jobq__redis_slot(text.p, text.n) < RDS_SLOTS);
+    jobq__redis_parse_entry_id(string, &entry);
+    require(jobq__redis_slot(string.p, string.n) < RDS_SLOTS);
     while (*list)
         if (jobq__redis_next_address(&list, 6379, &address))
             require(address.host[0] && address.port > 0 && address.port < 65536);
-    require(jobq__redis_key_of(text.p, text.n).n <= text.n);
+    require(jobq__redis_key_of(string.p, string.n).n <= string.n);
 }
 
-static void check_job(const rds_value *value)
+static void check_job(const rds_reply *reply)
 {
     jobq_batch batch = {0};
-    rds_walk walk = {value, 0};
-    rds_stored stored = {.j = jobq__redis_next_string(&walk), .s = jobq__redis_next_string(&walk)};
+    rds_iter iter = {reply, 0};
+    rds_stored_job stored = {.job = jobq__redis_next_string(&iter),
+                             .meta = jobq__redis_next_string(&iter)};
     jobq_record *r = jobq_batch_add(&batch);
     uint8_t flags;
 
-    stored.mark = jobq__redis_next_string(&walk);
-    stored.entry = jobq__redis_next_string(&walk);
-    stored.priority = (uint8_t)jobq__redis_next_int(&walk);
-    stored.count = jobq__redis_next_int(&walk);
-    require(r != NULL && jobq__redis_read_job(&stored, value->count & 1, &batch, r, &flags) == 0);
+    stored.rescue_counters = jobq__redis_next_string(&iter);
+    stored.entry = jobq__redis_next_string(&iter);
+    stored.priority = (uint8_t)jobq__redis_next_int(&iter);
+    stored.count = jobq__redis_next_int(&iter);
+    require(r != NULL && jobq__redis_read_job(&stored, reply->count & 1, &batch, r, &flags) == 0);
     require(r->id.p != NULL && r->name.p != NULL);
-    require(r->id.n <= stored.j.n + stored.entry.n + 32 && r->body.n <= stored.j.n);
+    require(r->id.n <= stored.job.n + stored.entry.n + 32 && r->body.n <= stored.job.n);
     jobq__batch_free(&batch);
 }
 
-static void check_value(const rds_value *value, int depth)
+static void check_value(const rds_reply *reply, int depth)
 {
-    rds_walk walk = {value, 0};
+    rds_iter iter = {reply, 0};
 
-    require(depth < 16 && value != NULL);
-    jobq__redis_number_of(value);
-    if (value->type == RDS_TEXT || value->type == RDS_STATUS || value->type == RDS_ERROR) {
-        require(value->p != NULL && value->p[value->n] == '\0' && value->count == 0);
-        check_text(jobq__slice(value->p, value->n));
+    require(depth < 16 && reply != NULL);
+    jobq__redis_to_int(reply);
+    if (reply->type == RDS_STRING || reply->type == RDS_STATUS || reply->type == RDS_ERROR) {
+        require(reply->p != NULL && reply->p[reply->n] == '\0' && reply->count == 0);
+        check_text(jobq__slice(reply->p, reply->n));
     }
-    for (size_t i = 0; i < value->count; i++)
-        check_value(value->item[i], depth + 1);
-    if (value->type == RDS_LIST) {
-        jobq__redis_next_time(&walk);
-        check_job(value);
+    for (size_t i = 0; i < reply->count; i++)
+        check_value(reply->item[i], depth + 1);
+    if (reply->type == RDS_ARRAY) {
+        jobq__redis_next_time(&iter);
+        check_job(reply);
     }
 }
 
@@ -65,9 +66,9 @@ static void check_value(const rds_value *value, int depth)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const size_t step = size ? (size_t)data[0] + 1 : 1;
-    rds_link link = {.fd = -1};
-    rds_value *value = NULL;
-    void *reader = jobq__redis_reader_new(&link);
+    rds_conn conn = {.fd = -1};
+    rds_reply *reply = NULL;
+    void *reader = jobq__redis_reader_new(&conn);
     int rc = 0;
 
     require(reader != NULL);
@@ -75,10 +76,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         const size_t n = size - at < step ? size - at : step;
 
         rc = jobq__redis_reader_feed(reader, (const char *)data + at, n);
-        while (rc >= 0 && (rc = jobq__redis_reader_next(reader, &value)) > 0)
-            check_value(value, 0);
+        while (rc >= 0 && (rc = jobq__redis_reader_next(reader, &reply)) > 0)
+            check_value(reply, 0);
     }
     jobq__redis_reader_free(reader);
-    jobq__arena_free(&link.arena);
+    jobq__arena_free(&conn.arena);
     return 0;
 }

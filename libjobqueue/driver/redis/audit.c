@@ -9,68 +9,67 @@
 #include "util/error.h"
 
 /* A cursor is "section.position", where the position is a stream entry id or a SCAN cursor. */
-static bool is_cursor(jobq_slice text)
+static bool is_cursor(jobq_slice cursor)
 {
-    const char *p = text.p;
+    const char *p = cursor.p;
 
-    if (text.n < 2 || !memchr("9876543210rdoxin", p[0], 16) || p[1] != '.')
+    if (cursor.n < 2 || !memchr("9876543210rdoxin", p[0], 16) || p[1] != '.')
         return false;
-    for (size_t i = 2; i < text.n; i++)
+    for (size_t i = 2; i < cursor.n; i++)
         if ((p[i] < '0' || p[i] > '9') && p[i] != '-')
             return false;
     return true;
 }
 
-static int read_orphan(rds_walk *walk, jobq_audit *a, jobq_orphan_record ***link)
+static int read_orphan(rds_iter *iter, jobq_audit *audit, jobq_orphan_record ***tail)
 {
-    jobq_slice id = jobq__redis_next_string(walk);
-    const unsigned states = (unsigned)jobq__redis_next_int(walk);
-    const bool ownerless = jobq__redis_next_int(walk) != 0;
+    jobq_slice id = jobq__redis_next_string(iter);
+    const unsigned states = (unsigned)jobq__redis_next_int(iter);
+    const bool ownerless = jobq__redis_next_int(iter) != 0;
 
-    id = jobq_batch_copy(a->out, id.p, id.n);
-    return id.p ? jobq__orphan_add(a, link, id, 0, states, ownerless) : jobq__error_nomem();
+    id = jobq_batch_copy(audit->out, id.p, id.n);
+    return id.p ? jobq__orphan_add(audit, tail, id, 0, states, ownerless) : jobq__error_nomem();
 }
 
-static int read_page(rds_store *store, const rds_value *value, jobq_audit *a)
+static int read_page(rds_store *store, const rds_reply *reply, jobq_audit *audit)
 {
-    rds_walk walk = {value, 0}, strays;
-    jobq_orphan_record **link = &a->orphans;
-    jobq_slice next = jobq__redis_next_string(&walk);
+    rds_iter iter = {reply, 0}, orphans;
+    jobq_orphan_record **tail = &audit->orphans;
+    jobq_slice next = jobq__redis_next_string(&iter);
     int rc = 0;
 
-    if (value->count != 7)
+    if (reply->count != 7)
         return jobq__redis_protocol_error(store);
     for (int i = 0; i < 5; i++)
-        a->seen[i] = jobq__redis_next_int(&walk);
-    strays = (rds_walk){value->item[6], 0};
-    while (jobq__redis_has_next(&strays) && rc == 0)
-        rc = read_orphan(&strays, a, &link);
+        audit->seen[i] = jobq__redis_next_int(&iter);
+    orphans = (rds_iter){reply->item[6], 0};
+    while (jobq__redis_has_next(&orphans) && rc == 0)
+        rc = read_orphan(&orphans, audit, &tail);
     if (rc == 0 && next.n > 0) {
-        a->next = jobq_batch_copy(a->out, next.p, next.n);
-        rc = a->next.p ? 0 : jobq__error_nomem();
+        audit->next = jobq_batch_copy(audit->out, next.p, next.n);
+        rc = audit->next.p ? 0 : jobq__error_nomem();
     }
     return rc;
 }
 
-int jobq__redis_audit(void *handle, jobq_audit *a)
+int jobq__redis_audit(void *handle, jobq_audit *audit)
 {
+    const size_t limit = audit->limit < RDS_BATCH ? audit->limit : RDS_BATCH;
     rds_store *store = handle;
-    rds_value *value;
+    rds_reply *reply;
     int rc;
 
-    a->next = jobq__slice(NULL, 0);
-    a->orphans = NULL;
-    memset(a->seen, 0, sizeof(a->seen));
-    if (a->after.p && !is_cursor(a->after))
+    audit->next = jobq__slice(NULL, 0);
+    audit->orphans = NULL;
+    memset(audit->seen, 0, sizeof(audit->seen));
+    if (audit->after.p && !is_cursor(audit->after))
         return jobq__error_invalid_cursor();
     rc = jobq__redis_begin_operation(store);
     if (rc < 0)
         return rc;
-    jobq__redis_begin_script(store, RDS_SCRIPT_AUDIT, &a->queue, 1, 2);
-    jobq__redis_add_int(&store->link, (int64_t)(a->limit < 1      ? 1
-                                                : a->limit > 1000 ? 1000
-                                                                  : a->limit));
-    jobq__redis_add_arg(&store->link, a->after.p ? a->after.p : "", a->after.n);
-    rc = jobq__redis_call(store, &value, RDS_READS);
-    return rc ? rc : read_page(store, value, a);
+    jobq__redis_begin_script(store, RDS_SCRIPT_AUDIT, &audit->queue, 1, 2);
+    jobq__redis_add_int(&store->conn, limit ? (int64_t)limit : 1);
+    jobq__redis_add_slice(&store->conn, audit->after);
+    rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
+    return rc ? rc : read_page(store, reply, audit);
 }

@@ -8,10 +8,10 @@
 
 /* ---- pauses and the generation --------------------------------------------------------------- */
 
-static jobq_pause *read_pause(rds_walk *walk, jobq_batch *out)
+static jobq_pause *read_pause(rds_iter *iter, jobq_batch *out)
 {
     jobq_pause *pause = jobq_batch_alloc(out, sizeof(*pause));
-    jobq_slice queue = jobq__redis_next_string(walk);
+    jobq_slice queue = jobq__redis_next_string(iter);
 
     if (!pause)
         return NULL;
@@ -20,153 +20,138 @@ static jobq_pause *read_pause(rds_walk *walk, jobq_batch *out)
         if (!pause->queue.p)
             return NULL;
     }
-    pause->until_ms = jobq__redis_next_int(walk);
+    pause->until_ms = jobq__redis_next_int(iter);
     return pause;
 }
 
 enum { CANCEL_REQUESTED = 4 }; /* extends JOBQ_CONTROL_* */
 
-static void add_control_script(rds_store *store, int what, jobq_slice queue, int64_t ttl_ms)
+static void add_control_script(rds_store *store, int action, jobq_slice queue, int64_t ttl_ms)
 {
     jobq__redis_begin_script(store, RDS_SCRIPT_CONTROL, NULL, 0, 3);
-    jobq__redis_add_int(&store->link, what);
-    jobq__redis_add_arg(&store->link, queue.p ? queue.p : "", queue.n);
-    jobq__redis_add_int(&store->link, ttl_ms);
+    jobq__redis_add_int(&store->conn, action);
+    jobq__redis_add_slice(&store->conn, queue);
+    jobq__redis_add_int(&store->conn, ttl_ms);
 }
 
-int jobq__redis_control(void *handle, jobq_control *c)
+int jobq__redis_control(void *handle, jobq_control *params)
 {
     rds_store *store = handle;
-    jobq_pause *last = NULL;
-    rds_value *value;
-    rds_walk walk;
+    jobq_pause **tail = &params->pauses;
+    rds_iter iter;
     int rc = jobq__redis_begin_operation(store);
 
     if (rc < 0)
         return rc;
-    add_control_script(store, c->action, c->queue, c->ttl_ms);
-    rc = jobq__redis_call(store, &value, c->action == JOBQ_CONTROL_READ ? RDS_READS : RDS_WRITES);
+    add_control_script(store, params->action, params->queue, params->ttl_ms);
+    rc = jobq__redis_call_array(
+        store, &iter, params->action == JOBQ_CONTROL_READ ? RDS_IDEMPOTENT : RDS_NOT_IDEMPOTENT);
     if (rc < 0)
         return rc;
-    walk = (rds_walk){value, 0};
-    c->now_ms = jobq__redis_next_int(&walk);
-    c->control_version = store->control = jobq__redis_next_int(&walk);
-    c->generation = jobq__redis_next_int(&walk);
-    c->pauses = NULL;
-    while (jobq__redis_has_next(&walk)) {
-        jobq_pause *pause = read_pause(&walk, c->out);
-
-        if (!pause)
+    params->now_ms = jobq__redis_next_int(&iter);
+    params->control_version = store->control_version = jobq__redis_next_int(&iter);
+    params->generation = jobq__redis_next_int(&iter);
+    params->pauses = NULL;
+    while (jobq__redis_has_next(&iter)) {
+        *tail = read_pause(&iter, params->out);
+        if (!*tail)
             return jobq__error_nomem();
-        if (last)
-            last->next = pause;
-        else
-            c->pauses = pause;
-        last = pause;
+        tail = &(*tail)->next;
     }
     return 0;
 }
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-static bool hook_shares_slot(const jobq_cancel_params *c, jobq_slice queue)
+static bool hook_shares_slot(jobq_slice hook_queue, jobq_slice queue)
 {
-    const jobq_slice to = c->failure_hook ? c->failure_hook->queue : queue;
+    const char *name = hook_queue.p;
 
-    return c->failure_hook &&
-           (jobq__slice_equal(to, queue) ||
-            (jobq__queue_is_internal(to) &&
-             jobq__slice_equal(jobq__slice((const char *)to.p + 1, to.n - 1), queue)));
+    return jobq__slice_equal(hook_queue, queue) ||
+           (jobq__queue_is_internal(hook_queue) &&
+            jobq__slice_equal(jobq__slice(name + 1, hook_queue.n - 1), queue));
 }
 
-static void add_cancel_script(rds_store *store, const jobq_slice *queues, size_t n, void *context)
+static void add_cancel_script(const rds_visit *visit)
 {
-    const jobq_cancel_params *c = context;
-    const bool follow = c->failure_hook && (!store->cluster || hook_shares_slot(c, queues[0]));
-    rds_link *link = &store->link;
+    const jobq_cancel_params *params = visit->context;
+    const bool with_hook =
+        params->failure_hook &&
+        (!visit->store->cluster || hook_shares_slot(params->failure_hook->queue, visit->queues[0]));
+    rds_conn *conn = &visit->store->conn;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_CANCEL, queues, n, 5 + (follow ? RDS_ITEM_ARGS : 0));
-    jobq__redis_add_arg(link, c->id.p, c->id.n);
-    jobq__redis_add_int(link, c->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
-    jobq__redis_add_int(link, c->reason);
-    jobq__redis_add_arg(link, c->history.p ? c->history.p : "", c->history.n);
-    jobq__redis_add_int(link, c->keep_ms > 0 ? c->keep_ms : 0);
-    if (follow)
-        jobq__redis_add_item(store, c->failure_hook);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_CANCEL, 5 + (with_hook ? RDS_ITEM_ARGS : 0));
+    jobq__redis_add_slice(conn, params->id);
+    jobq__redis_add_int(conn, params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
+    jobq__redis_add_int(conn, params->reason);
+    jobq__redis_add_slice(conn, params->history);
+    jobq__redis_add_int(conn, params->keep_ms > 0 ? params->keep_ms : 0);
+    if (with_hook)
+        jobq__redis_add_item(visit->store, params->failure_hook, false);
 }
 
 /* At most one of the candidate queues has the job. */
-static int read_cancel(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *reply,
-                       void *context)
+static int read_cancel(const rds_visit *visit, const rds_reply *reply)
 {
-    static const int replies[] = {0, JOBQ_EEXISTS, JOBQ_ENOTFOUND};
-    jobq_cancel_params *c = context;
+    enum { CANCELLED, REQUESTED, NOT_FOUND }; /* the results of cancel.lua */
+    jobq_cancel_params *params = visit->context;
 
-    (void)store;
-    (void)queues;
-    (void)n;
-    if (reply->integer < 2)
-        c->result = replies[reply->integer & 1];
+    if (reply->integer != NOT_FOUND)
+        params->result = reply->integer == REQUESTED ? JOBQ_EEXISTS : 0;
     return 0;
 }
 
 /* Increments the control version so that the job's worker notices the cancel request. */
 static int notify_worker(rds_store *store)
 {
-    const jobq_slice none = {0};
-    rds_value *value;
-
-    add_control_script(store, CANCEL_REQUESTED, none, 0);
-    return jobq__redis_call(store, &value, RDS_WRITES);
+    add_control_script(store, CANCEL_REQUESTED, jobq__slice(NULL, 0), 0);
+    return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 
 /* On a Cluster cancel.lua can neither register the failure hook nor schedule the job's expiry. */
-static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *c,
+static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *params,
                                   const rds_names *queues)
 {
-    if (c->failure_hook) {
-        jobq__redis_begin_register(store, 1);
-        jobq__redis_add_registration(store, c->failure_hook->queue, c->failure_hook->id);
-    }
+    if (params->failure_hook)
+        jobq__redis_register(store, params->failure_hook->queue, params->failure_hook->id);
     for (size_t i = 0; i < queues->count; i++)
-        jobq__redis_schedule(store, queues->names[i]);
-    return jobq__redis_flush(store, NULL, RDS_READS);
+        jobq__redis_schedule_maintenance(store, queues->names[i]);
+    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
-int jobq__redis_cancel(void *handle, jobq_cancel_params *c)
+int jobq__redis_cancel(void *handle, jobq_cancel_params *params)
 {
-    static const rds_visitor visit = {
-        .add_script = add_cancel_script, .read = read_cancel, .kind = RDS_WRITES};
+    static const rds_visitor visitor = {
+        .add_script = add_cancel_script, .read = read_cancel, .idempotency = RDS_NOT_IDEMPOTENT};
     rds_store *store = handle;
     rds_routes routes = {0};
     int rc = jobq__redis_begin_operation(store);
 
-    c->result = JOBQ_ENOTFOUND;
-    rc = rc ? rc : jobq__redis_route(store, &c->id, 1, &routes);
+    params->result = JOBQ_ENOTFOUND;
+    rc = rc ? rc : jobq__redis_find_queues(store, &params->id, 1, &routes);
     if (rc == 0 && store->cluster)
-        rc = prepare_cluster_cancel(store, c, &routes.queues);
-    rc = rc ? rc : jobq__redis_visit_queues(store, &visit, &routes.queues, c);
-    return rc == 0 && c->result == JOBQ_EEXISTS ? notify_worker(store) : rc;
+        rc = prepare_cluster_cancel(store, params, &routes.queues);
+    rc = rc ? rc : jobq__redis_visit_queues(store, &visitor, &routes.queues, params);
+    return rc == 0 && params->result == JOBQ_EEXISTS ? notify_worker(store) : rc;
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */
 
-int jobq__redis_clear_queue(void *handle, jobq_clear_params *c)
+int jobq__redis_clear_queue(void *handle, jobq_clear_params *params)
 {
     rds_store *store = handle;
-    rds_value *value;
-    rds_walk walk;
+    rds_iter iter;
     int rc = jobq__redis_begin_operation(store);
 
     if (rc < 0)
         return rc;
-    jobq__redis_begin_script(store, RDS_SCRIPT_CLEAR, &c->queue, 1, 1);
-    jobq__redis_add_int(&store->link, (int64_t)(c->limit < RDS_BATCH ? c->limit : RDS_BATCH));
-    rc = jobq__redis_call(store, &value, RDS_WRITES);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CLEAR, &params->queue, 1, 1);
+    jobq__redis_add_int(&store->conn,
+                        (int64_t)(params->limit < RDS_BATCH ? params->limit : RDS_BATCH));
+    rc = jobq__redis_call_array(store, &iter, RDS_NOT_IDEMPOTENT);
     if (rc < 0)
         return rc;
-    walk = (rds_walk){value, 0};
-    c->cleared = (size_t)jobq__redis_next_int(&walk);
-    c->more = jobq__redis_next_int(&walk) != 0;
+    params->cleared = (size_t)jobq__redis_next_int(&iter);
+    params->more = jobq__redis_next_int(&iter) != 0;
     return 0;
 }

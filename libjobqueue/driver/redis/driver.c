@@ -7,44 +7,46 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-static const char *const own[] = {"db", "wait_replicas", NULL};
+extern const jobq_driver jobq__redis_driver, jobq__redis_cluster_driver;
 
-static bool takes(const char *name)
+static const char *const client_options[] = {"db", "wait_replicas", NULL};
+
+static bool accepts_option(const char *name)
 {
     return strcmp(name, "db") == 0 || strcmp(name, "wait_replicas") == 0;
 }
 
 /* Never called, because the store layer checks the driver's feature flags first. */
-static int reject_tx_statement(void *handle, jobq_tx_params *r)
+static int reject_tx_statement(void *handle, jobq_tx_params *params)
 {
     (void)handle;
-    (void)r;
+    (void)params;
     return jobq__error_set(JOBQ_EUNSUPPORTED,
-                           "the redis store has no transactions of the caller's");
+                           "redis: the store cannot join the application's transaction");
 }
 
 /* The tables differ in one feature: on a Cluster, a batch that spans queues is not atomic. */
-#define TABLE(driver_name, driver_schemes, more)                                                 \
-    {                                                                                            \
-        .abi = JOBQ_DRIVER_ABI, .size = sizeof(jobq_driver), .name = (driver_name),              \
-        .schemes = (driver_schemes),                                                             \
-        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |            \
-                    JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_USER_STATEMENT | (more),                  \
-        .max_batch = RDS_BATCH, .max_body = (size_t)64 << 20,                                    \
-        .options = "prefix ca cert key verify connect_timeout", .accepts_option = takes,         \
-        .client_options = own, .open = jobq__redis_open, .close = jobq__redis_close,             \
-        .after_fork = jobq__redis_close, .schema = jobq__redis_schema, .push = jobq__redis_push, \
-        .exchange = jobq__redis_exchange, .renew = jobq__redis_renew,                            \
-        .deregister = jobq__redis_deregister, .list_reserved = jobq__redis_list_reserved,        \
-        .workers = jobq__redis_workers, .wait = jobq__redis_wait,                                \
-        .capacity = jobq__redis_capacity, .add_metrics = jobq__redis_add_metrics,                \
-        .read_metrics = jobq__redis_read_metrics, .audit = jobq__redis_audit,                    \
-        .diagnose = jobq__redis_diagnose, .execute_fenced = jobq__redis_execute_fenced,          \
-        .tx_statement = reject_tx_statement, .maintain = jobq__redis_maintain,                   \
-        .find = jobq__redis_find, .list = jobq__redis_list, .counts = jobq__redis_counts,        \
-        .queues = jobq__redis_queues, .update_dead = jobq__redis_update_dead,                    \
-        .control = jobq__redis_control, .cancel = jobq__redis_cancel,                            \
-        .clear = jobq__redis_clear_queue, .now = jobq__redis_now,                                \
+#define TABLE(driver_name, driver_schemes, extra_features)                                        \
+    {                                                                                             \
+        .abi = JOBQ_DRIVER_ABI, .size = sizeof(jobq_driver), .name = (driver_name),               \
+        .schemes = (driver_schemes),                                                              \
+        .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |             \
+                    JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_USER_STATEMENT | (extra_features),         \
+        .max_batch = RDS_BATCH, .max_body = (size_t)64 << 20,                                     \
+        .options = "prefix ca cert key verify connect_timeout", .accepts_option = accepts_option, \
+        .client_options = client_options, .open = jobq__redis_open, .close = jobq__redis_close,   \
+        .after_fork = jobq__redis_close, .schema = jobq__redis_schema, .push = jobq__redis_push,  \
+        .exchange = jobq__redis_exchange, .renew = jobq__redis_renew,                             \
+        .deregister = jobq__redis_deregister, .list_reserved = jobq__redis_list_reserved,         \
+        .workers = jobq__redis_workers, .wait = jobq__redis_wait,                                 \
+        .capacity = jobq__redis_capacity, .add_metrics = jobq__redis_add_metrics,                 \
+        .read_metrics = jobq__redis_read_metrics, .audit = jobq__redis_audit,                     \
+        .diagnose = jobq__redis_diagnose, .execute_fenced = jobq__redis_execute_fenced,           \
+        .tx_statement = reject_tx_statement, .maintain = jobq__redis_maintain,                    \
+        .find = jobq__redis_find, .list = jobq__redis_list, .counts = jobq__redis_counts,         \
+        .queues = jobq__redis_queues, .update_dead = jobq__redis_update_dead,                     \
+        .control = jobq__redis_control, .cancel = jobq__redis_cancel,                             \
+        .clear = jobq__redis_clear_queue, .now = jobq__redis_now,                                 \
     }
 
 const jobq_driver jobq__redis_driver = TABLE(

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state of one exchange. exchange.c sends the commands, and reserve.c reads the replies.
+ * The state of one exchange, shared by exchange.c, settle.c and reserve.c.
  */
 #ifndef JOBQ_DRIVER_REDIS_EXCHANGE_H
 #define JOBQ_DRIVER_REDIS_EXCHANGE_H
@@ -13,49 +13,48 @@ typedef struct {
     uint32_t queues_hash;
     jobq_record *first, *last; /* the batch before this call, to restore it on failure */
     size_t count_before;
-    size_t count, bytes,
-        rescued_count;   /* jobs reserved, their body bytes, and how many were rescued */
-    jobq_slice *used;    /* the priorities in use in each queue, as digits */
-    size_t excess_count; /* entries read beyond the requested amount */
-    rds_token *excess;
+    size_t count, rescued_count; /* jobs reserved so far */
+    size_t bytes;                /* total size of their bodies */
+    jobq_slice *priorities;      /* the priorities in use in each queue, as digits */
+    size_t surplus_count;        /* entries read beyond the requested amount */
+    rds_token *surplus;
     uint8_t last_priority;
     size_t last_queue;
-    size_t from, span;  /* the range of queues in the current round trip */
-    int64_t now_ms;     /* clock of the first server that replied */
+    size_t range_start, range_end; /* the range of queues in the current round trip */
+    int64_t now_ms;                /* clock of the first server that replied */
     int64_t due_ms;     /* when maintenance is next due, by that server's clock; 0 = unknown */
     bool has_lease;     /* the worker has a lease in the queue being read */
     bool lease_started; /* a lease was created, or restarted after it had expired */
     bool exhausted;     /* no ready jobs remain */
-    bool script_only;   /* see rds_native_stream */
-} rds_reservation;
+    bool script_only;   /* see rds_direct_stream */
+} rds_fetch;
 
 /* settle.c: pipelines the settle scripts of a batch and reads their replies. */
 typedef struct rds_settle_batch rds_settle_batch;
 int jobq__redis_settle_register(rds_store *store, const jobq_exchange *x);
 int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settle_batch **batch_out,
                              size_t *scripts_out);
-int jobq__redis_read_settle_replies(rds_reservation *r, rds_settle_batch *batch,
-                                    rds_value **values);
+int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, rds_reply **replies);
 
 /* lease.c: pipelines one script per queue to store the exchange's running list, and returns their
- * number. *complete_out says whether the queue of every listed job is known to this handle. */
+ * number. *complete_out is true if this handle knows the queue of every listed job. */
 size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *x, bool *complete_out);
 
 /* lease.c: pipelines track_worker.lua for the queues that this handle knows. */
 void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease_ms);
 
 /* Whether the requested number of jobs or bytes has been reached. */
-bool jobq__redis_is_full(const rds_reservation *r);
-/* COUNT of the native read. */
-size_t jobq__redis_native_count(const rds_reservation *r);
+bool jobq__redis_is_full(const rds_fetch *fetch);
+/* COUNT of the direct read. */
+size_t jobq__redis_direct_read_count(const rds_fetch *fetch);
 /* Records a server's current time and its next due time. */
-void jobq__redis_record_due(rds_reservation *r, int64_t now_ms, int64_t due_ms);
-/* Read the replies of reserve.lua and of the native read. */
-int jobq__redis_read_reserved(rds_reservation *r, const rds_value *value);
-int jobq__redis_read_native(rds_reservation *r, const rds_value *value);
+void jobq__redis_record_due(rds_fetch *fetch, int64_t now_ms, int64_t due_ms);
+/* Read the replies of reserve.lua and of the direct read. */
+int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply);
+int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply);
 /* Requeues the entries that were read beyond the requested amount. */
-void jobq__redis_requeue_excess(rds_reservation *r);
+void jobq__redis_requeue_surplus(rds_fetch *fetch);
 /* After a failure, requeues all reserved jobs and restores the batch. */
-void jobq__redis_requeue_all(rds_reservation *r);
+void jobq__redis_requeue_all(rds_fetch *fetch);
 
 #endif

@@ -13,7 +13,7 @@ enum { JOB_PREFIX_SIZE = 14, METADATA_SIZE = 97, RESCUE_COUNTERS_SIZE = 16 };
 
 /* ---- little-endian integers ------------------------------------------------------------------ */
 
-static uint64_t read_le(const void *p, int n)
+uint64_t jobq__redis_read_le(const void *p, int n)
 {
     const unsigned char *bytes = p;
     uint64_t value = 0;
@@ -23,7 +23,7 @@ static uint64_t read_le(const void *p, int n)
     return value;
 }
 
-static void add_le(jobq__buf *out, uint64_t value, int n)
+void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n)
 {
     for (int i = 0; i < n; i++)
         jobq__buf_addc(out, (char)(value >> (8 * i)));
@@ -38,11 +38,11 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
 
     jobq__buf_addc(out, 1);
     jobq__buf_addc(out, (char)flags);
-    add_le(out, item->id.n, 1);
-    add_le(out, item->name.n, 1);
-    add_le(out, item->unique.n, 2);
-    add_le(out, (uint32_t)item->version, 4);
-    add_le(out, item->header.n, 4);
+    jobq__redis_write_le(out, item->id.n, 1);
+    jobq__redis_write_le(out, item->name.n, 1);
+    jobq__redis_write_le(out, item->unique.n, 2);
+    jobq__redis_write_le(out, (uint32_t)item->version, 4);
+    jobq__redis_write_le(out, item->header.n, 4);
     jobq__buf_add(out, item->id.p, item->id.n);
     jobq__buf_add(out, item->name.p, item->name.n);
     jobq__buf_add(out, item->unique.p, item->unique.n);
@@ -62,16 +62,16 @@ static bool read_entry_number(const char **p, const char *end, uint64_t *out)
     return *p > start;
 }
 
-bool jobq__redis_parse_entry_id(jobq_slice text, rds_entry *out)
+bool jobq__redis_parse_entry_id(jobq_slice id, rds_entry_id *out)
 {
-    const char *p = text.p, *end = p ? p + text.n : p;
+    const char *p = id.p, *end = p ? p + id.n : p;
 
     if (!p || !read_entry_number(&p, end, &out->ms) || p == end || *p++ != '-')
         return false;
     return read_entry_number(&p, end, &out->seq);
 }
 
-static bool copy(jobq_batch *out, jobq_slice *to, const char *p, size_t n, bool present)
+static bool copy_field(jobq_batch *out, jobq_slice *to, const char *p, size_t n, bool present)
 {
     if (!present)
         return true;
@@ -81,8 +81,8 @@ static bool copy(jobq_batch *out, jobq_slice *to, const char *p, size_t n, bool 
 
 /* An entry that cannot be decoded is delivered as a job named "malformed", so that it neither
  * disappears nor blocks the queue. */
-static bool read_malformed(const rds_stored *stored, bool keys_only, jobq_batch *out,
-                           jobq_record *r)
+static bool read_malformed(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
+                           jobq_record *record)
 {
     char id[80];
     int n = snprintf(id, sizeof(id), "malformed-%d-%.*s", stored->priority, (int)stored->entry.n,
@@ -90,110 +90,128 @@ static bool read_malformed(const rds_stored *stored, bool keys_only, jobq_batch 
 
     if (n >= (int)sizeof(id)) /* cannot happen with a valid entry id */
         n = sizeof(id) - 1;
-    if (!r->id.p && !copy(out, &r->id, id, (size_t)n, true))
+    if (!record->id.p && !copy_field(out, &record->id, id, (size_t)n, true))
         return false;
-    r->version = 1;
-    return copy(out, &r->name, "malformed", 9, true) &&
-           (keys_only || copy(out, &r->body, stored->j.p, stored->j.n, true));
+    record->version = 1;
+    return copy_field(out, &record->name, "malformed", 9, true) &&
+           (keys_only || copy_field(out, &record->body, stored->job.p, stored->job.n, true));
 }
 
-static bool read_strings(const rds_stored *stored, bool keys_only, jobq_batch *out, jobq_record *r,
-                         uint8_t *flags)
+static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
+                         jobq_record *record, uint8_t *flags)
 {
-    const unsigned char *head = stored->j.p;
-    const char *p = stored->j.p;
-    size_t n = stored->j.n, id_n, name_n, unique_n, header_n;
+    const unsigned char *prefix = stored->job.p;
+    const char *p = stored->job.p;
+    size_t n = stored->job.n, id_size, name_size, key_size, header_size;
 
-    if (n < JOB_PREFIX_SIZE || head[0] != 1)
-        return read_malformed(stored, keys_only, out, r);
-    id_n = head[2];
-    name_n = head[3];
-    unique_n = read_le(p + 4, 2);
-    header_n = keys_only ? 0 : read_le(p + 10, 4);
-    if (n - JOB_PREFIX_SIZE < id_n + name_n + unique_n ||
-        n - JOB_PREFIX_SIZE - id_n - name_n - unique_n < header_n)
-        return read_malformed(stored, keys_only, out, r);
-    *flags = head[1] & 15;
-    r->version = (int32_t)read_le(p + 6, 4);
+    if (n < JOB_PREFIX_SIZE || prefix[0] != 1)
+        return read_malformed(stored, keys_only, out, record);
+    id_size = prefix[2];
+    name_size = prefix[3];
+    key_size = jobq__redis_read_le(p + 4, 2);
+    header_size = keys_only ? 0 : jobq__redis_read_le(p + 10, 4);
+    if (n - JOB_PREFIX_SIZE < id_size + name_size + key_size ||
+        n - JOB_PREFIX_SIZE - id_size - name_size - key_size < header_size)
+        return read_malformed(stored, keys_only, out, record);
+    *flags = prefix[1] & RDS_JOB_FLAGS;
+    record->version = (int32_t)jobq__redis_read_le(p + 6, 4);
     p += JOB_PREFIX_SIZE;
-    n -= JOB_PREFIX_SIZE + id_n + name_n + unique_n + header_n;
-    if (!copy(out, &r->id, p, id_n, true) || !copy(out, &r->name, p + id_n, name_n, true) ||
-        !copy(out, &r->unique, p + id_n + name_n, unique_n, *flags & RDS_UNIQUE))
+    n -= JOB_PREFIX_SIZE + id_size + name_size + key_size + header_size;
+    if (!copy_field(out, &record->id, p, id_size, true) ||
+        !copy_field(out, &record->name, p + id_size, name_size, true) ||
+        !copy_field(out, &record->unique, p + id_size + name_size, key_size, *flags & RDS_UNIQUE))
         return false;
-    p += id_n + name_n + unique_n;
-    return keys_only || (copy(out, &r->header, p, header_n, *flags & RDS_HEADER) &&
-                         copy(out, &r->body, p + header_n, n, *flags & RDS_BODY));
+    p += id_size + name_size + key_size;
+    return keys_only || (copy_field(out, &record->header, p, header_size, *flags & RDS_HEADER) &&
+                         copy_field(out, &record->body, p + header_size, n, *flags & RDS_BODY));
 }
 
-static void read_metadata(const rds_stored *stored, jobq_record *r)
+static void read_metadata(const rds_stored_job *stored, jobq_record *record)
 {
-    const char *s = stored->s.p;
-    rds_entry entry = {0, 0};
+    int64_t *const fields[] = {&record->counters.deliveries, &record->fence,
+                               &record->enqueued_at_ms,      &record->deadline_base_ms,
+                               &record->available_at_ms,     &record->counters.failures,
+                               &record->counters.crashes,    &record->counters.releases,
+                               &record->counters.stalls,     &record->counters.exceptions,
+                               &record->counters.snoozes,    &record->counters.snoozed_since_ms};
+    const uint8_t *meta = stored->meta.p;
+    rds_entry_id entry = {0, 0};
 
-    if (stored->s.n != METADATA_SIZE) {
+    if (stored->meta.n != METADATA_SIZE) {
         jobq__redis_parse_entry_id(stored->entry, &entry);
-        r->counters.deliveries = r->fence = stored->count;
-        r->enqueued_at_ms = r->deadline_base_ms = r->available_at_ms = (int64_t)entry.ms;
+        record->counters.deliveries = record->fence = stored->count;
+        record->enqueued_at_ms = record->deadline_base_ms = record->available_at_ms =
+            (int64_t)entry.ms;
         return;
     }
-    r->counters.deliveries = (int64_t)(read_le(s + 1, 8) + (uint64_t)stored->count);
-    r->fence = (int64_t)(read_le(s + 9, 8) + (uint64_t)stored->count);
-    r->cancel = (uint8_t)s[0] >> 1;
-    r->enqueued_at_ms = (int64_t)read_le(s + 17, 8);
-    r->deadline_base_ms = (int64_t)read_le(s + 25, 8);
-    r->available_at_ms = (int64_t)read_le(s + 33, 8);
-    r->counters.failures = (int64_t)read_le(s + 41, 8);
-    r->counters.crashes = (int64_t)read_le(s + 49, 8);
-    r->counters.releases = (int64_t)read_le(s + 57, 8);
-    r->counters.stalls = (int64_t)read_le(s + 65, 8);
-    r->counters.exceptions = (int64_t)read_le(s + 73, 8);
-    r->counters.snoozes = (int64_t)read_le(s + 81, 8);
-    r->counters.snoozed_since_ms = (int64_t)read_le(s + 89, 8);
+    record->cancel = meta[0] >> 1;
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+        *fields[i] = (int64_t)jobq__redis_read_le(meta + 1 + 8 * i, 8);
+    record->counters.deliveries =
+        (int64_t)((uint64_t)record->counters.deliveries + (uint64_t)stored->count);
+    record->fence = (int64_t)((uint64_t)record->fence + (uint64_t)stored->count);
 }
 
-int jobq__redis_read_job(const rds_stored *stored, bool keys_only, jobq_batch *out, jobq_record *r,
-                         uint8_t *flags_out)
+int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
+                         jobq_record *record, uint8_t *flags_out)
 {
     uint8_t flags = 0;
 
-    if (!read_strings(stored, keys_only, out, r, &flags))
+    if (!read_strings(stored, keys_only, out, record, &flags))
         return jobq__error_nomem();
-    read_metadata(stored, r);
-    r->priority = stored->priority;
-    if (stored->cancel_request > r->cancel)
-        r->cancel = stored->cancel_request;
-    if (stored->s.n == METADATA_SIZE)
+    read_metadata(stored, record);
+    record->priority = stored->priority;
+    if (stored->cancel_request > record->cancel)
+        record->cancel = stored->cancel_request;
+    if (stored->meta.n == METADATA_SIZE)
         flags |= RDS_HAS_METADATA;
-    if (stored->mark.n == RESCUE_COUNTERS_SIZE) {
-        r->counters.crashes = (int64_t)read_le(stored->mark.p, 8);
-        r->counters.stalls = (int64_t)read_le((const char *)stored->mark.p + 8, 8);
-        r->was_rescued = true;
+    if (stored->rescue_counters.n == RESCUE_COUNTERS_SIZE) {
+        record->counters.crashes = (int64_t)jobq__redis_read_le(stored->rescue_counters.p, 8);
+        record->counters.stalls =
+            (int64_t)jobq__redis_read_le((const char *)stored->rescue_counters.p + 8, 8);
+        record->was_rescued = true;
         flags |= RDS_RESCUED;
     }
     *flags_out = flags;
     return 0;
 }
 
+void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry)
+{
+    char id[48];
+    char *end = id + sizeof(id), *start = jobq__redis_format_backwards(end, entry.seq);
+
+    *--start = '-';
+    start = jobq__redis_format_backwards(start, entry.ms);
+    jobq__redis_add_arg(conn, start, (size_t)(end - start));
+}
+
 /* ---- tokens ---------------------------------------------------------------------------------- */
 
 /* The entry id, delivery count and queue identify the delivery. The flags and the priority save a
  * lookup when it is settled. */
-jobq_lease_token jobq__redis_token(const rds_token *t)
+jobq_lease_token jobq__redis_token(const rds_token *parts)
 {
-    jobq_lease_token token = {
-        {(t->entry.ms & 0xffffffffffffu) | (uint64_t)t->flags << 48 | (uint64_t)t->priority << 56,
-         t->entry.seq, (uint64_t)t->count << 32 | t->queue}};
+    jobq_lease_token token = {{(parts->entry.ms & 0xffffffffffffu) | (uint64_t)parts->flags << 48 |
+                                   (uint64_t)parts->priority << 56,
+                               parts->entry.seq, (uint64_t)parts->count << 32 | parts->queue}};
 
     return token;
 }
 
 rds_token jobq__redis_token_parts(jobq_lease_token token)
 {
-    rds_token t = {.entry = {token.word[0] & 0xffffffffffffu, token.word[1]},
-                   .count = (uint32_t)(token.word[2] >> 32),
-                   .queue = (uint32_t)token.word[2],
-                   .priority = (uint8_t)(token.word[0] >> 56),
-                   .flags = (uint8_t)(token.word[0] >> 48)};
+    rds_token parts = {.entry = {token.word[0] & 0xffffffffffffu, token.word[1]},
+                       .count = (uint32_t)(token.word[2] >> 32),
+                       .queue = (uint32_t)token.word[2],
+                       .priority = (uint8_t)(token.word[0] >> 56),
+                       .flags = (uint8_t)(token.word[0] >> 48)};
 
-    return t;
+    return parts;
+}
+
+bool jobq__redis_is_token_of(const rds_token *token, jobq_slice queue)
+{
+    return token->priority < RDS_PRIORITIES && token->count > 0 &&
+           token->queue == jobq__redis_queue_hash(queue);
 }

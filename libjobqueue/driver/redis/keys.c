@@ -24,25 +24,59 @@ static void add_encoded(jobq__buf *out, jobq_slice name)
     }
 }
 
-void jobq__redis_add_base(const rds_store *store, jobq__buf *out, jobq_slice queue)
+void jobq__redis_set_prefix(rds_store *store, const char *prefix)
 {
-    const bool internal = queue.n > 0 && *(const char *)queue.p == '\x01';
-
-    if (!store->base.n) { /* the prefix itself */
-        jobq__buf_addc(out, '{');
-        add_encoded(out, queue);
-        jobq__buf_addc(out, '}');
-        return;
-    }
-    jobq__buf_add(out, store->base.p, store->base.n - 1);
-    jobq__buf_addc(out, ':');
-    add_encoded(out, jobq__slice((const char *)queue.p + internal, queue.n - internal));
-    jobq__buf_addc(out, '}');
-    if (internal)
-        jobq__buf_adds(out, ":hooks");
+    jobq__buf_addc(&store->base, '{');
+    add_encoded(&store->base, jobq__slice_text(prefix));
+    jobq__buf_addc(&store->base, '}');
 }
 
-uint32_t jobq__redis_hash(jobq_slice queue)
+jobq__buf *jobq__redis_scratch(rds_store *store)
+{
+    jobq__buf_reset(&store->scratch);
+    return &store->scratch;
+}
+
+jobq__buf *jobq__redis_prefix_key(rds_store *store, const char *suffix)
+{
+    jobq__buf *key = jobq__redis_scratch(store);
+
+    jobq__buf_add(key, store->base.p, store->base.n);
+    jobq__buf_adds(key, suffix);
+    return key;
+}
+
+jobq__buf *jobq__redis_queue_key(rds_store *store, jobq_slice queue, const char *suffix)
+{
+    const bool internal = jobq__queue_is_internal(queue);
+    jobq__buf *key = jobq__redis_scratch(store);
+
+    jobq__buf_add(key, store->base.p, store->base.n - 1);
+    jobq__buf_addc(key, ':');
+    add_encoded(key, jobq__slice((const char *)queue.p + internal, queue.n - internal));
+    jobq__buf_adds(key, internal ? "}:hooks" : "}");
+    jobq__buf_adds(key, suffix);
+    return key;
+}
+
+void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t priority)
+{
+    const char suffix[] = {':', 'p', (char)('0' + priority), '\0'};
+
+    jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, queue, suffix));
+}
+
+void jobq__redis_add_consumer(rds_store *store, jobq_slice worker)
+{
+    jobq__buf *name = jobq__redis_scratch(store);
+
+    jobq__buf_addc(name, 'w');
+    jobq__buf_add(name, worker.p, worker.n);
+    jobq__redis_add_buf(&store->conn, name);
+}
+
+/* FNV-1a */
+uint32_t jobq__redis_queue_hash(jobq_slice queue)
 {
     uint32_t hash = 2166136261u;
 

@@ -3,10 +3,10 @@
  * Maintenance in bounded steps. A handle maintains the queues that it serves. Other queues are
  * visited only when one of the prefix's schedules says that they are due:
  *
- *   :due           delayed jobs to promote, retained jobs to delete, leases that may have expired
- *   :queues        periodic inspection, which repairs a queue and deletes it if it is unused
- *   :active_queues        queues that may have no workers any more
- *   :route_checks  on a Cluster, routes whose job may be gone
+ *   :due            delayed jobs to promote, retained jobs to delete, leases that may have expired
+ *   :queues         periodic inspection, which repairs a queue and deletes it if it is unused
+ *   :active_queues  queues that may have no workers any more
+ *   :route_checks   on a Cluster, routes whose job may be gone
  */
 #include <string.h>
 
@@ -14,7 +14,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-enum { STEP = 1000, SWEEP_EVERY_MS = 60000, SWEEP_LEASE_MS = 30000 };
+enum { JOBS_PER_STEP = 1000, REPAIR_INTERVAL_MS = 60000, RESTORED_LEASE_MS = 30000 };
 
 /* The maintenance that one queue needs. */
 typedef struct {
@@ -24,7 +24,7 @@ typedef struct {
 } due_queue;
 
 typedef struct {
-    jobq_maintenance *m;
+    jobq_maintenance *params;
     due_queue *queues; /* in the store's arena */
     size_t count;
     int64_t due_ms; /* milliseconds until the next task; -1 = none */
@@ -33,199 +33,199 @@ typedef struct {
     size_t visited;
 } due_work;
 
-static void add_due_script(rds_store *store, const jobq_slice *queues, size_t n, void *context)
+static void add_due_script(const rds_visit *visit)
 {
-    const due_work *due = context;
+    const due_work *due = visit->context;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_FIND_DUE_WORK, queues, n, 3);
-    jobq__redis_add_int(&store->link, (int64_t)n);
-    jobq__redis_add_string(&store->link, due->m->allow_rescue ? "1" : "0");
-    jobq__redis_add_int(&store->link, store->started_at_ms);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND_DUE_WORK, 3);
+    jobq__redis_add_int(&visit->store->conn, (int64_t)visit->count);
+    jobq__redis_add_int(&visit->store->conn, due->params->allow_rescue);
+    jobq__redis_add_int(&visit->store->conn, visit->store->started_at_ms);
 }
 
 static void record_due_time(due_work *due, int64_t now_ms, int64_t next_ms)
 {
-    int64_t left = next_ms > now_ms ? next_ms - now_ms : 0;
+    int64_t remaining = next_ms > now_ms ? next_ms - now_ms : 0;
 
     if (!due->clock_read)
-        due->m->now_ms = now_ms;
+        due->params->now_ms = now_ms;
     due->clock_read = true;
-    if (next_ms > 0 && (due->due_ms < 0 || left < due->due_ms))
-        due->due_ms = left;
+    if (next_ms > 0 && (due->due_ms < 0 || remaining < due->due_ms))
+        due->due_ms = remaining;
 }
 
-static int read_due(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *reply,
-                    void *context)
+static int read_due(const rds_visit *visit, const rds_reply *reply)
 {
-    due_work *due = context;
-    rds_walk walk = {reply, 0};
+    due_work *due = visit->context;
+    rds_iter iter = {reply, 0};
     int64_t now_ms;
     int rc = 0;
 
-    if (reply->count != 2 + 3 * n)
-        return jobq__redis_protocol_error(store);
-    now_ms = jobq__redis_next_int(&walk);
-    record_due_time(due, now_ms, jobq__redis_next_int(&walk));
-    for (size_t i = 0; i < n && rc == 0; i++) {
-        const rds_value *expired = reply->item[3 + 3 * i];
-        due_queue *one = &due->queues[due->count];
+    if (reply->count != 2 + 3 * visit->count)
+        return jobq__redis_protocol_error(visit->store);
+    now_ms = jobq__redis_next_int(&iter);
+    record_due_time(due, now_ms, jobq__redis_next_int(&iter));
+    for (size_t i = 0; i < visit->count && rc == 0; i++) {
+        rds_reply *const *fields = &reply->item[2 + 3 * i];
+        const rds_reply *expired = fields[1];
+        due_queue *work = &due->queues[due->count];
 
-        one->due = reply->item[2 + 3 * i]->integer != 0;
-        one->queue = queues[i];
-        due->next_ms[due->visited++] = reply->item[4 + 3 * i]->integer;
-        rc = jobq__redis_copy_names(store, expired, &one->expired);
-        due->count += one->due || expired->count > 0;
+        work->due = fields[0]->integer != 0;
+        work->queue = visit->queues[i];
+        due->next_ms[due->visited++] = fields[2]->integer;
+        rc = jobq__redis_copy_names(visit->store, expired, &work->expired);
+        due->count += work->due || expired->count > 0;
     }
     return rc;
 }
 
 static int find_due_work(rds_store *store, const rds_names *queues, due_work *due)
 {
-    static const rds_visitor visit = {
-        .add_script = add_due_script, .read = read_due, .multi_queue = true, .kind = RDS_READS};
+    static const rds_visitor visitor = {.add_script = add_due_script,
+                                        .read = read_due,
+                                        .multi_queue = true,
+                                        .idempotency = RDS_IDEMPOTENT};
 
     due->count = due->visited = 0;
     due->due_ms = -1;
     due->clock_read = false;
-    due->queues = jobq__arena_alloc(&store->arena, (queues->count + 1) * sizeof(*due->queues));
-    due->next_ms = jobq__arena_alloc(&store->arena, (queues->count + 1) * sizeof(int64_t));
+    due->queues = RDS_NEW_ARRAY(store, due_queue, queues->count);
+    due->next_ms = RDS_NEW_ARRAY(store, int64_t, queues->count);
     if (!due->queues || !due->next_ms)
         return jobq__error_nomem();
-    return jobq__redis_visit_queues(store, &visit, queues, due);
+    return jobq__redis_visit_queues(store, &visitor, queues, due);
 }
 
-static size_t step_limit(const jobq_maintenance *m)
+static size_t step_limit(const jobq_maintenance *params)
 {
-    size_t left = m->limit - m->handled;
+    size_t remaining = params->limit - params->handled;
 
-    return left < STEP ? left : STEP;
+    return remaining < JOBS_PER_STEP ? remaining : JOBS_PER_STEP;
 }
 
 /* Executes the pipelined script and counts the jobs that it handled. */
-static int run_step(rds_store *store, jobq_maintenance *m, size_t *done)
+static int run_step(rds_store *store, jobq_maintenance *params, size_t *done)
 {
-    rds_value *value;
-    int rc = jobq__redis_call(store, &value, RDS_READS);
+    rds_reply *reply;
+    int rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
 
     if (rc < 0)
         return rc;
-    *done = value->integer > 0 ? (size_t)value->integer : 0;
-    m->handled += *done;
+    *done = reply->integer > 0 ? (size_t)reply->integer : 0;
+    params->handled += *done;
     return 0;
 }
 
-static int promote(rds_store *store, jobq_maintenance *m, jobq_slice queue)
+static int promote(rds_store *store, jobq_maintenance *params, jobq_slice queue)
 {
     size_t done = 1, requested = 1;
     int rc = 0;
 
-    while (rc == 0 && done >= requested && m->handled < m->limit) {
-        requested = step_limit(m);
+    while (rc == 0 && done >= requested && params->handled < params->limit) {
+        requested = step_limit(params);
         jobq__redis_begin_script(store, RDS_SCRIPT_PROMOTE, &queue, 1, 1);
-        jobq__redis_add_int(&store->link, (int64_t)requested);
-        rc = run_step(store, m, &done);
+        jobq__redis_add_int(&store->conn, (int64_t)requested);
+        rc = run_step(store, params, &done);
     }
     return rc;
 }
 
-static void add_crash_history(rds_store *store, const jobq_maintenance *m, jobq_slice worker)
+static void add_crash_history(rds_store *store, const jobq_maintenance *params, jobq_slice worker)
 {
-    jobq__buf *out = &store->scratch;
+    jobq__buf *out = jobq__redis_scratch(store);
 
-    jobq__buf_reset(out);
-    if (m->crash_entry_head.p) {
-        jobq__buf_add(out, m->crash_entry_head.p, m->crash_entry_head.n);
+    if (params->crash_entry_head.p) {
+        jobq__buf_add(out, params->crash_entry_head.p, params->crash_entry_head.n);
         jobq__buf_addc(out, (char)worker.n);
         jobq__buf_add(out, worker.p, worker.n);
-        jobq__buf_add(out, m->crash_entry_tail.p, m->crash_entry_tail.n);
+        jobq__buf_add(out, params->crash_entry_tail.p, params->crash_entry_tail.n);
     }
-    if (out->failed)
-        store->link.out.failed = true;
-    jobq__redis_add_arg(&store->link, out->n ? out->p : "", out->n);
+    jobq__redis_add_buf(&store->conn, out);
 }
 
-static int rescue_jobs(rds_store *store, jobq_maintenance *m, jobq_slice queue, jobq_slice worker)
+static int rescue_jobs(rds_store *store, jobq_maintenance *params, jobq_slice queue,
+                       jobq_slice worker)
 {
     size_t done = 1, requested = 1;
     int rc = 0;
 
-    while (rc == 0 && done >= requested && m->handled < m->limit) {
-        requested = step_limit(m);
+    while (rc == 0 && done >= requested && params->handled < params->limit) {
+        requested = step_limit(params);
         jobq__redis_begin_script(store, RDS_SCRIPT_RESCUE, &queue, 1, 5);
-        jobq__redis_add_arg(&store->link, worker.p, worker.n);
-        jobq__redis_add_int(&store->link, (int64_t)requested);
-        jobq__redis_add_int(&store->link, m->stalls_per_crash);
-        jobq__redis_add_int(&store->link, store->started_at_ms);
-        add_crash_history(store, m, worker);
-        rc = run_step(store, m, &done);
+        jobq__redis_add_slice(&store->conn, worker);
+        jobq__redis_add_int(&store->conn, (int64_t)requested);
+        jobq__redis_add_int(&store->conn, params->stalls_per_crash);
+        jobq__redis_add_int(&store->conn, store->started_at_ms);
+        add_crash_history(store, params, worker);
+        rc = run_step(store, params, &done);
     }
     return rc;
 }
 
-static int run_due_work(rds_store *store, jobq_maintenance *m, const due_work *due)
+static int run_due_work(rds_store *store, jobq_maintenance *params, const due_work *due)
 {
     int rc = 0;
 
     for (size_t i = 0; i < due->count && rc == 0; i++)
         if (due->queues[i].due)
-            rc = promote(store, m, due->queues[i].queue);
+            rc = promote(store, params, due->queues[i].queue);
     for (size_t i = 0; i < due->count && rc == 0; i++)
         for (size_t k = 0; k < due->queues[i].expired.count && rc == 0; k++)
-            rc = rescue_jobs(store, m, due->queues[i].queue, due->queues[i].expired.names[k]);
+            rc = rescue_jobs(store, params, due->queues[i].queue, due->queues[i].expired.names[k]);
     return rc;
 }
 
 static int maintain_queues(rds_store *store, const rds_names *queues, due_work *due)
 {
-    jobq_maintenance *m = due->m;
+    jobq_maintenance *params = due->params;
     int rc = find_due_work(store, queues, due);
 
     if (rc == 0 && due->count > 0) {
-        rc = run_due_work(store, m, due);
+        rc = run_due_work(store, params, due);
         rc = rc ? rc : find_due_work(store, queues, due);
     }
     if (rc == 0 && due->due_ms >= 0)
-        m->next_due_ms = jobq__redis_earliest(m->next_due_ms, m->now_ms + due->due_ms);
+        params->next_due_ms =
+            jobq__redis_earliest(params->next_due_ms, params->now_ms + due->due_ms);
     return rc;
 }
 
 /* ---- queues that this handle serves ---------------------------------------------------------- */
 
-/* Restores bookkeeping keys that were deleted by hand or lost in a failover. */
+/* Restores bookkeeping keys that were deleted manually or lost in a failover. */
 static int repair(rds_store *store, const rds_names *queues)
 {
     for (size_t i = 0; i < queues->count; i++) {
         jobq__redis_begin_script(store, RDS_SCRIPT_REPAIR, &queues->names[i], 1, 1);
-        jobq__redis_add_int(&store->link, SWEEP_LEASE_MS);
+        jobq__redis_add_int(&store->conn, RESTORED_LEASE_MS);
     }
-    return jobq__redis_flush(store, NULL, RDS_READS);
+    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
-static int maintain_served(rds_store *store, jobq_maintenance *m)
+static int maintain_own_queues(rds_store *store, jobq_maintenance *params)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
-    due_work due = {.m = m};
-    rds_names queues = {0};
+    due_work due = {.params = params};
+    const rds_names *queues = &store->local.queues;
 
-    jobq__redis_known_queues(store, &queues);
-    if (m->allow_rescue && queues.count > 0 &&
-        (!store->repaired_ms || now_ms - store->repaired_ms >= SWEEP_EVERY_MS)) {
+    if (params->allow_rescue && queues->count > 0 &&
+        (!store->repaired_ms || now_ms - store->repaired_ms >= REPAIR_INTERVAL_MS)) {
         int rc;
 
-        jobq__redis_begin_register(store, queues.count);
-        for (size_t i = 0; i < queues.count; i++)
-            jobq__redis_add_registration(store, queues.names[i], jobq__slice(NULL, 0));
-        rc = repair(store, &queues);
+        jobq__redis_begin_register(store, queues->count);
+        for (size_t i = 0; i < queues->count; i++)
+            jobq__redis_add_registration(store, queues->names[i], jobq__slice(NULL, 0));
+        rc = repair(store, queues);
         if (rc < 0)
             return rc;
         store->repaired_ms = now_ms;
     }
-    return maintain_queues(store, &queues, &due);
+    return maintain_queues(store, queues, &due);
 }
 
 /* ---- scheduled tasks ------------------------------------------------------------------------- */
 
-enum { QUEUES, DUE, SERVED, ROUTES, SCHEDULES }; /* in the order of claim_tasks.lua */
+enum { QUEUES, DUE, ACTIVE_QUEUES, ROUTES, SCHEDULES }; /* in the order of claim_tasks.lua */
 enum { TASKS_PER_CALL = 100, MINUTE_MS = 60000, HOUR_MS = 60 * MINUTE_MS };
 
 typedef struct {
@@ -240,9 +240,8 @@ static void check_queue(rds_store *store, jobq_slice queue)
 
 static void check_workers(rds_store *store, jobq_slice queue)
 {
-    jobq__redis_begin_command(&store->link, 2);
-    jobq__redis_add_string(&store->link, "EXISTS");
-    jobq__redis_add_queue_key(store, queue, ":workers");
+    jobq__redis_begin_command(&store->conn, "EXISTS", 1);
+    jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, queue, ":workers"));
 }
 
 /* `route` is the queue name, a newline and the job id. */
@@ -252,7 +251,7 @@ static void check_route(rds_store *store, jobq_slice route)
     const size_t id_at = queue.n < route.n ? queue.n + 1 : route.n;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_HAS_JOB, &queue, 1, 1);
-    jobq__redis_add_arg(&store->link, (const char *)route.p + id_at, route.n - id_at);
+    jobq__redis_add_arg(&store->conn, (const char *)route.p + id_at, route.n - id_at);
 }
 
 static const struct {
@@ -263,40 +262,40 @@ static const struct {
 } schedules[SCHEDULES] = {
     [QUEUES] = {":queues", check_queue, HOUR_MS},
     [DUE] = {":due", NULL, 0},
-    [SERVED] = {":active_queues", check_workers, MINUTE_MS},
+    [ACTIVE_QUEUES] = {":active_queues", check_workers, MINUTE_MS},
     [ROUTES] = {":route_checks", check_route, 6 * HOUR_MS},
 };
 
-static int claim_tasks(rds_store *store, jobq_maintenance *m, claimed_tasks *tasks)
+static int claim_tasks(rds_store *store, jobq_maintenance *params, claimed_tasks *tasks)
 {
-    rds_value *reply;
-    rds_walk walk;
+    rds_reply *reply;
+    rds_iter iter;
     int rc;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_CLAIM_TASKS, NULL, 0, 1);
-    jobq__redis_add_int(&store->link, TASKS_PER_CALL);
-    rc = jobq__redis_call(store, &reply, RDS_READS);
+    jobq__redis_add_int(&store->conn, TASKS_PER_CALL);
+    rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
     if (reply->count != 3 + SCHEDULES)
         return jobq__redis_protocol_error(store);
-    walk = (rds_walk){reply, 0};
-    m->now_ms = tasks->now_ms = jobq__redis_next_int(&walk);
-    tasks->claim = jobq__redis_next_int(&walk);
-    m->next_due_ms = jobq__redis_earliest(m->next_due_ms, jobq__redis_next_int(&walk));
+    iter = (rds_iter){reply, 0};
+    params->now_ms = tasks->now_ms = jobq__redis_next_int(&iter);
+    tasks->claim = jobq__redis_next_int(&iter);
+    params->next_due_ms = jobq__redis_earliest(params->next_due_ms, jobq__redis_next_int(&iter));
     for (size_t i = 0; i < SCHEDULES && rc == 0; i++) {
         rc = jobq__redis_copy_names(store, reply->item[3 + i], &tasks->members[i]);
-        m->more |= tasks->members[i].count == TASKS_PER_CALL;
+        params->more |= tasks->members[i].count == TASKS_PER_CALL;
     }
     return rc;
 }
 
-static int run_tasks(rds_store *store, jobq_maintenance *m, const claimed_tasks *tasks,
+static int run_tasks(rds_store *store, jobq_maintenance *params, const claimed_tasks *tasks,
                      int schedule)
 {
     const rds_names *members = &tasks->members[schedule];
-    due_work due = {.m = m};
-    rds_value **in_use = NULL;
+    due_work due = {.params = params};
+    rds_reply **in_use = NULL;
     int rc = schedule == QUEUES ? repair(store, members) : 0;
 
     if (rc < 0 || members->count == 0)
@@ -306,13 +305,13 @@ static int run_tasks(rds_store *store, jobq_maintenance *m, const claimed_tasks 
     } else {
         for (size_t i = 0; i < members->count; i++)
             schedules[schedule].check(store, members->names[i]);
-        rc = jobq__redis_flush(store, &in_use, RDS_READS);
+        rc = jobq__redis_flush(store, &in_use, RDS_IDEMPOTENT);
     }
     if (rc < 0)
         return rc;
     jobq__redis_begin_script(store, RDS_SCRIPT_FINISH_TASKS, NULL, 0, 2 + 2 * members->count);
-    jobq__redis_add_string(&store->link, schedules[schedule].key);
-    jobq__redis_add_int(&store->link, tasks->claim);
+    jobq__redis_add_string(&store->conn, schedules[schedule].key);
+    jobq__redis_add_int(&store->conn, tasks->claim);
     for (size_t i = 0; i < members->count; i++) {
         int64_t next_ms = 0;
 
@@ -320,36 +319,36 @@ static int run_tasks(rds_store *store, jobq_maintenance *m, const claimed_tasks 
             next_ms = due.next_ms[i];
         else if (in_use[i]->integer)
             next_ms = tasks->now_ms + schedules[schedule].interval_ms;
-        jobq__redis_add_arg(&store->link, members->names[i].p, members->names[i].n);
-        jobq__redis_add_int(&store->link, next_ms);
+        jobq__redis_add_slice(&store->conn, members->names[i]);
+        jobq__redis_add_int(&store->conn, next_ms);
     }
-    return jobq__redis_flush(store, NULL, RDS_READS);
+    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
-int jobq__redis_maintain(void *handle, jobq_maintenance *m)
+int jobq__redis_maintain(void *handle, jobq_maintenance *params)
 {
     rds_store *store = handle;
     claimed_tasks tasks = {0};
     int rc = jobq__redis_begin_operation(store);
 
-    m->handled = 0;
-    m->more = false;
-    m->next_due_ms = 0;
-    rc = rc ? rc : maintain_served(store, m);
-    rc = rc ? rc : claim_tasks(store, m, &tasks);
+    params->handled = 0;
+    params->more = false;
+    params->next_due_ms = 0;
+    rc = rc ? rc : maintain_own_queues(store, params);
+    rc = rc ? rc : claim_tasks(store, params, &tasks);
     if (rc < 0)
         return rc;
     for (int i = 0; i < SCHEDULES && rc == 0; i++)
-        rc = run_tasks(store, m, &tasks, i);
+        rc = run_tasks(store, params, &tasks, i);
     /* The master of another queue may be down. That must not stop this worker; the tasks are
      * claimed again in a minute. */
     if (rc < 0 && store->cluster && jobq_error_is_retryable(jobq_error_last())) {
         jobq__error_clear();
-        m->more = false;
+        params->more = false;
         rc = 0;
     }
-    store->tasks_overdue = m->more;
-    m->more |= m->handled >= m->limit;
-    store->next_due_ms = m->next_due_ms;
+    store->tasks_overdue = params->more;
+    params->more |= params->handled >= params->limit;
+    store->next_due_ms = params->next_due_ms;
     return rc;
 }

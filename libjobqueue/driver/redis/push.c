@@ -10,10 +10,12 @@
 #include "util/error.h"
 
 /* Larger jobs go through push_checked.lua, which flags their queue. Must match store_job.lua. */
-enum { LARGE_JOB = 16384 };
+enum { LARGE_JOB_SIZE = 16384 };
 
 /* A script stored nothing and the push must be sent in another way. */
 enum { NOT_STORED = 1 };
+
+#define PARTLY_STORED "other queues of the batch were stored"
 
 /* ---- ids on a Cluster ------------------------------------------------------------------------ */
 
@@ -22,7 +24,7 @@ static bool has_generated_id(const jobq_push *item)
     return item->fresh_id && jobq__id_has_queue_tag(item->id, item->queue);
 }
 
-static bool is_elsewhere(const rds_routes *routes, size_t i, const jobq_push *items)
+static bool is_in_other_queue(const rds_routes *routes, size_t i, const jobq_push *items)
 {
     const jobq_push *item = &items[routes->id_index[i]];
 
@@ -32,9 +34,9 @@ static bool is_elsewhere(const rds_routes *routes, size_t i, const jobq_push *it
 /* Registers the items' queues and routes, and rejects ids that exist in other queues. */
 static int register_items(rds_store *store, jobq_push *items, size_t n)
 {
-    jobq_slice *ids = jobq__arena_alloc(&store->arena, n * sizeof(*ids));
+    jobq_slice *ids = RDS_NEW_ARRAY(store, jobq_slice, n);
     rds_routes routes = {0};
-    rds_value **replies;
+    rds_reply **replies;
     int rc;
 
     if (!ids)
@@ -44,19 +46,19 @@ static int register_items(rds_store *store, jobq_push *items, size_t n)
         ids[i] = items[i].id;
         jobq__redis_add_registration(store, items[i].queue, ids[i]);
     }
-    rc = jobq__redis_route(store, ids, n, &routes);
+    rc = jobq__redis_find_queues(store, ids, n, &routes);
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < routes.queues.count; i++)
-        if (is_elsewhere(&routes, i, items)) {
+        if (is_in_other_queue(&routes, i, items)) {
             const jobq_slice id = ids[routes.id_index[i]];
 
             jobq__redis_begin_script(store, RDS_SCRIPT_HAS_JOB, &routes.queues.names[i], 1, 1);
-            jobq__redis_add_arg(&store->link, id.p, id.n);
+            jobq__redis_add_slice(&store->conn, id);
         }
-    rc = jobq__redis_flush(store, &replies, RDS_READS);
+    rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     for (size_t i = 0; i < routes.queues.count && rc == 0; i++)
-        if (is_elsewhere(&routes, i, items) && (*replies++)->integer)
+        if (is_in_other_queue(&routes, i, items) && (*replies++)->integer)
             items[routes.id_index[i]].result = JOBQ_EEXISTS;
     return rc;
 }
@@ -65,38 +67,25 @@ static int register_items(rds_store *store, jobq_push *items, size_t n)
 
 static void add_job(rds_store *store, const jobq_push *item)
 {
-    jobq__buf_reset(&store->scratch);
-    jobq__redis_write_job(&store->scratch, item);
-    jobq__redis_add_arg(&store->link, store->scratch.p, store->scratch.n);
-    if (store->scratch.failed)
-        store->link.out.failed = true;
+    jobq__redis_write_job(jobq__redis_scratch(store), item);
+    jobq__redis_add_buf(&store->conn, &store->scratch);
 }
 
-static void add_item_args(rds_store *store, const jobq_push *item, bool replacing)
+void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_replace)
 {
-    rds_link *link = &store->link;
+    rds_conn *conn = &store->conn;
     char priority[32] = {(char)('0' + item->priority)};
 
-    if (replacing)
+    if (may_replace && item->unique.p && item->on_duplicate == JOBQ_DUPLICATE_REPLACE)
         snprintf(priority + 1, sizeof(priority) - 1, "r%lld",
                  (long long)(item->max_wait_ms > 0 ? item->max_wait_ms : 0));
-    jobq__redis_add_queue_key(store, item->queue, "");
-    jobq__redis_add_string(link, priority);
-    jobq__redis_add_arg(link, item->id.p, item->id.n);
-    jobq__redis_add_int(link, item->at_ms > 0 ? item->at_ms : 0);
-    jobq__redis_add_int(link, item->at_ms > 0 || item->delay_ms < 0 ? 0 : item->delay_ms);
-    jobq__redis_add_arg(link, item->unique.p ? item->unique.p : "", item->unique.n);
+    jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, item->queue, ""));
+    jobq__redis_add_string(conn, priority);
+    jobq__redis_add_slice(conn, item->id);
+    jobq__redis_add_int(conn, item->at_ms > 0 ? item->at_ms : 0);
+    jobq__redis_add_int(conn, item->at_ms > 0 || item->delay_ms < 0 ? 0 : item->delay_ms);
+    jobq__redis_add_slice(conn, item->unique);
     add_job(store, item);
-}
-
-void jobq__redis_add_item(rds_store *store, const jobq_push *item)
-{
-    add_item_args(store, item, false);
-}
-
-void jobq__redis_add_replacing(rds_store *store, const jobq_push *item)
-{
-    add_item_args(store, item, item->unique.p && item->on_duplicate == JOBQ_DUPLICATE_REPLACE);
 }
 
 /* The items of one script call: the whole batch, or on a Cluster the items of one queue. */
@@ -106,8 +95,9 @@ typedef struct {
 } push_group;
 
 /* The reply lists the items that were not simply inserted. */
-static int read_push_reply(rds_store *store, const rds_value *reply, const push_group *group)
+static int read_push_reply(rds_store *store, const rds_reply *reply, const push_group *group)
 {
+    /* Indexed by the results of push_checked.lua. */
     static const int results[] = {0, 1, 2, JOBQ_EEXISTS, JOBQ_EFULL, JOBQ_EGUARD};
 
     if (reply->type == RDS_ERROR)
@@ -115,50 +105,45 @@ static int read_push_reply(rds_store *store, const rds_value *reply, const push_
     if (reply->type == RDS_NIL)
         return NOT_STORED;
     for (size_t i = 0; i + 2 < reply->count; i += 3) {
-        rds_walk walk = {reply, i};
-        size_t position = (size_t)jobq__redis_next_int(&walk);
-        size_t result = (size_t)jobq__redis_next_int(&walk);
-        jobq_slice holder = jobq__redis_next_string(&walk);
+        rds_iter iter = {reply, i};
+        size_t position = (size_t)jobq__redis_next_int(&iter);
+        size_t result = (size_t)jobq__redis_next_int(&iter);
+        jobq_slice key_owner = jobq__redis_next_string(&iter);
         jobq_push *item = position < group->count ? group->items[position] : NULL;
 
-        if (!item || holder.n >= sizeof(item->key_owner) || result > 5)
+        if (!item || key_owner.n >= sizeof(item->key_owner) || result > 5)
             return jobq__redis_protocol_error(store);
         item->result = results[result];
-        memcpy(item->key_owner, holder.p, holder.n);
-        item->key_owner[holder.n] = '\0';
+        memcpy(item->key_owner, key_owner.p, key_owner.n);
+        item->key_owner[key_owner.n] = '\0';
     }
     return 0;
 }
 
-static bool belongs_to_group(const rds_store *store, const push_group *group, const jobq_push *item)
+static bool share_script(const rds_store *store, const jobq_push *a, const jobq_push *b)
 {
-    return !store->cluster || jobq__slice_equal(group->items[0]->queue, item->queue);
+    return !store->cluster || jobq__slice_equal(a->queue, b->queue);
 }
 
-/* Groups the items, preserving their order. Returns the number of groups. */
-static size_t group_items(const rds_store *store, push_group *groups, jobq_push *items, size_t n)
+/* Groups the items that have not been rejected yet, preserving their order. The groups point into
+ * `sorted`. Returns the number of groups. */
+static size_t group_items(const rds_store *store, jobq_push *items, size_t n, push_group *groups,
+                          jobq_push **sorted)
 {
     size_t count = 0;
 
     for (size_t i = 0; i < n; i++) {
         size_t g = 0;
 
-        if (items[i].result != 0)
-            continue;
-        while (g < count && !belongs_to_group(store, &groups[g], &items[i]))
+        while (g < count && !share_script(store, groups[g].items[0], &items[i]))
             g++;
-        if (g == count) {
-            count++;
-            groups[g].items = g ? groups[g - 1].items + groups[g - 1].count : groups[0].items;
-        }
-        /* The groups share one array, so later groups shift by one element. */
-        memmove(groups[g].items + groups[g].count + 1, groups[g].items + groups[g].count,
-                (size_t)(groups[count - 1].items + groups[count - 1].count -
-                         (groups[g].items + groups[g].count)) *
-                    sizeof(jobq_push *));
-        for (size_t k = g + 1; k < count; k++)
-            groups[k].items++;
-        groups[g].items[groups[g].count++] = &items[i];
+        if (g < count || items[i].result != 0)
+            continue;
+        groups[count++].items = sorted;
+        for (size_t k = i; k < n; k++)
+            if (items[k].result == 0 && share_script(store, &items[i], &items[k]))
+                sorted[groups[g].count++] = &items[k];
+        sorted += groups[g].count;
     }
     return count;
 }
@@ -176,46 +161,34 @@ static void add_groups(rds_store *store, const push_group *groups, size_t count,
         for (size_t i = 0; i < groups[g].count; i++)
             if (is_delayed(groups[g].items[i]) ||
                 groups[g].items[i]->on_duplicate == JOBQ_DUPLICATE_REPLACE) {
-                jobq__redis_schedule(store, groups[g].items[i]->queue);
+                jobq__redis_schedule_maintenance(store, groups[g].items[i]->queue);
                 break;
             }
 }
 
-/* Reports that one Cluster node failed after others had stored their jobs. */
-static int partial_push_error(void)
-{
-    struct jobq_error cause;
-
-    jobq__error_save(&cause);
-    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "redis", cause.native,
-                                  "%s (other queues of the batch were stored)", cause.message);
-}
-
 static int push_checked(rds_store *store, jobq_push *items, size_t n, bool registered)
 {
-    push_group *groups = jobq__arena_alloc(&store->arena, n * sizeof(*groups));
-    rds_value **values = jobq__arena_alloc(&store->arena, 2 * n * sizeof(rds_value *));
-    size_t count, good = 0;
+    push_group *groups = RDS_NEW_ARRAY(store, push_group, n);
+    rds_reply **replies = RDS_NEW_ARRAY(store, rds_reply *, 2 * n);
+    jobq_push **sorted = RDS_NEW_ARRAY(store, jobq_push *, n);
+    size_t count, stored_groups = 0;
     int rc, first_error = 0;
 
-    if (!groups || !values)
+    if (!groups || !replies || !sorted)
         return jobq__error_nomem();
-    groups[0].items = jobq__arena_alloc(&store->arena, (n + 1) * sizeof(jobq_push *));
-    if (!groups[0].items)
-        return jobq__error_nomem();
-    count = group_items(store, groups, items, n);
+    count = group_items(store, items, n, groups, sorted);
     if (count == 0)
         return 0;
     add_groups(store, groups, count, registered);
-    rc = jobq__redis_round_trip(store, values, store->link.commands, RDS_WRITES);
+    rc = jobq__redis_round_trip(store, replies, store->conn.commands, RDS_NOT_IDEMPOTENT);
     for (size_t g = 0; g < count && rc == 0; g++) {
-        int one = read_push_reply(store, values[g], &groups[g]);
+        int result = read_push_reply(store, replies[g], &groups[g]);
 
-        good += one == 0;
-        first_error = first_error ? first_error : one;
+        stored_groups += result == 0;
+        first_error = first_error ? first_error : result;
     }
-    if (rc == 0 && first_error && good)
-        return partial_push_error();
+    if (rc == 0 && first_error && stored_groups)
+        return jobq__redis_unknown_outcome(PARTLY_STORED);
     return rc ? rc : first_error;
 }
 
@@ -234,23 +207,23 @@ static bool need_no_checks(const jobq_push *items, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         if (items[i].unique.p || items[i].guard || is_delayed(&items[i]) ||
-            items[i].body.n > LARGE_JOB || items[i].priority != items[0].priority)
+            items[i].body.n > LARGE_JOB_SIZE || items[i].priority != items[0].priority)
             return false;
     return true;
 }
 
 static int push_plain(rds_store *store, jobq_push *items, size_t n)
 {
-    rds_value *reply;
+    rds_reply *reply;
     int rc;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 1 + 2 * n);
-    jobq__redis_add_int(&store->link, items[0].priority);
+    jobq__redis_add_int(&store->conn, items[0].priority);
     for (size_t i = 0; i < n; i++) {
-        jobq__redis_add_arg(&store->link, items[i].id.p, items[i].id.n);
+        jobq__redis_add_slice(&store->conn, items[i].id);
         add_job(store, &items[i]);
     }
-    rc = jobq__redis_call(store, &reply, RDS_WRITES);
+    rc = jobq__redis_call(store, &reply, RDS_NOT_IDEMPOTENT);
     if (rc < 0)
         return rc;
     if (reply->type != RDS_INTEGER)
@@ -279,7 +252,7 @@ static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
         rc = register_items(store, &items[i], step);
         rc = rc ? rc : push_checked(store, &items[i], step, true);
         if (rc < 0 && i > 0)
-            rc = partial_push_error();
+            rc = jobq__redis_unknown_outcome(PARTLY_STORED);
     }
     return rc;
 }
@@ -289,24 +262,21 @@ static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
 static int wait_for_replicas(rds_store *store, const jobq_push *items, size_t n)
 {
     const uint32_t connection_count = store->connection_count;
-    rds_link *link = &store->link;
-    rds_value **replies;
-    struct jobq_error cause;
+    rds_conn *conn = &store->conn;
+    rds_reply **replies;
     int rc = 0;
 
     for (size_t i = 0; i < n && rc == 0; i++) {
         if (i > 0 && (!store->cluster || jobq__slice_equal(items[i].queue, items[i - 1].queue)))
             continue;
-        jobq__redis_begin_command(link, 4);
-        jobq__redis_add_string(link, "PSETEX");
-        jobq__redis_add_queue_key(store, items[i].queue, ":noop");
-        jobq__redis_add_string(link, "1000");
-        jobq__redis_add_string(link, "");
-        jobq__redis_begin_command(link, 3);
-        jobq__redis_add_string(link, "WAIT");
-        jobq__redis_add_int(link, store->wait_replicas);
-        jobq__redis_add_int(link, store->config->read_timeout_ms / 2 + 1);
-        rc = jobq__redis_flush(store, &replies, RDS_READS);
+        jobq__redis_begin_command(conn, "PSETEX", 3);
+        jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, items[i].queue, ":noop"));
+        jobq__redis_add_string(conn, "1000");
+        jobq__redis_add_string(conn, "");
+        jobq__redis_begin_command(conn, "WAIT", 2);
+        jobq__redis_add_int(conn, store->wait_replicas);
+        jobq__redis_add_int(conn, store->config->read_timeout_ms / 2 + 1);
+        rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
         if (rc == 0 && store->connection_count != connection_count)
             rc = jobq__error_set(
                 JOBQ_EIO, "redis: the connection changed before replicas acknowledged the push");
@@ -315,11 +285,7 @@ static int wait_for_replicas(rds_store *store, const jobq_push *items, size_t n)
                                  "redis: %lld of %lld replicas acknowledged the push in time",
                                  (long long)replies[1]->integer, (long long)store->wait_replicas);
     }
-    if (rc == 0)
-        return 0;
-    jobq__error_save(&cause);
-    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "redis", cause.native,
-                                  "%s (wait_replicas: a failover may lose the job)", cause.message);
+    return rc ? jobq__redis_unknown_outcome("wait_replicas: a failover may lose the job") : 0;
 }
 
 int jobq__redis_push(void *handle, jobq_push *items, size_t n)

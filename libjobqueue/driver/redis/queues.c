@@ -10,79 +10,61 @@
 
 enum { QUEUES_PER_SCRIPT = 200 };
 
-int jobq__redis_copy_names(rds_store *store, const rds_value *list, rds_names *out)
+int jobq__redis_copy_slice(jobq__arena *arena, jobq_slice from, jobq_slice *to)
 {
-    out->names = jobq__arena_alloc(&store->arena, (list->count + 1) * sizeof(jobq_slice));
-    if (!out->names)
-        return jobq__error_nomem();
-    for (size_t i = 0; i < list->count; i++) {
-        const rds_value *name = list->item[i];
-
-        out->names[i] = jobq__slice(jobq__arena_copy(&store->arena, name->p, name->n), name->n);
-        if (!out->names[i].p)
-            return jobq__error_nomem();
-    }
-    out->count = list->count;
-    return 0;
+    *to = jobq__slice(jobq__arena_copy(arena, from.p, from.n), from.n);
+    return to->p ? 0 : jobq__error_nomem();
 }
 
-int jobq__redis_read_queue_set(rds_store *store, const char *key, rds_names *out)
+int jobq__redis_copy_names(rds_store *store, const rds_reply *list, rds_names *out)
 {
-    rds_value *value;
+    rds_iter iter = {list, 0};
     int rc;
 
-    jobq__redis_begin_command(&store->link, 4);
-    jobq__redis_add_string(&store->link, "ZRANGE");
-    jobq__redis_add_prefix_key(store, key);
-    jobq__redis_add_string(&store->link, "0");
-    jobq__redis_add_string(&store->link, "-1");
-    rc = jobq__redis_call(store, &value, RDS_READS);
-    return rc ? rc : jobq__redis_copy_names(store, value, out);
+    out->count = list->count;
+    out->names = RDS_NEW_ARRAY(store, jobq_slice, out->count);
+    rc = out->names ? 0 : jobq__error_nomem();
+    for (size_t i = 0; i < out->count && rc == 0; i++)
+        rc = jobq__redis_copy_slice(&store->arena, jobq__redis_next_string(&iter), &out->names[i]);
+    return rc;
 }
 
-static int read_before(rds_store *store, const rds_visitor *visit, rds_value **values,
-                       void *context)
+int jobq__redis_read_queue_set(rds_store *store, const char *suffix, rds_names *out)
 {
-    for (size_t i = 0; i < visit->before; i++)
-        if (values[i]->type == RDS_ERROR)
-            return jobq__redis_reply_error(store, values[i]);
-    return visit->before ? visit->read_before(store, values, context) : 0;
+    rds_reply *reply;
+    int rc;
+
+    jobq__redis_begin_command(&store->conn, "ZRANGE", 3);
+    jobq__redis_add_buf(&store->conn, jobq__redis_prefix_key(store, suffix));
+    jobq__redis_add_string(&store->conn, "0");
+    jobq__redis_add_string(&store->conn, "-1");
+    rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
+    return rc ? rc : jobq__redis_copy_names(store, reply, out);
 }
 
-int jobq__redis_ignore_reply(rds_store *store, const jobq_slice *queues, size_t n,
-                             const rds_value *reply, void *context)
-{
-    (void)store;
-    (void)queues;
-    (void)n;
-    (void)reply;
-    (void)context;
-    return 0;
-}
-
-int jobq__redis_visit_queues(rds_store *store, const rds_visitor *visit, const rds_names *queues,
+int jobq__redis_visit_queues(rds_store *store, const rds_visitor *visitor, const rds_names *queues,
                              void *context)
 {
-    const size_t step = visit->multi_queue && !store->cluster ? QUEUES_PER_SCRIPT : 1;
-    size_t commands = visit->before + (queues->count + step - 1) / step;
-    rds_value **values = jobq__arena_alloc(&store->arena, (commands + 1) * sizeof(rds_value *));
+    const size_t step = visitor->multi_queue && !store->cluster ? QUEUES_PER_SCRIPT : 1;
+    const size_t earlier_commands = store->conn.commands;
+    const size_t scripts = (queues->count + step - 1) / step;
+    rds_visit *visits = RDS_NEW_ARRAY(store, rds_visit, scripts);
+    rds_reply **replies;
     int rc;
 
-    if (!values)
+    if (!visits)
         return jobq__error_nomem();
-    if (commands == 0)
-        return 0;
-    for (size_t i = 0; i < queues->count; i += step)
-        visit->add_script(store, queues->names + i,
-                          queues->count - i < step ? queues->count - i : step, context);
-    rc = jobq__redis_round_trip(store, values, commands, visit->kind);
-    rc = rc ? rc : read_before(store, visit, values, context);
-    values += visit->before;
-    for (size_t i = 0; i < queues->count && rc == 0; i += step, values++)
-        rc = (*values)->type == RDS_ERROR
-                 ? jobq__redis_reply_error(store, *values)
-                 : visit->read(store, queues->names + i,
-                               queues->count - i < step ? queues->count - i : step, *values,
-                               context);
+    for (size_t i = 0; i < scripts; i++) {
+        const size_t remaining = queues->count - i * step;
+
+        visits[i] = (rds_visit){store, queues->names + i * step,
+                                remaining < step ? remaining : step, context};
+        visitor->add_script(&visits[i]);
+    }
+    rc = jobq__redis_flush(store, &replies, visitor->idempotency);
+    if (rc == 0 && visitor->read_earlier)
+        visitor->read_earlier(store, replies, context);
+    for (size_t i = 0; i < scripts && rc == 0; i++)
+        rc = visitor->read(&visits[i], replies[earlier_commands + i]);
     return rc;
 }

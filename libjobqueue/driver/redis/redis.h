@@ -1,9 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Internal interface of the Redis driver. Jobs are stored in streams, one per queue and priority,
- * each with one consumer group; doc/operations/redis.md lists the keys. Jobs are reserved with a plain
- * XREADGROUP (the "native read") where possible. Operations that must be atomic are Lua scripts
- * (scripts/). On a Cluster all keys of a queue are in one slot.
+ * each with one consumer group; doc/operations/redis.md lists the keys. Operations that must be
+ * atomic are Lua scripts (scripts/). On a Cluster all keys of a queue are in one slot.
  *
  * A handle has one command connection and, once it has waited, one subscription for wake-ups. On a
  * Cluster it has both for each master that it uses.
@@ -11,23 +10,24 @@
 #ifndef JOBQ_DRIVER_REDIS_H
 #define JOBQ_DRIVER_REDIS_H
 
-#include <sys/types.h>
-
 #include "driver/common.h"
 #include "driver/queue_tag.h"
+#include "driver/redis/client/conn.h"
 #include "driver/redis/scripts.h"
 
 enum {
-    RDS_READY,
-    RDS_DELAYED,
-    RDS_RESERVED,
-    RDS_DONE,
-    RDS_DEAD,                /* the values of jobq_record.state */
-    RDS_SCHEMA = 1,          /* version of the key layout */
+    RDS_RESERVED = 2, /* values of jobq_record.state */
+    RDS_DEAD = 4,
+    RDS_SCHEMA = 1,          /* current schema version */
     RDS_SCHEMA_UNKNOWN = -1, /* the schema key was not written by a released version */
-    RDS_BATCH = 1000,
+    RDS_BATCH = 1000,        /* maximum number of jobs per script call */
+    RDS_DEFAULT_PORT = 6379,
     RDS_PRIORITIES = 10,
 };
+
+/* The ACL rules that an account needs. */
+#define RDS_PRIVILEGES \
+    "+@read +@write +@scripting +@connection +@pubsub +select +info +time ~{PREFIX* &{PREFIX*"
 
 /* The earlier of two times, where 0 means never. */
 static inline int64_t jobq__redis_earliest(int64_t a, int64_t b)
@@ -35,100 +35,31 @@ static inline int64_t jobq__redis_earliest(int64_t a, int64_t b)
     return a == 0 || (b != 0 && b < a) ? b : a;
 }
 
-/* ---- replies and the connection (reply.c, transport.c, tls.c) -------------------------------- */
-
-typedef enum { RDS_TEXT, RDS_STATUS, RDS_ERROR, RDS_INTEGER, RDS_LIST, RDS_NIL } rds_type;
-
-typedef struct rds_value {
-    rds_type type;
-    int64_t integer;
-    const char *p; /* NUL-terminated string, status or error; NULL for other types */
-    size_t n;      /* length of p */
-    struct rds_value **item;
-    size_t count; /* number of items; 0 unless this is a list */
-} rds_value;
-
-typedef struct rds_tls rds_tls;
+/* ---- the store ------------------------------------------------------------------------------- */
 
 typedef struct {
-    int fd; /* -1 = not connected */
-    rds_tls *tls;
-    void *reader;      /* hiredis' redisReader */
-    jobq__arena arena; /* holds the replies until the next round trip */
-    bool arena_failed;
-    jobq__buf out;   /* pipelined commands, kept until their replies arrive */
-    size_t out_sent; /* bytes of `out` already sent */
-    size_t *starts;  /* offset of each command in `out` */
-    size_t commands, commands_capacity;
-} rds_link;
-
-void *jobq__redis_reader_new(rds_link *link); /* NULL if out of memory */
-void jobq__redis_reader_free(void *reader);
-int jobq__redis_reader_feed(void *reader, const char *p, size_t n);
-/* Returns 1 for a reply, 0 if more input is needed, or -1 for a protocol or allocation error. */
-int jobq__redis_reader_next(void *reader, rds_value **value_out);
+    jobq_slice *names;
+    size_t count;
+} rds_names;
 
 typedef struct {
-    char host[256]; /* or the path of a Unix socket, with port 0 */
-    int port;
-} rds_address;
+    char *id;
+    size_t id_length;
+    int64_t lease_ms, until_ms; /* from the last renewal, in server time; 0 = none */
+    bool complete;              /* all queues in which it may have reserved jobs are known */
+    size_t tracked;             /* how many of the handle's queues track_worker.lua has recorded */
+} rds_worker;
 
-static inline bool jobq__redis_same_address(const rds_address *a, const rds_address *b)
-{
-    return a->port == b->port && strcmp(a->host, b->host) == 0;
-}
+/* The workers that use a handle, and the queues from which they have reserved jobs. */
+enum { RDS_LOCAL_WORKERS = 8 };
+typedef struct {
+    rds_worker workers[RDS_LOCAL_WORKERS]; /* a further worker replaces the oldest */
+    size_t added;
+    rds_names queues;
+    jobq__arena arena; /* holds the queue names */
+} rds_local_workers;
 
-/* Connects and performs the TLS handshake, if any. Deadlines are on the monotonic clock. */
-int jobq__redis_dial(const jobq_driver_config *config, const rds_address *address, rds_link *link,
-                     int64_t deadline_ms);
-void jobq__redis_close_link(rds_link *link); /* also discards pipelined commands */
-bool jobq__redis_is_stale(rds_link *link);   /* true if the server closed an idle connection */
-
-/* Starts a command. The caller then adds exactly `argc` arguments, the command name first. */
-void jobq__redis_begin_command(rds_link *link, size_t argc);
-void jobq__redis_add_arg(rds_link *link, const void *p, size_t n);
-void jobq__redis_add_string(rds_link *link, const char *text);
-void jobq__redis_add_int(rds_link *link, int64_t n);
-
-/* Sends the pipelined commands. */
-int jobq__redis_send(rds_link *link, int64_t deadline_ms);
-/* Reads n replies. Signals do not interrupt it. */
-int jobq__redis_receive(rds_link *link, size_t n, rds_value **values, int64_t deadline_ms);
-/* Reads one reply without blocking. Returns 1, 0 if none has arrived, or an error. */
-int jobq__redis_try_receive(rds_link *link, rds_value **value_out);
-/* Empties the pipeline. */
-void jobq__redis_reset_pipeline(rds_link *link);
-
-/* Pipelines SCRIPT LOAD for every script. */
-void jobq__redis_add_script_loads(rds_link *link);
-
-/* sentinel.c */
-int jobq__redis_check_sentinels(const jobq_driver_config *config);
-typedef struct rds_sentinels rds_sentinels;
-/* NULL if out of memory */
-rds_sentinels *jobq__redis_sentinels_new(const jobq_driver_config *config);
-void jobq__redis_sentinels_free(rds_sentinels *sentinels);
-/* Asks the sentinels for the master, waiting briefly for a failover that is in progress. */
-int jobq__redis_find_master(rds_sentinels *sentinels, rds_address *out, int64_t deadline_ms);
-/* Whether the master may have changed since the last jobq__redis_find_master(). Does not block. */
-bool jobq__redis_master_needs_check(rds_sentinels *sentinels);
-/* Checks whether the sentinels have a quorum for a failover. Returns 0 or JOBQ_ECONNECT, and in
- * both cases writes their reply to `message`. */
-int jobq__redis_check_quorum(const jobq_driver_config *config, size_t *asked_out,
-                             size_t *silent_out, char *message, size_t size, int64_t deadline_ms);
-
-/* tls.c: non-blocking. */
-int jobq__redis_tls_start(const jobq_driver_config *config, const char *host, rds_link *link,
-                          int64_t deadline_ms);
-void jobq__redis_tls_end(rds_tls *tls);
-/* Like send() and recv(). After EAGAIN, *events_out holds the events to poll for. */
-ssize_t jobq__redis_tls_write(rds_tls *tls, const void *p, size_t n, short *events_out);
-ssize_t jobq__redis_tls_read(rds_tls *tls, void *p, size_t n, short *events_out);
-bool jobq__redis_tls_pending(rds_tls *tls);
-
-/* ---- the store (connect.c, call.c) ----------------------------------------------------------- */
-
-/* The stream that the next reservation reads natively. */
+/* The stream that the next exchange reads directly (see exchange.c). */
 typedef struct {
     bool known;
     size_t queue; /* index into the caller's list of queues */
@@ -136,14 +67,14 @@ typedef struct {
     size_t queue_count;
     uint32_t queues_hash;
     int64_t body_bytes; /* mean body size in the last reservation */
-    /* A plain XREADGROUP cannot limit bytes or skip its turn. It is not used while a queue has large
-     * jobs, or returned jobs that go first. */
+    /* A direct read cannot limit bytes or let other jobs go first. It is not used while a queue
+     * has large, requeued or rescued jobs. */
     bool script_only;
-} rds_native_stream;
+} rds_direct_stream;
 
 /* A connection that blocks on a queue's stream of finished jobs. */
 typedef struct {
-    rds_link link;
+    rds_conn conn;
     bool read_pending;         /* an XREAD is outstanding */
     uint32_t queue;            /* hash of the queue being read */
     uint32_t connection_count; /* the store's value when this connection was opened */
@@ -152,54 +83,56 @@ typedef struct {
 
 typedef struct rds_waiter rds_waiter;
 typedef struct rds_cluster rds_cluster;
-typedef struct rds_known rds_known;
+typedef struct rds_sentinels rds_sentinels;
 
 typedef struct {
     const jobq_driver_config *config;
-    jobq__buf base;          /* "{prefix}" */
-    rds_link link;           /* command connection; on a Cluster only a buffer */
-    rds_waiter *waiter;      /* wait.c */
-    rds_cluster *cluster;    /* NULL for a single server */
-    rds_known *known;        /* workers and queues that this handle serves; known.c */
+    jobq__buf base;       /* "{prefix}" */
+    rds_conn conn;        /* command connection; on a Cluster only a buffer */
+    rds_waiter *waiter;   /* wait.c */
+    rds_cluster *cluster; /* NULL for a single server */
+    rds_local_workers local;
     rds_sentinels *sentinel; /* NULL without Sentinel */
-    rds_address master;      /* as the sentinels last named it */
+    rds_address master;      /* as last reported by the sentinels */
     int64_t wait_replicas;   /* replicas that must acknowledge a push */
     int database;
-    int64_t version; /* key layout version; 0 = not created yet */
-    bool checked;
+    int64_t schema_version; /* 0 = not created yet */
+    bool schema_checked;
     uint32_t connection_count; /* number of command connections opened so far */
     int64_t started_at_ms;     /* server start time, on the server's clock */
-    int64_t control;           /* last control version seen */
+    int64_t control_version;   /* last control version seen */
     int64_t next_due_ms;       /* last known time of the next maintenance; 0 = none */
-    rds_native_stream current;
-    bool tasks_overdue;       /* the last renewal found a maintenance schedule behind */
-    rds_finished_reader ends; /* await.c */
-    int64_t repaired_ms;      /* monotonic time of the last repair; 0 = never */
+    rds_direct_stream direct;
+    bool tasks_overdue;                  /* the last renewal found a maintenance schedule behind */
+    rds_finished_reader finished_reader; /* wait_job.c */
+    int64_t repaired_ms;                 /* monotonic time of the last repair; 0 = never */
     rds_script_hashes script_hashes;
     jobq__buf scratch;
     jobq__arena arena; /* reset at the start of each operation */
 } rds_store;
 
-int jobq__redis_open(const jobq_driver_config *config, void **store_out);
-void jobq__redis_close(void *handle);
+/* Allocates zeroed memory that lasts until the next operation. Returns NULL if memory runs out. */
+#define RDS_NEW_ARRAY(store, type, count) \
+    jobq__arena_alloc(&(store)->arena, ((count) + 1) * sizeof(type))
+
+/* ---- connections (connect.c) ----------------------------------------------------------------- */
 
 /* Connects if necessary, and resets the pipeline and the store's arena. */
 int jobq__redis_ensure_connected(rds_store *store);
 /* Does the same and also checks the schema version. */
 int jobq__redis_begin_operation(rds_store *store);
-void jobq__redis_free_link(rds_link *link);
 /* The address of the server that has `key`. The key matters only on a Cluster. */
 int jobq__redis_address_of(rds_store *store, jobq_slice key, rds_address *out);
-/* Connects and authenticates. `first` marks a command connection, which also checks the server. */
-int jobq__redis_connect(rds_store *store, rds_link *link, bool first, jobq_slice key,
+/* Connects and authenticates. `check_server` also validates its version, mode and schema. */
+int jobq__redis_connect(rds_store *store, rds_conn *conn, bool check_server, jobq_slice key,
                         int64_t deadline_ms);
-int jobq__redis_connect_to(rds_store *store, rds_link *link, bool first, const rds_address *address,
-                           int64_t deadline_ms);
+int jobq__redis_connect_to(rds_store *store, rds_conn *conn, bool check_server,
+                           const rds_address *address, int64_t deadline_ms);
 int64_t jobq__redis_connect_deadline(const rds_store *store);
 void jobq__redis_disconnect(rds_store *store); /* closes the command connections */
 bool jobq__redis_is_connected(const rds_store *store);
 
-/* ---- server information (server.c) ----------------------------------------------------------- */
+/* ---- server information (client/server.c) ---------------------------------------------------- */
 
 /* Returns a field of an INFO reply, or an empty slice if it is missing. */
 jobq_slice jobq__redis_info(const char *info, const char *name);
@@ -207,59 +140,83 @@ jobq_slice jobq__redis_info(const char *info, const char *name);
 void jobq__redis_format_server_name(const char *info, char *out, size_t size);
 /* Validates the server's version and mode and records its start time. The check is skipped if the
  * account may not run INFO. */
-int jobq__redis_check_server(rds_store *store, const rds_value *info, const rds_value *time);
+int jobq__redis_check_server(rds_store *store, const rds_reply *info, const rds_reply *time);
 
-/* driver.c */
-extern const jobq_driver jobq__redis_driver, jobq__redis_cluster_driver;
+/* ---- round trips and errors (client/call.c, client/error.c) ---------------------------------- */
 
-enum { RDS_READS = 0, RDS_WRITES = 1 };
+/* Whether a pipeline can safely be repeated. If not, a lost reply is reported as JOBQ_EUNKNOWN. */
+typedef enum { RDS_IDEMPOTENT, RDS_NOT_IDEMPOTENT } rds_idempotency;
+
 /* Sends the pipeline and reads `n` replies, which may be error replies. Scripts that the server has
- * not cached are loaded and retried. With RDS_WRITES, a lost reply is reported as JOBQ_EUNKNOWN. */
-int jobq__redis_round_trip(rds_store *store, rds_value **values, size_t n, int kind);
-/* Sends all pipelined commands. Any error reply is an error. values_out may be NULL. */
-int jobq__redis_flush(rds_store *store, rds_value ***values_out, int kind);
-/* Sends a single command. An error reply is returned as an error. */
-int jobq__redis_call(rds_store *store, rds_value **value_out, int kind);
+ * not cached are loaded and retried. The replies are valid until the next round trip. */
+int jobq__redis_round_trip(rds_store *store, rds_reply **replies, size_t n,
+                           rds_idempotency idempotency);
+/* Returns the first error among the replies, or 0. */
+int jobq__redis_check_replies(rds_store *store, rds_reply **replies, size_t n);
+/* Sends all pipelined commands. Any error reply is an error. replies_out may be NULL. */
+int jobq__redis_flush(rds_store *store, rds_reply ***replies_out, rds_idempotency idempotency);
+/* These send a single command. An error reply is returned as an error. */
+int jobq__redis_call(rds_store *store, rds_reply **reply_out, rds_idempotency idempotency);
+int jobq__redis_call_array(rds_store *store, rds_iter *iter_out, rds_idempotency idempotency);
 /* Starts an EVALSHA whose keys are the base keys of `queues` (at most one on a Cluster), or the
  * prefix key if n is 0. The caller then adds `argc` arguments. */
 void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_slice *queues,
                               size_t n, size_t argc);
-/* Pipeline `command {prefix}key`, or add only that key as an argument. */
-void jobq__redis_add_prefix_command(rds_store *store, const char *command, const char *key);
-void jobq__redis_add_prefix_key(rds_store *store, const char *key);
-/* Adds the key of a queue with the given suffix as an argument. */
-void jobq__redis_add_queue_key(rds_store *store, jobq_slice queue, const char *suffix);
+/* Pipelines GET {prefix}<suffix>. */
+void jobq__redis_add_get(rds_store *store, const char *suffix);
+
 /* Converts an error reply to a library error, and disconnects if reconnecting could help. */
-int jobq__redis_reply_error(rds_store *store, const rds_value *value);
+int jobq__redis_reply_error(rds_store *store, const rds_reply *reply);
 int jobq__redis_protocol_error(rds_store *store); /* disconnects and returns JOBQ_EPROTO */
+int jobq__redis_config_error(const char *fmt, ...) JOBQ_PRINTF(1, 2);
+/* Turns the current error into JOBQ_EUNKNOWN and appends the explanation. */
+int jobq__redis_unknown_outcome(const char *explanation);
+
+/* ---- key names (keys.c) ---------------------------------------------------------------------- */
+
+void jobq__redis_set_prefix(rds_store *store, const char *prefix);
+/* These return the store's scratch buffer: empty, or with a store-wide key or a key of a queue. */
+jobq__buf *jobq__redis_scratch(rds_store *store);
+jobq__buf *jobq__redis_prefix_key(rds_store *store, const char *suffix);
+jobq__buf *jobq__redis_queue_key(rds_store *store, jobq_slice queue, const char *suffix);
+/* These add an argument to the current command. */
+void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t priority);
+void jobq__redis_add_consumer(rds_store *store, jobq_slice worker);
+uint32_t jobq__redis_queue_hash(jobq_slice queue);
 
 /* ---- operations on many queues (queues.c) ---------------------------------------------------- */
 
+int jobq__redis_copy_slice(jobq__arena *arena, jobq_slice from, jobq_slice *to);
+/* Copies an array reply into the store's arena, where it outlives the next round trip. */
+int jobq__redis_copy_names(rds_store *store, const rds_reply *list, rds_names *out);
+/* Reads the queue names in a store-wide sorted set, such as ":queues". */
+int jobq__redis_read_queue_set(rds_store *store, const char *suffix, rds_names *out);
+
+/* The queues of one script call. */
 typedef struct {
-    jobq_slice *names; /* in the store's arena */
+    rds_store *store;
+    const jobq_slice *queues;
     size_t count;
-} rds_names;
-/* Copies a list reply into the store's arena, where it outlives the next round trip. */
-int jobq__redis_copy_names(rds_store *store, const rds_value *list, rds_names *out);
-/* Reads the queue names in a sorted set of the prefix, such as ":queues". */
-int jobq__redis_read_queue_set(rds_store *store, const char *key, rds_names *out);
+    void *context;
+} rds_visit;
+
+static inline void jobq__redis_begin_visit_script(const rds_visit *visit, rds_script_id id,
+                                                  size_t argc)
+{
+    jobq__redis_begin_script(visit->store, id, visit->queues, visit->count, argc);
+}
 
 /* Callbacks for running a script on many queues in one round trip. */
 typedef struct {
-    void (*add_script)(rds_store *store, const jobq_slice *queues, size_t n, void *context);
-    int (*read)(rds_store *store, const jobq_slice *queues, size_t n, const rds_value *reply,
-                void *context);
+    void (*add_script)(const rds_visit *visit);
+    int (*read)(const rds_visit *visit, const rds_reply *reply);
+    /* Optional. Receives the replies to commands that were already in the pipeline. */
+    void (*read_earlier)(rds_store *store, rds_reply **replies, void *context);
     bool multi_queue; /* one call may cover several queues, except on a Cluster */
-    /* The number of commands already in the pipeline, and the callback for their replies. */
-    size_t before;
-    int (*read_before)(rds_store *store, rds_value **values, void *context);
-    int kind; /* RDS_READS, RDS_WRITES */
+    rds_idempotency idempotency;
 } rds_visitor;
-int jobq__redis_visit_queues(rds_store *store, const rds_visitor *visit, const rds_names *queues,
+int jobq__redis_visit_queues(rds_store *store, const rds_visitor *visitor, const rds_names *queues,
                              void *context);
-/* A `read` callback that ignores the reply. */
-int jobq__redis_ignore_reply(rds_store *store, const jobq_slice *queues, size_t n,
-                             const rds_value *reply, void *context);
 
 /* ---- from a job id to its queue (routes.c) --------------------------------------------------- */
 
@@ -269,33 +226,41 @@ typedef struct {
 } rds_routes;
 /* Finds the queues that may hold each id, normally one. The result is in the store's arena.
  * Commands that are already pipelined are sent in the same round trip. */
-int jobq__redis_route(rds_store *store, const jobq_slice *ids, size_t n, rds_routes *out);
-/* Pipelines register_queues.lua. The caller then adds `count` entries; an entry's id may be absent. */
+int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, rds_routes *out);
+/* Pipelines register_queues.lua. The caller then adds `count` entries, with optional ids. */
 void jobq__redis_begin_register(rds_store *store, size_t count);
 void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id);
+/* Does both for a single entry. */
+void jobq__redis_register(rds_store *store, jobq_slice queue, jobq_slice id);
 /* Pipelines a command that makes a queue due for maintenance. */
-void jobq__redis_schedule(rds_store *store, jobq_slice queue);
+void jobq__redis_schedule_maintenance(rds_store *store, jobq_slice queue);
 
-/* ---- workers and queues of this handle (known.c) --------------------------------------------- */
+/* ---- workers that use this handle (local_workers.c) ------------------------------------------ */
+
+/* Returns NULL if the worker is unknown and `create` is false, or if memory runs out. */
+rds_worker *jobq__redis_local_worker(rds_store *store, jobq_slice id, bool create);
+/* Adds queues to store->local.queues. */
+int jobq__redis_track_queues(rds_store *store, const jobq_slice *queues, size_t n);
+void jobq__redis_free_local_workers(rds_local_workers *local);
+
+/* ---- Sentinel (client/sentinel.c) ------------------------------------------------------------ */
+
+/* The caller frees *out even after a failure. */
+int jobq__redis_sentinels_open(const jobq_driver_config *config, rds_sentinels **out);
+void jobq__redis_sentinels_free(rds_sentinels *sentinels);
+/* Queries the sentinels for the master, waiting briefly for a failover that is in progress. */
+int jobq__redis_find_master(rds_sentinels *sentinels, rds_address *out, int64_t deadline_ms);
+/* Whether the master may have changed since the last jobq__redis_find_master(). Does not block. */
+bool jobq__redis_master_needs_check(rds_sentinels *sentinels);
 
 typedef struct {
-    char *id;
-    size_t n;
-    int64_t lease_ms, until_ms; /* from the last renewal, in server time; 0 = none */
-    bool complete;              /* all queues in which it may have reserved jobs are known */
-    size_t tracked;             /* how many of the known queues track_worker.lua has recorded */
-} rds_worker;
-/* NULL if the worker is unknown or cannot be allocated */
-rds_worker *jobq__redis_worker(rds_store *store, jobq_slice id, bool make);
-int jobq__redis_track_queues(rds_store *store, const jobq_slice *queues, size_t n);
-void jobq__redis_known_queues(const rds_store *store, rds_names *out); /* borrowed */
-void jobq__redis_known_free(rds_known *known);
+    size_t total, unreachable; /* numbers of sentinels */
+    bool reached;              /* enough sentinels are up for a failover */
+    char message[200];
+} rds_quorum;
+rds_quorum jobq__redis_check_quorum(const rds_sentinels *sentinels, int64_t deadline_ms);
 
-/* keys.c */
-void jobq__redis_add_base(const rds_store *store, jobq__buf *out, jobq_slice queue);
-uint32_t jobq__redis_hash(jobq_slice queue);
-
-/* ---- Cluster (cluster.c, slots.c) ------------------------------------------------------------ */
+/* ---- Cluster (client/cluster.c, client/slots.c) ---------------------------------------------- */
 
 int jobq__redis_cluster_open(rds_store *store);
 void jobq__redis_cluster_free(rds_cluster *cluster);
@@ -305,11 +270,11 @@ int jobq__redis_cluster_ready(rds_store *store);
 void jobq__redis_cluster_disconnect(rds_store *store);
 bool jobq__redis_cluster_is_up(const rds_store *store);
 /* Sends each pipelined command to the master that owns its key, and collects the replies. */
-int jobq__redis_cluster_round_trip(rds_store *store, rds_value **values, size_t n);
+int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t n);
 int jobq__redis_cluster_address(rds_store *store, jobq_slice key, rds_address *out);
 size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, size_t max);
 /* If the reply indicates a topology change, invalidates the slot table and returns true. */
-bool jobq__redis_cluster_check_redirect(rds_store *store, const rds_value *value);
+bool jobq__redis_cluster_check_redirect(rds_store *store, const rds_reply *reply);
 
 enum { RDS_SLOTS = 16384 };
 int jobq__redis_slot(const char *key, size_t n);
@@ -317,93 +282,98 @@ int jobq__redis_slot(const char *key, size_t n);
 jobq_slice jobq__redis_key_of(const char *command, size_t n);
 /* Consumes the next "host:port" or "[ipv6]:port" of a list. Returns false if it is invalid. */
 bool jobq__redis_next_address(const char **list, int default_port, rds_address *out);
-
-/* Iterates over a list reply. Reading past the end yields 0 or an empty string. */
-typedef struct {
-    const rds_value *list;
-    size_t at;
-} rds_walk;
-bool jobq__redis_has_next(const rds_walk *walk);
-int64_t jobq__redis_next_int(rds_walk *walk);
-jobq_slice jobq__redis_next_string(rds_walk *walk);
-int64_t jobq__redis_next_time(rds_walk *walk); /* converts a TIME reply to milliseconds */
+/* Does the same for the host list of a DSN. */
+bool jobq__redis_next_host(const jobq_driver_config *config, const char **list, int default_port,
+                           rds_address *out);
 
 /* ---- jobs (job.c) ---------------------------------------------------------------------------- */
 
 /* Flags of an encoded job; scripts/includes/job.lua describes the format. */
-enum { RDS_CUSTOM_ID = 1, RDS_UNIQUE = 2, RDS_HEADER = 4, RDS_BODY = 8 };
-/* Additional flags of a lease token: the job has the metadata field s, or was rescued. */
+enum { RDS_CUSTOM_ID = 1, RDS_UNIQUE = 2, RDS_HEADER = 4, RDS_BODY = 8, RDS_JOB_FLAGS = 15 };
+/* Additional flags of a lease token: the job has metadata, or was rescued. */
 enum { RDS_HAS_METADATA = 16, RDS_RESCUED = 32 };
 
+/* The id of a stream entry. */
 typedef struct {
     uint64_t ms, seq;
-} rds_entry;
-bool jobq__redis_parse_entry_id(jobq_slice text, rds_entry *out);
+} rds_entry_id;
+bool jobq__redis_parse_entry_id(jobq_slice id, rds_entry_id *out);
+void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry);
 
+/* The contents of a lease token. */
 typedef struct {
-    rds_entry entry;
+    rds_entry_id entry;
     uint32_t count, queue; /* delivery count of the entry; hash of the queue name */
     uint8_t priority, flags;
 } rds_token;
 jobq_lease_token jobq__redis_token(const rds_token *parts);
 rds_token jobq__redis_token_parts(jobq_lease_token token);
 
-/* The encoded fields of a job. */
+/* Whether the token could have been issued for a job in this queue. */
+bool jobq__redis_is_token_of(const rds_token *token, jobq_slice queue);
+
+/* A job as it is stored. */
 typedef struct {
-    /* `mark` holds the counters of a rescued job. `entry` is empty unless the job is in a
-     * stream. */
-    jobq_slice j, s, mark, entry;
+    jobq_slice job, meta;
+    jobq_slice rescue_counters; /* empty unless the job was rescued */
+    jobq_slice entry;           /* entry id; empty unless the job is in a stream */
     uint8_t priority;
     int64_t count;
     uint8_t cancel_request; /* JOBQ_CANCEL_* requested while the job was reserved */
-} rds_stored;
-/* Decodes a job into `r` and its token flags into *flags_out. Returns 0 or JOBQ_ENOMEM. */
-int jobq__redis_read_job(const rds_stored *stored, bool keys_only, jobq_batch *out, jobq_record *r,
-                         uint8_t *flags_out);
+} rds_stored_job;
+/* Decodes a job into `record` and its token flags into *flags_out. Returns 0 or JOBQ_ENOMEM. */
+int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
+                         jobq_record *record, uint8_t *flags_out);
 void jobq__redis_write_job(jobq__buf *out, const jobq_push *item);
-/* The number of script arguments for one push item. */
+uint64_t jobq__redis_read_le(const void *p, int n); /* little-endian integers of n bytes */
+void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n);
+
+/* ---- parts of operations that other files use ------------------------------------------------ */
+
+/* push.c: adds the RDS_ITEM_ARGS arguments of a push item (scripts/includes/push_item.lua). */
 enum { RDS_ITEM_ARGS = 7 };
-void jobq__redis_add_item(rds_store *store, const jobq_push *item);
-/* Adds an item that may replace the owner of its unique key (push_checked.lua). */
-void jobq__redis_add_replacing(rds_store *store, const jobq_push *item);
+void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_replace);
+/* user_statement.c: pipelines push_checked.lua with the items and their guards. */
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
                                   bool registered);
-/* Adds the parameters of a user statement as arguments. */
-void jobq__redis_add_params(rds_store *store, const jobq_statement *statement);
 
-/* ---- operations ------------------------------------------------------------------------------ */
+/* schema.c: parses the schema marker. The version is 0 if there is none. */
+int64_t jobq__redis_parse_version(const rds_reply *reply);
+/* Reads the version from the server. With `create`, writes the marker if it is missing. */
+int jobq__redis_query_version(rds_store *store, bool create, int64_t *version_out);
 
+/* wait.c: pipelines the scripts that take this handle off the idle lists. Returns their number. */
+size_t jobq__redis_end_idle(rds_store *store);
+void jobq__redis_waiter_free(rds_waiter *waiter);
+int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params); /* wait_job.c */
+
+/* ---- driver operations (see driver.c) -------------------------------------------------------- */
+
+int jobq__redis_open(const jobq_driver_config *config, void **store_out);
+void jobq__redis_close(void *handle);
 int jobq__redis_schema(void *handle);
-/* Parses the reply to GET {prefix}:schema. */
-int64_t jobq__redis_read_version(const rds_value *value);
-int64_t jobq__redis_number_of(const rds_value *value); /* 0 if it is not a number */
 int jobq__redis_push(void *handle, jobq_push *items, size_t n);
 int jobq__redis_exchange(void *handle, jobq_exchange *x);
-int jobq__redis_renew(void *handle, jobq_renewal *r);
+int jobq__redis_renew(void *handle, jobq_renewal *params);
 int jobq__redis_deregister(void *handle, jobq_slice worker);
 int jobq__redis_list_reserved(void *handle, jobq_slice worker, jobq_batch *out);
 int jobq__redis_workers(void *handle, jobq_batch *out);
-int jobq__redis_wait(void *handle, const jobq_wait *w);
-void jobq__redis_waiter_free(rds_waiter *waiter);
-/* Pipelines the scripts that take this handle off the idle lists, and returns their number. */
-size_t jobq__redis_end_idle(rds_store *store);
-int jobq__redis_maintain(void *handle, jobq_maintenance *m);
+int jobq__redis_wait(void *handle, const jobq_wait *params);
+int jobq__redis_maintain(void *handle, jobq_maintenance *params);
 int jobq__redis_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__redis_list(void *handle, jobq_list_params *l);
+int jobq__redis_list(void *handle, jobq_list_params *params);
 int jobq__redis_counts(void *handle, jobq_slice queue, jobq_counts *counts_out);
 int jobq__redis_queues(void *handle, jobq_batch *out);
-int jobq__redis_update_dead(void *handle, jobq_update_dead_params *m);
-int jobq__redis_control(void *handle, jobq_control *c);
-int jobq__redis_cancel(void *handle, jobq_cancel_params *c);
-int jobq__redis_clear_queue(void *handle, jobq_clear_params *c);
-int jobq__redis_capacity(void *handle, jobq_capacity_params *l);
-int jobq__redis_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n);
-int jobq__redis_read_metrics(void *handle, jobq_read_metrics_params *m);
-int jobq__redis_audit(void *handle, jobq_audit *a);
-int jobq__redis_diagnose(void *handle, jobq_diagnose_params *e);
-int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *e);
-int jobq__redis_await(rds_store *store, const jobq_wait *w); /* waits for one job to finish */
+int jobq__redis_update_dead(void *handle, jobq_update_dead_params *params);
+int jobq__redis_control(void *handle, jobq_control *params);
+int jobq__redis_cancel(void *handle, jobq_cancel_params *params);
+int jobq__redis_clear_queue(void *handle, jobq_clear_params *params);
+int jobq__redis_capacity(void *handle, jobq_capacity_params *params);
+int jobq__redis_add_metrics(void *handle, const jobq_metrics_record *records, size_t n);
+int jobq__redis_read_metrics(void *handle, jobq_read_metrics_params *params);
+int jobq__redis_audit(void *handle, jobq_audit *params);
+int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
+int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
 int jobq__redis_now(void *handle, int64_t *now_ms_out);
-int jobq__redis_read_clock(rds_store *store, int64_t *now_ms_out); /* requires a connection */
 
 #endif

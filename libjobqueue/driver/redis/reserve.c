@@ -4,43 +4,47 @@
  */
 #include "driver/redis/exchange.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "util/error.h"
 
-bool jobq__redis_is_full(const rds_reservation *r)
-{
-    const jobq_exchange *x = r->x;
+/* Flags in the reply of reserve.lua. */
+enum { HAS_DIRECT_LEASE = 1, EXHAUSTED = 2, LEASE_STARTED = 4, AVOID_DIRECT_READ = 8 };
 
-    return r->count >= x->want || (r->count > 0 && x->want_bytes > 0 && r->bytes >= x->want_bytes);
+bool jobq__redis_is_full(const rds_fetch *fetch)
+{
+    const jobq_exchange *x = fetch->x;
+
+    return fetch->count >= x->want ||
+           (fetch->count > 0 && x->want_bytes > 0 && fetch->bytes >= x->want_bytes);
 }
 
 /* COUNT cannot limit bytes, so it is estimated from the size of recent jobs. */
-size_t jobq__redis_native_count(const rds_reservation *r)
+size_t jobq__redis_direct_read_count(const rds_fetch *fetch)
 {
-    size_t mean = (size_t)r->store->current.body_bytes;
-    size_t fit = r->x->want_bytes ? r->x->want_bytes / (mean ? mean : 1) + 1 : r->x->want;
+    size_t mean = (size_t)fetch->store->direct.body_bytes;
+    size_t fitting =
+        fetch->x->want_bytes ? fetch->x->want_bytes / (mean ? mean : 1) + 1 : fetch->x->want;
 
-    return fit < r->x->want ? fit : r->x->want;
+    return fitting < fetch->x->want ? fitting : fetch->x->want;
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
 /* Adds an entry to the batch, or to the surplus if the batch is full or there is no lease. */
-static int accept_entry(rds_reservation *r, size_t queue, const rds_stored *stored)
+static int accept_entry(rds_fetch *fetch, size_t queue, const rds_stored_job *stored)
 {
-    jobq_exchange *x = r->x;
+    jobq_exchange *x = fetch->x;
     rds_token token = {.count = (uint32_t)stored->count,
-                       .queue = jobq__redis_hash(x->queues[queue]),
+                       .queue = jobq__redis_queue_hash(x->queues[queue]),
                        .priority = stored->priority};
     jobq_record *record;
     int rc;
 
     if (!jobq__redis_parse_entry_id(stored->entry, &token.entry))
-        return jobq__redis_protocol_error(r->store);
-    if (jobq__redis_is_full(r) || !r->has_lease) {
-        r->excess[r->excess_count++] = token;
+        return jobq__redis_protocol_error(fetch->store);
+    if (jobq__redis_is_full(fetch) || !fetch->has_lease) {
+        fetch->surplus[fetch->surplus_count++] = token;
         return 0;
     }
     record = jobq_batch_add(x->out);
@@ -52,183 +56,175 @@ static int accept_entry(rds_reservation *r, size_t queue, const rds_stored *stor
     record->queue = jobq_batch_copy(x->out, x->queues[queue].p, x->queues[queue].n);
     record->token = jobq__redis_token(&token);
     record->state = RDS_RESERVED;
-    r->count++;
-    r->bytes += record->body.n;
-    r->rescued_count += record->was_rescued;
-    r->last_queue = queue;
-    r->last_priority = stored->priority;
+    fetch->count++;
+    fetch->bytes += record->body.n;
+    fetch->rescued_count += record->was_rescued;
+    fetch->last_queue = queue;
+    fetch->last_priority = stored->priority;
     return record->queue.p ? 0 : jobq__error_nomem();
 }
 
-void jobq__redis_record_due(rds_reservation *r, int64_t now_ms, int64_t due_ms)
+void jobq__redis_record_due(rds_fetch *fetch, int64_t now_ms, int64_t due_ms)
 {
-    if (r->now_ms == 0)
-        r->now_ms = now_ms;
+    if (fetch->now_ms == 0)
+        fetch->now_ms = now_ms;
     if (due_ms <= 0)
         return;
-    due_ms += r->now_ms - now_ms; /* the nodes of a Cluster have different clocks */
-    if (r->due_ms == 0 || due_ms < r->due_ms)
-        r->due_ms = due_ms;
+    due_ms += fetch->now_ms - now_ms; /* the nodes of a Cluster have different clocks */
+    if (fetch->due_ms == 0 || due_ms < fetch->due_ms)
+        fetch->due_ms = due_ms;
 }
 
-int jobq__redis_read_reserved(rds_reservation *r, const rds_value *value)
+int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
 {
-    rds_walk walk = {value, 0};
+    rds_iter iter = {reply, 0};
     int64_t flags, now_ms;
     int rc = 0;
 
-    if (value->type != RDS_LIST)
-        return jobq__redis_reply_error(r->store, value);
-    now_ms = jobq__redis_next_int(&walk);
-    jobq__redis_record_due(r, now_ms, jobq__redis_next_int(&walk));
-    flags = jobq__redis_next_int(&walk);
-    r->has_lease = true; /* the script creates the lease for the jobs that it reserves */
-    r->exhausted = r->exhausted && flags & 2;
-    for (size_t i = 0; i < r->span; i++)
-        r->used[r->from + i] = jobq__redis_next_string(&walk);
-    while (jobq__redis_has_next(&walk) && rc == 0) {
-        rds_stored stored = {0};
-        size_t queue = (size_t)jobq__redis_next_int(&walk);
+    if (reply->type != RDS_ARRAY)
+        return jobq__redis_reply_error(fetch->store, reply);
+    now_ms = jobq__redis_next_int(&iter);
+    jobq__redis_record_due(fetch, now_ms, jobq__redis_next_int(&iter));
+    flags = jobq__redis_next_int(&iter);
+    fetch->has_lease = true; /* the script creates the lease for the jobs that it reserves */
+    fetch->exhausted = fetch->exhausted && flags & EXHAUSTED;
+    for (size_t i = fetch->range_start; i < fetch->range_end; i++)
+        fetch->priorities[i] = jobq__redis_next_string(&iter);
+    while (jobq__redis_has_next(&iter) && rc == 0) {
+        rds_stored_job stored = {0};
+        size_t queue = fetch->range_start + (size_t)jobq__redis_next_int(&iter);
 
-        stored.priority = (uint8_t)jobq__redis_next_int(&walk);
-        stored.entry = jobq__redis_next_string(&walk);
-        stored.count = jobq__redis_next_int(&walk);
-        stored.j = jobq__redis_next_string(&walk);
-        stored.s = jobq__redis_next_string(&walk);
-        stored.mark = jobq__redis_next_string(&walk);
-        stored.cancel_request = (uint8_t)jobq__redis_next_int(&walk);
-        rc = queue < r->span ? accept_entry(r, r->from + queue, &stored)
-                             : jobq__redis_protocol_error(r->store);
+        stored.priority = (uint8_t)jobq__redis_next_int(&iter);
+        stored.entry = jobq__redis_next_string(&iter);
+        stored.count = jobq__redis_next_int(&iter);
+        stored.job = jobq__redis_next_string(&iter);
+        stored.meta = jobq__redis_next_string(&iter);
+        stored.rescue_counters = jobq__redis_next_string(&iter);
+        stored.cancel_request = (uint8_t)jobq__redis_next_int(&iter);
+        rc = queue < fetch->range_end ? accept_entry(fetch, queue, &stored)
+                                      : jobq__redis_protocol_error(fetch->store);
     }
-    r->has_lease = flags & 1;
-    r->script_only = r->script_only || flags & 8;
-    r->lease_started = r->lease_started || flags & 4;
+    fetch->has_lease = flags & HAS_DIRECT_LEASE;
+    fetch->script_only = fetch->script_only || flags & AVOID_DIRECT_READ;
+    fetch->lease_started = fetch->lease_started || flags & LEASE_STARTED;
     return rc;
 }
 
-/* Extracts the fields j (job) and m (metadata). Without j, the first unknown field is used in its place. */
-static void read_fields(const rds_value *fields, rds_stored *stored)
+/* Extracts the fields j (job) and m (metadata). Without j, the first other field is the job. */
+static void read_fields(const rds_reply *fields, rds_stored_job *stored)
 {
-    static const char name[] = "jm";
-
     for (size_t i = 0; i + 1 < fields->count; i += 2) {
-        const rds_value *key = fields->item[i], *value = fields->item[i + 1];
-        const char *which = key->n == 1 ? strchr(name, key->p[0]) : NULL;
+        const rds_reply *key = fields->item[i], *field = fields->item[i + 1];
+        const char name = key->n == 1 ? key->p[0] : '\0';
 
-        if (which && *which)
-            *(*which == 'j' ? &stored->j : &stored->s) = jobq__slice(value->p, value->n);
-        else if (!stored->j.p)
-            stored->j = jobq__slice(value->p, value->n);
+        if (name == 'm')
+            stored->meta = jobq__slice(field->p, field->n);
+        else if (name == 'j' || !stored->job.p)
+            stored->job = jobq__slice(field->p, field->n);
     }
-    if (!stored->j.p)
-        stored->j = jobq__slice("", 0);
+    if (!stored->job.p)
+        stored->job = jobq__slice("", 0);
 }
 
-static int read_entry(rds_reservation *r, const rds_value *entry)
+static int read_entry(rds_fetch *fetch, const rds_reply *entry)
 {
-    rds_stored stored = {.priority = r->store->current.priority, .count = 1};
+    rds_stored_job stored = {.priority = fetch->store->direct.priority, .count = 1};
 
     if (entry->count != 2)
-        return jobq__redis_protocol_error(r->store);
+        return jobq__redis_protocol_error(fetch->store);
     stored.entry = jobq__slice(entry->item[0]->p, entry->item[0]->n);
     read_fields(entry->item[1], &stored);
-    return accept_entry(r, r->store->current.queue, &stored);
+    return accept_entry(fetch, fetch->store->direct.queue, &stored);
 }
 
-/* [[stream, [[id, [field, value, ...]], ...]]], or nil. The stream may have been removed. */
-int jobq__redis_read_native(rds_reservation *r, const rds_value *value)
+/* The reply is [[stream, [[id, [field, value, ...]], ...]]], or nil. NOGROUP means that the
+ * stream has been deleted. */
+int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply)
 {
-    const rds_value *entries;
+    const rds_reply *entries;
     int rc = 0;
 
-    if (value->type == RDS_NIL ||
-        (value->type == RDS_ERROR && strncmp(value->p, "NOGROUP", 7) == 0))
+    if (reply->type == RDS_NIL ||
+        (reply->type == RDS_ERROR && strncmp(reply->p, "NOGROUP", 7) == 0))
         return 0;
-    if (value->type == RDS_ERROR)
-        return jobq__redis_reply_error(r->store, value);
-    if (value->count != 1 || value->item[0]->count != 2)
-        return jobq__redis_protocol_error(r->store);
-    entries = value->item[0]->item[1];
-    r->excess =
-        jobq__arena_alloc(&r->store->arena, (entries->count + r->x->want) * sizeof(rds_token));
-    if (!r->excess)
+    if (reply->type == RDS_ERROR)
+        return jobq__redis_reply_error(fetch->store, reply);
+    if (reply->count != 1 || reply->item[0]->count != 2)
+        return jobq__redis_protocol_error(fetch->store);
+    entries = reply->item[0]->item[1];
+    fetch->surplus = RDS_NEW_ARRAY(fetch->store, rds_token, entries->count + fetch->x->want);
+    if (!fetch->surplus)
         return jobq__error_nomem();
-    if (entries->count >= jobq__redis_native_count(r))
-        r->exhausted = false;
+    if (entries->count >= jobq__redis_direct_read_count(fetch))
+        fetch->exhausted = false;
     for (size_t i = 0; i < entries->count && rc == 0; i++)
-        rc = read_entry(r, entries->item[i]);
+        rc = read_entry(fetch, entries->item[i]);
     return rc;
 }
 
 /* ---- requeuing the surplus ------------------------------------------------------------------- */
 
 /* Also restores the delivery count, which is safe because the token was never exposed. */
-static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *t)
+static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *token)
 {
-    rds_link *link = &store->link;
-    char entry[48];
+    rds_conn *conn = &store->conn;
 
-    jobq__redis_begin_command(link, 9);
-    jobq__redis_add_string(link, "XCLAIM");
-    jobq__buf_reset(&store->scratch);
-    jobq__redis_add_base(store, &store->scratch, queue);
-    jobq__buf_addf(&store->scratch, ":p%d", t->priority);
-    jobq__redis_add_arg(link, store->scratch.p, store->scratch.n);
-    jobq__redis_add_string(link, "workers");
-    jobq__redis_add_string(link, t->flags & RDS_RESCUED ? "rescued" : "requeued");
-    jobq__redis_add_string(link, "0");
-    snprintf(entry, sizeof(entry), "%llu-%llu", (unsigned long long)t->entry.ms,
-             (unsigned long long)t->entry.seq);
-    jobq__redis_add_string(link, entry);
-    jobq__redis_add_string(link, "RETRYCOUNT");
-    jobq__redis_add_int(link, t->count - 1);
-    jobq__redis_add_string(link, "JUSTID");
+    jobq__redis_begin_command(conn, "XCLAIM", 8);
+    jobq__redis_add_stream_key(store, queue, token->priority);
+    jobq__redis_add_string(conn, "workers");
+    jobq__redis_add_string(conn, token->flags & RDS_RESCUED ? "rescued" : "requeued");
+    jobq__redis_add_string(conn, "0");
+    jobq__redis_add_entry_id(conn, token->entry);
+    jobq__redis_add_string(conn, "RETRYCOUNT");
+    jobq__redis_add_int(conn, token->count - 1);
+    jobq__redis_add_string(conn, "JUSTID");
 }
 
+/* Errors are ignored: the jobs then stay reserved until the worker reconciles or expires. */
 static void send_requeues(rds_store *store, size_t n)
 {
-    rds_value **values = jobq__arena_alloc(&store->arena, n * sizeof(rds_value *));
+    rds_reply **replies = RDS_NEW_ARRAY(store, rds_reply *, n);
     struct jobq_error cause;
 
     jobq__error_save(&cause);
-    if (values)
-        jobq__redis_round_trip(store, values, n, RDS_READS);
+    if (replies)
+        jobq__redis_round_trip(store, replies, n, RDS_IDEMPOTENT);
     else
         jobq__redis_disconnect(store);
     jobq__error_restore(&cause);
 }
 
-void jobq__redis_requeue_excess(rds_reservation *r)
+void jobq__redis_requeue_surplus(rds_fetch *fetch)
 {
-    if (r->excess_count == 0)
+    if (fetch->surplus_count == 0)
         return;
-    for (size_t i = 0; i < r->excess_count; i++)
-        add_requeue(r->store, r->x->queues[r->store->current.queue], &r->excess[i]);
-    send_requeues(r->store, r->excess_count);
-    r->excess_count = 0;
+    for (size_t i = 0; i < fetch->surplus_count; i++)
+        add_requeue(fetch->store, fetch->x->queues[fetch->store->direct.queue], &fetch->surplus[i]);
+    send_requeues(fetch->store, fetch->surplus_count);
+    fetch->surplus_count = 0;
 }
 
-void jobq__redis_requeue_all(rds_reservation *r)
+void jobq__redis_requeue_all(rds_fetch *fetch)
 {
-    jobq_batch *out = r->x->out;
+    jobq_batch *out = fetch->x->out;
     size_t n = 0;
 
     if (!out)
         return;
-    for (jobq_record *record = r->last ? r->last->next : out->first; record;
+    for (jobq_record *record = fetch->last ? fetch->last->next : out->first; record;
          record = record->next) {
         rds_token token = jobq__redis_token_parts(record->token);
 
-        if (token.count && jobq__redis_is_connected(r->store)) {
-            add_requeue(r->store, record->queue, &token);
+        if (token.count && jobq__redis_is_connected(fetch->store)) {
+            add_requeue(fetch->store, record->queue, &token);
             n++;
         }
     }
     if (n)
-        send_requeues(r->store, n);
-    out->first = r->first;
-    out->last = r->last;
-    out->count = r->count_before;
+        send_requeues(fetch->store, n);
+    out->first = fetch->first;
+    out->last = fetch->last;
+    out->count = fetch->count_before;
     if (out->last)
         out->last->next = NULL;
 }

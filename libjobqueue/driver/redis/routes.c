@@ -11,35 +11,31 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-int jobq__redis_route(rds_store *store, const jobq_slice *ids, size_t n, rds_routes *out)
+int jobq__redis_find_queues(rds_store *store, const jobq_slice *ids, size_t n, rds_routes *out)
 {
-    const size_t pipelined = store->link.commands;
-    rds_value **replies, *reply;
-    rds_walk walk;
+    const size_t pipelined = store->conn.commands;
+    rds_reply **replies, *reply;
+    rds_iter iter;
     int rc;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_FIND_QUEUES, NULL, 0, n);
     for (size_t i = 0; i < n; i++)
-        jobq__redis_add_arg(&store->link, ids[i].p, ids[i].n);
-    rc = jobq__redis_flush(store, &replies, RDS_READS);
+        jobq__redis_add_slice(&store->conn, ids[i]);
+    rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
     reply = replies[pipelined];
     out->queues.count = reply->count / 2;
-    out->queues.names =
-        jobq__arena_alloc(&store->arena, (out->queues.count + 1) * sizeof(jobq_slice));
-    out->id_index = jobq__arena_alloc(&store->arena, (out->queues.count + 1) * sizeof(size_t));
+    out->queues.names = RDS_NEW_ARRAY(store, jobq_slice, out->queues.count);
+    out->id_index = RDS_NEW_ARRAY(store, size_t, out->queues.count);
     if (!out->queues.names || !out->id_index)
         return jobq__error_nomem();
-    walk = (rds_walk){reply, 0};
+    iter = (rds_iter){reply, 0};
     for (size_t i = 0; i < out->queues.count; i++) {
-        jobq_slice *queue = &out->queues.names[i];
-
-        out->id_index[i] = (size_t)jobq__redis_next_int(&walk);
-        *queue = jobq__redis_next_string(&walk);
-        queue->p = jobq__arena_copy(&store->arena, queue->p, queue->n);
-        if (!queue->p)
-            return jobq__error_nomem();
+        out->id_index[i] = (size_t)jobq__redis_next_int(&iter);
+        if (jobq__redis_copy_slice(&store->arena, jobq__redis_next_string(&iter),
+                                   &out->queues.names[i]) < 0)
+            return JOBQ_ENOMEM;
         if (out->id_index[i] >= n)
             return jobq__redis_protocol_error(store);
     }
@@ -53,15 +49,19 @@ void jobq__redis_begin_register(rds_store *store, size_t count)
 
 void jobq__redis_add_registration(rds_store *store, jobq_slice queue, jobq_slice id)
 {
-    jobq__redis_add_arg(&store->link, queue.p, queue.n);
-    if (id.p && !jobq__id_has_queue_tag(id, queue))
-        jobq__redis_add_arg(&store->link, id.p, id.n);
-    else
-        jobq__redis_add_string(&store->link, "");
+    jobq__redis_add_slice(&store->conn, queue);
+    jobq__redis_add_slice(&store->conn,
+                          id.p && jobq__id_has_queue_tag(id, queue) ? jobq__slice(NULL, 0) : id);
 }
 
-void jobq__redis_schedule(rds_store *store, jobq_slice queue)
+void jobq__redis_register(rds_store *store, jobq_slice queue, jobq_slice id)
+{
+    jobq__redis_begin_register(store, 1);
+    jobq__redis_add_registration(store, queue, id);
+}
+
+void jobq__redis_schedule_maintenance(rds_store *store, jobq_slice queue)
 {
     jobq__redis_begin_script(store, RDS_SCRIPT_SCHEDULE_MAINTENANCE, NULL, 0, 1);
-    jobq__redis_add_arg(&store->link, queue.p, queue.n);
+    jobq__redis_add_slice(&store->conn, queue);
 }

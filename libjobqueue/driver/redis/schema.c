@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks and sets the version of the key layout. All other keys are created on demand.
+ * Checks and sets the schema version, which identifies the layout of the keys. All other keys are
+ * created on demand.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -8,27 +9,31 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-int64_t jobq__redis_read_version(const rds_value *value)
+int64_t jobq__redis_parse_version(const rds_reply *reply)
 {
     static const char marker[] = "schema-";
 
-    if (!value->p)
+    if (!reply->p)
         return 0;
-    if (strncmp(value->p, marker, strlen(marker)) != 0)
+    if (strncmp(reply->p, marker, strlen(marker)) != 0)
         return RDS_SCHEMA_UNKNOWN;
-    return strtoll(value->p + strlen(marker), NULL, 10);
+    return strtoll(reply->p + strlen(marker), NULL, 10);
 }
 
-static int write_version(rds_store *store)
+int jobq__redis_query_version(rds_store *store, bool create, int64_t *version_out)
 {
-    rds_value *value;
+    rds_reply *reply;
     int rc;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_SCHEMA, NULL, 0, 1);
-    jobq__redis_add_int(&store->link, RDS_SCHEMA);
-    rc = jobq__redis_call(store, &value, RDS_READS);
+    if (create) {
+        jobq__redis_begin_script(store, RDS_SCRIPT_SCHEMA, NULL, 0, 1);
+        jobq__redis_add_int(&store->conn, RDS_SCHEMA);
+    } else {
+        jobq__redis_add_get(store, ":schema");
+    }
+    rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
     if (rc == 0)
-        store->version = jobq__redis_read_version(value);
+        *version_out = jobq__redis_parse_version(reply);
     return rc;
 }
 
@@ -36,8 +41,8 @@ static int check_version(int64_t version)
 {
     if (version == 0)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
-                                      "redis: there is no jobqueue under this prefix yet: run "
-                                      "\"jobqueue migrate\", or leave out migrate=false");
+                                      "redis: there is no job store under this prefix yet: run "
+                                      "\"jobqueue migrate\", or remove migrate=false");
     if (version == RDS_SCHEMA_UNKNOWN)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
@@ -48,29 +53,16 @@ static int check_version(int64_t version)
                : jobq__error_schema_version("redis", NULL, (int)version, RDS_SCHEMA);
 }
 
-/* The handshake reads the version only on a single server. */
-static int read_cluster_version(rds_store *store)
-{
-    rds_value *value;
-    int rc;
-
-    jobq__redis_add_prefix_command(store, "GET", ":schema");
-    rc = jobq__redis_call(store, &value, RDS_READS);
-    if (rc == 0)
-        store->version = jobq__redis_read_version(value);
-    return rc;
-}
-
 static int verify_schema(rds_store *store, bool create)
 {
     int rc = jobq__redis_ensure_connected(store);
 
-    if (rc == 0 && store->cluster)
-        rc = read_cluster_version(store);
-    if (rc == 0 && create && store->version == 0)
-        rc = write_version(store);
-    rc = rc ? rc : check_version(store->version);
-    store->checked = rc == 0;
+    if (rc == 0 && store->cluster) /* on a single server the handshake reads the version */
+        rc = jobq__redis_query_version(store, false, &store->schema_version);
+    if (rc == 0 && create && store->schema_version == 0)
+        rc = jobq__redis_query_version(store, true, &store->schema_version);
+    rc = rc ? rc : check_version(store->schema_version);
+    store->schema_checked = rc == 0;
     if (rc < 0)
         jobq__redis_disconnect(store); /* the next handshake rereads the version */
     return rc;
@@ -83,7 +75,7 @@ int jobq__redis_schema(void *handle)
 
 int jobq__redis_begin_operation(rds_store *store)
 {
-    int rc = store->checked ? 0 : verify_schema(store, false);
+    int rc = store->schema_checked ? 0 : verify_schema(store, false);
 
     return rc ? rc : jobq__redis_ensure_connected(store);
 }

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "driver/redis/redis.h"
+#include "driver/redis/scripts.h"
 
 static const char *const sources[RDS_SCRIPTS] = {
 #include "driver/redis/scripts.inc"
@@ -32,12 +32,10 @@ const char *jobq__redis_script_hash(rds_script_hashes *cache, rds_script_id id)
     return hex;
 }
 
-void jobq__redis_add_script_loads(rds_link *link)
+void jobq__redis_add_script_loads(rds_conn *conn)
 {
     for (size_t i = 0; i < RDS_SCRIPTS; i++) {
-        jobq__redis_begin_command(link, 3);
-        jobq__redis_add_string(link, "SCRIPT");
-        jobq__redis_add_string(link, "LOAD");
-        jobq__redis_add_string(link, sources[i]);
+        jobq__redis_begin_command(conn, "SCRIPT LOAD", 1);
+        jobq__redis_add_string(conn, sources[i]);
     }
 }

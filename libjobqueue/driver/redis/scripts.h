@@ -5,6 +5,8 @@
 #ifndef JOBQ_DRIVER_REDIS_SCRIPTS_H
 #define JOBQ_DRIVER_REDIS_SCRIPTS_H
 
+#include "driver/redis/client/conn.h"
+
 typedef enum {
     RDS_SCRIPT_ADD_METRICS,
     RDS_SCRIPT_AUDIT,
@@ -58,5 +60,7 @@ typedef struct {
 
 /* Returns the SHA-1 hash by which EVALSHA identifies a script. */
 const char *jobq__redis_script_hash(rds_script_hashes *cache, rds_script_id id);
+/* Pipelines SCRIPT LOAD for every script. */
+void jobq__redis_add_script_loads(rds_conn *conn);
 
 #endif

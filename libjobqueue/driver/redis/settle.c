@@ -11,12 +11,27 @@
 enum { NO_GROUP = -1, REASONS = 256 };
 #define MAX_RETENTION_MS ((int64_t)1 << 44)
 
-/* One stream of the batch. */
+/* Operation codes; settle.lua describes them. */
+enum {
+    DELETE_PLAIN = 'D',
+    DELETE_WITH_DETAIL = 'F',
+    DELETE_WITH_KEY = 'E',
+    RETAIN = 'K',
+    RETAIN_TOMBSTONE = 'L',
+    RETRY = 'B',
+    BURY = 'X',
+    REQUEUE = 'G',
+    REQUEUE_RESCUED = 'T',
+    RELEASE_KEY = 'U',
+    PROGRESS = 'P',
+};
+
+/* The settlements of one stream. */
 typedef struct {
     jobq_slice queue;
     uint32_t hash;
     uint8_t priority;
-    rds_entry low, high;
+    rds_entry_id low, high;
     size_t count, hook_count;
 } settle_group;
 
@@ -29,195 +44,167 @@ struct rds_settle_batch {
     size_t scripts, sent;
 };
 
-static bool entry_precedes(rds_entry a, rds_entry b)
+static bool entry_precedes(rds_entry_id a, rds_entry_id b)
 {
     return a.ms < b.ms || (a.ms == b.ms && a.seq < b.seq);
 }
 
-static settle_group *find_group(rds_settle_batch *s, jobq_slice queue, const rds_token *token)
+static settle_group *find_group(rds_settle_batch *batch, jobq_slice queue, const rds_token *token)
 {
-    for (size_t i = s->group_count; i-- > 0;)
-        if (s->groups[i].hash == token->queue && s->groups[i].priority == token->priority &&
-            jobq__slice_equal(s->groups[i].queue, queue))
-            return &s->groups[i];
-    s->groups[s->group_count] = (settle_group){.queue = queue,
-                                               .hash = token->queue,
-                                               .priority = token->priority,
-                                               .low = token->entry,
-                                               .high = token->entry};
-    return &s->groups[s->group_count++];
+    for (size_t i = batch->group_count; i-- > 0;)
+        if (batch->groups[i].hash == token->queue && batch->groups[i].priority == token->priority &&
+            jobq__slice_equal(batch->groups[i].queue, queue))
+            return &batch->groups[i];
+    batch->groups[batch->group_count] = (settle_group){.queue = queue,
+                                                       .hash = token->queue,
+                                                       .priority = token->priority,
+                                                       .low = token->entry,
+                                                       .high = token->entry};
+    return &batch->groups[batch->group_count++];
 }
 
 /* Assigns a settlement to its group, or rejects a token that is invalid for its queue. */
-static void assign_group(rds_settle_batch *s, jobq_settlement *one, size_t i)
+static void assign_group(rds_settle_batch *batch, jobq_settlement *settlement, size_t i)
 {
-    rds_token token = jobq__redis_token_parts(one->token);
+    rds_token token = jobq__redis_token_parts(settlement->token);
     settle_group *group;
 
-    one->result = 0;
-    s->group_of[i] = NO_GROUP;
-    if (token.priority >= RDS_PRIORITIES || token.count == 0 ||
-        token.queue != jobq__redis_hash(one->queue)) {
-        one->result = JOBQ_ELEASE;
+    settlement->result = 0;
+    batch->group_of[i] = NO_GROUP;
+    if (!jobq__redis_is_token_of(&token, settlement->queue)) {
+        settlement->result = JOBQ_ELEASE;
         return;
     }
-    group = find_group(s, one->queue, &token);
+    group = find_group(batch, settlement->queue, &token);
     if (entry_precedes(token.entry, group->low))
         group->low = token.entry;
     if (entry_precedes(group->high, token.entry))
         group->high = token.entry;
     group->count++;
-    group->hook_count += one->failure_hook != NULL;
-    s->group_of[i] = (int)(group - s->groups);
+    group->hook_count += settlement->failure_hook != NULL;
+    batch->group_of[i] = (int)(group - batch->groups);
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void add_i64(jobq__buf *out, int64_t value)
+/* Writes the length, or -1 for an absent value, and then the bytes. */
+static void write_optional(jobq__buf *out, jobq_slice value)
 {
-    for (int i = 0; i < 8; i++)
-        jobq__buf_addc(out, (char)((uint64_t)value >> (8 * i)));
+    jobq__redis_write_le(out, value.p ? value.n : UINT32_MAX, 4);
+    jobq__buf_add(out, value.p, value.n);
 }
 
-static void add_text(jobq__buf *out, jobq_slice text)
+static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int64_t number)
 {
-    uint32_t n = text.p ? (uint32_t)text.n : UINT32_MAX;
-
-    for (int i = 0; i < 4; i++)
-        jobq__buf_addc(out, (char)(n >> (8 * i)));
-    jobq__buf_add(out, text.p, text.n);
-}
-
-static void add_changes(jobq__buf *out, const jobq_settlement *one, int64_t number)
-{
-    const jobq_counters *c = &one->counters;
-    const int64_t values[] = {number,    c->failures,   c->crashes, c->releases,
-                              c->stalls, c->exceptions, c->snoozes, c->snoozed_since_ms};
+    const jobq_counters *counters = &settlement->counters;
+    const int64_t values[] = {
+        number,           counters->failures,   counters->crashes, counters->releases,
+        counters->stalls, counters->exceptions, counters->snoozes, counters->snoozed_since_ms};
 
     for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
-        add_i64(out, values[i]);
-    add_text(out, one->error);
-    add_text(out, one->history);
+        jobq__redis_write_le(out, (uint64_t)values[i], 8);
+    write_optional(out, settlement->error);
+    write_optional(out, settlement->history);
 }
 
 /* Selects the cheapest operation that removes everything stored for the job. */
-static void add_done(jobq__buf *out, const jobq_settlement *one, uint8_t flags)
+static void write_delete(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
 {
-    const bool plain = !(flags & RDS_HAS_METADATA) && jobq__id_has_queue_tag(one->id, one->queue);
+    const bool plain =
+        !(flags & RDS_HAS_METADATA) && jobq__id_has_queue_tag(settlement->id, settlement->queue);
 
     if (flags & (RDS_UNIQUE | RDS_RESCUED)) {
-        jobq__buf_addc(out, 'E');
+        jobq__buf_addc(out, DELETE_WITH_KEY);
         return;
     }
-    jobq__buf_addc(out, plain ? 'D' : 'F');
-    jobq__buf_add(out, one->id.p, one->id.n);
+    jobq__buf_addc(out, plain ? DELETE_PLAIN : DELETE_WITH_DETAIL);
+    jobq__buf_add(out, settlement->id.p, settlement->id.n);
 }
 
 /* The retention is capped so that it fits into one integer with the reason. 0 means forever. */
-static int64_t retention_ms(const jobq_settlement *one)
+static int64_t retention_ms(const jobq_settlement *settlement)
 {
-    return one->keep_ms <= 0                 ? 0
-           : one->keep_ms < MAX_RETENTION_MS ? one->keep_ms
-                                             : MAX_RETENTION_MS;
+    return settlement->keep_ms <= 0                 ? 0
+           : settlement->keep_ms < MAX_RETENTION_MS ? settlement->keep_ms
+                                                    : MAX_RETENTION_MS;
 }
 
 /* Encodes the operation for settle.lua. */
-static void write_op(jobq__buf *out, const jobq_settlement *one, uint8_t flags)
+static void write_op(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
 {
-    const bool has_texts = one->error.p || one->history.p;
+    const bool has_details = settlement->error.p || settlement->history.p;
 
-    switch (one->op) {
+    switch (settlement->op) {
     case JOBQ_OP_DONE:
-        if (one->keep_ms > 0) {
-            jobq__buf_addc(out, one->keep_tombstone ? 'L' : 'K');
-            add_changes(out, one, one->keep_ms);
-            add_text(out, one->stored_result);
+        if (settlement->keep_ms > 0) {
+            jobq__buf_addc(out, settlement->keep_tombstone ? RETAIN_TOMBSTONE : RETAIN);
+            write_changes(out, settlement, settlement->keep_ms);
+            write_optional(out, settlement->stored_result);
         } else {
-            add_done(out, one, flags);
+            write_delete(out, settlement, flags);
         }
         break;
     case JOBQ_OP_RETRY:
-        jobq__buf_addc(out, 'B');
-        add_changes(out, one, one->delay_ms);
+        jobq__buf_addc(out, RETRY);
+        write_changes(out, settlement, settlement->delay_ms);
         break;
     case JOBQ_OP_REQUEUE:
-        jobq__buf_addc(out, flags & RDS_RESCUED ? 'T' : 'G');
-        if (has_texts)
-            add_changes(out, one, 0);
+        jobq__buf_addc(out, flags & RDS_RESCUED ? REQUEUE_RESCUED : REQUEUE);
+        if (has_details)
+            write_changes(out, settlement, 0);
         break;
     case JOBQ_OP_FREE_KEY:
-        jobq__buf_addc(out, 'U');
+        jobq__buf_addc(out, RELEASE_KEY);
         break;
     case JOBQ_OP_PROGRESS:
-        jobq__buf_addc(out, 'P');
-        jobq__buf_add(out, one->stored_result.p, one->stored_result.n);
+        jobq__buf_addc(out, PROGRESS);
+        jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
         break;
     default:
-        jobq__buf_addc(out, 'X');
-        add_changes(out, one, one->reason + REASONS * retention_ms(one));
-        if (one->stored_result.p)
-            add_text(out, one->stored_result);
+        jobq__buf_addc(out, BURY);
+        write_changes(out, settlement, settlement->reason + REASONS * retention_ms(settlement));
+        if (settlement->stored_result.p)
+            write_optional(out, settlement->stored_result);
     }
 }
 
-static void add_entry(rds_store *store, rds_entry entry)
+static void add_settlement(rds_store *store, const jobq_settlement *settlement)
 {
-    char text[48];
-    size_t at = sizeof(text);
+    rds_token token = jobq__redis_token_parts(settlement->token);
 
-    for (int part = 0; part < 2; part++) {
-        uint64_t n = part == 0 ? entry.seq : entry.ms;
-
-        do {
-            text[--at] = (char)('0' + n % 10);
-            n /= 10;
-        } while (n);
-        if (part == 0)
-            text[--at] = '-';
-    }
-    jobq__redis_add_arg(&store->link, text + at, sizeof(text) - at);
+    jobq__redis_add_entry_id(&store->conn, token.entry);
+    jobq__redis_add_int(&store->conn, token.count);
+    write_op(jobq__redis_scratch(store), settlement, token.flags);
+    jobq__redis_add_buf(&store->conn, &store->scratch);
 }
 
-static void add_settlement(rds_store *store, const jobq_settlement *one)
+static void add_group(rds_store *store, const jobq_exchange *x, rds_settle_batch *batch,
+                      size_t group)
 {
-    rds_token token = jobq__redis_token_parts(one->token);
+    const settle_group *stream = &batch->groups[group];
 
-    add_entry(store, token.entry);
-    jobq__redis_add_int(&store->link, token.count);
-    jobq__buf_reset(&store->scratch);
-    write_op(&store->scratch, one, token.flags);
-    jobq__redis_add_arg(&store->link, store->scratch.p, store->scratch.n);
-    if (store->scratch.failed)
-        store->link.out.failed = true;
-}
-
-static void add_group(rds_store *store, const jobq_exchange *x, rds_settle_batch *s, size_t group)
-{
-    const settle_group *g = &s->groups[group];
-    char priority = (char)('0' + g->priority);
-
-    jobq__redis_add_arg(&store->link, &priority, 1);
-    add_entry(store, g->low);
-    add_entry(store, g->high);
-    jobq__redis_add_int(&store->link, (int64_t)g->count);
+    jobq__redis_add_int(&store->conn, stream->priority);
+    jobq__redis_add_entry_id(&store->conn, stream->low);
+    jobq__redis_add_entry_id(&store->conn, stream->high);
+    jobq__redis_add_int(&store->conn, (int64_t)stream->count);
     for (size_t i = 0; i < x->settle_count; i++)
-        if (s->group_of[i] == (int)group) {
+        if (batch->group_of[i] == (int)group) {
             add_settlement(store, &x->settle[i]);
-            s->order[s->sent++] = i;
+            batch->order[batch->sent++] = i;
         }
 }
 
 /* Adds the failure-hook jobs of this script's settlements. */
-static void add_failure_hooks(rds_store *store, const jobq_exchange *x, const rds_settle_batch *s,
-                              size_t start)
+static void add_failure_hooks(rds_store *store, const jobq_exchange *x,
+                              const rds_settle_batch *batch, size_t start)
 {
-    for (size_t i = start; i < s->sent; i++) {
-        const jobq_push *follow = x->settle[s->order[i]].failure_hook;
+    for (size_t i = start; i < batch->sent; i++) {
+        const jobq_push *hook = x->settle[batch->order[i]].failure_hook;
 
-        if (!follow)
+        if (!hook)
             continue;
-        jobq__redis_add_int(&store->link, (int64_t)(i - start));
-        jobq__redis_add_item(store, follow);
+        jobq__redis_add_int(&store->conn, (int64_t)(i - start));
+        jobq__redis_add_item(store, hook, false);
     }
 }
 
@@ -227,31 +214,30 @@ static bool same_queue(const settle_group *a, const settle_group *b)
 }
 
 /* Pipelines the script for this group's queue, unless an earlier group has done so. */
-static void add_script(rds_store *store, const jobq_exchange *x, rds_settle_batch *s, size_t first)
+static void add_script(rds_store *store, const jobq_exchange *x, rds_settle_batch *batch,
+                       size_t first)
 {
     size_t argc = 3, groups = 0;
 
     for (size_t i = 0; i < first; i++)
-        if (same_queue(&s->groups[i], &s->groups[first]))
+        if (same_queue(&batch->groups[i], &batch->groups[first]))
             return;
-    for (size_t i = first; i < s->group_count; i++)
-        if (same_queue(&s->groups[i], &s->groups[first])) {
-            argc += 4 + 3 * s->groups[i].count + s->groups[i].hook_count * (1 + RDS_ITEM_ARGS);
+    for (size_t i = first; i < batch->group_count; i++)
+        if (same_queue(&batch->groups[i], &batch->groups[first])) {
+            argc +=
+                4 + 3 * batch->groups[i].count + batch->groups[i].hook_count * (1 + RDS_ITEM_ARGS);
             groups++;
         }
-    s->starts[s->scripts++] = s->sent;
-    jobq__redis_begin_script(store, RDS_SCRIPT_SETTLE, &s->groups[first].queue, 1, argc);
-    jobq__buf_reset(&store->scratch);
-    jobq__buf_addc(&store->scratch, 'w');
-    jobq__buf_add(&store->scratch, x->worker.p, x->worker.n);
-    jobq__redis_add_arg(&store->link, store->scratch.p, store->scratch.n);
+    batch->starts[batch->scripts++] = batch->sent;
+    jobq__redis_begin_script(store, RDS_SCRIPT_SETTLE, &batch->groups[first].queue, 1, argc);
+    jobq__redis_add_consumer(store, x->worker);
     /* Request the next due time only if reserve.lua will not report it. */
-    jobq__redis_add_string(&store->link, x->queue_count ? "0" : "1");
-    jobq__redis_add_int(&store->link, (int64_t)groups);
-    for (size_t i = first; i < s->group_count; i++)
-        if (same_queue(&s->groups[i], &s->groups[first]))
-            add_group(store, x, s, i);
-    add_failure_hooks(store, x, s, s->starts[s->scripts - 1]);
+    jobq__redis_add_string(&store->conn, x->queue_count ? "0" : "1");
+    jobq__redis_add_int(&store->conn, (int64_t)groups);
+    for (size_t i = first; i < batch->group_count; i++)
+        if (same_queue(&batch->groups[i], &batch->groups[first]))
+            add_group(store, x, batch, i);
+    add_failure_hooks(store, x, batch, batch->starts[batch->scripts - 1]);
 }
 
 /* On a Cluster, failure hooks need a route before they are stored. So do dead jobs that another
@@ -259,40 +245,39 @@ static void add_script(rds_store *store, const jobq_exchange *x, rds_settle_batc
 int jobq__redis_settle_register(rds_store *store, const jobq_exchange *x)
 {
     for (size_t i = 0; i < x->settle_count && store->cluster; i++) {
-        const jobq_settlement *one = &x->settle[i];
+        const jobq_settlement *settlement = &x->settle[i];
 
-        if (one->failure_hook) {
-            jobq__redis_begin_register(store, 1);
-            jobq__redis_add_registration(store, one->failure_hook->queue, one->failure_hook->id);
-        }
-        if (one->op == JOBQ_OP_DEAD && !jobq__id_has_queue_tag(one->id, one->queue)) {
-            jobq__redis_begin_register(store, 1);
-            jobq__redis_add_registration(store, one->queue, one->id);
+        if (settlement->failure_hook)
+            jobq__redis_register(store, settlement->failure_hook->queue,
+                                 settlement->failure_hook->id);
+        if (settlement->op == JOBQ_OP_DEAD &&
+            !jobq__id_has_queue_tag(settlement->id, settlement->queue)) {
+            jobq__redis_register(store, settlement->queue, settlement->id);
         }
     }
-    return jobq__redis_flush(store, NULL, RDS_READS);
+    return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
 }
 
 int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settle_batch **batch_out,
                              size_t *scripts_out)
 {
     size_t n = x->settle_count;
-    rds_settle_batch *s = jobq__arena_alloc(&store->arena, sizeof(*s));
+    rds_settle_batch *batch = jobq__arena_alloc(&store->arena, sizeof(*batch));
 
-    if (!s)
+    if (!batch)
         return jobq__error_nomem();
-    s->groups = jobq__arena_alloc(&store->arena, n * sizeof(*s->groups));
-    s->group_of = jobq__arena_alloc(&store->arena, n * sizeof(*s->group_of));
-    s->order = jobq__arena_alloc(&store->arena, n * sizeof(*s->order));
-    s->starts = jobq__arena_alloc(&store->arena, n * sizeof(*s->starts));
-    if (n && (!s->groups || !s->group_of || !s->order || !s->starts))
+    batch->groups = RDS_NEW_ARRAY(store, settle_group, n);
+    batch->group_of = RDS_NEW_ARRAY(store, int, n);
+    batch->order = RDS_NEW_ARRAY(store, size_t, n);
+    batch->starts = RDS_NEW_ARRAY(store, size_t, n);
+    if (!batch->groups || !batch->group_of || !batch->order || !batch->starts)
         return jobq__error_nomem();
     for (size_t i = 0; i < n; i++)
-        assign_group(s, &x->settle[i], i);
-    for (size_t i = 0; i < s->group_count; i++)
-        add_script(store, x, s, i);
-    *batch_out = s;
-    *scripts_out = s->scripts;
+        assign_group(batch, &x->settle[i], i);
+    for (size_t i = 0; i < batch->group_count; i++)
+        add_script(store, x, batch, i);
+    *batch_out = batch;
+    *scripts_out = batch->scripts;
     return 0;
 }
 
@@ -300,42 +285,37 @@ int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settle_batc
 
 /* If another queue's script succeeded, the batch is partly settled and the error is
  * JOBQ_EUNKNOWN. */
-static int settle_error(rds_store *store, const rds_settle_batch *s, rds_value **values,
-                        const rds_value *error_reply)
+static int settle_error(rds_store *store, const rds_settle_batch *batch, rds_reply **replies,
+                        const rds_reply *error_reply)
 {
-    struct jobq_error cause;
     int rc = jobq__redis_reply_error(store, error_reply);
 
-    for (size_t i = 0; i < s->scripts; i++)
-        if (values[i]->type == RDS_LIST) {
-            jobq__error_save(&cause);
-            return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "redis", cause.native,
-                                          "%s (other queues of the batch were settled)",
-                                          cause.message);
-        }
+    for (size_t i = 0; i < batch->scripts; i++)
+        if (replies[i]->type == RDS_ARRAY)
+            return jobq__redis_unknown_outcome("other queues of the batch were settled");
     return rc;
 }
 
-int jobq__redis_read_settle_replies(rds_reservation *r, rds_settle_batch *s, rds_value **values)
+int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, rds_reply **replies)
 {
-    rds_store *store = r->store;
-    jobq_exchange *x = r->x;
+    rds_store *store = fetch->store;
+    jobq_exchange *x = fetch->x;
 
-    for (size_t i = 0; i < s->scripts; i++)
-        if (values[i]->type != RDS_LIST)
-            return settle_error(store, s, values, values[i]);
-    for (size_t i = 0; i < s->scripts; i++) {
-        rds_walk walk = {values[i], 0};
-        int64_t now_ms = jobq__redis_next_int(&walk);
+    for (size_t i = 0; i < batch->scripts; i++)
+        if (replies[i]->type != RDS_ARRAY)
+            return settle_error(store, batch, replies, replies[i]);
+    for (size_t i = 0; i < batch->scripts; i++) {
+        rds_iter iter = {replies[i], 0};
+        int64_t now_ms = jobq__redis_next_int(&iter);
 
-        jobq__redis_record_due(r, now_ms, jobq__redis_next_int(&walk));
+        jobq__redis_record_due(fetch, now_ms, jobq__redis_next_int(&iter));
 
-        while (jobq__redis_has_next(&walk)) {
-            size_t position = s->starts[i] + (size_t)jobq__redis_next_int(&walk);
+        while (jobq__redis_has_next(&iter)) {
+            size_t position = batch->starts[i] + (size_t)jobq__redis_next_int(&iter);
 
-            if (position >= s->sent)
+            if (position >= batch->sent)
                 return jobq__redis_protocol_error(store);
-            x->settle[s->order[position]].result = JOBQ_ELEASE;
+            x->settle[batch->order[position]].result = JOBQ_ELEASE;
         }
     }
     return 0;

@@ -3,39 +3,36 @@
  * Statements supplied by the application: push guards and fenced statements. Their source and
  * parameters are passed as script arguments, and includes/user_script.lua executes them.
  */
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "driver/redis/redis.h"
 #include "util/error.h"
 #include "util/str.h"
 
 /* Redis arguments are always strings. NULL becomes the empty string. */
-static void add_param(rds_link *link, const jobq_param *p)
+static void add_param(rds_conn *conn, const jobq_param *param)
 {
     char number[40];
 
-    switch (p->type) {
+    switch (param->type) {
     case JOBQ_PARAM_INT:
-        jobq__redis_add_int(link, p->integer);
+        jobq__redis_add_int(conn, param->integer);
         break;
     case JOBQ_PARAM_DOUBLE:
-        jobq__str_put_double(number, 17, p->real);
-        jobq__redis_add_string(link, number);
+        jobq__str_put_double(number, 17, param->real);
+        jobq__redis_add_string(conn, number);
         break;
     case JOBQ_PARAM_TEXT:
     case JOBQ_PARAM_BYTES:
-        jobq__redis_add_arg(link, p->bytes.p ? p->bytes.p : "", p->bytes.n);
+        jobq__redis_add_slice(conn, param->bytes);
         break;
     default:
-        jobq__redis_add_string(link, "");
+        jobq__redis_add_string(conn, "");
     }
 }
 
-void jobq__redis_add_params(rds_store *store, const jobq_statement *statement)
+static void add_params(rds_store *store, const jobq_statement *statement)
 {
     for (size_t i = 0; i < statement->param_count; i++)
-        add_param(&store->link, &statement->params[i]);
+        add_param(&store->conn, &statement->params[i]);
 }
 
 /* ---- guards ---------------------------------------------------------------------------------- */
@@ -43,95 +40,90 @@ void jobq__redis_add_params(rds_store *store, const jobq_statement *statement)
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
                                   bool registered)
 {
-    rds_link *link = &store->link;
+    rds_conn *conn = &store->conn;
     size_t argc = 2 + RDS_ITEM_ARGS * n;
 
     for (size_t i = 0; i < n; i++)
         argc += items[i]->guard ? 3 + items[i]->guard->param_count : 0;
     jobq__redis_begin_script(store, RDS_SCRIPT_PUSH_CHECKED, &items[0]->queue, 1, argc);
-    jobq__redis_add_int(link, registered);
-    jobq__redis_add_int(link, (int64_t)n);
+    jobq__redis_add_int(conn, registered);
+    jobq__redis_add_int(conn, (int64_t)n);
     for (size_t i = 0; i < n; i++)
-        jobq__redis_add_replacing(store, items[i]);
+        jobq__redis_add_item(store, items[i], true);
     for (size_t i = 0; i < n; i++) {
         const jobq_statement *guard = items[i]->guard;
 
         if (!guard)
             continue;
-        jobq__redis_add_int(link, (int64_t)i);
-        jobq__redis_add_arg(link, guard->text.p, guard->text.n);
-        jobq__redis_add_int(link, (int64_t)guard->param_count);
-        jobq__redis_add_params(store, guard);
+        jobq__redis_add_int(conn, (int64_t)i);
+        jobq__redis_add_slice(conn, guard->text);
+        jobq__redis_add_int(conn, (int64_t)guard->param_count);
+        add_params(store, guard);
     }
 }
 
 /* ---- fenced statements ----------------------------------------------------------------------- */
 
-static void add_fenced_script(rds_store *store, const jobq_fenced_params *e, const rds_token *t)
+static void add_fenced_script(rds_store *store, const jobq_fenced_params *params,
+                              const rds_token *token)
 {
-    rds_link *link = &store->link;
-    char entry[48], priority[2] = {(char)('0' + t->priority)};
+    rds_conn *conn = &store->conn;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_EXECUTE_FENCED, &e->queue, 1,
-                             5 + e->statement.param_count);
-    jobq__buf_reset(&store->scratch);
-    jobq__buf_addc(&store->scratch, 'w');
-    jobq__buf_add(&store->scratch, e->worker.p, e->worker.n);
-    jobq__redis_add_arg(link, store->scratch.p, store->scratch.n);
-    jobq__redis_add_string(link, priority);
-    snprintf(entry, sizeof(entry), "%" PRIu64 "-%" PRIu64, t->entry.ms, t->entry.seq);
-    jobq__redis_add_string(link, entry);
-    jobq__redis_add_int(link, t->count);
+    jobq__redis_begin_script(store, RDS_SCRIPT_EXECUTE_FENCED, &params->queue, 1,
+                             5 + params->statement.param_count);
+    jobq__redis_add_consumer(store, params->worker);
+    jobq__redis_add_int(conn, token->priority);
+    jobq__redis_add_entry_id(conn, token->entry);
+    jobq__redis_add_int(conn, token->count);
 
-    jobq__redis_add_arg(link, e->statement.text.p, e->statement.text.n);
-    jobq__redis_add_params(store, &e->statement);
-    if (store->scratch.failed)
-        link->out.failed = true;
+    jobq__redis_add_slice(conn, params->statement.text);
+    add_params(store, &params->statement);
 }
 
-static int read_fenced_result(const rds_value *reply, jobq_fenced_params *e)
+static int read_fenced_result(const rds_reply *reply, jobq_fenced_params *params)
 {
-    rds_walk walk = {reply, 0};
-    jobq_slice kind, text;
+    rds_iter iter = {reply, 0};
+    jobq_slice type, bytes;
 
-    e->result = jobq__redis_next_int(&walk) ? JOBQ_ELEASE : 0;
-    e->value = (jobq_param){.type = JOBQ_PARAM_NULL};
-    if (e->result)
+    params->result = jobq__redis_next_int(&iter) ? JOBQ_ELEASE : 0;
+    params->value = (jobq_param){.type = JOBQ_PARAM_NULL};
+    if (params->result)
         return 0;
-    kind = jobq__redis_next_string(&walk);
-    switch (kind.n ? *(const char *)kind.p : 'n') {
+    type = jobq__redis_next_string(&iter);
+    switch (type.n ? *(const char *)type.p : 'n') {
     case 'i':
-        e->value = (jobq_param){.type = JOBQ_PARAM_INT, .integer = jobq__redis_next_int(&walk)};
+        params->value =
+            (jobq_param){.type = JOBQ_PARAM_INT, .integer = jobq__redis_next_int(&iter)};
         break;
     case 'd':
-        text = jobq__redis_next_string(&walk);
-        e->value = (jobq_param){.type = JOBQ_PARAM_DOUBLE, .real = jobq__str_to_double(text.p)};
+        bytes = jobq__redis_next_string(&iter);
+        params->value =
+            (jobq_param){.type = JOBQ_PARAM_DOUBLE, .real = jobq__str_to_double(bytes.p)};
         break;
     case 's':
-        text = jobq__redis_next_string(&walk);
-        e->value.type = JOBQ_PARAM_BYTES;
-        e->value.bytes = jobq_batch_copy(e->out, text.p, text.n);
-        return e->value.bytes.p ? 0 : jobq__error_nomem();
+        bytes = jobq__redis_next_string(&iter);
+        params->value.type = JOBQ_PARAM_BYTES;
+        params->value.bytes = jobq_batch_copy(params->out, bytes.p, bytes.n);
+        return params->value.bytes.p ? 0 : jobq__error_nomem();
     default:
         break;
     }
     return 0;
 }
 
-int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *e)
+int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params)
 {
     rds_store *store = handle;
-    rds_token token = jobq__redis_token_parts(e->token);
-    rds_value *value;
+    rds_token token = jobq__redis_token_parts(params->token);
+    rds_reply *reply;
     int rc = jobq__redis_begin_operation(store);
 
     if (rc < 0)
         return rc;
-    e->result = JOBQ_ELEASE;
-    if (token.priority >= RDS_PRIORITIES || token.count == 0 ||
-        token.queue != jobq__redis_hash(e->queue))
+    params->result = JOBQ_ELEASE;
+    if (!jobq__redis_is_token_of(&token, params->queue))
         return 0;
-    add_fenced_script(store, e, &token);
-    rc = jobq__redis_call(store, &value, RDS_WRITES);
-    return rc ? rc : read_fenced_result(value, e);
+    add_fenced_script(store, params, &token);
+    rc = jobq__redis_call(store, &reply, RDS_NOT_IDEMPOTENT);
+    return rc ? rc : read_fenced_result(reply, params);
 }

@@ -28,7 +28,7 @@ enum {
 };
 
 typedef struct {
-    rds_link link;
+    rds_conn conn;
     rds_address address;
     int64_t ping_sent_ms; /* monotonic clock */
     bool awaiting_pong;
@@ -51,7 +51,7 @@ void jobq__redis_waiter_free(rds_waiter *waiter)
     if (!waiter)
         return;
     for (size_t i = 0; i < MAX_SUBSCRIPTIONS; i++)
-        jobq__redis_free_link(&waiter->subscriptions[i].link);
+        jobq__redis_free_conn(&waiter->subscriptions[i].conn);
     jobq__buf_free(&waiter->channel);
     jobq__buf_free(&waiter->control_channel);
     jobq__arena_free(&waiter->arena);
@@ -66,7 +66,7 @@ static int create_waiter(rds_store *store)
     if (!waiter)
         return jobq__error_nomem();
     for (size_t i = 0; i < MAX_SUBSCRIPTIONS; i++)
-        waiter->subscriptions[i].link.fd = -1;
+        waiter->subscriptions[i].conn.fd = -1;
     jobq__buf_addf(&waiter->channel, "%.*s:wake:%016" PRIx64, n, store->base.p, jobq__rng_u64());
     jobq__buf_addf(&waiter->control_channel, "%.*s:control", n, store->base.p);
     if (waiter->channel.failed || waiter->control_channel.failed) {
@@ -82,32 +82,30 @@ static int create_waiter(rds_store *store)
 static void close_subscriptions(rds_waiter *waiter)
 {
     while (waiter->count > 0)
-        jobq__redis_close_link(&waiter->subscriptions[--waiter->count].link);
+        jobq__redis_close_conn(&waiter->subscriptions[--waiter->count].conn);
     waiter->denied = false;
     waiter->poll_at_ms = 0;
 }
 
-static int open_subscription(rds_store *store, subscription *s, int64_t deadline_ms)
+static int open_subscription(rds_store *store, subscription *sub, int64_t deadline_ms)
 {
     rds_waiter *waiter = store->waiter;
     const jobq__buf *channels[] = {&waiter->channel, &waiter->control_channel};
-    rds_value *replies[2];
-    int rc = jobq__redis_connect_to(store, &s->link, false, &s->address, deadline_ms);
+    rds_reply *replies[2];
+    int rc = jobq__redis_connect_to(store, &sub->conn, false, &sub->address, deadline_ms);
 
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < 2; i++) {
-        jobq__redis_begin_command(&s->link, 2);
-        jobq__redis_add_string(&s->link, "SUBSCRIBE");
-        jobq__redis_add_arg(&s->link, channels[i]->p, channels[i]->n);
+        jobq__redis_begin_command(&sub->conn, "SUBSCRIBE", 1);
+        jobq__redis_add_buf(&sub->conn, channels[i]);
     }
-    rc = jobq__redis_send(&s->link, deadline_ms);
-    rc = rc ? rc : jobq__redis_receive(&s->link, 2, replies, deadline_ms);
+    rc = jobq__redis_transact(&sub->conn, 2, replies, deadline_ms);
     if (rc != 0)
         return rc;
     waiter->denied = replies[0]->type == RDS_ERROR || replies[1]->type == RDS_ERROR;
-    s->awaiting_pong = false;
-    s->ping_sent_ms = jobq__clock_mono_ms();
+    sub->awaiting_pong = false;
+    sub->ping_sent_ms = jobq__clock_mono_ms();
     return 0;
 }
 
@@ -132,20 +130,19 @@ static int subscribe(rds_store *store, const jobq__buf *key)
 }
 
 /* Sends a PING every POLL_MS. Returns false if the previous one was not answered. */
-static bool keep_alive(subscription *s)
+static bool keep_alive(subscription *sub)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
 
-    if (now_ms - s->ping_sent_ms < POLL_MS)
+    if (now_ms - sub->ping_sent_ms < POLL_MS)
         return true;
-    if (s->awaiting_pong)
+    if (sub->awaiting_pong)
         return false;
-    s->awaiting_pong = true;
-    s->ping_sent_ms = now_ms;
-    jobq__redis_reset_pipeline(&s->link);
-    jobq__redis_begin_command(&s->link, 1);
-    jobq__redis_add_string(&s->link, "PING");
-    return jobq__redis_send(&s->link, now_ms + POLL_MS) == 0;
+    sub->awaiting_pong = true;
+    sub->ping_sent_ms = now_ms;
+    jobq__redis_reset_pipeline(&sub->conn);
+    jobq__redis_begin_command(&sub->conn, "PING", 0);
+    return jobq__redis_send(&sub->conn, now_ms + POLL_MS) == 0;
 }
 
 static int ensure_subscriptions(rds_store *store)
@@ -162,11 +159,8 @@ static int ensure_subscriptions(rds_store *store)
         jobq__error_clear();
     }
     waiter->connection_count = store->connection_count;
-    for (size_t i = 0; store->cluster && i < waiter->queues.count && rc == 0; i++) {
-        jobq__buf_reset(&store->scratch);
-        jobq__redis_add_base(store, &store->scratch, waiter->queues.names[i]);
-        rc = subscribe(store, &store->scratch);
-    }
+    for (size_t i = 0; store->cluster && i < waiter->queues.count && rc == 0; i++)
+        rc = subscribe(store, jobq__redis_queue_key(store, waiter->queues.names[i], ""));
     if (rc == 0 && waiter->count == 0)
         rc = subscribe(store, &store->base);
     if (rc < 0) {
@@ -182,19 +176,19 @@ static bool read_messages(rds_waiter *waiter)
     bool ready = false;
 
     for (size_t i = 0; i < waiter->count; i++) {
-        subscription *s = &waiter->subscriptions[i];
-        rds_value *reply;
+        subscription *sub = &waiter->subscriptions[i];
+        rds_reply *reply;
         int rc;
 
-        while ((rc = jobq__redis_try_receive(&s->link, &reply)) > 0) {
-            rds_walk payload = {reply, 2}; /* "message", channel, payload */
+        while ((rc = jobq__redis_try_receive(&sub->conn, &reply)) > 0) {
+            rds_iter payload = {reply, 2}; /* "message", channel, payload */
 
-            s->awaiting_pong = false;
+            sub->awaiting_pong = false;
             if (jobq__redis_has_next(&payload))
                 waiter->poll_at_ms = 0;
             ready |=
                 jobq__slice_equal(jobq__redis_next_string(&payload), jobq__slice_text("ready"));
-            jobq__arena_reset(&s->link.arena);
+            jobq__arena_reset(&sub->conn.arena);
         }
         if (rc < 0) {
             close_subscriptions(waiter);
@@ -215,8 +209,8 @@ static size_t add_scripts(rds_store *store, rds_script_id script)
 
     for (size_t i = 0; i < waiter->queues.count; i += step, scripts++) {
         jobq__redis_begin_script(store, script, &waiter->queues.names[i], step, 2);
-        jobq__redis_add_int(&store->link, (int64_t)step);
-        jobq__redis_add_arg(&store->link, waiter->channel.p, waiter->channel.n);
+        jobq__redis_add_int(&store->conn, (int64_t)step);
+        jobq__redis_add_buf(&store->conn, &waiter->channel);
     }
     return scripts;
 }
@@ -230,38 +224,35 @@ size_t jobq__redis_end_idle(rds_store *store)
     return add_scripts(store, RDS_SCRIPT_END_IDLE);
 }
 
-static bool has_queues(const rds_waiter *waiter, const jobq_wait *w)
+static bool has_queues(const rds_waiter *waiter, const jobq_wait *params)
 {
-    if (waiter->queues.count != w->queue_count)
+    if (waiter->queues.count != params->queue_count)
         return false;
-    for (size_t i = 0; i < w->queue_count; i++)
-        if (!jobq__slice_equal(waiter->queues.names[i], w->queues[i]))
+    for (size_t i = 0; i < params->queue_count; i++)
+        if (!jobq__slice_equal(waiter->queues.names[i], params->queues[i]))
             return false;
     return true;
 }
 
-static int change_queues(rds_store *store, const jobq_wait *w)
+static int change_queues(rds_store *store, const jobq_wait *params)
 {
     rds_waiter *waiter = store->waiter;
     jobq_slice *names;
     int rc = jobq__redis_begin_operation(store);
 
     if (rc == 0 && jobq__redis_end_idle(store) > 0)
-        rc = jobq__redis_flush(store, NULL, RDS_READS);
+        rc = jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
     waiter->queues.count = 0;
     jobq__arena_reset(&waiter->arena);
-    names = jobq__arena_alloc(&waiter->arena, (w->queue_count + 1) * sizeof(*names));
+    names = jobq__arena_alloc(&waiter->arena, (params->queue_count + 1) * sizeof(*names));
     if (!names)
         return jobq__error_nomem();
-    for (size_t i = 0; i < w->queue_count; i++) {
-        names[i].n = w->queues[i].n;
-        names[i].p = jobq__arena_copy(&waiter->arena, w->queues[i].p, names[i].n);
-        if (!names[i].p)
-            return jobq__error_nomem();
-    }
-    waiter->queues = (rds_names){names, w->queue_count};
+    for (size_t i = 0; i < params->queue_count; i++)
+        if (jobq__redis_copy_slice(&waiter->arena, params->queues[i], &names[i]) < 0)
+            return JOBQ_ENOMEM;
+    waiter->queues = (rds_names){names, params->queue_count};
     return 0;
 }
 
@@ -269,7 +260,7 @@ static int change_queues(rds_store *store, const jobq_wait *w)
 static int poll_queues(rds_store *store)
 {
     rds_waiter *waiter = store->waiter;
-    rds_value **replies;
+    rds_reply **replies;
     int64_t now_ms;
     size_t scripts;
     int rc = jobq__redis_begin_operation(store);
@@ -279,12 +270,12 @@ static int poll_queues(rds_store *store)
         return rc;
     waiter->idle = true;
     scripts = add_scripts(store, RDS_SCRIPT_POLL);
-    jobq__redis_add_prefix_command(store, "GET", ":control");
-    rc = jobq__redis_flush(store, &replies, RDS_READS);
+    jobq__redis_add_get(store, ":control");
+    rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
     now_ms = jobq__clock_mono_ms();
-    store->control = jobq__redis_number_of(replies[scripts]);
+    store->control_version = jobq__redis_to_int(replies[scripts]);
     waiter->poll_at_ms = now_ms + (waiter->denied ? UNSUBSCRIBED_POLL_MS : POLL_MS);
     waiter->due_ms = 0;
     for (size_t i = 0; i < scripts; i++)
@@ -302,12 +293,12 @@ static int sleep_once(rds_waiter *waiter, int wake_fd, int64_t end_ms)
     struct pollfd fds[1 + MAX_SUBSCRIPTIONS] = {{.fd = wake_fd, .events = POLLIN}};
     const int64_t until_ms = jobq__redis_earliest(
         waiter->due_ms, waiter->poll_at_ms < end_ms ? waiter->poll_at_ms : end_ms);
-    const int64_t left_ms = until_ms - jobq__clock_mono_ms();
+    const int64_t remaining_ms = until_ms - jobq__clock_mono_ms();
     int n;
 
     for (size_t i = 0; i < waiter->count; i++)
-        fds[1 + i] = (struct pollfd){.fd = waiter->subscriptions[i].link.fd, .events = POLLIN};
-    n = poll(fds, 1 + waiter->count, left_ms < 0 ? 0 : (int)left_ms);
+        fds[1 + i] = (struct pollfd){.fd = waiter->subscriptions[i].conn.fd, .events = POLLIN};
+    n = poll(fds, 1 + waiter->count, remaining_ms < 0 ? 0 : (int)remaining_ms);
     if (n < 0)
         return jobq__error_wait_failed("redis");
     if (fds[0].revents)
@@ -315,38 +306,39 @@ static int sleep_once(rds_waiter *waiter, int wake_fd, int64_t end_ms)
     return n > 0 && read_messages(waiter) ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
 }
 
-static int wait_once(rds_store *store, const jobq_wait *w, int64_t end_ms)
+static int wait_once(rds_store *store, const jobq_wait *params, int64_t end_ms)
 {
     rds_waiter *waiter = store->waiter;
     int rc = jobq__clock_mono_ms() >= waiter->poll_at_ms ? poll_queues(store) : 0;
 
     if (rc < 0)
         return rc;
-    if (w->control_version && *w->control_version != store->control)
+    if (params->control_version && *params->control_version != store->control_version)
         return JOBQ_WAIT_CONTROL;
     if (waiter->due_ms > 0 && waiter->due_ms <= jobq__clock_mono_ms()) {
         waiter->poll_at_ms = 0;
         return JOBQ_WAIT_JOBS;
     }
-    return sleep_once(waiter, w->wake_fd, end_ms);
+    return sleep_once(waiter, params->wake_fd, end_ms);
 }
 
-int jobq__redis_wait(void *handle, const jobq_wait *w)
+int jobq__redis_wait(void *handle, const jobq_wait *params)
 {
     rds_store *store = handle;
-    const int64_t end_ms = w->timeout_ms < 0 ? INT64_MAX : jobq__clock_mono_ms() + w->timeout_ms;
+    const int64_t end_ms =
+        params->timeout_ms < 0 ? INT64_MAX : jobq__clock_mono_ms() + params->timeout_ms;
     int rc;
 
-    if (w->job.p && w->queue_count == 0)
-        return jobq__redis_await(store, w);
+    if (params->job.p && params->queue_count == 0)
+        return jobq__redis_wait_for_job(store, params);
     rc = store->waiter ? 0 : create_waiter(store);
-    if (rc == 0 && !has_queues(store->waiter, w))
-        rc = change_queues(store, w);
+    if (rc == 0 && !has_queues(store->waiter, params))
+        rc = change_queues(store, params);
     if (rc < 0)
         return rc;
     read_messages(store->waiter); /* older messages may be stale, so they only trigger a poll */
     do
-        rc = wait_once(store, w, end_ms);
+        rc = wait_once(store, params, end_ms);
     while (rc == JOBQ_WAIT_TIMEOUT && jobq__clock_mono_ms() < end_ms);
     return rc;
 }

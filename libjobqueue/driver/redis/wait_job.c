@@ -1,11 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waits for one job to finish. The client sets an expiring flag on the queue. While it is set,
- * scripts append finished jobs to the queue's :finished stream, which the client reads with a blocking
- * XREAD. Jobs are identified by their stream position or, if they have none, by id. If the wait
- * returns early, the XREAD stays outstanding for the next wait on that queue.
+ * Waits for one job to finish. The client sets the queue's expiring flag :has_waiters. While it is
+ * set, scripts append finished jobs to the stream :finished, which the client reads with a blocking
+ * XREAD. An event contains the job's location and id. If the wait returns early, the XREAD stays
+ * outstanding for the next wait on that queue.
  */
-#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -16,177 +15,168 @@
 
 enum {
     BLOCK_MS = 10000,
-    LATE_MS = 1000, /* a reply this late means that the connection is dead */
-    AWAITED_MS = 3 * BLOCK_MS,
-    CONTROL_MS = 800,
-    NO_QUEUE_MS = 100,
+    LATE_MS = 1000,                /* a reply this late means that the connection is dead */
+    WAITER_FLAG_MS = 3 * BLOCK_MS, /* lifetime of :has_waiters */
+    CONTROL_MS = 800,              /* interval for checking the control version */
+    POLL_MS = 100,
+    EVENTS_PER_READ = 100,
     ENTRY_ID_SIZE = 48,
-    POSITION_SIZE = 64
+    LOCATION_SIZE = 64
 };
 
 /* The job's status at the last poll. */
 typedef struct {
-    const jobq_wait *w;
+    const jobq_wait *params;
     jobq_slice queue;
-    bool ended;
-    char position[POSITION_SIZE], last[ENTRY_ID_SIZE];
+    bool finished;
+    char location[LOCATION_SIZE], last_event_id[ENTRY_ID_SIZE];
 } awaited_job;
 
-static void copy_string(char *to, size_t size, jobq_slice text)
+static void copy_string(char *to, size_t size, jobq_slice from)
 {
-    snprintf(to, size, "%.*s", (int)text.n, (const char *)text.p);
+    snprintf(to, size, "%.*s", (int)from.n, (const char *)from.p);
 }
 
-static int poll_job_status(rds_store *store, awaited_job *a)
+static int poll_job_status(rds_store *store, awaited_job *awaited)
 {
-    rds_value *values[2];
-    rds_walk walk;
+    rds_reply **replies;
+    rds_iter iter;
     int rc = jobq__redis_begin_operation(store);
 
     if (rc < 0)
         return rc;
-    jobq__redis_add_prefix_command(store, "GET", ":control");
-    jobq__redis_begin_script(store, RDS_SCRIPT_JOB_STATUS, &a->queue, 1, 2);
-    jobq__redis_add_arg(&store->link, a->w->job.p, a->w->job.n);
-    jobq__redis_add_int(&store->link, AWAITED_MS);
-    rc = jobq__redis_round_trip(store, values, 2, RDS_READS);
-    for (size_t i = 0; i < 2 && rc == 0; i++)
-        if (values[i]->type == RDS_ERROR)
-            rc = jobq__redis_reply_error(store, values[i]);
+    jobq__redis_add_get(store, ":control");
+    jobq__redis_begin_script(store, RDS_SCRIPT_JOB_STATUS, &awaited->queue, 1, 2);
+    jobq__redis_add_slice(&store->conn, awaited->params->job);
+    jobq__redis_add_int(&store->conn, WAITER_FLAG_MS);
+    rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
-    store->control = jobq__redis_number_of(values[0]);
-    walk = (rds_walk){values[1], 0};
-    a->ended = jobq__redis_next_int(&walk) != 0;
-    copy_string(a->position, sizeof(a->position), jobq__redis_next_string(&walk));
-    copy_string(a->last, sizeof(a->last), jobq__redis_next_string(&walk));
+    store->control_version = jobq__redis_to_int(replies[0]);
+    iter = (rds_iter){replies[1], 0};
+    awaited->finished = jobq__redis_next_int(&iter) != 0;
+    copy_string(awaited->location, sizeof(awaited->location), jobq__redis_next_string(&iter));
+    copy_string(awaited->last_event_id, sizeof(awaited->last_event_id),
+                jobq__redis_next_string(&iter));
     return 0;
 }
 
-static void close_reader(rds_finished_reader *ends)
+static void close_reader(rds_finished_reader *reader)
 {
-    jobq__redis_close_link(&ends->link);
-    ends->read_pending = false;
-}
-
-static void write_key(rds_store *store, const awaited_job *a)
-{
-    jobq__buf_reset(&store->scratch);
-    jobq__redis_add_base(store, &store->scratch, a->queue);
-    jobq__buf_adds(&store->scratch, ":finished");
+    jobq__redis_close_conn(&reader->conn);
+    reader->read_pending = false;
 }
 
 /* Reconnects whenever the command connection has, because a former master receives no events. */
-static int connect_reader(rds_store *store, const awaited_job *a, rds_finished_reader *ends,
+static int connect_reader(rds_store *store, const awaited_job *awaited, rds_finished_reader *reader,
                           int64_t deadline_ms)
 {
-    if (ends->link.fd >= 0 && (ends->connection_count != store->connection_count ||
-                               (store->cluster && ends->queue != jobq__redis_hash(a->queue)) ||
-                               jobq__redis_is_stale(&ends->link)))
-        close_reader(ends);
-    if (ends->link.fd >= 0)
+    if (reader->conn.fd >= 0 &&
+        (reader->connection_count != store->connection_count ||
+         (store->cluster && reader->queue != jobq__redis_queue_hash(awaited->queue)) ||
+         jobq__redis_is_stale(&reader->conn)))
+        close_reader(reader);
+    if (reader->conn.fd >= 0)
         return 0;
-    write_key(store, a);
-    if (store->scratch.failed)
+    if (jobq__redis_queue_key(store, awaited->queue, ":finished")->failed)
         return jobq__error_nomem();
-    ends->connection_count = store->connection_count;
-    return jobq__redis_connect(store, &ends->link, false,
+    reader->connection_count = store->connection_count;
+    return jobq__redis_connect(store, &reader->conn, false,
                                jobq__slice(store->scratch.p, store->scratch.n), deadline_ms);
 }
 
-static int send_xread(rds_store *store, const awaited_job *a, rds_finished_reader *ends)
+static int send_xread(rds_store *store, const awaited_job *awaited, rds_finished_reader *reader)
 {
     const int64_t deadline = jobq__redis_connect_deadline(store);
-    rds_link *link = &ends->link;
-    int rc = connect_reader(store, a, ends, deadline);
+    rds_conn *conn = &reader->conn;
+    int rc = connect_reader(store, awaited, reader, deadline);
 
     if (rc < 0)
         return rc;
-    jobq__redis_reset_pipeline(link);
-    jobq__redis_begin_command(link, 8);
-    jobq__redis_add_string(link, "XREAD");
-    jobq__redis_add_string(link, "COUNT");
-    jobq__redis_add_string(link, "100");
-    jobq__redis_add_string(link, "BLOCK");
-    jobq__redis_add_int(link, BLOCK_MS);
-    jobq__redis_add_string(link, "STREAMS");
-    write_key(store, a); /* the handshake may have overwritten the scratch buffer */
-    jobq__redis_add_arg(link, store->scratch.p, store->scratch.n);
-    jobq__redis_add_string(link, a->last);
-    rc = store->scratch.failed ? jobq__error_nomem() : jobq__redis_send(link, deadline);
-    ends->read_pending = rc == 0;
-    ends->queue = jobq__redis_hash(a->queue);
-    ends->until_ms = jobq__clock_mono_ms() + BLOCK_MS + LATE_MS;
+    jobq__redis_reset_pipeline(conn);
+    jobq__redis_begin_command(conn, "XREAD COUNT", 6);
+    jobq__redis_add_int(conn, EVENTS_PER_READ);
+    jobq__redis_add_string(conn, "BLOCK");
+    jobq__redis_add_int(conn, BLOCK_MS);
+    jobq__redis_add_string(conn, "STREAMS");
+    jobq__redis_add_buf(conn, jobq__redis_queue_key(store, awaited->queue, ":finished"));
+    jobq__redis_add_string(conn, awaited->last_event_id);
+    rc = jobq__redis_send(conn, deadline);
+    reader->read_pending = rc == 0;
+    reader->queue = jobq__redis_queue_hash(awaited->queue);
+    reader->until_ms = jobq__clock_mono_ms() + BLOCK_MS + LATE_MS;
     return rc;
 }
 
 /* Discards the reply to an earlier wait, which the next poll supersedes. An outstanding read is
  * kept only if it is for the same queue and server. */
-static void reuse_pending_read(const rds_store *store, const awaited_job *a,
-                               rds_finished_reader *ends)
+static void reuse_pending_read(const rds_store *store, const awaited_job *awaited,
+                               rds_finished_reader *reader)
 {
-    rds_value *value;
+    rds_reply *reply;
     int rc;
 
-    if (!ends->read_pending)
+    if (!reader->read_pending)
         return;
-    rc = jobq__redis_try_receive(&ends->link, &value);
-    jobq__arena_reset(&ends->link.arena);
-    ends->read_pending = rc == 0;
-    if (rc < 0 || (rc == 0 && (ends->queue != jobq__redis_hash(a->queue) ||
-                               ends->connection_count != store->connection_count)))
-        close_reader(ends);
+    rc = jobq__redis_try_receive(&reader->conn, &reply);
+    jobq__arena_reset(&reader->conn.arena);
+    reader->read_pending = rc == 0;
+    if (rc < 0 || (rc == 0 && (reader->queue != jobq__redis_queue_hash(awaited->queue) ||
+                               reader->connection_count != store->connection_count)))
+        close_reader(reader);
     if (rc < 0)
         jobq__error_clear();
 }
 
-static bool matches_job(const awaited_job *a, const rds_value *entry)
+static bool matches_job(const awaited_job *awaited, const rds_reply *entry)
 {
-    const rds_value *fields = entry->count == 2 ? entry->item[1] : NULL;
-    const rds_value *id = fields && fields->count == 2 ? fields->item[1] : NULL;
+    const rds_reply *fields = entry->count == 2 ? entry->item[1] : NULL;
+    const rds_reply *id = fields && fields->count == 2 ? fields->item[1] : NULL;
 
-    if (!id || id->type != RDS_TEXT || fields->item[0]->type != RDS_TEXT)
+    if (!id || id->type != RDS_STRING || fields->item[0]->type != RDS_STRING)
         return true; /* unknown format: poll to be safe */
-    return strcmp(fields->item[0]->p, a->position) == 0 ||
-           jobq__slice_equal(jobq__slice(id->p, id->n), a->w->job);
+    return strcmp(fields->item[0]->p, awaited->location) == 0 ||
+           jobq__slice_equal(jobq__slice(id->p, id->n), awaited->params->job);
 }
 
 /* Returns true if the job finished, the read timed out, or the page was full and events may have
  * been trimmed. Otherwise advances the read position. */
-static bool needs_poll(awaited_job *a, const rds_value *value)
+static bool needs_poll(awaited_job *awaited, const rds_reply *reply)
 {
-    const rds_value *entries;
+    const rds_reply *entries;
 
-    if (value->count != 1 || value->item[0]->count != 2)
+    if (reply->count != 1 || reply->item[0]->count != 2)
         return true;
-    entries = value->item[0]->item[1];
-    if (entries->count == 0 || entries->count >= 100)
+    entries = reply->item[0]->item[1];
+    if (entries->count == 0 || entries->count >= EVENTS_PER_READ)
         return true;
     for (size_t i = 0; i < entries->count; i++) {
-        const rds_value *entry = entries->item[i];
+        const rds_reply *entry = entries->item[i];
 
-        if (matches_job(a, entry))
+        if (matches_job(awaited, entry))
             return true;
-        copy_string(a->last, sizeof(a->last), jobq__slice(entry->item[0]->p, entry->item[0]->n));
+        copy_string(awaited->last_event_id, sizeof(awaited->last_event_id),
+                    jobq__slice(entry->item[0]->p, entry->item[0]->n));
     }
     return false;
 }
 
-static int64_t next_deadline(const awaited_job *a, const rds_finished_reader *ends, int64_t end_ms)
+static int64_t next_deadline(const awaited_job *awaited, const rds_finished_reader *reader,
+                             int64_t end_ms)
 {
     const int64_t now = jobq__clock_mono_ms();
-    int64_t end = ends->until_ms < end_ms ? ends->until_ms : end_ms;
+    int64_t end = reader->until_ms < end_ms ? reader->until_ms : end_ms;
 
-    return a->w->control_version && now + CONTROL_MS < end ? now + CONTROL_MS : end;
+    return awaited->params->control_version && now + CONTROL_MS < end ? now + CONTROL_MS : end;
 }
 
 /* Sleeps until a reply (JOBQ_WAIT_JOBS), a wake-up or the deadline. */
-static int sleep_on(const awaited_job *a, rds_link *link, int64_t deadline_ms)
+static int sleep_on(const awaited_job *awaited, rds_conn *conn, int64_t deadline_ms)
 {
-    struct pollfd fds[2] = {{.fd = a->w->wake_fd, .events = POLLIN},
-                            {.fd = link ? link->fd : -1, .events = POLLIN}};
-    const int64_t left = deadline_ms - jobq__clock_mono_ms();
-    int n = poll(fds, 2, left < 0 ? 0 : (int)left);
+    struct pollfd fds[2] = {{.fd = awaited->params->wake_fd, .events = POLLIN},
+                            {.fd = conn ? conn->fd : -1, .events = POLLIN}};
+    const int64_t remaining_ms = deadline_ms - jobq__clock_mono_ms();
+    int n = poll(fds, 2, remaining_ms < 0 ? 0 : (int)remaining_ms);
 
     if (n < 0)
         return jobq__error_wait_failed("redis");
@@ -194,94 +184,96 @@ static int sleep_on(const awaited_job *a, rds_link *link, int64_t deadline_ms)
 }
 
 /* Returns 1 to poll the job again, 0 to continue reading, or an error. */
-static int handle_reply(rds_store *store, awaited_job *a, const rds_value *value)
+static int handle_reply(rds_store *store, awaited_job *awaited, const rds_reply *reply)
 {
-    if (value->type != RDS_ERROR)
-        return needs_poll(a, value);
-    if (!jobq__redis_cluster_check_redirect(store, value))
-        return jobq__redis_reply_error(store, value);
-    close_reader(&store->ends);
-    poll(NULL, 0, NO_QUEUE_MS); /* avoid a busy loop while the slot is moving */
+    if (reply->type != RDS_ERROR)
+        return needs_poll(awaited, reply);
+    if (!jobq__redis_cluster_check_redirect(store, reply))
+        return jobq__redis_reply_error(store, reply);
+    close_reader(&store->finished_reader);
+    poll(NULL, 0, POLL_MS); /* avoid a busy loop while the slot is moving */
     return 1;
 }
 
-static int read_events(rds_store *store, awaited_job *a, rds_finished_reader *ends)
+static int read_events(rds_store *store, awaited_job *awaited, rds_finished_reader *reader)
 {
-    rds_value *value;
-    int rc = jobq__redis_try_receive(&ends->link, &value);
+    rds_reply *reply;
+    int rc = jobq__redis_try_receive(&reader->conn, &reply);
 
     if (rc <= 0)
         return rc;
-    ends->read_pending = false;
-    rc = handle_reply(store, a, value);
-    jobq__arena_reset(&ends->link.arena);
+    reader->read_pending = false;
+    rc = handle_reply(store, awaited, reply);
+    jobq__arena_reset(&reader->conn.arena);
     return rc;
 }
 
 /* Reports a timeout if the caller's deadline has passed, and otherwise requests another poll. */
-static int handle_timeout(rds_finished_reader *ends, int64_t end_ms)
+static int handle_timeout(rds_finished_reader *reader, int64_t end_ms)
 {
     const int64_t now_ms = jobq__clock_mono_ms();
 
-    if (now_ms >= ends->until_ms)
-        close_reader(ends);
+    if (now_ms >= reader->until_ms)
+        close_reader(reader);
     return now_ms < end_ms ? JOBQ_WAIT_JOBS : JOBQ_WAIT_TIMEOUT;
 }
 
 /* Returns JOBQ_WAIT_JOBS when the job's status should be polled again. */
-static int wait_for_events(rds_store *store, awaited_job *a, rds_finished_reader *ends,
+static int wait_for_events(rds_store *store, awaited_job *awaited, rds_finished_reader *reader,
                            int64_t end_ms)
 {
     for (;;) {
-        int rc = ends->read_pending ? 0 : send_xread(store, a, ends);
+        int rc = reader->read_pending ? 0 : send_xread(store, awaited, reader);
 
         if (rc == 0)
-            rc = sleep_on(a, &ends->link, next_deadline(a, ends, end_ms));
+            rc = sleep_on(awaited, &reader->conn, next_deadline(awaited, reader, end_ms));
         if (rc == JOBQ_WAIT_TIMEOUT)
-            return handle_timeout(ends, end_ms);
+            return handle_timeout(reader, end_ms);
         if (rc == JOBQ_WAIT_WOKEN || rc == JOBQ_EINTR)
             return rc;
         if (rc == JOBQ_WAIT_JOBS)
-            rc = read_events(store, a, ends);
+            rc = read_events(store, awaited, reader);
         if (rc < 0)
-            close_reader(ends);
+            close_reader(reader);
         if (rc != 0)
             return rc < 0 ? rc : JOBQ_WAIT_JOBS;
     }
 }
 
 /* If the job's queue is unknown there is no stream to read, so the caller has to poll. */
-static int sleep_poll_interval(const jobq_wait *w, int64_t end_ms)
+static int sleep_poll_interval(const jobq_wait *params, int64_t end_ms)
 {
-    const awaited_job a = {.w = w};
+    const awaited_job awaited = {.params = params};
     const int64_t now = jobq__clock_mono_ms();
-    const int64_t gap = w->poll_ms > 0 && w->poll_ms < NO_QUEUE_MS ? w->poll_ms : NO_QUEUE_MS;
-    int rc = sleep_on(&a, NULL, now + gap < end_ms ? now + gap : end_ms);
+    const int64_t interval_ms =
+        params->poll_ms > 0 && params->poll_ms < POLL_MS ? params->poll_ms : POLL_MS;
+    int rc = sleep_on(&awaited, NULL, now + interval_ms < end_ms ? now + interval_ms : end_ms);
 
     return rc == JOBQ_WAIT_TIMEOUT && jobq__clock_mono_ms() < end_ms ? JOBQ_WAIT_JOBS : rc;
 }
 
-int jobq__redis_await(rds_store *store, const jobq_wait *w)
+int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params)
 {
     const int64_t start = jobq__clock_mono_ms();
-    const int64_t end = w->timeout_ms < 0 ? start + ((int64_t)1 << 40) : start + w->timeout_ms;
-    rds_finished_reader *ends = &store->ends;
-    awaited_job a = {.w = w};
+    const int64_t end =
+        params->timeout_ms < 0 ? start + ((int64_t)1 << 40) : start + params->timeout_ms;
+    rds_finished_reader *reader = &store->finished_reader;
+    awaited_job awaited = {.params = params};
     int rc = JOBQ_WAIT_JOBS;
 
-    if (!w->queues)
-        return sleep_poll_interval(w, end);
-    a.queue = w->queues[0];
-    reuse_pending_read(store, &a, ends);
+    if (!params->queues)
+        return sleep_poll_interval(params, end);
+    awaited.queue = params->queues[0];
+    reuse_pending_read(store, &awaited, reader);
     while (rc == JOBQ_WAIT_JOBS) {
-        rc = poll_job_status(store, &a);
+        rc = poll_job_status(store, &awaited);
         if (rc < 0)
             return rc;
-        if (a.ended)
+        if (awaited.finished)
             return JOBQ_WAIT_JOBS;
-        if (w->control_version && *w->control_version != store->control)
+        if (params->control_version && *params->control_version != store->control_version)
             return JOBQ_WAIT_CONTROL;
-        rc = wait_for_events(store, &a, ends, end);
+        rc = wait_for_events(store, &awaited, reader, end);
     }
     return rc;
 }

@@ -2,127 +2,91 @@
  *
  * Lists live workers by merging their registrations with their per-queue lease records.
  */
-#include <stdlib.h>
-#include <string.h>
-
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
 typedef struct {
     jobq_batch *out;
-    jobq_worker_record **rows; /* in the store's arena */
-    size_t count, size;
+    jobq_worker_record *rows; /* linked list in the store's arena */
 } worker_list;
 
 /* An empty string becomes an absent value. */
-static jobq_slice copy_optional(jobq_batch *out, jobq_slice text)
+static jobq_slice copy_optional(jobq_batch *out, jobq_slice string)
 {
-    return text.n ? jobq_batch_copy(out, text.p, text.n) : jobq__slice(NULL, 0);
-}
-
-static bool grow_list(rds_store *store, worker_list *list)
-{
-    size_t size = list->size ? list->size * 2 : 32;
-    jobq_worker_record **rows;
-
-    if (list->count < list->size)
-        return true;
-    rows = jobq__arena_alloc(&store->arena, size * sizeof(jobq_worker_record *));
-    if (!rows)
-        return false;
-    if (list->count)
-        memcpy(rows, list->rows, list->count * sizeof(jobq_worker_record *));
-    list->rows = rows;
-    list->size = size;
-    return true;
+    return string.n ? jobq_batch_copy(out, string.p, string.n) : jobq__slice(NULL, 0);
 }
 
 static jobq_worker_record *find_or_add_row(rds_store *store, worker_list *list, jobq_slice id)
 {
-    jobq_worker_record *row = jobq__arena_alloc(&store->arena, sizeof(*row));
+    jobq_worker_record **row = &list->rows;
 
-    for (size_t i = 0; i < list->count; i++)
-        if (jobq__slice_equal(list->rows[i]->id, id))
-            return list->rows[i];
-    if (!row || !grow_list(store, list))
-        return NULL;
-    row->id = copy_optional(list->out, id);
-    if (!row->id.p)
-        return NULL;
-    list->rows[list->count++] = row;
-    return row;
+    while (*row && !jobq__slice_equal((*row)->id, id))
+        row = &(*row)->next;
+    if (*row)
+        return *row;
+    *row = RDS_NEW_ARRAY(store, jobq_worker_record, 1);
+    if (*row)
+        (*row)->id = copy_optional(list->out, id);
+    return *row && (*row)->id.p ? *row : NULL;
 }
 
 /* Merges a record into the worker's row, keeping the latest expiry and the earliest start. */
-static int read_worker(rds_store *store, worker_list *list, const rds_value *value)
+static int read_worker(rds_store *store, worker_list *list, const rds_reply *reply)
 {
-    rds_walk walk = {value, 0};
-    jobq_worker_record *row = find_or_add_row(store, list, jobq__redis_next_string(&walk));
-    int64_t until_ms = jobq__redis_next_int(&walk), started_ms;
+    rds_iter iter = {reply, 0};
+    jobq_worker_record *row = find_or_add_row(store, list, jobq__redis_next_string(&iter));
+    int64_t until_ms = jobq__redis_next_int(&iter), started_ms, lease_ms;
 
     if (!row)
         return jobq__error_nomem();
     if (until_ms > row->lease_expires_at_ms)
         row->lease_expires_at_ms = until_ms;
-    row->reserved += jobq__redis_next_int(&walk);
-    started_ms = jobq__redis_next_int(&walk);
+    row->reserved += jobq__redis_next_int(&iter);
+    started_ms = jobq__redis_next_int(&iter);
     if (row->started_at_ms == 0 || (started_ms > 0 && started_ms < row->started_at_ms))
         row->started_at_ms = started_ms;
+    lease_ms = jobq__redis_next_int(&iter);
     if (row->lease_ms == 0)
-        row->lease_ms = jobq__redis_next_int(&walk);
-    else
-        jobq__redis_next_int(&walk);
-    if (!jobq__redis_has_next(&walk))
+        row->lease_ms = lease_ms;
+    if (!jobq__redis_has_next(&iter)) /* only list_workers.lua returns a description */
         return 0;
-    row->running = jobq__redis_next_int(&walk);
-    row->host = copy_optional(list->out, jobq__redis_next_string(&walk));
-    row->queues = copy_optional(list->out, jobq__redis_next_string(&walk));
-    row->handlers = copy_optional(list->out, jobq__redis_next_string(&walk));
-    row->pid = jobq__redis_next_int(&walk);
-    row->processes = jobq__redis_next_int(&walk);
+    row->running = jobq__redis_next_int(&iter);
+    row->host = copy_optional(list->out, jobq__redis_next_string(&iter));
+    row->queues = copy_optional(list->out, jobq__redis_next_string(&iter));
+    row->handlers = copy_optional(list->out, jobq__redis_next_string(&iter));
+    row->pid = jobq__redis_next_int(&iter);
+    row->processes = jobq__redis_next_int(&iter);
     return 0;
 }
 
-static void add_workers_script(rds_store *store, const jobq_slice *queues, size_t n, void *context)
+static void add_leases_script(const rds_visit *visit)
 {
-    (void)context;
-    jobq__redis_begin_script(store, n ? RDS_SCRIPT_LIST_LEASES : RDS_SCRIPT_LIST_WORKERS, queues, n,
-                             0);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST_LEASES, 0);
 }
 
-static int read_workers(rds_store *store, const jobq_slice *queues, size_t n,
-                        const rds_value *reply, void *context)
+static int read_workers(const rds_visit *visit, const rds_reply *reply)
 {
     int rc = 0;
 
-    (void)queues;
-    (void)n;
     for (size_t i = 0; i < reply->count && rc == 0; i++)
-        rc = read_worker(store, context, reply->item[i]);
+        rc = read_worker(visit->store, visit->context, reply->item[i]);
     return rc;
 }
 
-static int compare_start(const void *a, const void *b)
-{
-    const jobq_worker_record *const *first = a, *const *second = b;
-
-    return (*first)->started_at_ms < (*second)->started_at_ms
-               ? -1
-               : (*first)->started_at_ms > (*second)->started_at_ms;
-}
-
+/* Moves the rows to the batch in order of their start time. */
 static int output_workers(worker_list *list)
 {
-    if (list->count)
-        qsort(list->rows, list->count, sizeof(jobq_worker_record *), compare_start);
-    for (size_t i = 0; i < list->count; i++) {
-        jobq_worker_record *r = jobq_batch_add_worker(list->out), *next;
+    while (list->rows) {
+        jobq_worker_record **oldest = &list->rows, *record = jobq_batch_add_worker(list->out);
 
-        if (!r)
+        if (!record)
             return jobq__error_nomem();
-        next = r->next;
-        *r = *list->rows[i];
-        r->next = next;
+        for (jobq_worker_record **row = oldest; *row; row = &(*row)->next)
+            if ((*row)->started_at_ms < (*oldest)->started_at_ms)
+                oldest = row;
+        *record = **oldest;
+        *oldest = record->next;
+        record->next = NULL;
     }
     return 0;
 }
@@ -131,35 +95,34 @@ static int output_workers(worker_list *list)
  * queue must not make it fail. It then reads only the queues that this handle serves. */
 static int read_queue_workers(rds_store *store, worker_list *list)
 {
-    static const rds_visitor visit = {
-        .add_script = add_workers_script, .read = read_workers, .kind = RDS_READS};
+    static const rds_visitor visitor = {
+        .add_script = add_leases_script, .read = read_workers, .idempotency = RDS_IDEMPOTENT};
     rds_names queues = {0};
     int rc = jobq__redis_read_queue_set(store, ":active_queues", &queues);
 
     if (rc < 0)
         return rc;
-    rc = jobq__redis_visit_queues(store, &visit, &queues, list);
+    rc = jobq__redis_visit_queues(store, &visitor, &queues, list);
     if (rc == 0 || !store->cluster || !jobq_error_is_retryable(jobq_error_last()))
         return rc;
     jobq__error_clear();
-    for (size_t i = 0; i < list->count; i++)
-        list->rows[i]->reserved = 0;
-    jobq__redis_known_queues(store, &queues);
-    return jobq__redis_visit_queues(store, &visit, &queues, list);
+    for (jobq_worker_record *row = list->rows; row; row = row->next)
+        row->reserved = 0;
+    return jobq__redis_visit_queues(store, &visitor, &store->local.queues, list);
 }
 
 int jobq__redis_workers(void *handle, jobq_batch *out)
 {
     rds_store *store = handle;
     worker_list list = {.out = out};
-    rds_value *value;
+    rds_reply *reply;
     int rc = jobq__redis_begin_operation(store);
 
     if (rc < 0)
         return rc;
-    add_workers_script(store, NULL, 0, NULL);
-    rc = jobq__redis_call(store, &value, RDS_READS);
-    rc = rc ? rc : read_workers(store, NULL, 0, value, &list);
+    jobq__redis_begin_script(store, RDS_SCRIPT_LIST_WORKERS, NULL, 0, 0);
+    rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
+    rc = rc ? rc : read_workers(&(rds_visit){.store = store, .context = &list}, reply);
     rc = rc ? rc : read_queue_workers(store, &list);
     return rc ? rc : output_workers(&list);
 }

@@ -13,214 +13,183 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-enum {
-    CLUSTER_PORT = 6379,
-    NODE_TIMEOUT_MS = 1000,
-    RETRY_DELAY_MS = 20,
-    IMMEDIATE_RETRIES = 5,
-    NO_OWNER = 0xffff
-};
+enum { NODE_TIMEOUT_MS = 1000, RETRY_DELAY_MS = 20, IMMEDIATE_RETRIES = 5, NO_OWNER = 0xffff };
 
 typedef struct {
     rds_address address;
-    rds_link link;
+    rds_conn conn;
     bool master;        /* owns at least one slot */
     bool needs_scripts; /* load the scripts before the next command */
-    size_t replies;     /* expected in this round trip */
-    rds_value **values;
-} node;
+    size_t reply_count; /* expected in this round trip */
+    rds_reply **replies;
+} cluster_node;
 
 struct rds_cluster {
-    node **nodes;
+    cluster_node **nodes;
     size_t count;
-    size_t preferred;          /* the node that is asked for the slot table first */
+    size_t preferred;          /* the node that is queried for the slot table first */
     uint16_t owner[RDS_SLOTS]; /* index into `nodes`, or NO_OWNER */
-    bool known;                /* the slot table is loaded and not known to be stale */
+    bool has_slot_table;       /* the slot table is loaded and not known to be stale */
 };
 
 typedef struct {
     size_t command;
-    node *asked; /* target of an ASK redirect; NULL = the slot's owner */
-    node *sent_to;
-    size_t reply; /* index into that node's replies */
+    cluster_node *ask_target; /* target of an ASK redirect; NULL = the slot's owner */
+    cluster_node *sent_to;
+    size_t reply_index; /* index into that node's replies */
 } pending_command;
-
-static int config_error(const char *what)
-{
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, "redis: %s", what);
-}
 
 /* ---- nodes ----------------------------------------------------------------------------------- */
 
-static node *find_node(rds_cluster *c, const rds_address *address)
+static cluster_node *find_or_add_node(rds_cluster *cluster, const rds_address *address)
 {
-    node **nodes, *one;
+    cluster_node **nodes, *node;
 
-    for (size_t i = 0; i < c->count; i++)
-        if (jobq__redis_same_address(&c->nodes[i]->address, address))
-            return c->nodes[i];
-    one = c->count < NO_OWNER ? jobq__zalloc(sizeof(*one)) : NULL;
-    nodes = one ? jobq__realloc(c->nodes, (c->count + 1) * sizeof(node *)) : NULL;
+    for (size_t i = 0; i < cluster->count; i++)
+        if (jobq__redis_same_address(&cluster->nodes[i]->address, address))
+            return cluster->nodes[i];
+    node = cluster->count < NO_OWNER ? jobq__zalloc(sizeof(*node)) : NULL;
+    nodes =
+        node ? jobq__realloc(cluster->nodes, (cluster->count + 1) * sizeof(cluster_node *)) : NULL;
     if (!nodes) {
-        jobq__free(one);
+        jobq__free(node);
         return NULL;
     }
-    one->address = *address;
-    one->link.fd = -1;
-    c->nodes = nodes;
-    c->nodes[c->count++] = one;
-    return one;
+    node->address = *address;
+    node->conn.fd = -1;
+    cluster->nodes = nodes;
+    cluster->nodes[cluster->count++] = node;
+    return node;
 }
 
-static size_t node_index(const rds_cluster *c, const node *one)
+static size_t node_index(const rds_cluster *cluster, const cluster_node *node)
 {
     size_t i = 0;
 
-    while (c->nodes[i] != one)
+    while (cluster->nodes[i] != node)
         i++;
     return i;
 }
 
-static int connect_node(rds_store *store, node *one, int64_t deadline_ms)
+static int connect_node(rds_store *store, cluster_node *node, int64_t deadline_ms)
 {
-    if (one->link.fd >= 0 && jobq__redis_is_stale(&one->link))
-        jobq__redis_close_link(&one->link);
-    if (one->link.fd >= 0)
+    if (node->conn.fd >= 0 && jobq__redis_is_stale(&node->conn))
+        jobq__redis_close_conn(&node->conn);
+    if (node->conn.fd >= 0)
         return 0;
-    return jobq__redis_connect_to(store, &one->link, true, &one->address, deadline_ms);
+    return jobq__redis_connect_to(store, &node->conn, true, &node->address, deadline_ms);
 }
 
-static int invalid_seeds_error(void)
-{
-    return config_error(
-        "the dsn names no servers (allowed: redis-cluster://host1:7000,host2:7001)");
-}
-
-/* Adds the hosts of the DSN, which need not be masters. */
-static int add_seeds(rds_cluster *c, const jobq_driver_config *config)
-{
-    const char *list = config->host.n ? config->host.p : "";
-    rds_address address = {.port = config->port ? config->port : CLUSTER_PORT};
-
-    if (!*list)
-        return invalid_seeds_error();
-    if (!memchr(list, ',', config->host.n)) { /* the DSN parser has split off the port */
-        if (config->host.n >= sizeof(address.host))
-            return invalid_seeds_error();
-        memcpy(address.host, list, config->host.n + 1);
-        return find_node(c, &address) ? 0 : jobq__error_nomem();
-    }
-    while (*list) {
-        if (!jobq__redis_next_address(&list, CLUSTER_PORT, &address))
-            return invalid_seeds_error();
-        if (!find_node(c, &address))
-            return jobq__error_nomem();
-    }
-    return 0;
-}
-
+/* Adds the hosts of the DSN as the first nodes. They need not be masters. */
 int jobq__redis_cluster_open(rds_store *store)
 {
+    const char *hosts = store->config->host.n ? store->config->host.p : "";
+    rds_address address;
+
     store->cluster = jobq__zalloc(sizeof(*store->cluster));
     if (!store->cluster)
         return jobq__error_nomem();
     memset(store->cluster->owner, 0xff, sizeof(store->cluster->owner));
-    return add_seeds(store->cluster, store->config);
+    do {
+        if (!*hosts || !jobq__redis_next_host(store->config, &hosts, RDS_DEFAULT_PORT, &address))
+            return jobq__redis_config_error("the DSN has no valid list of hosts "
+                                            "(allowed: redis-cluster://host1:7000,host2:7001)");
+        if (!find_or_add_node(store->cluster, &address))
+            return jobq__error_nomem();
+    } while (*hosts);
+    return 0;
 }
 
-void jobq__redis_cluster_free(rds_cluster *c)
+void jobq__redis_cluster_free(rds_cluster *cluster)
 {
-    if (!c)
+    if (!cluster)
         return;
-    for (size_t i = 0; i < c->count; i++) {
-        jobq__redis_free_link(&c->nodes[i]->link);
-        jobq__free(c->nodes[i]);
+    for (size_t i = 0; i < cluster->count; i++) {
+        jobq__redis_free_conn(&cluster->nodes[i]->conn);
+        jobq__free(cluster->nodes[i]);
     }
-    jobq__free(c->nodes);
-    jobq__free(c);
+    jobq__free(cluster->nodes);
+    jobq__free(cluster);
 }
 
 void jobq__redis_cluster_disconnect(rds_store *store)
 {
-    rds_cluster *c = store->cluster;
+    rds_cluster *cluster = store->cluster;
 
-    for (size_t i = 0; i < c->count; i++)
-        jobq__redis_close_link(&c->nodes[i]->link);
-    c->known = false;
+    for (size_t i = 0; i < cluster->count; i++)
+        jobq__redis_close_conn(&cluster->nodes[i]->conn);
+    cluster->has_slot_table = false;
 }
 
 bool jobq__redis_cluster_is_up(const rds_store *store)
 {
-    return store->cluster->known;
+    return store->cluster->has_slot_table;
 }
 
 /* ---- the slot table -------------------------------------------------------------------------- */
 
 /* Parses [first, last, [host, port, ...], replicas...]. An empty host means the queried node. */
-static int read_range(rds_cluster *c, const node *asked, const rds_value *range)
+static int read_range(rds_cluster *cluster, const cluster_node *queried, const rds_reply *range)
 {
-    rds_walk walk = {range, 0}, server;
-    int64_t first = jobq__redis_next_int(&walk), last = jobq__redis_next_int(&walk);
-    rds_address address = asked->address;
+    rds_iter iter = {range, 0}, fields;
+    int64_t first = jobq__redis_next_int(&iter), last = jobq__redis_next_int(&iter);
+    rds_address address = queried->address;
     jobq_slice host;
-    node *one;
+    cluster_node *node;
 
     if (range->count < 3 || first < 0 || last >= RDS_SLOTS)
         return JOBQ_EPROTO;
-    server = (rds_walk){range->item[2], 0};
-    host = jobq__redis_next_string(&server);
-    address.port = (int)jobq__redis_next_int(&server);
+    fields = (rds_iter){range->item[2], 0};
+    host = jobq__redis_next_string(&fields);
+    address.port = (int)jobq__redis_next_int(&fields);
     if (host.n >= sizeof(address.host))
         return JOBQ_EPROTO;
     if (host.n) {
         memcpy(address.host, host.p, host.n);
         address.host[host.n] = '\0';
     }
-    one = find_node(c, &address);
-    if (!one)
+    node = find_or_add_node(cluster, &address);
+    if (!node)
         return jobq__error_nomem();
-    one->master = true;
+    node->master = true;
     for (int64_t slot = first; slot <= last; slot++)
-        c->owner[slot] = (uint16_t)node_index(c, one);
+        cluster->owner[slot] = (uint16_t)node_index(cluster, node);
     return 0;
 }
 
-static int read_table(rds_store *store, const node *asked, const rds_value *value)
+static int read_table(rds_store *store, const cluster_node *queried, const rds_reply *reply)
 {
-    rds_cluster *c = store->cluster;
+    rds_cluster *cluster = store->cluster;
     int rc = 0;
 
-    if (value->type == RDS_ERROR)
-        return jobq__redis_reply_error(store, value);
-    memset(c->owner, 0xff, sizeof(c->owner));
-    for (size_t i = 0; i < c->count; i++)
-        c->nodes[i]->master = false;
-    for (size_t i = 0; i < value->count && rc == 0; i++)
-        rc = read_range(c, asked, value->item[i]);
+    if (reply->type == RDS_ERROR)
+        return jobq__redis_reply_error(store, reply);
+    memset(cluster->owner, 0xff, sizeof(cluster->owner));
+    for (size_t i = 0; i < cluster->count; i++)
+        cluster->nodes[i]->master = false;
+    for (size_t i = 0; i < reply->count && rc == 0; i++)
+        rc = read_range(cluster, queried, reply->item[i]);
     if (rc == JOBQ_EPROTO)
         return jobq__redis_protocol_error(store);
-    c->known = rc == 0;
+    cluster->has_slot_table = rc == 0;
     return rc;
 }
 
-static int query_slot_table(rds_store *store, node *one, int64_t deadline_ms)
+static int query_slot_table(rds_store *store, cluster_node *node, int64_t deadline_ms)
 {
-    rds_link *link = &one->link;
-    rds_value *value;
-    int rc = connect_node(store, one, deadline_ms);
+    rds_conn *conn = &node->conn;
+    rds_reply *reply;
+    int rc = connect_node(store, node, deadline_ms);
 
     if (rc < 0)
         return rc;
-    jobq__arena_reset(&link->arena);
-    jobq__redis_begin_command(link, 2);
-    jobq__redis_add_string(link, "CLUSTER");
-    jobq__redis_add_string(link, "SLOTS");
-    rc = jobq__redis_send(link, deadline_ms);
-    rc = rc ? rc : jobq__redis_receive(link, 1, &value, deadline_ms);
-    rc = rc ? rc : read_table(store, one, value);
-    jobq__redis_reset_pipeline(link);
+    jobq__arena_reset(&conn->arena);
+    jobq__redis_begin_command(conn, "CLUSTER SLOTS", 0);
+    rc = jobq__redis_transact(conn, 1, &reply, deadline_ms);
+    rc = rc ? rc : read_table(store, node, reply);
+    jobq__redis_reset_pipeline(conn);
     if (rc < 0)
-        jobq__redis_close_link(link);
+        jobq__redis_close_conn(conn);
     return rc;
 }
 
@@ -228,17 +197,17 @@ static int query_slot_table(rds_store *store, node *one, int64_t deadline_ms)
  * the deadline. A configuration error would occur on every node, so it ends the search. */
 static int load_table(rds_store *store)
 {
-    rds_cluster *c = store->cluster;
+    rds_cluster *cluster = store->cluster;
     int64_t deadline = jobq__redis_connect_deadline(store);
     int rc = JOBQ_ECONNECT;
 
-    for (size_t i = 0; i < c->count && rc != 0; i++) {
+    for (size_t i = 0; i < cluster->count && rc != 0; i++) {
         int64_t node_deadline = jobq__clock_mono_ms() + NODE_TIMEOUT_MS;
 
-        rc = query_slot_table(store, c->nodes[c->preferred],
-                              node_deadline < deadline ? node_deadline : deadline);
+        rc = query_slot_table(store, cluster->nodes[cluster->preferred],
+                              jobq__redis_earliest(node_deadline, deadline));
         if (rc < 0)
-            c->preferred = (c->preferred + 1) % c->count;
+            cluster->preferred = (cluster->preferred + 1) % cluster->count;
         if (rc == JOBQ_ECONF || rc == JOBQ_ENOMEM)
             return rc;
     }
@@ -247,66 +216,66 @@ static int load_table(rds_store *store)
 
 int jobq__redis_cluster_ready(rds_store *store)
 {
-    return store->cluster->known ? 0 : load_table(store);
+    return store->cluster->has_slot_table ? 0 : load_table(store);
 }
 
 size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, size_t max)
 {
-    const rds_cluster *c = store->cluster;
+    const rds_cluster *cluster = store->cluster;
     size_t n = 0;
 
-    for (size_t i = 0; i < c->count && n < max; i++)
-        if (c->nodes[i]->master)
-            out[n++] = c->nodes[i]->address;
+    for (size_t i = 0; i < cluster->count && n < max; i++)
+        if (cluster->nodes[i]->master)
+            out[n++] = cluster->nodes[i]->address;
     return n;
 }
 
-static node *owner_of(rds_store *store, jobq_slice key)
+static cluster_node *owner_of(rds_store *store, jobq_slice key)
 {
-    rds_cluster *c = store->cluster;
+    rds_cluster *cluster = store->cluster;
     size_t target;
 
     if (!key.p) /* commands without a key go to the owner of the prefix */
         key = jobq__slice(store->base.p, store->base.n);
-    target = c->owner[jobq__redis_slot(key.p, key.n)];
-    return target == NO_OWNER ? NULL : c->nodes[target];
+    target = cluster->owner[jobq__redis_slot(key.p, key.n)];
+    return target == NO_OWNER ? NULL : cluster->nodes[target];
 }
 
 static int unassigned_slot_error(rds_store *store, jobq_slice key)
 {
-    store->cluster->known = false;
+    store->cluster->has_slot_table = false;
     return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", 0,
-                                  "redis: no server of the Cluster has the slot of %.*s",
-                                  (int)key.n, (const char *)key.p);
+                                  "redis: no Cluster node serves the slot of %.*s", (int)key.n,
+                                  (const char *)key.p);
 }
 
 int jobq__redis_cluster_address(rds_store *store, jobq_slice key, rds_address *out)
 {
-    const node *one;
-    int rc = store->cluster->known ? 0 : load_table(store);
+    const cluster_node *node;
+    int rc = jobq__redis_cluster_ready(store);
 
     if (rc < 0)
         return rc;
-    one = owner_of(store, key);
-    if (!one)
+    node = owner_of(store, key);
+    if (!node)
         return unassigned_slot_error(store, key);
-    *out = one->address;
+    *out = node->address;
     return 0;
 }
 
 /* ---- redirects ------------------------------------------------------------------------------- */
 
-static bool is_error(const rds_value *value, const char *prefix)
+static bool is_error(const rds_reply *reply, const char *prefix)
 {
-    return value->type == RDS_ERROR && strncmp(value->p, prefix, strlen(prefix)) == 0;
+    return reply->type == RDS_ERROR && strncmp(reply->p, prefix, strlen(prefix)) == 0;
 }
 
 /* Parses "MOVED 3999 127.0.0.1:6381", where an empty host means the sender. Returns NULL on
  * failure. */
-static node *read_redirect(rds_cluster *c, const node *sender, const rds_value *value,
-                           long *slot_out)
+static cluster_node *read_redirect(rds_cluster *cluster, const cluster_node *sender,
+                                   const rds_reply *reply, long *slot_out)
 {
-    const char *number = strchr(value->p, ' ');
+    const char *number = strchr(reply->p, ' ');
     const char *target = number ? strchr(number + 1, ' ') : NULL;
     const char *colon = target ? strrchr(target, ':') : NULL;
     rds_address address = sender->address;
@@ -320,52 +289,53 @@ static node *read_redirect(rds_cluster *c, const node *sender, const rds_value *
         memcpy(address.host, target, (size_t)(colon - target));
         address.host[colon - target] = '\0';
     }
-    return *slot_out < 0 || *slot_out >= RDS_SLOTS || address.port < 1 ? NULL
-                                                                       : find_node(c, &address);
+    return *slot_out < 0 || *slot_out >= RDS_SLOTS || address.port < 1
+               ? NULL
+               : find_or_add_node(cluster, &address);
 }
 
 /* Returns true if the command must be resent, or false if the reply is final. */
-static bool prepare_retry(rds_store *store, pending_command *e, const rds_value *value)
+static bool prepare_retry(rds_store *store, pending_command *entry, const rds_reply *reply)
 {
-    rds_cluster *c = store->cluster;
+    rds_cluster *cluster = store->cluster;
     long slot = 0;
-    node *to;
+    cluster_node *target;
 
-    e->asked = NULL;
-    if (is_error(value, "NOSCRIPT")) {
-        e->sent_to->needs_scripts = true;
+    entry->ask_target = NULL;
+    if (is_error(reply, "NOSCRIPT")) {
+        entry->sent_to->needs_scripts = true;
         return true;
     }
-    if (is_error(value, "TRYAGAIN"))
+    if (is_error(reply, "TRYAGAIN"))
         return true;
-    if (!is_error(value, "MOVED ") && !is_error(value, "ASK "))
+    if (!is_error(reply, "MOVED ") && !is_error(reply, "ASK "))
         return false;
-    to = read_redirect(c, e->sent_to, value, &slot);
-    if (!to)
+    target = read_redirect(cluster, entry->sent_to, reply, &slot);
+    if (!target)
         return false;
-    if (is_error(value, "ASK "))
-        e->asked = to;
+    if (is_error(reply, "ASK "))
+        entry->ask_target = target;
     else
-        c->owner[slot] = (uint16_t)node_index(c, to);
+        cluster->owner[slot] = (uint16_t)node_index(cluster, target);
     return true;
 }
 
-bool jobq__redis_cluster_check_redirect(rds_store *store, const rds_value *value)
+bool jobq__redis_cluster_check_redirect(rds_store *store, const rds_reply *reply)
 {
-    if (!store->cluster || (!is_error(value, "MOVED ") && !is_error(value, "ASK ") &&
-                            !is_error(value, "TRYAGAIN") && !is_error(value, "CLUSTERDOWN")))
+    if (!store->cluster || (!is_error(reply, "MOVED ") && !is_error(reply, "ASK ") &&
+                            !is_error(reply, "TRYAGAIN") && !is_error(reply, "CLUSTERDOWN")))
         return false;
-    store->cluster->known = false;
+    store->cluster->has_slot_table = false;
     return true;
 }
 
 /* ---- round trips ----------------------------------------------------------------------------- */
 
-static jobq_slice command_text(const rds_link *link, size_t i)
+static jobq_slice encoded_command(const rds_conn *conn, size_t i)
 {
-    size_t end = i + 1 < link->commands ? link->starts[i + 1] : link->out.n;
+    size_t end = i + 1 < conn->commands ? conn->starts[i + 1] : conn->out.n;
 
-    return jobq__slice(link->out.p + link->starts[i], end - link->starts[i]);
+    return jobq__slice(conn->out.p + conn->starts[i], end - conn->starts[i]);
 }
 
 /* WAIT has no key. It belongs on the connection of the command before it. */
@@ -377,63 +347,62 @@ static bool is_wait(jobq_slice command)
 }
 
 /* Connects to all required nodes first, so that a failure leaves no command executed. */
-static int find_servers(rds_store *store, pending_command *pending, size_t n)
+static int assign_nodes(rds_store *store, pending_command *pending, size_t n)
 {
     int64_t deadline = jobq__redis_connect_deadline(store);
     int rc = 0;
 
     for (size_t i = 0; i < store->cluster->count; i++)
-        store->cluster->nodes[i]->replies = 0;
+        store->cluster->nodes[i]->reply_count = 0;
     for (size_t i = 0; i < n && rc == 0; i++) {
-        jobq_slice text = command_text(&store->link, pending[i].command);
-        jobq_slice key = jobq__redis_key_of(text.p, text.n);
-        node *to = pending[i].asked ? pending[i].asked : owner_of(store, key);
+        jobq_slice command = encoded_command(&store->conn, pending[i].command);
+        jobq_slice key = jobq__redis_key_of(command.p, command.n);
+        cluster_node *target = pending[i].ask_target ? pending[i].ask_target : owner_of(store, key);
 
-        if (i > 0 && is_wait(text))
-            to = pending[i - 1].sent_to;
-        pending[i].sent_to = to;
-        if (!to)
+        if (i > 0 && is_wait(command))
+            target = pending[i - 1].sent_to;
+        pending[i].sent_to = target;
+        if (!target)
             return unassigned_slot_error(store, key);
-        if (to->replies++ == 0)
-            rc = connect_node(store, to, deadline);
+        if (target->reply_count++ == 0)
+            rc = connect_node(store, target, deadline);
     }
     return rc;
 }
 
-static void pipeline_on_node(rds_store *store, pending_command *e)
+static void pipeline_on_node(rds_store *store, pending_command *entry)
 {
-    const jobq_slice text = command_text(&store->link, e->command);
-    node *to = e->sent_to;
+    const jobq_slice command = encoded_command(&store->conn, entry->command);
+    cluster_node *target = entry->sent_to;
 
-    if (to->needs_scripts) {
-        jobq__redis_add_script_loads(&to->link);
-        to->replies += RDS_SCRIPTS;
-        to->needs_scripts = false;
+    if (target->needs_scripts) {
+        jobq__redis_add_script_loads(&target->conn);
+        target->reply_count += RDS_SCRIPTS;
+        target->needs_scripts = false;
     }
-    if (e->asked) {
-        jobq__redis_begin_command(&to->link, 1);
-        jobq__redis_add_string(&to->link, "ASKING");
-        to->replies++;
+    if (entry->ask_target) {
+        jobq__redis_begin_command(&target->conn, "ASKING", 0);
+        target->reply_count++;
     }
-    e->reply = to->replies++;
-    jobq__buf_add(&to->link.out, text.p, text.n);
+    entry->reply_index = target->reply_count++;
+    jobq__buf_add(&target->conn.out, command.p, command.n);
 }
 
 static int receive_all(rds_store *store, int64_t deadline_ms)
 {
-    rds_cluster *c = store->cluster;
+    rds_cluster *cluster = store->cluster;
     int rc = 0;
 
-    for (size_t i = 0; i < c->count && rc == 0; i++) {
-        node *one = c->nodes[i];
+    for (size_t i = 0; i < cluster->count && rc == 0; i++) {
+        cluster_node *node = cluster->nodes[i];
 
-        if (one->replies == 0)
+        if (node->reply_count == 0)
             continue;
-        one->values = jobq__arena_alloc(&store->arena, one->replies * sizeof(rds_value *));
-        if (!one->values)
+        node->replies = RDS_NEW_ARRAY(store, rds_reply *, node->reply_count);
+        if (!node->replies)
             return jobq__error_nomem();
-        rc = jobq__redis_receive(&one->link, one->replies, one->values, deadline_ms);
-        jobq__redis_reset_pipeline(&one->link);
+        rc = jobq__redis_receive(&node->conn, node->reply_count, node->replies, deadline_ms);
+        jobq__redis_reset_pipeline(&node->conn);
     }
     return rc;
 }
@@ -441,59 +410,59 @@ static int receive_all(rds_store *store, int64_t deadline_ms)
 static int send_and_receive(rds_store *store, pending_command *pending, size_t n,
                             int64_t deadline_ms)
 {
-    rds_cluster *c = store->cluster;
-    int rc = find_servers(store, pending, n);
+    rds_cluster *cluster = store->cluster;
+    int rc = assign_nodes(store, pending, n);
 
-    for (size_t i = 0; i < c->count && rc == 0; i++) {
-        c->nodes[i]->replies = 0;
-        jobq__redis_reset_pipeline(&c->nodes[i]->link);
+    for (size_t i = 0; i < cluster->count && rc == 0; i++) {
+        cluster->nodes[i]->reply_count = 0;
+        jobq__redis_reset_pipeline(&cluster->nodes[i]->conn);
     }
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < n; i++)
         pipeline_on_node(store, &pending[i]);
     /* from here on, the commands may have been executed */
-    store->link.out_sent = store->link.out.n;
-    for (size_t i = 0; i < c->count && rc == 0; i++)
-        if (c->nodes[i]->replies)
-            rc = jobq__redis_send(&c->nodes[i]->link, deadline_ms);
+    store->conn.out_sent = store->conn.out.n;
+    for (size_t i = 0; i < cluster->count && rc == 0; i++)
+        if (cluster->nodes[i]->reply_count)
+            rc = jobq__redis_send(&cluster->nodes[i]->conn, deadline_ms);
     return rc ? rc : receive_all(store, deadline_ms);
 }
 
 /* Stores the replies and returns the number of commands to resend. */
 static size_t collect_replies(rds_store *store, pending_command *pending, size_t n,
-                              rds_value **values)
+                              rds_reply **replies)
 {
-    size_t again = 0;
+    size_t retry_count = 0;
 
     for (size_t i = 0; i < n; i++) {
-        pending_command e = pending[i];
+        pending_command entry = pending[i];
 
-        values[e.command] = e.sent_to->values[e.reply];
-        if (prepare_retry(store, &e, values[e.command]))
-            pending[again++] = e;
+        replies[entry.command] = entry.sent_to->replies[entry.reply_index];
+        if (prepare_retry(store, &entry, replies[entry.command]))
+            pending[retry_count++] = entry;
     }
-    return again;
+    return retry_count;
 }
 
-int jobq__redis_cluster_round_trip(rds_store *store, rds_value **values, size_t n)
+int jobq__redis_cluster_round_trip(rds_store *store, rds_reply **replies, size_t n)
 {
-    rds_cluster *c = store->cluster;
+    rds_cluster *cluster = store->cluster;
     int64_t deadline = jobq__clock_mono_ms() + store->config->read_timeout_ms;
-    pending_command *pending = jobq__arena_alloc(&store->arena, n * sizeof(*pending));
+    pending_command *pending = RDS_NEW_ARRAY(store, pending_command, n);
     int rc = 0;
 
-    if (!pending || store->link.out.failed)
+    if (!pending || store->conn.out.failed)
         return jobq__error_nomem();
-    for (size_t i = 0; i < c->count; i++)
-        jobq__arena_reset(&c->nodes[i]->link.arena);
+    for (size_t i = 0; i < cluster->count; i++)
+        jobq__arena_reset(&cluster->nodes[i]->conn.arena);
     for (size_t i = 0; i < n; i++)
         pending[i] = (pending_command){.command = i};
     for (int round = 0; n > 0; round++) {
         rc = send_and_receive(store, pending, n, deadline);
         if (rc < 0)
             return rc;
-        n = collect_replies(store, pending, n, values);
+        n = collect_replies(store, pending, n, replies);
         if (n > 0 && jobq__clock_mono_ms() >= deadline)
             return 0; /* the last error replies are final */
         if (n > 0 && round >= IMMEDIATE_RETRIES)

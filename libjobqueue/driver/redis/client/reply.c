@@ -15,66 +15,66 @@ typedef size_t element_count;
 typedef int element_count;
 #endif
 
-static rds_value *make_value(const redisReadTask *task, rds_type type)
+static rds_reply *make_reply(const redisReadTask *task, rds_reply_type type)
 {
-    rds_link *link = task->privdata;
-    rds_value *value = jobq__arena_alloc(&link->arena, sizeof(*value));
+    rds_conn *conn = task->privdata;
+    rds_reply *reply = jobq__arena_alloc(&conn->arena, sizeof(*reply));
 
-    if (!value) {
-        link->arena_failed = true;
+    if (!reply) {
+        conn->arena_failed = true;
         return NULL;
     }
-    value->type = type;
+    reply->type = type;
     if (task->parent)
-        ((rds_value *)task->parent->obj)->item[task->idx] = value;
-    return value;
+        ((rds_reply *)task->parent->obj)->item[task->idx] = reply;
+    return reply;
 }
 
-static void *fail(const redisReadTask *task)
+static void *out_of_memory(const redisReadTask *task)
 {
-    ((rds_link *)task->privdata)->arena_failed = true;
+    ((rds_conn *)task->privdata)->arena_failed = true;
     return NULL;
 }
 
-static void *make_text(const redisReadTask *task, char *p, size_t n)
+static void *make_string(const redisReadTask *task, char *p, size_t n)
 {
-    rds_value *value = make_value(task, task->type == REDIS_REPLY_ERROR    ? RDS_ERROR
+    rds_reply *reply = make_reply(task, task->type == REDIS_REPLY_ERROR    ? RDS_ERROR
                                         : task->type == REDIS_REPLY_STATUS ? RDS_STATUS
-                                                                           : RDS_TEXT);
+                                                                           : RDS_STRING);
 
-    if (!value)
+    if (!reply)
         return NULL;
-    value->p = jobq__arena_copy(&((rds_link *)task->privdata)->arena, p, n);
-    value->n = n;
-    return value->p ? value : fail(task);
+    reply->p = jobq__arena_copy(&((rds_conn *)task->privdata)->arena, p, n);
+    reply->n = n;
+    return reply->p ? reply : out_of_memory(task);
 }
 
-static void *make_list(const redisReadTask *task, element_count n)
+static void *make_array(const redisReadTask *task, element_count n)
 {
-    rds_value *value = make_value(task, RDS_LIST);
+    rds_reply *reply = make_reply(task, RDS_ARRAY);
 
-    if (!value || n <= 0)
-        return value;
+    if (!reply || n <= 0)
+        return reply;
     if (n > ELEMENTS_MAX) /* do not trust an implausible length */
         return NULL;
-    value->item =
-        jobq__arena_alloc(&((rds_link *)task->privdata)->arena, (size_t)n * sizeof(rds_value *));
-    value->count = (size_t)n;
-    return value->item ? value : fail(task);
+    reply->item =
+        jobq__arena_alloc(&((rds_conn *)task->privdata)->arena, (size_t)n * sizeof(rds_reply *));
+    reply->count = (size_t)n;
+    return reply->item ? reply : out_of_memory(task);
 }
 
 static void *make_integer(const redisReadTask *task, long long integer)
 {
-    rds_value *value = make_value(task, RDS_INTEGER);
+    rds_reply *reply = make_reply(task, RDS_INTEGER);
 
-    if (value)
-        value->integer = integer;
-    return value;
+    if (reply)
+        reply->integer = integer;
+    return reply;
 }
 
 static void *make_nil(const redisReadTask *task)
 {
-    return make_value(task, RDS_NIL);
+    return make_reply(task, RDS_NIL);
 }
 
 #if HIREDIS_MAJOR >= 1
@@ -83,37 +83,37 @@ static void *make_nil(const redisReadTask *task)
 static void *make_double(const redisReadTask *task, double number, char *p, size_t n)
 {
     (void)number;
-    return make_text(task, p, n);
+    return make_string(task, p, n);
 }
 
-static void *make_bool(const redisReadTask *task, int truth)
+static void *make_bool(const redisReadTask *task, int flag)
 {
-    return make_integer(task, truth != 0);
+    return make_integer(task, flag != 0);
 }
 #endif
 
-static void drop_nothing(void *value)
+static void skip_free(void *value)
 {
     (void)value; /* freed with the arena */
 }
 
-void *jobq__redis_reader_new(rds_link *link)
+void *jobq__redis_reader_new(rds_conn *conn)
 {
     static redisReplyObjectFunctions functions = {
-        .createString = make_text,
-        .createArray = make_list,
+        .createString = make_string,
+        .createArray = make_array,
         .createInteger = make_integer,
         .createNil = make_nil,
 #if HIREDIS_MAJOR >= 1
         .createDouble = make_double,
         .createBool = make_bool,
 #endif
-        .freeObject = drop_nothing
+        .freeObject = skip_free
     };
     redisReader *reader = redisReaderCreateWithFunctions(&functions);
 
     if (reader) {
-        reader->privdata = link;
+        reader->privdata = conn;
         reader->maxbuf = 1 << 20; /* buffer size retained between replies */
     }
     return reader;
@@ -130,7 +130,7 @@ int jobq__redis_reader_feed(void *reader, const char *p, size_t n)
     return redisReaderFeed(reader, p, n) == REDIS_OK ? 0 : -1;
 }
 
-int jobq__redis_reader_next(void *reader, rds_value **value_out)
+int jobq__redis_reader_next(void *reader, rds_reply **reply_out)
 {
     void *value = NULL;
 
@@ -138,54 +138,54 @@ int jobq__redis_reader_next(void *reader, rds_value **value_out)
         return -1;
     if (!value)
         return 0;
-    *value_out = value;
+    *reply_out = value;
     return 1;
 }
 
-/* ---- iterating over a list ------------------------------------------------------------------- */
+/* ---- iterating over an array ----------------------------------------------------------------- */
 
-bool jobq__redis_has_next(const rds_walk *walk)
+bool jobq__redis_has_next(const rds_iter *iter)
 {
-    return walk->list && walk->at < walk->list->count;
+    return iter->array && iter->position < iter->array->count;
 }
 
-static const rds_value *next_item(rds_walk *walk)
+static const rds_reply *next_item(rds_iter *iter)
 {
-    return jobq__redis_has_next(walk) ? walk->list->item[walk->at++] : NULL;
+    return jobq__redis_has_next(iter) ? iter->array->item[iter->position++] : NULL;
 }
 
-int64_t jobq__redis_number_of(const rds_value *value)
+int64_t jobq__redis_to_int(const rds_reply *reply)
 {
     uint64_t n = 0;
 
-    if (value->type == RDS_INTEGER)
-        return value->integer;
-    if (value->type == RDS_TEXT && value->n < 32) {
-        for (size_t i = 0; i < value->n && value->p[i] >= '0' && value->p[i] <= '9'; i++)
-            n = n * 10 + (uint64_t)(value->p[i] - '0');
+    if (reply->type == RDS_INTEGER)
+        return reply->integer;
+    if (reply->type == RDS_STRING && reply->n < 32) {
+        for (size_t i = 0; i < reply->n && reply->p[i] >= '0' && reply->p[i] <= '9'; i++)
+            n = n * 10 + (uint64_t)(reply->p[i] - '0');
     }
     return n <= INT64_MAX ? (int64_t)n : 0; /* out of range counts as invalid */
 }
 
-int64_t jobq__redis_next_int(rds_walk *walk)
+int64_t jobq__redis_next_int(rds_iter *iter)
 {
-    const rds_value *value = next_item(walk);
+    const rds_reply *reply = next_item(iter);
 
-    return value ? jobq__redis_number_of(value) : 0;
+    return reply ? jobq__redis_to_int(reply) : 0;
 }
 
-int64_t jobq__redis_next_time(rds_walk *walk)
+int64_t jobq__redis_next_time(rds_iter *iter)
 {
-    const int64_t seconds = jobq__redis_next_int(walk), us = jobq__redis_next_int(walk);
+    const int64_t seconds = jobq__redis_next_int(iter), us = jobq__redis_next_int(iter);
 
     return seconds >= 0 && seconds < INT64_MAX / 2000 ? seconds * 1000 + us % 1000000 / 1000 : 0;
 }
 
-jobq_slice jobq__redis_next_string(rds_walk *walk)
+jobq_slice jobq__redis_next_string(rds_iter *iter)
 {
-    const rds_value *value = next_item(walk);
+    const rds_reply *reply = next_item(iter);
 
-    return value && (value->type == RDS_TEXT || value->type == RDS_STATUS)
-               ? jobq__slice(value->p, value->n)
+    return reply && (reply->type == RDS_STRING || reply->type == RDS_STATUS)
+               ? jobq__slice(reply->p, reply->n)
                : jobq__slice("", 0);
 }

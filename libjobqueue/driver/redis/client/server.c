@@ -23,7 +23,7 @@ jobq_slice jobq__redis_info(const char *info, const char *name)
     return jobq__slice("", 0);
 }
 
-static int64_t number_in(const char *info, const char *name)
+static int64_t info_int(const char *info, const char *name)
 {
     return strtoll(jobq__redis_info(info, name).p, NULL, 10);
 }
@@ -61,44 +61,46 @@ void jobq__redis_format_server_name(const char *info, char *out, size_t size)
              (const char *)version.p);
 }
 
-static int config_error(const char *what)
+static int wrong_mode_error(const char *message)
 {
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", 0, "redis: %s", what);
+    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", 0, "redis: %s", message);
 }
 
-static int check_kind(const char *info, bool cluster)
+static int check_version_and_mode(const char *info, bool cluster)
 {
     const int version = read_version(info);
 
     if (version > 0 && version < MIN_VERSION)
-        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", version,
-                                      "redis: the server is version %d.%d (needed: 6.2 or newer)",
-                                      version / 10000, version / 100 % 100);
+        return jobq__error_set_driver(
+            JOBQ_ECONF, JOBQ__FATAL, "redis", version,
+            "redis: the server has version %d.%d, but 6.2 or later is required", version / 10000,
+            version / 100 % 100);
     if (is_mode(info, "cluster") != cluster)
-        return config_error(cluster ? "the server is not part of a Redis Cluster: write redis://"
-                                    : "the server is part of a Redis Cluster: write "
-                                      "redis-cluster://host1:7000,host2:7000");
+        return wrong_mode_error(cluster ? "the server is not part of a Redis Cluster: use redis://"
+                                        : "the server is part of a Redis Cluster: use "
+                                          "redis-cluster://host1:7000,host2:7000");
     if (is_mode(info, "sentinel"))
-        return config_error("the server is a Sentinel: name the master itself");
+        return wrong_mode_error(
+            "the server is a Sentinel: use redis-sentinel:// or the master's address");
     return 0;
 }
 
-int jobq__redis_check_server(rds_store *store, const rds_value *info, const rds_value *time)
+int jobq__redis_check_server(rds_store *store, const rds_reply *info, const rds_reply *time)
 {
-    rds_walk walk = {time, 0};
+    rds_iter iter = {time, 0};
     int64_t seconds, uptime, micros;
     int rc;
 
-    if (info->type != RDS_TEXT)
+    if (info->type != RDS_STRING)
         return info->type == RDS_ERROR && strncmp(info->p, "NOPERM", 6) == 0
                    ? 0
                    : jobq__redis_reply_error(store, info);
-    rc = check_kind(info->p, store->cluster != NULL);
+    rc = check_version_and_mode(info->p, store->cluster != NULL);
     if (rc < 0)
         return rc;
-    uptime = number_in(info->p, "uptime_in_seconds");
-    micros = number_in(info->p, "server_time_usec");
-    seconds = micros ? micros / 1000000 : jobq__redis_next_int(&walk); /* sampled with uptime */
+    uptime = info_int(info->p, "uptime_in_seconds");
+    micros = info_int(info->p, "server_time_usec");
+    seconds = micros ? micros / 1000000 : jobq__redis_next_int(&iter); /* sampled with uptime */
     if (!store->cluster || store->started_at_ms < (seconds - uptime) * 1000)
         store->started_at_ms = (seconds - uptime) * 1000; /* on a Cluster, the latest start */
     return 0;

@@ -77,3 +77,17 @@ bool jobq__redis_next_address(const char **list, int default_port, rds_address *
     out->port = (int)port;
     return true;
 }
+
+/* If there is only one host, the DSN parser has already split off its port. */
+bool jobq__redis_next_host(const jobq_driver_config *config, const char **list, int default_port,
+                           rds_address *out)
+{
+    if (memchr(config->host.p, ',', config->host.n))
+        return jobq__redis_next_address(list, default_port, out);
+    *list += strlen(*list);
+    if (config->host.n >= sizeof(out->host))
+        return false;
+    memcpy(out->host, config->host.p, config->host.n + 1);
+    out->port = config->port ? config->port : default_port;
+    return true;
+}

@@ -41,20 +41,20 @@ static int bio_write(BIO *bio, const char *p, int n)
 static int bio_read(BIO *bio, char *p, int n)
 {
     rds_tls *tls = BIO_get_data(bio);
-    ssize_t got = recv(tls->fd, p, (size_t)n, 0);
+    ssize_t received = recv(tls->fd, p, (size_t)n, 0);
 
     BIO_clear_retry_flags(bio);
-    if (got < 0 && (errno == EAGAIN || errno == EINTR))
+    if (received < 0 && (errno == EAGAIN || errno == EINTR))
         BIO_set_retry_read(bio);
-    return (int)got;
+    return (int)received;
 }
 
-static long bio_control(BIO *bio, int what, long n, void *p)
+static long bio_control(BIO *bio, int operation, long n, void *p)
 {
     (void)bio;
     (void)n;
     (void)p;
-    return what == BIO_CTRL_FLUSH;
+    return operation == BIO_CTRL_FLUSH;
 }
 
 static BIO *make_bio(rds_tls *tls)
@@ -118,13 +118,14 @@ bool jobq__redis_tls_pending(rds_tls *tls)
 
 /* ---- setup and teardown ---------------------------------------------------------------------- */
 
-static int tls_error(int code, int flags, const char *what, const char *object)
+static int tls_error(int code, int flags, const char *operation, const char *object)
 {
     unsigned long error = ERR_get_error();
     const char *reason = error ? ERR_reason_error_string(error) : NULL;
 
-    return jobq__error_set_driver(code, flags, "redis", (int64_t)error, "redis: %s%s%s: %s", what,
-                                  object[0] ? " " : "", object, reason ? reason : "failed");
+    return jobq__error_set_driver(code, flags, "redis", (int64_t)error, "redis: %s%s%s: %s",
+                                  operation, object[0] ? " " : "", object,
+                                  reason ? reason : "failed");
 }
 
 static int load_files(const jobq_driver_config *config, SSL_CTX *context)
@@ -134,7 +135,7 @@ static int load_files(const jobq_driver_config *config, SSL_CTX *context)
                         : SSL_CTX_set_default_verify_paths(context);
 
     if (ok != 1)
-        return tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot read the certificates of ca",
+        return tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot load the CA certificates",
                          config->ca ? config->ca : "");
     if (config->cert && SSL_CTX_use_certificate_chain_file(context, config->cert) != 1)
         return tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot use the certificate", config->cert);
@@ -186,8 +187,8 @@ static int handshake_error(rds_tls *tls)
 
     if (verify_result != X509_V_OK && SSL_get_verify_mode(tls->ssl) != SSL_VERIFY_NONE)
         return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", verify_result,
-                                      "redis: the certificate of the server is not trusted: %s "
-                                      "(options: ca, verify)",
+                                      "redis: the server's certificate is not trusted: %s "
+                                      "(see the options ca and verify)",
                                       X509_verify_cert_error_string(verify_result));
     return tls_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, "the TLS handshake failed", "");
 }
@@ -196,7 +197,7 @@ static int run_handshake(rds_tls *tls, int64_t deadline_ms)
 {
     for (;;) {
         struct pollfd p = {.fd = tls->fd, .events = POLLIN};
-        int64_t left = deadline_ms - jobq__clock_mono_ms();
+        int64_t remaining_ms = deadline_ms - jobq__clock_mono_ms();
         int n, rc;
 
         ERR_clear_error();
@@ -207,13 +208,13 @@ static int run_handshake(rds_tls *tls, int64_t deadline_ms)
         rc = (int)convert_result(tls, n, &p.events);
         if (rc == 0 || errno != EAGAIN)
             return handshake_error(tls);
-        if (left <= 0 || (poll(&p, 1, (int)left) < 0 && errno != EINTR))
+        if (remaining_ms <= 0 || (poll(&p, 1, (int)remaining_ms) < 0 && errno != EINTR))
             return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", ETIMEDOUT,
-                                          "redis: the TLS handshake did not end in time");
+                                          "redis: the TLS handshake timed out");
     }
 }
 
-int jobq__redis_tls_start(const jobq_driver_config *config, const char *host, rds_link *link,
+int jobq__redis_tls_start(const jobq_driver_config *config, const char *host, rds_conn *conn,
                           int64_t deadline_ms)
 {
     rds_tls *tls = jobq__zalloc(sizeof(*tls));
@@ -221,8 +222,8 @@ int jobq__redis_tls_start(const jobq_driver_config *config, const char *host, rd
 
     if (!tls)
         return jobq__error_nomem();
-    link->tls = tls;
-    tls->fd = link->fd;
+    conn->tls = tls;
+    tls->fd = conn->fd;
     rc = set_up(config, host, tls);
     return rc < 0 ? rc : run_handshake(tls, deadline_ms);
 }

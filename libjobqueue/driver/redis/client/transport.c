@@ -21,9 +21,9 @@
 
 enum { READ_CHUNK = 65536, KEEP_IDLE_S = 30, KEEP_GAP_S = 10, KEEP_COUNT = 3 };
 
-static int fail(int code, int error, const char *what)
+static int io_error(int code, int error, const char *operation)
 {
-    return jobq__error_set_driver(code, JOBQ__RETRYABLE, "redis", error, "redis: %s: %s", what,
+    return jobq__error_set_driver(code, JOBQ__RETRYABLE, "redis", error, "redis: %s: %s", operation,
                                   strerror(error));
 }
 
@@ -32,14 +32,17 @@ static int wait_fd(int fd, short events, int64_t deadline_ms)
 {
     for (;;) {
         struct pollfd p = {.fd = fd, .events = events};
-        int64_t left = deadline_ms - jobq__clock_mono_ms();
-        int n = poll(&p, 1, left < 0 ? 0 : left > 3600000 ? 3600000 : (int)left);
+        int64_t remaining_ms = deadline_ms - jobq__clock_mono_ms();
+        int n = poll(&p, 1,
+                     remaining_ms < 0         ? 0
+                     : remaining_ms > 3600000 ? 3600000
+                                              : (int)remaining_ms);
 
         if (n > 0)
             return 1;
         if (n < 0 && errno != EINTR)
             return -1;
-        if (n == 0 && left <= 0)
+        if (n == 0 && remaining_ms <= 0)
             return 0;
     }
 }
@@ -50,18 +53,20 @@ static void set_options(int fd)
 {
     static const struct {
         int level, name, value;
-    } rows[] = {{SOL_SOCKET, SO_KEEPALIVE, 1},
-                {IPPROTO_TCP, TCP_NODELAY, 1},
-                {IPPROTO_TCP, TCP_KEEPIDLE, KEEP_IDLE_S},
-                {IPPROTO_TCP, TCP_KEEPINTVL, KEEP_GAP_S},
-                {IPPROTO_TCP, TCP_KEEPCNT, KEEP_COUNT}};
+    } options[] = {{SOL_SOCKET, SO_KEEPALIVE, 1},
+                   {IPPROTO_TCP, TCP_NODELAY, 1},
+                   {IPPROTO_TCP, TCP_KEEPIDLE, KEEP_IDLE_S},
+                   {IPPROTO_TCP, TCP_KEEPINTVL, KEEP_GAP_S},
+                   {IPPROTO_TCP, TCP_KEEPCNT, KEEP_COUNT}};
 
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-        setsockopt(fd, rows[i].level, rows[i].name, &rows[i].value, sizeof(rows[i].value));
+    for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
+        setsockopt(fd, options[i].level, options[i].name, &options[i].value,
+                   sizeof(options[i].value));
 }
 
 /* Returns the descriptor, or -1 with errno. */
-static int connect_to(int family, const struct sockaddr *address, socklen_t n, int64_t deadline_ms)
+static int connect_socket(int family, const struct sockaddr *address, socklen_t n,
+                          int64_t deadline_ms)
 {
     int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), error = 0, rc;
     socklen_t size = sizeof(error);
@@ -85,23 +90,22 @@ static int connect_to(int family, const struct sockaddr *address, socklen_t n, i
     return -1;
 }
 
-static int dial_unix(const char *path, rds_link *link, int64_t deadline_ms)
+static int connect_unix(const char *path, rds_conn *conn, int64_t deadline_ms)
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
 
     if (strlen(path) >= sizeof(address.sun_path))
-        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                      "redis: the path of the socket is too long (allowed: %zu)",
-                                      sizeof(address.sun_path) - 1);
+        return jobq__redis_config_error("the socket path is too long (allowed: %zu bytes)",
+                                        sizeof(address.sun_path) - 1);
     memcpy(address.sun_path, path, strlen(path) + 1);
-    link->fd = connect_to(AF_UNIX, (const void *)&address, sizeof(address), deadline_ms);
-    if (link->fd >= 0)
+    conn->fd = connect_socket(AF_UNIX, (const void *)&address, sizeof(address), deadline_ms);
+    if (conn->fd >= 0)
         return 0;
     return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", errno,
                                   "redis: cannot connect to %s: %s", path, strerror(errno));
 }
 
-static int dial_tcp(const char *host, int port, rds_link *link, int64_t deadline_ms)
+static int connect_tcp(const char *host, int port, rds_conn *conn, int64_t deadline_ms)
 {
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_ADDRCONFIG};
     struct addrinfo *found = NULL;
@@ -112,133 +116,165 @@ static int dial_tcp(const char *host, int port, rds_link *link, int64_t deadline
     rc = getaddrinfo(host, service, &hints, &found);
     if (rc != 0)
         return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", rc,
-                                      "redis: the host %s is not known: %s", host,
+                                      "redis: cannot resolve the host %s: %s", host,
                                       gai_strerror(rc));
-    for (const struct addrinfo *a = found; a && link->fd < 0; a = a->ai_next) {
-        link->fd = connect_to(a->ai_family, a->ai_addr, a->ai_addrlen, deadline_ms);
+    for (const struct addrinfo *a = found; a && conn->fd < 0; a = a->ai_next) {
+        conn->fd = connect_socket(a->ai_family, a->ai_addr, a->ai_addrlen, deadline_ms);
         error = errno;
     }
     freeaddrinfo(found);
-    if (link->fd < 0)
+    if (conn->fd < 0)
         return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "redis", error,
                                       "redis: cannot connect to %s port %d: %s", host, port,
                                       strerror(error));
-    set_options(link->fd);
+    set_options(conn->fd);
     return 0;
 }
 
-int jobq__redis_dial(const jobq_driver_config *config, const rds_address *address, rds_link *link,
-                     int64_t deadline_ms)
+int jobq__redis_open_conn(const jobq_driver_config *config, const rds_address *address,
+                          rds_conn *conn, int64_t deadline_ms)
 {
     int rc;
 
-    jobq__redis_close_link(link);
-    link->reader = jobq__redis_reader_new(link);
-    if (!link->reader)
+    jobq__redis_close_conn(conn);
+    conn->reader = jobq__redis_reader_new(conn);
+    if (!conn->reader)
         return jobq__error_nomem();
-    rc = address->port == 0 ? dial_unix(address->host, link, deadline_ms)
-                            : dial_tcp(address->host, address->port, link, deadline_ms);
+    rc = address->port == 0 ? connect_unix(address->host, conn, deadline_ms)
+                            : connect_tcp(address->host, address->port, conn, deadline_ms);
     if (rc == 0 && strncmp(config->scheme, "rediss", 6) == 0)
-        rc = jobq__redis_tls_start(config, address->host, link, deadline_ms);
+        rc = jobq__redis_tls_start(config, address->host, conn, deadline_ms);
     if (rc < 0)
-        jobq__redis_close_link(link);
+        jobq__redis_close_conn(conn);
     return rc;
 }
 
-void jobq__redis_close_link(rds_link *link)
+void jobq__redis_close_conn(rds_conn *conn)
 {
-    jobq__redis_tls_end(link->tls);
-    link->tls = NULL;
-    if (link->fd >= 0)
-        close(link->fd);
-    link->fd = -1;
-    jobq__redis_reader_free(link->reader);
-    link->reader = NULL;
-    jobq__redis_reset_pipeline(link);
+    jobq__redis_tls_end(conn->tls);
+    conn->tls = NULL;
+    if (conn->fd >= 0)
+        close(conn->fd);
+    conn->fd = -1;
+    jobq__redis_reader_free(conn->reader);
+    conn->reader = NULL;
+    jobq__redis_reset_pipeline(conn);
+}
+
+void jobq__redis_free_conn(rds_conn *conn)
+{
+    jobq__redis_close_conn(conn);
+    jobq__arena_free(&conn->arena);
+    jobq__buf_free(&conn->out);
+    jobq__free(conn->starts);
 }
 
 /* ---- building commands ----------------------------------------------------------------------- */
 
-void jobq__redis_reset_pipeline(rds_link *link)
+void jobq__redis_reset_pipeline(rds_conn *conn)
 {
-    jobq__buf_reset(&link->out);
-    link->out_sent = link->commands = 0;
+    jobq__buf_reset(&conn->out);
+    conn->out_sent = conn->commands = 0;
 }
 
-static void add_head(jobq__buf *out, char kind, uint64_t n)
+/* This runs for every argument, so it avoids snprintf(). */
+char *jobq__redis_format_backwards(char *end, uint64_t n)
 {
-    char text[24];
-    size_t at = sizeof(text);
-
-    text[--at] = '\n';
-    text[--at] = '\r';
     do {
-        text[--at] = (char)('0' + n % 10);
+        *--end = (char)('0' + n % 10);
         n /= 10;
     } while (n);
-    text[--at] = kind;
-    jobq__buf_add(out, text + at, sizeof(text) - at);
+    return end;
 }
 
-void jobq__redis_begin_command(rds_link *link, size_t argc)
+/* Writes the line that starts a RESP array or string. */
+static void add_length_line(jobq__buf *out, char type, uint64_t length)
 {
-    if (link->commands == link->commands_capacity) {
-        size_t size = link->commands_capacity ? link->commands_capacity * 2 : 16;
-        size_t *starts = jobq__realloc(link->starts, size * sizeof(*starts));
+    char line[24];
+    char *end = line + sizeof(line), *start = jobq__redis_format_backwards(end - 2, length);
+
+    *--start = type;
+    end[-2] = '\r';
+    end[-1] = '\n';
+    jobq__buf_add(out, start, (size_t)(end - start));
+}
+
+void jobq__redis_begin_command(rds_conn *conn, const char *words, size_t argc)
+{
+    if (conn->commands == conn->commands_capacity) {
+        size_t size = conn->commands_capacity ? conn->commands_capacity * 2 : 16;
+        size_t *starts = jobq__realloc(conn->starts, size * sizeof(*starts));
 
         if (!starts) {
-            link->out.failed = true;
+            conn->out.failed = true;
             return;
         }
-        link->starts = starts;
-        link->commands_capacity = size;
+        conn->starts = starts;
+        conn->commands_capacity = size;
     }
-    link->starts[link->commands++] = link->out.n;
-    add_head(&link->out, '*', argc);
+    conn->starts[conn->commands++] = conn->out.n;
+    for (const char *p = words; p; p = strchr(p + 1, ' '))
+        argc++;
+    add_length_line(&conn->out, '*', argc);
+    for (size_t n; *words; words += n + (words[n] == ' ')) {
+        n = strcspn(words, " ");
+        jobq__redis_add_arg(conn, words, n);
+    }
 }
 
-void jobq__redis_add_arg(rds_link *link, const void *p, size_t n)
+void jobq__redis_add_arg(rds_conn *conn, const void *p, size_t n)
 {
-    add_head(&link->out, '$', n);
-    jobq__buf_add(&link->out, p, n);
-    jobq__buf_add(&link->out, "\r\n", 2);
+    add_length_line(&conn->out, '$', n);
+    jobq__buf_add(&conn->out, p, n);
+    jobq__buf_add(&conn->out, "\r\n", 2);
 }
 
-void jobq__redis_add_string(rds_link *link, const char *text)
+void jobq__redis_add_slice(rds_conn *conn, jobq_slice slice)
 {
-    jobq__redis_add_arg(link, text, strlen(text));
+    jobq__redis_add_arg(conn, slice.p ? slice.p : "", slice.n);
 }
 
-void jobq__redis_add_int(rds_link *link, int64_t n)
+void jobq__redis_add_buf(rds_conn *conn, const jobq__buf *buf)
 {
-    char text[24];
-    int length = snprintf(text, sizeof(text), "%lld", (long long)n);
+    jobq__redis_add_slice(conn, jobq__slice(buf->p, buf->n));
+    conn->out.failed |= buf->failed;
+}
 
-    jobq__redis_add_arg(link, text, (size_t)length);
+void jobq__redis_add_string(rds_conn *conn, const char *string)
+{
+    jobq__redis_add_arg(conn, string, strlen(string));
+}
+
+void jobq__redis_add_int(rds_conn *conn, int64_t n)
+{
+    char string[24];
+    int length = snprintf(string, sizeof(string), "%lld", (long long)n);
+
+    jobq__redis_add_arg(conn, string, (size_t)length);
 }
 
 /* ---- sending and receiving ------------------------------------------------------------------- */
 
-static ssize_t write_some(rds_link *link, short *events)
+static ssize_t write_some(rds_conn *conn, short *events)
 {
-    const char *p = link->out.p + link->out_sent;
-    size_t n = link->out.n - link->out_sent;
+    const char *p = conn->out.p + conn->out_sent;
+    size_t n = conn->out.n - conn->out_sent;
 
     *events = POLLOUT;
-    return link->tls ? jobq__redis_tls_write(link->tls, p, n, events)
-                     : send(link->fd, p, n, MSG_NOSIGNAL);
+    return conn->tls ? jobq__redis_tls_write(conn->tls, p, n, events)
+                     : send(conn->fd, p, n, MSG_NOSIGNAL);
 }
 
 /* Feeds input to the parser. Returns the byte count, 0 at end of file, or -1 with errno. */
-static ssize_t read_some(rds_link *link, short *events)
+static ssize_t read_some(rds_conn *conn, short *events)
 {
     static _Thread_local char chunk[READ_CHUNK];
     ssize_t n;
 
     *events = POLLIN;
-    n = link->tls ? jobq__redis_tls_read(link->tls, chunk, sizeof(chunk), events)
-                  : recv(link->fd, chunk, sizeof(chunk), 0);
-    if (n > 0 && jobq__redis_reader_feed(link->reader, chunk, (size_t)n) < 0) {
+    n = conn->tls ? jobq__redis_tls_read(conn->tls, chunk, sizeof(chunk), events)
+                  : recv(conn->fd, chunk, sizeof(chunk), 0);
+    if (n > 0 && jobq__redis_reader_feed(conn->reader, chunk, (size_t)n) < 0) {
         errno = ENOMEM;
         return -1;
     }
@@ -251,113 +287,121 @@ static bool is_transient(int error)
 }
 
 /* An idle connection is readable only if it was closed or a TLS control message has arrived. */
-bool jobq__redis_is_stale(rds_link *link)
+bool jobq__redis_is_stale(rds_conn *conn)
 {
-    struct pollfd p = {.fd = link->fd, .events = POLLIN};
+    struct pollfd p = {.fd = conn->fd, .events = POLLIN};
     short events;
 
     if (poll(&p, 1, 0) == 0)
         return false;
-    return !link->tls || read_some(link, &events) >= 0 || !is_transient(errno);
+    return !conn->tls || read_some(conn, &events) >= 0 || !is_transient(errno);
 }
 
 /* Also reads, because the server may stop reading a large pipeline until its replies are
  * consumed. */
-static int send_step(rds_link *link, int64_t deadline_ms)
+static int send_step(rds_conn *conn, int64_t deadline_ms)
 {
-    short events, other = 0;
-    ssize_t n = write_some(link, &events);
+    short events, read_events = 0;
+    ssize_t n = write_some(conn, &events);
     int rc;
 
     if (n > 0) {
-        link->out_sent += (size_t)n;
+        conn->out_sent += (size_t)n;
         return 0;
     }
     if (n < 0 && !is_transient(errno))
-        return fail(JOBQ_EIO, errno, "the connection broke while writing");
-    rc = wait_fd(link->fd, (short)(events | POLLIN), deadline_ms);
+        return io_error(JOBQ_EIO, errno, "cannot write to the server");
+    rc = wait_fd(conn->fd, (short)(events | POLLIN), deadline_ms);
     if (rc == 0)
-        return fail(JOBQ_ETIMEOUT, ETIMEDOUT, "the server did not read in time");
-    n = rc > 0 ? read_some(link, &other) : -1;
+        return io_error(JOBQ_ETIMEOUT, ETIMEDOUT, "cannot send the command");
+    n = rc > 0 ? read_some(conn, &read_events) : -1;
     if (n == 0)
-        return fail(JOBQ_EIO, ECONNRESET, "the server closed the connection");
-    return n < 0 && !is_transient(errno) ? fail(JOBQ_EIO, errno, "the connection broke") : 0;
+        return io_error(JOBQ_EIO, ECONNRESET, "the server closed the connection");
+    return n < 0 && !is_transient(errno) ? io_error(JOBQ_EIO, errno, "cannot read from the server")
+                                         : 0;
 }
 
-int jobq__redis_send(rds_link *link, int64_t deadline_ms)
+int jobq__redis_send(rds_conn *conn, int64_t deadline_ms)
 {
     int rc = 0;
 
-    if (link->out.failed)
+    if (conn->out.failed)
         return jobq__error_nomem();
-    while (rc == 0 && link->out_sent < link->out.n)
-        rc = send_step(link, deadline_ms);
+    while (rc == 0 && conn->out_sent < conn->out.n)
+        rc = send_step(conn, deadline_ms);
     return rc;
 }
 
-static int next_value(rds_link *link, rds_value **value_out)
+static int parse_reply(rds_conn *conn, rds_reply **reply_out)
 {
-    int rc = jobq__redis_reader_next(link->reader, value_out);
+    int rc = jobq__redis_reader_next(conn->reader, reply_out);
 
-    if (rc < 0 && link->arena_failed) {
-        link->arena_failed = false;
+    if (rc < 0 && conn->arena_failed) {
+        conn->arena_failed = false;
         return jobq__error_nomem();
     }
     if (rc < 0)
         return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "redis", 0,
-                                      "redis: the answer is not in Redis' protocol, or larger than "
-                                      "memory allows");
+                                      "redis: the reply is not valid RESP or is too large");
     return rc;
 }
 
-static int receive_step(rds_link *link, int64_t deadline_ms)
+static int receive_step(rds_conn *conn, int64_t deadline_ms)
 {
     short events;
     ssize_t n;
     int rc;
 
-    if (!link->tls || !jobq__redis_tls_pending(link->tls)) {
-        rc = wait_fd(link->fd, POLLIN, deadline_ms);
+    if (!conn->tls || !jobq__redis_tls_pending(conn->tls)) {
+        rc = wait_fd(conn->fd, POLLIN, deadline_ms);
         if (rc == 0)
-            return fail(JOBQ_ETIMEOUT, ETIMEDOUT, "the server did not answer in time");
+            return io_error(JOBQ_ETIMEOUT, ETIMEDOUT, "no reply from the server");
         if (rc < 0)
-            return fail(JOBQ_EIO, errno, "the connection broke");
+            return io_error(JOBQ_EIO, errno, "cannot read from the server");
     }
-    n = read_some(link, &events);
+    n = read_some(conn, &events);
     if (n == 0)
-        return fail(JOBQ_EIO, ECONNRESET, "the server closed the connection");
+        return io_error(JOBQ_EIO, ECONNRESET, "the server closed the connection");
     if (n < 0 && errno == ENOMEM)
         return jobq__error_nomem();
-    return n < 0 && !is_transient(errno) ? fail(JOBQ_EIO, errno, "the connection broke") : 0;
+    return n < 0 && !is_transient(errno) ? io_error(JOBQ_EIO, errno, "cannot read from the server")
+                                         : 0;
 }
 
-int jobq__redis_receive(rds_link *link, size_t n, rds_value **values, int64_t deadline_ms)
+int jobq__redis_receive(rds_conn *conn, size_t n, rds_reply **replies, int64_t deadline_ms)
 {
-    size_t got = 0;
+    size_t received = 0;
     int rc = 0;
 
-    while (rc >= 0 && got < n) {
-        rc = next_value(link, &values[got]);
+    while (rc >= 0 && received < n) {
+        rc = parse_reply(conn, &replies[received]);
         if (rc > 0)
-            got++;
+            received++;
         else if (rc == 0)
-            rc = receive_step(link, deadline_ms);
+            rc = receive_step(conn, deadline_ms);
     }
     return rc < 0 ? rc : 0;
 }
 
-int jobq__redis_try_receive(rds_link *link, rds_value **value_out)
+int jobq__redis_transact(rds_conn *conn, size_t n, rds_reply **replies, int64_t deadline_ms)
+{
+    int rc = jobq__redis_send(conn, deadline_ms);
+
+    return rc ? rc : jobq__redis_receive(conn, n, replies, deadline_ms);
+}
+
+int jobq__redis_try_receive(rds_conn *conn, rds_reply **reply_out)
 {
     short events;
     ssize_t n;
-    int rc = next_value(link, value_out);
+    int rc = parse_reply(conn, reply_out);
 
     if (rc != 0)
         return rc;
-    n = read_some(link, &events);
+    n = read_some(conn, &events);
     if (n == 0)
-        return fail(JOBQ_EIO, ECONNRESET, "the server closed the connection");
+        return io_error(JOBQ_EIO, ECONNRESET, "the server closed the connection");
     if (n < 0)
-        return is_transient(errno) ? 0 : fail(JOBQ_EIO, errno, "the connection broke");
-    return next_value(link, value_out);
+        return is_transient(errno) ? 0 : io_error(JOBQ_EIO, errno, "cannot read from the server");
+    return parse_reply(conn, reply_out);
 }

@@ -1,0 +1,142 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Converts error replies and other failures to library errors.
+ */
+#include <ctype.h>
+#include <stdarg.h>
+#include <string.h>
+
+#include "driver/redis/redis.h"
+#include "util/error.h"
+#include "util/str.h"
+
+/* ACL errors inside a script, as worded by Redis up to 7.0 and by later versions. */
+#define SCRIPT_NOT_ALLOWED "The user executing the script can't"
+#define ACL_FAILURE "ERR ACL failure in script"
+#define ACL_ADVICE " (an account needs " RDS_PRIVILEGES ", and on a Cluster +cluster)"
+
+/* The prefix that includes/user_script.lua gives to errors in a user statement. */
+#define USER_SCRIPT_ERROR "USERSCRIPT"
+
+/* The first match wins. A pattern that contains a space may occur anywhere in the message. */
+static const struct {
+    const char *pattern;
+    int code, flags;
+    bool reconnect;
+} error_map[] = {
+    {"READONLY", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* failover: look up the master again */
+    {"LOADING", JOBQ_EIO, JOBQ__RETRYABLE, false},
+    {"MASTERDOWN", JOBQ_EIO, JOBQ__RETRYABLE, true},
+    {"CLUSTERDOWN", JOBQ_EIO, JOBQ__RETRYABLE, true},
+    {"TRYAGAIN", JOBQ_EIO, JOBQ__RETRYABLE, false},
+    {"UNBLOCKED", JOBQ_EIO, JOBQ__RETRYABLE, true},
+    {"OOM", JOBQ_EIO, JOBQ__RETRYABLE, false},
+    {"MISCONF", JOBQ_EIO, JOBQ__RETRYABLE, false}, /* the disk is full */
+    {"NOREPLICAS", JOBQ_EIO, JOBQ__RETRYABLE, false},
+    {"BUSY", JOBQ_EBUSY, JOBQ__RETRYABLE, false},
+    {USER_SCRIPT_ERROR, JOBQ_EINVAL, 0, false}, /* invalid user statement */
+    {"NOSCRIPT", JOBQ_EIO, JOBQ__RETRYABLE, false},
+    {"NOAUTH", JOBQ_ECONF, JOBQ__FATAL, true},
+    {"WRONGPASS", JOBQ_ECONF, JOBQ__FATAL, true},
+    {"NOPERM", JOBQ_ECONF, JOBQ__FATAL, true},
+    {SCRIPT_NOT_ALLOWED, JOBQ_ECONF, JOBQ__FATAL, true},
+    {ACL_FAILURE, JOBQ_ECONF, JOBQ__FATAL, true},
+    {"MOVED", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* redirects timed out */
+    {"ASK", JOBQ_EIO, JOBQ__RETRYABLE, true},
+    {"CROSSSLOT", JOBQ_ECONF, JOBQ__FATAL, true},
+    {"ERR max number of clients", JOBQ_ECONNECT, JOBQ__RETRYABLE, true},
+    {"ERR AUTH", JOBQ_ECONF, JOBQ__FATAL, true},
+    {"ERR Client sent AUTH", JOBQ_ECONF, JOBQ__FATAL, true},
+    {"ERR invalid password", JOBQ_ECONF, JOBQ__FATAL, true},
+    {"ERR DB index", JOBQ_ECONF, JOBQ__FATAL, true},
+    {"ERR invalid DB index", JOBQ_ECONF, JOBQ__FATAL, true},
+    {"", JOBQ_EPROTO, 0, false},
+};
+
+/* Redis 6 wraps errors in scripts: "ERR Error running script ... -OOM command not allowed". */
+static bool error_matches(const char *message, const char *pattern)
+{
+    size_t n = strlen(pattern);
+    const char *inner;
+
+    if (strncmp(message, pattern, n) == 0 && (n == 0 || !isupper((unsigned char)message[n])))
+        return true;
+    if (strchr(pattern, ' ') && strncmp(message, "ERR ", 4) == 0 && strstr(message, pattern))
+        return true;
+    inner = strstr(message, ": -");
+    return inner && n > 0 && strncmp(inner + 3, pattern, n) == 0;
+}
+
+static bool is_redirect(const char *message)
+{
+    return error_matches(message, "MOVED") || error_matches(message, "ASK");
+}
+
+static bool is_permission_error(const char *message)
+{
+    return error_matches(message, "NOPERM") || error_matches(message, SCRIPT_NOT_ALLOWED) ||
+           error_matches(message, ACL_FAILURE);
+}
+
+/* Redis 7 appends the script's hash and a line number to an error. */
+static size_t length_without_location(const char *message)
+{
+    static const char pattern[] = " script: ";
+
+    for (const char *p = strstr(message, pattern); p; p = strstr(p + 1, pattern))
+        if (strspn(p + sizeof(pattern) - 1, "0123456789abcdef") == 40)
+            return (size_t)(p - message);
+    return strlen(message);
+}
+
+int jobq__redis_reply_error(rds_store *store, const rds_reply *reply)
+{
+    const char *message = reply->type == RDS_ERROR ? reply->p : "unexpected reply from the server";
+    int n = (int)length_without_location(message);
+    size_t i = 0;
+
+    while (!error_matches(message, error_map[i].pattern))
+        i++;
+    if (error_matches(message, USER_SCRIPT_ERROR) && n > (int)sizeof(USER_SCRIPT_ERROR)) {
+        message += sizeof(USER_SCRIPT_ERROR);
+        n -= (int)sizeof(USER_SCRIPT_ERROR);
+    }
+    if (error_map[i].reconnect)
+        jobq__redis_disconnect(store);
+    if (!store->cluster && is_redirect(message))
+        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "redis", 0,
+                                      "redis: %s (the server is part of a Redis Cluster: use "
+                                      "redis-cluster://)",
+                                      message);
+    return jobq__error_set_driver(error_map[i].code, error_map[i].flags, "redis", 0,
+                                  "redis: %.*s%s", n, message,
+                                  is_permission_error(message) ? ACL_ADVICE : "");
+}
+
+int jobq__redis_protocol_error(rds_store *store)
+{
+    jobq__redis_disconnect(store);
+    return jobq__error_set_driver(JOBQ_EPROTO, 0, "redis", 0,
+                                  "redis: unexpected reply from the server");
+}
+
+/* The error has no driver name because it does not come from the server. */
+int jobq__redis_config_error(const char *fmt, ...)
+{
+    char message[200];
+    va_list args;
+
+    va_start(args, fmt);
+    jobq__vformat(message, sizeof(message), fmt, args);
+    va_end(args);
+    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, "redis: %s", message);
+}
+
+int jobq__redis_unknown_outcome(const char *explanation)
+{
+    struct jobq_error cause;
+
+    jobq__error_save(&cause);
+    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "redis", cause.native, "%s (%s)", cause.message,
+                                  explanation);
+}

@@ -1,0 +1,63 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Retries and deletes dead jobs.
+ */
+#include "driver/redis/redis.h"
+#include "util/error.h"
+
+/* Pipelines one script per queue. `order` receives the positions of the ids as they are sent. */
+static void add_update_scripts(rds_store *store, const jobq_update_dead_params *params,
+                               rds_routes *routes, size_t *order)
+{
+    jobq_slice *queues = routes->queues.names;
+
+    for (size_t i = 0; i < routes->queues.count; i++) {
+        const jobq_slice queue = queues[i];
+        size_t count = 0;
+
+        if (!queue.p)
+            continue; /* already sent */
+        for (size_t k = i; k < routes->queues.count; k++)
+            if (queues[k].p && jobq__slice_equal(queues[k], queue)) {
+                order[count++] = routes->id_index[k];
+                queues[k].p = NULL;
+            }
+        jobq__redis_begin_script(store, RDS_SCRIPT_UPDATE_DEAD, &queue, 1, 2 + count);
+        jobq__redis_add_int(&store->conn, params->action == JOBQ_UPDATE_DEAD_DELETE);
+        jobq__redis_add_int(&store->conn, params->dry_run);
+        for (; count > 0; count--, order++)
+            jobq__redis_add_slice(&store->conn, params->ids[*order]);
+    }
+}
+
+int jobq__redis_update_dead(void *handle, jobq_update_dead_params *params)
+{
+    /* Indexed by the results of update_dead.lua. */
+    static const int results[] = {0, JOBQ_ENOTFOUND, JOBQ_EEXISTS, JOBQ_ELIMIT};
+    rds_store *store = handle;
+    rds_routes routes = {0};
+    rds_reply **replies;
+    size_t *order, scripts, position = 0;
+    int rc = jobq__redis_begin_operation(store);
+
+    for (size_t i = 0; i < params->count; i++)
+        params->results[i] = JOBQ_ENOTFOUND;
+    rc = rc ? rc : jobq__redis_find_queues(store, params->ids, params->count, &routes);
+    if (rc < 0)
+        return rc;
+    order = RDS_NEW_ARRAY(store, size_t, routes.queues.count);
+    if (!order)
+        return jobq__error_nomem();
+    add_update_scripts(store, params, &routes, order);
+    scripts = store->conn.commands;
+    rc = jobq__redis_flush(store, &replies, params->dry_run ? RDS_IDEMPOTENT : RDS_NOT_IDEMPOTENT);
+    for (size_t i = 0; i < scripts && rc == 0; i++)
+        for (size_t k = 0; k < replies[i]->count && position < routes.queues.count;
+             k++, position++) {
+            const int result = results[replies[i]->item[k]->integer & 3];
+
+            if (result != JOBQ_ENOTFOUND)
+                params->results[order[position]] = result;
+        }
+    return rc;
+}
