@@ -139,7 +139,7 @@ def test_python_pushes_php_handles_python_compares(dsn: str, maps: str) -> None:
             "trace": f"from Python, {name} é"
         }:
             changed.append((name, job.payload["value"]))
-        job.result()
+        job.done()
         n += 1
     assert (changed, n) == ([], len(values))
 
