@@ -6,7 +6,8 @@
 # OUTPUT_DIRECTORY/FILE.inc. The default is every .sql file of every driver. All builds put
 # OUTPUT_DIRECTORY on the include path.
 #
-# A file outside sql/queries/ becomes one string literal with the same line numbers:
+# A file outside sql/queries/ becomes one string literal with the same line numbers, in which the
+# constants of sql/queries/common.sql are replaced:
 #
 #     static const char schema[] =
 #     #include "driver/pgsql/sql/schema.sql.inc"
@@ -197,14 +198,17 @@ cd "$(dirname "$0")"
 # shellcheck disable=SC2048 # The paths contain no spaces.
 for file in ${*:-$(find driver -name '*.sql')}; do
     mkdir -p "$output/$(dirname "$file")"
+    common=${file%%/sql/*}/sql/queries/common.sql
+    if [ "$common" = "$file" ] || [ ! -f "$common" ]; then common=/dev/null; fi
     case $file in
     */sql/queries/*)
         case $file in driver/pgsql/*) marker='$' ;; *) marker='?' ;; esac
-        common=$(dirname "$file")/common.sql
-        if [ "$common" = "$file" ] || [ ! -f "$common" ]; then common=/dev/null; fi
         awk -v marker="$marker" -v target="$file" "$compile_queries" "$common" "$file"
         ;;
-    *) sed -e 's/^ *--.*//' -e 's/[\\"?]/\\&/g' -e 's/.*/"&\\n"/' "$file" ;;
+    *)
+        constants=$(sed -n 's/^-- constant: \([A-Z_]*\) = \(.*\)/s|{\1}|\2|g/p' "$common")
+        sed -e "$constants" -e 's/^ *--.*//' -e 's/[\\"?]/\\&/g' -e 's/.*/"&\\n"/' "$file"
+        ;;
     esac >"$output/$file.tmp"
     mv "$output/$file.tmp" "$output/$file.inc"
 done

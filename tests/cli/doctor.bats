@@ -107,7 +107,7 @@ int statfs64(const char *path, struct statfs64 *out) { return statfs(path, (stru
 END
     capture 2 env LD_PRELOAD="$TEST_DIR/fake_nfs.so" \
         ASAN_OPTIONS="${ASAN_OPTIONS:+$ASAN_OPTIONS:}verify_asan_link_order=0" "$JOBQUEUE_BIN" doctor
-    assert_stdout_contains 'problem  file' 'lies on NFS' 'move the file to a local disk'
+    assert_stdout_contains 'problem  file' 'is on NFS' 'move the file to a local disk'
     assert_stderr_contains 'NFS'
 }
 

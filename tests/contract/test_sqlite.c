@@ -114,12 +114,12 @@ static void test_bad_files(void **state)
     snprintf(text, sizeof(text), "sqlite://%s", jobq_test_tmpdir());
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
-    assert_error_contains("folder");
+    assert_error_contains("directory");
     jobq__store_free(other);
     snprintf(text, sizeof(text), "sqlite://%s/none/q.db", jobq_test_tmpdir());
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONNECT);
-    assert_error_contains("folder does not exist");
+    assert_error_contains("directory does not exist");
     assert_true(jobq_error_is_fatal(jobq_error_last())); /* a wrong path: waiting will not help */
     jobq__store_free(other);
     snprintf(text, sizeof(text), "%s/text.db", jobq_test_tmpdir());
@@ -130,7 +130,7 @@ static void test_bad_files(void **state)
     snprintf(text, sizeof(text), "sqlite://%s/text.db", jobq_test_tmpdir());
     other = contract_open(text);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
-    assert_error_contains("not an sqlite database");
+    assert_error_contains("not an SQLite database");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
     jobq__store_free(other);
 }
@@ -169,7 +169,7 @@ static void test_newer_schema(void **state)
     (void)state;
     push_job("a", "q");
     jobq__store_disconnect(store);
-    execute("DROP VIEW jobqueue_version; CREATE VIEW jobqueue_version AS SELECT 999 AS version");
+    execute("DROP VIEW jobqueue_schema_version; CREATE VIEW jobqueue_schema_version AS SELECT 999 AS version");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
@@ -1121,7 +1121,7 @@ static void test_b7_writing_guard(void **state)
 
         item.guard = &guard;
         assert_code(jobq__store_push(store, &item, 1), JOBQ_EINVAL);
-        assert_error_contains("the guard writes");
+        assert_error_contains("the guard must be a read-only statement");
     }
     assert_int_equal(count_jobs("q").ready, 1);
     assert_string_equal(audit_orphans("q"), "");
@@ -1153,11 +1153,11 @@ static void test_b7_hidden_commit(void **state)
 
         items[1].guard = &guard;
         assert_code(jobq__store_push(store, items, 2), JOBQ_EINVAL);
-        assert_error_contains("the guard may not contain");
+        assert_error_contains("the guard must not contain");
         assert_null(find_job("a"));
         e.statement = guard;
         assert_code(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
-        assert_error_contains("the effect may not contain");
+        assert_error_contains("the fenced statement must not contain");
     }
     e.statement.text = TEXT("/* COMMIT */ SELECT 1 -- COMMIT");
     assert_ok(jobq__store_execute_fenced(store, &e));
@@ -1202,7 +1202,7 @@ static void test_o1_slow_statements(void **state)
     assert_null(find_job("b"));
     e.statement.text = (jobq_slice){sql[1], strlen(sql[1])};
     assert_code(jobq__store_execute_fenced(short_timeout, &e), JOBQ_ETIMEOUT);
-    assert_error_contains("the effect took longer than read_timeout (0.3 s");
+    assert_error_contains("the fenced statement took longer than read_timeout (0.3 s");
     assert_int_equal(query_int("SELECT count(*) FROM sqlite_schema WHERE name='own'"), 0);
     e.statement.text = TEXT("CREATE TABLE own(x)");
     assert_ok(jobq__store_execute_fenced(short_timeout, &e)); /* the lock was released */
@@ -1250,6 +1250,10 @@ static void test_prerelease_schema_is_rejected(void **state)
 
     (void)state;
     execute("CREATE TABLE jobqueue_schema(version)");
+    assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
+    assert_error_contains("pre-release");
+    execute("DROP TABLE jobqueue_schema; CREATE TABLE jobqueue_job(losses); "
+            "CREATE VIEW jobqueue_version AS SELECT 1 AS version");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("pre-release");
 }
@@ -1642,9 +1646,9 @@ static void test_n5_network_file_system(void **state)
     fake_magic = 0x6969;
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("network file system (NFS)");
-    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "lies on NFS");
+    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "is on NFS");
     fake_magic = 0x65735546;
-    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "lies on FUSE");
+    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "is on FUSE");
     assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
     fake_magic = 0;
     assert_int_equal(push_item(&item), 0);
@@ -1728,7 +1732,7 @@ static void test_n5_corrupt_page_is_detected(void **state)
     assert_true(fd >= 0);
     assert_int_equal(pwrite(fd, zeros, sizeof(zeros), (root - 1) * 4096), sizeof(zeros));
     close(fd);
-    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "damage: the file is damaged");
+    assert_contains(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "integrity: the file is corrupt");
     jobq__store_free(store);
     store = contract_open("memory:");
 }

@@ -133,3 +133,17 @@ int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out)
     }
     return rc;
 }
+
+jobq__sql_batch_end jobq__sql_end_of_batch(const jobq_batch *batch)
+{
+    return batch ? (jobq__sql_batch_end){batch->last, batch->count} : (jobq__sql_batch_end){0};
+}
+
+void jobq__sql_truncate_batch(jobq_batch *batch, jobq__sql_batch_end end)
+{
+    if (!batch)
+        return;
+    batch->last = end.last;
+    batch->count = end.count;
+    *(end.last ? &end.last->next : &batch->first) = NULL;
+}

@@ -17,6 +17,9 @@
 /* The values of jobq_record.state. */
 enum { JOBQ__SQL_READY, JOBQ__SQL_DELAYED, JOBQ__SQL_RESERVED, JOBQ__SQL_DONE, JOBQ__SQL_DEAD };
 
+/* The values of jobq_push.result that are not errors. */
+enum { JOBQ__SQL_PUSH_STORED, JOBQ__SQL_PUSH_CONFLICT, JOBQ__SQL_PUSH_REPLACED };
+
 /* ---- lease tokens ---------------------------------------------------------------------------- */
 
 /* `seq` is the job's primary key. `nonce` is a random number chosen for each reservation. */
@@ -79,6 +82,14 @@ int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
 
 /* Reads a worker's reservations. Columns: id, queue, seq, fence, nonce, cancel. */
 int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
+
+/* Lets a failed exchange remove the jobs that it added to its batch, which may be NULL. */
+typedef struct {
+    jobq_record *last;
+    size_t count;
+} jobq__sql_batch_end;
+jobq__sql_batch_end jobq__sql_end_of_batch(const jobq_batch *batch);
+void jobq__sql_truncate_batch(jobq_batch *batch, jobq__sql_batch_end end);
 
 /* ---- stats.c --------------------------------------------------------------------------------- */
 

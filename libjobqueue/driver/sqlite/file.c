@@ -13,20 +13,13 @@
 #include <unistd.h>
 
 #include "driver/sqlite/sqlite.h"
-#include "util/error.h"
-
-int jobq__sqlite_file_error(int code, int flags, int native, const sqlite_store *store,
-                            const char *what)
-{
-    return jobq__error_set_driver(code, flags, "sqlite", native, "sqlite: %s: %s", store->path,
-                                  what);
-}
 
 /* WAL mode needs working locks and shared memory, which rules out network file systems. */
 static const char network_advice[] =
-    "move the file to a local disk, or use a server: locks and shared memory do not hold there";
-static const char memory_advice[] = "it lies in memory: a restart of the host empties it";
-static const jobq__sqlite_disk disks[] = {
+    "move the file to a local disk, or use a database server: network file systems lack reliable "
+    "locks and shared memory";
+static const char memory_advice[] = "move the file to a disk if jobs must survive a reboot";
+static const sqlite_file_system file_systems[] = {
     {"NFS", network_advice, 0x6969, JOBQ_DIAGNOSE_PROBLEM},
     {"SMB", network_advice, 0x517b, JOBQ_DIAGNOSE_PROBLEM},
     {"CIFS", network_advice, 0xff534d42, JOBQ_DIAGNOSE_PROBLEM},
@@ -38,48 +31,47 @@ static const jobq__sqlite_disk disks[] = {
     {"Ceph", network_advice, 0x00c36400, JOBQ_DIAGNOSE_PROBLEM},
     {"GFS2", network_advice, 0x01161970, JOBQ_DIAGNOSE_PROBLEM},
     {"GPFS", network_advice, 0x47504653, JOBQ_DIAGNOSE_PROBLEM},
-    {"FUSE", "make sure that it is a local disk with real locks and shared memory", 0x65735546,
-     JOBQ_DIAGNOSE_NOTE},
+    {"FUSE", "check that this file system is local and supports locks and shared memory",
+     0x65735546, JOBQ_DIAGNOSE_NOTE},
     {"tmpfs", memory_advice, 0x01021994, JOBQ_DIAGNOSE_NOTE},
     {"ramfs", memory_advice, 0x858458f6, JOBQ_DIAGNOSE_NOTE},
-    {"overlayfs", "in a container the jobs go with it: put the file on a volume", 0x794c7630,
-     JOBQ_DIAGNOSE_NOTE},
+    {"overlayfs", "put the file on a volume, or the jobs are deleted with the container",
+     0x794c7630, JOBQ_DIAGNOSE_NOTE},
     {"ext4", NULL, 0xef53, JOBQ_DIAGNOSE_OK},
     {"XFS", NULL, 0x58465342, JOBQ_DIAGNOSE_OK},
     {"Btrfs", NULL, 0x9123683e, JOBQ_DIAGNOSE_OK},
     {"ZFS", NULL, 0x2fc12fc1, JOBQ_DIAGNOSE_OK}};
 
-const jobq__sqlite_disk *jobq__sqlite_disk_of(const sqlite_store *store)
+const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store)
 {
-    static const jobq__sqlite_disk other = {NULL, NULL, 0, JOBQ_DIAGNOSE_OK};
+    static const sqlite_file_system other = {NULL, NULL, 0, JOBQ_DIAGNOSE_OK};
     struct statfs fs;
 
     if (statfs(store->directory, &fs) != 0)
         return NULL;
-    for (size_t i = 0; i < sizeof(disks) / sizeof(disks[0]); i++)
-        if (disks[i].magic == (uint32_t)fs.f_type)
-            return &disks[i];
+    for (size_t i = 0; i < sizeof(file_systems) / sizeof(file_systems[0]); i++)
+        if (file_systems[i].magic == (uint32_t)fs.f_type)
+            return &file_systems[i];
     return &other;
 }
 
 static int check_file_system(const sqlite_store *store)
 {
-    const jobq__sqlite_disk *disk = jobq__sqlite_disk_of(store);
+    const sqlite_file_system *fs_type = jobq__sqlite_file_system(store);
 
-    if (!disk) {
-        /* a wrong path: waiting will not help */
+    if (!fs_type) {
+        /* A wrong path is fatal, because waiting will not help. */
         bool missing = errno == ENOENT || errno == ENOTDIR;
 
         return jobq__sqlite_file_error(JOBQ_ECONNECT, missing ? JOBQ__FATAL : JOBQ__RETRYABLE,
                                        errno, store,
-                                       missing ? "the folder does not exist" : strerror(errno));
+                                       missing ? "the directory does not exist" : strerror(errno));
     }
-    if (disk->severity == JOBQ_DIAGNOSE_PROBLEM)
-        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "sqlite", 0,
-                                      "sqlite: %s lies on a network file system (%s), where "
-                                      "sqlite's locks are not safe: use a local disk, or a "
-                                      "server store",
-                                      store->path, disk->name);
+    if (fs_type->severity == JOBQ_DIAGNOSE_PROBLEM)
+        return jobq__error_set_driver(
+            JOBQ_ECONF, JOBQ__FATAL, "sqlite", 0,
+            "sqlite: %s is on a network file system (%s), where SQLite's locks are not safe; use a local disk or a database server",
+            store->path, fs_type->name);
     return 0;
 }
 
@@ -96,9 +88,9 @@ static int create_file(const sqlite_store *store)
     return 0;
 }
 
-static bool has_access(const char *path, int what)
+static bool has_access(const char *path, int mode)
 {
-    return faccessat(AT_FDCWD, path, what, AT_EACCESS) == 0;
+    return faccessat(AT_FDCWD, path, mode, AT_EACCESS) == 0;
 }
 
 /* Rejects a read-only user who would create the -wal and -shm files. They would belong to that user
@@ -112,7 +104,7 @@ static int check_reader(const sqlite_store *store)
                                    "the file is read-only for this user");
 }
 
-static bool has_orphaned_log(const sqlite_store *store)
+static bool has_orphaned_wal(const sqlite_store *store)
 {
     struct stat st;
 
@@ -123,13 +115,13 @@ static bool has_orphaned_log(const sqlite_store *store)
 /* Idle connections to a deleted database keep its -shm file locked, so SQLite would apply that
  * index to the new database. The directory lock keeps a second process from removing the new
  * database's files. */
-static void remove_orphaned_log(const sqlite_store *store)
+static void remove_orphaned_wal(const sqlite_store *store)
 {
-    const int fd = has_orphaned_log(store) ? open(store->directory, O_RDONLY | O_CLOEXEC) : -1;
+    const int fd = has_orphaned_wal(store) ? open(store->directory, O_RDONLY | O_CLOEXEC) : -1;
 
     if (fd < 0)
         return;
-    if (flock(fd, LOCK_EX) == 0 && has_orphaned_log(store)) {
+    if (flock(fd, LOCK_EX) == 0 && has_orphaned_wal(store)) {
         unlink(store->wal_path);
         unlink(store->shm_path);
     }
@@ -144,7 +136,7 @@ int jobq__sqlite_check_file(sqlite_store *store, bool create)
     if (rc < 0)
         return rc;
     if (create)
-        remove_orphaned_log(store);
+        remove_orphaned_wal(store);
     if (stat(store->path, &st) != 0) {
         if (errno != ENOENT)
             return jobq__sqlite_file_error(JOBQ_ECONNECT, JOBQ__RETRYABLE, errno, store,
@@ -152,13 +144,13 @@ int jobq__sqlite_check_file(sqlite_store *store, bool create)
         if (!create)
             return jobq__sqlite_file_error(
                 JOBQ_ECONF, JOBQ__FATAL, 0, store,
-                "the file does not exist (run `jobqueue migrate`, or allow migrate)");
+                "the file does not exist (run `jobqueue migrate`, or set migrate=true)");
         return create_file(store);
     }
     if (!S_ISREG(st.st_mode))
         return jobq__sqlite_file_error(JOBQ_ECONF, JOBQ__FATAL, 0, store,
-                                       S_ISDIR(st.st_mode) ? "is a folder, not a file"
-                                                           : "is not a file");
+                                       S_ISDIR(st.st_mode) ? "is a directory, not a file"
+                                                           : "is not a regular file");
     return check_reader(store);
 }
 
@@ -169,7 +161,7 @@ bool jobq__sqlite_is_same_file(const sqlite_store *store)
     return stat(store->path, &st) == 0 && st.st_dev == store->device && st.st_ino == store->inode;
 }
 
-int jobq__sqlite_remember_file(sqlite_store *store)
+int jobq__sqlite_record_inode(sqlite_store *store)
 {
     struct stat st;
 

@@ -1,42 +1,36 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates and migrates the schema. The version is stored in the view jobqueue_version, because
- * PRAGMA user_version belongs to the application when it shares the file.
+ * Creates and migrates the schema. The version is stored in the view jobqueue_schema_version,
+ * because PRAGMA user_version belongs to the application when it shares the file.
  */
+#include <stdlib.h>
+
+#include "driver/sqlite/sql/queries/schema.sql.inc"
 #include "driver/sqlite/sqlite.h"
-#include "util/clock.h"
-#include "util/error.h"
 
 static const char version_1[] =
-#include "driver/sqlite/sql/tables.sql.inc"
+#include "driver/sqlite/sql/schema.sql.inc"
 #include "driver/sqlite/sql/views.sql.inc"
     ;
 
-/* migrations[i] upgrades version i to i + 1 and redefines jobqueue_version. */
+/* migrations[i] upgrades version i to i + 1 and redefines jobqueue_schema_version. */
 static const char *const migrations[] = {version_1};
 enum { SCHEMA_VERSION = sizeof(migrations) / sizeof(migrations[0]) };
-
-#define HAS_TABLE(name) "SELECT count(*) FROM sqlite_master WHERE type='table' AND name='" name "'"
 
 /* Returns the query's non-negative integer result, or an error. */
 static int query_integer(sqlite_store *store, const char *sql)
 {
-    sqlite3_stmt *stmt = NULL;
-    int rc;
+    char value[24] = "0";
 
-    if (sqlite3_prepare_v2(store->db, sql, -1, &stmt, NULL) != SQLITE_OK)
-        return jobq__sqlite_fail(store, "reading the schema");
-    rc = jobq__sqlite_row(store, stmt);
-    if (rc > 0)
-        rc = sqlite3_column_int(stmt, 0);
-    sqlite3_finalize(stmt);
-    return rc;
+    if (jobq__sqlite_select_once(store, sql, value, sizeof(value)) != SQLITE_OK)
+        return jobq__sqlite_error(store, "reading the schema");
+    return (int)strtol(value, NULL, 10);
 }
 
 /* Returns the version, 0 if the tables do not exist, or an error if it cannot be migrated. */
 static int read_version(sqlite_store *store)
 {
-    int rc = query_integer(store, HAS_TABLE("jobqueue_schema"));
+    int rc = query_integer(store, SQL_IS_PRE_RELEASE);
 
     if (rc > 0)
         return jobq__sqlite_file_error(
@@ -44,9 +38,9 @@ static int read_version(sqlite_store *store)
             "the store was created by a pre-release version and cannot be "
             "migrated; drop its jobqueue_ tables or use a new file");
     if (rc == 0)
-        rc = query_integer(store, HAS_TABLE("jobqueue_job"));
+        rc = query_integer(store, SQL_HAS_TABLES);
     if (rc > 0)
-        rc = query_integer(store, "SELECT max(version, 0) FROM jobqueue_version");
+        rc = query_integer(store, SQL_GET_SCHEMA_VERSION);
     if (rc > SCHEMA_VERSION)
         return jobq__error_schema_version("sqlite", store->path, rc, SCHEMA_VERSION);
     return rc;
@@ -70,11 +64,11 @@ int jobq__sqlite_migrate(sqlite_store *store)
     rc = jobq__sqlite_begin_schema(store);
     if (rc < 0)
         return rc;
-    version = read_version(store); /* another process may have migrated before we got the lock */
+    version = read_version(store); /* another process may have migrated in the meantime */
     if (version < 0)
         rc = version;
     else if (jobq__sqlite_run_migrations(store->db, version) != SQLITE_OK)
-        rc = jobq__sqlite_fail(store, "creating the schema");
+        rc = jobq__sqlite_error(store, "creating the schema");
     return jobq__sqlite_finish(store, rc);
 }
 
@@ -91,11 +85,6 @@ int jobq__sqlite_check_schema(sqlite_store *store)
 
 enum { STATISTICS_INTERVAL_US = 5000000, STATISTICS_LOCK_TIMEOUT_US = 50000 };
 
-#define OUR_STATISTICS                                                                     \
-    "FROM sqlite_stat1 WHERE tbl IN ('jobqueue_queue', 'jobqueue_job', 'jobqueue_ready', " \
-    "'jobqueue_rescued', 'jobqueue_delayed', 'jobqueue_reserved', 'jobqueue_error', "      \
-    "'jobqueue_history', 'jobqueue_result', 'jobqueue_worker', 'jobqueue_metric')"
-
 /* The tables grow from empty to millions of rows within seconds. With statistics from an
  * application's ANALYZE, SQLite then scans tables that it believes to be tiny, even for a lookup by
  * primary key. Without statistics it always uses the indexes. A connection loads statistics
@@ -108,13 +97,13 @@ void jobq__sqlite_discard_statistics(sqlite_store *store)
     if (store->schema_cookie && now_us < store->statistics_check_us)
         return;
     store->statistics_check_us = now_us + STATISTICS_INTERVAL_US;
-    cookie = query_integer(store, "PRAGMA schema_version");
-    if (cookie != store->schema_cookie && query_integer(store, HAS_TABLE("sqlite_stat1")) > 0) {
+    cookie = query_integer(store, SQL_GET_SCHEMA_COOKIE);
+    if (cookie != store->schema_cookie && query_integer(store, SQL_HAS_STATISTICS_TABLE) > 0) {
         store->deadline_us = now_us + STATISTICS_LOCK_TIMEOUT_US;
-        if (query_integer(store, "SELECT count(*) " OUR_STATISTICS) > 0)
-            code = sqlite3_exec(store->db, "DELETE " OUR_STATISTICS, NULL, NULL, NULL);
+        if (query_integer(store, SQL_COUNT_STATISTICS) > 0)
+            code = sqlite3_exec(store->db, SQL_DELETE_STATISTICS, NULL, NULL, NULL);
         store->deadline_us = deadline_us;
-        sqlite3_exec(store->db, "PRAGMA writable_schema=RESET", NULL, NULL, NULL); /* reloads it */
+        sqlite3_exec(store->db, SQL_RELOAD_SCHEMA, NULL, NULL, NULL);
         jobq__sqlite_finalize_statements(store);
     }
     store->schema_cookie = code == SQLITE_OK ? cookie : -1;

@@ -12,84 +12,74 @@
  * Empty checks lower the check rate, so that traffic on other queues costs little. Without inotify
  * the driver polls with backoff.
  */
-#include <limits.h>
+#include <fcntl.h>
 #include <poll.h>
 #include <string.h>
 #include <sys/inotify.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
+#include "driver/sqlite/sql/queries/wait.sql.inc"
 #include "driver/sqlite/sqlite.h"
-#include "util/clock.h"
-#include "util/error.h"
 
-#define POLL                                                                \
-    "SELECT (SELECT EXISTS(SELECT 1 FROM jobqueue_ready WHERE queue=q.id) " \
-    "OR EXISTS(SELECT 1 FROM jobqueue_rescued WHERE queue=q.id) "           \
-    "FROM jobqueue_queue q WHERE q.name=?1), "                              \
-    "(SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1), "             \
-    "(SELECT value FROM jobqueue_control WHERE name='control')"
-
-#define JOB_STATE "SELECT state FROM jobqueue_job WHERE id=?1"
-
-enum { SAFETY_US = 30 * 1000000, QUIET_US = 50000, FAR_MS = 1000000000 };
+enum {
+    MAX_CHECK_INTERVAL_US = 30 * 1000000, /* in case an event is missed */
+    QUIET_US = 50000,                     /* a pause this long resets the count of empty checks */
+    MAX_WAIT_MS = 1000000000 /* keeps the conversion to microseconds from overflowing */
+};
 
 /* The times after a WAL write at which the queues are checked. */
 static const int64_t recheck_us[] = {200, 500, 1000, 2000, 5000, 10000};
 enum { RECHECKS = sizeof(recheck_us) / sizeof(recheck_us[0]) };
-/* Afterwards the interval doubles, up to LATE_GAP_US, until LATE_US have passed. */
-enum { LATE_GAP_US = 1000000, LATE_US = 10000000 };
+/* Afterwards the interval doubles up to this maximum, until RECHECK_PERIOD_US have passed. */
+enum { MAX_RECHECK_INTERVAL_US = 1000000, RECHECK_PERIOD_US = 10000000 };
 
 /* ---- checking for jobs ----------------------------------------------------------------------- */
 
-/* Returns 1 if a job is ready. A single statement needs only one read transaction. */
 static int check_queue(sqlite_store *store, jobq_slice queue, int64_t *due_out,
-                       int64_t *control_out)
+                       int64_t *control_version_out)
 {
-    sqlite3_stmt *stmt = jobq__sqlite_prepare(store, ST_POLL, POLL);
-    int rc;
+    enum { HAS_READY_JOB, NEXT_DUE, CONTROL_VERSION, COLUMNS };
+    int64_t row[COLUMNS];
+    const int rc = jobq__sqlite_select(store, SQL_POLL_QUEUE, ARGS(STRING(queue)), row, COLUMNS);
 
-    if (!stmt)
-        return jobq__error_code();
-    jobq__sqlite_bind(stmt, 1, queue);
-    rc = jobq__sqlite_row(store, stmt);
-    if (rc > 0) {
-        rc = sqlite3_column_int(stmt, 0);
-        *due_out = sqlite3_column_int64(stmt, 1);
-        *control_out = sqlite3_column_int64(stmt, 2);
-    }
-    sqlite3_reset(stmt);
-    return rc;
+    if (rc <= 0)
+        return rc;
+    *due_out = row[NEXT_DUE];
+    *control_version_out = row[CONTROL_VERSION];
+    return row[HAS_READY_JOB] != 0;
 }
 
 int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count, int64_t *due_out,
-                      int64_t *control_out)
+                      int64_t *control_version_out)
 {
-    int rc = count ? 0 : check_queue(store, jobq__slice(NULL, 0), due_out, control_out);
+    int rc = count ? 0 : check_queue(store, jobq__slice(NULL, 0), due_out, control_version_out);
 
     for (size_t i = 0; i < count && rc == 0; i++)
-        rc = check_queue(store, queues[i], due_out, control_out);
+        rc = check_queue(store, queues[i], due_out, control_version_out);
     return rc;
 }
 
 /* Returns 1 if the awaited job has finished or does not exist. Returns 0 if `id` is absent. */
 static int check_job(sqlite_store *store, jobq_slice id)
 {
-    sqlite3_stmt *stmt = id.p ? jobq__sqlite_prepare(store, ST_JOB_STATE, JOB_STATE) : NULL;
-    int rc;
+    const int rc =
+        id.p ? jobq__sqlite_select(store, SQL_IS_JOB_LIVE, ARGS(STRING(id)), NULL, 0) : 1;
 
-    if (!stmt)
-        return id.p ? jobq__error_code() : 0;
-    jobq__sqlite_bind(stmt, 1, id);
-    rc = jobq__sqlite_row(store, stmt);
-    if (rc >= 0)
-        rc = rc == 0 || sqlite3_column_int(stmt, 0) != SQL_LIVE;
-    sqlite3_reset(stmt);
-    return rc;
+    return rc < 0 ? rc : !rc;
 }
 
 /* ---- inotify --------------------------------------------------------------------------------- */
 
-void jobq__sqlite_wait_close(sqlite_store *store)
+/* Touches the -shm file, which idle workers watch. Touching the WAL instead would make its next
+ * sync write the inode too, which costs a quarter of the push rate with synchronous=full. */
+void jobq__sqlite_notify(const sqlite_store *store)
+{
+    /* A failure only delays workers by milliseconds. */
+    utimensat(AT_FDCWD, store->shm_path, NULL, 0);
+}
+
+void jobq__sqlite_stop_watching(sqlite_store *store)
 {
     if (store->notify_fd >= 0)
         close(store->notify_fd);
@@ -110,7 +100,7 @@ static void watch(sqlite_store *store)
         inotify_add_watch(store->notify_fd, store->shm_path, IN_ATTRIB) < 0 ||
         inotify_add_watch(store->change_fd, store->wal_path, IN_MODIFY) < 0 ||
         inotify_add_watch(store->change_fd, store->directory, directory_events) < 0)
-        jobq__sqlite_wait_close(store); /* fall back to polling */
+        jobq__sqlite_stop_watching(store); /* fall back to polling */
 }
 
 static bool is_database_event(const sqlite_store *store, const struct inotify_event *event)
@@ -126,12 +116,12 @@ static bool is_database_event(const sqlite_store *store, const struct inotify_ev
 
 typedef struct {
     bool any, modified, replaced;
-} changes;
+} file_events;
 
-static changes drain(const sqlite_store *store, int fd)
+static file_events drain_events(const sqlite_store *store, int fd)
 {
     _Alignas(struct inotify_event) char bytes[4096];
-    changes seen = {false, false, false};
+    file_events seen = {false, false, false};
     ssize_t n;
 
     while (fd >= 0 && (n = read(fd, bytes, sizeof(bytes))) > 0)
@@ -149,140 +139,141 @@ static changes drain(const sqlite_store *store, int fd)
 /* ---- the wait -------------------------------------------------------------------------------- */
 
 typedef struct {
-    const jobq_wait *w;
+    const jobq_wait *params;
     int64_t end_us;   /* INT64_MAX = none */
     int64_t due_us;   /* when the next delayed job is due */
     int64_t check_us; /* time of the next scheduled check */
     int64_t last_check_us;
     int64_t changed_us; /* time of the WAL write that started the rechecks, 0 = none */
-    int step;           /* index into recheck_us; RECHECKS when finished */
-    bool scheduled;     /* a recheck is pending, so change_fd is not polled */
+    int recheck;        /* index into recheck_us; RECHECKS when finished */
+    bool rechecking;    /* a recheck is pending, so change_fd is not polled */
     int empty_checks;   /* consecutive empty checks in quick succession */
     int64_t poll_ms;    /* polling backoff state */
 } wait_state;
 
 /* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL, 0 if nothing was found, or an error. */
-static int check(sqlite_store *store, wait_state *v)
+static int check_store(sqlite_store *store, wait_state *state)
 {
     int64_t due_ms = 0, now_us = jobq__clock_mono_us(), now_ms = jobq__clock_wall_ms();
-    int64_t control = 0;
+    int64_t control_version = 0;
     int rc;
 
     store->deadline_us = now_us + store->timeout_ms * 1000;
-    rc = jobq__sqlite_poll(store, v->w->queues, v->w->queue_count, &due_ms, &control);
-    rc = rc ? rc : check_job(store, v->w->job);
+    rc = jobq__sqlite_poll(store, state->params->queues, state->params->queue_count, &due_ms,
+                           &control_version);
+    rc = rc ? rc : check_job(store, state->params->job);
     if (rc != 0)
         return rc < 0 ? rc : JOBQ_WAIT_JOBS;
-    if (v->w->job.p && v->w->queue_count == 0)
+    if (state->params->job.p && state->params->queue_count == 0)
         due_ms = 0; /* a caller that waits for one job ignores other due jobs */
     if (due_ms > 0 && due_ms <= now_ms)
         return JOBQ_WAIT_JOBS;
-    if (v->w->control_version && control != *v->w->control_version)
+    if (state->params->control_version && control_version != *state->params->control_version)
         return JOBQ_WAIT_CONTROL;
-    v->due_us =
-        due_ms > 0 && due_ms - now_ms < FAR_MS ? now_us + (due_ms - now_ms) * 1000 : INT64_MAX;
-    v->empty_checks = now_us - v->last_check_us > QUIET_US ? 1 : v->empty_checks + 1;
-    v->last_check_us = now_us;
+    state->due_us =
+        due_ms > 0 && due_ms - now_ms < MAX_WAIT_MS ? now_us + (due_ms - now_ms) * 1000 : INT64_MAX;
+    state->empty_checks = now_us - state->last_check_us > QUIET_US ? 1 : state->empty_checks + 1;
+    state->last_check_us = now_us;
     return 0;
 }
 
 /* The minimum interval between checks. It grows with empty checks to keep CPU use below 1%. */
-static int64_t gap_us(const wait_state *v)
+static int64_t min_interval_us(const wait_state *state)
 {
-    return v->empty_checks <= 8 ? 0 : v->empty_checks <= 40 ? 1000 : 5000;
+    return state->empty_checks <= 8 ? 0 : state->empty_checks <= 40 ? 1000 : 5000;
 }
 
 /* A slow commit causes no further event when it becomes visible, so the checks continue. */
-static int64_t late_gap_us(const wait_state *v, int64_t now_us)
+static int64_t late_interval_us(const wait_state *state, int64_t now_us)
 {
-    const int64_t ago_us = now_us - v->changed_us;
+    const int64_t elapsed_us = now_us - state->changed_us;
 
-    if (v->changed_us == 0 || ago_us >= LATE_US)
-        return SAFETY_US;
-    return ago_us < recheck_us[RECHECKS - 1] ? recheck_us[RECHECKS - 1]
-           : ago_us < LATE_GAP_US            ? ago_us
-                                             : LATE_GAP_US;
+    if (state->changed_us == 0 || elapsed_us >= RECHECK_PERIOD_US)
+        return MAX_CHECK_INTERVAL_US;
+    return elapsed_us < recheck_us[RECHECKS - 1]  ? recheck_us[RECHECKS - 1]
+           : elapsed_us < MAX_RECHECK_INTERVAL_US ? elapsed_us
+                                                  : MAX_RECHECK_INTERVAL_US;
 }
 
-static void plan_next(const sqlite_store *store, wait_state *v)
+static void schedule_check(const sqlite_store *store, wait_state *state)
 {
     int64_t now_us = jobq__clock_mono_us();
 
     if (store->notify_fd < 0) {
-        v->check_us = now_us + jobq__poll_backoff(&v->poll_ms, v->w->poll_ms) * 1000;
+        state->check_us =
+            now_us + jobq__poll_backoff(&state->poll_ms, state->params->poll_ms) * 1000;
         return;
     }
-    v->scheduled = v->step < RECHECKS;
-    if (v->scheduled) {
-        v->check_us = v->changed_us + recheck_us[v->step++];
+    state->rechecking = state->recheck < RECHECKS;
+    if (state->rechecking) {
+        state->check_us = state->changed_us + recheck_us[state->recheck++];
         return;
     }
-    v->check_us = now_us + late_gap_us(v, now_us);
+    state->check_us = now_us + late_interval_us(state, now_us);
 }
 
 /* Ignores notify_fd until the minimum interval since the last check has passed. */
-static int poll_once(const sqlite_store *store, const wait_state *v, struct pollfd fds[3])
+static int poll_once(const sqlite_store *store, const wait_state *state, struct pollfd fds[3])
 {
     int64_t now_us = jobq__clock_mono_us();
-    int64_t until = v->check_us < v->due_us ? v->check_us : v->due_us;
-    int64_t allowed_us = v->last_check_us + gap_us(v);
+    int64_t until = state->check_us < state->due_us ? state->check_us : state->due_us;
+    int64_t allowed_us = state->last_check_us + min_interval_us(state);
     bool notify_masked = now_us < allowed_us;
 
-    until = v->end_us < until ? v->end_us : until;
+    until = state->end_us < until ? state->end_us : until;
     until = notify_masked && allowed_us < until ? allowed_us : until;
-    fds[0] = (struct pollfd){.fd = v->w->wake_fd, .events = POLLIN};
+    fds[0] = (struct pollfd){.fd = state->params->wake_fd, .events = POLLIN};
     fds[1] = (struct pollfd){.fd = notify_masked ? -1 : store->notify_fd, .events = POLLIN};
-    fds[2] = (struct pollfd){.fd = v->scheduled ? -1 : store->change_fd, .events = POLLIN};
+    fds[2] = (struct pollfd){.fd = state->rechecking ? -1 : store->change_fd, .events = POLLIN};
     return jobq__poll_us(fds, 3, until - now_us);
 }
 
-static int file_changed(sqlite_store *store)
+/* Watches the files again after one of them was recreated. Fails if that was the database. */
+static int rewatch(sqlite_store *store)
 {
-    jobq__sqlite_wait_close(store);
+    jobq__sqlite_stop_watching(store);
     if (jobq__sqlite_is_same_file(store)) {
         watch(store);
         return 0;
     }
-    store->broken = true;
-    return jobq__error_set_driver(
-        JOBQ_EIO, JOBQ__RETRYABLE, "sqlite", 0,
-        "sqlite: %s: the file was deleted or replaced while it was in use", store->path);
+    return jobq__sqlite_file_replaced_error(store, 0);
 }
 
-static void begin_schedule(wait_state *v)
+/* After many empty checks the writes are probably for other queues, so only one recheck runs. */
+static void start_rechecks(wait_state *state)
 {
-    v->changed_us = jobq__clock_mono_us();
-    v->step = v->empty_checks > 12 ? RECHECKS - 1 : 0;
+    state->changed_us = jobq__clock_mono_us();
+    state->recheck = state->empty_checks > 12 ? RECHECKS - 1 : 0;
 }
 
 /* Reads the inotify events and sets *check_now if the queues should be checked. */
-static int read_events(sqlite_store *store, wait_state *v, const struct pollfd fds[3],
+static int read_events(sqlite_store *store, wait_state *state, const struct pollfd fds[3],
                        bool *check_now)
 {
     int64_t now_us = jobq__clock_mono_us();
-    changes seen = {false, false, false};
+    file_events seen = {false, false, false};
 
     if (fds[1].revents)
-        *check_now = drain(store, store->notify_fd).any;
+        *check_now = drain_events(store, store->notify_fd).any;
     if (fds[2].revents)
-        seen = drain(store, store->change_fd);
+        seen = drain_events(store, store->change_fd);
     if (seen.replaced) {
         *check_now = true;
-        return file_changed(store);
+        return rewatch(store);
     }
     if (seen.modified && !*check_now) {
-        begin_schedule(v);
-        plan_next(store, v);
+        start_rechecks(state);
+        schedule_check(store, state);
     }
-    if (now_us >= v->check_us)
+    if (now_us >= state->check_us)
         *check_now = true;
     return 0;
 }
 
-/* Results of wait_round. */
-enum { ROUND_AGAIN, ROUND_CHECK, ROUND_WOKEN, ROUND_END, ROUND_DUE };
+/* Results of sleep_once. */
+enum { SLEEP_AGAIN, SLEEP_CHECK, SLEEP_WOKEN, SLEEP_TIMEOUT, SLEEP_JOB_DUE };
 
-static int wait_round(sqlite_store *store, wait_state *v)
+static int sleep_once(sqlite_store *store, wait_state *state)
 {
     struct pollfd fds[3];
     bool check_now = false;
@@ -290,65 +281,70 @@ static int wait_round(sqlite_store *store, wait_state *v)
     int polled, rc;
 
     jobq__sqlite_sleep_begin(store);
-    polled = poll_once(store, v, fds) < 0 ? jobq__error_wait_failed("sqlite") : 0;
+    polled = poll_once(store, state, fds) < 0 ? jobq__error_wait_failed("sqlite") : 0;
     if ((rc = jobq__sqlite_sleep_end(store)) < 0)
         return rc;
     if (polled < 0)
         return polled;
     if (fds[0].revents)
-        return ROUND_WOKEN;
-    rc = read_events(store, v, fds, &check_now);
+        return SLEEP_WOKEN;
+    rc = read_events(store, state, fds, &check_now);
     if (rc < 0)
         return rc;
     now_us = jobq__clock_mono_us();
     if (check_now)
-        return ROUND_CHECK;
-    return now_us >= v->due_us ? ROUND_DUE : now_us >= v->end_us ? ROUND_END : ROUND_AGAIN;
+        return SLEEP_CHECK;
+    return now_us >= state->due_us   ? SLEEP_JOB_DUE
+           : now_us >= state->end_us ? SLEEP_TIMEOUT
+                                     : SLEEP_AGAIN;
 }
 
-static int wait_loop(sqlite_store *store, wait_state *v)
+static int wait_loop(sqlite_store *store, wait_state *state)
 {
-    static const int wait_results[] = {[ROUND_WOKEN] = JOBQ_WAIT_WOKEN,
-                                       [ROUND_END] = JOBQ_WAIT_TIMEOUT,
-                                       [ROUND_DUE] = JOBQ_WAIT_JOBS};
+    static const int wait_results[] = {[SLEEP_WOKEN] = JOBQ_WAIT_WOKEN,
+                                       [SLEEP_TIMEOUT] = JOBQ_WAIT_TIMEOUT,
+                                       [SLEEP_JOB_DUE] = JOBQ_WAIT_JOBS};
 
     for (;;) {
-        int rc = check(store, v);
+        int rc = check_store(store, state);
 
         if (rc != 0)
             return rc;
-        plan_next(store, v);
+        schedule_check(store, state);
         do
-            rc = wait_round(store, v);
-        while (rc == ROUND_AGAIN);
-        if (rc != ROUND_CHECK)
+            rc = sleep_once(store, state);
+        while (rc == SLEEP_AGAIN);
+        if (rc != SLEEP_CHECK)
             return rc < 0 ? rc : wait_results[rc];
         /* This is the last recheck. Discard old events, so that only a new write restarts the
          * series. */
-        if (v->scheduled && v->step == RECHECKS && drain(store, store->change_fd).replaced)
-            rc = file_changed(store);
+        if (state->rechecking && state->recheck == RECHECKS &&
+            drain_events(store, store->change_fd).replaced)
+            rc = rewatch(store);
         if (rc < 0)
             return rc;
     }
 }
 
-int jobq__sqlite_wait(void *handle, const jobq_wait *w)
+int jobq__sqlite_wait(void *handle, const jobq_wait *params)
 {
     sqlite_store *store = handle;
-    wait_state v = {.w = w, .end_us = INT64_MAX, .due_us = INT64_MAX, .step = RECHECKS};
-    changes seen;
-    int rc = jobq__sqlite_enter(store, false);
+    wait_state state = {
+        .params = params, .end_us = INT64_MAX, .due_us = INT64_MAX, .recheck = RECHECKS};
+    file_events seen;
+    int rc = jobq__sqlite_enter(store);
 
     if (rc < 0)
         return rc;
-    if (w->timeout_ms >= 0)
-        v.end_us = jobq__clock_mono_us() + (w->timeout_ms < FAR_MS ? w->timeout_ms : FAR_MS) * 1000;
+    if (params->timeout_ms >= 0)
+        state.end_us = jobq__clock_mono_us() +
+                       (params->timeout_ms < MAX_WAIT_MS ? params->timeout_ms : MAX_WAIT_MS) * 1000;
     watch(store);
-    drain(store, store->notify_fd);
-    seen = drain(store, store->change_fd);
+    drain_events(store, store->notify_fd);
+    seen = drain_events(store, store->change_fd);
     if (seen.modified) /* probably this connection's own write, so skip the early rechecks */
-        v.changed_us = jobq__clock_mono_us();
+        state.changed_us = jobq__clock_mono_us();
     if (seen.replaced)
-        rc = file_changed(store);
-    return jobq__sqlite_leave(store, rc ? rc : wait_loop(store, &v));
+        rc = rewatch(store);
+    return jobq__sqlite_leave(store, rc ? rc : wait_loop(store, &state));
 }

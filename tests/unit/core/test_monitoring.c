@@ -234,7 +234,7 @@ static void flags_schema_mismatch(void **state)
     assert_int_equal(sqlite3_open(strchr(dsn, ':') + 1, &db), SQLITE_OK);
     assert_int_equal(
         sqlite3_exec(
-            db, "DROP VIEW jobqueue_version; CREATE VIEW jobqueue_version AS SELECT 999 AS version",
+            db, "DROP VIEW jobqueue_schema_version; CREATE VIEW jobqueue_schema_version AS SELECT 999 AS version",
             NULL, NULL, NULL),
         SQLITE_OK);
     sqlite3_close(db);

@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Views of schema version 1. Each is dropped first because tools that drop all tables, such as
--- Laravel's migrate:fresh, can leave views behind.
+-- Laravel's migrate:fresh, can leave views behind. A name in braces is a constant from
+-- queries/common.sql, which is inserted at build time.
 
 -- A view rather than a row, so that it survives truncation and schema-only dumps.
-DROP VIEW IF EXISTS jobqueue_version;
-CREATE VIEW jobqueue_version AS SELECT 1 AS version;
+DROP VIEW IF EXISTS jobqueue_schema_version;
+CREATE VIEW jobqueue_schema_version AS SELECT 1 AS version;
 
 -- The current time. It does not change during a statement.
 DROP VIEW IF EXISTS jobqueue_clock;
@@ -18,16 +19,16 @@ DROP VIEW IF EXISTS jobqueue_jobs;
 CREATE VIEW jobqueue_jobs AS
 SELECT j.id, q.name AS queue, j.name,
     CASE
-        WHEN j.state = 3 THEN 'done'
-        WHEN j.state = 4 THEN 'dead'
+        WHEN j.state = {DONE} THEN 'done'
+        WHEN j.state = {DEAD} THEN 'dead'
         WHEN r.seq IS NOT NULL THEN 'reserved'
-        WHEN j.key_state = 2 THEN 'delayed'
+        WHEN j.key_state = {KEY_AWAITED} THEN 'delayed'
         WHEN j.available_at > (SELECT now FROM jobqueue_clock) AND EXISTS(
             SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq = j.seq
         ) THEN 'delayed'
         ELSE 'ready'
     END AS state,
-    w.id AS reserved_by, 9 - j.rank AS priority, j.version,
+    w.id AS reserved_by, {TOP_PRIORITY} - j.rank AS priority, j.version,
     j.failures + j.crashes + 1 AS attempt,
     j.deliveries + (r.seq IS NOT NULL) AS deliveries,
     j.failures, j.crashes, j.releases, j.stalls,
@@ -53,11 +54,13 @@ SELECT j.id, q.name AS queue, j.name,
     END AS reason,
     j.unique_key,
     -- The header's second byte is 'j' for JSON. MessagePack is shown in hexadecimal.
-    CASE WHEN substr(j.header, 2, 1) = x'6a' THEN CAST(j.body AS TEXT) ELSE hex(j.body) END AS payload
+    CASE WHEN substr(j.header, 2, 1) = x'6a' THEN CAST(j.body AS TEXT) ELSE hex(j.body) END
+        AS payload
 FROM jobqueue_job j
 JOIN jobqueue_queue q ON q.id = j.queue
-LEFT JOIN jobqueue_reserved r ON r.seq = j.seq AND j.state = 0
+LEFT JOIN jobqueue_reserved r ON r.seq = j.seq AND j.state = {LIVE}
 LEFT JOIN jobqueue_worker w ON w.key = r.worker
+-- The names of internal queues start with char(1).
 WHERE substr(q.name, 1, 1) <> char(1);
 
 -- The number of jobs that count against each queue's capacity.
@@ -69,17 +72,18 @@ SELECT q.id AS queue,
     + (SELECT count(*) FROM jobqueue_delayed WHERE queue = q.id)
     + (SELECT count(*) FROM jobqueue_worker w
        CROSS JOIN jobqueue_reserved r ON r.worker = w.key AND r.queue = q.id)
-    + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND state = 4)
+    + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND state = {DEAD})
     + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND unique_key IS NOT NULL
-       AND state = 0 AND key_state <> 1 AND key_state = 2) AS size
+       AND state = {LIVE} AND key_state <> {KEY_RELEASED} AND key_state = {KEY_AWAITED}) AS size
 FROM jobqueue_queue q;
 
 -- SQLite has no stored procedures. To push a job in its own transaction, the application inserts
--- into this view, whose columns are the arguments.
+-- into this view, whose columns are the arguments. on_duplicate is 1 to replace the owner of the
+-- unique key, and 0 to keep it.
 DROP VIEW IF EXISTS jobqueue_push;
 CREATE VIEW jobqueue_push AS
 SELECT id, '' AS queue, name, version, 0 AS priority, 0 AS delay_ms, 0 AS at_ms, unique_key,
-    header, body, 0 AS on_duplicate, 0 AS max_wait_ms, 0 AS remember_ms
+    header, body, 0 AS on_duplicate, 0 AS max_wait_ms, 0 AS deduplicate_ms
 FROM jobqueue_job WHERE 0;
 
 CREATE TRIGGER jobqueue_push_insert INSTEAD OF INSERT ON jobqueue_push
@@ -128,10 +132,10 @@ BEGIN
     CROSS JOIN jobqueue_queue q
     LEFT JOIN jobqueue_job owner ON owner.seq = (
         SELECT seq FROM jobqueue_job WHERE queue = q.id AND unique_key = new.unique_key
-            AND state = 0 AND key_state <> 1 AND key_state = 0)
+            AND state = {LIVE} AND key_state <> {KEY_RELEASED} AND key_state = {KEY_OWNED})
     LEFT JOIN jobqueue_job successor ON successor.seq = (
         SELECT seq FROM jobqueue_job WHERE queue = q.id AND unique_key = new.unique_key
-            AND state = 0 AND key_state <> 1 AND key_state = 2)
+            AND state = {LIVE} AND key_state <> {KEY_RELEASED} AND key_state = {KEY_AWAITED})
     LEFT JOIN jobqueue_reserved reserved ON reserved.seq = owner.seq
     WHERE q.name = new.queue;
 
@@ -148,7 +152,7 @@ BEGIN
     DELETE FROM jobqueue_result
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced');
     UPDATE jobqueue_job SET
-        name = new.name, version = new.version, rank = 9 - new.priority, body = new.body,
+        name = new.name, version = new.version, rank = {TOP_PRIORITY} - new.priority, body = new.body,
         -- Keep the retention flags in bytes 4 to 17 of the old header (see driver/retention_flags.h).
         header = CASE
             WHEN substr(header, 4, 3) = x'a169d3' AND substr(new.header, 4, 3) = x'a169d3'
@@ -166,17 +170,18 @@ BEGIN
     -- An idempotent push that replaced a job leaves a tombstone whose body is that job's id.
     INSERT INTO jobqueue_job(queue, state, rank, version, available_at, enqueued_at, deadline_base,
         keep_until, id, name, body)
-    SELECT queue, 3, rank, version, available_at, enqueued_at, enqueued_at,
-        available_at + new.remember_ms, new.id, name, CAST(id AS BLOB)
+    SELECT queue, {DONE}, rank, version, available_at, enqueued_at, enqueued_at,
+        available_at + new.deduplicate_ms, new.id, name, CAST(id AS BLOB)
     FROM jobqueue_job
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced')
-        AND new.remember_ms > 0;
+        AND new.deduplicate_ms > 0;
 
     -- Store a new job.
     INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, deadline_base,
         id, name, unique_key, header, body, key_state)
-    SELECT queue, 9 - new.priority, new.version, due, now, now, new.id, new.name, new.unique_key,
-        new.header, new.body, CASE result WHEN 'successor' THEN 2 ELSE 0 END
+    SELECT queue, {TOP_PRIORITY} - new.priority, new.version, due, now, now, new.id, new.name,
+        new.unique_key, new.header, new.body,
+        CASE result WHEN 'successor' THEN {KEY_AWAITED} ELSE {KEY_OWNED} END
     FROM jobqueue_push_result, jobqueue_clock WHERE result IN ('stored', 'successor');
     UPDATE jobqueue_queue SET remaining = max(remaining - 1, 0)
     WHERE id = (SELECT queue FROM jobqueue_push_result WHERE result IN ('stored', 'successor'))
@@ -188,11 +193,11 @@ BEGIN
     INSERT INTO jobqueue_delayed(due, seq, queue, rank)
     SELECT available_at, seq, queue, rank FROM jobqueue_job
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result IN ('stored', 'replaced'))
-        AND key_state = 0 AND available_at > (SELECT now FROM jobqueue_clock);
+        AND key_state = {KEY_OWNED} AND available_at > (SELECT now FROM jobqueue_clock);
     INSERT INTO jobqueue_ready(queue, rank, available_at, seq)
     SELECT queue, rank, available_at, seq FROM jobqueue_job
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result IN ('stored', 'replaced'))
-        AND key_state = 0 AND available_at <= (SELECT now FROM jobqueue_clock);
+        AND key_state = {KEY_OWNED} AND available_at <= (SELECT now FROM jobqueue_clock);
 
     UPDATE jobqueue_push_result SET result = 'replaced' WHERE result = 'successor';
 END;
@@ -212,23 +217,25 @@ BEGIN
     -- Keep the job as done if keep_ms is positive.
     INSERT OR REPLACE INTO jobqueue_result(seq, result)
     SELECT new.seq, new.result WHERE new.keep_ms > 0 AND new.result IS NOT NULL;
-    INSERT INTO jobqueue_history(seq, n, entry)
-    SELECT new.seq, (SELECT ifnull(max(n), 0) + 1 FROM jobqueue_history WHERE seq = new.seq), new.history
+    INSERT INTO jobqueue_history(seq, position, entry)
+    SELECT new.seq, (SELECT ifnull(max(position), 0) + 1 FROM jobqueue_history WHERE seq = new.seq),
+        new.history
     WHERE new.keep_ms > 0 AND new.history IS NOT NULL;
     DELETE FROM jobqueue_history
-    WHERE seq = new.seq AND n <= (SELECT max(n) FROM jobqueue_history WHERE seq = new.seq) - 10;
+    WHERE seq = new.seq AND position <= (
+        SELECT max(position) - {HISTORY_MAX} FROM jobqueue_history WHERE seq = new.seq);
     UPDATE jobqueue_job SET
-        state = 3, cancel = 0, rescued = 0, fence = fence + 1, deliveries = deliveries + 1,
+        state = {DONE}, cancel = 0, rescued = 0, fence = fence + 1, deliveries = deliveries + 1,
         keep_until = (SELECT now FROM jobqueue_clock) + new.keep_ms,
         has_detail = max(has_detail, new.result IS NOT NULL OR new.history IS NOT NULL),
         body = CASE WHEN new.tombstone THEN x'' ELSE body END
     WHERE seq = new.seq AND new.keep_ms > 0;
 
     -- Otherwise release its unique key and delete it.
-    UPDATE jobqueue_job SET key_state = 1
-    WHERE seq = new.seq AND unique_key IS NOT NULL AND state = 0 AND key_state <> 1;
+    UPDATE jobqueue_job SET key_state = {KEY_RELEASED}
+    WHERE seq = new.seq AND unique_key IS NOT NULL AND state = {LIVE} AND key_state <> {KEY_RELEASED};
     DELETE FROM jobqueue_error WHERE seq = new.seq AND new.keep_ms <= 0;
     DELETE FROM jobqueue_history WHERE seq = new.seq AND new.keep_ms <= 0;
     DELETE FROM jobqueue_result WHERE seq = new.seq AND new.keep_ms <= 0;
-    DELETE FROM jobqueue_job WHERE seq = new.seq AND state = 0;
+    DELETE FROM jobqueue_job WHERE seq = new.seq AND state = {LIVE};
 END;

@@ -2,6 +2,7 @@
 --
 -- Tables and indexes of schema version 1. Times are milliseconds since 1970 unless stated
 -- otherwise. No table needs initial rows, so a schema-only restore is a valid empty store.
+-- A name in braces is a constant from queries/common.sql, which is inserted at build time.
 
 CREATE TABLE jobqueue_queue(
     -- Never reused: readers resolve a name and use its id in separate statements.
@@ -19,19 +20,20 @@ CREATE INDEX jobqueue_queue_check ON jobqueue_queue(check_at);
 CREATE TABLE jobqueue_job(
     seq INTEGER PRIMARY KEY,
     queue INTEGER NOT NULL,
-    -- 0: ready, delayed or reserved. 3: done. 4: dead.
-    state INTEGER NOT NULL DEFAULT 0,
-    -- 0: owns its unique key. 1: has released it. 2: is the successor, waiting for the key.
-    key_state INTEGER NOT NULL DEFAULT 0,
+    -- LIVE (ready, delayed or reserved), DONE or DEAD.
+    state INTEGER NOT NULL DEFAULT {LIVE},
+    -- KEY_OWNED, KEY_RELEASED, or KEY_AWAITED for a successor, which waits for its unique key.
+    key_state INTEGER NOT NULL DEFAULT {KEY_OWNED},
     -- 9 minus the priority, so that ascending order is execution order.
     rank INTEGER NOT NULL,
+    -- The job was recovered from a worker whose lease expired.
     rescued INTEGER NOT NULL DEFAULT 0,
     -- The job may have rows in jobqueue_error, jobqueue_history or jobqueue_result.
     has_detail INTEGER NOT NULL DEFAULT 0,
     -- A pending cancel request. 1: cooperative. 2: forced.
     cancel INTEGER NOT NULL DEFAULT 0,
     version INTEGER NOT NULL,
-    -- deliveries and fence do not include the current reservation.
+    -- deliveries and fence do not include the current reservation. The fence is never reset.
     deliveries INTEGER NOT NULL DEFAULT 0,
     fence INTEGER NOT NULL DEFAULT 0,
     failures INTEGER NOT NULL DEFAULT 0,
@@ -41,9 +43,11 @@ CREATE TABLE jobqueue_job(
     exceptions INTEGER NOT NULL DEFAULT 0,
     snoozes INTEGER NOT NULL DEFAULT 0,
     snoozed_since INTEGER NOT NULL DEFAULT 0,
+    -- Why the job is dead; the view jobqueue_jobs shows the names.
     reason INTEGER NOT NULL DEFAULT 0,
     available_at INTEGER NOT NULL,
     enqueued_at INTEGER NOT NULL,
+    -- Relative deadlines count from the last push, manual retry or replacement.
     deadline_base INTEGER NOT NULL,
     died_at INTEGER,
     keep_until INTEGER,
@@ -55,14 +59,15 @@ CREATE TABLE jobqueue_job(
 );
 CREATE UNIQUE INDEX jobqueue_job_id ON jobqueue_job(id);
 CREATE UNIQUE INDEX jobqueue_job_unique ON jobqueue_job(queue, key_state, unique_key)
-    WHERE unique_key IS NOT NULL AND state = 0 AND key_state <> 1;
+    WHERE unique_key IS NOT NULL AND state = {LIVE} AND key_state <> {KEY_RELEASED};
 CREATE INDEX jobqueue_job_queue ON jobqueue_job(queue);
-CREATE INDEX jobqueue_job_queue_done ON jobqueue_job(queue) WHERE state = 3;
-CREATE INDEX jobqueue_job_queue_dead ON jobqueue_job(queue, died_at, seq, state) WHERE state = 4;
-CREATE INDEX jobqueue_job_dead ON jobqueue_job(died_at, seq, state) WHERE state = 4;
+CREATE INDEX jobqueue_job_queue_done ON jobqueue_job(queue) WHERE state = {DONE};
+CREATE INDEX jobqueue_job_queue_dead ON jobqueue_job(queue, died_at, seq, state)
+    WHERE state = {DEAD};
+CREATE INDEX jobqueue_job_dead ON jobqueue_job(died_at, seq, state) WHERE state = {DEAD};
 CREATE INDEX jobqueue_job_expiry ON jobqueue_job(keep_until) WHERE keep_until IS NOT NULL;
 
--- A job in state 0 that is not a successor has a row in exactly one of the next four tables.
+-- A live job that is not a successor has a row in exactly one of the next four tables.
 -- Reserving a job therefore never rewrites the row that contains its payload.
 
 CREATE TABLE jobqueue_ready(
@@ -107,9 +112,9 @@ CREATE TABLE jobqueue_error(
 
 CREATE TABLE jobqueue_history(
     seq INTEGER NOT NULL,
-    n INTEGER NOT NULL,
+    position INTEGER NOT NULL,
     entry BLOB NOT NULL,
-    PRIMARY KEY(seq, n)
+    PRIMARY KEY(seq, position)
 ) WITHOUT ROWID;
 
 -- The progress of a running job, or the result of a finished one.
@@ -138,7 +143,7 @@ CREATE TABLE jobqueue_worker(
     started_at INTEGER NOT NULL
 );
 
--- 'control' counts pauses, restarts and cancel requests; 'generation' counts restarts.
+-- 'version' counts pauses, restarts and cancel requests; 'generation' counts restarts.
 -- A missing row means 0.
 CREATE TABLE jobqueue_control(
     name TEXT PRIMARY KEY,
@@ -157,7 +162,7 @@ CREATE TABLE jobqueue_metric(
     queue INTEGER NOT NULL,
     -- 0 to 6: the counters of jobq_metrics_record. 16 and above: its histogram buckets.
     slot INTEGER NOT NULL,
-    n INTEGER NOT NULL,
+    value INTEGER NOT NULL,
     PRIMARY KEY(minute, queue, slot)
 ) WITHOUT ROWID;
 CREATE INDEX jobqueue_metric_queue ON jobqueue_metric(queue, minute);
@@ -174,15 +179,15 @@ CREATE TABLE jobqueue_push_result(
 
 -- When a job releases its unique key, its successor acquires the key and is scheduled.
 CREATE TRIGGER jobqueue_key_released AFTER UPDATE OF state, key_state ON jobqueue_job
-WHEN old.unique_key IS NOT NULL AND old.state = 0 AND old.key_state = 0
-    AND (new.state <> 0 OR new.key_state = 1)
+WHEN old.unique_key IS NOT NULL AND old.state = {LIVE} AND old.key_state = {KEY_OWNED}
+    AND (new.state <> {LIVE} OR new.key_state = {KEY_RELEASED})
 BEGIN
     INSERT INTO jobqueue_delayed(due, seq, queue, rank)
     SELECT available_at, seq, queue, rank FROM jobqueue_job
     WHERE queue = old.queue AND unique_key = old.unique_key
-        AND state = 0 AND key_state <> 1 AND key_state = 2;
+        AND state = {LIVE} AND key_state <> {KEY_RELEASED} AND key_state = {KEY_AWAITED};
 
-    UPDATE jobqueue_job SET key_state = 0
+    UPDATE jobqueue_job SET key_state = {KEY_OWNED}
     WHERE queue = old.queue AND unique_key = old.unique_key
-        AND state = 0 AND key_state <> 1 AND key_state = 2;
+        AND state = {LIVE} AND key_state <> {KEY_RELEASED} AND key_state = {KEY_AWAITED};
 END;

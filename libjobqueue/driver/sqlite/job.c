@@ -1,0 +1,108 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Steps that several operations share: looking up a queue's id, adding and removing a job's index
+ * entry, appending to its history, and deleting it.
+ */
+#include <string.h>
+
+#include "driver/sqlite/sql/queries/job.sql.inc"
+#include "driver/sqlite/sqlite.h"
+
+_Static_assert(SQL_HISTORY_MAX == JOBQ__HISTORY_MAX && SQL_TOP_PRIORITY == JOBQ__TOP_PRIORITY,
+               "sql/queries/common.sql repeats these constants");
+
+/* ---- queue ids ------------------------------------------------------------------------------- */
+
+static void cache_queue_id(sqlite_store *store, jobq_slice name, int64_t id)
+{
+    sqlite_queue *queue = &store->queues[store->queue_count % CACHED_QUEUES];
+
+    if (name.n >= sizeof(queue->name))
+        return;
+    store->queue_count++;
+    memcpy(queue->name, name.p, name.n);
+    queue->name_length = name.n;
+    queue->id = id;
+}
+
+static int64_t cached_queue_id(const sqlite_store *store, jobq_slice name)
+{
+    for (size_t i = 0; i < store->queue_count && i < CACHED_QUEUES; i++)
+        if (store->queues[i].name_length == name.n &&
+            memcmp(store->queues[i].name, name.p, name.n) == 0)
+            return store->queues[i].id;
+    return 0;
+}
+
+int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int64_t *id_out)
+{
+    int rc;
+
+    *id_out = sqlite3_get_autocommit(store->db) ? 0 : cached_queue_id(store, name);
+    if (*id_out)
+        return 0;
+    rc = jobq__sqlite_select_integer(store, SQL_FIND_QUEUE, ARGS(STRING(name)), id_out);
+    if (rc == 0 && *id_out == 0 && create) {
+        rc = jobq__sqlite_execute(store, SQL_INSERT_QUEUE, ARGS(STRING(name)));
+        *id_out = sqlite3_last_insert_rowid(store->db);
+    }
+    if (rc == 0 && *id_out)
+        cache_queue_id(store, name, *id_out);
+    return rc;
+}
+
+/* ---- jobs ------------------------------------------------------------------------------------ */
+
+/* Executes a NULL-terminated list of statements whose only parameter is the job's seq. */
+static int execute_all(sqlite_store *store, const char *const *statements, int64_t seq)
+{
+    int rc = 0;
+
+    for (; *statements && rc == 0; statements++)
+        rc = jobq__sqlite_execute(store, *statements, ARGS(INTEGER(seq)));
+    return rc;
+}
+
+int jobq__sqlite_schedule(sqlite_store *store, int64_t seq, sqlite_entry entry)
+{
+    static const char *const statements[] = {[ENTRY_READY] = SQL_SCHEDULE_READY,
+                                             [ENTRY_RESCUED] = SQL_SCHEDULE_RESCUED,
+                                             [ENTRY_DELAYED] = SQL_SCHEDULE_DELAYED};
+
+    return jobq__sqlite_execute(store, statements[entry], ARGS(INTEGER(seq)));
+}
+
+int jobq__sqlite_unschedule(sqlite_store *store, int64_t seq)
+{
+    static const char *const statements[] = {SQL_UNSCHEDULE_READY, SQL_UNSCHEDULE_RESCUED,
+                                             SQL_UNSCHEDULE_DELAYED, NULL};
+
+    return execute_all(store, statements, seq);
+}
+
+int jobq__sqlite_add_history(sqlite_store *store, int64_t seq, jobq_slice entry)
+{
+    int rc;
+
+    if (!entry.p)
+        return 0;
+    rc = jobq__sqlite_execute(store, SQL_APPEND_HISTORY, ARGS(INTEGER(seq), BLOB(entry)));
+    return rc ? rc : jobq__sqlite_execute(store, SQL_TRIM_HISTORY, ARGS(INTEGER(seq)));
+}
+
+int jobq__sqlite_release_key(sqlite_store *store, int64_t seq)
+{
+    return jobq__sqlite_execute(store, SQL_RELEASE_KEY, ARGS(INTEGER(seq)));
+}
+
+/* Most jobs have no unique key and no details, and need one statement. Delete triggers for the
+ * others would reduce the throughput of all jobs by a fifth. */
+int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq)
+{
+    static const char *const statements[] = {SQL_RELEASE_KEY,    SQL_DELETE_ERROR,
+                                             SQL_DELETE_HISTORY, SQL_DELETE_RESULT,
+                                             SQL_DELETE_JOB,     NULL};
+    const int rc = jobq__sqlite_execute(store, SQL_DELETE_SIMPLE_JOB, ARGS(INTEGER(seq)));
+
+    return rc || sqlite3_changes(store->db) ? rc : execute_all(store, statements, seq);
+}

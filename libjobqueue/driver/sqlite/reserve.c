@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reserves jobs by merging the first entries of jobqueue_ready and jobqueue_rescued. It always
+ * takes a prefix of each table, so that two statements can move all of a table's entries.
+ */
+#include "driver/sqlite/sql/queries/reserve.sql.inc"
+#include "driver/sqlite/sqlite.h"
+#include "util/rng.h"
+
+/* The columns of select_ready and select_rescued. The first three are the sort key. */
+enum {
+    COLUMN_RANK,
+    COLUMN_AVAILABLE_AT,
+    COLUMN_SEQ,
+    COLUMN_ID,
+    COLUMN_NAME,
+    COLUMN_VERSION,
+    COLUMN_UNIQUE_KEY,
+    COLUMN_CANCEL,
+    COLUMN_COUNTERS,
+    COLUMN_HEADER = COLUMN_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
+    COLUMN_BODY
+};
+
+/* A scan of jobqueue_ready or jobqueue_rescued. */
+typedef struct {
+    bool is_rescued;
+    sqlite_rows rows;
+    bool has_row;
+    size_t taken;
+    jobq__sql_sort_key last; /* of the last job taken */
+} index_scan;
+
+typedef struct {
+    sqlite_store *store;
+    const jobq_exchange *exchange;
+    sqlite_worker *worker; /* its record is created or renewed only if a job is reserved */
+    int64_t nonce;
+    size_t count, bytes, rescued_count; /* reserved so far */
+} reservation;
+
+static bool wants_more(const reservation *state)
+{
+    const jobq_exchange *exchange = state->exchange;
+
+    return state->count < exchange->want &&
+           (state->count == 0 || exchange->want_bytes == 0 || state->bytes < exchange->want_bytes);
+}
+
+static int advance_scan(index_scan *scan)
+{
+    const int rc = jobq__sqlite_next(&scan->rows);
+
+    scan->has_row = rc > 0;
+    return rc < 0 ? rc : 0;
+}
+
+static int open_scan(sqlite_store *store, index_scan *scan, int64_t queue, size_t limit)
+{
+    if (limit == 0)
+        return 0;
+    scan->rows = jobq__sqlite_query(store, scan->is_rescued ? SQL_SELECT_RESCUED : SQL_SELECT_READY,
+                                    ARGS(INTEGER(queue), INTEGER((int64_t)limit)));
+    return advance_scan(scan);
+}
+
+/* Compares the current rows by priority, due time and push order. */
+static bool sorts_before(const index_scan *a, const index_scan *b)
+{
+    for (int column = COLUMN_RANK; column <= COLUMN_SEQ; column++) {
+        const int64_t left = sqlite3_column_int64(a->rows.stmt, column);
+        const int64_t right = sqlite3_column_int64(b->rows.stmt, column);
+
+        if (left != right)
+            return left < right;
+    }
+    return true;
+}
+
+/* Limits a corrupt counter, so that arithmetic on it cannot overflow. */
+static int64_t read_counter(const jobq__sql_rows *rows, int column)
+{
+    const int64_t value = sqlite3_column_int64(((const sqlite_rows *)rows)->stmt, column);
+
+    return value < 0 ? 0 : value > SQL_MAX_COUNTER ? SQL_MAX_COUNTER : value;
+}
+
+/* Adds the scan's current job to the exchange's output, and advances the scan. */
+static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
+{
+    sqlite3_stmt *stmt = scan->rows.stmt;
+    const sqlite_rows counters = {.base.integer = read_counter, .stmt = stmt};
+    jobq_batch *out = state->exchange->out;
+    jobq_record *job = jobq_batch_add(out);
+
+    if (!job || !jobq__sqlite_copy(stmt, COLUMN_ID, out, &job->id) ||
+        !jobq__sqlite_copy(stmt, COLUMN_NAME, out, &job->name) ||
+        !jobq__sqlite_copy(stmt, COLUMN_UNIQUE_KEY, out, &job->unique) ||
+        !jobq__sqlite_copy(stmt, COLUMN_HEADER, out, &job->header) ||
+        !jobq__sqlite_copy(stmt, COLUMN_BODY, out, &job->body))
+        return jobq__error_nomem();
+    scan->last = (jobq__sql_sort_key){sqlite3_column_int64(stmt, COLUMN_RANK),
+                                      sqlite3_column_int64(stmt, COLUMN_AVAILABLE_AT),
+                                      sqlite3_column_int64(stmt, COLUMN_SEQ)};
+    job->queue = queue;
+    job->state = SQL_RESERVED;
+    job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - (int)scan->last.rank);
+    job->available_at_ms = scan->last.time;
+    job->version = sqlite3_column_int(stmt, COLUMN_VERSION);
+    job->was_rescued = scan->is_rescued;
+    job->cancel = (uint8_t)sqlite3_column_int(stmt, COLUMN_CANCEL);
+    jobq__sql_read_counters(&counters.base, COLUMN_COUNTERS, job);
+    /* The row does not include the current delivery until the job is settled. */
+    job->counters.deliveries++;
+    job->fence++;
+    job->token = jobq__sql_token(scan->last.seq, job->fence, state->nonce);
+
+    scan->taken++;
+    state->count++;
+    state->rescued_count += scan->is_rescued;
+    state->bytes += job->body.n;
+    return advance_scan(scan);
+}
+
+/* Moves the entries of the jobs that the scan took to jobqueue_reserved. */
+static int move_entries(reservation *state, const index_scan *scan, int64_t queue)
+{
+    sqlite_store *store = state->store;
+    sqlite_args args;
+    int rc;
+
+    if (scan->taken == 0)
+        return 0;
+    rc = jobq__sqlite_ensure_worker(store, state->exchange->worker, state->exchange->lease_ms,
+                                    state->worker);
+    if (rc < 0)
+        return rc;
+    args = ARGS(INTEGER(queue), INTEGER(scan->last.rank), INTEGER(scan->last.time),
+                INTEGER(scan->last.seq), INTEGER(state->worker->key), INTEGER(state->nonce));
+    rc = jobq__sqlite_execute(store, scan->is_rescued ? SQL_RESERVE_RESCUED : SQL_RESERVE_READY,
+                              args);
+    if (rc < 0)
+        return rc;
+    return jobq__sqlite_execute(
+        store, scan->is_rescued ? SQL_DELETE_RESCUED_PREFIX : SQL_DELETE_READY_PREFIX, args);
+}
+
+static int reserve_from_queue(reservation *state, jobq_slice name)
+{
+    const size_t limit = state->exchange->want - state->count;
+    const size_t rescued_limit = state->exchange->want_rescued - state->rescued_count;
+    index_scan ready = {.is_rescued = false}, rescued = {.is_rescued = true};
+    int64_t queue;
+    int rc = jobq__sqlite_queue_id(state->store, name, false, &queue);
+
+    if (rc < 0 || queue == 0)
+        return rc;
+    name = jobq_batch_copy(state->exchange->out, name.p, name.n);
+    if (!name.p)
+        return jobq__error_nomem();
+    rc = open_scan(state->store, &rescued, queue, rescued_limit < limit ? rescued_limit : limit);
+    rc = rc ? rc : open_scan(state->store, &ready, queue, limit);
+    while (rc == 0 && (ready.has_row || rescued.has_row) && wants_more(state)) {
+        const bool use_rescued =
+            rescued.has_row && (!ready.has_row || sorts_before(&rescued, &ready));
+
+        rc = take_job(state, use_rescued ? &rescued : &ready, name);
+    }
+    rc = jobq__sqlite_end_query(&ready.rows, rc);
+    rc = jobq__sqlite_end_query(&rescued.rows, rc);
+    rc = rc ? rc : move_entries(state, &ready, queue);
+    return rc ? rc : move_entries(state, &rescued, queue);
+}
+
+int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_worker *worker)
+{
+    reservation state = {store, exchange, worker, .nonce = (int64_t)(jobq__rng_u64() >> 2)};
+    int rc = 0;
+
+    for (size_t i = 0; i < exchange->queue_count && rc == 0 && wants_more(&state); i++)
+        rc = reserve_from_queue(&state, exchange->queues[i]);
+    return rc;
+}

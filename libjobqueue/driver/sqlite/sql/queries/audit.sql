@@ -1,0 +1,98 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Checks that jobs and their index entries agree, and deletes entries that do not. Manual edits and
+-- partial restores can cause such differences. The audit queries return the columns of
+-- jobq__sql_read_audit. Names in braces are defined here or in common.sql.
+
+-- fragment: has_entry(table, job)
+EXISTS (
+    SELECT 1 FROM {table} x
+    WHERE x.queue = {job}.queue AND x.rank = {job}.rank AND x.available_at = {job}.available_at
+        AND x.seq = {job}.seq)
+
+-- fragment: ready_entry_count
+({has_entry(jobqueue_ready, j)} + {has_entry(jobqueue_rescued, j)})
+
+-- fragment: is_reserved
+EXISTS (SELECT 1 FROM jobqueue_reserved x WHERE x.seq = j.seq)
+
+-- name: audit_jobs
+-- params: queue, limit, after_rank, after_time, after_seq
+SELECT 0, 0, seq, id,
+    ready + delayed + reserved + (state <> {LIVE}) = 1 AND NOT is_ownerless,
+    ((ready > 0) << {READY}) | ((delayed > 0) << {DELAYED}) | (reserved << {RESERVED})
+        | ((state <> {LIVE}) << state),
+    is_ownerless
+FROM (
+    SELECT j.seq, j.id, j.state, {ready_entry_count} AS ready,
+        -- A successor counts as delayed, but only while another job owns its key.
+        {has_delayed_entry} + ({is_successor(j)} AND EXISTS ({key_owner(j.queue, j.unique_key)}))
+            AS delayed,
+        r.seq IS NOT NULL AS reserved,
+        r.seq IS NOT NULL AND w.key IS NULL AS is_ownerless
+    FROM jobqueue_job j
+    LEFT JOIN jobqueue_reserved r ON r.seq = j.seq
+    LEFT JOIN jobqueue_worker w ON w.key = r.worker
+    WHERE j.queue = :queue AND j.seq > :after_seq
+    ORDER BY j.seq LIMIT :limit
+)
+ORDER BY seq;
+
+-- fragment: check_entries(table, state, matches_job)
+-- Checks that each entry e belongs to a live job j. The mask has the entry's state and the job's.
+j.id, j.state = {LIVE} AND j.queue = e.queue AND {matches_job},
+(1 << {state}) | CASE
+    WHEN j.state <> {LIVE} THEN 1 << j.state
+    WHEN NOT ({matches_job}) THEN (({ready_entry_count} > 0) << {READY})
+        | ({has_delayed_entry} << {DELAYED}) | ({is_reserved} << {RESERVED})
+    ELSE 0
+END,
+false
+FROM {table} e
+LEFT JOIN jobqueue_job j ON j.seq = e.seq
+
+-- fragment: audit_ready_entries(table)
+SELECT e.rank, e.available_at, e.seq,
+    {check_entries({table}, {READY}, j.rank = e.rank AND j.available_at = e.available_at)}
+WHERE e.queue = :queue AND (e.rank, e.available_at, e.seq) > (:after_rank, :after_time, :after_seq)
+ORDER BY e.rank, e.available_at, e.seq LIMIT :limit
+
+-- name: audit_ready
+-- params: queue, limit, after_rank, after_time, after_seq
+{audit_ready_entries(jobqueue_ready)};
+
+-- name: audit_rescued
+-- params: queue, limit, after_rank, after_time, after_seq
+{audit_ready_entries(jobqueue_rescued)};
+
+-- name: audit_delayed
+-- params: queue, limit, after_rank, after_time, after_seq
+SELECT 0, e.due, e.seq,
+    {check_entries(jobqueue_delayed, {DELAYED}, j.rank = e.rank AND j.available_at = e.due)}
+WHERE e.queue = :queue AND (e.due, e.seq) > (:after_time, :after_seq)
+ORDER BY e.due, e.seq LIMIT :limit;
+
+-- name: audit_reserved
+-- params: queue, limit, after_rank, after_time, after_seq
+SELECT 0, 0, e.seq, {check_entries(jobqueue_reserved, {RESERVED}, true)}
+WHERE e.seq IN (SELECT r.seq FROM {queue_reservations} WHERE r.seq > :after_seq)
+ORDER BY e.seq LIMIT :limit;
+
+-- fragment: delete_stale_entries(table)
+DELETE FROM {table} AS e
+WHERE queue = :queue AND NOT EXISTS (
+    SELECT 1 FROM jobqueue_job j
+    WHERE j.seq = e.seq AND j.state = {LIVE} AND j.queue = e.queue AND j.rank = e.rank
+        AND j.available_at = e.available_at AND NOT {is_reserved})
+
+-- name: delete_stale_ready
+-- params: queue
+{delete_stale_entries(jobqueue_ready)};
+
+-- name: delete_stale_rescued
+-- params: queue
+{delete_stale_entries(jobqueue_rescued)};
+
+-- name: delete_ready_if_rescued
+-- params: queue
+DELETE FROM jobqueue_ready AS e WHERE queue = :queue AND {has_entry(jobqueue_rescued, e)};

@@ -1,0 +1,65 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Constants and fragments for the other SQL files, which refer to them as {NAME} and {name(...)}.
+-- libjobqueue/embed-sql.sh replaces them at build time and describes the syntax.
+--
+-- Common parameters: :queue is an id from jobqueue_queue and :now is the wall clock. Leases use
+-- :uptime, the milliseconds since the boot whose id is :boot. A CROSS JOIN fixes the join order.
+
+-- jobqueue_job.state is LIVE, DONE or DEAD. A live job is reported as READY, DELAYED or RESERVED.
+-- constant: LIVE = 0
+-- constant: READY = 0
+-- constant: DELAYED = 1
+-- constant: RESERVED = 2
+-- constant: DONE = 3
+-- constant: DEAD = 4
+
+-- jobqueue_job.key_state: the job owns its unique key, has released it, or is the successor that
+-- waits for it.
+-- constant: KEY_OWNED = 0
+-- constant: KEY_RELEASED = 1
+-- constant: KEY_AWAITED = 2
+
+-- constant: TOP_PRIORITY = 9
+-- constant: HISTORY_MAX = 10
+
+-- Limits a corrupt counter, so that arithmetic on it cannot overflow.
+-- constant: MAX_COUNTER = 2305843009213693951
+
+-- fragment: claims_key(job)
+-- SQLite uses the partial index jobqueue_job_unique only if a query repeats its condition.
+{job}.unique_key IS NOT NULL AND {job}.state = {LIVE} AND {job}.key_state <> {KEY_RELEASED}
+
+-- fragment: is_successor(job)
+{claims_key({job})} AND {job}.key_state = {KEY_AWAITED}
+
+-- fragment: key_owner(queue, unique_key)
+SELECT owner.id FROM jobqueue_job owner
+WHERE owner.queue = {queue} AND owner.unique_key = {unique_key}
+    AND {claims_key(owner)} AND owner.key_state = {KEY_OWNED}
+
+-- fragment: queue_reservations
+-- The reservations r of a queue and their workers w. One index lookup per worker is cheaper than
+-- maintaining a second index on every reservation.
+jobqueue_worker w CROSS JOIN jobqueue_reserved r ON r.worker = w.key AND r.queue = :queue
+
+-- fragment: is_alive(worker)
+({worker}.boot = :boot AND {worker}.lease_expires_at > :uptime)
+
+-- fragment: has_reservations(worker)
+EXISTS (SELECT 1 FROM jobqueue_reserved r WHERE r.worker = {worker}.key)
+
+-- fragment: has_delayed_entry
+-- Whether the job j is in jobqueue_delayed.
+EXISTS (SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq = j.seq)
+
+-- fragment: reset_counters
+rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, exceptions = 0,
+snoozes = 0, snoozed_since = 0
+
+-- fragment: count_delivery
+-- A delivery is added to the job's row when its reservation ends.
+fence = fence + 1, deliveries = deliveries + 1
+
+-- fragment: control_version
+(SELECT value FROM jobqueue_control WHERE name = 'version')

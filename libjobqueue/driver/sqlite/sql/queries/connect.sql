@@ -1,0 +1,37 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Connection settings and transactions.
+
+-- name: configure_connection
+PRAGMA cache_size = -4000;
+PRAGMA temp_store = MEMORY;
+PRAGMA secure_delete = OFF;
+PRAGMA journal_size_limit = 67108864;
+
+-- name: get_encoding
+PRAGMA encoding;
+
+-- name: enable_wal
+PRAGMA journal_mode = WAL;
+
+-- name: set_full_sync
+PRAGMA synchronous = FULL;
+
+-- name: set_normal_sync
+PRAGMA synchronous = NORMAL;
+
+-- name: begin
+BEGIN IMMEDIATE;
+
+-- name: commit
+COMMIT;
+
+-- name: rollback
+ROLLBACK;
+
+-- name: ping
+SELECT 1 FROM jobqueue_queue LIMIT 1;
+
+-- name: count_application_tables
+SELECT count(*) FROM sqlite_master
+WHERE type = 'table' AND name NOT GLOB 'jobqueue_*' AND name NOT GLOB 'sqlite_*';

@@ -1,0 +1,59 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Pausing, restarting, cancelling and clearing. Names in braces are defined in common.sql.
+
+-- name: get_control_version
+SELECT {control_version};
+
+-- name: get_control
+-- params: now
+SELECT :now, {control_version}, (SELECT value FROM jobqueue_control WHERE name = 'generation'),
+    p.queue, p.until
+FROM (SELECT 1)
+LEFT JOIN jobqueue_pause p ON p.until = 0 OR p.until > :now
+ORDER BY p.queue;
+
+-- name: increment_control_version
+INSERT INTO jobqueue_control VALUES ('version', 1) ON CONFLICT DO UPDATE SET value = value + 1;
+
+-- name: increment_generation
+INSERT INTO jobqueue_control VALUES ('generation', 1) ON CONFLICT DO UPDATE SET value = value + 1;
+
+-- name: pause
+-- params: queue_name, until
+INSERT OR REPLACE INTO jobqueue_pause (queue, until) VALUES (ifnull(:queue_name, ''), :until);
+
+-- name: resume
+-- params: queue_name
+DELETE FROM jobqueue_pause WHERE queue = ifnull(:queue_name, '');
+
+-- name: find_live_job
+-- params: id
+SELECT j.seq, r.seq IS NOT NULL AS is_reserved
+FROM jobqueue_job j
+LEFT JOIN jobqueue_reserved r ON r.seq = j.seq
+WHERE j.id = :id AND j.state = {LIVE};
+
+-- name: request_cancel
+-- params: seq, request
+UPDATE jobqueue_job SET cancel = max(cancel, :request) WHERE seq = :seq;
+
+-- name: cancel_waiting_job
+-- params: seq, now, reason, adds_detail, keep_ms
+UPDATE jobqueue_job
+SET state = {DEAD}, cancel = 0, rescued = 0, died_at = :now, reason = :reason,
+    has_detail = max(has_detail, :adds_detail),
+    keep_until = CASE WHEN :keep_ms > 0 THEN :now + :keep_ms END
+WHERE seq = :seq;
+
+-- name: first_waiting_job
+-- params: queue
+SELECT j.seq
+FROM (
+    SELECT seq FROM jobqueue_ready WHERE queue = :queue
+    UNION ALL SELECT seq FROM jobqueue_rescued WHERE queue = :queue
+    UNION ALL SELECT seq FROM jobqueue_delayed WHERE queue = :queue
+    UNION ALL SELECT seq FROM jobqueue_job s WHERE queue = :queue AND {is_successor(s)}
+) e
+CROSS JOIN jobqueue_job j ON j.seq = e.seq
+LIMIT 1;

@@ -1,0 +1,76 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Steps that several operations share: looking up a queue, adding and removing a job's index entry,
+-- storing its details, and deleting it. Names in braces are defined here or in common.sql.
+
+-- name: find_queue
+-- params: name
+SELECT id FROM jobqueue_queue WHERE name = :name;
+
+-- name: insert_queue
+-- params: name
+INSERT INTO jobqueue_queue (name) VALUES (:name);
+
+-- fragment: entry_of_job
+SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq = :seq
+
+-- name: schedule_ready
+-- params: seq
+INSERT INTO jobqueue_ready (queue, rank, available_at, seq) {entry_of_job};
+
+-- name: schedule_rescued
+-- params: seq
+INSERT INTO jobqueue_rescued (queue, rank, available_at, seq) {entry_of_job};
+
+-- name: schedule_delayed
+-- params: seq
+INSERT INTO jobqueue_delayed (queue, rank, due, seq) {entry_of_job};
+
+-- name: unschedule_ready
+-- params: seq
+DELETE FROM jobqueue_ready WHERE (queue, rank, available_at, seq) = ({entry_of_job});
+
+-- name: unschedule_rescued
+-- params: seq
+DELETE FROM jobqueue_rescued WHERE (queue, rank, available_at, seq) = ({entry_of_job});
+
+-- name: unschedule_delayed
+-- params: seq
+DELETE FROM jobqueue_delayed
+WHERE (due, seq) = (SELECT available_at, seq FROM jobqueue_job WHERE seq = :seq);
+
+-- name: append_history
+-- params: seq, entry
+INSERT INTO jobqueue_history (seq, position, entry)
+VALUES (:seq, (SELECT ifnull(max(position), 0) + 1 FROM jobqueue_history WHERE seq = :seq), :entry);
+
+-- name: trim_history
+-- params: seq
+DELETE FROM jobqueue_history
+WHERE seq = :seq
+    AND position <= (SELECT max(position) FROM jobqueue_history WHERE seq = :seq) - {HISTORY_MAX};
+
+-- name: release_key
+-- The trigger jobqueue_key_released passes the key to the successor.
+-- params: seq
+UPDATE jobqueue_job AS j SET key_state = {KEY_RELEASED} WHERE seq = :seq AND {claims_key(j)};
+
+-- name: delete_simple_job
+-- params: seq
+DELETE FROM jobqueue_job WHERE seq = :seq AND NOT has_detail AND unique_key IS NULL;
+
+-- name: delete_job
+-- params: seq
+DELETE FROM jobqueue_job WHERE seq = :seq;
+
+-- name: delete_error
+-- params: seq
+DELETE FROM jobqueue_error WHERE seq = :seq;
+
+-- name: delete_history
+-- params: seq
+DELETE FROM jobqueue_history WHERE seq = :seq;
+
+-- name: delete_result
+-- params: seq
+DELETE FROM jobqueue_result WHERE seq = :seq;

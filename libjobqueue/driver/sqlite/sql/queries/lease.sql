@@ -1,0 +1,70 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Worker records and their leases. :uptime is the time since the boot whose id is :boot. Names in
+-- braces are defined in common.sql.
+
+-- name: find_worker
+-- params: boot, uptime, id
+SELECT key, {is_alive(w)}, rescued FROM jobqueue_worker w WHERE id = :id;
+
+-- name: insert_worker
+-- params: boot, uptime, id, lease, now
+INSERT INTO jobqueue_worker (id, boot, lease_expires_at, lease, started_at)
+VALUES (:id, :boot, :uptime + :lease, :lease, :now);
+
+-- name: restart_lease
+-- params: boot, uptime, key, lease
+UPDATE jobqueue_worker SET boot = :boot, lease_expires_at = :uptime + :lease, lease = :lease
+WHERE key = :key;
+
+-- name: renew_lease
+-- params: boot, uptime, key, lease, running
+UPDATE jobqueue_worker
+SET boot = :boot, lease_expires_at = :uptime + :lease, lease = :lease, rescued = 0,
+    running = :running
+WHERE key = :key;
+
+-- name: extend_leases
+-- After the database was locked for :locked_ms, gives one more renewal interval to the workers
+-- that were alive before and may have missed a renewal.
+-- params: boot, uptime, locked_ms, renewals_per_lease
+UPDATE jobqueue_worker SET lease_expires_at = :uptime + lease / :renewals_per_lease
+WHERE boot = :boot AND rescued = 0 AND lease <= :locked_ms * :renewals_per_lease
+    AND lease_expires_at > :uptime - :locked_ms
+    AND lease_expires_at < :uptime + lease / :renewals_per_lease;
+
+-- name: set_running
+-- params: key, running
+UPDATE jobqueue_worker SET running = :running WHERE key = :key;
+
+-- name: describe_worker
+-- params: key, host, pid, queues, handlers, processes
+UPDATE jobqueue_worker
+SET host = :host, pid = :pid, queues = :queues, handlers = :handlers, processes = :processes
+WHERE key = :key;
+
+-- name: count_reservations
+-- params: key
+SELECT count(*) FROM jobqueue_reserved WHERE worker = :key;
+
+-- name: deregister_worker
+-- params: id
+DELETE FROM jobqueue_worker AS w WHERE id = :id AND NOT {has_reservations(w)};
+
+-- name: list_reservations
+-- params: worker_id
+SELECT j.id, q.name, r.seq, j.fence + 1, r.nonce, j.cancel
+FROM jobqueue_reserved r
+CROSS JOIN jobqueue_job j ON j.seq = r.seq
+CROSS JOIN jobqueue_queue q ON q.id = r.queue
+WHERE r.worker = (SELECT key FROM jobqueue_worker WHERE id = :worker_id)
+ORDER BY r.seq;
+
+-- name: list_workers
+-- params: boot, uptime, now, token_size
+SELECT id, host, queues, handlers, pid, processes, started_at, lease_expires_at - :uptime + :now,
+    lease, length(running) / :token_size,
+    (SELECT count(*) FROM jobqueue_reserved r WHERE r.worker = w.key)
+FROM jobqueue_worker w
+WHERE boot = :boot AND (lease_expires_at > :uptime OR {has_reservations(w)})
+ORDER BY key;

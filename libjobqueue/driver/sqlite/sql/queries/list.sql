@@ -1,0 +1,125 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Finding and listing jobs. A job that is due or whose lease has expired is reported as ready, even
+-- before maintenance has moved it. Names in braces are defined here or in common.sql.
+
+-- fragment: counter(column)
+max(0, min(CAST(j.{column} AS INTEGER), {MAX_COUNTER}))
+
+-- fragment: detail(value)
+CASE WHEN j.has_detail AND NOT :keys_only THEN {value} END
+
+-- fragment: job_columns
+-- The columns of jobq__sql_read_job. In place of the history, list.c gets the seq to look it up.
+q.name,
+CASE
+    WHEN j.state <> {LIVE} THEN j.state
+    WHEN w.key IS NOT NULL THEN {RESERVED}
+    WHEN r.seq IS NOT NULL THEN {READY}
+    WHEN j.key_state = {KEY_AWAITED} THEN {DELAYED}
+    WHEN j.available_at > :now AND {has_delayed_entry} THEN {DELAYED}
+    ELSE {READY}
+END,
+j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
+{counter(deliveries)} + (r.seq IS NOT NULL), {counter(failures)}, {counter(crashes)},
+{counter(releases)}, {counter(stalls)}, {counter(exceptions)}, {counter(snoozes)},
+{counter(snoozed_since)}, {counter(fence)} + (r.seq IS NOT NULL), {counter(enqueued_at)},
+{counter(deadline_base)},
+j.died_at, j.reason, j.rescued, w.id, w.lease_expires_at - :uptime + :now, j.cancel,
+CASE WHEN NOT :keys_only THEN j.header END,
+CASE WHEN NOT :keys_only THEN j.body END,
+{detail((SELECT error FROM jobqueue_error WHERE seq = j.seq))},
+{detail(j.seq)},
+{detail((SELECT result FROM jobqueue_result WHERE seq = j.seq))},
+j.keep_until
+
+-- fragment: job_joins
+CROSS JOIN jobqueue_queue q ON q.id = j.queue
+LEFT JOIN jobqueue_reserved r ON r.seq = j.seq AND j.state = {LIVE}
+LEFT JOIN jobqueue_worker w ON w.key = r.worker AND {is_alive(w)}
+
+-- name: find_job
+-- params: boot, uptime, now, keys_only, id, queue_name
+SELECT {job_columns} FROM jobqueue_job j {job_joins}
+WHERE j.id = :id AND (:queue_name IS NULL OR q.name = :queue_name);
+
+-- name: get_history
+-- params: seq
+SELECT entry FROM jobqueue_history WHERE seq = :seq ORDER BY position LIMIT {HISTORY_MAX};
+
+-- fragment: page
+-- Each listing defines a table `keys` with the sort key and the seq of the jobs on the page.
+SELECT {job_columns}, k.rank, k.time, k.tiebreaker
+FROM keys k
+CROSS JOIN jobqueue_job j ON j.seq = k.seq {job_joins}
+ORDER BY k.rank, k.time, k.tiebreaker
+
+-- fragment: first_entries(source, entry, time)
+SELECT * FROM (
+    SELECT {entry}.rank, {entry}.{time}, {entry}.seq, {entry}.seq FROM {source}
+        AND ({entry}.rank, {entry}.{time}, {entry}.seq) > (:after_rank, :after_time, :after_seq)
+    ORDER BY 1, 2, 3 LIMIT :limit)
+
+-- name: list_ready
+-- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+WITH keys (rank, time, tiebreaker, seq) AS (
+    {first_entries(jobqueue_ready e WHERE queue = :queue, e, available_at)}
+    UNION ALL
+    {first_entries(jobqueue_rescued e WHERE queue = :queue, e, available_at)}
+    UNION ALL
+    {first_entries(jobqueue_delayed e WHERE queue = :queue AND due <= :now, e, due)}
+    UNION ALL
+    {first_entries(
+        {queue_reservations} CROSS JOIN jobqueue_job j ON j.seq = r.seq WHERE NOT {is_alive(w)},
+        j, available_at)}
+    ORDER BY 1, 2, 3 LIMIT :limit
+) {page};
+
+-- name: list_delayed
+-- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+WITH keys (rank, time, tiebreaker, seq) AS (
+    -- The unary plus makes the index scan start at the cursor rather than at the current time.
+    SELECT 0, due, seq, seq FROM jobqueue_delayed
+    WHERE queue = :queue AND +due > :now AND (due, seq) > (:after_time, :after_seq)
+    UNION ALL
+    SELECT 0, available_at, seq, seq FROM jobqueue_job j
+    WHERE queue = :queue AND {is_successor(j)} AND (available_at, seq) > (:after_time, :after_seq)
+    ORDER BY 2, 3 LIMIT :limit
+) {page};
+
+-- name: list_reserved
+-- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+WITH keys (rank, time, tiebreaker, seq) AS (
+    SELECT 0, 0, r.seq, r.seq FROM {queue_reservations}
+    WHERE {is_alive(w)} AND r.seq > :after_seq
+    ORDER BY r.seq LIMIT :limit
+) {page};
+
+-- name: list_done
+-- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+WITH keys (rank, time, tiebreaker, seq) AS (
+    SELECT 0, 0, seq, seq FROM jobqueue_job
+    WHERE state = {DONE} AND queue = :queue AND seq > :after_seq
+    ORDER BY seq LIMIT :limit
+) {page};
+
+-- fragment: dead_page(queue_condition)
+-- The sort key is negated to list the newest job first.
+WITH keys (rank, time, tiebreaker, seq) AS (
+    SELECT 0, -died_at, -seq, seq FROM jobqueue_job
+    WHERE state = {DEAD} AND {queue_condition} AND (died_at, seq) < (-:after_time, -:after_seq)
+        AND (:name IS NULL OR name = :name)
+        AND (:reason = 0 OR reason = :reason)
+        AND (:min_age <= 0 OR died_at <= :now - :min_age)
+    ORDER BY died_at DESC, seq DESC LIMIT :limit
+) {page}
+
+-- name: list_dead
+-- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+-- params: name, reason, min_age
+{dead_page(queue = :queue)};
+
+-- name: list_dead_in_all_queues
+-- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+-- params: name, reason, min_age
+{dead_page(true)};

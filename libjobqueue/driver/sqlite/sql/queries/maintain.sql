@@ -1,0 +1,118 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Promoting due jobs, rescuing the jobs of expired workers, and deleting expired data. :uptime is
+-- the time since the boot whose id is :boot. Names in braces are defined here or in common.sql.
+
+-- name: next_due_times
+SELECT (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1),
+    (SELECT keep_until FROM jobqueue_job WHERE keep_until IS NOT NULL ORDER BY keep_until LIMIT 1);
+
+-- fragment: needs_rescue_on_expiry
+(w.rescued = 0 OR {has_reservations(w)})
+
+-- name: next_lease_expiry
+-- params: boot, uptime, now, except_worker
+SELECT min(CASE WHEN boot = :boot THEN lease_expires_at ELSE 0 END) - :uptime + :now
+FROM jobqueue_worker w
+WHERE key <> :except_worker AND {needs_rescue_on_expiry};
+
+-- fragment: due_entries
+jobqueue_delayed WHERE due <= :now ORDER BY due, seq LIMIT :limit
+
+-- name: promote_due
+-- params: now, limit
+INSERT OR IGNORE INTO jobqueue_ready (queue, rank, available_at, seq)
+SELECT queue, rank, due, seq FROM {due_entries};
+
+-- name: delete_promoted
+-- params: now, limit
+DELETE FROM jobqueue_delayed WHERE (due, seq) IN (SELECT due, seq FROM {due_entries});
+
+-- name: next_expired_worker
+-- params: boot, uptime, after_key
+SELECT key, running, id FROM jobqueue_worker w
+WHERE key > :after_key AND NOT {is_alive(w)} AND {needs_rescue_on_expiry}
+ORDER BY key
+LIMIT 1;
+
+-- name: first_reservation
+-- params: worker
+SELECT seq, nonce FROM jobqueue_reserved WHERE worker = :worker ORDER BY queue, seq LIMIT 1;
+
+-- name: first_orphaned_reservation
+-- A reservation whose worker row was deleted has no lease that could expire. The recursion visits
+-- each distinct worker once instead of every reservation.
+WITH RECURSIVE owner (key) AS (
+    SELECT min(worker) FROM jobqueue_reserved
+    UNION ALL
+    SELECT (SELECT min(worker) FROM jobqueue_reserved WHERE worker > key)
+    FROM owner WHERE key IS NOT NULL
+)
+SELECT seq FROM jobqueue_reserved
+WHERE worker = (SELECT key FROM owner WHERE key NOT IN (SELECT key FROM jobqueue_worker))
+LIMIT 1;
+
+-- fragment: is_crash
+(:was_running OR (:stalls_per_crash > 0 AND stalls + 1 >= :stalls_per_crash))
+
+-- name: rescue_job
+-- Counts a crash if the job was running or has stalled too often in a row, and otherwise a stall.
+-- params: seq, was_running, stalls_per_crash, has_crash_entry
+UPDATE jobqueue_job SET
+    rescued = 1, {count_delivery},
+    crashes = crashes + {is_crash},
+    stalls = CASE WHEN {is_crash} THEN 0 ELSE stalls + 1 END,
+    has_detail = has_detail OR (:has_crash_entry AND {is_crash})
+WHERE seq = :seq
+RETURNING stalls = 0 AS crashed;
+
+-- name: delete_expired_reservation
+-- params: seq
+DELETE FROM jobqueue_reserved WHERE seq = :seq;
+
+-- name: mark_worker_rescued
+-- params: key
+UPDATE jobqueue_worker SET rescued = 1 WHERE key = :key;
+
+-- name: delete_idle_worker
+-- params: key
+DELETE FROM jobqueue_worker WHERE key = :key AND rescued = 0;
+
+-- name: delete_rescued_workers
+-- The record stays for a while, so that a worker that returns learns of the rescue.
+-- params: boot, uptime, retention_ms
+DELETE FROM jobqueue_worker AS w
+WHERE rescued = 1 AND (boot <> :boot OR lease_expires_at <= :uptime - :retention_ms)
+    AND NOT {has_reservations(w)};
+
+-- name: first_expired_job
+-- params: now
+SELECT seq FROM jobqueue_job WHERE keep_until <= :now ORDER BY keep_until LIMIT 1;
+
+-- name: is_cleanup_due
+-- params: now, first_retained_minute
+SELECT 1 WHERE (SELECT min(check_at) FROM jobqueue_queue) <= :now
+    OR (SELECT min(minute) FROM jobqueue_metric) < :first_retained_minute;
+
+-- name: delete_old_metrics
+-- params: first_retained_minute, limit
+DELETE FROM jobqueue_metric WHERE (minute, queue, slot) IN (
+    SELECT minute, queue, slot FROM jobqueue_metric
+    WHERE minute < :first_retained_minute ORDER BY minute LIMIT :limit);
+
+-- constant: QUEUE_UNUSED = -1
+
+-- name: check_queues
+-- Marks unused queues for deletion, and schedules the next check of the others.
+-- params: now, next_check, limit
+UPDATE jobqueue_queue AS q SET check_at = CASE
+    WHEN capacity IS NOT NULL
+        OR EXISTS (SELECT 1 FROM jobqueue_job WHERE queue = q.id)
+        OR EXISTS (SELECT 1 FROM jobqueue_metric WHERE queue = q.id)
+    THEN :next_check
+    ELSE {QUEUE_UNUSED}
+END
+WHERE id IN (SELECT id FROM jobqueue_queue WHERE check_at <= :now ORDER BY check_at LIMIT :limit);
+
+-- name: delete_unused_queues
+DELETE FROM jobqueue_queue WHERE check_at = {QUEUE_UNUSED};

@@ -1,0 +1,37 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Inserting jobs and their index entries. Names in braces are defined in common.sql.
+
+-- name: insert_job
+-- params: queue, rank, version, due, now, id, name, unique_key, header, body, key_state
+INSERT INTO jobqueue_job (
+    queue, rank, version, available_at, enqueued_at, deadline_base, id, name, unique_key, header,
+    body, key_state
+) VALUES (:queue, :rank, :version, :due, :now, :now, :id, :name, :unique_key, :header, :body,
+    :key_state);
+
+-- name: insert_ready_entry
+-- params: queue, rank, due, seq
+INSERT INTO jobqueue_ready (queue, rank, available_at, seq) VALUES (:queue, :rank, :due, :seq);
+
+-- name: insert_ready_range
+-- params: queue, rank, due, first_seq, last_seq
+INSERT INTO jobqueue_ready (queue, rank, available_at, seq)
+SELECT :queue, :rank, :due, seq FROM jobqueue_job WHERE seq BETWEEN :first_seq AND :last_seq;
+
+-- name: insert_delayed_entry
+-- params: queue, rank, due, seq
+INSERT INTO jobqueue_delayed (queue, rank, due, seq) VALUES (:queue, :rank, :due, :seq);
+
+-- name: insert_delayed_range
+-- params: queue, rank, due, first_seq, last_seq
+INSERT INTO jobqueue_delayed (queue, rank, due, seq)
+SELECT :queue, :rank, :due, seq FROM jobqueue_job WHERE seq BETWEEN :first_seq AND :last_seq;
+
+-- name: find_id
+-- params: id, now
+SELECT seq, keep_until <= :now AS is_expired FROM jobqueue_job WHERE id = :id;
+
+-- name: find_key_owner
+-- params: queue, unique_key
+{key_owner(:queue, :unique_key)};

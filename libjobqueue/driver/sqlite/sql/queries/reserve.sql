@@ -1,0 +1,46 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Reserving jobs. reserve.c reads the first entries of jobqueue_ready and jobqueue_rescued, merges
+-- them, and moves a prefix of each to jobqueue_reserved. A name in braces is a fragment, which is
+-- inserted at build time.
+
+-- fragment: first_jobs(table)
+SELECT e.rank, e.available_at, e.seq, j.id, j.name, j.version, j.unique_key, j.cancel,
+    j.deliveries, j.failures, j.crashes, j.releases, j.stalls, j.exceptions, j.snoozes,
+    j.snoozed_since, j.fence, j.enqueued_at, j.deadline_base, j.header, j.body
+FROM {table} e
+CROSS JOIN jobqueue_job j ON j.seq = e.seq
+WHERE e.queue = :queue
+ORDER BY e.rank, e.available_at, e.seq
+LIMIT :limit
+
+-- fragment: prefix_of(table)
+{table} WHERE queue = :queue AND (rank, available_at, seq) <= (:last_rank, :last_time, :last_seq)
+
+-- fragment: reserve_prefix(table)
+INSERT INTO jobqueue_reserved (seq, worker, queue, nonce)
+SELECT seq, :worker, queue, :nonce FROM {prefix_of({table})}
+
+-- name: select_ready
+-- params: queue, limit
+{first_jobs(jobqueue_ready)};
+
+-- name: reserve_ready
+-- params: queue, last_rank, last_time, last_seq, worker, nonce
+{reserve_prefix(jobqueue_ready)};
+
+-- name: delete_ready_prefix
+-- params: queue, last_rank, last_time, last_seq
+DELETE FROM {prefix_of(jobqueue_ready)};
+
+-- name: select_rescued
+-- params: queue, limit
+{first_jobs(jobqueue_rescued)};
+
+-- name: reserve_rescued
+-- params: queue, last_rank, last_time, last_seq, worker, nonce
+{reserve_prefix(jobqueue_rescued)};
+
+-- name: delete_rescued_prefix
+-- params: queue, last_rank, last_time, last_seq
+DELETE FROM {prefix_of(jobqueue_rescued)};

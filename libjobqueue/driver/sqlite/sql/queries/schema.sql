@@ -1,0 +1,40 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Reading the schema's version, and discarding planner statistics.
+
+-- fragment: has_object(name)
+EXISTS (SELECT 1 FROM sqlite_master WHERE type IN ('table', 'view') AND name = {name})
+
+-- name: is_pre_release
+-- Pre-release versions kept their version in jobqueue_schema or jobqueue_version.
+SELECT {has_object('jobqueue_schema')} OR (
+    {has_object('jobqueue_job')} AND {has_object('jobqueue_version')}
+    AND NOT {has_object('jobqueue_schema_version')});
+
+-- name: has_tables
+SELECT {has_object('jobqueue_job')};
+
+-- name: get_schema_version
+SELECT max(version, 0) FROM jobqueue_schema_version;
+
+-- name: get_schema_cookie
+-- SQLite increments this number whenever any table, index, view or trigger changes.
+PRAGMA schema_version;
+
+-- name: reload_schema
+PRAGMA writable_schema = RESET;
+
+-- name: has_statistics_table
+SELECT {has_object('sqlite_stat1')};
+
+-- fragment: queue_statistics
+sqlite_stat1 WHERE tbl IN (
+    'jobqueue_queue', 'jobqueue_job', 'jobqueue_ready', 'jobqueue_rescued', 'jobqueue_delayed',
+    'jobqueue_reserved', 'jobqueue_error', 'jobqueue_history', 'jobqueue_result',
+    'jobqueue_worker', 'jobqueue_metric')
+
+-- name: count_statistics
+SELECT count(*) FROM {queue_statistics};
+
+-- name: delete_statistics
+DELETE FROM {queue_statistics};

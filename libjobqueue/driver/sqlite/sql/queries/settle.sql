@@ -1,0 +1,62 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Settling reserved jobs. Names in braces are defined here or in common.sql.
+
+-- name: delete_reservation
+-- params: seq, nonce, worker
+DELETE FROM jobqueue_reserved WHERE seq = :seq AND nonce = :nonce AND worker = :worker;
+
+-- name: has_reservation
+-- params: seq, nonce, worker
+SELECT 1 FROM jobqueue_reserved WHERE seq = :seq AND nonce = :nonce AND worker = :worker;
+
+-- name: set_error
+-- params: seq, error
+INSERT OR REPLACE INTO jobqueue_error (seq, error) VALUES (:seq, :error);
+
+-- name: set_result
+-- params: seq, result
+INSERT OR REPLACE INTO jobqueue_result (seq, result) VALUES (:seq, :result);
+
+-- name: set_has_detail
+-- params: seq
+UPDATE jobqueue_job SET has_detail = 1 WHERE seq = :seq AND NOT has_detail;
+
+-- name: clear_body
+-- params: seq
+UPDATE jobqueue_job SET body = x'' WHERE seq = :seq;
+
+-- fragment: end_delivery
+{count_delivery}, has_detail = max(has_detail, :adds_detail)
+
+-- fragment: set_counters
+failures = :failures, crashes = :crashes, releases = :releases, stalls = :stalls,
+exceptions = :exceptions, snoozes = :snoozes, snoozed_since = :snoozed_since, rescued = 0
+
+-- name: mark_done
+-- params: seq, adds_detail, keep_until
+UPDATE jobqueue_job
+SET state = {DONE}, cancel = 0, rescued = 0, keep_until = :keep_until, {end_delivery}
+WHERE seq = :seq;
+
+-- name: requeue_job
+-- The job keeps its position in the queue and its `rescued` flag.
+-- params: seq, adds_detail
+UPDATE jobqueue_job SET {end_delivery} WHERE seq = :seq RETURNING rescued;
+
+-- name: retry_job
+-- A job with a cancel request skips the delay, so that a worker cancels it promptly.
+-- params: seq, adds_detail, failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since
+-- params: now, delay
+UPDATE jobqueue_job
+SET available_at = CASE WHEN cancel THEN :now ELSE :now + :delay END, {set_counters}, {end_delivery}
+WHERE seq = :seq
+RETURNING available_at > :now AS is_delayed;
+
+-- name: mark_dead
+-- params: seq, adds_detail, failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since
+-- params: now, reason, keep_ms
+UPDATE jobqueue_job
+SET state = {DEAD}, cancel = 0, died_at = :now, reason = :reason,
+    keep_until = CASE WHEN :keep_ms > 0 THEN :now + :keep_ms END, {set_counters}, {end_delivery}
+WHERE seq = :seq;

@@ -1,0 +1,63 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Queue names, job counts, capacities and metrics. Names in braces are defined in common.sql.
+
+-- name: list_queues
+SELECT name FROM jobqueue_queue ORDER BY name;
+
+-- name: count_jobs
+-- A job that is due or whose lease has expired is ready, even before maintenance has moved it.
+-- params: boot, uptime, now, queue
+SELECT :now,
+    (SELECT count(*) FROM jobqueue_ready WHERE queue = :queue)
+        + (SELECT count(*) FROM jobqueue_rescued WHERE queue = :queue)
+        + (SELECT count(*) FROM jobqueue_delayed WHERE queue = :queue AND due <= :now)
+        + (SELECT count(*) FROM {queue_reservations} WHERE NOT {is_alive(w)}) AS ready,
+    (SELECT count(*) FROM jobqueue_delayed WHERE queue = :queue AND due > :now)
+        + (SELECT count(*) FROM jobqueue_job j WHERE queue = :queue AND {is_successor(j)})
+        AS delayed,
+    (SELECT count(*) FROM {queue_reservations} WHERE {is_alive(w)}) AS reserved,
+    (SELECT count(*) FROM jobqueue_job WHERE queue = :queue AND state = {DEAD}) AS dead,
+    (SELECT min(available_at) FROM (
+        -- jobqueue_ready is sorted by rank first, so the oldest job is the first of one rank.
+        SELECT (
+            SELECT available_at FROM jobqueue_ready WHERE queue = :queue AND rank = ranks.column1
+            ORDER BY available_at LIMIT 1
+        ) AS available_at
+        FROM (VALUES (0), (1), (2), (3), (4), (5), (6), (7), (8), (9)) ranks
+        UNION ALL
+        SELECT available_at FROM jobqueue_rescued WHERE queue = :queue
+        UNION ALL
+        SELECT min(due) FROM jobqueue_delayed WHERE queue = :queue AND due <= :now
+        UNION ALL
+        SELECT j.available_at FROM {queue_reservations} CROSS JOIN jobqueue_job j ON j.seq = r.seq
+        WHERE NOT {is_alive(w)}
+    )) AS oldest_ready_at,
+    (SELECT capacity FROM jobqueue_queue WHERE id = :queue) AS capacity;
+
+-- name: get_capacity
+-- params: queue
+SELECT capacity, remaining FROM jobqueue_queue WHERE id = :queue AND capacity IS NOT NULL;
+
+-- name: set_capacity
+-- params: queue, capacity
+UPDATE jobqueue_queue SET capacity = :capacity, remaining = 0 WHERE id = :queue;
+
+-- name: set_remaining_capacity
+-- params: queue, remaining
+UPDATE jobqueue_queue SET remaining = :remaining WHERE id = :queue;
+
+-- name: get_queue_size
+-- params: queue
+SELECT size FROM jobqueue_size WHERE queue = :queue;
+
+-- name: add_metric
+-- params: minute, queue, slot, value
+INSERT INTO jobqueue_metric (minute, queue, slot, value) VALUES (:minute, :queue, :slot, :value)
+ON CONFLICT DO UPDATE SET value = value + excluded.value;
+
+-- name: get_metrics
+-- params: queue, from_minute
+SELECT minute, slot, value FROM jobqueue_metric
+WHERE queue = :queue AND minute >= :from_minute
+ORDER BY minute;

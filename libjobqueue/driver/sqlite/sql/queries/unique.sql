@@ -1,0 +1,40 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Pushes that replace a job with the same unique key. Names in braces are defined in common.sql.
+
+-- name: find_job_to_replace
+-- Selects the key's successor if there is one, and otherwise its owner.
+-- params: queue, unique_key
+SELECT j.seq, j.id, j.enqueued_at, j.key_state = {KEY_AWAITED} AS is_successor,
+    r.seq IS NOT NULL AS is_reserved
+FROM jobqueue_job j
+LEFT JOIN jobqueue_reserved r ON r.seq = j.seq
+WHERE j.queue = :queue AND j.unique_key = :unique_key
+    AND {claims_key(j)} AND j.key_state IN ({KEY_OWNED}, {KEY_AWAITED})
+ORDER BY j.key_state DESC
+LIMIT 1;
+
+-- name: replace_job
+-- params: seq, name, version, rank, header, body, due, now
+UPDATE jobqueue_job SET
+    name = :name, version = :version, rank = :rank, body = :body, available_at = :due,
+    deadline_base = :now, cancel = 0, {reset_counters},
+    -- Keep the retention flags in bytes 4 to 17 of the old header (see driver/retention_flags.h).
+    header = CASE
+        WHEN substr(header, 4, 3) = x'a169d3' AND substr(:header, 4, 3) = x'a169d3'
+        THEN CAST(substr(:header, 1, 3) || substr(header, 4, 13)
+            || max(substr(header, 17, 1), substr(:header, 17, 1)) || substr(:header, 18) AS BLOB)
+        ELSE :header
+    END
+WHERE seq = :seq;
+
+-- name: insert_alias
+-- Lets a retry of an idempotent push find the job that it replaced, whose id is the alias's body.
+-- params: replaced_seq, push_id, deduplicate_ms
+INSERT INTO jobqueue_job (
+    queue, state, rank, version, available_at, enqueued_at, deadline_base, keep_until, id, name, body
+)
+SELECT queue, {DONE}, rank, version, available_at, enqueued_at, enqueued_at,
+    available_at + :deduplicate_ms, :push_id, name, CAST(id AS BLOB)
+FROM jobqueue_job
+WHERE seq = :replaced_seq;

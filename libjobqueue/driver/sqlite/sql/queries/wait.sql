@@ -1,0 +1,18 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The checks of a client that waits for jobs. Names in braces are defined in common.sql.
+
+-- name: poll_queue
+-- One statement, because it then needs only one read transaction.
+-- params: queue_name
+SELECT (
+        SELECT EXISTS (SELECT 1 FROM jobqueue_ready WHERE queue = q.id)
+            OR EXISTS (SELECT 1 FROM jobqueue_rescued WHERE queue = q.id)
+        FROM jobqueue_queue q WHERE q.name = :queue_name
+    ) AS has_ready_job,
+    (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1) AS next_due,
+    {control_version};
+
+-- name: is_job_live
+-- params: id
+SELECT 1 FROM jobqueue_job WHERE id = :id AND state = {LIVE};

@@ -1,0 +1,36 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Job counts and queue names.
+ */
+#include "driver/sqlite/sql/queries/stats.sql.inc"
+#include "driver/sqlite/sqlite.h"
+
+int jobq__sqlite_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
+{
+    int64_t queue_id;
+    int rc = jobq__sqlite_enter(store);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__sqlite_queue_id(store, queue, false, &queue_id);
+    if (rc == 0) {
+        sqlite_rows rows = jobq__sqlite_query(
+            store, SQL_COUNT_JOBS,
+            ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__clock_wall_ms()), INTEGER(queue_id)));
+
+        rc = jobq__sqlite_end_query(&rows, jobq__sql_read_counts(&rows.base, counts_out));
+    }
+    return jobq__sqlite_leave(store, rc);
+}
+
+int jobq__sqlite_queues(void *store, jobq_batch *out)
+{
+    sqlite_rows rows;
+    int rc = jobq__sqlite_enter(store);
+
+    if (rc < 0)
+        return rc;
+    rows = jobq__sqlite_query(store, SQL_LIST_QUEUES, NO_ARGS);
+    rc = jobq__sqlite_end_query(&rows, jobq__sql_read_queue_names(&rows.base, out));
+    return jobq__sqlite_leave(store, rc);
+}

@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Write transactions. Each one takes the database's single write lock when it begins.
+ */
+#include "driver/sqlite/sql/queries/connect.sql.inc"
+#include "driver/sqlite/sqlite.h"
+
+int jobq__sqlite_set_sync(sqlite_store *store, bool full)
+{
+    if (sqlite3_exec(store->db, full ? SQL_SET_FULL_SYNC : SQL_SET_NORMAL_SYNC, NULL, NULL, NULL))
+        return jobq__sqlite_error(store, "setting synchronous");
+    store->is_sync_full = full;
+    return 0;
+}
+
+/* SQLite may already have rolled back, for example after a full disk or an I/O error. */
+static void roll_back(sqlite_store *store)
+{
+    struct jobq_error saved;
+
+    if (sqlite3_get_autocommit(store->db))
+        return;
+    jobq__error_save(&saved);
+    store->broken |= jobq__sqlite_execute(store, SQL_ROLLBACK, NO_ARGS) < 0;
+    jobq__error_restore(&saved);
+}
+
+static int take_lock(sqlite_store *store, bool full_sync, bool defer_checkpoint)
+{
+    const int rc = full_sync == store->is_sync_full ? 0 : jobq__sqlite_set_sync(store, full_sync);
+
+    store->defer_checkpoint = defer_checkpoint;
+    store->lock_acquired_us = 0;
+    store->unlimited_queue = 0;
+    store->queue_count = 0;
+    return rc ? rc : jobq__sqlite_execute(store, SQL_BEGIN, NO_ARGS);
+}
+
+static int begin(sqlite_store *store, bool full_sync, bool defer_checkpoint)
+{
+    const int64_t requested_us = jobq__clock_mono_us();
+    int rc = take_lock(store, full_sync, defer_checkpoint);
+
+    if (rc < 0) {
+        jobq__sqlite_record_lock_timeout(store, requested_us);
+        return rc;
+    }
+    rc = jobq__sqlite_check_lock_wait(store, requested_us);
+    if (rc < 0)
+        roll_back(store);
+    return rc;
+}
+
+int jobq__sqlite_begin_schema(sqlite_store *store)
+{
+    return take_lock(store, store->full_sync, false);
+}
+
+int jobq__sqlite_begin(sqlite_store *store)
+{
+    return begin(store, store->full_sync, false);
+}
+
+/* A commit without sync can be lost in a power failure. The WAL is sequential, so the next synced
+ * commit makes it durable too. */
+int jobq__sqlite_begin_low_latency(sqlite_store *store, bool sync)
+{
+    return begin(store, sync && store->full_sync, true);
+}
+
+int jobq__sqlite_finish(sqlite_store *store, int rc)
+{
+    if (rc >= 0 && store->lock_acquired_us)
+        rc = jobq__sqlite_check_lock_duration(store);
+    if (rc >= 0)
+        rc = jobq__sqlite_execute(store, SQL_COMMIT, NO_ARGS);
+    /* After a failed COMMIT nothing is stored, whether or not the transaction is still open. */
+    if (rc < 0)
+        roll_back(store);
+    return rc;
+}
+
+int jobq__sqlite_enter_transaction(sqlite_store *store)
+{
+    int rc = jobq__sqlite_enter(store);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq__sqlite_begin(store);
+    return rc < 0 ? jobq__sqlite_leave(store, rc) : 0;
+}
+
+int jobq__sqlite_leave_transaction(sqlite_store *store, int rc, bool notify)
+{
+    rc = jobq__sqlite_finish(store, rc);
+    if (rc == 0 && notify)
+        jobq__sqlite_notify(store);
+    return jobq__sqlite_leave(store, rc);
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Builds the statements that push or complete a job in the application's own transaction.
+ */
+#include "driver/output.h"
+#include "driver/retention_flags.h"
+#include "driver/sqlite/sql/queries/application.sql.inc"
+#include "driver/sqlite/sqlite.h"
+
+static int build_push(jobq_tx_params *params, const jobq_push *item)
+{
+    const sqlite_args args =
+        ARGS(STRING(item->id), STRING(item->queue), STRING(item->name), INTEGER(item->version),
+             INTEGER(item->priority), INTEGER(item->delay_ms > 0 ? item->delay_ms : 0),
+             INTEGER(item->at_ms), STRING(item->unique), BLOB(item->header), BLOB(item->body),
+             INTEGER(item->on_duplicate == JOBQ_DUPLICATE_REPLACE), INTEGER(item->max_wait_ms),
+             INTEGER(jobq__retention_dedup_ms(item->header)), INTEGER(item->idempotent),
+             jobq__tx_conflict_id(item));
+
+    if (item->guard)
+        return jobq__sql_tx_guard_error("sqlite");
+    return jobq__tx_set_statement(params, SQL_TX_PUSH, args.values, (size_t)args.count);
+}
+
+static int build_done(jobq_tx_params *params, const jobq_settlement *done)
+{
+    const sqlite_args args =
+        ARGS(INTEGER(jobq__sql_token_seq(done->token)), INTEGER(jobq__sql_token_nonce(done->token)),
+             INTEGER(done->keep_ms), BLOB(done->stored_result), BLOB(done->history),
+             INTEGER(done->keep_tombstone));
+
+    return jobq__tx_set_statement(params, SQL_TX_DONE, args.values, (size_t)args.count);
+}
+
+int jobq__sqlite_tx_statement(void *store, jobq_tx_params *params)
+{
+    (void)store;
+    return params->push ? build_push(params, params->push) : build_done(params, params->done);
+}
