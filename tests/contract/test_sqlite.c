@@ -874,7 +874,7 @@ static void test_b8_push_in_a_transaction(void **state)
     run_sql(db, "BEGIN");
     assert_string_equal(push_by_statement(db, &item), "a stored");
     item.id = TEXT("b");
-    assert_string_equal(push_by_statement(db, &item), "a held");
+    assert_string_equal(push_by_statement(db, &item), "a conflict");
     item.on_duplicate = JOBQ_DUPLICATE_ERROR;
     assert_string_equal(push_by_statement(db, &item), "a duplicate");
     item = job_item("c", "full");
@@ -883,7 +883,7 @@ static void test_b8_push_in_a_transaction(void **state)
     assert_string_equal(push_by_statement(db, &item), "d stored");
     assert_string_equal(push_by_statement(db, &item), "d duplicate");
     item.idempotent = true;
-    assert_string_equal(push_by_statement(db, &item), "d held");
+    assert_string_equal(push_by_statement(db, &item), "d conflict");
     run_sql(db, "COMMIT");
     sqlite3_close(db);
     assert_int_equal(find_job("a")->state, 1);
