@@ -9,6 +9,10 @@
 
 #include "util/buf.h"
 
+/* Values of the options `errors` and `maps`, in the order of their names in conf_table.c. */
+enum { JOBQ__ERRORS_FULL, JOBQ__ERRORS_CLASS };
+enum { JOBQ__MAPS_ARRAY, JOBQ__MAPS_OBJECT };
+
 /* The maximum of any duration: ten years, including three leap days. */
 #define JOBQ__TEN_YEARS_S 315619200
 #define JOBQ__TEN_YEARS_MS ((int64_t)JOBQ__TEN_YEARS_S * 1000)
@@ -49,7 +53,7 @@ typedef struct {
     jobq__backoff backoff;
     double jitter;
     jobq__names dont_retry;
-    int maps;                  /* handler: 0 array, 1 object (PHP) */
+    int maps;                  /* handler: JOBQ__MAPS_* (PHP) */
     int64_t async_concurrency; /* handler (Python) */
     /* worker */
     int64_t processes, timeout_grace_ms, lease_ms, sleep_ms, rest_ms, max_jobs, max_time_ms,
@@ -59,7 +63,7 @@ typedef struct {
     bool stop_when_empty, once, verbose, force, record_starts, forward_signals;
     bool preload, check_connections;
     char *shared_sockets;
-    int errors; /* 0 full, 1 class */
+    int errors; /* JOBQ__ERRORS_* */
     char *name, *output, *ready_file;
     /* push */
     int64_t delay_ms, at_ms, priority, version;

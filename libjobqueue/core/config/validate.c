@@ -6,7 +6,6 @@
 
 #include <string.h>
 
-#include "core/job/id.h"
 #include "util/error.h"
 #include "util/str.h"
 

@@ -8,7 +8,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { JOBQ__UUID_SIZE = 37, JOBQ__WORKER_ID_SIZE = 65, JOBQ__ID_SIZE = 129 };
+#include "core/config/validate.h"
+
+enum { JOBQ__UUID_SIZE = 37, JOBQ__WORKER_ID_SIZE = 65 };
 
 void jobq__id_new_job(char out[JOBQ__UUID_SIZE]);
 void jobq__id_new_worker(char out[JOBQ__WORKER_ID_SIZE]);

@@ -26,7 +26,7 @@ typedef struct {
 
 /* The store connection for the fenced statements of running jobs (store_access.c). */
 typedef struct {
-    bool opened_by_library; /* opened by the library rather than the application */
+    bool opened_by_library; /* rather than by the application */
     bool broken;    /* a handler closed the store's file, so this process cannot reopen it */
     uint32_t users; /* running jobs that have used it */
     size_t count;

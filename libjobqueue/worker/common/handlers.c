@@ -100,7 +100,7 @@ bool jobq_worker_maps_as_objects(const jobq_worker *worker, const jobq_job *job)
 {
     const jobq_conf *conf = conf_for(worker, job);
 
-    return conf && conf->s.maps == 1;
+    return conf && conf->s.maps == JOBQ__MAPS_OBJECT;
 }
 
 void jobq__worker_list_handlers(const jobq_worker *worker, jobq__buf *out)

@@ -61,7 +61,7 @@ struct jobq_worker {
     struct jobq__child *child;         /* child/child.c */
     char *ready_file;                  /* absolute, NULL = none */
     jobq__stdio_guard stdio;           /* child and inline */
-    bool stdio_flushed; /* no C stream held unwritten data of the master at the last fork */
+    bool stdio_flushed; /* all C streams of the master were flushed at the last fork */
     char stop_message[512];
     int64_t previous_counters[JOBQ__COUNTERS]; /* totals of previous runs */
     char id[JOBQ__WORKER_ID_SIZE];             /* copied into the control block at startup */

@@ -23,7 +23,7 @@ typedef struct {
     bool with_trace; /* include the location and stack trace of `job_error` */
 } jobq__log_attempt;
 
-/* Each function appends a message to o->line, without a final newline. */
+/* Each function appends a message to logger->line, without a final newline. */
 typedef struct {
     void (*starting)(jobq__logger *logger);
     void (*processing)(jobq__logger *logger, const jobq__delivery *delivery);

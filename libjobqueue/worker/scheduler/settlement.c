@@ -70,7 +70,7 @@ static jobq__ended_delivery describe(const jobq__scheduler *scheduler,
         .started = inflight->ran_us >= 0,
         .shared = inflight->shared,
         .failure_hook = jobq__hooks_is_needed(scheduler, inflight),
-        .class_only = scheduler->settings->errors == 1};
+        .class_only = scheduler->settings->errors == JOBQ__ERRORS_CLASS};
 }
 
 void jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflight,
