@@ -90,7 +90,7 @@ def test_programs_are_checked(directory: Path) -> None:
     for i, code in enumerate(BAD.values()):
         prefix = f"user.py:{first + i}:"
         errors = [line for line in result.stdout.splitlines() if line.startswith(prefix)]
-        assert any(code in line for line in errors), f"{list(BAD)[i]}\n{done.stdout}"
+        assert any(code in line for line in errors), f"{list(BAD)[i]}\n{result.stdout}"
 
 
 @pytest.mark.slow

@@ -74,7 +74,7 @@ def app(environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable
         status, content_type, body = "503 Service Unavailable", "text/plain", f"{error}\n"
     except (KeyError, ValueError) as error:
         status, content_type, body = "400 Bad Request", "text/plain", f"{error}\n"
-    start_response(status, [("Content-Type", f"{kind}; charset=utf-8")])
+    start_response(status, [("Content-Type", f"{content_type}; charset=utf-8")])
     return [body.encode()]
 
 
