@@ -204,7 +204,7 @@ static void test_b102_minimum_server_version(void **state)
 {
     static const struct {
         const char *version;
-        bool enough;
+        bool supported;
     } rows[] = {
         {"5.5.5-10.11.6-MariaDB-0+deb12u1", true},
         {"10.11.19-MariaDB-0+deb12u1", true},
@@ -224,9 +224,9 @@ static void test_b102_minimum_server_version(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-        if (jobq__mysql_is_new_enough(rows[i].version) != rows[i].enough)
+        if ((jobq__mysql_check_server_version(rows[i].version) == 0) != rows[i].supported)
             fail_msg("version \"%s\"", rows[i].version);
-    assert_code(jobq__mysql_check_server("5.7.44"), JOBQ_ECONF);
+    assert_code(jobq__mysql_check_server_version("5.7.44"), JOBQ_ECONF);
     assert_error_contains("SKIP LOCKED");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
 }
@@ -259,7 +259,7 @@ static void test_bad_dsns(void **state)
     expect_connect_error("poor:open-sesame", database, "", JOBQ_ECONF, "Access denied");
     expect_connect_error("poor:sesame", database, "", JOBQ_ECONF, "Access denied");
     expect_connect_error("jobqueue", "no_such_database", "", JOBQ_ECONF, "no_such_database");
-    expect_connect_error("jobqueue", "", "", JOBQ_ECONF, "names no database");
+    expect_connect_error("jobqueue", "", "", JOBQ_ECONF, "has no database name");
     assert_code(jobq__store_new("mysql://h/d?tls=perhaps", NULL, &other), JOBQ_ECONF);
     assert_error_contains("tls");
     expect_connect_error("jobqueue", database, "tls=off&verify=true", JOBQ_ECONF, "tls=off");
@@ -512,7 +512,7 @@ static void test_newer_schema(void **state)
     push_job("a", "q");
     jobq__store_disconnect(store);
     snprintf(sql, sizeof(sql),
-             "ALTER TABLE %s.jobqueue_control COMMENT='jobqueue schema version 999'", database);
+             "ALTER TABLE %s.jobqueue_control COMMENT='jobqueue schema_version=999'", database);
     execute(sql);
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("schema version 999 is newer than this library's");
@@ -549,6 +549,9 @@ static void test_prerelease_schema_is_rejected(void **state)
     query_int("CREATE TABLE jobqueue_schema(version INT PRIMARY KEY)");
     expect_connect_error("jobqueue", database, "", JOBQ_ECONF, "pre-release");
     expect_connect_error("jobqueue", database, "migrate=false", JOBQ_ECONF, "pre-release");
+    query_int("DROP TABLE jobqueue_schema");
+    query_int("CREATE TABLE jobqueue_control(id INT) COMMENT='jobqueue schema version 1'");
+    expect_connect_error("jobqueue", database, "", JOBQ_ECONF, "pre-release");
 }
 
 /* TRUNCATE removes all rows and resets AUTO_INCREMENT, as a schema-only restore does. */
@@ -559,8 +562,8 @@ static void test_truncated_tables(void **state)
 
     (void)state;
     push_job("before", "q");
-    for (size_t i = 0; jobq__mysql_table(i); i++) {
-        snprintf(sql, sizeof(sql), "TRUNCATE TABLE %s", jobq__mysql_table(i));
+    for (size_t i = 0; i < MYSQL_TABLE_COUNT; i++) {
+        snprintf(sql, sizeof(sql), "TRUNCATE TABLE %s", jobq__mysql_table_name(i));
         query_int(sql);
     }
     jobq__store_free(store);
@@ -2050,7 +2053,7 @@ static void test_b7_guard_parameters_and_results(void **state)
     assert_int_equal(push_guarded("two", "SELECT 1; DELETE FROM jobqueue_job", NULL, 0),
                      JOBQ_EINVAL);
     assert_int_equal(push_guarded("none", "SELECT x FROM no_such_table", NULL, 0), JOBQ_EINVAL);
-    assert_error_contains("the guard is refused");
+    assert_error_contains("the guard failed");
     assert_error_contains("no_such_table");
     assert_null(strstr(jobq_error_message(jobq_error_last()), "migrate"));
     assert_null(find_job("none"));
@@ -2160,7 +2163,7 @@ static void test_o1_effect_is_fenced(void **state)
     assert_int_equal(
         run_effect(&old, "w", "INSERT INTO work(n) VALUES(9), (10), (7)", NULL, 0, NULL),
         JOBQ_EINVAL);
-    assert_error_contains("the effect is refused");
+    assert_error_contains("the fenced statement failed");
     assert_int_equal(run_effect(&old, "w", "ALTER TABLE work ADD COLUMN x INT", NULL, 0, NULL),
                      JOBQ_EINVAL);
     assert_int_equal(settle_op("w", &old, JOBQ_OP_RETRY), 0);
@@ -2199,7 +2202,7 @@ static void test_o1_effect_by_procedure(void **state)
     assert_int_equal(run_effect(got.first, "w", "CALL good(5)", NULL, 0, &value), 0);
     assert_int_equal(value.integer, 6);
     assert_int_equal(run_effect(got.first, "w", "CALL bad()", NULL, 0, NULL), JOBQ_EINVAL);
-    assert_error_contains("has ended its transaction");
+    assert_error_contains("ended its transaction");
     push_job("b", "q");
     assert_int_equal(query_int_on(client, "SELECT COUNT(*) FROM jobqueue_job"), 2);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
@@ -2273,7 +2276,7 @@ static void push_in_a_transaction(const char *isolation)
     run_sql(client, "START TRANSACTION");
     assert_string_equal(push_by_statement(client, &item), "a stored");
     item.id = TEXT("b");
-    assert_string_equal(push_by_statement(client, &item), "a held");
+    assert_string_equal(push_by_statement(client, &item), "a conflict");
     item.on_duplicate = JOBQ_DUPLICATE_ERROR;
     assert_string_equal(push_by_statement(client, &item), "a duplicate");
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
@@ -2285,7 +2288,7 @@ static void push_in_a_transaction(const char *isolation)
     assert_string_equal(push_by_statement(client, &item), "d stored");
     assert_string_equal(push_by_statement(client, &item), "d duplicate");
     item.idempotent = true;
-    assert_string_equal(push_by_statement(client, &item), "d held");
+    assert_string_equal(push_by_statement(client, &item), "d conflict");
     run_sql(client, "COMMIT");
     mysql_close(client);
     assert_int_equal(find_job("a")->state, 1);
@@ -2415,7 +2418,7 @@ static void push_under_old_snapshot(bool isolated)
         run_sql(client, "ROLLBACK");
         run_sql(client, "START TRANSACTION WITH CONSISTENT SNAPSHOT");
     }
-    assert_string_equal(push_by_statement(client, &item), "next held");
+    assert_string_equal(push_by_statement(client, &item), "next conflict");
     run_sql(client, "COMMIT");
     assert_int_equal(settle_op("w", reserve_one("w", "q", "next"), JOBQ_OP_DONE), 0);
     mysql_close(client);
@@ -2444,7 +2447,7 @@ static void test_b8_does_not_block_others(void **state)
     run_sql(client, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
     run_sql(client, "START TRANSACTION");
     item.id = TEXT("other");
-    assert_string_equal(push_by_statement(client, &item), "mine held");
+    assert_string_equal(push_by_statement(client, &item), "mine conflict");
     item = job_item("free", "q");
     assert_string_equal(push_by_statement(client, &item), "free stored");
     settle_op("w", reserve_one("w", "q", "mine"), JOBQ_OP_DONE);
@@ -2780,7 +2783,7 @@ static void test_n5_newer_tables(void **state)
 
     (void)state;
     push_job("a", "q");
-    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema version 2'");
+    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=2'");
     jobq__store_free(store);
     store = contract_open(dsn);
     jobq__batch_reset(&statements);
@@ -2791,7 +2794,7 @@ static void test_n5_newer_tables(void **state)
             reported = true;
         }
     assert_true(reported);
-    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema version 1'");
+    run_sql(client, "ALTER TABLE jobqueue_control COMMENT='jobqueue schema_version=1'");
     mysql_close(client);
 }
 
@@ -2808,8 +2811,8 @@ static void test_n5_missing_privileges(void **state)
     execute(sql);
     restricted = open_other("poor", database, "");
     store = restricted;
-    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "rights: this user lacks INSERT");
-    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "rights: this user lacks DELETE");
+    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "privileges: this user lacks INSERT");
+    expect_finding(JOBQ_DIAGNOSE_PROBLEM, "privileges: this user lacks DELETE");
     store = mine;
     jobq__store_free(restricted);
 }
@@ -2958,10 +2961,9 @@ static void add_unrelated_jobs(void)
         "s(state) AS (SELECT 0 UNION SELECT 2 UNION SELECT 3 UNION SELECT 4) "
         "SELECT CONCAT_WS('-', state, a.n, b.n), CONCAT('old-', a.n MOD %d), 'old', 1, 1, state, "
         "IF(state=2, 1<<50, 1), state=4, "
-        "CASE state WHEN 2 THEN 1<<50 WHEN 3 THEN (1<<50)+" DUE_DONE " WHEN 4 THEN 1-" DUE_DEAD
-        " END "
+        "CASE state WHEN 2 THEN 1<<50 WHEN 3 THEN (1<<50)+%lld WHEN 4 THEN 1-%lld END "
         "FROM s, d a, d b",
-        OLD_QUEUES);
+        OLD_QUEUES, 1LL << 61, 1LL << 62); /* the offsets of `due` for done and dead jobs */
     query_int(sql);
 }
 
@@ -3005,7 +3007,7 @@ static void expect_cheap_admin_operations(void)
     assert_reads_few_rows(assert_non_null(find_job("a")));
     assert_reads_few_rows(count_jobs("q"));
     assert_reads_few_rows(cancel_one("a"));
-    for (int state = STORED_READY; state <= STORED_DEAD; state++) {
+    for (int state = JOBQ__SQL_READY; state <= JOBQ__SQL_DEAD; state++) {
         jobq_list_params l = {
             .queue = TEXT("q"), .state = (uint8_t)state, .limit = 10, .out = &got};
 

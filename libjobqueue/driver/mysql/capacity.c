@@ -13,266 +13,165 @@
 #include <stdlib.h>
 
 #include "driver/mysql/mysql.h"
-#include "util/alloc.h"
-#include "util/error.h"
+#include "driver/mysql/sql/queries/capacity.sql.inc"
 
-#define LIMITS                                       \
-    "SELECT queue, capacity FROM jobqueue_capacity " \
-    "WHERE queue='' OR capacity>0 ORDER BY queue"
-#define LIMIT "SELECT capacity FROM jobqueue_capacity WHERE queue=?1"
-/* The version starts at the current time, so that it does not repeat after TRUNCATE. */
-#define INCREMENT_VERSION                                                    \
-    "INSERT INTO jobqueue_capacity(queue, capacity) VALUES('', " NOW_MS ") " \
-    "ON DUPLICATE KEY UPDATE capacity=capacity+1"
-#define SET_LIMIT                                                    \
-    "INSERT INTO jobqueue_capacity(queue, capacity) VALUES(?1, ?2) " \
-    "ON DUPLICATE KEY UPDATE capacity=?2, remaining=0"
-#define REMAINING                                                                                  \
-    "SELECT capacity, remaining-(SELECT IFNULL(SUM(added), 0) FROM jobqueue_size_delta WHERE "     \
-    "queue=?1), (SELECT COUNT(*) FROM jobqueue_size_delta WHERE queue=?1) FROM jobqueue_capacity " \
-    "WHERE queue=?1"
-#define COUNT_JOBS "(SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state) "
-#define ALL_JOBS                                                                        \
-    "(" COUNT_JOBS "WHERE queue=?1 AND state_or_worker IN (0, 1, 2, 4, 5))+" COUNT_JOBS \
-    "WHERE queue=?1 AND state_or_worker>=16))"
-#define COUNT "SELECT " ALL_JOBS
-#define ADD_DELTA "INSERT INTO jobqueue_size_delta(queue, added) VALUES(?1, ?2)"
-#define LOCK "SELECT capacity FROM jobqueue_capacity WHERE queue=?1 FOR UPDATE SKIP LOCKED"
-#define DELTAS_AND_COUNT                                 \
-    "SELECT r.n, " ALL_JOBS " FROM (SELECT 1 AS one) o " \
-    "LEFT JOIN jobqueue_size_delta r ON r.queue=?1"
-#define SET_REMAINING "UPDATE jobqueue_capacity SET remaining=?2 WHERE queue=?1"
-#define DROP "DELETE FROM jobqueue_size_delta WHERE n IN ({?})"
-#define QUEUES_TO_COMPACT \
-    "SELECT r.queue FROM jobqueue_size_delta r GROUP BY r.queue HAVING COUNT(*)>64 LIMIT 32"
-
-enum { MAX_DELTA_ROWS = 64, MIN_COMPACTION_GAIN = 16 };
+enum { MIN_COMPACTION_GAIN = 16 };
 
 /* ---- the cache of limited queues ------------------------------------------------------------- */
 
 void jobq__mysql_clear_capacities(mysql_store *store)
 {
-    jobq__free(store->limits.queues);
-    memset(&store->limits, 0, sizeof(store->limits));
+    jobq__buf_free(&store->capacity_cache.queues);
+    memset(&store->capacity_cache, 0, sizeof(store->capacity_cache));
 }
 
-static int compare(jobq_slice a, const mysql_queue *b)
+static int compare_with_cached(const void *name, const void *cached)
 {
-    const int order = memcmp(a.p, b->name, a.n < b->n ? a.n : b->n);
+    const mysql_queue *queue = cached;
 
-    return order ? order : a.n < b->n ? -1 : a.n > b->n;
-}
-
-static int find_limited(const void *name, const void *queue)
-{
-    return compare(*(const jobq_slice *)name, queue);
+    return compare_bytes(*(const jobq_slice *)name, jobq__slice(queue->name, queue->length));
 }
 
 bool jobq__mysql_is_limited(const mysql_store *store, jobq_slice queue)
 {
-    return store->limits.count > 0 && !jobq__queue_is_internal(queue) &&
-           bsearch(&queue, store->limits.queues, store->limits.count, sizeof(mysql_queue),
-                   find_limited) != NULL;
-}
+    const jobq__buf *cached = &store->capacity_cache.queues;
 
-/* The rows are sorted by name. The row with the empty name holds the version. */
-static int read_limits(mysql_store *store, mysql_statement *rows)
-{
-    size_t allocated = 0, n;
-
-    while (jobq__mysql_next_row(rows)) {
-        mysql_queue *queue;
-
-        n = jobq__mysql_length(rows, 0);
-        if (n == 0) {
-            store->limits.generation = jobq__mysql_number(rows, 1);
-            continue;
-        }
-        if (store->limits.count == allocated) {
-            mysql_queue *grown;
-
-            allocated = allocated ? allocated * 2 : 16;
-            grown = jobq__realloc(store->limits.queues, allocated * sizeof(*grown));
-            if (!grown)
-                return jobq__error_nomem();
-            store->limits.queues = grown;
-        }
-        queue = &store->limits.queues[store->limits.count++];
-        queue->n = n < sizeof(queue->name) ? n : sizeof(queue->name);
-        jobq__mysql_read(rows, 0, queue->name, queue->n);
-    }
-    return 0;
+    return cached->n > 0 && !jobq__queue_is_internal(queue) &&
+           bsearch(&queue, cached->p, cached->n / sizeof(mysql_queue), sizeof(mysql_queue),
+                   compare_with_cached);
 }
 
 int jobq__mysql_load_capacities(mysql_store *store)
 {
-    mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, LIMITS, NULL, &rows);
+    enum { QUEUE, CAPACITY };
+    jobq__sql_rows *rows;
+    const int rc = jobq__mysql_select(store, SQL_CAPACITIES_LIST, NULL, &rows);
 
     jobq__mysql_clear_capacities(store);
-    rc = rc ? rc : read_limits(store, rows);
-    jobq__mysql_free_rows(rows);
-    return rc;
+    while (rc == 0 && rows->next(rows)) {
+        mysql_queue queue = {0};
+
+        queue.length = jobq__mysql_read_string(rows, QUEUE, queue.name, sizeof(queue.name));
+        if (queue.length == 0)
+            store->capacity_cache.version = rows->integer(rows, CAPACITY);
+        else
+            jobq__buf_add(&store->capacity_cache.queues, &queue, sizeof(queue));
+    }
+    return store->capacity_cache.queues.failed ? jobq__error_nomem() : rc;
 }
 
 /* ---- reading and setting a capacity ---------------------------------------------------------- */
 
-static int read_capacity(mysql_store *store, void *payload)
+/* Sets params->capacity to -1 if the queue has never had one. */
+static int read_capacity(mysql_store *store, void *context)
 {
-    jobq_capacity_params *l = payload;
-    const mysql_arg queue = bytes_arg(l->queue);
-    bool found = false;
+    jobq_capacity_params *params = context;
 
-    l->capacity = -1;
-    return jobq__mysql_select_int(store, LIMIT, &queue, &found, &l->capacity);
+    params->capacity = -1;
+    return jobq__mysql_select_ints(store, SQL_CAPACITY_GET, ARGS(bytes_arg(params->queue)),
+                                   &params->capacity, 1);
 }
 
 /* Incrementing the version first locks its row, which serializes concurrent changes. */
-static int write_capacity(mysql_store *store, void *payload)
+static int write_capacity(mysql_store *store, void *context)
 {
-    jobq_capacity_params *l = payload;
-    const mysql_arg args[] = {bytes_arg(l->queue), number_arg(l->value)};
-    int64_t rc = jobq__mysql_run(store, INCREMENT_VERSION, NULL);
+    jobq_capacity_params *params = context;
+    int rc = jobq__mysql_run(store, SQL_CAPACITY_VERSION_INCREMENT, NULL);
 
-    rc = rc < 0 ? rc : read_capacity(store, l);
-    if (rc < 0 || (l->only_if_none && l->capacity >= 0))
-        return (int)rc;
-    rc = jobq__mysql_run(store, SET_LIMIT, args);
-    l->capacity = l->value;
-    store->limits.checked_us = 0;
-    return rc < 0 ? (int)rc : 0;
+    rc = rc ? rc : read_capacity(store, params);
+    if (rc < 0 || (params->only_if_none && params->capacity >= 0))
+        return rc;
+    params->capacity = params->value;
+    store->capacity_cache.validated_us = 0;
+    return jobq__mysql_run(store, SQL_CAPACITY_SET,
+                           ARGS(bytes_arg(params->queue), int_arg(params->value)));
 }
 
-int jobq__mysql_capacity(void *handle, jobq_capacity_params *l)
+int jobq__mysql_capacity(void *handle, jobq_capacity_params *params)
 {
     int rc = 0;
 
-    l->capacity = -1;
-    if (l->read || l->only_if_none)
-        rc = jobq__mysql_run_operation(handle, 0, read_capacity, l);
-    if (rc == 0 && !l->read && l->capacity < 0)
+    params->capacity = -1;
+    if (params->read || params->only_if_none)
+        rc = jobq__mysql_run_operation(handle, 0, read_capacity, params);
+    if (rc == 0 && !params->read && params->capacity < 0)
         rc = jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN,
-                                       write_capacity, l);
-    l->capacity = l->capacity < 0 ? 0 : l->capacity;
+                                       write_capacity, params);
+    if (params->capacity < 0)
+        params->capacity = 0;
     return rc;
 }
 
 /* ---- remaining capacity ---------------------------------------------------------------------- */
 
-int jobq__mysql_read_quota(mysql_store *store, int64_t need, mysql_quota *quota)
+int jobq__mysql_read_quota(mysql_store *store, int64_t needed, mysql_quota *quota)
 {
-    const mysql_arg arg = bytes_arg(quota->queue);
-    mysql_statement *rows = NULL;
-    int64_t capacity = 0, count = 0;
-    bool found = false;
-    int rc = jobq__mysql_select(store, REMAINING, &arg, &rows);
+    enum { CAPACITY, REMAINING, DELTA_COUNT };
+    const mysql_arg *queue = ARGS(bytes_arg(quota->queue));
+    jobq__sql_rows *row;
+    int64_t capacity, size = 0;
+    int rc = jobq__mysql_select_row(store, SQL_REMAINING_ESTIMATE, queue, &row);
 
-    if (rc == 0 && jobq__mysql_next_row(rows)) {
-        capacity = jobq__mysql_number(rows, 0);
-        quota->left = jobq__mysql_number(rows, 1);
-        quota->needs_compaction = jobq__mysql_number(rows, 2) > MAX_DELTA_ROWS;
-    }
-    jobq__mysql_free_rows(rows);
-    if (capacity <= 0)
-        quota->left = INT64_MAX; /* the capacity has just been removed */
-    if (rc == 0 && quota->left < need) {
-        rc = jobq__mysql_select_int(store, COUNT, &arg, &found, &count);
-        quota->left = capacity - count;
-        quota->needs_compaction |= quota->left >= MIN_COMPACTION_GAIN;
-    }
-    return rc;
+    quota->remaining = INT64_MAX; /* in case the capacity has just been removed */
+    if (rc <= 0)
+        return rc;
+    capacity = row->integer(row, CAPACITY);
+    quota->needs_compaction = row->integer(row, DELTA_COUNT) > SQL_MAX_SIZE_DELTAS;
+    if (capacity > 0)
+        quota->remaining = row->integer(row, REMAINING);
+    if (quota->remaining >= needed)
+        return 0;
+    rc = jobq__mysql_select_ints(store, SQL_QUEUE_SIZE, queue, &size, 1);
+    quota->remaining = capacity - size;
+    quota->needs_compaction |= quota->remaining >= MIN_COMPACTION_GAIN;
+    return rc < 0 ? rc : 0;
 }
 
 int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota)
 {
-    const mysql_arg args[] = {bytes_arg(quota->queue), number_arg(quota->added)};
-    int64_t rc = quota->added ? jobq__mysql_run(store, ADD_DELTA, args) : 0;
-
-    return rc < 0 ? (int)rc : 0;
+    if (quota->added == 0)
+        return 0;
+    return jobq__mysql_run(store, SQL_SIZE_DELTA_ADD,
+                           ARGS(bytes_arg(quota->queue), int_arg(quota->added)));
 }
 
-typedef struct {
-    jobq_slice queue;
-    int64_t capacity, count;
-    mysql_arg deltas[MYSQL_MAX_BATCH];
-    size_t delta_count;
-} compaction;
-
-static int read_deltas(mysql_store *store, compaction *f)
+static int compact_deltas(mysql_store *store, void *queue_name)
 {
-    const mysql_arg queue = bytes_arg(f->queue);
-    mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, DELTAS_AND_COUNT, &queue, &rows);
+    enum { DELTA_ID, QUEUE_SIZE };
+    const mysql_arg queue = bytes_arg(*(const jobq_slice *)queue_name);
+    int64_t capacity = 0, size = 0, ids[MYSQL_MAX_BATCH];
+    size_t count = 0;
+    jobq__sql_rows *rows;
+    int rc = jobq__mysql_select_ints(store, SQL_CAPACITY_LOCK, ARGS(queue), &capacity, 1);
 
-    f->delta_count = 0;
-    while (rc == 0 && jobq__mysql_next_row(rows)) {
-        f->count = jobq__mysql_number(rows, 1);
-        if (!jobq__mysql_is_null(rows, 0) && f->delta_count < MYSQL_MAX_BATCH)
-            f->deltas[f->delta_count++] = number_arg(jobq__mysql_number(rows, 0));
+    if (rc <= 0)
+        return rc;
+    rc = jobq__mysql_select(store, SQL_SIZE_DELTAS_AND_QUEUE_SIZE, ARGS(queue), &rows);
+    while (rc == 0 && count < MYSQL_MAX_BATCH && rows->next(rows)) {
+        size = rows->integer(rows, QUEUE_SIZE);
+        if (!jobq__mysql_is_null(rows, DELTA_ID))
+            ids[count++] = rows->integer(rows, DELTA_ID);
     }
-    jobq__mysql_free_rows(rows);
+    rc = rc ? rc : jobq__mysql_run(store, SQL_REMAINING_SET, ARGS(queue, int_arg(capacity - size)));
+    if (rc == 0 && count)
+        rc = jobq__mysql_run(store, SQL_SIZE_DELTAS_DELETE, ARGS(int_list_arg(ids, count)));
     return rc;
 }
 
-static int compact_deltas(mysql_store *store, void *payload)
-{
-    compaction *f = payload;
-    mysql_arg args[] = {bytes_arg(f->queue), number_arg(0)};
-    bool found = false;
-    int64_t rc = jobq__mysql_select_int(store, LOCK, args, &found, &f->capacity);
-
-    if (rc < 0 || !found)
-        return (int)rc;
-    rc = read_deltas(store, f);
-    args[1].number = f->capacity - f->count;
-    rc = rc ? rc : jobq__mysql_run(store, SET_REMAINING, args);
-    if (rc >= 0 && f->delta_count)
-        rc = jobq__mysql_run_list(store, DROP, NULL, (mysql_list){f->deltas, f->delta_count},
-                                  (mysql_list){NULL, 0});
-    return rc < 0 ? (int)rc : 0;
-}
-
-/* Compaction is only an optimization, so errors are ignored. */
 void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue)
 {
-    compaction *f = jobq__zalloc(sizeof(*f));
-
-    if (!f)
-        return;
-    f->queue = queue;
-    jobq__mysql_run_operation(store, MYSQL_TRANSACTION, compact_deltas, f);
+    jobq__mysql_run_operation(store, MYSQL_TRANSACTION, compact_deltas, &queue);
     jobq__error_clear();
-    jobq__free(f);
-}
-
-typedef struct {
-    jobq_batch *out;
-    jobq_slice queues[32];
-    size_t count;
-} queue_list;
-
-static int find_queues_to_compact(mysql_store *store, void *payload)
-{
-    queue_list *c = payload;
-    mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, QUEUES_TO_COMPACT, NULL, &rows);
-
-    c->count = 0;
-    while (rc == 0 && c->count < 32 && jobq__mysql_next_row(rows))
-        if (!jobq__mysql_copy(rows, 0, c->out, &c->queues[c->count++]))
-            rc = jobq__error_nomem();
-    jobq__mysql_free_rows(rows);
-    return rc;
 }
 
 void jobq__mysql_compact_all_deltas(mysql_store *store)
 {
-    jobq_batch strings = {0};
-    queue_list c = {.out = &strings};
+    jobq_batch queues = {0};
 
-    if (jobq__mysql_run_operation(store, 0, find_queues_to_compact, &c) == 0)
-        for (size_t i = 0; i < c.count; i++)
-            jobq__mysql_compact_deltas(store, c.queues[i]);
+    if (jobq__mysql_run_query_operation(store, SQL_QUEUES_TO_COMPACT, NULL,
+                                        jobq__sql_read_queue_names, &queues) == 0)
+        for (const jobq_record *record = queues.first; record; record = record->next)
+            jobq__mysql_compact_deltas(store, record->queue);
     jobq__error_clear();
-    jobq__batch_free(&strings);
+    jobq__batch_free(&queues);
 }

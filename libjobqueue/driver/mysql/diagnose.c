@@ -8,7 +8,10 @@
 #include <strings.h>
 
 #include "driver/mysql/mysql.h"
-#include "util/error.h"
+#include "driver/mysql/sql/queries/schema.sql.inc"
+
+enum { OK = JOBQ_DIAGNOSE_OK, NOTE = JOBQ_DIAGNOSE_NOTE, PROBLEM = JOBQ_DIAGNOSE_PROBLEM };
+enum { DEFAULT_MAX_PAYLOAD = 1 << 20, MIN_LOCK_WAIT_S = 5 };
 
 /* The checks run dozens of queries. Each gets its own read_timeout, so that a slow network does not
  * make them fail. */
@@ -18,38 +21,39 @@ static mysql_store *with_new_deadline(mysql_store *store)
     return store;
 }
 
-enum { BODY_LIMIT = 1 << 20, MIN_LOCK_WAIT_S = 5 };
-
-static int ok(jobq_diagnose_params *e, const char *check, const char *text)
-{
-    return jobq__add_finding(e, JOBQ_DIAGNOSE_OK, check, NULL, "%s", text);
-}
-
 /* ---- settings -------------------------------------------------------------------------------- */
 
-/* Storage for the values of server variables. An unknown variable is read as "". */
+/* The values of server variables. An unknown variable is read as "". */
+typedef char setting[32];
 typedef struct {
-    jobq_batch strings;
-    jobq_slice value;
-} setting;
+    setting flush_log, log_bin, sync_binlog, binlog_format, doublewrite, lock_wait, max_packet,
+        read_only;
+} server_settings;
 
-#define VARIABLE "SHOW GLOBAL VARIABLES WHERE Variable_name=?1"
-
-static int read_setting(mysql_store *store, setting *s, const char *name, const char **value_out)
+static int read_settings(mysql_store *store, server_settings *s)
 {
-    const mysql_arg arg = bytes_arg(jobq__slice_text(name));
-    mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(with_new_deadline(store), VARIABLE, &arg, &rows);
+    const struct {
+        const char *name;
+        char *value;
+    } variables[] = {{"innodb_flush_log_at_trx_commit", s->flush_log},
+                     {"log_bin", s->log_bin},
+                     {"sync_binlog", s->sync_binlog},
+                     {"binlog_format", s->binlog_format},
+                     {"innodb_doublewrite", s->doublewrite},
+                     {"lock_wait_timeout", s->lock_wait},
+                     {"max_allowed_packet", s->max_packet},
+                     {"read_only", s->read_only}};
+    int rc = 0;
 
-    *value_out = "";
-    if (rc == 0 && jobq__mysql_next_row(rows)) {
-        if (!jobq__mysql_copy(rows, 1, &s->strings, &s->value))
-            rc = jobq__error_nomem();
-        else if (s->value.p)
-            *value_out = s->value.p;
+    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]) && rc >= 0; i++) {
+        jobq__sql_rows *row;
+
+        rc = jobq__mysql_select_row(with_new_deadline(store), SQL_SERVER_VARIABLE,
+                                    ARGS(bytes_arg(jobq__slice_text(variables[i].name))), &row);
+        if (rc > 0)
+            jobq__mysql_read_string(row, 1, variables[i].value, sizeof(setting));
     }
-    jobq__mysql_free_rows(rows);
-    return rc;
+    return rc < 0 ? rc : 0;
 }
 
 static bool is_on(const char *value)
@@ -57,336 +61,254 @@ static bool is_on(const char *value)
     return strcmp(value, "ON") == 0 || strcmp(value, "1") == 0;
 }
 
-static int check_durability(mysql_store *store, setting *s, jobq_diagnose_params *e)
+static int check_durability(const server_settings *s, jobq_diagnose_params *report)
 {
-    const char *flush, *binlog, *sync;
-    int rc = read_setting(store, s, "innodb_flush_log_at_trx_commit", &flush);
+    const bool survives_crash = strcmp(s->flush_log, "2") == 0;
 
-    rc = rc ? rc : read_setting(store, s, "log_bin", &binlog);
-    rc = rc ? rc : read_setting(store, s, "sync_binlog", &sync);
-    if (rc < 0)
-        return rc;
-    if (strcmp(flush, "1") != 0 && strcmp(flush, "3") != 0)
-        return jobq__add_finding(
-            e, strcmp(flush, "2") == 0 ? JOBQ_DIAGNOSE_NOTE : JOBQ_DIAGNOSE_PROBLEM, "durability",
-            "set innodb_flush_log_at_trx_commit=1",
-            "innodb_flush_log_at_trx_commit is %s: a %s may take the last second's "
-            "pushes, and bring back jobs that were done",
-            flush, strcmp(flush, "2") == 0 ? "power cut" : "crash");
-    if (is_on(binlog) && strcmp(sync, "1") != 0)
-        return jobq__add_finding(
-            e, JOBQ_DIAGNOSE_NOTE, "durability",
-            "set sync_binlog=1, unless a replica may lack what the primary has",
-            "sync_binlog is %s with the binary log on: after a power cut replicas "
-            "may lack the last pushes",
-            sync);
-    return ok(e, "durability",
-              "what is confirmed is on the disk (innodb_flush_log_at_trx_commit=1)");
+    if (strcmp(s->flush_log, "1") != 0 && strcmp(s->flush_log, "3") != 0)
+        return jobq__add_finding(report, survives_crash ? NOTE : PROBLEM, "durability",
+                                 "set innodb_flush_log_at_trx_commit=1",
+                                 "innodb_flush_log_at_trx_commit is %s: a %s can lose the last "
+                                 "second of pushes and make completed jobs run again",
+                                 s->flush_log, survives_crash ? "power failure" : "server crash");
+    if (is_on(s->log_bin) && strcmp(s->sync_binlog, "1") != 0)
+        return jobq__add_finding(report, NOTE, "durability", "set sync_binlog=1",
+                                 "sync_binlog is %s and binary logging is on: after a power "
+                                 "failure, replicas can miss the most recent pushes",
+                                 s->sync_binlog);
+    return jobq__add_finding(report, OK, "durability", NULL,
+                             "commits are flushed to disk (innodb_flush_log_at_trx_commit=%s)",
+                             s->flush_log);
 }
 
-static int check_doublewrite(mysql_store *store, setting *s, jobq_diagnose_params *e)
+static int check_packet_size(const server_settings *s, jobq_diagnose_params *report)
 {
-    const char *value;
-    int rc = read_setting(store, s, "innodb_doublewrite", &value);
+    const long long bytes = strtoll(s->max_packet, NULL, 10);
 
-    if (rc < 0 || (strcmp(value, "OFF") != 0 && strcmp(value, "0") != 0))
-        return rc;
-    return jobq__add_finding(
-        e, JOBQ_DIAGNOSE_NOTE, "doublewrite",
-        "set innodb_doublewrite=ON, unless the file system writes pages as a whole",
-        "innodb_doublewrite is off: a power cut may leave a torn page, which "
-        "damages the table");
+    if (jobq__mysql_max_job_bytes(bytes) < DEFAULT_MAX_PAYLOAD + 1024)
+        return jobq__add_finding(report, PROBLEM, "max_allowed_packet",
+                                 "set max_allowed_packet=16M or more, or lower max_payload",
+                                 "max_allowed_packet is %lld: the server rejects some payloads "
+                                 "below the default limit of 1 MiB",
+                                 bytes);
+    return jobq__add_finding(report, OK, "max_allowed_packet", NULL,
+                             "the server accepts statements of up to %lld MB", bytes >> 20);
 }
 
-static int check_binlog(mysql_store *store, setting *s, jobq_diagnose_params *e)
+static int check_settings(mysql_store *store, jobq_diagnose_params *report)
 {
-    const char *binlog, *format;
-    int rc = read_setting(store, s, "log_bin", &binlog);
+    server_settings s = {.flush_log = ""};
+    int rc = read_settings(store, &s);
 
-    rc = rc ? rc : read_setting(store, s, "binlog_format", &format);
-    if (rc < 0 || !is_on(binlog) || strcmp(format, "STATEMENT") != 0)
-        return rc;
-    return jobq__add_finding(
-        e, JOBQ_DIAGNOSE_PROBLEM, "binlog", "set binlog_format=MIXED or ROW",
-        "binlog_format is STATEMENT: the server refuses READ COMMITTED, and with "
-        "it every exchange");
-}
-
-/* The driver sets its own row lock timeout. This variable applies to metadata locks. */
-static int check_lock_timeout(mysql_store *store, setting *s, jobq_diagnose_params *e)
-{
-    const char *value;
-    int rc = read_setting(store, s, "lock_wait_timeout", &value);
-
-    if (rc < 0 || strtoll(value, NULL, 10) >= MIN_LOCK_WAIT_S)
-        return rc;
-    return jobq__add_finding(
-        e, JOBQ_DIAGNOSE_NOTE, "lock_wait_timeout", "set lock_wait_timeout to 60 or more",
-        "lock_wait_timeout is %s: whatever alters or locks our tables for longer "
-        "makes pushes and workers fail",
-        value);
-}
-
-static int check_packet_size(mysql_store *store, setting *s, jobq_diagnose_params *e)
-{
-    const char *value;
-    int rc = read_setting(store, s, "max_allowed_packet", &value);
-    const long long bytes = rc == 0 ? strtoll(value, NULL, 10) : 0;
-
-    if (rc < 0)
-        return rc;
-    if (bytes - (bytes / 4 < 262144 ? bytes / 4 : 262144) < BODY_LIMIT + 1024)
-        return jobq__add_finding(
-            e, JOBQ_DIAGNOSE_PROBLEM, "max_allowed_packet",
-            "set max_allowed_packet=16M or more, or lower max_payload",
-            "max_allowed_packet is %lld: payloads below the usual limit of 1 MiB "
-            "are refused",
-            bytes);
-    return jobq__add_finding(e, JOBQ_DIAGNOSE_OK, "max_allowed_packet", NULL, "%lld MB go at once",
-                             bytes >> 20);
-}
-
-static int check_read_only(mysql_store *store, setting *s, jobq_diagnose_params *e)
-{
-    const char *value;
-    int rc = read_setting(store, s, "read_only", &value);
-
-    if (rc < 0 || !is_on(value))
-        return rc;
-    return jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "read_only",
-                             "let the dsn lead to the primary, or set read_only=OFF",
-                             "read_only is on: unless this user is exempt nothing can be pushed or "
-                             "settled");
+    rc = rc ? rc : check_durability(&s, report);
+    if (rc == 0 && (strcmp(s.doublewrite, "OFF") == 0 || strcmp(s.doublewrite, "0") == 0))
+        rc = jobq__add_finding(
+            report, NOTE, "doublewrite",
+            "set innodb_doublewrite=ON, unless the file system writes pages atomically",
+            "innodb_doublewrite is off: a power failure can corrupt a partly written page");
+    if (rc == 0 && is_on(s.log_bin) && strcmp(s.binlog_format, "STATEMENT") == 0)
+        rc = jobq__add_finding(report, PROBLEM, "binlog", "set binlog_format=MIXED or ROW",
+                               "binlog_format is STATEMENT: the server rejects writes under READ "
+                               "COMMITTED, so workers cannot reserve jobs");
+    /* The driver sets its own row lock timeout. This variable applies to metadata locks. */
+    if (rc == 0 && strtoll(s.lock_wait, NULL, 10) < MIN_LOCK_WAIT_S)
+        rc = jobq__add_finding(report, NOTE, "lock_wait_timeout",
+                               "set lock_wait_timeout to 60 or more",
+                               "lock_wait_timeout is %s: pushes and workers fail if a jobqueue "
+                               "table is altered or locked for longer than that",
+                               s.lock_wait);
+    rc = rc ? rc : check_packet_size(&s, report);
+    if (rc == 0 && is_on(s.read_only))
+        rc = jobq__add_finding(report, PROBLEM, "read_only",
+                               "point the DSN at the primary, or set read_only=OFF",
+                               "read_only is on: jobs cannot be pushed or processed");
+    return rc;
 }
 
 /* ---- the tables ------------------------------------------------------------------------------ */
 
-/* `make` is the statement that recreates the index. */
 static const struct {
-    const char *table, *index, *columns, *make;
+    const char *table, *name, *kind, *columns;
 } indexes[] = {
-    {"jobqueue_job", "PRIMARY", "seq", "ALTER TABLE jobqueue_job ADD PRIMARY KEY(seq)"},
-    {"jobqueue_job", "jobqueue_job_id", "id",
-     "ALTER TABLE jobqueue_job ADD UNIQUE KEY jobqueue_job_id(id)"},
-    {"jobqueue_job", "jobqueue_job_unique", "queue,unique_key,key_state",
-     "ALTER TABLE jobqueue_job ADD UNIQUE KEY jobqueue_job_unique(queue, unique_key, key_state)"},
-    {"jobqueue_job", "jobqueue_job_state", "state_or_worker,queue,ranking,available_at,seq",
-     "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_state(state_or_worker, queue, ranking, "
-     "available_at, seq)"},
-    {"jobqueue_job", "jobqueue_job_due", "due,seq",
-     "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_due(due, seq)"},
-    {"jobqueue_job", "jobqueue_job_queue", "queue,died_at,seq",
-     "ALTER TABLE jobqueue_job ADD KEY jobqueue_job_queue(queue, died_at, seq)"},
-    {"jobqueue_worker", "PRIMARY", "worker", "ALTER TABLE jobqueue_worker ADD PRIMARY KEY(worker)"},
-    {"jobqueue_worker", "jobqueue_worker_id", "id",
-     "ALTER TABLE jobqueue_worker ADD UNIQUE KEY jobqueue_worker_id(id)"},
-    {"jobqueue_expiry", "PRIMARY", "keep_until,seq",
-     "ALTER TABLE jobqueue_expiry ADD PRIMARY KEY(keep_until, seq)"},
-    {"jobqueue_capacity", "PRIMARY", "queue",
-     "ALTER TABLE jobqueue_capacity ADD PRIMARY KEY(queue)"},
-    {"jobqueue_size_delta", "jobqueue_size_delta_queue", "queue,added",
-     "ALTER TABLE jobqueue_size_delta ADD KEY jobqueue_size_delta_queue(queue, added)"},
-    {"jobqueue_metric", "PRIMARY", "queue,minute,slot",
-     "ALTER TABLE jobqueue_metric ADD PRIMARY KEY(queue, minute, slot)"},
+    {"jobqueue_job", "PRIMARY", "PRIMARY KEY", "seq"},
+    {"jobqueue_job", "jobqueue_job_id", "UNIQUE KEY", "id"},
+    {"jobqueue_job", "jobqueue_job_unique", "UNIQUE KEY", "queue, unique_key, key_state"},
+    {"jobqueue_job", "jobqueue_job_state", "KEY",
+     "state_or_worker, queue, ranking, available_at, seq"},
+    {"jobqueue_job", "jobqueue_job_due", "KEY", "due, seq"},
+    {"jobqueue_job", "jobqueue_job_queue", "KEY", "queue, died_at, seq"},
+    {"jobqueue_worker", "PRIMARY", "PRIMARY KEY", "worker"},
+    {"jobqueue_worker", "jobqueue_worker_id", "UNIQUE KEY", "id"},
+    {"jobqueue_expiry", "PRIMARY", "PRIMARY KEY", "keep_until, seq"},
+    {"jobqueue_capacity", "PRIMARY", "PRIMARY KEY", "queue"},
+    {"jobqueue_size_delta", "jobqueue_size_delta_queue", "KEY", "queue, added"},
+    {"jobqueue_metric", "PRIMARY", "PRIMARY KEY", "queue, minute, slot"},
 };
-#define INDEX                                                                             \
-    "SELECT COUNT(*) FROM (SELECT GROUP_CONCAT(column_name ORDER BY seq_in_index) AS c "  \
-    "FROM information_schema.statistics WHERE table_schema=DATABASE() AND table_name=?1 " \
-    "AND index_name=?2) i WHERE LOWER(i.c)=?3"
-#define ODD_TABLES                                                                           \
-    "SELECT table_name, IFNULL(engine, ''), IFNULL(table_collation, '') "                    \
-    "FROM information_schema.tables WHERE table_schema=DATABASE() AND "                      \
-    "table_type='BASE TABLE' AND table_name IN ('jobqueue_job', 'jobqueue_worker', "         \
-    "'jobqueue_control', 'jobqueue_pause', "                                                 \
-    "'jobqueue_expiry', 'jobqueue_capacity', 'jobqueue_size_delta', 'jobqueue_metric') AND " \
-    "(engine<>'InnoDB' OR table_collation NOT LIKE 'utf8mb4%')"
 
-static int check_objects(mysql_store *store, jobq_diagnose_params *e, bool *complete_out)
+static int check_tables_exist(mysql_store *store, jobq_diagnose_params *report, bool *all_exist_out)
 {
-    const char *name;
-    bool exists = true;
     int rc = 0;
 
-    *complete_out = true;
-    for (size_t i = 0; rc == 0 && (name = jobq__mysql_table(i)) != NULL; i++) {
-        rc = jobq__mysql_table_exists(with_new_deadline(store), name, &exists);
-        if (rc < 0 || exists)
+    *all_exist_out = true;
+    for (size_t i = 0; i < MYSQL_TABLE_COUNT && rc >= 0; i++) {
+        rc = jobq__mysql_table_exists(with_new_deadline(store), jobq__mysql_table_name(i));
+        if (rc != 0)
             continue;
-        *complete_out = false;
-        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "schema",
+        *all_exist_out = false;
+        rc = jobq__add_finding(report, PROBLEM, "schema",
                                "restore it from a backup, or run `jobqueue migrate` to recreate it",
-                               "the table %s is missing", name);
+                               "the table %s is missing", jobq__mysql_table_name(i));
     }
-    rc = rc ? rc : jobq__mysql_table_exists(with_new_deadline(store), "jobqueue_jobs", &exists);
-    if (rc < 0 || exists)
-        return rc;
-    return jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "schema",
+    rc = rc < 0 ? rc : jobq__mysql_table_exists(with_new_deadline(store), "jobqueue_jobs");
+    if (rc != 0)
+        return rc < 0 ? rc : 0;
+    return jobq__add_finding(report, NOTE, "schema",
                              "grant CREATE VIEW, SHOW VIEW and DROP, and run `jobqueue migrate`",
                              "the view jobqueue_jobs is missing");
 }
 
-static int check_indexes(mysql_store *store, jobq_diagnose_params *e)
+static int check_indexes(mysql_store *store, jobq_diagnose_params *report)
 {
-    const size_t count = sizeof(indexes) / sizeof(indexes[0]);
-    size_t missing = 0;
+    bool all_exist = true;
     int rc = 0;
 
-    for (size_t i = 0; i < count && rc == 0; i++) {
-        const mysql_arg args[] = {bytes_arg(jobq__slice_text(indexes[i].table)),
-                                  bytes_arg(jobq__slice_text(indexes[i].index)),
-                                  bytes_arg(jobq__slice_text(indexes[i].columns))};
-        int64_t matches = 0;
-        bool found = false;
+    for (size_t i = 0; i < sizeof(indexes) / sizeof(indexes[0]) && rc >= 0; i++) {
+        const char *table = indexes[i].table, *name = indexes[i].name;
+        const bool is_primary = strcmp(name, "PRIMARY") == 0;
+        char advice[200];
 
-        rc = jobq__mysql_select_int(with_new_deadline(store), INDEX, args, &found, &matches);
-        if (rc == 0 && !matches)
-            rc = jobq__mysql_table_exists(with_new_deadline(store), indexes[i].table, &found);
-        if (rc < 0 || matches || !found)
+        rc = jobq__mysql_select_row(with_new_deadline(store), SQL_INDEX_EXISTS,
+                                    ARGS(bytes_arg(jobq__slice_text(table)),
+                                         bytes_arg(jobq__slice_text(name)),
+                                         bytes_arg(jobq__slice_text(indexes[i].columns))),
+                                    NULL);
+        /* A missing table has already been reported. */
+        if (rc != 0 || (rc = jobq__mysql_table_exists(with_new_deadline(store), table)) <= 0)
             continue;
-        missing++;
-        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "index", indexes[i].make,
-                               "the index %s of %s is missing, or is another one", indexes[i].index,
-                               indexes[i].table);
+        all_exist = false;
+        snprintf(advice, sizeof(advice), "ALTER TABLE %s ADD %s %s(%s)", table, indexes[i].kind,
+                 is_primary ? "" : name, indexes[i].columns);
+        rc = jobq__add_finding(report, PROBLEM, "index", advice,
+                               "the index %s of %s is missing or has the wrong columns", name,
+                               table);
     }
-    return rc || missing ? rc : ok(e, "index", "all indexes of the tables are there");
+    if (rc < 0 || !all_exist)
+        return rc < 0 ? rc : 0;
+    return jobq__add_finding(report, OK, "index", NULL, "all indexes exist");
 }
 
-static int check_tables(mysql_store *store, jobq_diagnose_params *e)
+static int check_table_options(mysql_store *store, jobq_diagnose_params *report)
 {
-    jobq_batch strings = {0};
-    mysql_statement *rows = NULL;
-    jobq_slice name = {"", 0}, engine = {"", 0}, collation = {"", 0};
-    int rc = jobq__mysql_select(with_new_deadline(store), ODD_TABLES, NULL, &rows);
-    size_t odd = 0;
+    enum { NAME, ENGINE, COLLATION };
+    jobq_slice tables[MYSQL_TABLE_COUNT];
+    char name[65], engine[65], collation[65];
+    bool all_correct = true;
+    jobq__sql_rows *rows;
+    int rc;
 
-    for (; rc == 0 && jobq__mysql_next_row(rows); odd++) {
-        if (!jobq__mysql_copy(rows, 0, &strings, &name) ||
-            !jobq__mysql_copy(rows, 1, &strings, &engine) ||
-            !jobq__mysql_copy(rows, 2, &strings, &collation))
-            rc = jobq__error_nomem();
-        else if (strcasecmp(engine.p, "InnoDB") != 0)
+    for (size_t i = 0; i < MYSQL_TABLE_COUNT; i++)
+        tables[i] = jobq__slice_text(jobq__mysql_table_name(i));
+    rc = jobq__mysql_select(with_new_deadline(store), SQL_MISCONFIGURED_TABLES,
+                            ARGS(bytes_list_arg(tables, MYSQL_TABLE_COUNT)), &rows);
+    for (; rc == 0 && rows->next(rows); all_correct = false) {
+        jobq__mysql_read_string(rows, NAME, name, sizeof(name));
+        jobq__mysql_read_string(rows, ENGINE, engine, sizeof(engine));
+        jobq__mysql_read_string(rows, COLLATION, collation, sizeof(collation));
+        if (strcasecmp(engine, "InnoDB") != 0)
             rc = jobq__add_finding(
-                e, JOBQ_DIAGNOSE_PROBLEM, "engine",
-                "ALTER TABLE it to ENGINE=InnoDB: without transactions jobs are lost",
-                "the table %s is of the engine %s", (const char *)name.p, (const char *)engine.p);
+                report, PROBLEM, "engine", "convert it with ALTER TABLE ... ENGINE=InnoDB",
+                "the table %s uses the engine %s, which can lose jobs", name, engine);
         else
-            rc = jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "charset",
-                                   "ALTER TABLE it to DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin",
-                                   "the table %s has the collation %s", (const char *)name.p,
-                                   (const char *)collation.p);
+            rc = jobq__add_finding(
+                report, NOTE, "charset",
+                "convert it with ALTER TABLE ... DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin",
+                "the table %s has the collation %s", name, collation);
     }
-    jobq__mysql_free_rows(rows);
-    jobq__batch_free(&strings);
-    return rc || odd ? rc : ok(e, "engine", "all tables are of InnoDB");
+    if (rc < 0 || !all_correct)
+        return rc;
+    return jobq__add_finding(report, OK, "engine", NULL, "all tables use InnoDB");
 }
 
 /* ---- privileges ------------------------------------------------------------------------------ */
 
-/* These statements match no rows, so they only test the privilege. */
-static const struct {
-    const char *name, *sql;
-} privileges[] = {
-    {"INSERT", "INSERT INTO jobqueue_pause SELECT * FROM jobqueue_pause WHERE 1=0"},
-    {"UPDATE", "UPDATE jobqueue_pause SET queue=queue WHERE 1=0"},
-    {"DELETE", "DELETE FROM jobqueue_pause WHERE 1=0"},
-};
-
-static int check_privileges(mysql_store *store, jobq_diagnose_params *e)
+static int report_failed_write(jobq_diagnose_params *report, const char *privilege)
 {
-    int64_t rc, routines = 0;
-    size_t lacking = 0;
+    if (jobq__mysql_last_error_is(MYSQL_TABLE_DENIED))
+        return jobq__add_finding(
+            report, PROBLEM, "privileges",
+            "GRANT SELECT, INSERT, UPDATE, DELETE on the database to this user",
+            "this user lacks %s on the jobqueue tables", privilege);
+    return jobq__add_finding(report, PROBLEM, "writes", "fix the error that the server reports",
+                             "%s on the jobqueue tables fails: %s", privilege,
+                             jobq_error_message(jobq_error_last()));
+}
 
-    for (size_t i = 0; i < sizeof(privileges) / sizeof(privileges[0]); i++) {
-        rc = jobq__mysql_run(with_new_deadline(store), privileges[i].sql, NULL);
-        if (rc >= 0)
-            continue;
-        if (jobq_error_native(jobq_error_last()) == MYSQL_READ_ONLY) {
-            jobq__error_clear(); /* already reported by check_read_only() */
+static int check_privileges(mysql_store *store, jobq_diagnose_params *report)
+{
+    static const struct {
+        const char *privilege, *sql;
+    } probes[] = {
+        {"INSERT", SQL_PROBE_INSERT}, {"UPDATE", SQL_PROBE_UPDATE}, {"DELETE", SQL_PROBE_DELETE}};
+    bool all_granted = true;
+    int rc = 0;
+
+    for (size_t i = 0; i < sizeof(probes) / sizeof(probes[0]) && rc == 0; i++) {
+        rc = jobq__mysql_run(with_new_deadline(store), probes[i].sql, NULL);
+        if (rc < 0 && jobq__mysql_last_error_is(MYSQL_READ_ONLY)) {
+            jobq__error_clear(); /* already reported by check_settings() */
             return 0;
         }
-        if (store->broken)
-            return (int)rc;
-        lacking++;
-        if (jobq_error_native(jobq_error_last()) == MYSQL_TABLE_DENIED)
-            rc = jobq__add_finding(
-                e, JOBQ_DIAGNOSE_PROBLEM, "rights",
-                "GRANT SELECT, INSERT, UPDATE, DELETE on the database to this user",
-                "this user lacks %s on our tables", privileges[i].name);
-        else
-            rc = jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "writes", "see what the server says",
-                                   "%s on our tables fails: %s", privileges[i].name,
-                                   jobq_error_message(jobq_error_last()));
-        jobq__error_clear();
-        if (rc < 0)
-            return (int)rc;
+        if (rc == 0 || store->broken)
+            continue;
+        all_granted = false;
+        rc = report_failed_write(report, probes[i].privilege);
+        if (rc == 0)
+            jobq__error_clear();
     }
-    rc = lacking ? 0 : ok(e, "rights", "this user may push, work and mend");
-    rc = rc < 0 ? rc : jobq__mysql_count_routines(with_new_deadline(store), &routines);
-    if (rc == 0 && routines < MYSQL_ROUTINES)
-        rc =
-            jobq__add_finding(e, JOBQ_DIAGNOSE_NOTE, "routines", ROUTINES_ADVICE, ROUTINES_MISSING);
-    return (int)rc;
+    if (rc == 0 && all_granted)
+        rc = jobq__add_finding(report, OK, "privileges", NULL,
+                               "this user can push, process and manage jobs");
+    rc = rc ? rc : jobq__mysql_has_procedures(with_new_deadline(store));
+    return rc ? rc
+              : jobq__add_finding(report, NOTE, "routines", PROCEDURES_ADVICE, PROCEDURES_MISSING);
 }
 
 /* ---- running the checks ---------------------------------------------------------------------- */
 
-static int check_version(mysql_store *store, jobq_diagnose_params *e)
+static int check_schema(mysql_store *store, jobq_diagnose_params *report)
 {
-    const char *version = mysql_get_server_info(store->db);
-
-    return jobq__add_finding(e, JOBQ_DIAGNOSE_OK, "version", NULL, "the server is version %s",
-                             version);
-}
-
-/* Returns 1 if the version differs, in which case the tables cannot be checked. */
-static int check_schema(mysql_store *store, jobq_diagnose_params *e)
-{
-    int order, rc = jobq__mysql_compare_version(store, &order);
+    int rc = jobq__mysql_read_server_info(store);
+    const int version = store->schema_version;
+    bool all_exist = false;
 
     if (rc < 0)
         return rc;
-    if (order == 0)
-        return ok(e, "schema", "the tables are of this library's version");
-    if (order > 0)
-        rc = jobq__add_finding(e, JOBQ_DIAGNOSE_PROBLEM, "schema", "update the library",
-                               "the tables are of a newer version than this library knows");
-    else
-        rc = jobq__add_finding(
-            e, JOBQ_DIAGNOSE_PROBLEM, "schema", "run `jobqueue migrate`, with a user who may",
-            "the tables are of an older version than this library's, or not there");
-    store->schema_version = -1; /* reread by the next operation */
-    return rc < 0 ? rc : 1;
+    if (version != MYSQL_SCHEMA_VERSION) {
+        store->schema_version = -1; /* reread by the next operation */
+        if (version > MYSQL_SCHEMA_VERSION)
+            return jobq__add_finding(report, PROBLEM, "schema", "update the library",
+                                     "the schema is newer than this library supports");
+        return jobq__add_finding(report, PROBLEM, "schema",
+                                 "run `jobqueue migrate` as a user who can create tables",
+                                 "the schema is missing or older than this library requires");
+    }
+    rc = jobq__add_finding(report, OK, "schema", NULL, "the schema is up to date");
+    rc = rc ? rc : check_tables_exist(store, report, &all_exist);
+    rc = rc ? rc : check_table_options(store, report);
+    rc = rc ? rc : check_indexes(store, report);
+    return rc || !all_exist ? rc : check_privileges(store, report);
 }
 
-static int check_schema_contents(mysql_store *store, jobq_diagnose_params *e)
+static int run_checks(mysql_store *store, void *report)
 {
-    bool complete;
-    int rc = check_objects(store, e, &complete);
+    int rc = jobq__add_finding(report, OK, "version", NULL, "the server is version %s",
+                               mysql_get_server_info(store->db));
 
-    rc = rc ? rc : check_tables(store, e);
-    rc = rc ? rc : check_indexes(store, e);
-    return rc || !complete ? rc : check_privileges(store, e);
+    rc = rc ? rc : check_settings(store, report);
+    return rc ? rc : check_schema(store, report);
 }
 
-static int run_checks(mysql_store *store, void *payload)
+int jobq__mysql_diagnose(void *handle, jobq_diagnose_params *report)
 {
-    static int (*const settings[])(mysql_store *, setting *, jobq_diagnose_params *) = {
-        check_durability,   check_doublewrite, check_binlog,
-        check_lock_timeout, check_packet_size, check_read_only};
-    jobq_diagnose_params *e = payload;
-    setting s = {0};
-    int rc = check_version(store, e);
-
-    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]) && rc == 0; i++)
-        rc = settings[i](store, &s, e);
-    jobq__batch_free(&s.strings);
-    rc = rc ? rc : check_schema(store, e);
-    if (rc > 0)
-        return 0;
-    return rc ? rc : check_schema_contents(store, e);
-}
-
-int jobq__mysql_diagnose(void *handle, jobq_diagnose_params *e)
-{
-    return jobq__mysql_run_operation(handle, MYSQL_FOR_SCHEMA, run_checks, e);
+    return jobq__mysql_run_operation(handle, MYSQL_ANY_SCHEMA, run_checks, report);
 }

@@ -4,183 +4,203 @@
  * compound statement (fast_path.c), and the slow path uses separate statements (settle.c,
  * reserve.c).
  */
-#include "driver/mysql/reserve.h"
-#include "util/error.h"
+#include "driver/mysql/exchange.h"
 
-#define SET_RUNNING "UPDATE jobqueue_worker SET running=?2 WHERE worker=?1 AND rescued=0"
+/* The end of an output batch at some point in time. */
+typedef struct {
+    jobq_record *last;
+    size_t count;
+} batch_mark;
 
 typedef struct {
     jobq_exchange *x;
+    batch_mark start; /* the end of x->out before this exchange */
     bool one_by_one;
-    jobq_record *last; /* the end of the batch before this call */
-    size_t count;
-} exchange_params;
+} exchange_call;
+
+static batch_mark mark_batch(const jobq_batch *out)
+{
+    return out ? (batch_mark){out->last, out->count} : (batch_mark){NULL, 0};
+}
 
 /* Removes the jobs that a failed attempt added to the batch. */
-static void restore_batch(const exchange_params *e)
+static void truncate_batch(jobq_batch *out, batch_mark mark)
 {
-    jobq_batch *out = e->x->out;
-
     if (!out)
         return;
-    out->last = e->last;
-    out->count = e->count;
-    if (e->last)
-        e->last->next = NULL;
-    else
-        out->first = NULL;
+    out->last = mark.last;
+    out->count = mark.count;
+    *(mark.last ? &mark.last->next : &out->first) = NULL;
 }
 
-static void keep_earliest(int64_t *due, int64_t candidate)
+static bool wants_jobs(const jobq_exchange *x)
 {
-    if (*due == 0 || candidate < *due)
-        *due = candidate;
+    return x->want > 0 && x->queue_count > 0;
 }
 
-/* The next due time includes the delays and retentions that this exchange has just stored. */
-static void set_next_due(jobq_exchange *x, const mysql_state *state)
+static bool has_reserved_jobs(const exchange_call *call)
 {
-    x->now_ms = state->now_ms;
-    x->control_version = state->control;
-    x->next_due_ms = state->next_due;
-    if (state->next_lease_expiry)
-        keep_earliest(&x->next_due_ms, state->next_lease_expiry);
-    for (size_t i = 0; i < x->settle_count; i++) {
-        const jobq_settlement *s = &x->settle[i];
-
-        if (s->op == JOBQ_OP_RETRY && s->delay_ms > 0)
-            keep_earliest(&x->next_due_ms, state->now_ms + s->delay_ms);
-        if ((s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD) && s->keep_ms > 0)
-            keep_earliest(&x->next_due_ms, state->now_ms + s->keep_ms);
-    }
+    return mark_batch(call->x->out).count > call->start.count;
 }
 
-/* Runs before the settlements, so that the worker's row is locked before its jobs, in the same
- * order as maintenance locks them. */
-static int store_running(mysql_store *store, jobq_exchange *x, const mysql_state *state)
+static int settle_and_reserve(mysql_store *store, const exchange_call *call, mysql_status *status)
 {
-    const mysql_arg args[] = {number_arg(state->worker), bytes_arg(jobq__running_bytes(x))};
-    const int64_t rows = x->running_count ? jobq__mysql_run(store, SET_RUNNING, args) : 0;
-
-    x->running_stored = rows > 0;
-    return rows < 0 ? (int)rows : 0;
-}
-
-static int settle_and_reserve(mysql_store *store, exchange_params *e, mysql_state *state)
-{
-    jobq_exchange *x = e->x;
+    jobq_exchange *x = call->x;
     int rc = jobq__mysql_begin(store);
 
     for (size_t i = 0; i < x->settle_count; i++)
         if (x->settle[i].op == JOBQ_OP_REQUEUE) {
-            state->any_rescued = true; /* the requeued job may be a rescued one */
-            jobq__mysql_reset_scan_starts(store);
+            status->any_rescued = true; /* the requeued job may be a rescued one */
+            memset(store->scan_starts, 0, sizeof(store->scan_starts));
         }
-    rc = rc ? rc : store_running(store, x, state);
-    rc = rc ? rc : jobq__mysql_settle(store, x, state, e->one_by_one);
-    if (rc == 0 && x->want > 0 && x->queue_count > 0)
-        rc = jobq__mysql_reserve(store, x, state);
-    return rc;
+    /* The worker's row is locked before its jobs, in the same order as maintenance locks them. */
+    if (rc == 0 && x->running_count)
+        rc = jobq__mysql_run(store, SQL_RUNNING_LIST_SET,
+                             ARGS(int_arg(status->worker), bytes_arg(jobq__running_bytes(x))));
+    x->running_stored = rc == 0 && x->running_count && store->matched_rows > 0;
+    rc = rc ? rc : jobq__mysql_settle(store, x, status, call->one_by_one);
+    return rc == 0 && wants_jobs(x) ? jobq__mysql_reserve(store, x, status) : rc;
 }
 
-static int run_slow_path(mysql_store *store, exchange_params *e, mysql_state *state)
+static int run_slow_path(mysql_store *store, exchange_call *call, mysql_status *status)
 {
-    jobq_exchange *x = e->x;
-    bool wants = x->want > 0 && x->queue_count > 0;
+    jobq_exchange *x = call->x;
+    const bool must_write = jobq__exchange_must_persist(x);
     /* With nothing to write, check for ready jobs before starting a transaction. */
-    size_t queues_to_check = !jobq__exchange_must_persist(x) && wants ? x->queue_count : 0;
-    int rc = jobq__mysql_read_state(store, x->worker, x->queues, queues_to_check, state);
+    const size_t queues_to_check = !must_write && wants_jobs(x) ? x->queue_count : 0;
+    int rc = jobq__mysql_read_status(store, x->worker, x->queues, queues_to_check, status);
 
-    store->claimed = 0;
-    if (rc == 0 && (jobq__exchange_must_persist(x) || (queues_to_check && state->any_ready)))
-        rc = settle_and_reserve(store, e, state);
-    if (rc == MYSQL_MISMATCH) {
+    store->reserved_count = 0;
+    if (rc == 0 && (must_write || status->any_ready))
+        rc = settle_and_reserve(store, call, status);
+    if (rc == SETTLE_MISMATCH) {
         jobq__mysql_roll_back(store);
-        e->one_by_one = true;
-        rc = settle_and_reserve(store, e, state);
+        call->one_by_one = true;
+        rc = settle_and_reserve(store, call, status);
     }
-    if (queues_to_check && !state->any_ready)
+    if (queues_to_check && !status->any_ready)
         x->exhausted = true;
     return rc;
 }
 
 /* Reserves the jobs beyond the fast path's limit. Errors are ignored, because the fast path has
  * already committed. */
-static void reserve_more(mysql_store *store, exchange_params *e, mysql_state *state)
+static void reserve_more(mysql_store *store, const exchange_call *call, mysql_status *status)
 {
-    jobq_exchange more = *e->x;
-    exchange_params before = {.x = e->x, .last = e->x->out->last, .count = e->x->out->count};
+    jobq_exchange more = *call->x;
+    const batch_mark before = mark_batch(more.out);
+    const jobq_record *job = call->start.last ? call->start.last->next : more.out->first;
     struct jobq_error saved;
     int rc;
 
-    for (const jobq_record *r = e->last ? e->last->next : more.out->first; r; r = r->next)
-        more.want_bytes -= more.want_bytes > r->body.n ? r->body.n : more.want_bytes;
-    if (e->x->want_bytes && !more.want_bytes)
+    for (; job; job = job->next)
+        more.want_bytes -= more.want_bytes > job->body.n ? job->body.n : more.want_bytes;
+    if (call->x->want_bytes && !more.want_bytes)
         return;
     more.settle_count = 0;
-    more.want -= store->claimed;
+    more.want -= store->reserved_count;
     jobq__error_save(&saved);
     rc = jobq__mysql_begin(store);
-    rc = rc ? rc : jobq__mysql_reserve(store, &more, state);
+    rc = rc ? rc : jobq__mysql_reserve(store, &more, status);
     rc = rc ? rc : jobq__mysql_commit(store);
     if (rc == 0) {
-        e->x->exhausted = more.exhausted;
+        call->x->exhausted = more.exhausted;
         return;
     }
     jobq__mysql_roll_back(store);
-    store->transient = false;
-    restore_batch(&before);
+    store->should_retry = false;
+    truncate_batch(more.out, before);
     jobq__error_restore(&saved);
 }
 
-static int run_fast_path(mysql_store *store, exchange_params *e, mysql_state *state)
+static int run_fast_path(mysql_store *store, exchange_call *call, mysql_status *status)
 {
-    int rc = jobq__mysql_fast_exchange(store, e->x, state);
+    const int rc = jobq__mysql_fast_exchange(store, call->x, status);
 
-    e->one_by_one |= rc == MYSQL_MISMATCH;
-    if (rc <= 0)
-        return rc;
-    restore_batch(e);
-    return run_slow_path(store, e, state);
+    if (rc > 0) {
+        call->one_by_one = rc == SQL_FAST_PATH_MISMATCH;
+        truncate_batch(call->x->out, call->start);
+        return run_slow_path(store, call, status);
+    }
+    if (rc == 0 && store->reserved_count >= FAST_PATH_MAX_JOBS &&
+        call->x->want > store->reserved_count)
+        reserve_more(store, call, status);
+    return rc;
 }
 
-static int exchange(mysql_store *store, void *payload)
+/* Determines whether nothing was reserved only because the ready jobs were locked. */
+static int check_skipped_locked(mysql_store *store, const exchange_call *call,
+                                const mysql_status *status)
 {
-    exchange_params *e = payload;
-    jobq_exchange *x = e->x;
-    mysql_state state = {0};
-    const bool fast = !e->one_by_one && jobq__mysql_can_use_fast_path(store, x);
+    jobq_exchange *x = call->x;
+    const bool is_empty = !has_reserved_jobs(call);
+    const bool any_due = status->next_due && status->next_due <= status->now_ms;
+    int64_t due_in_ms, control_version;
+    int rc = status->any_ready;
+
+    if (is_empty && x->want_skipped_locked && !status->ready_checked)
+        rc =
+            jobq__mysql_poll_queues(store, x->queues, x->queue_count, &due_in_ms, &control_version);
+    if (rc < 0)
+        return rc;
+    x->skipped_locked = is_empty && rc > 0;
+    x->exhausted &= !x->skipped_locked;
+    store->contended = x->skipped_locked || (is_empty && any_due);
+    return 0;
+}
+
+/* The next due time includes the delays and retentions that this exchange has just stored. */
+static void report_status(jobq_exchange *x, const mysql_status *status)
+{
+    x->now_ms = status->now_ms;
+    x->control_version = status->control_version;
+    x->next_due_ms = status->next_due;
+    if (status->next_lease_expiry)
+        keep_earliest(&x->next_due_ms, status->next_lease_expiry);
+    for (size_t i = 0; i < x->settle_count; i++) {
+        const jobq_settlement *s = &x->settle[i];
+
+        if (s->op == JOBQ_OP_RETRY && s->delay_ms > 0)
+            keep_earliest(&x->next_due_ms, status->now_ms + s->delay_ms);
+        if ((s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD) && s->keep_ms > 0)
+            keep_earliest(&x->next_due_ms, status->now_ms + s->keep_ms);
+    }
+}
+
+static int exchange(mysql_store *store, void *context)
+{
+    exchange_call *call = context;
+    jobq_exchange *x = call->x;
+    mysql_status status = {0};
     int rc;
 
-    restore_batch(e);
-    rc = fast ? run_fast_path(store, e, &state) : run_slow_path(store, e, &state);
-    if (rc == 0 && x->settled && store->claimed >= MYSQL_FAST_PATH_MAX && x->want > store->claimed)
-        reserve_more(store, e, &state);
-    if (rc == 0 && x->want > 0 && x->queue_count > 0)
-        rc = jobq__mysql_check_skipped(store, x, x->out && x->out->count > e->count, &state);
+    truncate_batch(x->out, call->start);
+    if (!call->one_by_one && jobq__mysql_can_use_fast_path(store, x))
+        rc = run_fast_path(store, call, &status);
+    else
+        rc = run_slow_path(store, call, &status);
+    if (rc == 0 && wants_jobs(x))
+        rc = check_skipped_locked(store, call, &status);
     if (rc == 0)
-        set_next_due(x, &state);
-    store->transient &= !x->settled;
+        report_status(x, &status);
+    store->should_retry &= !x->settled;
     return rc;
 }
 
 int jobq__mysql_exchange(void *handle, jobq_exchange *x)
 {
+    const int flags = MYSQL_NEEDS_SERVER_START | (x->settle_count ? MYSQL_REPORT_UNKNOWN : 0);
     mysql_store *store = handle;
-    exchange_params e = {.x = x};
+    exchange_call call = {.x = x, .start = mark_batch(x->out)};
     int rc;
 
     x->settled = false;
-    if (x->out) {
-        e.last = x->out->last;
-        e.count = x->out->count;
-    }
-    rc = jobq__mysql_run_operation(store, x->settle_count ? MYSQL_REPORT_UNKNOWN : 0, exchange, &e);
+    rc = jobq__mysql_run_operation(store, flags, exchange, &call);
     x->settled |= rc == 0;
     if (rc < 0)
-        restore_batch(&e);
-    if (rc < 0 || x->settle_count || (x->out && x->out->count > e.count))
-        store->gap_ms = 0; /* reset the polling backoff */
-    jobq__mysql_record_exchange(store, x, rc, store->gap_ms == 0);
+        truncate_batch(x->out, call.start);
+    if (rc < 0 || x->settle_count || has_reserved_jobs(&call))
+        store->poll_interval_ms = 0;
+    jobq__mysql_record_exchange(store, x, rc, store->poll_interval_ms == 0);
     return rc;
 }

@@ -5,120 +5,50 @@
  * due, nothing is written.
  */
 #include "driver/mysql/mysql.h"
-#include "util/alloc.h"
-#include "util/buf.h"
+#include "driver/mysql/sql/queries/common.sql.inc"
+#include "driver/mysql/sql/queries/maintain.sql.inc"
 #include "util/clock.h"
-#include "util/error.h"
 
-/* How long a worker's record is kept after its lease has expired. */
-#define WORKER_RETENTION_MS "3600000"
-enum { RETRY_DELAY_MS = 50 }; /* retry delay when all due rows are locked */
-enum { REPAIR_INTERVAL_US = 5000000 };
+enum { RETRY_DELAY_MS = 50 }; /* when all due rows are locked */
+enum { REPAIR_EVERY_US = 5000000, MAX_OWNERLESS_JOBS = 100 };
 
-#define DUE                                                        \
-    "SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_due) " \
-    "WHERE due>=0 AND due<=?1 ORDER BY due, seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
-#define PROMOTE \
-    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET state_or_worker=0, due=NULL WHERE seq IN ({?})"
-#define EXPIRED_DONE                                                               \
-    "SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_due) "                 \
-    "WHERE due>=" DUE_DONE " AND due<=?1+" DUE_DONE " ORDER BY due, seq LIMIT ?2 " \
-    "FOR UPDATE SKIP LOCKED"
-#define DROP "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN ({?})"
-/* Expired dead jobs are found in jobqueue_expiry, and deleted only if they are still dead. */
-#define EXPIRED_DEAD                                        \
-    "SELECT seq FROM jobqueue_expiry WHERE keep_until<=?1 " \
-    "ORDER BY keep_until, seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
-#define DROP_DEAD                                                            \
-    "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN ({?}) " \
-    "AND state_or_worker=4 AND keep_until<=" NOW_MS
-#define DELETE_EXPIRY                                                    \
-    "DELETE FROM jobqueue_expiry WHERE keep_until<=?1 AND seq IN ({?}) " \
-    "ORDER BY keep_until, seq LIMIT ?2"
-#define EXPIRED                                            \
-    "SELECT w.worker FROM jobqueue_worker w "              \
-    "WHERE w.worker>?2 AND " LEASE_EXPIRY_OF_W "<=" NOW_MS \
-    " AND " HAS_JOBS("w.worker") " ORDER BY w.worker LIMIT 1"
-#define LOCK_EXPIRED                                 \
-    "SELECT w.running, w.id FROM jobqueue_worker w " \
-    "WHERE w.worker=?2 AND " LEASE_EXPIRY_OF_W "<=" NOW_MS " FOR UPDATE SKIP LOCKED"
-#define LOCK_RESERVED                                                                        \
-    "SELECT seq, nonce, stalls, history FROM jobqueue_job FORCE INDEX (jobqueue_job_state) " \
-    "WHERE state_or_worker=?1 ORDER BY seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
-#define LOSE                                     \
-    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) " \
-    "SET state_or_worker=1, rescued=1, nonce=0, " INCREMENT("stalls") " WHERE seq IN ({?})"
-#define CRASH                                                                              \
-    "UPDATE jobqueue_job SET state_or_worker=1, rescued=1, nonce=0, stalls=0, " INCREMENT( \
-        "crashes") ", "                                                                    \
-                   "history=IF(?2, ?3, history) WHERE seq=?1"
-/* Jobs whose worker record was deleted by hand have no lease that could expire. */
-#define WITHOUT_OWNER                                                           \
-    "state_or_worker>=16 AND NOT EXISTS(SELECT 1 FROM jobqueue_worker w WHERE " \
-    "w.worker=jobqueue_job.state_or_worker)"
-#define OWNERLESS                                                    \
-    "SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_state) " \
-    "WHERE " WITHOUT_OWNER " LIMIT ?1"
-#define LOSE_OWNERLESS LOSE " AND " WITHOUT_OWNER
-#define MARK_RESCUED "UPDATE jobqueue_worker SET rescued=1 WHERE worker=?1"
-/* Old records are locked first and checked for jobs in a second statement. A stalled exchange
- * either still holds its lock on the record, or has committed jobs that the second statement
- * sees. */
-#define OLD "FROM jobqueue_worker WHERE lease_expires_at+" WORKER_RETENTION_MS "<?1 "
-#define ANY_OLD "SELECT worker " OLD "LIMIT 1"
-#define SWEEP_OLD "SELECT worker " OLD "LIMIT ?2 FOR UPDATE SKIP LOCKED"
-#define SWEEP                                                \
-    "DELETE FROM jobqueue_worker WHERE worker IN ({?}) AND " \
-    "NOT " HAS_JOBS("jobqueue_worker.worker")
-
+/* One transaction that locks rows and applies one or two changes to them. */
 typedef struct {
-    jobq_maintenance *m;
-    mysql_arg *seqs; /* buffer for the rows of one step */
-} maintain_params;
+    const char *lock, *changes[2];
+    bool changes_jobs; /* whether the rows count as handled jobs */
+} maintenance_step;
 
-static size_t limit_of(const jobq_maintenance *m)
-{
-    return m->limit < MYSQL_MAX_BATCH ? m->limit : MYSQL_MAX_BATCH;
-}
+static const maintenance_step promote_due = {SQL_DUE_JOBS_LOCK, {SQL_DUE_JOBS_PROMOTE}, true};
+static const maintenance_step purge_done = {SQL_EXPIRED_DONE_LOCK, {SQL_JOBS_DELETE}, true};
+static const maintenance_step purge_dead = {
+    SQL_EXPIRIES_LOCK, {SQL_EXPIRED_DEAD_DELETE, SQL_EXPIRIES_DELETE}, true};
+static const maintenance_step purge_workers = {
+    SQL_OLD_WORKERS_LOCK, {SQL_OLD_WORKERS_DELETE}, false};
 
 static size_t remaining_limit(const jobq_maintenance *m)
 {
-    return limit_of(m) - m->handled;
+    return (m->limit < MYSQL_MAX_BATCH ? m->limit : MYSQL_MAX_BATCH) - m->handled;
 }
 
-/* Applies `change` to the rows that `select` returns, up to the remaining limit. */
-static int run_step(mysql_store *store, const maintain_params *work, const char *select,
-                    const char *change)
+static int run_step(mysql_store *store, jobq_maintenance *m, const maintenance_step *step)
 {
-    jobq_maintenance *m = work->m;
-    const mysql_arg args[] = {number_arg(m->now_ms), number_arg((int64_t)remaining_limit(m))};
-    mysql_statement *rows = NULL;
-    size_t n = 0;
-    int64_t rc = jobq__mysql_select(store, select, args, &rows);
+    const size_t limit = remaining_limit(m);
+    const mysql_arg now = int_arg(m->now_ms);
+    int64_t keys[MYSQL_MAX_BATCH];
+    int rc = limit ? jobq__mysql_begin(store) : 0, count;
 
-    while (rc == 0 && n < remaining_limit(m) && jobq__mysql_next_row(rows))
-        work->seqs[n++] = number_arg(jobq__mysql_number(rows, 0));
-    jobq__mysql_free_rows(rows);
-    if (rc == 0 && n)
-        rc = jobq__mysql_run_list(store, change, NULL, (mysql_list){work->seqs, n},
-                                  (mysql_list){NULL, 0});
-    if (rc >= 0)
-        m->handled += n;
-    return rc < 0 ? (int)rc : 0;
-}
-
-static int run_step_in_transaction(mysql_store *store, const maintain_params *work,
-                                   const char *select, const char *change)
-{
-    size_t before = work->m->handled;
-    int rc = remaining_limit(work->m) > 0 ? jobq__mysql_begin(store) : 0;
-
-    if (rc < 0 || !store->in_transaction)
+    if (rc < 0 || limit == 0)
         return rc;
-    rc = run_step(store, work, select, change);
+    count =
+        jobq__mysql_select_ints(store, step->lock, ARGS(now, int_arg((int64_t)limit)), keys, limit);
+    if (count < 0)
+        return count;
+    for (int i = 0; i < 2 && step->changes[i] && count > 0 && rc == 0; i++)
+        rc = jobq__mysql_run(store, step->changes[i],
+                             ARGS(int_list_arg(keys, (size_t)count), now, int_arg(count)));
     rc = rc ? rc : jobq__mysql_commit(store);
-    if (rc < 0)
-        work->m->handled = before;
+    if (rc == 0 && step->changes_jobs)
+        m->handled += (size_t)count;
     return rc;
 }
 
@@ -126,298 +56,168 @@ static int run_step_in_transaction(mysql_store *store, const maintain_params *wo
 
 typedef struct {
     int64_t key;
-    jobq_lease_token *running;
-    size_t running_count;
-    jobq__buf lost; /* history entry for crashed jobs; empty = none */
-    jobq_batch strings;
+    jobq_slice running;     /* an array of jobq_lease_token */
+    jobq_slice crash_entry; /* the history entry for its crashed jobs; absent = none */
 } expired_worker;
 
-static int format_crash_history(const jobq_maintenance *m, mysql_statement *rows, jobq__buf *out)
-{
-    size_t n = jobq__mysql_length(rows, 1);
-
-    if (!m->crash_entry_head.p)
-        return 0;
-    jobq__buf_add(out, m->crash_entry_head.p, m->crash_entry_head.n);
-    jobq__buf_addc(out, (char)n);
-    if (jobq__buf_reserve(out, n)) {
-        jobq__mysql_read(rows, 1, out->p + out->n, n);
-        out->n += n;
-    }
-    jobq__buf_add(out, m->crash_entry_tail.p, m->crash_entry_tail.n);
-    return out->failed ? jobq__error_nomem() : 0;
-}
-
 /* Returns 1 if the worker was locked and is still expired, 0 if not, or an error. */
-static int lock_worker(mysql_store *store, const jobq_maintenance *m, const mysql_arg *args,
-                       expired_worker *w)
+static int lock_worker(mysql_store *store, const jobq_maintenance *m, expired_worker *worker)
 {
-    mysql_statement *rows = NULL;
-    jobq_slice running = {NULL, 0};
-    int rc = jobq__mysql_select(store, LOCK_EXPIRED, args, &rows);
+    enum { RUNNING, ID };
+    jobq__sql_rows *row;
+    jobq__buf entry = {0};
+    jobq_slice id;
+    const int rc =
+        jobq__mysql_select_row(store, SQL_EXPIRED_WORKER_LOCK,
+                               ARGS(int_arg(store->server_start_ms), int_arg(worker->key)), &row);
 
-    if (rc == 0 && jobq__mysql_next_row(rows)) {
-        rc = jobq__mysql_copy(rows, 0, &w->strings, &running) ? 1 : jobq__error_nomem();
-        rc = rc > 0 && format_crash_history(m, rows, &w->lost) < 0 ? JOBQ_ENOMEM : rc;
-        w->running = (jobq_lease_token *)running.p;
-        w->running_count = running.n / sizeof(jobq_lease_token);
-    }
-    jobq__mysql_free_rows(rows);
-    return rc;
+    if (rc <= 0)
+        return rc;
+    if (!row->copy(row, RUNNING, &store->scratch, &worker->running) ||
+        !row->copy(row, ID, &store->scratch, &id))
+        return jobq__error_nomem();
+    if (!m->crash_entry_head.p)
+        return 1;
+    jobq__buf_add(&entry, m->crash_entry_head.p, m->crash_entry_head.n);
+    jobq__buf_addc(&entry, (char)id.n);
+    jobq__buf_add(&entry, id.p, id.n);
+    jobq__buf_add(&entry, m->crash_entry_tail.p, m->crash_entry_tail.n);
+    if (!entry.failed)
+        worker->crash_entry = jobq_batch_copy(&store->scratch, entry.p, entry.n);
+    jobq__buf_free(&entry);
+    return worker->crash_entry.p ? 1 : jobq__error_nomem();
 }
 
-static bool was_running(const expired_worker *w, int64_t seq, int64_t nonce)
+static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce)
 {
-    for (size_t i = 0; i < w->running_count; i++)
-        if (w->running[i].word[0] == (uint64_t)seq && w->running[i].word[2] == (uint64_t)nonce)
+    const jobq_lease_token *tokens = worker->running.p;
+
+    for (size_t i = 0; i < worker->running.n / sizeof(*tokens); i++)
+        if (jobq__sql_token_seq(tokens[i]) == seq && jobq__sql_token_nonce(tokens[i]) == nonce)
             return true;
     return false;
 }
 
-typedef struct {
-    int64_t seq;
-    jobq_slice history;
-} crash;
-
-/* An expired worker's jobs, divided into stalls and crashes. */
-typedef struct {
-    mysql_arg *lost;
-    size_t lost_count;
-    crash *crashes;
-    size_t crash_count;
-} rescue_plan;
-
-/* A job in the worker's running list counts as a crash. Any other job counts as a loss, which uses
- * up no attempt, until stalls_per_crash stalls add up to a crash. */
-static int classify_jobs(mysql_statement *rows, const jobq_maintenance *m, expired_worker *w,
-                         rescue_plan *v)
+/* A job in the worker's running list counts as a crash. Any other job counts as a stall, which uses
+ * up no attempt, until stalls_per_crash stalls add up to a crash. Returns the number of jobs. */
+static int rescue_jobs(mysql_store *store, const jobq_maintenance *m, const expired_worker *worker)
 {
-    while (jobq__mysql_next_row(rows)) {
-        int64_t seq = jobq__mysql_number(rows, 0),
-                stalls = saturating_increment(jobq__mysql_number(rows, 2));
+    enum { SEQ, NONCE, STALLS, HISTORY };
+    const mysql_arg key = int_arg(worker->key), limit = int_arg((int64_t)remaining_limit(m));
+    int64_t stalled[MYSQL_MAX_BATCH];
+    size_t stalled_count = 0;
+    jobq__sql_rows *rows;
+    int rc = jobq__mysql_select(store, SQL_WORKER_JOBS_LOCK, ARGS(key, limit), &rows), count = 0;
 
-        if (!was_running(w, seq, jobq__mysql_number(rows, 1)) &&
+    for (; rc == 0 && count < MYSQL_MAX_BATCH && rows->next(rows); count++) {
+        const int64_t seq = rows->integer(rows, SEQ);
+        const int64_t stalls = saturating_increment(rows->integer(rows, STALLS));
+        jobq_slice history;
+
+        if (!was_running(worker, seq, rows->integer(rows, NONCE)) &&
             (m->stalls_per_crash <= 0 || stalls < m->stalls_per_crash)) {
-            v->lost[v->lost_count++] = number_arg(seq);
+            stalled[stalled_count++] = seq;
             continue;
         }
-        v->crashes[v->crash_count].seq = seq;
-        if (!jobq__mysql_copy(rows, 3, &w->strings, &v->crashes[v->crash_count++].history))
+        if (!rows->copy(rows, HISTORY, &store->scratch, &history) ||
+            jobq__mysql_append_history(store, &history, worker->crash_entry) < 0)
             return jobq__error_nomem();
+        rc = jobq__mysql_run(store, SQL_CRASHED_JOB_RESCUE, ARGS(int_arg(seq), bytes_arg(history)));
     }
-    return 0;
+    if (rc == 0 && stalled_count)
+        rc = jobq__mysql_run(store, SQL_STALLED_JOBS_RESCUE,
+                             ARGS(int_list_arg(stalled, stalled_count)));
+    if (rc == 0 && count)
+        rc = jobq__mysql_run(store, SQL_WORKER_FLAG_RESCUED, ARGS(key));
+    return rc ? rc : count;
 }
 
-static int plan_rescue(mysql_store *store, const jobq_maintenance *m, expired_worker *w,
-                       rescue_plan *v)
+static int rescue_worker(mysql_store *store, jobq_maintenance *m, int64_t key)
 {
-    const mysql_arg args[] = {number_arg(w->key), number_arg((int64_t)remaining_limit(m))};
-    mysql_statement *rows = NULL;
-    int rc = jobq__mysql_select(store, LOCK_RESERVED, args, &rows);
+    expired_worker worker = {.key = key};
+    int rc = jobq__mysql_begin(store), count;
 
-    rc = rc ? rc : classify_jobs(rows, m, w, v);
-    jobq__mysql_free_rows(rows);
-    return rc;
-}
-
-static int record_crash(mysql_store *store, const expired_worker *w, const crash *c)
-{
-    jobq__buf history = {0};
-    mysql_arg args[3];
-    int64_t rc;
-
-    if (w->lost.n &&
-        !jobq__mysql_add_history(c->history, jobq__slice(w->lost.p, w->lost.n), &history)) {
-        jobq__buf_free(&history);
-        return jobq__error_nomem();
-    }
-    args[0] = number_arg(c->seq);
-    args[1] = number_arg(history.n > 0);
-    args[2] = bytes_arg(jobq__slice(history.n ? history.p : NULL, history.n));
-    rc = jobq__mysql_run(store, CRASH, args);
-    jobq__buf_free(&history);
-    return rc < 0 ? (int)rc : 0;
-}
-
-static int apply_rescue(mysql_store *store, const expired_worker *w, const rescue_plan *v)
-{
-    const mysql_arg key = number_arg(w->key);
-    int64_t rc = 0;
-
-    if (v->lost_count)
-        rc = jobq__mysql_run_list(store, LOSE, NULL, (mysql_list){v->lost, v->lost_count},
-                                  (mysql_list){NULL, 0});
-    for (size_t i = 0; i < v->crash_count && rc >= 0; i++)
-        rc = record_crash(store, w, &v->crashes[i]);
-    if (rc >= 0 && v->lost_count + v->crash_count)
-        rc = jobq__mysql_run(store, MARK_RESCUED, &key);
-    return rc < 0 ? (int)rc : 0;
-}
-
-static int rescue_jobs(mysql_store *store, const maintain_params *work, const mysql_arg *args,
-                       expired_worker *w)
-{
-    rescue_plan v = {.lost = work->seqs};
-    int rc = lock_worker(store, work->m, args, w);
-
-    if (rc > 0) {
-        v.crashes = jobq__alloc(remaining_limit(work->m) * sizeof(*v.crashes));
-        rc = v.crashes ? plan_rescue(store, work->m, w, &v) : jobq__error_nomem();
-        rc = rc ? rc : apply_rescue(store, w, &v);
-        jobq__free(v.crashes);
-    }
-    rc = rc ? rc : jobq__mysql_commit(store);
+    rc = rc ? rc : lock_worker(store, m, &worker);
+    count = rc > 0 ? rescue_jobs(store, m, &worker) : rc;
+    rc = count < 0 ? count : jobq__mysql_commit(store);
     if (rc == 0)
-        work->m->handled += v.lost_count + v.crash_count;
+        m->handled += (size_t)count;
     return rc;
 }
 
-static int rescue_worker(mysql_store *store, const maintain_params *work, const mysql_arg *args)
+static int rescue_expired_workers(mysql_store *store, jobq_maintenance *m)
 {
-    expired_worker w = {.key = args[1].number};
-    int rc = jobq__mysql_begin(store);
-
-    rc = rc ? rc : rescue_jobs(store, work, args, &w);
-    jobq__buf_free(&w.lost);
-    jobq__batch_free(&w.strings);
-    return rc;
-}
-
-/* Deleted worker records do not count as handled jobs. */
-static int delete_old_workers(mysql_store *store, const maintain_params *work)
-{
-    const mysql_arg now = number_arg(work->m->now_ms);
-    const size_t before = work->m->handled;
-    int64_t ignored;
-    bool found = false;
-    int rc = jobq__mysql_select_int(store, ANY_OLD, &now, &found, &ignored);
-
-    if (rc == 0 && found)
-        rc = run_step_in_transaction(store, work, SWEEP_OLD, SWEEP);
-    work->m->handled = before;
-    return rc;
-}
-
-static int rescue_expired_workers(mysql_store *store, const maintain_params *work)
-{
-    mysql_arg args[2] = {number_arg(store->started_at_ms), number_arg(0)};
-    bool found = true;
+    int64_t key = 0;
     int rc = 0;
 
-    while (rc == 0 && found && remaining_limit(work->m) > 0) {
-        rc = jobq__mysql_select_int(store, EXPIRED, args, &found, &args[1].number);
-        if (rc == 0 && found)
-            rc = rescue_worker(store, work, args);
+    while (rc == 0 && remaining_limit(m) > 0) {
+        rc = jobq__mysql_select_ints(store, SQL_EXPIRED_WORKER_NEXT,
+                                     ARGS(int_arg(store->server_start_ms), int_arg(key)), &key, 1);
+        if (rc <= 0)
+            break;
+        rc = rescue_worker(store, m, key);
     }
-    return rc ? rc : delete_old_workers(store, work);
+    if (rc == 0)
+        rc = jobq__mysql_select_row(store, SQL_OLD_WORKER_EXISTS, ARGS(int_arg(m->now_ms)), NULL);
+    return rc > 0 ? run_step(store, m, &purge_workers) : rc;
 }
 
 /* ---- running the steps ----------------------------------------------------------------------- */
 
-static int read_due(mysql_store *store, jobq_maintenance *m)
+static int read_next_due(mysql_store *store, jobq_maintenance *m)
 {
-    mysql_state state = {0};
+    mysql_status status;
     /* An empty worker id excludes no worker from the lease expiry times. */
-    int rc = jobq__mysql_read_state(store, jobq__slice("", 0), NULL, 0, &state);
+    const int rc = jobq__mysql_read_status(store, jobq__slice("", 0), NULL, 0, &status);
 
     if (rc < 0)
         return rc;
-    m->now_ms = state.now_ms;
-    m->next_due_ms = state.next_due;
-    if (m->allow_rescue && state.next_lease_expiry &&
-        (!m->next_due_ms || state.next_lease_expiry < m->next_due_ms))
-        m->next_due_ms = state.next_lease_expiry;
+    m->now_ms = status.now_ms;
+    m->next_due_ms = status.next_due;
+    if (m->allow_rescue && status.next_lease_expiry)
+        keep_earliest(&m->next_due_ms, status.next_lease_expiry);
     return 0;
 }
 
-/* Deletes expired dead jobs together with their rows in jobqueue_expiry. */
-static int delete_expired_dead(mysql_store *store, const maintain_params *work)
+static bool is_due(const jobq_maintenance *m)
 {
-    mysql_arg args[] = {number_arg(work->m->now_ms), number_arg(0)};
-    const size_t before = work->m->handled;
-    int64_t rc = remaining_limit(work->m) > 0 ? jobq__mysql_begin(store) : 0;
-    size_t n;
-
-    if (rc < 0 || !store->in_transaction)
-        return (int)rc;
-    rc = run_step(store, work, EXPIRED_DEAD, DROP_DEAD);
-    n = work->m->handled - before;
-    args[1].number = (int64_t)n;
-    if (rc == 0 && n)
-        rc = jobq__mysql_run_list(store, DELETE_EXPIRY, args, (mysql_list){work->seqs, n},
-                                  (mysql_list){NULL, 0});
-    rc = rc < 0 ? rc : jobq__mysql_commit(store);
-    if (rc < 0)
-        work->m->handled = before;
-    return (int)rc;
+    return m->next_due_ms && m->next_due_ms <= m->now_ms;
 }
 
-static int run_steps(mysql_store *store, const maintain_params *work)
+static int maintain(mysql_store *store, void *context)
 {
-    jobq_maintenance *m = work->m;
-    int rc = run_step_in_transaction(store, work, DUE, PROMOTE);
+    jobq_maintenance *m = context;
+    int rc = read_next_due(store, m);
 
+    m->more = false;
+    if (rc < 0 || !is_due(m))
+        return rc;
+    rc = run_step(store, m, &promote_due);
     if (rc == 0 && m->allow_rescue)
-        rc = rescue_expired_workers(store, work);
-    if (rc == 0)
-        rc = run_step_in_transaction(store, work, EXPIRED_DONE, DROP);
-    if (rc == 0)
-        rc = delete_expired_dead(store, work);
+        rc = rescue_expired_workers(store, m);
+    rc = rc ? rc : run_step(store, m, &purge_done);
+    rc = rc ? rc : run_step(store, m, &purge_dead);
     m->more = remaining_limit(m) == 0;
-    rc = rc ? rc : read_due(store, m);
-    if (rc == 0 && m->handled == 0 && m->next_due_ms && m->next_due_ms <= m->now_ms)
+    rc = rc ? rc : read_next_due(store, m);
+    if (rc == 0 && m->handled == 0 && is_due(m))
         m->next_due_ms = m->now_ms + RETRY_DELAY_MS;
     return rc;
 }
 
-static int maintain(mysql_store *store, void *payload)
+static int rescue_ownerless_jobs(mysql_store *store, void *context)
 {
-    maintain_params work = {.m = payload};
-    int rc = read_due(store, work.m);
+    jobq_maintenance *m = context;
+    int64_t seqs[MAX_OWNERLESS_JOBS];
+    const int count = jobq__mysql_select_ints(
+        store, SQL_OWNERLESS_JOBS_GET, ARGS(int_arg(MAX_OWNERLESS_JOBS)), seqs, MAX_OWNERLESS_JOBS);
+    int rc;
 
-    work.m->more = false;
-    if (rc < 0 || work.m->next_due_ms == 0 || work.m->next_due_ms > work.m->now_ms)
-        return rc;
-    work.seqs = jobq__alloc(MYSQL_MAX_BATCH * sizeof(*work.seqs));
-    rc = work.seqs ? run_steps(store, &work) : jobq__error_nomem();
-    jobq__free(work.seqs);
+    if (count <= 0)
+        return count;
+    rc = jobq__mysql_run(store, SQL_OWNERLESS_JOBS_RESCUE, ARGS(int_list_arg(seqs, (size_t)count)));
+    if (rc == 0)
+        m->handled += (size_t)count;
     return rc;
-}
-
-/* ---- periodic repair ------------------------------------------------------------------------- */
-
-static int rescue_ownerless(mysql_store *store, void *payload)
-{
-    enum { MAX_JOBS = 100 };
-    jobq_maintenance *m = payload;
-    const mysql_arg limit = number_arg(MAX_JOBS);
-    mysql_statement *rows = NULL;
-    mysql_arg seqs[MAX_JOBS];
-    size_t n = 0;
-    int64_t rc = jobq__mysql_select(store, OWNERLESS, &limit, &rows);
-
-    while (rc == 0 && n < MAX_JOBS && jobq__mysql_next_row(rows))
-        seqs[n++] = number_arg(jobq__mysql_number(rows, 0));
-    jobq__mysql_free_rows(rows);
-    if (rc == 0 && n)
-        rc = jobq__mysql_run_list(store, LOSE_OWNERLESS, NULL, (mysql_list){seqs, n},
-                                  (mysql_list){NULL, 0});
-    if (rc >= 0)
-        m->handled += n;
-    return rc < 0 ? (int)rc : 0;
-}
-
-/* Repairs orphaned jobs, which have no due time to trigger maintenance. Errors are ignored because
- * the repair is repeated. */
-static void repair_orphans(mysql_store *store, jobq_maintenance *m)
-{
-    if (jobq__clock_mono_us() - store->repaired_us <= REPAIR_INTERVAL_US)
-        return;
-    jobq__mysql_repair_successors(store);
-    if (m->allow_rescue)
-        jobq__mysql_run_operation(store, 0, rescue_ownerless, m);
-    jobq__error_clear();
-    store->repaired_us = jobq__clock_mono_us();
 }
 
 int jobq__mysql_maintain(void *handle, jobq_maintenance *m)
@@ -426,8 +226,15 @@ int jobq__mysql_maintain(void *handle, jobq_maintenance *m)
     int rc;
 
     m->handled = 0;
-    rc = jobq__mysql_run_operation(store, 0, maintain, m);
-    if (rc == 0)
-        repair_orphans(store, m);
-    return rc;
+    rc = jobq__mysql_run_operation(store, MYSQL_NEEDS_SERVER_START, maintain, m);
+    if (rc < 0 || jobq__clock_mono_us() - store->last_repair_us <= REPAIR_EVERY_US)
+        return rc;
+    /* Orphaned jobs have no due time to trigger maintenance, so they are looked for periodically.
+     * Errors are ignored because the repair is repeated. */
+    jobq__mysql_repair_successors(store);
+    if (m->allow_rescue)
+        jobq__mysql_run_operation(store, 0, rescue_ownerless_jobs, m);
+    jobq__error_clear();
+    store->last_repair_us = jobq__clock_mono_us();
+    return 0;
 }

@@ -1,179 +1,121 @@
 /* SPDX-License-Identifier: MIT
  *
- * Per-minute metrics, stored as one row per nonzero value. Slots 0 to 6 are the counters, and slots
- * from 16 are the buckets of the run time histogram.
+ * Per-minute metrics, stored as one row for each slot (driver/output.h) that is not zero.
  */
 #include <stdlib.h>
 
 #include "driver/mysql/mysql.h"
-#include "driver/output.h"
+#include "driver/mysql/sql/queries/common.sql.inc"
+#include "driver/mysql/sql/queries/stats.sql.inc"
 #include "util/alloc.h"
-#include "util/error.h"
 
-#define ADD                                                                      \
-    "INSERT INTO jobqueue_metric(queue, minute, slot, n) VALUES {(?, ?, ?, ?)} " \
-    "ON DUPLICATE KEY UPDATE n=n+VALUES(n)"
-#define SHOW                                       \
-    "SELECT minute, slot, n FROM jobqueue_metric " \
-    "WHERE queue=?1 AND minute>=GREATEST(?2, ?3) ORDER BY minute, slot"
-#define DELETE_OLD "DELETE FROM jobqueue_metric WHERE minute<?1 LIMIT 10000"
-#define NOW "SELECT " NOW_MS
-
-enum { COLUMNS = 4, ROWS = 256, DAY = 24 * 60 };
+enum { ROWS_PER_STATEMENT = 256, RETENTION_MINUTES = 24 * 60 };
+enum { QUEUE, MINUTE, SLOT, AMOUNT, ROW_SIZE };
 
 typedef struct {
-    const jobq_metrics_record **minutes; /* sorted by primary key to avoid deadlocks */
-    size_t count;
-    mysql_arg args[COLUMNS * ROWS];
-    size_t rows;
+    mysql_arg rows[ROWS_PER_STATEMENT][ROW_SIZE];
+    size_t row_count, record_count;
+    const jobq_metrics_record *records[]; /* sorted by primary key to avoid deadlocks */
 } metrics_writer;
 
-static int add_rows(mysql_store *store, metrics_writer *b)
+static int flush_rows(mysql_store *store, metrics_writer *writer)
 {
-    const size_t copies = jobq__mysql_padded_length(b->rows);
-    mysql_call call = {.sql = ADD, .list = {{b->args, copies * COLUMNS}}, .copies = copies};
-    int64_t rc;
+    const mysql_call call = {.sql = SQL_METRICS_ADD,
+                             .args = (const mysql_arg *)writer->rows,
+                             .repeat = jobq__mysql_padded_length(writer->row_count),
+                             .row_size = ROW_SIZE};
+    int rc;
 
-    if (b->rows == 0)
-        return 0;
-    for (; b->rows < copies; b->rows++) { /* pad with rows that add 0 */
-        memcpy(b->args + b->rows * COLUMNS, b->args + (b->rows - 1) * COLUMNS,
-               COLUMNS * sizeof(b->args[0]));
-        b->args[b->rows * COLUMNS + 3] = number_arg(0);
+    for (size_t i = writer->row_count; i < call.repeat; i++) { /* pad with rows that add 0 */
+        memcpy(writer->rows[i], writer->rows[i - 1], sizeof(writer->rows[i]));
+        writer->rows[i][AMOUNT] = int_arg(0);
     }
+    writer->row_count = 0;
     store->in_doubt = !store->in_transaction;
     rc = jobq__mysql_run_call(store, &call);
     store->in_doubt = false;
-    b->rows = 0;
-    return rc < 0 ? (int)rc : 0;
+    return rc;
 }
 
-static int add_slot(mysql_store *store, metrics_writer *b, const jobq_metrics_record *m, int slot,
-                    int64_t n)
+static int write_metrics(mysql_store *store, void *context)
 {
-    mysql_arg *row = b->args + b->rows * COLUMNS;
-
-    if (n == 0)
-        return 0;
-    row[0] = bytes_arg(m->queue);
-    row[1] = number_arg(m->minute);
-    row[2] = number_arg(slot);
-    row[3] = number_arg(n);
-    return ++b->rows == ROWS ? add_rows(store, b) : 0;
-}
-
-static int write_metrics(mysql_store *store, void *payload)
-{
-    metrics_writer *b = payload;
+    metrics_writer *writer = context;
     int rc = 0;
 
-    b->rows = 0;
-    for (size_t k = 0; k < b->count && rc == 0; k++) {
-        const jobq_metrics_record *m = b->minutes[k];
+    writer->row_count = 0;
+    for (size_t i = 0; i < writer->record_count; i++)
+        for (int slot = 0; slot < JOBQ__SQL_METRIC_SLOTS && rc == 0; slot++) {
+            mysql_arg *row = writer->rows[writer->row_count];
 
-        for (int i = 0; i < JOBQ_METRIC_COUNTERS && rc == 0; i++)
-            rc = add_slot(store, b, m, i, m->counts[i]);
-        for (int i = 0; i < JOBQ_METRIC_BUCKETS && rc == 0; i++)
-            rc = add_slot(store, b, m, JOBQ__METRIC_BUCKETS_OFFSET + i, m->run_ms[i]);
-    }
-    return rc ? rc : add_rows(store, b);
+            row[QUEUE] = bytes_arg(writer->records[i]->queue);
+            row[MINUTE] = int_arg(writer->records[i]->minute);
+            row[SLOT] = int_arg(slot);
+            row[AMOUNT] = int_arg(jobq__sql_metric_slot(writer->records[i], slot));
+            if (row[AMOUNT].integer != 0 && ++writer->row_count == ROWS_PER_STATEMENT)
+                rc = flush_rows(store, writer);
+        }
+    return rc == 0 && writer->row_count ? flush_rows(store, writer) : rc;
 }
 
-static int compare(const void *left, const void *right)
+static int compare_records(const void *left, const void *right)
 {
     const jobq_metrics_record *a = *(const jobq_metrics_record *const *)left;
     const jobq_metrics_record *b = *(const jobq_metrics_record *const *)right;
-    const size_t n = a->queue.n < b->queue.n ? a->queue.n : b->queue.n;
-    const int order = memcmp(a->queue.p, b->queue.p, n);
+    const int order = compare_bytes(a->queue, b->queue);
 
-    if (order || a->queue.n != b->queue.n)
-        return order ? order : a->queue.n < b->queue.n ? -1 : 1;
-    return a->minute < b->minute ? -1 : a->minute > b->minute;
+    return order ? order : (a->minute > b->minute) - (a->minute < b->minute);
 }
 
-static int delete_old_metrics(mysql_store *store, void *payload)
+/* Once per minute, deletes old metrics and compacts the queue size deltas. */
+static void clean_up(mysql_store *store, int64_t minute)
 {
-    int64_t rc = jobq__mysql_run(store, DELETE_OLD, payload);
-
-    return rc < 0 ? (int)rc : 0;
-}
-
-/* Once per minute, deletes metrics older than a day and compacts the queue size deltas. */
-static void clean(mysql_store *store, int64_t minute)
-{
-    mysql_arg oldest = number_arg(minute - DAY);
-
-    if (minute <= store->cleaned_minute)
+    if (minute <= store->last_cleanup_minute)
         return;
-    store->cleaned_minute = minute;
-    jobq__mysql_run_operation(store, 0, delete_old_metrics, &oldest);
+    store->last_cleanup_minute = minute;
+    jobq__mysql_run_query_operation(store, SQL_OLD_METRICS_DELETE,
+                                    ARGS(int_arg(minute - RETENTION_MINUTES)), NULL, NULL);
     jobq__mysql_compact_all_deltas(store);
 }
 
-int jobq__mysql_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n)
+int jobq__mysql_add_metrics(void *handle, const jobq_metrics_record *records, size_t count)
 {
-    metrics_writer *b = jobq__zalloc(sizeof(*b));
-    const jobq_metrics_record **sorted = jobq__alloc((n + 1) * sizeof(jobq_metrics_record *));
-    int64_t last = 0;
+    const bool fits_one_statement =
+        count * (JOBQ_METRIC_COUNTERS + JOBQ_METRIC_BUCKETS) <= ROWS_PER_STATEMENT;
+    const int flags = MYSQL_REPORT_UNKNOWN | (fits_one_statement ? 0 : MYSQL_TRANSACTION);
+    metrics_writer *writer = jobq__alloc(sizeof(*writer) + count * sizeof(jobq_metrics_record *));
+    int64_t latest = 0;
     int rc;
 
-    for (size_t i = 0; i < n && sorted; i++) {
-        sorted[i] = &minutes[i];
-        last = minutes[i].minute > last ? minutes[i].minute : last;
+    if (!writer)
+        return jobq__error_nomem();
+    writer->record_count = count;
+    for (size_t i = 0; i < count; i++) {
+        writer->records[i] = &records[i];
+        latest = records[i].minute > latest ? records[i].minute : latest;
     }
-    if (b && sorted) {
-        qsort(sorted, n, sizeof(jobq_metrics_record *), compare);
-        b->minutes = sorted;
-        b->count = n;
-        /* A transaction is needed only if the rows may not fit into one statement. */
-        rc = jobq__mysql_run_operation(
-            handle, MYSQL_REPORT_UNKNOWN | (n > ROWS / 32 ? MYSQL_TRANSACTION : 0), write_metrics,
-            b);
-    } else {
-        rc = jobq__error_nomem();
-    }
-    jobq__free(b);
-    jobq__free(sorted);
+    qsort(writer->records, count, sizeof(jobq_metrics_record *), compare_records);
+    rc = jobq__mysql_run_operation(handle, flags, write_metrics, writer);
+    jobq__free(writer);
     if (rc == 0)
-        clean(handle, last);
+        clean_up(handle, latest);
     return rc;
 }
 
-/* ---- reading --------------------------------------------------------------------------------- */
-
-/* The rows are sorted by minute. */
-static int read_slot(const mysql_statement *rows, jobq_read_metrics_params *m,
-                     jobq_metrics_record ***link, jobq_metrics_record **last)
+static int read_metrics(mysql_store *store, void *context)
 {
-    const int64_t minute = jobq__mysql_number(rows, 0);
+    jobq_read_metrics_params *params = context;
+    jobq__sql_rows *rows;
+    int rc = jobq__mysql_select_ints(store, SQL_NOW, NULL, &params->now_ms, 1);
+    const int64_t oldest = params->now_ms / 60000 - RETENTION_MINUTES + 1;
+    const int64_t first = params->from_minute > oldest ? params->from_minute : oldest;
 
-    if (!*last || (*last)->minute != minute)
-        *last = jobq__metrics_record_add(m, link, minute);
-    if (!*last)
-        return jobq__error_code();
-    jobq__metrics_record_set(*last, jobq__mysql_number(rows, 1), jobq__mysql_number(rows, 2));
-    return 0;
+    if (rc >= 0)
+        rc = jobq__mysql_select(store, SQL_METRICS_GET,
+                                ARGS(bytes_arg(params->queue), int_arg(first)), &rows);
+    return rc ? rc : jobq__sql_read_metrics(rows, params);
 }
 
-static int query_metrics(mysql_store *store, void *payload)
+int jobq__mysql_read_metrics(void *handle, jobq_read_metrics_params *params)
 {
-    jobq_read_metrics_params *m = payload;
-    jobq_metrics_record *last = NULL, **link = &m->records;
-    mysql_statement *rows = NULL;
-    mysql_arg args[3] = {bytes_arg(m->queue), number_arg(m->from_minute)};
-    bool found = false;
-    int rc = jobq__mysql_select_int(store, NOW, NULL, &found, &m->now_ms);
-
-    m->records = NULL;
-    args[2] = number_arg(m->now_ms / 60000 - DAY + 1);
-    rc = rc ? rc : jobq__mysql_select(store, SHOW, args, &rows);
-    while (rc == 0 && jobq__mysql_next_row(rows))
-        rc = read_slot(rows, m, &link, &last);
-    jobq__mysql_free_rows(rows);
-    return rc;
-}
-
-int jobq__mysql_read_metrics(void *handle, jobq_read_metrics_params *m)
-{
-    return jobq__mysql_run_operation(handle, 0, query_metrics, m);
+    return jobq__mysql_run_operation(handle, 0, read_metrics, params);
 }

@@ -3,174 +3,123 @@
  * Reserves jobs on the slow path. It scans a queue's ready and rescued jobs with SKIP LOCKED,
  * merges the two scans, and marks the chosen jobs with one UPDATE. Large bodies are fetched
  * afterwards, for the chosen jobs only.
+ *
+ * Reserved jobs leave deleted index entries until InnoDB purges them. To avoid reading those, the
+ * scan after a large reservation starts where that reservation ended. It starts from the beginning
+ * periodically, and whenever this connection may have put a job before that position.
  */
-#include "driver/mysql/reserve.h"
-#include "util/alloc.h"
+#include "driver/mysql/exchange.h"
 #include "util/clock.h"
-#include "util/error.h"
 #include "util/rng.h"
 
-enum { SCAN_START_MIN_JOBS = 64 }; /* smaller reservations do not set a scan start */
-
-#define SCAN(state, more)                                           \
-    "SELECT " JOB_COLUMNS ", "                                      \
-    "IF(OCTET_LENGTH(body)<=8192, body, NULL), OCTET_LENGTH(body) " \
-    "FROM jobqueue_job FORCE INDEX (jobqueue_job_state) "           \
-    "WHERE state_or_worker=" state " AND queue=?1 " more            \
-    "ORDER BY ranking, available_at, seq LIMIT ?2 FOR UPDATE SKIP LOCKED"
-/* Continues after the scan start, unless a job of higher priority is ready. Each higher ranking is
- * looked up separately, because a range scan would run through deleted entries to the next live
- * one. */
-#define AFTER_SCAN_START                                                    \
-    "AND ranking=?3 AND (available_at>?4 OR (available_at=?4 AND seq>?5)) " \
-    "AND (SELECT 1 FROM jobqueue_job b " BY_STATE                           \
-    "WHERE b.state_or_worker=0 AND b.queue=?1 AND b.ranking IN ({?}) LIMIT 1) IS NULL "
-#define READY SCAN("0", "")
-#define READY_AFTER_START SCAN("0", AFTER_SCAN_START)
-#define RESCUED SCAN("1", "")
-/* The shared lock keeps maintenance from deleting the worker's record before the commit, which
- * could happen if this process stalls. */
-#define MARK                                                                    \
-    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) "                                \
-    "SET state_or_worker=?1, nonce=?2+seq, " INCREMENT("fence") ", " INCREMENT( \
-        "deliveries") " WHERE "
-#define ALIVE " AND EXISTS(SELECT 1 FROM jobqueue_worker w WHERE w.worker=?1 LOCK IN SHARE MODE)"
-#define MARK_LIST MARK "seq IN ({?})" ALIVE
-/* For consecutive seqs. Without the LIMIT, the server would also read and lock the next row. */
-#define MARK_RANGE MARK "seq BETWEEN ?3 AND ?4" ALIVE " ORDER BY seq LIMIT ?5"
-#define BODIES "SELECT seq, body FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN ({?})"
-
-/* ---- reserve --------------------------------------------------------------------------------- */
+enum { SCAN_START_MIN_JOBS = 64, FULL_SCAN_EVERY_US = 2000000, BODIES_PER_QUERY = 16 };
 
 /* A cursor over the ready or the rescued jobs of a queue. */
 typedef struct {
-    mysql_statement *rows;
-    bool row;
-    size_t consumed;
+    jobq__sql_rows *rows;
+    bool has_row;
 } job_scan;
 
-static int open_scan(mysql_store *store, job_scan *scan, const char *sql, jobq_slice queue,
-                     size_t limit)
-{
-    mysql_arg args[] = {bytes_arg(queue), number_arg((int64_t)limit)};
-    int rc = limit ? jobq__mysql_select(store, sql, args, &scan->rows) : 0;
+/* The jobs chosen on the slow path. Each array has x->want elements. */
+typedef struct {
+    int64_t *seqs;
+    jobq_record **large; /* the jobs whose body has not been fetched yet */
+    size_t large_count;
+} chosen_jobs;
 
-    scan->row = rc == 0 && limit && jobq__mysql_next_row(scan->rows);
-    return rc;
+/* ---- reading a job --------------------------------------------------------------------------- */
+
+reservation jobq__mysql_new_reservation(jobq_exchange *x, mysql_status *status)
+{
+    return (reservation){
+        .x = x, .status = status, .nonce_base = (int64_t)(jobq__rng_u64() >> 2) + 1};
 }
 
-static int open_scan_after(mysql_store *store, job_scan *scan, const mysql_scan_start *start,
-                           jobq_slice queue, size_t limit)
+int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq_slice queue,
+                                 bool was_rescued)
 {
-    const mysql_arg args[] = {bytes_arg(queue), number_arg((int64_t)limit),
-                              number_arg(start->ranking), number_arg(start->at),
-                              number_arg(start->seq)};
-    mysql_arg before[JOBQ__TOP_PRIORITY];
-    int rc;
-
-    for (int i = 0; i < start->ranking; i++)
-        before[i] = number_arg(i);
-    rc = jobq__mysql_select_list(store, READY_AFTER_START, args,
-                                 (mysql_list){before, (size_t)start->ranking}, &scan->rows);
-    scan->row = rc == 0 && jobq__mysql_next_row(scan->rows);
-    return rc;
-}
-
-/* Scans from the scan start if it is valid, and falls back to the beginning of the queue. */
-static int open_ready(mysql_store *store, job_scan *scan, mysql_scan_start *start, jobq_slice queue,
-                      size_t limit, reservation *r)
-{
-    int rc;
-
-    if (limit && jobq__mysql_is_scan_start_valid(start)) {
-        rc = open_scan_after(store, scan, start, queue, limit);
-        r->left |= scan->row;
-        if (rc < 0 || scan->row)
-            return rc;
-        jobq__mysql_free_rows(scan->rows);
-        scan->rows = NULL;
-    }
-    start->began_us = jobq__clock_mono_us();
-    return open_scan(store, scan, READY, queue, limit);
-}
-
-/* Moves the scan start to the last reserved job, if the reservation was large enough. */
-static void advance_scan_start(mysql_scan_start *start, const job_scan *ready,
-                               const jobq_record *last)
-{
-    start->set =
-        ready->consumed >= SCAN_START_MIN_JOBS && last && last->priority <= JOBQ__TOP_PRIORITY;
-    if (!start->set)
-        return;
-    start->ranking = JOBQ__TOP_PRIORITY - last->priority;
-    start->at = last->available_at_ms;
-    start->seq = (int64_t)last->token.word[0];
-}
-
-static bool sorts_before(const job_scan *a, const job_scan *b)
-{
-    static const unsigned int columns[] = {RANKING, AVAILABLE_AT, SEQ};
-
-    for (int i = 0; i < 3; i++) {
-        int64_t left = jobq__mysql_number(a->rows, columns[i]);
-        int64_t right = jobq__mysql_number(b->rows, columns[i]);
-
-        if (left != right)
-            return left < right;
-    }
-    return true;
-}
-
-static bool read_job(const mysql_statement *rows, reservation *r, jobq_record *job)
-{
+    const int64_t seq = row->integer(row, JOB_SEQ);
     jobq_batch *out = r->x->out;
+    jobq_record *job = jobq_batch_add(out);
 
-    job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - jobq__mysql_number(rows, RANKING));
-    job->available_at_ms = jobq__mysql_number(rows, AVAILABLE_AT);
-    job->version = (int32_t)jobq__mysql_number(rows, VERSION);
-    job->state = 2;
-    job->cancel = (uint8_t)jobq__mysql_number(rows, CANCEL);
-    jobq__mysql_read_counters(rows, COUNTERS, job);
-    job->counters.deliveries = saturating_increment(job->counters.deliveries);
-    job->fence = saturating_increment(job->fence);
-    job->token.word[0] = (uint64_t)jobq__mysql_number(rows, SEQ);
-    job->token.word[1] = (uint64_t)job->fence;
-    job->token.word[2] = (uint64_t)r->nonce + job->token.word[0];
-    return jobq__mysql_copy(rows, ID, out, &job->id) &&
-           jobq__mysql_copy(rows, NAME, out, &job->name) &&
-           jobq__mysql_copy(rows, UNIQUE, out, &job->unique) &&
-           jobq__mysql_copy(rows, HEADER, out, &job->header) &&
-           jobq__mysql_copy(rows, BODY, out, &job->body);
-}
-
-int jobq__mysql_add_reserved_job(const mysql_statement *rows, bool was_rescued, jobq_slice queue,
-                                 reservation *r)
-{
-    jobq_record *job = jobq_batch_add(r->x->out);
-
-    if (!job || !read_job(rows, r, job))
+    if (!job || !row->copy(row, JOB_ID, out, &job->id) ||
+        !row->copy(row, JOB_NAME, out, &job->name) ||
+        !row->copy(row, JOB_UNIQUE_KEY, out, &job->unique) ||
+        !row->copy(row, JOB_HEADER, out, &job->header) ||
+        !row->copy(row, JOB_BODY, out, &job->body))
         return jobq__error_nomem();
     job->queue = queue;
     job->was_rescued = was_rescued;
-    if (!job->body.p && !jobq__mysql_is_null(rows, SIZE))
-        r->large[r->large_count++] = job;
-    if (r->seqs)
-        r->seqs[r->count] = number_arg((int64_t)job->token.word[0]);
+    job->state = JOBQ__SQL_RESERVED;
+    job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - row->integer(row, JOB_RANKING));
+    job->available_at_ms = row->integer(row, JOB_AVAILABLE_AT);
+    job->version = (int32_t)row->integer(row, JOB_VERSION);
+    job->cancel = (uint8_t)row->integer(row, JOB_CANCEL);
+    jobq__sql_read_counters(row, JOB_COUNTERS, job);
+    job->counters.deliveries = saturating_increment(job->counters.deliveries);
+    job->fence = saturating_increment(job->fence);
+    job->token = jobq__sql_token(seq, job->fence, r->nonce_base + seq);
     r->count++;
-    r->bytes += (size_t)jobq__mysql_number(rows, SIZE);
+    r->bytes += (size_t)row->integer(row, JOB_BODY_SIZE);
     r->rescued_count += was_rescued;
     return 0;
 }
 
-static int take_next(job_scan *scan, bool was_rescued, jobq_slice queue, reservation *r)
-{
-    int rc = jobq__mysql_add_reserved_job(scan->rows, was_rescued, queue, r);
+/* ---- scanning a queue ------------------------------------------------------------------------ */
 
-    if (rc < 0)
-        return rc;
-    scan->consumed++;
-    scan->row = jobq__mysql_next_row(scan->rows);
-    return 0;
+/* Returns the queue's entry in a small cache, replacing the oldest entry if necessary. */
+static mysql_scan_start *get_scan_start(mysql_store *store, jobq_slice queue)
+{
+    mysql_scan_start *start;
+
+    for (start = store->scan_starts; start < store->scan_starts + MYSQL_SCAN_STARTS; start++)
+        if (jobq__slice_equal(jobq__slice(start->queue.name, start->queue.length), queue))
+            return start;
+    start = &store->scan_starts[store->next_scan_start++ % MYSQL_SCAN_STARTS];
+    memset(start, 0, sizeof(*start));
+    start->queue.length = queue.n < sizeof(start->queue.name) ? queue.n : sizeof(start->queue.name);
+    memcpy(start->queue.name, queue.p, start->queue.length);
+    return start;
+}
+
+static int open_scan(mysql_store *store, job_scan *scan, const char *sql, const mysql_arg *args)
+{
+    const int rc = jobq__mysql_select_row(store, sql, args, &scan->rows);
+
+    scan->has_row = rc > 0;
+    return rc < 0 ? rc : 0;
+}
+
+/* Scans from the scan start if it is valid, and falls back to the beginning of the queue. */
+static int open_ready_scan(mysql_store *store, job_scan *scan, mysql_scan_start *start,
+                           jobq_slice queue, reservation *r)
+{
+    static const int64_t rankings[JOBQ__TOP_PRIORITY] = {0, 1, 2, 3, 4, 5, 6, 7, 8};
+    const mysql_arg limit = int_arg((int64_t)(r->x->want - r->count));
+
+    if (start->is_set && jobq__clock_mono_us() - start->full_scan_us <= FULL_SCAN_EVERY_US) {
+        const jobq__sql_sort_key after = start->after;
+        const int rc =
+            open_scan(store, scan, SQL_READY_LOCK_AFTER,
+                      ARGS(bytes_arg(queue), limit, int_arg(after.rank), int_arg(after.time),
+                           int_arg(after.seq), int_list_arg(rankings, (size_t)after.rank)));
+
+        r->more_ready |= scan->has_row;
+        if (rc < 0 || scan->has_row)
+            return rc;
+    }
+    start->full_scan_us = jobq__clock_mono_us();
+    return open_scan(store, scan, SQL_READY_LOCK, ARGS(bytes_arg(queue), limit));
+}
+
+static bool sorts_before(const jobq__sql_rows *a, const jobq__sql_rows *b)
+{
+    static const int columns[] = {JOB_RANKING, JOB_AVAILABLE_AT, JOB_SEQ};
+
+    for (int i = 0; i < 3; i++)
+        if (a->integer(a, columns[i]) != b->integer(b, columns[i]))
+            return a->integer(a, columns[i]) < b->integer(b, columns[i]);
+    return true;
 }
 
 static bool wants_more(const reservation *r)
@@ -180,129 +129,122 @@ static bool wants_more(const reservation *r)
     return r->count < x->want && (r->count == 0 || x->want_bytes == 0 || r->bytes < x->want_bytes);
 }
 
-/* Merges the two scans in delivery order. */
-static int take_in_order(jobq_slice queue, job_scan *ready, job_scan *rescued_scan,
-                         mysql_scan_start *start, reservation *r)
+/* Merges the two scans in delivery order, and moves the scan start to the last ready job. */
+static int merge_scans(reservation *r, chosen_jobs *chosen, jobq_slice queue, job_scan *ready,
+                       job_scan *rescued, mysql_scan_start *start)
 {
-    const jobq_record *last = NULL;
-    int rc = 0;
+    size_t ready_count = 0;
 
-    while (rc == 0 && (ready->row || rescued_scan->row) && wants_more(r)) {
-        bool back = rescued_scan->row && (!ready->row || sorts_before(rescued_scan, ready));
+    while ((ready->has_row || rescued->has_row) && wants_more(r)) {
+        const bool is_rescued =
+            rescued->has_row && (!ready->has_row || sorts_before(rescued->rows, ready->rows));
+        job_scan *scan = is_rescued ? rescued : ready;
+        const int rc = jobq__mysql_add_reserved_job(r, scan->rows, queue, is_rescued);
+        jobq_record *job = r->x->out->last;
 
-        rc = take_next(back ? rescued_scan : ready, back, queue, r);
-        last = rc == 0 && !back ? r->x->out->last : last;
+        if (rc < 0)
+            return rc;
+        chosen->seqs[r->count - 1] = jobq__sql_token_seq(job->token);
+        if (!job->body.p && !jobq__mysql_is_null(scan->rows, JOB_BODY_SIZE))
+            chosen->large[chosen->large_count++] = job;
+        if (!is_rescued) {
+            ready_count++;
+            start->after = (jobq__sql_sort_key){JOBQ__TOP_PRIORITY - job->priority,
+                                                job->available_at_ms, chosen->seqs[r->count - 1]};
+        }
+        scan->has_row = scan->rows->next(scan->rows);
     }
-    r->left |= ready->row || rescued_scan->row;
-    advance_scan_start(start, ready, last);
-    return rc;
+    r->more_ready |= ready->has_row || rescued->has_row;
+    start->is_set = ready_count >= SCAN_START_MIN_JOBS && start->after.rank >= 0;
+    return 0;
 }
 
-static int reserve_from(mysql_store *store, jobq_slice name, reservation *r)
+static int choose_from_queue(mysql_store *store, reservation *r, chosen_jobs *chosen,
+                             jobq_slice name)
 {
     const jobq_exchange *x = r->x;
-    size_t remaining = x->want - r->count;
-    size_t back = x->want_rescued > r->rescued_count ? x->want_rescued - r->rescued_count : 0;
-    mysql_scan_start *start = jobq__mysql_get_scan_start(store, name);
-    job_scan ready = {0}, rescued_scan = {0};
-    jobq_slice queue = jobq_batch_copy(x->out, name.p, name.n);
+    const jobq_slice queue = jobq_batch_copy(x->out, name.p, name.n);
+    mysql_scan_start *start = get_scan_start(store, name);
+    job_scan ready = {0}, rescued = {0};
     int rc = queue.p ? 0 : jobq__error_nomem();
 
-    if (rc == 0 && r->state->any_rescued)
-        rc = open_scan(store, &rescued_scan, RESCUED, name, back < remaining ? back : remaining);
-    if (rc == 0)
-        rc = open_ready(store, &ready, start, name, remaining, r);
-    if (rc == 0)
-        rc = take_in_order(queue, &ready, &rescued_scan, start, r);
-    jobq__mysql_free_rows(ready.rows);
-    jobq__mysql_free_rows(rescued_scan.rows);
-    return rc;
+    if (rc == 0 && r->status->any_rescued && r->rescued_count < x->want_rescued) {
+        const size_t allowed = x->want_rescued - r->rescued_count, wanted = x->want - r->count;
+        const size_t limit = allowed < wanted ? allowed : wanted;
+
+        rc = open_scan(store, &rescued, SQL_RESCUED_LOCK,
+                       ARGS(bytes_arg(queue), int_arg((int64_t)limit)));
+    }
+    rc = rc ? rc : open_ready_scan(store, &ready, start, queue, r);
+    return rc ? rc : merge_scans(r, chosen, queue, &ready, &rescued, start);
 }
 
-static int fetch_bodies(mysql_store *store, const reservation *r)
-{
-    mysql_arg seqs[16];
-    mysql_statement *rows = NULL;
-    int rc = 0;
+/* ---- reserving the chosen jobs --------------------------------------------------------------- */
 
-    for (size_t done = 0, n; done < r->large_count && rc == 0; done += n) {
-        n = r->large_count - done < 16 ? r->large_count - done : 16;
-        for (size_t i = 0; i < n; i++)
-            seqs[i] = number_arg((int64_t)r->large[done + i]->token.word[0]);
-        rc = jobq__mysql_select_list(store, BODIES, NULL, (mysql_list){seqs, n}, &rows);
-        while (rc == 0 && jobq__mysql_next_row(rows))
-            for (size_t i = 0; i < n; i++)
-                if (seqs[i].number == jobq__mysql_number(rows, 0) &&
-                    !jobq__mysql_copy(rows, 1, r->x->out, &r->large[done + i]->body))
-                    rc = jobq__error_nomem();
-        jobq__mysql_free_rows(rows);
-        rows = NULL;
-    }
+/* Fetches the bodies of the first BODIES_PER_QUERY of the jobs. */
+static int fetch_bodies(mysql_store *store, jobq_record **jobs, size_t count, jobq_batch *out)
+{
+    enum { SEQ, BODY };
+    int64_t seqs[BODIES_PER_QUERY];
+    jobq__sql_rows *rows;
+    int rc;
+
+    count = count < BODIES_PER_QUERY ? count : BODIES_PER_QUERY;
+    for (size_t i = 0; i < count; i++)
+        seqs[i] = jobq__sql_token_seq(jobs[i]->token);
+    rc = jobq__mysql_select(store, SQL_BODIES_GET, ARGS(int_list_arg(seqs, count)), &rows);
+    while (rc == 0 && rows->next(rows))
+        for (size_t i = 0; i < count; i++)
+            if (seqs[i] == rows->integer(rows, SEQ) && !rows->copy(rows, BODY, out, &jobs[i]->body))
+                return jobq__error_nomem();
     return rc;
 }
 
 /* Marks the locked jobs as reserved, using a range if their seqs are consecutive. */
-static int64_t mark_reserved(mysql_store *store, const reservation *r)
+static int mark_reserved(mysql_store *store, const reservation *r, const int64_t *seqs)
 {
-    mysql_arg args[5] = {number_arg(r->state->worker), number_arg(r->nonce), r->seqs[0], r->seqs[0],
-                         number_arg((int64_t)r->count)};
-    int64_t *const first = &args[2].number, *const last = &args[3].number;
-
-    for (size_t i = 1; i < r->count; i++) {
-        *first = r->seqs[i].number < *first ? r->seqs[i].number : *first;
-        *last = r->seqs[i].number > *last ? r->seqs[i].number : *last;
-    }
-    return *last - *first + 1 == args[4].number
-               ? jobq__mysql_run(store, MARK_RANGE, args)
-               : jobq__mysql_run_list(store, MARK_LIST, args, (mysql_list){r->seqs, r->count},
-                                      (mysql_list){NULL, 0});
-}
-
-static int assign_to_worker(mysql_store *store, const reservation *r)
-{
-    int rc = jobq__mysql_ensure_worker(store, r->x->worker, r->x->lease_ms, r->state);
-    int64_t marked;
+    int rc = jobq__mysql_ensure_worker(store, r->x->worker, r->x->lease_ms, r->status);
+    const mysql_arg worker = int_arg(r->status->worker), nonce_base = int_arg(r->nonce_base);
+    int64_t first = seqs[0], last = seqs[0];
 
     if (rc < 0)
         return rc;
-    marked = mark_reserved(store, r);
-    if (marked >= 0 && (size_t)marked != r->count) {
-        store->transient = marked == 0; /* the worker's record was deleted, so retry */
-        return jobq__error_set_driver(JOBQ_EPROTO, JOBQ__RETRYABLE, "mysql", 0,
-                                      "mysql: %zu jobs were locked, %lld held", r->count,
-                                      (long long)marked);
+    for (size_t i = 1; i < r->count; i++) {
+        first = seqs[i] < first ? seqs[i] : first;
+        last = seqs[i] > last ? seqs[i] : last;
     }
-    return marked < 0 ? (int)marked : 0;
+    if (last - first + 1 == (int64_t)r->count)
+        rc = jobq__mysql_run(
+            store, SQL_RESERVE_RANGE,
+            ARGS(worker, nonce_base, int_arg(first), int_arg(last), int_arg((int64_t)r->count)));
+    else
+        rc = jobq__mysql_run(store, SQL_RESERVE_LIST,
+                             ARGS(worker, nonce_base, int_list_arg(seqs, r->count)));
+    if (rc < 0 || store->matched_rows == r->count)
+        return rc;
+    store->should_retry = store->matched_rows == 0; /* the worker's record was deleted */
+    return jobq__error_set_driver(JOBQ_EPROTO, JOBQ__RETRYABLE, "mysql", 0,
+                                  "mysql: locked %zu jobs, but could reserve only %zu", r->count,
+                                  store->matched_rows);
 }
 
-static int reserve_all(mysql_store *store, reservation *r)
+int jobq__mysql_reserve(mysql_store *store, jobq_exchange *x, mysql_status *status)
 {
+    reservation r = jobq__mysql_new_reservation(x, status);
+    chosen_jobs chosen = {jobq_batch_alloc(&store->scratch, x->want * sizeof(int64_t)),
+                          jobq_batch_alloc(&store->scratch, x->want * sizeof(jobq_record *)), 0};
     int rc = 0;
 
-    for (size_t i = 0; i < r->x->queue_count && rc == 0 && wants_more(r); i++)
-        rc = reserve_from(store, r->x->queues[i], r);
-    r->left |= !wants_more(r) || (r->state->any_rescued && r->rescued_count >= r->x->want_rescued);
-    if (rc == 0 && r->large_count)
-        rc = fetch_bodies(store, r);
-    return rc == 0 && r->count ? assign_to_worker(store, r) : rc;
-}
-
-int64_t jobq__mysql_nonce(void)
-{
-    return (int64_t)(jobq__rng_u64() >> 2) + 1;
-}
-
-int jobq__mysql_reserve(mysql_store *store, jobq_exchange *x, mysql_state *state)
-{
-    reservation r = {.x = x, .state = state, .nonce = jobq__mysql_nonce()};
-    int rc;
-
-    r.seqs = jobq__alloc(x->want * sizeof(*r.seqs));
-    r.large = jobq__alloc(x->want * sizeof(jobq_record *));
-    rc = r.seqs && r.large ? reserve_all(store, &r) : jobq__error_nomem();
-    x->exhausted = !r.left;
-    store->claimed = r.count;
-    jobq__free(r.seqs);
-    jobq__free(r.large);
+    if (!chosen.seqs || !chosen.large)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < x->queue_count && rc == 0 && wants_more(&r); i++)
+        rc = choose_from_queue(store, &r, &chosen, x->queues[i]);
+    for (size_t i = 0; i < chosen.large_count && rc == 0; i += BODIES_PER_QUERY)
+        rc = fetch_bodies(store, chosen.large + i, chosen.large_count - i, x->out);
+    if (rc == 0 && r.count)
+        rc = mark_reserved(store, &r, chosen.seqs);
+    x->exhausted = !r.more_ready && wants_more(&r) &&
+                   !(status->any_rescued && r.rescued_count >= x->want_rescued);
+    store->reserved_count = r.count;
     return rc;
 }

@@ -7,8 +7,7 @@
 #include <stdio.h>
 
 #include "driver/mysql/mysql.h"
-#include "util/buf.h"
-#include "util/error.h"
+#include "driver/mysql/sql/queries/schema.sql.inc"
 
 static const char schema_sql[] =
 #include "driver/mysql/sql/schema.sql.inc"
@@ -22,7 +21,7 @@ static const char begin_sql[] =
 static const char end_sql[] =
 #include "driver/mysql/sql/routines/end.sql.inc"
     ;
-static const char push_sql[] =
+static const char store_job_sql[] =
 #include "driver/mysql/sql/routines/store_job.sql.inc"
     ;
 static const char push_function_sql[] =
@@ -35,79 +34,52 @@ static const char done_sql[] =
 #include "driver/mysql/sql/routines/done.sql.inc"
     ;
 
+static const char *const procedures[] = {begin_sql, end_sql, store_job_sql, push_procedure_sql,
+                                         done_sql};
+enum { PROCEDURE_COUNT = sizeof(procedures) / sizeof(procedures[0]) };
+
 /* migrations[i] upgrades version i to i + 1. A migration that changes a routine or the view only
  * needs to drop it: missing ones are created afterwards. */
-static const char *const migrations[] = {schema_sql};
-enum { SCHEMA_VERSION = sizeof(migrations) / sizeof(migrations[0]) };
+static const char *const migrations[MYSQL_SCHEMA_VERSION] = {schema_sql};
 
-/* `refill` rebuilds the contents of a dropped table from the jobs. */
+/* `rebuild` derives the contents of a dropped table from the jobs. */
 static const struct {
-    const char *name, *refill;
-} tables[] = {
+    const char *name, *rebuild;
+} tables[MYSQL_TABLE_COUNT] = {
     {"jobqueue_job", NULL},
-    {"jobqueue_worker",
-     "INSERT IGNORE INTO jobqueue_worker(worker, id, lease_expires_at, lease, started_at) "
-     "SELECT DISTINCT state_or_worker, CONCAT('lost-', state_or_worker), 0, 0, 0 "
-     "FROM jobqueue_job WHERE state_or_worker>=16"},
+    {"jobqueue_worker", SQL_WORKERS_REBUILD},
     {"jobqueue_control", NULL},
     {"jobqueue_pause", NULL},
-    {"jobqueue_expiry", "INSERT IGNORE INTO jobqueue_expiry(keep_until, seq) "
-                        "SELECT keep_until, seq FROM jobqueue_job WHERE keep_until IS NOT NULL"},
+    {"jobqueue_expiry", SQL_EXPIRIES_REBUILD},
     {"jobqueue_capacity", NULL},
     {"jobqueue_size_delta", NULL},
     {"jobqueue_metric", NULL},
 };
-enum { TABLE_COUNT = sizeof(tables) / sizeof(tables[0]) };
-
-/* MySQL limits lock names to 64 characters. */
-#define LOCK_NAME "CONCAT('jobqueue.', CRC32(DATABASE()))"
-#define LOCK "SELECT GET_LOCK(" LOCK_NAME ", ?1)"
-#define UNLOCK "SELECT RELEASE_LOCK(" LOCK_NAME ")"
-#define OUR_TABLES "FROM information_schema.tables WHERE table_schema=DATABASE() "
-#define TABLE_EXISTS "SELECT COUNT(*) " OUR_TABLES "AND table_name=?1"
-#define SERVER_INFO                                               \
-    "SELECT @@max_allowed_packet, CONNECTION_ID(), "              \
-    "CRC32(CONCAT_WS(':', @@hostname, @@port, @@server_id)), "    \
-    "(SELECT SUBSTRING_INDEX(table_comment, ' ', -1) " OUR_TABLES \
-    "AND table_name='jobqueue_control')"
-#define WRITE_VERSION "ALTER TABLE jobqueue_control COMMENT='jobqueue schema version %d'"
-#define COUNT_ROUTINES                                                                  \
-    "SELECT COUNT(*) FROM information_schema.routines WHERE routine_schema=DATABASE() " \
-    "AND routine_type='PROCEDURE' "                                                     \
-    "AND routine_name IN ('jobqueue_begin', 'jobqueue_end', 'jobqueue_store_job', "     \
-    "'jobqueue_push', 'jobqueue_done')"
 
 /* ---- inspection ------------------------------------------------------------------------------ */
 
-/* Only pre-release versions had the table jobqueue_schema. */
-static int reject_prerelease(mysql_store *store)
-{
-    bool exists = false;
-    int rc = jobq__mysql_table_exists(store, "jobqueue_schema", &exists);
-
-    if (rc < 0 || !exists)
-        return rc;
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
-                                  "mysql: database %s has tables of a pre-release version, which "
-                                  "cannot be migrated: drain the queues with that version, then "
-                                  "drop all jobqueue_* tables, views and functions",
-                                  store->database);
-}
-
 int jobq__mysql_read_server_info(mysql_store *store)
 {
-    enum { MAX_PACKET, SESSION, SERVER_ID, SCHEMA, COLUMNS };
+    enum { MAX_PACKET, SESSION, SERVER_ID, VERSION, COLUMNS };
     int64_t info[COLUMNS] = {0};
-    int rc = jobq__mysql_query_numbers(store, SERVER_INFO, info, COLUMNS);
+    int rc = jobq__mysql_query_ints(store, SQL_SERVER_INFO, info, COLUMNS);
 
-    if (rc == 0 && info[SCHEMA] <= 0)
-        rc = reject_prerelease(store);
+    /* Pre-release versions had the table jobqueue_schema or another version marker. */
+    if (rc == 0 && info[VERSION] == 0)
+        rc = jobq__mysql_table_exists(store, "jobqueue_schema");
     if (rc < 0)
         return rc;
+    if (rc > 0 || info[VERSION] < 0)
+        return jobq__error_set_driver(
+            JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
+            "mysql: database %s has tables of a pre-release version, which cannot be migrated: "
+            "drain the queues with that version, then drop all jobqueue_* tables, views and "
+            "routines",
+            store->database);
     store->max_packet = info[MAX_PACKET];
     store->session = info[SESSION];
     store->server_id = info[SERVER_ID];
-    store->schema_version = info[SCHEMA] > 0 && info[SCHEMA] <= INT32_MAX ? (int)info[SCHEMA] : 0;
+    store->schema_version = info[VERSION] <= INT32_MAX ? (int)info[VERSION] : 0;
     return 0;
 }
 
@@ -116,73 +88,56 @@ int jobq__mysql_check_schema(mysql_store *store)
     int rc = store->schema_version < 0 ? jobq__mysql_read_server_info(store) : 0;
     int version = store->schema_version;
 
-    if (rc < 0 || version == SCHEMA_VERSION)
+    if (rc < 0 || version == MYSQL_SCHEMA_VERSION)
         return rc;
     store->schema_version = -1; /* another process may migrate before the next call */
-    return jobq__error_schema_version("mysql", NULL, version, SCHEMA_VERSION);
+    return jobq__error_schema_version("mysql", NULL, version, MYSQL_SCHEMA_VERSION);
 }
 
-int jobq__mysql_compare_version(mysql_store *store, int *order_out)
+const char *jobq__mysql_table_name(size_t index)
 {
-    int rc = jobq__mysql_read_server_info(store);
-
-    *order_out =
-        (store->schema_version > SCHEMA_VERSION) - (store->schema_version < SCHEMA_VERSION);
-    return rc;
+    return tables[index].name;
 }
 
-const char *jobq__mysql_table(size_t n)
+int jobq__mysql_table_exists(mysql_store *store, const char *name)
 {
-    return n < TABLE_COUNT ? tables[n].name : NULL;
+    return jobq__mysql_select_row(store, SQL_TABLE_EXISTS, ARGS(bytes_arg(jobq__slice_text(name))),
+                                  NULL);
 }
 
-int jobq__mysql_table_exists(mysql_store *store, const char *object, bool *exists_out)
+int jobq__mysql_has_procedures(mysql_store *store)
 {
-    const mysql_arg name = bytes_arg(jobq__slice_text(object));
     int64_t count = 0;
-    bool found = false;
-    int rc = jobq__mysql_select_int(store, TABLE_EXISTS, &name, &found, &count);
+    const int rc = jobq__mysql_query_ints(store, SQL_PROCEDURES_COUNT, &count, 1);
 
-    *exists_out = count > 0;
-    return rc;
-}
-
-int jobq__mysql_count_routines(mysql_store *store, int64_t *count_out)
-{
-    return jobq__mysql_query_numbers(store, COUNT_ROUTINES, count_out, 1);
+    return rc ? rc : count >= PROCEDURE_COUNT;
 }
 
 /* ---- optional objects ------------------------------------------------------------------------ */
 
-static bool failed_with(int rc, int number)
-{
-    return rc < 0 && jobq_error_native(jobq_error_last()) == number;
-}
-
 /* The store works without the view and the routines, so a missing privilege is not an error. */
 static int execute_if_permitted(mysql_store *store, const char *sql)
 {
-    int rc = jobq__mysql_query(store, sql);
+    const int rc = jobq__mysql_query(store, sql);
 
-    if (failed_with(rc, MYSQL_DATABASE_DENIED) || failed_with(rc, MYSQL_TABLE_DENIED) ||
-        failed_with(rc, MYSQL_FUNCTION_NEEDS_SUPER) || failed_with(rc, MYSQL_ROUTINE_EXISTS)) {
+    if (rc < 0 && (jobq__mysql_last_error_is(MYSQL_DATABASE_DENIED) ||
+                   jobq__mysql_last_error_is(MYSQL_TABLE_DENIED) ||
+                   jobq__mysql_last_error_is(MYSQL_FUNCTION_NEEDS_SUPER) ||
+                   jobq__mysql_last_error_is(MYSQL_ROUTINE_EXISTS))) {
         jobq__error_clear();
         return 0;
     }
     return rc;
 }
 
-int jobq__mysql_make_routines(mysql_store *store)
+int jobq__mysql_create_routines(mysql_store *store)
 {
-    static const char *const routines[MYSQL_ROUTINES] = {begin_sql, end_sql, push_sql,
-                                                         push_procedure_sql, done_sql};
-    int64_t count = 0;
-    int rc = jobq__mysql_count_routines(store, &count);
-
+    const int has_procedures = jobq__mysql_has_procedures(store);
     /* The function comes first, so that a client that finds all procedures also finds it. */
-    rc = rc ? rc : execute_if_permitted(store, push_function_sql);
-    for (size_t i = 0; i < MYSQL_ROUTINES && count < MYSQL_ROUTINES && rc == 0; i++)
-        rc = execute_if_permitted(store, routines[i]);
+    int rc = has_procedures < 0 ? has_procedures : execute_if_permitted(store, push_function_sql);
+
+    for (size_t i = 0; i < PROCEDURE_COUNT && !has_procedures && rc == 0; i++)
+        rc = execute_if_permitted(store, procedures[i]);
     return rc;
 }
 
@@ -190,17 +145,16 @@ int jobq__mysql_make_routines(mysql_store *store)
  * view is only kept if the user has the SHOW VIEW privilege. */
 static int create_view(mysql_store *store)
 {
-    bool exists = false;
-    int rc = jobq__mysql_table_exists(store, "jobqueue_jobs", &exists);
+    int rc = jobq__mysql_table_exists(store, "jobqueue_jobs");
 
-    if (rc < 0 || exists)
-        return rc;
+    if (rc != 0)
+        return rc < 0 ? rc : 0;
     rc = execute_if_permitted(store, view_sql);
-    rc = rc ? rc : jobq__mysql_table_exists(store, "jobqueue_jobs", &exists);
-    if (rc < 0 || !exists)
+    rc = rc ? rc : jobq__mysql_table_exists(store, "jobqueue_jobs");
+    if (rc <= 0)
         return rc;
-    rc = jobq__mysql_query_numbers(store, "SHOW CREATE VIEW jobqueue_jobs", NULL, 0);
-    if (!failed_with(rc, MYSQL_TABLE_DENIED))
+    rc = jobq__mysql_query_ints(store, "SHOW CREATE VIEW jobqueue_jobs", NULL, 0);
+    if (rc == 0 || !jobq__mysql_last_error_is(MYSQL_TABLE_DENIED))
         return rc;
     jobq__error_clear();
     return execute_if_permitted(store, "DROP VIEW jobqueue_jobs");
@@ -230,54 +184,55 @@ static int execute_script(mysql_store *store, const char *script)
 /* Runs the pending migrations, or all of them if a table is missing. */
 static int migrate_tables(mysql_store *store)
 {
-    bool exists[TABLE_COUNT];
+    int exists[MYSQL_TABLE_COUNT];
     int from = store->schema_version, rc = 0;
 
-    for (size_t i = 0; i < TABLE_COUNT && rc == 0; i++) {
-        rc = jobq__mysql_table_exists(store, tables[i].name, &exists[i]);
+    for (size_t i = 0; i < MYSQL_TABLE_COUNT; i++) {
+        exists[i] = jobq__mysql_table_exists(store, tables[i].name);
+        if (exists[i] < 0)
+            return exists[i];
         if (!exists[i])
             from = 0;
     }
-    for (int version = from; version < SCHEMA_VERSION && rc == 0; version++)
+    for (int version = from; version < MYSQL_SCHEMA_VERSION && rc == 0; version++)
         rc = execute_script(store, migrations[version]);
-    for (size_t i = 0; i < TABLE_COUNT && rc == 0; i++)
-        if (!exists[i] && tables[i].refill)
-            rc = jobq__mysql_query(store, tables[i].refill);
+    for (size_t i = 0; i < MYSQL_TABLE_COUNT && rc == 0; i++)
+        if (!exists[i] && tables[i].rebuild)
+            rc = jobq__mysql_query(store, tables[i].rebuild);
     return rc;
 }
 
 static int migrate_locked(mysql_store *store)
 {
-    char sql[sizeof(WRITE_VERSION) + 16];
+    char sql[sizeof(SQL_SCHEMA_VERSION_SET) + 16];
     int rc = jobq__mysql_read_server_info(store);
 
-    if (rc == 0 && store->schema_version > SCHEMA_VERSION)
+    if (rc == 0 && store->schema_version > MYSQL_SCHEMA_VERSION)
         return jobq__mysql_check_schema(store);
     rc = rc ? rc : migrate_tables(store);
     rc = rc ? rc : create_view(store);
-    rc = rc ? rc : jobq__mysql_make_routines(store);
-    if (rc < 0 || store->schema_version == SCHEMA_VERSION)
+    rc = rc ? rc : jobq__mysql_create_routines(store);
+    if (rc < 0 || store->schema_version == MYSQL_SCHEMA_VERSION)
         return rc;
-    snprintf(sql, sizeof(sql), WRITE_VERSION, SCHEMA_VERSION);
+    snprintf(sql, sizeof(sql), SQL_SCHEMA_VERSION_SET, MYSQL_SCHEMA_VERSION);
     rc = jobq__mysql_query(store, sql);
     if (rc == 0)
-        store->schema_version = SCHEMA_VERSION;
+        store->schema_version = MYSQL_SCHEMA_VERSION;
     return rc;
 }
 
-static int migrate(mysql_store *store, void *payload)
+static int migrate(mysql_store *store, void *unused)
 {
-    const mysql_arg wait_s = number_arg(store->config->read_timeout_ms / 2000 + 1);
+    const mysql_arg timeout_s = int_arg(store->config->read_timeout_ms / 2000 + 1);
     struct jobq_error saved;
-    int64_t locked = 0, ignored;
-    bool found = false;
+    int64_t locked = 0;
     int rc = store->schema_version < 0 ? jobq__mysql_read_server_info(store) : 0;
 
-    (void)payload;
+    (void)unused;
     /* config->migrate is false during an explicit migration, which also repairs the schema. */
-    if (rc < 0 || (store->schema_version == SCHEMA_VERSION && store->config->migrate))
+    if (rc < 0 || (store->schema_version == MYSQL_SCHEMA_VERSION && store->config->migrate))
         return rc;
-    rc = jobq__mysql_select_int(store, LOCK, &wait_s, &found, &locked);
+    rc = jobq__mysql_select_ints(store, SQL_MIGRATION_LOCK, ARGS(timeout_s), &locked, 1);
     if (rc < 0)
         return rc;
     if (locked != 1)
@@ -285,7 +240,7 @@ static int migrate(mysql_store *store, void *payload)
                                       "mysql: timed out waiting for another process's migration");
     rc = migrate_locked(store);
     jobq__error_save(&saved);
-    if (!store->broken && jobq__mysql_select_int(store, UNLOCK, NULL, &found, &ignored) < 0)
+    if (!store->broken && jobq__mysql_select_row(store, SQL_MIGRATION_UNLOCK, NULL, NULL) < 0)
         store->broken = true; /* closing the connection releases the lock */
     if (rc < 0)
         jobq__error_restore(&saved);
@@ -294,5 +249,5 @@ static int migrate(mysql_store *store, void *payload)
 
 int jobq__mysql_schema(void *handle)
 {
-    return jobq__mysql_run_operation(handle, MYSQL_FOR_SCHEMA, migrate, NULL);
+    return jobq__mysql_run_operation(handle, MYSQL_ANY_SCHEMA, migrate, NULL);
 }

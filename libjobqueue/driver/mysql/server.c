@@ -7,89 +7,69 @@
 #include <time.h>
 
 #include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/common.sql.inc"
+#include "driver/mysql/sql/queries/schema.sql.inc"
 #include "util/clock.h"
-#include "util/error.h"
-
-#define UPTIME "SHOW GLOBAL STATUS LIKE 'Uptime'"
-#define NOW "SELECT " NOW_MS
 
 /* Some servers put an old version in front for old clients: "5.5.5-10.11.6-MariaDB". */
-bool jobq__mysql_is_new_enough(const char *version)
+int jobq__mysql_check_server_version(const char *version)
 {
-    const bool mariadb = strstr(version, "MariaDB") != NULL;
-    long major, minor;
+    const bool is_mariadb = strstr(version, "MariaDB") != NULL;
+    const bool has_prefix = is_mariadb && strncmp(version, "5.5.5-", 6) == 0;
     char *end;
+    const long major = strtol(has_prefix ? version + 6 : version, &end, 10);
+    const long minor = *end == '.' ? strtol(end + 1, NULL, 10) : -1;
 
-    if (mariadb && strncmp(version, "5.5.5-", 6) == 0)
-        version += 6;
-    major = strtol(version, &end, 10);
-    minor = *end == '.' ? strtol(end + 1, NULL, 10) : -1;
-    if (minor < 0)
-        return false;
-    return mariadb ? major > 10 || (major == 10 && minor >= 6) : major >= 8;
-}
-
-int jobq__mysql_check_server(const char *version)
-{
-    if (jobq__mysql_is_new_enough(version))
+    if (minor >= 0 && (is_mariadb ? major > 10 || (major == 10 && minor >= 6) : major >= 8))
         return 0;
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
-                                  "mysql: the server is version %s, which lacks SKIP LOCKED: it "
-                                  "must be MariaDB 10.6 or MySQL 8, or newer",
+                                  "mysql: server version %s does not support SKIP LOCKED; MariaDB "
+                                  "10.6 or MySQL 8 or newer is required",
                                   version);
 }
 
-int jobq__mysql_started_at(mysql_store *store, int64_t *at_ms_out)
+static int read_clock(mysql_store *store, void *now_ms_out)
 {
-    mysql_statement *rows = NULL;
-    int64_t now_ms = 0, uptime_s = 0;
-    bool found = false;
-    int rc = 0;
-
-    if (store->started_at_ms == 0) {
-        rc = jobq__mysql_select(store, UPTIME, NULL, &rows);
-        if (rc == 0 && jobq__mysql_next_row(rows))
-            uptime_s = jobq__mysql_number(rows, 1);
-        jobq__mysql_free_rows(rows);
-        rc = rc ? rc : jobq__mysql_select_int(store, NOW, NULL, &found, &now_ms);
-        if (rc < 0)
-            return rc;
-        /* If a clock change has made the uptime implausible, assume that the server has just
-         * started. */
-        uptime_s = uptime_s < 0 || uptime_s > now_ms / 1000 ? 0 : uptime_s;
-        store->started_at_ms = now_ms - uptime_s * 1000;
-    }
-    *at_ms_out = store->started_at_ms;
-    return 0;
-}
-
-static int query_time(mysql_store *store, void *payload)
-{
-    bool found = false;
-    int64_t now_ms = 0;
-    int rc = jobq__mysql_select_int(store, NOW, NULL, &found, &now_ms);
-
-    if (rc == 0)
-        *(int64_t *)payload = now_ms;
-    return rc;
+    return jobq__mysql_select_ints(store, SQL_NOW, NULL, now_ms_out, 1);
 }
 
 int jobq__mysql_now(void *handle, int64_t *now_ms_out)
 {
-    return jobq__mysql_run_operation(handle, 0, query_time, now_ms_out);
+    return jobq__mysql_run_operation(handle, 0, read_clock, now_ms_out);
+}
+
+int jobq__mysql_load_server_start(mysql_store *store)
+{
+    jobq__sql_rows *row;
+    int64_t now_ms = 0, uptime_s;
+    int rc;
+
+    if (store->server_start_ms)
+        return 0;
+    rc = jobq__mysql_select_row(store, SQL_SERVER_UPTIME, NULL, &row);
+    uptime_s = rc > 0 ? row->integer(row, 1) : 0;
+    rc = rc < 0 ? rc : read_clock(store, &now_ms);
+    if (rc < 0)
+        return rc;
+    /* If a clock change has made the uptime implausible, assume that the server has just
+     * started. */
+    if (uptime_s < 0 || uptime_s > now_ms / 1000)
+        uptime_s = 0;
+    store->server_start_ms = now_ms - uptime_s * 1000;
+    return 0;
 }
 
 /* ---- abandoned sessions ---------------------------------------------------------------------- */
 
-enum { SAME_START_MS = 3000, KILL_TIMEOUT_US = 1000000, KILL_POLL_NS = 5000000 };
+enum { START_TOLERANCE_MS = 3000, KILL_TIMEOUT_US = 1000000, KILL_POLL_NS = 5000000 };
 
-void jobq__mysql_record_lost_session(mysql_store *store)
+void jobq__mysql_abandon_session(mysql_store *store)
 {
-    /* started_at_ms is needed to recognize the server later. Every exchange sets it. */
-    if (store->broken && store->session && store->started_at_ms && !store->lost.session) {
-        store->lost.session = store->session;
-        store->lost.server_id = store->server_id;
-        store->lost.server_at_ms = store->started_at_ms;
+    /* server_start_ms is needed to recognize the server later. Every exchange sets it. */
+    if (store->broken && store->session && store->server_start_ms && !store->abandoned.session) {
+        store->abandoned.session = store->session;
+        store->abandoned.server_id = store->server_id;
+        store->abandoned.server_start_ms = store->server_start_ms;
     }
     store->session = 0;
 }
@@ -97,18 +77,18 @@ void jobq__mysql_record_lost_session(mysql_store *store)
 /* Best effort: KILL may be denied, and a proxy may use different session ids. */
 static int kill_session(mysql_store *store, int64_t session)
 {
-    int64_t until_us = jobq__clock_mono_us() + KILL_TIMEOUT_US, left = 1;
-    char sql[128];
+    const int64_t deadline_us = jobq__clock_mono_us() + KILL_TIMEOUT_US;
+    char sql[sizeof(SQL_SESSION_EXISTS) + 32];
+    int64_t exists = 1;
     int rc;
 
     snprintf(sql, sizeof(sql), "KILL %lld", (long long)session);
     rc = jobq__mysql_query(store, sql);
-    snprintf(sql, sizeof(sql), "SELECT COUNT(*) FROM information_schema.processlist WHERE id=%lld",
-             (long long)session);
+    snprintf(sql, sizeof(sql), SQL_SESSION_EXISTS, (long long)session);
     /* The session stays in the process list until its transaction is rolled back. */
-    while (rc == 0 && left > 0 && jobq__clock_mono_us() < until_us) {
-        rc = jobq__mysql_query_numbers(store, sql, &left, 1);
-        if (rc == 0 && left > 0)
+    while (rc == 0 && exists && jobq__clock_mono_us() < deadline_us) {
+        rc = jobq__mysql_query_ints(store, sql, &exists, 1);
+        if (rc == 0 && exists)
             nanosleep(&(struct timespec){0, KILL_POLL_NS}, NULL);
     }
     if (rc < 0 && store->broken)
@@ -117,16 +97,18 @@ static int kill_session(mysql_store *store, int64_t session)
     return 0;
 }
 
-int jobq__mysql_kill_lost_session(mysql_store *store)
+int jobq__mysql_kill_abandoned_session(mysql_store *store)
 {
-    int64_t at_ms = 0;
-    int rc = store->lost.session ? jobq__mysql_started_at(store, &at_ms) : 0;
+    int rc;
 
+    if (!store->abandoned.session)
+        return 0;
+    rc = jobq__mysql_load_server_start(store);
     /* After a restart or a failover, the same session id may belong to another client. */
-    if (rc == 0 && store->lost.session && store->lost.server_id == store->server_id &&
-        llabs(at_ms - store->lost.server_at_ms) < SAME_START_MS)
-        rc = kill_session(store, store->lost.session);
+    if (rc == 0 && store->abandoned.server_id == store->server_id &&
+        llabs(store->server_start_ms - store->abandoned.server_start_ms) < START_TOLERANCE_MS)
+        rc = kill_session(store, store->abandoned.session);
     if (rc == 0)
-        store->lost.session = 0;
+        store->abandoned.session = 0;
     return rc;
 }

@@ -1,417 +1,240 @@
 /* SPDX-License-Identifier: MIT
  *
  * Settles a batch. Plain completions and requeues use one statement each, fenced by worker and
- * nonce. A nonce is unique to a delivery, so matching separate lists of seqs and nonces is safe.
- * Consecutive jobs from one reservation are deleted as a range, which is cheaper.
+ * nonce. Consecutive jobs from one reservation are deleted as a range, which is cheaper.
  *
  * If these statements match fewer rows than expected, the batch is rolled back and repeated one job
  * at a time, with the rows locked and each token checked.
  */
 #include <stdlib.h>
 
-#include "driver/mysql/mysql.h"
-#include "util/alloc.h"
-#include "util/buf.h"
-#include "util/error.h"
+#include "driver/mysql/exchange.h"
+#include "driver/mysql/sql/queries/common.sql.inc"
+#include "driver/mysql/sql/queries/settle.sql.inc"
 
-#define MATCH_TOKENS "seq IN ({?}) AND nonce IN ({?}) AND state_or_worker=?1"
-/* Excludes jobs that have to pass their unique key to a successor. */
-#define DELETE_LIST \
-    "DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE " MATCH_TOKENS " AND has_successor=0"
-/* ?4 is the reservation's nonce base. Without the LIMIT, the server would also read and lock the
- * next row, which may belong to another worker. */
-#define DELETE_RANGE                                                                               \
-    "DELETE FROM jobqueue_job WHERE seq BETWEEN ?2 AND ?3 AND nonce=seq+?4 AND state_or_worker=?1" \
-    " AND has_successor=0 ORDER BY seq LIMIT ?5"
-#define REQUEUE_LIST                                                                  \
-    "UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET state_or_worker=rescued, nonce=0 " \
-    "WHERE " MATCH_TOKENS
-#define CHECK                                                                       \
-    "SELECT seq, state_or_worker, nonce, history, IF(has_successor, queue, NULL), " \
-    "IF(has_successor, unique_key, NULL) FROM jobqueue_job FORCE INDEX (PRIMARY) "  \
-    "WHERE seq IN ({?}) ORDER BY seq FOR UPDATE"
-#define DROP "DELETE FROM jobqueue_job WHERE seq=?1"
-/* ?2 and ?4 say whether to overwrite the error (?3) and the history (?5). */
-#define SET_DETAIL "error=IF(?2, ?3, error), history=IF(?4, ?5, history), nonce=0"
-#define REQUEUE "UPDATE jobqueue_job SET state_or_worker=rescued, " SET_DETAIL " WHERE seq=?1"
-#define KEEP                                                                                      \
-    "UPDATE jobqueue_job SET state_or_worker=3, key_state=NULL, rescued=0, cancel=0, due=" NOW_MS \
-    "+?6+" DUE_DONE ", result=IF(?7, ?8, result), body=IF(?9, '', body), " SET_DETAIL             \
-    " WHERE seq=?1"
-/* The job stays reserved. */
-#define FREE_KEY "UPDATE jobqueue_job SET key_state=NULL, has_successor=0 WHERE seq=?1"
-#define PROGRESS "UPDATE jobqueue_job SET result=?2 WHERE seq=?1"
-#define COUNTERS                                                                 \
-    "failures=?6, crashes=?7, releases=?8, stalls=?9, exceptions=?a, snoozes=?b, " \
-    "snoozed_since=?c, " SET_DETAIL
-/* A job with a cancel request skips the delay, so that it is cancelled promptly. */
-#define LATER "?d>0 AND cancel=0"
-#define RELEASE                                                                              \
-    "UPDATE jobqueue_job SET " COUNTERS ", rescued=0, state_or_worker=IF(" LATER ", 2, 0), " \
-    "available_at=" NOW_MS "+IF(" LATER ", ?d, 0), due=IF(" LATER ", " NOW_MS "+?d, NULL) "  \
-    "WHERE seq=?1"
-#define BURY                                                                                     \
-    "UPDATE jobqueue_job SET " COUNTERS ", " SET_DEAD("?d", "?e") ", result=IFNULL(?f, result) " \
-                                                                  "WHERE seq=?1"
-#define ADD_EXPIRY                                         \
-    "INSERT IGNORE INTO jobqueue_expiry(keep_until, seq) " \
-    "SELECT keep_until, seq FROM jobqueue_job WHERE seq=?1 AND keep_until IS NOT NULL"
-enum { ARGS = 15, JOBS_PER_RANGE = 64 /* each range costs a round trip */ };
-
-/* ---- history --------------------------------------------------------------------------------- */
-
-static size_t read_length(const unsigned char *p)
-{
-    return (size_t)p[0] << 24 | (size_t)p[1] << 16 | (size_t)p[2] << 8 | p[3];
-}
-
-static size_t count_entries(jobq_slice history)
-{
-    const unsigned char *p = history.p;
-    size_t left = history.n, n = 0;
-
-    for (; left >= 4 && read_length(p) <= left - 4; n++) {
-        left -= 4 + read_length(p);
-        p += 4 + read_length(p);
-    }
-    return n;
-}
-
-bool jobq__mysql_add_history(jobq_slice history, jobq_slice entry, jobq__buf *out)
-{
-    const unsigned char *p = history.p;
-    size_t left = history.n, n = count_entries(history);
-
-    for (; n >= JOBQ__HISTORY_MAX; n--) {
-        left -= 4 + read_length(p);
-        p += 4 + read_length(p);
-    }
-    jobq__buf_add(out, p, left);
-    for (int shift = 24; shift >= 0; shift -= 8)
-        jobq__buf_addc(out, (char)(entry.n >> shift));
-    jobq__buf_add(out, entry.p, entry.n);
-    return !out->failed;
-}
-
-/* ---- bulk settlement ------------------------------------------------------------------------- */
-
-static bool is_simple(const jobq_settlement *s, int op)
-{
-    return s->op == op && s->keep_ms <= 0 && !s->failure_hook &&
-           (op == JOBQ_OP_DONE || (!s->error.p && !s->history.p));
-}
-
-static bool is_any_simple(const jobq_settlement *s)
-{
-    return is_simple(s, JOBQ_OP_DONE) || is_simple(s, JOBQ_OP_REQUEUE);
-}
+enum { MIN_JOBS_PER_RANGE = 64 }; /* each range costs a round trip */
 
 typedef struct {
-    int64_t seq, nonce;
-} delivery_key;
+    int64_t seq, nonce; /* the nonce is 0 once the job is settled */
+    /* Only for locked rows. `queue` and `key` are set only if the job has a successor. */
+    int64_t worker;
+    jobq_slice history, queue, key;
+} delivery;
 
-/* Collects the simple settlements of type `op` and returns their number. */
-static size_t collect_simple(jobq_exchange *x, int op, delivery_key *list)
+/* The working state of one batch. Each array has x->settle_count elements. */
+typedef struct {
+    jobq_exchange *x;
+    int64_t worker;
+    delivery *deliveries; /* sorted by seq */
+    size_t count;
+    int64_t *seqs, *nonces;
+} settle_batch;
+
+static int compare_seqs(const void *a, const void *b)
 {
-    size_t n = 0;
-
-    for (size_t i = 0; i < x->settle_count; i++) {
-        jobq_settlement *s = &x->settle[i];
-
-        if (!is_simple(s, op))
-            continue;
-        s->result = 0;
-        list[n++] = (delivery_key){(int64_t)s->token.word[0], (int64_t)s->token.word[2]};
-    }
-    return n;
-}
-
-static int64_t settle_by_lists(mysql_store *store, const char *sql, int64_t worker,
-                               const delivery_key *list, size_t n)
-{
-    const mysql_arg owner = number_arg(worker);
-    mysql_arg *args = jobq__alloc(2 * n * sizeof(*args));
-    int64_t rc;
-
-    if (!args)
-        return jobq__error_nomem();
-    for (size_t i = 0; i < n; i++) {
-        args[i] = number_arg(list[i].seq);
-        args[n + i] = number_arg(list[i].nonce);
-    }
-    rc = jobq__mysql_run_list(store, sql, &owner, (mysql_list){args, n}, (mysql_list){args + n, n});
-    jobq__free(args);
-    return rc;
-}
-
-static int compare_seq(const void *a, const void *b)
-{
-    const delivery_key *left = a, *right = b;
+    const delivery *left = a, *right = b;
 
     return (left->seq > right->seq) - (left->seq < right->seq);
 }
 
-/* Returns the end of the consecutive run that starts at `at`. A duplicate starts a new run. */
-static size_t run_end(const delivery_key *list, size_t n, size_t at)
-{
-    size_t end = at + 1;
+/* ---- bulk settlement ------------------------------------------------------------------------- */
 
-    while (end < n && list[end].seq == list[end - 1].seq + 1 &&
-           list[end].nonce == list[end - 1].nonce + 1)
+/* Whether a bulk statement can store the settlement. */
+static bool is_plain(const jobq_settlement *s)
+{
+    return s->keep_ms <= 0 && !s->failure_hook &&
+           (s->op == JOBQ_OP_DONE || (s->op == JOBQ_OP_REQUEUE && !s->error.p && !s->history.p));
+}
+
+/* Returns the end of the consecutive range that starts at `first`. A duplicate starts a new one. */
+static size_t range_end(const settle_batch *batch, size_t first)
+{
+    size_t end = first + 1;
+
+    while (end < batch->count && batch->seqs[end] == batch->seqs[end - 1] + 1 &&
+           batch->nonces[end] == batch->nonces[end - 1] + 1)
         end++;
     return end;
 }
 
-static size_t count_runs(const delivery_key *list, size_t n)
+static bool has_few_ranges(const settle_batch *batch)
 {
-    size_t runs = 0;
+    size_t ranges = 0;
 
-    for (size_t at = 0; at < n; at = run_end(list, n, at))
-        runs++;
-    return runs;
+    for (size_t first = 0; first < batch->count; first = range_end(batch, first))
+        ranges++;
+    return ranges <= 1 + batch->count / MIN_JOBS_PER_RANGE;
 }
 
-static int64_t delete_ranges(mysql_store *store, int64_t worker, const delivery_key *list, size_t n)
+static int complete_ranges(mysql_store *store, const settle_batch *batch)
 {
-    int64_t total = 0, rc = 0;
+    const int64_t *seqs = batch->seqs;
 
-    for (size_t at = 0, end; at < n && rc >= 0; at = end) {
-        end = run_end(list, n, at);
-        const mysql_arg args[] = {
-            number_arg(worker), number_arg(list[at].seq), number_arg(list[end - 1].seq),
-            number_arg(list[at].nonce - list[at].seq), number_arg((int64_t)(end - at))};
+    for (size_t first = 0, end; first < batch->count; first = end) {
+        int rc;
 
-        rc = jobq__mysql_run(store, DELETE_RANGE, args);
-        total += rc;
-    }
-    return rc < 0 ? rc : total;
-}
-
-static int settle_simple(mysql_store *store, jobq_exchange *x, int op, const char *sql,
-                         int64_t worker)
-{
-    delivery_key *list = jobq__alloc(x->settle_count * sizeof(*list));
-    int64_t rc = 0;
-    size_t n;
-
-    if (!list)
-        return jobq__error_nomem();
-    n = collect_simple(x, op, list);
-    qsort(list, n, sizeof(*list), compare_seq);
-    if (n && op == JOBQ_OP_DONE && count_runs(list, n) <= 1 + n / JOBS_PER_RANGE)
-        rc = delete_ranges(store, worker, list, n);
-    else if (n)
-        rc = settle_by_lists(store, sql, worker, list, n);
-    jobq__free(list);
-    return rc < 0 ? (int)rc : (size_t)rc == n ? 0 : MYSQL_MISMATCH;
-}
-
-/* ---- one by one ------------------------------------------------------------------------------ */
-
-typedef struct {
-    int64_t seq, owner, nonce;      /* nonce 0: settled */
-    jobq_slice history, queue, key; /* queue and key are set only if there is a successor */
-} locked_job;
-
-typedef struct {
-    locked_job *rows;
-    size_t count;
-    jobq_batch strings;
-} locked_jobs;
-
-static locked_job *find(const locked_jobs *h, int64_t seq)
-{
-    size_t low = 0, high = h->count;
-
-    while (low < high) {
-        size_t middle = (low + high) / 2;
-
-        if (h->rows[middle].seq == seq)
-            return &h->rows[middle];
-        if (h->rows[middle].seq < seq)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return NULL;
-}
-
-static int read_locked_jobs(mysql_statement *rows, locked_jobs *h)
-{
-    while (jobq__mysql_next_row(rows)) {
-        locked_job *row = &h->rows[h->count++];
-
-        row->seq = jobq__mysql_number(rows, 0);
-        row->owner = jobq__mysql_number(rows, 1);
-        row->nonce = jobq__mysql_number(rows, 2);
-        if (!jobq__mysql_copy(rows, 3, &h->strings, &row->history) ||
-            !jobq__mysql_copy(rows, 4, &h->strings, &row->queue) ||
-            !jobq__mysql_copy(rows, 5, &h->strings, &row->key))
-            return jobq__error_nomem();
+        end = range_end(batch, first);
+        rc = jobq__mysql_run(
+            store, SQL_COMPLETE_RANGE,
+            ARGS(int_arg(batch->worker), int_arg(seqs[first]), int_arg(seqs[end - 1]),
+                 int_arg(batch->nonces[first] - seqs[first]), int_arg((int64_t)(end - first))));
+        if (rc < 0 || store->matched_rows != end - first)
+            return rc ? rc : SETTLE_MISMATCH;
     }
     return 0;
 }
 
-/* Locks and reads the rows of the remaining settlements. */
-static int lock_jobs(mysql_store *store, const jobq_exchange *x, bool all, locked_jobs *h)
+/* Stores the plain settlements whose operation is `op`. */
+static int settle_in_bulk(mysql_store *store, settle_batch *batch, int op)
 {
-    mysql_arg *seqs = jobq__alloc(x->settle_count * sizeof(*seqs));
-    mysql_statement *rows = NULL;
-    size_t n = 0;
-    int rc = 0;
+    int rc;
 
-    h->rows = jobq__alloc(x->settle_count * sizeof(*h->rows));
-    if (!seqs || !h->rows) {
-        jobq__free(seqs);
-        return jobq__error_nomem();
+    batch->count = 0;
+    for (size_t i = 0; i < batch->x->settle_count; i++) {
+        jobq_settlement *s = &batch->x->settle[i];
+
+        if (s->op != op || !is_plain(s))
+            continue;
+        s->result = 0;
+        batch->deliveries[batch->count++] = (delivery){.seq = jobq__sql_token_seq(s->token),
+                                                       .nonce = jobq__sql_token_nonce(s->token)};
     }
-    for (size_t i = 0; i < x->settle_count; i++)
-        if (all || !is_any_simple(&x->settle[i]))
-            seqs[n++] = number_arg((int64_t)x->settle[i].token.word[0]);
-    if (n)
-        rc = jobq__mysql_select_list(store, CHECK, NULL, (mysql_list){seqs, n}, &rows);
-    if (rc == 0 && n)
-        rc = read_locked_jobs(rows, h);
-    jobq__mysql_free_rows(rows);
-    jobq__free(seqs);
+    if (batch->count == 0)
+        return 0;
+    qsort(batch->deliveries, batch->count, sizeof(delivery), compare_seqs);
+    for (size_t i = 0; i < batch->count; i++) {
+        batch->seqs[i] = batch->deliveries[i].seq;
+        batch->nonces[i] = batch->deliveries[i].nonce;
+    }
+    if (op == JOBQ_OP_DONE && has_few_ranges(batch))
+        return complete_ranges(store, batch);
+    rc = jobq__mysql_run(store, op == JOBQ_OP_DONE ? SQL_COMPLETE_LIST : SQL_REQUEUE_LIST,
+                         ARGS(int_arg(batch->worker), int_list_arg(batch->seqs, batch->count),
+                              int_list_arg(batch->nonces, batch->count)));
+    return rc == 0 && store->matched_rows != batch->count ? SETTLE_MISMATCH : rc;
+}
+
+/* ---- one by one ------------------------------------------------------------------------------ */
+
+/* Locks the rows of all settlements, or of those that are not plain, and reads them into
+ * batch->deliveries. */
+static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
+{
+    enum { SEQ, WORKER, NONCE, HISTORY, QUEUE, KEY };
+    jobq__sql_rows *rows;
+    size_t count = 0;
+    int rc;
+
+    batch->count = 0;
+    for (size_t i = 0; i < batch->x->settle_count; i++)
+        if (all || !is_plain(&batch->x->settle[i]))
+            batch->seqs[count++] = jobq__sql_token_seq(batch->x->settle[i].token);
+    if (count == 0)
+        return 0;
+    rc = jobq__mysql_select(store, SQL_SETTLED_JOBS_LOCK, ARGS(int_list_arg(batch->seqs, count)),
+                            &rows);
+    while (rc == 0 && rows->next(rows)) {
+        delivery *job = &batch->deliveries[batch->count++];
+
+        job->seq = rows->integer(rows, SEQ);
+        job->worker = rows->integer(rows, WORKER);
+        job->nonce = rows->integer(rows, NONCE);
+        if (!rows->copy(rows, HISTORY, &store->scratch, &job->history) ||
+            !rows->copy(rows, QUEUE, &store->scratch, &job->queue) ||
+            !rows->copy(rows, KEY, &store->scratch, &job->key))
+            return jobq__error_nomem();
+    }
     return rc;
 }
 
-static void fill_args(const jobq_settlement *s, const jobq__buf *history, mysql_arg args[ARGS])
+/* Each of these queries uses a prefix of the same argument list. */
+static int update_job(mysql_store *store, const jobq_settlement *s, int64_t seq, jobq_slice history)
 {
-    const jobq_counters *c = &s->counters;
-    const mysql_arg filled[ARGS] = {
-        number_arg((int64_t)s->token.word[0]),
-        number_arg(s->error.p != NULL),
-        bytes_arg(s->error),
-        number_arg(s->history.p != NULL),
-        bytes_arg(jobq__slice(history->n ? history->p : NULL, history->n)),
-        number_arg(c->failures),
-        number_arg(c->crashes),
-        number_arg(c->releases),
-        number_arg(c->stalls),
-        number_arg(c->exceptions),
-        number_arg(c->snoozes),
-        number_arg(c->snoozed_since_ms),
-        number_arg(s->op == JOBQ_OP_DEAD ? s->reason
-                   : s->delay_ms > 0     ? s->delay_ms
-                                         : 0),
-        number_arg(s->keep_ms),
-        bytes_arg(s->stored_result)};
-
-    memcpy(args, filled, sizeof(filled));
-}
-
-static void fill_keep(const jobq_settlement *s, mysql_arg args[ARGS])
-{
-    args[5] = number_arg(s->keep_ms);
-    args[6] = number_arg(s->stored_result.p != NULL);
-    args[7] = bytes_arg(s->stored_result);
-    args[8] = number_arg(s->keep_tombstone);
-}
-
-static int apply(mysql_store *store, const jobq_settlement *s, const jobq__buf *history)
-{
-    static const char *const statements[] = {
-        [JOBQ_OP_DONE] = KEEP, [JOBQ_OP_RETRY] = RELEASE,     [JOBQ_OP_REQUEUE] = REQUEUE,
-        [JOBQ_OP_DEAD] = BURY, [JOBQ_OP_FREE_KEY] = FREE_KEY, [JOBQ_OP_PROGRESS] = PROGRESS,
+    static const char *const queries[] = {
+        [JOBQ_OP_DONE] = SQL_JOB_RETAIN,          [JOBQ_OP_RETRY] = SQL_JOB_RETRY,
+        [JOBQ_OP_REQUEUE] = SQL_JOB_REQUEUE,      [JOBQ_OP_DEAD] = SQL_JOB_BURY,
+        [JOBQ_OP_FREE_KEY] = SQL_JOB_RELEASE_KEY, [JOBQ_OP_PROGRESS] = SQL_JOB_SET_PROGRESS,
     };
-    mysql_arg args[ARGS];
-    const char *sql = statements[s->op];
-    int64_t rc;
+    const jobq_counters *c = &s->counters;
+    int rc = jobq__mysql_append_history(store, &history, s->history);
+    const mysql_arg *args = ARGS(
+        int_arg(seq), bytes_arg(s->stored_result), bytes_arg(s->error), bytes_arg(history),
+        int_arg(s->keep_ms), int_arg(s->keep_tombstone), int_arg(s->reason), int_arg(s->delay_ms),
+        int_arg(c->failures), int_arg(c->crashes), int_arg(c->releases), int_arg(c->stalls),
+        int_arg(c->exceptions), int_arg(c->snoozes), int_arg(c->snoozed_since_ms));
+    const bool should_delete = s->op == JOBQ_OP_DONE && s->keep_ms <= 0;
 
-    fill_args(s, history, args);
-    if (s->op == JOBQ_OP_DONE)
-        fill_keep(s, args);
-    if (s->op == JOBQ_OP_DONE && s->keep_ms <= 0)
-        sql = DROP;
-    if (s->op == JOBQ_OP_PROGRESS)
-        args[1] = bytes_arg(s->stored_result);
-    rc = jobq__mysql_run(store, sql, args);
-    if (rc >= 0 && s->op == JOBQ_OP_DEAD && s->keep_ms > 0)
-        rc = jobq__mysql_add_expiry(store, args[0].number);
-    return rc < 0 ? (int)rc : 0;
+    rc = rc ? rc : jobq__mysql_run(store, should_delete ? SQL_JOB_DELETE : queries[s->op], args);
+    if (rc == 0 && s->op == JOBQ_OP_DEAD && s->keep_ms > 0)
+        rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, args);
+    return rc;
 }
 
-int jobq__mysql_add_expiry(mysql_store *store, int64_t seq)
+static int settle_one(mysql_store *store, const settle_batch *batch, jobq_settlement *s,
+                      int64_t *next_due)
 {
-    const mysql_arg arg = number_arg(seq);
-    int64_t rc = jobq__mysql_run(store, ADD_EXPIRY, &arg);
-
-    return rc < 0 ? (int)rc : 0;
-}
-
-static bool is_current(const locked_job *row, const jobq_settlement *s, int64_t worker)
-{
-    return row && row->owner == worker && row->nonce != 0 &&
-           row->nonce == (int64_t)s->token.word[2];
-}
-
-static int settle_one(mysql_store *store, jobq_settlement *s, const locked_jobs *h, int64_t worker,
-                      int64_t *due)
-{
-    const bool frees = s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD || s->op == JOBQ_OP_FREE_KEY;
-    locked_job *row = find(h, (int64_t)s->token.word[0]);
-    jobq__buf history = {0};
-    int rc = 0;
+    const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet);
+    delivery *job = bsearch(&(delivery){.seq = jobq__sql_token_seq(s->token)}, batch->deliveries,
+                            batch->count, sizeof(delivery), compare_seqs);
+    int rc;
 
     s->result = JOBQ_ELEASE;
-    if (!is_current(row, s, worker))
+    if (!job || job->worker != batch->worker || job->nonce == 0 ||
+        job->nonce != jobq__sql_token_nonce(s->token))
         return 0;
-    if ((int64_t)s->stored_result.n > jobq__mysql_row_limit(store))
+    if ((int64_t)s->stored_result.n > max_bytes)
         return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", 0,
-                                      "mysql: the outcome has %zu bytes, the server takes %lld",
-                                      s->stored_result.n, (long long)jobq__mysql_row_limit(store));
-    if (s->history.p && !jobq__mysql_add_history(row->history, s->history, &history))
-        rc = jobq__error_nomem();
-    rc = rc ? rc : apply(store, s, &history);
-    if (rc == 0 && frees && row->key.p)
-        rc = jobq__mysql_pass_key(store, row->queue, row->key, due);
-    rc = rc ? rc : jobq__mysql_push_failure_hook(store, s->failure_hook);
-    jobq__buf_free(&history);
-    if (frees)
-        row->key.p = NULL;
-    if (s->op != JOBQ_OP_FREE_KEY && s->op != JOBQ_OP_PROGRESS)
-        row->nonce = 0;
+                                      "mysql: the result has %zu bytes, but the server accepts at "
+                                      "most %lld (see max_allowed_packet)",
+                                      s->stored_result.n, (long long)max_bytes);
     s->result = 0;
-    return rc;
+    rc = update_job(store, s, job->seq, job->history);
+    if (rc == 0 && job->key.p &&
+        (s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD || s->op == JOBQ_OP_FREE_KEY)) {
+        rc = jobq__mysql_pass_key(store, job->queue, job->key, next_due);
+        job->key.p = NULL;
+    }
+    if (s->op != JOBQ_OP_FREE_KEY && s->op != JOBQ_OP_PROGRESS)
+        job->nonce = 0;
+    return rc ? rc : jobq__mysql_push_failure_hook(store, s->failure_hook);
 }
 
-/* Applies all settlements, or only those that are not simple. In the latter case a rejected token
+/* Applies all settlements, or only those that are not plain. In the latter case a rejected token
  * may mean that the batch settles one delivery twice. The first settlement must win, so
- * MYSQL_MISMATCH requests a rerun in order. */
-static int settle_one_by_one(mysql_store *store, jobq_exchange *x, mysql_state *state, bool all)
+ * SETTLE_MISMATCH requests a rerun in order. */
+static int settle_one_by_one(mysql_store *store, settle_batch *batch, bool all, int64_t *next_due)
 {
-    const int64_t worker = state->worker ? state->worker : -1;
-    locked_jobs h = {0};
-    bool rejected = false, others = false;
-    int rc = lock_jobs(store, x, all, &h);
+    bool any_rejected = false, any_in_bulk = false;
+    int rc = lock_jobs(store, batch, all);
 
-    for (size_t i = 0; i < x->settle_count && rc == 0; i++) {
-        jobq_settlement *s = &x->settle[i];
+    for (size_t i = 0; i < batch->x->settle_count && rc == 0; i++) {
+        jobq_settlement *s = &batch->x->settle[i];
 
-        if (!all && is_any_simple(s)) {
-            others = true;
+        if (!all && is_plain(s)) {
+            any_in_bulk = true;
             continue;
         }
-        rc = settle_one(store, s, &h, worker, &state->next_due);
-        rejected |= s->result != 0;
+        rc = settle_one(store, batch, s, next_due);
+        any_rejected |= s->result != 0;
     }
-    jobq__free(h.rows);
-    jobq__batch_free(&h.strings);
-    return rc == 0 && rejected && others ? MYSQL_MISMATCH : rc;
+    return rc == 0 && any_rejected && any_in_bulk ? SETTLE_MISMATCH : rc;
 }
 
-int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_state *state, bool one_by_one)
+int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_status *status, bool one_by_one)
 {
-    const int64_t worker = state->worker ? state->worker : -1;
+    settle_batch batch = {.x = x, .worker = status->worker ? status->worker : -1};
     int rc = 0;
 
     if (x->settle_count == 0)
         return 0;
-    if (!one_by_one)
-        rc = settle_simple(store, x, JOBQ_OP_DONE, DELETE_LIST, worker);
-    if (!one_by_one && rc == 0)
-        rc = settle_simple(store, x, JOBQ_OP_REQUEUE, REQUEUE_LIST, worker);
-    return rc ? rc : settle_one_by_one(store, x, state, one_by_one);
+    batch.deliveries = jobq_batch_alloc(&store->scratch, x->settle_count * sizeof(delivery));
+    batch.seqs = jobq_batch_alloc(&store->scratch, x->settle_count * sizeof(int64_t));
+    batch.nonces = jobq_batch_alloc(&store->scratch, x->settle_count * sizeof(int64_t));
+    if (!batch.deliveries || !batch.seqs || !batch.nonces)
+        return jobq__error_nomem();
+    if (!one_by_one) {
+        rc = settle_in_bulk(store, &batch, JOBQ_OP_DONE);
+        rc = rc ? rc : settle_in_bulk(store, &batch, JOBQ_OP_REQUEUE);
+    }
+    return rc ? rc : settle_one_by_one(store, &batch, one_by_one, &status->next_due);
 }

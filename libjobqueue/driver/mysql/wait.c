@@ -7,54 +7,60 @@
 #include <poll.h>
 
 #include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/exchange.sql.inc"
 #include "util/clock.h"
-#include "util/error.h"
 
-/* CONTROL_POLL_MS lets workers notice a pause, restart or cancel request within a second. */
-enum { FAR_MS = 1000000000, CONTROL_POLL_MS = 750 };
-enum { JUST_NOW_US = 5000, RECENT_ACTIVITY_US = 100000 };
+enum {
+    MAX_WAIT_MS = 1000000000,
+    CONTROL_POLL_MS = 750,        /* workers must notice a pause or restart within a second */
+    EMPTY_RESULT_VALID_US = 5000, /* how long the result of an exchange can replace a poll */
+    RECENT_ACTIVITY_US = 100000,
+    POLL_AGAIN = 100 /* distinct from JOBQ_WAIT_* */
+};
 
 typedef struct {
     const jobq_wait *w;
     int64_t due_in_ms; /* of the next delayed job, -1 = none */
-    int result;        /* JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL, 0 = nothing */
+    int result;        /* JOBQ_WAIT_TIMEOUT if there is no reason to end the wait */
 } poll_state;
 
-#define HAS_NOT_ENDED "SELECT 1 FROM jobqueue_job WHERE id=?1 AND state_or_worker NOT IN (3, 4)"
-
-static int poll_once(mysql_store *store, void *payload)
+static int poll_once(mysql_store *store, void *context)
 {
-    poll_state *l = payload;
-    const mysql_arg id = bytes_arg(l->w->job);
-    int64_t control = 0, ignored;
-    bool unfinished = true;
-    int rc =
-        jobq__mysql_poll_queues(store, l->w->queues, l->w->queue_count, &l->due_in_ms, &control);
+    poll_state *state = context;
+    const jobq_wait *w = state->w;
+    int64_t control_version = 0;
+    int rc = jobq__mysql_poll_queues(store, w->queues, w->queue_count, &state->due_in_ms,
+                                     &control_version);
+    bool has_jobs = rc > 0;
 
-    if (rc == 0 && l->w->job.p)
-        rc = jobq__mysql_select_int(store, HAS_NOT_ENDED, &id, &unfinished, &ignored);
-    if (l->w->queue_count == 0)
-        l->due_in_ms = -1; /* no queues are being watched */
-    l->result = JOBQ_WAIT_TIMEOUT;
-    if (rc > 0 || l->due_in_ms == 0 || !unfinished)
-        l->result = JOBQ_WAIT_JOBS;
-    else if (l->w->control_version && control != *l->w->control_version)
-        l->result = JOBQ_WAIT_CONTROL;
-    return rc < 0 ? rc : 0;
+    if (rc == 0 && w->job.p) {
+        rc = jobq__mysql_select_row(store, SQL_JOB_IS_UNFINISHED, ARGS(bytes_arg(w->job)), NULL);
+        has_jobs = rc == 0;
+    }
+    if (rc < 0)
+        return rc;
+    if (w->queue_count == 0)
+        state->due_in_ms = -1; /* no queues are being watched */
+    if (has_jobs || state->due_in_ms == 0)
+        state->result = JOBQ_WAIT_JOBS;
+    else if (w->control_version && control_version != *w->control_version)
+        state->result = JOBQ_WAIT_CONTROL;
+    return 0;
 }
 
 /* ---- reusing the result of the last exchange ------------------------------------------------- */
 
-/* Internal queues are left out of the hash, because skipping their first poll is harmless. */
+/* An FNV-1a hash of the names. Internal queues are left out, because skipping their first poll is
+ * harmless. */
 static uint64_t hash_queues(const jobq_slice *queues, size_t count)
 {
-    uint64_t sum = UINT64_C(14695981039346656037);
+    uint64_t hash = UINT64_C(14695981039346656037);
 
     for (size_t i = 0; i < count; i++)
         for (size_t k = 0; k <= queues[i].n && !jobq__queue_is_internal(queues[i]); k++)
-            sum = (sum ^ (k < queues[i].n ? ((const unsigned char *)queues[i].p)[k] : 256U)) *
-                  UINT64_C(1099511628211);
-    return sum;
+            hash = (hash ^ (k < queues[i].n ? ((const unsigned char *)queues[i].p)[k] : 256U)) *
+                   UINT64_C(1099511628211);
+    return hash;
 }
 
 void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int rc, bool active)
@@ -62,7 +68,7 @@ void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int
     const int64_t now_us = jobq__clock_mono_us();
 
     if (rc == 0 && active)
-        store->active_us = now_us;
+        store->last_active_us = now_us;
     else if (rc == 0 && x->queue_count > 0 && jobq__queue_is_internal(x->queues[0]))
         return; /* an exchange on internal queues does not invalidate the result */
     store->found_empty.at_us = 0;
@@ -70,9 +76,9 @@ void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int
         (x->next_due_ms && x->next_due_ms <= x->now_ms))
         return;
     store->found_empty.at_us = now_us;
-    store->found_empty.queues = hash_queues(x->queues, x->queue_count);
+    store->found_empty.queues_hash = hash_queues(x->queues, x->queue_count);
     store->found_empty.due_in_ms = x->next_due_ms ? x->next_due_ms - x->now_ms : -1;
-    store->found_empty.control = x->control_version;
+    store->found_empty.control_version = x->control_version;
 }
 
 /* Whether an exchange has just found the same queues empty. */
@@ -80,87 +86,66 @@ static bool is_known_empty(const mysql_store *store, const jobq_wait *w)
 {
     const int64_t age_us = jobq__clock_mono_us() - store->found_empty.at_us;
 
-    return !w->job.p && store->found_empty.at_us != 0 && age_us <= JUST_NOW_US &&
-           store->found_empty.queues == hash_queues(w->queues, w->queue_count) &&
-           (!w->control_version || *w->control_version == store->found_empty.control);
+    return !w->job.p && store->found_empty.at_us != 0 && age_us <= EMPTY_RESULT_VALID_US &&
+           store->found_empty.queues_hash == hash_queues(w->queues, w->queue_count) &&
+           (!w->control_version || *w->control_version == store->found_empty.control_version);
 }
 
 /* ---- the wait -------------------------------------------------------------------------------- */
 
-/* Returns 1 if woken, 0 on timeout, or an error. */
-static int sleep_until(const jobq_wait *w, int64_t until_us)
+static int64_t next_poll_us(mysql_store *store, const poll_state *state, int64_t deadline_us)
 {
-    struct pollfd fd = {.fd = w->wake_fd, .events = POLLIN};
-    int64_t left_us = until_us - jobq__clock_mono_us();
-    int n = jobq__poll_us(&fd, 1, left_us);
+    const jobq_wait *w = state->w;
+    const int64_t max_ms =
+        w->control_version && w->poll_ms > CONTROL_POLL_MS ? CONTROL_POLL_MS : w->poll_ms;
+    int64_t sleep_ms = jobq__poll_backoff(&store->poll_interval_ms, max_ms), next_us;
 
-    return n < 0 ? jobq__error_wait_failed("mysql") : n;
+    if (state->due_in_ms > 0 && state->due_in_ms < sleep_ms)
+        sleep_ms = state->due_in_ms;
+    next_us = jobq__clock_mono_us() + sleep_ms * 1000;
+    return next_us < deadline_us ? next_us : deadline_us;
 }
-
-int jobq__mysql_check_skipped(mysql_store *store, jobq_exchange *x, bool got,
-                              const mysql_state *state)
-{
-    bool due = state->next_due && state->next_due <= state->now_ms;
-    int64_t ignored, control;
-    int rc = state->any_ready; /* usually known from the state query */
-
-    if (x->want_skipped_locked && !state->ready_checked && !got)
-        rc = jobq__mysql_poll_queues(store, x->queues, x->queue_count, &ignored, &control);
-    if (rc < 0)
-        return rc;
-    x->skipped_locked = rc > 0 && !got;
-    x->exhausted = x->exhausted && !x->skipped_locked;
-    store->contended = x->skipped_locked || (!got && due);
-    return 0;
-}
-
-static int64_t next_poll_us(mysql_store *store, const poll_state *l, int64_t end_us)
-{
-    int64_t now_us = jobq__clock_mono_us();
-    int64_t max_ms =
-        l->w->control_version && l->w->poll_ms > CONTROL_POLL_MS ? CONTROL_POLL_MS : l->w->poll_ms;
-    int64_t until_us = now_us + jobq__poll_backoff(&store->gap_ms, max_ms) * 1000;
-
-    if (l->due_in_ms > 0 && l->due_in_ms < FAR_MS && now_us + l->due_in_ms * 1000 < until_us)
-        until_us = now_us + l->due_in_ms * 1000;
-    return until_us < end_us ? until_us : end_us;
-}
-
-enum { POLL_AGAIN = 100 }; /* distinct from JOBQ_WAIT_* */
 
 /* Sleeps until the next poll. After recent activity the caller's next exchange serves as that poll,
  * which saves a round trip. */
-static int pause_for(mysql_store *store, const poll_state *l, int64_t end_us, bool known)
+static int sleep_until_poll(mysql_store *store, const poll_state *state, int64_t deadline_us,
+                            bool known_empty)
 {
-    int rc = sleep_until(l->w, next_poll_us(store, l, end_us));
-    int64_t now_us = jobq__clock_mono_us();
+    struct pollfd wakeup = {.fd = state->w->wake_fd, .events = POLLIN};
+    const int64_t next_us = next_poll_us(store, state, deadline_us);
+    const int rc = jobq__poll_us(&wakeup, 1, next_us - jobq__clock_mono_us());
+    int64_t now_us;
 
     if (rc != 0)
-        return rc < 0 ? rc : JOBQ_WAIT_WOKEN;
-    if (now_us >= end_us)
+        return rc < 0 ? jobq__error_wait_failed("mysql") : JOBQ_WAIT_WOKEN;
+    now_us = jobq__clock_mono_us();
+    if (now_us >= deadline_us)
         return JOBQ_WAIT_TIMEOUT;
-    return known && now_us - store->active_us < RECENT_ACTIVITY_US ? JOBQ_WAIT_JOBS : POLL_AGAIN;
+    return known_empty && now_us - store->last_active_us < RECENT_ACTIVITY_US ? JOBQ_WAIT_JOBS
+                                                                              : POLL_AGAIN;
 }
 
 int jobq__mysql_wait(void *handle, const jobq_wait *w)
 {
     mysql_store *store = handle;
-    int64_t limit_ms = w->timeout_ms < 0 || w->timeout_ms > FAR_MS ? FAR_MS : w->timeout_ms;
-    int64_t end_us = jobq__clock_mono_us() + limit_ms * 1000;
-    bool contended = store->contended && w->queue_count > 0,
-         known = !contended && is_known_empty(store, w);
+    const int64_t timeout_ms =
+        w->timeout_ms < 0 || w->timeout_ms > MAX_WAIT_MS ? MAX_WAIT_MS : w->timeout_ms;
+    const int64_t deadline_us = jobq__clock_mono_us() + timeout_ms * 1000;
+    const bool contended = store->contended && w->queue_count > 0;
+    bool known_empty = !contended && is_known_empty(store, w);
 
-    for (bool pause = contended || known;; pause = known = false) {
-        poll_state l = {.w = w, .due_in_ms = known ? store->found_empty.due_in_ms : -1};
-        int rc = pause ? 0 : jobq__mysql_run_operation(store, 0, poll_once, &l);
+    for (bool skip_poll = contended || known_empty;; skip_poll = known_empty = false) {
+        poll_state state = {.w = w, .due_in_ms = known_empty ? store->found_empty.due_in_ms : -1};
+        int rc = skip_poll ? 0 : jobq__mysql_run_operation(store, 0, poll_once, &state);
 
         if (rc < 0)
             return rc;
-        if (l.result) {
-            store->gap_ms = contended ? store->gap_ms : 0;
-            return l.result;
+        if (state.result != JOBQ_WAIT_TIMEOUT) {
+            if (!contended)
+                store->poll_interval_ms = 0;
+            return state.result;
         }
-        rc = pause_for(store, &l, end_us, known);
+        rc = sleep_until_poll(store, &state, deadline_us, known_empty);
         if (rc != POLL_AGAIN)
             return rc;
     }

@@ -7,8 +7,6 @@
  * https://mariadb.com/kb/en/com_stmt_bulk_execute/
  */
 #include "driver/mysql/client/statement.h"
-#include "util/alloc.h"
-#include "util/error.h"
 
 /* The version string is not enough, because a proxy may lack this protocol extension. */
 bool jobq__mysql_supports_bulk(MYSQL *db)
@@ -22,62 +20,39 @@ bool jobq__mysql_supports_bulk(MYSQL *db)
 /* One element of a parameter's array. */
 typedef union {
     const void *bytes;
-    int64_t number;
-} value;
+    int64_t integer;
+} bulk_value;
 
-enum { CELL_BYTES = sizeof(value) + sizeof(unsigned long) + sizeof(char) };
-
-static int grow_arrays(mysql_statement *s, size_t rows)
+int jobq__mysql_bind_bulk(mysql_statement *s, const mysql_call *call)
 {
-    size_t capacity = s->rows_capacity ? s->rows_capacity : 64;
-    void *grown;
+    const unsigned int rows = (unsigned int)call->repeat;
+    const size_t cells = s->param_count * rows;
+    bulk_value *value;
+    unsigned long *length;
+    char *indicator;
 
-    if (rows <= s->rows_capacity)
-        return 0;
-    while (capacity < rows)
-        capacity *= 2;
-    grown = jobq__realloc(s->arrays, capacity * s->params * CELL_BYTES);
-    if (!grown)
+    jobq__buf_reset(&s->bulk_arrays);
+    if (!jobq__buf_reserve(&s->bulk_arrays, cells * (sizeof(*value) + sizeof(*length) + 1)))
         return jobq__error_nomem();
-    s->arrays = grown;
-    s->rows_capacity = capacity;
-    return 0;
-}
+    value = (void *)s->bulk_arrays.p;
+    length = (void *)(value + cells);
+    indicator = (void *)(length + cells);
+    for (size_t param = 0; param < s->param_count; param++) {
+        const mysql_arg *first = &call->args[s->placeholders[param].arg];
+        MYSQL_BIND *bind = &s->param_binds[param];
+        const bool is_int = first->type == ARG_INT;
 
-static void fill(value *values, unsigned long *lengths, char *indicators, const mysql_arg *arg,
-                 size_t step, size_t rows)
-{
-    for (size_t i = 0; i < rows; i++, arg += step) {
-        if (arg->is_number)
-            values[i].number = arg->number;
-        else
-            values[i].bytes = arg->p;
-        lengths[i] = arg->n;
-        indicators[i] = arg->is_number || arg->p ? STMT_INDICATOR_NONE : STMT_INDICATOR_NULL;
+        bind->buffer_type = is_int ? MYSQL_TYPE_LONGLONG : MYSQL_TYPE_BLOB;
+        bind->buffer = value;
+        bind->length = length;
+        bind->u.indicator = indicator;
+        for (size_t row = 0; row < rows; row++) {
+            const mysql_arg *arg = first + row * call->row_size;
+
+            *value++ = is_int ? (bulk_value){.integer = arg->integer} : (bulk_value){arg->data};
+            *length++ = arg->count;
+            *indicator++ = is_int || arg->data ? STMT_INDICATOR_NONE : STMT_INDICATOR_NULL;
+        }
     }
-}
-
-int jobq__mysql_bind_rows(mysql_statement *s, const mysql_arg *args, size_t rows)
-{
-    const size_t cells = s->params * rows;
-    unsigned int size = (unsigned int)rows;
-    value *values;
-    unsigned long *lengths;
-    char *indicators;
-    int rc = grow_arrays(s, rows);
-
-    if (rc < 0)
-        return rc;
-    values = s->arrays;
-    lengths = (unsigned long *)(values + cells);
-    indicators = (char *)(lengths + cells);
-    for (size_t i = 0; i < s->params; i++) {
-        fill(values + i * rows, lengths + i * rows, indicators + i * rows, args + i, s->params,
-             rows);
-        s->in[i].buffer_type = args[i].is_number ? MYSQL_TYPE_LONGLONG : MYSQL_TYPE_BLOB;
-        s->in[i].buffer = values + i * rows;
-        s->in[i].length = lengths + i * rows;
-        s->in[i].u.indicator = indicators + i * rows;
-    }
-    return mysql_stmt_attr_set(s->stmt, STMT_ATTR_ARRAY_SIZE, &size) ? jobq__error_nomem() : 0;
+    return mysql_stmt_attr_set(s->stmt, STMT_ATTR_ARRAY_SIZE, &rows) ? jobq__error_nomem() : 0;
 }

@@ -2,163 +2,145 @@
  *
  * Maps the error numbers of the server and the client library to library errors.
  */
-#include <string.h>
-
 #include "driver/mysql/mysql.h"
-#include "util/error.h"
 
 /* How an error affects the connection and the operation. */
 enum {
-    KEEP = 0,
-    AGAIN = 1,  /* rolled back; a retry may succeed */
-    BROKEN = 2, /* the connection must be closed */
-    LOST = 4,   /* the reply was lost, so the statement may have been executed */
-    DEMOTED = 8 /* the server accepts no writes; its address may lead to a new primary by now */
+    RETRY = 1,      /* the statement was rolled back, and a retry may succeed */
+    BROKEN = 2,     /* the connection must be closed */
+    REPLY_LOST = 4, /* the statement may have been executed */
+    DEMOTED = 8     /* the server accepts no writes; its address may lead to a new primary by now */
 };
+
+enum { TLS_ERROR = 2026 };
 
 typedef struct {
     unsigned int number;
-    int code, flags, actions;
+    int code, effects;
     const char *hint; /* appended to the server's message; may be NULL */
 } error_mapping;
 
 static const error_mapping error_map[] = {
     /* configuration errors */
-    {1044, JOBQ_ECONF, JOBQ__FATAL, KEEP, NULL}, /* database access denied */
-    {1045, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL},
-    {1049, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL}, /* unknown database */
-    {1054, JOBQ_ECONF, JOBQ__FATAL, KEEP, "the tables are not those this library made"},
-    {1064, JOBQ_ECONF, JOBQ__FATAL, KEEP, "the server must be MariaDB 10.6 or MySQL 8, or newer"},
-    {1130, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL}, /* host not allowed */
-    {1142, JOBQ_ECONF, JOBQ__FATAL, KEEP, NULL},   /* table access denied */
-    {1143, JOBQ_ECONF, JOBQ__FATAL, KEEP, NULL},
-    {MYSQL_NO_TABLE, JOBQ_ECONF, JOBQ__FATAL, BROKEN, "run `jobqueue migrate`, or allow migrate"},
-    {1227, JOBQ_ECONF, JOBQ__FATAL, KEEP, NULL}, /* needs a privilege */
-    {1251, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL},
-    {1286, JOBQ_ECONF, JOBQ__FATAL, KEEP, "the server must have InnoDB"},
-    {1524, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL}, /* authentication plugin */
-    {1665, JOBQ_ECONF, JOBQ__FATAL, KEEP, "set binlog_format to ROW or MIXED"},
-    {1698, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL},
-    {1820, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL}, /* password expired */
-    {1862, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL},
-    {2054, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL},
-    {2058, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL},
-    {2059, JOBQ_ECONF, JOBQ__FATAL, BROKEN, NULL}, /* authentication plugin of the client */
-    {3159, JOBQ_ECONF, JOBQ__FATAL, BROKEN,
-     "the server takes encrypted connections only: add "
-     "tls=on to the dsn"},
+    {1044, JOBQ_ECONF, 0, NULL},      /* database access denied */
+    {1045, JOBQ_ECONF, BROKEN, NULL}, /* access denied */
+    {1049, JOBQ_ECONF, BROKEN, NULL}, /* unknown database */
+    {1054, JOBQ_ECONF, 0, "the tables do not match this library's schema"},
+    {1064, JOBQ_ECONF, 0, "MariaDB 10.6 or MySQL 8 or newer is required"},
+    {1130, JOBQ_ECONF, BROKEN, NULL}, /* host not allowed */
+    {1142, JOBQ_ECONF, 0, NULL},      /* table access denied */
+    {1143, JOBQ_ECONF, 0, NULL},      /* column access denied */
+    {1146, JOBQ_ECONF, BROKEN, "run `jobqueue migrate`, or set migrate=true in the DSN"},
+    {1227, JOBQ_ECONF, 0, NULL},      /* missing privilege */
+    {1251, JOBQ_ECONF, BROKEN, NULL}, /* authentication protocol not supported */
+    {1286, JOBQ_ECONF, 0, "the InnoDB engine is required"},
+    {1524, JOBQ_ECONF, BROKEN, NULL}, /* authentication plugin */
+    {1665, JOBQ_ECONF, 0, "set binlog_format to ROW or MIXED"},
+    {1698, JOBQ_ECONF, BROKEN, NULL}, /* access denied without a password */
+    {1820, JOBQ_ECONF, BROKEN, NULL}, /* password expired */
+    {1862, JOBQ_ECONF, BROKEN, NULL}, /* password expired */
+    {2054, JOBQ_ECONF, BROKEN, NULL}, /* protocol feature not implemented */
+    {2058, JOBQ_ECONF, BROKEN, NULL}, /* authentication plugin error */
+    {2059, JOBQ_ECONF, BROKEN, NULL}, /* authentication plugin of the client */
+    {3159, JOBQ_ECONF, BROKEN, "the server requires TLS; add tls=on to the DSN"},
     /* temporary errors */
-    {1040, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL}, /* too many connections */
-    {1129, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL}, /* host blocked */
-    {1203, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL},
-    {1226, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL}, /* user resource limit */
-    {2002, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL},
-    {2003, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL},
-    {2005, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL}, /* unknown host */
-    {2012, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN, NULL},
-    {2026, JOBQ_ECONNECT, JOBQ__RETRYABLE, BROKEN | LOST, NULL}, /* TLS */
-    {1461, JOBQ_EBUSY, JOBQ__RETRYABLE, BROKEN, NULL},           /* max_prepared_stmt_count */
-    {1020, JOBQ_EBUSY, JOBQ__RETRYABLE, AGAIN, NULL},
-    {MYSQL_LOCK_WAIT, JOBQ_EBUSY, JOBQ__RETRYABLE, AGAIN, NULL}, /* lock wait timeout */
-    {1213, JOBQ_EBUSY, JOBQ__RETRYABLE, AGAIN, NULL}, /* deadlock; Galera: certification failed */
-    {1615, JOBQ_EBUSY, JOBQ__RETRYABLE, BROKEN | AGAIN, NULL}, /* prepare again */
-    {1637, JOBQ_EBUSY, JOBQ__RETRYABLE, KEEP, NULL},
-    {1243, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | AGAIN, NULL}, /* unknown statement */
+    {1040, JOBQ_ECONNECT, BROKEN, NULL},              /* too many connections */
+    {1129, JOBQ_ECONNECT, BROKEN, NULL},              /* host blocked */
+    {1203, JOBQ_ECONNECT, BROKEN, NULL},              /* too many connections for the user */
+    {1226, JOBQ_ECONNECT, BROKEN, NULL},              /* user resource limit */
+    {2002, JOBQ_ECONNECT, BROKEN, NULL},              /* cannot connect */
+    {2003, JOBQ_ECONNECT, BROKEN, NULL},              /* cannot connect over TCP */
+    {2005, JOBQ_ECONNECT, BROKEN, NULL},              /* unknown host */
+    {2012, JOBQ_ECONNECT, BROKEN, NULL},              /* handshake failed */
+    {2026, JOBQ_ECONNECT, BROKEN | REPLY_LOST, NULL}, /* TLS */
+    {1461, JOBQ_EBUSY, BROKEN, NULL},                 /* max_prepared_stmt_count */
+    {1020, JOBQ_EBUSY, RETRY, NULL},                  /* row changed since the snapshot */
+    {1205, JOBQ_EBUSY, RETRY, NULL},                  /* lock wait timeout */
+    {1213, JOBQ_EBUSY, RETRY, NULL},                  /* deadlock; Galera: certification failed */
+    {1615, JOBQ_EBUSY, BROKEN | RETRY, NULL},         /* statement must be prepared again */
+    {1637, JOBQ_EBUSY, 0, NULL},                      /* too many concurrent transactions */
+    {1243, JOBQ_EIO, BROKEN | RETRY, NULL},           /* unknown statement */
     /* connection failures */
-    {1053, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL}, /* shutdown */
-    {1080, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL},
-    {1152, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},
-    {1158, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},
-    {1159, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},
-    {1160, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL},
-    {1161, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL},
-    {1184, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},
-    {1927, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL}, /* killed */
-    {4031, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},        /* idle too long */
-    {2006, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN, NULL},        /* could not be sent */
-    {2013, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL},
-    {2014, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL},
-    {2027, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL}, /* malformed packet */
-    {2055, JOBQ_EIO, JOBQ__RETRYABLE, BROKEN | LOST, NULL},
+    {1053, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* shutdown */
+    {1080, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* forced close */
+    {1152, JOBQ_EIO, BROKEN, NULL},              /* connection aborted */
+    {1158, JOBQ_EIO, BROKEN, NULL},              /* read error */
+    {1159, JOBQ_EIO, BROKEN, NULL},              /* read timeout */
+    {1160, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* write error */
+    {1161, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* write timeout */
+    {1184, JOBQ_EIO, BROKEN, NULL},              /* connection aborted */
+    {1927, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* connection killed */
+    {4031, JOBQ_EIO, BROKEN, NULL},              /* idle too long */
+    {2006, JOBQ_EIO, BROKEN, NULL},              /* server has gone away */
+    {2013, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* connection lost */
+    {2014, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* commands out of sync */
+    {2027, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* malformed packet */
+    {2055, JOBQ_EIO, BROKEN | REPLY_LOST, NULL}, /* connection lost */
     /* full, read-only, not in the cluster: nothing was changed */
-    {1021, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL}, /* disk full */
-    {1030, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL},
-    {1047, JOBQ_EIO, JOBQ__RETRYABLE, DEMOTED, NULL},
-    {1114, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL},    /* table full */
-    {1290, JOBQ_EIO, JOBQ__RETRYABLE, DEMOTED, NULL}, /* read_only */
-    {1317, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL},    /* KILL QUERY */
-    {1792, JOBQ_EIO, JOBQ__RETRYABLE, DEMOTED, NULL},
-    {1836, JOBQ_EIO, JOBQ__RETRYABLE, DEMOTED, NULL},
-    {1874, JOBQ_EIO, JOBQ__RETRYABLE, DEMOTED, NULL}, /* innodb_read_only */
-    {1969, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL},    /* max_statement_time */
+    {1021, JOBQ_EIO, 0, NULL},       /* disk full */
+    {1030, JOBQ_EIO, 0, NULL},       /* storage engine error */
+    {1047, JOBQ_EIO, DEMOTED, NULL}, /* Galera node not ready */
+    {1114, JOBQ_EIO, 0, NULL},       /* table full */
+    {1290, JOBQ_EIO, DEMOTED, NULL}, /* read_only */
+    {1317, JOBQ_EIO, 0, NULL},       /* KILL QUERY */
+    {1792, JOBQ_EIO, DEMOTED, NULL}, /* read-only transaction */
+    {1836, JOBQ_EIO, DEMOTED, NULL}, /* read-only mode */
+    {1874, JOBQ_EIO, DEMOTED, NULL}, /* innodb_read_only */
+    {1969, JOBQ_EIO, 0, NULL},       /* max_statement_time */
     /* invalid or oversized values */
-    {MYSQL_DUPLICATE, JOBQ_EEXISTS, 0, KEEP, NULL},
-    {1118, JOBQ_EINVAL, 0, KEEP, NULL},
-    {1264, JOBQ_EINVAL, 0, KEEP, NULL},
-    {1292, JOBQ_EINVAL, 0, KEEP, NULL},
-    {1301, JOBQ_ELIMIT, 0, KEEP, NULL},
-    {1366, JOBQ_EINVAL, 0, KEEP, NULL},
-    {1406, JOBQ_EINVAL, 0, KEEP, NULL},
-    {1690, JOBQ_EINVAL, 0, KEEP, NULL},
-    {1153, JOBQ_ELIMIT, 0, BROKEN, "max_allowed_packet is too small"},
-    {2020, JOBQ_ELIMIT, 0, BROKEN, "max_allowed_packet is too small"},
-    {2008, JOBQ_ENOMEM, 0, BROKEN, NULL},
+    {1062, JOBQ_EEXISTS, 0, NULL}, /* duplicate key */
+    {1118, JOBQ_EINVAL, 0, NULL},  /* row too large */
+    {1264, JOBQ_EINVAL, 0, NULL},  /* value out of range */
+    {1292, JOBQ_EINVAL, 0, NULL},  /* incorrect value */
+    {1301, JOBQ_ELIMIT, 0, NULL},  /* result exceeds max_allowed_packet */
+    {1366, JOBQ_EINVAL, 0, NULL},  /* incorrect value for a column */
+    {1406, JOBQ_EINVAL, 0, NULL},  /* value too long */
+    {1690, JOBQ_EINVAL, 0, NULL},  /* arithmetic overflow */
+    {1153, JOBQ_ELIMIT, BROKEN, "max_allowed_packet is too small"},
+    {2020, JOBQ_ELIMIT, BROKEN, "max_allowed_packet is too small"},
+    {2008, JOBQ_ENOMEM, BROKEN, NULL}, /* out of memory in the client */
 };
-static bool is_known(unsigned int number)
+
+/* Returns NULL for an unknown number. */
+static const error_mapping *find_mapping(unsigned int number)
 {
     for (size_t i = 0; i < sizeof(error_map) / sizeof(error_map[0]); i++)
         if (error_map[i].number == number)
-            return true;
-    return false;
+            return &error_map[i];
+    return NULL;
 }
 
-static const error_mapping unknown = {0, JOBQ_EIO, JOBQ__RETRYABLE, KEEP, NULL};
+static bool is_temporary(int code)
+{
+    return code == JOBQ_ECONNECT || code == JOBQ_EBUSY || code == JOBQ_EIO;
+}
 
 /* Certificate and setup errors are not worth retrying. */
-static bool is_permanent_tls_error(const char *text)
+static bool is_permanent_tls_error(const char *message)
 {
-    static const char *const patterns[] = {"certif", "verif", "No such file", "does not support"};
-
-    for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
-        if (strstr(text, patterns[i]))
-            return true;
-    return false;
+    return strstr(message, "certif") || strstr(message, "verif") ||
+           strstr(message, "No such file") || strstr(message, "does not support");
 }
 
-static error_mapping look_up(unsigned int number, const char *text)
+static int unknown_outcome_error(unsigned int number, const char *cause)
 {
-    error_mapping found = unknown;
-
-    for (size_t i = 0; i < sizeof(error_map) / sizeof(error_map[0]); i++)
-        if (error_map[i].number == number)
-            found = error_map[i];
-    if (number == 2026 && is_permanent_tls_error(text)) {
-        found.code = JOBQ_ECONF;
-        found.flags = JOBQ__FATAL;
-    }
-    return found;
+    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "mysql", number,
+                                  "mysql: no reply from the server (%s); the write may or may not "
+                                  "have been committed",
+                                  cause);
 }
 
 static int timeout_error(const mysql_store *store)
 {
     if (!store->db)
         return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "mysql", 0,
-                                      "mysql: no connection within %lld ms",
+                                      "mysql: could not connect within %lld ms",
                                       (long long)store->config->connect_timeout_ms);
     if (store->in_doubt && store->report_unknown)
-        return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "mysql", 0,
-                                      "mysql: the server did not answer in time: it may have "
-                                      "been stored or not");
+        return unknown_outcome_error(0, "read_timeout expired");
     return jobq__error_set_driver(JOBQ_ETIMEOUT, JOBQ__RETRYABLE, "mysql", 0,
-                                  "mysql: the server did not answer within %lld ms",
+                                  "mysql: the server did not respond within %lld ms",
                                   (long long)store->config->read_timeout_ms);
-}
-
-static int lost_reply_error(unsigned int number, const char *text)
-{
-    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "mysql", number,
-                                  "mysql: the answer was lost (%s): it may have been stored or not",
-                                  text);
 }
 
 int jobq__mysql_lost_reply_error(mysql_store *store)
@@ -169,24 +151,48 @@ int jobq__mysql_lost_reply_error(mysql_store *store)
         return jobq__error_code();
     jobq__error_save(&saved);
     store->broken = true;
-    return lost_reply_error((unsigned int)jobq_error_native(&saved), jobq_error_message(&saved));
+    return unknown_outcome_error((unsigned int)jobq_error_native(&saved),
+                                 jobq_error_message(&saved));
 }
 
-int jobq__mysql_fail(mysql_store *store, unsigned int number, const char *text)
+int jobq__mysql_missing_result_error(void)
 {
-    error_mapping m = look_up(number, text);
+    return jobq__error_set_driver(JOBQ_EPROTO, 0, "mysql", 0,
+                                  "mysql: protocol error: the status query returned no row");
+}
 
+/* Returns whether the write of a failed statement may have been committed. */
+static bool apply_effects(mysql_store *store, int effects)
+{
     /* Retry a demotion only once: if a new connection is read-only too, there is no primary yet. */
-    if ((m.actions & DEMOTED) && store->reused)
-        m.actions |= AGAIN;
-    store->transient = (m.actions & AGAIN) && !store->timed_out;
-    store->broken |= (m.actions & (BROKEN | DEMOTED)) || store->timed_out;
+    if ((effects & DEMOTED) && store->was_connected)
+        effects |= RETRY;
+    store->should_retry = (effects & RETRY) && !store->timed_out;
+    store->broken |= (effects & (BROKEN | DEMOTED)) || store->timed_out;
+    return (effects & REPLY_LOST) && store->in_doubt;
+}
+
+int jobq__mysql_fail(mysql_store *store, unsigned int number, const char *message)
+{
+    const error_mapping *known = find_mapping(number);
+    error_mapping m = known ? *known : (error_mapping){.code = JOBQ_EIO};
+    const bool may_be_committed = apply_effects(store, m.effects);
+    int flags;
+
     if (store->timed_out)
         return timeout_error(store);
-    if ((m.actions & LOST) && store->in_doubt && store->report_unknown)
-        return lost_reply_error(number, text);
-    return jobq__error_set_driver(m.code, m.flags, "mysql", number, "mysql: %s%s%s (%u)", text,
+    if (may_be_committed && store->report_unknown)
+        return unknown_outcome_error(number, message);
+    if (number == TLS_ERROR && is_permanent_tls_error(message))
+        m.code = JOBQ_ECONF;
+    flags = m.code == JOBQ_ECONF ? JOBQ__FATAL : is_temporary(m.code) ? JOBQ__RETRYABLE : 0;
+    return jobq__error_set_driver(m.code, flags, "mysql", number, "mysql: %s%s%s (%u)", message,
                                   m.hint ? ": " : "", m.hint ? m.hint : "", number);
+}
+
+int jobq__mysql_fail_statement(mysql_store *store, MYSQL_STMT *stmt)
+{
+    return jobq__mysql_fail(store, mysql_stmt_errno(stmt), mysql_stmt_error(stmt));
 }
 
 int jobq__mysql_fail_read_only(mysql_store *store)
@@ -194,22 +200,20 @@ int jobq__mysql_fail_read_only(mysql_store *store)
     return jobq__mysql_fail(store, MYSQL_READ_ONLY, "the server is read-only");
 }
 
-/* Whether this is a known error that is unrelated to the statement's contents. */
-static bool is_operational_error(unsigned int number)
+bool jobq__mysql_last_error_is(int number)
 {
-    const error_mapping m = look_up(number, "");
-
-    return is_known(number) && m.code != JOBQ_ECONF && m.code != JOBQ_EEXISTS &&
-           m.code != JOBQ_EINVAL && m.code != JOBQ_ELIMIT;
+    return jobq_error_native(jobq_error_last()) == number;
 }
 
-int jobq__mysql_user_statement_error(mysql_store *store, const char *what, unsigned int number,
-                                     const char *text)
+int jobq__mysql_user_statement_error(mysql_store *store, const char *kind, MYSQL_STMT *stmt)
 {
-    if (store->timed_out || number < 1000 || (number >= 2000 && number < 3000) ||
-        is_operational_error(number))
+    const unsigned int number = mysql_stmt_errno(stmt);
+    const error_mapping *known = find_mapping(number);
+    const bool from_client_library = number < 1000 || (number >= 2000 && number < 3000);
+
+    if (store->timed_out || from_client_library || (known && is_temporary(known->code)))
         return jobq__error_code();
     store->broken = false;
-    return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", number, "mysql: the %s is refused: %s",
-                                  what, text);
+    return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", number, "mysql: the %s failed: %s", kind,
+                                  mysql_stmt_error(stmt));
 }

@@ -5,7 +5,6 @@
 #include <strings.h>
 
 #include "driver/mysql/mysql.h"
-#include "util/error.h"
 
 const char *const jobq__mysql_option_names[] = {"socket", "tls", NULL};
 
@@ -18,25 +17,25 @@ bool jobq__mysql_accepts_option(const char *name)
 }
 
 /* The error has no driver name because it does not come from the server. */
-static int config_error(const char *what)
+static int config_error(const char *problem)
 {
-    return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
-                                  "mysql: %s (the dsn is "
-                                  "mysql://USER:PASSWORD@HOST:PORT/DATABASE; options of its own: "
-                                  "socket tls)",
-                                  what);
+    return jobq__error_set_driver(
+        JOBQ_ECONF, JOBQ__FATAL, NULL, 0,
+        "mysql: %s (DSN format: mysql://USER:PASSWORD@HOST:PORT/DATABASE; "
+        "driver-specific options: socket, tls)",
+        problem);
 }
 
-static int parse_boolean(const char *value, bool *to)
+static int parse_boolean(const char *value, bool *value_out)
 {
     static const char *const values[] = {"off", "on", "false", "true", "no", "yes", "0", "1"};
 
     for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
         if (strcasecmp(value, values[i]) == 0) {
-            *to = i % 2 == 1;
+            *value_out = i % 2 == 1;
             return 0;
         }
-    return config_error("the option tls takes on or off");
+    return config_error("the option tls must be on or off");
 }
 
 static bool implies_tls(const jobq_driver_config *config)
@@ -44,7 +43,7 @@ static bool implies_tls(const jobq_driver_config *config)
     return config->ca || config->cert || config->key || (config->verify && config->verify_explicit);
 }
 
-int jobq__mysql_read_options(mysql_store *store)
+int jobq__mysql_parse_options(mysql_store *store)
 {
     const jobq_driver_config *config = store->config;
     int rc = 0;
@@ -60,9 +59,9 @@ int jobq__mysql_read_options(mysql_store *store)
     store->database = config->path.n ? config->path.p : "";
     store->database += store->database[0] == '/'; /* mysql:///name?socket=... */
     if (rc == 0 && !store->database[0])
-        rc = config_error("the dsn names no database");
+        rc = config_error("the DSN has no database name");
     if (rc == 0 && config->host.p && memchr(config->host.p, ',', config->host.n))
-        rc = config_error("the dsn names several hosts, this store takes one");
+        rc = config_error("the DSN lists several hosts, but only one is supported");
     return rc;
 }
 
@@ -71,11 +70,11 @@ int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db)
     const jobq_driver_config *config = store->config;
     const my_bool on = 1, verify = config->verify;
     const unsigned int protocol = store->socket ? MYSQL_PROTOCOL_SOCKET : MYSQL_PROTOCOL_TCP;
-    const unsigned int never = 0;
+    const unsigned int disabled = 0;
     int failed = mysql_options(db, MYSQL_OPT_NONBLOCK, 0);
 
     failed |= mysql_options(db, MYSQL_SET_CHARSET_NAME, "utf8mb4");
-    failed |= mysql_options(db, MYSQL_OPT_LOCAL_INFILE, &never);
+    failed |= mysql_options(db, MYSQL_OPT_LOCAL_INFILE, &disabled);
     failed |= mysql_options(db, MYSQL_OPT_CONNECT_ATTR_RESET, NULL);
     failed |= mysql_options4(db, MYSQL_OPT_CONNECT_ATTR_ADD, "program_name", "jobqueue");
     /* For "localhost" without a port, let the client library use its default socket. */

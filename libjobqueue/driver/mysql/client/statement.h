@@ -7,28 +7,38 @@
 
 #include "driver/mysql/mysql.h"
 
+/* Where the value of a placeholder comes from. */
+typedef struct {
+    size_t arg, list_index;
+} mysql_placeholder;
+
+typedef struct {
+    int64_t integer;
+    unsigned long length;
+    my_bool is_null;
+} mysql_column;
+
 struct mysql_statement {
+    jobq__sql_rows rows; /* first, so that a result can be cast to its statement */
     mysql_statement *next;
-    const char *sql; /* sql, copies and blocks form the cache key */
-    size_t copies, blocks;
+    const char *sql; /* sql, list_length and repeat form the cache key */
+    size_t list_length, repeat;
     MYSQL_STMT *stmt;
-    size_t params;
-    uint32_t *source; /* for each ?: index into args, or list * LIST_BIT + index into the list */
-    MYSQL_BIND *in, *out;
-    void *arrays; /* buffers for bulk execution (array.c) */
-    size_t rows_capacity;
-    bool has_rows;                  /* the last execution was a bulk execution */
-    unsigned int columns, capacity; /* `capacity` is the size of the per-column arrays */
-    int64_t *numbers;
-    unsigned long *lengths;
-    my_bool *nulls;
+    mysql_placeholder *placeholders;
+    MYSQL_BIND *param_binds;
+    size_t param_count;
+    jobq__buf bulk_arrays;
+    bool was_bulk;   /* the last execution was a bulk execution */
+    bool has_result; /* a buffered result has not been freed yet */
+    mysql_column *columns;
+    MYSQL_BIND *column_binds;
+    unsigned int column_count, columns_allocated;
 };
 
+int jobq__mysql_execute(mysql_store *store, const mysql_call *call, mysql_statement **out);
+int jobq__mysql_bind_bulk(mysql_statement *s, const mysql_call *call);
 /* Binds the columns of the current result, if it has any. */
 int jobq__mysql_bind_columns(mysql_statement *s);
-/* array.c: binds `rows` rows of s->params arguments each. */
-int jobq__mysql_bind_rows(mysql_statement *s, const mysql_arg *args, size_t rows);
-int jobq__mysql_execute(mysql_store *store, const mysql_call *call,
-                        mysql_statement **statement_out);
+void jobq__mysql_free_result(mysql_statement *s);
 
 #endif

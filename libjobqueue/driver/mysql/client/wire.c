@@ -12,28 +12,28 @@
 
 #include "driver/mysql/mysql.h"
 #include "util/clock.h"
-#include "util/error.h"
 
-static int events_of(int status)
+static int poll_events(int status)
 {
     return (status & MYSQL_WAIT_READ ? POLLIN : 0) | (status & MYSQL_WAIT_WRITE ? POLLOUT : 0) |
            (status & MYSQL_WAIT_EXCEPT ? POLLPRI : 0);
 }
 
 /* Waits for the events that the client library requested, and returns those that occurred. */
-static int await(mysql_store *store, MYSQL *db, int status)
+static int wait_for_socket(mysql_store *store, MYSQL *db, int status)
 {
-    struct pollfd fd = {.fd = mysql_get_socket(db), .events = (short)events_of(status)};
+    struct pollfd fd = {.fd = mysql_get_socket(db), .events = (short)poll_events(status)};
 
     for (;;) {
-        int64_t left_us = store->deadline_us - jobq__clock_mono_us();
+        int64_t remaining_us = store->deadline_us - jobq__clock_mono_us();
         int n;
 
-        if (left_us <= 0) {
+        if (remaining_us <= 0) {
             store->timed_out = true;
             return MYSQL_WAIT_TIMEOUT;
         }
-        n = poll(&fd, 1, (int)((left_us < INT64_C(60000000) ? left_us : 60000000) / 1000) + 1);
+        n = poll(&fd, 1,
+                 (int)((remaining_us < INT64_C(60000000) ? remaining_us : 60000000) / 1000) + 1);
         if (n > 0)
             return (fd.revents & (POLLIN | POLLERR | POLLHUP) ? status & MYSQL_WAIT_READ : 0) |
                    (fd.revents & (POLLOUT | POLLERR | POLLHUP) ? status & MYSQL_WAIT_WRITE : 0) |
@@ -58,27 +58,27 @@ static bool greeting_lacks_tls(mysql_store *store, MYSQL *db)
     enum { HEADER = 4, PROTOCOL_10 = 10, AFTER_VERSION = 1 + 4 + 8 + 1 };
     struct pollfd fd = {.fd = mysql_get_socket(db), .events = POLLIN};
     unsigned char greeting[256] = {0};
-    size_t at;
+    size_t offset;
     ssize_t n;
 
-    await(store, db, MYSQL_WAIT_READ);
+    wait_for_socket(store, db, MYSQL_WAIT_READ);
     if (poll(&fd, 1, 0) != 1 || fd.revents != POLLIN)
         return false; /* recv() would clear the socket's pending error */
     n = recv(fd.fd, greeting, sizeof(greeting) - 1, MSG_PEEK | MSG_DONTWAIT);
-    at = HEADER + 1 + strlen((const char *)greeting + HEADER + 1) + AFTER_VERSION;
-    return n >= (ssize_t)at + 2 && greeting[HEADER] == PROTOCOL_10 &&
-           !((greeting[at] | greeting[at + 1] << 8) & CLIENT_SSL);
+    offset = HEADER + 1 + strlen((const char *)greeting + HEADER + 1) + AFTER_VERSION;
+    return n >= (ssize_t)offset + 2 && greeting[HEADER] == PROTOCOL_10 &&
+           !((greeting[offset] | greeting[offset + 1] << 8) & CLIENT_SSL);
 }
 
 /* Unless it verifies certificates, libmariadb falls back to clear text when the server offers no
  * TLS, and may then send the password unencrypted. The driver therefore checks the greeting before
- * the library answers it, and checks the established connection again. */
-int jobq__mysql_connect_wire(mysql_store *store, MYSQL *db, const char *host, unsigned int port)
+ * the library replies to it, and checks the established connection again. */
+int jobq__mysql_wire_connect(mysql_store *store, MYSQL *db, const char *host, unsigned int port)
 {
     const jobq_driver_config *config = store->config;
-    MYSQL *made = NULL;
+    MYSQL *connected = NULL;
     bool lacks_tls = false;
-    int status = mysql_real_connect_start(&made, db, host, config->user.p, config->password.p,
+    int status = mysql_real_connect_start(&connected, db, host, config->user.p, config->password.p,
                                           store->database, port, store->socket,
                                           CLIENT_FOUND_ROWS | CLIENT_REMEMBER_OPTIONS);
 
@@ -87,15 +87,15 @@ int jobq__mysql_connect_wire(mysql_store *store, MYSQL *db, const char *host, un
             lacks_tls = true;
             shutdown(mysql_get_socket(db), SHUT_RDWR);
         }
-        status = mysql_real_connect_cont(&made, db, await(store, db, status));
+        status = mysql_real_connect_cont(&connected, db, wait_for_socket(store, db, status));
     }
-    if (made) /* libmariadb would let programs that the application starts inherit the socket */
+    if (connected) /* libmariadb would let programs that the application starts inherit the socket */
         fcntl(mysql_get_socket(db), F_SETFD, FD_CLOEXEC);
-    if (store->tls && (made ? !mysql_get_ssl_cipher(db) : lacks_tls))
+    if (store->tls && (connected ? !mysql_get_ssl_cipher(db) : lacks_tls))
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, "mysql", 0,
-            "mysql: the dsn requires TLS, but the server does not support it");
-    return made ? 0 : jobq__mysql_fail(store, mysql_errno(db), mysql_error(db));
+            "mysql: the DSN requires TLS, but the server does not support it");
+    return connected ? 0 : jobq__mysql_fail(store, mysql_errno(db), mysql_error(db));
 }
 
 int jobq__mysql_query(mysql_store *store, const char *sql)
@@ -104,13 +104,14 @@ int jobq__mysql_query(mysql_store *store, const char *sql)
     int status = mysql_real_query_start(&failed, store->db, sql, strlen(sql));
 
     while (status)
-        status = mysql_real_query_cont(&failed, store->db, await(store, store->db, status));
+        status =
+            mysql_real_query_cont(&failed, store->db, wait_for_socket(store, store->db, status));
     return failed ? jobq__mysql_fail(store, mysql_errno(store->db), mysql_error(store->db)) : 0;
 }
 
 /* For infrequent queries: the text protocol needs one round trip, and a new prepared statement
  * two. */
-int jobq__mysql_query_numbers(mysql_store *store, const char *sql, int64_t *to, unsigned int n)
+int jobq__mysql_query_ints(mysql_store *store, const char *sql, int64_t *values, unsigned count)
 {
     int rc = jobq__mysql_query(store, sql), status;
     MYSQL_RES *result = NULL;
@@ -120,28 +121,24 @@ int jobq__mysql_query_numbers(mysql_store *store, const char *sql, int64_t *to, 
         return rc;
     status = mysql_store_result_start(&result, store->db);
     while (status)
-        status = mysql_store_result_cont(&result, store->db, await(store, store->db, status));
+        status =
+            mysql_store_result_cont(&result, store->db, wait_for_socket(store, store->db, status));
     if (!result)
         return jobq__mysql_fail(store, mysql_errno(store->db), mysql_error(store->db));
-    row = mysql_num_fields(result) == n ? mysql_fetch_row(result) : NULL;
-    for (unsigned int i = 0; i < n && row; i++)
-        to[i] = row[i] ? strtoll(row[i], NULL, 10) : 0;
+    row = mysql_num_fields(result) == count ? mysql_fetch_row(result) : NULL;
+    for (unsigned int i = 0; i < count && row; i++)
+        values[i] = row[i] ? strtoll(row[i], NULL, 10) : 0;
     mysql_free_result(result);
     return 0;
 }
 
-static int fail_statement(mysql_store *store, MYSQL_STMT *stmt)
+int jobq__mysql_wire_prepare(mysql_store *store, MYSQL_STMT *stmt, const char *sql, size_t length)
 {
-    return jobq__mysql_fail(store, mysql_stmt_errno(stmt), mysql_stmt_error(stmt));
-}
-
-int jobq__mysql_wire_prepare(mysql_store *store, MYSQL_STMT *stmt, const char *sql, size_t n)
-{
-    int failed = 0, status = mysql_stmt_prepare_start(&failed, stmt, sql, n);
+    int failed = 0, status = mysql_stmt_prepare_start(&failed, stmt, sql, length);
 
     while (status)
-        status = mysql_stmt_prepare_cont(&failed, stmt, await(store, store->db, status));
-    return failed ? fail_statement(store, stmt) : 0;
+        status = mysql_stmt_prepare_cont(&failed, stmt, wait_for_socket(store, store->db, status));
+    return failed ? jobq__mysql_fail_statement(store, stmt) : 0;
 }
 
 int jobq__mysql_wire_execute(mysql_store *store, MYSQL_STMT *stmt)
@@ -149,24 +146,26 @@ int jobq__mysql_wire_execute(mysql_store *store, MYSQL_STMT *stmt)
     int failed = 0, status = mysql_stmt_execute_start(&failed, stmt);
 
     while (status)
-        status = mysql_stmt_execute_cont(&failed, stmt, await(store, store->db, status));
-    return failed ? fail_statement(store, stmt) : 0;
+        status = mysql_stmt_execute_cont(&failed, stmt, wait_for_socket(store, store->db, status));
+    return failed ? jobq__mysql_fail_statement(store, stmt) : 0;
 }
 
-int jobq__mysql_wire_store(mysql_store *store, MYSQL_STMT *stmt)
+int jobq__mysql_wire_store_result(mysql_store *store, MYSQL_STMT *stmt)
 {
     int failed = 0, status = mysql_stmt_store_result_start(&failed, stmt);
 
     while (status)
-        status = mysql_stmt_store_result_cont(&failed, stmt, await(store, store->db, status));
-    return failed ? fail_statement(store, stmt) : 0;
+        status =
+            mysql_stmt_store_result_cont(&failed, stmt, wait_for_socket(store, store->db, status));
+    return failed ? jobq__mysql_fail_statement(store, stmt) : 0;
 }
 
-int jobq__mysql_wire_next(mysql_store *store, MYSQL_STMT *stmt)
+int jobq__mysql_wire_next_result(mysql_store *store, MYSQL_STMT *stmt)
 {
-    int answer = 0, status = mysql_stmt_next_result_start(&answer, stmt);
+    int result = 0, status = mysql_stmt_next_result_start(&result, stmt);
 
     while (status)
-        status = mysql_stmt_next_result_cont(&answer, stmt, await(store, store->db, status));
-    return answer > 0 ? fail_statement(store, stmt) : answer == 0;
+        status =
+            mysql_stmt_next_result_cont(&result, stmt, wait_for_socket(store, store->db, status));
+    return result > 0 ? jobq__mysql_fail_statement(store, stmt) : result == 0;
 }

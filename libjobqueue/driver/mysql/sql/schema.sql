@@ -19,7 +19,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     has_successor   TINYINT NOT NULL DEFAULT 0,
     -- A pending cancel request (JOBQ_CANCEL_*).
     cancel          TINYINT NOT NULL DEFAULT 0,
-    -- Why the job is dead. view.sql lists the values.
+    -- Why the job is dead. views.sql lists the values.
     reason          TINYINT NOT NULL DEFAULT 0,
     version         INT NOT NULL DEFAULT 1,
     -- Identifies the current delivery; 0 unless the job is reserved.
@@ -31,8 +31,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     releases        BIGINT NOT NULL DEFAULT 0,
     stalls          BIGINT NOT NULL DEFAULT 0,
     exceptions      BIGINT NOT NULL DEFAULT 0,
-    snoozes           BIGINT NOT NULL DEFAULT 0,
-    snoozed_since    BIGINT NOT NULL DEFAULT 0,
+    snoozes         BIGINT NOT NULL DEFAULT 0,
+    snoozed_since   BIGINT NOT NULL DEFAULT 0,
     available_at    BIGINT NOT NULL,
     enqueued_at     BIGINT NOT NULL,
     -- The time that relative deadlines are measured from.
@@ -64,10 +64,11 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
 CREATE TABLE IF NOT EXISTS jobqueue_worker (
-    -- Derived from the time of registration (lease.c).
+    -- The key that jobqueue_job.state_or_worker refers to (see worker_add in queries/lease.sql).
     worker           BIGINT NOT NULL PRIMARY KEY,
     id               VARBINARY(128) NOT NULL,
     lease_expires_at BIGINT NOT NULL,
+    -- The duration of the lease.
     lease            BIGINT NOT NULL,
     -- 1 if jobs were rescued from this worker since its last renewal.
     rescued          TINYINT NOT NULL DEFAULT 0,
@@ -84,18 +85,18 @@ CREATE TABLE IF NOT EXISTS jobqueue_worker (
 
 -- At most one row, with id 1. The comment of this table records the schema version (schema.c).
 CREATE TABLE IF NOT EXISTS jobqueue_control (
-    id         TINYINT NOT NULL PRIMARY KEY,
+    id              TINYINT NOT NULL PRIMARY KEY,
     -- Incremented by every pause, resume, restart and cancel request.
-    control    BIGINT NOT NULL DEFAULT 0,
+    control_version BIGINT NOT NULL DEFAULT 0,
     -- Incremented by every restart request.
-    generation BIGINT NOT NULL DEFAULT 0
+    generation      BIGINT NOT NULL DEFAULT 0
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
 CREATE TABLE IF NOT EXISTS jobqueue_pause (
     -- The empty name pauses all queues.
-    queue    VARBINARY(128) NOT NULL PRIMARY KEY,
+    queue      VARBINARY(128) NOT NULL PRIMARY KEY,
     -- 0 means until resumed.
-    until_at BIGINT NOT NULL
+    expires_at BIGINT NOT NULL
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
 -- The dead jobs that have a retention period.
@@ -116,7 +117,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_capacity (
 
 -- One row for each push to a limited queue since the queue was last counted.
 CREATE TABLE IF NOT EXISTS jobqueue_size_delta (
-    n     BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    id    BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
     queue VARBINARY(129) NOT NULL,
     added BIGINT NOT NULL,
     KEY jobqueue_size_delta_queue (queue, added)
@@ -127,7 +128,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_metric (
     queue  VARBINARY(129) NOT NULL,
     minute BIGINT NOT NULL,
     slot   TINYINT NOT NULL,
-    n      BIGINT NOT NULL,
+    amount BIGINT NOT NULL,
     PRIMARY KEY (queue, minute, slot),
     KEY jobqueue_metric_age (minute)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;

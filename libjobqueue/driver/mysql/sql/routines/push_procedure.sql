@@ -1,6 +1,6 @@
 -- SPDX-License-Identifier: MIT
 --
--- Calls jobqueue_store_job (push.sql) atomically and returns one row: id and result.
+-- Calls jobqueue_store_job (store_job.sql) atomically and returns one row: id and result.
 CREATE PROCEDURE jobqueue_push(
     p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT, p_ranking INT,
     p_delay_ms BIGINT, p_at BIGINT, p_key VARBINARY(1024), p_replace BOOLEAN, p_reject BOOLEAN,

@@ -44,8 +44,8 @@ BEGIN
     DECLARE KEY_SUCCESSOR INT DEFAULT 2;
     DECLARE DUE_DONE BIGINT DEFAULT 1 << 61;
     DECLARE MAX_ATTEMPTS INT DEFAULT 5;
-    -- Bytes 4 to 6 of a header that has retention flags (driver/retention_flags.h). Bytes 7 to 14 are then
-    -- the deduplication window, and byte 17 is the tracking flag.
+    -- Bytes 4 to 6 of a header that has retention flags (driver/retention_flags.h). Bytes 7 to 14
+    -- are then the deduplication window, and byte 17 is the tracking flag.
     DECLARE RETENTION_TAG BINARY(3) DEFAULT X'a169d3';
 
     DECLARE v_now BIGINT DEFAULT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000;
@@ -137,8 +137,8 @@ BEGIN
             END IF;
         END IF;
 
-        -- Step 2: decide what to store under p_id. If the push overwrites a waiting job, that is a
-        -- tombstone, which points to that job for the duration of the deduplication window.
+        -- Step 2: decide what to store under p_id. If the push overwrites a waiting job, that is an
+        -- alias, which points to that job for the duration of the deduplication window.
         SET v_overwrite = (v_other_state < FIRST_WORKER) IS TRUE,
             v_available_at = GREATEST(v_now, IF(p_at > 0, p_at, v_now + p_delay_ms));
         IF v_overwrite THEN
@@ -176,7 +176,7 @@ BEGIN
             END IF;
         END IF;
 
-        -- Step 4: write the job or the tombstone.
+        -- Step 4: write the job or the alias.
         IF NOT v_overwrite OR v_window_ms > 0 THEN
             IF v_old_seq IS NULL THEN
                 INSERT INTO jobqueue_job

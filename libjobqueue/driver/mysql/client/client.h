@@ -1,0 +1,139 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A thin layer over libmariadb: calls with a deadline, cached prepared statements, results and
+ * errors. Unless stated otherwise, a function returns 0, or sets the last error and returns its
+ * code.
+ */
+#ifndef JOBQ_DRIVER_MYSQL_CLIENT_H
+#define JOBQ_DRIVER_MYSQL_CLIENT_H
+
+#include <mysql.h>
+
+#include "driver/sql/sql.h"
+
+typedef struct mysql_store mysql_store;
+typedef struct mysql_statement mysql_statement;
+
+/* ---- options.c ------------------------------------------------------------------------------- */
+
+extern const char *const jobq__mysql_option_names[];
+bool jobq__mysql_accepts_option(const char *name);
+int jobq__mysql_parse_options(mysql_store *store);
+int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db); /* before connecting */
+
+/* ---- wire.c ---------------------------------------------------------------------------------- */
+
+int jobq__mysql_wire_connect(mysql_store *store, MYSQL *db, const char *host, unsigned int port);
+int jobq__mysql_wire_prepare(mysql_store *store, MYSQL_STMT *stmt, const char *sql, size_t length);
+int jobq__mysql_wire_execute(mysql_store *store, MYSQL_STMT *stmt);
+int jobq__mysql_wire_store_result(mysql_store *store, MYSQL_STMT *stmt);
+int jobq__mysql_wire_next_result(mysql_store *store, MYSQL_STMT *stmt); /* 1 if there is one */
+int jobq__mysql_query(mysql_store *store, const char *sql); /* no parameters and no result */
+/* Reads the columns of the first row as integers. NULL is read as 0. */
+int jobq__mysql_query_ints(mysql_store *store, const char *sql, int64_t *values, unsigned count);
+/* Returns false if the server closed the idle connection or sent unexpected data. */
+bool jobq__mysql_is_connection_usable(const mysql_store *store);
+
+/* ---- error.c --------------------------------------------------------------------------------- */
+
+enum {
+    MYSQL_DATABASE_DENIED = 1044,
+    MYSQL_NULL_NOT_ALLOWED = 1048,
+    MYSQL_PARSE_ERROR = 1064,
+    MYSQL_TABLE_DENIED = 1142,
+    MYSQL_LOCK_WAIT_TIMEOUT = 1205,
+    MYSQL_READ_ONLY = 1290,
+    MYSQL_CANNOT_PREPARE = 1295,
+    MYSQL_ROUTINE_EXISTS = 1304,
+    MYSQL_FUNCTION_NEEDS_SUPER = 1419
+};
+bool jobq__mysql_last_error_is(int number);
+/* These convert a MySQL error to a library error and update the connection's flags. */
+int jobq__mysql_fail(mysql_store *store, unsigned int number, const char *message);
+int jobq__mysql_fail_statement(mysql_store *store, MYSQL_STMT *stmt);
+int jobq__mysql_fail_read_only(mysql_store *store);
+/* Reports the failure of an application's statement as JOBQ_EINVAL, unless it is a server or
+ * connection problem. `kind` names the statement in the message. */
+int jobq__mysql_user_statement_error(mysql_store *store, const char *kind, MYSQL_STMT *stmt);
+/* Converts the last error to JOBQ_EUNKNOWN if a write may have been committed. */
+int jobq__mysql_lost_reply_error(mysql_store *store);
+int jobq__mysql_missing_result_error(void); /* JOBQ_EPROTO */
+
+/* ---- statement.c ----------------------------------------------------------------------------- */
+
+typedef struct {
+    enum { ARG_END, ARG_INT, ARG_BYTES, ARG_INT_LIST, ARG_BYTES_LIST } type;
+    int64_t integer;
+    const void *data; /* the bytes (NULL for an SQL NULL) or the elements of a list */
+    size_t count;     /* the number of bytes or elements */
+} mysql_arg;
+
+static inline mysql_arg int_arg(int64_t value)
+{
+    return (mysql_arg){.type = ARG_INT, .integer = value};
+}
+
+static inline mysql_arg bytes_arg(jobq_slice value)
+{
+    return (mysql_arg){.type = ARG_BYTES, .data = value.p, .count = value.n};
+}
+
+static inline mysql_arg int_list_arg(const int64_t *values, size_t count)
+{
+    return (mysql_arg){.type = ARG_INT_LIST, .data = values, .count = count};
+}
+
+static inline mysql_arg bytes_list_arg(const jobq_slice *values, size_t count)
+{
+    return (mysql_arg){.type = ARG_BYTES_LIST, .data = values, .count = count};
+}
+
+/* The arguments of a query, in the order of its `params` line. */
+#define ARGS(...) ((const mysql_arg[]){__VA_ARGS__, {.type = ARG_END}})
+
+/* A query from sql/queries/ with its arguments. It is prepared once per connection and cached by
+ * the address of `sql`. Two extensions handle a variable number of values:
+ *
+ * - A list argument expands to its elements, separated by commas, as in `IN (:seqs)`.
+ * - A section in [brackets] is repeated, without a trailing comma in the last copy. In the i-th
+ *   copy, a list argument stands for its i-th element. */
+typedef struct {
+    const char *sql;
+    const mysql_arg *args; /* ARGS(), NULL, or rows (see row_size) */
+    size_t repeat;         /* the number of copies of the section in brackets */
+    size_t row_size;       /* if not 0, `args` has this many arguments for each copy */
+    bool bulk;             /* prepare one copy, and send the rows by bulk execution (bulk.c) */
+} mysql_call;
+
+/* These execute a write and set store->matched_rows and store->insert_id. */
+int jobq__mysql_run_call(mysql_store *store, const mysql_call *call);
+int jobq__mysql_run(mysql_store *store, const char *sql, const mysql_arg *args);
+/* Rounds up to a power of four. Padding lists to this limits the number of prepared statements. */
+size_t jobq__mysql_padded_length(size_t length);
+void jobq__mysql_free_statements(mysql_store *store);
+void jobq__mysql_close_statement(mysql_store *store, MYSQL_STMT *stmt); /* if it is not cached */
+bool jobq__mysql_supports_bulk(MYSQL *db);
+
+/* ---- rows.c ---------------------------------------------------------------------------------- */
+
+/* Results are buffered, so other queries can run while one is being read. A result is valid until
+ * its query runs again or the current attempt of the operation ends. */
+int jobq__mysql_select(mysql_store *store, const char *sql, const mysql_arg *args,
+                       jobq__sql_rows **rows_out);
+/* Also moves to the first row. Returns 1, or 0 if there is none. `row_out` may be NULL. */
+int jobq__mysql_select_row(mysql_store *store, const char *sql, const mysql_arg *args,
+                           jobq__sql_rows **row_out);
+/* Reads the first column of up to `max` rows. Returns the number of rows read. */
+int jobq__mysql_select_ints(mysql_store *store, const char *sql, const mysql_arg *args,
+                            int64_t *values, size_t max);
+/* For statements with several results. These return 1 for a result set, or 0 after the last one. */
+int jobq__mysql_first_result(mysql_store *store, const mysql_call *call, jobq__sql_rows **rows_out);
+int jobq__mysql_next_result(mysql_store *store, jobq__sql_rows *rows);
+void jobq__mysql_free_results(mysql_store *store);
+
+int jobq__mysql_column_count(const jobq__sql_rows *rows);
+bool jobq__mysql_is_null(const jobq__sql_rows *rows, int column);
+/* Copies a column as a NUL-terminated string, truncated to fit. Returns its length. */
+size_t jobq__mysql_read_string(const jobq__sql_rows *rows, int column, char *buffer, size_t size);
+
+#endif

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Retries or deletes dead jobs.
+ */
+#include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/common.sql.inc"
+#include "driver/mysql/sql/queries/control.sql.inc"
+
+/* Sets *result_out to the job's entry in params->results. */
+static int update_dead_job(mysql_store *store, const jobq_update_dead_params *params, jobq_slice id,
+                           int *result_out)
+{
+    enum { SEQ, KEEP_UNTIL, IS_EXPIRED };
+    const bool retry = params->action == JOBQ_UPDATE_DEAD_RETRY;
+    const char *find = params->dry_run ? SQL_DEAD_JOB_GET : SQL_DEAD_JOB_GET " FOR UPDATE";
+    jobq__sql_rows *job;
+    mysql_arg seq, keep_until;
+    int rc = jobq__mysql_select_row(store, find, ARGS(bytes_arg(id)), &job);
+
+    *result_out = JOBQ_ENOTFOUND;
+    if (rc <= 0)
+        return rc;
+    seq = int_arg(job->integer(job, SEQ));
+    keep_until = int_arg(job->integer(job, KEEP_UNTIL));
+    if (retry && job->integer(job, IS_EXPIRED)) {
+        *result_out = JOBQ_ELIMIT;
+        return 0;
+    }
+    rc = retry ? jobq__mysql_select_row(store, SQL_DEAD_JOB_KEY_IN_USE, ARGS(seq), NULL) : 0;
+    *result_out = rc > 0 ? JOBQ_EEXISTS : 0;
+    if (rc != 0 || params->dry_run)
+        return rc;
+    rc = jobq__mysql_run(store, retry ? SQL_DEAD_JOB_RETRY : SQL_JOB_DELETE, ARGS(seq));
+    if (rc == JOBQ_EEXISTS) { /* a concurrent push took the unique key */
+        *result_out = JOBQ_EEXISTS;
+        jobq__error_clear();
+        return 0;
+    }
+    if (rc == 0 && keep_until.integer)
+        rc = jobq__mysql_run(store, SQL_EXPIRY_DELETE, ARGS(seq, keep_until));
+    return rc;
+}
+
+static int update_dead_jobs(mysql_store *store, void *context)
+{
+    const jobq_update_dead_params *params = context;
+    int rc = 0;
+
+    for (size_t i = 0; i < params->count && rc >= 0; i++)
+        rc = update_dead_job(store, params, params->ids[i], &params->results[i]);
+    return rc;
+}
+
+int jobq__mysql_update_dead(void *handle, jobq_update_dead_params *params)
+{
+    const int flags = params->dry_run ? 0 : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN;
+
+    return jobq__mysql_run_operation(handle, flags, update_dead_jobs, params);
+}

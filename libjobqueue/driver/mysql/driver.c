@@ -1,0 +1,86 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The operation table of the MariaDB and MySQL driver, and the life cycle of its handles.
+ */
+#include <unistd.h>
+
+#include "driver/mysql/mysql.h"
+#include "util/alloc.h"
+
+static int open_store(const jobq_driver_config *config, void **store_out)
+{
+    mysql_store *store = jobq__zalloc(sizeof(*store));
+    int rc;
+
+    if (!store)
+        return jobq__error_nomem();
+    store->config = config;
+    store->schema_version = -1;
+    rc = jobq__mysql_parse_options(store);
+    if (rc < 0)
+        jobq__free(store);
+    else
+        *store_out = store;
+    return rc;
+}
+
+static void close_store(void *handle)
+{
+    if (handle)
+        jobq__mysql_disconnect(handle);
+    jobq__free(handle);
+}
+
+/* In a forked child, only the descriptor is closed. mysql_close() would end the parent's
+ * session. */
+static void close_after_fork(void *handle)
+{
+    mysql_store *store = handle;
+
+    if (store && store->db)
+        close(mysql_get_socket(store->db));
+    jobq__free(store);
+}
+
+const jobq_driver jobq__mysql_driver = {
+    .abi = JOBQ_DRIVER_ABI,
+    .size = sizeof(jobq_driver),
+    .name = "mysql",
+    .schemes = "mysql mariadb",
+    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_PRIORITY | JOBQ_FEATURE_UNIQUE |
+                JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_USER_STATEMENT |
+                JOBQ_FEATURE_TX_STATEMENT,
+    .max_batch = MYSQL_MAX_BATCH,
+    .max_body = (size_t)64 << 20,
+    .options = "connect_timeout ca cert key verify",
+    .accepts_option = jobq__mysql_accepts_option,
+    .client_options = jobq__mysql_option_names,
+    .open = open_store,
+    .close = close_store,
+    .after_fork = close_after_fork,
+    .schema = jobq__mysql_schema,
+    .push = jobq__mysql_push,
+    .exchange = jobq__mysql_exchange,
+    .renew = jobq__mysql_renew,
+    .deregister = jobq__mysql_deregister,
+    .list_reserved = jobq__mysql_list_reserved,
+    .workers = jobq__mysql_workers,
+    .wait = jobq__mysql_wait,
+    .maintain = jobq__mysql_maintain,
+    .find = jobq__mysql_find,
+    .audit = jobq__mysql_audit,
+    .diagnose = jobq__mysql_diagnose,
+    .capacity = jobq__mysql_capacity,
+    .add_metrics = jobq__mysql_add_metrics,
+    .read_metrics = jobq__mysql_read_metrics,
+    .execute_fenced = jobq__mysql_execute_fenced,
+    .tx_statement = jobq__mysql_tx_statement,
+    .list = jobq__mysql_list,
+    .counts = jobq__mysql_counts,
+    .queues = jobq__mysql_queues,
+    .update_dead = jobq__mysql_update_dead,
+    .control = jobq__mysql_control,
+    .cancel = jobq__mysql_cancel,
+    .clear = jobq__mysql_clear,
+    .now = jobq__mysql_now,
+};

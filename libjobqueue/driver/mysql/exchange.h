@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The parts of an exchange: settle.c and reserve.c form the slow path, and fast_path.c does the
+ * work of both in one statement.
+ */
+#ifndef JOBQ_DRIVER_MYSQL_EXCHANGE_H
+#define JOBQ_DRIVER_MYSQL_EXCHANGE_H
+
+#include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/exchange.sql.inc"
+
+/* The columns of a reserved job. The body is NULL if it has to be fetched separately. */
+enum {
+    JOB_SEQ,
+    JOB_RANKING,
+    JOB_AVAILABLE_AT,
+    JOB_ID,
+    JOB_NAME,
+    JOB_VERSION,
+    JOB_UNIQUE_KEY,
+    JOB_COUNTERS,
+    JOB_CANCEL = JOB_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
+    JOB_HEADER,
+    JOB_BODY,
+    JOB_BODY_SIZE,
+    JOB_COLUMN_COUNT
+};
+
+/* The jobs that one exchange has reserved so far. */
+typedef struct {
+    jobq_exchange *x;
+    mysql_status *status;
+    int64_t nonce_base; /* a delivery's nonce is this value plus the job's seq */
+    size_t count, bytes, rescued_count;
+    bool more_ready; /* more jobs may be ready */
+} reservation;
+
+reservation jobq__mysql_new_reservation(jobq_exchange *x, mysql_status *status);
+/* Appends the job in the current row to x->out. `queue` must already be in that batch. */
+int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq_slice queue,
+                                 bool was_rescued);
+/* Must be called in a transaction. */
+int jobq__mysql_reserve(mysql_store *store, jobq_exchange *x, mysql_status *status);
+
+/* Must be called in a transaction. SETTLE_MISMATCH means that a bulk statement missed a job. The
+ * caller must then roll back and retry with `one_by_one` set. */
+enum { SETTLE_MISMATCH = 1 };
+int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_status *status, bool one_by_one);
+
+enum { FAST_PATH_MAX_JOBS = 16 }; /* applies to settled and to reserved jobs */
+bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *x);
+/* Returns SQL_FAST_PATH_* or an error. Unless the result is SQL_FAST_PATH_OK nothing has changed,
+ * and the caller must use the slow path. */
+int jobq__mysql_fast_exchange(mysql_store *store, jobq_exchange *x, mysql_status *status);
+
+#endif

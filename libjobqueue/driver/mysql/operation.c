@@ -1,0 +1,143 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Transactions, and the retry loop around every operation of the driver.
+ */
+#include <time.h>
+
+#include "driver/mysql/mysql.h"
+#include "util/clock.h"
+#include "util/rng.h"
+
+enum { MAX_RETRIES = 12 };
+
+int jobq__mysql_begin(mysql_store *store)
+{
+    const int rc = store->in_transaction ? 0 : jobq__mysql_query(store, "START TRANSACTION");
+
+    store->in_transaction = rc == 0;
+    return rc;
+}
+
+int jobq__mysql_commit(mysql_store *store)
+{
+    int rc;
+
+    store->in_doubt = true;
+    rc = jobq__mysql_query(store, "COMMIT");
+    store->in_doubt = false;
+    store->in_transaction = rc < 0;
+    return rc;
+}
+
+/* A broken connection needs no ROLLBACK, because closing it has the same effect. */
+void jobq__mysql_roll_back(mysql_store *store)
+{
+    const bool should_retry = store->should_retry;
+    struct jobq_error saved;
+
+    if (!store->in_transaction)
+        return;
+    store->in_transaction = false;
+    memset(store->scan_starts, 0, sizeof(store->scan_starts));
+    if (store->broken)
+        return;
+    jobq__error_save(&saved);
+    if (jobq__mysql_query(store, "ROLLBACK") < 0)
+        store->broken = true;
+    jobq__error_restore(&saved);
+    store->should_retry = should_retry;
+}
+
+void jobq__mysql_restart_deadline(mysql_store *store)
+{
+    store->deadline_us = jobq__clock_mono_us() + store->config->read_timeout_ms * 1000;
+}
+
+static int run_attempt(mysql_store *store, int flags, int (*work)(mysql_store *, void *),
+                       void *context)
+{
+    int rc = flags & MYSQL_ANY_SCHEMA ? 0 : jobq__mysql_check_schema(store);
+
+    if (rc == 0 && (flags & MYSQL_NEEDS_SERVER_START))
+        rc = jobq__mysql_load_server_start(store);
+    if (rc == 0 && (flags & MYSQL_TRANSACTION))
+        rc = jobq__mysql_begin(store);
+    rc = rc ? rc : work(store, context);
+    if (rc < 0)
+        return rc;
+    return store->in_transaction ? jobq__mysql_commit(store) : 0;
+}
+
+static void end_attempt(mysql_store *store)
+{
+    jobq__mysql_roll_back(store);
+    store->in_doubt = false;
+    jobq__batch_free(&store->scratch);
+    if (store->broken)
+        jobq__mysql_disconnect(store);
+    else
+        jobq__mysql_free_results(store);
+}
+
+/* Sleeps before a retry, with exponential backoff and jitter. Returns false if the retry could not
+ * finish before the deadline. */
+static bool back_off(const mysql_store *store, int retries)
+{
+    const int64_t sleep_us = (int64_t)(jobq__rng_unit() * 1000 * (retries < 6 ? 1 << retries : 64));
+    int64_t needed_us = sleep_us;
+
+    if (jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT))
+        needed_us += jobq__mysql_lock_timeout_s(store) * INT64_C(1100000);
+    if (jobq__clock_mono_us() + needed_us >= store->deadline_us)
+        return false;
+    nanosleep(&(struct timespec){0, sleep_us * 1000}, NULL);
+    return true;
+}
+
+int jobq__mysql_run_operation(mysql_store *store, int flags, int (*work)(mysql_store *, void *),
+                              void *context)
+{
+    int64_t deadline_us = 0;
+
+    store->timed_out = store->in_doubt = false;
+    store->report_unknown = flags & MYSQL_REPORT_UNKNOWN;
+    for (int retries = 0;; retries++) {
+        int rc;
+
+        store->should_retry = false;
+        rc = jobq__mysql_connect(store);
+        if (retries == 0) /* the first connection attempt has its own timeout */
+            deadline_us = jobq__clock_mono_us() + store->config->read_timeout_ms * 1000;
+        store->deadline_us = deadline_us;
+        rc = rc ? rc : run_attempt(store, flags, work, context);
+        end_attempt(store);
+        if (rc == 0 || !store->should_retry || retries == MAX_RETRIES || !back_off(store, retries))
+            return rc;
+    }
+}
+
+typedef struct {
+    const char *sql;
+    const mysql_arg *args;
+    int (*read)(jobq__sql_rows *, jobq_batch *);
+    jobq_batch *out;
+} single_query;
+
+static int run_single_query(mysql_store *store, void *context)
+{
+    const single_query *query = context;
+    jobq__sql_rows *rows;
+    int rc;
+
+    if (!query->read)
+        return jobq__mysql_run(store, query->sql, query->args);
+    rc = jobq__mysql_select(store, query->sql, query->args, &rows);
+    return rc ? rc : query->read(rows, query->out);
+}
+
+int jobq__mysql_run_query_operation(mysql_store *store, const char *sql, const mysql_arg *args,
+                                    int (*read)(jobq__sql_rows *, jobq_batch *), jobq_batch *out)
+{
+    return jobq__mysql_run_operation(store, 0, run_single_query,
+                                     &(single_query){sql, args, read, out});
+}

@@ -1,0 +1,107 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Constants, fragments and queries that several parts of the driver use. embed-sql.sh describes the
+-- format of these files, and client/client.h describes list parameters and [repeated sections].
+-- Queries on jobqueue_job name their index, so that their plans do not depend on table statistics.
+
+-- The values of jobqueue_job.state_or_worker. From FIRST_WORKER up, the job is reserved.
+-- constant: STATE_READY = 0
+-- constant: STATE_RESCUED = 1
+-- constant: STATE_DELAYED = 2
+-- constant: STATE_DONE = 3
+-- constant: STATE_DEAD = 4
+-- constant: STATE_SUCCESSOR = 5
+-- constant: FIRST_WORKER = 16
+
+-- The values of jobqueue_job.key_state.
+-- constant: KEY_OWNER = 1
+-- constant: KEY_SUCCESSOR = 2
+
+-- A done job has due = expiry time + 2^61, and a dead job has due = died_at - 2^62.
+-- constant: DUE_DONE = 2305843009213693952
+-- constant: DUE_DEAD = 4611686018427387904
+
+-- The job states of the public API (jobq_state).
+-- constant: API_READY = 0
+-- constant: API_DELAYED = 1
+-- constant: API_RESERVED = 2
+-- constant: API_DONE = 3
+-- constant: API_DEAD = 4
+
+-- Returned instead of the control version if the server accepts no writes.
+-- constant: CONTROL_READ_ONLY = -1
+
+-- fragment: now
+-- The server's clock in milliseconds, whatever the session's time zone is.
+(TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)
+
+-- fragment: is_read_only
+-- The server's own check is not enough to notice a demotion: idle workers rarely write, and
+-- administrators are exempt from read_only. Newer MariaDB versions make the variable an enum.
+(CONCAT(@@global.read_only) NOT IN ('0', 'OFF') OR @@global.innodb_read_only)
+
+-- fragment: capacity_version
+-- Changes whenever the capacity of any queue changes.
+IFNULL((SELECT capacity FROM jobqueue_capacity WHERE queue = ''), 0)
+
+-- fragment: lease_expiry(worker)
+-- When the worker's jobs may be rescued. After the server starts, every worker gets a full lease
+-- period to reconnect.
+GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
+
+-- fragment: has_jobs(worker)
+-- Whether the worker has reserved jobs. The optimizer may turn EXISTS into a scan of all jobs.
+((SELECT 1 FROM jobqueue_job r FORCE INDEX (jobqueue_job_state)
+  WHERE r.state_or_worker = {worker}.worker LIMIT 1) IS NOT NULL)
+
+-- fragment: key_has_owner(job)
+((SELECT 1 FROM jobqueue_job o FORCE INDEX (jobqueue_job_unique)
+  WHERE o.queue = {job}.queue AND o.unique_key = {job}.unique_key AND o.key_state = {KEY_OWNER}
+) IS NOT NULL)
+
+-- fragment: increment(column)
+-- Saturates, because an overflow in one corrupt row would fail the statement for the whole batch.
+{column} = LEAST({column}, 9223372036854775806) + 1
+
+-- fragment: counter_columns
+-- The columns that jobq__sql_read_counters() reads.
+deliveries, failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since, fence,
+enqueued_at, deadline_base
+
+-- fragment: reset_counters
+deadline_base = {now}, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
+exceptions = 0, snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0
+
+-- fragment: mark_dead
+-- A :retention of 0 keeps the job forever. Otherwise the caller must also run expiry_add.
+state_or_worker = {STATE_DEAD}, key_state = NULL, rescued = 0, cancel = 0, reason = :reason,
+died_at = {now}, due = {now} - {DUE_DEAD}, keep_until = IF(:retention > 0, {now} + :retention, NULL)
+
+-- fragment: for_each_ranking(query, condition)
+-- jobqueue_job_state is sorted by ranking before available_at. To read it in order of time, this
+-- combines one copy of the fragment `query` for each ranking.
+{{query}(ranking = 0 AND {condition})} UNION ALL {{query}(ranking = 1 AND {condition})} UNION ALL
+{{query}(ranking = 2 AND {condition})} UNION ALL {{query}(ranking = 3 AND {condition})} UNION ALL
+{{query}(ranking = 4 AND {condition})} UNION ALL {{query}(ranking = 5 AND {condition})} UNION ALL
+{{query}(ranking = 6 AND {condition})} UNION ALL {{query}(ranking = 7 AND {condition})} UNION ALL
+{{query}(ranking = 8 AND {condition})} UNION ALL {{query}(ranking = 9 AND {condition})}
+
+-- name: now
+SELECT {now};
+
+-- name: is_read_only
+SELECT {is_read_only};
+
+-- name: job_delete
+-- params: seq
+DELETE FROM jobqueue_job WHERE seq = :seq;
+
+-- name: jobs_delete
+-- params: seqs
+DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY) WHERE seq IN (:seqs);
+
+-- name: expiry_add
+-- Schedules the deletion of a dead job.
+-- params: seq
+INSERT IGNORE INTO jobqueue_expiry (keep_until, seq)
+SELECT keep_until, seq FROM jobqueue_job WHERE seq = :seq AND keep_until IS NOT NULL;

@@ -1,0 +1,68 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Operator commands: pause, restart, cancel and clear (control.c), and retrying dead jobs (dead.c).
+
+-- name: control_get
+SELECT {now}, c.control_version, c.generation, p.queue, p.expires_at
+FROM (SELECT 1 AS one) single_row
+LEFT JOIN jobqueue_control c ON c.id = 1
+LEFT JOIN jobqueue_pause p ON p.expires_at = 0 OR p.expires_at > {now}
+ORDER BY p.queue;
+
+-- name: control_version_increment
+-- params: is_restart
+INSERT INTO jobqueue_control (id, control_version, generation) VALUES (1, 1, :is_restart)
+ON DUPLICATE KEY UPDATE
+    control_version = control_version + 1, generation = generation + :is_restart;
+
+-- name: pause_set
+-- params: queue, ttl
+INSERT INTO jobqueue_pause (queue, expires_at) VALUES (:queue, IF(:ttl > 0, {now} + :ttl, 0))
+ON DUPLICATE KEY UPDATE expires_at = IF(:ttl > 0, {now} + :ttl, 0);
+
+-- name: pause_delete
+-- params: queue
+DELETE FROM jobqueue_pause WHERE queue = :queue;
+
+-- name: unfinished_job_lock
+-- params: id
+SELECT seq, state_or_worker, history, queue, IF(has_successor, unique_key, NULL)
+FROM jobqueue_job
+WHERE id = :id AND (state_or_worker <= {STATE_DELAYED} OR state_or_worker = {STATE_SUCCESSOR}
+    OR state_or_worker >= {FIRST_WORKER})
+FOR UPDATE;
+
+-- name: waiting_job_cancel
+-- params: seq, reason, retention, history
+UPDATE jobqueue_job SET {mark_dead}, history = IFNULL(:history, history) WHERE seq = :seq;
+
+-- name: reserved_job_request_cancel
+-- params: seq, cancel
+UPDATE jobqueue_job SET cancel = GREATEST(cancel, :cancel) WHERE seq = :seq;
+
+-- name: waiting_jobs_lock
+-- Locked rows are skipped, because another transaction is reserving or changing them.
+-- params: queue, state, limit
+SELECT seq, IF(has_successor, unique_key, NULL) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+WHERE state_or_worker = :state AND queue = :queue ORDER BY ranking, available_at, seq LIMIT :limit
+FOR UPDATE SKIP LOCKED;
+
+-- name: dead_job_get
+-- params: id
+SELECT seq, keep_until, keep_until <= {now}
+FROM jobqueue_job WHERE id = :id AND state_or_worker = {STATE_DEAD};
+
+-- name: dead_job_key_in_use
+-- params: seq
+SELECT 1 FROM jobqueue_job j WHERE j.seq = :seq AND {key_has_owner(j)};
+
+-- name: dead_job_retry
+-- params: seq
+UPDATE jobqueue_job
+SET state_or_worker = {STATE_READY}, key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}),
+    {reset_counters}, available_at = {now}, due = NULL, reason = 0, died_at = 0, keep_until = NULL
+WHERE seq = :seq;
+
+-- name: expiry_delete
+-- params: seq, keep_until
+DELETE FROM jobqueue_expiry WHERE keep_until = :keep_until AND seq = :seq;

@@ -1,0 +1,182 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Reading the store's status and reserving jobs, with separate statements (status.c, reserve.c) or
+-- with one compound statement (fast_path.c).
+
+-- fragment: any_ready
+EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+        WHERE state_or_worker IN ({STATE_READY}, {STATE_RESCUED}) AND queue IN (:queues))
+
+-- fragment: next_delayed_due
+(SELECT MIN(due) FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
+ WHERE due >= 0 AND due < {DUE_DONE})
+
+-- fragment: control_version
+IF({is_read_only}, {CONTROL_READ_ONLY},
+    IFNULL((SELECT control_version FROM jobqueue_control WHERE id = 1), 0))
+
+-- fragment: status_columns
+-- The columns that jobq__mysql_read_status_row() reads. Another worker whose lease has expired
+-- counts only if it still has reserved jobs.
+{now}, IFNULL(me.worker, 0), IFNULL(me.lease_expires_at > {now}, 0),
+EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+        WHERE state_or_worker = {STATE_RESCUED}),
+{next_delayed_due},
+(SELECT MIN(due) - {DUE_DONE} FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
+ WHERE due >= {DUE_DONE}),
+(SELECT MIN(keep_until) FROM jobqueue_expiry),
+(SELECT MIN({lease_expiry(w)}) FROM jobqueue_worker w
+ WHERE w.id <> :worker_id AND (w.lease_expires_at > {now} OR {has_jobs(w)})),
+{control_version}
+
+-- fragment: this_worker
+(SELECT 1 AS one) single_row LEFT JOIN jobqueue_worker me ON me.id = :worker_id
+
+-- name: status
+-- params: server_start, worker_id
+SELECT {status_columns} FROM {this_worker};
+
+-- name: status_with_queues
+-- params: server_start, worker_id, queues
+SELECT {status_columns}, {any_ready} FROM {this_worker};
+
+-- name: queues_poll
+-- params: queues
+SELECT {any_ready}, {next_delayed_due} - {now}, {control_version};
+
+-- name: job_is_unfinished
+-- params: id
+SELECT 1 FROM jobqueue_job WHERE id = :id AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD});
+
+-- name: running_list_set
+-- params: worker, running
+UPDATE jobqueue_worker SET running = :running WHERE worker = :worker AND rescued = 0;
+
+-- fragment: job_columns(include_body)
+-- The columns listed in exchange.h.
+seq, ranking, available_at, id, name, version, unique_key, {counter_columns}, cancel, header,
+IF({include_body}, body, NULL), OCTET_LENGTH(body)
+
+-- fragment: lock_jobs(condition)
+-- Large bodies are left out, because some of these jobs may not be reserved after all.
+SELECT {job_columns(OCTET_LENGTH(body) <= 8192)}
+FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+WHERE queue = :queue AND {condition}
+ORDER BY ranking, available_at, seq LIMIT :limit
+FOR UPDATE SKIP LOCKED
+
+-- name: ready_lock
+-- params: queue, limit
+{lock_jobs(state_or_worker = {STATE_READY})};
+
+-- name: rescued_lock
+-- params: queue, limit
+{lock_jobs(state_or_worker = {STATE_RESCUED})};
+
+-- name: ready_lock_after
+-- Continues after the given job, unless a job of higher priority is ready. Each of those rankings
+-- is looked up separately, because a range scan would run through deleted index entries.
+-- params: queue, limit, ranking, available_at, seq, earlier_rankings
+{lock_jobs(
+    state_or_worker = {STATE_READY} AND ranking = :ranking
+    AND (available_at > :available_at OR (available_at = :available_at AND seq > :seq))
+    AND (SELECT 1 FROM jobqueue_job e FORCE INDEX (jobqueue_job_state)
+         WHERE e.state_or_worker = {STATE_READY} AND e.queue = :queue
+             AND e.ranking IN (:earlier_rankings)
+         LIMIT 1) IS NULL
+)};
+
+-- name: bodies_get
+-- params: seqs
+SELECT seq, body FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs);
+
+-- fragment: mark_reserved(condition)
+-- The shared lock keeps maintenance from deleting the worker's record before the commit, which
+-- could happen if this process stalls.
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET state_or_worker = :worker, nonce = :nonce_base + seq, {increment(fence)},
+    {increment(deliveries)}
+WHERE {condition}
+    AND EXISTS (SELECT 1 FROM jobqueue_worker w WHERE w.worker = :worker LOCK IN SHARE MODE)
+
+-- name: reserve_list
+-- params: worker, nonce_base, seqs
+{mark_reserved(seq IN (:seqs))};
+
+-- name: reserve_range
+-- Without the LIMIT, the server would also read and lock the next row.
+-- params: worker, nonce_base, first, last, count
+{mark_reserved(seq BETWEEN :first AND :last)} ORDER BY seq LIMIT :count;
+
+-- The fast path commits only if its result is FAST_PATH_OK.
+-- constant: FAST_PATH_OK = 0
+-- constant: FAST_PATH_MISMATCH = 1
+-- constant: FAST_PATH_DECLINED = 2
+
+-- fragment: status_variables
+v_now, v_worker, v_lease_valid, v_any_rescued, v_next_delayed, v_next_done_expiry,
+v_next_dead_expiry, v_next_lease_expiry, v_control_version, v_any_ready
+
+-- fragment: fast_path(must_write, settle)
+-- Returns one result set of jobs per queue, and then the status. Each SELECT collects its jobs in
+-- @jobqueue_seqs for the UPDATE, because repeating the query could select different jobs. The two
+-- extra columns are whether the job fits into :max_bytes, and the index of its queue.
+BEGIN NOT ATOMIC
+    DECLARE {status_variables} BIGINT;
+    DECLARE v_result, v_in_transaction, v_wanted INT DEFAULT 0;
+    SELECT {status_columns}, {any_ready} INTO {status_variables} FROM {this_worker};
+    SET v_wanted = :max_jobs, @jobqueue_seqs = '', @jobqueue_bytes = 0;
+
+    IF v_control_version = {CONTROL_READ_ONLY}
+        OR v_wanted > 0 AND (v_any_rescued OR v_lease_valid = 0) THEN
+        SET v_result = {FAST_PATH_DECLINED};
+    ELSEIF {must_write} THEN
+        START TRANSACTION;
+        SET v_in_transaction = 1;
+        IF :running IS NOT NULL THEN
+            UPDATE jobqueue_worker SET running = :running WHERE worker = v_worker AND rescued = 0;
+            IF ROW_COUNT() <> 1 THEN SET v_result = {FAST_PATH_DECLINED}; END IF;
+        END IF;
+        {settle}
+        IF v_result = {FAST_PATH_OK} AND v_any_ready THEN
+            [IF v_wanted > 0 THEN
+                SELECT {job_columns(@jobqueue_bytes < :max_bytes)},
+                    IF(@jobqueue_bytes >= :max_bytes, 0,
+                        LENGTH(@jobqueue_seqs := CONCAT(@jobqueue_seqs, ',', seq)) > 0 AND
+                        (@jobqueue_bytes := @jobqueue_bytes + IFNULL(OCTET_LENGTH(body), 0)) >= 0),
+                    :queue_indexes
+                FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+                WHERE state_or_worker = {STATE_READY} AND queue = :queues
+                ORDER BY ranking, available_at, seq LIMIT v_wanted
+                FOR UPDATE SKIP LOCKED;
+                SET v_wanted = IF(@jobqueue_bytes < :max_bytes, v_wanted - FOUND_ROWS(), 0);
+            END IF;]
+            IF @jobqueue_seqs <> '' THEN
+                UPDATE JSON_TABLE(CONCAT('[', SUBSTRING(@jobqueue_seqs, 2), ']'),
+                    '$[*]' COLUMNS (seq BIGINT PATH '$')) chosen
+                STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = chosen.seq
+                SET j.state_or_worker = v_worker, j.nonce = :nonce_base + j.seq,
+                    {increment(j.fence)}, {increment(j.deliveries)};
+            END IF;
+        END IF;
+    END IF;
+
+    SELECT {status_variables}, v_result;
+    IF v_in_transaction AND v_result = {FAST_PATH_OK} THEN COMMIT;
+    ELSEIF v_in_transaction THEN ROLLBACK;
+    END IF;
+END
+
+-- name: fast_reserve
+-- params: server_start, worker_id, queues, queue_indexes, max_jobs, max_bytes, nonce_base, running
+{fast_path(:running IS NOT NULL OR v_wanted > 0 AND v_any_ready, )};
+
+-- name: fast_complete_and_reserve
+-- params: server_start, worker_id, queues, queue_indexes, max_jobs, max_bytes, nonce_base, running
+-- params: done_seqs, done_nonces, done_count
+{fast_path(TRUE,
+    DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
+    WHERE seq IN (:done_seqs) AND nonce IN (:done_nonces) AND has_successor = 0
+        AND state_or_worker = v_worker AND state_or_worker >= {FIRST_WORKER};
+    IF ROW_COUNT() <> :done_count THEN SET v_result = {FAST_PATH_MISMATCH}; END IF;
+)};

@@ -1,0 +1,151 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Looking up, listing and auditing jobs (list.c, audit.c).
+
+-- fragment: api_state
+CASE WHEN j.state_or_worker >= {FIRST_WORKER} THEN {API_RESERVED}
+     WHEN j.state_or_worker IN ({STATE_READY}, {STATE_RESCUED}) THEN {API_READY}
+     WHEN j.state_or_worker IN ({STATE_DELAYED}, {STATE_SUCCESSOR}) THEN {API_DELAYED}
+     WHEN j.state_or_worker = {STATE_DONE} THEN {API_DONE}
+     WHEN j.state_or_worker = {STATE_DEAD} THEN {API_DEAD} END
+
+-- fragment: payload
+j.header, j.body, j.error, j.history, j.result
+
+-- fragment: no_payload
+NULL, NULL, NULL, NULL, NULL
+
+-- fragment: job_columns(payload_columns)
+-- The columns that jobq__sql_read_job() reads. Jobs that are due and jobs whose lease has expired
+-- are reported as ready, even before maintenance has moved them.
+j.queue,
+IF(j.state_or_worker = {STATE_DELAYED} AND j.available_at <= {now}
+    OR j.state_or_worker >= {FIRST_WORKER} AND w.worker IS NULL, {API_READY}, {api_state}),
+j.ranking, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_columns}, j.died_at,
+j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel, {payload_columns},
+CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due - {DUE_DONE}
+                       WHEN {STATE_DEAD} THEN j.keep_until END
+
+-- fragment: join_live_worker
+LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}
+
+-- name: job_find
+-- params: server_start, id, queue
+SELECT {job_columns({payload})} FROM jobqueue_job j {join_live_worker}
+WHERE j.id = :id AND (:queue IS NULL OR j.queue = :queue);
+
+-- A listing is page_select or page_select_without_payload, followed by one of the page_from_*
+-- clauses. Each of those selects the sort keys of the jobs after the cursor.
+
+-- name: page_select
+-- params: server_start
+SELECT {job_columns({payload})}, sort_rank, sort_time, sort_seq
+
+-- name: page_select_without_payload
+-- params: server_start
+SELECT {job_columns({no_payload})}, sort_rank, sort_time, sort_seq
+
+-- fragment: page_from(sort_keys)
+FROM ({sort_keys}) page
+STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = page.seq {join_live_worker}
+ORDER BY sort_rank, sort_time, sort_seq LIMIT :limit
+
+-- fragment: sort_key(rank, time, seq)
+seq, {rank} AS sort_rank, {time} AS sort_time, {seq} AS sort_seq
+
+-- fragment: by_state
+jobqueue_job FORCE INDEX (jobqueue_job_state)
+
+-- fragment: by_worker
+jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
+
+-- fragment: is_after_cursor
+(available_at > :after_time OR (available_at = :after_time AND seq > :after_seq))
+
+-- fragment: ready(source, condition)
+(SELECT {sort_key(ranking, available_at, seq)} FROM {source}
+ WHERE queue = :queue AND {condition}
+    AND (ranking > :after_rank OR (ranking = :after_rank AND {is_after_cursor}))
+ ORDER BY ranking, available_at, seq LIMIT :limit)
+
+-- name: page_from_ready
+-- params: server_start, queue, limit, after_rank, after_time, after_seq
+{page_from(
+    {ready({by_state}, state_or_worker = {STATE_READY})} UNION ALL
+    {ready({by_state}, state_or_worker = {STATE_RESCUED})} UNION ALL
+    {ready({by_state}, state_or_worker = {STATE_DELAYED}
+        AND ranking IN (0, 1, 2, 3, 4, 5, 6, 7, 8, 9) AND available_at <= {now})} UNION ALL
+    {ready({by_worker}, {lease_expiry(w)} <= {now})}
+)};
+
+-- fragment: delayed(condition)
+(SELECT {sort_key(0, available_at, seq)} FROM {by_state}
+ WHERE queue = :queue AND {condition} AND {is_after_cursor} ORDER BY available_at, seq LIMIT :limit)
+
+-- name: page_from_delayed
+-- params: server_start, queue, limit, after_rank, after_time, after_seq
+{page_from(
+    {for_each_ranking(delayed, state_or_worker = {STATE_DELAYED} AND available_at > {now})}
+    UNION ALL {delayed(state_or_worker = {STATE_SUCCESSOR})}
+)};
+
+-- name: page_from_reserved
+-- params: server_start, queue, limit, after_rank, after_time, after_seq
+{page_from(
+    SELECT {sort_key(0, 0, seq)} FROM {by_worker}
+    WHERE {lease_expiry(w)} > {now} AND queue = :queue AND seq > :after_seq
+    ORDER BY seq LIMIT :limit
+)};
+
+-- name: page_from_done
+-- params: server_start, queue, limit, after_rank, after_time, after_seq
+{page_from(
+    SELECT {sort_key(0, 0, seq)} FROM {by_state}
+    WHERE state_or_worker = {STATE_DONE} AND queue = :queue AND seq > :after_seq
+    ORDER BY seq LIMIT :limit
+)};
+
+-- fragment: dead(index, condition, time, offset)
+-- The column `time` must equal died_at - offset. The sort key is negated to list the newest first.
+(SELECT {sort_key(0, -died_at, -seq)} FROM jobqueue_job FORCE INDEX ({index})
+ WHERE {condition} AND (:name IS NULL OR name = :name) AND (:reason = 0 OR reason = :reason)
+    AND ({time} < -:after_time - {offset}
+        OR ({time} = -:after_time - {offset} AND seq < -:after_seq))
+    AND (:min_age = 0 OR {time} <= {now} - :min_age - {offset})
+ ORDER BY {time} DESC, seq DESC LIMIT :limit)
+
+-- name: page_from_dead
+-- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
+{page_from({dead(jobqueue_job_queue, queue = :queue AND died_at > 0, died_at, 0)})};
+
+-- name: page_from_dead_in_all_queues
+-- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
+{page_from({dead(jobqueue_job_due, due < 0, due, {DUE_DEAD})})};
+
+-- name: audit_page
+-- state_mask has one bit for the state that state_or_worker implies, and one for the state that due
+-- implies. It is 0 if no query would ever select the job: it lacks a required due time, or it waits
+-- for a key that has no owner.
+-- params: queue, after_died_at, after_seq, limit
+SELECT 0, died_at, seq, id,
+    BIT_COUNT(state_mask) = 1 AND NOT is_ownerless, state_mask, is_ownerless
+FROM (
+    SELECT j.died_at, j.seq, j.id,
+        j.state_or_worker >= {FIRST_WORKER} AND w.worker IS NULL AS is_ownerless,
+        CASE WHEN j.state_or_worker IN ({STATE_DELAYED}, {STATE_DONE}, {STATE_DEAD})
+                 AND j.due IS NULL THEN 0
+             WHEN j.state_or_worker = {STATE_SUCCESSOR}
+                 AND NOT (j.key_state <=> {KEY_SUCCESSOR} AND {key_has_owner(j)}) THEN 0
+             ELSE IFNULL(1 << {api_state}, 0) | IFNULL(1 << CASE
+                 WHEN j.due < 0 THEN {API_DEAD}
+                 WHEN j.due < {DUE_DONE} THEN {API_DELAYED}
+                 WHEN j.due >= {DUE_DONE} THEN {API_DONE} END, 0)
+        END AS state_mask
+    FROM (SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
+          WHERE queue = :queue
+              AND (died_at > :after_died_at OR (died_at = :after_died_at AND seq > :after_seq))
+          ORDER BY died_at, seq LIMIT :limit) page
+    STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = page.seq
+    LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker
+) audited
+ORDER BY died_at, seq;

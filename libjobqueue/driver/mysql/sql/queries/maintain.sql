@@ -1,0 +1,103 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Promoting, rescuing and purging jobs (maintain.c).
+
+-- How long a worker's record is kept after its lease has expired.
+-- constant: WORKER_RETENTION_MS = 3600000
+
+-- name: due_jobs_lock
+-- params: now, limit
+SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
+WHERE due >= 0 AND due <= :now ORDER BY due, seq LIMIT :limit
+FOR UPDATE SKIP LOCKED;
+
+-- name: due_jobs_promote
+-- params: seqs
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET state_or_worker = {STATE_READY}, due = NULL
+WHERE seq IN (:seqs);
+
+-- name: expired_done_lock
+-- params: now, limit
+SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
+WHERE due >= {DUE_DONE} AND due <= :now + {DUE_DONE} ORDER BY due, seq LIMIT :limit
+FOR UPDATE SKIP LOCKED;
+
+-- name: expiries_lock
+-- params: now, limit
+SELECT seq FROM jobqueue_expiry WHERE keep_until <= :now ORDER BY keep_until, seq LIMIT :limit
+FOR UPDATE SKIP LOCKED;
+
+-- name: expired_dead_delete
+-- params: seqs
+DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
+WHERE seq IN (:seqs) AND state_or_worker = {STATE_DEAD} AND keep_until <= {now};
+
+-- name: expiries_delete
+-- params: seqs, now, count
+DELETE FROM jobqueue_expiry WHERE keep_until <= :now AND seq IN (:seqs)
+ORDER BY keep_until, seq LIMIT :count;
+
+-- name: expired_worker_next
+-- params: server_start, previous
+SELECT w.worker FROM jobqueue_worker w
+WHERE w.worker > :previous AND {lease_expiry(w)} <= {now} AND {has_jobs(w)}
+ORDER BY w.worker LIMIT 1;
+
+-- name: expired_worker_lock
+-- params: server_start, worker
+SELECT w.running, w.id FROM jobqueue_worker w
+WHERE w.worker = :worker AND {lease_expiry(w)} <= {now}
+FOR UPDATE SKIP LOCKED;
+
+-- name: worker_jobs_lock
+-- params: worker, limit
+SELECT seq, nonce, stalls, history FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+WHERE state_or_worker = :worker ORDER BY seq LIMIT :limit
+FOR UPDATE SKIP LOCKED;
+
+-- fragment: mark_rescued
+state_or_worker = {STATE_RESCUED}, rescued = 1, nonce = 0
+
+-- name: stalled_jobs_rescue
+-- params: seqs
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {mark_rescued}, {increment(stalls)}
+WHERE seq IN (:seqs);
+
+-- name: crashed_job_rescue
+-- params: seq, history
+UPDATE jobqueue_job
+SET {mark_rescued}, stalls = 0, {increment(crashes)}, history = IFNULL(:history, history)
+WHERE seq = :seq;
+
+-- name: worker_flag_rescued
+-- params: worker
+UPDATE jobqueue_worker SET rescued = 1 WHERE worker = :worker;
+
+-- fragment: is_ownerless
+-- Jobs whose worker record was deleted by hand have no lease that could expire.
+state_or_worker >= {FIRST_WORKER}
+AND NOT EXISTS (SELECT 1 FROM jobqueue_worker w WHERE w.worker = jobqueue_job.state_or_worker)
+
+-- name: ownerless_jobs_get
+-- params: limit
+SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_state) WHERE {is_ownerless} LIMIT :limit;
+
+-- name: ownerless_jobs_rescue
+-- params: seqs
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {mark_rescued}, {increment(stalls)}
+WHERE seq IN (:seqs) AND {is_ownerless};
+
+-- name: old_worker_exists
+-- params: now
+SELECT 1 FROM jobqueue_worker WHERE lease_expires_at + {WORKER_RETENTION_MS} < :now LIMIT 1;
+
+-- name: old_workers_lock
+-- params: now, limit
+SELECT worker FROM jobqueue_worker WHERE lease_expires_at + {WORKER_RETENTION_MS} < :now
+LIMIT :limit FOR UPDATE SKIP LOCKED;
+
+-- name: old_workers_delete
+-- Jobs are checked only after the records are locked. A stalled exchange either still holds its
+-- lock on the record, or has committed jobs that this statement sees.
+-- params: workers
+DELETE FROM jobqueue_worker WHERE worker IN (:workers) AND NOT {has_jobs(jobqueue_worker)};

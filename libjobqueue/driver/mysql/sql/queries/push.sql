@@ -1,0 +1,143 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Inserting jobs, and replacing the job that owns a unique key (push.c, unique.c).
+
+-- fragment: job_columns
+id, queue, name, version, ranking, unique_key, header, body, enqueued_at, deadline_base, key_state,
+available_at
+
+-- fragment: job_values
+-- A value can refer to the columns before it.
+:id, :queue, :name, :version, :ranking, :key, :header, :body, {now}, enqueued_at
+
+-- fragment: new_key_state
+IF(unique_key IS NULL, NULL, {KEY_OWNER})
+
+-- fragment: due_time
+GREATEST(enqueued_at, IF(:at > 0, :at, enqueued_at + :delay))
+
+-- fragment: validated(state)
+-- Makes the INSERT fail with MYSQL_NULL_NOT_ALLOWED if the connection's cached capacities are stale
+-- or the server is read-only.
+IF({capacity_version} = :capacity_version AND NOT {is_read_only}, {state}, NULL)
+
+-- name: insert_ready
+-- params: id, queue, name, version, ranking, key, header, body
+INSERT INTO jobqueue_job ({job_columns})
+VALUES [({job_values}, {new_key_state}, enqueued_at),];
+
+-- name: insert_ready_validated
+-- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
+INSERT INTO jobqueue_job ({job_columns}, state_or_worker)
+VALUES [({job_values}, {new_key_state}, enqueued_at, {validated({STATE_READY})}),];
+
+-- name: insert_scheduled
+-- params: id, queue, name, version, ranking, key, header, body, at, delay
+INSERT INTO jobqueue_job ({job_columns}, state_or_worker, due)
+VALUES [({job_values}, {new_key_state}, {due_time},
+    IF(available_at > enqueued_at, {STATE_DELAYED}, {STATE_READY}),
+    IF(available_at > enqueued_at, available_at, NULL)),];
+
+-- name: insert_scheduled_validated
+-- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
+INSERT INTO jobqueue_job ({job_columns}, state_or_worker, due)
+VALUES [({job_values}, {new_key_state}, {due_time},
+    {validated(IF(available_at > enqueued_at, {STATE_DELAYED}, {STATE_READY}))},
+    IF(available_at > enqueued_at, available_at, NULL)),];
+
+-- name: insert_successor
+-- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
+INSERT INTO jobqueue_job ({job_columns}, state_or_worker)
+VALUES ({job_values}, {KEY_SUCCESSOR}, {due_time},
+    IF({capacity_version} = :capacity_version, {STATE_SUCCESSOR}, NULL));
+
+-- fragment: is_expired
+-- Whether the retention of a done or dead job has ended. Its id is then free for reuse, even before
+-- maintenance deletes the row.
+(IF(state_or_worker = {STATE_DONE}, due - {DUE_DONE}, keep_until) <= {now} IS TRUE)
+
+-- name: id_lookup
+-- Returns no row if the id is unused, the seq of an expired job, or 0 for any other job.
+-- params: id
+SELECT IF({is_expired}, seq, 0) FROM jobqueue_job WHERE id = :id;
+
+-- name: expired_job_delete
+-- params: seq
+DELETE FROM jobqueue_job WHERE seq = :seq AND {is_expired};
+
+-- name: key_owner_get
+-- params: queue, key
+SELECT id FROM jobqueue_job WHERE queue = :queue AND unique_key = :key AND key_state = {KEY_OWNER};
+
+-- name: key_jobs_get
+-- The owner and the successor of a key. The last column is how long the job has been ready.
+-- params: queue, key
+SELECT seq, key_state, state_or_worker, id, enqueued_at,
+    IF(state_or_worker < {STATE_SUCCESSOR}, {now} - available_at, 0)
+FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
+WHERE queue = :queue AND unique_key = :key AND key_state IN ({KEY_OWNER}, {KEY_SUCCESSOR})
+ORDER BY key_state;
+
+-- name: key_owner_lock
+-- params: seq
+SELECT state_or_worker FROM jobqueue_job WHERE seq = :seq AND key_state = {KEY_OWNER} FOR UPDATE;
+
+-- name: key_owner_flag_successor
+-- params: seq
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET has_successor = 1 WHERE seq = :seq;
+
+-- fragment: replaced_due_time
+-- Replacements can postpone a job by at most :max_wait after its original push.
+GREATEST({now}, LEAST(
+    IF(:at > 0, :at, {now} + :delay), IF(:max_wait > 0, enqueued_at + :max_wait, {DUE_DONE})))
+
+-- fragment: merged_header(new)
+-- The new header with the row's retention flags. driver/retention_flags.h describes the bytes.
+IF(SUBSTRING(header, 4, 3) = X'a169d3' AND SUBSTRING({new}, 4, 3) = X'a169d3',
+    INSERT({new}, 4, 14, CONCAT(
+        SUBSTRING(header, 4, 13), GREATEST(SUBSTRING(header, 17, 1), SUBSTRING({new}, 17, 1)))),
+    {new})
+
+-- fragment: replace_payload
+name = :name, version = :version, ranking = :ranking, body = :body, result = NULL,
+header = {merged_header(CAST(:header AS BINARY))}, available_at = {replaced_due_time},
+{reset_counters}
+
+-- fragment: mark_ready_or_delayed
+state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {STATE_READY}),
+due = IF(available_at > {now}, available_at, NULL)
+
+-- name: key_owner_replace
+-- Matches no row if the owner is no longer waiting.
+-- params: seq, name, version, ranking, header, body, at, delay, max_wait
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {replace_payload}, {mark_ready_or_delayed}
+WHERE seq = :seq AND key_state = {KEY_OWNER} AND state_or_worker <= {STATE_DELAYED};
+
+-- name: successor_replace
+-- params: seq, name, version, ranking, header, body, at, delay, max_wait
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {replace_payload}
+WHERE seq = :seq AND key_state = {KEY_SUCCESSOR};
+
+-- name: alias_add
+-- An alias is a done row that keeps the id of a replacing push for the deduplication window.
+-- params: id, queue, name, version, ranking, replaced_id, enqueued_at, at, delay, max_wait, window
+INSERT INTO jobqueue_job
+SET id = :id, queue = :queue, name = :name, version = :version, ranking = :ranking,
+    body = :replaced_id, deadline_base = {now}, enqueued_at = :enqueued_at,
+    available_at = {replaced_due_time}, state_or_worker = {STATE_DONE},
+    due = available_at + :window + {DUE_DONE};
+
+-- name: successor_get
+-- params: queue, key
+SELECT seq, available_at FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
+WHERE queue = :queue AND unique_key = :key AND key_state = {KEY_SUCCESSOR};
+
+-- name: successor_promote
+-- params: seq
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET key_state = {KEY_OWNER}, {mark_ready_or_delayed}
+WHERE seq = :seq AND key_state = {KEY_SUCCESSOR};
+
+-- name: successors_without_owner
+SELECT s.queue, s.unique_key FROM jobqueue_job s FORCE INDEX (jobqueue_job_state)
+WHERE s.state_or_worker = {STATE_SUCCESSOR} AND NOT {key_has_owner(s)}
+LIMIT 32;

@@ -1,0 +1,103 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Configuring the session, inspecting the server and the schema, and calling the stored routines.
+-- The statements with printf placeholders are formatted in C and not prepared.
+
+-- name: session_configure
+-- Overrides the server defaults that would change the behavior of the driver's statements.
+SET SESSION %s = 'READ-COMMITTED', sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION',
+    time_zone = '+00:00', autocommit = 1, completion_type = 0, sql_safe_updates = 0,
+    sql_select_limit = DEFAULT, innodb_lock_wait_timeout = %d, wait_timeout = %d;
+
+-- name: session_exists
+SELECT COUNT(*) FROM information_schema.processlist WHERE id = %lld;
+
+-- name: schema_version_set
+ALTER TABLE jobqueue_control COMMENT = 'jobqueue schema_version=%d';
+
+-- name: server_info
+-- The last column is the schema version, or -1 for the marker that pre-release versions wrote.
+SELECT @@max_allowed_packet, CONNECTION_ID(),
+    CRC32(CONCAT_WS(':', @@hostname, @@port, @@server_id)),
+    (SELECT IF(table_comment LIKE 'jobqueue schema version %', -1,
+        SUBSTRING_INDEX(table_comment, '=', -1))
+     FROM information_schema.tables
+     WHERE table_schema = DATABASE() AND table_name = 'jobqueue_control');
+
+-- name: server_uptime
+SHOW GLOBAL STATUS LIKE 'Uptime';
+
+-- name: server_variable
+-- params: name
+SHOW GLOBAL VARIABLES WHERE Variable_name = :name;
+
+-- name: migration_lock
+-- The database name is hashed because MySQL limits lock names to 64 characters.
+-- params: timeout
+SELECT GET_LOCK(CONCAT('jobqueue.', CRC32(DATABASE())), :timeout);
+
+-- name: migration_unlock
+SELECT RELEASE_LOCK(CONCAT('jobqueue.', CRC32(DATABASE())));
+
+-- name: table_exists
+-- params: name
+SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name = :name;
+
+-- name: index_exists
+-- params: table, index, columns
+SELECT 1 FROM (
+    SELECT GROUP_CONCAT(column_name ORDER BY seq_in_index SEPARATOR ', ') AS names
+    FROM information_schema.statistics
+    WHERE table_schema = DATABASE() AND table_name = :table AND index_name = :index
+) found WHERE LOWER(found.names) = :columns;
+
+-- name: misconfigured_tables
+-- params: names
+SELECT table_name, IFNULL(engine, ''), IFNULL(table_collation, '') FROM information_schema.tables
+WHERE table_schema = DATABASE() AND table_type = 'BASE TABLE' AND table_name IN (:names)
+    AND (engine <> 'InnoDB' OR table_collation NOT LIKE 'utf8mb4%');
+
+-- name: procedures_count
+SELECT COUNT(*) FROM information_schema.routines
+WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE' AND routine_name IN
+    ('jobqueue_begin', 'jobqueue_end', 'jobqueue_store_job', 'jobqueue_push', 'jobqueue_done');
+
+-- name: push_function_is_usable
+-- Unless binary logging is off or row-based, every read inside a function takes shared locks, which
+-- would block other pushes until the application commits.
+SELECT COUNT(*) FROM information_schema.routines
+WHERE routine_schema = DATABASE() AND routine_type = 'FUNCTION' AND routine_name = 'jobqueue_push'
+    AND (NOT @@log_bin OR @@global.binlog_format = 'ROW');
+
+-- name: probe_insert
+-- The probes match no rows, so they only test a privilege.
+INSERT INTO jobqueue_pause SELECT * FROM jobqueue_pause WHERE FALSE;
+
+-- name: probe_update
+UPDATE jobqueue_pause SET queue = queue WHERE FALSE;
+
+-- name: probe_delete
+DELETE FROM jobqueue_pause WHERE FALSE;
+
+-- name: workers_rebuild
+-- Gives every reserved job an expired worker record, so that maintenance rescues it.
+INSERT IGNORE INTO jobqueue_worker (worker, id, lease_expires_at, lease, started_at)
+SELECT DISTINCT state_or_worker, CONCAT('lost-', state_or_worker), 0, 0, 0
+FROM jobqueue_job WHERE state_or_worker >= {FIRST_WORKER};
+
+-- name: expiries_rebuild
+INSERT IGNORE INTO jobqueue_expiry (keep_until, seq)
+SELECT keep_until, seq FROM jobqueue_job WHERE keep_until IS NOT NULL;
+
+-- name: tx_push_with_function
+-- In the statements for the application's transaction, ~ stands for the quoted database name. LIMIT
+-- makes the server materialize the derived table, so the function runs only once.
+SELECT CONVERT(SUBSTRING(reply, LOCATE(' ', reply) + 1) USING utf8mb4) AS id,
+    CONVERT(SUBSTRING_INDEX(reply, ' ', 1) USING utf8mb4) AS result
+FROM (SELECT ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) AS reply LIMIT 1) pushed;
+
+-- name: tx_push_with_procedure
+CALL ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?);
+
+-- name: tx_done
+CALL ~.jobqueue_done(?, ?, ?, ?, ?, ?);

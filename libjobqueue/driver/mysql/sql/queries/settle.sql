@@ -1,0 +1,78 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Storing the outcome of reserved jobs (settle.c).
+
+-- name: complete_list
+-- A nonce is unique to a delivery, so matching separate lists of seqs and nonces is safe. Jobs that
+-- must pass their unique key to a successor are excluded.
+-- params: worker, seqs, nonces
+DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
+WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker AND has_successor = 0;
+
+-- name: complete_range
+-- Without the LIMIT, the server would also lock the next row, which may belong to another worker.
+-- params: worker, first, last, nonce_base, count
+DELETE FROM jobqueue_job
+WHERE seq BETWEEN :first AND :last AND nonce = seq + :nonce_base AND state_or_worker = :worker
+    AND has_successor = 0
+ORDER BY seq LIMIT :count;
+
+-- fragment: requeue
+state_or_worker = IF(rescued, {STATE_RESCUED}, {STATE_READY})
+
+-- name: requeue_list
+-- params: worker, seqs, nonces
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {requeue}, nonce = 0
+WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker;
+
+-- name: settled_jobs_lock
+-- params: seqs
+SELECT seq, state_or_worker, nonce, history, IF(has_successor, queue, NULL),
+    IF(has_successor, unique_key, NULL)
+FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs) ORDER BY seq
+FOR UPDATE;
+
+-- fragment: end_delivery
+error = IFNULL(:error, error), history = IFNULL(:history, history), nonce = 0
+
+-- fragment: set_counters
+failures = :failures, crashes = :crashes, releases = :releases, stalls = :stalls,
+exceptions = :exceptions, snoozes = :snoozes, snoozed_since = :snoozed_since
+
+-- name: job_release_key
+-- params: seq
+UPDATE jobqueue_job SET key_state = NULL, has_successor = 0 WHERE seq = :seq;
+
+-- name: job_set_progress
+-- params: seq, result
+UPDATE jobqueue_job SET result = :result WHERE seq = :seq;
+
+-- name: job_requeue
+-- params: seq, result, error, history
+UPDATE jobqueue_job SET {requeue}, {end_delivery} WHERE seq = :seq;
+
+-- name: job_retain
+-- params: seq, result, error, history, retention, drop_body
+UPDATE jobqueue_job
+SET state_or_worker = {STATE_DONE}, due = {now} + :retention + {DUE_DONE}, key_state = NULL,
+    rescued = 0, cancel = 0, result = IFNULL(:result, result), body = IF(:drop_body, '', body),
+    {end_delivery}
+WHERE seq = :seq;
+
+-- name: job_retry
+-- A job with a cancel request skips the delay, so that it is cancelled promptly.
+-- params: seq, result, error, history, retention, drop_body, reason, delay
+-- params: failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since
+UPDATE jobqueue_job
+SET {set_counters}, {end_delivery}, rescued = 0,
+    state_or_worker = IF(:delay > 0 AND cancel = 0, {STATE_DELAYED}, {STATE_READY}),
+    available_at = {now} + IF(:delay > 0 AND cancel = 0, :delay, 0),
+    due = IF(:delay > 0 AND cancel = 0, {now} + :delay, NULL)
+WHERE seq = :seq;
+
+-- name: job_bury
+-- params: seq, result, error, history, retention, drop_body, reason, delay
+-- params: failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since
+UPDATE jobqueue_job
+SET {set_counters}, {end_delivery}, {mark_dead}, result = IFNULL(:result, result)
+WHERE seq = :seq;

@@ -1,0 +1,73 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Job counts, queue names and metrics (stats.c, metrics.c).
+
+-- fragment: count(condition)
+(SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+ WHERE queue = :queue AND {condition})
+
+-- fragment: reserved_jobs
+jobqueue_worker w STRAIGHT_JOIN jobqueue_job j FORCE INDEX (jobqueue_job_state)
+    ON j.state_or_worker = w.worker AND j.queue = :queue
+
+-- name: counts
+-- Jobs that are due and jobs whose lease has expired count as ready.
+-- params: server_start, queue
+SELECT {now},
+    {count(state_or_worker IN ({STATE_READY}, {STATE_RESCUED}))}
+        + {count(state_or_worker = {STATE_DELAYED} AND available_at <= {now})}
+        + {count(state_or_worker >= {FIRST_WORKER})} - leased.total,
+    {count((state_or_worker = {STATE_SUCCESSOR}
+        OR state_or_worker = {STATE_DELAYED} AND available_at > {now}))},
+    leased.total,
+    {count(state_or_worker = {STATE_DEAD})},
+    NULL, -- filled in by oldest_ready
+    (SELECT capacity FROM jobqueue_capacity WHERE queue = :queue)
+FROM (SELECT COUNT(*) AS total FROM {reserved_jobs} WHERE {lease_expiry(w)} > {now}) leased;
+
+-- fragment: oldest(condition)
+SELECT MIN(available_at) AS ready_at FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+WHERE queue = :queue AND {condition}
+
+-- name: oldest_ready
+-- params: server_start, queue
+SELECT MIN(ready_at) FROM (
+    {for_each_ranking(oldest, state_or_worker = {STATE_READY})} UNION ALL
+    {for_each_ranking(oldest, state_or_worker = {STATE_RESCUED})} UNION ALL
+    {for_each_ranking(oldest, state_or_worker = {STATE_DELAYED} AND available_at <= {now})}
+    UNION ALL SELECT MIN(j.available_at) FROM {reserved_jobs} WHERE {lease_expiry(w)} <= {now}
+) candidates;
+
+-- fragment: queues_after(distinct, limit)
+-- The queues that have jobs, recent metrics or a capacity.
+(SELECT {distinct} queue FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
+ WHERE queue > :previous ORDER BY queue LIMIT {limit})
+UNION (SELECT {distinct} queue FROM jobqueue_metric FORCE INDEX (PRIMARY)
+       WHERE queue > :previous ORDER BY queue LIMIT {limit})
+UNION (SELECT queue FROM jobqueue_capacity
+       WHERE queue > :previous AND capacity > 0 ORDER BY queue LIMIT {limit})
+ORDER BY queue LIMIT {limit}
+
+-- name: next_queue
+-- params: previous
+{queues_after(ALL, 1)};
+
+-- name: next_queues
+-- With stale table statistics, DISTINCT reads the index entries of all jobs in these queues.
+-- params: previous
+{queues_after(DISTINCT, 500)};
+
+-- name: metrics_add
+-- params: queue, minute, slot, amount
+INSERT INTO jobqueue_metric (queue, minute, slot, amount)
+VALUES [(:queue, :minute, :slot, :amount),]
+ON DUPLICATE KEY UPDATE amount = amount + VALUES(amount);
+
+-- name: metrics_get
+-- params: queue, first_minute
+SELECT minute, slot, amount FROM jobqueue_metric
+WHERE queue = :queue AND minute >= :first_minute ORDER BY minute, slot;
+
+-- name: old_metrics_delete
+-- params: first_minute
+DELETE FROM jobqueue_metric WHERE minute < :first_minute LIMIT 10000;
