@@ -1218,6 +1218,42 @@ static void test_k2_timed_out_exchange_is_terminated(void **state)
     jobq__store_free(short_timeout);
 }
 
+/* The second SELECT fails on its second row, after the server has begun to send its result. */
+static int read_failing_results(mysql_store *connection, void *unused)
+{
+    static const mysql_call call = {
+        .sql = "BEGIN NOT ATOMIC SELECT 1; "
+               "SELECT (SELECT 1 UNION SELECT n) FROM numbers ORDER BY n; END"};
+    jobq__sql_rows *rows;
+
+    (void)unused;
+    assert_int_equal(jobq__mysql_first_result(connection, &call, &rows), 1);
+    return jobq__mysql_next_result(connection, rows);
+}
+
+/* An error within a later result set must not be mistaken for the end of the results. */
+static void test_error_in_a_later_result_set(void **state)
+{
+    const jobq_driver_config config = {.user = TEXT("jobqueue"),
+                                       .path = TEXT(database),
+                                       .port = server_port(mariadb),
+                                       .connect_timeout_ms = 10000,
+                                       .read_timeout_ms = 10000};
+    void *handle;
+
+    (void)state;
+    if (!is_mariadb())
+        skip_because("MySQL has no compound statements");
+    query_int("CREATE TABLE numbers(n INT PRIMARY KEY) SELECT 1 AS n UNION SELECT 2");
+    assert_ok(jobq__mysql_driver.open(&config, &handle));
+    for (int i = 0; i < 2; i++) { /* the statement stays usable */
+        assert_code(jobq__mysql_run_operation(handle, MYSQL_ANY_SCHEMA, read_failing_results, NULL),
+                    JOBQ_EIO);
+        assert_error_contains("more than 1 row");
+    }
+    jobq__mysql_driver.close(handle);
+}
+
 /* Returns the number of statements that the server has received. */
 static int64_t count_statements(MYSQL *client)
 {
@@ -3100,6 +3136,7 @@ int main(void)
         cmocka_unit_test(test_k2_deadlock),
         cmocka_unit_test(test_connection_killed_during_call),
         cmocka_unit_test(test_k2_timed_out_exchange_is_terminated),
+        cmocka_unit_test(test_error_in_a_later_result_set),
         cmocka_unit_test(test_statements_per_job),
         cmocka_unit_test(test_order_and_limits_across_queues),
         cmocka_unit_test(test_expired_worker_records_are_deleted),

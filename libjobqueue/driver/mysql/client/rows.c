@@ -197,7 +197,7 @@ int jobq__mysql_next_result(mysql_store *store, jobq__sql_rows *rows)
 
     jobq__mysql_free_result(s);
     while ((rc = jobq__mysql_wire_next_result(store, s->stmt)) > 0)
-        if (buffer_result(store, s) > 0)
-            return 1;
+        if ((rc = buffer_result(store, s)) != 0)
+            break;
     return rc;
 }
