@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See cluster.h.
+ * Forms a Redis Cluster from private servers and migrates slots with redis-cli (see cluster.h).
  */
 #include "harness/cluster.h"
 
@@ -12,17 +12,17 @@
 
 #include "harness/stores.h"
 
-enum { SLOTS = 16384, TRIES = 600 };
+enum { SLOTS = 16384, MAX_POLLS = 600 };
 
 const char *cluster_command(const cluster *c, size_t node, const char *fmt, ...)
 {
-    char text[1024];
+    char command_line[1024];
     va_list ap;
 
     va_start(ap, fmt);
-    vsnprintf(text, sizeof(text), fmt, ap);
+    vsnprintf(command_line, sizeof(command_line), fmt, ap);
     va_end(ap);
-    return store_admin(c->nodes[node], STORE_REDIS, text);
+    return store_admin(c->nodes[node], STORE_REDIS, command_line);
 }
 
 static bool is_healthy(const cluster *c, size_t node)
@@ -39,8 +39,8 @@ void cluster_wait_healthy(const cluster *c)
         int tries = 0;
 
         while (!is_healthy(c, i)) {
-            if (++tries > TRIES)
-                fail_msg("the cluster does not come together");
+            if (++tries > MAX_POLLS)
+                fail_msg("the cluster did not become healthy");
             poll(NULL, 0, 50);
         }
     }
@@ -60,15 +60,15 @@ static void form_cluster(const cluster *c)
 
 void cluster_start(cluster *c, bool clock, int node_timeout_ms, const char *arguments)
 {
-    char text[256];
-    int at = snprintf(c->dsn, sizeof(c->dsn), "redis-cluster://");
+    char command_line[256];
+    int length = snprintf(c->dsn, sizeof(c->dsn), "redis-cluster://");
 
-    snprintf(text, sizeof(text), "--cluster-enabled yes --cluster-node-timeout %d %s",
-             node_timeout_ms, arguments);
+    snprintf(command_line, sizeof(command_line),
+             "--cluster-enabled yes --cluster-node-timeout %d %s", node_timeout_ms, arguments);
     for (size_t i = 0; i < CLUSTER_MASTERS; i++) {
-        c->nodes[i] = server_start_with("redis", clock, text);
-        at += snprintf(c->dsn + at, sizeof(c->dsn) - (size_t)at, "%s127.0.0.1:%d", i ? "," : "",
-                       server_port(c->nodes[i]));
+        c->nodes[i] = server_start_with("redis", clock, command_line);
+        length += snprintf(c->dsn + length, sizeof(c->dsn) - (size_t)length, "%s127.0.0.1:%d",
+                           i ? "," : "", server_port(c->nodes[i]));
     }
     form_cluster(c);
     cluster_wait_healthy(c);
@@ -93,7 +93,7 @@ int cluster_slot(const cluster *c, const char *key)
     return atoi(cluster_command(c, 0, "cluster keyslot '%s'", key));
 }
 
-static void id_of(const cluster *c, size_t node, char *out, size_t size)
+static void get_node_id(const cluster *c, size_t node, char *out, size_t size)
 {
     snprintf(out, size, "%s", cluster_command(c, node, "cluster myid"));
     out[strcspn(out, "\n")] = '\0';
@@ -107,7 +107,7 @@ size_t cluster_owner(const cluster *c, int slot)
         const char *line;
         int first, last;
 
-        id_of(c, i, id, sizeof(id));
+        get_node_id(c, i, id, sizeof(id));
         line = strstr(cluster_command(c, i, "cluster nodes"), "myself");
         line = line ? strstr(line, "connected ") : NULL;
         for (line = line ? line + strlen("connected ") : NULL; line && *line && *line != '\n';) {
@@ -123,7 +123,7 @@ size_t cluster_owner(const cluster *c, int slot)
             line = *end == ' ' ? end + 1 : end;
         }
     }
-    fail_msg("nobody has the slot %d", slot);
+    fail_msg("no node owns slot %d", slot);
     return 0;
 }
 
@@ -131,38 +131,38 @@ void cluster_begin_migration(const cluster *c, int slot, size_t from, size_t to)
 {
     char id[64];
 
-    id_of(c, from, id, sizeof(id));
+    get_node_id(c, from, id, sizeof(id));
     cluster_command(c, to, "cluster setslot %d importing %s", slot, id);
-    id_of(c, to, id, sizeof(id));
+    get_node_id(c, to, id, sizeof(id));
     cluster_command(c, from, "cluster setslot %d migrating %s", slot, id);
 }
 
-int cluster_migrate_keys(const cluster *c, int slot, size_t from, size_t to, int most)
+int cluster_migrate_keys(const cluster *c, int slot, size_t from, size_t to, int max_keys)
 {
     char keys[4096];
-    int sent = 0;
+    int moved = 0;
 
     snprintf(keys, sizeof(keys), "%s",
-             cluster_command(c, from, "cluster getkeysinslot %d %d", slot, most));
+             cluster_command(c, from, "cluster getkeysinslot %d %d", slot, max_keys));
     for (char *key = strtok(keys, "\n"); key; key = strtok(NULL, "\n")) {
-        const char *answer;
+        const char *reply;
 
         if (!*key)
             continue;
-        answer = cluster_command(c, from, "migrate 127.0.0.1 %d '%s' 0 5000",
-                                 server_port(c->nodes[to]), key);
-        if (strncmp(answer, "OK", 2) != 0 && strncmp(answer, "NOKEY", 5) != 0)
-            fail_msg("migrate %s: %s", key, answer);
-        sent++;
+        reply = cluster_command(c, from, "migrate 127.0.0.1 %d '%s' 0 5000",
+                                server_port(c->nodes[to]), key);
+        if (strncmp(reply, "OK", 2) != 0 && strncmp(reply, "NOKEY", 5) != 0)
+            fail_msg("migrate %s: %s", key, reply);
+        moved++;
     }
-    return sent;
+    return moved;
 }
 
 void cluster_finish_migration(const cluster *c, int slot, size_t to)
 {
     char id[64];
 
-    id_of(c, to, id, sizeof(id));
+    get_node_id(c, to, id, sizeof(id));
     cluster_command(c, to, "cluster setslot %d node %s", slot, id);
     for (size_t i = 0; i < CLUSTER_MASTERS; i++)
         if (i != to)

@@ -26,10 +26,10 @@ void cluster_wait_healthy(const cluster *c);
 const char *cluster_command(const cluster *c, size_t node, const char *fmt, ...) JOBQ_PRINTF(3, 4);
 int cluster_slot(const cluster *c, const char *key);
 size_t cluster_owner(const cluster *c, int slot); /* returns the node's index */
-/* The three steps of a slot migration: mark the slot as migrating, move up to `most` keys
- * (returning the number moved), and set the new owner on all nodes. */
+/* The three steps of a slot migration: mark the slot as migrating, move up to `max_keys`
+ * keys (returning the number moved), and set the new owner on all nodes. */
 void cluster_begin_migration(const cluster *c, int slot, size_t from, size_t to);
-int cluster_migrate_keys(const cluster *c, int slot, size_t from, size_t to, int most);
+int cluster_migrate_keys(const cluster *c, int slot, size_t from, size_t to, int max_keys);
 void cluster_finish_migration(const cluster *c, int slot, size_t to);
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Assertions and small helpers of the suites.
+ * Assertions, the temporary directory and polling for the C tests (see harness.h).
  */
 #include "harness/harness.h"
 
@@ -27,9 +27,9 @@ void jobq_test_code(int64_t rc, int code, const char *expr, const char *file, in
     const jobq_error *err = jobq_error_last();
 
     if (rc != code || jobq_error_code(err) != code) {
-        print_error("%s\n  = %lld (%s), record %d \"%s\"; wanted %d (%s)\n", expr, (long long)rc,
-                    jobq_error_name((int)rc), jobq_error_code(err), jobq_error_message(err), code,
-                    jobq_error_name(code));
+        print_error("%s\n  = %lld (%s), last error %d \"%s\"; expected %d (%s)\n", expr,
+                    (long long)rc, jobq_error_name((int)rc), jobq_error_code(err),
+                    jobq_error_message(err), code, jobq_error_name(code));
         _fail(file, line);
     }
 }
@@ -39,15 +39,15 @@ void jobq_test_error_contains(const char *text, const char *file, int line)
     const char *message = jobq_error_message(jobq_error_last());
 
     if (!strstr(message, text)) {
-        print_error("the error says \"%s\", wanted \"%s\" in it\n", message, text);
+        print_error("expected \"%s\" in the error message, got \"%s\"\n", text, message);
         _fail(file, line);
     }
 }
 
-static char folder[64];
-static pid_t folder_owner;
+static char tmpdir[64];
+static pid_t tmpdir_owner;
 
-static int remove_one(const char *path, const struct stat *st, int type, struct FTW *ftw)
+static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *ftw)
 {
     (void)st;
     (void)type;
@@ -55,22 +55,22 @@ static int remove_one(const char *path, const struct stat *st, int type, struct 
     return remove(path);
 }
 
-static void remove_folder(void)
+static void remove_tmpdir(void)
 {
-    if (folder_owner == getpid())
-        nftw(folder, remove_one, 16, FTW_DEPTH | FTW_PHYS);
+    if (tmpdir_owner == getpid())
+        nftw(tmpdir, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
 }
 
 const char *jobq_test_tmpdir(void)
 {
-    if (folder_owner != getpid()) {
-        strcpy(folder, "/tmp/jobqueue-test-XXXXXX");
-        if (!mkdtemp(folder))
+    if (tmpdir_owner != getpid()) {
+        strcpy(tmpdir, "/tmp/jobqueue-test-XXXXXX");
+        if (!mkdtemp(tmpdir))
             abort();
-        folder_owner = getpid();
-        atexit(remove_folder);
+        tmpdir_owner = getpid();
+        atexit(remove_tmpdir);
     }
-    return folder;
+    return tmpdir;
 }
 
 bool jobq_test_comma_locale(void)
@@ -86,7 +86,7 @@ bool jobq_test_comma_locale(void)
         if (setlocale(LC_ALL, "de_DE.UTF-8"))
             return true;
     }
-    print_message("# no locale with a decimal comma here\n");
+    print_message("# no locale with a decimal comma is available\n");
     setlocale(LC_ALL, "C");
     return false;
 }
@@ -106,11 +106,11 @@ int64_t jobq_test_deadline(int seconds)
 
 void jobq_test_pause(int64_t deadline, const char *condition, const char *file, int line)
 {
-    struct timespec pause = {0, 2000000};
+    struct timespec interval = {0, 2000000};
 
     if (now_ms() > deadline) {
-        print_error("waited in vain until %s\n", condition);
+        print_error("timed out waiting for: %s\n", condition);
         _fail(file, line);
     }
-    nanosleep(&pause, NULL);
+    nanosleep(&interval, NULL);
 }

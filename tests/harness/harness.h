@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Assertions every suite uses. cmocka needs its headers in this order.
+ * Assertions and helpers for all C tests. cmocka needs its headers in this order.
  */
 #ifndef JOBQ_TESTS_HARNESS_H
 #define JOBQ_TESTS_HARNESS_H
@@ -18,7 +18,7 @@
 #define assert_ok(expr) jobq_test_ok((int64_t)(expr), #expr, __FILE__, __LINE__)
 /* Asserts that the call returns `code` and sets it as the thread's last error. */
 #define assert_code(expr, code) jobq_test_code((int64_t)(expr), (code), #expr, __FILE__, __LINE__)
-/* The last error's message contains the text. */
+/* Asserts that the last error's message contains the string. */
 #define assert_error_contains(text) jobq_test_error_contains((text), __FILE__, __LINE__)
 
 int64_t jobq_test_ok(int64_t rc, const char *expr, const char *file, int line);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * See proxy.h. The proxy process runs a poll loop. The test sends it commands over a socket pair
- * and receives the current counters in reply.
+ * A TCP proxy that injects network faults (see proxy.h). The proxy process runs a poll loop. The
+ * test sends it commands over a socket pair and receives the current counters in reply.
  */
 #include "harness/proxy.h"
 
@@ -21,19 +21,29 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { LINKS = 64, CHUNK_SIZE = 32768 };
+enum { MAX_CONNECTIONS = 64, CHUNK_SIZE = 32768 };
 
-typedef enum { GET_COUNTERS, PASS, DELAY, SWALLOW, CUT, HALF_CLOSE, FREEZE, DROP, REFUSE } opcode;
+typedef enum {
+    GET_COUNTERS,
+    CLEAR_FAULTS,
+    DELAY,
+    DISCARD,
+    CUT,
+    HALF_CLOSE,
+    FREEZE,
+    DROP,
+    REFUSE
+} opcode;
 
 typedef struct {
-    int opcode, way;
+    int opcode, direction;
     int64_t value;
 } command;
 
 typedef struct {
-    int64_t carried[2];
+    int64_t forwarded[2];
     int connections, cuts;
-} report;
+} counters;
 
 struct proxy {
     pid_t pid;
@@ -51,19 +61,19 @@ typedef struct {
 } flow;
 
 typedef struct {
-    int fd[2];    /* 0: server socket, 1: client socket; both are -1 if unused */
-    flow *way[2]; /* TO_SERVER is read from fd[1] and written to fd[0] */
-} link_pair;
+    int fd[2];      /* 0: server socket, 1: client socket; both are -1 if unused */
+    flow *flows[2]; /* TO_SERVER is read from fd[1] and written to fd[0] */
+} connection;
 
-static link_pair links[LINKS];
+static connection connections[MAX_CONNECTIONS];
 static int listener, control;
 static uint16_t listen_port;
 static int target_port;
 static char target_socket[108];
-static report counts;
+static counters counts;
 static bool frozen;
 static int delay_ms[2];
-static bool swallowing[2];
+static bool discarding[2];
 static int64_t cut_after[2] = {-1, -1};
 static bool cut_half[2];
 
@@ -81,10 +91,10 @@ static void open_listener(void)
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK),
                                   .sin_port = htons(listen_port)};
     socklen_t n = sizeof(address);
-    const int yes = 1;
+    const int enable = 1;
 
     listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
+    setsockopt(listener, SOL_SOCKET, SO_REUSEADDR, &enable, sizeof(enable));
     if (bind(listener, (struct sockaddr *)&address, n) < 0 || listen(listener, 64) < 0)
         _exit(1);
     getsockname(listener, (struct sockaddr *)&address, &n);
@@ -108,99 +118,99 @@ static int connect_to_server(void)
     return -1;
 }
 
-static void close_link(link_pair *l, bool reset)
+static void close_connection(connection *conn, bool reset)
 {
-    const struct linger at_once = {.l_onoff = 1};
+    const struct linger abortive = {.l_onoff = 1};
 
     for (int i = 0; i < 2; i++) {
         if (reset)
-            setsockopt(l->fd[i], SOL_SOCKET, SO_LINGER, &at_once, sizeof(at_once));
-        close(l->fd[i]);
-        free(l->way[i]);
-        l->fd[i] = -1;
-        l->way[i] = NULL;
+            setsockopt(conn->fd[i], SOL_SOCKET, SO_LINGER, &abortive, sizeof(abortive));
+        close(conn->fd[i]);
+        free(conn->flows[i]);
+        conn->fd[i] = -1;
+        conn->flows[i] = NULL;
     }
 }
 
 static void accept_client(void)
 {
     int client = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK), server;
-    link_pair *l = links;
+    connection *conn = connections;
 
     if (client < 0)
         return;
     counts.connections++;
-    while (l < links + LINKS && l->fd[0] >= 0)
-        l++;
-    server = l < links + LINKS ? connect_to_server() : -1;
+    while (conn < connections + MAX_CONNECTIONS && conn->fd[0] >= 0)
+        conn++;
+    server = conn < connections + MAX_CONNECTIONS ? connect_to_server() : -1;
     if (server < 0) {
         close(client);
         return;
     }
     fcntl(server, F_SETFL, O_NONBLOCK);
-    l->fd[0] = server;
-    l->fd[1] = client;
+    conn->fd[0] = server;
+    conn->fd[1] = client;
     for (int i = 0; i < 2; i++)
-        if (!(l->way[i] = calloc(1, sizeof(*l->way[i]))))
+        if (!(conn->flows[i] = calloc(1, sizeof(*conn->flows[i]))))
             _exit(1);
 }
 
 /* Counts the chunk just read and applies the configured faults. Returns false if the connection was
  * closed. */
-static bool apply_faults(link_pair *l, int way, flow *f)
+static bool apply_faults(connection *conn, int direction, flow *f)
 {
     const int64_t n = (int64_t)(f->to - f->from);
 
-    if (cut_after[way] < 0 || n < cut_after[way]) {
-        cut_after[way] -= cut_after[way] < 0 ? 0 : n;
-        counts.carried[way] += n;
-        if (swallowing[way])
+    if (cut_after[direction] < 0 || n < cut_after[direction]) {
+        cut_after[direction] -= cut_after[direction] < 0 ? 0 : n;
+        counts.forwarded[direction] += n;
+        if (discarding[direction])
             f->to = f->from;
         return true;
     }
-    f->to = f->from + (size_t)cut_after[way];
-    counts.carried[way] += cut_after[way];
+    f->to = f->from + (size_t)cut_after[direction];
+    counts.forwarded[direction] += cut_after[direction];
     counts.cuts++;
-    cut_after[way] = -1;
-    if (f->to > f->from && write(l->fd[way], f->bytes + f->from, f->to - f->from) < 0)
+    cut_after[direction] = -1;
+    if (f->to > f->from && write(conn->fd[direction], f->bytes + f->from, f->to - f->from) < 0)
         f->to = f->from;
     f->to = f->from = 0;
-    if (cut_half[way]) {
-        shutdown(l->fd[way], SHUT_WR);
+    if (cut_half[direction]) {
+        shutdown(conn->fd[direction], SHUT_WR);
         f->closed = true;
         return true;
     }
-    close_link(l, false);
+    close_connection(conn, false);
     return false;
 }
 
 /* Returns false if the connection was closed. */
-static bool read_chunk(link_pair *l, int way)
+static bool read_chunk(connection *conn, int direction)
 {
-    flow *f = l->way[way];
-    ssize_t n = read(l->fd[1 - way], f->bytes, CHUNK_SIZE);
+    flow *f = conn->flows[direction];
+    ssize_t n = read(conn->fd[1 - direction], f->bytes, CHUNK_SIZE);
 
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return true;
     if (n <= 0) {
-        close_link(l, n < 0);
+        close_connection(conn, n < 0);
         return false;
     }
     f->from = 0;
     f->to = (size_t)n;
-    f->due_ms = now_ms() + delay_ms[way];
-    return apply_faults(l, way, f);
+    f->due_ms = now_ms() + delay_ms[direction];
+    return apply_faults(conn, direction, f);
 }
 
-static bool write_chunk(link_pair *l, int way)
+static bool write_chunk(connection *conn, int direction)
 {
-    flow *f = l->way[way];
-    ssize_t n = write(l->fd[way], f->bytes + f->from, f->to - f->from);
+    flow *f = conn->flows[direction];
+    ssize_t n = write(conn->fd[direction], f->bytes + f->from, f->to - f->from);
 
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return true;
     if (n < 0) {
-        close_link(l, true);
+        close_connection(conn, true);
         return false;
     }
     f->from += (size_t)n;
@@ -209,16 +219,16 @@ static bool write_chunk(link_pair *l, int way)
 
 static void close_all(void)
 {
-    for (int i = 0; i < LINKS; i++)
-        if (links[i].fd[0] >= 0)
-            close_link(&links[i], true);
+    for (int i = 0; i < MAX_CONNECTIONS; i++)
+        if (connections[i].fd[0] >= 0)
+            close_connection(&connections[i], true);
 }
 
-static void do_pass(void)
+static void clear_faults(void)
 {
     frozen = false;
     memset(delay_ms, 0, sizeof(delay_ms));
-    memset(swallowing, 0, sizeof(swallowing));
+    memset(discarding, 0, sizeof(discarding));
     cut_after[0] = cut_after[1] = -1;
     if (listener < 0)
         open_listener();
@@ -229,19 +239,19 @@ static void execute_command(const command *c)
     switch ((opcode)c->opcode) {
     case GET_COUNTERS:
         break;
-    case PASS:
-        do_pass();
+    case CLEAR_FAULTS:
+        clear_faults();
         break;
     case DELAY:
-        delay_ms[c->way] = (int)c->value;
+        delay_ms[c->direction] = (int)c->value;
         break;
-    case SWALLOW:
-        swallowing[c->way] = true;
+    case DISCARD:
+        discarding[c->direction] = true;
         break;
     case CUT:
     case HALF_CLOSE:
-        cut_after[c->way] = c->value;
-        cut_half[c->way] = c->opcode == HALF_CLOSE;
+        cut_after[c->direction] = c->value;
+        cut_half[c->direction] = c->opcode == HALF_CLOSE;
         break;
     case FREEZE:
         frozen = true;
@@ -269,40 +279,40 @@ static void handle_command(void)
 
 /* Sets the poll events for both sockets. Returns the milliseconds until a delayed chunk is due, or
  * -1. */
-static int watch_link(const link_pair *l, struct pollfd *fds, int64_t now)
+static int watch_connection(const connection *conn, struct pollfd *fds, int64_t now)
 {
     int wait_ms = -1;
 
     for (int i = 0; i < 2; i++)
-        fds[i] = (struct pollfd){.fd = l->fd[i]};
-    for (int way = 0; way < 2; way++) {
-        const flow *f = l->way[way];
+        fds[i] = (struct pollfd){.fd = conn->fd[i]};
+    for (int direction = 0; direction < 2; direction++) {
+        const flow *f = conn->flows[direction];
 
         if (f->closed)
             continue;
         if (f->from == f->to)
-            fds[1 - way].events |= POLLIN;
+            fds[1 - direction].events |= POLLIN;
         else if (f->due_ms <= now)
-            fds[way].events |= POLLOUT;
+            fds[direction].events |= POLLOUT;
         else if (wait_ms < 0 || f->due_ms - now < wait_ms)
             wait_ms = (int)(f->due_ms - now);
     }
     return wait_ms;
 }
 
-static void serve_link(link_pair *l, const struct pollfd *fds)
+static void serve_connection(connection *conn, const struct pollfd *fds)
 {
     const int64_t now = now_ms();
 
-    for (int way = 0; way < 2; way++) {
-        const flow *f = l->way[way];
+    for (int direction = 0; direction < 2; direction++) {
+        const flow *f = conn->flows[direction];
 
-        if (f->closed && !(fds[1 - way].revents & (POLLERR | POLLHUP)))
+        if (f->closed && !(fds[1 - direction].revents & (POLLERR | POLLHUP)))
             continue;
         if (f->from != f->to) {
-            if (f->due_ms <= now && !write_chunk(l, way))
+            if (f->due_ms <= now && !write_chunk(conn, direction))
                 return;
-        } else if (fds[1 - way].revents && !read_chunk(l, way)) {
+        } else if (fds[1 - direction].revents && !read_chunk(conn, direction)) {
             return;
         }
     }
@@ -311,24 +321,24 @@ static void serve_link(link_pair *l, const struct pollfd *fds)
 static void run_proxy(void)
 {
     for (;;) {
-        struct pollfd fds[2 + 2 * LINKS] = {{.fd = control, .events = POLLIN},
-                                            {.fd = frozen ? -1 : listener, .events = POLLIN}};
+        struct pollfd fds[2 + 2 * MAX_CONNECTIONS] = {
+            {.fd = control, .events = POLLIN}, {.fd = frozen ? -1 : listener, .events = POLLIN}};
         const int64_t now = now_ms();
         int wait_ms = -1;
 
-        for (int i = 0; i < LINKS; i++) {
+        for (int i = 0; i < MAX_CONNECTIONS; i++) {
             int ms = -1;
 
             fds[2 + 2 * i].fd = fds[3 + 2 * i].fd = -1;
-            if (links[i].fd[0] >= 0 && !frozen)
-                ms = watch_link(&links[i], fds + 2 + 2 * i, now);
+            if (connections[i].fd[0] >= 0 && !frozen)
+                ms = watch_connection(&connections[i], fds + 2 + 2 * i, now);
             if (ms >= 0 && (wait_ms < 0 || ms < wait_ms))
                 wait_ms = ms;
         }
-        poll(fds, 2 + 2 * LINKS, wait_ms);
-        for (int i = 0; i < LINKS && !frozen; i++)
-            if (links[i].fd[0] >= 0 && fds[2 + 2 * i].fd >= 0)
-                serve_link(&links[i], fds + 2 + 2 * i);
+        poll(fds, 2 + 2 * MAX_CONNECTIONS, wait_ms);
+        for (int i = 0; i < MAX_CONNECTIONS && !frozen; i++)
+            if (connections[i].fd[0] >= 0 && fds[2 + 2 * i].fd >= 0)
+                serve_connection(&connections[i], fds + 2 + 2 * i);
         if (fds[1].revents)
             accept_client();
         if (fds[0].revents)
@@ -344,17 +354,17 @@ static void proxy_main(int fd, pid_t parent)
     signal(SIGPIPE, SIG_IGN);
     setpgid(0, 0);
     control = fd;
-    for (int i = 0; i < LINKS; i++)
-        links[i].fd[0] = links[i].fd[1] = -1;
+    for (int i = 0; i < MAX_CONNECTIONS; i++)
+        connections[i].fd[0] = connections[i].fd[1] = -1;
     run_proxy();
 }
 
 /* ---- the test's side ------------------------------------------------------------------------- */
 
-static report send_command(proxy *p, opcode what, int way, int64_t value)
+static counters send_command(proxy *p, opcode op, int direction, int64_t value)
 {
-    const command c = {.opcode = (int)what, .way = way, .value = value};
-    report r = {0};
+    const command c = {.opcode = (int)op, .direction = direction, .value = value};
+    counters r = {0};
 
     if (write(p->control, &c, sizeof(c)) != sizeof(c) ||
         read(p->control, &r, sizeof(r)) != sizeof(r))
@@ -402,40 +412,41 @@ int proxy_port(const proxy *p)
 
 const char *proxy_dsn(const proxy *p, const char *dsn, int server_port)
 {
-    static char text[512];
+    static char result[512];
     char old[16];
-    const char *at;
+    const char *match;
 
     snprintf(old, sizeof(old), ":%d", server_port);
-    at = strstr(dsn, old);
-    assert_non_null(at);
-    snprintf(text, sizeof(text), "%.*s:%d%s", (int)(at - dsn), dsn, p->port, at + strlen(old));
-    return text;
+    match = strstr(dsn, old);
+    assert_non_null(match);
+    snprintf(result, sizeof(result), "%.*s:%d%s", (int)(match - dsn), dsn, p->port,
+             match + strlen(old));
+    return result;
 }
 
 void proxy_clear_faults(proxy *p)
 {
-    send_command(p, PASS, 0, 0);
+    send_command(p, CLEAR_FAULTS, 0, 0);
 }
 
-void proxy_delay(proxy *p, proxy_direction way, int ms)
+void proxy_delay(proxy *p, proxy_direction direction, int ms)
 {
-    send_command(p, DELAY, (int)way, ms);
+    send_command(p, DELAY, (int)direction, ms);
 }
 
-void proxy_discard(proxy *p, proxy_direction way)
+void proxy_discard(proxy *p, proxy_direction direction)
 {
-    send_command(p, SWALLOW, (int)way, 0);
+    send_command(p, DISCARD, (int)direction, 0);
 }
 
-void proxy_cut(proxy *p, proxy_direction way, int64_t bytes)
+void proxy_cut(proxy *p, proxy_direction direction, int64_t bytes)
 {
-    send_command(p, CUT, (int)way, bytes);
+    send_command(p, CUT, (int)direction, bytes);
 }
 
-void proxy_half_close(proxy *p, proxy_direction way, int64_t bytes)
+void proxy_half_close(proxy *p, proxy_direction direction, int64_t bytes)
 {
-    send_command(p, HALF_CLOSE, (int)way, bytes);
+    send_command(p, HALF_CLOSE, (int)direction, bytes);
 }
 
 void proxy_freeze(proxy *p)
@@ -453,9 +464,9 @@ void proxy_refuse(proxy *p)
     send_command(p, REFUSE, 0, 0);
 }
 
-int64_t proxy_bytes(proxy *p, proxy_direction way)
+int64_t proxy_bytes(proxy *p, proxy_direction direction)
 {
-    return send_command(p, GET_COUNTERS, 0, 0).carried[way];
+    return send_command(p, GET_COUNTERS, 0, 0).forwarded[direction];
 }
 
 int proxy_connections(proxy *p)

@@ -22,19 +22,19 @@ int proxy_port(const proxy *p);
 const char *proxy_dsn(const proxy *p, const char *dsn, int server_port);
 
 void proxy_clear_faults(proxy *p); /* clears all faults; closed connections stay closed */
-void proxy_delay(proxy *p, proxy_direction way, int ms); /* delays each chunk */
-void proxy_discard(proxy *p, proxy_direction way);       /* discards data in that direction */
+void proxy_delay(proxy *p, proxy_direction direction, int ms); /* delays each chunk */
+void proxy_discard(proxy *p, proxy_direction direction);       /* discards data in that direction */
 /* Forwards `bytes` more bytes in that direction, then closes both ends of the connection that
  * reached the limit. Triggers once. */
-void proxy_cut(proxy *p, proxy_direction way, int64_t bytes);
+void proxy_cut(proxy *p, proxy_direction direction, int64_t bytes);
 /* Like proxy_cut(), but closes only that direction (FIN). */
-void proxy_half_close(proxy *p, proxy_direction way, int64_t bytes);
+void proxy_half_close(proxy *p, proxy_direction direction, int64_t bytes);
 void proxy_freeze(proxy *p); /* stops forwarding but keeps connections open */
 void proxy_drop(proxy *p);   /* resets all connections and accepts new ones */
 void proxy_refuse(proxy *p); /* resets all connections and refuses new ones */
 
-int64_t proxy_bytes(proxy *p, proxy_direction way); /* bytes so far */
-int proxy_connections(proxy *p);                /* accepted so far */
-int proxy_cuts(proxy *p);                       /* by proxy_cut and proxy_half_close so far */
+int64_t proxy_bytes(proxy *p, proxy_direction direction); /* bytes received so far */
+int proxy_connections(proxy *p);                          /* connections accepted so far */
+int proxy_cuts(proxy *p); /* cuts and half closes triggered so far */
 
 #endif

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See scripted.h.
+ * Wraps the operations of the memory driver so that they fail on request (see scripted.h).
  */
 #include "harness/scripted.h"
 
@@ -11,51 +11,52 @@
 #include "util/error.h"
 
 typedef struct {
-    int left; /* calls until it happens, 0 = never */
-    scripted_timing moment;
+    int calls_left; /* calls until the fault is injected, or 0 if none is scheduled */
+    scripted_timing timing;
     int code;
 } fault;
 
-static const jobq_driver *real;
+static const jobq_driver *real_driver;
 static jobq_driver scripted;
-static fault faults[SCRIPTED_CALLS], following[SCRIPTED_CALLS];
+static fault faults[SCRIPTED_CALLS], second_faults[SCRIPTED_CALLS];
 static int counts[SCRIPTED_CALLS], outage_code;
 static bool rescue_allowed;
 
 static int inject_error(int code)
 {
-    return jobq__error_set_driver(code, JOBQ__RETRYABLE, "scripted", 0, "scripted: away (%d)",
-                                  code);
+    return jobq__error_set_driver(code, JOBQ__RETRYABLE, "scripted", 0,
+                                  "scripted: injected error %d", code);
 }
 
 /* Counts the call and returns the fault to inject, if any. */
 static fault next_fault(scripted_call call)
 {
-    fault now = {0};
-    fault *a = &faults[call];
+    fault due = {0};
+    fault *injected = &faults[call];
 
     counts[call]++;
     if (outage_code)
         return (fault){1, SCRIPTED_BEFORE, outage_code};
-    if (a->left > 0 && --a->left == 0) {
-        now = *a;
-        *a = following[call];
-        following[call] = (fault){0};
+    if (injected->calls_left > 0 && --injected->calls_left == 0) {
+        due = *injected;
+        *injected = second_faults[call];
+        second_faults[call] = (fault){0};
     }
-    return now;
+    return due;
 }
 
-static int finish_call(const fault *a, int rc)
+static int finish_call(const fault *injected, int rc)
 {
-    return a->moment == SCRIPTED_AFTER && rc == 0 ? inject_error(a->code) : rc;
+    return injected->timing == SCRIPTED_AFTER && rc == 0 ? inject_error(injected->code) : rc;
 }
 
 static int push(void *store, jobq_push *items, size_t n)
 {
-    const fault a = next_fault(SCRIPTED_PUSH);
+    const fault injected = next_fault(SCRIPTED_PUSH);
 
-    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
-                                       : finish_call(&a, real->push(store, items, n));
+    return injected.timing == SCRIPTED_BEFORE
+               ? inject_error(injected.code)
+               : finish_call(&injected, real_driver->push(store, items, n));
 }
 
 static int settle_some(void *store, jobq_exchange *x, size_t n)
@@ -65,121 +66,126 @@ static int settle_some(void *store, jobq_exchange *x, size_t n)
     part.settle_count = n;
     part.queue_count = 0;
     part.want = 0;
-    return real->exchange(store, &part);
+    return real_driver->exchange(store, &part);
 }
 
 /* Performs the exchange but discards the reply, including the reserved jobs. */
 static int exchange_with_lost_reply(void *store, jobq_exchange *x, int code)
 {
-    jobq_exchange done = *x;
+    jobq_exchange copy = *x;
     jobq_batch lost = {0};
     int rc;
 
-    done.out = &lost;
-    rc = real->exchange(store, &done);
+    copy.out = &lost;
+    rc = real_driver->exchange(store, &copy);
     jobq__batch_free(&lost);
     return rc < 0 ? rc : inject_error(code);
 }
 
 static int exchange(void *store, jobq_exchange *x)
 {
-    const fault a = next_fault(SCRIPTED_EXCHANGE);
+    const fault injected = next_fault(SCRIPTED_EXCHANGE);
 
-    switch (a.moment) {
+    switch (injected.timing) {
     case SCRIPTED_BEFORE:
-        return inject_error(a.code);
+        return inject_error(injected.code);
     case SCRIPTED_AFTER:
-        return exchange_with_lost_reply(store, x, a.code);
+        return exchange_with_lost_reply(store, x, injected.code);
     case SCRIPTED_HALFWAY:
         assert_true(settle_some(store, x, 1) == 0);
-        return inject_error(a.code);
+        return inject_error(injected.code);
     case SCRIPTED_SETTLED:
         assert_true(settle_some(store, x, x->settle_count) == 0);
         x->settled = true;
-        return inject_error(a.code);
+        return inject_error(injected.code);
     case SCRIPTED_REJECTED:
         return inject_error(JOBQ_EINVAL);
     default:
-        return real->exchange(store, x);
+        return real_driver->exchange(store, x);
     }
 }
 
 static int renew(void *store, jobq_renewal *r)
 {
-    const fault a = next_fault(SCRIPTED_RENEW);
+    const fault injected = next_fault(SCRIPTED_RENEW);
 
-    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
-                                       : finish_call(&a, real->renew(store, r));
+    return injected.timing == SCRIPTED_BEFORE
+               ? inject_error(injected.code)
+               : finish_call(&injected, real_driver->renew(store, r));
 }
 
-static int held(void *store, jobq_slice worker, jobq_batch *out)
+static int list_reserved(void *store, jobq_slice worker, jobq_batch *out)
 {
-    const fault a = next_fault(SCRIPTED_LIST_RESERVED);
+    const fault injected = next_fault(SCRIPTED_LIST_RESERVED);
 
-    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
-                                       : finish_call(&a, real->list_reserved(store, worker, out));
+    return injected.timing == SCRIPTED_BEFORE
+               ? inject_error(injected.code)
+               : finish_call(&injected, real_driver->list_reserved(store, worker, out));
 }
 
-static int wait_for(void *store, const jobq_wait *w)
+static int wait_for_jobs(void *store, const jobq_wait *w)
 {
-    const fault a = next_fault(SCRIPTED_WAIT);
+    const fault injected = next_fault(SCRIPTED_WAIT);
 
-    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
-                                       : finish_call(&a, real->wait(store, w));
+    return injected.timing == SCRIPTED_BEFORE ? inject_error(injected.code)
+                                              : finish_call(&injected, real_driver->wait(store, w));
 }
 
 static int maintain(void *store, jobq_maintenance *m)
 {
-    const fault a = next_fault(SCRIPTED_MAINTAIN);
+    const fault injected = next_fault(SCRIPTED_MAINTAIN);
 
     rescue_allowed = m->allow_rescue;
-    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
-                                       : finish_call(&a, real->maintain(store, m));
+    return injected.timing == SCRIPTED_BEFORE
+               ? inject_error(injected.code)
+               : finish_call(&injected, real_driver->maintain(store, m));
 }
 
-static int record_metrics(void *store, const jobq_metrics_record *minutes, size_t n)
+static int add_metrics(void *store, const jobq_metrics_record *records, size_t n)
 {
-    const fault a = next_fault(SCRIPTED_ADD_METRICS);
+    const fault injected = next_fault(SCRIPTED_ADD_METRICS);
 
-    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
-                                       : finish_call(&a, real->add_metrics(store, minutes, n));
+    return injected.timing == SCRIPTED_BEFORE
+               ? inject_error(injected.code)
+               : finish_call(&injected, real_driver->add_metrics(store, records, n));
 }
 
-static int capacity(void *store, jobq_capacity_params *l)
+static int capacity(void *store, jobq_capacity_params *params)
 {
-    const fault a = next_fault(SCRIPTED_CAPACITY);
+    const fault injected = next_fault(SCRIPTED_CAPACITY);
 
-    return a.moment == SCRIPTED_BEFORE ? inject_error(a.code)
-                                       : finish_call(&a, real->capacity(store, l));
+    return injected.timing == SCRIPTED_BEFORE
+               ? inject_error(injected.code)
+               : finish_call(&injected, real_driver->capacity(store, params));
 }
 
 void scripted_install(jobq_queue *queue)
 {
-    real = jobq__store_driver(queue->store);
-    scripted = *real;
+    real_driver = jobq__store_driver(queue->store);
+    scripted = *real_driver;
     scripted.push = push;
     scripted.exchange = exchange;
     scripted.renew = renew;
-    scripted.list_reserved = held;
-    scripted.wait = wait_for;
+    scripted.list_reserved = list_reserved;
+    scripted.wait = wait_for_jobs;
     scripted.maintain = maintain;
-    scripted.add_metrics = record_metrics;
+    scripted.add_metrics = add_metrics;
     scripted.capacity = capacity;
     memset(faults, 0, sizeof(faults));
-    memset(following, 0, sizeof(following));
+    memset(second_faults, 0, sizeof(second_faults));
     memset(counts, 0, sizeof(counts));
     outage_code = 0;
     queue->store->driver = &scripted;
 }
 
-void scripted_fail(scripted_call call, int after, scripted_timing moment, int code)
+void scripted_fail(scripted_call call, int after, scripted_timing timing, int code)
 {
-    faults[call] = (fault){after, moment, code};
+    faults[call] = (fault){after, timing, code};
 }
 
-void scripted_fail_again(scripted_call call, int after, scripted_timing moment, int code)
+void scripted_fail_again(scripted_call call, int after, scripted_timing timing, int code)
 {
-    following[call] = (fault){after, moment, code};
+    second_faults[call] = (fault){after, timing, code};
 }
 
 void scripted_outage(int code)

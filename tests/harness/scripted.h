@@ -32,12 +32,12 @@ typedef enum {
 /* Enables fault injection on a queue that uses a "memory:" store. */
 void scripted_install(jobq_queue *queue);
 /* The `after`-th call of that kind from now (1 = the next) fails with that code. */
-void scripted_fail(scripted_call call, int after, scripted_timing moment, int code);
+void scripted_fail(scripted_call call, int after, scripted_timing timing, int code);
 /* Schedules a second failure, `after` calls after the first. */
-void scripted_fail_again(scripted_call call, int after, scripted_timing moment, int code);
+void scripted_fail_again(scripted_call call, int after, scripted_timing timing, int code);
 /* Simulates an outage: every scripted call fails with `code`. Pass 0 to end it. */
 void scripted_outage(int code);
-/* How many calls of that kind there were since scripted_install. */
+/* Returns the number of calls of that kind since scripted_install(). */
 int scripted_count(scripted_call call);
 /* Returns whether the last maintenance call was allowed to rescue jobs. */
 bool scripted_rescue_allowed(void);

@@ -14,33 +14,33 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { SERVERS = 16, LINE = 512 };
+enum { MAX_SERVERS = 16, LINE_SIZE = 512 };
 
 struct server {
-    char kind[16], folder[48], dsn[160], socket[120];
+    char kind[16], directory[48], dsn[160], socket[120];
     int64_t shifted_ms;
     pid_t owner; /* 0 if this entry is unused */
 };
 
-static struct server servers[SERVERS];
+static struct server servers[MAX_SERVERS];
 
-static const char *source_folder(void)
+static const char *source_directory(void)
 {
-    const char *folder = getenv("JOBQ_SRCDIR");
+    const char *directory = getenv("JOBQ_SRCDIR");
 
-    return folder && folder[0] ? folder : ".";
+    return directory && directory[0] ? directory : ".";
 }
 
 /* Runs tools/server and stores its first output line, without the newline. Returns the exit status,
  * or -1. */
-static int run(char *line, size_t size, const char *command)
+static int run_tool(char *line, size_t size, const char *command)
 {
-    char text[LINE * 2], rest[LINE];
+    char buffer[LINE_SIZE * 2], rest[LINE_SIZE];
     FILE *out;
     int status;
 
-    snprintf(text, sizeof(text), "exec '%s/tools/server' %s", source_folder(), command);
-    out = popen(text, "r");
+    snprintf(buffer, sizeof(buffer), "exec '%s/tools/server' %s", source_directory(), command);
+    out = popen(buffer, "r");
     if (!out)
         return -1;
     line[0] = '\0';
@@ -52,25 +52,25 @@ static int run(char *line, size_t size, const char *command)
     return status < 0 || !WIFEXITED(status) ? -1 : WEXITSTATUS(status);
 }
 
-static void command(server *s, const char *word)
+static void control_server(server *s, const char *action)
 {
-    char line[LINE], text[LINE];
+    char line[LINE_SIZE], buffer[LINE_SIZE];
 
-    snprintf(text, sizeof(text), "%s '%s'", word, s->folder);
-    if (run(line, sizeof(line), text) != 0)
-        fail_msg("tools/server %s failed for %s", word, s->kind);
+    snprintf(buffer, sizeof(buffer), "%s '%s'", action, s->directory);
+    if (run_tool(line, sizeof(line), buffer) != 0)
+        fail_msg("tools/server %s failed for %s", action, s->kind);
 }
 
 /* A forked child must not remove its parent's servers. */
 static void remove_all(void)
 {
-    char line[LINE], text[LINE];
+    char line[LINE_SIZE], buffer[LINE_SIZE];
 
-    for (size_t i = 0; i < SERVERS; i++) {
+    for (size_t i = 0; i < MAX_SERVERS; i++) {
         if (servers[i].owner != getpid())
             continue;
-        snprintf(text, sizeof(text), "remove '%s'", servers[i].folder);
-        run(line, sizeof(line), text);
+        snprintf(buffer, sizeof(buffer), "remove '%s'", servers[i].directory);
+        run_tool(line, sizeof(line), buffer);
         servers[i].owner = 0;
     }
 }
@@ -82,40 +82,40 @@ static server *find_unused_entry(void)
     if (!registered)
         atexit(remove_all);
     registered = true;
-    for (size_t i = 0; i < SERVERS; i++)
+    for (size_t i = 0; i < MAX_SERVERS; i++)
         if (servers[i].owner == 0)
             return &servers[i];
-    fail_msg("more than %d servers", SERVERS);
+    fail_msg("more than %d servers", MAX_SERVERS);
     return NULL;
 }
 
 static void read_line(const server *s, const char *file, char *out, size_t size)
 {
-    char path[LINE];
+    char path[LINE_SIZE];
     FILE *in;
 
-    snprintf(path, sizeof(path), "%s/%s", s->folder, file);
+    snprintf(path, sizeof(path), "%s/%s", s->directory, file);
     in = fopen(path, "re");
     if (!in || !fgets(out, (int)size, in))
-        fail_msg("%s cannot be read", path);
+        fail_msg("cannot read %s", path);
     out[strcspn(out, "\n")] = '\0';
     fclose(in);
 }
 
 server *server_start_with(const char *kind, bool clock, const char *arguments)
 {
-    char text[LINE];
+    char buffer[LINE_SIZE];
     server *s = find_unused_entry();
 
     memset(s, 0, sizeof(*s));
     snprintf(s->kind, sizeof(s->kind), "%s", kind);
-    strcpy(s->folder, "/tmp/jobqueue-server-XXXXXX");
-    if (!mkdtemp(s->folder))
-        fail_msg("no folder for a server");
-    snprintf(text, sizeof(text), "start %s '%s' --owner %d %s -- %s", kind, s->folder,
+    strcpy(s->directory, "/tmp/jobqueue-server-XXXXXX");
+    if (!mkdtemp(s->directory))
+        fail_msg("cannot create a directory for the server");
+    snprintf(buffer, sizeof(buffer), "start %s '%s' --owner %d %s -- %s", kind, s->directory,
              (int)getpid(), clock ? "--clock" : "", arguments);
-    if (run(s->dsn, sizeof(s->dsn), text) != 0)
-        fail_msg("%s does not start", kind);
+    if (run_tool(s->dsn, sizeof(s->dsn), buffer) != 0)
+        fail_msg("cannot start %s", kind);
     s->owner = getpid();
     read_line(s, "socket", s->socket, sizeof(s->socket));
     return s;
@@ -138,15 +138,15 @@ const char *server_socket(const server *s)
 
 const char *server_directory(const server *s)
 {
-    return s->folder;
+    return s->directory;
 }
 
 int server_port(const server *s)
 {
-    char text[16];
+    char buffer[16];
 
-    read_line(s, "port", text, sizeof(text));
-    return (int)strtol(text, NULL, 10);
+    read_line(s, "port", buffer, sizeof(buffer));
+    return (int)strtol(buffer, NULL, 10);
 }
 
 const char *server_shared_dsn(const char *kind)
@@ -154,65 +154,65 @@ const char *server_shared_dsn(const char *kind)
     static const char *const variables[][2] = {{"redis", "JOBQUEUE_TEST_REDIS"},
                                                {"postgres", "JOBQUEUE_TEST_POSTGRES"},
                                                {"mariadb", "JOBQUEUE_TEST_MARIADB"}};
-    static server *own[sizeof(variables) / sizeof(variables[0])];
+    static server *private_servers[sizeof(variables) / sizeof(variables[0])];
 
-    for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
+    for (size_t i = 0; i < sizeof(private_servers) / sizeof(private_servers[0]); i++) {
         const char *dsn = getenv(variables[i][1]);
 
         if (strcmp(kind, variables[i][0]) != 0)
             continue;
         if (dsn && dsn[0])
             return dsn;
-        if (!own[i])
-            own[i] = server_start(kind, false);
-        return own[i]->dsn;
+        if (!private_servers[i])
+            private_servers[i] = server_start(kind, false);
+        return private_servers[i]->dsn;
     }
-    fail_msg("there is no server \"%s\"", kind);
+    fail_msg("unknown server kind \"%s\"", kind);
     return NULL;
 }
 
 void server_stop(server *s)
 {
-    command(s, "stop");
+    control_server(s, "stop");
 }
 
 void server_kill(server *s)
 {
-    command(s, "kill");
+    control_server(s, "kill");
 }
 
 void server_restart(server *s)
 {
-    command(s, "restart");
+    control_server(s, "restart");
 }
 
 void server_freeze(server *s)
 {
-    command(s, "freeze");
+    control_server(s, "freeze");
 }
 
 void server_thaw(server *s)
 {
-    command(s, "thaw");
+    control_server(s, "thaw");
 }
 
 void server_remove(server *s)
 {
-    command(s, "remove");
+    control_server(s, "remove");
     s->owner = 0;
 }
 
 /* The file is overwritten in place because the server has it mapped. */
 void server_shift(server *s, int64_t ms)
 {
-    char path[LINE];
+    char path[LINE_SIZE];
     int64_t ns = (s->shifted_ms + ms) * 1000000;
     int fd;
 
-    snprintf(path, sizeof(path), "%s/clock", s->folder);
+    snprintf(path, sizeof(path), "%s/clock", s->directory);
     fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd < 0 || pwrite(fd, &ns, sizeof(ns), 0) != sizeof(ns))
-        fail_msg("%s was started without a clock of its own", s->kind);
+        fail_msg("cannot shift the clock of %s: it was started with clock=false", s->kind);
     close(fd);
     s->shifted_ms += ms;
     usleep(2000); /* Valkey 9 can use a cached wall clock for a millisecond */
@@ -230,15 +230,15 @@ int server_free_port(void)
     return ntohs(address.sin_port);
 }
 
-void server_make_certificate(const char *folder)
+void server_make_certificate(const char *directory)
 {
-    char text[512];
+    char buffer[512];
 
-    snprintf(text, sizeof(text),
+    snprintf(buffer, sizeof(buffer),
              "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 "
              "-subj /CN=localhost -addext subjectAltName=DNS:localhost "
              "-keyout '%s/key.pem' -out '%s/cert.pem' 2>'%s/log'",
-             folder, folder, folder);
-    if (system(text) != 0)
-        fail_msg("no certificate in %s", folder);
+             directory, directory, directory);
+    if (system(buffer) != 0)
+        fail_msg("cannot create a certificate in %s", directory);
 }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * See stores.h.
+ * Runs a table of tests on every store, in one process per store (see stores.h).
  */
 #include "harness/stores.h"
 
@@ -15,7 +15,7 @@
 enum { MAX_TESTS = 64 };
 
 static const struct {
-    const char *word, *scheme, *durable;
+    const char *name, *scheme, *durable_arguments;
 } kinds[STORE_KINDS + 1] = {
     {"redis", "redis", "--appendonly yes --appendfsync always"},
     {"postgres", "postgresql", "-c fsync=on -c synchronous_commit=on"},
@@ -26,21 +26,21 @@ static int under_test = STORE_SQLITE;
 
 const char *store_name(store_kind kind)
 {
-    return kinds[kind].word;
+    return kinds[kind].name;
 }
 
 bool store_is_built(store_kind kind)
 {
-    const char *some = getenv("JOBQUEUE_TEST_STORES");
+    const char *selected = getenv("JOBQUEUE_TEST_STORES");
 
-    if (some && some[0] && !strstr(some, kinds[kind].word))
+    if (selected && selected[0] && !strstr(selected, kinds[kind].name))
         return false;
     return jobq__driver_find(kinds[kind].scheme, strlen(kinds[kind].scheme)) != NULL;
 }
 
 server *store_start_durable(store_kind kind, bool clock)
 {
-    return server_start_with(kinds[kind].word, clock, kinds[kind].durable);
+    return server_start_with(kinds[kind].name, clock, kinds[kind].durable_arguments);
 }
 
 /* TLS is disabled because newer clients print warnings about it and reject the certificate when the
@@ -65,7 +65,7 @@ static void client_command(char *out, size_t size, const server *s, store_kind k
     }
 }
 
-static char answer[8192];
+static char admin_output[8192];
 
 bool store_admin_try(const server *s, store_kind kind, const char *command)
 {
@@ -77,26 +77,26 @@ bool store_admin_try(const server *s, store_kind kind, const char *command)
     f = popen(line, "r");
     if (!f)
         return false;
-    n = fread(answer, 1, sizeof(answer) - 1, f);
-    answer[n] = '\0';
+    n = fread(admin_output, 1, sizeof(admin_output) - 1, f);
+    admin_output[n] = '\0';
     return pclose(f) == 0;
 }
 
 const char *store_admin(const server *s, store_kind kind, const char *command)
 {
     if (!store_admin_try(s, kind, command))
-        fail_msg("%s: %s", command, answer);
-    return answer;
+        fail_msg("%s: %s", command, admin_output);
+    return admin_output;
 }
 
 const char *store_option(const char *dsn, const char *options)
 {
-    static char texts[4][768];
+    static char buffers[4][768];
     static int next;
-    char *text = texts[next++ % 4];
+    char *buffer = buffers[next++ % 4];
 
-    snprintf(text, sizeof(texts[0]), "%s%c%s", dsn, strchr(dsn, '?') ? '&' : '?', options);
-    return text;
+    snprintf(buffer, sizeof(buffers[0]), "%s%c%s", dsn, strchr(dsn, '?') ? '&' : '?', options);
+    return buffer;
 }
 
 /* ---- isolated stores ------------------------------------------------------------------------- */
@@ -107,7 +107,7 @@ int store_under_test(void)
 }
 
 /* Creates the MariaDB database `name` and writes its DSN to `out`. */
-static void make_database(char *out, size_t size, const char *dsn, const char *name)
+static void create_database(char *out, size_t size, const char *dsn, const char *name)
 {
     const char *slash = strrchr(dsn, '/'), *colon = strrchr(dsn, ':');
     char line[512];
@@ -117,7 +117,7 @@ static void make_database(char *out, size_t size, const char *dsn, const char *n
              MARIADB "-h 127.0.0.1 -P %d -u jobqueue -e 'CREATE DATABASE %s' 2>&1", atoi(colon + 1),
              name);
     if (system(line) != 0)
-        fail_msg("database %s could not be created", name);
+        fail_msg("cannot create database %s", name);
 }
 
 const char *store_fresh(void)
@@ -137,7 +137,7 @@ const char *store_fresh(void)
                  name);
         break;
     case STORE_MARIADB:
-        make_database(dsn, sizeof(dsn), server_shared_dsn("mariadb"), name);
+        create_database(dsn, sizeof(dsn), server_shared_dsn("mariadb"), name);
         break;
     default:
         snprintf(dsn, sizeof(dsn), "sqlite:%s/%s.db?synchronous=normal", jobq_test_tmpdir(), name);
@@ -150,15 +150,15 @@ const char *store_fresh(void)
 static int run_on(store_kind kind, const char *group, const store_test *tests, size_t n,
                   int (*set_up)(void **state), int (*tear_down)(void **state))
 {
-    static char names[MAX_TESTS][96];
+    static char names[MAX_TESTS][128];
     struct CMUnitTest all[MAX_TESTS];
     size_t count = 0;
 
     memset(all, 0, sizeof(all));
     for (size_t i = 0; i < n && count < MAX_TESTS; i++) {
-        if (tests[i].without & 1u << kind)
+        if (tests[i].skipped_stores & 1u << kind)
             continue;
-        snprintf(names[count], sizeof(names[0]), "%s_%s", tests[i].name, kinds[kind].word);
+        snprintf(names[count], sizeof(names[0]), "%s_%s", tests[i].name, kinds[kind].name);
         all[count] = (struct CMUnitTest){.name = names[count],
                                          .test_func = tests[i].run,
                                          .setup_func = set_up,
@@ -170,7 +170,7 @@ static int run_on(store_kind kind, const char *group, const store_test *tests, s
 }
 
 /* Waits for a child process, prints its output and returns its exit code. */
-static int await(pid_t pid, FILE *output)
+static int wait_and_print(pid_t pid, FILE *output)
 {
     char line[4096];
     int status = 1;
@@ -181,12 +181,12 @@ static int await(pid_t pid, FILE *output)
         fputs(line, stdout);
     fclose(output);
     if (WIFSIGNALED(status))
-        printf("not ok - died of signal %d\n", WTERMSIG(status));
+        printf("not ok - killed by signal %d\n", WTERMSIG(status));
     fflush(stdout);
     return WIFEXITED(status) ? WEXITSTATUS(status) : 1;
 }
 
-static int run_in_parallel(int kinds_n, const char *group, const store_test *tests, size_t n,
+static int run_in_parallel(int kind_count, const char *group, const store_test *tests, size_t n,
                            int (*set_up)(void **state), int (*tear_down)(void **state))
 {
     pid_t pids[STORE_KINDS + 1] = {0};
@@ -194,7 +194,7 @@ static int run_in_parallel(int kinds_n, const char *group, const store_test *tes
     int failed = 0;
 
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY"));
-    for (int kind = 0; kind < kinds_n; kind++) {
+    for (int kind = 0; kind < kind_count; kind++) {
         if (!store_is_built((store_kind)kind) || !(outputs[kind] = tmpfile()))
             continue;
         fflush(stdout);
@@ -206,9 +206,9 @@ static int run_in_parallel(int kinds_n, const char *group, const store_test *tes
         dup2(fileno(outputs[kind]), 2);
         exit(run_on((store_kind)kind, group, tests, n, set_up, tear_down));
     }
-    for (int kind = 0; kind < kinds_n; kind++)
+    for (int kind = 0; kind < kind_count; kind++)
         if (pids[kind] > 0)
-            failed += await(pids[kind], outputs[kind]);
+            failed += wait_and_print(pids[kind], outputs[kind]);
     return failed;
 }
 

@@ -15,7 +15,7 @@ typedef enum { STORE_REDIS, STORE_POSTGRES, STORE_MARIADB, STORE_KINDS } store_k
 enum { STORE_SQLITE = STORE_KINDS }; /* for stores_run_all only */
 
 const char *store_name(store_kind kind); /* the name to pass to server_start() */
-bool store_is_built(store_kind kind);
+bool store_is_built(store_kind kind);    /* and selected by JOBQUEUE_TEST_STORES */
 /* Starts a server whose acknowledged writes survive server_kill(). */
 server *store_start_durable(store_kind kind, bool clock);
 /* Runs a Redis command or SQL with the server's command-line client. Returns the output, valid
@@ -28,7 +28,7 @@ const char *store_option(const char *dsn, const char *options);
 typedef struct {
     const char *name;
     void (*run)(void **state);
-    unsigned without; /* bit mask of stores to skip (1 << kind) */
+    unsigned skipped_stores; /* bit mask of stores to skip (1 << kind) */
 } store_test;
 
 /* Runs the tests on all server stores in parallel, since they mostly wait. In `set_up`, *state
@@ -43,13 +43,12 @@ int stores_run_all(const char *group, const store_test *tests, size_t n,
 const char *store_fresh(void);
 int store_under_test(void); /* store_kind or STORE_SQLITE */
 
-#define STORE_TEST(f) \
-    {                 \
-#f, f, 0      \
+/* Entries for a table of tests: on every store, except on a bit mask of stores, or on one store. */
+#define STORE_TEST(f) STORE_TEST_EXCEPT(f, 0)
+#define STORE_TEST_EXCEPT(f, kinds)                     \
+    {                                                   \
+        .name = #f, .run = f, .skipped_stores = (kinds) \
     }
-#define STORE_TEST_EXCEPT(f, kinds) \
-    {                               \
-#f, f, (kinds)              \
-    }
+#define STORE_TEST_ONLY(f, kind) STORE_TEST_EXCEPT(f, ~(1u << (kind)))
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * See app_db.h. A client library is used only if the corresponding driver is built.
+ * The application's database connection in tests (see app_db.h), for SQLite, PostgreSQL and
+ * MariaDB. A client library is used only if the corresponding driver is built.
  */
 #include "integration/app_db.h"
 
@@ -26,35 +27,34 @@ typedef void PGconn;
 typedef void MYSQL;
 #endif
 
-enum { PARAMS_MAX = 32 };
+enum { MAX_PARAMS = 32 };
 
-struct own {
-    sqlite3 *file;
+struct app_db {
+    sqlite3 *sqlite;
     PGconn *pg;
-    MYSQL *my;
-    bool failed;    /* since the transaction began */
-    int64_t number; /* result of the last statement */
+    MYSQL *mysql;
+    int64_t first_value; /* first column of the last query's result */
 };
 
-static void abort_with_error(const char *what, const char *text)
+static void abort_with_error(const char *subject, const char *message)
 {
-    fprintf(stderr, "own client: %s: %s\n", what, text);
+    fprintf(stderr, "application database: %s: %s\n", subject, message);
     abort();
 }
 
 /* ---- SQLite ---------------------------------------------------------------------------------- */
 
-static void open_file(own *o, const char *dsn)
+static void open_sqlite(app_db *db, const char *dsn)
 {
     char path[512];
 
     snprintf(path, sizeof(path), "%.*s", (int)strcspn(dsn, "?"), dsn);
-    if (sqlite3_open(path, &o->file) != SQLITE_OK)
-        abort_with_error(path, "cannot be opened");
-    sqlite3_busy_timeout(o->file, 20000);
+    if (sqlite3_open(path, &db->sqlite) != SQLITE_OK)
+        abort_with_error(path, "cannot open the file");
+    sqlite3_busy_timeout(db->sqlite, 20000);
 }
 
-static void bind_file(sqlite3_stmt *stmt, int i, const jobq_param *param)
+static void bind_sqlite(sqlite3_stmt *stmt, int i, const jobq_param *param)
 {
     switch (param->type) {
     case JOBQ_PARAM_INT:
@@ -74,15 +74,15 @@ static void bind_file(sqlite3_stmt *stmt, int i, const jobq_param *param)
     }
 }
 
-static bool run_file(own *o, const jobq_statement *s)
+static bool execute_sqlite(app_db *db, const jobq_statement *s)
 {
     sqlite3_stmt *stmt = NULL;
-    int rc = sqlite3_prepare_v2(o->file, s->text.p, (int)s->text.n, &stmt, NULL);
+    int rc = sqlite3_prepare_v2(db->sqlite, s->text.p, (int)s->text.n, &stmt, NULL);
 
     for (size_t i = 0; rc == SQLITE_OK && i < s->param_count; i++)
-        bind_file(stmt, (int)i + 1, &s->params[i]);
+        bind_sqlite(stmt, (int)i + 1, &s->params[i]);
     while (rc == SQLITE_OK && (rc = sqlite3_step(stmt)) == SQLITE_ROW) {
-        o->number = sqlite3_column_int64(stmt, 0);
+        db->first_value = sqlite3_column_int64(stmt, 0);
         rc = SQLITE_OK;
     }
     sqlite3_finalize(stmt);
@@ -92,25 +92,25 @@ static bool run_file(own *o, const jobq_statement *s)
 /* ---- PostgreSQL ------------------------------------------------------------------------------ */
 
 #if JOBQ_WITH_PGSQL
-static void open_pg(own *o, const char *dsn)
+static void open_postgres(app_db *db, const char *dsn)
 {
     char uri[512];
 
     snprintf(uri, sizeof(uri), "%.*s", (int)strcspn(dsn, "?"), dsn);
-    o->pg = PQconnectdb(uri);
-    if (PQstatus(o->pg) != CONNECTION_OK)
-        abort_with_error(uri, PQerrorMessage(o->pg));
+    db->pg = PQconnectdb(uri);
+    if (PQstatus(db->pg) != CONNECTION_OK)
+        abort_with_error(uri, PQerrorMessage(db->pg));
 }
 
-static bool run_pg(own *o, const jobq_statement *s)
+static bool execute_postgres(app_db *db, const jobq_statement *s)
 {
-    char text[PARAMS_MAX][32], *sql = strndup(s->text.p, s->text.n);
-    const char *values[PARAMS_MAX] = {NULL};
-    int lengths[PARAMS_MAX] = {0}, formats[PARAMS_MAX] = {0};
+    char text[MAX_PARAMS][32], *sql = strndup(s->text.p, s->text.n);
+    const char *values[MAX_PARAMS] = {NULL};
+    int lengths[MAX_PARAMS] = {0}, formats[MAX_PARAMS] = {0};
     PGresult *result;
-    bool good;
+    bool ok;
 
-    for (size_t i = 0; i < s->param_count && i < PARAMS_MAX; i++) {
+    for (size_t i = 0; i < s->param_count && i < MAX_PARAMS; i++) {
         const jobq_param *param = &s->params[i];
 
         snprintf(text[i], sizeof(text[i]), "%lld", (long long)param->integer);
@@ -122,13 +122,13 @@ static bool run_pg(own *o, const jobq_statement *s)
         if (param->type == JOBQ_PARAM_TEXT)
             values[i] = strndup(param->bytes.p, param->bytes.n);
     }
-    result = PQexecParams(o->pg, sql, (int)s->param_count, NULL, values, lengths, formats, 0);
-    good = PQresultStatus(result) == PGRES_COMMAND_OK || PQresultStatus(result) == PGRES_TUPLES_OK;
+    result = PQexecParams(db->pg, sql, (int)s->param_count, NULL, values, lengths, formats, 0);
+    ok = PQresultStatus(result) == PGRES_COMMAND_OK || PQresultStatus(result) == PGRES_TUPLES_OK;
     if (PQresultStatus(result) == PGRES_TUPLES_OK && PQntuples(result) > 0)
-        o->number = atoll(PQgetvalue(result, 0, 0));
+        db->first_value = atoll(PQgetvalue(result, 0, 0));
     PQclear(result);
     free(sql);
-    return good;
+    return ok;
 }
 #endif
 
@@ -136,31 +136,31 @@ static bool run_pg(own *o, const jobq_statement *s)
 
 #if JOBQ_WITH_MYSQL
 /* "mysql://jobqueue@127.0.0.1:3306/name?..." */
-static void open_my(own *o, const char *dsn)
+static void open_mysql(app_db *db, const char *dsn)
 {
     const char *colon = strrchr(dsn, ':'), *slash = colon ? strchr(colon, '/') : NULL;
     char name[64];
 
     if (!slash)
-        abort_with_error(dsn, "no port and database");
+        abort_with_error(dsn, "the DSN needs a port and a database");
     snprintf(name, sizeof(name), "%.*s", (int)strcspn(slash + 1, "?"), slash + 1);
-    o->my = mysql_init(NULL);
-    if (!mysql_real_connect(o->my, "127.0.0.1", "jobqueue", NULL, name, (unsigned)atoi(colon + 1),
-                            NULL, 0))
-        abort_with_error(dsn, mysql_error(o->my));
+    db->mysql = mysql_init(NULL);
+    if (!mysql_real_connect(db->mysql, "127.0.0.1", "jobqueue", NULL, name,
+                            (unsigned)atoi(colon + 1), NULL, 0))
+        abort_with_error(dsn, mysql_error(db->mysql));
 }
 
-static bool run_my(own *o, const jobq_statement *s)
+static bool execute_mysql(app_db *db, const jobq_statement *s)
 {
-    MYSQL_BIND binds[PARAMS_MAX], out;
-    unsigned long lengths[PARAMS_MAX];
-    MYSQL_STMT *stmt = mysql_stmt_init(o->my);
+    MYSQL_BIND binds[MAX_PARAMS], out;
+    unsigned long lengths[MAX_PARAMS];
+    MYSQL_STMT *stmt = mysql_stmt_init(db->mysql);
     long long first = 0;
-    bool good;
+    bool ok;
 
     memset(binds, 0, sizeof(binds));
     memset(&out, 0, sizeof(out));
-    for (size_t i = 0; i < s->param_count && i < PARAMS_MAX; i++) {
+    for (size_t i = 0; i < s->param_count && i < MAX_PARAMS; i++) {
         const jobq_param *param = &s->params[i];
 
         lengths[i] = param->bytes.n;
@@ -176,76 +176,76 @@ static bool run_my(own *o, const jobq_statement *s)
     }
     out.buffer_type = MYSQL_TYPE_LONGLONG;
     out.buffer = &first;
-    good = mysql_stmt_prepare(stmt, s->text.p, s->text.n) == 0 &&
-           (s->param_count == 0 || !mysql_stmt_bind_param(stmt, binds)) &&
-           mysql_stmt_execute(stmt) == 0;
-    if (good && mysql_stmt_field_count(stmt) == 1 && mysql_stmt_bind_result(stmt, &out) == 0 &&
+    ok = mysql_stmt_prepare(stmt, s->text.p, s->text.n) == 0 &&
+         (s->param_count == 0 || !mysql_stmt_bind_param(stmt, binds)) &&
+         mysql_stmt_execute(stmt) == 0;
+    if (ok && mysql_stmt_field_count(stmt) == 1 && mysql_stmt_bind_result(stmt, &out) == 0 &&
         mysql_stmt_fetch(stmt) == 0)
-        o->number = first;
+        db->first_value = first;
     mysql_stmt_close(stmt);
-    return good;
+    return ok;
 }
 #endif
 
 /* ---- common interface ------------------------------------------------------------------------ */
 
-own *own_open(const char *dsn)
+app_db *app_db_open(const char *dsn)
 {
-    own *o = calloc(1, sizeof(*o));
+    app_db *db = calloc(1, sizeof(*db));
 
     if (strncmp(dsn, "sqlite:", 7) == 0)
-        open_file(o, dsn + 7);
+        open_sqlite(db, dsn + 7);
 #if JOBQ_WITH_PGSQL
     else if (strncmp(dsn, "postgres", 8) == 0)
-        open_pg(o, dsn);
+        open_postgres(db, dsn);
 #endif
 #if JOBQ_WITH_MYSQL
     else if (strncmp(dsn, "mysql", 5) == 0)
-        open_my(o, dsn);
+        open_mysql(db, dsn);
 #endif
     else
-        abort_with_error(dsn, "no client for that");
-    return o;
+        abort_with_error(dsn, "unsupported DSN scheme");
+    return db;
 }
 
-void own_close(own *o)
+void app_db_close(app_db *db)
 {
-    sqlite3_close(o->file);
+    sqlite3_close(db->sqlite);
 #if JOBQ_WITH_PGSQL
-    if (o->pg)
-        PQfinish(o->pg);
+    if (db->pg)
+        PQfinish(db->pg);
 #endif
 #if JOBQ_WITH_MYSQL
-    if (o->my)
-        mysql_close(o->my);
+    if (db->mysql)
+        mysql_close(db->mysql);
 #endif
-    free(o);
+    free(db);
 }
 
-bool own_run(own *o, const jobq_statement *statement)
+bool app_db_try_execute(app_db *db, const jobq_statement *statement)
 {
 #if JOBQ_WITH_PGSQL
-    if (o->pg)
-        return run_pg(o, statement);
+    if (db->pg)
+        return execute_postgres(db, statement);
 #endif
 #if JOBQ_WITH_MYSQL
-    if (o->my)
-        return run_my(o, statement);
+    if (db->mysql)
+        return execute_mysql(db, statement);
 #endif
-    return run_file(o, statement);
+    return execute_sqlite(db, statement);
 }
 
-void own_execute(own *o, const char *sql)
+void app_db_execute(app_db *db, const char *sql)
 {
     const jobq_statement s = {.text = {sql, strlen(sql)}};
 
-    if (!own_run(o, &s))
-        abort_with_error(sql, o->file ? sqlite3_errmsg(o->file) : "failed");
+    if (!app_db_try_execute(db, &s))
+        abort_with_error(sql, db->sqlite ? sqlite3_errmsg(db->sqlite) : "failed");
 }
 
-int64_t own_number(own *o, const char *sql)
+int64_t app_db_query_int(app_db *db, const char *sql)
 {
-    o->number = -1;
-    own_execute(o, sql);
-    return o->number;
+    db->first_value = -1;
+    app_db_execute(db, sql);
+    return db->first_value;
 }

@@ -9,13 +9,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-typedef struct own own;
+typedef struct app_db app_db;
 
 /* Connects to the pool's DSN. Aborts on failure, because handlers cannot use assertions. */
-own *own_open(const char *dsn);
-void own_close(own *o);
-void own_execute(own *o, const char *sql); /* without parameters; aborts when it fails */
-bool own_run(own *o, const jobq_statement *statement); /* returns true on success */
-int64_t own_number(own *o, const char *sql);           /* first column of the first row */
+app_db *app_db_open(const char *dsn);
+void app_db_close(app_db *db);
+void app_db_execute(app_db *db, const char *sql); /* without parameters; aborts when it fails */
+bool app_db_try_execute(app_db *db, const jobq_statement *statement); /* returns true on success */
+int64_t app_db_query_int(app_db *db, const char *sql); /* first column of the first row */
 
 #endif

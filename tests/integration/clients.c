@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * See clients.h.
+ * Concurrent client processes for the integration tests, and the consistency checks that they run
+ * (see clients.h).
  */
 #include "integration/clients.h"
 
@@ -12,79 +13,80 @@
 /* ---- processes ------------------------------------------------------------------------------- */
 
 /* Makes failures abort. Otherwise cmocka would run the remaining tests in the forked process. */
-static void leave_cmocka(void)
+static void abort_on_test_failure(void)
 {
-    static const int numbers[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGSYS, SIGABRT};
+    static const int signals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGSYS, SIGABRT};
 
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
-        signal(numbers[i], SIG_DFL);
+    for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
+        signal(signals[i], SIG_DFL);
     setenv("CMOCKA_TEST_ABORT", "1", 1);
 }
 
-static void start_one(crowd *c, int number)
+static void start_client(client_group *group, int index)
 {
-    jobq_queue_disconnect(c->pool->queue);
+    jobq_queue_disconnect(group->pool->queue);
     fflush(NULL);
-    c->pids[number] = fork();
-    assert_true(c->pids[number] >= 0);
-    if (c->pids[number] > 0)
+    group->pids[index] = fork();
+    assert_true(group->pids[index] >= 0);
+    if (group->pids[index] > 0)
         return;
-    leave_cmocka();
+    abort_on_test_failure();
     prctl(PR_SET_PDEATHSIG, SIGKILL); /* a failed test does not stop its clients */
-    c->run(c->pool, number);
+    group->run(group->pool, index);
     fflush(NULL);
     _exit(0);
 }
 
-void crowd_start(crowd *c, pool *p, int n, void (*run)(pool *p, int number))
+void clients_start(client_group *group, pool *p, int n, void (*run)(pool *p, int index))
 {
-    *c = (crowd){.pool = p, .count = n, .run = run};
+    *group = (client_group){.pool = p, .count = n, .run = run};
     for (int i = 0; i < n; i++)
-        start_one(c, i);
+        start_client(group, i);
 }
 
-void crowd_kill_one(crowd *c, unsigned *seed)
+void clients_kill_one(client_group *group, unsigned *seed)
 {
-    const int number = rand_r(seed) % c->count;
+    const int index = rand_r(seed) % group->count;
     int status = 0;
 
-    kill(c->pids[number], SIGKILL);
-    assert_int_equal(waitpid(c->pids[number], &status, 0), c->pids[number]);
+    kill(group->pids[index], SIGKILL);
+    assert_int_equal(waitpid(group->pids[index], &status, 0), group->pids[index]);
     assert_true(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL); /* it had not failed before */
-    start_one(c, number);
+    start_client(group, index);
 }
 
-static bool has_ended(pid_t pid, int *status)
+static bool has_exited(pid_t pid, int *status)
 {
     return waitpid(pid, status, WNOHANG) == pid;
 }
 
-void crowd_wait(crowd *c, int seconds)
+void clients_wait(client_group *group, int seconds)
 {
-    for (int i = 0; i < c->count; i++) {
+    for (int i = 0; i < group->count; i++) {
         int status = -1;
 
-        wait_until(has_ended(c->pids[i], &status), seconds);
+        wait_until(has_exited(group->pids[i], &status), seconds);
         if (!WIFEXITED(status) || WEXITSTATUS(status) != 0) {
-            pool_show(c->pool);
-            fail_msg("process %d of the crowd ended with status %x", i, status);
+            pool_print_logs(group->pool);
+            fail_msg("client %d exited with wait status %#x", i, status);
         }
     }
 }
 
-void crowd_stop(pool *p)
+void clients_stop(pool *p)
 {
-    pool_write(p, "said stop");
+    pool_ledger_write(p, "stop clients");
 }
 
-bool crowd_is_stopped(const pool *p)
+bool clients_should_stop(const pool *p)
 {
-    return pool_ledger(p, "said stop") > 0;
+    return pool_ledger_count(p, "stop clients") > 0;
 }
 
-int crowd_kill_children(pool *p, unsigned seed, int64_t for_ms, int ms, bool dispatcher)
+int kill_random_children(pool *p, unsigned seed, int64_t duration_ms, int interval_ms,
+                         bool dispatcher)
 {
-    const int64_t end_ms = jobq__clock_mono_ms() + for_ms;
+    const int64_t end_ms = jobq__clock_mono_ms() + duration_ms;
     int kills = 0;
 
     for (int i = 1; jobq__clock_mono_ms() < end_ms; i++) {
@@ -96,23 +98,23 @@ int crowd_kill_children(pool *p, unsigned seed, int64_t for_ms, int ms, bool dis
 
         if (pid > 0 && kill(pid, SIGKILL) == 0)
             kills += !dispatcher || i % 5 != 0;
-        usleep((useconds_t)ms * 1000);
+        usleep((useconds_t)interval_ms * 1000);
     }
     return kills;
 }
 
-int64_t crowd_must(int64_t rc)
+int64_t abort_on_error(int64_t rc)
 {
     if (rc >= 0)
         return rc;
-    fprintf(stderr, "a process of the crowd: %s: %s\n", jobq_error_name((int)rc),
+    fprintf(stderr, "client failed: %s: %s\n", jobq_error_name((int)rc),
             jobq_error_message(jobq_error_last()));
     abort();
 }
 
 /* ---- client operations ----------------------------------------------------------------------- */
 
-int crowd_push(pool *p, const char *name, int arg, const char *options, char *id_out)
+int client_push(pool *p, const char *name, int arg, const char *options, char *id_out)
 {
     jobq_message *m = pool_message(name, arg, options);
     const int rc = jobq_queue_push(p->queue, m);
@@ -123,19 +125,19 @@ int crowd_push(pool *p, const char *name, int arg, const char *options, char *id
     return rc;
 }
 
-static bool is_alive(pool *p, const char *id, bool fresh_only)
+static bool is_alive(pool *p, const char *id, bool undelivered_only)
 {
     jobq_state state = JOBQ_STATES;
-    bool fresh = false;
+    bool undelivered = false;
     jobq_info *info;
 
     if (jobq_queue_find(p->queue, id, strlen(id), &info) == 0) {
         state = (jobq_state)jobq_info_number(info, JOBQ_INFO_STATE);
-        fresh = jobq_info_number(info, JOBQ_INFO_DELIVERIES) == 0;
+        undelivered = jobq_info_number(info, JOBQ_INFO_DELIVERIES) == 0;
         jobq_info_free(info);
     }
     return (state == JOBQ_READY || state == JOBQ_DELAYED || state == JOBQ_RESERVED) &&
-           (fresh || !fresh_only);
+           (undelivered || !undelivered_only);
 }
 
 /* Unique jobs listed from three states. A job appears twice if it changed state meanwhile. */
@@ -146,50 +148,50 @@ typedef struct {
     int count;
 } live_jobs;
 
-static void collect_unique_jobs(pool *p, jobq_state state, live_jobs *l)
+static void collect_unique_jobs(pool *p, jobq_state state, live_jobs *live)
 {
     jobq_list *list;
 
     assert_ok(jobq_queue_jobs(p->queue, "default", 7, state, 200, NULL, &list));
-    for (size_t i = 0; i < jobq_list_count(list) && l->count < 600; i++) {
+    for (size_t i = 0; i < jobq_list_count(list) && live->count < 600; i++) {
         const jobq_info *info = jobq_list_get(list, i);
         const char *key = jobq_info_text(info, JOBQ_INFO_UNIQUE, NULL);
 
         if (!key)
             continue;
-        snprintf(l->jobs[l->count].id, 129, "%s", jobq_info_text(info, JOBQ_INFO_ID, NULL));
-        snprintf(l->jobs[l->count++].key, 64, "%s", key);
+        snprintf(live->jobs[live->count].id, 129, "%s", jobq_info_text(info, JOBQ_INFO_ID, NULL));
+        snprintf(live->jobs[live->count++].key, 64, "%s", key);
     }
     jobq_list_free(list);
 }
 
 /* If a is alive both before and after b is, their lifetimes overlap. A retry of a dead job could
  * cause a false positive, so the check is repeated. */
-static bool lifetimes_overlap(pool *p, const char *a, const char *b, bool fresh_only)
+static bool lifetimes_overlap(pool *p, const char *a, const char *b, bool undelivered_only)
 {
     for (int i = 0; i < 3; i++)
-        if (!is_alive(p, a, fresh_only) || !is_alive(p, b, fresh_only) ||
-            !is_alive(p, a, fresh_only))
+        if (!is_alive(p, a, undelivered_only) || !is_alive(p, b, undelivered_only) ||
+            !is_alive(p, a, undelivered_only))
             return false;
     return true;
 }
 
-int crowd_count_pairs(pool *p, bool fresh_only)
+int count_unique_key_violations(pool *p, bool undelivered_only)
 {
-    static live_jobs l;
+    static live_jobs live;
     int pairs = 0;
 
-    l.count = 0;
-    collect_unique_jobs(p, JOBQ_READY, &l);
-    collect_unique_jobs(p, JOBQ_DELAYED, &l);
-    collect_unique_jobs(p, JOBQ_RESERVED, &l);
-    for (int i = 0; i < l.count; i++)
-        for (int k = i + 1; k < l.count; k++)
-            if (strcmp(l.jobs[i].key, l.jobs[k].key) == 0 &&
-                strcmp(l.jobs[i].id, l.jobs[k].id) != 0 &&
-                lifetimes_overlap(p, l.jobs[i].id, l.jobs[k].id, fresh_only)) {
-                print_message("%s and %s both have %s\n", l.jobs[i].id, l.jobs[k].id,
-                              l.jobs[i].key);
+    live.count = 0;
+    collect_unique_jobs(p, JOBQ_READY, &live);
+    collect_unique_jobs(p, JOBQ_DELAYED, &live);
+    collect_unique_jobs(p, JOBQ_RESERVED, &live);
+    for (int i = 0; i < live.count; i++)
+        for (int k = i + 1; k < live.count; k++)
+            if (strcmp(live.jobs[i].key, live.jobs[k].key) == 0 &&
+                strcmp(live.jobs[i].id, live.jobs[k].id) != 0 &&
+                lifetimes_overlap(p, live.jobs[i].id, live.jobs[k].id, undelivered_only)) {
+                print_message("jobs %s and %s share the unique key %s\n", live.jobs[i].id,
+                              live.jobs[k].id, live.jobs[i].key);
                 pairs++;
             }
     return pairs;
@@ -202,12 +204,12 @@ static void print_finding(void *payload, const jobq_finding *finding)
         print_message("audit: %s\n", finding->text);
 }
 
-int64_t crowd_audit(pool *p)
+int64_t count_audit_problems(pool *p)
 {
     return assert_ok(jobq_queue_audit(p->queue, print_finding, NULL, NULL));
 }
 
-int crowd_count_ids(const pool *p, const char *prefix)
+int count_ledger_job_ids(const pool *p, const char *prefix)
 {
     FILE *f = fopen(p->ledger, "r");
     char line[600], (*seen)[129] = calloc(20000, sizeof(*seen));

@@ -8,39 +8,40 @@
 
 #include "integration/pool.h"
 
-enum { CROWD_MAX = 16 };
+enum { MAX_CLIENTS = 16 };
 typedef struct {
     pool *pool;
-    pid_t pids[CROWD_MAX];
+    pid_t pids[MAX_CLIENTS];
     int count;
-    void (*run)(pool *p, int number);
-} crowd;
+    void (*run)(pool *p, int index);
+} client_group;
 
 /* Forks n processes that each call run() with their index and their own store connection. A failed
- * assertion in any of them makes crowd_wait() fail. */
-void crowd_start(crowd *c, pool *p, int n, void (*run)(pool *p, int number));
-void crowd_wait(crowd *c, int seconds);
+ * assertion in any of them makes clients_wait() fail. */
+void clients_start(client_group *group, pool *p, int n, void (*run)(pool *p, int index));
+void clients_wait(client_group *group, int seconds);
 /* Kills a random client and starts a replacement with the same index. */
-void crowd_kill_one(crowd *c, unsigned *seed);
+void clients_kill_one(client_group *group, unsigned *seed);
 
-/* Set and check the stop flag, which is the line "said stop" in the ledger. */
-void crowd_stop(pool *p);
-bool crowd_is_stopped(const pool *p);
+/* Set and check the stop flag, which is the line "stop clients" in the ledger. */
+void clients_stop(pool *p);
+bool clients_should_stop(const pool *p);
 
-/* Kills a random child every `ms` for `for_ms`. If `dispatcher` is set, every fifth kill hits the
- * dispatcher instead. Returns the number of children killed. */
-int crowd_kill_children(pool *p, unsigned seed, int64_t for_ms, int ms, bool dispatcher);
+/* Kills a random child of the worker every `interval_ms` for `duration_ms`. If `dispatcher` is set,
+ * every fifth kill hits the dispatcher instead. Returns the number of children killed. */
+int kill_random_children(pool *p, unsigned seed, int64_t duration_ms, int interval_ms,
+                         bool dispatcher);
 
 /* Like pool_push(), but returns the result code. Copies the id to id_out (129 bytes, or NULL). */
-int crowd_push(pool *p, const char *name, int arg, const char *options, char *id_out);
+int client_push(pool *p, const char *name, int arg, const char *options, char *id_out);
 
 /* Returns rc, or prints the last error and aborts if rc is negative. */
-int64_t crowd_must(int64_t rc);
-/* Counts pairs of waiting or running jobs that share a unique key. With fresh_only, jobs that have
- * already been delivered are ignored. */
-int crowd_count_pairs(pool *p, bool fresh_only);
+int64_t abort_on_error(int64_t rc);
+/* Counts pairs of waiting or running jobs that share a unique key. With undelivered_only, jobs that
+ * have already been delivered are ignored. */
+int count_unique_key_violations(pool *p, bool undelivered_only);
 /* Counts the distinct job ids (third column) in ledger lines with this prefix. */
-int crowd_count_ids(const pool *p, const char *prefix);
-int64_t crowd_audit(pool *p); /* runs an audit and returns the number of problems */
+int count_ledger_job_ids(const pool *p, const char *prefix);
+int64_t count_audit_problems(pool *p); /* runs an audit and returns the number of problems */
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * See pool.h. The handlers at the top run in children of the worker, the rest in the test.
+ * The worker fixture of the integration tests (see pool.h). The handlers at the top run in the
+ * children of the worker. The functions at the bottom run in the test process.
  */
 #include "integration/pool.h"
 
@@ -24,10 +25,10 @@ static const pool *running_pool;
 static jobq_worker *running_worker;
 
 /* Opens the ledger for each line, so that handlers which close descriptors cannot break it. */
-static void append_to_ledger(const char *what, const char *name, const char *id)
+void pool_ledger_record(const char *event, const char *name, const char *id)
 {
     char line[512];
-    int n = snprintf(line, sizeof(line), "%s %s %s %d\n", what, name, id, (int)getpid());
+    int n = snprintf(line, sizeof(line), "%s %s %s %d\n", event, name, id, (int)getpid());
     int fd = open(ledger_path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
 
     if (fd < 0 || write(fd, line, (size_t)n) != n)
@@ -35,7 +36,7 @@ static void append_to_ledger(const char *what, const char *name, const char *id)
     close(fd);
 }
 
-static int argument(const jobq_job *job)
+int pool_argument(const jobq_job *job)
 {
     const char *key, *value;
     size_t key_n, value_n;
@@ -46,7 +47,7 @@ static int argument(const jobq_job *job)
     return atoi(text);
 }
 
-void pool_write(const pool *p, const char *line)
+void pool_ledger_write(const pool *p, const char *line)
 {
     FILE *f = fopen(p->ledger, "a");
 
@@ -54,14 +55,14 @@ void pool_write(const pool *p, const char *line)
         abort();
 }
 
-void pool_note(const char *what, const char *name, const char *id)
+void pool_open_gate(const pool *p)
 {
-    append_to_ledger(what, name, id);
+    pool_ledger_write(p, "gate open");
 }
 
-int pool_argument(const jobq_job *job)
+bool pool_gate_is_open(const pool *p)
 {
-    return argument(job);
+    return pool_ledger_count(p, "gate open") > 0;
 }
 
 static void pause_ms(int64_t ms)
@@ -71,7 +72,7 @@ static void pause_ms(int64_t ms)
     nanosleep(&ts, NULL);
 }
 
-static int interrupted(jobq_job *job)
+static int interrupt_outcome(jobq_job *job)
 {
     switch (jobq_job_interrupted(job)) {
     case JOBQ_INTERRUPT_TIMEOUT:
@@ -83,42 +84,42 @@ static int interrupted(jobq_job *job)
     }
 }
 
-static int do_note(jobq_job *job, int arg)
+static int do_noop(jobq_job *job, int arg)
 {
     (void)job;
     (void)arg;
     return JOBQ_OUTCOME_DONE;
 }
 
-static int do_nap(jobq_job *job, int arg)
+static int do_sleep(jobq_job *job, int arg)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + arg;
     int outcome = JOBQ_OUTCOME_DONE;
 
     while (outcome == JOBQ_OUTCOME_DONE && jobq__clock_mono_ms() < end_ms) {
         pause_ms(5);
-        outcome = interrupted(job);
+        outcome = interrupt_outcome(job);
     }
     return outcome;
 }
 
-static int do_waits(jobq_job *job, int arg)
+static int do_wait_for_gate(jobq_job *job, int arg)
 {
     int outcome = JOBQ_OUTCOME_DONE;
 
     (void)arg;
-    while (outcome == JOBQ_OUTCOME_DONE && pool_ledger(running_pool, "said go") == 0)
-        outcome = do_nap(job, 5);
+    while (outcome == JOBQ_OUTCOME_DONE && !pool_gate_is_open(running_pool))
+        outcome = do_sleep(job, 5);
     return outcome;
 }
 
-static int do_sleepy(jobq_job *job, int arg)
+static int do_posix_sleep(jobq_job *job, int arg)
 {
     sleep((unsigned)arg);
-    return interrupted(job);
+    return interrupt_outcome(job);
 }
 
-static int do_deaf(jobq_job *job, int arg)
+static int do_unresponsive(jobq_job *job, int arg)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + arg;
 
@@ -128,14 +129,14 @@ static int do_deaf(jobq_job *job, int arg)
     return JOBQ_OUTCOME_DONE;
 }
 
-static int do_stubborn(jobq_job *job, int arg)
+static int do_ignore_interrupt(jobq_job *job, int arg)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + arg;
 
     while (jobq__clock_mono_ms() < end_ms) {
         pause_ms(2);
-        if (interrupted(job) != JOBQ_OUTCOME_DONE)
-            append_to_ledger("swallowed", jobq_job_name(job, NULL), jobq_job_id(job));
+        if (interrupt_outcome(job) != JOBQ_OUTCOME_DONE)
+            pool_ledger_record("ignored-interrupt", jobq_job_name(job, NULL), jobq_job_id(job));
     }
     return JOBQ_OUTCOME_DONE;
 }
@@ -160,11 +161,11 @@ static int do_crash(jobq_job *job, int arg)
 static int do_fail(jobq_job *job, int arg)
 {
     (void)arg;
-    jobq_job_set_error(job, "Trouble", 7, "it went wrong", 13, NULL, 0, NULL, 0);
+    jobq_job_set_error(job, "TestError", 9, "it went wrong", 13, NULL, 0, NULL, 0);
     return JOBQ_OUTCOME_FAILED;
 }
 
-static int do_lets_go(jobq_job *job, int arg)
+static int do_release(jobq_job *job, int arg)
 {
     if (jobq_job_get(job, JOBQ_JOB_RELEASES) >= arg)
         return JOBQ_OUTCOME_DONE;
@@ -172,81 +173,81 @@ static int do_lets_go(jobq_job *job, int arg)
     return JOBQ_OUTCOME_RELEASED;
 }
 
-static int do_later(jobq_job *job, int arg)
+static int do_retry_after(jobq_job *job, int arg)
 {
-    jobq_job_set_error(job, "Later", 5, "busy", 4, NULL, 0, NULL, 0);
+    jobq_job_set_error(job, "BusyError", 9, "busy", 4, NULL, 0, NULL, 0);
     jobq_job_settle(job, JOBQ_OUTCOME_FAILED, arg);
     return JOBQ_OUTCOME_FAILED;
 }
 
-static int do_hopeless(jobq_job *job, int arg)
+static int do_not_retryable(jobq_job *job, int arg)
 {
     (void)arg;
-    jobq_job_set_error(job, "Hopeless", 8, "never", 5, NULL, 0, NULL, 0);
+    jobq_job_set_error(job, "PermanentError", 14, "do not retry", 12, NULL, 0, NULL, 0);
     return JOBQ_OUTCOME_NOT_RETRYABLE;
 }
 
-static int do_gives_up(jobq_job *job, int arg)
+static int do_call_fail(jobq_job *job, int arg)
 {
     (void)arg;
-    jobq_job_set_error(job, NULL, 0, "by hand", 7, NULL, 0, NULL, 0);
+    jobq_job_set_error(job, NULL, 0, "failed by the handler", 21, NULL, 0, NULL, 0);
     jobq_job_fail(job);
     return JOBQ_OUTCOME_FAILED_BY_HANDLER;
 }
 
-static int do_soils(jobq_job *job, int arg)
+static int do_cleanup_error(jobq_job *job, int arg)
 {
     (void)arg;
-    jobq_job_set_error(job, NULL, 0, "dirty", 5, NULL, 0, NULL, 0);
+    jobq_job_set_error(job, NULL, 0, "cleanup failed", 14, NULL, 0, NULL, 0);
     return JOBQ_OUTCOME_CLEANUP_FAILED;
 }
 
-static int do_varies(jobq_job *job, int arg)
+static int do_mixed_outcomes(jobq_job *job, int arg)
 {
     char attempt[24];
 
     snprintf(attempt, sizeof(attempt), "%lld", (long long)jobq_job_get(job, JOBQ_JOB_ATTEMPT));
-    append_to_ledger("attempt", attempt, jobq_job_id(job));
+    pool_ledger_record("attempt", attempt, jobq_job_id(job));
     switch (jobq_job_get(job, JOBQ_JOB_DELIVERIES)) {
     case 1:
         return do_fail(job, arg);
     case 2:
         return do_crash(job, SIGKILL);
     case 3:
-        return do_lets_go(job, 1);
+        return do_release(job, 1);
     default:
         return JOBQ_OUTCOME_DONE;
     }
 }
 
-static int do_spoil(jobq_job *job, int arg)
+static int do_slow_fail(jobq_job *job, int arg)
 {
-    const int outcome = do_nap(job, arg);
+    const int outcome = do_sleep(job, arg);
 
     return outcome == JOBQ_OUTCOME_DONE ? do_fail(job, arg) : outcome;
 }
 
 /* Case B052: the three forked processes also return from the handler. */
-static int do_forks(jobq_job *job, int arg)
+static int do_fork(jobq_job *job, int arg)
 {
-    pid_t made[3];
+    pid_t pids[3];
 
     for (int i = 0; i < 3; i++) {
-        made[i] = fork();
-        if (made[i] == 0) {
+        pids[i] = fork();
+        if (pids[i] == 0) {
             pause_ms(20 * i);
             return JOBQ_OUTCOME_DONE;
         }
     }
     for (int i = 0; i < 3; i++)
-        waitpid(made[i], NULL, 0);
-    append_to_ledger("waited", jobq_job_name(job, NULL), jobq_job_id(job));
+        waitpid(pids[i], NULL, 0);
+    pool_ledger_record("waited", jobq_job_name(job, NULL), jobq_job_id(job));
     pause_ms(arg);
     return JOBQ_OUTCOME_DONE;
 }
 
 /* Rule D7: reuses the descriptor numbers of the library's pipes for a regular file. */
-static int do_closes(jobq_job *job, int arg)
+static int do_close_fds(jobq_job *job, int arg)
 {
     char path[300];
 
@@ -261,7 +262,7 @@ static int do_closes(jobq_job *job, int arg)
     return JOBQ_OUTCOME_DONE;
 }
 
-static int do_program(jobq_job *job, int arg)
+static int do_subprocess(jobq_job *job, int arg)
 {
     char seconds[16];
     pid_t pid = fork();
@@ -271,17 +272,17 @@ static int do_program(jobq_job *job, int arg)
         execl("/bin/sleep", "sleep", seconds, (char *)NULL);
         _exit(127);
     }
-    append_to_ledger("program", jobq_job_name(job, NULL), jobq_job_id(job));
+    pool_ledger_record("spawned", jobq_job_name(job, NULL), jobq_job_id(job));
     int status = -1;
     while (waitpid(pid, &status, 0) < 0 && errno == EINTR)
         ;
     if (status != 0)
-        append_to_ledger("broken", jobq_job_name(job, NULL), jobq_job_id(job));
+        pool_ledger_record("subprocess-failed", jobq_job_name(job, NULL), jobq_job_id(job));
     return JOBQ_OUTCOME_DONE;
 }
 
 /* Touches every page so that the leaked memory is resident. */
-static int do_grow(jobq_job *job, int arg)
+static int do_leak_memory(jobq_job *job, int arg)
 {
     const size_t n = (size_t)arg << 20;
     char *p = malloc(n);
@@ -293,7 +294,7 @@ static int do_grow(jobq_job *job, int arg)
 }
 
 /* Rule A5: checks that the body matches the pattern written by add_body(). */
-static int do_body(jobq_job *job, int arg)
+static int do_check_body(jobq_job *job, int arg)
 {
     int format;
     size_t n;
@@ -307,7 +308,7 @@ static int do_body(jobq_job *job, int arg)
     return JOBQ_OUTCOME_DONE;
 }
 
-static int do_stops(jobq_job *job, int arg)
+static int do_stop_worker(jobq_job *job, int arg)
 {
     (void)job;
     jobq_worker_stop(running_worker);
@@ -315,22 +316,22 @@ static int do_stops(jobq_job *job, int arg)
     return JOBQ_OUTCOME_DONE;
 }
 
-static int do_mutes(jobq_job *job, int arg)
+static int do_block_sigurg(jobq_job *job, int arg)
 {
-    sigset_t urgent;
+    sigset_t sigurg;
 
     (void)job;
     signal(SIGURG, SIG_IGN);
-    sigemptyset(&urgent);
-    sigaddset(&urgent, SIGURG);
-    sigprocmask(SIG_BLOCK, &urgent, NULL);
+    sigemptyset(&sigurg);
+    sigaddset(&sigurg, SIGURG);
+    sigprocmask(SIG_BLOCK, &sigurg, NULL);
     pause_ms(arg);
     return JOBQ_OUTCOME_DONE;
 }
 
 /* ---- handlers that print --------------------------------------------------------------------- */
 
-static void put(int fd, const char *p, size_t n)
+static void write_all(int fd, const char *p, size_t n)
 {
     while (n > 0) {
         const ssize_t done = write(fd, p, n);
@@ -342,23 +343,23 @@ static void put(int fd, const char *p, size_t n)
     }
 }
 
-static void put_text(int fd, const char *text)
+static void write_string(int fd, const char *text)
 {
-    put(fd, text, strlen(text));
+    write_all(fd, text, strlen(text));
 }
 
-static int do_prints(jobq_job *job, int arg)
+static int do_print_lines(jobq_job *job, int arg)
 {
     char number[32];
 
     for (int i = 0; i < arg; i++) {
         snprintf(number, sizeof(number), " %d ", i);
         for (int fd = 1; fd <= (i % 3 ? 1 : 2); fd++) {
-            put_text(fd, "<");
-            put_text(fd, jobq_job_id(job));
-            put_text(fd, number);
-            put_text(fd, jobq_job_id(job));
-            put_text(fd, fd == 1 ? ">\n" : ">!\n");
+            write_string(fd, "<");
+            write_string(fd, jobq_job_id(job));
+            write_string(fd, number);
+            write_string(fd, jobq_job_id(job));
+            write_string(fd, fd == 1 ? ">\n" : ">!\n");
         }
         if (i % 10 == 0)
             pause_ms(1);
@@ -366,24 +367,24 @@ static int do_prints(jobq_job *job, int arg)
     return JOBQ_OUTCOME_DONE;
 }
 
-static int do_says(jobq_job *job, int arg)
+static int do_print_stdio(jobq_job *job, int arg)
 {
     (void)arg;
-    printf("said %s\ntail %s", jobq_job_id(job), jobq_job_id(job));
+    printf("line %s\ntail %s", jobq_job_id(job), jobq_job_id(job));
     return JOBQ_OUTCOME_DONE;
 }
 
-static int do_halts(jobq_job *job, int arg)
+static int do_print_partial(jobq_job *job, int arg)
 {
     printf("before %s", jobq_job_id(job));
     putchar('\n');
-    put_text(1, "half a line of ");
-    put_text(1, jobq_job_id(job));
-    append_to_ledger("halted", jobq_job_name(job, NULL), jobq_job_id(job));
-    return do_deaf(job, arg);
+    write_string(1, "half a line of ");
+    write_string(1, jobq_job_id(job));
+    pool_ledger_record("printed", jobq_job_name(job, NULL), jobq_job_id(job));
+    return do_unresponsive(job, arg);
 }
 
-static int do_floods(jobq_job *job, int arg)
+static int do_flood(jobq_job *job, int arg)
 {
     char lines[16000];
 
@@ -392,35 +393,35 @@ static int do_floods(jobq_job *job, int arg)
     for (size_t i = 999; i < sizeof(lines); i += 1000)
         lines[i] = '\n';
     for (int done = 0; done < arg; done += 16)
-        put(1, lines, arg - done < 16 ? (size_t)(arg - done) * 1000 : sizeof(lines));
+        write_all(1, lines, arg - done < 16 ? (size_t)(arg - done) * 1000 : sizeof(lines));
     return JOBQ_OUTCOME_DONE;
 }
 
-static int do_long(jobq_job *job, int arg)
+static int do_print_binary(jobq_job *job, int arg)
 {
     char *p = malloc((size_t)arg);
 
     (void)job;
     for (int i = 0; i < arg; i++)
         p[i] = (char)(i % 255 == '\n' ? 255 : i % 255);
-    put(1, p, (size_t)arg);
-    put_text(1, "\n");
+    write_all(1, p, (size_t)arg);
+    write_string(1, "\n");
     free(p);
     return JOBQ_OUTCOME_DONE;
 }
 
 /* Leaves a process behind that holds its output open. */
-static int do_leaves(jobq_job *job, int arg)
+static int do_daemonize(jobq_job *job, int arg)
 {
     pid_t pid;
 
-    put_text(1, "begun by the child, ");
+    write_string(1, "written by the child, ");
     pid = fork();
     if (pid == 0) {
         setsid();
-        append_to_ledger("left", jobq_job_name(job, NULL), jobq_job_id(job));
+        pool_ledger_record("detached", jobq_job_name(job, NULL), jobq_job_id(job));
         pause_ms(arg);
-        put_text(1, "ended by what it left\n");
+        write_string(1, "written by the detached process\n");
         pause_ms(60000);
         _exit(0);
     }
@@ -428,23 +429,24 @@ static int do_leaves(jobq_job *job, int arg)
 }
 
 /* Rule D7: a handler may redirect or close stdout and stderr. */
-static int do_replaces(jobq_job *job, int arg)
+static int do_redirect_output(jobq_job *job, int arg)
 {
     char path[300];
     int fd;
 
     (void)arg;
-    put_text(1, "still ours\n");
+    write_string(1, "before redirect\n");
     snprintf(path, sizeof(path), "%s.reused", ledger_path);
     fd = open(path, O_WRONLY | O_CREAT | O_APPEND, 0600);
     dup2(fd, 1);
     close(fd);
     close(2);
-    printf("not ours %s\n", jobq_job_id(job));
+    printf("after redirect %s\n", jobq_job_id(job));
     return JOBQ_OUTCOME_DONE;
 }
 
-/* Sleeps for arg ms. On cancellation it returns `outcome` early, unless that is JOBQ_OUTCOME_DONE. */
+/* Sleeps for arg ms. On cancellation it returns `outcome` early, unless that is
+ * JOBQ_OUTCOME_DONE. */
 static int poll_cancellation(jobq_job *job, int arg, int outcome)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + arg;
@@ -453,7 +455,7 @@ static int poll_cancellation(jobq_job *job, int arg, int outcome)
     while (jobq__clock_mono_ms() < end_ms && !(cancelled && outcome != JOBQ_OUTCOME_DONE)) {
         pause_ms(5);
         if (!cancelled && jobq_job_is_cancelled(job)) {
-            append_to_ledger("told", jobq_job_name(job, NULL), jobq_job_id(job));
+            pool_ledger_record("noticed-cancel", jobq_job_name(job, NULL), jobq_job_id(job));
             cancelled = true;
             pause_ms(outcome == JOBQ_OUTCOME_DONE ? 0 : 1000);
         }
@@ -461,24 +463,24 @@ static int poll_cancellation(jobq_job *job, int arg, int outcome)
     return cancelled ? outcome : JOBQ_OUTCOME_DONE;
 }
 
-static int do_told(jobq_job *job, int arg)
+static int do_cancel_ignore(jobq_job *job, int arg)
 {
     return poll_cancellation(job, arg, JOBQ_OUTCOME_DONE);
 }
 
-static int do_heeds(jobq_job *job, int arg)
+static int do_cancel_fail(jobq_job *job, int arg)
 {
-    jobq_job_set_error(job, "Trouble", 7, "nobody wants it", 15, NULL, 0, NULL, 0);
+    jobq_job_set_error(job, "TestError", 9, "aborted after cancellation", 26, NULL, 0, NULL, 0);
     return poll_cancellation(job, arg, JOBQ_OUTCOME_FAILED);
 }
 
-static int do_frees(jobq_job *job, int arg)
+static int do_cancel_release(jobq_job *job, int arg)
 {
     return poll_cancellation(job, arg, JOBQ_OUTCOME_RELEASED);
 }
 
 /* Errors from the progress update and the statement are ignored: the store may be unavailable. */
-static int do_shows(jobq_job *job, int arg)
+static int do_set_result(jobq_job *job, int arg)
 {
     static const char sql[] = "SELECT 1", lua[] = "return 1";
     const char *text = strncmp(pool_dsn, "redis", 5) == 0 ? lua : sql;
@@ -491,11 +493,11 @@ static int do_shows(jobq_job *job, int arg)
         jobq_job_execute_fenced(job, &statement, NULL);
     if (jobq_job_is_kept(job) && jobq_job_set_result(job, JOBQ_FORMAT_JSON, result, (size_t)n) < 0)
         return JOBQ_OUTCOME_FAILED_BY_HANDLER;
-    return do_deaf(job, arg);
+    return do_unresponsive(job, arg);
 }
 
 /* Creates processes that outlive their parent and are adopted by PID 1. */
-static int do_orphans(jobq_job *job, int arg)
+static int do_make_orphans(jobq_job *job, int arg)
 {
     pid_t pid = fork();
 
@@ -503,7 +505,7 @@ static int do_orphans(jobq_job *job, int arg)
         for (int i = 0; i < arg; i++)
             if (fork() == 0) {
                 pause_ms(20 * i);
-                append_to_ledger("orphan", jobq_job_name(job, NULL), jobq_job_id(job));
+                pool_ledger_record("orphan", jobq_job_name(job, NULL), jobq_job_id(job));
                 _exit(i);
             }
         _exit(0);
@@ -516,18 +518,41 @@ static const struct {
     const char *name;
     int (*run)(jobq_job *job, int arg);
 } handlers[] = {
-    {"note", do_note},         {"nap", do_nap},           {"waits", do_waits},
-    {"sleepy", do_sleepy},     {"deaf", do_deaf},         {"stubborn", do_stubborn},
-    {"exit", do_exit},         {"crash", do_crash},       {"fail", do_fail},
-    {"forks", do_forks},       {"closes", do_closes},     {"program", do_program},
-    {"stops", do_stops},       {"spoil", do_spoil},       {"grow", do_grow},
-    {"body", do_body},         {"mutes", do_mutes},       {"prints", do_prints},
-    {"says", do_says},         {"halts", do_halts},       {"floods", do_floods},
-    {"long", do_long},         {"leaves", do_leaves},     {"replaces", do_replaces},
-    {"orphans", do_orphans},   {"lets_go", do_lets_go},   {"later", do_later},
-    {"hopeless", do_hopeless}, {"gives_up", do_gives_up}, {"soils", do_soils},
-    {"varies", do_varies},     {"told", do_told},         {"heeds", do_heeds},
-    {"frees", do_frees},       {"shows", do_shows},
+    {"noop", do_noop},
+    {"sleep", do_sleep},
+    {"wait_for_gate", do_wait_for_gate},
+    {"posix_sleep", do_posix_sleep},
+    {"unresponsive", do_unresponsive},
+    {"ignore_interrupt", do_ignore_interrupt},
+    {"exit", do_exit},
+    {"crash", do_crash},
+    {"fail", do_fail},
+    {"fork", do_fork},
+    {"close_fds", do_close_fds},
+    {"subprocess", do_subprocess},
+    {"stop_worker", do_stop_worker},
+    {"slow_fail", do_slow_fail},
+    {"leak_memory", do_leak_memory},
+    {"check_body", do_check_body},
+    {"block_sigurg", do_block_sigurg},
+    {"print_lines", do_print_lines},
+    {"print_stdio", do_print_stdio},
+    {"print_partial", do_print_partial},
+    {"flood", do_flood},
+    {"print_binary", do_print_binary},
+    {"daemonize", do_daemonize},
+    {"redirect_output", do_redirect_output},
+    {"make_orphans", do_make_orphans},
+    {"release", do_release},
+    {"retry_after", do_retry_after},
+    {"not_retryable", do_not_retryable},
+    {"call_fail", do_call_fail},
+    {"cleanup_error", do_cleanup_error},
+    {"mixed_outcomes", do_mixed_outcomes},
+    {"cancel_ignore", do_cancel_ignore},
+    {"cancel_fail", do_cancel_fail},
+    {"cancel_release", do_cancel_release},
+    {"set_result", do_set_result},
 };
 enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 
@@ -537,12 +562,12 @@ static int handle(jobq_job *job, void *payload)
     int outcome = JOBQ_OUTCOME_UNKNOWN_NAME;
 
     (void)payload;
-    append_to_ledger("begin", name, jobq_job_id(job));
+    pool_ledger_record("begin", name, jobq_job_id(job));
     for (size_t i = 0; i < HANDLERS; i++)
         if (strcmp(handlers[i].name, name) == 0)
-            outcome = handlers[i].run(job, argument(job));
+            outcome = handlers[i].run(job, pool_argument(job));
     if (outcome == JOBQ_OUTCOME_DONE)
-        append_to_ledger("end", name, jobq_job_id(job));
+        pool_ledger_record("end", name, jobq_job_id(job));
     return outcome;
 }
 
@@ -555,21 +580,21 @@ static int run_hook(jobq_job *job, const jobq_info *dead)
 
     if (jobq_info_context(dead, 0, &key, &key_n, &value, &value_n))
         arg = atoi(value);
-    append_to_ledger("hook", jobq_info_text(dead, JOBQ_INFO_REASON, NULL), id);
+    pool_ledger_record("hook", jobq_info_text(dead, JOBQ_INFO_REASON, NULL), id);
     switch (arg) {
     case POOL_HOOK_FAILS:
         return do_fail(job, 0);
     case POOL_HOOK_CRASHES:
         return do_crash(job, SIGSEGV);
     case POOL_HOOK_HANGS:
-        return do_nap(job, 60000);
-    case POOL_HOOK_IS_DEAF:
-        return do_deaf(job, 60000);
-    case POOL_HOOK_CLOSES: /* all descriptors */
-        do_closes(job, 0);
+        return do_sleep(job, 60000);
+    case POOL_HOOK_UNRESPONSIVE:
+        return do_unresponsive(job, 60000);
+    case POOL_HOOK_CLOSES_FDS: /* all descriptors */
+        do_close_fds(job, 0);
         break;
-    case POOL_HOOK_NAPS:
-        return do_nap(job, 400);
+    case POOL_HOOK_SLEEPS:
+        return do_sleep(job, 400);
     case POOL_HOOK_RECOVERS:
         if (jobq_job_get(job, JOBQ_JOB_FAILURES) > 0)
             break;
@@ -578,14 +603,14 @@ static int run_hook(jobq_job *job, const jobq_info *dead)
     default:
         break;
     }
-    append_to_ledger("hooked", jobq_job_queue(job, NULL), id);
+    pool_ledger_record("hook-done", jobq_job_queue(job, NULL), id);
     return JOBQ_OUTCOME_DONE;
 }
 
 /* Simulates a slow listener for jobs named "exit". */
 static void record_event(const char *name, const jobq_job *job)
 {
-    append_to_ledger("event", name, jobq_job_id(job));
+    pool_ledger_record("event", name, jobq_job_id(job));
     if (strcmp(jobq_job_name(job, NULL), "exit") == 0)
         pause_ms(60000);
 }
@@ -614,14 +639,14 @@ static int run_with_events(jobq_worker *worker)
 
 static void set_options(jobq_conf *conf, const char *options)
 {
-    char copy[512], *rest = copy, *word, *value;
+    char copy[512], *rest = copy, *key, *value;
 
     snprintf(copy, sizeof(copy), "%s", options ? options : "");
-    while ((word = strtok_r(rest, " ", &rest))) {
-        value = strchr(word, '=');
+    while ((key = strtok_r(rest, " ", &rest))) {
+        value = strchr(key, '=');
         assert_non_null(value);
         *value++ = '\0';
-        assert_ok(jobq_conf_set(conf, word, value, strlen(value)));
+        assert_ok(jobq_conf_set(conf, key, value, strlen(value)));
     }
 }
 
@@ -631,69 +656,60 @@ static void exit_at_start(void *payload)
     _exit(7);
 }
 
-static void grow_at_start(void *payload)
+static void allocate_at_start(void *payload)
 {
-    const size_t n = (size_t)40 << 20;
-    char *p = malloc(n);
-
     (void)payload;
-    for (size_t i = 0; p && i < n; i += 4096)
-        ((volatile char *)p)[i] = 1;
+    do_leak_memory(NULL, 40);
 }
 
 static void retire_at_start(void *payload)
 {
-    static const char text[] = "a listener gave up";
+    static const char text[] = "a listener failed";
 
     (void)payload;
     jobq_worker_retire(running_worker, text, sizeof(text) - 1);
 }
 
 /* Kills the child as soon as it is idle, if the marker file exists. */
-static void die_idle(void *payload)
+static void die_when_idle(void *payload)
 {
     char path[300];
 
     (void)payload;
-    snprintf(path, sizeof(path), "%s.deadly", ledger_path);
+    snprintf(path, sizeof(path), "%s.die", ledger_path);
     if (access(path, F_OK) != 0)
         return;
-    append_to_ledger("died", "child", "-");
+    pool_ledger_record("died", "child", "-");
     raise(SIGKILL);
 }
 
-static bool is_mode(const pool *p, const char *mode)
+static void sleep_at_start(void *payload)
 {
-    return p->start_mode && strcmp(p->start_mode, mode) == 0;
-}
-
-static void linger_at_start(void *payload)
-{
-    struct timespec pause = {0, 700000000};
-
     (void)payload;
-    nanosleep(&pause, NULL);
-    append_to_ledger("born", "child", "-");
+    pause_ms(700);
+    pool_ledger_record("started", "child", "-");
 }
 
-/* Returns the child startup hook for the pool's start_mode, or NULL. */
-static void (*at_start(const pool *p))(void *payload)
+typedef void (*child_hook)(void *payload);
+
+/* Returns the hook that each new child runs in the pool's mode, or NULL. */
+static child_hook startup_hook(const pool *p)
 {
-    static const struct {
-        const char *mode;
-        void (*run)(void *payload);
-    } rows[] = {{"exit", exit_at_start},
-                {"fat", grow_at_start},
-                {"slow", linger_at_start},
-                {"retire", retire_at_start}};
-
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-        if (is_mode(p, rows[i].mode))
-            return rows[i].run;
-    return NULL;
+    switch (p->mode) {
+    case POOL_EXIT_AT_START:
+        return exit_at_start;
+    case POOL_RETIRE_AT_START:
+        return retire_at_start;
+    case POOL_ALLOCATE_AT_START:
+        return allocate_at_start;
+    case POOL_SLOW_START:
+        return sleep_at_start;
+    default:
+        return NULL;
+    }
 }
 
-static void redirect(const pool *p)
+static void redirect_streams(const pool *p)
 {
     int fd = open(p->output, O_WRONLY | O_CREAT | O_APPEND, 0600);
 
@@ -706,7 +722,7 @@ static void redirect(const pool *p)
         close(2);
 }
 
-static void write_to_ledger(const pool *p)
+static void log_to_ledger(const pool *p)
 {
     int fd = open(p->ledger, O_WRONLY | O_CREAT | O_APPEND, 0600);
 
@@ -721,17 +737,20 @@ static void register_handlers(const pool *p)
 
     set_options(conf, p->handler_options);
     for (size_t i = 0; i < HANDLERS; i++)
-        if (!p->without || strcmp(p->without, handlers[i].name) != 0)
+        if (!p->omitted_handler || strcmp(p->omitted_handler, handlers[i].name) != 0)
             jobq_worker_handle(running_worker, handlers[i].name, strlen(handlers[i].name), 1,
-                               p->plain && strcmp(p->plain, handlers[i].name) == 0 ? NULL : conf);
+                               p->handler_with_defaults &&
+                                       strcmp(p->handler_with_defaults, handlers[i].name) == 0
+                                   ? NULL
+                                   : conf);
     jobq_conf_free(conf);
 }
 
 static int run_worker(const pool *p, const char *options)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
-    jobq_worker_hooks hooks = {.size = sizeof(hooks), .after_fork_child = at_start(p)};
-    const char *by_default[] = {"default"}, *const *queues = by_default;
+    jobq_worker_hooks hooks = {.size = sizeof(hooks), .after_fork_child = startup_hook(p)};
+    const char *default_queues[] = {"default"}, *const *queues = default_queues;
     size_t count = 1;
     int code;
 
@@ -745,24 +764,24 @@ static int run_worker(const pool *p, const char *options)
     running_pool = p;
     ledger_path = p->ledger;
     pool_dsn = p->dsn;
-    jobq__clock_shift(p->clock_wrong_ms, 0);
+    jobq__clock_shift(p->clock_skew_ms, 0);
     if (p->worker_dsn[0] && jobq_queue_new(p->worker_dsn, NULL, &queue) < 0)
         return 99;
     if (jobq_worker_new(queue, conf, &running_worker) < 0)
         return 99;
     register_handlers(p);
-    if (is_mode(p, "dies"))
-        hooks.idle_enter = die_idle;
+    if (p->mode == POOL_DIE_WHEN_IDLE)
+        hooks.idle_enter = die_when_idle;
     if (hooks.after_fork_child || hooks.idle_enter)
         jobq_worker_set_hooks(running_worker, &hooks);
-    if (is_mode(p, "descriptor"))
-        write_to_ledger(p);
-    if (is_mode(p, "ignore-hup"))
+    if (p->mode == POOL_LOG_TO_LEDGER)
+        log_to_ledger(p);
+    if (p->mode == POOL_IGNORE_SIGHUP)
         signal(SIGHUP, SIG_IGN);
-    if (is_mode(p, "hooks")) {
+    if (p->mode == POOL_FAILURE_HOOKS) {
         jobq_worker_set_failure_hooks(running_worker, true);
         code = run_with_events(running_worker);
-    } else if (is_mode(p, "listen")) {
+    } else if (p->mode == POOL_RECORD_EVENTS) {
         jobq_worker_listen(running_worker, "job.crashed");
         jobq_worker_listen(running_worker, "job.retrying");
         code = run_with_events(running_worker);
@@ -818,6 +837,12 @@ int pool_set_up(void **state)
     return 0;
 }
 
+int pool_set_up_short_lease(void **state)
+{
+    setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
+    return pool_set_up(state);
+}
+
 int pool_tear_down(void **state)
 {
     pool_close(*state);
@@ -845,7 +870,7 @@ jobq_message *pool_message(const char *name, int arg, const char *options)
     assert_ok(jobq_message_set_name(m, name, strlen(name)));
     assert_ok(jobq_message_add_context(m, "arg", 3, text, (size_t)n));
     set_options(jobq_message_options(m), options);
-    if (strcmp(name, "body") == 0)
+    if (strcmp(name, "check_body") == 0)
         add_body(m, (size_t)arg);
     return m;
 }
@@ -900,10 +925,10 @@ static void become_init(void)
 /* cmocka's signal handlers would run the remaining tests inside a worker process. */
 static void restore_signals(void)
 {
-    static const int numbers[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGSYS};
+    static const int signals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGSYS};
 
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
-        signal(numbers[i], SIG_DFL);
+    for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
+        signal(signals[i], SIG_DFL);
 }
 
 void pool_start(pool *p, const char *options)
@@ -915,8 +940,8 @@ void pool_start(pool *p, const char *options)
     if (p->pid == 0) {
         setpgid(0, 0);
         restore_signals();
-        redirect(p);
-        if (is_mode(p, "pid1"))
+        redirect_streams(p);
+        if (p->mode == POOL_PID1)
             become_init();
         exit(run_worker(p, options));
     }
@@ -931,8 +956,8 @@ int pool_wait(pool *p, int seconds)
     while (waitpid(p->pid, &status, WNOHANG) == 0) {
         pool_dispatcher(p); /* updates p->known */
         if (jobq__clock_mono_ms() > end_ms) {
-            pool_show(p);
-            fail_msg("the worker did not end within %d s", seconds);
+            pool_print_logs(p);
+            fail_msg("the worker did not exit within %d s", seconds);
         }
         pause_ms(5);
     }
@@ -951,7 +976,13 @@ void pool_signal(pool *p, int number)
     assert_int_equal(kill(p->pid, number), 0);
 }
 
-int pool_ledger(const pool *p, const char *prefix)
+void pool_stop(pool *p, int seconds)
+{
+    pool_signal(p, SIGTERM);
+    assert_int_equal(pool_wait(p, seconds), 0);
+}
+
+int pool_ledger_count(const pool *p, const char *prefix)
 {
     FILE *f = fopen(p->ledger, "r");
     char line[600];
@@ -964,7 +995,7 @@ int pool_ledger(const pool *p, const char *prefix)
     return n;
 }
 
-pid_t pool_runner(const pool *p, const char *prefix)
+pid_t pool_ledger_pid(const pool *p, const char *prefix)
 {
     FILE *f = fopen(p->ledger, "r");
     char line[600];
@@ -978,7 +1009,7 @@ pid_t pool_runner(const pool *p, const char *prefix)
     return pid;
 }
 
-int pool_runners(const pool *p, const char *prefix)
+int pool_ledger_pid_count(const pool *p, const char *prefix)
 {
     FILE *f = fopen(p->ledger, "r");
     char line[600];
@@ -1001,7 +1032,7 @@ int pool_runners(const pool *p, const char *prefix)
 
 enum { OUTPUT_MAX = 16 << 20 };
 
-static char *read_whole(const char *path)
+static char *read_file(const char *path)
 {
     FILE *f = fopen(path, "r");
     char *text = calloc(1, OUTPUT_MAX);
@@ -1015,23 +1046,23 @@ static char *read_whole(const char *path)
 
 char *pool_output(const pool *p)
 {
-    return read_whole(p->output);
+    return read_file(p->output);
 }
 
 bool pool_output_contains(const pool *p, const char *text)
 {
-    char *all = read_whole(p->output);
+    char *all = read_file(p->output);
     const bool found = strstr(all, text) != NULL;
 
     free(all);
     return found;
 }
 
-void pool_show(const pool *p)
+void pool_print_logs(const pool *p)
 {
-    char *output = read_whole(p->output), *ledger = read_whole(p->ledger);
+    char *output = read_file(p->output), *ledger = read_file(p->ledger);
 
-    /* print_message truncates */
+    /* cmocka's print_message() would truncate long output. */
     fprintf(stderr, "--- output\n%s--- ledger\n%s---\n", output, ledger);
     free(output);
     free(ledger);
@@ -1045,20 +1076,28 @@ int64_t pool_stat(pool *p, jobq_stat which)
     return values[which];
 }
 
-const char *pool_job(pool *p, const char *id)
+const char *pool_job_summary(pool *p, const char *id)
 {
     static char text[200];
     jobq_info *info;
 
     if (jobq_queue_find(p->queue, id, strlen(id), &info) < 0)
         return "gone";
-    snprintf(text, sizeof(text), "%s %lld %lld %lld",
+    snprintf(text, sizeof(text), "%s failures=%lld crashes=%lld deliveries=%lld",
              jobq_state_name((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE)),
              (long long)jobq_info_number(info, JOBQ_INFO_FAILURES),
              (long long)jobq_info_number(info, JOBQ_INFO_CRASHES),
              (long long)jobq_info_number(info, JOBQ_INFO_DELIVERIES));
     jobq_info_free(info);
     return text;
+}
+
+void pool_assert_job(pool *p, const char *id, const char *prefix)
+{
+    const char *summary = pool_job_summary(p, id);
+
+    if (strncmp(summary, prefix, strlen(prefix)) != 0)
+        fail_msg("job %s: expected \"%s...\", got \"%s\"", id, prefix, summary);
 }
 
 /* ---- process discovery ----------------------------------------------------------------------- */
@@ -1117,7 +1156,7 @@ size_t pool_children(pool *p, pid_t *out, size_t max)
     return find_processes(p, false, out, max);
 }
 
-bool pool_is_all_gone(const pool *p)
+bool pool_all_exited(const pool *p)
 {
     for (size_t i = 0; i < p->known_count; i++)
         if (kill(p->known[i], 0) == 0)

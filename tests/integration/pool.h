@@ -16,30 +16,36 @@
 #include <sys/types.h>
 #include <unistd.h>
 
+/* Special behaviour of the worker and its children. */
+typedef enum {
+    POOL_NORMAL,
+    POOL_EXIT_AT_START,     /* children exit with status 7 at startup */
+    POOL_RETIRE_AT_START,   /* children request their replacement at startup */
+    POOL_ALLOCATE_AT_START, /* children allocate 40 MB at startup */
+    POOL_SLOW_START,        /* children sleep for 700 ms at startup, then record "started" */
+    POOL_DIE_WHEN_IDLE,     /* idle children kill themselves while the file LEDGER.die exists */
+    POOL_IGNORE_SIGHUP,     /* as under nohup */
+    POOL_RECORD_EVENTS,     /* job.crashed and job.retrying events are recorded in the ledger */
+    POOL_FAILURE_HOOKS,     /* failure hooks are run (see pool_push) */
+    POOL_LOG_TO_LEDGER,     /* the worker writes its log to the ledger */
+    POOL_PID1               /* the master is PID 1 of a namespace, and `pid` is its parent */
+} pool_mode;
+
 typedef struct {
-    char db[256], ledger[256], output[256]; /* db: the file of a fresh SQLite store */
-    char dsn[512], worker_dsn[512];         /* an empty worker_dsn means: use dsn */
-    jobq_queue *queue;                      /* the test's own handle */
-    int64_t clock_wrong_ms;                 /* offset added to the worker's wall clock */
-    const char *queues[4];                  /* queues to serve; "default" if empty */
-    pid_t pid;                              /* the master; leads a process group of its own */
-    pid_t known[64];                        /* every process of the pool seen so far */
+    char db[256];                   /* the database file, if the store is a new SQLite store */
+    char ledger[256], output[256];  /* paths of the ledger and of the worker's output */
+    char dsn[512], worker_dsn[512]; /* the worker uses dsn if worker_dsn is empty */
+    jobq_queue *queue;              /* the test's own handle */
+    int64_t clock_skew_ms;          /* offset added to the worker's wall clock */
+    const char *queues[4];          /* queues to serve; "default" if empty */
+    pid_t pid;                      /* the master, which leads its own process group */
+    pid_t known[64];                /* every process of the pool seen so far */
     size_t known_count;
-    /* Special worker behaviour, or NULL:
-     *   "exit", "retire"  children exit, or ask to be replaced, at startup
-     *   "fat", "slow"     children allocate 40 MB, or sleep 700 ms, at startup
-     *   "dies"            children die when idle, as long as the file LEDGER.deadly exists
-     *   "ignore-hup"      SIGHUP is ignored, as under nohup
-     *   "listen"          job.crashed and job.retrying events are recorded in the ledger
-     *   "hooks"           failure hooks are run (see pool_push)
-     *   "descriptor"      the worker logs to the ledger
-     *   "pid1"            the master is PID 1 of a namespace, and `pid` is its parent */
-    const char *start_mode;
-    const char *handler_options; /* for all handlers, such as "tries=5"; may be NULL */
-    const char *plain;           /* a handler that is exempt from handler_options */
-    /* Optional replacement for jobq_worker_run(). */
-    int (*loop)(jobq_worker *worker);
-    const char *without; /* a handler to leave unregistered, or NULL */
+    pool_mode mode;
+    const char *handler_options;       /* for all handlers, such as "tries=5"; may be NULL */
+    const char *handler_with_defaults; /* a handler that is exempt from handler_options */
+    const char *omitted_handler;       /* a handler to leave unregistered, or NULL */
+    int (*loop)(jobq_worker *worker);  /* optional replacement for jobq_worker_run() */
     /* The worker's stdout and stderr: 0 selects the file `output`, and -1 closes the stream. */
     int stdout_fd, stderr_fd;
 } pool;
@@ -52,56 +58,59 @@ void pool_open_at(pool *p, const char *dsn, const char *worker_dsn);
 void pool_close(pool *p);
 /* For cmocka: *state is a pool on a fresh store. */
 int pool_set_up(void **state);
+/* Like pool_set_up(), but also permits leases below the normal minimum. */
+int pool_set_up_short_lease(void **state);
 int pool_tear_down(void **state);
 
 /* Pushes a job with options such as "timeout=0.5 tries=1". The returned id is valid until the next
  * push. The handlers and their arguments are:
- *   note            does nothing
- *   nap MS          sleeps, and ends as timed out or stopped when interrupted
- *   waits           like nap, until the ledger contains "said go"
- *   sleepy S        calls sleep(S) once; an interrupt wakes it
- *   deaf MS         sleeps without checking for interrupts
- *   stubborn MS     receives interrupts but ignores them
- *   exit N          calls exit(N)
- *   crash SIGNAL    raises the signal
- *   fail            fails immediately
- *   spoil MS        like nap, then fails
- *   lets_go N       releases the job N times, then succeeds
- *   later MS        fails with an explicit retry delay
- *   hopeless        fails with an error that is not retryable
- *   gives_up        calls jobq_job_fail()
- *   soils           reports a failed cleanup
- *   varies          fails, crashes, releases and succeeds in turn; records "attempt K ID PID"
- *   forks MS        forks three processes that return from the handler, reaps them, then sleeps
- *   closes          closes descriptors from 3 up and reuses their numbers
- *   program MS      runs /bin/sleep and waits for it
- *   grow MB         leaks memory
- *   body N          verifies its body of N bytes
- *   mutes MS        ignores and blocks SIGURG, then sleeps
- *   stops MS        asks the worker to stop, then sleeps
- *   prints N        prints N lines "<ID i ID>" in fragments, every third also to stderr
- *   says            prints "said ID" and an unterminated "tail ID" through stdio
- *   halts MS        prints "half a line of ID", records "halted", then acts like deaf
- *   floods KB       prints lines of 1000 bytes
- *   long N          prints one line of N binary bytes
- *   leaves MS       detaches a process that records "left" and prints after MS
- *   orphans N       creates N short-lived orphans, each of which records "orphan"
- *   told MS         sleeps, and records "told" when it notices a cancellation
- *   heeds MS        like told, but fails one second after the cancellation
- *   frees MS        like heeds, but releases the job
- *   shows MS        reports progress, may execute a fenced statement, and returns its id
- *   replaces        prints "still ours", redirects stdout and closes stderr
+ *   noop                 does nothing
+ *   sleep MS             sleeps, and ends as timed out or stopped when interrupted
+ *   wait_for_gate        like sleep, until the test calls pool_open_gate()
+ *   posix_sleep S        calls sleep(S) once; an interrupt wakes it
+ *   unresponsive MS      sleeps without checking for interrupts
+ *   ignore_interrupt MS  sleeps, and only records "ignored-interrupt" when interrupted
+ *   exit N               calls exit(N)
+ *   crash SIGNAL         raises the signal
+ *   fail                 fails immediately
+ *   slow_fail MS         like sleep, then fails
+ *   release N            releases the job N times, then succeeds
+ *   retry_after MS       fails with an explicit retry delay
+ *   not_retryable        fails with an error that is not retryable
+ *   call_fail            calls jobq_job_fail()
+ *   cleanup_error        reports a failed cleanup
+ *   mixed_outcomes       fails, crashes, releases, then succeeds; records "attempt K ID PID"
+ *   fork MS              forks three processes that return from the handler, reaps them, sleeps
+ *   close_fds            closes descriptors from 3 up and reuses their numbers
+ *   subprocess MS        runs /bin/sleep, records "spawned" and waits for it
+ *   leak_memory MB       allocates memory and never frees it
+ *   check_body N         verifies its body of N bytes
+ *   block_sigurg MS      ignores and blocks SIGURG, then sleeps
+ *   stop_worker MS       calls jobq_worker_stop(), then sleeps
+ *   print_lines N        prints N lines "<ID i ID>" in fragments, every third also to stderr
+ *   print_stdio          prints "line ID" and an unterminated "tail ID" through stdio
+ *   print_partial MS     prints an unterminated line, records "printed", then is unresponsive
+ *   print_binary N       prints one line of N binary bytes
+ *   flood KB             prints lines of 1000 bytes
+ *   redirect_output      prints "before redirect", redirects stdout and closes stderr
+ *   daemonize MS         detaches a process that records "detached" and prints after MS
+ *   make_orphans N       creates N short-lived orphans, each of which records "orphan"
+ *   cancel_ignore MS     sleeps, and records "noticed-cancel" when the job is cancelled
+ *   cancel_fail MS       like cancel_ignore, but fails one second after the cancellation
+ *   cancel_release MS    like cancel_fail, but releases the job
+ *   set_result MS        reports progress, may execute a fenced statement, and returns its id
  * Each handler records "begin NAME ID PID" and, on success, "end NAME ID PID".
  *
- * In "hooks" mode, the failure hook records "hook REASON ID PID" and, on success, "hooked QUEUE ID
- * PID". Pass one of these constants as the job's argument to change its behaviour. */
+ * With POOL_FAILURE_HOOKS, the failure hook records "hook REASON ID PID" and, on success,
+ * "hook-done QUEUE ID PID". Pass one of these constants as the job's argument to change its
+ * behaviour. */
 enum {
     POOL_HOOK_FAILS = 101,
     POOL_HOOK_CRASHES,
     POOL_HOOK_HANGS,
-    POOL_HOOK_IS_DEAF,
-    POOL_HOOK_CLOSES,
-    POOL_HOOK_NAPS,
+    POOL_HOOK_UNRESPONSIVE,
+    POOL_HOOK_CLOSES_FDS,
+    POOL_HOOK_SLEEPS,
     POOL_HOOK_RECOVERS /* fails on the first attempt and succeeds on the second */
 };
 const char *pool_push(pool *p, const char *name, int arg, const char *options);
@@ -112,10 +121,15 @@ int pool_try_push_many(pool *p, const char *name, int arg, const char *options, 
 /* Builds the message that pool_push() would push. */
 jobq_message *pool_message(const char *name, int arg, const char *options);
 /* Appends a line to the ledger in a single write. */
-void pool_write(const pool *p, const char *line);
+void pool_ledger_write(const pool *p, const char *line);
 
-/* For use in `loop`: append a line to the ledger, and get the job's argument. */
-void pool_note(const char *what, const char *name, const char *id);
+/* The gate lets a test decide when handlers finish: they wait until it is open. */
+void pool_open_gate(const pool *p);
+bool pool_gate_is_open(const pool *p);
+
+/* For handlers: appends the line "EVENT NAME ID PID" to the ledger. */
+void pool_ledger_record(const char *event, const char *name, const char *id);
+/* For handlers: returns the `arg` that the job was pushed with. */
 int pool_argument(const jobq_job *job);
 
 /* Starts the worker with these options ("processes=2 once=1") on queue "default". */
@@ -124,22 +138,27 @@ void pool_start(pool *p, const char *options);
 int pool_wait(pool *p, int seconds);
 int pool_run(pool *p, const char *options); /* pool_start(), then pool_wait() */
 void pool_signal(pool *p, int number);
+/* Sends SIGTERM and asserts that the worker exits with 0 within `seconds`. */
+void pool_stop(pool *p, int seconds);
 
-int pool_ledger(const pool *p, const char *prefix); /* counts ledger lines with this prefix */
-bool pool_output_contains(const pool *p, const char *text);    /* searches stdout and stderr */
-char *pool_output(const pool *p);                   /* the caller frees the result */
-void pool_show(const pool *p);                      /* prints the output and the ledger */
-int64_t pool_stat(pool *p, jobq_stat which);        /* of queue "default" */
-/* Returns "state failures crashes deliveries" in a static buffer, or "gone" if not found. */
-const char *pool_job(pool *p, const char *id);
+int pool_ledger_count(const pool *p, const char *prefix); /* counts ledger lines with this prefix */
+bool pool_output_contains(const pool *p, const char *text); /* searches stdout and stderr */
+char *pool_output(const pool *p);                           /* the caller frees the result */
+void pool_print_logs(const pool *p);                        /* prints the output and the ledger */
+int64_t pool_stat(pool *p, jobq_stat which);                /* for the queue "default" */
+/* Returns "STATE failures=N crashes=N deliveries=N" in a static buffer, or "gone" if not found. */
+const char *pool_job_summary(pool *p, const char *id);
+/* Asserts that the job's summary starts with `prefix`. */
+void pool_assert_job(pool *p, const char *id, const char *prefix);
 
 pid_t pool_dispatcher(pool *p); /* 0 if no dispatcher is running */
 /* Sends SIGKILL and returns whether that succeeded. Rejects pid 0, which would kill the test. */
 bool pool_kill(pid_t pid);
 size_t pool_children(pool *p, pid_t *out, size_t max);
 /* Returns the pid in the first ledger line with this prefix, or 0. */
-pid_t pool_runner(const pool *p, const char *prefix);
-int pool_runners(const pool *p, const char *prefix); /* counts distinct pids in such lines */
-bool pool_is_all_gone(const pool *p);                /* every process ever seen has ended */
+pid_t pool_ledger_pid(const pool *p, const char *prefix);
+int pool_ledger_pid_count(const pool *p,
+                          const char *prefix); /* counts distinct pids in such lines */
+bool pool_all_exited(const pool *p);           /* every process ever seen has ended */
 
 #endif

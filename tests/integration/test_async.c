@@ -12,18 +12,19 @@
 
 /* ---- the child ------------------------------------------------------------------------------- */
 
-enum { OPEN_MAX_JOBS = 300 };
+enum { MAX_RUNNING = 300 };
 
-/* A running job. "nap" obeys interrupts, "stubborn" ignores them, and "soils" and "fail" fail. */
+/* A running job. "sleep" obeys interrupts, "ignore_interrupt" ignores them, and
+ * "cleanup_error" and "fail" fail. */
 typedef struct {
-    jobq_job *job; /* NULL = free */
+    jobq_job *job; /* NULL if the slot is free */
     int64_t end_ms;
     bool interruptible;
     jobq_outcome outcome;
-} open_job;
+} running_job;
 
-static open_job jobs[OPEN_MAX_JOBS];
-static int open_count;
+static running_job jobs[MAX_RUNNING];
+static int running_count;
 
 static bool is_named(const jobq_job *job, const char *name)
 {
@@ -37,7 +38,7 @@ static void inject_fault(const jobq_job *job)
         raise(pool_argument(job));
     if (is_named(job, "exit"))
         _exit(pool_argument(job));
-    if (is_named(job, "deaf")) /* blocks the whole loop */
+    if (is_named(job, "unresponsive")) /* blocks the whole loop */
         usleep((useconds_t)pool_argument(job) * 1000);
 }
 
@@ -48,64 +49,64 @@ static void start_job(jobq_job *job)
 
     while (jobs[i].job)
         i++;
-    jobs[i] = (open_job){.job = job,
-                         .end_ms = jobq__clock_mono_ms() + pool_argument(job),
-                         .interruptible = is_named(job, "nap"),
-                         .outcome = is_named(job, "soils")  ? JOBQ_OUTCOME_CLEANUP_FAILED
-                                    : is_named(job, "fail") ? JOBQ_OUTCOME_FAILED
-                                                            : JOBQ_OUTCOME_DONE};
-    if (!is_named(job, "nap") && !is_named(job, "stubborn"))
+    jobs[i] = (running_job){.job = job,
+                            .end_ms = jobq__clock_mono_ms() + pool_argument(job),
+                            .interruptible = is_named(job, "sleep"),
+                            .outcome = is_named(job, "cleanup_error") ? JOBQ_OUTCOME_CLEANUP_FAILED
+                                       : is_named(job, "fail")        ? JOBQ_OUTCOME_FAILED
+                                                                      : JOBQ_OUTCOME_DONE};
+    if (!is_named(job, "sleep") && !is_named(job, "ignore_interrupt"))
         jobs[i].end_ms = 0;
-    snprintf(count, sizeof(count), "%d", ++open_count);
-    pool_note("begin", jobq_job_name(job, NULL), jobq_job_id(job));
-    pool_note("open", count, jobq_job_id(job));
+    snprintf(count, sizeof(count), "%d", ++running_count);
+    pool_ledger_record("begin", jobq_job_name(job, NULL), jobq_job_id(job));
+    pool_ledger_record("running", count, jobq_job_id(job));
     inject_fault(job);
 }
 
-static void finish_job(open_job *one, jobq_outcome outcome)
+static void finish_job(running_job *slot, jobq_outcome outcome)
 {
-    jobq_job *job = one->job;
+    jobq_job *job = slot->job;
 
     if (outcome == JOBQ_OUTCOME_DONE)
-        pool_note("end", jobq_job_name(job, NULL), jobq_job_id(job));
+        pool_ledger_record("end", jobq_job_name(job, NULL), jobq_job_id(job));
     if (outcome == JOBQ_OUTCOME_TIMED_OUT)
-        pool_note("overdue", jobq_job_name(job, NULL), jobq_job_id(job));
-    one->job = NULL;
-    open_count--;
+        pool_ledger_record("timed-out", jobq_job_name(job, NULL), jobq_job_id(job));
+    slot->job = NULL;
+    running_count--;
     jobq_job_settle(job, outcome, -1);
 }
 
-static void poll_job(open_job *one)
+static void poll_job(running_job *slot)
 {
-    const int kind = one->interruptible ? jobq_job_interrupted(one->job) : JOBQ_INTERRUPT_NONE;
+    const int kind = slot->interruptible ? jobq_job_interrupted(slot->job) : JOBQ_INTERRUPT_NONE;
 
     if (kind == JOBQ_INTERRUPT_TIMEOUT)
-        finish_job(one, JOBQ_OUTCOME_TIMED_OUT);
+        finish_job(slot, JOBQ_OUTCOME_TIMED_OUT);
     else if (kind == JOBQ_INTERRUPT_STOP)
-        finish_job(one, JOBQ_OUTCOME_STOPPED);
-    else if (jobq__clock_mono_ms() >= one->end_ms)
-        finish_job(one, one->outcome);
+        finish_job(slot, JOBQ_OUTCOME_STOPPED);
+    else if (jobq__clock_mono_ms() >= slot->end_ms)
+        finish_job(slot, slot->outcome);
 }
 
 static void poll_jobs(void)
 {
-    for (int i = 0; i < OPEN_MAX_JOBS; i++)
+    for (int i = 0; i < MAX_RUNNING; i++)
         if (jobs[i].job)
             poll_job(&jobs[i]);
 }
 
 /* An idle child reis on the worker's descriptor to wake it. */
-static void wait_for(jobq_worker *worker)
+static void wait_for_wakeup(jobq_worker *worker)
 {
     struct pollfd fd = {.fd = jobq_worker_fd(worker), .events = POLLIN};
 
     if (fd.fd < 0)
-        pool_note("no", "descriptor", "-");
-    if (poll(&fd, 1, open_count ? 5 : 5000) == 0 && open_count == 0)
-        pool_note("slept", "long", "-");
+        pool_ledger_record("no", "descriptor", "-");
+    if (poll(&fd, 1, running_count ? 5 : 5000) == 0 && running_count == 0)
+        pool_ledger_record("missed", "wakeup", "-");
 }
 
-static int loop(jobq_worker *worker)
+static int run_event_loop(jobq_worker *worker)
 {
     int code = 0, rc = jobq_worker_start(worker, NULL, 0, NULL, &code);
     jobq_event *event;
@@ -113,15 +114,15 @@ static int loop(jobq_worker *worker)
 
     if (rc < 0 || rc == JOBQ_ROLE_MASTER)
         return rc < 0 ? rc : code;
-    while ((rc = jobq_worker_poll(worker, &job, &event)) > 0 || (rc == 0 && open_count > 0)) {
+    while ((rc = jobq_worker_poll(worker, &job, &event)) > 0 || (rc == 0 && running_count > 0)) {
         if (rc == JOBQ_STEP_JOB)
             start_job(job);
         else
-            wait_for(worker);
+            wait_for_wakeup(worker);
         poll_jobs();
     }
     if (rc < 0)
-        pool_note("refused", jobq_error_message(jobq_error_last()), "-");
+        pool_ledger_record("error", jobq_error_message(jobq_error_last()), "-");
     return jobq_worker_finish(worker);
 }
 
@@ -132,39 +133,28 @@ static int set_up(void **state)
     static pool p;
 
     pool_open(&p);
-    p.loop = loop;
+    p.loop = run_event_loop;
     p.handler_options = "async_concurrency=50";
     *state = &p;
     return 0;
 }
 
-static int tear_down(void **state)
-{
-    pool_close(*state);
-    return 0;
-}
-
-static void end_worker(pool *p)
-{
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 30), 0);
-}
-
 /* Returns the outcome of attempt i, such as "timed_out" or "crashed shared". */
-static const char *attempt(pool *p, const char *id, size_t i)
+static const char *attempt_outcome(pool *p, const char *id, size_t i)
 {
     static char text[64];
-    const char *word = "none";
+    const char *outcome = "none";
     jobq_info *info = NULL;
 
     assert_ok(jobq_queue_find(p->queue, id, strlen(id), &info));
-    jobq_info_attempt(info, i, NULL, NULL, NULL, &word, NULL, NULL);
-    snprintf(text, sizeof(text), "%s%s", word, jobq_info_attempt_shared(info, i) ? " shared" : "");
+    jobq_info_attempt(info, i, NULL, NULL, NULL, &outcome, NULL, NULL);
+    snprintf(text, sizeof(text), "%s%s", outcome,
+             jobq_info_attempt_shared(info, i) ? " shared" : "");
     jobq_info_free(info);
     return text;
 }
 
-static int64_t duration_ms(pool *p, const char *options)
+static int64_t timed_run_ms(pool *p, const char *options)
 {
     const int64_t start_ms = jobq__clock_mono_ms();
 
@@ -173,28 +163,28 @@ static int64_t duration_ms(pool *p, const char *options)
 }
 
 /* 100 jobs of 0.5 s would take 50 s sequentially, but only 1 to 2 s with 50 slots. */
-static void test_g1_fifty_at_once(void **state)
+static void test_g1_fifty_jobs_run_concurrently(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "nap", 500, NULL, 100);
-    assert_true(duration_ms(p, "processes=1 stop_when_empty=1") < 10000);
-    assert_int_equal(pool_ledger(p, "end nap"), 100);
-    assert_true(pool_ledger(p, "open 50 ") >= 1);
-    assert_int_equal(pool_ledger(p, "open 51 "), 0);
-    assert_int_equal(pool_ledger(p, "no descriptor"), 0);
+    pool_push_many(p, "sleep", 500, NULL, 100);
+    assert_true(timed_run_ms(p, "processes=1 stop_when_empty=1") < 10000);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 100);
+    assert_true(pool_ledger_count(p, "running 50 ") >= 1);
+    assert_int_equal(pool_ledger_count(p, "running 51 "), 0);
+    assert_int_equal(pool_ledger_count(p, "no descriptor"), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY) + pool_stat(p, JOBQ_STAT_RESERVED), 0);
 }
 
 /* Final attempts also run concurrently, although each is recorded in the store before it starts. */
-static void test_g1_last_tries(void **state)
+static void test_g1_final_attempts_run_concurrently(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "nap", 300, "tries=1", 60);
-    assert_true(duration_ms(p, "processes=1 stop_when_empty=1") < 10000);
-    assert_int_equal(pool_ledger(p, "end nap"), 60);
-    assert_true(pool_ledger(p, "open 20 ") >= 1);
+    pool_push_many(p, "sleep", 300, "tries=1", 60);
+    assert_true(timed_run_ms(p, "processes=1 stop_when_empty=1") < 10000);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 60);
+    assert_true(pool_ledger_count(p, "running 20 ") >= 1);
 }
 
 /* The descriptor wakes the child both when it is idle and while it has running jobs. */
@@ -203,19 +193,19 @@ static void test_g1_descriptor_wakes_child(void **state)
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
 
-    pool_push(p, "nap", 4000, NULL);
+    pool_push(p, "sleep", 4000, NULL);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger(p, "begin nap") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
     for (int i = 1; i <= 3; i++) {
-        pool_push(p, "note", 0, NULL);
-        wait_until(pool_ledger(p, "end note") == i, 3);
+        pool_push(p, "noop", 0, NULL);
+        wait_until(pool_ledger_count(p, "end noop") == i, 3);
     }
-    wait_until(pool_ledger(p, "end nap") == 1, 20);
+    wait_until(pool_ledger_count(p, "end sleep") == 1, 20);
     assert_true(jobq__clock_mono_ms() - start_ms < 15000);
-    pool_push(p, "note", 0, NULL);
-    wait_until(pool_ledger(p, "end note") == 4, 3);
-    end_worker(p);
-    assert_int_equal(pool_ledger(p, "slept long"), 0);
+    pool_push(p, "noop", 0, NULL);
+    wait_until(pool_ledger_count(p, "end noop") == 4, 3);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(p, "missed wakeup"), 0);
 }
 
 /* A handler without async_concurrency runs alone in its child, and no job starves. */
@@ -223,14 +213,14 @@ static void test_g1_sync_handler_runs_alone(void **state)
 {
     pool *p = *state;
 
-    p->plain = "note";
+    p->handler_with_defaults = "noop";
     for (int i = 0; i < 40; i++)
-        pool_push(p, i % 4 == 3 ? "note" : "nap", 50, NULL);
+        pool_push(p, i % 4 == 3 ? "noop" : "sleep", 50, NULL);
     pool_start(p, "processes=1 stop_when_empty=1");
     assert_int_equal(pool_wait(p, 60), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 10);
-    assert_int_equal(pool_ledger(p, "end nap"), 30);
-    assert_true(pool_ledger(p, "open 2 ") >= 1);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 10);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 30);
+    assert_true(pool_ledger_count(p, "running 2 ") >= 1);
 }
 
 /* A child does not exceed the handler's async_concurrency. */
@@ -239,12 +229,12 @@ static void test_g1_concurrency_limit(void **state)
     pool *p = *state;
 
     p->handler_options = "async_concurrency=3";
-    pool_push_many(p, "nap", 100, NULL, 20);
+    pool_push_many(p, "sleep", 100, NULL, 20);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end nap"), 20);
-    assert_true(pool_ledger(p, "open 3 ") >= 1);
-    assert_int_equal(pool_ledger(p, "open 4 "), 0);
-    assert_int_equal(pool_runners(p, "begin nap"), 2);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 20);
+    assert_true(pool_ledger_count(p, "running 3 ") >= 1);
+    assert_int_equal(pool_ledger_count(p, "running 4 "), 0);
+    assert_int_equal(pool_ledger_pid_count(p, "begin sleep"), 2);
 }
 
 /* Rule C5: when the child dies, each running job records a shared crash. */
@@ -254,42 +244,43 @@ static void test_c5_crash_is_shared(void **state)
     char ids[2][64];
 
     for (int i = 0; i < 2; i++)
-        strcpy(ids[i], pool_push(p, "nap", 60000, "backoff=300"));
+        strcpy(ids[i], pool_push(p, "sleep", 60000, "backoff=300"));
     pool_start(p, "processes=1");
-    wait_until(pool_ledger(p, "begin nap") == 2, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 2, 20);
     pool_push(p, "crash", SIGKILL, "tries=1");
     for (int i = 0; i < 2; i++) {
-        wait_until(strcmp(attempt(p, ids[i], 0), "crashed shared") == 0, 20);
-        assert_string_equal(pool_job(p, ids[i]), "delayed 0 1 1");
+        wait_until(strcmp(attempt_outcome(p, ids[i], 0), "crashed shared") == 0, 20);
+        assert_string_equal(pool_job_summary(p, ids[i]),
+                            "delayed failures=0 crashes=1 deliveries=1");
     }
-    end_worker(p);
+    pool_stop(p, 30);
 }
 
 /* Rule D4 does not apply, because the _exit() call cannot be attributed to one job. */
 static void test_c5_exit_is_shared(void **state)
 {
     pool *p = *state;
-    char nap[64], leaver[64];
+    char sleeping[64], exiting[64];
 
-    strcpy(nap, pool_push(p, "nap", 60000, "backoff=300"));
+    strcpy(sleeping, pool_push(p, "sleep", 60000, "backoff=300"));
     pool_start(p, "processes=1");
-    wait_until(pool_ledger(p, "begin nap") == 1, 20);
-    strcpy(leaver, pool_push(p, "exit", 3, "backoff=300"));
-    wait_until(strcmp(attempt(p, leaver, 0), "crashed shared") == 0, 20);
-    assert_string_equal(attempt(p, nap, 0), "crashed shared");
-    end_worker(p);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
+    strcpy(exiting, pool_push(p, "exit", 3, "backoff=300"));
+    wait_until(strcmp(attempt_outcome(p, exiting, 0), "crashed shared") == 0, 20);
+    assert_string_equal(attempt_outcome(p, sleeping, 0), "crashed shared");
+    pool_stop(p, 30);
 }
 
 /* The crash of a job that runs alone is not marked as shared. */
-static void test_c5_crash_alone(void **state)
+static void test_c5_lone_crash_is_not_shared(void **state)
 {
     pool *p = *state;
     char id[64];
 
     strcpy(id, pool_push(p, "crash", SIGSEGV, "backoff=300"));
     pool_start(p, "processes=1");
-    wait_until(strcmp(attempt(p, id, 0), "crashed") == 0, 20);
-    end_worker(p);
+    wait_until(strcmp(attempt_outcome(p, id, 0), "crashed") == 0, 20);
+    pool_stop(p, 30);
 }
 
 /* Rule I1: one job times out and stops, while the others continue. */
@@ -298,166 +289,168 @@ static void test_i1_timeout_affects_one_job(void **state)
     pool *p = *state;
     char id[64];
 
-    pool_push(p, "nap", 2500, NULL);
-    strcpy(id, pool_push(p, "nap", 60000, "timeout=0.5 backoff=300"));
-    pool_push(p, "nap", 2500, NULL);
+    pool_push(p, "sleep", 2500, NULL);
+    strcpy(id, pool_push(p, "sleep", 60000, "timeout=0.5 backoff=300"));
+    pool_push(p, "sleep", 2500, NULL);
     pool_start(p, "processes=1");
-    wait_until(strcmp(attempt(p, id, 0), "timed_out") == 0, 20);
-    assert_string_equal(pool_job(p, id), "delayed 1 0 1");
-    wait_until(pool_ledger(p, "end nap") == 2, 20);
-    assert_int_equal(pool_runners(p, "begin nap"), 1);
-    end_worker(p);
+    wait_until(strcmp(attempt_outcome(p, id, 0), "timed_out") == 0, 20);
+    assert_string_equal(pool_job_summary(p, id), "delayed failures=1 crashes=0 deliveries=1");
+    wait_until(pool_ledger_count(p, "end sleep") == 2, 20);
+    assert_int_equal(pool_ledger_pid_count(p, "begin sleep"), 1);
+    pool_stop(p, 30);
 }
 
 /* When an unresponsive job gets its child killed, the other jobs are requeued without penalty. */
 static void test_i1_kill_spares_others(void **state)
 {
     pool *p = *state;
-    char deaf[64], other[64];
+    char unresponsive[64], other[64];
 
-    strcpy(other, pool_push(p, "nap", 5000, "backoff=300"));
-    strcpy(deaf, pool_push(p, "stubborn", 60000, "timeout=0.5 backoff=300"));
+    strcpy(other, pool_push(p, "sleep", 5000, "backoff=300"));
+    strcpy(unresponsive, pool_push(p, "ignore_interrupt", 60000, "timeout=0.5 backoff=300"));
     pool_start(p, "processes=1");
-    wait_until(strcmp(attempt(p, deaf, 0), "timed_out") == 0, 20);
-    wait_until(pool_ledger(p, "begin nap") == 2, 20);
-    assert_string_equal(pool_job(p, deaf), "delayed 1 0 1");
-    assert_string_equal(pool_job(p, other), "reserved 0 0 2");
-    wait_until(pool_ledger(p, "end nap") == 1, 20);
-    end_worker(p);
+    wait_until(strcmp(attempt_outcome(p, unresponsive, 0), "timed_out") == 0, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 2, 20);
+    assert_string_equal(pool_job_summary(p, unresponsive),
+                        "delayed failures=1 crashes=0 deliveries=1");
+    assert_string_equal(pool_job_summary(p, other), "reserved failures=0 crashes=0 deliveries=2");
+    wait_until(pool_ledger_count(p, "end sleep") == 1, 20);
+    pool_stop(p, 30);
 }
 
 /* Rule H1: running jobs finish, and no more start. */
-static void test_h1_drain(void **state)
+static void test_h1_shutdown_finishes_running_jobs(void **state)
 {
     pool *p = *state;
 
     p->handler_options = "async_concurrency=10";
-    pool_push_many(p, "nap", 2000, NULL, 30);
+    pool_push_many(p, "sleep", 2000, NULL, 30);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger(p, "begin nap") == 10, 20);
-    end_worker(p);
-    assert_int_equal(pool_ledger(p, "end nap"), 10);
-    assert_int_equal(pool_ledger(p, "begin nap"), 10);
+    wait_until(pool_ledger_count(p, "begin sleep") == 10, 20);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 10);
+    assert_int_equal(pool_ledger_count(p, "begin sleep"), 10);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 20);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
 }
 
 /* Rule H1: all running jobs are requeued when the drain timeout expires. */
-static void test_h1_hard_stop(void **state)
+static void test_h1_drain_timeout_requeues_running_jobs(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "nap", 60000, NULL, 10);
+    pool_push_many(p, "sleep", 60000, NULL, 10);
     pool_start(p, "processes=1 drain=1");
-    wait_until(pool_ledger(p, "begin nap") == 10, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 10, 20);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 30), JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 10);
-    assert_int_equal(pool_ledger(p, "end nap"), 0);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 0);
 }
 
 /* Rule D1: after a failed cleanup, the child finishes its other jobs and accepts no more. The
  * failed job is retried only after that child has exited. */
-static void test_d1_retiring_child(void **state)
+static void test_d1_failed_cleanup_retires_child(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "nap", 2000, NULL);
+    pool_push(p, "sleep", 2000, NULL);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger(p, "begin nap") == 1, 20);
-    pool_push(p, "soils", 0, "tries=2 backoff=0");
-    wait_until(pool_ledger(p, "begin soils") == 2, 20);
-    assert_int_equal(pool_ledger(p, "end nap"), 1);
-    assert_int_equal(pool_runners(p, "begin"), 2);
-    end_worker(p);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
+    pool_push(p, "cleanup_error", 0, "tries=2 backoff=0");
+    wait_until(pool_ledger_count(p, "begin cleanup_error") == 2, 20);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 1);
+    assert_int_equal(pool_ledger_pid_count(p, "begin"), 2);
+    pool_stop(p, 30);
 }
 
 /* A child with a blocked event loop gets no more jobs, and its unstarted jobs are reassigned. */
-static void test_blocked_loop(void **state)
+static void test_blocked_loop_gets_no_more_jobs(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "deaf", 6000, NULL);
+    pool_push(p, "unresponsive", 6000, NULL);
     pool_start(p, "processes=2");
-    wait_until(pool_ledger(p, "begin deaf") == 1, 20);
-    pool_push_many(p, "nap", 10, NULL, 60);
-    wait_until(pool_ledger(p, "end nap") == 60, 5);
-    assert_int_equal(pool_ledger(p, "end deaf"), 0);
-    end_worker(p);
+    wait_until(pool_ledger_count(p, "begin unresponsive") == 1, 20);
+    pool_push_many(p, "sleep", 10, NULL, 60);
+    wait_until(pool_ledger_count(p, "end sleep") == 60, 5);
+    assert_int_equal(pool_ledger_count(p, "end unresponsive"), 0);
+    pool_stop(p, 30);
 }
 
 /* The heartbeat covers all concurrent jobs that run longer than the lease. */
-static void test_long_runs_are_listed(void **state)
+static void test_heartbeat_covers_concurrent_jobs(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "nap", 4000, NULL, 5);
+    pool_push_many(p, "sleep", 4000, NULL, 5);
     pool_start(p, "processes=1 lease=2");
-    wait_until(pool_ledger(p, "end nap") == 5, 20);
-    assert_int_equal(pool_ledger(p, "begin nap"), 5);
-    end_worker(p);
+    wait_until(pool_ledger_count(p, "end sleep") == 5, 20);
+    assert_int_equal(pool_ledger_count(p, "begin sleep"), 5);
+    pool_stop(p, 30);
 }
 
 /* Rule C5: a replacement dispatcher adopts all running jobs. */
-static void test_dispatcher_dies(void **state)
+static void test_new_dispatcher_adopts_running_jobs(void **state)
 {
     pool *p = *state;
     pid_t dispatcher;
 
-    pool_push_many(p, "nap", 3000, NULL, 20);
+    pool_push_many(p, "sleep", 3000, NULL, 20);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger(p, "begin nap") == 20, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 20, 20);
     dispatcher = pool_dispatcher(p);
     kill(dispatcher, SIGKILL);
-    wait_until(pool_ledger(p, "end nap") == 20, 20);
-    pool_push_many(p, "nap", 100, NULL, 20);
-    wait_until(pool_ledger(p, "end nap") == 40, 30);
+    wait_until(pool_ledger_count(p, "end sleep") == 20, 20);
+    pool_push_many(p, "sleep", 100, NULL, 20);
+    wait_until(pool_ledger_count(p, "end sleep") == 40, 30);
     wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 0, 20);
-    assert_int_equal(pool_ledger(p, "begin nap"), 40);
+    assert_int_equal(pool_ledger_count(p, "begin sleep"), 40);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 0);
-    end_worker(p);
+    pool_stop(p, 30);
 }
 
 /* Rule L3: a forced cancellation does not affect the other jobs in the child. */
-static void test_l3_cancels_one(void **state)
+static void test_l3_forced_cancel_affects_one_job(void **state)
 {
     pool *p = *state;
     char id[64];
 
-    pool_push(p, "nap", 3000, NULL);
-    strcpy(id, pool_push(p, "nap", 60000, NULL));
-    pool_push(p, "nap", 3000, NULL);
+    pool_push(p, "sleep", 3000, NULL);
+    strcpy(id, pool_push(p, "sleep", 60000, NULL));
+    pool_push(p, "sleep", 3000, NULL);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger(p, "begin nap") == 3, 20);
-    assert_int_equal(assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), true)), 1);
-    wait_until(strncmp(pool_job(p, id), "dead", 4) == 0, 20);
-    wait_until(pool_ledger(p, "end nap") == 2, 20);
-    assert_int_equal(pool_runners(p, "begin nap"), 1);
-    end_worker(p);
+    wait_until(pool_ledger_count(p, "begin sleep") == 3, 20);
+    assert_int_equal(assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), true)),
+                     JOBQ_CANCEL_PENDING);
+    wait_until(strncmp(pool_job_summary(p, id), "dead", 4) == 0, 20);
+    wait_until(pool_ledger_count(p, "end sleep") == 2, 20);
+    assert_int_equal(pool_ledger_pid_count(p, "begin sleep"), 1);
+    pool_stop(p, 30);
 }
 
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_g1_fifty_at_once),
-        STORE_TEST(test_g1_last_tries),
+        STORE_TEST(test_g1_fifty_jobs_run_concurrently),
+        STORE_TEST(test_g1_final_attempts_run_concurrently),
         STORE_TEST(test_g1_descriptor_wakes_child),
         STORE_TEST(test_g1_sync_handler_runs_alone),
         STORE_TEST(test_g1_concurrency_limit),
         STORE_TEST(test_c5_crash_is_shared),
         STORE_TEST(test_c5_exit_is_shared),
-        STORE_TEST(test_c5_crash_alone),
+        STORE_TEST(test_c5_lone_crash_is_not_shared),
         STORE_TEST(test_i1_timeout_affects_one_job),
         STORE_TEST(test_i1_kill_spares_others),
-        STORE_TEST(test_h1_drain),
-        STORE_TEST(test_h1_hard_stop),
-        STORE_TEST(test_d1_retiring_child),
-        STORE_TEST(test_blocked_loop),
-        STORE_TEST(test_long_runs_are_listed),
-        STORE_TEST(test_dispatcher_dies),
-        STORE_TEST(test_l3_cancels_one),
+        STORE_TEST(test_h1_shutdown_finishes_running_jobs),
+        STORE_TEST(test_h1_drain_timeout_requeues_running_jobs),
+        STORE_TEST(test_d1_failed_cleanup_retires_child),
+        STORE_TEST(test_blocked_loop_gets_no_more_jobs),
+        STORE_TEST(test_heartbeat_covers_concurrent_jobs),
+        STORE_TEST(test_new_dispatcher_adopts_running_jobs),
+        STORE_TEST(test_l3_forced_cancel_affects_one_job),
     };
 
     return stores_run_all("integration/async", tests, sizeof(tests) / sizeof(tests[0]), set_up,
-                          tear_down);
+                          pool_tear_down);
 }

@@ -17,38 +17,32 @@ typedef struct {
 
 static int set_up(void **state)
 {
-    static fixture s;
+    static fixture f;
 
     setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
-    s.kind = *(store_kind *)*state;
-    s.server = server_start(store_name(s.kind), false);
-    pool_open_at(&s.ahead, server_dsn(s.server), NULL);
-    pool_open_at(&s.behind, server_dsn(s.server), NULL);
-    s.ahead.clock_wrong_ms = HOUR_MS;
-    s.behind.clock_wrong_ms = -HOUR_MS;
-    *state = &s;
+    f.kind = *(store_kind *)*state;
+    f.server = server_start(store_name(f.kind), false);
+    pool_open_at(&f.ahead, server_dsn(f.server), NULL);
+    pool_open_at(&f.behind, server_dsn(f.server), NULL);
+    f.ahead.clock_skew_ms = HOUR_MS;
+    f.behind.clock_skew_ms = -HOUR_MS;
+    *state = &f;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    fixture *s = *state;
+    fixture *f = *state;
 
-    pool_close(&s->ahead);
-    pool_close(&s->behind);
-    server_remove(s->server);
+    pool_close(&f->ahead);
+    pool_close(&f->behind);
+    server_remove(f->server);
     return 0;
 }
 
-static int count_in_both_ledgers(const fixture *s, const char *prefix)
+static int count_in_both_ledgers(const fixture *f, const char *prefix)
 {
-    return pool_ledger(&s->ahead, prefix) + pool_ledger(&s->behind, prefix);
-}
-
-static void stop(pool *p)
-{
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    return pool_ledger_count(&f->ahead, prefix) + pool_ledger_count(&f->behind, prefix);
 }
 
 /* Delay, run time and backoff are one second each, and together exceed the lease. Skew must not
@@ -56,113 +50,117 @@ static void stop(pool *p)
 static void test_retries_across_skewed_hosts(void **state)
 {
     enum { JOBS = 5, TRIES = 3 };
-    fixture *s = *state;
+    fixture *f = *state;
     char ids[JOBS][129], line[800];
-    const int64_t began_ms = jobq__clock_mono_ms();
+    const int64_t start_ms = jobq__clock_mono_ms();
 
-    pool_start(&s->ahead, "processes=2 lease=2 jitter=0");
-    pool_start(&s->behind, "processes=2 lease=2 jitter=0");
+    pool_start(&f->ahead, "processes=2 lease=2 jitter=0");
+    pool_start(&f->behind, "processes=2 lease=2 jitter=0");
     for (int i = 0; i < JOBS; i++)
-        strcpy(ids[i], pool_push(&s->ahead, "spoil", 1000, "delay=1 tries=3 backoff=1"));
-    assert_int_equal(pool_stat(&s->ahead, JOBQ_STAT_DELAYED), JOBS);
-    wait_until(count_in_both_ledgers(s, "begin spoil") > 0, 10);
-    assert_true(jobq__clock_mono_ms() - began_ms >= 1000);
-    wait_until(pool_stat(&s->ahead, JOBQ_STAT_DEAD) == JOBS, 40);
-    print_message("%lld ms (nothing in the way: 6000 to 12000)\n",
-                  (long long)(jobq__clock_mono_ms() - began_ms));
-    stop(&s->ahead);
-    stop(&s->behind);
+        strcpy(ids[i], pool_push(&f->ahead, "slow_fail", 1000, "delay=1 tries=3 backoff=1"));
+    assert_int_equal(pool_stat(&f->ahead, JOBQ_STAT_DELAYED), JOBS);
+    wait_until(count_in_both_ledgers(f, "begin slow_fail") > 0, 10);
+    assert_true(jobq__clock_mono_ms() - start_ms >= 1000);
+    wait_until(pool_stat(&f->ahead, JOBQ_STAT_DEAD) == JOBS, 40);
+    print_message("took %lld ms (6000 to 12000 on an idle machine)\n",
+                  (long long)(jobq__clock_mono_ms() - start_ms));
+    pool_stop(&f->ahead, 20);
+    pool_stop(&f->behind, 20);
     for (int i = 0; i < JOBS; i++) {
-        snprintf(line, sizeof(line), "begin spoil %s", ids[i]);
-        assert_int_equal(count_in_both_ledgers(s, line), TRIES);
-        assert_string_equal(pool_job(&s->ahead, ids[i]), "dead 3 0 3");
+        snprintf(line, sizeof(line), "begin slow_fail %s", ids[i]);
+        assert_int_equal(count_in_both_ledgers(f, line), TRIES);
+        assert_string_equal(pool_job_summary(&f->ahead, ids[i]),
+                            "dead failures=3 crashes=0 deliveries=3");
     }
-    assert_int_equal(pool_stat(&s->ahead, JOBQ_STAT_BACKLOG), 0);
-    assert_false(pool_output_contains(&s->ahead, "Lease lost") || pool_output_contains(&s->behind, "Lease lost"));
+    assert_int_equal(pool_stat(&f->ahead, JOBQ_STAT_BACKLOG), 0);
+    assert_false(pool_output_contains(&f->ahead, "Lease lost") ||
+                 pool_output_contains(&f->behind, "Lease lost"));
 }
 
 /* A worker with a skewed clock neither expires jobs early nor runs them late. */
-static void check_skewed_worker(fixture *s, pool *p)
+static void check_skewed_worker(pool *p)
 {
     int64_t pushed_ms;
     char retried[129];
 
     pool_start(p, "processes=2");
-    pool_push(p, "note", 0, "expires=60");
+    pool_push(p, "noop", 0, "expires=60");
     strcpy(retried, pool_push(p, "fail", 0, "retry_until=60 tries=2 backoff=0"));
-    wait_until(pool_ledger(p, "end note") == 1, 5); /* at once, and not expired */
+    wait_until(pool_ledger_count(p, "end noop") == 1, 5); /* at once, and not expired */
     /* retried before the deadline */
-    wait_until(strncmp(pool_job(p, retried), "dead 2", 6) == 0, 10);
+    wait_until(strncmp(pool_job_summary(p, retried), "dead failures=2", 15) == 0, 10);
     pushed_ms = jobq__clock_mono_ms();
-    pool_push(p, "deaf", 1, "delay=1");
-    wait_until(pool_ledger(p, "begin deaf") == 1, 10);
+    pool_push(p, "unresponsive", 1, "delay=1");
+    wait_until(pool_ledger_count(p, "begin unresponsive") == 1, 10);
     assert_in_range(jobq__clock_mono_ms() - pushed_ms, 1000, 4000);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10);
-    stop(p);
+    pool_stop(p, 20);
     assert_false(pool_output_contains(p, "expired"));
-    (void)s;
 }
 
-static void test_clock_ahead(void **state)
+static void test_fast_clock_does_not_affect_scheduling(void **state)
 {
-    fixture *s = *state;
+    fixture *f = *state;
 
-    check_skewed_worker(s, &s->ahead);
+    check_skewed_worker(&f->ahead);
 }
 
-static void test_clock_behind(void **state)
+static void test_slow_clock_does_not_affect_scheduling(void **state)
 {
-    fixture *s = *state;
+    fixture *f = *state;
 
-    check_skewed_worker(s, &s->behind);
+    check_skewed_worker(&f->behind);
 }
 
 /* Rule C10, case B127: jobs that run longer than a lease are not rescued by the other worker. */
-static void test_leases_between_clocks(void **state)
+static void test_skew_does_not_expire_leases(void **state)
 {
-    fixture *s = *state;
+    fixture *f = *state;
 
-    pool_push_many(&s->ahead, "nap", 4000, NULL, 2);
-    pool_start(&s->ahead, "processes=1 lease=2 prefetch=0");
-    wait_until(pool_ledger(&s->ahead, "begin nap") == 1, 10);
-    pool_start(&s->behind, "processes=2 lease=2 prefetch=0");
-    wait_until(count_in_both_ledgers(s, "end nap") == 2, 20);
-    wait_until(pool_stat(&s->ahead, JOBQ_STAT_BACKLOG) == 0, 10);
-    stop(&s->ahead);
-    stop(&s->behind);
-    assert_int_equal(count_in_both_ledgers(s, "begin nap"), 2);
+    pool_push_many(&f->ahead, "sleep", 4000, NULL, 2);
+    pool_start(&f->ahead, "processes=1 lease=2 prefetch=0");
+    wait_until(pool_ledger_count(&f->ahead, "begin sleep") == 1, 10);
+    pool_start(&f->behind, "processes=2 lease=2 prefetch=0");
+    wait_until(count_in_both_ledgers(f, "end sleep") == 2, 20);
+    wait_until(pool_stat(&f->ahead, JOBQ_STAT_BACKLOG) == 0, 10);
+    pool_stop(&f->ahead, 20);
+    pool_stop(&f->behind, 20);
+    assert_int_equal(count_in_both_ledgers(f, "begin sleep"), 2);
 }
 
 /* Rules A1, B9, N3, case B127: a producer's skew shows in its ids but does not affect
  * scheduling. */
-static void test_skewed_producer(void **state)
+static void test_producer_skew_does_not_affect_scheduling(void **state)
 {
-    fixture *s = *state;
+    fixture *f = *state;
     char id[129], delayed[129];
 
-    for (int way = -1; way <= 1; way += 2) {
-        jobq__clock_shift((int64_t)way * HOUR_MS, 0);
-        strcpy(id, pool_push(&s->ahead, "note", 0, NULL));
-        strcpy(delayed, pool_push(&s->ahead, "note", 0, "delay=600"));
-        jobq__clock_shift((int64_t)-way * HOUR_MS, 0);
-        assert_string_equal(pool_job(&s->ahead, id), "ready 0 0 0");
-        assert_string_equal(pool_job(&s->ahead, delayed), "delayed 0 0 0");
+    for (int sign = -1; sign <= 1; sign += 2) {
+        jobq__clock_shift((int64_t)sign * HOUR_MS, 0);
+        strcpy(id, pool_push(&f->ahead, "noop", 0, NULL));
+        strcpy(delayed, pool_push(&f->ahead, "noop", 0, "delay=600"));
+        jobq__clock_shift((int64_t)-sign * HOUR_MS, 0);
+        assert_string_equal(pool_job_summary(&f->ahead, id),
+                            "ready failures=0 crashes=0 deliveries=0");
+        assert_string_equal(pool_job_summary(&f->ahead, delayed),
+                            "delayed failures=0 crashes=0 deliveries=0");
     }
-    assert_int_equal(pool_stat(&s->ahead, JOBQ_STAT_READY), 2);
-    assert_int_equal(pool_stat(&s->ahead, JOBQ_STAT_DELAYED), 2);
-    assert_int_equal(pool_run(&s->ahead, "processes=1 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(&s->ahead, "end note"), 2);
+    assert_int_equal(pool_stat(&f->ahead, JOBQ_STAT_READY), 2);
+    assert_int_equal(pool_stat(&f->ahead, JOBQ_STAT_DELAYED), 2);
+    assert_int_equal(pool_run(&f->ahead, "processes=1 stop_when_empty=1"), 0);
+    assert_int_equal(pool_ledger_count(&f->ahead, "end noop"), 2);
 }
 
 int main(void)
 {
     static const store_test tests[] = {
         STORE_TEST(test_retries_across_skewed_hosts),
-        STORE_TEST(test_clock_ahead),
-        STORE_TEST(test_clock_behind),
-        STORE_TEST(test_leases_between_clocks),
-        STORE_TEST(test_skewed_producer),
+        STORE_TEST(test_fast_clock_does_not_affect_scheduling),
+        STORE_TEST(test_slow_clock_does_not_affect_scheduling),
+        STORE_TEST(test_skew_does_not_expire_leases),
+        STORE_TEST(test_producer_skew_does_not_affect_scheduling),
     };
 
-    return stores_run("integration/clock_skew", tests, sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
+    return stores_run("integration/clock_skew", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+                      tear_down);
 }

@@ -11,27 +11,11 @@
 
 #include "util/clock.h"
 
-static int set_up(void **state)
-{
-    static pool p;
-
-    setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
-    pool_open(&p);
-    *state = &p;
-    return 0;
-}
-
-/* The other stores count without locking, so concurrent pushes can exceed the capacity (rule
- * B4). */
-static bool is_exact(void)
+/* PostgreSQL and MariaDB count without locking, so concurrent pushes can exceed the capacity
+ * (rule B4). */
+static bool capacity_is_exact(void)
 {
     return store_under_test() == STORE_SQLITE || store_under_test() == STORE_REDIS;
-}
-
-static void end_worker(pool *p)
-{
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 30), 0);
 }
 
 /* ---- handlers -------------------------------------------------------------------------------- */
@@ -47,69 +31,69 @@ static int take_lock(const jobq_job *job)
     snprintf(path, sizeof(path), "%s.key%d", current_pool->ledger, pool_argument(job));
     fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) != 0)
-        pool_note("clash", jobq_job_name(job, NULL), jobq_job_id(job));
+        pool_ledger_record("overlap", jobq_job_name(job, NULL), jobq_job_id(job));
     return fd;
 }
 
-/* Jobs named "any" derive their outcome from their id and delivery count. Others succeed. */
+/* "random_outcome" jobs derive their outcome from their id and delivery count. Others succeed. */
 static int choose_outcome(jobq_job *job)
 {
     const char *name = jobq_job_name(job, NULL), *id = jobq_job_id(job);
-    const int way = (int)(id[strlen(id) - 1] + jobq_job_get(job, JOBQ_JOB_DELIVERIES)) % 6;
+    const int choice = (int)(id[strlen(id) - 1] + jobq_job_get(job, JOBQ_JOB_DELIVERIES)) % 6;
 
-    if (strcmp(name, "any") != 0)
+    if (strcmp(name, "random_outcome") != 0)
         return JOBQ_OUTCOME_DONE;
-    if (way == 0)
+    if (choice == 0)
         return JOBQ_OUTCOME_FAILED;
-    if (way == 1)
+    if (choice == 1)
         return JOBQ_OUTCOME_RELEASED;
-    if (way == 2)
+    if (choice == 2)
         return JOBQ_OUTCOME_FAILED_BY_HANDLER;
-    if (way == 3)
+    if (choice == 3)
         raise(SIGKILL);
     return JOBQ_OUTCOME_DONE;
 }
 
 /* Rule B6, until_started: the job must not hold its key during any attempt. */
-static int push_again(const jobq_job *job)
+static int push_successor(const jobq_job *job)
 {
-    const int left = pool_argument(job);
+    const int remaining = pool_argument(job);
     char id[129], options[64];
-    pool here = *current_pool;
+    pool copy = *current_pool;
     int rc;
 
-    if (left > 0) {
-        snprintf(options, sizeof(options), "unique=again unique_scope=until_started backoff=0");
-        rc = crowd_push(&here, "again", left - 1, options, id);
+    if (remaining > 0) {
+        snprintf(options, sizeof(options), "unique=chain unique_scope=until_started backoff=0");
+        rc = client_push(&copy, "push_successor", remaining - 1, options, id);
         if (rc < 0 || (rc == 1 && strcmp(id, jobq_job_id(job)) == 0))
-            pool_note("held", "again", jobq_job_id(job));
-        pool_note(rc == 0 ? "stored" : "kept", "again", id);
+            pool_ledger_record("key-not-released", "push_successor", jobq_job_id(job));
+        pool_ledger_record(rc == 0 ? "stored" : "conflict", "push_successor", id);
     }
-    return jobq_job_get(job, JOBQ_JOB_FAILURES) == 0 && left % 3 == 0 ? JOBQ_OUTCOME_FAILED
-                                                                      : JOBQ_OUTCOME_DONE;
+    return jobq_job_get(job, JOBQ_JOB_FAILURES) == 0 && remaining % 3 == 0 ? JOBQ_OUTCOME_FAILED
+                                                                           : JOBQ_OUTCOME_DONE;
 }
 
 static int handle(jobq_job *job, void *payload)
 {
-    const bool again = strcmp(jobq_job_name(job, NULL), "again") == 0;
-    const int fd = again ? -1 : take_lock(job); /* "again" jobs may overlap */
+    const bool pushes_successor = strcmp(jobq_job_name(job, NULL), "push_successor") == 0;
+    const int fd = pushes_successor ? -1 : take_lock(job); /* these jobs may overlap */
     char value[16];
     int outcome;
 
     (void)payload;
     snprintf(value, sizeof(value), "%d", pool_argument(job));
-    pool_note("run", value, jobq_job_id(job));
+    pool_ledger_record("run", value, jobq_job_id(job));
     usleep(2000 + 1000 * (useconds_t)(jobq_job_get(job, JOBQ_JOB_FENCE) % 5));
-    outcome = again ? push_again(job) : choose_outcome(job);
+    outcome = pushes_successor ? push_successor(job) : choose_outcome(job);
     if (fd >= 0)
         close(fd);
-    pool_note(jobq_outcome_name((jobq_outcome)outcome), value, jobq_job_id(job));
+    pool_ledger_record(jobq_outcome_name((jobq_outcome)outcome), value, jobq_job_id(job));
     return outcome;
 }
 
-static int loop(jobq_worker *worker)
+static int run_handlers(jobq_worker *worker)
 {
-    static const char *const names[] = {"any", "plain", "value", "again"};
+    static const char *const names[] = {"random_outcome", "succeed", "debounced", "push_successor"};
 
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (jobq_worker_handle(worker, names[i], strlen(names[i]), 1, NULL) < 0)
@@ -117,10 +101,10 @@ static int loop(jobq_worker *worker)
     return jobq_worker_run(worker, NULL, 0, handle, NULL);
 }
 
-static void start(pool *p, const char *options)
+static void start_worker(pool *p, const char *options)
 {
     current_pool = p;
-    p->loop = loop;
+    p->loop = run_handlers;
     pool_start(p, options);
 }
 
@@ -131,15 +115,15 @@ enum { CAPACITY = 30, PUSHERS = 4 };
 static void push_until_stopped(pool *p, int number)
 {
     (void)number;
-    while (!crowd_is_stopped(p)) {
-        const int rc = crowd_push(p, "plain", 0, "backoff=0 tries=0", NULL);
+    while (!clients_should_stop(p)) {
+        const int rc = client_push(p, "succeed", 0, "backoff=0 tries=0", NULL);
 
         if (rc == 0)
-            pool_write(p, "accepted");
+            pool_ledger_write(p, "accepted");
         else if (rc == JOBQ_EFULL)
-            pool_write(p, "full");
+            pool_ledger_write(p, "full");
         else
-            crowd_must(rc);
+            abort_on_error(rc);
     }
 }
 
@@ -152,51 +136,51 @@ static int64_t count_all(pool *p)
 }
 
 /* Producers fill the queue to its capacity, then keep pushing while a worker consumes jobs. */
-static void test_b4_capacity(void **state)
+static void test_b4_capacity_limits_concurrent_pushes(void **state)
 {
-    const int64_t most = CAPACITY + (is_exact() ? 0 : PUSHERS);
+    const int64_t max_jobs = CAPACITY + (capacity_is_exact() ? 0 : PUSHERS);
     pool *p = *state;
-    int64_t seen = 0;
-    crowd c;
+    int64_t peak = 0;
+    client_group clients;
 
     assert_ok(jobq_queue_set_capacity(p->queue, "default", 7, CAPACITY));
-    crowd_start(&c, p, PUSHERS, push_until_stopped);
-    wait_until(pool_ledger(p, "full") >= 20, 30);
-    assert_in_range(count_all(p), CAPACITY, most);
-    wait_until(pool_ledger(p, "accepted") == count_all(p), 30); /* the ledger lags behind */
-    start(p, "processes=2");
-    for (int i = 0; pool_ledger(p, "done") < 10 * CAPACITY; i++) {
-        const int64_t now = count_all(p);
+    clients_start(&clients, p, PUSHERS, push_until_stopped);
+    wait_until(pool_ledger_count(p, "full") >= 20, 30);
+    assert_in_range(count_all(p), CAPACITY, max_jobs);
+    wait_until(pool_ledger_count(p, "accepted") == count_all(p), 30); /* the ledger lags behind */
+    start_worker(p, "processes=2");
+    for (int i = 0; pool_ledger_count(p, "done") < 10 * CAPACITY; i++) {
+        const int64_t current = count_all(p);
 
-        seen = now > seen ? now : seen;
+        peak = current > peak ? current : peak;
         assert_true(i < 20000);
     }
-    crowd_kill_children(p, 11, 600, 100, true);
-    crowd_stop(p);
-    crowd_wait(&c, 30);
+    kill_random_children(p, 11, 600, 100, true);
+    clients_stop(p);
+    clients_wait(&clients, 30);
     wait_until(count_all(p) == 0, 30);
-    end_worker(p);
-    assert_true(seen <= most);
+    pool_stop(p, 30);
+    assert_true(peak <= max_jobs);
     /* Every accepted job ran, and no rejected job did. */
-    assert_int_equal(crowd_count_ids(p, "done"), pool_ledger(p, "accepted"));
-    assert_int_equal(crowd_push(p, "plain", 0, NULL, NULL), 0);
+    assert_int_equal(count_ledger_job_ids(p, "done"), pool_ledger_count(p, "accepted"));
+    assert_int_equal(client_push(p, "succeed", 0, NULL, NULL), 0);
 }
 
 /* ---- unique keys (rule B6) ------------------------------------------------------------------- */
 
 enum { KEYS = 5, CHAOS_MS = 2500 }; /* k0 to k4 */
 
-static void push_keyed(pool *p, int number)
+static void push_unique(pool *p, int number)
 {
     unsigned seed = 100u + (unsigned)number;
     char options[96];
 
-    while (!crowd_is_stopped(p)) {
+    while (!clients_should_stop(p)) {
         const int key = (int)(rand_r(&seed) % KEYS);
 
         snprintf(options, sizeof(options), "unique=k%d backoff=0 tries=3 delay=%s", key,
                  rand_r(&seed) % 3 ? "0" : "0.03");
-        crowd_must(crowd_push(p, "any", key, options, NULL));
+        abort_on_error(client_push(p, "random_outcome", key, options, NULL));
         usleep(rand_r(&seed) % 4000);
     }
 }
@@ -220,7 +204,7 @@ static void run_admin_operations(pool *p, int number)
     unsigned seed = 200u + (unsigned)number;
     int64_t skipped;
 
-    while (!crowd_is_stopped(p)) {
+    while (!clients_should_stop(p)) {
         switch (rand_r(&seed) % 6) {
         case 0:
             cancel_one(p, JOBQ_READY);
@@ -243,15 +227,16 @@ static void run_admin_operations(pool *p, int number)
     }
 }
 
-/* Rule N5: every job is always in exactly one state, and no two jobs share a key. */
-static void watch(pool *p, int number)
+/* Rule N5: every job is always in exactly one state, and no two jobs share a key. If `number`
+ * is positive, keys are compared only among undelivered jobs. */
+static void check_invariants(pool *p, int number)
 {
-    while (!crowd_is_stopped(p)) {
-        if (crowd_count_pairs(p, number > 0) > 0)
-            pool_write(p, "pair");
-        if (crowd_audit(p) > 0)
-            pool_write(p, "stray");
-        pool_write(p, "audited");
+    while (!clients_should_stop(p)) {
+        if (count_unique_key_violations(p, number > 0) > 0)
+            pool_ledger_write(p, "duplicate key");
+        if (count_audit_problems(p) > 0)
+            pool_ledger_write(p, "audit problem");
+        pool_ledger_write(p, "audited");
         usleep(20000);
     }
 }
@@ -259,18 +244,18 @@ static void watch(pool *p, int number)
 static void run_chaos_process(pool *p, int number)
 {
     if (number < 2)
-        push_keyed(p, number);
+        push_unique(p, number);
     else if (number == 2)
         run_admin_operations(p, number);
     else
-        watch(p, 0);
+        check_invariants(p, 0);
 }
 
 /* Checks that no unique key has leaked. */
 static void check_keys_are_free(pool *p, const char *const *keys)
 {
     for (int i = 0; keys[i]; i++)
-        assert_int_equal(crowd_push(p, "plain", 90 + i, keys[i], NULL), 0);
+        assert_int_equal(client_push(p, "succeed", 90 + i, keys[i], NULL), 0);
 }
 
 /* Keys stay unique under continuous pushes, kills, failures and administrative operations. */
@@ -279,24 +264,24 @@ static void test_b6_unique_under_kills(void **state)
     static const char *const keys[] = {"unique=k0", "unique=k1", "unique=k2",
                                        "unique=k3", "unique=k4", NULL};
     pool *p = *state;
-    crowd c;
+    client_group clients;
 
-    start(p, "processes=3 max_crashes=4");
-    crowd_start(&c, p, 4, run_chaos_process);
-    crowd_kill_children(p, 4711, CHAOS_MS, 150, true);
-    crowd_stop(p);
-    crowd_wait(&c, 30);
+    start_worker(p, "processes=3 max_crashes=4");
+    clients_start(&clients, p, 4, run_chaos_process);
+    kill_random_children(p, 4711, CHAOS_MS, 150, true);
+    clients_stop(p);
+    clients_wait(&clients, 30);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
     check_keys_are_free(p, keys);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    end_worker(p);
-    print_message("%d runs of %d jobs, %d audits\n", pool_ledger(p, "run"),
-                  crowd_count_ids(p, "run"), pool_ledger(p, "audited"));
-    assert_int_equal(pool_ledger(p, "clash"), 0);
-    assert_int_equal(pool_ledger(p, "pair"), 0);
-    assert_int_equal(pool_ledger(p, "stray"), 0);
-    assert_true(crowd_count_ids(p, "run") > KEYS);
-    assert_int_equal(crowd_audit(p), 0);
+    pool_stop(p, 30);
+    print_message("%d runs of %d jobs, %d audits\n", pool_ledger_count(p, "run"),
+                  count_ledger_job_ids(p, "run"), pool_ledger_count(p, "audited"));
+    assert_int_equal(pool_ledger_count(p, "overlap"), 0);
+    assert_int_equal(pool_ledger_count(p, "duplicate key"), 0);
+    assert_int_equal(pool_ledger_count(p, "audit problem"), 0);
+    assert_true(count_ledger_job_ids(p, "run") > KEYS);
+    assert_int_equal(count_audit_problems(p), 0);
 }
 
 /* ---- debounce (rule B6) ---------------------------------------------------------------------- */
@@ -305,40 +290,41 @@ static void test_b6_unique_under_kills(void **state)
 
 static void replace_until_stopped(pool *p, int number)
 {
-    for (int i = 1; !crowd_is_stopped(p); i++) {
-        crowd_must(crowd_push(p, "value", number * 100000 + i, DEBOUNCED, NULL));
-        pool_write(p, "pushed");
+    for (int i = 1; !clients_should_stop(p); i++) {
+        abort_on_error(client_push(p, "debounced", number * 100000 + i, DEBOUNCED, NULL));
+        pool_ledger_write(p, "pushed");
         usleep(1000);
     }
 }
 
 /* The last payload pushed runs last. At most one job waits and one runs. */
-static void test_b6_debounce(void **state)
+static void test_b6_debounce_runs_last_payload(void **state)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + 30000;
     pool *p = *state;
-    int64_t most = 0;
-    crowd c;
+    int64_t max_jobs = 0;
+    client_group clients;
 
-    start(p, "processes=2 max_crashes=0");
-    crowd_start(&c, p, 3, replace_until_stopped);
+    start_worker(p, "processes=2 max_crashes=0");
+    clients_start(&clients, p, 3, replace_until_stopped);
     /* max_wait prevents the job from being postponed forever. */
-    while (crowd_count_ids(p, "done") < 4 && jobq__clock_mono_ms() < end_ms) {
-        const int64_t now = pool_stat(p, JOBQ_STAT_BACKLOG);
+    while (count_ledger_job_ids(p, "done") < 4 && jobq__clock_mono_ms() < end_ms) {
+        const int64_t current = pool_stat(p, JOBQ_STAT_BACKLOG);
 
-        most = now > most ? now : most;
-        crowd_kill_children(p, (unsigned)end_ms, 1, 60, false);
+        max_jobs = current > max_jobs ? current : max_jobs;
+        kill_random_children(p, (unsigned)end_ms, 1, 60, false);
     }
-    crowd_stop(p);
-    crowd_wait(&c, 30);
-    assert_true(crowd_push(p, "value", 999999, DEBOUNCED, NULL) >= 0);
-    wait_until(pool_ledger(p, "done 999999 ") == 1, 30);
+    clients_stop(p);
+    clients_wait(&clients, 30);
+    assert_true(client_push(p, "debounced", 999999, DEBOUNCED, NULL) >= 0);
+    wait_until(pool_ledger_count(p, "done 999999 ") == 1, 30);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    end_worker(p);
-    print_message("%d pushes, %d jobs\n", pool_ledger(p, "pushed"), crowd_count_ids(p, "done"));
-    assert_true(most <= 2);
-    assert_true(crowd_count_ids(p, "done") < pool_ledger(p, "pushed"));
-    assert_true(crowd_count_ids(p, "done") >= 4);
+    pool_stop(p, 30);
+    print_message("%d pushes, %d jobs\n", pool_ledger_count(p, "pushed"),
+                  count_ledger_job_ids(p, "done"));
+    assert_true(max_jobs <= 2);
+    assert_true(count_ledger_job_ids(p, "done") < pool_ledger_count(p, "pushed"));
+    assert_true(count_ledger_job_ids(p, "done") >= 4);
     check_keys_are_free(p, (const char *const[]){"unique=d", NULL});
 }
 
@@ -347,7 +333,7 @@ static void test_b6_debounce(void **state)
 enum { REPEATED = 200 };
 
 /* All clients make the same pushes concurrently. Every second push is debounced. */
-static void push_the_same(pool *p, int number)
+static void push_idempotent(pool *p, int number)
 {
     char options[160], line[64];
 
@@ -355,35 +341,35 @@ static void push_the_same(pool *p, int number)
     for (int i = 0; i < REPEATED; i++) {
         snprintf(options, sizeof(options), "id=r%d idempotent=1 track=%d %s", i, i % 4 == 1,
                  i % 2 ? DEBOUNCED : "backoff=0 tries=0");
-        snprintf(line, sizeof(line), "accepted %d r%d by one", i, i);
-        if (crowd_must(crowd_push(p, "value", i, options, NULL)) != 1)
-            pool_write(p, line);
+        snprintf(line, sizeof(line), "accepted %d r%d -", i, i);
+        if (abort_on_error(client_push(p, "debounced", i, options, NULL)) != 1)
+            pool_ledger_write(p, line);
         usleep(3000);
     }
 }
 
 /* A repeated push takes effect once, even after its job has finished. A tracked push gets a result
  * even if its payload was replaced (rule N7). */
-static void test_b5_repeated_under_kills(void **state)
+static void test_b5_repeated_push_applies_once_under_kills(void **state)
 {
     pool *p = *state;
     char text[32];
     jobq_info *info;
-    crowd c;
+    client_group clients;
 
-    start(p, "processes=2 max_crashes=0");
-    crowd_start(&c, p, PUSHERS, push_the_same);
-    crowd_kill_children(p, 5, 1000, 100, true);
-    crowd_wait(&c, 60);
+    start_worker(p, "processes=2 max_crashes=0");
+    clients_start(&clients, p, PUSHERS, push_idempotent);
+    kill_random_children(p, 5, 1000, 100, true);
+    clients_wait(&clients, 60);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    end_worker(p);
-    push_the_same(p, 0);
+    pool_stop(p, 30);
+    push_idempotent(p, 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
-    assert_int_equal(pool_ledger(p, "accepted"), REPEATED);
-    assert_int_equal(crowd_count_ids(p, "accepted"), REPEATED);
+    assert_int_equal(pool_ledger_count(p, "accepted"), REPEATED);
+    assert_int_equal(count_ledger_job_ids(p, "accepted"), REPEATED);
     for (int i = 0; i < REPEATED; i++) {
         snprintf(text, sizeof(text), "done %d ", i);
-        assert_in_range(crowd_count_ids(p, text), i % 2 == 0 || i == REPEATED - 1, 1);
+        assert_in_range(count_ledger_job_ids(p, text), i % 2 == 0 || i == REPEATED - 1, 1);
     }
     for (int i = 1; i < REPEATED; i += 4) {
         snprintf(text, sizeof(text), "r%d", i);
@@ -391,52 +377,54 @@ static void test_b5_repeated_under_kills(void **state)
         assert_ok(jobq_info_check(info)); /* more than its id was kept */
         jobq_info_free(info);
     }
-    assert_int_equal(crowd_audit(p), 0);
+    assert_int_equal(count_audit_problems(p), 0);
 }
 
 /* ---- until_started (rule B6) ----------------------------------------------------------------- */
 
-enum { AGAIN = 60 };
+enum { CHAIN_LENGTH = 60 };
 
-static void watch_fresh(pool *p, int number)
+static void check_undelivered_invariants(pool *p, int number)
 {
-    watch(p, number + 1);
+    check_invariants(p, number + 1);
 }
 
 /* The key is durably released before the handler starts. A retry does not take the key from its new
- * holder. */
-static void test_b6_until_started(void **state)
+ * owner. */
+static void test_b6_key_is_released_before_start(void **state)
 {
     pool *p = *state;
-    crowd c;
+    client_group clients;
 
-    start(p, "processes=2 max_crashes=0");
-    crowd_start(&c, p, 1, watch_fresh);
-    assert_int_equal(
-        crowd_push(p, "again", AGAIN, "unique=again unique_scope=until_started backoff=0", NULL),
-        0);
-    pool_push_many(p, "plain", 1, NULL, 20);
-    for (int i = 0; pool_ledger(p, "done 0 ") == 0 && pool_ledger(p, "held") == 0; i++) {
-        const int stored = pool_ledger(p, "stored");
+    start_worker(p, "processes=2 max_crashes=0");
+    clients_start(&clients, p, 1, check_undelivered_invariants);
+    assert_int_equal(client_push(p, "push_successor", CHAIN_LENGTH,
+                                 "unique=chain unique_scope=until_started backoff=0", NULL),
+                     0);
+    pool_push_many(p, "succeed", 1, NULL, 20);
+    for (int i = 0;
+         pool_ledger_count(p, "done 0 ") == 0 && pool_ledger_count(p, "key-not-released") == 0;
+         i++) {
+        const int stored = pool_ledger_count(p, "stored");
 
         assert_true(i < 600);
-        crowd_kill_children(p, 7 + (unsigned)i, 100, 50, false);
+        kill_random_children(p, 7 + (unsigned)i, 100, 50, false);
         if (i % 4 == 3)
             pool_kill(pool_dispatcher(p));
         /* Wait for progress. Under load, no job might otherwise start between two kills. */
-        wait_until(pool_ledger(p, "stored") > stored || pool_ledger(p, "done 0 ") > 0 ||
-                       pool_ledger(p, "held") > 0,
+        wait_until(pool_ledger_count(p, "stored") > stored || pool_ledger_count(p, "done 0 ") > 0 ||
+                       pool_ledger_count(p, "key-not-released") > 0,
                    30);
     }
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    crowd_stop(p);
-    crowd_wait(&c, 30);
-    end_worker(p);
-    assert_int_equal(pool_ledger(p, "held"), 0);
-    assert_int_equal(pool_ledger(p, "pair"), 0);
-    assert_int_equal(pool_ledger(p, "stray"), 0);
-    assert_true(pool_ledger(p, "stored") >= AGAIN);
-    check_keys_are_free(p, (const char *const[]){"unique=again", NULL});
+    clients_stop(p);
+    clients_wait(&clients, 30);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(p, "key-not-released"), 0);
+    assert_int_equal(pool_ledger_count(p, "duplicate key"), 0);
+    assert_int_equal(pool_ledger_count(p, "audit problem"), 0);
+    assert_true(pool_ledger_count(p, "stored") >= CHAIN_LENGTH);
+    check_keys_are_free(p, (const char *const[]){"unique=chain", NULL});
 }
 
 /* ---- metrics (rule N1) ----------------------------------------------------------------------- */
@@ -458,7 +446,7 @@ static void sum_metrics(pool *p, jobq_metrics *sum)
     jobq_metrics_free(list);
 }
 
-static int64_t add_runs(const jobq_metrics *sum)
+static int64_t total_runs(const jobq_metrics *sum)
 {
     int64_t n = 0;
 
@@ -467,14 +455,15 @@ static int64_t add_runs(const jobq_metrics *sum)
     return n;
 }
 
-enum { ANY = 60, PLAIN = 200, LATE = 20 };
+enum { RANDOM_JOBS = 60, SUCCEEDING_JOBS = 200, LATE_JOBS = 20 };
 
-static void push_some(pool *p, int number)
+static void push_mixed_jobs(pool *p, int number)
 {
     (void)number;
-    for (int i = 0; i < ANY / 2; i++)
-        crowd_must(crowd_push(p, "any", 1000 * number + i, "backoff=0 tries=4", NULL));
-    pool_push_many(p, "plain", 1, NULL, PLAIN / 2);
+    for (int i = 0; i < RANDOM_JOBS / 2; i++)
+        abort_on_error(
+            client_push(p, "random_outcome", 1000 * number + i, "backoff=0 tries=4", NULL));
+    pool_push_many(p, "succeed", 1, NULL, SUCCEEDING_JOBS / 2);
 }
 
 /* Metrics match the ledger and are flushed periodically and at shutdown. They exclude hooks. */
@@ -483,25 +472,25 @@ static void test_n1_metrics_match_ledger(void **state)
     pool *p = *state;
     jobq_metrics sum;
     int crashed;
-    crowd c;
+    client_group clients;
 
-    start(p, "processes=3");
-    crowd_start(&c, p, 2, push_some);
-    crowd_wait(&c, 30);
+    start_worker(p, "processes=3");
+    clients_start(&clients, p, 2, push_mixed_jobs);
+    clients_wait(&clients, 30);
     wait_until((sum_metrics(p, &sum), sum.counts[JOBQ_METRIC_DONE] > 0), 30);
-    pool_push_many(p, "plain", 1, NULL, LATE); /* flushed at shutdown */
+    pool_push_many(p, "succeed", 1, NULL, LATE_JOBS); /* flushed at shutdown */
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    end_worker(p);
+    pool_stop(p, 30);
     sum_metrics(p, &sum);
-    crashed = pool_ledger(p, "run") - pool_ledger(p, "done") - pool_ledger(p, "failed") -
-              pool_ledger(p, "released");
-    assert_int_equal(sum.counts[JOBQ_METRIC_PUSHED], ANY + PLAIN + LATE);
-    assert_int_equal(sum.counts[JOBQ_METRIC_DONE], pool_ledger(p, "done"));
-    assert_int_equal(sum.counts[JOBQ_METRIC_FAILED], pool_ledger(p, "failed"));
-    assert_int_equal(sum.counts[JOBQ_METRIC_RELEASED], pool_ledger(p, "released"));
+    crashed = pool_ledger_count(p, "run") - pool_ledger_count(p, "done") -
+              pool_ledger_count(p, "failed") - pool_ledger_count(p, "released");
+    assert_int_equal(sum.counts[JOBQ_METRIC_PUSHED], RANDOM_JOBS + SUCCEEDING_JOBS + LATE_JOBS);
+    assert_int_equal(sum.counts[JOBQ_METRIC_DONE], pool_ledger_count(p, "done"));
+    assert_int_equal(sum.counts[JOBQ_METRIC_FAILED], pool_ledger_count(p, "failed"));
+    assert_int_equal(sum.counts[JOBQ_METRIC_RELEASED], pool_ledger_count(p, "released"));
     assert_int_equal(sum.counts[JOBQ_METRIC_CRASHED], crashed);
     assert_int_equal(sum.counts[JOBQ_METRIC_TIMED_OUT], 0);
-    assert_int_equal(add_runs(&sum), pool_ledger(p, "run"));
+    assert_int_equal(total_runs(&sum), pool_ledger_count(p, "run"));
     assert_true(sum.counts[JOBQ_METRIC_RETRIED] > 0);
     assert_true(crashed > 0);
     assert_int_equal(sum.counts[JOBQ_METRIC_FAILED] + crashed,
@@ -510,7 +499,7 @@ static void test_n1_metrics_match_ledger(void **state)
 
 /* ---- retention (rule F4) --------------------------------------------------------------------- */
 
-static void check_kept(jobq_queue *queue, const char *id, const char *reason, int64_t seconds)
+static void check_retention(jobq_queue *queue, const char *id, const char *reason, int64_t seconds)
 {
     jobq_info *info;
 
@@ -528,27 +517,26 @@ static void test_f4_retention_set_on_burial(void **state)
     static const struct {
         const char *name, *options, *reason;
         int arg;
-    } deaths[] = {
+    } cases[] = {
         {"fail", "tries=1", "attempts_exhausted", 0},
         {"crash", "tries=1", "crashed", SIGKILL},
-        {"gives_up", NULL, "failed_by_handler", 0},
-        {"hopeless", NULL, "not_retryable", 0},
-        {"sleepy", "timeout=0.1 tries=1", "timed_out", 60},
-        {"note", "expires=0.001 delay=0.05", "expired", 0},
-        {"lets_go", "backoff=0", "released_too_often", 9},
+        {"call_fail", NULL, "failed_by_handler", 0},
+        {"not_retryable", NULL, "not_retryable", 0},
+        {"posix_sleep", "timeout=0.1 tries=1", "timed_out", 60},
+        {"noop", "expires=0.001 delay=0.05", "expired", 0},
+        {"release", "backoff=0", "released_too_often", 9},
     };
-    enum { DEATHS = sizeof(deaths) / sizeof(deaths[0]), KEPT_S = 50 };
+    enum { CASES = sizeof(cases) / sizeof(cases[0]), RETENTION_SECONDS = 50 };
     pool *p = *state;
-    char ids[DEATHS][129];
+    char ids[CASES][129];
 
-    for (int i = 0; i < DEATHS; i++)
-        assert_int_equal(crowd_push(p, deaths[i].name, deaths[i].arg, deaths[i].options, ids[i]),
-                         0);
+    for (int i = 0; i < CASES; i++)
+        assert_int_equal(client_push(p, cases[i].name, cases[i].arg, cases[i].options, ids[i]), 0);
     pool_start(p, "processes=2 dead_retention=50 max_releases=2");
-    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == DEATHS, 30);
-    end_worker(p);
-    for (int i = 0; i < DEATHS; i++)
-        check_kept(p->queue, ids[i], deaths[i].reason, KEPT_S);
+    wait_until(pool_stat(p, JOBQ_STAT_DEAD) == CASES, 30);
+    pool_stop(p, 30);
+    for (int i = 0; i < CASES; i++)
+        check_retention(p->queue, ids[i], cases[i].reason, RETENTION_SECONDS);
 }
 
 /* A connection's dead_retention applies to jobs that it cancels or reserves, and is the default for
@@ -556,130 +544,130 @@ static void test_f4_retention_set_on_burial(void **state)
 static void test_f4_connection_retention(void **state)
 {
     pool *p = *state, other;
-    char waits[129], taken[129], fails[129], own[129];
+    char cancelled[129], reserved[129], failed[129], overridden[129];
     jobq_job *job;
 
     pool_open_at(&other, store_option(p->dsn, "dead_retention=50"), NULL);
-    crowd_push(p, "note", 0, "delay=1000", waits);
-    assert_ok(jobq_queue_cancel(other.queue, waits, strlen(waits), false));
-    check_kept(p->queue, waits, "cancelled", 50);
-    crowd_push(p, "note", 0, NULL, taken);
+    client_push(p, "noop", 0, "delay=1000", cancelled);
+    assert_ok(jobq_queue_cancel(other.queue, cancelled, strlen(cancelled), false));
+    check_retention(p->queue, cancelled, "cancelled", 50);
+    client_push(p, "noop", 0, NULL, reserved);
     assert_int_equal(assert_ok(jobq_queue_reserve(other.queue, NULL, 0, 30000, &job)), 1);
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
-    check_kept(p->queue, taken, "failed_by_handler", 50);
-    crowd_push(p, "fail", 0, "tries=1", fails);
+    check_retention(p->queue, reserved, "failed_by_handler", 50);
+    client_push(p, "fail", 0, "tries=1", failed);
     assert_int_equal(pool_run(&other, "processes=1 stop_when_empty=1"), 0);
-    check_kept(p->queue, fails, "attempts_exhausted", 50);
-    crowd_push(p, "fail", 0, "tries=1", own);
+    check_retention(p->queue, failed, "attempts_exhausted", 50);
+    client_push(p, "fail", 0, "tries=1", overridden);
     assert_int_equal(pool_run(&other, "processes=1 dead_retention=70 stop_when_empty=1"), 0);
-    check_kept(p->queue, own, "attempts_exhausted", 70);
+    check_retention(p->queue, overridden, "attempts_exhausted", 70);
     pool_close(&other);
 }
 
 /* Workers delete dead jobs after the retention period, which frees capacity. */
-static void test_f4_collected(void **state)
+static void test_f4_expired_dead_jobs_are_deleted(void **state)
 {
     pool *p = *state;
 
     assert_ok(jobq_queue_set_capacity(p->queue, "default", 7, 3));
     for (int i = 0; i < 3; i++)
-        assert_int_equal(crowd_push(p, "fail", 0, "tries=1", NULL), 0);
+        assert_int_equal(client_push(p, "fail", 0, "tries=1", NULL), 0);
     pool_start(p, "processes=1 dead_retention=1.5 lease=1");
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 3, 30);
-    if (is_exact())
-        assert_code(crowd_push(p, "fail", 0, NULL, NULL), JOBQ_EFULL);
+    if (capacity_is_exact())
+        assert_code(client_push(p, "fail", 0, NULL, NULL), JOBQ_EFULL);
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 0, 30);
-    wait_until(crowd_push(p, "note", 0, NULL, NULL) == 0, 30);
-    wait_until(pool_ledger(p, "end note") == 1, 30);
-    end_worker(p);
+    wait_until(client_push(p, "noop", 0, NULL, NULL) == 0, 30);
+    wait_until(pool_ledger_count(p, "end noop") == 1, 30);
+    pool_stop(p, 30);
 }
 
 /* Dead jobs are also deleted by a worker whose only queue is paused. */
-static void test_f4_collected_while_paused(void **state)
+static void test_f4_dead_jobs_are_deleted_while_paused(void **state)
 {
     pool *p = *state;
 
     for (int i = 0; i < 3; i++)
-        assert_int_equal(crowd_push(p, "fail", 0, "tries=1", NULL), 0);
+        assert_int_equal(client_push(p, "fail", 0, "tries=1", NULL), 0);
     assert_int_equal(pool_run(p, "processes=1 dead_retention=1.5 stop_when_empty=1"), 0);
     assert_ok(jobq_queue_pause(p->queue, "default", 7, 0));
     pool_start(p, "processes=1 lease=120");
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 0, 30);
-    end_worker(p);
+    pool_stop(p, 30);
 }
 
 /* Retries a dead job at its retention deadline plus after_ms. Returns whether that succeeded. */
-static bool replay_at(pool *p, const char *id, int64_t after_ms)
+static bool retry_near_deadline(pool *p, const char *id, int64_t after_ms)
 {
     char line[160];
     jobq_info *info;
-    int64_t until_ms, asked_ms;
+    int64_t deadline_ms, requested_ms;
     int runs, rc = jobq_queue_wait(p->queue, id, strlen(id), 30000, &info);
 
-    if (rc == JOBQ_ENOTFOUND) /* collected already */
+    if (rc == JOBQ_ENOTFOUND) /* already deleted */
         return false;
     assert_int_equal(rc, JOBQ_EDEAD);
-    until_ms = jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS);
+    deadline_ms = jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS);
     jobq_info_free(info);
-    snprintf(line, sizeof(line), "begin gives_up %s", id);
-    runs = pool_ledger(p, line);
-    while ((asked_ms = jobq__clock_wall_ms()) < until_ms + after_ms)
+    snprintf(line, sizeof(line), "begin call_fail %s", id);
+    runs = pool_ledger_count(p, line);
+    while ((requested_ms = jobq__clock_wall_ms()) < deadline_ms + after_ms)
         usleep(500);
-    if (crowd_must(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, &id, 1, false, NULL)) ==
-        0) {
-        assert_true(jobq__clock_wall_ms() >= until_ms);
+    if (abort_on_error(
+            jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, &id, 1, false, NULL)) == 0) {
+        assert_true(jobq__clock_wall_ms() >= deadline_ms);
         return false;
     }
-    assert_true(asked_ms <= until_ms);
-    wait_until(pool_ledger(p, line) > runs, 30);
+    assert_true(requested_ms <= deadline_ms);
+    wait_until(pool_ledger_count(p, line) > runs, 30);
     return true;
 }
 
-static void replay_until_stopped(pool *p, int number)
+static void retry_until_stopped(pool *p, int number)
 {
     static const int64_t after_ms[] = {-300, -10, -3, -1, 2};
     char id[129];
 
-    for (int i = number; !crowd_is_stopped(p); i++) {
-        crowd_must(crowd_push(p, "gives_up", 0, "backoff=0 tries=0", id));
-        pool_write(p, replay_at(p, id, after_ms[i % 5]) ? "replayed" : "too late");
+    for (int i = number; !clients_should_stop(p); i++) {
+        abort_on_error(client_push(p, "call_fail", 0, "backoff=0 tries=0", id));
+        pool_ledger_write(p, retry_near_deadline(p, id, after_ms[i % 5]) ? "retried" : "too late");
     }
 }
 
 /* Retries race with deletion. An accepted retry runs, and the deadline is enforced exactly. */
-static void test_f4_replays_under_kills(void **state)
+static void test_f4_retry_races_with_deletion(void **state)
 {
     pool *p = *state;
-    crowd c;
+    client_group clients;
 
     pool_start(p, "processes=2 dead_retention=0.3 max_crashes=0 sleep=0.05");
-    crowd_start(&c, p, 6, replay_until_stopped);
-    crowd_kill_children(p, 4, 1500, 150, true);
-    wait_until(pool_ledger(p, "replayed") >= 5 && pool_ledger(p, "too late") >= 5, 60);
-    crowd_stop(p);
-    crowd_wait(&c, 60);
+    clients_start(&clients, p, 6, retry_until_stopped);
+    kill_random_children(p, 4, 1500, 150, true);
+    wait_until(pool_ledger_count(p, "retried") >= 5 && pool_ledger_count(p, "too late") >= 5, 60);
+    clients_stop(p);
+    clients_wait(&clients, 60);
     wait_until(count_all(p) == 0, 30);
-    end_worker(p);
-    assert_int_equal(crowd_audit(p), 0);
+    pool_stop(p, 30);
+    assert_int_equal(count_audit_problems(p), 0);
 }
 
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_b4_capacity),
+        STORE_TEST(test_b4_capacity_limits_concurrent_pushes),
         STORE_TEST(test_b6_unique_under_kills),
-        STORE_TEST(test_b6_debounce),
-        STORE_TEST(test_b6_until_started),
+        STORE_TEST(test_b6_debounce_runs_last_payload),
+        STORE_TEST(test_b6_key_is_released_before_start),
         STORE_TEST(test_n1_metrics_match_ledger),
         STORE_TEST(test_f4_retention_set_on_burial),
-        STORE_TEST(test_f4_collected),
-        STORE_TEST(test_f4_collected_while_paused),
+        STORE_TEST(test_f4_expired_dead_jobs_are_deleted),
+        STORE_TEST(test_f4_dead_jobs_are_deleted_while_paused),
         STORE_TEST(test_f4_connection_retention),
-        STORE_TEST(test_b5_repeated_under_kills),
-        STORE_TEST(test_f4_replays_under_kills),
+        STORE_TEST(test_b5_repeated_push_applies_once_under_kills),
+        STORE_TEST(test_f4_retry_races_with_deletion),
     };
 
-    return stores_run_all("integration/concurrent_clients", tests, sizeof(tests) / sizeof(tests[0]), set_up,
-                          pool_tear_down);
+    return stores_run_all("integration/concurrent_clients", tests, sizeof(tests) / sizeof(tests[0]),
+                          pool_set_up_short_lease, pool_tear_down);
 }

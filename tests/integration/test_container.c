@@ -8,9 +8,9 @@
 #include <sched.h>
 #include <sys/wait.h>
 
-/* ---- process 1 ------------------------------------------------------------------------------- */
+/* ---- PID 1 ----------------------------------------------------------------------------------- */
 
-static bool may_unshare(void)
+static bool can_create_pid_namespace(void)
 {
     int status = 0;
     pid_t pid = fork();
@@ -21,7 +21,7 @@ static bool may_unshare(void)
 }
 
 /* The master is the only child of the wrapper process outside the namespace. */
-static pid_t master_of(pool *p)
+static pid_t master_pid(pool *p)
 {
     return pool_dispatcher(p);
 }
@@ -34,14 +34,14 @@ static int count_zombies(pid_t parent)
 
     while (directory && (entry = readdir(directory))) {
         char path[300], state;
-        int pid, its_parent;
+        int pid, ppid;
         FILE *f;
 
         snprintf(path, sizeof(path), "/proc/%s/stat", entry->d_name);
         if (atoi(entry->d_name) <= 0 || !(f = fopen(path, "r")))
             continue;
-        n += fscanf(f, "%d (%*[^)]) %c %d", &pid, &state, &its_parent) == 3 &&
-             its_parent == (int)parent && state == 'Z';
+        n += fscanf(f, "%d (%*[^)]) %c %d", &pid, &state, &ppid) == 3 && ppid == (int)parent &&
+             state == 'Z';
         fclose(f);
     }
     if (directory)
@@ -49,11 +49,11 @@ static int count_zombies(pid_t parent)
     return n;
 }
 
-static void need_namespace(void)
+static void skip_without_pid_namespace(void)
 {
-    if (may_unshare())
+    if (can_create_pid_namespace())
         return;
-    print_message("# SKIP no process namespace may be made here\n");
+    print_message("# SKIP not permitted to create a PID namespace\n");
     skip();
 }
 
@@ -63,41 +63,41 @@ static void test_b085_pid1_reaps_and_stops(void **state)
     pool *p = *state;
     pid_t master;
 
-    need_namespace();
-    p->start_mode = "pid1";
-    pool_push_many(p, "orphans", 5, NULL, 4);
-    pool_push_many(p, "note", 0, NULL, 20);
+    skip_without_pid_namespace();
+    p->mode = POOL_PID1;
+    pool_push_many(p, "make_orphans", 5, NULL, 4);
+    pool_push_many(p, "noop", 0, NULL, 20);
     pool_start(p, "processes=2");
-    wait_until(pool_ledger(p, "end") == 24 && pool_ledger(p, "orphan") == 20, 30);
-    master = master_of(p);
+    wait_until(pool_ledger_count(p, "end") == 24 && pool_ledger_count(p, "orphan") == 20, 30);
+    master = master_pid(p);
     assert_true(master > 0);
     wait_until(count_zombies(master) == 0, 10);
-    pool_push(p, "nap", 500, NULL);
-    wait_until(pool_ledger(p, "begin nap") == 1, 20);
+    pool_push(p, "sleep", 500, NULL);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
     assert_int_equal(kill(master, SIGTERM), 0);
     assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(pool_ledger(p, "end nap"), 1);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     assert_true(pool_output_contains(p, "Stopping: asked to shut down"));
 }
 
 /* Rule H1: a second stop signal interrupts running jobs. */
-static void test_h1_pid1_second_signal(void **state)
+static void test_h1_pid1_second_signal_interrupts(void **state)
 {
     pool *p = *state;
     char id[129];
     pid_t master;
 
-    need_namespace();
-    p->start_mode = "pid1";
-    strcpy(id, pool_push(p, "nap", 60000, NULL));
+    skip_without_pid_namespace();
+    p->mode = POOL_PID1;
+    strcpy(id, pool_push(p, "sleep", 60000, NULL));
     pool_start(p, "processes=2");
-    wait_until(pool_ledger(p, "begin nap") == 1, 20);
-    master = master_of(p);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
+    master = master_pid(p);
     kill(master, SIGTERM);
     kill(master, SIGINT);
     assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
-    assert_int_equal(strncmp(pool_job(p, id), "ready 0 0", 9), 0);
+    pool_assert_job(p, id, "ready failures=0 crashes=0 ");
 }
 
 /* Rule C5: a child that dies is replaced. */
@@ -105,13 +105,13 @@ static void test_c5_pid1_replaces_child(void **state)
 {
     pool *p = *state;
 
-    need_namespace();
-    p->start_mode = "pid1";
+    skip_without_pid_namespace();
+    p->mode = POOL_PID1;
     pool_push(p, "crash", SIGKILL, "tries=1");
-    pool_push_many(p, "note", 0, NULL, 10);
+    pool_push_many(p, "noop", 0, NULL, 10);
     pool_start(p, "processes=1 stop_when_empty=1");
     assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 10);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 10);
     assert_true(pool_output_contains(p, "Crashed: crash"));
 }
 
@@ -137,9 +137,9 @@ static void test_b056_oom_prefers_children(void **state)
     pool *p = *state;
     pid_t children[2];
 
-    pool_push_many(p, "nap", 60000, NULL, 2);
+    pool_push_many(p, "sleep", 60000, NULL, 2);
     pool_start(p, "processes=2");
-    wait_until(pool_ledger(p, "begin nap") == 2 && pool_dispatcher(p), 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 2 && pool_dispatcher(p), 20);
     assert_int_equal(pool_children(p, children, 2), 2);
     for (int i = 0; i < 2; i++) {
         assert_true(oom_score(children[i]) > oom_score(p->pid));
@@ -151,17 +151,17 @@ static void test_b056_oom_prefers_children(void **state)
 }
 
 /* A job that is killed on every attempt is buried despite unlimited tries. Other jobs still run. */
-static void test_b056_buried(void **state)
+static void test_b056_repeatedly_killed_job_is_buried(void **state)
 {
     pool *p = *state;
     char id[129];
 
     strcpy(id, pool_push(p, "crash", SIGKILL, "tries=0 backoff=0"));
-    pool_push_many(p, "note", 0, NULL, 20);
+    pool_push_many(p, "noop", 0, NULL, 20);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1 max_crashes=3"), 0);
-    assert_string_equal(pool_job(p, id), "dead 0 3 3");
-    assert_int_equal(pool_ledger(p, "begin crash"), 3);
-    assert_int_equal(pool_ledger(p, "end note"), 20);
+    assert_string_equal(pool_job_summary(p, id), "dead failures=0 crashes=3 deliveries=3");
+    assert_int_equal(pool_ledger_count(p, "begin crash"), 3);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 20);
     assert_true(pool_output_contains(p, "permanently (crashed): killed by signal 9"));
 }
 
@@ -171,10 +171,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(test_b085_pid1_reaps_and_stops),
-        TEST(test_h1_pid1_second_signal),
+        TEST(test_h1_pid1_second_signal_interrupts),
         TEST(test_c5_pid1_replaces_child),
         TEST(test_b056_oom_prefers_children),
-        TEST(test_b056_buried),
+        TEST(test_b056_repeatedly_killed_job_is_buried),
     };
 
     return cmocka_run_group_tests_name("integration/container", tests, NULL, NULL);

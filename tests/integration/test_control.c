@@ -13,39 +13,40 @@ typedef struct {
     pool pool, other;
 } fixture;
 
-enum { SOON = 5 /* seconds; without a notification, a worker needs at least ten */ };
+/* Time allowed for a notification to reach a worker. Without one, it takes at least ten seconds. */
+enum { NOTIFY_SECONDS = 5 };
 
 static int set_up(void **state)
 {
-    static fixture s;
+    static fixture f;
 
-    memset(&s, 0, sizeof(s));
-    pool_open(&s.pool);
-    *state = &s;
+    memset(&f, 0, sizeof(f));
+    pool_open(&f.pool);
+    *state = &f;
     return 0;
 }
 
 static int set_up_server(void **state)
 {
-    static fixture s;
+    static fixture f;
 
-    memset(&s, 0, sizeof(s));
-    s.server = store_start_durable(*(store_kind *)*state, false);
-    pool_open_at(&s.pool, store_option(server_dsn(s.server), "read_timeout=2&connect_timeout=2"),
+    memset(&f, 0, sizeof(f));
+    f.server = store_start_durable(*(store_kind *)*state, false);
+    pool_open_at(&f.pool, store_option(server_dsn(f.server), "read_timeout=2&connect_timeout=2"),
                  NULL);
-    *state = &s;
+    *state = &f;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    fixture *s = *state;
+    fixture *f = *state;
 
-    pool_close(&s->pool);
-    if (s->other.queue)
-        pool_close(&s->other);
-    if (s->server)
-        server_remove(s->server);
+    pool_close(&f->pool);
+    if (f->other.queue)
+        pool_close(&f->other);
+    if (f->server)
+        server_remove(f->server);
     return 0;
 }
 
@@ -61,19 +62,13 @@ static void resume_queue(pool *p, const char *name)
     assert_ok(jobq_queue_resume(p->queue, name, name ? strlen(name) : 0));
 }
 
-static int cancel_job(pool *p, const char *id, bool hard)
+static int cancel_job(pool *p, const char *id, bool force)
 {
-    return (int)assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), hard));
-}
-
-static void end_worker(pool *p)
-{
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 30), 0);
+    return (int)assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), force));
 }
 
 /* Interrupts the job that is running. */
-static void end_worker_at_once(pool *p)
+static void stop_worker_forcibly(pool *p)
 {
     pool_signal(p, SIGTERM);
     usleep(300000); /* simultaneous signals count as one */
@@ -83,30 +78,30 @@ static void end_worker_at_once(pool *p)
 
 static bool is_idle(pool *p)
 {
-    return pool_ledger(p, "end note") >= 1 && pool_stat(p, JOBQ_STAT_RESERVED) == 0;
+    return pool_ledger_count(p, "end noop") >= 1 && pool_stat(p, JOBQ_STAT_RESERVED) == 0;
 }
 
 /* Starts a worker and waits until it is idle. */
 static void start_idle(pool *p, const char *options)
 {
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "noop", 0, NULL);
     pool_start(p, options);
     wait_until(is_idle(p), 20);
 }
 
-static bool begins_within(const pool *p, const char *prefix, int n, int64_t ms)
+static bool starts_within(const pool *p, const char *prefix, int n, int64_t ms)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + ms;
 
     while (jobq__clock_mono_ms() < end_ms) {
-        if (pool_ledger(p, prefix) >= n)
+        if (pool_ledger_count(p, prefix) >= n)
             return true;
         usleep(20000);
     }
     return false;
 }
 
-/* "dead cancelled", "ready", "gone": state and reason. */
+/* Returns "STATE REASON", such as "dead cancelled", or "gone" if the job is not found. */
 static const char *state_and_reason(pool *p, const char *id)
 {
     static char text[128];
@@ -128,17 +123,17 @@ static bool is_cancelled(pool *p, const char *id)
     return strcmp(state_and_reason(p, id), "dead cancelled") == 0;
 }
 
-/* Outcome of its last attempt, "" = none. */
-static const char *outcome(pool *p, const char *id)
+/* Returns the outcome of the job's last attempt, or "" if there is none. */
+static const char *last_outcome(pool *p, const char *id)
 {
     static char text[64];
-    const char *word = "";
+    const char *name = "";
     jobq_info *info = NULL;
 
     assert_ok(jobq_queue_find(p->queue, id, strlen(id), &info));
-    for (size_t i = 0; jobq_info_attempt(info, i, NULL, NULL, NULL, &word, NULL, NULL); i++)
+    for (size_t i = 0; jobq_info_attempt(info, i, NULL, NULL, NULL, &name, NULL, NULL); i++)
         ;
-    snprintf(text, sizeof(text), "%s", word);
+    snprintf(text, sizeof(text), "%s", name);
     jobq_info_free(info);
     return text;
 }
@@ -147,50 +142,50 @@ static const char *outcome(pool *p, const char *id)
 
 /* A pause stops fetching and requeues unstarted jobs without using a try. Running jobs finish, and
  * pushes still succeed. */
-static void test_l1_pause_while_two_work(void **state)
+static void test_l1_pause_lets_running_jobs_finish(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char last[129];
 
-    pool_push_many(p, "nap", 7000, NULL, 2);
+    pool_push_many(p, "sleep", 7000, NULL, 2);
     pool_start(p, "processes=2 prefetch=20");
-    wait_until(pool_ledger(p, "begin nap") == 2, 20);
-    pool_push_many(p, "note", 0, NULL, 9);
-    strcpy(last, pool_push(p, "note", 0, NULL));
+    wait_until(pool_ledger_count(p, "begin sleep") == 2, 20);
+    pool_push_many(p, "noop", 0, NULL, 9);
+    strcpy(last, pool_push(p, "noop", 0, NULL));
     pause_queue(p, "default", 0);
-    wait_until(pool_output_contains(p, "Paused: default"), SOON);
-    wait_until(pool_stat(p, JOBQ_STAT_READY) == 10, SOON);
-    assert_int_equal(pool_ledger(p, "end nap"), 0);
-    assert_int_equal(strncmp(pool_job(p, last), "ready 0 0", 9), 0);
-    pool_push(p, "note", 0, NULL);
-    wait_until(pool_ledger(p, "end nap") == 2, 20);
-    assert_false(begins_within(p, "begin note", 1, 1000));
+    wait_until(pool_output_contains(p, "Paused: default"), NOTIFY_SECONDS);
+    wait_until(pool_stat(p, JOBQ_STAT_READY) == 10, NOTIFY_SECONDS);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 0);
+    pool_assert_job(p, last, "ready failures=0 crashes=0 ");
+    pool_push(p, "noop", 0, NULL);
+    wait_until(pool_ledger_count(p, "end sleep") == 2, 20);
+    assert_false(starts_within(p, "begin noop", 1, 1000));
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 11);
     resume_queue(p, "default");
-    wait_until(pool_output_contains(p, "Resumed: default"), SOON);
-    wait_until(pool_ledger(p, "end note") == 11, 20);
-    end_worker(p);
+    wait_until(pool_output_contains(p, "Resumed: default"), NOTIFY_SECONDS);
+    wait_until(pool_ledger_count(p, "end noop") == 11, 20);
+    pool_stop(p, 30);
 }
 
 /* Prefetched jobs are requeued while the current job is still running, and never start. */
 static void test_l1_pause_requeues_prefetched(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    int begun;
+    int started;
 
-    pool_push(p, "nap", 800, NULL);
-    pool_push_many(p, "nap", 8000, NULL, 5);
+    pool_push(p, "sleep", 800, NULL);
+    pool_push_many(p, "sleep", 8000, NULL, 5);
     pool_start(p, "processes=1 prefetch=20");
-    wait_until(pool_ledger(p, "begin nap") >= 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") >= 1, 20);
     pause_queue(p, NULL, 0);
-    wait_until(pool_output_contains(p, "Paused: "), SOON);
-    wait_until(pool_stat(p, JOBQ_STAT_READY) >= 4, SOON);
-    begun = pool_ledger(p, "begin nap");
-    assert_in_range(begun, 1, 2); /* under load, the first job may finish before the pause */
-    assert_true(pool_ledger(p, "end nap") <= 1);
-    wait_until(pool_ledger(p, "end nap") >= 1, 20);
-    assert_false(begins_within(p, "begin nap", begun + 1, 500));
-    end_worker(p);
+    wait_until(pool_output_contains(p, "Paused: "), NOTIFY_SECONDS);
+    wait_until(pool_stat(p, JOBQ_STAT_READY) >= 4, NOTIFY_SECONDS);
+    started = pool_ledger_count(p, "begin sleep");
+    assert_in_range(started, 1, 2); /* under load, the first job may finish before the pause */
+    assert_true(pool_ledger_count(p, "end sleep") <= 1);
+    wait_until(pool_ledger_count(p, "end sleep") >= 1, 20);
+    assert_false(starts_within(p, "begin sleep", started + 1, 500));
+    pool_stop(p, 30);
     resume_queue(p, NULL);
 }
 
@@ -199,18 +194,18 @@ static void test_h2_usr2_requeues_prefetched(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
 
-    pool_push_many(p, "nap", 8000, NULL, 6);
+    pool_push_many(p, "sleep", 8000, NULL, 6);
     pool_start(p, "processes=1 prefetch=20");
-    wait_until(pool_ledger(p, "begin nap") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
     pool_signal(p, SIGUSR2);
-    wait_until(pool_stat(p, JOBQ_STAT_READY) == 5, SOON);
-    assert_int_equal(pool_ledger(p, "end nap"), 0);
+    wait_until(pool_stat(p, JOBQ_STAT_READY) == 5, NOTIFY_SECONDS);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 1);
-    end_worker_at_once(p);
+    stop_worker_forcibly(p);
 }
 
 /* An idle worker waits for the queues that are not paused. */
-static void test_l1_idle_beside_a_paused_queue(void **state)
+static void test_l1_other_queues_are_served_during_pause(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
 
@@ -218,84 +213,84 @@ static void test_l1_idle_beside_a_paused_queue(void **state)
     p->queues[1] = "default";
     pause_queue(p, "mail", 0);
     start_idle(p, "processes=1 sleep=30");
-    wait_until(pool_output_contains(p, "Paused: mail"), SOON);
-    pool_push(p, "note", 0, NULL);
-    wait_until(pool_ledger(p, "end note") == 2, SOON);
-    end_worker(p);
+    wait_until(pool_output_contains(p, "Paused: mail"), NOTIFY_SECONDS);
+    pool_push(p, "noop", 0, NULL);
+    wait_until(pool_ledger_count(p, "end noop") == 2, NOTIFY_SECONDS);
+    pool_stop(p, 30);
 }
 
 /* A pause with a TTL expires by the store's clock. */
-static void test_l1_ttl(void **state)
+static void test_l1_pause_expires_after_ttl(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    int64_t begin_ms;
+    int64_t start_ms;
 
     start_idle(p, "processes=1");
-    begin_ms = jobq__clock_mono_ms();
+    start_ms = jobq__clock_mono_ms();
     pause_queue(p, "default", 2500);
-    wait_until(pool_output_contains(p, "Paused: default"), SOON);
-    pool_push(p, "note", 0, NULL);
-    wait_until(pool_ledger(p, "end note") == 2, 2 + SOON);
-    assert_true(jobq__clock_mono_ms() - begin_ms >= 2400);
-    wait_until(pool_output_contains(p, "Resumed: default"), SOON);
-    end_worker(p);
+    wait_until(pool_output_contains(p, "Paused: default"), NOTIFY_SECONDS);
+    pool_push(p, "noop", 0, NULL);
+    wait_until(pool_ledger_count(p, "end noop") == 2, 2 + NOTIFY_SECONDS);
+    assert_true(jobq__clock_mono_ms() - start_ms >= 2400);
+    wait_until(pool_output_contains(p, "Resumed: default"), NOTIFY_SECONDS);
+    pool_stop(p, 30);
 }
 
 /* Checking for failure hooks at each heartbeat (rule F6) does not reset the idle time. */
-static void test_g3_all_paused_for_long(void **state)
+static void test_g3_idle_timeout_applies_while_paused(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
 
     pause_queue(p, NULL, 0);
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1 lease=3 stop_when_empty_for=3");
     assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(pool_ledger(p, "begin note"), 0);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
 }
 
 /* `force` ignores a global pause but not a queue's pause. Pauses survive worker restarts. */
-static void test_l1_all_and_force(void **state)
+static void test_l1_force_ignores_only_global_pause(void **state)
 {
-    fixture *s = *state;
-    pool *p = &s->pool;
+    fixture *f = *state;
+    pool *p = &f->pool;
 
     pause_queue(p, NULL, 0);
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1");
-    assert_false(begins_within(p, "begin note", 1, 1500));
-    end_worker(p);
+    assert_false(starts_within(p, "begin noop", 1, 1500));
+    pool_stop(p, 30);
     pool_start(p, "processes=1");
-    assert_false(begins_within(p, "begin note", 1, 1500));
-    pool_open_at(&s->other, p->dsn, NULL);
-    pool_start(&s->other, "processes=1 force=1");
-    wait_until(pool_ledger(&s->other, "end note") == 1, 20);
-    assert_int_equal(pool_ledger(p, "begin note"), 0);
+    assert_false(starts_within(p, "begin noop", 1, 1500));
+    pool_open_at(&f->other, p->dsn, NULL);
+    pool_start(&f->other, "processes=1 force=1");
+    wait_until(pool_ledger_count(&f->other, "end noop") == 1, 20);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
     pause_queue(p, "default", 0);
-    wait_until(pool_output_contains(&s->other, "Paused: default"), SOON);
-    pool_push(p, "note", 0, NULL);
-    assert_false(begins_within(&s->other, "begin note", 2, 1000));
+    wait_until(pool_output_contains(&f->other, "Paused: default"), NOTIFY_SECONDS);
+    pool_push(p, "noop", 0, NULL);
+    assert_false(starts_within(&f->other, "begin noop", 2, 1000));
     resume_queue(p, "default");
-    wait_until(pool_ledger(&s->other, "end note") == 2, SOON);
-    assert_int_equal(pool_ledger(p, "begin note"), 0);
-    end_worker(&s->other);
-    pool_push(p, "note", 0, NULL);
+    wait_until(pool_ledger_count(&f->other, "end noop") == 2, NOTIFY_SECONDS);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
+    pool_stop(&f->other, 30);
+    pool_push(p, "noop", 0, NULL);
     resume_queue(p, NULL);
-    wait_until(pool_ledger(p, "end note") == 1, SOON);
-    end_worker(p);
+    wait_until(pool_ledger_count(p, "end noop") == 1, NOTIFY_SECONDS);
+    pool_stop(p, 30);
 }
 
 /* Rule G3: a paused queue counts as empty, and the last line names it. */
-static void test_g3_paused_is_empty(void **state)
+static void test_g3_paused_queue_counts_as_empty(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
 
     p->queues[0] = "mail";
     p->queues[1] = "default";
     pause_queue(p, "mail", 0);
-    pool_push(p, "note", 0, "queue=mail");
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "noop", 0, "queue=mail");
+    pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 1);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 1);
     assert_true(pool_output_contains(p, "Stopping: Nothing left to do (paused: mail)"));
     pause_queue(p, NULL, 0);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
@@ -304,10 +299,10 @@ static void test_g3_paused_is_empty(void **state)
     resume_queue(p, "mail");
     resume_queue(p, NULL);
     assert_int_equal(pool_run(p, "processes=0 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 2);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 2);
 }
 
-/* Rule G5: ready as long as one queue is served. */
+/* Rule G5: the worker is ready as long as one of its queues is not paused. */
 static void test_g5_not_ready_while_all_are_paused(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
@@ -320,32 +315,32 @@ static void test_g5_not_ready_while_all_are_paused(void **state)
     pool_start(p, options);
     wait_until(access(file, F_OK) == 0, 20);
     pause_queue(p, "mail", 0);
-    wait_until(pool_output_contains(p, "Paused: mail"), SOON);
+    wait_until(pool_output_contains(p, "Paused: mail"), NOTIFY_SECONDS);
     assert_int_equal(access(file, F_OK), 0);
     pause_queue(p, "default", 0);
-    wait_until(access(file, F_OK) != 0, SOON);
+    wait_until(access(file, F_OK) != 0, NOTIFY_SECONDS);
     resume_queue(p, "mail");
-    wait_until(access(file, F_OK) == 0, SOON);
-    end_worker(p);
+    wait_until(access(file, F_OK) == 0, NOTIFY_SECONDS);
+    pool_stop(p, 30);
 }
 
 /* ---- restart (rule L2) ----------------------------------------------------------------------- */
 
 /* Workers finish running jobs, requeue the rest and exit with 0. Later workers are unaffected. */
-static void test_l2_restart(void **state)
+static void test_l2_restart_stops_running_workers(void **state)
 {
-    fixture *s = *state;
-    pool *p = &s->pool, *idle = &s->other;
+    fixture *f = *state;
+    pool *p = &f->pool, *idle = &f->other;
 
     pool_open_at(idle, p->dsn, NULL);
     start_idle(idle, "processes=2");
-    pool_push(p, "nap", 1, NULL);
-    wait_until(pool_ledger(idle, "end nap") == 1, 20);
-    pool_signal(idle, SIGUSR2); /* so that the other one gets the work */
+    pool_push(p, "sleep", 1, NULL);
+    wait_until(pool_ledger_count(idle, "end sleep") == 1, 20);
+    pool_signal(idle, SIGUSR2); /* pause it, so that the other worker gets the jobs */
     wait_until(pool_output_contains(idle, "Paused"), 20);
-    pool_push_many(p, "nap", 5000, NULL, 4);
+    pool_push_many(p, "sleep", 5000, NULL, 4);
     pool_start(p, "processes=1 prefetch=20");
-    wait_until(pool_ledger(p, "begin nap") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
     pool_signal(idle, SIGCONT);
     wait_until(pool_output_contains(idle, "Resumed"), 20);
     pool_signal(idle, SIGUSR2);
@@ -354,25 +349,25 @@ static void test_l2_restart(void **state)
     assert_int_equal(pool_wait(idle, 30), 0);
     assert_true(pool_output_contains(p, "Stopping: restart requested"));
     assert_true(pool_output_contains(idle, "Stopping: restart requested"));
-    assert_int_equal(pool_ledger(p, "begin nap"), 1);
-    assert_int_equal(pool_ledger(p, "end nap"), 1);
+    assert_int_equal(pool_ledger_count(p, "begin sleep"), 1);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=4 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 1);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 1);
 }
 
 /* An idle worker reacts to a restart promptly. */
 static void test_l2_restart_idle_worker(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    int64_t begin_ms;
+    int64_t start_ms;
 
     start_idle(p, "processes=2");
-    begin_ms = jobq__clock_mono_ms();
+    start_ms = jobq__clock_mono_ms();
     assert_ok(jobq_queue_restart_workers(p->queue));
     assert_int_equal(pool_wait(p, 30), 0);
-    assert_true(jobq__clock_mono_ms() - begin_ms < SOON * 1000);
+    assert_true(jobq__clock_mono_ms() - start_ms < NOTIFY_SECONDS * 1000);
     assert_true(pool_output_contains(p, "Stopping: restart requested"));
 }
 
@@ -383,194 +378,194 @@ static void test_l3_cancel_waiting_job(void **state)
     pool *p = &((fixture *)*state)->pool;
     char ready[129], delayed[129];
 
-    strcpy(ready, pool_push(p, "note", 0, NULL));
-    strcpy(delayed, pool_push(p, "note", 0, "delay=3600"));
+    strcpy(ready, pool_push(p, "noop", 0, NULL));
+    strcpy(delayed, pool_push(p, "noop", 0, "delay=3600"));
     assert_int_equal(cancel_job(p, ready, false), JOBQ_CANCELLED);
     assert_int_equal(cancel_job(p, delayed, true), JOBQ_CANCELLED);
     assert_string_equal(state_and_reason(p, ready), "dead cancelled");
     assert_string_equal(state_and_reason(p, delayed), "dead cancelled");
-    assert_string_equal(outcome(p, ready), "stopped");
+    assert_string_equal(last_outcome(p, ready), "stopped");
     assert_code(jobq_queue_cancel(p->queue, ready, strlen(ready), false), JOBQ_ENOTFOUND);
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "begin note"), 1);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 1);
 }
 
 /* A cancelled job that was prefetched never starts, but the other prefetched jobs do. */
-static void test_l3_not_started(void **state)
+static void test_l3_cancelled_prefetched_job_never_starts(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char id[129];
 
-    pool_push(p, "nap", 800, NULL);
-    pool_push_many(p, "note", 0, NULL, 2);
-    strcpy(id, pool_push(p, "told", 0, NULL));
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "sleep", 800, NULL);
+    pool_push_many(p, "noop", 0, NULL, 2);
+    strcpy(id, pool_push(p, "cancel_ignore", 0, NULL));
+    pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1 prefetch=20");
-    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 5 || pool_ledger(p, "end nap"), 20);
+    wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 5 || pool_ledger_count(p, "end sleep"), 20);
     cancel_job(p, id, false);
-    wait_until(is_cancelled(p, id), SOON);
-    wait_until(pool_ledger(p, "end note") == 3, 20);
-    end_worker(p);
-    assert_int_equal(pool_ledger(p, "begin told"), 0);
-    assert_string_equal(outcome(p, id), "stopped");
-    assert_int_equal(strncmp(pool_job(p, id), "dead 0 0", 8), 0);
+    wait_until(is_cancelled(p, id), NOTIFY_SECONDS);
+    wait_until(pool_ledger_count(p, "end noop") == 3, 20);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(p, "begin cancel_ignore"), 0);
+    assert_string_equal(last_outcome(p, id), "stopped");
+    pool_assert_job(p, id, "dead failures=0 crashes=0 ");
 }
 
 /* The handler sees the cancellation. If it returns normally, the job still succeeds. */
-static void test_l3_running_returns(void **state)
+static void test_l3_cancelled_job_may_still_succeed(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char id[129];
 
-    strcpy(id, pool_push(p, "told", 10000, NULL));
-    pool_push(p, "told", 10000, NULL);
+    strcpy(id, pool_push(p, "cancel_ignore", 10000, NULL));
+    pool_push(p, "cancel_ignore", 10000, NULL);
     pool_start(p, "processes=2");
-    wait_until(pool_ledger(p, "begin told") == 2, 20);
+    wait_until(pool_ledger_count(p, "begin cancel_ignore") == 2, 20);
     /* wait out the heartbeat, so only a notification can deliver the cancellation */
     usleep(2500000);
     assert_int_equal(cancel_job(p, id, false), JOBQ_CANCEL_PENDING);
-    wait_until(pool_ledger(p, "told") == 1, SOON);
-    assert_int_equal(pool_ledger(p, "end told"), 0);
-    wait_until(pool_ledger(p, "end told") == 2, 20);
+    wait_until(pool_ledger_count(p, "noticed-cancel") == 1, NOTIFY_SECONDS);
+    assert_int_equal(pool_ledger_count(p, "end cancel_ignore"), 0);
+    wait_until(pool_ledger_count(p, "end cancel_ignore") == 2, 20);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
-    assert_int_equal(pool_ledger(p, "told"), 1);
-    end_worker(p);
+    assert_int_equal(pool_ledger_count(p, "noticed-cancel"), 1);
+    pool_stop(p, 30);
 }
 
 /* A cancelled job that fails or is released becomes dead, even if it has tries left. */
-static void test_l3_running_throws(void **state)
+static void test_l3_cancelled_job_is_not_retried(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    char heeds[129], frees[129];
+    char failing[129], releasing[129];
 
-    strcpy(heeds, pool_push(p, "heeds", 60000, NULL));
-    strcpy(frees, pool_push(p, "frees", 60000, NULL));
+    strcpy(failing, pool_push(p, "cancel_fail", 60000, NULL));
+    strcpy(releasing, pool_push(p, "cancel_release", 60000, NULL));
     pool_start(p, "processes=2 verbose=1");
-    wait_until(pool_ledger(p, "begin") == 2, 20);
-    cancel_job(p, heeds, false);
-    cancel_job(p, frees, false);
-    wait_until(is_cancelled(p, heeds), SOON);
-    wait_until(is_cancelled(p, frees), SOON);
-    assert_string_equal(outcome(p, heeds), "failed");
-    assert_string_equal(outcome(p, frees), "released");
-    wait_until(pool_output_contains(p, "Cancelled: heeds"), 10);
-    assert_true(pool_output_contains(p, ": nobody wants it"));
-    assert_true(pool_output_contains(p, "Cancelled: frees"));
-    end_worker(p);
+    wait_until(pool_ledger_count(p, "begin") == 2, 20);
+    cancel_job(p, failing, false);
+    cancel_job(p, releasing, false);
+    wait_until(is_cancelled(p, failing), NOTIFY_SECONDS);
+    wait_until(is_cancelled(p, releasing), NOTIFY_SECONDS);
+    assert_string_equal(last_outcome(p, failing), "failed");
+    assert_string_equal(last_outcome(p, releasing), "released");
+    wait_until(pool_output_contains(p, "Cancelled: cancel_fail"), 10);
+    assert_true(pool_output_contains(p, ": aborted after cancellation"));
+    assert_true(pool_output_contains(p, "Cancelled: cancel_release"));
+    pool_stop(p, 30);
 }
 
 /* A forced cancellation interrupts the handler, and kills it if necessary. Other jobs continue. */
-static void test_l3_forced_cancel(void **state)
+static void test_l3_forced_cancel_interrupts_handler(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
-    char nap[129], deaf[129], stubborn[129];
+    char sleeping[129], unresponsive[129], ignoring[129];
 
-    strcpy(nap, pool_push(p, "nap", 60000, NULL));
-    strcpy(deaf, pool_push(p, "deaf", 60000, "tries=1"));
-    strcpy(stubborn, pool_push(p, "stubborn", 60000, NULL));
-    pool_push(p, "told", 8000, NULL);
+    strcpy(sleeping, pool_push(p, "sleep", 60000, NULL));
+    strcpy(unresponsive, pool_push(p, "unresponsive", 60000, "tries=1"));
+    strcpy(ignoring, pool_push(p, "ignore_interrupt", 60000, NULL));
+    pool_push(p, "cancel_ignore", 8000, NULL);
     pool_start(p, "processes=4 timeout_grace=0.5");
-    wait_until(pool_ledger(p, "begin") == 4, 20);
-    cancel_job(p, nap, true);
-    wait_until(is_cancelled(p, nap), SOON);
-    assert_int_equal(cancel_job(p, deaf, true), JOBQ_CANCEL_PENDING);
-    assert_int_equal(cancel_job(p, stubborn, false), JOBQ_CANCEL_PENDING);
-    assert_int_equal(cancel_job(p, stubborn, true), JOBQ_CANCEL_PENDING);
-    wait_until(is_cancelled(p, deaf), SOON);
-    wait_until(is_cancelled(p, stubborn), SOON);
-    assert_string_equal(outcome(p, nap), "stopped");
-    assert_string_equal(outcome(p, deaf), "stopped");
-    assert_int_equal(strncmp(pool_job(p, deaf), "dead 0 0", 8), 0);
-    wait_until(pool_ledger(p, "end told") == 1, 20);
-    assert_int_equal(pool_ledger(p, "told"), 0);
-    end_worker(p);
-    assert_true(pool_output_contains(p, "Cancelled: deaf"));
+    wait_until(pool_ledger_count(p, "begin") == 4, 20);
+    cancel_job(p, sleeping, true);
+    wait_until(is_cancelled(p, sleeping), NOTIFY_SECONDS);
+    assert_int_equal(cancel_job(p, unresponsive, true), JOBQ_CANCEL_PENDING);
+    assert_int_equal(cancel_job(p, ignoring, false), JOBQ_CANCEL_PENDING);
+    assert_int_equal(cancel_job(p, ignoring, true), JOBQ_CANCEL_PENDING);
+    wait_until(is_cancelled(p, unresponsive), NOTIFY_SECONDS);
+    wait_until(is_cancelled(p, ignoring), NOTIFY_SECONDS);
+    assert_string_equal(last_outcome(p, sleeping), "stopped");
+    assert_string_equal(last_outcome(p, unresponsive), "stopped");
+    pool_assert_job(p, unresponsive, "dead failures=0 crashes=0 ");
+    wait_until(pool_ledger_count(p, "end cancel_ignore") == 1, 20);
+    assert_int_equal(pool_ledger_count(p, "noticed-cancel"), 0);
+    pool_stop(p, 30);
+    assert_true(pool_output_contains(p, "Cancelled: unresponsive"));
 }
 
 /* A replacement dispatcher reads the pending cancellation from the store. */
-static void test_l3_survives_the_dispatcher(void **state)
+static void test_l3_cancel_survives_dispatcher_crash(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char id[129];
 
-    strcpy(id, pool_push(p, "heeds", 60000, NULL));
+    strcpy(id, pool_push(p, "cancel_fail", 60000, NULL));
     pool_start(p, "processes=1");
-    wait_until(pool_ledger(p, "begin heeds") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin cancel_fail") == 1, 20);
     cancel_job(p, id, false);
-    wait_until(pool_ledger(p, "told") == 1, SOON);
+    wait_until(pool_ledger_count(p, "noticed-cancel") == 1, NOTIFY_SECONDS);
     wait_until(pool_kill(pool_dispatcher(p)), 10);
     wait_until(is_cancelled(p, id), 30);
-    assert_string_equal(outcome(p, id), "failed");
-    end_worker(p);
+    assert_string_equal(last_outcome(p, id), "failed");
+    pool_stop(p, 30);
 }
 
 /* If the whole worker dies, the next worker buries the cancelled job without starting it. */
-static void test_l3_outlives_the_worker(void **state)
+static void test_l3_cancel_survives_worker_crash(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
     char id[129];
 
-    strcpy(id, pool_push(p, "deaf", 60000, NULL));
+    strcpy(id, pool_push(p, "unresponsive", 60000, NULL));
     pool_start(p, "processes=1 lease=2");
-    wait_until(pool_ledger(p, "begin deaf") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin unresponsive") == 1, 20);
     pool_dispatcher(p);
     assert_int_equal(cancel_job(p, id, false), JOBQ_CANCEL_PENDING);
     kill(-p->pid, SIGKILL); /* master and dispatcher at once */
     assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL);
     pool_start(p, "processes=1 lease=2");
     wait_until(is_cancelled(p, id), 40);
-    assert_int_equal(pool_ledger(p, "begin deaf"), 1);
-    wait_until(pool_output_contains(p, "Cancelled: deaf"), SOON);
-    end_worker(p);
+    assert_int_equal(pool_ledger_count(p, "begin unresponsive"), 1);
+    wait_until(pool_output_contains(p, "Cancelled: unresponsive"), NOTIFY_SECONDS);
+    pool_stop(p, 30);
 }
 
 /* A cancelled job that fails during an outage is buried when the store recovers. */
 static void test_l3_cancel_survives_outage(void **state)
 {
-    fixture *s = *state;
-    pool *p = &s->pool;
+    fixture *f = *state;
+    pool *p = &f->pool;
     char id[129];
 
-    strcpy(id, pool_push(p, "spoil", 6000, NULL));
+    strcpy(id, pool_push(p, "slow_fail", 6000, NULL));
     pool_start(p, "processes=1 max_reserve_failures=0");
-    wait_until(pool_ledger(p, "begin") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin") == 1, 20);
     cancel_job(p, id, false);
     usleep(1500000);
-    server_stop(s->server);
+    server_stop(f->server);
     wait_until(pool_output_contains(p, "error: store call failed"), 40);
     usleep(5000000);
-    server_restart(s->server);
+    server_restart(f->server);
     wait_until(is_cancelled(p, id), 60);
-    end_worker(p);
+    pool_stop(p, 30);
 }
 
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_l1_pause_while_two_work),
+        STORE_TEST(test_l1_pause_lets_running_jobs_finish),
         STORE_TEST(test_l1_pause_requeues_prefetched),
         STORE_TEST(test_h2_usr2_requeues_prefetched),
-        STORE_TEST(test_l1_idle_beside_a_paused_queue),
-        STORE_TEST(test_l1_ttl),
-        STORE_TEST(test_l1_all_and_force),
-        STORE_TEST(test_g3_paused_is_empty),
-        STORE_TEST(test_g3_all_paused_for_long),
+        STORE_TEST(test_l1_other_queues_are_served_during_pause),
+        STORE_TEST(test_l1_pause_expires_after_ttl),
+        STORE_TEST(test_l1_force_ignores_only_global_pause),
+        STORE_TEST(test_g3_paused_queue_counts_as_empty),
+        STORE_TEST(test_g3_idle_timeout_applies_while_paused),
         STORE_TEST(test_g5_not_ready_while_all_are_paused),
-        STORE_TEST(test_l2_restart),
+        STORE_TEST(test_l2_restart_stops_running_workers),
         STORE_TEST(test_l2_restart_idle_worker),
         STORE_TEST(test_l3_cancel_waiting_job),
-        STORE_TEST(test_l3_not_started),
-        STORE_TEST(test_l3_running_returns),
-        STORE_TEST(test_l3_running_throws),
-        STORE_TEST(test_l3_forced_cancel),
-        STORE_TEST(test_l3_survives_the_dispatcher),
-        STORE_TEST(test_l3_outlives_the_worker),
+        STORE_TEST(test_l3_cancelled_prefetched_job_never_starts),
+        STORE_TEST(test_l3_cancelled_job_may_still_succeed),
+        STORE_TEST(test_l3_cancelled_job_is_not_retried),
+        STORE_TEST(test_l3_forced_cancel_interrupts_handler),
+        STORE_TEST(test_l3_cancel_survives_dispatcher_crash),
+        STORE_TEST(test_l3_cancel_survives_worker_crash),
     };
-    static const store_test servers[] = {STORE_TEST(test_l3_cancel_survives_outage)};
-    const int bad = stores_run_all("integration/control", tests, sizeof(tests) / sizeof(tests[0]),
-                                   set_up, tear_down);
+    static const store_test server_tests[] = {STORE_TEST(test_l3_cancel_survives_outage)};
+    const int failed = stores_run_all("integration/control", tests,
+                                      sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
 
-    return stores_run("integration/control", servers, 1, set_up_server, tear_down) || bad;
+    return stores_run("integration/control", server_tests, 1, set_up_server, tear_down) || failed;
 }

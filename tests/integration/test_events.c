@@ -17,13 +17,15 @@
 #include <unistd.h>
 
 typedef struct {
-    char dsn[256], ledger[256], closed[300];
+    char dsn[256];
+    char ledger[256];    /* file in which the children record events and jobs */
+    char veto_file[300]; /* while this file exists, the listener vetoes the "looping" event */
     jobq_queue *queue;
     int fd;
     const char *const *events; /* NULL-terminated list of events to subscribe to */
 } fixture;
 
-static const char *const ends[] = {"job.retrying", "job.crashed", NULL};
+static const char *const failure_events[] = {"job.retrying", "job.crashed", NULL};
 
 static int set_up(void **state)
 {
@@ -33,8 +35,8 @@ static int set_up(void **state)
     setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
     snprintf(f.dsn, sizeof(f.dsn), "%s", store_fresh());
     snprintf(f.ledger, sizeof(f.ledger), "%s/events-%d.ledger", jobq_test_tmpdir(), ++n);
-    snprintf(f.closed, sizeof(f.closed), "%s.closed", f.ledger);
-    f.events = ends;
+    snprintf(f.veto_file, sizeof(f.veto_file), "%s.closed", f.ledger);
+    f.events = failure_events;
     f.fd = open(f.ledger, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     assert_true(f.fd >= 0);
     assert_ok(jobq_queue_new(f.dsn, NULL, &f.queue));
@@ -62,21 +64,21 @@ static void push(fixture *f, const char *name)
     jobq_message_free(m);
 }
 
-static const char *event_field(const jobq_event *event, const char *wanted)
+static const char *event_field(const jobq_event *event, const char *field)
 {
     const char *key, *text;
 
     for (size_t i = 0; jobq_event_data(event, i, &key, &text, NULL, NULL); i++)
-        if (strcmp(key, wanted) == 0)
+        if (strcmp(key, field) == 0)
             return text;
     return "-";
 }
 
 static void run_job(const fixture *f, jobq_job *job)
 {
-    if (strcmp(jobq_job_name(job, NULL), "nap") == 0) {
+    if (strcmp(jobq_job_name(job, NULL), "sleep") == 0) {
         usleep(20000);
-        dprintf(f->fd, "nap\n");
+        dprintf(f->fd, "sleep\n");
         jobq_job_settle(job, JOBQ_OUTCOME_DONE, -1);
         return;
     }
@@ -112,7 +114,7 @@ static void record_job_event(const fixture *f, const jobq_event *event)
 
 static void handle_event(const fixture *f, jobq_worker *worker, const jobq_event *event)
 {
-    if (strcmp(jobq_event_name(event), "looping") == 0 && access(f->closed, F_OK) == 0)
+    if (strcmp(jobq_event_name(event), "looping") == 0 && access(f->veto_file, F_OK) == 0)
         jobq_worker_veto(worker);
     if (!record_worker_event(f, event))
         record_job_event(f, event);
@@ -135,7 +137,7 @@ static int run_worker(fixture *f, const char *processes)
     jobq_worker_new(f->queue, conf, &worker);
     jobq_worker_handle(worker, "fail", 4, 1, NULL);
     jobq_worker_handle(worker, "crash", 5, 1, NULL);
-    jobq_worker_handle(worker, "nap", 3, 1, NULL);
+    jobq_worker_handle(worker, "sleep", 5, 1, NULL);
     for (const char *const *name = f->events; *name; name++)
         jobq_worker_listen(worker, *name);
     if (jobq_worker_start(worker, NULL, 0, NULL, &code) == JOBQ_ROLE_MASTER)
@@ -149,14 +151,14 @@ static int run_worker(fixture *f, const char *processes)
     return jobq_worker_finish(worker);
 }
 
-static int lines_of(const fixture *f, const char *wanted)
+static int count_lines(const fixture *f, const char *prefix)
 {
     FILE *file = fopen(f->ledger, "r");
     char line[512];
     int n = 0;
 
     while (file && fgets(line, sizeof(line), file))
-        n += strncmp(line, wanted, strlen(wanted)) == 0;
+        n += strncmp(line, prefix, strlen(prefix)) == 0;
     if (file)
         fclose(file);
     return n;
@@ -188,7 +190,7 @@ static int run_worker_until(fixture *f, const char *processes, const char *line)
 {
     const pid_t pid = start_worker(f, processes);
 
-    wait_until(lines_of(f, line) > 0, 20);
+    wait_until(count_lines(f, line) > 0, 20);
     return stop_worker(pid);
 }
 
@@ -203,41 +205,43 @@ static size_t count_workers(fixture *f)
     return n;
 }
 
-static bool starts_with_line(const fixture *f, const char *wanted)
+static bool first_line_starts_with(const fixture *f, const char *prefix)
 {
     FILE *file = fopen(f->ledger, "r");
     char line[512] = "";
     const bool found =
-        file && fgets(line, sizeof(line), file) && strncmp(line, wanted, strlen(wanted)) == 0;
+        file && fgets(line, sizeof(line), file) && strncmp(line, prefix, strlen(prefix)) == 0;
 
     if (file)
         fclose(file);
     return found;
 }
 
-static void test_retrying(void **state)
+static void test_retrying_event_is_delivered_once(void **state)
 {
     fixture *f = *state;
 
     push(f, "fail");
     assert_int_equal(run_worker_until(f, "2", "job.retrying"), 0);
-    assert_int_equal(lines_of(f, "job.retrying fail attempt 1: no route"), 1);
-    assert_int_equal(lines_of(f, ""), 1);
+    assert_int_equal(count_lines(f, "job.retrying fail attempt 1: no route"), 1);
+    assert_int_equal(count_lines(f, ""), 1);
 }
 
-static void test_crashed(void **state)
+static void test_crashed_event_is_delivered_per_attempt(void **state)
 {
     fixture *f = *state;
 
     push(f, "crash");
     assert_int_equal(run_worker_until(f, "2", "job.crashed crash attempt 2"), 0);
-    assert_int_equal(lines_of(f, "job.crashed crash attempt 1: killed by signal 9 (SIGKILL)"), 1);
-    assert_int_equal(lines_of(f, "job.crashed crash attempt 2: killed by signal 9 (SIGKILL)"), 1);
-    assert_int_equal(lines_of(f, "job.retrying crash attempt 1"), 1);
+    assert_int_equal(count_lines(f, "job.crashed crash attempt 1: killed by signal 9 (SIGKILL)"),
+                     1);
+    assert_int_equal(count_lines(f, "job.crashed crash attempt 2: killed by signal 9 (SIGKILL)"),
+                     1);
+    assert_int_equal(count_lines(f, "job.retrying crash attempt 1"), 1);
 }
 
-/* The file of the store under test. */
-static sqlite3 *open_file(const fixture *f)
+/* Opens the SQLite database of the store under test. */
+static sqlite3 *open_sqlite(const fixture *f)
 {
     const char *path = strchr(f->dsn, ':') + 1;
     char text[256];
@@ -265,20 +269,20 @@ static void test_outage_and_recovery_events(void **state)
     f->events = events;
     pid = start_worker(f, "1");
     wait_until(count_workers(f) > 0, 20);
-    db = open_file(f);
+    db = open_sqlite(f);
     assert_int_equal(sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
-    wait_until(lines_of(f, "store.error - with a message 2") == 1, 30);
+    wait_until(count_lines(f, "store.error - with a message 2") == 1, 30);
     assert_int_equal(sqlite3_exec(db, "COMMIT", NULL, NULL, NULL), SQLITE_OK);
     sqlite3_close(db);
-    wait_until(lines_of(f, "store.recovered") > 0, 30);
+    wait_until(count_lines(f, "store.recovered") > 0, 30);
     assert_int_equal(stop_worker(pid), 0);
-    assert_int_equal(lines_of(f, "store.recovered"), 1);
-    assert_int_equal(lines_of(f, "store.error - with a message 1"), 1);
-    assert_true(starts_with_line(f, "store.error - with a message 1"));
+    assert_int_equal(count_lines(f, "store.recovered"), 1);
+    assert_int_equal(count_lines(f, "store.error - with a message 1"), 1);
+    assert_true(first_line_starts_with(f, "store.error - with a message 1"));
 }
 
 /* Pause and resume are each reported once, and only for the worker's queues (rules L1, M1). */
-static void test_paused(void **state)
+static void test_pause_and_resume_events(void **state)
 {
     static const char *const events[] = {"queue.paused", "queue.resumed", NULL};
     fixture *f = *state;
@@ -290,22 +294,22 @@ static void test_paused(void **state)
     wait_until(count_workers(f) > 0, 20);
     assert_ok(jobq_queue_pause(f->queue, "other", 5, 0));
     assert_ok(jobq_queue_pause(f->queue, "default", 7, 0));
-    wait_until(lines_of(f, "queue.paused default") == 1, 20);
+    wait_until(count_lines(f, "queue.paused default") == 1, 20);
     assert_ok(jobq_queue_resume(f->queue, "default", 7));
-    wait_until(lines_of(f, "queue.resumed default") == 1, 20);
+    wait_until(count_lines(f, "queue.resumed default") == 1, 20);
     assert_int_equal(stop_worker(pid), 0);
-    assert_int_equal(lines_of(f, ""), 2);
-    assert_true(starts_with_line(f, "queue.paused"));
+    assert_int_equal(count_lines(f, ""), 2);
+    assert_true(first_line_starts_with(f, "queue.paused"));
 }
 
-static bool holds_nothing(fixture *f, int64_t *values)
+static bool has_no_reserved_jobs(fixture *f, int64_t *values)
 {
     assert_ok(jobq_queue_stats(f->queue, "default", 7, values));
     return values[JOBQ_STAT_RESERVED] == 0;
 }
 
 /* A veto requeues the child's unstarted jobs, and no job starts until it ends (rules H2, M1). */
-static void test_veto(void **state)
+static void test_veto_stops_jobs_from_starting(void **state)
 {
     static const char *const events[] = {"looping", "idle", NULL};
     fixture *f = *state;
@@ -315,21 +319,21 @@ static void test_veto(void **state)
 
     f->events = events;
     for (int i = 0; i < 200; i++)
-        push(f, "nap");
+        push(f, "sleep");
     pid = start_worker(f, "1");
-    wait_until(lines_of(f, "nap") >= 3, 20);
-    close(open(f->closed, O_CREAT | O_WRONLY, 0600));
-    wait_until(holds_nothing(f, values), 5);
-    ran = lines_of(f, "nap");
+    wait_until(count_lines(f, "sleep") >= 3, 20);
+    close(open(f->veto_file, O_CREAT | O_WRONLY, 0600));
+    wait_until(has_no_reserved_jobs(f, values), 5);
+    ran = count_lines(f, "sleep");
     assert_true(ran < 200);
     assert_int_equal(values[JOBQ_STAT_READY], 200 - ran);
-    wait_until(lines_of(f, "looping") > ran + 5, 20); /* the event keeps firing */
-    assert_int_equal(lines_of(f, "nap"), ran);
-    unlink(f->closed);
-    wait_until(lines_of(f, "nap") == 200, 30);
-    wait_until(lines_of(f, "idle") > 0, 20);
+    wait_until(count_lines(f, "looping") > ran + 5, 20); /* the event keeps firing */
+    assert_int_equal(count_lines(f, "sleep"), ran);
+    unlink(f->veto_file);
+    wait_until(count_lines(f, "sleep") == 200, 30);
+    wait_until(count_lines(f, "idle") > 0, 20);
     assert_int_equal(stop_worker(pid), 0);
-    assert_true(lines_of(f, "looping") >= 200);
+    assert_true(count_lines(f, "looping") >= 200);
 }
 
 enum { SERVERS = (1 << STORE_REDIS) | (1 << STORE_POSTGRES) | (1 << STORE_MARIADB) };
@@ -337,10 +341,10 @@ enum { SERVERS = (1 << STORE_REDIS) | (1 << STORE_POSTGRES) | (1 << STORE_MARIAD
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_retrying),
-        STORE_TEST(test_crashed),
-        STORE_TEST(test_paused),
-        STORE_TEST(test_veto),
+        STORE_TEST(test_retrying_event_is_delivered_once),
+        STORE_TEST(test_crashed_event_is_delivered_per_attempt),
+        STORE_TEST(test_pause_and_resume_events),
+        STORE_TEST(test_veto_stops_jobs_from_starting),
         STORE_TEST_EXCEPT(test_outage_and_recovery_events, SERVERS),
     };
 

@@ -13,21 +13,20 @@
 
 static int set_up(void **state)
 {
-    setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
-    pool_set_up(state);
-    ((pool *)*state)->start_mode = "hooks";
+    pool_set_up_short_lease(state);
+    ((pool *)*state)->mode = POOL_FAILURE_HOOKS;
     return 0;
 }
 
-static int hooks_of(const pool *p, const char *reason, const char *id)
+static int count_hook_runs(const pool *p, const char *reason, const char *id)
 {
     char prefix[300];
 
     snprintf(prefix, sizeof(prefix), "hook %s %s ", reason, id);
-    return pool_ledger(p, prefix);
+    return pool_ledger_count(p, prefix);
 }
 
-static int64_t counter(const jobq_worker *worker, const char *wanted)
+static int64_t worker_counter(const jobq_worker *worker, const char *wanted)
 {
     const char *name;
 
@@ -37,160 +36,158 @@ static int64_t counter(const jobq_worker *worker, const char *wanted)
     return -1;
 }
 
-/* Exactly one hook in the whole ledger, for that job and with that reason. */
-static void check_one(const pool *p, const char *reason, const char *id)
+/* Checks that exactly one hook ran and succeeded, for this job and with this reason. */
+static void check_single_hook(const pool *p, const char *reason, const char *id)
 {
-    if (hooks_of(p, reason, id) != 1 || pool_ledger(p, "hook ") != 1 ||
-        pool_ledger(p, "hooked default ") != 1)
-        pool_show(p);
-    assert_int_equal(hooks_of(p, reason, id), 1);
-    assert_int_equal(pool_ledger(p, "hook "), 1);
-    assert_int_equal(pool_ledger(p, "hooked default "), 1);
+    if (count_hook_runs(p, reason, id) != 1 || pool_ledger_count(p, "hook ") != 1 ||
+        pool_ledger_count(p, "hook-done default ") != 1)
+        pool_print_logs(p);
+    assert_int_equal(count_hook_runs(p, reason, id), 1);
+    assert_int_equal(pool_ledger_count(p, "hook "), 1);
+    assert_int_equal(pool_ledger_count(p, "hook-done default "), 1);
 }
 
 /* Runs a job that dies. A worker with stop_when_empty must run the hook before it exits. */
-static void check_death(pool *p, const char *name, int arg, const char *options, const char *reason)
+static void check_hook_runs_for(pool *p, const char *name, int arg, const char *options,
+                                const char *reason)
 {
     const char *id = pool_push(p, name, arg, options);
 
     if (pool_run(p, "processes=2 stop_when_empty=1 timeout_grace=0.5") != 0)
-        pool_show(p);
-    check_one(p, reason, id);
+        pool_print_logs(p);
+    check_single_hook(p, reason, id);
     assert_true(pool_output_contains(p, "Nothing left to do"));
 }
 
-static void test_exhausted(void **state)
+static void test_hook_runs_after_last_failure(void **state)
 {
-    check_death(*state, "fail", 0, "tries=1", "attempts_exhausted");
+    check_hook_runs_for(*state, "fail", 0, "tries=1", "attempts_exhausted");
     assert_true(pool_output_contains(*state, "Ran 1 job\n"));
 }
 
 /* The hook runs once, after the final failure is stored. */
-static void test_last_of_two_tries(void **state)
+static void test_hook_runs_only_after_final_try(void **state)
 {
-    check_death(*state, "fail", 0, "tries=2 backoff=0", "attempts_exhausted");
+    check_hook_runs_for(*state, "fail", 0, "tries=2 backoff=0", "attempts_exhausted");
     assert_true(pool_output_contains(*state, "Ran 2 jobs\n"));
 }
 
-static void test_crashed(void **state)
+static void test_hook_runs_after_crash(void **state)
 {
-    check_death(*state, "crash", SIGSEGV, "tries=1", "crashed");
+    check_hook_runs_for(*state, "crash", SIGSEGV, "tries=1", "crashed");
 }
 
-static void test_exited(void **state)
+static void test_hook_runs_after_exit(void **state)
 {
-    check_death(*state, "exit", 3, "tries=1", "attempts_exhausted");
+    check_hook_runs_for(*state, "exit", 3, "tries=1", "attempts_exhausted");
 }
 
-static void test_timed_out(void **state)
+static void test_hook_runs_after_timeout(void **state)
 {
-    check_death(*state, "nap", 30000, "tries=1 timeout=0.2", "timed_out");
+    check_hook_runs_for(*state, "sleep", 30000, "tries=1 timeout=0.2", "timed_out");
 }
 
-static void test_killed_at_its_limit(void **state)
+static void test_hook_runs_after_timeout_kill(void **state)
 {
-    check_death(*state, "deaf", 30000, "tries=1 timeout=0.2", "timed_out");
+    check_hook_runs_for(*state, "unresponsive", 30000, "tries=1 timeout=0.2", "timed_out");
 }
 
-static void test_expired(void **state)
+static void test_hook_runs_for_expired_job(void **state)
 {
-    check_death(*state, "note", 0, "expires=@1", "expired");
-    assert_int_equal(pool_ledger(*state, "begin"), 0);
+    check_hook_runs_for(*state, "noop", 0, "expires=@1", "expired");
+    assert_int_equal(pool_ledger_count(*state, "begin"), 0);
     assert_true(pool_output_contains(*state, "Ran 0 jobs\n"));
 }
 
 /* A dropped job does not become dead, so no hook runs. */
-static void test_dropped(void **state)
+static void test_no_hook_for_dropped_job(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "note", 0, "expires=@1 on_expire=drop");
+    pool_push(p, "noop", 0, "expires=@1 on_expire=drop");
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "hook"), 0);
+    assert_int_equal(pool_ledger_count(p, "hook"), 0);
 }
 
 /* If a job is cancelled while no worker is running, the next worker runs its hook. */
-static void test_cancelled(void **state)
+static void test_hook_runs_for_cancelled_job(void **state)
 {
     pool *p = *state;
-    const char *id = pool_push(p, "note", 0, "delay=3600");
+    const char *id = pool_push(p, "noop", 0, "delay=3600");
 
     assert_int_equal(assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), false)), JOBQ_CANCELLED);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
-    check_one(p, "cancelled", id);
+    check_single_hook(p, "cancelled", id);
 }
 
 /* An idle worker wakes up to run the hook of a job that was reserved and failed manually. */
-static void test_manually_failed_job(void **state)
+static void test_hook_runs_for_manually_failed_job(void **state)
 {
     pool *p = *state;
-    const char *id = pool_push(p, "note", 0, NULL);
+    const char *id = pool_push(p, "noop", 0, NULL);
     jobq_job *job = NULL;
     int64_t at_ms;
 
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
     pool_start(p, "processes=1");
     wait_until(pool_output_contains(p, "Worker"), 10);
-    jobq_job_set_error(job, "Trouble", 7, "by hand", 7, NULL, 0, NULL, 0);
+    jobq_job_set_error(job, "TestError", 9, "failed manually", 15, NULL, 0, NULL, 0);
     assert_ok(jobq_job_fail(job));
     at_ms = jobq__clock_mono_ms();
     jobq_job_free(job);
-    wait_until(pool_ledger(p, "hooked") == 1, 20);
+    wait_until(pool_ledger_count(p, "hook-done") == 1, 20);
     assert_true(jobq__clock_mono_ms() - at_ms < 5000);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
-    check_one(p, "failed_by_handler", id);
+    pool_stop(p, 20);
+    check_single_hook(p, "failed_by_handler", id);
 }
 
 /* The worker dies during the final attempt. The worker that rescues the job runs the hook. */
-static void test_killed_worker(void **state)
+static void test_hook_runs_after_rescue(void **state)
 {
     pool *p = *state;
-    const char *id = pool_push(p, "deaf", 20000, "tries=1");
+    const char *id = pool_push(p, "unresponsive", 20000, "tries=1");
 
     pool_start(p, "processes=1 lease=1");
-    wait_until(pool_ledger(p, "begin") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin") == 1, 20);
     kill(-p->pid, SIGKILL); /* master and dispatcher at once; children die with them */
     pool_wait(p, 20);
-    assert_int_equal(pool_ledger(p, "hook"), 0);
+    assert_int_equal(pool_ledger_count(p, "hook"), 0);
     pool_start(p, "processes=2 lease=1");
-    wait_until(pool_ledger(p, "hooked") == 1, 30);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
-    check_one(p, "crashed", id);
-    assert_int_equal(pool_ledger(p, "begin"), 1);
+    wait_until(pool_ledger_count(p, "hook-done") == 1, 30);
+    pool_stop(p, 20);
+    check_single_hook(p, "crashed", id);
+    assert_int_equal(pool_ledger_count(p, "begin"), 1);
 }
 
 /* If the worker dies during the hook, another worker reruns it after the lease expires. */
-static void test_killed_in_the_hook(void **state)
+static void test_hook_reruns_after_worker_crash(void **state)
 {
     pool *p = *state;
-    const char *id = pool_push(p, "fail", POOL_HOOK_NAPS, "tries=1");
+    const char *id = pool_push(p, "fail", POOL_HOOK_SLEEPS, "tries=1");
 
     pool_start(p, "processes=1 lease=1");
-    wait_until(pool_ledger(p, "hook ") == 1, 20);
+    wait_until(pool_ledger_count(p, "hook ") == 1, 20);
     kill(-p->pid, SIGKILL);
     pool_wait(p, 20);
     pool_start(p, "processes=1 lease=1");
-    wait_until(pool_ledger(p, "hook ") == 2, 30);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(hooks_of(p, "attempts_exhausted", id), 2);
+    wait_until(pool_ledger_count(p, "hook ") == 2, 30);
+    pool_stop(p, 20);
+    assert_int_equal(count_hook_runs(p, "attempts_exhausted", id), 2);
 }
 
-/* A failing hook is abandoned with an error after three tries. Job counts are unaffected. */
-static void test_hook_that_fails(void **state)
+/* A failing hook is discarded with an error after three tries. Job counts are unaffected. */
+static void test_failing_hook_is_discarded(void **state)
 {
     pool *p = *state;
     char line[300];
     const char *id = pool_push(p, "fail", POOL_HOOK_FAILS, "tries=1");
 
-    snprintf(
-        line, sizeof(line),
-        "error: the failure hook of job %s (\"fail\") was discarded after 3 tries: Trouble: it went wrong",
-        id);
+    snprintf(line, sizeof(line),
+             "error: the failure hook of job %s (\"fail\") was discarded after 3 tries: "
+             "TestError: it went wrong",
+             id);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
-    assert_int_equal(hooks_of(p, "attempts_exhausted", id), 3);
+    assert_int_equal(count_hook_runs(p, "attempts_exhausted", id), 3);
     assert_true(pool_output_contains(p, line));
     assert_true(pool_output_contains(p, "Ran 1 job\n"));
     assert_false(pool_output_contains(p, "Processed"));
@@ -198,37 +195,38 @@ static void test_hook_that_fails(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-static void test_hook_that_crashes(void **state)
+static void test_crashing_hook_is_discarded(void **state)
 {
     pool *p = *state;
     const char *id = pool_push(p, "fail", POOL_HOOK_CRASHES, "tries=1");
 
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
-    assert_int_equal(hooks_of(p, "attempts_exhausted", id), 3);
+    assert_int_equal(count_hook_runs(p, "attempts_exhausted", id), 3);
     assert_true(pool_output_contains(p, "was discarded after 3 tries: killed by signal 11"));
     assert_false(pool_output_contains(p, "Crashed:"));
 }
 
 /* The hook inherits the timeout that the job was pushed with. */
-static void test_hook_over_its_limit(void **state)
+static void test_hook_inherits_job_timeout(void **state)
 {
     pool *p = *state;
 
     pool_push(p, "fail", POOL_HOOK_HANGS, "tries=1 timeout=0.3");
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=0.5"), 0);
-    assert_int_equal(pool_ledger(p, "hook "), 3);
+    assert_int_equal(pool_ledger_count(p, "hook "), 3);
     assert_true(pool_output_contains(p, "was discarded after 3 tries: "));
 }
 
 /* The worker waits for all tries of a hook that is killed each time. */
-static void test_hook_that_is_killed(void **state)
+static void test_unresponsive_hook_is_killed(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "fail", POOL_HOOK_IS_DEAF, "tries=1 timeout=0.8"); /* allow time to start */
+    pool_push(p, "fail", POOL_HOOK_UNRESPONSIVE, "tries=1 timeout=0.8"); /* allow time to start */
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=0.2"), 0);
-    assert_int_equal(pool_ledger(p, "hook "), 3);
-    assert_true(pool_output_contains(p, "was discarded after 3 tries: the job exceeded its timeout of 0.8 s"));
+    assert_int_equal(pool_ledger_count(p, "hook "), 3);
+    assert_true(pool_output_contains(
+        p, "was discarded after 3 tries: the job exceeded its timeout of 0.8 s"));
 }
 
 /* The worker waits for all pending hook retries, not only the earliest. */
@@ -239,77 +237,76 @@ static void check_hook_retries(pool *p, const char *options)
     for (int i = 0; i < HOOKS; i++)
         pool_push(p, "fail", POOL_HOOK_RECOVERS, "tries=1");
     assert_int_equal(pool_run(p, options), 0);
-    if (pool_ledger(p, "hooked ") != HOOKS)
-        pool_show(p);
-    assert_int_equal(pool_ledger(p, "hook "), 2 * HOOKS);
-    assert_int_equal(pool_ledger(p, "hooked "), HOOKS);
+    if (pool_ledger_count(p, "hook-done ") != HOOKS)
+        pool_print_logs(p);
+    assert_int_equal(pool_ledger_count(p, "hook "), 2 * HOOKS);
+    assert_int_equal(pool_ledger_count(p, "hook-done "), HOOKS);
 }
 
-static void test_hooks_that_recover(void **state)
+static void test_stop_when_empty_waits_for_hook_retries(void **state)
 {
     check_hook_retries(*state, "processes=1 stop_when_empty=1");
 }
 
-static void test_hooks_that_recover_in_time(void **state)
+static void test_idle_timeout_waits_for_hook_retries(void **state)
 {
     check_hook_retries(*state, "processes=1 stop_when_empty_for=0.1");
 }
 
-static void test_hooks_that_recover_after_the_last(void **state)
+static void test_max_jobs_waits_for_hook_retries(void **state)
 {
     check_hook_retries(*state, "processes=1 max_jobs=5");
 }
 
 /* Rule D7: a handler or hook that closes its child's descriptors does not disturb the next hook. */
-static void test_closed_descriptors(void **state)
+static void test_hooks_run_after_descriptors_are_closed(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "fail", POOL_HOOK_CLOSES, "tries=1 timeout=20");
+    pool_push(p, "fail", POOL_HOOK_CLOSES_FDS, "tries=1 timeout=20");
     pool_push(p, "fail", 0, "tries=1 timeout=20 delay=0.3");
-    pool_push(p, "closes", 0, "delay=0.6");
+    pool_push(p, "close_fds", 0, "delay=0.6");
     pool_push(p, "fail", 0, "tries=1 timeout=20 delay=0.9");
     pool_start(p, "processes=1");
-    wait_until(pool_ledger(p, "hooked") == 3, 15);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(pool_ledger(p, "hook "), 3);
+    wait_until(pool_ledger_count(p, "hook-done") == 3, 15);
+    pool_stop(p, 20);
+    assert_int_equal(pool_ledger_count(p, "hook "), 3);
 }
 
 /* With `once` or max_jobs, the worker waits for hooks and does not count them as jobs. */
-static void test_once(void **state)
+static void test_once_waits_for_hook(void **state)
 {
     pool *p = *state;
     char id[129];
 
     snprintf(id, sizeof(id), "%s", pool_push(p, "fail", 0, "tries=1"));
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=1 once=1"), 0);
-    check_one(p, "attempts_exhausted", id);
+    check_single_hook(p, "attempts_exhausted", id);
     assert_true(pool_output_contains(p, "Ran 1 job\n"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
 }
 
 /* Rule D1: the job is counted first, and only buried after its child has exited. */
-static void test_once_with_a_failed_cleanup(void **state)
+static void test_once_waits_for_hook_after_failed_cleanup(void **state)
 {
     pool *p = *state;
-    const char *id = pool_push(p, "soils", 0, "tries=1");
+    const char *id = pool_push(p, "cleanup_error", 0, "tries=1");
 
     assert_int_equal(pool_run(p, "processes=1 once=1"), 0);
-    check_one(p, "attempts_exhausted", id);
+    check_single_hook(p, "attempts_exhausted", id);
 }
 
-static void test_max_jobs(void **state)
+static void test_max_jobs_excludes_hooks(void **state)
 {
     pool *p = *state;
 
     for (int i = 0; i < 3; i++)
         pool_push(p, "fail", 0, "tries=1");
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=2 max_jobs=3"), 0);
-    assert_int_equal(pool_ledger(p, "hooked"), 3);
-    assert_int_equal(pool_ledger(p, "begin"), 3);
+    assert_int_equal(pool_ledger_count(p, "hook-done"), 3);
+    assert_int_equal(pool_ledger_count(p, "begin"), 3);
     assert_true(pool_output_contains(p, "Ran 3 jobs\n"));
 }
 
@@ -319,44 +316,43 @@ static void test_one_hook_per_dead_job(void **state)
     pool *p = *state;
 
     pool_push_many(p, "fail", 0, "tries=1", 300);
-    pool_push_many(p, "note", 0, NULL, 3000);
+    pool_push_many(p, "noop", 0, NULL, 3000);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "hooked"), 300);
-    assert_int_equal(pool_ledger(p, "end note"), 3000);
+    assert_int_equal(pool_ledger_count(p, "hook-done"), 300);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 3000);
     assert_true(pool_output_contains(p, "Ran 3300 jobs\n"));
 }
 
 /* A hook interrupted by shutdown stays in the store for the next worker. */
-static void test_stopped(void **state)
+static void test_shutdown_requeues_hook(void **state)
 {
     pool *p = *state;
     const char *id = pool_push(p, "fail", POOL_HOOK_HANGS, "tries=1 timeout=0");
 
     for (int i = 1; i <= 4; i++) { /* more than its three tries: a shutdown uses none */
         pool_start(p, "processes=1 drain=0.1");
-        wait_until(hooks_of(p, "attempts_exhausted", id) == i, 20);
+        wait_until(count_hook_runs(p, "attempts_exhausted", id) == i, 20);
         pool_signal(p, SIGTERM);
         assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
     }
-    assert_false(pool_output_contains(p, "given up"));
+    assert_false(pool_output_contains(p, "was discarded"));
 }
 
 /* Hooks run even while the only queue is paused. */
-static void test_paused_queue(void **state)
+static void test_hook_runs_while_queue_is_paused(void **state)
 {
     pool *p = *state;
     char id[129];
 
-    snprintf(id, sizeof(id), "%s", pool_push(p, "note", 0, NULL));
-    pool_push(p, "note", 0, NULL);
+    snprintf(id, sizeof(id), "%s", pool_push(p, "noop", 0, NULL));
+    pool_push(p, "noop", 0, NULL);
     assert_ok(jobq_queue_pause(p->queue, "default", 7, 0));
     assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), false));
     pool_start(p, "processes=1 lease=1");
-    wait_until(pool_ledger(p, "hooked") == 1, 20);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
-    check_one(p, "cancelled", id);
-    assert_int_equal(pool_ledger(p, "begin"), 0);
+    wait_until(pool_ledger_count(p, "hook-done") == 1, 20);
+    pool_stop(p, 20);
+    check_single_hook(p, "cancelled", id);
+    assert_int_equal(pool_ledger_count(p, "begin"), 0);
 }
 
 /* The hook still runs if the dead job has been retried manually in the meantime. */
@@ -367,15 +363,15 @@ static void test_hook_runs_after_manual_retry(void **state)
     const char *ids[] = {id};
     jobq_job *job = NULL;
 
-    snprintf(id, sizeof(id), "%s", pool_push(p, "note", 0, NULL));
+    snprintf(id, sizeof(id), "%s", pool_push(p, "noop", 0, NULL));
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
     assert_int_equal(
         assert_ok(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL)), 1);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
-    check_one(p, "failed_by_handler", id);
-    assert_int_equal(pool_ledger(p, "end note"), 1);
+    check_single_hook(p, "failed_by_handler", id);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 1);
 }
 
 static void test_hook_runs_after_forget(void **state)
@@ -385,62 +381,63 @@ static void test_hook_runs_after_forget(void **state)
     const char *ids[] = {id};
     jobq_job *job = NULL;
 
-    snprintf(id, sizeof(id), "%s", pool_push(p, "note", 0, NULL));
+    snprintf(id, sizeof(id), "%s", pool_push(p, "noop", 0, NULL));
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
     assert_int_equal(
         assert_ok(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_FORGET, ids, 1, false, NULL)), 1);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
-    check_one(p, "failed_by_handler", id);
+    check_single_hook(p, "failed_by_handler", id);
 }
 
-/* The hook for an unknown name is postponed like a job, and abandoned after unknown_handler_timeout. */
-static void test_unknown_name(void **state)
+/* The hook for an unknown name is postponed like a job, and discarded after
+ * unknown_handler_timeout. */
+static void test_hook_for_unknown_name_is_discarded(void **state)
 {
     pool *p = *state;
-    const char *id = pool_push(p, "stranger", 0, NULL);
+    const char *id = pool_push(p, "unknown_job", 0, NULL);
     jobq_job *job = NULL;
     char line[300];
 
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
-    snprintf(line, sizeof(line), "the failure hook of job %s (\"stranger\") was discarded: no worker",
-             id);
+    snprintf(line, sizeof(line),
+             "the failure hook of job %s (\"unknown_job\") was discarded: no worker", id);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 unknown_handler_timeout=0"), 0);
     assert_true(pool_output_contains(p, line));
-    assert_int_equal(pool_ledger(p, "hook"), 0);
+    assert_int_equal(pool_ledger_count(p, "hook"), 0);
 }
 
 /* Rule F6: any worker that handles the name runs the hook, even for an unsupported version. */
-static void test_unsupported_version(void **state)
+static void test_hook_runs_for_unsupported_version(void **state)
 {
     pool *p = *state;
     char id[129];
 
-    snprintf(id, sizeof(id), "%s", pool_push(p, "note", 0, "version=2"));
+    snprintf(id, sizeof(id), "%s", pool_push(p, "noop", 0, "version=2"));
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 unknown_handler_timeout=0"), 0);
-    check_one(p, "unsupported_version", id);
+    check_single_hook(p, "unsupported_version", id);
 }
 
 /* A worker without failure hooks leaves no pending hooks for the next worker. */
-static void test_no_hooks(void **state)
+static void test_worker_without_hooks_leaves_none_pending(void **state)
 {
     pool *p = *state;
-    const char *id = pool_push(p, "note", 0, "delay=3600");
+    const char *id = pool_push(p, "noop", 0, "delay=3600");
 
     assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), false));
     pool_push(p, "fail", 0, "tries=1");
-    p->start_mode = NULL;
+    p->mode = POOL_NORMAL;
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
-    p->start_mode = "hooks";
+    p->mode = POOL_FAILURE_HOOKS;
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "hook"), 0);
+    assert_int_equal(pool_ledger_count(p, "hook"), 0);
 }
 
 /* An inline worker (G8) runs the hook after the job, without changing any counter. */
-static void test_inline(void **state)
+static void test_inline_worker_runs_hook(void **state)
 {
     pool *p = *state;
     const char *id = pool_push(p, "fail", POOL_HOOK_FAILS, "tries=1");
@@ -473,9 +470,9 @@ static void test_inline(void **state)
     assert_int_equal(runs, 1);
     assert_int_equal(hooks, 1);
     assert_int_equal(jobq_worker_jobs_run(worker), 1);
-    assert_int_equal(counter(worker, "received"), 1);
-    assert_int_equal(counter(worker, "done"), 0);
-    assert_int_equal(counter(worker, "dead"), 1);
+    assert_int_equal(worker_counter(worker, "received"), 1);
+    assert_int_equal(worker_counter(worker, "done"), 0);
+    assert_int_equal(worker_counter(worker, "dead"), 1);
     jobq_worker_free(worker);
     jobq_conf_free(conf);
 }
@@ -483,38 +480,38 @@ static void test_inline(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_exhausted),
-        STORE_TEST(test_last_of_two_tries),
-        STORE_TEST(test_crashed),
-        STORE_TEST(test_exited),
-        STORE_TEST(test_timed_out),
-        STORE_TEST(test_killed_at_its_limit),
-        STORE_TEST(test_expired),
-        STORE_TEST(test_dropped),
-        STORE_TEST(test_cancelled),
-        STORE_TEST(test_manually_failed_job),
-        STORE_TEST(test_killed_worker),
-        STORE_TEST(test_killed_in_the_hook),
-        STORE_TEST(test_hook_that_fails),
-        STORE_TEST(test_hook_that_crashes),
-        STORE_TEST(test_hook_over_its_limit),
-        STORE_TEST(test_hook_that_is_killed),
-        STORE_TEST(test_hooks_that_recover),
-        STORE_TEST(test_hooks_that_recover_in_time),
-        STORE_TEST(test_hooks_that_recover_after_the_last),
-        STORE_TEST(test_closed_descriptors),
-        STORE_TEST(test_once),
-        STORE_TEST(test_once_with_a_failed_cleanup),
-        STORE_TEST(test_max_jobs),
+        STORE_TEST(test_hook_runs_after_last_failure),
+        STORE_TEST(test_hook_runs_only_after_final_try),
+        STORE_TEST(test_hook_runs_after_crash),
+        STORE_TEST(test_hook_runs_after_exit),
+        STORE_TEST(test_hook_runs_after_timeout),
+        STORE_TEST(test_hook_runs_after_timeout_kill),
+        STORE_TEST(test_hook_runs_for_expired_job),
+        STORE_TEST(test_no_hook_for_dropped_job),
+        STORE_TEST(test_hook_runs_for_cancelled_job),
+        STORE_TEST(test_hook_runs_for_manually_failed_job),
+        STORE_TEST(test_hook_runs_after_rescue),
+        STORE_TEST(test_hook_reruns_after_worker_crash),
+        STORE_TEST(test_failing_hook_is_discarded),
+        STORE_TEST(test_crashing_hook_is_discarded),
+        STORE_TEST(test_hook_inherits_job_timeout),
+        STORE_TEST(test_unresponsive_hook_is_killed),
+        STORE_TEST(test_stop_when_empty_waits_for_hook_retries),
+        STORE_TEST(test_idle_timeout_waits_for_hook_retries),
+        STORE_TEST(test_max_jobs_waits_for_hook_retries),
+        STORE_TEST(test_hooks_run_after_descriptors_are_closed),
+        STORE_TEST(test_once_waits_for_hook),
+        STORE_TEST(test_once_waits_for_hook_after_failed_cleanup),
+        STORE_TEST(test_max_jobs_excludes_hooks),
         STORE_TEST(test_one_hook_per_dead_job),
-        STORE_TEST(test_stopped),
-        STORE_TEST(test_paused_queue),
+        STORE_TEST(test_shutdown_requeues_hook),
+        STORE_TEST(test_hook_runs_while_queue_is_paused),
         STORE_TEST(test_hook_runs_after_manual_retry),
         STORE_TEST(test_hook_runs_after_forget),
-        STORE_TEST(test_unknown_name),
-        STORE_TEST(test_unsupported_version),
-        STORE_TEST(test_no_hooks),
-        STORE_TEST(test_inline),
+        STORE_TEST(test_hook_for_unknown_name_is_discarded),
+        STORE_TEST(test_hook_runs_for_unsupported_version),
+        STORE_TEST(test_worker_without_hooks_leaves_none_pending),
+        STORE_TEST(test_inline_worker_runs_hook),
     };
 
     return stores_run_all("hooks", tests, sizeof(tests) / sizeof(tests[0]), set_up, pool_tear_down);

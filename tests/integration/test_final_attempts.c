@@ -1,62 +1,52 @@
 /* SPDX-License-Identifier: MIT
  *
- * Final attempts (rule C5): none starts twice, whatever is killed, and at most one job per
- * concurrency slot is in doubt when a whole worker dies.
+ * A job's final attempt never starts twice, whichever processes are killed. When a whole worker
+ * dies, at most one job per concurrency slot may be buried without having run (rule C5).
  */
 #include "harness/stores.h"
 #include "integration/clients.h"
 
-static int set_up(void **state)
-{
-    static pool p;
-
-    setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
-    pool_open(&p);
-    *state = &p;
-    return 0;
-}
-
 /* ---- helpers --------------------------------------------------------------------------------- */
 
-enum { DEAD_MOST = 5000 };
+enum { MAX_DEAD = 5000 };
 
 typedef struct {
-    int count, crashed, begun; /* dead jobs: total, crashed and started */
-} dead_sum;
+    int count, crashed, started; /* dead jobs: total, crashed and started */
+} dead_summary;
 
-static void add_one(const pool *p, const jobq_info *info, const char *name, dead_sum *sum)
+static void add_dead_job(const pool *p, const jobq_info *info, const char *name, dead_summary *dead)
 {
     char line[200];
 
     snprintf(line, sizeof(line), "begin %s %s ", name, jobq_info_text(info, JOBQ_INFO_ID, NULL));
-    sum->count++;
-    sum->crashed += strcmp(jobq_info_text(info, JOBQ_INFO_REASON, NULL), "crashed") == 0;
-    sum->begun += p && pool_ledger(p, line) > 0;
+    dead->count++;
+    dead->crashed += strcmp(jobq_info_text(info, JOBQ_INFO_REASON, NULL), "crashed") == 0;
+    dead->started += p && pool_ledger_count(p, line) > 0;
 }
 
-/* Summarizes the dead jobs with this name. If p is NULL, `begun` is not counted. */
-static dead_sum summarize_dead(jobq_queue *queue, const pool *p, const char *name)
+/* Summarizes the dead jobs with this name. If p is NULL, `started` is not counted. */
+static dead_summary summarize_dead(jobq_queue *queue, const pool *p, const char *name)
 {
     const char *next = NULL;
-    dead_sum sum = {0};
-    char after[300];
+    dead_summary dead = {0};
+    char cursor[300];
     jobq_list *list;
 
     do {
         assert_ok(jobq_queue_dead(queue, NULL, 1000, next, &list));
         for (size_t i = 0; i < jobq_list_count(list); i++)
             if (strcmp(jobq_info_text(jobq_list_get(list, i), JOBQ_INFO_NAME, NULL), name) == 0)
-                add_one(p, jobq_list_get(list, i), name, &sum);
+                add_dead_job(p, jobq_list_get(list, i), name, &dead);
         next = jobq_list_next(list);
         if (next)
-            next = strncpy(after, next, sizeof(after) - 1);
+            next = strncpy(cursor, next, sizeof(cursor) - 1);
         jobq_list_free(list);
-    } while (next && sum.count < DEAD_MOST);
-    return sum;
+    } while (next && dead.count < MAX_DEAD);
+    return dead;
 }
 
 /* Returns the number of running jobs in the only worker's heartbeat. */
-static int64_t count_listed(pool *p)
+static int64_t count_running_in_heartbeat(pool *p)
 {
     jobq_workers *list;
     int64_t n = -1;
@@ -82,174 +72,174 @@ static void kill_all(pool *p)
         if (pids[i] > 0)
             kill(pids[i], SIGKILL);
     assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL);
-    wait_until(pool_is_all_gone(p), 10);
+    wait_until(pool_all_exited(p), 10);
 }
 
 /* ---- each job runs once ---------------------------------------------------------------------- */
 
-enum { MANY = 500 };
+enum { MANY_JOBS = 500 };
 
-static void run_all_once(pool *p, const char *options, const char *name, int jobs)
+static void check_each_runs_once(pool *p, const char *options, const char *name, int jobs)
 {
     assert_int_equal(pool_run(p, options), 0);
     assert_int_equal(summarize_dead(p->queue, NULL, name).count, jobs);
-    assert_int_equal(pool_ledger(p, "begin"), jobs);
+    assert_int_equal(pool_ledger_count(p, "begin"), jobs);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-static void test_c5_runs_once(void **state)
+static void test_c5_final_attempt_runs_once(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "fail", 0, "tries=1", MANY);
-    run_all_once(p, "processes=1 stop_when_empty=1", "fail", MANY);
+    pool_push_many(p, "fail", 0, "tries=1", MANY_JOBS);
+    check_each_runs_once(p, "processes=1 stop_when_empty=1", "fail", MANY_JOBS);
 }
 
 static void test_c5_runs_once_with_four_children(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "fail", 0, "tries=1", MANY);
-    run_all_once(p, "processes=4 stop_when_empty=1", "fail", MANY);
+    pool_push_many(p, "fail", 0, "tries=1", MANY_JOBS);
+    check_each_runs_once(p, "processes=4 stop_when_empty=1", "fail", MANY_JOBS);
 }
 
-/* Slower handlers, and more prefetched than they run in a quarter of a second. */
+/* The worker prefetches more jobs than its handlers can run in a quarter of a second. */
 static void test_c5_slow_jobs_run_once(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "spoil", 5, "tries=1", 200);
-    run_all_once(p, "processes=1 prefetch=100 stop_when_empty=1", "spoil", 200);
+    pool_push_many(p, "slow_fail", 5, "tries=1", 200);
+    check_each_runs_once(p, "processes=1 prefetch=100 stop_when_empty=1", "slow_fail", 200);
 }
 
 /* The last attempt allowed by max_crashes is also a final attempt. */
-static void test_c5_last_crash(void **state)
+static void test_c5_max_crashes_makes_attempt_final(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "gives_up", 0, "tries=0", MANY);
-    run_all_once(p, "processes=2 max_crashes=1 stop_when_empty=1", "gives_up", MANY);
+    pool_push_many(p, "call_fail", 0, "tries=0", MANY_JOBS);
+    check_each_runs_once(p, "processes=2 max_crashes=1 stop_when_empty=1", "call_fail", MANY_JOBS);
 }
 
 /* Final attempts do not block other jobs. */
-static void test_c5_mixed(void **state)
+static void test_c5_final_attempts_do_not_block_others(void **state)
 {
     pool *p = *state;
 
     for (int i = 0; i < 5; i++) {
         pool_push_many(p, "fail", 0, "tries=1", 100);
-        pool_push_many(p, "note", 0, NULL, 100);
+        pool_push_many(p, "noop", 0, NULL, 100);
     }
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 500);
-    assert_int_equal(pool_ledger(p, "begin note"), 500);
-    assert_int_equal(pool_ledger(p, "begin fail"), 500);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 500);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 500);
+    assert_int_equal(pool_ledger_count(p, "begin fail"), 500);
 }
 
 /* ---- crash attribution ----------------------------------------------------------------------- */
 
 /* When a child dies, only its running job is charged, not the prefetched jobs. */
-static void test_c5_child_dies(void **state)
+static void test_c5_child_crash_charges_only_running_job(void **state)
 {
     pool *p = *state;
 
     for (int i = 0; i < 4; i++) {
-        pool_push_many(p, "note", 0, "tries=1", 100);
+        pool_push_many(p, "noop", 0, "tries=1", 100);
         pool_push(p, "crash", SIGSEGV, "tries=1");
     }
-    pool_push_many(p, "note", 0, "tries=1", 100);
+    pool_push_many(p, "noop", 0, "tries=1", 100);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 500);
-    assert_int_equal(pool_ledger(p, "begin note"), 500);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 500);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 500);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 4);
     assert_int_equal(summarize_dead(p->queue, NULL, "crash").crashed, 4);
 }
 
 /* When the whole worker dies, only the running jobs are charged. */
-static void test_c5_worker_vanishes(void **state)
+static void test_c5_host_failure_charges_only_running_jobs(void **state)
 {
     pool *p = *state;
-    dead_sum sum;
+    dead_summary dead;
 
-    pool_push_many(p, "note", 0, "tries=1", 300);
-    pool_push_many(p, "deaf", 60000, "tries=1", 2);
-    pool_push_many(p, "note", 0, "tries=1", 300);
+    pool_push_many(p, "noop", 0, "tries=1", 300);
+    pool_push_many(p, "unresponsive", 60000, "tries=1", 2);
+    pool_push_many(p, "noop", 0, "tries=1", 300);
     pool_start(p, "processes=2 lease=1");
-    wait_until(pool_ledger(p, "begin deaf") == 2, 30);
-    wait_until(count_listed(p) == 2, 10);
+    wait_until(pool_ledger_count(p, "begin unresponsive") == 2, 30);
+    wait_until(count_running_in_heartbeat(p) == 2, 10);
     kill_all(p);
     pool_start(p, "processes=2 lease=1");
-    wait_until(pool_ledger(p, "end note") == 600, 30);
+    wait_until(pool_ledger_count(p, "end noop") == 600, 30);
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 2, 30);
-    assert_int_equal(pool_ledger(p, "begin note"), 600);
-    assert_int_equal(pool_ledger(p, "begin deaf"), 2);
-    sum = summarize_dead(p->queue, p, "deaf");
-    assert_int_equal(sum.crashed, 2);
-    assert_int_equal(sum.begun, 2);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 600);
+    assert_int_equal(pool_ledger_count(p, "begin unresponsive"), 2);
+    dead = summarize_dead(p->queue, p, "unresponsive");
+    assert_int_equal(dead.crashed, 2);
+    assert_int_equal(dead.started, 2);
+    pool_stop(p, 20);
 }
 
-static void test_c5_slow_worker_vanishes(void **state)
+static void test_c5_host_failure_buries_at_most_one_job_per_child(void **state)
 {
     pool *p = *state;
-    dead_sum sum;
+    dead_summary dead;
 
-    pool_push_many(p, "nap", 40, "tries=1", 60);
+    pool_push_many(p, "sleep", 40, "tries=1", 60);
     pool_start(p, "processes=2 lease=1");
-    wait_until(pool_ledger(p, "end nap") >= 10, 30);
+    wait_until(pool_ledger_count(p, "end sleep") >= 10, 30);
     kill_all(p);
     assert_int_equal(pool_run(p, "processes=4 lease=1 stop_when_empty_for=2.5"), 0);
-    sum = summarize_dead(p->queue, p, "nap");
-    assert_int_equal(pool_ledger(p, "begin nap"), 60 - (sum.count - sum.begun));
-    assert_in_range(sum.count, 0, 2); /* jobs that were running, or recorded as about to start */
-    assert_int_equal(sum.crashed, sum.count);
+    dead = summarize_dead(p->queue, p, "sleep");
+    assert_int_equal(pool_ledger_count(p, "begin sleep"), 60 - (dead.count - dead.started));
+    assert_in_range(dead.count, 0, 2); /* jobs that were running, or recorded as about to start */
+    assert_int_equal(dead.crashed, dead.count);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
 /* A final attempt never starts twice, regardless of when processes are killed. */
-static void test_c5_never_twice(void **state)
+static void test_c5_final_attempt_never_starts_twice(void **state)
 {
     enum { JOBS = 1500, KILLS = 4 };
     pool *p = *state;
-    dead_sum sum;
+    dead_summary dead;
 
-    pool_push_many(p, "note", 0, "tries=1", JOBS);
+    pool_push_many(p, "noop", 0, "tries=1", JOBS);
     for (int i = 0; i < KILLS; i++) {
-        const int until = pool_ledger(p, "begin note") + 200;
+        const int target = pool_ledger_count(p, "begin noop") + 200;
 
         pool_start(p, "processes=2 lease=1");
-        wait_until(pool_ledger(p, "begin note") >= until || pool_stat(p, JOBQ_STAT_BACKLOG) == 0,
+        wait_until(pool_ledger_count(p, "begin noop") >= target ||
+                       pool_stat(p, JOBQ_STAT_BACKLOG) == 0,
                    30);
         if (i % 2)
             pool_kill(pool_dispatcher(p));
         kill_all(p);
     }
     assert_int_equal(pool_run(p, "processes=2 lease=1 stop_when_empty_for=2.5"), 0);
-    sum = summarize_dead(p->queue, NULL, "note");
-    print_message("%d dead of %d, of which %d did not begin\n", sum.count, JOBS,
-                  JOBS - pool_ledger(p, "begin note"));
-    assert_int_equal(crowd_count_ids(p, "begin"), pool_ledger(p, "begin note"));
-    assert_in_range(sum.count, 0, 2 * KILLS);
-    assert_true(pool_ledger(p, "begin note") + sum.count >= JOBS);
-    assert_int_equal(sum.crashed, sum.count);
+    dead = summarize_dead(p->queue, NULL, "noop");
+    print_message("%d dead of %d, of which %d never started\n", dead.count, JOBS,
+                  JOBS - pool_ledger_count(p, "begin noop"));
+    assert_int_equal(count_ledger_job_ids(p, "begin"), pool_ledger_count(p, "begin noop"));
+    assert_in_range(dead.count, 0, 2 * KILLS);
+    assert_true(pool_ledger_count(p, "begin noop") + dead.count >= JOBS);
+    assert_int_equal(dead.crashed, dead.count);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_c5_runs_once),
+        STORE_TEST(test_c5_final_attempt_runs_once),
         STORE_TEST(test_c5_runs_once_with_four_children),
         STORE_TEST(test_c5_slow_jobs_run_once),
-        STORE_TEST(test_c5_last_crash),
-        STORE_TEST(test_c5_mixed),
-        STORE_TEST(test_c5_child_dies),
-        STORE_TEST(test_c5_worker_vanishes),
-        STORE_TEST(test_c5_slow_worker_vanishes),
-        STORE_TEST(test_c5_never_twice),
+        STORE_TEST(test_c5_max_crashes_makes_attempt_final),
+        STORE_TEST(test_c5_final_attempts_do_not_block_others),
+        STORE_TEST(test_c5_child_crash_charges_only_running_job),
+        STORE_TEST(test_c5_host_failure_charges_only_running_jobs),
+        STORE_TEST(test_c5_host_failure_buries_at_most_one_job_per_child),
+        STORE_TEST(test_c5_final_attempt_never_starts_twice),
     };
 
-    return stores_run_all("integration/final_attempts", tests, sizeof(tests) / sizeof(tests[0]), set_up,
-                          pool_tear_down);
+    return stores_run_all("integration/final_attempts", tests, sizeof(tests) / sizeof(tests[0]),
+                          pool_set_up_short_lease, pool_tear_down);
 }

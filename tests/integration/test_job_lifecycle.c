@@ -11,7 +11,7 @@
 
 /* ---- job inspection -------------------------------------------------------------------------- */
 
-static int64_t number_of(pool *p, const char *id, jobq_info_number_field which)
+static int64_t job_number(pool *p, const char *id, jobq_info_number_field which)
 {
     jobq_info *info;
     int64_t n;
@@ -45,24 +45,24 @@ static const char *summarize_job(pool *p, const char *id)
     return text;
 }
 
-/* ---- the table ------------------------------------------------------------------------------- */
+/* ---- table of outcomes ----------------------------------------------------------------------- */
 
 typedef struct {
     const char *rule;
     const char *name;
     int arg;
     const char *push, *handler, *worker; /* options, in order of precedence */
-    int begun;                           /* expected number of handler calls */
-    const char *summary;
-} row;
+    int runs;                            /* expected number of handler calls */
+    const char *summary;                 /* expected result of summarize_job() */
+} outcome_case;
 
-static const row rows[] = {
+static const outcome_case cases[] = {
     /* rule C4: tries limits failures and crashes; releases have a separate limit */
     {"C4", "fail", 0, "tries=2", "", "", 2, "dead attempts_exhausted 2 0 0: failed failed"},
-    {"C4", "lets_go", 5, "tries=1", "", "", 6, "gone"},
-    {"C4", "lets_go", 9, "tries=1", "", "max_releases=2", 3,
+    {"C4", "release", 5, "tries=1", "", "", 6, "gone"},
+    {"C4", "release", 9, "tries=1", "", "max_releases=2", 3,
      "dead released_too_often 0 0 3: released released released"},
-    {"C4", "varies", 0, "tries=3", "", "", 4, "gone"},
+    {"C4", "mixed_outcomes", 0, "tries=3", "", "", 4, "gone"},
     /* rule C5: a job that keeps crashing is buried */
     {"C5", "crash", 9, "tries=0", "", "", 3, "dead crashed 0 3 0: crashed crashed crashed"},
     {"C5", "crash", 11, "tries=0", "max_crashes=1", "max_crashes=5", 1,
@@ -71,103 +71,105 @@ static const row rows[] = {
     {"B2", "fail", 0, "tries=1", "tries=3", "tries=5", 1, "dead attempts_exhausted 1 0 0: failed"},
     {"B2", "fail", 0, "", "tries=2", "tries=5", 2, "dead attempts_exhausted 2 0 0: failed failed"},
     {"B2", "fail", 0, "", "", "tries=1", 1, "dead attempts_exhausted 1 0 0: failed"},
-    {"B2", "nap", 60000, "tries=1", "timeout=0.1", "timeout=50", 1,
+    {"B2", "sleep", 60000, "tries=1", "timeout=0.1", "timeout=50", 1,
      "dead timed_out 1 0 0: timed_out"},
-    {"B2", "nap", 200, "tries=1 timeout=50", "timeout=0.05", "", 1, "gone"},
+    {"B2", "sleep", 200, "tries=1 timeout=50", "timeout=0.05", "", 1, "gone"},
     {"B2", "fail", 0, "tries=2 backoff=0", "backoff=500", "backoff=900", 2,
      "dead attempts_exhausted 2 0 0: failed failed"},
-    {"B2", "lets_go", 9, "", "max_releases=1", "max_releases=5", 2,
+    {"B2", "release", 9, "", "max_releases=1", "max_releases=5", 2,
      "dead released_too_often 0 0 2: released released"},
-    /* rules D1, D3, D4 */
-    {"D1", "soils", 0, "tries=1", "", "", 1, "dead attempts_exhausted 1 0 0: cleanup_failed"},
-    {"D3", "gives_up", 0, "", "", "", 1, "dead failed_by_handler 1 0 0: failed"},
+    /* rules D1, D3, D4: a failed cleanup, an explicit failure and exit() */
+    {"D1", "cleanup_error", 0, "tries=1", "", "", 1,
+     "dead attempts_exhausted 1 0 0: cleanup_failed"},
+    {"D3", "call_fail", 0, "", "", "", 1, "dead failed_by_handler 1 0 0: failed"},
     {"D4", "exit", 3, "tries=2", "", "", 2, "dead attempts_exhausted 2 0 0: exited exited"},
-    /* rule E2 */
-    {"E2", "later", 0, "tries=2 backoff=500", "", "", 2,
+    /* rule E2: whether and when a failure is retried */
+    {"E2", "retry_after", 0, "tries=2 backoff=500", "", "", 2,
      "dead attempts_exhausted 2 0 0: failed failed"},
-    {"E2", "later", 500000, "tries=2 backoff=0", "", "", 1, "delayed - 1 0 0: failed"},
-    {"E2", "hopeless", 0, "", "", "", 1, "dead not_retryable 1 0 0: failed"},
-    {"E2", "fail", 0, "tries=5", "", "dont_retry=Other,Trouble", 1,
+    {"E2", "retry_after", 500000, "tries=2 backoff=0", "", "", 1, "delayed - 1 0 0: failed"},
+    {"E2", "not_retryable", 0, "", "", "", 1, "dead not_retryable 1 0 0: failed"},
+    {"E2", "fail", 0, "tries=5", "", "dont_retry=Other,TestError", 1,
      "dead not_retryable 1 0 0: failed"},
-    {"E2", "fail", 0, "tries=2", "dont_retry=Other", "dont_retry=Trouble", 2,
+    {"E2", "fail", 0, "tries=2", "dont_retry=Other", "dont_retry=TestError", 2,
      "dead attempts_exhausted 2 0 0: failed failed"},
     {"E2", "fail", 0, "tries=0", "", "max_exceptions=2", 2,
      "dead attempts_exhausted 2 0 0: failed failed"},
     {"E2", "fail", 0, "tries=0", "max_exceptions=1", "max_exceptions=2", 1,
      "dead attempts_exhausted 1 0 0: failed"},
-    {"E2", "exit", 3, "tries=2", "", "max_exceptions=1", 2, /* no exception */
+    {"E2", "exit", 3, "tries=2", "", "max_exceptions=1", 2, /* exit() is not an exception */
      "dead attempts_exhausted 2 0 0: exited exited"},
     {"E2", "fail", 0, "tries=2 retry_until=300", "", "", 2,
      "dead attempts_exhausted 2 0 0: failed failed"},
     /* retry_until does not prevent the first attempt */
     {"E2", "fail", 0, "retry_until=0.001", "", "", 1, "dead deadline_passed 1 0 0: failed"},
-    /* rule E3 */
-    {"E3", "note", 0, "expires=0.001", "", "", 0, "dead expired 0 0 0:"},
-    {"E3", "note", 0, "expires=0.001 on_expire=drop", "", "", 0, "gone"},
+    /* rule E3: expired jobs do not run */
+    {"E3", "noop", 0, "expires=0.001", "", "", 0, "dead expired 0 0 0:"},
+    {"E3", "noop", 0, "expires=0.001 on_expire=drop", "", "", 0, "gone"},
     {"E3", "fail", 0, "expires=300 tries=1", "", "", 1, "dead attempts_exhausted 1 0 0: failed"},
     /* rule F2: if several limits are reached, the last attempt determines the reason */
     {"F2", "crash", 9, "tries=1", "", "max_crashes=1", 1, "dead crashed 0 1 0: crashed"},
-    {"F2", "deaf", 60000, "tries=1 timeout=0.1", "", "timeout_grace=0.1", 1,
+    {"F2", "unresponsive", 60000, "tries=1 timeout=0.1", "", "timeout_grace=0.1", 1,
      "dead timed_out 1 0 0: timed_out"},
     /* rule F3: with unknown_handler_timeout=0, an unknown job is buried immediately */
-    {"F3", "nobody", 0, "", "", "unknown_handler_timeout=0", 0, "dead unknown_name 0 0 0: unknown_name"},
-    {"F3", "note", 0, "version=7", "", "unknown_handler_timeout=0", 0,
+    {"F3", "unknown_job", 0, "", "", "unknown_handler_timeout=0", 0,
+     "dead unknown_name 0 0 0: unknown_name"},
+    {"F3", "noop", 0, "version=7", "", "unknown_handler_timeout=0", 0,
      "dead unsupported_version 0 0 0: unsupported_version"},
-    {"F3", "nobody", 0, "", "", "", 0, "delayed - 0 0 0:"},
-    /* rule I2 */
-    {"I2", "nap", 60000, "tries=5 timeout=0.1", "", "fail_on_timeout=1", 1,
+    {"F3", "unknown_job", 0, "", "", "", 0, "delayed - 0 0 0:"},
+    /* rule I2: fail_on_timeout */
+    {"I2", "sleep", 60000, "tries=5 timeout=0.1", "", "fail_on_timeout=1", 1,
      "dead timed_out 1 0 0: timed_out"},
-    {"I2", "nap", 60000, "tries=2 timeout=0.1", "fail_on_timeout=0", "fail_on_timeout=1", 2,
+    {"I2", "sleep", 60000, "tries=2 timeout=0.1", "fail_on_timeout=0", "fail_on_timeout=1", 2,
      "dead timed_out 2 0 0: timed_out timed_out"},
     /* rule G1: keep_done */
-    {"G1", "note", 0, "", "", "keep_done=60", 1, "done - 0 0 0: done"},
-    {"G1", "note", 0, "", "keep_done=0", "keep_done=60", 1, "gone"},
+    {"G1", "noop", 0, "", "", "keep_done=60", 1, "done - 0 0 0: done"},
+    {"G1", "noop", 0, "", "keep_done=0", "keep_done=60", 1, "gone"},
 };
 
-/* Runs the row's job in a new worker, with a default backoff of 0. A failed job never changes the
+/* Runs the case's job in a new worker, with a default backoff of 0. A failed job never changes the
  * exit code (rule J1). */
-static void check_row(pool *p, const row *r)
+static void check_case(pool *p, const outcome_case *c)
 {
-    const int before = pool_ledger(p, "begin");
+    const int before = pool_ledger_count(p, "begin");
     char id[129], worker[256];
 
-    p->handler_options = r->handler;
-    snprintf(worker, sizeof(worker), "backoff=0 %s stop_when_empty=1", r->worker);
-    strcpy(id, pool_push(p, r->name, r->arg, r->push));
-    if (pool_run(p, worker) == 0 && pool_ledger(p, "begin") - before == r->begun &&
-        strcmp(summarize_job(p, id), r->summary) == 0)
+    p->handler_options = c->handler;
+    snprintf(worker, sizeof(worker), "backoff=0 %s stop_when_empty=1", c->worker);
+    strcpy(id, pool_push(p, c->name, c->arg, c->push));
+    if (pool_run(p, worker) == 0 && pool_ledger_count(p, "begin") - before == c->runs &&
+        strcmp(summarize_job(p, id), c->summary) == 0)
         return;
-    pool_show(p);
-    fail_msg("rule %s: %s %d push(%s) handler(%s) worker(%s): \"%s\" after %d beginnings, wanted "
+    pool_print_logs(p);
+    fail_msg("rule %s: %s %d push(%s) handler(%s) worker(%s): \"%s\" after %d runs, expected "
              "\"%s\" after %d",
-             r->rule, r->name, r->arg, r->push, r->handler, r->worker, summarize_job(p, id),
-             pool_ledger(p, "begin") - before, r->summary, r->begun);
+             c->rule, c->name, c->arg, c->push, c->handler, c->worker, summarize_job(p, id),
+             pool_ledger_count(p, "begin") - before, c->summary, c->runs);
 }
 
 static void test_outcome_table(void **state)
 {
-    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-        check_row(*state, &rows[i]);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        check_case(*state, &cases[i]);
 }
 
 /* ---- attempts -------------------------------------------------------------------------------- */
 
 /* Rule C4: `attempt` is failures + crashes + 1, whatever else happened to the job. */
-static void test_c4_attempt(void **state)
+static void test_c4_attempt_counts_failures_and_crashes(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "varies", 0, "backoff=0");
+    pool_push(p, "mixed_outcomes", 0, "backoff=0");
     assert_int_equal(pool_run(p, "stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "attempt 1"), 1);
-    assert_int_equal(pool_ledger(p, "attempt 2"), 1);
-    assert_int_equal(pool_ledger(p, "attempt 3"), 2); /* before and after its release */
+    assert_int_equal(pool_ledger_count(p, "attempt 1"), 1);
+    assert_int_equal(pool_ledger_count(p, "attempt 2"), 1);
+    assert_int_equal(pool_ledger_count(p, "attempt 3"), 2); /* before and after its release */
 }
 
 /* Rule E1: retry k waits at least as long as backoff entry k. The last entry repeats. */
-static void test_e1_backoff(void **state)
+static void test_e1_retries_follow_backoff_list(void **state)
 {
-    static const int64_t waits_ms[] = {200, 400, 400};
+    static const int64_t backoff_ms[] = {200, 400, 400};
     pool *p = *state;
     int64_t started, ended, before = 0;
     jobq_info *info;
@@ -176,20 +178,19 @@ static void test_e1_backoff(void **state)
     strcpy(id, pool_push(p, "fail", 0, "tries=4 backoff=0.2,0.4"));
     pool_start(p, "jitter=0");
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 1, 20);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    pool_stop(p, 20);
     assert_ok(jobq_queue_find(p->queue, id, strlen(id), &info));
     for (size_t i = 0; i < 4; i++) {
         assert_true(jobq_info_attempt(info, i, &started, &ended, NULL, NULL, NULL, NULL));
         if (i > 0) /* both timestamps are rounded to milliseconds */
-            assert_in_range(started - before, waits_ms[i - 1] - 2, waits_ms[i - 1] + 1500);
+            assert_in_range(started - before, backoff_ms[i - 1] - 2, backoff_ms[i - 1] + 1500);
         before = ended;
     }
     jobq_info_free(info);
 }
 
 /* Rule E2: retry_until without tries lifts the default limit of three tries. */
-static void test_e2_retry_until_alone(void **state)
+static void test_e2_retry_until_lifts_default_tries(void **state)
 {
     pool *p = *state;
     char id[129];
@@ -197,10 +198,9 @@ static void test_e2_retry_until_alone(void **state)
     strcpy(id, pool_push(p, "fail", 0, "retry_until=3 backoff=0"));
     pool_start(p, "jitter=0");
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 1, 20);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    pool_stop(p, 20);
     assert_int_equal(strncmp(summarize_job(p, id), "dead deadline_passed ", 21), 0);
-    assert_true(number_of(p, id, JOBQ_INFO_FAILURES) > 3);
+    assert_true(job_number(p, id, JOBQ_INFO_FAILURES) > 3);
 }
 
 /* ---- stored job data ------------------------------------------------------------------------- */
@@ -217,28 +217,28 @@ static void test_f4_retry_dead_job(void **state)
 
     strcpy(id, pool_push(p, "fail", 0, "tries=12 backoff=0"));
     ids[0] = id;
-    enqueued_ms = number_of(p, id, JOBQ_INFO_ENQUEUED_AT_MS);
+    enqueued_ms = job_number(p, id, JOBQ_INFO_ENQUEUED_AT_MS);
     for (int round = 1; round <= 2; round++) {
         assert_int_equal(pool_run(p, "stop_when_empty=1"), 0);
-        assert_int_equal(pool_ledger(p, "begin fail"), 12 * round);
-        assert_int_equal(number_of(p, id, JOBQ_INFO_FAILURES), 12);
-        assert_int_equal(number_of(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
+        assert_int_equal(pool_ledger_count(p, "begin fail"), 12 * round);
+        assert_int_equal(job_number(p, id, JOBQ_INFO_FAILURES), 12);
+        assert_int_equal(job_number(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
         assert_ok(jobq_queue_find(p->queue, id, strlen(id), &info));
         assert_true(jobq_info_attempt(info, 9, NULL, NULL, NULL, NULL, NULL, NULL));
         assert_false(jobq_info_attempt(info, 10, NULL, NULL, NULL, NULL, NULL, NULL));
         assert_true(jobq_info_error(info, &class_name, &message, NULL, NULL));
-        assert_string_equal(class_name, "Trouble");
+        assert_string_equal(class_name, "TestError");
         assert_string_equal(message, "it went wrong");
         jobq_info_free(info);
         assert_int_equal(
             jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL), 1);
         assert_int_equal(strncmp(summarize_job(p, id), "ready - 0 0 0:", 14), 0);
-        assert_int_equal(number_of(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
+        assert_int_equal(job_number(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
     }
 }
 
 /* Rule F5: errors=class stores the class name but not the message, which may be sensitive. */
-static void test_f5_class_only(void **state)
+static void test_f5_errors_class_omits_message(void **state)
 {
     pool *p = *state;
     const char *class_name, *message;
@@ -249,23 +249,23 @@ static void test_f5_class_only(void **state)
     assert_int_equal(pool_run(p, "errors=class stop_when_empty=1"), 0);
     assert_ok(jobq_queue_find(p->queue, id, strlen(id), &info));
     assert_true(jobq_info_error(info, &class_name, &message, NULL, NULL));
-    assert_string_equal(class_name, "Trouble");
+    assert_string_equal(class_name, "TestError");
     assert_true(!message || !message[0]);
     assert_true(jobq_info_attempt(info, 0, NULL, NULL, NULL, NULL, &class_name, &message));
-    assert_string_equal(class_name, "Trouble");
+    assert_string_equal(class_name, "TestError");
     assert_true(!message || !message[0]);
     jobq_info_free(info);
 }
 
 /* Rules A7, C6, F2: an undecodable job is buried unchanged, and buried again if it is retried.
  * Other jobs still run. */
-static void test_a7_undecodable(void **state)
+static void test_a7_undecodable_job_is_buried(void **state)
 {
     static const char *const ids[] = {"broken"};
     pool *p = *state;
     jobq_push item = {.id = jobq__slice_text("broken"),
                       .queue = jobq__slice_text("default"),
-                      .name = jobq__slice_text("note"),
+                      .name = jobq__slice_text("noop"),
                       .header = jobq__slice_text("\x01\xc1 no header"),
                       .body = jobq__slice_text("\xff\xfe"),
                       .version = 1};
@@ -274,14 +274,14 @@ static void test_a7_undecodable(void **state)
     size_t n;
 
     assert_ok(jobq__store_push(p->queue->store, &item, 1));
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "noop", 0, NULL);
     for (int round = 1; round <= 2; round++) {
         assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
         assert_string_equal(summarize_job(p, "broken"),
                             round == 1 ? "dead undecodable 0 0 0: failed"
                                        : "dead undecodable 0 0 0: failed failed");
-        assert_int_equal(pool_ledger(p, "begin"), 1);
-        assert_true(pool_output_contains(p, "Failed: note broken permanently (undecodable): "));
+        assert_int_equal(pool_ledger_count(p, "begin"), 1);
+        assert_true(pool_output_contains(p, "Failed: noop broken permanently (undecodable): "));
         assert_ok(jobq_queue_find(p->queue, "broken", 6, &info));
         body = jobq_info_body(info, &n, NULL);
         assert_int_equal(n, 2);
@@ -299,17 +299,18 @@ static void test_a9_newer_format_waits(void **state)
     pool *p = *state;
     jobq_push item = {.id = jobq__slice_text("newer"),
                       .queue = jobq__slice_text("default"),
-                      .name = jobq__slice_text("note"),
+                      .name = jobq__slice_text("noop"),
                       .header = jobq__slice_text("\x63 a later form"),
                       .body = jobq__slice_text("x"),
                       .version = 1};
 
     assert_ok(jobq__store_push(p->queue->store, &item, 1));
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "stop_when_empty=1 unknown_handler_timeout=0"), 0);
     assert_string_equal(summarize_job(p, "newer"), "delayed - 0 0 0:");
-    assert_int_equal(pool_ledger(p, "end note"), 1);
-    assert_true(pool_output_contains(p, "error: job newer (\"note\") was written by a newer version"));
+    assert_int_equal(pool_ledger_count(p, "end noop"), 1);
+    assert_true(
+        pool_output_contains(p, "error: job newer (\"noop\") was written by a newer version"));
 }
 
 /* ---- unknown job names ----------------------------------------------------------------------- */
@@ -327,48 +328,50 @@ static void test_f3_unknown_is_postponed(void **state)
     char *output, id[129], found[256] = "";
     const char *line;
 
-    pool_push(p, "nobody", 0, NULL);
-    pool_push(p, "nobody", 0, NULL);
-    strcpy(id, pool_push(p, "nobody", 0, NULL));
-    pool_push(p, "note", 0, NULL); /* must not be blocked by the unknown jobs */
+    pool_push(p, "unknown_job", 0, NULL);
+    pool_push(p, "unknown_job", 0, NULL);
+    strcpy(id, pool_push(p, "unknown_job", 0, NULL));
+    pool_push(p, "noop", 0, NULL); /* must not be blocked by the unknown jobs */
     assert_int_equal(pool_run(p, "stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 1);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DELAYED), 3);
     assert_string_equal(summarize_job(p, id), "delayed - 0 0 0:");
-    assert_in_range(number_of(p, id, JOBQ_INFO_AVAILABLE_AT_MS) -
-                        number_of(p, id, JOBQ_INFO_ENQUEUED_AT_MS),
+    assert_in_range(job_number(p, id, JOBQ_INFO_AVAILABLE_AT_MS) -
+                        job_number(p, id, JOBQ_INFO_ENQUEUED_AT_MS),
                     10000, 30000);
-    assert_int_equal(number_of(p, id, JOBQ_INFO_SNOOZED), 1);
+    assert_int_equal(job_number(p, id, JOBQ_INFO_SNOOZED), 1);
     assert_ok(jobq_queue_doctor(p->queue, capture_finding, found)); /* rule N5 */
-    assert_string_equal(found, "queue \"default\" has 3 jobs for which no live worker has a handler; "
-                               "the first is \"nobody\" version 1");
+    assert_string_equal(found,
+                        "queue \"default\" has 3 jobs for which no live worker has a handler; "
+                        "the first is \"unknown_job\" version 1");
     output = pool_output(p);
-    line = strstr(output, "error: this worker has no handler for \"nobody\" version 1");
+    line = strstr(output, "error: this worker has no handler for \"unknown_job\" version 1");
     assert_non_null(line);
-    assert_null(strstr(line + 10, "this worker has no handler for \"nobody\""));
+    assert_null(strstr(line + 10, "this worker has no handler for \"unknown_job\""));
     free(output);
 }
 
 /* Rule F3: while another live worker on the queue handles the name, the job is postponed by one
  * second and unknown_handler_timeout does not elapse. This makes rolling deployments safe. */
-static void test_f3_live_worker(void **state)
+static void test_f3_unknown_job_waits_for_upgraded_worker(void **state)
 {
     pool *old = *state, upgraded;
     char id[129];
 
     pool_open_at(&upgraded, old->dsn, NULL);
-    pool_push(old, "deaf", 4000, NULL);
+    pool_push(old, "unresponsive", 4000, NULL);
     pool_start(&upgraded, "processes=1 prefetch=0");
-    wait_until(pool_ledger(&upgraded, "begin deaf") == 1, 20); /* this worker is now busy */
-    old->without = "note";
+    wait_until(pool_ledger_count(&upgraded, "begin unresponsive") == 1,
+               20); /* this worker is now busy */
+    old->omitted_handler = "noop";
     pool_start(old, "processes=1 unknown_handler_timeout=1");
-    strcpy(id, pool_push(old, "note", 0, NULL));
-    wait_until(pool_ledger(&upgraded, "end deaf") == 1, 20);
-    wait_until(pool_ledger(&upgraded, "end note") == 1, 20);
+    strcpy(id, pool_push(old, "noop", 0, NULL));
+    wait_until(pool_ledger_count(&upgraded, "end unresponsive") == 1, 20);
+    wait_until(pool_ledger_count(&upgraded, "end noop") == 1, 20);
     wait_until(pool_stat(old, JOBQ_STAT_BACKLOG) == 0, 20);
     assert_int_equal(pool_stat(old, JOBQ_STAT_DEAD), 0);
-    assert_int_equal(pool_ledger(old, "begin"), 0);
-    assert_true(pool_output_contains(old, "this worker has no handler for \"note\" version 1"));
+    assert_int_equal(pool_ledger_count(old, "begin"), 0);
+    assert_true(pool_output_contains(old, "this worker has no handler for \"noop\" version 1"));
     assert_true(pool_output_contains(old, "postponed for 1 s"));
     pool_signal(old, SIGTERM);
     pool_signal(&upgraded, SIGTERM);
@@ -378,14 +381,14 @@ static void test_f3_live_worker(void **state)
 }
 
 /* Rules G1, N4: the worker's name appears in its first log line and in the store. */
-static void test_n4_worker_name(void **state)
+static void test_n4_worker_name_is_logged_and_stored(void **state)
 {
     pool *p = *state;
     jobq_workers *w;
 
-    pool_push(p, "deaf", 3000, NULL);
+    pool_push(p, "unresponsive", 3000, NULL);
     pool_start(p, "name=nightly\xc3\xa4");
-    wait_until(pool_ledger(p, "begin deaf") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin unresponsive") == 1, 20);
     assert_true(pool_output_contains(p, " (nightly\xc3\xa4) watching default (1 process)"));
     assert_ok(jobq_queue_workers(p->queue, &w));
     assert_int_equal(jobq_workers_count(w), 1);
@@ -393,38 +396,37 @@ static void test_n4_worker_name(void **state)
     assert_null(strchr(jobq_workers_text(w, 0, JOBQ_WORKERS_HOST), ' '));
     assert_int_equal(jobq_workers_number(w, 0, JOBQ_WORKERS_PID), p->pid);
     jobq_workers_free(w);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    pool_stop(p, 20);
 }
 
 /* Rule G1: `rest` is a pause after each job, not before the first. */
-static void test_g1_rest(void **state)
+static void test_g1_rest_pauses_between_jobs(void **state)
 {
     pool *p = *state;
-    int64_t began_ms;
+    int64_t start_ms;
 
-    pool_push_many(p, "note", 0, NULL, 4);
+    pool_push_many(p, "noop", 0, NULL, 4);
     pool_start(p, "processes=1 rest=0.4 stop_when_empty=1");
-    wait_until(pool_ledger(p, "begin note") >= 1, 10);
-    began_ms = jobq__clock_mono_ms();
+    wait_until(pool_ledger_count(p, "begin noop") >= 1, 10);
+    start_ms = jobq__clock_mono_ms();
     assert_int_equal(pool_wait(p, 30), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 4);
-    assert_true(jobq__clock_mono_ms() - began_ms >= 1000); /* three rests, with a margin */
+    assert_int_equal(pool_ledger_count(p, "end noop"), 4);
+    assert_true(jobq__clock_mono_ms() - start_ms >= 1000); /* three rests, with a margin */
 }
 
 /* ---- stop_when_empty_for --------------------------------------------------------------------- */
 
 /* Rule G3: running a job resets the idle time. Delayed jobs do not keep the worker running. */
-static void test_g3_empty_for(void **state)
+static void test_g3_running_a_job_resets_idle_time(void **state)
 {
     pool *p = *state;
-    const int64_t began_ms = jobq__clock_mono_ms();
+    const int64_t start_ms = jobq__clock_mono_ms();
 
-    pool_push(p, "note", 0, "delay=600");
-    pool_push(p, "note", 0, "delay=0.6");
+    pool_push(p, "noop", 0, "delay=600");
+    pool_push(p, "noop", 0, "delay=0.6");
     assert_int_equal(pool_run(p, "stop_when_empty_for=1"), 0);
-    assert_true(jobq__clock_mono_ms() - began_ms >= 1500);
-    assert_int_equal(pool_ledger(p, "end note"), 1);
+    assert_true(jobq__clock_mono_ms() - start_ms >= 1500);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 1);
     assert_true(pool_output_contains(p, "Stopping: Nothing left to do"));
     assert_true(pool_output_contains(p, "Ran 1 job"));
 }
@@ -433,20 +435,20 @@ int main(void)
 {
     static const store_test tests[] = {
         STORE_TEST(test_outcome_table),
-        STORE_TEST(test_c4_attempt),
-        STORE_TEST(test_e1_backoff),
-        STORE_TEST(test_e2_retry_until_alone),
+        STORE_TEST(test_c4_attempt_counts_failures_and_crashes),
+        STORE_TEST(test_e1_retries_follow_backoff_list),
+        STORE_TEST(test_e2_retry_until_lifts_default_tries),
         STORE_TEST(test_f4_retry_dead_job),
-        STORE_TEST(test_f5_class_only),
-        STORE_TEST(test_a7_undecodable),
+        STORE_TEST(test_f5_errors_class_omits_message),
+        STORE_TEST(test_a7_undecodable_job_is_buried),
         STORE_TEST(test_a9_newer_format_waits),
         STORE_TEST(test_f3_unknown_is_postponed),
-        STORE_TEST(test_n4_worker_name),
-        STORE_TEST(test_g1_rest),
-        STORE_TEST(test_f3_live_worker),
-        STORE_TEST(test_g3_empty_for),
+        STORE_TEST(test_n4_worker_name_is_logged_and_stored),
+        STORE_TEST(test_g1_rest_pauses_between_jobs),
+        STORE_TEST(test_f3_unknown_job_waits_for_upgraded_worker),
+        STORE_TEST(test_g3_running_a_job_resets_idle_time),
     };
 
-    return stores_run_all("integration/job_lifecycle", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,
-                          pool_tear_down);
+    return stores_run_all("integration/job_lifecycle", tests, sizeof(tests) / sizeof(tests[0]),
+                          pool_set_up, pool_tear_down);
 }

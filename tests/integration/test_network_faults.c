@@ -7,6 +7,7 @@
 #include "harness/proxy.h"
 #include "harness/stores.h"
 
+#include <jobqueue/jobqueue.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,13 +17,13 @@
 #include "driver/driver.h"
 #include "util/clock.h"
 
-#define TEXT(s) jobq__slice((s), strlen(s))
+#define SLICE(s) jobq__slice((s), strlen(s))
 
 typedef struct {
     store_kind kind;
     server *server;
     proxy *proxy;
-    jobq__store *direct, *via; /* `via` connects through the proxy */
+    jobq__store *direct, *proxied; /* `proxied` connects through the proxy */
 } fixture;
 
 static jobq__store *open_store(const char *dsn)
@@ -35,57 +36,59 @@ static jobq__store *open_store(const char *dsn)
 
 static int set_up(void **state)
 {
-    static fixture b;
+    static fixture f;
     const char *dsn;
 
-    b.kind = *(store_kind *)*state;
-    b.server = server_start(store_name(b.kind), false);
-    b.proxy = proxy_start(server_port(b.server), NULL);
-    b.direct = open_store(server_dsn(b.server));
-    dsn = proxy_dsn(b.proxy, server_dsn(b.server), server_port(b.server));
-    b.via = open_store(store_option(dsn, "read_timeout=0.5&connect_timeout=0.5"));
-    assert_ok(jobq__store_schema(b.direct));
-    assert_ok(jobq__store_schema(b.via));
-    *state = &b;
+    f.kind = *(store_kind *)*state;
+    f.server = server_start(store_name(f.kind), false);
+    f.proxy = proxy_start(server_port(f.server), NULL);
+    f.direct = open_store(server_dsn(f.server));
+    dsn = proxy_dsn(f.proxy, server_dsn(f.server), server_port(f.server));
+    f.proxied = open_store(store_option(dsn, "read_timeout=0.5&connect_timeout=0.5"));
+    assert_ok(jobq__store_schema(f.direct));
+    assert_ok(jobq__store_schema(f.proxied));
+    *state = &f;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    fixture *b = *state;
+    fixture *f = *state;
 
-    jobq__store_free(b->direct);
-    jobq__store_free(b->via);
-    proxy_stop(b->proxy);
-    server_remove(b->server);
+    jobq__store_free(f->direct);
+    jobq__store_free(f->proxied);
+    proxy_stop(f->proxy);
+    server_remove(f->server);
     return 0;
 }
 
 /* ---- helpers --------------------------------------------------------------------------------- */
 
-static jobq_push job(const char *id, const char *queue)
+static jobq_push make_push(const char *id, const char *queue)
 {
-    return (jobq_push){.id = TEXT(id),
-                       .queue = TEXT(queue),
-                       .name = TEXT("test"),
-                       .body = TEXT("the body of a job"),
+    return (jobq_push){.id = SLICE(id),
+                       .queue = SLICE(queue),
+                       .name = SLICE("test"),
+                       .body = SLICE("the body of a job"),
                        .version = 1};
 }
 
 static void push(jobq__store *store, const char *id, const char *queue)
 {
-    jobq_push item = job(id, queue);
+    jobq_push item = make_push(id, queue);
 
     assert_ok(jobq__store_push(store, &item, 1));
     assert_int_equal(item.result, 0);
 }
 
-/* Returns the job's state, or -1 if it does not exist. */
-static int state_of(fixture *b, const char *id)
+enum { NO_JOB = -1 };
+
+/* Returns the job's state, or NO_JOB if it does not exist. */
+static int job_state(fixture *f, const char *id)
 {
     jobq_batch out = {0};
-    const int rc = jobq__store_find(b->direct, (jobq_slice){0}, TEXT(id), &out);
-    const int state = rc == 0 ? out.first->state : -1;
+    const int rc = jobq__store_find(f->direct, (jobq_slice){0}, SLICE(id), &out);
+    const int state = rc == 0 ? out.first->state : NO_JOB;
 
     if (rc != JOBQ_ENOTFOUND)
         assert_ok(rc);
@@ -96,8 +99,8 @@ static int state_of(fixture *b, const char *id)
 static jobq_settlement reserve(jobq__store *store, const char *worker, const char *queue,
                                jobq_batch *out)
 {
-    jobq_slice q = TEXT(queue);
-    jobq_exchange x = {.worker = TEXT(worker),
+    jobq_slice q = SLICE(queue);
+    jobq_exchange x = {.worker = SLICE(worker),
                        .lease_ms = 60000,
                        .queues = &q,
                        .queue_count = 1,
@@ -129,97 +132,101 @@ static void check_failure(int rc)
 
 /* ---- cuts ------------------------------------------------------------------------------------ */
 
+/* Where and how the proxy closes a connection. */
 typedef struct {
-    proxy_direction way;
-    bool half;
-    int64_t at;
+    proxy_direction direction;
+    bool half_close;
+    int64_t offset;
 } cut;
 
-enum { POINTS = 7, CUTS = 2 * POINTS * 2 };
+/* Each evenly spaced point is cut in both directions, with a full close and with a half close. */
+enum { CUT_POINTS = 7, CUTS = 2 * CUT_POINTS * 2 };
 
-/* Returns the k-th cut for an operation that transfers carried[] bytes in each direction. */
-static cut nth_cut(int k, const int64_t carried[2])
+/* Returns the k-th cut for an operation that transfers bytes[] bytes in each direction. */
+static cut nth_cut(int k, const int64_t bytes[2])
 {
-    const proxy_direction way = k % 2 ? TO_CLIENT : TO_SERVER;
-    const int point = k / 2 % POINTS;
+    const proxy_direction direction = k % 2 ? TO_CLIENT : TO_SERVER;
+    const int point = k / 2 % CUT_POINTS;
 
-    return (cut){.way = way, .half = k / 2 / POINTS, .at = carried[way] * point / POINTS};
+    return (cut){.direction = direction,
+                 .half_close = k / 2 / CUT_POINTS,
+                 .offset = bytes[direction] * point / CUT_POINTS};
 }
 
-static void arm(fixture *b, const cut *c)
+static void schedule_cut(fixture *f, const cut *c)
 {
-    if (c->half)
-        proxy_half_close(b->proxy, c->way, c->at);
+    if (c->half_close)
+        proxy_half_close(f->proxy, c->direction, c->offset);
     else
-        proxy_cut(b->proxy, c->way, c->at);
+        proxy_cut(f->proxy, c->direction, c->offset);
 }
 
-/* Measures the bytes that `act` transfers in each direction on a warm connection. */
-static void measure(fixture *b, int (*act)(fixture *, int), int64_t carried[2])
+/* Measures the bytes that `operation` transfers in each direction on a warm connection. */
+static void measure_traffic(fixture *f, int (*operation)(fixture *, int), int64_t bytes[2])
 {
     int64_t before[2];
 
-    assert_ok(act(b, 900)); /* warm: statements prepared, scripts loaded */
-    for (int way = 0; way < 2; way++)
-        before[way] = proxy_bytes(b->proxy, (proxy_direction)way);
-    assert_ok(act(b, 901));
-    for (int way = 0; way < 2; way++) {
-        carried[way] = proxy_bytes(b->proxy, (proxy_direction)way) - before[way];
-        assert_true(carried[way] > 0);
+    assert_ok(operation(f, 900)); /* prepares statements and loads scripts */
+    for (int direction = 0; direction < 2; direction++)
+        before[direction] = proxy_bytes(f->proxy, (proxy_direction)direction);
+    assert_ok(operation(f, 901));
+    for (int direction = 0; direction < 2; direction++) {
+        bytes[direction] = proxy_bytes(f->proxy, (proxy_direction)direction) - before[direction];
+        assert_true(bytes[direction] > 0);
     }
 }
 
-static int push_numbered(fixture *b, int k)
+static int push_numbered(fixture *f, int k)
 {
     char id[16];
     jobq_push item;
     int rc;
 
     snprintf(id, sizeof(id), "push-%d", k);
-    item = job(id, "q");
-    rc = jobq__store_push(b->via, &item, 1);
+    item = make_push(id, "q");
+    rc = jobq__store_push(f->proxied, &item, 1);
     assert_int_equal(item.result, rc);
     return rc;
 }
 
 /* Rule B5, case B045: a push correctly reports stored, not stored or unknown. */
-static void test_b5_push_cut(void **state)
+static void test_b5_cut_push_reports_accurately(void **state)
 {
-    fixture *b = *state;
-    int64_t carried[2];
-    int rc[CUTS], unknown = 0, clear = 0;
+    fixture *f = *state;
+    int64_t bytes[2];
+    int rc[CUTS], unknown = 0, not_stored = 0;
     char id[16];
 
-    measure(b, push_numbered, carried);
+    measure_traffic(f, push_numbered, bytes);
     for (int k = 0; k < CUTS; k++) {
-        const cut c = nth_cut(k, carried);
+        const cut c = nth_cut(k, bytes);
 
-        assert_ok(jobq__store_now(b->via, &(int64_t){0})); /* connected again */
-        arm(b, &c);
-        rc[k] = push_numbered(b, k);
+        assert_ok(jobq__store_now(f->proxied, &(int64_t){0})); /* reconnects */
+        schedule_cut(f, &c);
+        rc[k] = push_numbered(f, k);
         if (rc[k] < 0)
             check_failure(rc[k]);
-        proxy_clear_faults(b->proxy);
+        proxy_clear_faults(f->proxy);
     }
     usleep(100000); /* let the server finish requests it has already received */
     for (int k = 0; k < CUTS; k++) {
         snprintf(id, sizeof(id), "push-%d", k);
         unknown += rc[k] == JOBQ_EUNKNOWN;
-        clear += is_outage(rc[k]);
+        not_stored += is_outage(rc[k]);
         if (rc[k] == 0)
-            assert_int_equal(state_of(b, id), 0);
+            assert_int_equal(job_state(f, id), JOBQ_READY);
         else if (is_outage(rc[k]))
-            assert_int_equal(state_of(b, id), -1);
+            assert_int_equal(job_state(f, id), NO_JOB);
     }
-    print_message("%d cuts: %d unknown, %d clearly not stored\n", proxy_cuts(b->proxy), unknown,
-                  clear);
-    assert_true(proxy_cuts(b->proxy) >= CUTS / 2 && unknown > 0);
+    print_message("%d cuts: %d unknown, %d not stored\n", proxy_cuts(f->proxy), unknown,
+                  not_stored);
+    assert_true(proxy_cuts(f->proxy) >= CUTS / 2 && unknown > 0);
 }
 
-/* Settles job done-K, reserved before, and reserves job next-K. */
-static int exchange_numbered(fixture *b, int k)
+/* In one exchange, completes the reserved job done-K and reserves the job next-K. */
+static int exchange_numbered(fixture *f, int k)
 {
-    static jobq_batch held, out;
+    static jobq_batch reserved, out;
     char id[2][16], queue[2][16];
     jobq_settlement s;
     jobq_slice q;
@@ -228,14 +235,14 @@ static int exchange_numbered(fixture *b, int k)
     for (int i = 0; i < 2; i++) {
         snprintf(id[i], sizeof(id[0]), "%s-%d", i ? "next" : "done", k);
         snprintf(queue[i], sizeof(queue[0]), "%s-%d", i ? "qn" : "qd", k);
-        push(b->direct, id[i], queue[i]);
+        push(f->direct, id[i], queue[i]);
     }
-    jobq__batch_reset(&held);
+    jobq__batch_reset(&reserved);
     jobq__batch_reset(&out);
-    s = reserve(b->direct, "w", queue[0], &held);
-    q = TEXT(queue[1]);
+    s = reserve(f->direct, "w", queue[0], &reserved);
+    q = SLICE(queue[1]);
     {
-        jobq_exchange x = {.worker = TEXT("w"),
+        jobq_exchange x = {.worker = SLICE("w"),
                            .lease_ms = 60000,
                            .settle = &s,
                            .settle_count = 1,
@@ -244,15 +251,15 @@ static int exchange_numbered(fixture *b, int k)
                            .want = 1,
                            .out = &out};
 
-        rc = jobq__store_exchange(b->via, &x);
+        rc = jobq__store_exchange(f->proxied, &x);
         assert_int_equal(out.count, rc == 0); /* a failed call delivers no jobs */
         if (rc < 0)
             check_failure(rc);
         usleep(is_outage(rc) ? 20000 : 0);
         if (x.settled && rc < 0)
-            assert_int_equal(state_of(b, id[0]), -1);
+            assert_int_equal(job_state(f, id[0]), NO_JOB);
         else if (is_outage(rc))
-            assert_int_equal(state_of(b, id[0]), 2);
+            assert_int_equal(job_state(f, id[0]), JOBQ_RESERVED);
         if (rc == 0)
             assert_int_equal(s.result, 0);
     }
@@ -260,97 +267,97 @@ static int exchange_numbered(fixture *b, int k)
 }
 
 /* Requeues all jobs that the store lists as reserved by the worker, and returns their number. */
-static int requeue_all(fixture *b, const char *worker)
+static int requeue_all(fixture *f, const char *worker)
 {
-    jobq_batch held = {0};
+    jobq_batch reserved = {0};
     int n = 0;
 
-    assert_ok(jobq__store_list_reserved(b->via, TEXT(worker), &held));
-    for (const jobq_record *r = held.first; r; r = r->next, n++) {
+    assert_ok(jobq__store_list_reserved(f->proxied, SLICE(worker), &reserved));
+    for (const jobq_record *r = reserved.first; r; r = r->next, n++) {
         jobq_settlement s = {
             .token = r->token, .id = r->id, .queue = r->queue, .op = JOBQ_OP_REQUEUE};
         jobq_exchange x = {
-            .worker = TEXT(worker), .lease_ms = 60000, .settle = &s, .settle_count = 1};
+            .worker = SLICE(worker), .lease_ms = 60000, .settle = &s, .settle_count = 1};
 
-        assert_ok(jobq__store_exchange(b->via, &x));
+        assert_ok(jobq__store_exchange(f->proxied, &x));
         assert_int_equal(s.result, 0);
     }
-    jobq__batch_free(&held);
+    jobq__batch_free(&reserved);
     return n;
 }
 
 /* Rules K2, D6: after an interrupted exchange, all reserved jobs can be listed and requeued. No job
  * is lost or left in two states. */
-static void test_k2_exchange_cut(void **state)
+static void test_k2_cut_exchange_loses_no_job(void **state)
 {
-    fixture *b = *state;
-    int64_t carried[2];
+    fixture *f = *state;
+    int64_t bytes[2];
     int unknown = 0, failed = 0;
     char id[16];
 
-    measure(b, exchange_numbered, carried);
-    requeue_all(b, "w");
+    measure_traffic(f, exchange_numbered, bytes);
+    requeue_all(f, "w");
     for (int k = 0; k < CUTS; k++) {
-        const cut c = nth_cut(k, carried);
+        const cut c = nth_cut(k, bytes);
         int rc;
 
-        assert_ok(jobq__store_now(b->via, &(int64_t){0}));
-        arm(b, &c);
-        rc = exchange_numbered(b, k);
-        proxy_clear_faults(b->proxy);
+        assert_ok(jobq__store_now(f->proxied, &(int64_t){0}));
+        schedule_cut(f, &c);
+        rc = exchange_numbered(f, k);
+        proxy_clear_faults(f->proxy);
         unknown += rc == JOBQ_EUNKNOWN;
         failed += rc < 0;
     }
     usleep(100000);
-    requeue_all(b, "w");
+    requeue_all(f, "w");
     for (int k = 0; k < CUTS; k++) {
         int done;
 
         snprintf(id, sizeof(id), "done-%d", k);
-        done = state_of(b, id);
-        assert_true(done == -1 || done == 0);
+        done = job_state(f, id);
+        assert_true(done == NO_JOB || done == JOBQ_READY);
         snprintf(id, sizeof(id), "next-%d", k);
-        assert_int_equal(state_of(b, id), 0);
+        assert_int_equal(job_state(f, id), JOBQ_READY);
     }
-    assert_int_equal(requeue_all(b, "w"), 0);
-    print_message("%d cuts: %d failed, %d of them unknown\n", proxy_cuts(b->proxy), failed,
+    assert_int_equal(requeue_all(f, "w"), 0);
+    print_message("%d cuts: %d failed, %d of them unknown\n", proxy_cuts(f->proxy), failed,
                   unknown);
-    assert_true(proxy_cuts(b->proxy) >= CUTS / 2);
+    assert_true(proxy_cuts(f->proxy) >= CUTS / 2);
 }
 
 /* ---- other operations ------------------------------------------------------------------------ */
 
-static int act_now(jobq__store *s)
+static int op_now(jobq__store *s)
 {
     return jobq__store_now(s, &(int64_t){0});
 }
 
-static int act_renew(jobq__store *s)
+static int op_renew(jobq__store *s)
 {
-    jobq_renewal r = {.worker = TEXT("w"), .lease_ms = 60000};
+    jobq_renewal r = {.worker = SLICE("w"), .lease_ms = 60000};
 
     return jobq__store_renew(s, &r);
 }
 
-static int act_maintain(jobq__store *s)
+static int op_maintain(jobq__store *s)
 {
     jobq_maintenance m = {.limit = 100, .stalls_per_crash = 10, .allow_rescue = true};
 
     return jobq__store_maintain(s, &m);
 }
 
-static int act_find(jobq__store *s)
+static int op_find(jobq__store *s)
 {
     static jobq_batch out;
 
     jobq__batch_reset(&out);
-    return jobq__store_find(s, (jobq_slice){0}, TEXT("waiting"), &out);
+    return jobq__store_find(s, (jobq_slice){0}, SLICE("waiting"), &out);
 }
 
-static int act_list(jobq__store *s)
+static int op_list(jobq__store *s)
 {
     static jobq_batch out;
-    jobq_list_params l = {.queue = TEXT("calm"), .limit = 10, .out = &out};
+    jobq_list_params l = {.queue = SLICE("idle"), .limit = 10, .out = &out};
     int rc;
 
     jobq__batch_reset(&out);
@@ -360,17 +367,17 @@ static int act_list(jobq__store *s)
     return rc;
 }
 
-static int act_counts(jobq__store *s)
+static int op_counts(jobq__store *s)
 {
     jobq_counts c = {0};
-    const int rc = jobq__store_counts(s, TEXT("calm"), &c);
+    const int rc = jobq__store_counts(s, SLICE("idle"), &c);
 
     if (rc == 0)
         assert_int_equal(c.ready, 1);
     return rc;
 }
 
-static int act_queues(jobq__store *s)
+static int op_queues(jobq__store *s)
 {
     static jobq_batch out;
     int rc;
@@ -382,19 +389,19 @@ static int act_queues(jobq__store *s)
     return rc;
 }
 
-static int act_held(jobq__store *s)
+static int op_list_reserved(jobq__store *s)
 {
     static jobq_batch out;
     int rc;
 
     jobq__batch_reset(&out);
-    rc = jobq__store_list_reserved(s, TEXT("holder"), &out);
+    rc = jobq__store_list_reserved(s, SLICE("owner"), &out);
     if (rc == 0)
         assert_int_equal(out.count, 1);
     return rc;
 }
 
-static int act_workers(jobq__store *s)
+static int op_workers(jobq__store *s)
 {
     static jobq_batch out;
     int rc;
@@ -406,14 +413,14 @@ static int act_workers(jobq__store *s)
     return rc;
 }
 
-static int act_deregister(jobq__store *s)
+static int op_deregister(jobq__store *s)
 {
-    return jobq__store_deregister(s, TEXT("nobody"));
+    return jobq__store_deregister(s, SLICE("no-such-worker"));
 }
 
-static int act_update_dead(jobq__store *s)
+static int op_update_dead(jobq__store *s)
 {
-    jobq_slice id = TEXT("waiting");
+    jobq_slice id = SLICE("waiting");
     int result = 0;
     jobq_update_dead_params m = {
         .action = JOBQ_UPDATE_DEAD_RETRY, .ids = &id, .count = 1, .results = &result};
@@ -421,11 +428,11 @@ static int act_update_dead(jobq__store *s)
     return jobq__store_update_dead(s, &m);
 }
 
-static int act_settle_nothing(jobq__store *s)
+static int op_reserve_from_empty_queue(jobq__store *s)
 {
-    jobq_slice q = TEXT("no such queue");
+    jobq_slice q = SLICE("no such queue");
     static jobq_batch out;
-    jobq_exchange x = {.worker = TEXT("w"),
+    jobq_exchange x = {.worker = SLICE("w"),
                        .lease_ms = 60000,
                        .queues = &q,
                        .queue_count = 1,
@@ -438,141 +445,149 @@ static int act_settle_nothing(jobq__store *s)
 static const struct {
     const char *name;
     int (*run)(jobq__store *s);
-} acts[] = {
-    {"now", act_now},          {"renew", act_renew},      {"maintain", act_maintain},
-    {"find", act_find},        {"list", act_list},        {"counts", act_counts},
-    {"queues", act_queues},    {"held", act_held},        {"workers", act_workers},
-    {"leave", act_deregister}, {"mend", act_update_dead}, {"reserve", act_settle_nothing},
+} operations[] = {
+    {"now", op_now},
+    {"renew", op_renew},
+    {"maintain", op_maintain},
+    {"find", op_find},
+    {"list", op_list},
+    {"counts", op_counts},
+    {"queues", op_queues},
+    {"list_reserved", op_list_reserved},
+    {"workers", op_workers},
+    {"deregister", op_deregister},
+    {"update_dead", op_update_dead},
+    {"reserve", op_reserve_from_empty_queue},
 };
-enum { ACTS = sizeof(acts) / sizeof(acts[0]) };
+enum { OPERATIONS = sizeof(operations) / sizeof(operations[0]) };
 
-/* Job "waiting" on queue "calm", another one held by worker "holder". */
-static void seed_jobs(fixture *b)
+/* Creates the ready job "waiting", and a second job that the worker "owner" has reserved. */
+static void seed_jobs(fixture *f)
 {
     jobq_batch out = {0};
 
-    push(b->direct, "waiting", "calm");
-    push(b->direct, "held", "busy");
-    reserve(b->direct, "holder", "busy", &out);
+    push(f->direct, "waiting", "idle");
+    push(f->direct, "reserved", "busy");
+    reserve(f->direct, "owner", "busy", &out);
     jobq__batch_free(&out);
 }
 
 /* An outage never looks like an empty or partial result, and the next call succeeds. */
-static void test_k2_every_operation_cut(void **state)
+static void test_k2_every_operation_recovers_from_cut(void **state)
 {
-    fixture *b = *state;
+    fixture *f = *state;
     int failed = 0;
 
-    seed_jobs(b);
-    for (size_t a = 0; a < ACTS; a++) {
+    seed_jobs(f);
+    for (size_t op = 0; op < OPERATIONS; op++) {
         int64_t before = 0, length;
 
-        assert_ok(acts[a].run(b->via));
-        before = proxy_bytes(b->proxy, TO_CLIENT);
-        assert_ok(acts[a].run(b->via));
-        length = proxy_bytes(b->proxy, TO_CLIENT) - before;
+        assert_ok(operations[op].run(f->proxied));
+        before = proxy_bytes(f->proxy, TO_CLIENT);
+        assert_ok(operations[op].run(f->proxied));
+        length = proxy_bytes(f->proxy, TO_CLIENT) - before;
         for (int k = 0; k < 5; k++) {
-            const cut c = {.way = k == 4 ? TO_SERVER : TO_CLIENT,
-                           .half = k == 3,
-                           .at = k == 4 ? 1 : length * k / 4};
+            const cut c = {.direction = k == 4 ? TO_SERVER : TO_CLIENT,
+                           .half_close = k == 3,
+                           .offset = k == 4 ? 1 : length * k / 4};
             int rc;
 
-            arm(b, &c);
-            rc = acts[a].run(b->via);
+            schedule_cut(f, &c);
+            rc = operations[op].run(f->proxied);
             if (rc != 0)
                 check_failure(rc);
             failed += rc != 0;
-            proxy_clear_faults(b->proxy);
-            rc = acts[a].run(b->via);
+            proxy_clear_faults(f->proxy);
+            rc = operations[op].run(f->proxied);
             if (rc != 0)
-                fail_msg("%s after a cut at byte %lld of the answer: %s", acts[a].name,
-                         (long long)c.at, jobq_error_message(jobq_error_last()));
+                fail_msg("%s after a cut at byte %lld of the reply: %s", operations[op].name,
+                         (long long)c.offset, jobq_error_message(jobq_error_last()));
         }
     }
-    print_message("%d operations, %d failures by cuts\n", ACTS, failed);
-    assert_true(failed > ACTS);
+    print_message("%d operations, %d failures caused by cuts\n", OPERATIONS, failed);
+    assert_true(failed > OPERATIONS);
 }
 
 /* Every call must fail within its connect and read timeouts (0.5 s each). */
-static void expect_timeouts(fixture *b, const char *what)
+static void expect_timeouts(fixture *f, const char *condition)
 {
-    for (size_t a = 0; a < ACTS; a++) {
-        const int64_t began_ms = jobq__clock_mono_ms();
-        const int rc = acts[a].run(b->via);
+    for (size_t op = 0; op < OPERATIONS; op++) {
+        const int64_t start_ms = jobq__clock_mono_ms();
+        const int rc = operations[op].run(f->proxied);
 
         if (rc == 0)
-            fail_msg("%s answers while the server is %s", acts[a].name, what);
+            fail_msg("%s succeeded although the server is %s", operations[op].name, condition);
         check_failure(rc);
-        if (jobq__clock_mono_ms() - began_ms > 2500)
-            fail_msg("%s takes %lld ms while the server is %s", acts[a].name,
-                     (long long)(jobq__clock_mono_ms() - began_ms), what);
+        if (jobq__clock_mono_ms() - start_ms > 2500)
+            fail_msg("%s took %lld ms while the server is %s", operations[op].name,
+                     (long long)(jobq__clock_mono_ms() - start_ms), condition);
     }
 }
 
-static void expect_success(fixture *b)
+static void expect_success(fixture *f)
 {
-    for (size_t a = 0; a < ACTS; a++)
-        if (acts[a].run(b->via) != 0)
-            fail_msg("%s: %s", acts[a].name, jobq_error_message(jobq_error_last()));
+    for (size_t op = 0; op < OPERATIONS; op++)
+        if (operations[op].run(f->proxied) != 0)
+            fail_msg("%s: %s", operations[op].name, jobq_error_message(jobq_error_last()));
 }
 
-static void test_k2_frozen_server(void **state)
+static void test_k2_frozen_server_times_out(void **state)
 {
-    fixture *b = *state;
+    fixture *f = *state;
 
-    seed_jobs(b);
-    expect_success(b);
-    server_freeze(b->server);
-    expect_timeouts(b, "frozen");
-    server_thaw(b->server);
-    expect_success(b);
-    assert_int_equal(state_of(b, "waiting"), 0);
+    seed_jobs(f);
+    expect_success(f);
+    server_freeze(f->server);
+    expect_timeouts(f, "frozen");
+    server_thaw(f->server);
+    expect_success(f);
+    assert_int_equal(job_state(f, "waiting"), JOBQ_READY);
 }
 
-static void test_k2_dropped_replies(void **state)
+static void test_k2_dropped_replies_time_out(void **state)
 {
-    fixture *b = *state;
+    fixture *f = *state;
 
-    seed_jobs(b);
-    expect_success(b);
-    proxy_discard(b->proxy, TO_CLIENT);
-    expect_timeouts(b, "not to be heard");
-    proxy_clear_faults(b->proxy);
-    expect_success(b);
+    seed_jobs(f);
+    expect_success(f);
+    proxy_discard(f->proxy, TO_CLIENT);
+    expect_timeouts(f, "unable to reply");
+    proxy_clear_faults(f->proxy);
+    expect_success(f);
 }
 
-static void test_k2_refused(void **state)
+static void test_k2_refused_connection_is_retryable(void **state)
 {
-    fixture *b = *state;
+    fixture *f = *state;
 
-    seed_jobs(b);
-    expect_success(b);
-    proxy_refuse(b->proxy);
-    acts[0].run(b->via); /* detects that the old connection is closed */
-    for (size_t a = 0; a < ACTS; a++)
-        assert_code(acts[a].run(b->via), JOBQ_ECONNECT);
+    seed_jobs(f);
+    expect_success(f);
+    proxy_refuse(f->proxy);
+    operations[0].run(f->proxied); /* detects that the old connection is closed */
+    for (size_t op = 0; op < OPERATIONS; op++)
+        assert_code(operations[op].run(f->proxied), JOBQ_ECONNECT);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_false(jobq_error_is_fatal(jobq_error_last()));
-    proxy_clear_faults(b->proxy);
-    expect_success(b);
+    proxy_clear_faults(f->proxy);
+    expect_success(f);
 }
 
 /* Rule K2: after a firewall drops an idle connection, reads succeed, and writes either succeed or
  * report an accurate error. */
 static void test_k2_idle_connection_reset(void **state)
 {
-    fixture *b = *state;
+    fixture *f = *state;
 
-    seed_jobs(b);
+    seed_jobs(f);
     for (int i = 0; i < 3; i++) {
         int rc;
 
-        assert_ok(act_now(b->via));
-        proxy_drop(b->proxy);
-        rc = push_numbered(b, i);
+        assert_ok(op_now(f->proxied));
+        proxy_drop(f->proxy);
+        rc = push_numbered(f, i);
         if (rc != 0)
             check_failure(rc);
-        assert_ok(act_find(b->via));
+        assert_ok(op_find(f->proxied));
     }
 }
 
@@ -580,39 +595,39 @@ static void test_k2_idle_connection_reset(void **state)
  * trips can exceed 0.5 s under load. */
 static void test_k2_slow_network(void **state)
 {
-    fixture *b = *state;
-    const char *dsn = proxy_dsn(b->proxy, server_dsn(b->server), server_port(b->server));
+    fixture *f = *state;
+    const char *dsn = proxy_dsn(f->proxy, server_dsn(f->server), server_port(f->server));
 
-    jobq__store_free(b->via);
-    b->via = open_store(dsn);
-    seed_jobs(b);
-    proxy_delay(b->proxy, TO_SERVER, 20);
-    proxy_delay(b->proxy, TO_CLIENT, 20);
-    expect_success(b);
-    assert_ok(push_numbered(b, 1));
-    assert_int_equal(state_of(b, "push-1"), 0);
+    jobq__store_free(f->proxied);
+    f->proxied = open_store(dsn);
+    seed_jobs(f);
+    proxy_delay(f->proxy, TO_SERVER, 20);
+    proxy_delay(f->proxy, TO_CLIENT, 20);
+    expect_success(f);
+    assert_ok(push_numbered(f, 1));
+    assert_int_equal(job_state(f, "push-1"), JOBQ_READY);
 }
 
 /* A reply that arrives after its call timed out is not mistaken for the next reply. */
-static void test_k2_late_answer(void **state)
+static void test_k2_late_reply_is_discarded(void **state)
 {
-    fixture *b = *state;
+    fixture *f = *state;
     jobq_batch out = {0};
     char id[16];
 
     for (int i = 0; i < 4; i++) {
         snprintf(id, sizeof(id), "late-%d", i);
-        push(b->direct, id, "q");
+        push(f->direct, id, "q");
     }
     for (int i = 0; i < 3; i++) {
-        assert_ok(act_now(b->via));
-        proxy_delay(b->proxy, TO_CLIENT, 800);
+        assert_ok(op_now(f->proxied));
+        proxy_delay(f->proxy, TO_CLIENT, 800);
         snprintf(id, sizeof(id), "late-%d", i);
-        check_failure(jobq__store_find(b->via, (jobq_slice){0}, TEXT(id), &out));
-        proxy_clear_faults(b->proxy);
+        check_failure(jobq__store_find(f->proxied, (jobq_slice){0}, SLICE(id), &out));
+        proxy_clear_faults(f->proxy);
         snprintf(id, sizeof(id), "late-%d", i + 1);
         jobq__batch_reset(&out);
-        assert_ok(jobq__store_find(b->via, (jobq_slice){0}, TEXT(id), &out));
+        assert_ok(jobq__store_find(f->proxied, (jobq_slice){0}, SLICE(id), &out));
         assert_string_equal(out.first->id.p, id);
         jobq__batch_reset(&out);
     }
@@ -620,51 +635,52 @@ static void test_k2_late_answer(void **state)
 }
 
 /* A wait returns when its connection closes, and does not spin while the server is silent. */
-static void test_wait_cut(void **state)
+static void test_wait_returns_when_connection_closes(void **state)
 {
-    fixture *b = *state;
-    jobq_slice q = TEXT("q");
+    fixture *f = *state;
+    jobq_slice q = SLICE("q");
     jobq_wait w = {
         .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 500, .wake_fd = -1};
-    const int64_t began_ms = jobq__clock_mono_ms();
+    const int64_t start_ms = jobq__clock_mono_ms();
     int rc;
     pid_t pid;
 
-    push(b->direct, "else", "other");
+    push(f->direct, "unrelated", "other");
     w.timeout_ms = 100;
-    assert_int_equal(assert_ok(jobq__store_wait(b->via, &w)), JOBQ_WAIT_TIMEOUT);
+    assert_int_equal(assert_ok(jobq__store_wait(f->proxied, &w)), JOBQ_WAIT_TIMEOUT);
     w.timeout_ms = 20000;
     pid = fork();
     if (pid == 0) {
         usleep(200000);
-        proxy_refuse(b->proxy);
+        proxy_refuse(f->proxy);
         _exit(0);
     }
-    rc = jobq__store_wait(b->via, &w);
+    rc = jobq__store_wait(f->proxied, &w);
     assert_true(rc == JOBQ_WAIT_JOBS || is_outage(rc));
-    assert_true(jobq__clock_mono_ms() - began_ms < 10000);
+    assert_true(jobq__clock_mono_ms() - start_ms < 10000);
     wait_until(waitpid(pid, NULL, WNOHANG) == pid, 10);
-    proxy_clear_faults(b->proxy);
-    push(b->direct, "now", "q");
-    if ((rc = jobq__store_wait(b->via, &w)) < 0) /* may detect the closed connection */
-        rc = jobq__store_wait(b->via, &w);
+    proxy_clear_faults(f->proxy);
+    push(f->direct, "now", "q");
+    if ((rc = jobq__store_wait(f->proxied, &w)) < 0) /* may detect the closed connection */
+        rc = jobq__store_wait(f->proxied, &w);
     assert_int_equal(rc, JOBQ_WAIT_JOBS);
 }
 
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_b5_push_cut),
-        STORE_TEST(test_k2_exchange_cut),
-        STORE_TEST(test_k2_every_operation_cut),
-        STORE_TEST(test_k2_frozen_server),
-        STORE_TEST(test_k2_dropped_replies),
-        STORE_TEST(test_k2_refused),
+        STORE_TEST(test_b5_cut_push_reports_accurately),
+        STORE_TEST(test_k2_cut_exchange_loses_no_job),
+        STORE_TEST(test_k2_every_operation_recovers_from_cut),
+        STORE_TEST(test_k2_frozen_server_times_out),
+        STORE_TEST(test_k2_dropped_replies_time_out),
+        STORE_TEST(test_k2_refused_connection_is_retryable),
         STORE_TEST(test_k2_idle_connection_reset),
         STORE_TEST(test_k2_slow_network),
-        STORE_TEST(test_k2_late_answer),
-        STORE_TEST(test_wait_cut),
+        STORE_TEST(test_k2_late_reply_is_discarded),
+        STORE_TEST(test_wait_returns_when_connection_closes),
     };
 
-    return stores_run("integration/network_faults", tests, sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
+    return stores_run("integration/network_faults", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+                      tear_down);
 }

@@ -16,7 +16,7 @@
 
 /* ---- reading what was printed ---------------------------------------------------------------- */
 
-static int count(const char *text, const char *part)
+static int count_matches(const char *text, const char *part)
 {
     int n = 0;
 
@@ -42,23 +42,23 @@ JOBQ_PRINTF(2, 3) static int position(const char *text, const char *format, ...)
     return (int)(at - text);
 }
 
-static bool begins(const char *line, const char *with)
+static bool starts_with(const char *line, const char *prefix)
 {
-    return strncmp(line, with, strlen(with)) == 0;
+    return strncmp(line, prefix, strlen(prefix)) == 0;
 }
 
 static bool is_worker_line(const char *line)
 {
-    static const char *const starts[] = {"[20", "Worker ", "Stopping: ", "Ran "};
+    static const char *const prefixes[] = {"[20", "Worker ", "Stopping: ", "Ran "};
 
-    for (size_t i = 0; i < sizeof(starts) / sizeof(starts[0]); i++)
-        if (begins(line, starts[i]))
+    for (size_t i = 0; i < sizeof(prefixes) / sizeof(prefixes[0]); i++)
+        if (starts_with(line, prefixes[i]))
             return !strchr(line + 1, '<') && !strchr(line, '>');
     return false;
 }
 
 /* Returns N from a line "<ID N ID>" (followed by "!" on stderr), or -1 for any other line. */
-static int number_of(const char *line)
+static int line_number(const char *line)
 {
     char first[64], last[64];
     int number, end = 0;
@@ -69,17 +69,17 @@ static int number_of(const char *line)
     return number;
 }
 
-/* Checks that every line is intact, and returns the number written by the "prints" handler. */
+/* Checks that every line is intact, and returns the number written by the "print_lines" handler. */
 static int check_lines(char *text)
 {
     char *rest = text, *line;
     int n = 0;
 
     while ((line = strsep(&rest, "\n")) && (rest || *line)) {
-        if (number_of(line) >= 0)
+        if (line_number(line) >= 0)
             n++;
         else if (!is_worker_line(line))
-            fail_msg("no whole line: \"%s\"", line);
+            fail_msg("unexpected or broken line: \"%s\"", line);
     }
     return n;
 }
@@ -99,18 +99,18 @@ static void check_order(const char *text, const char *id)
         assert_true(at > last);
         last = at;
     }
-    assert_true(position(text, "Processed: prints %s", id) > last);
+    assert_true(position(text, "Processed: print_lines %s", id) > last);
 }
 
-/* Rules D7 and G4: four children print in pieces, to two descriptors that are one file. */
-static void test_d7_whole_lines(void **state)
+/* Rules D7 and G4: four children print line fragments, and stdout and stderr share one file. */
+static void test_d7_lines_stay_intact_and_ordered(void **state)
 {
     static char ids[JOBS][129];
     pool *p = *state;
     char *text;
 
     for (int i = 0; i < JOBS; i++)
-        strcpy(ids[i], pool_push(p, "prints", LINES, NULL));
+        strcpy(ids[i], pool_push(p, "print_lines", LINES, NULL));
     assert_int_equal(pool_run(p, "processes=4 stop_when_empty=1"), 0);
     text = pool_output(p);
     for (int i = 0; i < JOBS; i++)
@@ -132,7 +132,7 @@ static int read_file(const char *path, char *text, size_t size)
 }
 
 /* Standard error is kept separate from standard output. */
-static void test_d7_two_streams(void **state)
+static void test_d7_stderr_is_kept_separate(void **state)
 {
     static char err[1 << 20];
     pool *p = *state;
@@ -140,12 +140,12 @@ static void test_d7_two_streams(void **state)
 
     snprintf(path, sizeof(path), "%s.err", p->output);
     p->stderr_fd = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
-    pool_push_many(p, "prints", LINES, NULL, 4);
+    pool_push_many(p, "print_lines", LINES, NULL, 4);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
     close(p->stderr_fd);
     out = pool_output(p);
     read_file(path, err, sizeof(err));
-    assert_int_equal(count(err, "Processed"), 0);
+    assert_int_equal(count_matches(err, "Processed"), 0);
     assert_int_equal(check_lines(err), 4 * LINES / 3);
     assert_int_equal(check_lines(out), 4 * LINES);
     free(out);
@@ -155,8 +155,8 @@ static void check_tail_order(pool *p, const char *id)
 {
     char *text = pool_output(p);
 
-    assert_true(position(text, "said %s\n", id) < position(text, "tail %s\n", id));
-    assert_true(position(text, "tail %s\n", id) < position(text, "Processed: says %s", id));
+    assert_true(position(text, "line %s\n", id) < position(text, "tail %s\n", id));
+    assert_true(position(text, "tail %s\n", id) < position(text, "Processed: print_stdio %s", id));
     free(text);
 }
 
@@ -166,7 +166,7 @@ static void test_g4_output_precedes_log_line(void **state)
     pool *p = *state;
     char id[129];
 
-    strcpy(id, pool_push(p, "says", 0, NULL));
+    strcpy(id, pool_push(p, "print_stdio", 0, NULL));
     assert_int_equal(pool_run(p, "stop_when_empty=1"), 0);
     check_tail_order(p, id);
 }
@@ -177,35 +177,33 @@ static void test_g4_order_with_delayed_master(void **state)
     pool *p = *state;
     char id[129];
 
-    pool_push(p, "says", 0, NULL);
+    pool_push(p, "print_stdio", 0, NULL);
     pool_start(p, "processes=1");
-    wait_until(pool_output_contains(p, "Processed: says"), 20);
+    wait_until(pool_output_contains(p, "Processed: print_stdio"), 20);
     pool_signal(p, SIGSTOP);
-    strcpy(id, pool_push(p, "says", 0, NULL));
+    strcpy(id, pool_push(p, "print_stdio", 0, NULL));
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
     usleep(100000); /* let the dispatcher send its log line */
     pool_signal(p, SIGCONT);
     wait_until(pool_output_contains(p, id), 20);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 30), 0);
+    pool_stop(p, 30);
     check_tail_order(p, id);
 }
 
 /* Case B149: an unterminated line is flushed when the child is idle, not only when it exits. */
-static void test_b149_tail_of_idle_child(void **state)
+static void test_b149_idle_child_flushes_partial_line(void **state)
 {
     pool *p = *state;
     char line[200];
 
-    snprintf(line, sizeof(line), "tail %s\n", pool_push(p, "says", 0, NULL));
+    snprintf(line, sizeof(line), "tail %s\n", pool_push(p, "print_stdio", 0, NULL));
     pool_start(p, NULL);
     wait_until(pool_output_contains(p, line), 10);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    pool_stop(p, 20);
 }
 
 /* Binary data passes through unchanged, and overlong lines are split. */
-static void test_d7_long_and_binary(void **state)
+static void test_d7_long_binary_line_is_split(void **state)
 {
     enum { N = 300000 };
     pool *p = *state;
@@ -213,7 +211,7 @@ static void test_d7_long_and_binary(void **state)
     size_t n, bytes = 0;
     char *at;
 
-    pool_push(p, "long", N, NULL);
+    pool_push(p, "print_binary", N, NULL);
     assert_int_equal(pool_run(p, "stop_when_empty=1"), 0);
     n = (size_t)read_file(p->output, text, sizeof(text));
     at = memchr(text, '\n', n); /* the first line is the worker's */
@@ -235,40 +233,40 @@ static void test_d7_handler_redirects_output(void **state)
     pool *p = *state;
 
     for (int i = 0; i < 3; i++)
-        pool_push(p, "replaces", 0, NULL);
-    pool_push_many(p, "note", 0, NULL, 20);
+        pool_push(p, "redirect_output", 0, NULL);
+    pool_push_many(p, "noop", 0, NULL, 20);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 20);
-    assert_true(pool_output_contains(p, "still ours\n"));
-    assert_false(pool_output_contains(p, "not ours"));
+    assert_int_equal(pool_ledger_count(p, "end noop"), 20);
+    assert_true(pool_output_contains(p, "before redirect\n"));
+    assert_false(pool_output_contains(p, "after redirect"));
     assert_true(pool_output_contains(p, "Ran 23 jobs"));
 }
 
-static bool is_object(const char *line)
+static bool is_json_object(const char *line)
 {
-    return begins(line, "{\"time\":\"") && line[strlen(line) - 1] == '}';
+    return starts_with(line, "{\"time\":\"") && line[strlen(line) - 1] == '}';
 }
 
 /* Rule G4: with JSON every line of stdout is an object, whatever handlers print. */
-static void test_g4_json(void **state)
+static void test_g4_json_wraps_handler_output(void **state)
 {
     pool *p = *state;
     char *text, *rest, *line, id[129];
     int n = 0;
 
-    pool_push_many(p, "long", 1000, NULL, 2);
-    pool_push_many(p, "prints", 9, NULL, 2);
+    pool_push_many(p, "print_binary", 1000, NULL, 2);
+    pool_push_many(p, "print_lines", 9, NULL, 2);
     p->stderr_fd = open("/dev/null", O_WRONLY | O_CLOEXEC);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1 output=json"), 0);
-    strcpy(id, pool_push(p, "says", 0, NULL)); /* no other output follows its last line */
+    strcpy(id, pool_push(p, "print_stdio", 0, NULL)); /* no other output follows its last line */
     assert_int_equal(pool_run(p, "stop_when_empty=1 output=json"), 0);
     close(p->stderr_fd);
     rest = text = pool_output(p);
-    position(text, "\"text\":\"said %s\"}\n", id);
+    position(text, "\"text\":\"line %s\"}\n", id);
     position(text, "\"text\":\"tail %s\"}\n", id);
     while ((line = strsep(&rest, "\n")) && *line) {
-        if (!is_object(line))
-            fail_msg("no object: %s", line);
+        if (!is_json_object(line))
+            fail_msg("not a JSON object: %s", line);
         n += strstr(line, "\"event\":\"output\"") != NULL;
     }
     assert_int_equal(n, 2 + 2 + 18);
@@ -278,92 +276,92 @@ static void test_g4_json(void **state)
 /* ---- kills ----------------------------------------------------------------------------------- */
 
 /* Case B149: a partial line is preserved when the child is killed externally or by a timeout. */
-static void check_killed(pool *p, const char *id, const char *word)
+static void check_killed(pool *p, const char *id, const char *label)
 {
     char *text = pool_output(p);
     int at = position(text, "half a line of %s\n", id);
 
     assert_true(position(text, "before %s\n", id) < at);
-    assert_true(position(text, "%s: halts %s", word, id) > at);
+    assert_true(position(text, "%s: print_partial %s", label, id) > at);
     free(text);
 }
 
-static void test_b149_killed(void **state)
+static void test_b149_partial_line_survives_kill(void **state)
 {
     pool *p = *state;
     char id[129];
 
-    strcpy(id, pool_push(p, "halts", 60000, "tries=1"));
+    strcpy(id, pool_push(p, "print_partial", 60000, "tries=1"));
     pool_start(p, "processes=2 stop_when_empty=1");
-    wait_until(pool_ledger(p, "halted") == 1, 20);
-    assert_true(pool_kill(pool_runner(p, "halted")));
+    wait_until(pool_ledger_count(p, "printed") == 1, 20);
+    assert_true(pool_kill(pool_ledger_pid(p, "printed")));
     assert_int_equal(pool_wait(p, 20), 0);
     check_killed(p, id, "Crashed");
 }
 
-static void test_b149_time_limit(void **state)
+static void test_b149_partial_line_survives_timeout(void **state)
 {
     pool *p = *state;
     char id[129];
 
-    strcpy(id, pool_push(p, "halts", 60000, "tries=1 timeout=0.3"));
+    strcpy(id, pool_push(p, "print_partial", 60000, "tries=1 timeout=0.3"));
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=0.2"), 0);
     check_killed(p, id, "Timed out");
 }
 
 /* Rule C5: no output is lost while the dispatcher is being replaced. */
-static void test_dispatcher_killed(void **state)
+static void test_output_survives_dispatcher_crash(void **state)
 {
     pool *p = *state;
     char *text;
 
-    pool_push_many(p, "prints", LINES, NULL, 100);
+    pool_push_many(p, "print_lines", LINES, NULL, 100);
     pool_start(p, "processes=2 stop_when_empty=1");
-    wait_until(pool_ledger(p, "end") > 10, 20);
+    wait_until(pool_ledger_count(p, "end") > 10, 20);
     wait_until(pool_kill(pool_dispatcher(p)), 10);
     assert_int_equal(pool_wait(p, 60), 0);
     text = pool_output(p);
-    assert_int_equal(count(text, "error: the dispatcher died"), 1);
+    assert_int_equal(count_matches(text, "error: the dispatcher died"), 1);
     memcpy(strstr(text, "error:"), "[20", 3); /* make check_lines() accept this line */
     assert_int_equal(check_lines(text), 100 * (LINES + LINES / 3));
     free(text);
-    assert_int_equal(pool_ledger(p, "end prints"), 100);
+    assert_int_equal(pool_ledger_count(p, "end print_lines"), 100);
 }
 
 /* Rule H3: the dispatcher's last log lines are written even if the master has died. */
-static void test_master_killed(void **state)
+static void test_output_survives_master_crash(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "nap", 60000, NULL, 2);
+    pool_push_many(p, "sleep", 60000, NULL, 2);
     pool_start(p, "processes=2");
-    wait_until(pool_ledger(p, "begin") == 2 && pool_dispatcher(p), 20);
+    wait_until(pool_ledger_count(p, "begin") == 2 && pool_dispatcher(p), 20);
     pool_signal(p, SIGKILL);
     assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL);
-    wait_until(pool_is_all_gone(p), 20);
+    wait_until(pool_all_exited(p), 20);
     assert_true(pool_output_contains(p, "error: the worker's main process died"));
-    assert_true(pool_output_contains(p, "Crashed: nap"));
+    assert_true(pool_output_contains(p, "Crashed: sleep"));
 }
 
 /* ---- unwritable output ----------------------------------------------------------------------- */
 
-static void test_b149_closed(void **state)
+static void test_b149_jobs_run_with_closed_output(void **state)
 {
     pool *p = *state;
 
     p->stdout_fd = -1;
-    pool_push_many(p, "prints", LINES, NULL, 10);
-    pool_push(p, "floods", 1000, NULL);
+    pool_push_many(p, "print_lines", LINES, NULL, 10);
+    pool_push(p, "flood", 1000, NULL);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end prints"), 10);
-    assert_int_equal(pool_ledger(p, "end floods"), 1);
+    assert_int_equal(pool_ledger_count(p, "end print_lines"), 10);
+    assert_int_equal(pool_ledger_count(p, "end flood"), 1);
     p->stderr_fd = -1;
-    pool_push_many(p, "prints", LINES, NULL, 10);
+    pool_push_many(p, "print_lines", LINES, NULL, 10);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end prints"), 20);
+    assert_int_equal(pool_ledger_count(p, "end print_lines"), 20);
 }
 
-static void test_b149_broken_pipe(void **state)
+static void test_b149_jobs_run_with_broken_pipe(void **state)
 {
     pool *p = *state;
     int fds[2];
@@ -371,26 +369,26 @@ static void test_b149_broken_pipe(void **state)
     assert_int_equal(pipe2(fds, O_CLOEXEC), 0);
     p->stdout_fd = fds[1];
     close(fds[0]);
-    pool_push_many(p, "prints", LINES, NULL, 10);
-    pool_push(p, "floods", 1000, NULL);
+    pool_push_many(p, "print_lines", LINES, NULL, 10);
+    pool_push(p, "flood", 1000, NULL);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
     close(fds[1]);
-    assert_int_equal(pool_ledger(p, "end"), 11);
+    assert_int_equal(pool_ledger_count(p, "end"), 11);
 }
 
-static void test_b149_full_disk(void **state)
+static void test_b149_jobs_run_with_full_disk(void **state)
 {
     pool *p = *state;
 
     p->stdout_fd = open("/dev/full", O_WRONLY | O_CLOEXEC);
-    pool_push_many(p, "prints", LINES, NULL, 10);
-    pool_push(p, "floods", 1000, NULL);
+    pool_push_many(p, "print_lines", LINES, NULL, 10);
+    pool_push(p, "flood", 1000, NULL);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
     close(p->stdout_fd);
-    assert_int_equal(pool_ledger(p, "end"), 11);
+    assert_int_equal(pool_ledger_count(p, "end"), 11);
 }
 
-static void fill_up(const char *path)
+static void fill_disk(const char *path)
 {
     static const char zeros[512];
     int fd = open(path, O_CREAT | O_WRONLY | O_CLOEXEC, 0600);
@@ -426,7 +424,7 @@ static int count_whole_lines(const char *path, int *dropped)
 
 /* Rules G4, J1, case B149: the worker keeps running while the log disk is full. Afterwards it
  * writes intact lines again and reports exactly how many it dropped. */
-static void test_g4_full_log_disk(void **state)
+static void test_g4_dropped_lines_are_reported(void **state)
 {
     pool *p = *state;
     char directory[200], log[256], filler[256];
@@ -441,18 +439,17 @@ static void test_g4_full_log_disk(void **state)
     snprintf(log, sizeof(log), "%s/log", directory);
     snprintf(filler, sizeof(filler), "%s/filler", directory);
     p->stdout_fd = open(log, O_CREAT | O_WRONLY | O_APPEND | O_CLOEXEC, 0600);
-    pool_push_many(p, "nap", 1, NULL, 50);
+    pool_push_many(p, "sleep", 1, NULL, 50);
     pool_start(p, "processes=2 output=json");
     wait_until(count_whole_lines(log, &dropped) == 50, 20);
-    fill_up(filler);
-    pool_push_many(p, "nap", 1, NULL, 150);
-    wait_until(pool_ledger(p, "end nap") == 200, 30);
+    fill_disk(filler);
+    pool_push_many(p, "sleep", 1, NULL, 150);
+    wait_until(pool_ledger_count(p, "end sleep") == 200, 30);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
     assert_int_equal(unlink(filler), 0);
-    pool_push_many(p, "nap", 1, NULL, 50);
-    wait_until(pool_ledger(p, "end nap") == 250, 30);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    pool_push_many(p, "sleep", 1, NULL, 50);
+    wait_until(pool_ledger_count(p, "end sleep") == 250, 30);
+    pool_stop(p, 20);
     close(p->stdout_fd);
     logged = count_whole_lines(log, &dropped);
     print_message("%d of 250 in the log, %d dropped\n", logged, dropped);
@@ -462,7 +459,7 @@ static void test_g4_full_log_disk(void **state)
 }
 
 /* A pipe that is never read blocks the first handler for one second. Jobs then continue. */
-static void test_b149_full_pipe(void **state)
+static void test_b149_jobs_run_with_full_pipe(void **state)
 {
     static char text[1 << 20];
     pool *p = *state;
@@ -471,11 +468,11 @@ static void test_b149_full_pipe(void **state)
 
     assert_int_equal(pipe2(fds, O_CLOEXEC), 0);
     p->stdout_fd = fds[1];
-    pool_push_many(p, "floods", 2000, "timeout=20", 4);
-    pool_push_many(p, "note", 0, "timeout=20", 20);
+    pool_push_many(p, "flood", 2000, "timeout=20", 4);
+    pool_push_many(p, "noop", 0, "timeout=20", 20);
     pool_start(p, "processes=2 stop_when_empty=1");
     assert_int_equal(pool_wait(p, 30), 0);
-    assert_int_equal(pool_ledger(p, "end"), 24);
+    assert_int_equal(pool_ledger_count(p, "end"), 24);
     assert_false(pool_output_contains(p, "Timed out"));
     fcntl(fds[0], F_SETFL, O_NONBLOCK);
     n = read(fds[0], text, sizeof(text) - 1);
@@ -486,7 +483,7 @@ static void test_b149_full_pipe(void **state)
 }
 
 /* Returns the raw value of a field in a JSON line, or NULL if the field is missing. */
-static const char *field_of(const char *line, const char *key)
+static const char *json_field(const char *line, const char *key)
 {
     static char value[256];
     char wanted[40];
@@ -515,35 +512,35 @@ static void check_fields(const char *line)
         {"output", "time worker child text"},
         {"stopping", "time worker reason jobs code"},
     };
-    char copy[160], event[64], *rest = copy, *word;
+    char copy[160], event[64], *rest = copy, *name;
 
-    snprintf(event, sizeof(event), "%s", field_of(line, "event"));
+    snprintf(event, sizeof(event), "%s", json_field(line, "event"));
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         if (strncmp(event + 1, rows[i].event, strlen(rows[i].event)) != 0)
             continue;
         snprintf(copy, sizeof(copy), "%s", rows[i].fields);
-        while ((word = strtok_r(rest, " ", &rest)))
-            if (!field_of(line, word))
-                fail_msg("no field \"%s\" in %s", word, line);
+        while ((name = strtok_r(rest, " ", &rest)))
+            if (!json_field(line, name))
+                fail_msg("no field \"%s\" in %s", name, line);
     }
 }
 
 /* Rules G4, D7, case B149: children are killed while printing. Every line is still a complete JSON
  * object, and no output of a completed job is lost. */
-static void test_g4_json_and_kills(void **state)
+static void test_g4_json_stays_valid_under_kills(void **state)
 {
-    enum { MANY = 400 };
+    enum { PRINTING_JOBS = 400 };
     pool *p = *state;
     char *text, *rest, *line;
     int printed = 0, processed = 0, kills = 0;
 
-    pool_push_many(p, "prints", LINES, "tries=0 backoff=0", MANY);
-    pool_push_many(p, "lets_go", 1, NULL, 3);
+    pool_push_many(p, "print_lines", LINES, "tries=0 backoff=0", PRINTING_JOBS);
+    pool_push_many(p, "release", 1, NULL, 3);
     pool_push_many(p, "fail", 0, "tries=1", 3);
     p->stderr_fd = open("/dev/null", O_WRONLY | O_CLOEXEC);
     pool_start(p, "processes=3 max_crashes=0 stop_when_empty=1 output=json");
-    wait_until(pool_ledger(p, "begin prints") > 0, 20);
-    while (kills < 8 && pool_ledger(p, "end prints") < MANY - 50) {
+    wait_until(pool_ledger_count(p, "begin print_lines") > 0, 20);
+    while (kills < 8 && pool_ledger_count(p, "end print_lines") < PRINTING_JOBS - 50) {
         pid_t children[8];
         const size_t n = pool_children(p, children, 8);
 
@@ -555,15 +552,15 @@ static void test_g4_json_and_kills(void **state)
     close(p->stderr_fd);
     rest = text = pool_output(p);
     while ((line = strsep(&rest, "\n")) && *line) {
-        if (!is_object(line))
-            fail_msg("no object: %s", line);
+        if (!is_json_object(line))
+            fail_msg("not a JSON object: %s", line);
         check_fields(line);
         printed += strstr(line, "\"event\":\"output\"") != NULL;
         processed += strstr(line, "\"event\":\"processed\"") != NULL;
     }
     print_message("%d lines printed, %d jobs, %d kills\n", printed, processed, kills);
-    assert_int_equal(processed, MANY + 3);
-    assert_true(printed >= MANY * LINES); /* killed attempts add more lines */
+    assert_int_equal(processed, PRINTING_JOBS + 3);
+    assert_true(printed >= PRINTING_JOBS * LINES); /* killed attempts add more lines */
     assert_null(strstr(text, "\"event\":\"dropped\""));
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     free(text);
@@ -571,58 +568,58 @@ static void test_g4_json_and_kills(void **state)
 
 /* ---- high volume ----------------------------------------------------------------------------- */
 
-enum { FLOOD_KB = 100000, FLOODED = FLOOD_KB * 1000 };
+enum { FLOOD_KB = 100000, FLOOD_BYTES = FLOOD_KB * 1000 };
 
-/* Reads about `most` bytes and returns the number read. Adds the newline count to *lines. */
-static size_t read_output(int fd, size_t most, size_t *lines)
+/* Reads about `max_bytes` bytes and returns the number read. Adds the newline count to *lines. */
+static size_t read_output(int fd, size_t max_bytes, size_t *lines)
 {
     static char bytes[1 << 16];
     struct pollfd p = {.fd = fd, .events = POLLIN};
-    size_t taken = 0;
+    size_t total = 0;
 
-    while (taken < most && poll(&p, 1, 10000) > 0) {
+    while (total < max_bytes && poll(&p, 1, 10000) > 0) {
         const ssize_t n = read(fd, bytes, sizeof(bytes));
 
         if (n <= 0)
             break;
         for (ssize_t i = 0; i < n; i++)
             *lines += bytes[i] == '\n';
-        taken += (size_t)n;
+        total += (size_t)n;
     }
-    return taken;
+    return total;
 }
 
 /* Rule D7: a handler prints 100 MB to a slow reader. No output is lost, the one-second lease does
  * not expire, and the other child keeps running jobs. */
-static void test_d7_flood(void **state)
+static void test_d7_slow_reader_loses_no_output(void **state)
 {
     pool *p = *state;
-    size_t taken = 0, lines = 0;
+    size_t total = 0, lines = 0;
     int64_t slowest_ms = 0;
-    int fds[2], notes = 0;
+    int fds[2], noop_jobs = 0;
 
     assert_int_equal(pipe2(fds, O_CLOEXEC), 0);
     p->stdout_fd = fds[1];
-    pool_push(p, "floods", FLOOD_KB, NULL);
+    pool_push(p, "flood", FLOOD_KB, NULL);
     pool_start(p, "processes=2 lease=1 output=quiet");
     close(fds[1]);
-    while (taken < FLOODED) {
+    while (total < FLOOD_BYTES) {
         const size_t n = read_output(fds[0], 10000000, &lines);
         const int64_t start_ms = jobq__clock_mono_ms();
 
         if (n == 0)
-            fail_msg("no more after %zu bytes", taken);
-        taken += n;
-        pool_push(p, "note", 0, NULL);
-        notes++;
-        wait_until(pool_ledger(p, "end note") == notes, 20); /* the pipe is not read meanwhile */
+            fail_msg("the output ended after %zu bytes", total);
+        total += n;
+        pool_push(p, "noop", 0, NULL);
+        noop_jobs++;
+        wait_until(pool_ledger_count(p, "end noop") == noop_jobs,
+                   20); /* the pipe is not read meanwhile */
         if (jobq__clock_mono_ms() - start_ms > slowest_ms)
             slowest_ms = jobq__clock_mono_ms() - start_ms;
     }
-    wait_until(pool_ledger(p, "end floods") == 1, 20);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(taken + read_output(fds[0], 1000, &lines), FLOODED);
+    wait_until(pool_ledger_count(p, "end flood") == 1, 20);
+    pool_stop(p, 20);
+    assert_int_equal(total + read_output(fds[0], 1000, &lines), FLOOD_BYTES);
     assert_int_equal(lines, FLOOD_KB);
     assert_true(slowest_ms < 5000);
     assert_false(pool_output_contains(p, "dropped"));
@@ -642,21 +639,20 @@ static bool is_alive(pid_t pid)
 static void test_d7_detached_process_holds_pipe(void **state)
 {
     pool *p = *state;
-    pid_t left;
+    pid_t detached;
 
-    pool_push(p, "leaves", 300, NULL);
+    pool_push(p, "daemonize", 300, NULL);
     pool_start(p, "processes=1 recycle_jobs=1");
-    wait_until(pool_ledger(p, "left") == 1, 20);
-    left = pool_runner(p, "left");
-    wait_until(pool_output_contains(p, "ended by what it left\n"), 20);
-    assert_true(pool_output_contains(p, "begun by the child, \n"));
-    pool_push_many(p, "note", 0, NULL, 3);
-    wait_until(pool_ledger(p, "end note") == 3, 20);
-    assert_true(is_alive(left));
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 10), 0);
-    assert_true(is_alive(left));
-    kill(left, SIGKILL);
+    wait_until(pool_ledger_count(p, "detached") == 1, 20);
+    detached = pool_ledger_pid(p, "detached");
+    wait_until(pool_output_contains(p, "written by the detached process\n"), 20);
+    assert_true(pool_output_contains(p, "written by the child, \n"));
+    pool_push_many(p, "noop", 0, NULL, 3);
+    wait_until(pool_ledger_count(p, "end noop") == 3, 20);
+    assert_true(is_alive(detached));
+    pool_stop(p, 10);
+    assert_true(is_alive(detached));
+    kill(detached, SIGKILL);
 }
 
 /* ---- line splitting -------------------------------------------------------------------------- */
@@ -693,7 +689,7 @@ static void test_d7_line_splitting(void **state)
 }
 
 /* A line of the maximum length stays intact. One more byte splits it. */
-static void test_d7_longest_line(void **state)
+static void test_d7_line_is_split_only_above_maximum(void **state)
 {
     static char text[JOBQ__LINE_MAX + 2];
 
@@ -724,26 +720,26 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_d7_line_splitting),
-        cmocka_unit_test(test_d7_longest_line),
-        TEST(test_d7_whole_lines),
-        TEST(test_d7_two_streams),
+        cmocka_unit_test(test_d7_line_is_split_only_above_maximum),
+        TEST(test_d7_lines_stay_intact_and_ordered),
+        TEST(test_d7_stderr_is_kept_separate),
         TEST(test_g4_output_precedes_log_line),
         TEST(test_g4_order_with_delayed_master),
-        TEST(test_b149_tail_of_idle_child),
-        TEST(test_d7_long_and_binary),
+        TEST(test_b149_idle_child_flushes_partial_line),
+        TEST(test_d7_long_binary_line_is_split),
         TEST(test_d7_handler_redirects_output),
-        TEST(test_g4_json),
-        TEST(test_b149_killed),
-        TEST(test_g4_json_and_kills),
-        TEST(test_b149_time_limit),
-        TEST(test_dispatcher_killed),
-        TEST(test_master_killed),
-        TEST(test_b149_closed),
-        TEST(test_b149_broken_pipe),
-        TEST(test_b149_full_disk),
-        TEST(test_g4_full_log_disk),
-        TEST(test_b149_full_pipe),
-        TEST(test_d7_flood),
+        TEST(test_g4_json_wraps_handler_output),
+        TEST(test_b149_partial_line_survives_kill),
+        TEST(test_g4_json_stays_valid_under_kills),
+        TEST(test_b149_partial_line_survives_timeout),
+        TEST(test_output_survives_dispatcher_crash),
+        TEST(test_output_survives_master_crash),
+        TEST(test_b149_jobs_run_with_closed_output),
+        TEST(test_b149_jobs_run_with_broken_pipe),
+        TEST(test_b149_jobs_run_with_full_disk),
+        TEST(test_g4_dropped_lines_are_reported),
+        TEST(test_b149_jobs_run_with_full_pipe),
+        TEST(test_d7_slow_reader_loses_no_output),
         TEST(test_d7_detached_process_holds_pipe),
     };
 

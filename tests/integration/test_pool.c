@@ -9,29 +9,29 @@
 
 #include "util/clock.h"
 
-static void test_every_job_once(void **state)
+static void test_every_job_runs_once(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "note", 0, NULL, 500);
+    pool_push_many(p, "noop", 0, NULL, 500);
     assert_int_equal(pool_run(p, "processes=3 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "begin note"), 500);
-    assert_int_equal(pool_ledger(p, "end note"), 500);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 500);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 500);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     assert_true(pool_output_contains(p, "watching default (3 processes)"));
     assert_true(pool_output_contains(p, "Stopping: Nothing left to do"));
     assert_true(pool_output_contains(p, "Ran 500 jobs"));
-    assert_true(pool_is_all_gone(p));
+    assert_true(pool_all_exited(p));
 }
 
-/* Rule G3. */
-static void test_once(void **state)
+/* Rule G3: `once` runs one job and leaves the others ready. */
+static void test_once_runs_one_job(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "note", 0, NULL, 20);
+    pool_push_many(p, "noop", 0, NULL, 20);
     assert_int_equal(pool_run(p, "processes=3 once=1"), 0);
-    assert_int_equal(pool_ledger(p, "begin note"), 1);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 19);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
 }
@@ -41,24 +41,24 @@ static void test_once_exits_on_empty_queue(void **state)
     pool *p = *state;
 
     assert_int_equal(pool_run(p, "once=1"), 0);
-    assert_int_equal(pool_ledger(p, "begin"), 0);
+    assert_int_equal(pool_ledger_count(p, "begin"), 0);
 }
 
 /* Rule G3: max_jobs is not exceeded, even with several children running concurrently. */
-static void test_max_jobs_exact(void **state)
+static void test_max_jobs_is_exact(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "nap", 3, NULL, 60);
+    pool_push_many(p, "sleep", 3, NULL, 60);
     assert_int_equal(pool_run(p, "processes=4 max_jobs=17"), 0);
-    assert_int_equal(pool_ledger(p, "begin nap"), 17);
-    assert_int_equal(pool_ledger(p, "end nap"), 17);
+    assert_int_equal(pool_ledger_count(p, "begin sleep"), 17);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 17);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 43);
     assert_true(pool_output_contains(p, "Stopping: ran 17 jobs"));
     assert_true(pool_output_contains(p, "Ran 17 jobs"));
 }
 
-static void test_max_time(void **state)
+static void test_max_time_stops_worker(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
@@ -69,39 +69,39 @@ static void test_max_time(void **state)
 }
 
 /* Rule G7: each child is replaced after three jobs. */
-static void test_recycle(void **state)
+static void test_recycle_jobs_replaces_children(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "nap", 5, NULL, 60);
+    pool_push_many(p, "sleep", 5, NULL, 60);
     assert_int_equal(pool_run(p, "processes=2 recycle_jobs=3 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "begin nap"), 60);
-    assert_int_equal(pool_ledger(p, "end nap"), 60);
-    assert_true(pool_runners(p, "begin nap") >= 20);
+    assert_int_equal(pool_ledger_count(p, "begin sleep"), 60);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 60);
+    assert_true(pool_ledger_pid_count(p, "begin sleep") >= 20);
     assert_true(pool_output_contains(p, "it reached the recycle_jobs limit of 3"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
 }
 
-static void test_recycle_time(void **state)
+static void test_recycle_time_replaces_children(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "nap", 60, NULL, 10);
+    pool_push_many(p, "sleep", 60, NULL, 10);
     assert_int_equal(pool_run(p, "recycle_time=0.1 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end nap"), 10);
-    assert_true(pool_runners(p, "begin nap") >= 4);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 10);
+    assert_true(pool_ledger_pid_count(p, "begin sleep") >= 4);
     assert_true(pool_output_contains(p, "it reached the recycle_time limit of 0.1 s"));
 }
 
 /* Reads the first two words and the pid of each ledger line. */
-static int read_ledger(const pool *p, char lines[][32], pid_t *pids, int most)
+static int read_ledger(const pool *p, char lines[][32], pid_t *pids, int max_lines)
 {
     FILE *f = fopen(p->ledger, "r");
-    char what[16], name[16], id[160];
+    char event[16], name[16], id[160];
     int n = 0, pid;
 
-    while (f && n < most && fscanf(f, "%15s %15s %159s %d", what, name, id, &pid) == 4) {
-        snprintf(lines[n], 32, "%.12s %.12s", what, name);
+    while (f && n < max_lines && fscanf(f, "%15s %15s %159s %d", event, name, id, &pid) == 4) {
+        snprintf(lines[n], 32, "%.12s %.12s", event, name);
         pids[n++] = pid;
     }
     if (f)
@@ -113,18 +113,19 @@ static int read_ledger(const pool *p, char lines[][32], pid_t *pids, int most)
  * but runs nothing until that job ends, so processes=1 is respected. */
 static void test_g7_replacement_starts_early(void **state)
 {
-    static const char *const order[] = {"born child", "begin note", "end note",   "begin note",
-                                        "end note",   "begin note", "end note",   "begin deaf",
-                                        "born child", "end deaf",   "begin note", "end note"};
+    static const char *const order[] = {"started child",    "begin noop",         "end noop",
+                                        "begin noop",       "end noop",           "begin noop",
+                                        "end noop",         "begin unresponsive", "started child",
+                                        "end unresponsive", "begin noop",         "end noop"};
     pool *p = *state;
     char lines[32][32];
     pid_t pids[32];
     int n;
 
-    p->start_mode = "slow";
-    pool_push_many(p, "note", 0, NULL, 3);
-    pool_push(p, "deaf", 2500, NULL);
-    pool_push(p, "note", 0, NULL);
+    p->mode = POOL_SLOW_START;
+    pool_push_many(p, "noop", 0, NULL, 3);
+    pool_push(p, "unresponsive", 2500, NULL);
+    pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=1 recycle_jobs=4 stop_when_empty=1"), 0);
     n = read_ledger(p, lines, pids, 32);
     assert_in_range(n, 12, 12);
@@ -135,147 +136,148 @@ static void test_g7_replacement_starts_early(void **state)
 }
 
 /* Rule G1: no child exceeds recycle_jobs, however short the jobs are. */
-static void test_g1_recycle_exactly(void **state)
+static void test_g1_recycle_jobs_is_exact(void **state)
 {
     pool *p = *state;
     char lines[400][32];
     pid_t pids[400];
     int n;
 
-    pool_push_many(p, "note", 0, NULL, 60);
+    pool_push_many(p, "noop", 0, NULL, 60);
     assert_int_equal(pool_run(p, "processes=2 recycle_jobs=5 stop_when_empty=1"), 0);
     n = read_ledger(p, lines, pids, 400);
-    assert_int_equal(pool_ledger(p, "end note"), 60);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 60);
     for (int i = 0; i < n; i++) {
-        int same = 0;
+        int jobs_in_child = 0;
 
         for (int k = 0; k < n; k++)
-            same += pids[k] == pids[i] && strcmp(lines[k], "begin note") == 0;
-        assert_in_range(same, 1, 5);
+            jobs_in_child += pids[k] == pids[i] && strcmp(lines[k], "begin noop") == 0;
+        assert_in_range(jobs_in_child, 1, 5);
     }
 }
 
 /* Rules G1, G7: recycle_time also applies to idle children. */
-static void test_g1_recycle_idle(void **state)
+static void test_g1_recycle_time_replaces_idle_child(void **state)
 {
     pool *p = *state;
-    pid_t before = 0, now = 0;
+    pid_t old_child = 0, new_child = 0;
 
     pool_start(p, "processes=1 recycle_time=0.3");
-    wait_until(pool_children(p, &before, 1) == 1, 10);
-    wait_until(pool_children(p, &now, 1) == 1 && kill(before, 0) != 0, 20);
-    pool_push(p, "note", 0, NULL);
-    wait_until(pool_ledger(p, "end note") == 1, 10);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    wait_until(pool_children(p, &old_child, 1) == 1, 10);
+    wait_until(pool_children(p, &new_child, 1) == 1 && kill(old_child, 0) != 0, 20);
+    pool_push(p, "noop", 0, NULL);
+    wait_until(pool_ledger_count(p, "end noop") == 1, 10);
+    pool_stop(p, 20);
     assert_false(pool_output_contains(p, "error: "));
 }
 
 /* Rule G1: a child that exceeds the memory limit is replaced after its job. */
-static void test_recycle_memory(void **state)
+static void test_memory_limit_replaces_child(void **state)
 {
     pool *p = *state;
 
     for (int i = 0; i < 3; i++) {
-        pool_push(p, "grow", 40, NULL);
-        pool_push(p, "nap", 300, NULL);
+        pool_push(p, "leak_memory", 40, NULL);
+        pool_push(p, "sleep", 300, NULL);
     }
     assert_int_equal(pool_run(p, "memory=20 prefetch=0 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end grow"), 3);
-    assert_int_equal(pool_ledger(p, "end nap"), 3);
-    assert_true(pool_runners(p, "begin") >= 3);
+    assert_int_equal(pool_ledger_count(p, "end leak_memory"), 3);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 3);
+    assert_true(pool_ledger_pid_count(p, "begin") >= 3);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
 }
 
-/* Rule A5: bodies arrive unchanged, both through the ring buffer and the area for large bodies. */
-static void test_bodies(void **state)
+/* Rule A5: bodies arrive unchanged, through both the ring buffer and the overflow buffer. */
+static void test_bodies_arrive_unchanged(void **state)
 {
     static const int sizes[] = {3, 100, 65535, 65536, 65537, 70000, 300000, 1000000};
     pool *p = *state;
 
     for (int round = 0; round < 5; round++)
         for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++)
-            pool_push(p, "body", sizes[i], "tries=1");
-    pool_push_many(p, "body", 3000, "tries=1", 400); /* more than a ring holds */
+            pool_push(p, "check_body", sizes[i], "tries=1");
+    pool_push_many(p, "check_body", 3000, "tries=1", 400); /* more than a ring holds */
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end body"), 440);
+    assert_int_equal(pool_ledger_count(p, "end check_body"), 440);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
 /* A final attempt waits for an idle child. If it is requeued while waiting behind a long job, it
  * must be fetched again later. */
-static void test_last_try_behind_long_job(void **state)
+static void test_final_attempt_runs_after_long_job(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "nap", 2500, NULL);
-    pool_push_many(p, "note", 0, "tries=1", 3);
+    pool_push(p, "sleep", 2500, NULL);
+    pool_push_many(p, "noop", 0, "tries=1", 3);
     pool_start(p, "processes=1 stop_when_empty=1");
     assert_int_equal(pool_wait(p, 30), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 3);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 3);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
 /* Rule G7, J1: if every child dies at startup, the worker logs the reason and exits with 1. */
-static void test_no_child_survives(void **state)
+static void test_exit_at_startup_stops_worker(void **state)
 {
     pool *p = *state;
 
-    p->start_mode = "exit";
-    pool_push(p, "note", 0, NULL);
+    p->mode = POOL_EXIT_AT_START;
+    pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=2"), 1);
     assert_true(pool_output_contains(p, "Stopping: children keep failing at startup"));
     assert_true(pool_output_contains(p, "error: children keep failing at startup: exit status 7"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
-    assert_true(pool_is_all_gone(p));
+    assert_true(pool_all_exited(p));
 }
 
 /* Rule G7: repeatedly asking to be replaced at startup also counts as a startup failure. */
-static void test_retired_at_start(void **state)
+static void test_retire_at_startup_stops_worker(void **state)
 {
     pool *p = *state;
 
-    p->start_mode = "retire";
-    pool_push(p, "note", 0, NULL);
+    p->mode = POOL_RETIRE_AT_START;
+    pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=2"), 1);
-    assert_true(pool_output_contains(p, "error: children keep failing at startup: a listener gave up"));
+    assert_true(
+        pool_output_contains(p, "error: children keep failing at startup: a listener failed"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
 }
 
 /* Rule G7: children that start but die before their first job are respawned with backoff. The pool
  * recovers when the cause is removed. */
-static void test_g7_crash_loop(void **state)
+static void test_g7_crash_loop_backs_off(void **state)
 {
     pool *p = *state;
-    const int64_t began_ms = jobq__clock_mono_ms();
+    const int64_t start_ms = jobq__clock_mono_ms();
     char path[300];
     int64_t duration_ms;
 
-    p->start_mode = "dies";
-    snprintf(path, sizeof(path), "%s.deadly", p->ledger);
+    p->mode = POOL_DIE_WHEN_IDLE;
+    snprintf(path, sizeof(path), "%s.die", p->ledger);
     close(open(path, O_CREAT | O_WRONLY, 0600));
     pool_start(p, "processes=1");
-    wait_until(pool_ledger(p, "died child") >= 6, 30);
-    duration_ms = jobq__clock_mono_ms() - began_ms;
+    wait_until(pool_ledger_count(p, "died child") >= 6, 30);
+    duration_ms = jobq__clock_mono_ms() - start_ms;
     assert_true(duration_ms >= 50 + 100 + 200 + 400 + 800);
-    assert_true(pool_output_contains(p, "error: a child died before its first job: killed by signal 9"));
+    assert_true(
+        pool_output_contains(p, "error: a child died before its first job: killed by signal 9"));
     unlink(path);
-    pool_push(p, "note", 0, NULL);
-    wait_until(pool_ledger(p, "end note") == 1, 20);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    pool_push(p, "noop", 0, NULL);
+    wait_until(pool_ledger_count(p, "end noop") == 1, 20);
+    pool_stop(p, 20);
     assert_true(pool_output_contains(p, "Ran 1 job"));
 }
 
 /* Rule G1: exceeding the memory limit before the first job is a startup failure. */
-static void test_memory_at_start(void **state)
+static void test_memory_limit_at_startup_stops_worker(void **state)
 {
     pool *p = *state;
 
-    p->start_mode = "fat";
+    p->mode = POOL_ALLOCATE_AT_START;
     assert_int_equal(pool_run(p, "memory=10"), 1);
-    assert_true(pool_output_contains(p, "MB of private memory before its first job; the memory limit is 10 MB"));
+    assert_true(pool_output_contains(
+        p, "MB of private memory before its first job; the memory limit is 10 MB"));
 }
 
 /* Case B083, rule G5: when a handler stops the worker, running jobs finish and no more start. */
@@ -283,18 +285,18 @@ static void test_stop_from_handler(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "stops", 200, NULL);
-    pool_push_many(p, "nap", 300, NULL, 20);
+    pool_push(p, "stop_worker", 200, NULL);
+    pool_push_many(p, "sleep", 300, NULL, 20);
     assert_int_equal(pool_run(p, "processes=2"), 0);
-    assert_int_equal(pool_ledger(p, "end stops"), 1);
-    assert_int_equal(pool_ledger(p, "begin nap"), pool_ledger(p, "end nap"));
-    assert_true(pool_ledger(p, "begin nap") <= 2);
+    assert_int_equal(pool_ledger_count(p, "end stop_worker"), 1);
+    assert_int_equal(pool_ledger_count(p, "begin sleep"), pool_ledger_count(p, "end sleep"));
+    assert_true(pool_ledger_count(p, "begin sleep") <= 2);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
     assert_true(pool_output_contains(p, "Stopping: asked to shut down"));
 }
 
-/* Case B099: the file is open elsewhere in this process. */
-static void test_open_file_refused(void **state)
+/* Case B099: the worker refuses to fork while this process has the SQLite file open elsewhere. */
+static void test_open_sqlite_file_prevents_fork(void **state)
 {
     pool *p = *state;
     int fd = open(p->db, O_RDWR);
@@ -304,34 +306,34 @@ static void test_open_file_refused(void **state)
     close(fd);
 }
 
-static void test_second_run(void **state)
+static void test_worker_can_run_twice(void **state)
 {
     pool *p = *state;
 
     for (int i = 1; i <= 2; i++) {
-        pool_push(p, "note", 0, NULL);
+        pool_push(p, "noop", 0, NULL);
         assert_int_equal(pool_run(p, "stop_when_empty=1"), 0);
-        assert_int_equal(pool_ledger(p, "end note"), i);
+        assert_int_equal(pool_ledger_count(p, "end noop"), i);
     }
 }
 
 /* Rule G4: the master, the dispatcher and its replacement all log to the configured descriptor. */
-static void test_output_descriptor(void **state)
+static void test_all_processes_log_to_output_descriptor(void **state)
 {
     pool *p = *state;
 
-    p->start_mode = "descriptor";
+    p->mode = POOL_LOG_TO_LEDGER;
     pool_start(p, "processes=1 max_jobs=2");
-    pool_push(p, "note", 0, NULL);
-    wait_until(pool_ledger(p, "[") == 1, 20); /* "[time] Processed: ..." */
+    pool_push(p, "noop", 0, NULL);
+    wait_until(pool_ledger_count(p, "[") == 1, 20); /* "[time] Processed: ..." */
     wait_until(pool_kill(pool_dispatcher(p)), 10);
     wait_until(pool_output_contains(p, "; restarting it"), 20); /* errors stay on stderr */
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(pool_ledger(p, "["), 2);
-    assert_int_equal(pool_ledger(p, "Worker "), 1);
-    assert_int_equal(pool_ledger(p, "Stopping: ran 2 jobs"), 1);
-    assert_int_equal(pool_ledger(p, "Ran 2 jobs"), 1);
+    assert_int_equal(pool_ledger_count(p, "["), 2);
+    assert_int_equal(pool_ledger_count(p, "Worker "), 1);
+    assert_int_equal(pool_ledger_count(p, "Stopping: ran 2 jobs"), 1);
+    assert_int_equal(pool_ledger_count(p, "Ran 2 jobs"), 1);
     assert_false(pool_output_contains(p, "Processed") || pool_output_contains(p, "Ran "));
 }
 
@@ -346,7 +348,7 @@ static void count_destroy(void *payload)
 }
 
 /* Rule G4: the payload of an output function is destroyed exactly once. */
-static void test_output_function_payload(void **state)
+static void test_output_callback_payload_is_destroyed_once(void **state)
 {
     pool *p = *state;
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
@@ -377,34 +379,40 @@ static void test_output_function_payload(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_every_job_once),
-        STORE_TEST(test_once),
+        STORE_TEST(test_every_job_runs_once),
+        STORE_TEST(test_once_runs_one_job),
         STORE_TEST(test_once_exits_on_empty_queue),
-        STORE_TEST(test_max_jobs_exact),
-        STORE_TEST(test_max_time),
-        STORE_TEST(test_recycle),
+        STORE_TEST(test_max_jobs_is_exact),
+        STORE_TEST(test_max_time_stops_worker),
+        STORE_TEST(test_recycle_jobs_replaces_children),
         STORE_TEST(test_g7_replacement_starts_early),
-        STORE_TEST(test_g1_recycle_exactly),
-        STORE_TEST(test_g1_recycle_idle),
-        STORE_TEST(test_recycle_time),
-        STORE_TEST(test_recycle_memory),
-        STORE_TEST(test_bodies),
-        STORE_TEST(test_last_try_behind_long_job),
+        STORE_TEST(test_g1_recycle_jobs_is_exact),
+        STORE_TEST(test_g1_recycle_time_replaces_idle_child),
+        STORE_TEST(test_recycle_time_replaces_children),
+        STORE_TEST(test_memory_limit_replaces_child),
+        STORE_TEST(test_bodies_arrive_unchanged),
+        STORE_TEST(test_final_attempt_runs_after_long_job),
         STORE_TEST(test_stop_from_handler),
-        STORE_TEST(test_second_run),
+        STORE_TEST(test_worker_can_run_twice),
     };
     /* These tests do not depend on the store. */
-    const struct CMUnitTest others[] = {
-        cmocka_unit_test_setup_teardown(test_open_file_refused, pool_set_up, pool_tear_down),
-        cmocka_unit_test_setup_teardown(test_output_descriptor, pool_set_up, pool_tear_down),
-        cmocka_unit_test_setup_teardown(test_output_function_payload, pool_set_up, pool_tear_down),
-        cmocka_unit_test_setup_teardown(test_no_child_survives, pool_set_up, pool_tear_down),
-        cmocka_unit_test_setup_teardown(test_retired_at_start, pool_set_up, pool_tear_down),
-        cmocka_unit_test_setup_teardown(test_memory_at_start, pool_set_up, pool_tear_down),
-        cmocka_unit_test_setup_teardown(test_g7_crash_loop, pool_set_up, pool_tear_down),
+    const struct CMUnitTest store_independent[] = {
+        cmocka_unit_test_setup_teardown(test_open_sqlite_file_prevents_fork, pool_set_up,
+                                        pool_tear_down),
+        cmocka_unit_test_setup_teardown(test_all_processes_log_to_output_descriptor, pool_set_up,
+                                        pool_tear_down),
+        cmocka_unit_test_setup_teardown(test_output_callback_payload_is_destroyed_once, pool_set_up,
+                                        pool_tear_down),
+        cmocka_unit_test_setup_teardown(test_exit_at_startup_stops_worker, pool_set_up,
+                                        pool_tear_down),
+        cmocka_unit_test_setup_teardown(test_retire_at_startup_stops_worker, pool_set_up,
+                                        pool_tear_down),
+        cmocka_unit_test_setup_teardown(test_memory_limit_at_startup_stops_worker, pool_set_up,
+                                        pool_tear_down),
+        cmocka_unit_test_setup_teardown(test_g7_crash_loop_backs_off, pool_set_up, pool_tear_down),
     };
     const int failed = stores_run_all("integration/pool", tests, sizeof(tests) / sizeof(tests[0]),
                                       pool_set_up, pool_tear_down);
 
-    return failed + cmocka_run_group_tests_name("integration/pool", others, NULL, NULL);
+    return failed + cmocka_run_group_tests_name("integration/pool", store_independent, NULL, NULL);
 }

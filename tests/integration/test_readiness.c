@@ -7,14 +7,14 @@
 
 #include <sys/inotify.h>
 
-static char file[300], options[400];
+static char ready_path[300], options[400];
 
 static int set_up(void **state)
 {
     static pool p;
 
     pool_open(&p);
-    snprintf(file, sizeof(file), "%s.ready", p.ledger);
+    snprintf(ready_path, sizeof(ready_path), "%s.ready", p.ledger);
     *state = &p;
     return 0;
 }
@@ -22,19 +22,19 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     pool_close(*state);
-    unlink(file);
+    unlink(ready_path);
     return 0;
 }
 
-static const char *with_file(const char *more)
+static const char *with_ready_file(const char *extra_options)
 {
-    snprintf(options, sizeof(options), "ready_file=%s %s", file, more);
+    snprintf(options, sizeof(options), "ready_file=%s %s", ready_path, extra_options);
     return options;
 }
 
 static bool ready_file_exists(void)
 {
-    return access(file, F_OK) == 0;
+    return access(ready_path, F_OK) == 0;
 }
 
 /* Returns the file's inotify events in order: "+" for created and "-" for deleted. */
@@ -42,7 +42,7 @@ static const char *read_file_events(int watch)
 {
     static char history[64];
     _Alignas(struct inotify_event) char bytes[16384];
-    const char *name = strrchr(file, '/') + 1;
+    const char *name = strrchr(ready_path, '/') + 1;
     size_t length = 0;
     ssize_t n = read(watch, bytes, sizeof(bytes));
 
@@ -58,73 +58,70 @@ static const char *read_file_events(int watch)
 }
 
 /* Rule G5: the file must not appear, even briefly, before the worker is ready. */
-static void test_not_before_ready(void **state)
+static void test_file_is_not_created_early(void **state)
 {
     pool *p = *state;
     int watch = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
 
     assert_true(inotify_add_watch(watch, jobq_test_tmpdir(), IN_CREATE | IN_DELETE) >= 0);
-    pool_start(p, with_file("processes=0"));
+    pool_start(p, with_ready_file("processes=0"));
     wait_until(ready_file_exists(), 10);
-    pool_push(p, "note", 0, "");
-    wait_until(pool_ledger(p, "end note") == 1, 10);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 30), 0);
+    pool_push(p, "noop", 0, "");
+    wait_until(pool_ledger_count(p, "end noop") == 1, 10);
+    pool_stop(p, 30);
     assert_string_equal(read_file_events(watch), "+-");
     close(watch);
 }
 
 /* Rules G5, H2: the file is removed on pause and on shutdown. */
-static void check_file_tracks_readiness(void **state, const char *more)
+static void check_file_tracks_readiness(void **state, const char *extra_options)
 {
     pool *p = *state;
 
-    pool_start(p, with_file(more));
+    pool_start(p, with_ready_file(extra_options));
     wait_until(ready_file_exists(), 10);
     pool_signal(p, SIGUSR2);
     wait_until(!ready_file_exists(), 10);
     pool_signal(p, SIGCONT);
     wait_until(ready_file_exists(), 10);
-    pool_push(p, "nap", 2000, "");
-    wait_until(pool_ledger(p, "begin nap") == 1, 10);
+    pool_push(p, "sleep", 2000, "");
+    wait_until(pool_ledger_count(p, "begin sleep") == 1, 10);
     assert_true(ready_file_exists());
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 30), 0);
+    pool_stop(p, 30);
     assert_false(ready_file_exists());
 }
 
-static void test_pool_file(void **state)
+static void test_file_tracks_pool_readiness(void **state)
 {
     check_file_tracks_readiness(state, "processes=1");
 }
 
-static void test_inline_file(void **state)
+static void test_file_tracks_inline_readiness(void **state)
 {
     check_file_tracks_readiness(state, "processes=0");
 }
 
 /* The master removes the file when the dispatcher dies, and the replacement recreates it. */
-static void test_killed_dispatcher(void **state)
+static void test_file_is_recreated_by_new_dispatcher(void **state)
 {
     pool *p = *state;
     pid_t first;
 
-    pool_start(p, with_file("processes=1"));
+    pool_start(p, with_ready_file("processes=1"));
     wait_until(ready_file_exists(), 10);
     first = pool_dispatcher(p);
     kill(first, SIGKILL);
     wait_until(pool_dispatcher(p) > 0 && pool_dispatcher(p) != first && ready_file_exists(), 20);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 30), 0);
+    pool_stop(p, 30);
     assert_false(ready_file_exists());
 }
 
 /* Rule H3: the dispatcher outlives a killed master for a moment and cleans up. */
-static void test_killed_master(void **state)
+static void test_file_is_removed_after_master_crash(void **state)
 {
     pool *p = *state;
 
-    pool_start(p, with_file("processes=1"));
+    pool_start(p, with_ready_file("processes=1"));
     wait_until(ready_file_exists(), 10);
     kill(p->pid, SIGKILL);
     wait_until(!ready_file_exists(), 20);
@@ -138,10 +135,10 @@ static void test_invalid_path_is_rejected(void **state)
     jobq_worker *worker = NULL;
     int code = -1;
 
-    assert_int_equal(jobq_conf_set(conf, "ready_file", "/no/such/folder/f", 17), 0);
+    assert_int_equal(jobq_conf_set(conf, "ready_file", "/no/such/dir/file", 17), 0);
     assert_int_equal(jobq_worker_new(p->queue, conf, &worker), 0);
     assert_int_equal(jobq_worker_start(worker, NULL, 0, NULL, &code), JOBQ_EINVAL);
-    assert_non_null(strstr(jobq_error_message(jobq_error_last()), "/no/such/folder/f"));
+    assert_non_null(strstr(jobq_error_message(jobq_error_last()), "/no/such/dir/file"));
     jobq_worker_free(worker);
     jobq_conf_free(conf);
 }
@@ -149,9 +146,12 @@ static void test_invalid_path_is_rejected(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_not_before_ready), STORE_TEST(test_pool_file),
-        STORE_TEST(test_inline_file),      STORE_TEST(test_killed_dispatcher),
-        STORE_TEST(test_killed_master),    STORE_TEST(test_invalid_path_is_rejected),
+        STORE_TEST(test_file_is_not_created_early),
+        STORE_TEST(test_file_tracks_pool_readiness),
+        STORE_TEST(test_file_tracks_inline_readiness),
+        STORE_TEST(test_file_is_recreated_by_new_dispatcher),
+        STORE_TEST(test_file_is_removed_after_master_crash),
+        STORE_TEST(test_invalid_path_is_rejected),
     };
 
     return stores_run_all("integration/readiness", tests, sizeof(tests) / sizeof(tests[0]), set_up,

@@ -10,9 +10,9 @@
 #include <pthread.h>
 #include <sqlite3.h>
 
-typedef enum { NEW_POOL, NEW_INLINE, NEW_RESERVE } newcomer_mode;
+typedef enum { POOL_WORKER, INLINE_WORKER, RESERVE_CALL } second_worker_kind;
 
-static size_t live_workers(jobq_queue *queue)
+static size_t count_live_workers(jobq_queue *queue)
 {
     jobq_workers *workers;
     size_t count;
@@ -28,9 +28,9 @@ static void expire_lease(pool *owner, const char *options, int signal_number)
 {
     sqlite3 *db = NULL;
 
-    pool_push(owner, "waits", 0, "backoff=0");
+    pool_push(owner, "wait_for_gate", 0, "backoff=0");
     pool_start(owner, options);
-    wait_until(pool_ledger(owner, "begin waits") == 1, 20);
+    wait_until(pool_ledger_count(owner, "begin wait_for_gate") == 1, 20);
     /* On SQLite, a dispatcher that is suspended in a write would keep the database locked. */
     if (owner->db[0]) {
         assert_int_equal(sqlite3_open(owner->db, &db), SQLITE_OK);
@@ -41,7 +41,7 @@ static void expire_lease(pool *owner, const char *options, int signal_number)
         kill(pool_dispatcher(owner), signal_number);
     kill(-owner->pid, signal_number);
     sqlite3_close(db);
-    wait_until(live_workers(owner->queue) == 0, 20);
+    wait_until(count_live_workers(owner->queue) == 0, 20);
 }
 
 static void *reserve_and_finish(void *queue)
@@ -54,53 +54,55 @@ static void *reserve_and_finish(void *queue)
     return NULL;
 }
 
-static void assert_owner_keeps_its_job(pool *owner, const char *options, newcomer_mode mode)
+/* Suspends the owner past its lease and starts a second worker. The owner resumes within the grace
+ * period, so its job must not be rescued. */
+static void assert_owner_keeps_its_job(pool *owner, const char *options, second_worker_kind mode)
 {
-    pool newcomer;
+    pool second;
     pthread_t thread;
 
     expire_lease(owner, options, SIGSTOP);
-    pool_open_at(&newcomer, owner->dsn, NULL);
-    if (mode == NEW_RESERVE) {
-        assert_int_equal(pthread_create(&thread, NULL, reserve_and_finish, newcomer.queue), 0);
-        wait_until(live_workers(owner->queue) == 1, 20);
+    pool_open_at(&second, owner->dsn, NULL);
+    if (mode == RESERVE_CALL) {
+        assert_int_equal(pthread_create(&thread, NULL, reserve_and_finish, second.queue), 0);
+        wait_until(count_live_workers(owner->queue) == 1, 20);
     } else {
         /* The grace period does not delay other jobs. */
-        pool_push(owner, "note", 0, NULL);
-        pool_write(&newcomer, "said go");
-        pool_start(&newcomer, mode == NEW_POOL ? "processes=1 stop_when_empty=1"
-                                               : "processes=0 stop_when_empty=1");
-        wait_until(pool_ledger(&newcomer, "end note") == 1, 20);
+        pool_push(owner, "noop", 0, NULL);
+        pool_open_gate(&second);
+        pool_start(&second, mode == POOL_WORKER ? "processes=1 stop_when_empty=1"
+                                                : "processes=0 stop_when_empty=1");
+        wait_until(pool_ledger_count(&second, "end noop") == 1, 20);
     }
     if (pool_dispatcher(owner) > 0)
         kill(pool_dispatcher(owner), SIGCONT);
     kill(-owner->pid, SIGCONT);
-    if (mode == NEW_RESERVE)
+    if (mode == RESERVE_CALL)
         pthread_join(thread, NULL);
     else
-        assert_int_equal(pool_wait(&newcomer, 20), 0);
-    pool_close(&newcomer);
+        assert_int_equal(pool_wait(&second, 20), 0);
+    pool_close(&second);
 
     assert_int_equal(pool_stat(owner, JOBQ_STAT_RESERVED), 1);
-    pool_write(owner, "said go");
+    pool_open_gate(owner);
     wait_until(pool_stat(owner, JOBQ_STAT_BACKLOG) == 0, 20);
-    assert_int_equal(pool_ledger(owner, "begin waits"), 1);
+    assert_int_equal(pool_ledger_count(owner, "begin wait_for_gate"), 1);
     assert_false(pool_output_contains(owner, "Lease lost"));
 }
 
-static void test_new_pool_spares_a_live_worker(void **state)
+static void test_new_pool_waits_before_rescuing(void **state)
 {
-    assert_owner_keeps_its_job(*state, "processes=0 timeout=0 lease=3", NEW_POOL);
+    assert_owner_keeps_its_job(*state, "processes=0 timeout=0 lease=3", POOL_WORKER);
 }
 
-static void test_new_inline_worker_spares_a_live_worker(void **state)
+static void test_new_inline_worker_waits_before_rescuing(void **state)
 {
-    assert_owner_keeps_its_job(*state, "processes=1 lease=3", NEW_INLINE);
+    assert_owner_keeps_its_job(*state, "processes=1 lease=3", INLINE_WORKER);
 }
 
-static void test_reserve_spares_a_live_worker(void **state)
+static void test_reserve_waits_before_rescuing(void **state)
 {
-    assert_owner_keeps_its_job(*state, "processes=1 lease=3", NEW_RESERVE);
+    assert_owner_keeps_its_job(*state, "processes=1 lease=3", RESERVE_CALL);
 }
 
 static void test_one_reserve_call_rescues(void **state)
@@ -116,9 +118,9 @@ static void assert_rescued_by(pool *p, const char *options, int other_jobs)
 {
     expire_lease(p, "processes=1 lease=1", SIGKILL);
     pool_wait(p, 20);
-    pool_write(p, "said go");
+    pool_open_gate(p);
     for (int i = 0; i < other_jobs; i++)
-        pool_push(p, "note", 0, NULL);
+        pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, options), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), other_jobs);
@@ -137,14 +139,14 @@ static void test_once_rescues_on_a_busy_queue(void **state)
 int main(void)
 {
     const store_test tests[] = {
-        STORE_TEST(test_new_pool_spares_a_live_worker),
-        STORE_TEST(test_new_inline_worker_spares_a_live_worker),
-        STORE_TEST(test_reserve_spares_a_live_worker),
+        STORE_TEST(test_new_pool_waits_before_rescuing),
+        STORE_TEST(test_new_inline_worker_waits_before_rescuing),
+        STORE_TEST(test_reserve_waits_before_rescuing),
         STORE_TEST(test_one_reserve_call_rescues),
         STORE_TEST(test_stop_when_empty_rescues),
         STORE_TEST(test_once_rescues_on_a_busy_queue),
     };
 
-    return stores_run_all("integration/rescue", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,
-                          pool_tear_down);
+    return stores_run_all("integration/rescue", tests, sizeof(tests) / sizeof(tests[0]),
+                          pool_set_up, pool_tear_down);
 }

@@ -5,8 +5,8 @@
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"
-#include "integration/clients.h"
 #include "integration/app_db.h"
+#include "integration/clients.h"
 
 #include <sys/socket.h>
 
@@ -14,25 +14,9 @@
 
 static const pool *current_pool; /* in the worker's processes */
 
-static int set_up(void **state)
-{
-    static pool p;
-
-    setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
-    pool_open(&p);
-    *state = &p;
-    return 0;
-}
-
-static void end_worker(pool *p)
-{
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 30), 0);
-}
-
 /* ---- handlers -------------------------------------------------------------------------------- */
 
-/* A JSON text of n bytes. */
+/* Returns a JSON string of n bytes. The caller frees it. */
 static char *make_result(int n)
 {
     char *text = malloc((size_t)n);
@@ -42,14 +26,14 @@ static char *make_result(int n)
     return text;
 }
 
-/* Reports progress until the ledger contains "said go", then sets a result of arg bytes. */
-static int do_works(jobq_job *job, int arg)
+/* Reports progress until the gate opens, then sets a result of arg bytes. */
+static int do_report_progress(jobq_job *job, int arg)
 {
     char *result;
     int rc;
 
-    for (int i = 1; i < 3000 && (i == 1 || pool_ledger(current_pool, "said go") == 0); i++) {
-        if (jobq_job_progress(job, i < 100 ? i : 100, "under way", 9) < 0)
+    for (int i = 1; i < 3000 && (i == 1 || !pool_gate_is_open(current_pool)); i++) {
+        if (jobq_job_progress(job, i < 100 ? i : 100, "in progress", 11) < 0)
             return JOBQ_OUTCOME_FAILED;
         usleep(10000);
     }
@@ -59,10 +43,10 @@ static int do_works(jobq_job *job, int arg)
     return rc < 0 ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_DONE;
 }
 
-static int do_refuses(jobq_job *job, int arg)
+static int do_result_error(jobq_job *job, int arg)
 {
     (void)arg;
-    jobq_job_set_result_error(job, "a closure cannot be kept", 24);
+    jobq_job_set_result_error(job, "cannot encode a closure", 23);
     return JOBQ_OUTCOME_DONE;
 }
 
@@ -71,7 +55,7 @@ static jobq_param text_param(const char *text)
     return (jobq_param){.type = JOBQ_PARAM_TEXT, .bytes = {text, strlen(text)}};
 }
 
-static const char *insert_text(void)
+static const char *insert_statement(void)
 {
     switch (store_under_test()) {
     case STORE_REDIS:
@@ -83,11 +67,12 @@ static const char *insert_text(void)
     }
 }
 
-static int insert_effect(jobq_job *job)
+static int insert_fenced(jobq_job *job)
 {
     const jobq_param param = text_param(jobq_job_id(job));
-    const jobq_statement s = {
-        .text = {insert_text(), strlen(insert_text())}, .params = &param, .param_count = 1};
+    const jobq_statement s = {.text = {insert_statement(), strlen(insert_statement())},
+                              .params = &param,
+                              .param_count = 1};
 
     return jobq_job_execute_fenced(job, &s, NULL);
 }
@@ -112,74 +97,86 @@ static void check_descriptors(const jobq_job *job)
     for (int i = 0; i < SOCKETS; i++)
         for (int k = 0; k < 2; k++)
             if (recv(sockets[i][k], bytes, sizeof(bytes), MSG_DONTWAIT) >= 0)
-                pool_note("touched", "socket", jobq_job_id(job));
+                pool_ledger_record("touched", "socket", jobq_job_id(job));
 }
 
-/* Waits for "said go", then executes a fenced statement. */
-static int do_affects(jobq_job *job, int arg)
+/* Waits for the gate to open, then executes a fenced statement. If arg is 1, the handler first
+ * executes another one and replaces all descriptors. */
+static int do_fenced_insert(jobq_job *job, int arg)
 {
     int rc;
 
-    for (int i = 0; i < 2000 && pool_ledger(current_pool, "said go") == 0; i++)
+    for (int i = 0; i < 2000 && !pool_gate_is_open(current_pool); i++)
         usleep(10000);
     if (arg == 1) {
-        insert_effect(job);
+        insert_fenced(job);
         replace_descriptors();
     }
-    rc = insert_effect(job);
+    rc = insert_fenced(job);
     if (arg == 1)
         check_descriptors(job);
-    pool_note(rc == 0             ? "affected"
-              : rc == JOBQ_ELEASE ? "refused"
-                                  : jobq_error_message(jobq_error_last()),
-              "affects", jobq_job_id(job));
+    pool_ledger_record(rc == 0             ? "inserted"
+                       : rc == JOBQ_ELEASE ? "rejected"
+                                           : jobq_error_message(jobq_error_last()),
+                       "fenced_insert", jobq_job_id(job));
     return rc == 0 ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED;
 }
 
-enum { COMMITS, DIES_BEFORE, DIES_AFTER, ROLLS_BACK, FAILS_AFTER, WAYS, GOES_ON = 100 };
+/* What do_complete_in_tx() does with its transaction. */
+enum {
+    COMMITS,
+    DIES_BEFORE_COMMIT,
+    DIES_AFTER_COMMIT,
+    ROLLS_BACK,
+    FAILS_AFTER_COMMIT,
+    SCENARIOS,
+    CONTINUES_AFTER_COMMIT = 100
+};
 
 /* Inserts a row and completes the job in the application's transaction. */
-static int do_ends(jobq_job *job, int arg)
+static int do_complete_in_tx(jobq_job *job, int arg)
 {
     const jobq_param param = text_param(jobq_job_id(job));
-    const jobq_statement insert = {
-        .text = {insert_text(), strlen(insert_text())}, .params = &param, .param_count = 1};
-    const int way = arg == GOES_ON ? arg : arg % WAYS;
+    const jobq_statement insert = {.text = {insert_statement(), strlen(insert_statement())},
+                                   .params = &param,
+                                   .param_count = 1};
+    const int scenario = arg == CONTINUES_AFTER_COMMIT ? arg : arg % SCENARIOS;
     const jobq_statement *done;
-    own *o = own_open(current_pool->dsn);
-    bool good;
+    app_db *db = app_db_open(current_pool->dsn);
+    bool ok;
 
-    own_execute(o, store_under_test() == STORE_SQLITE ? "BEGIN IMMEDIATE" : "BEGIN");
-    good = own_run(o, &insert);
-    good = good && jobq_job_done_statement(job, JOBQ_PLACEHOLDER_NATIVE, &done) == 0;
-    if (!good)
-        pool_note("no", "statement", jobq_error_message(jobq_error_last()));
-    good = good && own_run(o, done);
-    if (way == DIES_BEFORE && jobq_job_get(job, JOBQ_JOB_DELIVERIES) == 1)
+    app_db_execute(db, store_under_test() == STORE_SQLITE ? "BEGIN IMMEDIATE" : "BEGIN");
+    ok = app_db_try_execute(db, &insert);
+    ok = ok && jobq_job_done_statement(job, JOBQ_PLACEHOLDER_NATIVE, &done) == 0;
+    if (!ok)
+        pool_ledger_record("no", "statement", jobq_error_message(jobq_error_last()));
+    ok = ok && app_db_try_execute(db, done);
+    if (scenario == DIES_BEFORE_COMMIT && jobq_job_get(job, JOBQ_JOB_DELIVERIES) == 1)
         raise(SIGKILL);
-    own_execute(o, good && way != ROLLS_BACK ? "COMMIT" : "ROLLBACK");
-    if (way == DIES_AFTER)
+    app_db_execute(db, ok && scenario != ROLLS_BACK ? "COMMIT" : "ROLLBACK");
+    if (scenario == DIES_AFTER_COMMIT)
         raise(SIGKILL);
-    own_close(o);
-    for (int i = 0; way == GOES_ON && i < 30; i++) {
+    app_db_close(db);
+    for (int i = 0; scenario == CONTINUES_AFTER_COMMIT && i < 30; i++) {
         usleep(50000);
         if (jobq_job_is_lost(job))
-            pool_note("lost", "ends", jobq_job_id(job));
+            pool_ledger_record("lost", "complete_in_tx", jobq_job_id(job));
     }
-    if (good)
-        pool_note(way == ROLLS_BACK ? "rolled" : "committed", "ends", jobq_job_id(job));
-    return good && way != FAILS_AFTER ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED;
+    if (ok)
+        pool_ledger_record(scenario == ROLLS_BACK ? "rolled-back" : "committed", "complete_in_tx",
+                           jobq_job_id(job));
+    return ok && scenario != FAILS_AFTER_COMMIT ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED;
 }
 
-static int do_hopeless(jobq_job *job, int arg)
+static int do_not_retryable(jobq_job *job, int arg)
 {
     (void)arg;
-    jobq_job_progress(job, 50, "under way", 9);
-    jobq_job_set_error(job, "Hopeless", 8, "never", 5, NULL, 0, NULL, 0);
+    jobq_job_progress(job, 50, "in progress", 11);
+    jobq_job_set_error(job, "PermanentError", 14, "do not retry", 12, NULL, 0, NULL, 0);
     return JOBQ_OUTCOME_NOT_RETRYABLE;
 }
 
-static int do_once(jobq_job *job, int arg)
+static int do_noop(jobq_job *job, int arg)
 {
     (void)job;
     (void)arg;
@@ -190,8 +187,9 @@ static const struct {
     const char *name;
     int (*run)(jobq_job *job, int arg);
 } handlers[] = {
-    {"works", do_works}, {"refuses", do_refuses}, {"affects", do_affects},
-    {"ends", do_ends},   {"dies", do_hopeless},   {"once", do_once},
+    {"report_progress", do_report_progress}, {"result_error", do_result_error},
+    {"fenced_insert", do_fenced_insert},     {"complete_in_tx", do_complete_in_tx},
+    {"not_retryable", do_not_retryable},     {"noop", do_noop},
 };
 enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 
@@ -201,21 +199,21 @@ static int handle(jobq_job *job, void *payload)
     int outcome = JOBQ_OUTCOME_FAILED;
 
     (void)payload;
-    pool_note("begin", name, jobq_job_id(job));
+    pool_ledger_record("begin", name, jobq_job_id(job));
     for (size_t i = 0; i < HANDLERS; i++)
         if (strcmp(handlers[i].name, name) == 0)
             outcome = handlers[i].run(job, pool_argument(job));
-    pool_note(jobq_outcome_name((jobq_outcome)outcome), name, jobq_job_id(job));
+    pool_ledger_record(jobq_outcome_name((jobq_outcome)outcome), name, jobq_job_id(job));
     return outcome;
 }
 
 static void record_idle(void *payload)
 {
     (void)payload;
-    pool_note("idle", "child", "-");
+    pool_ledger_record("idle", "child", "-");
 }
 
-static int loop(jobq_worker *worker)
+static int run_handlers(jobq_worker *worker)
 {
     const jobq_worker_hooks hooks = {.size = sizeof(hooks), .idle_enter = record_idle};
 
@@ -227,10 +225,10 @@ static int loop(jobq_worker *worker)
     return jobq_worker_run(worker, NULL, 0, handle, NULL);
 }
 
-static void start(pool *p, const char *options)
+static void start_worker(pool *p, const char *options)
 {
     current_pool = p;
-    p->loop = loop;
+    p->loop = run_handlers;
     pool_start(p, options);
 }
 
@@ -243,22 +241,20 @@ enum { SIZES = sizeof(sizes) / sizeof(sizes[0]) };
 static void wait_for_results(pool *p, int number)
 {
     for (int i = 0; i < SIZES; i++) {
-        const char *refusal = NULL, *body;
-        char id[32], *want = make_result(sizes[i]);
+        const char *result_error = NULL, *body;
+        char id[32], *expected = make_result(sizes[(i + number) % SIZES]);
         jobq_info *info;
         int format;
         size_t n;
 
         snprintf(id, sizeof(id), "tracked-%d", (i + number) % SIZES);
-        free(want);
-        want = make_result(sizes[(i + number) % SIZES]);
         assert_ok(jobq_queue_wait(p->queue, id, strlen(id), 60000, &info));
-        body = jobq_info_result(info, &n, &format, &refusal);
+        body = jobq_info_result(info, &n, &format, &result_error);
         assert_non_null(body);
         assert_int_equal(n, sizes[(i + number) % SIZES]);
         assert_int_equal(format, JOBQ_FORMAT_JSON);
-        assert_memory_equal(body, want, n);
-        free(want);
+        assert_memory_equal(body, expected, n);
+        free(expected);
         jobq_info_free(info);
     }
 }
@@ -266,39 +262,41 @@ static void wait_for_results(pool *p, int number)
 static double progress_of(pool *p, const char *id)
 {
     double percent = -1;
-    const char *note = NULL;
+    const char *message = NULL;
     jobq_info *info;
 
     assert_ok(jobq_queue_find(p->queue, id, strlen(id), &info));
-    if (jobq_info_progress(info, &percent, &note))
-        assert_string_equal(note, "under way");
+    if (jobq_info_progress(info, &percent, &message))
+        assert_string_equal(message, "in progress");
     jobq_info_free(info);
     return percent;
 }
 
 /* Several clients wait for each result, before and after the job finishes. Progress is visible and
  * advances while the job runs. */
-static void test_n7_results(void **state)
+static void test_n7_waiting_clients_receive_results(void **state)
 {
     pool *p = *state;
     char options[64];
     double first;
-    crowd c;
+    client_group clients;
 
     for (int i = 0; i < SIZES; i++) {
         snprintf(options, sizeof(options), "id=tracked-%d track=true", i);
-        assert_int_equal(crowd_push(p, "works", sizes[i], options, NULL), 0);
+        assert_int_equal(client_push(p, "report_progress", sizes[i], options, NULL), 0);
     }
-    crowd_start(&c, p, 3, wait_for_results);
-    start(p, "processes=2");
+    clients_start(&clients, p, 3, wait_for_results);
+    start_worker(p, "processes=2");
     wait_until((first = progress_of(p, "tracked-0")) > 0, 20);
-    wait_until(progress_of(p, "tracked-0") > first || pool_ledger(p, "done works") > 0, 20);
-    pool_write(p, "said go");
-    crowd_wait(&c, 60);
-    end_worker(p);
+    wait_until(progress_of(p, "tracked-0") > first ||
+                   pool_ledger_count(p, "done report_progress") > 0,
+               20);
+    pool_open_gate(p);
+    clients_wait(&clients, 60);
+    pool_stop(p, 30);
     for (int i = 0; i < SIZES; i++) {
         snprintf(options, sizeof(options), "tracked-%d", i);
-        assert_int_equal(strncmp(pool_job(p, options), "done 0 0 ", 9), 0);
+        pool_assert_job(p, options, "done failures=0 crashes=0 ");
         assert_true(progress_of(p, options) > 0); /* a result keeps the last progress */
     }
 }
@@ -307,29 +305,29 @@ static void test_n7_results(void **state)
 static void test_n7_wait_without_result(void **state)
 {
     pool *p = *state;
-    const char *refusal = NULL;
+    const char *result_error = NULL;
     jobq_info *info;
     char id[129];
 
-    assert_int_equal(crowd_push(p, "dies", 0, "id=dead track=true", NULL), 0);
-    assert_int_equal(crowd_push(p, "refuses", 0, "id=refused track=true", NULL), 0);
-    assert_int_equal(crowd_push(p, "once", 0, NULL, id), 0);
-    assert_int_equal(crowd_push(p, "once", 0, "id=later delay=60", NULL), 0);
-    start(p, "processes=1");
+    assert_int_equal(client_push(p, "not_retryable", 0, "id=dead track=true", NULL), 0);
+    assert_int_equal(client_push(p, "result_error", 0, "id=unencodable track=true", NULL), 0);
+    assert_int_equal(client_push(p, "noop", 0, NULL, id), 0);
+    assert_int_equal(client_push(p, "noop", 0, "id=delayed delay=60", NULL), 0);
+    start_worker(p, "processes=1");
     assert_code(jobq_queue_wait(p->queue, "dead", 4, 30000, &info), JOBQ_EDEAD);
     jobq_info_free(info);
     assert_true(progress_of(p, "dead") == 50); /* kept although the job failed right afterwards */
-    assert_ok(jobq_queue_wait(p->queue, "refused", 7, 30000, &info));
-    assert_null(jobq_info_result(info, NULL, NULL, &refusal));
-    assert_string_equal(refusal, "a closure cannot be kept");
+    assert_ok(jobq_queue_wait(p->queue, "unencodable", 11, 30000, &info));
+    assert_null(jobq_info_result(info, NULL, NULL, &result_error));
+    assert_string_equal(result_error, "cannot encode a closure");
     jobq_info_free(info);
     assert_code(jobq_queue_wait(p->queue, id, strlen(id), 30000, &info), JOBQ_ENOTFOUND);
-    assert_code(jobq_queue_wait(p->queue, "later", 5, 100, &info), JOBQ_EPENDING);
-    end_worker(p);
+    assert_code(jobq_queue_wait(p->queue, "delayed", 7, 100, &info), JOBQ_EPENDING);
+    pool_stop(p, 30);
 }
 
 /* Rule D6: a submitted result survives the death of both the child and the dispatcher. */
-static void test_n7_result_of_a_dead_child(void **state)
+static void test_n7_result_survives_child_crash(void **state)
 {
     pool *p = *state;
     int idle;
@@ -338,15 +336,15 @@ static void test_n7_result_of_a_dead_child(void **state)
     jobq_info *info;
     size_t n;
 
-    start(p, "processes=1");
-    assert_int_equal(crowd_push(p, "works", 500000, "id=orphan track=true", NULL), 0);
+    start_worker(p, "processes=1");
+    assert_int_equal(client_push(p, "report_progress", 500000, "id=orphan track=true", NULL), 0);
     wait_until(progress_of(p, "orphan") > 0, 20);
-    child = pool_runner(p, "begin works");
+    child = pool_ledger_pid(p, "begin report_progress");
     dispatcher = pool_dispatcher(p);
     assert_int_equal(kill(dispatcher, SIGSTOP), 0);
-    idle = pool_ledger(p, "idle");
-    pool_write(p, "said go");
-    wait_until(pool_ledger(p, "idle") > idle, 20); /* the child has submitted its result */
+    idle = pool_ledger_count(p, "idle");
+    pool_open_gate(p);
+    wait_until(pool_ledger_count(p, "idle") > idle, 20); /* the child has submitted its result */
     assert_int_equal(kill(child, SIGKILL), 0);
     assert_int_equal(kill(dispatcher, SIGKILL), 0);
     assert_ok(jobq_queue_wait(p->queue, "orphan", 6, 30000, &info));
@@ -354,14 +352,15 @@ static void test_n7_result_of_a_dead_child(void **state)
     assert_non_null(body);
     assert_int_equal(n, 500000);
     jobq_info_free(info);
-    end_worker(p);
-    assert_int_equal(pool_ledger(p, "begin works"), 1);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(p, "begin report_progress"), 1);
 }
 
-/* ---- effects (rule O1) ----------------------------------------------------------------------- */
+/* ---- fenced statements (rule O1) ------------------------------------------------------------- */
 
-/* Counts through a fenced statement on a temporary job, which works on every store. */
-static int64_t count_effects(pool *p)
+/* Counts the rows of the effects table. Using a fenced statement on a temporary job works on every
+ * store. */
+static int64_t count_rows(pool *p)
 {
     static const char sql[] = "SELECT count(*) FROM effects",
                       lua[] = "return redis.call('LLEN', KEYS[1] .. 'effects')";
@@ -371,7 +370,7 @@ static int64_t count_effects(pool *p)
     jobq_param value;
     jobq_job *job;
 
-    assert_int_equal(crowd_push(p, "count", 0, NULL, NULL), 0);
+    assert_int_equal(client_push(p, "count", 0, NULL, NULL), 0);
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, queues, 1, 30000, &job)), 1);
     assert_ok(jobq_job_execute_fenced(job, &s, &value));
     assert_ok(jobq_job_done(job));
@@ -379,17 +378,17 @@ static int64_t count_effects(pool *p)
     return value.type == JOBQ_PARAM_INT ? value.integer : atoll(value.bytes.p);
 }
 
-static void make_table(const pool *p)
+static void create_effects_table(const pool *p)
 {
-    own *o;
+    app_db *db;
 
     if (store_under_test() == STORE_REDIS)
         return;
-    o = own_open(p->dsn);
+    db = app_db_open(p->dsn);
     if (store_under_test() == STORE_POSTGRES)
-        own_execute(o, "DROP TABLE IF EXISTS effects");
-    own_execute(o, "CREATE TABLE effects(job varchar(128))");
-    own_close(o);
+        app_db_execute(db, "DROP TABLE IF EXISTS effects");
+    app_db_execute(db, "CREATE TABLE effects(job varchar(128))");
+    app_db_close(db);
 }
 
 static void signal_all(pool *p, const pid_t *children, size_t n, pid_t dispatcher, int number)
@@ -402,60 +401,62 @@ static void signal_all(pool *p, const pid_t *children, size_t n, pid_t dispatche
 
 /* A worker that was suspended past its lease can neither execute a statement nor settle the job.
  * Only the new owner's statement takes effect. */
-static void test_o1_effect_of_a_lost_lease(void **state)
+static void test_o1_lost_lease_rejects_fenced_statement(void **state)
 {
     pool *p = *state, other;
     pid_t children[8], dispatcher;
     size_t n;
 
-    make_table(p);
+    create_effects_table(p);
     pool_open_at(&other, p->dsn, NULL);
-    assert_int_equal(crowd_push(p, "affects", 0, "backoff=0", NULL), 0);
-    start(p, "processes=1 lease=1");
-    wait_until(pool_ledger(p, "begin affects") == 1, 20);
+    assert_int_equal(client_push(p, "fenced_insert", 0, "backoff=0", NULL), 0);
+    start_worker(p, "processes=1 lease=1");
+    wait_until(pool_ledger_count(p, "begin fenced_insert") == 1, 20);
     dispatcher = pool_dispatcher(p);
     n = pool_children(p, children, 8);
     signal_all(p, children, n, dispatcher, SIGSTOP);
-    pool_write(&other, "said go");
-    start(&other, "processes=1 lease=1");
-    wait_until(pool_ledger(&other, "affected") == 1, 30);
+    pool_open_gate(&other);
+    start_worker(&other, "processes=1 lease=1");
+    wait_until(pool_ledger_count(&other, "inserted") == 1, 30);
     wait_until(pool_stat(&other, JOBQ_STAT_BACKLOG) == 0, 30);
-    pool_write(p, "said go");
+    pool_open_gate(p);
     signal_all(p, children, n, dispatcher, SIGCONT);
-    wait_until(pool_ledger(p, "refused") + pool_ledger(p, "affected") == 1, 30);
-    end_worker(&other);
+    wait_until(pool_ledger_count(p, "rejected") + pool_ledger_count(p, "inserted") == 1, 30);
+    pool_stop(&other, 30);
     pool_close(&other);
-    end_worker(p);
-    assert_int_equal(pool_ledger(p, "refused"), 1);
-    assert_int_equal(count_effects(p), 1);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(p, "rejected"), 1);
+    assert_int_equal(count_rows(p), 1);
 }
 
 /* Rule D7: statements still work after a handler closes and reuses all descriptors: in the same job
  * on server stores, and in the next child on SQLite. The reused descriptors are untouched. */
-static void test_d7_effect_without_descriptors(void **state)
+static void test_d7_fenced_statement_after_closing_descriptors(void **state)
 {
     pool *p = *state;
 
-    make_table(p);
-    pool_write(p, "said go");
-    assert_int_equal(crowd_push(p, "affects", 1, "tries=1", NULL), 0);
-    start(p, "processes=1");
+    create_effects_table(p);
+    pool_open_gate(p);
+    assert_int_equal(client_push(p, "fenced_insert", 1, "tries=1", NULL), 0);
+    start_worker(p, "processes=1");
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    assert_int_equal(crowd_push(p, "affects", 0, NULL, NULL), 0);
-    wait_until(pool_ledger(p, "done affects") == (store_under_test() == STORE_SQLITE ? 1 : 2), 30);
-    end_worker(p);
-    assert_int_equal(pool_ledger(p, "touched"), 0);
-    assert_int_equal(count_effects(p), store_under_test() == STORE_SQLITE ? 2 : 3);
+    assert_int_equal(client_push(p, "fenced_insert", 0, NULL, NULL), 0);
+    wait_until(pool_ledger_count(p, "done fenced_insert") ==
+                   (store_under_test() == STORE_SQLITE ? 1 : 2),
+               30);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(p, "touched"), 0);
+    assert_int_equal(count_rows(p), store_under_test() == STORE_SQLITE ? 2 : 3);
 }
 
-enum { ENDS = 60 };
+enum { TX_JOBS = 60 };
 
 static int64_t count_distinct(const pool *p)
 {
-    own *o = own_open(p->dsn);
-    const int64_t n = own_number(o, "SELECT count(DISTINCT job) FROM effects");
+    app_db *db = app_db_open(p->dsn);
+    const int64_t n = app_db_query_int(db, "SELECT count(DISTINCT job) FROM effects");
 
-    own_close(o);
+    app_db_close(db);
     return n;
 }
 
@@ -473,45 +474,45 @@ static int64_t count_done(pool *p)
 }
 
 /* The application's write and the job's completion are atomic under kills. Each committed job has
- * one effect, each rolled-back job has none, and all jobs complete once. */
-static void test_o1_done_statement_under_kills(void **state)
+ * one row, each rolled-back job has none, and all jobs complete once. */
+static void test_o1_completion_is_atomic_under_kills(void **state)
 {
     pool *p = *state;
-    const int rolled = ENDS / WAYS;
+    const int rolled_back = TX_JOBS / SCENARIOS;
 
-    make_table(p);
-    start(p, "processes=3 max_crashes=0");
-    for (int i = 0; i < ENDS; i++)
-        assert_int_equal(crowd_push(p, "ends", i, "backoff=0 tries=0", NULL), 0);
+    create_effects_table(p);
+    start_worker(p, "processes=3 max_crashes=0");
+    for (int i = 0; i < TX_JOBS; i++)
+        assert_int_equal(client_push(p, "complete_in_tx", i, "backoff=0 tries=0", NULL), 0);
     for (int i = 0; pool_stat(p, JOBQ_STAT_BACKLOG) > 0; i++) {
-        crowd_kill_children(p, (unsigned)i, 80, 80, false);
+        kill_random_children(p, (unsigned)i, 80, 80, false);
         assert_true(i < 500);
     }
-    end_worker(p);
-    assert_int_equal(pool_ledger(p, "no statement"), 0);
-    assert_int_equal(count_done(p), ENDS);
-    assert_int_equal(count_effects(p), ENDS - rolled);
-    assert_int_equal(count_distinct(p), ENDS - rolled);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(p, "no statement"), 0);
+    assert_int_equal(count_done(p), TX_JOBS);
+    assert_int_equal(count_rows(p), TX_JOBS - rolled_back);
+    assert_int_equal(count_distinct(p), TX_JOBS - rolled_back);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
     assert_false(pool_output_contains(p, "Lease lost"));
 }
 
-/* Rule G8: results and effects also work in an inline worker. */
-static void test_g8_inline(void **state)
+/* Rule G8: results and fenced statements also work in an inline worker. */
+static void test_g8_inline_results_and_fenced_statements(void **state)
 {
     pool *p = *state;
     const bool sql = store_under_test() != STORE_REDIS;
     jobq_info *info;
     size_t n = 0;
 
-    make_table(p);
-    pool_write(p, "said go");
-    assert_int_equal(crowd_push(p, "works", 300000, "id=inline track=true", NULL), 0);
-    assert_int_equal(crowd_push(p, "affects", 0, NULL, NULL), 0);
-    for (int i = 0; sql && i < WAYS; i++)
-        if (i != DIES_BEFORE && i != DIES_AFTER)
-            assert_int_equal(crowd_push(p, "ends", i, "tries=1", NULL), 0);
-    start(p, "processes=0 stop_when_empty=1");
+    create_effects_table(p);
+    pool_open_gate(p);
+    assert_int_equal(client_push(p, "report_progress", 300000, "id=inline track=true", NULL), 0);
+    assert_int_equal(client_push(p, "fenced_insert", 0, NULL, NULL), 0);
+    for (int i = 0; sql && i < SCENARIOS; i++)
+        if (i != DIES_BEFORE_COMMIT && i != DIES_AFTER_COMMIT)
+            assert_int_equal(client_push(p, "complete_in_tx", i, "tries=1", NULL), 0);
+    start_worker(p, "processes=0 stop_when_empty=1");
     assert_int_equal(pool_wait(p, 60), 0);
     assert_ok(jobq_queue_wait(p->queue, "inline", 6, 0, &info));
     assert_non_null(jobq_info_result(info, &n, NULL, NULL));
@@ -520,20 +521,20 @@ static void test_g8_inline(void **state)
     jobq_info_free(info);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG) + pool_stat(p, JOBQ_STAT_DEAD), 0);
     assert_int_equal(count_done(p), sql ? 5 : 2);
-    assert_int_equal(count_effects(p), sql ? 3 : 1);
+    assert_int_equal(count_rows(p), sql ? 3 : 1);
 }
 
 /* A handler that continues after committing its completion is not reported as losing its lease. */
-static void test_o1_work_after_the_commit(void **state)
+static void test_o1_work_after_commit_keeps_lease(void **state)
 {
     pool *p = *state;
 
-    make_table(p);
-    assert_int_equal(crowd_push(p, "ends", GOES_ON, NULL, NULL), 0);
-    start(p, "processes=1 lease=0.6");
-    wait_until(pool_ledger(p, "done ends") == 1, 30);
-    end_worker(p);
-    assert_int_equal(pool_ledger(p, "lost"), 0);
+    create_effects_table(p);
+    assert_int_equal(client_push(p, "complete_in_tx", CONTINUES_AFTER_COMMIT, NULL, NULL), 0);
+    start_worker(p, "processes=1 lease=0.6");
+    wait_until(pool_ledger_count(p, "done complete_in_tx") == 1, 30);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(p, "lost"), 0);
     assert_int_equal(count_done(p), 1);
     assert_false(pool_output_contains(p, "Lease lost"));
     assert_false(pool_output_contains(p, "Outcome unknown"));
@@ -543,13 +544,13 @@ static void test_o1_work_after_the_commit(void **state)
 
 enum { CONCURRENT_JOBS = 6, RESULT_SIZE = 150000 };
 
-static void write_progress_effect_result(jobq_job *job, int number)
+static void store_progress_row_and_result(jobq_job *job, int number)
 {
     char *result = make_result(RESULT_SIZE + number);
 
-    if (jobq_job_progress(job, number, NULL, 0) < 0 || insert_effect(job) != 0 ||
+    if (jobq_job_progress(job, number, NULL, 0) < 0 || insert_fenced(job) != 0 ||
         jobq_job_set_result(job, JOBQ_FORMAT_JSON, result, (size_t)(RESULT_SIZE + number)) < 0)
-        pool_note("trouble", jobq_error_message(jobq_error_last()), jobq_job_id(job));
+        pool_ledger_record("error", jobq_error_message(jobq_error_last()), jobq_job_id(job));
     free(result);
 }
 
@@ -557,12 +558,12 @@ static void write_progress_effect_result(jobq_job *job, int number)
 static int loop_concurrent(jobq_worker *worker)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_SNAKE);
-    jobq_job *open[CONCURRENT_JOBS], *job;
+    jobq_job *running[CONCURRENT_JOBS], *job;
     int code = 0, rc, n = 0;
     jobq_event *event;
 
     jobq_conf_set(conf, "async_concurrency", "6", 1);
-    rc = jobq_worker_handle(worker, "beside", 6, 1, conf);
+    rc = jobq_worker_handle(worker, "concurrent", 10, 1, conf);
     jobq_conf_free(conf);
     if (rc < 0 || (rc = jobq_worker_start(worker, NULL, 0, NULL, &code)) <= 0)
         return rc < 0 ? rc : code;
@@ -571,10 +572,10 @@ static int loop_concurrent(jobq_worker *worker)
             usleep(2000);
             continue;
         }
-        write_progress_effect_result(job, pool_argument(job));
-        open[n++] = job;
+        store_progress_row_and_result(job, pool_argument(job));
+        running[n++] = job;
         for (int i = 0; n == CONCURRENT_JOBS && i < CONCURRENT_JOBS; i++)
-            jobq_job_settle(open[i], JOBQ_OUTCOME_DONE, -1);
+            jobq_job_settle(running[i], JOBQ_OUTCOME_DONE, -1);
         n = n == CONCURRENT_JOBS ? 0 : n;
     }
     return jobq_worker_finish(worker);
@@ -586,10 +587,10 @@ static void test_n7_concurrent_results(void **state)
     pool *p = *state;
     char id[32];
 
-    make_table(p);
+    create_effects_table(p);
     for (int i = 0; i < CONCURRENT_JOBS; i++) {
-        snprintf(id, sizeof(id), "id=beside-%d track=true", i);
-        assert_int_equal(crowd_push(p, "beside", i, id, NULL), 0);
+        snprintf(id, sizeof(id), "id=concurrent-%d track=true", i);
+        assert_int_equal(client_push(p, "concurrent", i, id, NULL), 0);
     }
     current_pool = p;
     p->loop = loop_concurrent;
@@ -599,16 +600,16 @@ static void test_n7_concurrent_results(void **state)
         jobq_info *info;
         size_t n = 0;
 
-        snprintf(id, sizeof(id), "beside-%d", i);
+        snprintf(id, sizeof(id), "concurrent-%d", i);
         assert_ok(jobq_queue_wait(p->queue, id, strlen(id), 30000, &info));
         assert_non_null(jobq_info_result(info, &n, NULL, NULL));
         assert_int_equal(n, RESULT_SIZE + i);
         assert_true(jobq_info_progress(info, &percent, NULL) && percent == i);
         jobq_info_free(info);
     }
-    end_worker(p);
-    assert_int_equal(pool_ledger(p, "trouble"), 0);
-    assert_int_equal(count_effects(p), CONCURRENT_JOBS);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(p, "error"), 0);
+    assert_int_equal(count_rows(p), CONCURRENT_JOBS);
 }
 
 /* ---- idempotent pushes (rule B5) ------------------------------------------------------------- */
@@ -616,67 +617,68 @@ static void test_n7_concurrent_results(void **state)
 enum { PUSHES = 60, CUTS = 12 };
 
 /* Repeats each push until it succeeds, and then once more. */
-static void push_until_known(pool *p, int number)
+static void push_until_confirmed(pool *p, int number)
 {
-    char options[64], want[32], id[129];
+    char options[64], expected[32], id[129];
 
     for (int i = number; i < PUSHES; i += 2) {
-        snprintf(want, sizeof(want), "push-%d", i);
-        snprintf(options, sizeof(options), "id=%s idempotent=true", want);
-        for (int tries = 0; crowd_push(p, "once", i, options, id) < 0; tries++)
+        snprintf(expected, sizeof(expected), "push-%d", i);
+        snprintf(options, sizeof(options), "id=%s idempotent=true", expected);
+        for (int tries = 0; client_push(p, "noop", i, options, id) < 0; tries++)
             assert_true(tries < 500);
-        assert_string_equal(id, want);
-        if (crowd_push(p, "once", i, options, id) == 0)
-            pool_write(p, "stored twice");
+        assert_string_equal(id, expected);
+        if (client_push(p, "noop", i, options, id) == 0)
+            pool_ledger_write(p, "stored twice");
         usleep(5000);
     }
 }
 
 /* Connections are cut at random during pushes. Repeating a push never runs a job twice, even if the
  * job has already finished. */
-static void test_b5_repeated_pushes(void **state)
+static void test_b5_repeated_push_runs_once(void **state)
 {
-    const bool is_file = store_under_test() == STORE_SQLITE;
-    pool *p = *state, through;
-    const int port = is_file ? 0 : atoi(strrchr(p->dsn, ':') + 1);
-    proxy *way = is_file ? NULL : proxy_start(port, NULL);
+    const bool is_sqlite = store_under_test() == STORE_SQLITE;
+    pool *p = *state, proxied;
+    const int port = is_sqlite ? 0 : atoi(strrchr(p->dsn, ':') + 1);
+    proxy *relay = is_sqlite ? NULL : proxy_start(port, NULL);
     unsigned seed = 77;
-    crowd c;
+    client_group clients;
 
-    pool_open_at(&through, way ? proxy_dsn(way, p->dsn, port) : p->dsn, NULL);
-    start(p, "processes=2");
-    crowd_start(&c, &through, 2, push_until_known);
-    for (int i = 0; way && i < CUTS; i++) {
-        proxy_cut(way, i % 3 ? TO_CLIENT : TO_SERVER, (int64_t)(rand_r(&seed) % 900));
-        wait_until(proxy_cuts(way) > i || pool_ledger(p, "done once") >= PUSHES - 4, 60);
+    pool_open_at(&proxied, relay ? proxy_dsn(relay, p->dsn, port) : p->dsn, NULL);
+    start_worker(p, "processes=2");
+    clients_start(&clients, &proxied, 2, push_until_confirmed);
+    for (int i = 0; relay && i < CUTS; i++) {
+        proxy_cut(relay, i % 3 ? TO_CLIENT : TO_SERVER, (int64_t)(rand_r(&seed) % 900));
+        wait_until(proxy_cuts(relay) > i || pool_ledger_count(p, "done noop") >= PUSHES - 4, 60);
     }
-    crowd_wait(&c, 60);
+    clients_wait(&clients, 60);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    end_worker(p);
-    assert_int_equal(pool_ledger(&through, "stored twice"), 0);
-    pool_close(&through);
-    if (way)
-        proxy_stop(way);
-    assert_int_equal(pool_ledger(p, "begin once"), PUSHES);
-    assert_int_equal(crowd_count_ids(p, "begin once"), PUSHES);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(&proxied, "stored twice"), 0);
+    pool_close(&proxied);
+    if (relay)
+        proxy_stop(relay);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), PUSHES);
+    assert_int_equal(count_ledger_job_ids(p, "begin noop"), PUSHES);
 }
 
 int main(void)
 {
     enum { NO_SQL = 1u << STORE_REDIS };
     static const store_test tests[] = {
-        STORE_TEST(test_n7_results),
+        STORE_TEST(test_n7_waiting_clients_receive_results),
         STORE_TEST(test_n7_wait_without_result),
-        STORE_TEST(test_n7_result_of_a_dead_child),
-        STORE_TEST(test_o1_effect_of_a_lost_lease),
-        STORE_TEST(test_d7_effect_without_descriptors),
-        STORE_TEST_EXCEPT(test_o1_done_statement_under_kills, NO_SQL),
-        STORE_TEST_EXCEPT(test_o1_work_after_the_commit, NO_SQL),
-        STORE_TEST(test_g8_inline),
+        STORE_TEST(test_n7_result_survives_child_crash),
+        STORE_TEST(test_o1_lost_lease_rejects_fenced_statement),
+        STORE_TEST(test_d7_fenced_statement_after_closing_descriptors),
+        STORE_TEST_EXCEPT(test_o1_completion_is_atomic_under_kills, NO_SQL),
+        STORE_TEST_EXCEPT(test_o1_work_after_commit_keeps_lease, NO_SQL),
+        STORE_TEST(test_g8_inline_results_and_fenced_statements),
         STORE_TEST(test_n7_concurrent_results),
-        STORE_TEST(test_b5_repeated_pushes),
+        STORE_TEST(test_b5_repeated_push_runs_once),
     };
 
-    return stores_run_all("integration/results_and_fencing", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+    return stores_run_all("integration/results_and_fencing", tests,
+                          sizeof(tests) / sizeof(tests[0]), pool_set_up_short_lease,
                           pool_tear_down);
 }

@@ -19,7 +19,7 @@ typedef struct {
 static void listen_at(fixture *f, const char *name)
 {
     struct sockaddr_un at = {.sun_family = AF_UNIX};
-    const int yes = 1;
+    const int enable = 1;
     socklen_t n = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + strlen(name));
 
     memcpy(at.sun_path, name, strlen(name));
@@ -28,7 +28,7 @@ static void listen_at(fixture *f, const char *name)
     f->fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     assert_true(f->fd >= 0);
     assert_int_equal(bind(f->fd, (struct sockaddr *)(void *)&at, n), 0);
-    assert_int_equal(setsockopt(f->fd, SOL_SOCKET, SO_PASSCRED, &yes, sizeof(yes)), 0);
+    assert_int_equal(setsockopt(f->fd, SOL_SOCKET, SO_PASSCRED, &enable, sizeof(enable)), 0);
     setenv("NOTIFY_SOCKET", name, 1);
 }
 
@@ -55,7 +55,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Takes one message; every one must come from the worker's main process. */
+/* Reads one pending message, if any, and checks that the worker's main process sent it. */
 static bool receive_message(fixture *f)
 {
     char text[128], control[256];
@@ -81,35 +81,35 @@ static bool receive_message(fixture *f)
     return true;
 }
 
-static int received(fixture *f, const char *word)
+/* Reads the pending messages and returns how often `message` has been received in total. */
+static int count_received(fixture *f, const char *message)
 {
     int n = 0;
 
     while (receive_message(f))
         ;
-    for (const char *p = f->received; (p = strstr(p, word)); p++)
+    for (const char *p = f->received; (p = strstr(p, message)); p++)
         n++;
     return n;
 }
 
 /* ---- tests ----------------------------------------------------------------------------------- */
 
-static void check_service(fixture *f, const char *options)
+static void check_ready_then_stopping(fixture *f, const char *options)
 {
-    pool_push(&f->pool, "note", 0, NULL);
+    pool_push(&f->pool, "noop", 0, NULL);
     pool_start(&f->pool, options);
-    wait_until(received(f, "READY=1|") == 1, 20);
-    wait_until(pool_ledger(&f->pool, "end note") == 1, 20);
-    assert_int_equal(received(f, "STOPPING=1|"), 0);
-    pool_signal(&f->pool, SIGTERM);
-    assert_int_equal(pool_wait(&f->pool, 20), 0);
-    assert_int_equal(received(f, "STOPPING=1|"), 1);
-    assert_int_equal(received(f, "READY=1|"), 1);
-    assert_int_equal(received(f, "WATCHDOG=1|"), 0);
+    wait_until(count_received(f, "READY=1|") == 1, 20);
+    wait_until(pool_ledger_count(&f->pool, "end noop") == 1, 20);
+    assert_int_equal(count_received(f, "STOPPING=1|"), 0);
+    pool_stop(&f->pool, 20);
+    assert_int_equal(count_received(f, "STOPPING=1|"), 1);
+    assert_int_equal(count_received(f, "READY=1|"), 1);
+    assert_int_equal(count_received(f, "WATCHDOG=1|"), 0);
     assert_non_null(strstr(f->received, "READY=1|STOPPING=1|"));
 }
 
-static void test_g5_socket(void **state)
+static void test_g5_pool_notifies_ready_and_stopping(void **state)
 {
     char path[256];
     fixture *f = *state;
@@ -119,21 +119,21 @@ static void test_g5_socket(void **state)
     if (strlen(path) >= sizeof(((struct sockaddr_un *)0)->sun_path))
         skip();
     listen_at(f, path);
-    check_service(f, "processes=2");
+    check_ready_then_stopping(f, "processes=2");
 }
 
-static void test_g5_inline(void **state)
+static void test_g5_inline_worker_notifies_ready_and_stopping(void **state)
 {
     fixture *f = *state;
     char name[64];
 
     snprintf(name, sizeof(name), "@jobqueue-test-inline-%d", (int)getpid());
     listen_at(f, name);
-    check_service(f, "processes=0");
+    check_ready_then_stopping(f, "processes=0");
 }
 
 /* The worker pings twice per watchdog interval, even while a handler blocks or during a drain. */
-static void test_g5_watchdog(void **state)
+static void test_g5_busy_worker_pings_watchdog(void **state)
 {
     fixture *f = *state;
     char name[64];
@@ -142,19 +142,19 @@ static void test_g5_watchdog(void **state)
     snprintf(name, sizeof(name), "@jobqueue-test-%d", (int)getpid());
     listen_at(f, name);
     setenv("WATCHDOG_USEC", "200000", 1);
-    pool_push(&f->pool, "deaf", 60000, NULL);
+    pool_push(&f->pool, "unresponsive", 60000, NULL);
     pool_start(&f->pool, "processes=1");
-    wait_until(received(f, "WATCHDOG=1|") >= 3, 20);
+    wait_until(count_received(f, "WATCHDOG=1|") >= 3, 20);
     pool_signal(&f->pool, SIGTERM);
-    wait_until(received(f, "STOPPING=1|") == 1, 20);
-    before = received(f, "WATCHDOG=1|");
-    wait_until(received(f, "WATCHDOG=1|") >= before + 2, 20);
+    wait_until(count_received(f, "STOPPING=1|") == 1, 20);
+    before = count_received(f, "WATCHDOG=1|");
+    wait_until(count_received(f, "WATCHDOG=1|") >= before + 2, 20);
     pool_signal(&f->pool, SIGTERM);
-    assert_int_equal(pool_wait(&f->pool, 20), 13); /* the second signal interrupted the job */
+    assert_int_equal(pool_wait(&f->pool, 20), JOBQ_EXIT_INTERRUPTED);
 }
 
 /* An idle worker must wake up to send watchdog pings. */
-static void test_g5_idle_watchdog(void **state)
+static void test_g5_idle_worker_pings_watchdog(void **state)
 {
     fixture *f = *state;
     char name[64];
@@ -165,10 +165,10 @@ static void test_g5_idle_watchdog(void **state)
     for (int processes = 0; processes < 2; processes++) {
         f->received[0] = '\0';
         pool_start(&f->pool, processes ? "processes=1" : "processes=0");
-        wait_until(received(f, "WATCHDOG=1|") >= 5, 20);
-        pool_signal(&f->pool, SIGTERM);
-        assert_int_equal(pool_wait(&f->pool, 20), 0);
-        received(f, "the rest");
+        wait_until(count_received(f, "WATCHDOG=1|") >= 5, 20);
+        pool_stop(&f->pool, 20);
+        while (receive_message(f)) /* empty the socket for the next worker */
+            ;
     }
 }
 
@@ -182,13 +182,13 @@ static void test_g5_ignores_unusable_settings(void **state)
     listen_at(f, name);
     setenv("WATCHDOG_USEC", "20000", 1);
     setenv("WATCHDOG_PID", "1", 1);
-    pool_push(&f->pool, "nap", 300, NULL);
+    pool_push(&f->pool, "sleep", 300, NULL);
     assert_int_equal(pool_run(&f->pool, "processes=1 stop_when_empty=1"), 0);
     f->pool.pid = 0;
     close(f->fd);
     f->fd = -1;
     assert_null(strstr(f->received, "WATCHDOG"));
-    pool_push(&f->pool, "note", 0, NULL);
+    pool_push(&f->pool, "noop", 0, NULL);
     assert_int_equal(pool_run(&f->pool, "processes=1 stop_when_empty=1"), 0);
     setenv("NOTIFY_SOCKET", "relative", 1);
     assert_int_equal(pool_run(&f->pool, "processes=1 stop_when_empty=1"), 0);
@@ -199,10 +199,10 @@ static void test_g5_ignores_unusable_settings(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_g5_socket),
-        TEST(test_g5_inline),
-        TEST(test_g5_watchdog),
-        TEST(test_g5_idle_watchdog),
+        TEST(test_g5_pool_notifies_ready_and_stopping),
+        TEST(test_g5_inline_worker_notifies_ready_and_stopping),
+        TEST(test_g5_busy_worker_pings_watchdog),
+        TEST(test_g5_idle_worker_pings_watchdog),
         TEST(test_g5_ignores_unusable_settings),
     };
 

@@ -21,8 +21,7 @@
 #include "driver/driver.h"
 #include "util/clock.h"
 
-#define TEXT(s) jobq__slice((s), strlen(s))
-#define ONLY(kind) (~(1u << (kind)))
+#define SLICE(s) jobq__slice((s), strlen(s))
 
 typedef struct {
     store_kind kind;
@@ -40,33 +39,33 @@ static jobq__store *open_store(const char *dsn)
 
 static int set_up(void **state)
 {
-    static fixture b;
+    static fixture f;
 
-    b.kind = *(store_kind *)*state;
-    b.server = server_start(store_name(b.kind), false);
-    b.store = open_store(store_option(server_dsn(b.server), "read_timeout=20"));
-    assert_ok(jobq__store_schema(b.store)); /* on a busy machine that takes longer than a second */
-    jobq__store_free(b.store);
-    b.store = open_store(store_option(server_dsn(b.server), "read_timeout=1&connect_timeout=1"));
-    *state = &b;
+    f.kind = *(store_kind *)*state;
+    f.server = server_start(store_name(f.kind), false);
+    f.store = open_store(store_option(server_dsn(f.server), "read_timeout=20"));
+    assert_ok(jobq__store_schema(f.store)); /* can take over a second on a busy machine */
+    jobq__store_free(f.store);
+    f.store = open_store(store_option(server_dsn(f.server), "read_timeout=1&connect_timeout=1"));
+    *state = &f;
     return 0;
 }
 
 static int tear_down(void **state)
 {
-    fixture *b = *state;
+    fixture *f = *state;
 
-    jobq__store_free(b->store);
-    server_remove(b->server);
+    jobq__store_free(f->store);
+    server_remove(f->server);
     return 0;
 }
 
 static int push(jobq__store *store, const char *id, const char *queue)
 {
-    jobq_push item = {.id = TEXT(id),
-                      .queue = TEXT(queue),
-                      .name = TEXT("test"),
-                      .body = TEXT("body"),
+    jobq_push item = {.id = SLICE(id),
+                      .queue = SLICE(queue),
+                      .name = SLICE("test"),
+                      .body = SLICE("body"),
                       .version = 1};
     const int rc = jobq__store_push(store, &item, 1);
 
@@ -77,15 +76,15 @@ static int64_t count_ready(jobq__store *store, const char *queue)
 {
     jobq_counts c = {0};
 
-    assert_ok(jobq__store_counts(store, TEXT(queue), &c));
+    assert_ok(jobq__store_counts(store, SLICE(queue), &c));
     return c.ready;
 }
 
 static int exchange(jobq__store *store, const char *queue, jobq_settlement *s, size_t n,
                     jobq_batch *out)
 {
-    jobq_slice q = TEXT(queue);
-    jobq_exchange x = {.worker = TEXT("w"),
+    jobq_slice q = SLICE(queue);
+    jobq_exchange x = {.worker = SLICE("w"),
                        .lease_ms = 60000,
                        .settle = s,
                        .settle_count = n,
@@ -106,7 +105,7 @@ static void check_retryable(int rc)
 {
     assert_true(rc < 0);
     if (!jobq_error_is_retryable(jobq_error_last()) || jobq_error_is_fatal(jobq_error_last()))
-        fail_msg("not an outage: %s: %s", jobq_error_name(rc),
+        fail_msg("expected a retryable error, got %s: %s", jobq_error_name(rc),
                  jobq_error_message(jobq_error_last()));
     assert_null(strchr(jobq_error_message(jobq_error_last()), '\n'));
 }
@@ -122,55 +121,55 @@ static const char *const make_writable[STORE_KINDS] = {
     "SET GLOBAL read_only = 0"};
 
 /* Rules K2, K3: a read-only server counts as a temporary outage, and no jobs are lost. */
-static void test_k2_read_only(void **state)
+static void test_k2_read_only_server_is_an_outage(void **state)
 {
-    fixture *b = *state;
+    fixture *f = *state;
     jobq_batch out = {0};
 
-    assert_int_equal(push(b->store, "a", "q"), 0);
-    assert_int_equal(push(b->store, "b", "q"), 0);
-    store_admin(b->server, b->kind, make_read_only[b->kind]);
-    jobq__store_disconnect(b->store);
-    check_retryable(push(b->store, "c", "q"));
+    assert_int_equal(push(f->store, "a", "q"), 0);
+    assert_int_equal(push(f->store, "b", "q"), 0);
+    store_admin(f->server, f->kind, make_read_only[f->kind]);
+    jobq__store_disconnect(f->store);
+    check_retryable(push(f->store, "c", "q"));
     assert_error_contains("read");
-    check_retryable(exchange(b->store, "q", NULL, 0, &out));
+    check_retryable(exchange(f->store, "q", NULL, 0, &out));
     assert_int_equal(out.count, 0);
-    store_admin(b->server, b->kind, make_writable[b->kind]);
-    jobq__store_disconnect(b->store);
-    assert_int_equal(push(b->store, "c", "q"), 0);
-    assert_int_equal(count_ready(b->store, "q"), 3);
-    assert_ok(exchange(b->store, "q", NULL, 0, &out));
+    store_admin(f->server, f->kind, make_writable[f->kind]);
+    jobq__store_disconnect(f->store);
+    assert_int_equal(push(f->store, "c", "q"), 0);
+    assert_int_equal(count_ready(f->store, "q"), 3);
+    assert_ok(exchange(f->store, "q", NULL, 0, &out));
     assert_int_equal(out.count, 2);
     jobq__batch_free(&out);
 }
 
 /* Rule K3: reserved jobs can still be completed or buried when Redis is out of memory. */
-static void test_k3_out_of_memory(void **state)
+static void test_k3_jobs_settle_when_redis_is_full(void **state)
 {
-    fixture *b = *state;
+    fixture *f = *state;
     jobq_batch out = {0};
     jobq_settlement s[2];
 
     for (const char *id = "abcd"; *id; id++)
-        assert_int_equal(push(b->store, (char[]){*id, 0}, "q"), 0);
-    assert_ok(exchange(b->store, "q", NULL, 0, &out));
+        assert_int_equal(push(f->store, (char[]){*id, 0}, "q"), 0);
+    assert_ok(exchange(f->store, "q", NULL, 0, &out));
     assert_int_equal(out.count, 2);
-    store_admin(b->server, b->kind, "CONFIG SET maxmemory 1");
-    check_retryable(push(b->store, "e", "q"));
+    store_admin(f->server, f->kind, "CONFIG SET maxmemory 1");
+    check_retryable(push(f->store, "e", "q"));
     assert_error_contains("OOM");
     s[0] = settlement(out.first, JOBQ_OP_DONE);
     s[1] = settlement(out.first->next, JOBQ_OP_DEAD);
-    assert_ok(exchange(b->store, "q", s, 2, NULL));
+    assert_ok(exchange(f->store, "q", s, 2, NULL));
     assert_int_equal(s[0].result, 0);
     assert_int_equal(s[1].result, 0);
-    store_admin(b->server, b->kind, "CONFIG SET maxmemory 0");
-    assert_int_equal(count_ready(b->store, "q"), 2);
-    assert_int_equal(push(b->store, "e", "q"), 0);
+    store_admin(f->server, f->kind, "CONFIG SET maxmemory 0");
+    assert_int_equal(count_ready(f->store, "q"), 2);
+    assert_int_equal(push(f->store, "e", "q"), 0);
     jobq__batch_free(&out);
 }
 
 /* Forks a session that holds the locks taken by `sql` for the given time. */
-static pid_t hold_lock(const fixture *b, const char *sql, int seconds)
+static pid_t hold_lock(const fixture *f, const char *sql, int seconds)
 {
     const pid_t pid = fork();
     char text[512];
@@ -178,10 +177,10 @@ static pid_t hold_lock(const fixture *b, const char *sql, int seconds)
     if (pid != 0)
         return pid;
     snprintf(text, sizeof(text),
-             b->kind == STORE_MARIADB ? "START TRANSACTION; %s; SELECT SLEEP(%d); ROLLBACK"
+             f->kind == STORE_MARIADB ? "START TRANSACTION; %s; SELECT SLEEP(%d); ROLLBACK"
                                       : "BEGIN; %s; SELECT pg_sleep(%d); ROLLBACK",
              sql, seconds);
-    _exit(store_admin_try(b->server, b->kind, text) ? 0 : 1);
+    _exit(store_admin_try(f->server, f->kind, text) ? 0 : 1);
 }
 
 static const char *const lock_all[STORE_KINDS] = {
@@ -190,70 +189,72 @@ static const char *const lock_all[STORE_KINDS] = {
 
 /* Rule K2, lock timeouts such as MySQL error 1205: while another session holds locks, each call
  * returns by its deadline with success, no change or an unknown outcome. No job is lost. */
-static void test_k2_locks_of_others(void **state)
+static void test_k2_lock_contention_loses_no_job(void **state)
 {
-    fixture *b = *state;
-    jobq_batch out = {0}, held = {0};
-    int64_t began_ms, ready;
-    int pushed, reserved, status;
+    fixture *f = *state;
+    jobq_batch out = {0}, reserved_jobs = {0};
+    int64_t start_ms, ready;
+    int push_rc, reserve_rc, status;
     pid_t pid;
 
-    assert_int_equal(push(b->store, "a", "q"), 0);
-    pid = hold_lock(b, lock_all[b->kind], 3);
+    assert_int_equal(push(f->store, "a", "q"), 0);
+    pid = hold_lock(f, lock_all[f->kind], 3);
     usleep(500000);
-    began_ms = jobq__clock_mono_ms();
-    pushed = push(b->store, "b", "q");
-    if (pushed != 0 && pushed != JOBQ_EUNKNOWN)
-        check_retryable(pushed);
-    reserved = exchange(b->store, "q", NULL, 0, &out);
-    if (reserved != 0)
-        check_retryable(reserved);
-    assert_true(jobq__clock_mono_ms() - began_ms < 8000);
+    start_ms = jobq__clock_mono_ms();
+    push_rc = push(f->store, "b", "q");
+    if (push_rc != 0 && push_rc != JOBQ_EUNKNOWN)
+        check_retryable(push_rc);
+    reserve_rc = exchange(f->store, "q", NULL, 0, &out);
+    if (reserve_rc != 0)
+        check_retryable(reserve_rc);
+    assert_true(jobq__clock_mono_ms() - start_ms < 8000);
     waitpid(pid, &status, 0);
     assert_int_equal(status, 0);
     usleep(100000); /* let the server finish requests it has already received */
-    assert_ok(jobq__store_list_reserved(b->store, TEXT("w"), &held));
-    ready = count_ready(b->store, "q");
-    if (reserved == 0)
-        assert_int_equal(held.count, out.count);
-    assert_true(ready + (int64_t)held.count >= 1 + (pushed == 0));
-    assert_true(ready + (int64_t)held.count <= 1 + (pushed == 0 || pushed == JOBQ_EUNKNOWN));
+    assert_ok(jobq__store_list_reserved(f->store, SLICE("w"), &reserved_jobs));
+    ready = count_ready(f->store, "q");
+    if (reserve_rc == 0)
+        assert_int_equal(reserved_jobs.count, out.count);
+    assert_true(ready + (int64_t)reserved_jobs.count >= 1 + (push_rc == 0));
+    assert_true(ready + (int64_t)reserved_jobs.count <=
+                1 + (push_rc == 0 || push_rc == JOBQ_EUNKNOWN));
     jobq__batch_free(&out);
-    jobq__batch_free(&held);
+    jobq__batch_free(&reserved_jobs);
 }
 
 /* ---- a scripted peer ------------------------------------------------------------------------- */
 
 typedef enum {
-    GREETS,             /* sends the reply on connect and after every read */
-    REPLIES_AND_CLOSES, /* sends the reply and closes the connection */
-    ANSWERS_ALL         /* sends the reply once per Redis command */
+    REPLIES_TO_EACH_READ,   /* sends the reply on connect and after every read */
+    REPLIES_AND_CLOSES,     /* sends the reply and closes the connection */
+    REPLIES_TO_EACH_COMMAND /* sends the reply once per Redis command */
 } peer_mode;
 
 /* Returns the number of replies to send for this input. */
-static int count_answers(peer_mode how, const char *bytes, ssize_t n)
+static int count_replies(peer_mode mode, const char *bytes, ssize_t n)
 {
-    int answers = 0;
+    int commands = 0;
 
     for (ssize_t i = 0; i < n; i++)
-        answers += bytes[i] == '*' && (i == 0 || bytes[i - 1] == '\n');
-    return how == ANSWERS_ALL ? answers : 1;
+        commands += bytes[i] == '*' && (i == 0 || bytes[i - 1] == '\n');
+    return mode == REPLIES_TO_EACH_COMMAND ? commands : 1;
 }
 
-static void serve_client(int client, const char *reply, size_t reply_length, peer_mode how)
+static void serve_client(int client, const char *reply, size_t reply_length, peer_mode mode)
 {
     char buffer[4096];
     ssize_t n = 0;
 
     do {
-        for (int i = n || how != ANSWERS_ALL ? count_answers(how, buffer, n) : 0; i > 0; i--)
+        for (int i = n || mode != REPLIES_TO_EACH_COMMAND ? count_replies(mode, buffer, n) : 0;
+             i > 0; i--)
             if (write(client, reply, reply_length) < 0)
                 return;
-    } while (how != REPLIES_AND_CLOSES && (n = read(client, buffer, sizeof(buffer))) > 0);
+    } while (mode != REPLIES_AND_CLOSES && (n = read(client, buffer, sizeof(buffer))) > 0);
 }
 
 /* Starts a server that only ever sends one fixed reply. */
-static pid_t start_peer(const char *reply, size_t n, peer_mode how, int *port_out)
+static pid_t start_peer(const char *reply, size_t n, peer_mode mode, int *port_out)
 {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t length = sizeof(address);
@@ -279,13 +280,13 @@ static pid_t start_peer(const char *reply, size_t n, peer_mode how, int *port_ou
             continue;
         }
         prctl(PR_SET_PDEATHSIG, SIGKILL);
-        serve_client(client, reply, n, how);
+        serve_client(client, reply, n, mode);
         _exit(0);
     }
     _exit(0);
 }
 
-static void end_peer(pid_t pid)
+static void stop_peer(pid_t pid)
 {
     kill(pid, SIGKILL);
     waitpid(pid, NULL, 0);
@@ -293,30 +294,30 @@ static void end_peer(pid_t pid)
 
 static const char *peer_dsn(store_kind kind, int port)
 {
-    static const char *const forms[STORE_KINDS][2] = {{"redis://127.0.0.1", ""},
-                                                      {"postgresql://u@127.0.0.1", "/db"},
-                                                      {"mysql://u@127.0.0.1", "/db"}};
+    static const char *const dsn_parts[STORE_KINDS][2] = {{"redis://127.0.0.1", ""},
+                                                          {"postgresql://u@127.0.0.1", "/db"},
+                                                          {"mysql://u@127.0.0.1", "/db"}};
     static char text[128];
 
-    snprintf(text, sizeof(text), "%s:%d%s", forms[kind][0], port, forms[kind][1]);
+    snprintf(text, sizeof(text), "%s:%d%s", dsn_parts[kind][0], port, dsn_parts[kind][1]);
     return store_option(text, "read_timeout=0.5&connect_timeout=0.5");
 }
 
 /* Pushes a job to a scripted peer and returns the error code. */
-static int push_to_peer(store_kind kind, const char *reply, size_t n, peer_mode how)
+static int push_to_peer(store_kind kind, const char *reply, size_t n, peer_mode mode)
 {
     int port, rc;
-    const pid_t pid = start_peer(reply, n, how, &port);
+    const pid_t pid = start_peer(reply, n, mode, &port);
     jobq__store *store = open_store(peer_dsn(kind, port));
-    const int64_t began_ms = jobq__clock_mono_ms();
+    const int64_t start_ms = jobq__clock_mono_ms();
 
     rc = push(store, "a", "q");
-    assert_true(jobq__clock_mono_ms() - began_ms < 5000);
+    assert_true(jobq__clock_mono_ms() - start_ms < 5000);
     assert_true(rc < 0);
     assert_null(strchr(jobq_error_message(jobq_error_last()), '\n'));
     for (const char *p = jobq_error_message(jobq_error_last()); *p; p++)
         assert_true((unsigned char)*p >= 0x20);
-    end_peer(pid);
+    stop_peer(pid);
     jobq__store_free(store);
     return rc;
 }
@@ -342,10 +343,11 @@ static void test_k2_redis_error_classes(void **state)
         {"-NOAUTH Authentication required.\r\n", true},
         {"-WRONGPASS invalid username-password pair or user is disabled.\r\n", true},
     };
-    fixture *b = *state;
+    fixture *f = *state;
 
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        const int rc = push_to_peer(b->kind, rows[i].reply, strlen(rows[i].reply), ANSWERS_ALL);
+        const int rc =
+            push_to_peer(f->kind, rows[i].reply, strlen(rows[i].reply), REPLIES_TO_EACH_COMMAND);
 
         if (jobq_error_is_fatal(jobq_error_last()) != rows[i].fatal ||
             jobq_error_is_retryable(jobq_error_last()) == rows[i].fatal)
@@ -354,28 +356,29 @@ static void test_k2_redis_error_classes(void **state)
     }
 }
 
-/* Checks that the last error is retryable and that its message contains `word`. */
-static void check_outage(int rc, const char *word)
+/* Checks that the last error is retryable and that its message contains `expected`. */
+static void check_outage(int rc, const char *expected)
 {
     check_retryable(rc);
-    if (!strstr(jobq_error_message(jobq_error_last()), word))
-        fail_msg("no %s: %s", word, jobq_error_message(jobq_error_last()));
+    if (!strstr(jobq_error_message(jobq_error_last()), expected))
+        fail_msg("expected \"%s\" in the error message: %s", expected,
+                 jobq_error_message(jobq_error_last()));
 }
 
 /* Rule K2: a real replica that has lost its master. */
 static void test_k2_redis_masterdown(void **state)
 {
-    fixture *b = *state;
+    fixture *f = *state;
     jobq_counts c;
 
-    assert_int_equal(push(b->store, "a", "q"), 0);
-    store_admin(b->server, b->kind, "CONFIG SET replica-serve-stale-data no");
-    store_admin(b->server, b->kind, "REPLICAOF 127.0.0.1 1");
-    check_outage(jobq__store_counts(b->store, TEXT("q"), &c), "MASTERDOWN");
-    check_retryable(push(b->store, "b", "q"));
-    store_admin(b->server, b->kind, "REPLICAOF NO ONE");
-    assert_int_equal(push(b->store, "b", "q"), 0);
-    assert_int_equal(count_ready(b->store, "q"), 2);
+    assert_int_equal(push(f->store, "a", "q"), 0);
+    store_admin(f->server, f->kind, "CONFIG SET replica-serve-stale-data no");
+    store_admin(f->server, f->kind, "REPLICAOF 127.0.0.1 1");
+    check_outage(jobq__store_counts(f->store, SLICE("q"), &c), "MASTERDOWN");
+    check_retryable(push(f->store, "b", "q"));
+    store_admin(f->server, f->kind, "REPLICAOF NO ONE");
+    assert_int_equal(push(f->store, "b", "q"), 0);
+    assert_int_equal(count_ready(f->store, "q"), 2);
 }
 
 static pid_t restart_in_background(server *s)
@@ -399,7 +402,7 @@ static void test_k2_redis_loading(void **state)
     jobq__store *store =
         open_store(store_option(server_dsn(slow), "read_timeout=5&connect_timeout=1"));
     const int64_t deadline_ms = jobq__clock_mono_ms() + 30000;
-    bool refused = false;
+    bool saw_loading = false;
     pid_t pid;
     int rc;
 
@@ -415,11 +418,12 @@ static void test_k2_redis_loading(void **state)
     pid = restart_in_background(slow);
     while ((rc = push(store, "b", "q")) < 0 && jobq__clock_mono_ms() < deadline_ms) {
         check_retryable(rc);
-        refused = refused || strstr(jobq_error_message(jobq_error_last()), "LOADING") != NULL;
+        saw_loading =
+            saw_loading || strstr(jobq_error_message(jobq_error_last()), "LOADING") != NULL;
     }
     assert_int_equal(rc, 0);
-    if (!refused)
-        fail_msg("it never said LOADING");
+    if (!saw_loading)
+        fail_msg("the server never replied LOADING");
     assert_int_equal(waitpid(pid, NULL, 0), pid);
     assert_int_equal(count_ready(store, "q"), 2);
     jobq__store_free(store);
@@ -427,14 +431,14 @@ static void test_k2_redis_loading(void **state)
 }
 
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-enum { MOST_RESIDENT_KB = 2000000 }; /* shadow memory needs all the address space there is */
+enum { MAX_RESIDENT_KB = 2000000 }; /* sanitizers need an unlimited address space */
 static void limit_memory(const struct rlimit *before, rlim_t bytes)
 {
     (void)before;
     (void)bytes;
 }
 #else
-enum { MOST_RESIDENT_KB = 200000 };
+enum { MAX_RESIDENT_KB = 200000 };
 static void limit_memory(const struct rlimit *before, rlim_t bytes)
 {
     const struct rlimit limit = {.rlim_cur = bytes, .rlim_max = before->rlim_max};
@@ -445,7 +449,7 @@ static void limit_memory(const struct rlimit *before, rlim_t bytes)
 
 /* A wrong or hostile server causes an error by the deadline. It must not cause a crash or an
  * allocation sized by an untrusted length. */
-static void test_malformed_replies(void **state)
+static void test_malformed_replies_fail_safely(void **state)
 {
     static const struct {
         const char *reply;
@@ -471,20 +475,20 @@ static void test_malformed_replies(void **state)
         ROW("\x17\0\0\0\xff\x10\x04Too many connections"),
 #undef ROW
     };
-    fixture *b = *state;
+    fixture *f = *state;
     struct rlimit before;
     struct rusage used;
 
     getrlimit(RLIMIT_AS, &before);
     limit_memory(&before, (rlim_t)1 << 31);
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
-        for (int how = GREETS; how <= ANSWERS_ALL; how++)
-            if (how != ANSWERS_ALL || b->kind == STORE_REDIS)
-                push_to_peer(b->kind, rows[i].reply, rows[i].n, (peer_mode)how);
+        for (int mode = REPLIES_TO_EACH_READ; mode <= REPLIES_TO_EACH_COMMAND; mode++)
+            if (mode != REPLIES_TO_EACH_COMMAND || f->kind == STORE_REDIS)
+                push_to_peer(f->kind, rows[i].reply, rows[i].n, (peer_mode)mode);
     getrusage(RUSAGE_SELF, &used);
     limit_memory(&before, before.rlim_cur);
-    print_message("%ld KB resident at most\n", used.ru_maxrss);
-    assert_true(used.ru_maxrss < MOST_RESIDENT_KB);
+    print_message("peak resident memory: %ld KB\n", used.ru_maxrss);
+    assert_true(used.ru_maxrss < MAX_RESIDENT_KB);
 }
 
 /* ---- the command line ------------------------------------------------------------------------ */
@@ -561,11 +565,11 @@ static void check_dsn(const char *command, const char *dsn, int code, const char
 
     if (got != code || !strstr(text, expected) || strstr(text, SECRET) ||
         count_lines(text, "error: ") != 1)
-        fail_msg("jobqueue %s --dsn=%s: exit %d, wanted %d and \"%s\" once:\n%s", command, dsn, got,
-                 code, expected, text);
+        fail_msg("jobqueue %s --dsn=%s: exit %d, expected %d and \"%s\" once:\n%s", command, dsn,
+                 got, code, expected, text);
 }
 
-static void put_port(char *out, size_t size, const char *dsn, int port)
+static void substitute_port(char *out, size_t size, const char *dsn, int port)
 {
     const char *at = strstr(dsn, "PORT");
 
@@ -575,19 +579,19 @@ static void put_port(char *out, size_t size, const char *dsn, int port)
         snprintf(out, size, "%s", dsn);
 }
 
-static void test_j1_bad_dsns(void **state)
+static void test_j1_bad_dsn_prints_one_error(void **state)
 {
-    fixture *b = *state;
+    fixture *f = *state;
     char dsn[256];
 
     if (!getenv("JOBQUEUE_BIN")) {
-        print_message("skipped: JOBQUEUE_BIN names no program\n");
+        print_message("skipped: JOBQUEUE_BIN is not set\n");
         skip();
     }
     for (size_t i = 0; i < sizeof(bad_dsns) / sizeof(bad_dsns[0]); i++) {
-        if (bad_dsns[i].kind != b->kind)
+        if (bad_dsns[i].kind != f->kind)
             continue;
-        put_port(dsn, sizeof(dsn), bad_dsns[i].dsn, server_port(b->server));
+        substitute_port(dsn, sizeof(dsn), bad_dsns[i].dsn, server_port(f->server));
         check_dsn("ping", dsn, bad_dsns[i].code, bad_dsns[i].expected);
         check_dsn("work --once --max-reserve-failures=1 --exec=/bin/true", dsn, bad_dsns[i].code,
                   bad_dsns[i].expected);
@@ -597,14 +601,14 @@ static void test_j1_bad_dsns(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_k2_read_only),
-        STORE_TEST_EXCEPT(test_k3_out_of_memory, ONLY(STORE_REDIS)),
-        STORE_TEST_EXCEPT(test_k2_locks_of_others, 1u << STORE_REDIS),
-        STORE_TEST_EXCEPT(test_k2_redis_error_classes, ONLY(STORE_REDIS)),
-        STORE_TEST_EXCEPT(test_k2_redis_masterdown, ONLY(STORE_REDIS)),
-        STORE_TEST_EXCEPT(test_k2_redis_loading, ONLY(STORE_REDIS)),
-        STORE_TEST(test_malformed_replies),
-        STORE_TEST(test_j1_bad_dsns),
+        STORE_TEST(test_k2_read_only_server_is_an_outage),
+        STORE_TEST_ONLY(test_k3_jobs_settle_when_redis_is_full, STORE_REDIS),
+        STORE_TEST_EXCEPT(test_k2_lock_contention_loses_no_job, 1u << STORE_REDIS),
+        STORE_TEST_ONLY(test_k2_redis_error_classes, STORE_REDIS),
+        STORE_TEST_ONLY(test_k2_redis_masterdown, STORE_REDIS),
+        STORE_TEST_ONLY(test_k2_redis_loading, STORE_REDIS),
+        STORE_TEST(test_malformed_replies_fail_safely),
+        STORE_TEST(test_j1_bad_dsn_prints_one_error),
     };
 
     return stores_run("integration/server_errors", tests, sizeof(tests) / sizeof(tests[0]), set_up,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Signals (rules H1, H2, H3; cases B083, B085).
+ * How a worker responds to stop, pause and status signals (rules H1, H2, H3; cases B083, B085).
  */
 #include "harness/stores.h"
 #include "integration/pool.h"
@@ -17,13 +17,13 @@ static void start_idle(pool *p, const char *options)
 
     pool_start(p, options);
     wait_until(pool_children(p, children, 8) >= 1, 10);
-    pool_push(p, "note", 0, NULL);
-    wait_until(pool_ledger(p, "end note") == 1, 20);
+    pool_push(p, "noop", 0, NULL);
+    wait_until(pool_ledger_count(p, "end noop") == 1, 20);
 }
 
 static void test_signal_stops_idle_worker(void **state)
 {
-    static const int numbers[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
+    static const int signals[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
 
     (void)state;
     for (int i = 0; i < 4; i++) {
@@ -33,11 +33,11 @@ static void test_signal_stops_idle_worker(void **state)
         pool_open(&p);
         start_idle(&p, "processes=2");
         start_ms = jobq__clock_mono_ms();
-        pool_signal(&p, numbers[i]);
+        pool_signal(&p, signals[i]);
         assert_int_equal(pool_wait(&p, 20), 0);
         assert_true(jobq__clock_mono_ms() - start_ms < 8000);
         assert_true(pool_output_contains(&p, "Stopping: asked to shut down"));
-        assert_true(pool_is_all_gone(&p));
+        assert_true(pool_all_exited(&p));
         pool_close(&p);
     }
 }
@@ -48,17 +48,16 @@ static void test_running_jobs_finish(void **state)
     pool *p = *state;
     char last[129];
 
-    pool_push_many(p, "nap", 1000, NULL, 2);
+    pool_push_many(p, "sleep", 1000, NULL, 2);
     pool_start(p, "processes=2");
-    wait_until(pool_ledger(p, "begin nap") == 2, 20);
-    pool_push_many(p, "note", 0, NULL, 30);
-    strcpy(last, pool_push(p, "note", 0, NULL));
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(pool_ledger(p, "end nap"), 2);
-    assert_int_equal(pool_ledger(p, "begin note"), 0);
+    wait_until(pool_ledger_count(p, "begin sleep") == 2, 20);
+    pool_push_many(p, "noop", 0, NULL, 30);
+    strcpy(last, pool_push(p, "noop", 0, NULL));
+    pool_stop(p, 20);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 2);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 31);
-    assert_int_equal(strncmp(pool_job(p, last), "ready 0 0", 9), 0);
+    pool_assert_job(p, last, "ready failures=0 crashes=0 ");
 }
 
 /* Prefetched jobs are requeued at shutdown without being started. */
@@ -66,14 +65,13 @@ static void test_prefetched_are_requeued(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "nap", 800, NULL);
-    pool_push_many(p, "nap", 10, NULL, 20);
+    pool_push(p, "sleep", 800, NULL);
+    pool_push_many(p, "sleep", 10, NULL, 20);
     pool_start(p, "processes=1 prefetch=20");
-    wait_until(pool_ledger(p, "begin nap") == 1, 20);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(pool_ledger(p, "end nap"), 1);
-    assert_int_equal(pool_ledger(p, "begin nap"), 1);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1, 20);
+    pool_stop(p, 20);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 1);
+    assert_int_equal(pool_ledger_count(p, "begin sleep"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 20);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
 }
@@ -82,34 +80,34 @@ static void test_prefetched_are_requeued(void **state)
 static void test_second_signal_interrupts(void **state)
 {
     pool *p = *state;
-    char nap[129], deaf[129];
+    char sleeping[129], unresponsive[129];
 
-    strcpy(nap, pool_push(p, "nap", 60000, NULL));
-    strcpy(deaf, pool_push(p, "deaf", 60000, NULL));
+    strcpy(sleeping, pool_push(p, "sleep", 60000, NULL));
+    strcpy(unresponsive, pool_push(p, "unresponsive", 60000, NULL));
     pool_start(p, "processes=2 timeout_grace=0.5");
-    wait_until(pool_ledger(p, "begin") == 2, 20);
+    wait_until(pool_ledger_count(p, "begin") == 2, 20);
     pool_signal(p, SIGTERM);
     wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 2, 10);
     pool_signal(p, SIGINT);
     assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
-    assert_int_equal(strncmp(pool_job(p, nap), "ready 0 0", 9), 0);
-    assert_int_equal(strncmp(pool_job(p, deaf), "ready 0 0", 9), 0);
+    pool_assert_job(p, sleeping, "ready failures=0 crashes=0 ");
+    pool_assert_job(p, unresponsive, "ready failures=0 crashes=0 ");
 }
 
 /* Rule H1: running jobs are interrupted `drain` seconds after fetching stops. */
-static void test_drain(void **state)
+static void test_drain_timeout_interrupts_jobs(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
-    char deaf[129];
+    char unresponsive[129];
 
-    strcpy(deaf, pool_push(p, "deaf", 60000, NULL));
+    strcpy(unresponsive, pool_push(p, "unresponsive", 60000, NULL));
     pool_start(p, "processes=1 drain=0.5 timeout_grace=0.3");
-    wait_until(pool_ledger(p, "begin") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin") == 1, 20);
     pool_signal(p, SIGTERM);
     assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
     assert_true(jobq__clock_mono_ms() - start_ms >= 800);
-    assert_int_equal(strncmp(pool_job(p, deaf), "ready 0 0", 9), 0);
+    pool_assert_job(p, unresponsive, "ready failures=0 crashes=0 ");
 }
 
 /* Case B085: sending SIGTERM to every process has the same effect as sending it to the master. The
@@ -120,10 +118,11 @@ static void test_sigterm_to_all_processes(void **state)
     pid_t children[8];
     size_t n;
 
-    pool_push_many(p, "nap", 1200, NULL, 3);
-    pool_push(p, "program", 1000, NULL);
+    pool_push_many(p, "sleep", 1200, NULL, 3);
+    pool_push(p, "subprocess", 1000, NULL);
     pool_start(p, "processes=4");
-    wait_until(pool_ledger(p, "begin nap") == 3 && pool_ledger(p, "program") == 1, 20);
+    wait_until(pool_ledger_count(p, "begin sleep") == 3 && pool_ledger_count(p, "spawned") == 1,
+               20);
     n = pool_children(p, children, 8);
     assert_int_equal(n, 4);
     for (size_t i = 0; i < n; i++)
@@ -132,34 +131,33 @@ static void test_sigterm_to_all_processes(void **state)
     for (size_t i = 0; i < n; i++)
         kill(children[i], SIGCONT);
     assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(pool_ledger(p, "end nap"), 3);
-    assert_int_equal(pool_ledger(p, "end program"), 1);
-    assert_int_equal(pool_ledger(p, "broken"), 0);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 3);
+    assert_int_equal(pool_ledger_count(p, "end subprocess"), 1);
+    assert_int_equal(pool_ledger_count(p, "subprocess-failed"), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
-    assert_true(pool_is_all_gone(p));
+    assert_true(pool_all_exited(p));
 }
 
 /* Rule H2: SIGUSR2 pauses, SIGCONT resumes and SIGUSR1 prints the status of each child. */
-static void test_pause_and_show(void **state)
+static void test_pause_resume_and_status_signals(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "nap", 700, NULL);
+    pool_push(p, "sleep", 700, NULL);
     start_idle(p, "processes=2");
     pool_signal(p, SIGUSR1);
     wait_until(pool_output_contains(p, "child "), 10);
     pool_signal(p, SIGUSR2);
-    wait_until(pool_ledger(p, "end nap") == 1, 20);
+    wait_until(pool_ledger_count(p, "end sleep") == 1, 20);
     wait_until(pool_output_contains(p, "Paused"), 10);
-    pool_push_many(p, "note", 0, NULL, 5);
+    pool_push_many(p, "noop", 0, NULL, 5);
     for (int i = 0; i < 30; i++) {
         usleep(10000);
-        assert_int_equal(pool_ledger(p, "begin note"), 1);
+        assert_int_equal(pool_ledger_count(p, "begin noop"), 1);
     }
     pool_signal(p, SIGCONT);
-    wait_until(pool_ledger(p, "end note") == 6, 20);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    wait_until(pool_ledger_count(p, "end noop") == 6, 20);
+    pool_stop(p, 20);
 }
 
 /* Rule H2: SIGUSR1 prints each child's job, run time and timeout, and why fetching is paused. A
@@ -170,60 +168,62 @@ static void test_h2_status_lists_children(void **state)
     int64_t paused_ms;
     char line[300];
 
-    pool_push(p, "deaf", 5000, "timeout=0");
-    pool_push(p, "deaf", 5000, "timeout=30");
+    pool_push(p, "unresponsive", 5000, "timeout=0");
+    pool_push(p, "unresponsive", 5000, "timeout=30");
     pool_start(p, "processes=3 prefetch=6");
-    wait_until(pool_ledger(p, "begin deaf") == 2, 20);
-    snprintf(line, sizeof(line), "child %d: running deaf ", (int)pool_runner(p, "begin deaf"));
+    wait_until(pool_ledger_count(p, "begin unresponsive") == 2, 20);
+    snprintf(line, sizeof(line), "child %d: running unresponsive ",
+             (int)pool_ledger_pid(p, "begin unresponsive"));
     /* the third child may still be starting */
-    wait_until(
-        (pool_signal(p, SIGUSR1), pool_output_contains(p, ": idle; 0 jobs so far") && pool_output_contains(p, line)), 10);
+    wait_until((pool_signal(p, SIGUSR1),
+                pool_output_contains(p, ": idle; 0 jobs so far") && pool_output_contains(p, line)),
+               10);
     assert_true(pool_output_contains(p, " s, no timeout; 0 jobs so far"));
     assert_true(pool_output_contains(p, " s, timeout 30.0 s; 0 jobs so far"));
     assert_true(pool_output_contains(p, ": ready, 2 jobs in children, 0 jobs run"));
-    pool_push(p, "deaf", 5000, NULL);
-    wait_until(pool_ledger(p, "begin deaf") == 3, 20);
-    pool_push_many(p, "note", 0, NULL, 4);
+    pool_push(p, "unresponsive", 5000, NULL);
+    wait_until(pool_ledger_count(p, "begin unresponsive") == 3, 20);
+    pool_push_many(p, "noop", 0, NULL, 4);
     pool_signal(p, SIGUSR2);
     paused_ms = jobq__clock_mono_ms();
     wait_until(pool_stat(p, JOBQ_STAT_READY) == 4 && pool_stat(p, JOBQ_STAT_RESERVED) == 3, 10);
     assert_true(jobq__clock_mono_ms() - paused_ms < 4500);
     /* The pause reaches the dispatcher asynchronously. */
-    wait_until((pool_signal(p, SIGUSR1), pool_output_contains(p, ": paused by USR2, 3 jobs in children")), 10);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
-    assert_int_equal(pool_ledger(p, "end deaf"), 3);
-    assert_int_equal(pool_ledger(p, "begin note"), 0);
+    wait_until(
+        (pool_signal(p, SIGUSR1), pool_output_contains(p, ": paused by USR2, 3 jobs in children")),
+        10);
+    pool_stop(p, 20);
+    assert_int_equal(pool_ledger_count(p, "end unresponsive"), 3);
+    assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
 }
 
 /* A worker started under nohup keeps ignoring SIGHUP. */
-static void test_nohup(void **state)
+static void test_ignored_sighup_stays_ignored(void **state)
 {
     pool *p = *state;
 
-    p->start_mode = "ignore-hup";
+    p->mode = POOL_IGNORE_SIGHUP;
     start_idle(p, "processes=1");
     pool_signal(p, SIGHUP);
-    pool_push(p, "note", 0, NULL);
-    wait_until(pool_ledger(p, "end note") == 2, 20);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    pool_push(p, "noop", 0, NULL);
+    wait_until(pool_ledger_count(p, "end noop") == 2, 20);
+    pool_stop(p, 20);
 }
 
-static int seen;
+static int last_signal;
 
-static void count(int number)
+static void record_signal(int number)
 {
-    seen = number;
+    last_signal = number;
 }
 
 /* Rule H3: the previous signal handlers and mask are restored. */
-static void test_restored(void **state)
+static void test_signal_handlers_are_restored(void **state)
 {
     sigset_t mask, after;
 
     (void)state;
-    signal(SIGTERM, count);
+    signal(SIGTERM, record_signal);
     signal(SIGCHLD, SIG_DFL);
     sigemptyset(&mask);
     sigaddset(&mask, SIGUSR1);
@@ -239,9 +239,9 @@ static void test_restored(void **state)
     assert_int_equal(jobq__signals_next(), SIGTERM);
     assert_int_equal(jobq__signals_next(), 0);
     jobq__signals_restore();
-    assert_int_equal(seen, 0);
+    assert_int_equal(last_signal, 0);
     raise(SIGTERM);
-    assert_int_equal(seen, SIGTERM);
+    assert_int_equal(last_signal, SIGTERM);
     sigprocmask(SIG_SETMASK, NULL, &after);
     assert_true(sigismember(&after, SIGUSR1));
     signal(SIGTERM, SIG_DFL);
@@ -250,7 +250,7 @@ static void test_restored(void **state)
 }
 
 /* Rule D7: signals have their default effect in a process forked by a handler. */
-static void test_forked_by_handler(void **state)
+static void test_forked_process_has_default_signals(void **state)
 {
     pid_t pid;
     int status;
@@ -274,19 +274,21 @@ int main(void)
         STORE_TEST(test_running_jobs_finish),
         STORE_TEST(test_prefetched_are_requeued),
         STORE_TEST(test_second_signal_interrupts),
-        STORE_TEST(test_drain),
+        STORE_TEST(test_drain_timeout_interrupts_jobs),
         STORE_TEST(test_sigterm_to_all_processes),
-        STORE_TEST(test_pause_and_show),
-        STORE_TEST(test_nohup),
+        STORE_TEST(test_pause_resume_and_status_signals),
+        STORE_TEST(test_ignored_sighup_stays_ignored),
         STORE_TEST(test_h2_status_lists_children),
     };
     /* These tests do not depend on the store. */
-    const struct CMUnitTest others[] = {
-        cmocka_unit_test(test_restored),
-        cmocka_unit_test(test_forked_by_handler),
+    const struct CMUnitTest store_independent[] = {
+        cmocka_unit_test(test_signal_handlers_are_restored),
+        cmocka_unit_test(test_forked_process_has_default_signals),
     };
-    const int failed = stores_run_all("integration/signals", tests, sizeof(tests) / sizeof(tests[0]),
-                                      pool_set_up, pool_tear_down);
+    const int failed =
+        stores_run_all("integration/signals", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,
+                       pool_tear_down);
 
-    return failed + cmocka_run_group_tests_name("integration/signals", others, NULL, NULL);
+    return failed +
+           cmocka_run_group_tests_name("integration/signals", store_independent, NULL, NULL);
 }

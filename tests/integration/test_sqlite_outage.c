@@ -29,17 +29,17 @@ static void test_results_survive_an_outage(void **state)
     pool *p = *state;
     sqlite3 *db;
 
-    pool_push_many(p, "waits", 0, NULL, 2);
+    pool_push_many(p, "wait_for_gate", 0, NULL, 2);
     pool_start(p, "processes=2 stop_when_empty=1");
-    wait_until(pool_ledger(p, "begin waits") == 2, 10);
+    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 2, 10);
     db = lock_store(p);
-    pool_write(p, "said go");
-    wait_until(pool_ledger(p, "end waits") == 2, 10);
+    pool_open_gate(p);
+    wait_until(pool_ledger_count(p, "end wait_for_gate") == 2, 10);
     wait_until(pool_output_contains(p, "error: store call failed: "), 30);
     unlock_store(db);
     assert_int_equal(pool_wait(p, 60), 0);
     assert_true(pool_output_contains(p, "The store is available again"));
-    assert_int_equal(pool_ledger(p, "begin waits"), 2);
+    assert_int_equal(pool_ledger_count(p, "begin wait_for_gate"), 2);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
@@ -59,9 +59,9 @@ static void test_heartbeats_do_not_reset_failures(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "nap", 5, NULL, 500);
+    pool_push_many(p, "sleep", 5, NULL, 500);
     pool_start(p, "processes=2 max_reserve_failures=3 lease=1");
-    wait_until(pool_ledger(p, "end nap") >= 4, 10);
+    wait_until(pool_ledger_count(p, "end sleep") >= 4, 10);
     break_store(p);
     assert_int_equal(pool_wait(p, 60), 1);
     assert_true(pool_output_contains(p, "Stopping: 3 consecutive store failures"));
@@ -74,14 +74,14 @@ static void test_exits_after_max_failures(void **state)
     pool *p = *state;
     sqlite3 *db;
 
-    pool_push(p, "waits", 0, NULL);
+    pool_push(p, "wait_for_gate", 0, NULL);
     pool_start(p, "processes=1 max_reserve_failures=1 lease=3");
-    wait_until(pool_ledger(p, "begin waits") == 1, 10);
+    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1, 10);
     db = lock_store(p);
-    pool_write(p, "said go");
+    pool_open_gate(p);
     assert_int_equal(pool_wait(p, 60), 1);
     assert_true(pool_output_contains(p, "Stopping: 1 consecutive store failure"));
-    assert_true(pool_output_contains(p, "Result lost: waits"));
+    assert_true(pool_output_contains(p, "Result lost: wait_for_gate"));
     unlock_store(db);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED) + pool_stat(p, JOBQ_STAT_READY), 1);
 }
@@ -92,14 +92,14 @@ static void test_sigterm_during_outage(void **state)
     pool *p = *state;
     sqlite3 *db;
 
-    pool_push_many(p, "note", 0, NULL, 5);
+    pool_push_many(p, "noop", 0, NULL, 5);
     pool_start(p, "processes=1 max_reserve_failures=0");
-    wait_until(pool_ledger(p, "end note") == 5, 10);
+    wait_until(pool_ledger_count(p, "end noop") == 5, 10);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10);
-    pool_push(p, "waits", 0, NULL);
-    wait_until(pool_ledger(p, "begin waits") == 1, 10);
+    pool_push(p, "wait_for_gate", 0, NULL);
+    wait_until(pool_ledger_count(p, "begin wait_for_gate") == 1, 10);
     db = lock_store(p);
-    pool_write(p, "said go");
+    pool_open_gate(p);
     wait_until(pool_output_contains(p, "error: store call failed: "), 30);
     pool_signal(p, SIGTERM);
     unlock_store(db);
@@ -112,13 +112,13 @@ static void test_long_job_does_not_block_others(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "note", 0, NULL, 200);
-    pool_push(p, "nap", 4000, NULL);
-    pool_push_many(p, "note", 0, NULL, 200);
+    pool_push_many(p, "noop", 0, NULL, 200);
+    pool_push(p, "sleep", 4000, NULL);
+    pool_push_many(p, "noop", 0, NULL, 200);
     pool_start(p, "processes=2 stop_when_empty=1");
-    wait_until(pool_ledger(p, "begin nap") == 1, 10);
-    wait_until(pool_ledger(p, "end note") == 400, 3);
-    assert_int_equal(pool_ledger(p, "end nap"), 0);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1, 10);
+    wait_until(pool_ledger_count(p, "end noop") == 400, 3);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 0);
     assert_int_equal(pool_wait(p, 30), 0);
 }
 
@@ -127,27 +127,26 @@ static void test_requeues_jobs_behind_long_job(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "note", 0, NULL, 100);
-    pool_push(p, "nap", 6000, NULL);
-    pool_push_many(p, "note", 0, NULL, 50);
+    pool_push_many(p, "noop", 0, NULL, 100);
+    pool_push(p, "sleep", 6000, NULL);
+    pool_push_many(p, "noop", 0, NULL, 50);
     pool_start(p, "processes=1");
-    wait_until(pool_ledger(p, "begin nap") == 1, 10);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1, 10);
     wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 1, 5);
-    assert_int_equal(pool_ledger(p, "end nap"), 0);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 30), 0);
-    assert_int_equal(pool_ledger(p, "begin note") + (int)pool_stat(p, JOBQ_STAT_READY), 150);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 0);
+    pool_stop(p, 30);
+    assert_int_equal(pool_ledger_count(p, "begin noop") + (int)pool_stat(p, JOBQ_STAT_READY), 150);
 }
 
 /* Final attempts must be recorded in the store before they start. All of them still run. */
-static void test_last_tries(void **state)
+static void test_final_attempts_all_run(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "note", 0, "tries=1", 60);
-    pool_push_many(p, "note", 0, NULL, 200);
+    pool_push_many(p, "noop", 0, "tries=1", 60);
+    pool_push_many(p, "noop", 0, NULL, 200);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 260);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 260);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
@@ -156,23 +155,24 @@ static void test_dispatcher_killed_under_load(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "note", 0, NULL, 8000);
+    pool_push_many(p, "noop", 0, NULL, 8000);
     pool_start(p, "processes=2 stop_when_empty=1");
     for (int i = 1; i <= 5; i++) {
         pid_t dispatcher = 0;
 
-        wait_until(pool_ledger(p, "end note") >= i * 1000 || pool_ledger(p, "end note") == 8000,
+        wait_until(pool_ledger_count(p, "end noop") >= i * 1000 ||
+                       pool_ledger_count(p, "end noop") == 8000,
                    20);
         wait_until((dispatcher = pool_dispatcher(p)) != 0, 10);
         kill(dispatcher, SIGKILL);
     }
     assert_int_equal(pool_wait(p, 60), 0);
-    assert_int_equal(pool_ledger(p, "end note"), 8000);
+    assert_int_equal(pool_ledger_count(p, "end noop"), 8000);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
 }
 
-static pid_t stop_dispatcher(pool *p)
+static pid_t suspend_dispatcher(pool *p)
 {
     pid_t dispatcher = pool_dispatcher(p);
 
@@ -183,25 +183,24 @@ static pid_t stop_dispatcher(pool *p)
 
 /* Rules C3, C5, C11: a worker suspended past its lease loses its job, and its result is
  * rejected. */
-static void test_lease_lost(void **state)
+static void test_result_is_rejected_after_lease_loss(void **state)
 {
     pool *p = *state;
     jobq_job *job = NULL;
     pid_t dispatcher;
 
-    pool_push(p, "nap", 4000, "backoff=0");
+    pool_push(p, "sleep", 4000, "backoff=0");
     pool_start(p, "processes=1 lease=1");
-    wait_until(pool_ledger(p, "begin nap") == 1, 10);
+    wait_until(pool_ledger_count(p, "begin sleep") == 1, 10);
     usleep(1500000); /* long enough to be listed as running */
-    dispatcher = stop_dispatcher(p);
+    dispatcher = suspend_dispatcher(p);
     wait_until(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)) == 1, 15);
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_CRASHES), 1);
     kill(dispatcher, SIGCONT);
-    wait_until(pool_output_contains(p, "Lease lost: nap"), 15);
+    wait_until(pool_output_contains(p, "Lease lost: sleep"), 15);
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 20), 0);
+    pool_stop(p, 20);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
@@ -218,37 +217,35 @@ static void delete_database(pool *p)
 }
 
 /* Rule K2: an idle worker notices a replaced database file before its next heartbeat. */
-static void test_file_replaced(void **state)
+static void test_replaced_database_file_is_detected(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "note", 0, NULL);
+    pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1 lease=600");
-    wait_until(pool_ledger(p, "end note") == 1, 10);
+    wait_until(pool_ledger_count(p, "end noop") == 1, 10);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 10);
     delete_database(p);
-    pool_push(p, "note", 0, NULL);
-    wait_until(pool_ledger(p, "end note") == 2, 20);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 10), 0);
+    pool_push(p, "noop", 0, NULL);
+    wait_until(pool_ledger_count(p, "end noop") == 2, 20);
+    pool_stop(p, 10);
 }
 
-/* Rule H2. */
+/* Rule H2: SIGUSR2 requeues prefetched jobs, and SIGCONT resumes fetching. */
 static void test_pause_requeues_prefetched(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "nap", 25, NULL, 200);
+    pool_push_many(p, "sleep", 25, NULL, 200);
     pool_start(p, "processes=1 prefetch=20");
-    wait_until(pool_ledger(p, "end nap") >= 10, 10);
+    wait_until(pool_ledger_count(p, "end sleep") >= 10, 10);
     pool_signal(p, SIGUSR2);
     wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 0, 2);
     assert_true(pool_stat(p, JOBQ_STAT_READY) > 0);
     pool_signal(p, SIGCONT);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 20);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 10), 0);
-    assert_int_equal(pool_ledger(p, "end nap"), 200);
+    pool_stop(p, 10);
+    assert_int_equal(pool_ledger_count(p, "end sleep"), 200);
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, pool_set_up, pool_tear_down)
@@ -262,12 +259,12 @@ int main(void)
         TEST(test_sigterm_during_outage),
         TEST(test_long_job_does_not_block_others),
         TEST(test_requeues_jobs_behind_long_job),
-        TEST(test_last_tries),
+        TEST(test_final_attempts_all_run),
         TEST(test_dispatcher_killed_under_load),
-        TEST(test_lease_lost),
+        TEST(test_result_is_rejected_after_lease_loss),
         TEST(test_pause_requeues_prefetched),
-        TEST(test_file_replaced),
+        TEST(test_replaced_database_file_is_detected),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return cmocka_run_group_tests_name("integration/sqlite_outage", tests, NULL, NULL);
 }

@@ -12,14 +12,14 @@ static void test_timeout_interrupts_handler(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
-    char nap[129], sleepy[129];
+    char polling[129], sleeping[129];
 
-    strcpy(nap, pool_push(p, "nap", 30000, "timeout=0.3 backoff=100"));
-    strcpy(sleepy, pool_push(p, "sleepy", 30, "timeout=0.3 backoff=100"));
+    strcpy(polling, pool_push(p, "sleep", 30000, "timeout=0.3 backoff=100"));
+    strcpy(sleeping, pool_push(p, "posix_sleep", 30, "timeout=0.3 backoff=100"));
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1 timeout_grace=20"), 0);
     assert_true(jobq__clock_mono_ms() - start_ms < 15000);
-    assert_string_equal(pool_job(p, nap), "delayed 1 0 1");
-    assert_string_equal(pool_job(p, sleepy), "delayed 1 0 1");
+    assert_string_equal(pool_job_summary(p, polling), "delayed failures=1 crashes=0 deliveries=1");
+    assert_string_equal(pool_job_summary(p, sleeping), "delayed failures=1 crashes=0 deliveries=1");
     assert_true(pool_output_contains(p, "Timed out: "));
     assert_false(pool_output_contains(p, "by signal"));
 }
@@ -30,15 +30,16 @@ static void test_unresponsive_handler_is_killed(void **state)
 {
     pool *p = *state;
     const int64_t start_ms = jobq__clock_mono_ms();
-    char deaf[129];
+    char unresponsive[129];
 
-    strcpy(deaf, pool_push(p, "deaf", 60000, "timeout=0.3 backoff=100"));
-    pool_push_many(p, "note", 0, NULL, 5);
+    strcpy(unresponsive, pool_push(p, "unresponsive", 60000, "timeout=0.3 backoff=100"));
+    pool_push_many(p, "noop", 0, NULL, 5);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=30"), 0);
     assert_true(jobq__clock_mono_ms() - start_ms >= 1300);
     assert_true(jobq__clock_mono_ms() - start_ms < 20000);
-    assert_string_equal(pool_job(p, deaf), "delayed 1 0 1");
-    assert_int_equal(pool_ledger(p, "end note"), 5);
+    assert_string_equal(pool_job_summary(p, unresponsive),
+                        "delayed failures=1 crashes=0 deliveries=1");
+    assert_int_equal(pool_ledger_count(p, "end noop"), 5);
     assert_true(pool_output_contains(p, "Timed out: "));
 }
 
@@ -49,60 +50,60 @@ static void test_killed_after_grace_period(void **state)
     const int64_t start_ms = jobq__clock_mono_ms();
     char id[129];
 
-    strcpy(id, pool_push(p, "stubborn", 60000, "timeout=0.2 backoff=100"));
+    strcpy(id, pool_push(p, "ignore_interrupt", 60000, "timeout=0.2 backoff=100"));
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=1.5"), 0);
     assert_true(jobq__clock_mono_ms() - start_ms >= 1700);
-    assert_int_equal(pool_ledger(p, "swallowed"), 1); /* interrupted only once */
-    assert_string_equal(pool_job(p, id), "delayed 1 0 1");
+    assert_int_equal(pool_ledger_count(p, "ignored-interrupt"), 1); /* interrupted only once */
+    assert_string_equal(pool_job_summary(p, id), "delayed failures=1 crashes=0 deliveries=1");
 }
 
 /* Rules I2, I4: a handler that ignores the timeout has timed out, and its child is replaced. */
-static void test_ignored_timeout(void **state)
+static void test_late_return_counts_as_timeout(void **state)
 {
     pool *p = *state;
     char id[129];
 
-    strcpy(id, pool_push(p, "stubborn", 600, "timeout=0.2"));
-    pool_push(p, "note", 0, NULL);
+    strcpy(id, pool_push(p, "ignore_interrupt", 600, "timeout=0.2"));
+    pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=30"), 0);
-    assert_string_equal(pool_job(p, id), "delayed 1 0 1");
-    assert_int_equal(pool_runners(p, "begin "), 2);
-    assert_int_equal(pool_ledger(p, "end stubborn"), 1);
+    assert_string_equal(pool_job_summary(p, id), "delayed failures=1 crashes=0 deliveries=1");
+    assert_int_equal(pool_ledger_pid_count(p, "begin "), 2);
+    assert_int_equal(pool_ledger_count(p, "end ignore_interrupt"), 1);
 }
 
 /* Case B050: the handler's subprocesses are killed with it, before the job can run again. */
-static void test_group_is_killed(void **state)
+static void test_subprocesses_are_killed_with_handler(void **state)
 {
     pool *p = *state;
 
-    pool_push(p, "program", 60000, "timeout=0.3 backoff=100");
+    pool_push(p, "subprocess", 60000, "timeout=0.3 backoff=100");
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=0.2"), 0);
-    assert_int_equal(pool_ledger(p, "end program"), 0);
-    wait_until(kill(-pool_runner(p, "program program"), 0) != 0, 10); /* the group is empty */
+    assert_int_equal(pool_ledger_count(p, "end subprocess"), 0);
+    wait_until(kill(-pool_ledger_pid(p, "spawned"), 0) != 0, 10); /* the group is empty */
 }
 
-static void test_fail_on_timeout(void **state)
+static void test_fail_on_timeout_buries_job(void **state)
 {
     pool *p = *state;
     char id[129];
 
-    strcpy(id, pool_push(p, "deaf", 60000, "timeout=0.1"));
+    strcpy(id, pool_push(p, "unresponsive", 60000, "timeout=0.1"));
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=0.1 fail_on_timeout=1"), 0);
-    assert_string_equal(pool_job(p, id), "dead 1 0 1");
+    assert_string_equal(pool_job_summary(p, id), "dead failures=1 crashes=0 deliveries=1");
 }
 
 /* Case B074, shortened: a pool keeps replacing its children when every job times out. */
-static void test_all_overrun(void **state)
+static void test_pool_survives_when_every_job_times_out(void **state)
 {
     pool *p = *state;
 
-    pool_push_many(p, "deaf", 60000, "timeout=0.02 tries=1", 100);
-    pool_push_many(p, "stubborn", 60000, "timeout=0.02 tries=1", 100);
+    pool_push_many(p, "unresponsive", 60000, "timeout=0.02 tries=1", 100);
+    pool_push_many(p, "ignore_interrupt", 60000, "timeout=0.02 tries=1", 100);
     pool_start(p, "processes=4 stop_when_empty=1 timeout_grace=0.05");
     assert_int_equal(pool_wait(p, 120), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 200);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
-    assert_int_equal(pool_ledger(p, "begin"), 200);
+    assert_int_equal(pool_ledger_count(p, "begin"), 200);
 }
 
 int main(void)
@@ -111,16 +112,19 @@ int main(void)
         STORE_TEST(test_timeout_interrupts_handler),
         STORE_TEST(test_unresponsive_handler_is_killed),
         STORE_TEST(test_killed_after_grace_period),
-        STORE_TEST(test_ignored_timeout),
-        STORE_TEST(test_group_is_killed),
-        STORE_TEST(test_fail_on_timeout),
+        STORE_TEST(test_late_return_counts_as_timeout),
+        STORE_TEST(test_subprocesses_are_killed_with_handler),
+        STORE_TEST(test_fail_on_timeout_buries_job),
     };
     /* These tests do not depend on the store. */
-    const struct CMUnitTest others[] = {
-        cmocka_unit_test_setup_teardown(test_all_overrun, pool_set_up, pool_tear_down),
+    const struct CMUnitTest store_independent[] = {
+        cmocka_unit_test_setup_teardown(test_pool_survives_when_every_job_times_out, pool_set_up,
+                                        pool_tear_down),
     };
-    const int failed = stores_run_all("integration/timeouts", tests, sizeof(tests) / sizeof(tests[0]),
-                                      pool_set_up, pool_tear_down);
+    const int failed =
+        stores_run_all("integration/timeouts", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,
+                       pool_tear_down);
 
-    return failed + cmocka_run_group_tests_name("integration/timeouts", others, NULL, NULL);
+    return failed +
+           cmocka_run_group_tests_name("integration/timeouts", store_independent, NULL, NULL);
 }

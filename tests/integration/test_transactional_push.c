@@ -4,29 +4,29 @@
  * producers that are killed at random.
  */
 #include "harness/stores.h"
-#include "integration/clients.h"
 #include "integration/app_db.h"
+#include "integration/clients.h"
 
 enum { PRODUCERS = 4, ROUNDS = 15 };
 
-static jobq_statement statement(const char *text)
+static jobq_statement make_statement(const char *text)
 {
     return (jobq_statement){.text = {text, strlen(text)}};
 }
 
 static void execute(const pool *p, const char *sql)
 {
-    own *o = own_open(p->dsn);
+    app_db *db = app_db_open(p->dsn);
 
-    own_execute(o, sql);
-    own_close(o);
+    app_db_execute(db, sql);
+    app_db_close(db);
 }
 
-static void wait_for_more(const pool *p, const char *what, int n)
+static void wait_for_more(const pool *p, const char *prefix, int n)
 {
-    const int before = pool_ledger(p, what);
+    const int before = pool_ledger_count(p, prefix);
 
-    wait_until(pool_ledger(p, what) >= before + n, 30);
+    wait_until(pool_ledger_count(p, prefix) >= before + n, 30);
 }
 
 /* ---- guards (rule B7) ------------------------------------------------------------------------ */
@@ -39,22 +39,23 @@ static void push_guarded(pool *p, int number)
         [STORE_MARIADB] = "SELECT is_open FROM gate",
         [STORE_SQLITE] = "SELECT is_open FROM gate",
     };
-    const jobq_statement guard = statement(is_open[store_under_test()]);
-    jobq_message *m = pool_message("note", number, NULL);
+    const jobq_statement guard = make_statement(is_open[store_under_test()]);
+    jobq_message *m = pool_message("noop", number, NULL);
 
-    crowd_must(jobq_message_set_guard(m, &guard));
-    while (!crowd_is_stopped(p)) {
+    abort_on_error(jobq_message_set_guard(m, &guard));
+    while (!clients_should_stop(p)) {
         const int rc = jobq_queue_push(p->queue, m);
 
         if (rc != JOBQ_EGUARD)
-            crowd_must(rc);
-        pool_write(p, rc == 0 ? "accepted" : "refused");
-        usleep(2000); /* give set_gate() a chance to get the lock */
+            abort_on_error(rc);
+        pool_ledger_write(p, rc == 0 ? "accepted" : "rejected");
+        usleep(2000); /* give set_guard_flag() a chance to get the lock */
     }
     jobq_message_free(m);
 }
 
-static void set_gate(jobq_job *keeper, bool open)
+/* Sets the value that the guard reads. A fenced statement can do this on every store. */
+static void set_guard_flag(jobq_job *fencing_job, bool open)
 {
     char text[64];
     jobq_statement s;
@@ -63,123 +64,123 @@ static void set_gate(jobq_job *keeper, bool open)
         snprintf(text, sizeof(text), "redis.call('SET', KEYS[1] .. ':gate', %d)", open);
     else
         snprintf(text, sizeof(text), "UPDATE gate SET is_open = %d", open);
-    s = statement(text);
-    assert_ok(jobq_job_execute_fenced(keeper, &s, NULL));
+    s = make_statement(text);
+    assert_ok(jobq_job_execute_fenced(fencing_job, &s, NULL));
 }
 
-/* The guard and the push are atomic: no job is stored after the gate has closed. */
-static void test_b7_guards_under_kills(void **state)
+/* The guard and the push are atomic: no job is stored after the guard has become false. */
+static void test_b7_guard_and_push_are_atomic(void **state)
 {
     pool *p = *state;
     unsigned seed = 7;
     int64_t stored = 0;
-    jobq_job *keeper;
-    crowd c;
+    jobq_job *fencing_job;
+    client_group clients;
 
-    pool_push(p, "note", 0, NULL);
-    assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 600000, &keeper)), 1);
+    pool_push(p, "noop", 0, NULL);
+    assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 600000, &fencing_job)), 1);
     if (store_under_test() != STORE_REDIS)
         execute(p, "CREATE TABLE gate AS SELECT 0 AS is_open");
-    crowd_start(&c, p, PRODUCERS, push_guarded);
+    clients_start(&clients, p, PRODUCERS, push_guarded);
     for (int i = 0; i < ROUNDS; i++) {
-        set_gate(keeper, true);
+        set_guard_flag(fencing_job, true);
         wait_for_more(p, "accepted", 2 * PRODUCERS);
-        crowd_kill_one(&c, &seed);
-        set_gate(keeper, false);
+        clients_kill_one(&clients, &seed);
+        set_guard_flag(fencing_job, false);
         stored = pool_stat(p, JOBQ_STAT_READY);
-        wait_for_more(p, "refused", 2 * PRODUCERS);
+        wait_for_more(p, "rejected", 2 * PRODUCERS);
         assert_int_equal(pool_stat(p, JOBQ_STAT_READY), stored);
     }
-    crowd_stop(p);
-    crowd_wait(&c, 30);
+    clients_stop(p);
+    clients_wait(&clients, 30);
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), stored);
     /* A killed producer may not have recorded its last push. */
-    assert_in_range(stored, pool_ledger(p, "accepted"), pool_ledger(p, "accepted") + ROUNDS);
-    assert_ok(jobq_job_done(keeper));
-    jobq_job_free(keeper);
+    assert_in_range(stored, pool_ledger_count(p, "accepted"),
+                    pool_ledger_count(p, "accepted") + ROUNDS);
+    assert_ok(jobq_job_done(fencing_job));
+    jobq_job_free(fencing_job);
 }
 
 /* ---- in the application's transaction (rule B8) ---------------------------------------------- */
 
-static void order(pool *p, own *o, bool commit)
+static void place_order(pool *p, app_db *db, bool commit)
 {
-    jobq_message *m = pool_message("note", 0, "backoff=0 tries=0");
+    jobq_message *m = pool_message("noop", 0, "backoff=0 tries=0");
     const jobq_statement *push;
     char sql[200];
 
-    crowd_must(jobq_queue_push_statement(p->queue, m, JOBQ_PLACEHOLDER_NATIVE, &push));
+    abort_on_error(jobq_queue_push_statement(p->queue, m, JOBQ_PLACEHOLDER_NATIVE, &push));
     snprintf(sql, sizeof(sql), "INSERT INTO orders VALUES('%s')", jobq_message_id(m));
-    own_execute(o, store_under_test() == STORE_SQLITE ? "BEGIN IMMEDIATE" : "BEGIN");
-    assert_true(own_run(o, push));
+    app_db_execute(db, store_under_test() == STORE_SQLITE ? "BEGIN IMMEDIATE" : "BEGIN");
+    assert_true(app_db_try_execute(db, push));
     usleep(1000); /* widen the window for a kill between the two writes */
-    own_execute(o, sql);
-    own_execute(o, commit ? "COMMIT" : "ROLLBACK");
-    pool_write(p, commit ? "committed" : "rolled back");
+    app_db_execute(db, sql);
+    app_db_execute(db, commit ? "COMMIT" : "ROLLBACK");
+    pool_ledger_write(p, commit ? "committed" : "rolled back");
     jobq_message_free(m);
 }
 
-static void order_until_stopped(pool *p, int number)
+static void place_orders_until_stopped(pool *p, int number)
 {
-    own *o = own_open(p->dsn);
+    app_db *db = app_db_open(p->dsn);
 
-    for (int i = number; !crowd_is_stopped(p); i++) {
-        order(p, o, i % 3 != 0);
+    for (int i = number; !clients_should_stop(p); i++) {
+        place_order(p, db, i % 3 != 0);
         usleep(10000);
     }
-    own_close(o);
+    app_db_close(db);
 }
 
 /* Checks that the jobs that ran match the committed orders one to one. */
 static void compare_with_orders(const pool *p)
 {
     FILE *ledger = fopen(p->ledger, "r");
-    own *o = own_open(p->dsn);
-    const int64_t orders = own_number(o, "SELECT count(*) FROM orders");
+    app_db *db = app_db_open(p->dsn);
+    const int64_t orders = app_db_query_int(db, "SELECT count(*) FROM orders");
     char line[600], id[129], sql[200];
 
-    assert_true(orders >= pool_ledger(p, "committed"));
-    assert_int_equal(crowd_count_ids(p, "end note"), orders);
+    assert_true(orders >= pool_ledger_count(p, "committed"));
+    assert_int_equal(count_ledger_job_ids(p, "end noop"), orders);
     while (fgets(line, sizeof(line), ledger))
-        if (sscanf(line, "begin note %128s", id) == 1) {
+        if (sscanf(line, "begin noop %128s", id) == 1) {
             snprintf(sql, sizeof(sql), "SELECT count(*) FROM orders WHERE job = '%s'", id);
-            assert_int_equal(own_number(o, sql), 1);
+            assert_int_equal(app_db_query_int(db, sql), 1);
         }
-    own_close(o);
+    app_db_close(db);
     fclose(ledger);
 }
 
-static void test_b8_transactions_under_kills(void **state)
+static void test_b8_push_commits_with_transaction(void **state)
 {
     pool *p = *state;
     unsigned seed = 8;
-    crowd c;
+    client_group clients;
 
     assert_ok(jobq_queue_migrate(p->queue));
     execute(p, "CREATE TABLE orders(job varchar(128) PRIMARY KEY)");
     pool_start(p, "processes=2 max_crashes=0");
-    crowd_start(&c, p, PRODUCERS, order_until_stopped);
+    clients_start(&clients, p, PRODUCERS, place_orders_until_stopped);
     for (int i = 0; i < ROUNDS; i++) {
-        wait_for_more(p, "end note", PRODUCERS);
-        crowd_kill_one(&c, &seed);
-        crowd_kill_children(p, seed, 1, 50, false);
+        wait_for_more(p, "end noop", PRODUCERS);
+        clients_kill_one(&clients, &seed);
+        kill_random_children(p, seed, 1, 50, false);
     }
-    crowd_stop(p);
-    crowd_wait(&c, 30);
+    clients_stop(p);
+    clients_wait(&clients, 30);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
-    pool_signal(p, SIGTERM);
-    assert_int_equal(pool_wait(p, 30), 0);
-    assert_true(pool_ledger(p, "rolled back") > 0);
+    pool_stop(p, 30);
+    assert_true(pool_ledger_count(p, "rolled back") > 0);
     compare_with_orders(p);
-    assert_int_equal(crowd_audit(p), 0);
+    assert_int_equal(count_audit_problems(p), 0);
 }
 
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_b7_guards_under_kills),
-        STORE_TEST_EXCEPT(test_b8_transactions_under_kills, 1u << STORE_REDIS),
+        STORE_TEST(test_b7_guard_and_push_are_atomic),
+        STORE_TEST_EXCEPT(test_b8_push_commits_with_transaction, 1u << STORE_REDIS),
     };
 
-    return stores_run_all("integration/transactional_push", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,
-                          pool_tear_down);
+    return stores_run_all("integration/transactional_push", tests, sizeof(tests) / sizeof(tests[0]),
+                          pool_set_up, pool_tear_down);
 }
