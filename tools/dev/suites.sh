@@ -8,7 +8,7 @@ DEFAULT_SUITES=(contract laravel integration python phpt interop examples docs c
 SLOW_SUITES=(faults package)
 
 # These integration programs repeat network faults, kills and server restarts for minutes.
-FAULT_PROGRAMS='test_chaos|test_clock_skew|test_kill|test_network_faults|test_server_outage|test_sqlite_outage'
+FAULT_PROGRAMS='test_chaos|test_clock_skew|test_kill|test_locked_store|test_network_faults|test_server_outage'
 
 # Most tests wait for signals, leases or servers, so more files than processors can run at once.
 TEST_JOBS=${JOBQUEUE_TEST_JOBS:-$(($(nproc) * 3))}

@@ -266,5 +266,5 @@ int main(void)
         TEST(test_replaced_database_file_is_detected),
     };
 
-    return cmocka_run_group_tests_name("integration/sqlite_outage", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("integration/locked_store", tests, NULL, NULL);
 }

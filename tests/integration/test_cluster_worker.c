@@ -120,5 +120,5 @@ int main(void)
 
     if (!JOBQ_WITH_REDIS)
         return 0;
-    return cmocka_run_group_tests_name("integration/redis_cluster", tests, NULL, NULL);
+    return cmocka_run_group_tests_name("integration/cluster_worker", tests, NULL, NULL);
 }
