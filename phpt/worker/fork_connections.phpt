@@ -1,5 +1,5 @@
 --TEST--
-Fork: an open PDO connection prevents the start, unless each child loads the application (rule K5)
+Fork: an open PDO connection prevents the start, unless each child loads the application (rules K5, K6)
 --EXTENSIONS--
 jobqueue
 pdo_sqlite

@@ -76,7 +76,7 @@ bool(true)
 bool(true)
 -- vetoed until the file exists
 Worker %s watching default (2 processes)
-Stopping: Nothing left to do (vetoed: default)
+Stopping: the queues are empty (vetoed: default)
 Ran 0 jobs
 int(0)
 bool(false)

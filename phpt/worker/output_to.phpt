@@ -86,11 +86,11 @@ unlink($log);
 --SKIPIF--
 <?php if (!extension_loaded('pcntl')) die('skip no pcntl'); ?>
 --EXPECTF--
-0 before | Worker ID watching default (1 process) | Processed: ok ID 0 ms | Stopping: Nothing left to do | Ran 1 job
-0 before | Worker ID watching default (inline) | Processed: ok ID 0 ms | Stopping: Nothing left to do | Ran 1 job
+0 before | Worker ID watching default (1 process) | Processed: ok ID 0 ms | Stopping: the queues are empty | Ran 1 job
+0 before | Worker ID watching default (inline) | Processed: ok ID 0 ms | Stopping: the queues are empty | Ran 1 job
 TypeError: output: expected auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable, got a closed or non-stream resource
 int(0)
-Worker ID watching default (inline) | Processed: ok ID 0 ms | Stopping: Nothing left to do | Ran 1 job
+Worker ID watching default (inline) | Processed: ok ID 0 ms | Stopping: the queues are empty | Ran 1 job
 int(0)
 int(3)
 int(3)
@@ -111,7 +111,7 @@ TypeError: output: expected auto, jobs, summary, json, quiet, a path with a slas
 TypeError: output: expected auto, jobs, summary, json, quiet, a path with a slash, an open stream with a file descriptor, or a callable, got a closed or non-stream resource
 ValueError: output: descriptor %d is not open for writing
 ValueError: option "output" must be auto, jobs, summary, json, quiet, or a path with a slash, got "loud"
-0 Worker ID watching default (2 processes) | Processed: ok ID 0 ms | Stopping: Nothing left to do | Ran 1 job
+0 Worker ID watching default (2 processes) | Processed: ok ID 0 ms | Stopping: the queues are empty | Ran 1 job
 int(0)
 int(4)
 NULL

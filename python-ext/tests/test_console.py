@@ -179,7 +179,7 @@ def test_ctrl_c_stops_work_gracefully(directory: Path, dsn: str) -> None:
     wait_for(lambda: Queue(dsn).stats("default").backlog == 0, "the job to be done")
     process.send_signal(signal.SIGINT)
     out, err = process.communicate(timeout=60)
-    assert process.returncode == 0 and "asked to shut down" in out and "Traceback" not in err
+    assert process.returncode == 0 and "shutdown requested" in out and "Traceback" not in err
 
 
 def test_work_selects_a_connection_for_the_applications_worker(program: Any) -> None:

@@ -420,7 +420,7 @@ def test_a_stop_lets_running_jobs_finish(program: Program, number: signal.Signal
     process.send_signal(number)
     run = program.wait(process)
     assert run.code == 0 and run.records() == ["started", "finished"] and run.queue.dead() == []
-    assert "Stopping: asked to shut down" in run.out
+    assert "Stopping: shutdown requested" in run.out
 
 
 def test_ctrl_c_ends_an_idle_worker_at_once(program: Program) -> None:

@@ -87,7 +87,7 @@ start_reloader() {
     worker=$(sed -n 's/^Worker [^:]*:\([0-9]*\):.*/\1/p' background.log)
     kill -KILL "$PID"
     wait_until has_exited "$worker"
-    wait_for_log 'Stopping: asked to shut down'
+    wait_for_log 'Stopping: shutdown requested'
 }
 
 @test "SIGUSR1 and SIGINT are forwarded to the worker (rule H2)" {

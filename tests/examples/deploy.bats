@@ -4,7 +4,7 @@
 load ../helpers
 
 DEPLOY=$ROOT/examples/deploy
-GRACEFUL_STOP='^Stopping: asked to shut down'
+GRACEFUL_STOP='^Stopping: shutdown requested'
 
 setup() {
     APP=$BATS_TEST_TMPDIR
@@ -194,7 +194,7 @@ cron_job() (
     ./jobqueue push mail.send '{"by":"cron"}'
     cron_job work
     grep -q 'sending {"by":"cron"}' jobs.log
-    grep -q '^Stopping: Nothing left to do' jobs.log
+    grep -q '^Stopping: the queues are empty' jobs.log
 }
 
 @test "cron: the monitor prints only when a threshold is exceeded" {

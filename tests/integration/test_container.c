@@ -78,7 +78,7 @@ static void test_b085_pid1_reaps_and_stops(void **state)
     assert_int_equal(pool_wait(p, 20), 0);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
-    assert_true(pool_output_contains(p, "Stopping: asked to shut down"));
+    assert_true(pool_output_contains(p, "Stopping: shutdown requested"));
 }
 
 /* Rule H1: a second stop signal interrupts running jobs. */

@@ -291,10 +291,10 @@ static void test_g3_paused_queue_counts_as_empty(void **state)
     pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger_count(p, "end noop"), 1);
-    assert_true(pool_output_contains(p, "Stopping: Nothing left to do (paused: mail)"));
+    assert_true(pool_output_contains(p, "Stopping: the queues are empty (paused: mail)"));
     pause_queue(p, NULL, 0);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
-    assert_true(pool_output_contains(p, "Stopping: Nothing left to do (paused: mail, default)"));
+    assert_true(pool_output_contains(p, "Stopping: the queues are empty (paused: mail, default)"));
     assert_int_equal(pool_run(p, "processes=0 once=1"), 0);
     resume_queue(p, "mail");
     resume_queue(p, NULL);

@@ -56,7 +56,7 @@ static void check_hook_runs_for(pool *p, const char *name, int arg, const char *
     if (pool_run(p, "processes=2 stop_when_empty=1 timeout_grace=0.5") != 0)
         pool_print_logs(p);
     check_single_hook(p, reason, id);
-    assert_true(pool_output_contains(p, "Nothing left to do"));
+    assert_true(pool_output_contains(p, "the queues are empty"));
 }
 
 static void test_hook_runs_after_last_failure(void **state)

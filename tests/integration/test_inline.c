@@ -155,7 +155,7 @@ static void test_completed_job_is_deleted(void **state)
     assert_worker_stops(f, 0);
     assert_int_equal(queue_stat(f, JOBQ_STAT_BACKLOG), 0);
     assert_int_equal(jobq_worker_jobs_run(f->worker), 2);
-    assert_string_equal(jobq_worker_stop_reason(f->worker), "Nothing left to do");
+    assert_string_equal(jobq_worker_stop_reason(f->worker), "the queues are empty");
 }
 
 static int64_t worker_counter(const fixture *f, const char *wanted)
@@ -421,7 +421,7 @@ static void test_second_sigterm_interrupts_job(void **state)
     assert_worker_stops(f, JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(queue_stat(f, JOBQ_STAT_READY), 1);
     assert_int_equal(job_number(f, f->id, JOBQ_INFO_FAILURES), 0);
-    assert_string_equal(jobq_worker_stop_reason(f->worker), "asked to shut down");
+    assert_string_equal(jobq_worker_stop_reason(f->worker), "shutdown requested");
 }
 
 /* Rule C9: a signal immediately ends the wait for jobs. */
@@ -575,7 +575,7 @@ static void test_restart_stops_worker(void **state)
     assert_ok(jobq_job_done(next_job(f)));
     jobq_worker_stop(f->worker);
     assert_worker_stops(f, 0);
-    assert_string_equal(jobq_worker_stop_reason(f->worker), "asked to shut down");
+    assert_string_equal(jobq_worker_stop_reason(f->worker), "shutdown requested");
     jobq_worker_set_generation(f->worker, 0); /* read before the application was loaded */
     start(f);
     assert_worker_stops(f, 0);
@@ -608,14 +608,15 @@ static void test_paused_queue_counts_as_empty(void **state)
     make_worker(f, "a");
     start(f);
     assert_worker_stops(f, 0);
-    assert_string_equal(jobq_worker_stop_reason(f->worker), "Nothing left to do (paused: default)");
+    assert_string_equal(jobq_worker_stop_reason(f->worker),
+                        "the queues are empty (paused: default)");
     assert_ok(jobq_worker_start_one(f->worker, NULL, 0));
     assert_worker_stops(f, 0);
     jobq__clock_shift(5001, 5001);
     start(f);
     assert_ok(jobq_job_done(next_job(f)));
     assert_worker_stops(f, 0);
-    assert_string_equal(jobq_worker_stop_reason(f->worker), "Nothing left to do");
+    assert_string_equal(jobq_worker_stop_reason(f->worker), "the queues are empty");
 }
 
 typedef struct {

@@ -427,7 +427,7 @@ static void test_g3_running_a_job_resets_idle_time(void **state)
     assert_int_equal(pool_run(p, "stop_when_empty_for=1"), 0);
     assert_true(jobq__clock_mono_ms() - start_ms >= 1500);
     assert_int_equal(pool_ledger_count(p, "end noop"), 1);
-    assert_true(pool_output_contains(p, "Stopping: Nothing left to do"));
+    assert_true(pool_output_contains(p, "Stopping: the queues are empty"));
     assert_true(pool_output_contains(p, "Ran 1 job"));
 }
 

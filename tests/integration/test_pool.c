@@ -19,7 +19,7 @@ static void test_every_job_runs_once(void **state)
     assert_int_equal(pool_ledger_count(p, "end noop"), 500);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
     assert_true(pool_output_contains(p, "watching default (3 processes)"));
-    assert_true(pool_output_contains(p, "Stopping: Nothing left to do"));
+    assert_true(pool_output_contains(p, "Stopping: the queues are empty"));
     assert_true(pool_output_contains(p, "Ran 500 jobs"));
     assert_true(pool_all_exited(p));
 }
@@ -292,7 +292,7 @@ static void test_stop_from_handler(void **state)
     assert_int_equal(pool_ledger_count(p, "begin sleep"), pool_ledger_count(p, "end sleep"));
     assert_true(pool_ledger_count(p, "begin sleep") <= 2);
     assert_int_equal(pool_stat(p, JOBQ_STAT_RESERVED), 0);
-    assert_true(pool_output_contains(p, "Stopping: asked to shut down"));
+    assert_true(pool_output_contains(p, "Stopping: shutdown requested"));
 }
 
 /* Case B099: the worker refuses to fork while this process has the SQLite file open elsewhere. */

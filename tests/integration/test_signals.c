@@ -36,7 +36,7 @@ static void test_signal_stops_idle_worker(void **state)
         pool_signal(&p, signals[i]);
         assert_int_equal(pool_wait(&p, 20), 0);
         assert_true(jobq__clock_mono_ms() - start_ms < 8000);
-        assert_true(pool_output_contains(&p, "Stopping: asked to shut down"));
+        assert_true(pool_output_contains(&p, "Stopping: shutdown requested"));
         assert_true(pool_all_exited(&p));
         pool_close(&p);
     }

@@ -19,12 +19,12 @@ enum {
 /* Stop reasons, in order of precedence. The first reason that is set is kept. */
 #define JOBQ__STOP_LIST(X)                                                     \
     X(NONE, "")                                                                \
-    X(SIGNAL, "asked to shut down")                                            \
+    X(SIGNAL, "shutdown requested")                                            \
     X(RESTART, "restart requested")                                            \
     X(MAX_JOBS, "ran %lld job%s")                                              \
     X(MAX_TIME, "max_time reached after %lld s")                               \
     X(MEMORY, "memory limit exceeded (%lld MB in use)")                        \
-    X(EMPTY, "Nothing left to do")                                             \
+    X(EMPTY, "the queues are empty")                                           \
     X(ONCE, "ran one job")                                                     \
     X(STORE_FAILURES, "%lld consecutive store failure%s")                      \
     X(BAD_CONFIGURATION, "the store is misconfigured")                         \

@@ -186,7 +186,7 @@ class Worker:
             _, jobs, status = self._run_inline(single_job=True)
         if status is not None:
             sys.exit(status or _core.EXIT_INTERRUPTED)
-        if self._core.stop_summary()[0] == "asked to shut down" and not self._stopped:
+        if self._core.stop_summary()[0] == "shutdown requested" and not self._stopped:
             raise KeyboardInterrupt
         return jobs > 0
 

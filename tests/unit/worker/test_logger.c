@@ -204,11 +204,11 @@ static void logs_start_stop_and_errors(void **state)
     set_up(&f, "auto");
     assert_ok(jobq_conf_set(f.worker.run_conf, "processes", "2", 1));
     jobq__logger_starting(f.logger);
-    jobq__logger_stopping(f.logger, "asked to shut down", 12, 0);
+    jobq__logger_stopping(f.logger, "shutdown requested", 12, 0);
     jobq__logger_error(f.logger, "could not %s", "do\nit");
     assert_string_equal(
         read_all(&f),
-        "Worker host:1:abc watching mail (2 processes)\nStopping: asked to shut down\nRan 12 jobs\n"
+        "Worker host:1:abc watching mail (2 processes)\nStopping: shutdown requested\nRan 12 jobs\n"
         "error: could not do it\n");
     tear_down(&f);
 }

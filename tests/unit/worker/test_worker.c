@@ -197,13 +197,13 @@ static void test_stop_messages(void **state)
         uint32_t reason;
         int64_t number;
         const char *expected;
-    } rows[] = {{JOBQ__STOP_SIGNAL, 0, "asked to shut down"},
+    } rows[] = {{JOBQ__STOP_SIGNAL, 0, "shutdown requested"},
                 {JOBQ__STOP_RESTART, 0, "restart requested"},
                 {JOBQ__STOP_MAX_JOBS, 12, "ran 12 jobs"},
                 {JOBQ__STOP_MAX_JOBS, 1, "ran 1 job"},
                 {JOBQ__STOP_STORE_FAILURES, 1, "1 consecutive store failure"},
                 {JOBQ__STOP_MAX_TIME, 55, "max_time reached after 55 s"},
-                {JOBQ__STOP_EMPTY, 0, "Nothing left to do"},
+                {JOBQ__STOP_EMPTY, 0, "the queues are empty"},
                 {JOBQ__STOP_STORE_FAILURES, 5, "5 consecutive store failures"},
                 {JOBQ__STOP_NONE, 0, ""},
                 {4711, 0, ""}};
@@ -220,10 +220,10 @@ static void test_stop_messages(void **state)
     strcpy(control_block.stop_detail, " (paused: mail)"); /* rule G3 */
     atomic_store(&control_block.stop_reason, JOBQ__STOP_EMPTY);
     jobq__control_block_stop_message(&control_block, text, sizeof(text));
-    assert_string_equal(text, "Nothing left to do (paused: mail)");
+    assert_string_equal(text, "the queues are empty (paused: mail)");
     atomic_store(&control_block.stop_reason, JOBQ__STOP_SIGNAL);
     jobq__control_block_stop_message(&control_block, text, sizeof(text));
-    assert_string_equal(text, "asked to shut down");
+    assert_string_equal(text, "shutdown requested");
 }
 
 /* Rule H3: repeated wakeups from threads must not fill the 65536-byte pipe, or a signal would be
