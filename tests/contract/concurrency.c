@@ -16,7 +16,7 @@
 
 static void need_shared(void)
 {
-    need_feature(JOBQ_FEATURE_SHARED, "other processes");
+    need_feature(JOBQ_FEATURE_SHARED, "access from other processes");
 }
 
 static void expect_clean_exit(const pid_t *pids, size_t n)
@@ -33,19 +33,19 @@ static void expect_clean_exit(const pid_t *pids, size_t n)
 }
 
 /* Assertion for child processes. */
-static void must(bool good)
+static void child_assert(bool condition)
 {
-    if (good)
+    if (condition)
         return;
     fprintf(stderr, "child: %s\n", jobq_error_message(jobq_error_last()));
     _exit(1);
 }
 
-static int64_t clock_us(clockid_t which)
+static int64_t clock_us(clockid_t clock_id)
 {
     struct timespec ts;
 
-    clock_gettime(which, &ts);
+    clock_gettime(clock_id, &ts);
     return (int64_t)ts.tv_sec * 1000000 + ts.tv_nsec / 1000;
 }
 
@@ -71,9 +71,9 @@ static void push_slowly(int fd)
         snprintf(id, sizeof(id), "slow-%d", i);
         item = job_item(id, "q");
         sleep_ms(50);
-        must(jobq__store_push(store, &item, 1) == 0 && item.result == 0);
+        child_assert(jobq__store_push(store, &item, 1) == 0 && item.result == 0);
         now_us = clock_us(CLOCK_MONOTONIC);
-        must(write(fd, &now_us, sizeof(now_us)) == sizeof(now_us));
+        child_assert(write(fd, &now_us, sizeof(now_us)) == sizeof(now_us));
     }
     _exit(0);
 }
@@ -87,9 +87,9 @@ static int compare_int64(const void *a, const void *b)
 
 /* Rule C7: no wake-up is missed. The latency limits are generous, and the measurements are
  * printed. */
-void test_c7_wakes(void **state)
+void test_c7_push_wakes_a_waiting_worker(void **state)
 {
-    int64_t taken_us[WAKES];
+    int64_t latency_us[WAKES];
     jobq_slice q = TEXT("q");
     jobq_wait w = {
         .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 200, .wake_fd = -1};
@@ -113,15 +113,15 @@ void test_c7_wakes(void **state)
             assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
         assert_int_equal(read(fds[0], &pushed_us, sizeof(pushed_us)), sizeof(pushed_us));
-        taken_us[i] = woken_us - pushed_us;
+        latency_us[i] = woken_us - pushed_us;
     }
     expect_clean_exit(&pid, 1);
     close(fds[0]);
     close(fds[1]);
-    qsort(taken_us, WAKES, sizeof(taken_us[0]), compare_int64);
+    qsort(latency_us, WAKES, sizeof(latency_us[0]), compare_int64);
     print_message("wake-up after a push: p50 %lld us, longest %lld us\n",
-                  (long long)taken_us[WAKES / 2], (long long)taken_us[WAKES - 1]);
-    assert_true(taken_us[WAKES / 2] < (contract_has(JOBQ_FEATURE_WAKE) ? 25000 : 250000));
+                  (long long)latency_us[WAKES / 2], (long long)latency_us[WAKES - 1]);
+    assert_true(latency_us[WAKES / 2] < (contract_has(JOBQ_FEATURE_WAKE) ? 25000 : 250000));
 }
 
 /* ---- waiting for one job --------------------------------------------------------------------- */
@@ -169,37 +169,37 @@ void test_n7_wait_for_a_job(void **state)
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
 }
 
-enum { ENDS = 15 };
+enum { FINISHED_JOBS = 15 };
 
-static void end_slowly(int fd)
+static void finish_slowly(int fd)
 {
-    for (int i = 0; i < ENDS; i++) {
+    for (int i = 0; i < FINISHED_JOBS; i++) {
         jobq_settlement s;
         int64_t now_us;
 
-        must(reserve_jobs("w", "q", 1) == 1);
+        child_assert(reserve_jobs("w", "q", 1) == 1);
         s = settlement(got.first, i % 3 == 1 ? JOBQ_OP_DEAD : JOBQ_OP_DONE);
         s.keep_ms = 1000000; /* only tracked jobs can be awaited */
         sleep_ms(30);
-        must(settle_with("w", &s) == 0);
+        child_assert(settle_with("w", &s) == 0);
         now_us = clock_us(CLOCK_MONOTONIC);
-        must(write(fd, &now_us, sizeof(now_us)) == sizeof(now_us));
+        child_assert(write(fd, &now_us, sizeof(now_us)) == sizeof(now_us));
     }
     _exit(0);
 }
 
 /* Rule N7: finishing a job wakes the waiting client if the store supports wake-ups (as in C7). */
-void test_n7_woken_by_its_end(void **state)
+void test_n7_finished_job_wakes_its_waiter(void **state)
 {
     const jobq_slice q = TEXT("q");
-    int64_t late_us[ENDS];
+    int64_t latency_us[FINISHED_JOBS];
     char id[32];
     int fds[2];
     pid_t pid;
 
     (void)state;
     need_shared();
-    for (int i = 0; i < ENDS; i++) {
+    for (int i = 0; i < FINISHED_JOBS; i++) {
         snprintf(id, sizeof(id), "job-%02d", i);
         push_job(id, "q");
     }
@@ -207,25 +207,26 @@ void test_n7_woken_by_its_end(void **state)
     assert_int_equal(pipe(fds), 0);
     pid = fork();
     if (pid == 0)
-        end_slowly(fds[1]);
-    for (int i = 0; i < ENDS; i++) {
-        int64_t ended_us;
+        finish_slowly(fds[1]);
+    for (int i = 0; i < FINISHED_JOBS; i++) {
+        int64_t finished_us;
         jobq_wait w;
 
         snprintf(id, sizeof(id), "job-%02d", i);
         w = wait_for(id, &q, 20000);
         do /* wake-ups may be spurious */
             assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
-        while (find_job(id) && find_job(id)->state < 3);
-        late_us[i] = clock_us(CLOCK_MONOTONIC);
-        assert_int_equal(read(fds[0], &ended_us, sizeof(ended_us)), sizeof(ended_us));
-        late_us[i] -= ended_us;
+        while (find_job(id) && find_job(id)->state < JOB_DONE);
+        latency_us[i] = clock_us(CLOCK_MONOTONIC);
+        assert_int_equal(read(fds[0], &finished_us, sizeof(finished_us)), sizeof(finished_us));
+        latency_us[i] -= finished_us;
     }
-    qsort(late_us, ENDS, sizeof(late_us[0]), compare_int64);
-    print_message("woken by a job's end after %.2f ms (median), %.2f ms (most)\n",
-                  (double)late_us[ENDS / 2] / 1000, (double)late_us[ENDS - 1] / 1000);
+    qsort(latency_us, FINISHED_JOBS, sizeof(latency_us[0]), compare_int64);
+    print_message("wake-up after a job finished: p50 %.2f ms, longest %.2f ms\n",
+                  (double)latency_us[FINISHED_JOBS / 2] / 1000,
+                  (double)latency_us[FINISHED_JOBS - 1] / 1000);
     if (contract_has(JOBQ_FEATURE_WAKE))
-        assert_true(late_us[ENDS / 2] < 25000);
+        assert_true(latency_us[FINISHED_JOBS / 2] < 25000);
     expect_clean_exit(&pid, 1);
     close(fds[0]);
     close(fds[1]);
@@ -254,18 +255,19 @@ static void churn(int ms)
         snprintf(id, sizeof(id), "churn-%d", i);
         item = job_item(id, "q");
         jobq__batch_reset(&out);
-        must(jobq__store_push(store, &item, 1) == 0 && jobq__store_exchange(store, &x) == 0);
-        must(out.first != NULL);
+        child_assert(jobq__store_push(store, &item, 1) == 0 &&
+                     jobq__store_exchange(store, &x) == 0);
+        child_assert(out.first != NULL);
         s = settlement(out.first, JOBQ_OP_DONE);
         x.settle = &s;
         x.settle_count = 1;
         x.want = 0;
-        must(jobq__store_exchange(store, &x) == 0 && s.result == 0);
+        child_assert(jobq__store_exchange(store, &x) == 0 && s.result == 0);
     }
     _exit(0);
 }
 
-static int64_t cost_of_waiting(const jobq_wait *w)
+static int64_t cpu_time_of_wait(const jobq_wait *w)
 {
     const int64_t before_us = clock_us(CLOCK_PROCESS_CPUTIME_ID);
 
@@ -274,7 +276,7 @@ static int64_t cost_of_waiting(const jobq_wait *w)
 }
 
 /* Rule C7: waiting uses little CPU, even while other queues are busy. */
-void test_c7_idle(void **state)
+void test_c7_idle_wait_uses_little_cpu(void **state)
 {
     jobq_slice q = TEXT("idle");
     jobq_wait w = {
@@ -286,12 +288,12 @@ void test_c7_idle(void **state)
     need_shared();
     push_job("b", "idle");
     settle_op("w", reserve_one("w", "idle", "b"), JOBQ_OP_DONE);
-    quiet_us = cost_of_waiting(&w);
+    quiet_us = cpu_time_of_wait(&w);
     pid = fork();
     if (pid == 0)
         churn(2500);
     sleep_ms(300);
-    busy_us = cost_of_waiting(&w);
+    busy_us = cpu_time_of_wait(&w);
     expect_clean_exit(&pid, 1);
     print_message("1.5 s of waiting: %lld us of CPU when quiet, %lld us beside a busy worker\n",
                   (long long)quiet_us, (long long)busy_us);
@@ -305,7 +307,7 @@ static void ignore_signal(int number)
 }
 
 /* Rule C9: a signal interrupts a wait, but no other store operation. */
-void test_c9_wait_hears_signals(void **state)
+void test_c9_signal_interrupts_wait(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_wait w = {
@@ -346,7 +348,7 @@ void test_k4_fork(void **state)
             jobq_push item = job_item("child", "q");
 
             if (i == 0)
-                must(jobq__store_push(store, &item, 1) == 0 && item.result == 0);
+                child_assert(jobq__store_push(store, &item, 1) == 0 && item.result == 0);
             jobq__store_free(store);
             _exit(0);
         }
@@ -369,20 +371,20 @@ static void push_chunks(void)
             snprintf(ids[k], sizeof(ids[k]), "chunk-%d-%d", i, k);
             items[k] = job_item(ids[k], "q");
         }
-        must(jobq__store_push(store, items, CHUNK) == 0);
+        child_assert(jobq__store_push(store, items, CHUNK) == 0);
     }
     _exit(0);
 }
 
 /* Rule B3: a concurrent reader never sees a partial batch. */
-void test_b3_stored_together(void **state)
+void test_b3_batch_is_atomic(void **state)
 {
     pid_t pid;
     int status = -1;
 
     (void)state;
     need_shared();
-    need_feature(JOBQ_FEATURE_ATOMIC_BATCH, "pushes that are stored as one");
+    need_feature(JOBQ_FEATURE_ATOMIC_BATCH, "atomic batches");
     pid = fork();
     if (pid == 0)
         push_chunks();
@@ -403,26 +405,27 @@ void test_schema_race(void **state)
         jobq__store *after;
         pid_t pids[RACERS];
         jobq_counts c = {0};
-        int gate[2];
+        int barrier[2];
 
-        assert_int_equal(pipe(gate), 0);
+        assert_int_equal(pipe(barrier), 0);
         for (int i = 0; i < RACERS; i++) {
             pids[i] = fork();
             if (pids[i] == 0) {
-                jobq__store *mine = NULL;
+                jobq__store *own_store = NULL;
                 char id[16], byte;
                 jobq_push item;
 
                 snprintf(id, sizeof(id), "job-%d", i);
                 item = job_item(id, "q");
-                close(gate[1]);
-                must(jobq__store_new(fresh, NULL, &mine) == 0 && read(gate[0], &byte, 1) == 0);
-                must(jobq__store_push(mine, &item, 1) == 0 && item.result == 0);
+                close(barrier[1]);
+                child_assert(jobq__store_new(fresh, NULL, &own_store) == 0 &&
+                             read(barrier[0], &byte, 1) == 0);
+                child_assert(jobq__store_push(own_store, &item, 1) == 0 && item.result == 0);
                 _exit(0);
             }
         }
-        close(gate[0]);
-        close(gate[1]); /* starts all children at once */
+        close(barrier[0]);
+        close(barrier[1]); /* starts all children at once */
         expect_clean_exit(pids, RACERS);
         after = contract_open(fresh);
         assert_ok(jobq__store_counts(after, TEXT("q"), &c));
@@ -431,11 +434,11 @@ void test_schema_race(void **state)
     }
 }
 
-enum { CROWD_PUSHERS = 2, CROWD_WORKERS = 4, CROWD_EACH = 300 };
+enum { PRODUCERS = 2, WORKERS = 4, JOBS_PER_PRODUCER = 300 };
 
 static void run_producer(int number)
 {
-    for (int i = 0; i < CROWD_EACH; i += 10) {
+    for (int i = 0; i < JOBS_PER_PRODUCER; i += 10) {
         jobq_push items[10];
         char ids[10][32];
 
@@ -444,7 +447,7 @@ static void run_producer(int number)
             items[k] = job_item(ids[k], i % 20 ? "q" : "r");
             items[k].priority = (uint8_t)(k % 3);
         }
-        must(jobq__store_push(store, items, 10) == 0);
+        child_assert(jobq__store_push(store, items, 10) == 0);
     }
     _exit(0);
 }
@@ -458,41 +461,42 @@ static size_t build_settlements(const jobq_batch *out, jobq_settlement *s, int l
     for (const jobq_record *r = out->first; r; r = r->next, n++) {
         char line[64];
         int length = snprintf(line, sizeof(line), "%.*s\n", (int)r->id.n, (const char *)r->id.p);
-        const bool back = r->counters.deliveries == 1 && line[length - 2] % 2;
+        const bool requeue = r->counters.deliveries == 1 && line[length - 2] % 2;
 
-        s[n] = settlement(r, back ? JOBQ_OP_REQUEUE : JOBQ_OP_DONE);
-        if (!back)
-            must(write(ledger, line, (size_t)length) == length);
+        s[n] = settlement(r, requeue ? JOBQ_OP_REQUEUE : JOBQ_OP_DONE);
+        if (!requeue)
+            child_assert(write(ledger, line, (size_t)length) == length);
     }
     return n;
 }
 
-static void run_worker(int number, int ledger, int gate)
+static void run_worker(int number, int ledger, int barrier)
 {
     static jobq_batch out[2];
     jobq_settlement settle[8];
     jobq_slice queues[] = {TEXT("q"), TEXT("r")};
     char worker[16], byte;
-    size_t held = 0;
+    size_t reserved = 0;
 
     snprintf(worker, sizeof(worker), "worker-%d", number);
-    for (int turn = 0; read(gate, &byte, 1) < 0 || held; turn = !turn) { /* until it is closed */
+    for (int current = 0; read(barrier, &byte, 1) < 0 || reserved;
+         current = !current) { /* until EOF */
         jobq_exchange x = {.worker = TEXT(worker),
                            .lease_ms = 60000,
                            .settle = settle,
-                           .settle_count = held,
+                           .settle_count = reserved,
                            .queues = queues,
                            .queue_count = 2,
                            .want = 1 + (size_t)number % 4,
                            .want_rescued = 1,
-                           .out = &out[turn]};
+                           .out = &out[current]};
 
-        jobq__batch_reset(&out[turn]);
-        must(jobq__store_exchange(store, &x) == 0);
-        for (size_t i = 0; i < held; i++)
-            must(settle[i].result == 0);
-        held = build_settlements(&out[turn], settle, ledger);
-        if (held == 0)
+        jobq__batch_reset(&out[current]);
+        child_assert(jobq__store_exchange(store, &x) == 0);
+        for (size_t i = 0; i < reserved; i++)
+            child_assert(settle[i].result == 0);
+        reserved = build_settlements(&out[current], settle, ledger);
+        if (reserved == 0)
             sleep_ms(2);
     }
     _exit(0);
@@ -501,49 +505,49 @@ static void run_worker(int number, int ledger, int gate)
 /* Reads all ids from the ledger and fails on a duplicate. */
 static void check_ledger(int ledger)
 {
-    static char seen[CROWD_PUSHERS][CROWD_EACH];
+    static char seen[PRODUCERS][JOBS_PER_PRODUCER];
     FILE *f = fdopen(ledger, "r");
     char line[64];
 
     memset(seen, 0, sizeof(seen));
-    for (int n = 0; n < CROWD_PUSHERS * CROWD_EACH; n++) {
-        int pusher = -1, i = -1;
+    for (int n = 0; n < PRODUCERS * JOBS_PER_PRODUCER; n++) {
+        int producer = -1, i = -1;
 
         assert_non_null(fgets(line, sizeof(line), f));
-        assert_int_equal(sscanf(line, "%d-%d", &pusher, &i), 2);
-        if (seen[pusher][i]++)
-            fail_msg("job %d-%d came twice", pusher, i);
+        assert_int_equal(sscanf(line, "%d-%d", &producer, &i), 2);
+        if (seen[producer][i]++)
+            fail_msg("job %d-%d was completed twice", producer, i);
     }
     fclose(f);
 }
 
 /* Rules C3, O2: with concurrent workers on the same queues, each job completes exactly once. */
-void test_c3_crowd(void **state)
+void test_c3_concurrent_workers(void **state)
 {
-    pid_t pids[CROWD_PUSHERS + CROWD_WORKERS];
-    int ledger[2], gate[2];
+    pid_t pids[PRODUCERS + WORKERS];
+    int ledger[2], barrier[2];
 
     (void)state;
     need_shared();
     push_job("warm", "q");
     settle_op("w", reserve_one("w", "q", "warm"), JOBQ_OP_DONE);
     assert_int_equal(pipe(ledger), 0);
-    assert_int_equal(pipe2(gate, O_NONBLOCK), 0);
-    for (int i = 0; i < CROWD_PUSHERS + CROWD_WORKERS; i++) {
+    assert_int_equal(pipe2(barrier, O_NONBLOCK), 0);
+    for (int i = 0; i < PRODUCERS + WORKERS; i++) {
         pids[i] = fork();
         if (pids[i] == 0) {
-            close(gate[1]);
+            close(barrier[1]);
             close(ledger[0]);
-            if (i < CROWD_PUSHERS)
+            if (i < PRODUCERS)
                 run_producer(i);
-            run_worker(i, ledger[1], gate[0]);
+            run_worker(i, ledger[1], barrier[0]);
         }
     }
     close(ledger[1]);
-    close(gate[0]);
+    close(barrier[0]);
     check_ledger(ledger[0]);
-    close(gate[1]);
-    expect_clean_exit(pids, CROWD_PUSHERS + CROWD_WORKERS);
+    close(barrier[1]);
+    expect_clean_exit(pids, PRODUCERS + WORKERS);
     assert_int_equal(count_jobs("q").ready + count_jobs("r").ready, 0);
     assert_int_equal(count_jobs("q").reserved + count_jobs("r").reserved, 0);
     contract_check();

@@ -44,7 +44,7 @@ void pass_time(int64_t wall_ms, int64_t boot_ms)
     else if (driver->shift)
         driver->shift(wall_ms > boot_ms ? wall_ms : boot_ms);
     else
-        skip_because("nobody can move this store's clock");
+        skip_because("this store's clock cannot be shifted");
 }
 
 /* Undoes all clock shifts. */
@@ -99,7 +99,7 @@ static void test_push_keeps_every_field(void **state)
     assert_true(jobq__slice_equal(r->unique, item.unique));
     assert_int_equal(r->version, 7);
     assert_int_equal(r->priority, 3);
-    assert_int_equal(r->state, 0);
+    assert_int_equal(r->state, JOB_READY);
     assert_int_equal(r->fence, 0);
     assert_int_equal(r->enqueued_at_ms, r->deadline_base_ms);
     assert_true(llabs(r->enqueued_at_ms - store_now()) < 60000);
@@ -124,7 +124,7 @@ static void test_push_absent_is_not_empty(void **state)
     assert_int_equal(got.first->next->body.n, 0);
 }
 
-/* rule B5: an id that exists in any state is refused. */
+/* rule B5: an id that exists in any state is rejected. */
 static void test_b5_duplicate_id_in_any_state(void **state)
 {
     static const char *const ids[] = {"ready", "delayed", "reserved", "dead", "done"};
@@ -165,18 +165,18 @@ static void test_b6_unique_key(void **state)
     need_feature(JOBQ_FEATURE_UNIQUE, "unique keys");
     first.unique = second.unique = other.unique = TEXT("x:y");
     assert_int_equal(push_item(&first), 0);
-    assert_int_equal(push_item(&second), 1);
+    assert_int_equal(push_item(&second), PUSH_CONFLICT);
     assert_string_equal(second.key_owner, "first");
     assert_int_equal(push_item(&other), 0); /* unique within its queue */
     reserve_one("w", "q", "first");
-    assert_int_equal(push_item(&second), 1);
+    assert_int_equal(push_item(&second), PUSH_CONFLICT);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
-    assert_int_equal(push_item(&second), 1);
+    assert_int_equal(push_item(&second), PUSH_CONFLICT);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DONE), 0);
     assert_int_equal(push_item(&second), 0);
 }
 
-/* rule B6, case B120: a dead job releases its key and cannot be retried while another job holds the
+/* rule B6, case B120: a dead job releases its key and cannot be retried while another job owns the
  * key. */
 static void test_b6_unique_key_and_death(void **state)
 {
@@ -191,10 +191,10 @@ static void test_b6_unique_key_and_death(void **state)
     assert_int_equal(push_item(&second), 0);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", true), JOBQ_EEXISTS);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", false), JOBQ_EEXISTS);
-    assert_int_equal(find_job("first")->state, 4);
+    assert_int_equal(find_job("first")->state, JOB_DEAD);
     settle_op("w", reserve_one("w", "q", "second"), JOBQ_OP_DONE);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", false), 0);
-    assert_int_equal(push_item(&third), 1);
+    assert_int_equal(push_item(&third), PUSH_CONFLICT);
     settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DEAD);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "first", false), 0);
     assert_int_equal(push_item(&third), 0);
@@ -212,7 +212,7 @@ static void test_b3_batch_has_per_item_results(void **state)
     assert_int_equal(items[0].result, 0);
     assert_int_equal(items[1].result, JOBQ_EEXISTS);
     assert_int_equal(items[2].result, 0);
-    assert_int_equal(items[3].result, 1);
+    assert_int_equal(items[3].result, PUSH_CONFLICT);
     assert_string_equal(items[3].key_owner, "b");
     assert_int_equal(items[4].result, 0);
     reserve_jobs("w", "q", 10);
@@ -236,17 +236,17 @@ static void test_push_larger_than_a_batch(void **state)
     free(ids);
 }
 
-static void test_push_refuses_bad_arguments(void **state)
+static void test_push_rejects_invalid_arguments(void **state)
 {
-    char long_text[300];
+    char long_name[300];
     jobq_push item = job_item("", "q");
 
     (void)state;
-    memset(long_text, 'x', sizeof(long_text));
+    memset(long_name, 'x', sizeof(long_name));
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EINVAL);
     assert_error_contains("id");
     item = job_item("a", "q");
-    item.queue = jobq__slice(long_text, 129);
+    item.queue = jobq__slice(long_name, 129);
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EINVAL);
     assert_error_contains("queue");
     item = job_item("a", "q");
@@ -303,7 +303,7 @@ static void test_a5_large_and_binary_bodies(void **state)
         body[i] = (char)(i * 31 >> 3);
     item.body = jobq__slice(body, n);
     assert_int_equal(push_item(&item), 0);
-    for (int round = 0; round < 3; round++) { /* byte-identical through retry, death and replay */
+    for (int round = 0; round < 3; round++) { /* byte-identical through release, death and retry */
         jobq_record *r = reserve_one("w", "q", "big");
 
         assert_true(jobq__slice_equal(r->body, item.body));
@@ -425,7 +425,7 @@ static void push_priorities(const char *queue, const char *priorities)
 }
 
 /* Reserves the remaining jobs of queues "a" and "b" and returns their number. */
-static size_t reserve_rest(void)
+static size_t reserve_remaining(void)
 {
     return reserve_jobs("rest", "a", 20) + reserve_jobs("rest", "b", 20);
 }
@@ -437,8 +437,8 @@ static void test_exhausted_is_never_wrong(void **state)
     static const struct {
         const char *a, *b; /* a digit per job: its priority */
         size_t want, want_bytes, want_rescued;
-        /* A job of "a" was rescued earlier (lost), or is requeued in the same call. */
-        bool lost, requeue;
+        /* A job of "a" was rescued earlier, or is requeued in the same call. */
+        bool rescued, requeue;
     } rows[] = {{"000", "", 2, 0, 1, false, false}, {"00", "", 2, 0, 1, false, false},
                 {"0", "0", 1, 0, 1, false, false},  {"0", "0", 2, 0, 1, false, false},
                 {"5", "0", 1, 0, 1, false, false},  {"05", "", 1, 0, 1, false, false},
@@ -465,7 +465,7 @@ static void test_exhausted_is_never_wrong(void **state)
 
         push_priorities("a", rows[i].a);
         push_priorities("b", rows[i].b);
-        if (rows[i].lost) {
+        if (rows[i].rescued) {
             begin_worker("gone", 1000);
             reserve_jobs("gone", "a", 1);
             pass_time(0, 3000);
@@ -478,8 +478,8 @@ static void test_exhausted_is_never_wrong(void **state)
             x.settle_count = 1;
         }
         assert_ok(jobq__store_exchange(store, &x));
-        if (x.exhausted && reserve_rest() != 0)
-            fail_msg("row %d: called exhausted", (int)i);
+        if (x.exhausted && reserve_remaining() != 0)
+            fail_msg("row %d: reported exhausted although jobs remain", (int)i);
         jobq__batch_free(&out);
         jobq__store_free(store);
         store = contract_open(driver->fresh_dsn());
@@ -519,7 +519,7 @@ static void test_b9_delay(void **state)
     push_item(&later);
     push_item(&at);
     push_item(&past);
-    assert_int_equal(find_job("later")->state, 1);
+    assert_int_equal(find_job("later")->state, JOB_DELAYED);
     assert_int_equal(reserve_jobs("w", "q", 9), 1);
     expect_ids("past");
     assert_true(llabs(find_job("past")->available_at_ms - store_now()) < 30000);
@@ -529,7 +529,7 @@ static void test_b9_delay(void **state)
     assert_true(m.next_due_ms > m.now_ms && m.next_due_ms <= at.at_ms);
     pass_time(40000, 0);
     /* rule N1: a due job counts as ready even before it is promoted. */
-    assert_int_equal(find_job("at")->state, 0);
+    assert_int_equal(find_job("at")->state, JOB_READY);
     assert_int_equal(count_jobs("q").ready, 1);
     assert_int_equal(count_jobs("q").delayed, 1);
     assert_int_equal(maintain_all().handled, 1);
@@ -575,7 +575,7 @@ static void test_retry_with_delay(void **state)
     s.counters.failures = 1;
     s.counters.snoozed_since_ms = 12345;
     assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(find_job("a")->state, 1);
+    assert_int_equal(find_job("a")->state, JOB_DELAYED);
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
     pass_time(6000, 0);
     maintain_all();
@@ -609,7 +609,7 @@ static void test_next_due_of_exchange(void **state)
 
 /* ---- settle ---------------------------------------------------------------------------------- */
 
-/* rule C3: a token that is not current is refused and changes nothing. */
+/* rule C3: a token that is not current is rejected and changes nothing. */
 static void test_c3_stale_tokens(void **state)
 {
     jobq_settlement stale[4], s;
@@ -632,7 +632,7 @@ static void test_c3_stale_tokens(void **state)
         if (pass == 0)
             reserve_one("w", "q", "a");
     }
-    assert_int_equal(find_job("a")->state, 2);
+    assert_int_equal(find_job("a")->state, JOB_RESERVED);
     assert_int_equal(settle_op("other", got.first, JOBQ_OP_DONE), JOBQ_ELEASE); /* wrong worker */
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), JOBQ_ELEASE);
@@ -653,7 +653,7 @@ static void test_c3_deleted_job_token_rejected(void **state)
     push_job("a", "q");
     reserve_one("w", "q", "a");
     assert_int_equal(settle_op("w", &old, JOBQ_OP_DONE), JOBQ_ELEASE);
-    assert_int_equal(find_job("a")->state, 2);
+    assert_int_equal(find_job("a")->state, JOB_RESERVED);
 }
 
 static void test_result_per_settlement(void **state)
@@ -677,7 +677,7 @@ static void test_result_per_settlement(void **state)
     s[0] = settlement(got.first, JOBQ_OP_DONE);
     s[1] = settlement(got.first, JOBQ_OP_DONE);
     s[2] = settlement(got.first->next, JOBQ_OP_DONE);
-    assert_ok(jobq__store_exchange(store, &x)); /* settles and reserves in one */
+    assert_ok(jobq__store_exchange(store, &x)); /* settles and reserves in one call */
     assert_int_equal(s[0].result, 0);
     assert_int_equal(s[1].result, JOBQ_ELEASE);
     assert_int_equal(s[2].result, 0);
@@ -706,7 +706,7 @@ static void test_b048_late_failure(void **state)
     assert_int_equal(settle_with("w3", &s), 0);
     s = settlement(&second, JOBQ_OP_RETRY);
     assert_int_equal(settle_with("w2", &s), JOBQ_ELEASE);
-    assert_int_equal(find_job("a")->state, 4);
+    assert_int_equal(find_job("a")->state, JOB_DEAD);
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
 }
 
@@ -731,7 +731,7 @@ static void test_f1_dead_keeps_everything(void **state)
         assert_int_equal(settle_with("w", &s), 0);
     }
     r = find_job("a");
-    assert_int_equal(r->state, 4);
+    assert_int_equal(r->state, JOB_DEAD);
     assert_int_equal(r->reason, 9);
     assert_int_equal(r->counters.failures, 13);
     assert_int_equal(r->counters.deliveries, 13);
@@ -746,7 +746,7 @@ static void test_f1_dead_keeps_everything(void **state)
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
 }
 
-static void test_done_is_kept(void **state)
+static void test_done_job_is_retained(void **state)
 {
     jobq_settlement s;
 
@@ -755,7 +755,7 @@ static void test_done_is_kept(void **state)
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     s.keep_ms = 5000;
     assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(find_job("a")->state, 3);
+    assert_int_equal(find_job("a")->state, JOB_DONE);
     assert_int_equal(count_jobs("q").ready + count_jobs("q").reserved, 0);
     pass_time(6000, 0);
     maintain_all();
@@ -770,7 +770,7 @@ static void test_b062_large_counters(void **state)
 
     (void)state;
     push_job("a", "q");
-    push_job("behind", "q");
+    push_job("second", "q");
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_RETRY);
     s.counters = (jobq_counters){.failures = big,
                                  .crashes = big + 1,
@@ -782,7 +782,7 @@ static void test_b062_large_counters(void **state)
     pass_time(5, 0);
     assert_int_equal(settle_with("w", &s), 0);
     assert_int_equal(reserve_jobs("w", "q", 2), 2);
-    expect_ids("behind a");
+    expect_ids("second a");
     assert_memory_equal(&got.last->counters.failures, &s.counters.failures,
                         sizeof(s.counters) - sizeof(int64_t));
     assert_int_equal(got.last->counters.deliveries, 2);
@@ -791,22 +791,22 @@ static void test_b062_large_counters(void **state)
 /* ---- leases ---------------------------------------------------------------------------------- */
 
 static int64_t renew(const char *worker, int64_t lease_ms, const jobq_lease_token *running,
-                     size_t n, int64_t *held)
+                     size_t n, int64_t *reserved)
 {
     jobq_renewal r = {
         .worker = TEXT(worker), .lease_ms = lease_ms, .running = running, .running_count = n};
     int rc = jobq__store_renew(store, &r);
 
-    *held = r.reserved;
+    *reserved = r.reserved;
     return rc;
 }
 
-/* rule C5: when a lease expires, jobs reported as running count a crash and the others a loss. All
- * keep their position and are marked as rescued. */
-static void test_c5_crash_and_loss(void **state)
+/* rule C5: when a lease expires, jobs reported as running count a crash and the others a stall.
+ * All keep their position and are marked as rescued. */
+static void test_c5_crash_and_stall(void **state)
 {
     jobq_lease_token running;
-    int64_t held;
+    int64_t reserved;
 
     (void)state;
     begin_worker("w", 10000);
@@ -815,8 +815,8 @@ static void test_c5_crash_and_loss(void **state)
     reserve_jobs("w", "q", 2);
     push_job("c", "q");
     running = got.first->token;
-    assert_ok(renew("w", 10000, &running, 1, &held));
-    assert_int_equal(held, 2);
+    assert_ok(renew("w", 10000, &running, 1, &reserved));
+    assert_int_equal(reserved, 2);
     assert_int_equal(maintain_all().handled, 0);
     pass_time(0, 9000);
     assert_int_equal(maintain_all().handled, 0);
@@ -835,9 +835,9 @@ static void test_c5_crash_and_loss(void **state)
     assert_int_equal(got.first->next->counters.crashes, 0);
     assert_int_equal(got.first->next->counters.stalls, 1);
     assert_false(got.last->was_rescued);
-    assert_code(renew("w", 10000, NULL, 0, &held), JOBQ_ELEASE);
-    assert_ok(renew("w", 10000, NULL, 0, &held));
-    assert_int_equal(held, 0);
+    assert_code(renew("w", 10000, NULL, 0, &reserved), JOBQ_ELEASE);
+    assert_ok(renew("w", 10000, NULL, 0, &reserved));
+    assert_int_equal(reserved, 0);
 }
 
 /* case B037, rule F5: the job's history names the worker that lost the attempt. */
@@ -849,7 +849,7 @@ static void test_b037_history_names_lost_worker(void **state)
                           .crash_entry_head = TEXT("lost "),
                           .crash_entry_tail = TEXT(" at night")};
     jobq_lease_token running;
-    int64_t held;
+    int64_t reserved;
 
     (void)state;
     begin_worker("w", 10000);
@@ -857,7 +857,7 @@ static void test_b037_history_names_lost_worker(void **state)
     push_job("b", "q");
     reserve_jobs("w", "q", 2);
     running = got.first->token;
-    assert_ok(renew("w", 10000, &running, 1, &held));
+    assert_ok(renew("w", 10000, &running, 1, &reserved));
     pass_time(0, 11000);
     assert_ok(jobq__store_maintain(store, &m));
     assert_int_equal(m.handled, 2);
@@ -874,13 +874,13 @@ static void test_c12_wall_clock_steps(void **state)
 {
     (void)state;
     if (!contract_has(JOBQ_FEATURE_HOST_CLOCK))
-        skip_because("a server has one clock, and only the host's boot clock is steadier");
+        skip_because("the server has no monotonic clock for leases");
     begin_worker("w", 10000);
     push_job("a", "q");
     reserve_one("w", "q", "a");
     pass_time(86400000, 0);
     assert_int_equal(maintain_all().handled, 0);
-    assert_int_equal(find_job("a")->state, 2);
+    assert_int_equal(find_job("a")->state, JOB_RESERVED);
     assert_true(jobq__slice_equal(find_job("a")->reserved_by, TEXT("w")));
     pass_time(-86400000, 0);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
@@ -898,11 +898,11 @@ static void test_c10_lease_duration_per_worker(void **state)
     reserve_one("short", "q", "b");
     pass_time(0, 5000);
     assert_int_equal(maintain_all().handled, 1);
-    assert_int_equal(find_job("a")->state, 2);
-    assert_int_equal(find_job("b")->state, 0);
+    assert_int_equal(find_job("a")->state, JOB_RESERVED);
+    assert_int_equal(find_job("b")->state, JOB_READY);
 }
 
-static void test_stalls_in_a_row_are_a_crash(void **state)
+static void test_consecutive_stalls_are_a_crash(void **state)
 {
     jobq_maintenance m = {.limit = 100, .stalls_per_crash = 3, .allow_rescue = true};
 
@@ -925,7 +925,7 @@ static void test_stalls_in_a_row_are_a_crash(void **state)
 /* A worker with an expired lease can still settle and renew until its jobs are rescued. */
 static void test_expired_lease_usable_until_rescue(void **state)
 {
-    int64_t held;
+    int64_t reserved;
 
     (void)state;
     begin_worker("w", 1000);
@@ -934,10 +934,10 @@ static void test_expired_lease_usable_until_rescue(void **state)
     reserve_jobs("w", "q", 2);
     pass_time(0, 5000);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
-    assert_ok(renew("w", 1000, NULL, 0, &held));
-    assert_int_equal(held, 1);
+    assert_ok(renew("w", 1000, NULL, 0, &reserved));
+    assert_int_equal(reserved, 1);
     assert_int_equal(maintain_all().handled, 0);
-    assert_int_equal(find_job("b")->state, 2);
+    assert_int_equal(find_job("b")->state, JOB_RESERVED);
 }
 
 static void test_no_rescue_during_grace_period(void **state)
@@ -991,33 +991,34 @@ static void test_rescued_jobs_fetch_limit(void **state)
 
 static void test_list_reserved_and_deregister(void **state)
 {
-    jobq_batch held = {0};
+    jobq_batch reserved = {0};
 
     (void)state;
     begin_worker("w", 10000);
     push_job("a", "q");
     push_job("b", "q2");
     reserve_one("w", "q", "a");
-    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &held));
-    assert_int_equal(held.count, 1);
-    assert_true(jobq__slice_equal(held.first->id, TEXT("a")));
-    assert_true(jobq__slice_equal(held.first->queue, TEXT("q")));
-    assert_int_equal(settle_op("w", held.first, JOBQ_OP_REQUEUE), 0); /* listed tokens are valid */
+    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &reserved));
+    assert_int_equal(reserved.count, 1);
+    assert_true(jobq__slice_equal(reserved.first->id, TEXT("a")));
+    assert_true(jobq__slice_equal(reserved.first->queue, TEXT("q")));
+    assert_int_equal(settle_op("w", reserved.first, JOBQ_OP_REQUEUE),
+                     0); /* listed tokens are valid */
     reserve_one("w", "q2", "b");
-    assert_ok(jobq__store_deregister(store, TEXT("w"))); /* no effect while it holds a job */
-    jobq__batch_reset(&held);
-    assert_ok(jobq__store_workers(store, &held));
-    assert_non_null(held.first_worker);
-    assert_int_equal(held.first_worker->reserved, 1);
+    assert_ok(jobq__store_deregister(store, TEXT("w"))); /* no effect while a job is reserved */
+    jobq__batch_reset(&reserved);
+    assert_ok(jobq__store_workers(store, &reserved));
+    assert_non_null(reserved.first_worker);
+    assert_int_equal(reserved.first_worker->reserved, 1);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     assert_ok(jobq__store_deregister(store, TEXT("w")));
-    jobq__batch_reset(&held);
-    assert_ok(jobq__store_workers(store, &held));
-    assert_null(held.first_worker);
-    assert_ok(jobq__store_deregister(store, TEXT("nobody")));
-    assert_ok(jobq__store_list_reserved(store, TEXT("nobody"), &held));
-    assert_int_equal(held.count, 0);
-    jobq__batch_free(&held);
+    jobq__batch_reset(&reserved);
+    assert_ok(jobq__store_workers(store, &reserved));
+    assert_null(reserved.first_worker);
+    assert_ok(jobq__store_deregister(store, TEXT("unknown")));
+    assert_ok(jobq__store_list_reserved(store, TEXT("unknown"), &reserved));
+    assert_int_equal(reserved.count, 0);
+    jobq__batch_free(&reserved);
 }
 
 /* Rule C5: the grace period needs the length of an expired lease. */
@@ -1043,7 +1044,7 @@ static void test_c5_expired_leases_are_listed(void **state)
     jobq__batch_free(&out);
 }
 
-/* rule N4. */
+/* rule N4: a worker's description is listed until its lease expires. */
 static void test_n4_worker_record(void **state)
 {
     jobq_batch out = {0};
@@ -1100,7 +1101,7 @@ static void test_b138_counts(void **state)
     assert_int_equal(c.ready + c.delayed + c.reserved + c.dead + c.oldest_ready_at_ms, 0);
 }
 
-static size_t list_all_pages(jobq_list_params l, char *text, size_t size)
+static size_t list_all_pages(jobq_list_params l, char *ids, size_t size)
 {
     static jobq_batch page;
     char cursor[128];
@@ -1111,7 +1112,7 @@ static size_t list_all_pages(jobq_list_params l, char *text, size_t size)
         l.out = &page;
         assert_ok(jobq__store_list(store, &l));
         for (const jobq_record *r = page.first; r; r = r->next)
-            used += (size_t)snprintf(text + used, size - used, "%s%.*s", used ? " " : "",
+            used += (size_t)snprintf(ids + used, size - used, "%s%.*s", used ? " " : "",
                                      (int)r->id.n, (const char *)r->id.p);
         pages++;
         assert_true(!page.first == !l.last.p);
@@ -1129,7 +1130,7 @@ static size_t list_all_pages(jobq_list_params l, char *text, size_t size)
 }
 
 /* The cursor of the last page can be used to list jobs that are added later. */
-static void check_last(jobq_list_params l)
+static void check_last_cursor(jobq_list_params l)
 {
     jobq_batch first = {0}, second = {0};
     jobq_push item = job_item("d9", "q");
@@ -1150,7 +1151,7 @@ static void check_last(jobq_list_params l)
 static void test_lists_with_cursors(void **state)
 {
     jobq_list_params l = {.queue = TEXT("q"), .limit = 2};
-    char text[512] = "", id[8];
+    char ids[512] = "", id[8];
 
     (void)state;
     for (int i = 0; i < 5; i++) {
@@ -1165,28 +1166,28 @@ static void test_lists_with_cursors(void **state)
         item.delay_ms = 100000 - i * 1000;
         push_item(&item);
     }
-    assert_int_equal(list_all_pages(l, text, sizeof(text)), 3);
-    assert_string_equal(text, "r1 r3 r0 r2 r4");
-    l.state = 1;
-    text[0] = '\0';
-    list_all_pages(l, text, sizeof(text));
-    assert_string_equal(text, "d4 d3 d2 d1 d0");
+    assert_int_equal(list_all_pages(l, ids, sizeof(ids)), 3);
+    assert_string_equal(ids, "r1 r3 r0 r2 r4");
+    l.state = JOB_DELAYED;
+    ids[0] = '\0';
+    list_all_pages(l, ids, sizeof(ids));
+    assert_string_equal(ids, "d4 d3 d2 d1 d0");
     l.limit = 5;
-    assert_int_equal(list_all_pages(l, text, sizeof(text)), 1); /* exactly full: no further page */
-    check_last(l);
+    assert_int_equal(list_all_pages(l, ids, sizeof(ids)), 1); /* exactly full: no further page */
+    check_last_cursor(l);
     begin_worker("w", 60000);
     reserve_jobs("w", "q", 3);
-    l.state = 2;
-    text[0] = '\0';
-    list_all_pages(l, text, sizeof(text));
-    assert_string_equal(text, "r0 r1 r3");
-    l.after = TEXT("nonsense");
+    l.state = JOB_RESERVED;
+    ids[0] = '\0';
+    list_all_pages(l, ids, sizeof(ids));
+    assert_string_equal(ids, "r0 r1 r3");
+    l.after = TEXT("invalid");
     assert_code(jobq__store_list(store, &l), JOBQ_EINVAL);
     l.after = jobq__slice(NULL, 0);
     l.queue = TEXT("unknown");
-    text[0] = '\0';
-    list_all_pages(l, text, sizeof(text));
-    assert_string_equal(text, "");
+    ids[0] = '\0';
+    list_all_pages(l, ids, sizeof(ids));
+    assert_string_equal(ids, "");
 }
 
 static void test_list_dead_jobs(void **state)
@@ -1195,8 +1196,8 @@ static void test_list_dead_jobs(void **state)
         const char *id, *queue, *name;
         uint8_t reason;
     } rows[] = {{"a", "q", "n1", 1}, {"b", "q", "n2", 2}, {"c", "r", "n1", 1}, {"d", "q", "n1", 3}};
-    jobq_list_params l = {.state = 4, .limit = 1};
-    char text[128] = "";
+    jobq_list_params l = {.state = JOB_DEAD, .limit = 1};
+    char ids[128] = "";
 
     (void)state;
     for (size_t i = 0; i < 4; i++) {
@@ -1210,20 +1211,20 @@ static void test_list_dead_jobs(void **state)
         settle_with("w", &s);
         pass_time(1000, 0);
     }
-    list_all_pages(l, text, sizeof(text));
-    assert_string_equal(text, "d c b a"); /* newest first, of all queues */
+    list_all_pages(l, ids, sizeof(ids));
+    assert_string_equal(ids, "d c b a"); /* newest first, of all queues */
     l.queue = TEXT("q");
-    list_all_pages(l, text, sizeof(text));
-    assert_string_equal(text, "d b a");
+    list_all_pages(l, ids, sizeof(ids));
+    assert_string_equal(ids, "d b a");
     l.name = TEXT("n1");
-    list_all_pages(l, text, sizeof(text));
-    assert_string_equal(text, "d a");
+    list_all_pages(l, ids, sizeof(ids));
+    assert_string_equal(ids, "d a");
     l.reason = 3;
-    list_all_pages(l, text, sizeof(text));
-    assert_string_equal(text, "d");
-    l = (jobq_list_params){.state = 4, .limit = 10, .older_than_ms = 2500};
-    list_all_pages(l, text, sizeof(text));
-    assert_string_equal(text, "b a");
+    list_all_pages(l, ids, sizeof(ids));
+    assert_string_equal(ids, "d");
+    l = (jobq_list_params){.state = JOB_DEAD, .limit = 10, .older_than_ms = 2500};
+    list_all_pages(l, ids, sizeof(ids));
+    assert_string_equal(ids, "b a");
 }
 
 static void test_queues_sorted(void **state)
@@ -1258,14 +1259,17 @@ static void test_f4_retry_and_delete_dead_job(void **state)
     settle_with("w", &s);
     enqueued = find_job("a")->enqueued_at_ms;
     pass_time(60000, 60000);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "waiting", false), JOBQ_ENOTFOUND);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "waiting", false), JOBQ_ENOTFOUND);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "unknown", false), JOBQ_ENOTFOUND);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "waiting", false),
+                     JOBQ_ENOTFOUND);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "waiting", false),
+                     JOBQ_ENOTFOUND);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "unknown", false),
+                     JOBQ_ENOTFOUND);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", true), 0); /* dry run */
-    assert_int_equal(find_job("a")->state, 4);
+    assert_int_equal(find_job("a")->state, JOB_DEAD);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
     r = find_job("a");
-    assert_int_equal(r->state, 0);
+    assert_int_equal(r->state, JOB_READY);
     assert_int_equal(r->counters.failures, 0);
     assert_int_equal(r->counters.deliveries, 0);
     assert_int_equal(r->fence, 1);
@@ -1361,7 +1365,7 @@ static int run_basic_operations(const char *id, const char *queue)
 /* Fails each allocation in turn. The call must return an error and leave the job either in exactly
  * one state or not stored. Server drivers reconnect to the same store in each round. They may
  * return JOBQ_EUNKNOWN if the allocation fails between a command and its reply. */
-static void test_short_memory(void **state)
+static void test_allocation_failures(void **state)
 {
     const bool host = contract_has(JOBQ_FEATURE_HOST_CLOCK);
     const char *dsn = host ? NULL : driver->fresh_dsn();
@@ -1395,126 +1399,127 @@ static void test_features(void **state)
 
 /* ---- the suite ------------------------------------------------------------------------------- */
 
-#define ROW(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
+#define CONTRACT_TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
 static const struct CMUnitTest shared[] = {
-    ROW(test_features),
-    ROW(test_push_keeps_every_field),
-    ROW(test_push_absent_is_not_empty),
-    ROW(test_b5_duplicate_id_in_any_state),
-    ROW(test_b6_unique_key),
-    ROW(test_b6_unique_key_and_death),
-    ROW(test_b3_batch_has_per_item_results),
-    ROW(test_push_larger_than_a_batch),
-    ROW(test_b3_refused_in_a_large_call),
-    ROW(test_b3_most_of_a_large_call),
-    ROW(test_c1_lines_of_a_large_call),
-    ROW(test_c1_due_after_a_large_call),
-    ROW(test_b6_replaced_in_a_large_call),
-    ROW(test_push_refuses_bad_arguments),
-    ROW(test_b141_names_do_not_collide),
-    ROW(test_a5_large_and_binary_bodies),
-    ROW(test_c1_order),
-    ROW(test_c1_queues_in_order),
-    ROW(test_c1_requeue_keeps_position),
-    ROW(test_reserve_stops_at_bytes),
-    ROW(test_exhausted_is_never_wrong),
-    ROW(test_b049_reserves_distinct_jobs),
-    ROW(test_b9_delay),
-    ROW(test_c8_promotion_is_bounded),
-    ROW(test_retry_with_delay),
-    ROW(test_next_due_of_exchange),
-    ROW(test_c3_stale_tokens),
-    ROW(test_c3_deleted_job_token_rejected),
-    ROW(test_result_per_settlement),
-    ROW(test_c3_stale_amid_neighbours),
-    ROW(test_c3_twice_amid_neighbours),
-    ROW(test_c5_exchange_stores_running_list),
-    ROW(test_b048_late_failure),
-    ROW(test_f1_dead_keeps_everything),
-    ROW(test_done_is_kept),
-    ROW(test_b062_large_counters),
-    ROW(test_c5_crash_and_loss),
-    ROW(test_b037_history_names_lost_worker),
-    ROW(test_c12_wall_clock_steps),
-    ROW(test_c10_lease_duration_per_worker),
-    ROW(test_stalls_in_a_row_are_a_crash),
-    ROW(test_expired_lease_usable_until_rescue),
-    ROW(test_no_rescue_during_grace_period),
-    ROW(test_rescued_jobs_fetch_limit),
-    ROW(test_list_reserved_and_deregister),
-    ROW(test_n4_worker_record),
-    ROW(test_c5_expired_leases_are_listed),
-    ROW(test_b138_counts),
-    ROW(test_lists_with_cursors),
-    ROW(test_list_dead_jobs),
-    ROW(test_queues_sorted),
-    ROW(test_f4_retry_and_delete_dead_job),
-    ROW(test_l1_pause_and_resume),
-    ROW(test_l1_paused_queue_takes_pushes),
-    ROW(test_l2_generation),
-    ROW(test_control_value_is_told),
-    ROW(test_l3_cancel_what_waits),
-    ROW(test_f4_cancelled_and_kept),
-    ROW(test_l3_cancel_what_runs),
-    ROW(test_l3_wish_is_kept),
-    ROW(test_clear),
-    ROW(test_f6_follow),
-    ROW(test_f6_hidden_queue),
-    ROW(test_b4_capacity),
-    ROW(test_b4_room_for_a_follower),
-    ROW(test_b4_capacity_of_a_batch),
-    ROW(test_b4_only_if_none),
-    ROW(test_b6_replace_what_waits),
-    ROW(test_b6_replaced_is_not_taken_back),
-    ROW(test_b6_max_wait),
-    ROW(test_b6_one_follower),
-    ROW(test_b6_follower_takes_over),
-    ROW(test_b6_follower_can_go),
-    ROW(test_b6_key_given_up),
-    ROW(test_f4_retention),
-    ROW(test_n7_outcome),
-    ROW(test_n7_token_stays),
-    ROW(test_b5_kept_bare),
-    ROW(test_b5_free_in_time),
-    ROW(test_b6_promises_are_kept),
-    ROW(test_n1_minutes),
-    ROW(test_b7_guard),
-    ROW(test_o1_effect),
-    ROW(test_n5_audit),
-    ROW(test_n5_audit_after_a_loss),
-    ROW(test_n5_audit_of_a_hidden_queue),
-    ROW(test_n5_examine),
-    ROW(test_find_with_a_queue),
-    ROW(test_wait),
-    ROW(test_now),
-    ROW(test_c9_wait_hears_signals),
-    ROW(test_c7_wakes),
-    ROW(test_n7_wait_for_a_job),
-    ROW(test_n7_woken_by_its_end),
-    ROW(test_c7_idle),
-    ROW(test_k4_fork),
-    ROW(test_schema_race),
-    ROW(test_b3_stored_together),
-    ROW(test_c3_crowd),
-    ROW(test_short_memory),
-    ROW(test_model),
-    ROW(test_nothing_is_left),
+    CONTRACT_TEST(test_features),
+    CONTRACT_TEST(test_push_keeps_every_field),
+    CONTRACT_TEST(test_push_absent_is_not_empty),
+    CONTRACT_TEST(test_b5_duplicate_id_in_any_state),
+    CONTRACT_TEST(test_b6_unique_key),
+    CONTRACT_TEST(test_b6_unique_key_and_death),
+    CONTRACT_TEST(test_b3_batch_has_per_item_results),
+    CONTRACT_TEST(test_push_larger_than_a_batch),
+    CONTRACT_TEST(test_b3_large_batch_with_rejected_items),
+    CONTRACT_TEST(test_b3_large_batch_of_duplicates),
+    CONTRACT_TEST(test_c1_large_batch_order),
+    CONTRACT_TEST(test_c1_large_delayed_batch_order),
+    CONTRACT_TEST(test_b6_replacement_within_a_batch),
+    CONTRACT_TEST(test_push_rejects_invalid_arguments),
+    CONTRACT_TEST(test_b141_names_do_not_collide),
+    CONTRACT_TEST(test_a5_large_and_binary_bodies),
+    CONTRACT_TEST(test_c1_order),
+    CONTRACT_TEST(test_c1_queues_in_order),
+    CONTRACT_TEST(test_c1_requeue_keeps_position),
+    CONTRACT_TEST(test_reserve_stops_at_bytes),
+    CONTRACT_TEST(test_exhausted_is_never_wrong),
+    CONTRACT_TEST(test_b049_reserves_distinct_jobs),
+    CONTRACT_TEST(test_b9_delay),
+    CONTRACT_TEST(test_c8_promotion_is_bounded),
+    CONTRACT_TEST(test_retry_with_delay),
+    CONTRACT_TEST(test_next_due_of_exchange),
+    CONTRACT_TEST(test_c3_stale_tokens),
+    CONTRACT_TEST(test_c3_deleted_job_token_rejected),
+    CONTRACT_TEST(test_result_per_settlement),
+    CONTRACT_TEST(test_c3_stale_token_in_a_large_batch),
+    CONTRACT_TEST(test_c3_duplicate_settlement_in_a_batch),
+    CONTRACT_TEST(test_c5_exchange_stores_running_list),
+    CONTRACT_TEST(test_b048_late_failure),
+    CONTRACT_TEST(test_f1_dead_keeps_everything),
+    CONTRACT_TEST(test_done_job_is_retained),
+    CONTRACT_TEST(test_b062_large_counters),
+    CONTRACT_TEST(test_c5_crash_and_stall),
+    CONTRACT_TEST(test_b037_history_names_lost_worker),
+    CONTRACT_TEST(test_c12_wall_clock_steps),
+    CONTRACT_TEST(test_c10_lease_duration_per_worker),
+    CONTRACT_TEST(test_consecutive_stalls_are_a_crash),
+    CONTRACT_TEST(test_expired_lease_usable_until_rescue),
+    CONTRACT_TEST(test_no_rescue_during_grace_period),
+    CONTRACT_TEST(test_rescued_jobs_fetch_limit),
+    CONTRACT_TEST(test_list_reserved_and_deregister),
+    CONTRACT_TEST(test_n4_worker_record),
+    CONTRACT_TEST(test_c5_expired_leases_are_listed),
+    CONTRACT_TEST(test_b138_counts),
+    CONTRACT_TEST(test_lists_with_cursors),
+    CONTRACT_TEST(test_list_dead_jobs),
+    CONTRACT_TEST(test_queues_sorted),
+    CONTRACT_TEST(test_f4_retry_and_delete_dead_job),
+    CONTRACT_TEST(test_l1_pause_and_resume),
+    CONTRACT_TEST(test_l1_paused_queue_accepts_pushes),
+    CONTRACT_TEST(test_l2_generation),
+    CONTRACT_TEST(test_control_version_is_reported),
+    CONTRACT_TEST(test_l3_cancel_waiting_job),
+    CONTRACT_TEST(test_f4_retention_of_cancelled_job),
+    CONTRACT_TEST(test_l3_cancel_running_job),
+    CONTRACT_TEST(test_l3_cancel_request_survives_redelivery),
+    CONTRACT_TEST(test_clear),
+    CONTRACT_TEST(test_f6_failure_hook_is_stored_atomically),
+    CONTRACT_TEST(test_f6_internal_queue_is_not_listed),
+    CONTRACT_TEST(test_b4_capacity),
+    CONTRACT_TEST(test_b4_successor_needs_capacity),
+    CONTRACT_TEST(test_b4_capacity_of_a_batch),
+    CONTRACT_TEST(test_b4_default_capacity),
+    CONTRACT_TEST(test_b6_replace_waiting_job),
+    CONTRACT_TEST(test_b6_replace_rescued_job),
+    CONTRACT_TEST(test_b6_max_wait),
+    CONTRACT_TEST(test_b6_one_successor),
+    CONTRACT_TEST(test_b6_successor_acquires_the_key),
+    CONTRACT_TEST(test_b6_cancel_and_clear_successor),
+    CONTRACT_TEST(test_b6_key_released_at_start),
+    CONTRACT_TEST(test_f4_retention),
+    CONTRACT_TEST(test_n7_progress_and_result),
+    CONTRACT_TEST(test_n7_progress_keeps_the_token),
+    CONTRACT_TEST(test_b5_tombstone_has_no_body),
+    CONTRACT_TEST(test_b5_id_is_free_after_retention),
+    CONTRACT_TEST(test_b6_replace_keeps_retention_flags),
+    CONTRACT_TEST(test_n1_metrics),
+    CONTRACT_TEST(test_b7_guard),
+    CONTRACT_TEST(test_o1_fenced_statement),
+    CONTRACT_TEST(test_n5_audit),
+    CONTRACT_TEST(test_n5_audit_after_lease_expiry),
+    CONTRACT_TEST(test_n5_audit_of_an_internal_queue),
+    CONTRACT_TEST(test_n5_diagnose),
+    CONTRACT_TEST(test_find_with_a_queue),
+    CONTRACT_TEST(test_wait),
+    CONTRACT_TEST(test_now),
+    CONTRACT_TEST(test_c9_signal_interrupts_wait),
+    CONTRACT_TEST(test_c7_push_wakes_a_waiting_worker),
+    CONTRACT_TEST(test_n7_wait_for_a_job),
+    CONTRACT_TEST(test_n7_finished_job_wakes_its_waiter),
+    CONTRACT_TEST(test_c7_idle_wait_uses_little_cpu),
+    CONTRACT_TEST(test_k4_fork),
+    CONTRACT_TEST(test_schema_race),
+    CONTRACT_TEST(test_b3_batch_is_atomic),
+    CONTRACT_TEST(test_c3_concurrent_workers),
+    CONTRACT_TEST(test_allocation_failures),
+    CONTRACT_TEST(test_model),
+    CONTRACT_TEST(test_random_workload_leaks_nothing),
 };
 
-enum { SHARED = sizeof(shared) / sizeof(shared[0]), OWN = 96 };
+enum { SHARED = sizeof(shared) / sizeof(shared[0]), MAX_DRIVER_TESTS = 96 };
 
-int contract_main(const contract_driver *which, const struct CMUnitTest *own, size_t own_count)
+int contract_main(const contract_driver *tested_driver, const struct CMUnitTest *own,
+                  size_t own_count)
 {
-    struct CMUnitTest all[SHARED + OWN];
+    struct CMUnitTest all[SHARED + MAX_DRIVER_TESTS];
 
-    driver = which;
+    driver = tested_driver;
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY")); /* a pattern: test_c1_* */
     memcpy(all, shared, sizeof(shared));
-    for (size_t i = 0; i < own_count && i < OWN; i++) {
+    for (size_t i = 0; i < own_count && i < MAX_DRIVER_TESTS; i++) {
         all[SHARED + i] = own[i];
         all[SHARED + i].setup_func = set_up;
         all[SHARED + i].teardown_func = tear_down;
     }
-    return _cmocka_run_group_tests(which->name, all, SHARED + own_count, NULL, NULL);
+    return _cmocka_run_group_tests(tested_driver->name, all, SHARED + own_count, NULL, NULL);
 }

@@ -27,6 +27,11 @@ int contract_main(const contract_driver *driver, const struct CMUnitTest *own, s
 
 /* ---- helpers --------------------------------------------------------------------------------- */
 
+/* Values of jobq_record.state, jobq_push.result and jobq_record.reason. */
+enum { JOB_READY, JOB_DELAYED, JOB_RESERVED, JOB_DONE, JOB_DEAD };
+enum { PUSH_CONFLICT = 1, PUSH_REPLACED = 2 };
+enum { REASON_CANCELLED = 11 };
+
 /* The current test's store. */
 extern jobq__store *store;
 jobq__store *contract_open(const char *dsn);
@@ -39,37 +44,38 @@ void contract_check(void);           /* runs the driver's consistency check */
 void pass_time(int64_t wall_ms, int64_t boot_ms);
 int64_t store_now(void);
 /* Skips the test and prints the reason. */
-void skip_because(const char *why);
+void skip_because(const char *reason);
 /* Skips the test unless the store has the feature. */
-void need_feature(uint64_t feature, const char *what);
+void need_feature(uint64_t feature, const char *description);
 
 /* Tests defined in other files. */
-void test_model(void **state);    /* model.c */
-void test_c7_wakes(void **state); /* from here: several.c */
-void test_c7_idle(void **state);
+void test_model(void **state);                          /* model.c */
+void test_c7_push_wakes_a_waiting_worker(void **state); /* from here: concurrency.c */
+void test_c7_idle_wait_uses_little_cpu(void **state);
 void test_n7_wait_for_a_job(void **state);
-void test_n7_woken_by_its_end(void **state);
-void test_c9_wait_hears_signals(void **state);
+void test_n7_finished_job_wakes_its_waiter(void **state);
+void test_c9_signal_interrupts_wait(void **state);
 void test_k4_fork(void **state);
 void test_schema_race(void **state);
-void test_b3_stored_together(void **state);
-void test_c3_crowd(void **state);
-void test_b3_refused_in_a_large_call(void **state); /* from here: large.c */
-void test_b3_most_of_a_large_call(void **state);
-void test_c1_lines_of_a_large_call(void **state);
-void test_c1_due_after_a_large_call(void **state);
-void test_b6_replaced_in_a_large_call(void **state);
-void test_c3_stale_amid_neighbours(void **state);
-void test_c3_twice_amid_neighbours(void **state);
+void test_b3_batch_is_atomic(void **state);
+void test_c3_concurrent_workers(void **state);
+void test_b3_large_batch_with_rejected_items(void **state); /* from here: large_batches.c */
+void test_b3_large_batch_of_duplicates(void **state);
+void test_c1_large_batch_order(void **state);
+void test_c1_large_delayed_batch_order(void **state);
+void test_b6_replacement_within_a_batch(void **state);
+void test_c3_stale_token_in_a_large_batch(void **state);
+void test_c3_duplicate_settlement_in_a_batch(void **state);
 void test_c5_exchange_stores_running_list(void **state);
 
+/* Converts a C string to a slice. */
 #define TEXT(s) jobq__slice((s), strlen(s))
 
 jobq_push job_item(const char *id, const char *queue); /* name "test", priority 0, body "body" */
 void push_job(const char *id, const char *queue);      /* must be stored */
 int push_item(jobq_push *item);                        /* returns item->result */
 void begin_worker(const char *worker, int64_t lease_ms);
-/* reserve_jobs() leaves up to `want` jobs in `got`, valid until its next call. */
+/* The jobs returned by the last reserve_jobs() or reserve_one(). */
 extern jobq_batch got;
 size_t reserve_jobs(const char *worker, const char *queue, size_t want);
 /* Reserves and returns one job. Fails the test if there is none, or if `id` is given and
@@ -78,10 +84,10 @@ jobq_record *reserve_one(const char *worker, const char *queue, const char *id);
 jobq_settlement settlement(const jobq_record *record, int op);
 int settle_with(const char *worker, jobq_settlement *s); /* returns s->result */
 /* Retries or deletes one dead job and returns its result code. */
-int update_dead_job(jobq__store *where, int what, const char *id, bool dry_run);
+int update_dead_job(jobq__store *target, int action, const char *id, bool dry_run);
 int settle_op(const char *worker, const jobq_record *record, int op);
 void expect_ids(const char *ids);    /* of `got`, in order: "a b c" */
-jobq_maintenance maintain_all(void); /* limit 1000, rescue enabled, loss cap 10 */
+jobq_maintenance maintain_all(void); /* limit 1000, rescue enabled, 10 stalls per crash */
 /* Runs maintenance without rescuing jobs. */
 jobq_maintenance maintain_without_workers(void);
 /* Rule C5, case B054: a reserved job is rescued after its worker's record was deleted manually.
@@ -90,6 +96,7 @@ jobq_maintenance maintain_without_workers(void);
 void expect_ownerless_jobs_rescued(void (*delete_records)(void), void (*make_scan_due)(void));
 const jobq_record *find_job(const char *id); /* NULL: not found */
 jobq_counts count_jobs(const char *queue);
+int64_t count_all_jobs(const char *queue); /* the number that counts towards the capacity */
 /* Stores `json` (ready, with a JSON body), "later" (delayed), "held" (reserved by worker-1) and
  * "dead" (reason 1). */
 void store_one_of_each(jobq_push *json);

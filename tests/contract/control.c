@@ -7,15 +7,15 @@
 
 #include <string.h>
 
-static jobq_batch shown;
+static jobq_batch output;
 
-static jobq_control control(int what, const char *queue, int64_t ttl_ms)
+static jobq_control control(int action, const char *queue, int64_t ttl_ms)
 {
-    jobq_control c = {.action = what, .ttl_ms = ttl_ms, .out = &shown};
+    jobq_control c = {.action = action, .ttl_ms = ttl_ms, .out = &output};
 
     if (queue)
         c.queue = TEXT(queue);
-    jobq__batch_reset(&shown);
+    jobq__batch_reset(&output);
     assert_ok(jobq__store_control(store, &c));
     return c;
 }
@@ -40,8 +40,11 @@ static const jobq_pause *find_pause(const jobq_control *c, const char *queue)
 
 static int cancel_job(const char *id, bool hard)
 {
-    jobq_cancel_params c = {
-        .id = TEXT(id), .hard = hard, .reason = 11, .history = TEXT("entry"), .result = 77};
+    jobq_cancel_params c = {.id = TEXT(id),
+                            .hard = hard,
+                            .reason = REASON_CANCELLED,
+                            .history = TEXT("entry"),
+                            .result = 77};
 
     assert_ok(jobq__store_cancel(store, &c));
     return c.result;
@@ -74,7 +77,7 @@ void test_l1_pause_and_resume(void **state)
     assert_int_equal(count_pauses(&c), 0);
 }
 
-void test_l1_paused_queue_takes_pushes(void **state)
+void test_l1_paused_queue_accepts_pushes(void **state)
 {
     (void)state;
     control(JOBQ_CONTROL_PAUSE, "q", 0);
@@ -98,8 +101,8 @@ void test_l2_generation(void **state)
     assert_int_equal(c.generation, generation);
 }
 
-/* The exchange, renew and wait operations all report a change of the control value. */
-void test_control_value_is_told(void **state)
+/* The exchange, renew and wait operations all report a change of the control version. */
+void test_control_version_is_reported(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq_control c = control(JOBQ_CONTROL_RESTART, NULL, 0);
@@ -132,15 +135,15 @@ void test_control_value_is_told(void **state)
 }
 
 /* L3: cancelling a ready, delayed or rescued job buries it immediately. */
-void test_l3_cancel_what_waits(void **state)
+void test_l3_cancel_waiting_job(void **state)
 {
-    static const char *const ids[] = {"ready", "delayed", "taken"};
+    static const char *const ids[] = {"ready", "delayed", "rescued"};
     jobq_push delayed = job_item("delayed", "q");
 
     (void)state;
-    push_job("taken", "q");
+    push_job("rescued", "q");
     begin_worker("w", 10000);
-    reserve_one("w", "q", "taken");
+    reserve_one("w", "q", "rescued");
     pass_time(11000, 11000);
     maintain_all();
     push_job("ready", "q");
@@ -152,8 +155,8 @@ void test_l3_cancel_what_waits(void **state)
 
         assert_int_equal(cancel_job(ids[i], false), 0);
         job = find_job(ids[i]);
-        assert_int_equal(job->state, 4);
-        assert_int_equal(job->reason, 11);
+        assert_int_equal(job->state, JOB_DEAD);
+        assert_int_equal(job->reason, REASON_CANCELLED);
         assert_true(job->died_at_ms > 0);
         assert_memory_equal(job->history[job->history_count - 1].p, "entry", 5);
         assert_int_equal(cancel_job(ids[i], true), JOBQ_ENOTFOUND);
@@ -168,20 +171,20 @@ void test_l3_cancel_what_waits(void **state)
 }
 
 /* Rule F4: after its retention period, a cancelled job cannot be retried and is deleted. */
-void test_f4_cancelled_and_kept(void **state)
+void test_f4_retention_of_cancelled_job(void **state)
 {
-    jobq_cancel_params c = {.id = TEXT("waits"), .reason = 11, .keep_ms = 5000};
+    jobq_cancel_params c = {.id = TEXT("waiting"), .reason = REASON_CANCELLED, .keep_ms = 5000};
 
     (void)state;
-    push_job("waits", "q");
+    push_job("waiting", "q");
     assert_ok(jobq__store_cancel(store, &c));
     assert_int_equal(c.result, 0);
-    assert_int_equal(find_job("waits")->keep_until_ms - find_job("waits")->died_at_ms, 5000);
+    assert_int_equal(find_job("waiting")->keep_until_ms - find_job("waiting")->died_at_ms, 5000);
     push_job("other", "q");
     assert_int_equal(cancel_job("other", false), 0);
     assert_int_equal(find_job("other")->keep_until_ms, 0);
     pass_time(6000, 6000);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "waits", false), JOBQ_ELIMIT);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "waiting", false), JOBQ_ELIMIT);
     maintain_all();
     assert_int_equal(count_jobs("q").dead, 1);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "other", false), 0);
@@ -189,9 +192,9 @@ void test_f4_cancelled_and_kept(void **state)
 
 /* L3: cancelling a running job records a request, which the worker sees in its list of reserved
  * jobs. */
-void test_l3_cancel_what_runs(void **state)
+void test_l3_cancel_running_job(void **state)
 {
-    jobq_batch held = {0};
+    jobq_batch reserved = {0};
     jobq_record *job;
 
     (void)state;
@@ -201,17 +204,17 @@ void test_l3_cancel_what_runs(void **state)
     assert_int_equal(job->cancel, JOBQ_CANCEL_NONE);
     assert_int_equal(cancel_job("a", true), JOBQ_EEXISTS);
     assert_int_equal(cancel_job("a", false), JOBQ_EEXISTS);
-    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &held));
-    assert_int_equal(held.first->cancel, JOBQ_CANCEL_HARD);
-    jobq__batch_free(&held);
-    assert_int_equal(find_job("a")->state, 2);
+    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &reserved));
+    assert_int_equal(reserved.first->cancel, JOBQ_CANCEL_HARD);
+    jobq__batch_free(&reserved);
+    assert_int_equal(find_job("a")->state, JOB_RESERVED);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     assert_null(find_job("a"));
     assert_int_equal(cancel_job("a", false), JOBQ_ENOTFOUND);
 }
 
 /* A cancellation request survives a release, a requeue and a rescue. The retry delay is skipped. */
-void test_l3_wish_is_kept(void **state)
+void test_l3_cancel_request_survives_redelivery(void **state)
 {
     jobq_settlement s;
 
@@ -230,7 +233,7 @@ void test_l3_wish_is_kept(void **state)
     maintain_all();
     assert_int_equal(reserve_one("v", "q", "a")->cancel, JOBQ_CANCEL_SOFT);
     s = settlement(got.first, JOBQ_OP_DEAD);
-    s.reason = 11;
+    s.reason = REASON_CANCELLED;
     assert_int_equal(settle_with("v", &s), 0);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
     assert_int_equal(reserve_one("v", "q", "a")->cancel, JOBQ_CANCEL_NONE);
@@ -243,8 +246,8 @@ void test_clear(void **state)
 
     (void)state;
     begin_worker("w", 30000);
-    push_job("held", "q");
-    reserve_one("w", "q", "held");
+    push_job("reserved", "q");
+    reserve_one("w", "q", "reserved");
     push_job("other", "p");
     push_job("dead", "q");
     reserve_one("w", "q", "dead");
@@ -262,7 +265,7 @@ void test_clear(void **state)
     assert_ok(jobq__store_clear(store, &c));
     assert_int_equal(c.cleared, 0);
     assert_false(c.more);
-    assert_non_null(find_job("held"));
+    assert_non_null(find_job("reserved"));
     assert_non_null(find_job("dead"));
     assert_non_null(find_job("other"));
     assert_null(find_job("delayed"));
@@ -274,9 +277,9 @@ void test_clear(void **state)
 }
 
 /* F6: the failure hook job is stored atomically with burying the job. */
-void test_f6_follow(void **state)
+void test_f6_failure_hook_is_stored_atomically(void **state)
 {
-    jobq_push follow = job_item("hook", "\x01q");
+    jobq_push hook = job_item("hook", "\x01q");
     jobq_settlement s;
 
     (void)state;
@@ -284,21 +287,21 @@ void test_f6_follow(void **state)
     begin_worker("w", 30000);
     reserve_one("w", "q", "a");
     s = settlement(got.first, JOBQ_OP_DEAD);
-    s.failure_hook = &follow;
+    s.failure_hook = &hook;
     memset(&s.token, 0, sizeof(s.token)); /* not current */
     assert_int_equal(settle_with("w", &s), JOBQ_ELEASE);
     assert_null(find_job("hook"));
     s.token = got.first->token;
     assert_int_equal(settle_with("w", &s), 0);
     assert_non_null(find_job("hook"));
-    assert_int_equal(find_job("a")->state, 4);
+    assert_int_equal(find_job("a")->state, JOB_DEAD);
     assert_int_equal(count_jobs("q").ready, 0);
     reserve_one("w", "\x01q", "hook");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
 }
 
 /* The internal queue for failure hooks is not listed. */
-void test_f6_hidden_queue(void **state)
+void test_f6_internal_queue_is_not_listed(void **state)
 {
     jobq_batch queues = {0};
 

@@ -8,15 +8,15 @@
 #include "contract/contract.h"
 
 void test_l1_pause_and_resume(void **state);
-void test_l1_paused_queue_takes_pushes(void **state);
+void test_l1_paused_queue_accepts_pushes(void **state);
 void test_l2_generation(void **state);
-void test_control_value_is_told(void **state);
-void test_l3_cancel_what_waits(void **state);
-void test_f4_cancelled_and_kept(void **state);
-void test_l3_cancel_what_runs(void **state);
-void test_l3_wish_is_kept(void **state);
+void test_control_version_is_reported(void **state);
+void test_l3_cancel_waiting_job(void **state);
+void test_f4_retention_of_cancelled_job(void **state);
+void test_l3_cancel_running_job(void **state);
+void test_l3_cancel_request_survives_redelivery(void **state);
 void test_clear(void **state);
-void test_f6_follow(void **state);
-void test_f6_hidden_queue(void **state);
+void test_f6_failure_hook_is_stored_atomically(void **state);
+void test_f6_internal_queue_is_not_listed(void **state);
 
 #endif

@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <string.h>
 
-static jobq_batch shown;
+static jobq_batch output;
 
-static int64_t limit_queue(const char *queue, int64_t value, bool only_if_none)
+static int64_t set_capacity(const char *queue, int64_t value, bool only_if_none)
 {
     jobq_capacity_params l = {.queue = TEXT(queue), .value = value, .only_if_none = only_if_none};
 
@@ -31,14 +31,14 @@ static int push_to(const char *id, const char *queue)
 void test_b4_capacity(void **state)
 {
     (void)state;
-    assert_int_equal(limit_queue("q", 3, false), 3);
+    assert_int_equal(set_capacity("q", 3, false), 3);
     assert_int_equal(count_jobs("q").capacity, 3);
     begin_worker("w", 30000);
     push_job("dead", "q");
     reserve_one("w", "q", "dead");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DEAD), 0);
-    push_job("held", "q");
-    reserve_one("w", "q", "held");
+    push_job("reserved", "q");
+    reserve_one("w", "q", "reserved");
     push_job("ready", "q");
     assert_int_equal(push_to("more", "q"), JOBQ_EFULL);
     assert_null(find_job("more"));
@@ -49,18 +49,18 @@ void test_b4_capacity(void **state)
     /* A dead job can be retried in a full queue (rule F4). */
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead", false), 0);
     assert_int_equal(push_to("even more", "q"), JOBQ_EFULL);
-    assert_int_equal(limit_queue("q", 0, false), 0);
+    assert_int_equal(set_capacity("q", 0, false), 0);
     assert_int_equal(push_to("even more", "q"), 0);
 }
 
 /* Rule B4: a successor counts towards the capacity. A full queue rejects a new successor and keeps
  * its existing jobs. */
-void test_b4_room_for_a_follower(void **state)
+void test_b4_successor_needs_capacity(void **state)
 {
     jobq_push item = job_item("first", "q");
 
     (void)state;
-    limit_queue("q", 2, false);
+    set_capacity("q", 2, false);
     begin_worker("w", 30000);
     push_job("gone", "q");
     reserve_one("w", "q", "gone");
@@ -70,26 +70,26 @@ void test_b4_room_for_a_follower(void **state)
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     reserve_one("w", "q", "first");
     item.id = TEXT("second");
-    assert_int_equal(push_item(&item), 2);
+    assert_int_equal(push_item(&item), PUSH_REPLACED);
     assert_string_equal(item.key_owner, "second");
     assert_int_equal(push_to("more", "q"), JOBQ_EFULL);
     assert_ok(jobq__store_push(store, &item, 1)); /* the same again: a duplicate id */
     assert_int_equal(item.result, JOBQ_EEXISTS);
     item.id = TEXT("third");
-    assert_int_equal(push_item(&item), 2); /* a replacement needs no capacity */
-    limit_queue("p", 2, false);
+    assert_int_equal(push_item(&item), PUSH_REPLACED); /* a replacement needs no capacity */
+    set_capacity("p", 2, false);
     push_job("other", "p");
-    item = job_item("held", "p");
+    item = job_item("reserved", "p");
     item.unique = TEXT("key");
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
     assert_int_equal(push_item(&item), 0);
     reserve_one("w", "p", "other");
     assert_int_equal(reserve_jobs("w", "p", 1), 1);
-    item.id = TEXT("follower");
+    item.id = TEXT("successor");
     assert_int_equal(push_item(&item), JOBQ_EFULL);
-    assert_null(find_job("follower"));
+    assert_null(find_job("successor"));
     assert_non_null(find_job("other"));
-    assert_non_null(find_job("held"));
+    assert_non_null(find_job("reserved"));
 }
 
 void test_b4_capacity_of_a_batch(void **state)
@@ -98,7 +98,7 @@ void test_b4_capacity_of_a_batch(void **state)
     static const char *const ids[] = {"a", "b", "c", "d"};
 
     (void)state;
-    limit_queue("q", 2, false);
+    set_capacity("q", 2, false);
     for (size_t i = 0; i < 4; i++)
         items[i] = job_item(ids[i], i == 1 ? "p" : "q");
     assert_ok(jobq__store_push(store, items, 4));
@@ -110,17 +110,17 @@ void test_b4_capacity_of_a_batch(void **state)
 }
 
 /* A capacity from the DSN does not override an existing setting. */
-void test_b4_only_if_none(void **state)
+void test_b4_default_capacity(void **state)
 {
     jobq_capacity_params l = {.queue = TEXT("q"), .read = true};
 
     (void)state;
     assert_ok(jobq__store_capacity(store, &l));
     assert_int_equal(l.capacity, 0);
-    assert_int_equal(limit_queue("q", 5, true), 5);
-    assert_int_equal(limit_queue("q", 7, true), 5);
-    assert_int_equal(limit_queue("q", 0, false), 0);
-    assert_int_equal(limit_queue("q", 7, true), 0);
+    assert_int_equal(set_capacity("q", 5, true), 5);
+    assert_int_equal(set_capacity("q", 7, true), 5);
+    assert_int_equal(set_capacity("q", 0, false), 0);
+    assert_int_equal(set_capacity("q", 7, true), 0);
 }
 
 /* ---- unique keys ----------------------------------------------------------------------------- */
@@ -148,16 +148,16 @@ static void assert_body(const char *id, const char *body)
 
 /* Rule B6, debounce: the job keeps the id of the first push and takes the body and due time of the
  * last. */
-void test_b6_replace_what_waits(void **state)
+void test_b6_replace_waiting_job(void **state)
 {
     (void)state;
     assert_int_equal(push_keyed("first", "1", 60000, 0), 0);
-    assert_int_equal(push_keyed("second", "2", 90000, 0), 2);
+    assert_int_equal(push_keyed("second", "2", 90000, 0), PUSH_REPLACED);
     assert_null(find_job("second"));
     assert_body("first", "2");
     assert_int_equal(count_jobs("q").delayed, 1);
     assert_true(find_job("first")->available_at_ms >= store_now() + 80000);
-    assert_int_equal(push_keyed("third", "3", 0, 0), 2);
+    assert_int_equal(push_keyed("third", "3", 0, 0), PUSH_REPLACED);
     assert_int_equal(count_jobs("q").ready, 1);
     assert_int_equal(count_jobs("q").delayed, 0);
     assert_body("first", "3");
@@ -166,7 +166,7 @@ void test_b6_replace_what_waits(void **state)
 }
 
 /* Replacing a rescued job resets its rescued flag and its counters (rules B6, C5). */
-void test_b6_replaced_is_not_taken_back(void **state)
+void test_b6_replace_rescued_job(void **state)
 {
     (void)state;
     begin_worker("w", 30000);
@@ -174,7 +174,7 @@ void test_b6_replaced_is_not_taken_back(void **state)
     reserve_one("w", "q", "first");
     pass_time(31000, 31000);
     maintain_all();
-    assert_int_equal(push_keyed("second", "new", 0, 0), 2);
+    assert_int_equal(push_keyed("second", "new", 0, 0), PUSH_REPLACED);
     begin_worker("w2", 30000);
     reserve_one("w2", "q", "first");
     assert_false(got.first->was_rescued);
@@ -183,11 +183,11 @@ void test_b6_replaced_is_not_taken_back(void **state)
     assert_int_equal(settle_op("w2", got.first, JOBQ_OP_DONE), 0);
 }
 
-/* Job headers (see doc/reference/payload.md). The first retains the id for 30 s and is tracked. The second
- * retains it for 20 s, is untracked and allows five tries. */
-#define REMEMBERED(ms) "\xa1i\xd3\0\0\0\0\0\0" ms "\xa1k"
-static const char tracked[] = "\1m\x82" REMEMBERED("\x75\x30") "\xc3";
-static const char tried[] = "\1j\x83" REMEMBERED("\x4e\x20") "\xc2\xa1t\5";
+/* Job headers (see doc/reference/payload.md). The first retains the id for 30 s and is tracked. The
+ * second retains it for 20 s, is untracked and allows five tries. */
+#define RETENTION_FLAGS(ms) "\xa1i\xd3\0\0\0\0\0\0" ms "\xa1k"
+static const char tracked[] = "\1m\x82" RETENTION_FLAGS("\x75\x30") "\xc3";
+static const char with_tries[] = "\1j\x83" RETENTION_FLAGS("\x4e\x20") "\xc2\xa1t\5";
 
 static int push_with_header(const char *id, const char *header, size_t size)
 {
@@ -199,16 +199,16 @@ static int push_with_header(const char *id, const char *header, size_t size)
     return push_item(&item);
 }
 
-void test_b6_promises_are_kept(void **state)
+void test_b6_replace_keeps_retention_flags(void **state)
 {
-    static const char both[] = "\1j\x83" REMEMBERED("\x75\x30") "\xc3\xa1t\5";
+    static const char both[] = "\1j\x83" RETENTION_FLAGS("\x75\x30") "\xc3\xa1t\5";
     const jobq_record *found;
     int64_t enqueued_at_ms;
 
     (void)state;
     assert_int_equal(push_with_header("first", tracked, sizeof(tracked)), 0);
     pass_time(1000, 1000);
-    assert_int_equal(push_with_header("second", tried, sizeof(tried)), 2);
+    assert_int_equal(push_with_header("second", with_tries, sizeof(with_tries)), PUSH_REPLACED);
     found = find_job("first");
     enqueued_at_ms = found->enqueued_at_ms;
     assert_true(found->deadline_base_ms >= enqueued_at_ms + 1000);
@@ -216,11 +216,11 @@ void test_b6_promises_are_kept(void **state)
     assert_memory_equal(found->header.p, both, sizeof(both) - 1);
     assert_body("second", "first");
     found = find_job("second");
-    assert_int_equal(found->state, 3);
+    assert_int_equal(found->state, JOB_DONE);
     assert_int_equal(found->fence, 0);
     assert_int_equal(found->enqueued_at_ms, enqueued_at_ms);
     assert_int_equal(found->keep_until_ms, found->available_at_ms + 20000);
-    assert_int_equal(push_with_header("second", tried, sizeof(tried)), JOBQ_EEXISTS);
+    assert_int_equal(push_with_header("second", with_tries, sizeof(with_tries)), JOBQ_EEXISTS);
     assert_int_equal(count_jobs("q").ready, 1);
     assert_string_equal(audit_orphans("q"), "");
     pass_time(21000, 21000);
@@ -229,7 +229,7 @@ void test_b6_promises_are_kept(void **state)
 }
 
 /* An id can be reused in any queue as soon as its retention ends, even before maintenance runs. */
-void test_b5_free_in_time(void **state)
+void test_b5_id_is_free_after_retention(void **state)
 {
     jobq_push again[] = {job_item("done", "other"), job_item("dead", "other")};
 
@@ -259,9 +259,9 @@ void test_b6_max_wait(void **state)
     (void)state;
     push_keyed("first", "1", 10000, 25000);
     pass_time(9000, 9000);
-    assert_int_equal(push_keyed("second", "2", 10000, 25000), 2);
+    assert_int_equal(push_keyed("second", "2", 10000, 25000), PUSH_REPLACED);
     pass_time(9000, 9000);
-    assert_int_equal(push_keyed("third", "3", 10000, 25000), 2);
+    assert_int_equal(push_keyed("third", "3", 10000, 25000), PUSH_REPLACED);
     assert_true(find_job("first")->available_at_ms <= store_now() + 7500);
     pass_time(30000, 30000);
     maintain_all();
@@ -271,25 +271,25 @@ void test_b6_max_wait(void **state)
     assert_body("first", "4");
 }
 
-/* While the key's holder runs, all pushes are merged into one successor. */
-void test_b6_one_follower(void **state)
+/* While the key's owner runs, all pushes are merged into one successor. */
+void test_b6_one_successor(void **state)
 {
     (void)state;
     push_keyed("first", "1", 0, 0);
     begin_worker("w", 30000);
     reserve_one("w", "q", "first");
-    assert_int_equal(push_keyed("second", "2", 0, 0), 2);
-    assert_int_equal(push_keyed("third", "3", 0, 0), 2);
+    assert_int_equal(push_keyed("second", "2", 0, 0), PUSH_REPLACED);
+    assert_int_equal(push_keyed("third", "3", 0, 0), PUSH_REPLACED);
     assert_null(find_job("third"));
     assert_body("second", "3");
     assert_int_equal(count_jobs("q").delayed, 1);
     assert_int_equal(count_jobs("q").ready, 0);
     maintain_all();
-    assert_int_equal(reserve_jobs("v", "q", 10), 0); /* blocked while the holder runs */
-    assert_int_equal(find_job("second")->state, 1);
+    assert_int_equal(reserve_jobs("v", "q", 10), 0); /* blocked while the owner runs */
+    assert_int_equal(find_job("second")->state, JOB_DELAYED);
 }
 
-void test_b6_follower_takes_over(void **state)
+void test_b6_successor_acquires_the_key(void **state)
 {
     static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_DEAD, JOBQ_OP_FREE_KEY};
 
@@ -302,7 +302,7 @@ void test_b6_follower_takes_over(void **state)
         snprintf(second, sizeof(second), "b%zu", i);
         assert_int_equal(push_keyed(first, "1", 0, 0), 0);
         reserve_one("w", "q", first);
-        assert_int_equal(push_keyed(second, "2", 0, 0), 2);
+        assert_int_equal(push_keyed(second, "2", 0, 0), PUSH_REPLACED);
         assert_int_equal(settle_op("w", got.first, ops[i]), 0);
         maintain_all();
         reserve_one("w", "q", second);
@@ -311,23 +311,23 @@ void test_b6_follower_takes_over(void **state)
 }
 
 /* A retried job keeps its key. A successor can be cancelled and cleared like any other job. */
-void test_b6_follower_can_go(void **state)
+void test_b6_cancel_and_clear_successor(void **state)
 {
-    jobq_cancel_params c = {.id = TEXT("second"), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT("second"), .reason = REASON_CANCELLED};
     jobq_clear_params clearing = {.queue = TEXT("q"), .limit = 10};
 
     (void)state;
     begin_worker("w", 30000);
     push_keyed("first", "1", 0, 0);
     reserve_one("w", "q", "first");
-    assert_int_equal(push_keyed("second", "2", 0, 0), 2);
+    assert_int_equal(push_keyed("second", "2", 0, 0), PUSH_REPLACED);
     assert_ok(jobq__store_cancel(store, &c));
     assert_int_equal(c.result, 0);
-    assert_int_equal(find_job("second")->state, 4);
-    assert_int_equal(push_keyed("third", "3", 0, 0), 2);
+    assert_int_equal(find_job("second")->state, JOB_DEAD);
+    assert_int_equal(push_keyed("third", "3", 0, 0), PUSH_REPLACED);
     assert_ok(jobq__store_clear(store, &clearing));
     assert_int_equal(clearing.cleared, 1);
-    assert_int_equal(push_keyed("fourth", "4", 0, 0), 2);
+    assert_int_equal(push_keyed("fourth", "4", 0, 0), PUSH_REPLACED);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
     reserve_one("w", "q", "first");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
@@ -337,7 +337,7 @@ void test_b6_follower_can_go(void **state)
 
 /* With unique_scope until_started, only the job's worker can release the key, and a retry does not
  * reacquire it. */
-void test_b6_key_given_up(void **state)
+void test_b6_key_released_at_start(void **state)
 {
     jobq_push item = job_item("next", "q");
     jobq_record *job;
@@ -347,14 +347,14 @@ void test_b6_key_given_up(void **state)
     begin_worker("w", 30000);
     push_keyed("first", "1", 0, 0);
     job = reserve_one("w", "q", "first");
-    assert_int_equal(push_item(&item), 1);
+    assert_int_equal(push_item(&item), PUSH_CONFLICT);
     assert_int_equal(settle_op("v", job, JOBQ_OP_FREE_KEY), JOBQ_ELEASE);
     assert_int_equal(settle_op("w", job, JOBQ_OP_FREE_KEY), 0);
-    assert_int_equal(find_job("first")->state, 2);
+    assert_int_equal(find_job("first")->state, JOB_RESERVED);
     assert_int_equal(push_item(&item), 0);
     assert_int_equal(settle_op("w", job, JOBQ_OP_RETRY), 0);
     item.id = TEXT("third");
-    assert_int_equal(push_item(&item), 1);
+    assert_int_equal(push_item(&item), PUSH_CONFLICT);
     assert_string_equal(item.key_owner, "next");
 }
 
@@ -385,7 +385,7 @@ void test_f4_retention(void **state)
 }
 
 /* Rule N7: the store keeps a running job's progress and a finished job's result. */
-void test_n7_outcome(void **state)
+void test_n7_progress_and_result(void **state)
 {
     jobq_settlement s;
 
@@ -397,13 +397,13 @@ void test_n7_outcome(void **state)
     s.stored_result = TEXT("half");
     assert_int_equal(settle_with("w", &s), 0);
     assert_memory_equal(find_job("a")->stored_result.p, "half", 4);
-    assert_int_equal(find_job("a")->state, 2);
+    assert_int_equal(find_job("a")->state, JOB_RESERVED);
     assert_int_equal(settle_with("v", &s), JOBQ_ELEASE);
     s.op = JOBQ_OP_DONE;
     s.keep_ms = 10000;
     s.stored_result = TEXT("whole");
     assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(find_job("a")->state, 3);
+    assert_int_equal(find_job("a")->state, JOB_DONE);
     assert_memory_equal(find_job("a")->stored_result.p, "whole", 5);
     pass_time(11000, 11000);
     maintain_all();
@@ -411,9 +411,9 @@ void test_n7_outcome(void **state)
 }
 
 /* Reporting progress or releasing the key leaves the job reserved under the same token. */
-void test_n7_token_stays(void **state)
+void test_n7_progress_keeps_the_token(void **state)
 {
-    jobq_batch held = {0};
+    jobq_batch reserved = {0};
     jobq_settlement s;
 
     (void)state;
@@ -425,15 +425,15 @@ void test_n7_token_stays(void **state)
         assert_int_equal(settle_with("w", &s), 0);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_FREE_KEY), 0);
     }
-    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &held));
-    assert_int_equal(held.count, 1);
-    assert_true(jobq__token_equal(held.first->token, got.first->token));
-    assert_int_equal(settle_op("w", held.first, JOBQ_OP_DONE), 0);
-    jobq__batch_free(&held);
+    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &reserved));
+    assert_int_equal(reserved.count, 1);
+    assert_true(jobq__token_equal(reserved.first->token, got.first->token));
+    assert_int_equal(settle_op("w", reserved.first, JOBQ_OP_DONE), 0);
+    jobq__batch_free(&reserved);
     assert_null(find_job("a"));
 }
 
-void test_b5_kept_bare(void **state)
+void test_b5_tombstone_has_no_body(void **state)
 {
     jobq_settlement s;
 
@@ -454,15 +454,15 @@ static size_t read_metrics(const char *queue, int64_t from, jobq_read_metrics_pa
 {
     size_t n = 0;
 
-    *m = (jobq_read_metrics_params){.queue = TEXT(queue), .from_minute = from, .out = &shown};
-    jobq__batch_reset(&shown);
+    *m = (jobq_read_metrics_params){.queue = TEXT(queue), .from_minute = from, .out = &output};
+    jobq__batch_reset(&output);
     assert_ok(jobq__store_read_metrics(store, m));
     for (const jobq_metrics_record *minute = m->records; minute; minute = minute->next)
         n++;
     return n;
 }
 
-void test_n1_minutes(void **state)
+void test_n1_metrics(void **state)
 {
     const int64_t now = store_now() / 60000;
     jobq_metrics_record metrics[3] = {{.queue = TEXT("q"), .minute = now, .counts = {5, 4, 0, 1}},
@@ -484,14 +484,14 @@ void test_n1_minutes(void **state)
     assert_int_equal(read_metrics("none", 0, &m), 0);
 }
 
-/* ---- guards and effects ---------------------------------------------------------------------- */
+/* ---- guards and fenced statements ------------------------------------------------------------ */
 
 /* Selects the statement that uses this store's placeholder syntax. */
-static const char *select_dialect(const char *with_mark, const char *with_number)
+static const char *select_dialect(const char *with_question_marks, const char *with_numbers)
 {
     const bool numbers = strcmp(jobq__store_driver(store)->name, "postgresql") == 0;
 
-    return numbers ? with_number : with_mark;
+    return numbers ? with_numbers : with_question_marks;
 }
 
 static jobq_statement statement_of(const char *text, const jobq_param *params, size_t count)
@@ -521,10 +521,10 @@ void test_b7_guard(void **state)
     assert_null(find_job("b"));
 }
 
-/* Rule O1: an effect executes only while the attempt owns the job. */
-void test_o1_effect(void **state)
+/* Rule O1: a fenced statement executes only while the attempt owns the job. */
+void test_o1_fenced_statement(void **state)
 {
-    jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &shown};
+    jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &output};
 
     (void)state;
     need_feature(JOBQ_FEATURE_TX_STATEMENT, "SQL");
@@ -532,7 +532,7 @@ void test_o1_effect(void **state)
     begin_worker("w", 30000);
     e.token = reserve_one("w", "q", "a")->token;
     e.id = TEXT("a");
-    jobq__batch_reset(&shown);
+    jobq__batch_reset(&output);
     e.statement = statement_of("SELECT 41 + 1", NULL, 0);
     assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.result, 0);
@@ -560,13 +560,13 @@ typedef struct {
 
 static audit_totals audit_queue(const char *queue, size_t limit)
 {
-    jobq_audit a = {.queue = TEXT(queue), .limit = limit, .out = &shown};
+    jobq_audit a = {.queue = TEXT(queue), .limit = limit, .out = &output};
     char cursor[200];
     audit_totals sum = {0};
     size_t n = 0;
 
     do {
-        jobq__batch_reset(&shown);
+        jobq__batch_reset(&output);
         assert_ok(jobq__store_audit(store, &a));
         for (int i = 0; i < 5; i++)
             sum.seen[i] += a.seen[i];
@@ -594,17 +594,18 @@ const char *audit_orphans(const char *queue)
 
 const char *diagnose_findings(int severity)
 {
-    static char words[2000];
-    jobq_diagnose_params e = {.out = &shown};
+    static char findings[2000];
+    jobq_diagnose_params e = {.out = &output};
     size_t n = 0;
 
-    words[0] = '\0';
-    jobq__batch_reset(&shown);
+    findings[0] = '\0';
+    jobq__batch_reset(&output);
     jobq__store_diagnose(store, &e);
     for (const jobq_finding_record *r = e.findings; r; r = r->next)
-        if (r->severity == severity && n < sizeof(words))
-            n += (size_t)snprintf(words + n, sizeof(words) - n, "%s: %s; ", r->check, r->text);
-    return words;
+        if (r->severity == severity && n < sizeof(findings))
+            n +=
+                (size_t)snprintf(findings + n, sizeof(findings) - n, "%s: %s; ", r->check, r->text);
+    return findings;
 }
 
 static void settle_as(const char *id, int op, int64_t keep_ms)
@@ -621,7 +622,7 @@ static void settle_as(const char *id, int op, int64_t keep_ms)
 void test_n5_audit(void **state)
 {
     jobq_push later = job_item("later", "q");
-    jobq_cancel_params c = {.reason = 11};
+    jobq_cancel_params c = {.reason = REASON_CANCELLED};
     audit_totals sum;
 
     (void)state;
@@ -631,32 +632,32 @@ void test_n5_audit(void **state)
     settle_as("gone", JOBQ_OP_DONE, 0);
     later.delay_ms = 1000000;
     push_item(&later);
-    push_keyed("holder", "1", 0, 0);
-    reserve_one("w", "q", "holder");
-    assert_int_equal(push_keyed("follower", "2", 0, 0), 2);
-    push_job("back", "q");
-    assert_int_equal(settle_op("w", reserve_one("w", "q", "back"), JOBQ_OP_RETRY), 0);
+    push_keyed("owner", "1", 0, 0);
+    reserve_one("w", "q", "owner");
+    assert_int_equal(push_keyed("successor", "2", 0, 0), PUSH_REPLACED);
+    push_job("retried", "q");
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "retried"), JOBQ_OP_RETRY), 0);
     push_job("ready", "q");
     push_job("else", "p");
     for (size_t limit = 1; limit <= 1000; limit += 333) {
         sum = audit_queue("q", limit);
         assert_string_equal(sum.ids, "");
-        assert_int_equal(sum.seen[0], 2);
-        assert_int_equal(sum.seen[1], 2);
-        assert_int_equal(sum.seen[2], 1);
-        assert_int_equal(sum.seen[3], 1);
-        assert_int_equal(sum.seen[4], 1);
+        assert_int_equal(sum.seen[JOB_READY], 2);
+        assert_int_equal(sum.seen[JOB_DELAYED], 2);
+        assert_int_equal(sum.seen[JOB_RESERVED], 1);
+        assert_int_equal(sum.seen[JOB_DONE], 1);
+        assert_int_equal(sum.seen[JOB_DEAD], 1);
     }
     assert_true(audit_queue("q", 1).pages >= 7);
-    assert_int_equal(audit_queue("p", 10).seen[0], 1);
-    assert_int_equal(audit_queue("nobody's", 10).seen[0], 0);
-    c.id = TEXT("follower");
+    assert_int_equal(audit_queue("p", 10).seen[JOB_READY], 1);
+    assert_int_equal(audit_queue("unused", 10).seen[JOB_READY], 0);
+    c.id = TEXT("successor");
     assert_ok(jobq__store_cancel(store, &c)); /* dead, while another job holds its key */
     assert_string_equal(audit_orphans("q"), "");
 }
 
 /* The audit counts a job with an expired lease as reserved until it is rescued. */
-void test_n5_audit_after_a_loss(void **state)
+void test_n5_audit_after_lease_expiry(void **state)
 {
     audit_totals sum;
 
@@ -667,36 +668,36 @@ void test_n5_audit_after_a_loss(void **state)
     pass_time(2000, 2000);
     sum = audit_queue("q", 10);
     assert_string_equal(sum.ids, "");
-    assert_int_equal(sum.seen[2], 1);
+    assert_int_equal(sum.seen[JOB_RESERVED], 1);
     maintain_all();
     sum = audit_queue("q", 10);
     assert_string_equal(sum.ids, "");
-    assert_int_equal(sum.seen[0], 1);
+    assert_int_equal(sum.seen[JOB_READY], 1);
 }
 
 /* A failure hook queue can be audited, even if the source queue's name has the maximum length. */
-void test_n5_audit_of_a_hidden_queue(void **state)
+void test_n5_audit_of_an_internal_queue(void **state)
 {
     char longest[130] = "\1";
 
     (void)state;
     memset(longest + 1, 'q', 128);
     push_job("far", longest);
-    assert_int_equal(audit_queue(longest, 10).seen[0], 1);
+    assert_int_equal(audit_queue(longest, 10).seen[JOB_READY], 1);
     push_job("hook", "\1q");
-    assert_int_equal(audit_queue("\1q", 10).seen[0], 1);
-    assert_int_equal(audit_queue("q", 10).seen[0], 0);
+    assert_int_equal(audit_queue("\1q", 10).seen[JOB_READY], 1);
+    assert_int_equal(audit_queue("q", 10).seen[JOB_READY], 0);
 }
 
 /* Rule N5: every finding has a check name and a description, and has advice unless it is OK. */
-void test_n5_examine(void **state)
+void test_n5_diagnose(void **state)
 {
-    jobq_diagnose_params e = {.out = &shown};
+    jobq_diagnose_params e = {.out = &output};
     size_t n = 0;
 
     (void)state;
     push_job("a", "q");
-    jobq__batch_reset(&shown);
+    jobq__batch_reset(&output);
     assert_ok(jobq__store_diagnose(store, &e));
     for (const jobq_finding_record *r = e.findings; r; r = r->next, n++) {
         print_message("%d %s: %s%s%s\n", r->severity, r->check, r->text, r->advice ? " -> " : "",

@@ -8,34 +8,34 @@
 #include "contract/contract.h"
 
 void test_b4_capacity(void **state);
-void test_b4_room_for_a_follower(void **state);
+void test_b4_successor_needs_capacity(void **state);
 void test_b4_capacity_of_a_batch(void **state);
-void test_b4_only_if_none(void **state);
-void test_b6_replace_what_waits(void **state);
-void test_b6_replaced_is_not_taken_back(void **state);
+void test_b4_default_capacity(void **state);
+void test_b6_replace_waiting_job(void **state);
+void test_b6_replace_rescued_job(void **state);
 void test_b6_max_wait(void **state);
-void test_b6_one_follower(void **state);
-void test_b6_follower_takes_over(void **state);
-void test_b6_follower_can_go(void **state);
-void test_b6_key_given_up(void **state);
+void test_b6_one_successor(void **state);
+void test_b6_successor_acquires_the_key(void **state);
+void test_b6_cancel_and_clear_successor(void **state);
+void test_b6_key_released_at_start(void **state);
 void test_f4_retention(void **state);
-void test_n7_outcome(void **state);
-void test_n7_token_stays(void **state);
-void test_b5_kept_bare(void **state);
-void test_b5_free_in_time(void **state);
-void test_b6_promises_are_kept(void **state);
-void test_n1_minutes(void **state);
+void test_n7_progress_and_result(void **state);
+void test_n7_progress_keeps_the_token(void **state);
+void test_b5_tombstone_has_no_body(void **state);
+void test_b5_id_is_free_after_retention(void **state);
+void test_b6_replace_keeps_retention_flags(void **state);
+void test_n1_metrics(void **state);
 void test_b7_guard(void **state);
-void test_o1_effect(void **state);
+void test_o1_fenced_statement(void **state);
 void test_n5_audit(void **state);
-void test_n5_audit_after_a_loss(void **state);
-void test_n5_audit_of_a_hidden_queue(void **state);
-void test_n5_examine(void **state);
+void test_n5_audit_after_lease_expiry(void **state);
+void test_n5_audit_of_an_internal_queue(void **state);
+void test_n5_diagnose(void **state);
 void test_find_with_a_queue(void **state);
 
 /* Helpers for driver-specific tests. The returned strings are valid until the next call. */
 
-/* Audits the queue. Returns "id/states " for each inconsistent job, with "!" if it has no owner. */
+/* Audits the queue. Returns "id/states " for each inconsistent job, with "!" if it is ownerless. */
 const char *audit_orphans(const char *queue);
 /* Returns "check: text; " for each finding of the given severity (JOBQ_DIAGNOSE_*). */
 const char *diagnose_findings(int severity);

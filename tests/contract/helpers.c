@@ -31,20 +31,21 @@ int64_t store_now(void)
     return now_ms;
 }
 
-void skip_because(const char *why)
+void skip_because(const char *reason)
 {
-    print_message("skipped: %s\n", why);
+    print_message("skipped: %s\n", reason);
     skip();
 }
 
-void need_feature(uint64_t feature, const char *what)
+void need_feature(uint64_t feature, const char *description)
 {
-    char why[128];
+    char message[128];
 
     if (contract_has(feature))
         return;
-    snprintf(why, sizeof(why), "%s has no %s", jobq__store_driver(store)->name, what);
-    skip_because(why);
+    snprintf(message, sizeof(message), "%s has no %s", jobq__store_driver(store)->name,
+             description);
+    skip_because(message);
 }
 
 jobq_push job_item(const char *id, const char *queue)
@@ -138,13 +139,13 @@ int settle_op(const char *worker, const jobq_record *record, int op)
 
 void expect_ids(const char *ids)
 {
-    char text[4096] = "";
+    char joined[4096] = "";
     size_t used = 0;
 
     for (const jobq_record *r = got.first; r; r = r->next)
-        used += (size_t)snprintf(text + used, sizeof(text) - used, "%s%.*s", used ? " " : "",
+        used += (size_t)snprintf(joined + used, sizeof(joined) - used, "%s%.*s", used ? " " : "",
                                  (int)r->id.n, (const char *)r->id.p);
-    assert_string_equal(text, ids);
+    assert_string_equal(joined, ids);
 }
 
 jobq_maintenance maintain_all(void)
@@ -209,26 +210,33 @@ jobq_counts count_jobs(const char *queue)
     return counts;
 }
 
-int update_dead_job(jobq__store *where, int what, const char *id, bool dry_run)
+int64_t count_all_jobs(const char *queue)
+{
+    const jobq_counts counts = count_jobs(queue);
+
+    return counts.ready + counts.delayed + counts.reserved + counts.dead;
+}
+
+int update_dead_job(jobq__store *target, int action, const char *id, bool dry_run)
 {
     jobq_slice ids[] = {TEXT(id)};
     int result = JOBQ_EBUG;
     jobq_update_dead_params m = {
-        .action = what, .dry_run = dry_run, .ids = ids, .count = 1, .results = &result};
+        .action = action, .dry_run = dry_run, .ids = ids, .count = 1, .results = &result};
 
-    assert_ok(jobq__store_update_dead(where, &m));
+    assert_ok(jobq__store_update_dead(target, &m));
     return result;
 }
 
 void expect_reason_names(int64_t (*count_rows)(const char *where))
 {
-#define COUNT_REASON(value, name, word) +1
+#define COUNT_REASON(value, symbol, name) +1
     static const int reasons = JOBQ__REASON_LIST(COUNT_REASON);
 #undef COUNT_REASON
     char where[200], id[16];
 
     for (int reason = 0; reason <= reasons + 1; reason++) {
-        const char *word = jobq__reason_name(reason);
+        const char *name = jobq__reason_name(reason);
         jobq_settlement s;
 
         snprintf(id, sizeof(id), "dead-%d", reason);
@@ -241,10 +249,10 @@ void expect_reason_names(int64_t (*count_rows)(const char *where))
         else if (reason > reasons)
             snprintf(where, sizeof(where), "id='%s' AND reason='%d'", id, reason);
         else
-            snprintf(where, sizeof(where), "id='%s' AND reason='%s'", id, word);
+            snprintf(where, sizeof(where), "id='%s' AND reason='%s'", id, name);
         if (count_rows(where) != 1)
-            fail_msg("the view's word of reason %d is not \"%s\"", reason, word);
-        assert_int_equal(word[0] != '\0', reason > 0 && reason <= reasons);
+            fail_msg("the view does not show reason %d as \"%s\"", reason, name);
+        assert_int_equal(name[0] != '\0', reason > 0 && reason <= reasons);
     }
 }
 

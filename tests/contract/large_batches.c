@@ -9,38 +9,44 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { MANY = 1500 };
+enum { BATCH_SIZE = 1500 };
 
 typedef struct {
     char id[24], body[48], key[24];
-} texts;
+} item_strings;
 
 /* ---- push ------------------------------------------------------------------------------------ */
 
 /* Indexes of the items that are rejected. */
-enum { STORED_BEFORE = 100, TWICE = 101, HELD = 300, KEY_TWICE = 520, LAST = MANY - 1 };
+enum {
+    EXISTING_ID = 100,
+    DUPLICATE_ID = 101,
+    KEY_IN_USE = 300,
+    DUPLICATE_KEY = 520,
+    LAST = BATCH_SIZE - 1
+};
 
 static int expected_result(size_t i)
 {
     switch (i) {
     case 0:
-    case STORED_BEFORE:
-    case TWICE:
+    case EXISTING_ID:
+    case DUPLICATE_ID:
     case LAST:
         return JOBQ_EEXISTS;
-    case HELD:
-    case KEY_TWICE:
-        return contract_has(JOBQ_FEATURE_UNIQUE) ? 1 : 0;
+    case KEY_IN_USE:
+    case DUPLICATE_KEY:
+        return contract_has(JOBQ_FEATURE_UNIQUE) ? PUSH_CONFLICT : 0;
     default:
         return 0;
     }
 }
 
-static const char *expected_holder(size_t i)
+static const char *expected_key_owner(size_t i)
 {
-    if (expected_result(i) != 1)
+    if (expected_result(i) != PUSH_CONFLICT)
         return "";
-    return i == HELD ? "holder" : "job-0519";
+    return i == KEY_IN_USE ? "owner" : "job-0519";
 }
 
 /* Delays both isolated items and runs of items, using two different due times. */
@@ -49,21 +55,25 @@ static int64_t delay_of(size_t i)
     return i % 7 == 3 || i / 20 % 5 == 1 ? i / 10 % 2 ? 900000 : 600000 : 0;
 }
 
-static void fill_item(jobq_push *item, texts *t, size_t i)
+static void fill_item(jobq_push *item, item_strings *strings, size_t i)
 {
-    snprintf(t->id, sizeof(t->id), "job-%04zu", i == TWICE ? 50 : i == LAST ? LAST - 1 : i);
-    snprintf(t->body, sizeof(t->body), "%zu%.*s", i, (int)(i % 40),
+    snprintf(strings->id, sizeof(strings->id), "job-%04zu",
+             i == DUPLICATE_ID ? 50
+             : i == LAST       ? LAST - 1
+                               : i);
+    snprintf(strings->body, sizeof(strings->body), "%zu%.*s", i, (int)(i % 40),
              "\xff{}?'\"\\ä%s\n            ....");
-    *item = job_item(t->id, "q");
-    item->body = TEXT(t->body);
+    *item = job_item(strings->id, "q");
+    item->body = TEXT(strings->body);
     item->version = 1 + (int32_t)i;
     item->delay_ms = delay_of(i);
     if (i % 3)
         item->header = jobq__slice("\1m", i % 3 == 1 ? 2 : 0); /* else absent */
-    if (!contract_has(JOBQ_FEATURE_UNIQUE) || (i % 5 && i != KEY_TWICE - 1))
+    if (!contract_has(JOBQ_FEATURE_UNIQUE) || (i % 5 && i != DUPLICATE_KEY - 1))
         return;
-    snprintf(t->key, sizeof(t->key), "key-%zu", i == KEY_TWICE - 1 ? KEY_TWICE : i);
-    item->unique = TEXT(t->key);
+    snprintf(strings->key, sizeof(strings->key), "key-%zu",
+             i == DUPLICATE_KEY - 1 ? DUPLICATE_KEY : i);
+    item->unique = TEXT(strings->key);
 }
 
 static void expect_stored(const jobq_push *item, size_t i)
@@ -79,34 +89,34 @@ static void expect_stored(const jobq_push *item, size_t i)
     assert_true(jobq__slice_equal(r->unique, item->unique));
 }
 
-static void push_before(void)
+static void push_conflicting_jobs(void)
 {
-    jobq_push holder = job_item("holder", "q");
+    jobq_push owner = job_item("owner", "q");
 
     push_job("job-0000", "other");
     push_job("job-0100", "other");
     if (contract_has(JOBQ_FEATURE_UNIQUE))
-        holder.unique = TEXT("key-300");
-    assert_int_equal(push_item(&holder), 0);
+        owner.unique = TEXT("key-300");
+    assert_int_equal(push_item(&owner), 0);
 }
 
 /* rule B3: each item of a large batch gets its own result. Accepted items keep their fields and
  * their order (rule C1). */
-void test_b3_refused_in_a_large_call(void **state)
+void test_b3_large_batch_with_rejected_items(void **state)
 {
-    jobq_push *items = calloc(MANY, sizeof(*items));
-    texts *t = calloc(MANY, sizeof(*t));
+    jobq_push *items = calloc(BATCH_SIZE, sizeof(*items));
+    item_strings *strings = calloc(BATCH_SIZE, sizeof(*strings));
     size_t ready = 1, delayed = 0, later = 0;
 
     (void)state;
-    push_before();
-    for (size_t i = 0; i < MANY; i++)
-        fill_item(&items[i], &t[i], i);
-    assert_ok(jobq__store_push(store, items, MANY));
-    for (size_t i = 0; i < MANY; i++) {
+    push_conflicting_jobs();
+    for (size_t i = 0; i < BATCH_SIZE; i++)
+        fill_item(&items[i], &strings[i], i);
+    assert_ok(jobq__store_push(store, items, BATCH_SIZE));
+    for (size_t i = 0; i < BATCH_SIZE; i++) {
         if (items[i].result != expected_result(i))
             fail_msg("item %zu: %d, expected %d", i, items[i].result, expected_result(i));
-        assert_string_equal(items[i].key_owner, expected_holder(i));
+        assert_string_equal(items[i].key_owner, expected_key_owner(i));
         if (items[i].result)
             continue;
         expect_stored(&items[i], i);
@@ -123,11 +133,11 @@ void test_b3_refused_in_a_large_call(void **state)
     maintain_all();
     assert_int_equal(count_jobs("q").delayed, later);
     free(items);
-    free(t);
+    free(strings);
 }
 
 /* The capacity of the queue "full". */
-enum { FULL_AT = 70 };
+enum { CAPACITY = 70 };
 
 static const char *queue_of(size_t i)
 {
@@ -148,11 +158,11 @@ static void expect_queue_order(const char *queue, size_t limit_count)
     char id[24];
 
     for (int priority = 7; priority >= 2; priority -= 5)
-        for (size_t i = 0, position = 0; i < MANY; i++) {
+        for (size_t i = 0, position = 0; i < BATCH_SIZE; i++) {
             if (strcmp(queue_of(i), queue) != 0 || position++ >= limit_count ||
                 priority_of(i) != priority)
                 continue;
-            if (!r && reserve_jobs("w", queue, MANY))
+            if (!r && reserve_jobs("w", queue, BATCH_SIZE))
                 r = got.first;
             snprintf(id, sizeof(id), "job-%04zu", i);
             assert_non_null(r);
@@ -160,43 +170,43 @@ static void expect_queue_order(const char *queue, size_t limit_count)
             r = r->next;
         }
     assert_null(r);
-    assert_int_equal(reserve_jobs("w", queue, MANY), 0);
+    assert_int_equal(reserve_jobs("w", queue, BATCH_SIZE), 0);
 }
 
 static void push_to_several_queues(int64_t delay_ms)
 {
-    jobq_capacity_params limit = {.queue = TEXT("full"), .value = FULL_AT};
-    jobq_push *items = calloc(MANY, sizeof(*items));
-    texts *t = calloc(MANY, sizeof(*t));
+    jobq_capacity_params limit = {.queue = TEXT("full"), .value = CAPACITY};
+    jobq_push *items = calloc(BATCH_SIZE, sizeof(*items));
+    item_strings *strings = calloc(BATCH_SIZE, sizeof(*strings));
     size_t in_full = 0;
 
     assert_ok(jobq__store_capacity(store, &limit));
-    for (size_t i = 0; i < MANY; i++) {
-        snprintf(t[i].id, sizeof(t[i].id), "job-%04zu", i);
-        items[i] = job_item(t[i].id, queue_of(i));
+    for (size_t i = 0; i < BATCH_SIZE; i++) {
+        snprintf(strings[i].id, sizeof(strings[i].id), "job-%04zu", i);
+        items[i] = job_item(strings[i].id, queue_of(i));
         items[i].priority = (uint8_t)priority_of(i);
         items[i].delay_ms = delay_ms;
     }
-    assert_ok(jobq__store_push(store, items, MANY));
-    for (size_t i = 0; i < MANY; i++) {
-        const bool full = strcmp(queue_of(i), "full") == 0 && in_full++ >= FULL_AT;
+    assert_ok(jobq__store_push(store, items, BATCH_SIZE));
+    for (size_t i = 0; i < BATCH_SIZE; i++) {
+        const bool full = strcmp(queue_of(i), "full") == 0 && in_full++ >= CAPACITY;
 
         assert_int_equal(items[i].result, full ? JOBQ_EFULL : 0);
     }
     free(items);
-    free(t);
+    free(strings);
 }
 
 static void expect_all_queue_orders(void)
 {
-    expect_queue_order("q", MANY);
-    expect_queue_order("p", MANY);
-    expect_queue_order("full", FULL_AT);
+    expect_queue_order("q", BATCH_SIZE);
+    expect_queue_order("p", BATCH_SIZE);
+    expect_queue_order("full", CAPACITY);
 }
 
 /* rules B4, C1: a large batch spans several queues and priorities, and one queue fills up partway.
  * Every accepted job is delivered once, in order. */
-void test_c1_lines_of_a_large_call(void **state)
+void test_c1_large_batch_order(void **state)
 {
     (void)state;
     need_feature(JOBQ_FEATURE_PRIORITY, "priorities");
@@ -205,7 +215,7 @@ void test_c1_lines_of_a_large_call(void **state)
 }
 
 /* rules B4, C1: the same holds for delayed jobs. */
-void test_c1_due_after_a_large_call(void **state)
+void test_c1_large_delayed_batch_order(void **state)
 {
     (void)state;
     need_feature(JOBQ_FEATURE_PRIORITY, "priorities");
@@ -219,40 +229,40 @@ void test_c1_due_after_a_large_call(void **state)
 
 /* rule B6: an item can replace an earlier job of the same batch. That job is delivered once, and
  * the others are unaffected. */
-void test_b6_replaced_in_a_large_call(void **state)
+void test_b6_replacement_within_a_batch(void **state)
 {
-    jobq_push *items = calloc(MANY, sizeof(*items));
-    texts *t = calloc(MANY, sizeof(*t));
+    jobq_push *items = calloc(BATCH_SIZE, sizeof(*items));
+    item_strings *strings = calloc(BATCH_SIZE, sizeof(*strings));
     size_t n, delivered = 0;
 
     (void)state;
     need_feature(JOBQ_FEATURE_UNIQUE, "unique keys");
-    for (size_t i = 0; i < MANY; i++) {
-        snprintf(t[i].id, sizeof(t[i].id), "job-%04zu", i);
-        snprintf(t[i].body, sizeof(t[i].body), "body of %zu", i);
-        items[i] = job_item(t[i].id, "q");
-        items[i].body = TEXT(t[i].body);
+    for (size_t i = 0; i < BATCH_SIZE; i++) {
+        snprintf(strings[i].id, sizeof(strings[i].id), "job-%04zu", i);
+        snprintf(strings[i].body, sizeof(strings[i].body), "body of %zu", i);
+        items[i] = job_item(strings[i].id, "q");
+        items[i].body = TEXT(strings[i].body);
         if (i % 100 == 3 || i % 100 == 60) {
-            snprintf(t[i].key, sizeof(t[i].key), "key-%zu", i / 100);
-            items[i].unique = TEXT(t[i].key);
+            snprintf(strings[i].key, sizeof(strings[i].key), "key-%zu", i / 100);
+            items[i].unique = TEXT(strings[i].key);
             items[i].on_duplicate = JOBQ_DUPLICATE_REPLACE;
         }
     }
-    assert_ok(jobq__store_push(store, items, MANY));
-    for (size_t i = 0; i < MANY; i++) {
+    assert_ok(jobq__store_push(store, items, BATCH_SIZE));
+    for (size_t i = 0; i < BATCH_SIZE; i++) {
         const bool replaces = i % 100 == 60;
 
-        assert_int_equal(items[i].result, replaces ? 2 : 0);
-        assert_string_equal(items[i].key_owner, replaces ? t[i - 57].id : "");
+        assert_int_equal(items[i].result, replaces ? PUSH_REPLACED : 0);
+        assert_string_equal(items[i].key_owner, replaces ? strings[i - 57].id : "");
     }
-    assert_int_equal(count_jobs("q").ready, MANY - MANY / 100);
-    for (size_t i = 3; i < MANY; i += 100)
-        assert_true(jobq__slice_equal(find_job(t[i].id)->body, items[i + 57].body));
-    while (delivered < MANY && (n = reserve_jobs("w", "q", MANY)) > 0)
+    assert_int_equal(count_jobs("q").ready, BATCH_SIZE - BATCH_SIZE / 100);
+    for (size_t i = 3; i < BATCH_SIZE; i += 100)
+        assert_true(jobq__slice_equal(find_job(strings[i].id)->body, items[i + 57].body));
+    while (delivered < BATCH_SIZE && (n = reserve_jobs("w", "q", BATCH_SIZE)) > 0)
         delivered += n;
-    assert_int_equal(delivered, MANY - MANY / 100);
+    assert_int_equal(delivered, BATCH_SIZE - BATCH_SIZE / 100);
     free(items);
-    free(t);
+    free(strings);
 }
 
 /* rules B3, B7: a guard sees the earlier jobs of its batch in their correct states. */
@@ -261,7 +271,7 @@ void expect_guard_sees_its_batch(const char *view)
     char text[200];
     jobq_statement guard = {0};
     jobq_push items[4] = {job_item("ready", "q"), job_item("guarded", "q"),
-                          job_item("delayed", "q"), job_item("refused", "q")};
+                          job_item("delayed", "q"), job_item("rejected", "q")};
 
     snprintf(text, sizeof(text), "SELECT NOT EXISTS(SELECT 1 FROM %s WHERE state='delayed')", view);
     guard.text = TEXT(text);
@@ -274,47 +284,47 @@ void expect_guard_sees_its_batch(const char *view)
 }
 
 /* rule B3: about half of the batch is rejected as duplicates, and all of it on the second push. */
-void test_b3_most_of_a_large_call(void **state)
+void test_b3_large_batch_of_duplicates(void **state)
 {
-    jobq_push *items = calloc(MANY, sizeof(*items));
-    texts *t = calloc(MANY, sizeof(*t));
+    jobq_push *items = calloc(BATCH_SIZE, sizeof(*items));
+    item_strings *strings = calloc(BATCH_SIZE, sizeof(*strings));
     size_t stored = 0;
 
     (void)state;
-    for (size_t i = 0; i < MANY; i++) {
-        snprintf(t[i].id, sizeof(t[i].id), "job-%zu", i % 97 ? i / 2 : i + MANY);
-        items[i] = job_item(t[i].id, "q");
+    for (size_t i = 0; i < BATCH_SIZE; i++) {
+        snprintf(strings[i].id, sizeof(strings[i].id), "job-%zu", i % 97 ? i / 2 : i + BATCH_SIZE);
+        items[i] = job_item(strings[i].id, "q");
     }
     for (int pass = 0; pass < 2; pass++) {
-        assert_ok(jobq__store_push(store, items, MANY));
-        for (size_t i = 0; i < MANY; i++)
+        assert_ok(jobq__store_push(store, items, BATCH_SIZE));
+        for (size_t i = 0; i < BATCH_SIZE; i++)
             if (pass || items[i].result)
                 assert_int_equal(items[i].result, JOBQ_EEXISTS);
             else
                 stored++;
         assert_int_equal(count_jobs("q").ready, stored);
     }
-    assert_in_range(stored, MANY / 2, MANY / 2 + MANY / 97 + 1);
+    assert_in_range(stored, BATCH_SIZE / 2, BATCH_SIZE / 2 + BATCH_SIZE / 97 + 1);
     free(items);
-    free(t);
+    free(strings);
 }
 
 /* ---- settle ---------------------------------------------------------------------------------- */
 
-enum { DENSE = 400, REQUEUED = 3 };
+enum { SETTLED_JOBS = 400, REQUEUED = 3 };
 
-static void push_dense(void)
+static void push_consecutive_jobs(void)
 {
-    jobq_push *items = calloc(DENSE, sizeof(*items));
-    texts *t = calloc(DENSE, sizeof(*t));
+    jobq_push *items = calloc(SETTLED_JOBS, sizeof(*items));
+    item_strings *strings = calloc(SETTLED_JOBS, sizeof(*strings));
 
-    for (size_t i = 0; i < DENSE; i++) {
-        snprintf(t[i].id, sizeof(t[i].id), "job-%04zu", i);
-        items[i] = job_item(t[i].id, "q");
+    for (size_t i = 0; i < SETTLED_JOBS; i++) {
+        snprintf(strings[i].id, sizeof(strings[i].id), "job-%04zu", i);
+        items[i] = job_item(strings[i].id, "q");
     }
-    assert_ok(jobq__store_push(store, items, DENSE));
+    assert_ok(jobq__store_push(store, items, SETTLED_JOBS));
     free(items);
-    free(t);
+    free(strings);
 }
 
 static void settle_many(const char *worker, jobq_settlement *s, size_t n)
@@ -325,48 +335,48 @@ static void settle_many(const char *worker, jobq_settlement *s, size_t n)
     assert_true(x.settled);
 }
 
-/* Pushes and reserves DENSE jobs, and fills `s` with settlements that complete them. */
-static void reserve_dense(jobq_batch *all, jobq_settlement *s)
+/* Pushes and reserves SETTLED_JOBS jobs, and fills `s` with their completions. */
+static void reserve_consecutive_jobs(jobq_batch *all, jobq_settlement *s)
 {
     size_t n = 0;
 
-    push_dense();
-    while (reserve_jobs("w", "q", DENSE - n) > 0)
+    push_consecutive_jobs();
+    while (reserve_jobs("w", "q", SETTLED_JOBS - n) > 0)
         for (const jobq_record *r = got.first; r; r = r->next, n++) {
             s[n] = settlement(r, JOBQ_OP_DONE);
             s[n].id = jobq_batch_copy(all, r->id.p, r->id.n);
             s[n].queue = TEXT("q");
         }
-    assert_int_equal(n, DENSE);
+    assert_int_equal(n, SETTLED_JOBS);
 }
 
 /* Requeues three jobs and reserves them again, which makes their old tokens stale. */
-static void redeliver(const jobq_settlement *s, const size_t *where, const char *worker)
+static void redeliver(const jobq_settlement *s, const size_t *indexes, const char *worker)
 {
-    jobq_settlement back[REQUEUED];
+    jobq_settlement requeues[REQUEUED];
 
     for (int i = 0; i < REQUEUED; i++) {
-        back[i] = s[where[i]];
-        back[i].op = JOBQ_OP_REQUEUE;
+        requeues[i] = s[indexes[i]];
+        requeues[i].op = JOBQ_OP_REQUEUE;
     }
-    settle_many("w", back, REQUEUED);
-    assert_int_equal(reserve_jobs(worker, "q", DENSE), REQUEUED);
+    settle_many("w", requeues, REQUEUED);
+    assert_int_equal(reserve_jobs(worker, "q", SETTLED_JOBS), REQUEUED);
 }
 
 static void expect_stale_in_batch(const char *worker)
 {
-    static const size_t stale[REQUEUED] = {7, 150, DENSE - 1};
-    jobq_settlement *s = calloc(DENSE, sizeof(*s));
+    static const size_t stale[REQUEUED] = {7, 150, SETTLED_JOBS - 1};
+    jobq_settlement *s = calloc(SETTLED_JOBS, sizeof(*s));
     jobq_batch all = {0};
 
-    reserve_dense(&all, s);
+    reserve_consecutive_jobs(&all, s);
     redeliver(s, stale, worker);
-    settle_many("w", s, DENSE);
-    for (size_t i = 0; i < DENSE; i++) {
-        const bool refused = i == stale[0] || i == stale[1] || i == stale[2];
+    settle_many("w", s, SETTLED_JOBS);
+    for (size_t i = 0; i < SETTLED_JOBS; i++) {
+        const bool rejected = i == stale[0] || i == stale[1] || i == stale[2];
 
-        if (s[i].result != (refused ? JOBQ_ELEASE : 0))
-            fail_msg("hand-out %zu: %d", i, s[i].result);
+        if (s[i].result != (rejected ? JOBQ_ELEASE : 0))
+            fail_msg("settlement %zu has result %d", i, s[i].result);
     }
     assert_int_equal(count_jobs("q").reserved, REQUEUED);
     for (const jobq_record *r = got.first; r; r = r->next)
@@ -378,7 +388,7 @@ static void expect_stale_in_batch(const char *worker)
 
 /* rule C3: a stale token within a large batch is rejected. Its job stays reserved, whether it was
  * redelivered to the same worker or another one. */
-void test_c3_stale_amid_neighbours(void **state)
+void test_c3_stale_token_in_a_large_batch(void **state)
 {
     (void)state;
     expect_stale_in_batch("other");
@@ -387,22 +397,22 @@ void test_c3_stale_amid_neighbours(void **state)
 
 /* rule C3: if a batch settles a delivery twice, the first settlement wins. Adjacent jobs that are
  * not in the batch stay reserved. */
-void test_c3_twice_amid_neighbours(void **state)
+void test_c3_duplicate_settlement_in_a_batch(void **state)
 {
-    jobq_settlement *s = calloc(DENSE, sizeof(*s));
+    jobq_settlement *s = calloc(SETTLED_JOBS, sizeof(*s));
     jobq_batch all = {0};
 
     (void)state;
-    reserve_dense(&all, s);
+    reserve_consecutive_jobs(&all, s);
     s[200] = s[100]; /* leaves job 200 unsettled */
-    s[DENSE - 1] = s[DENSE - 2];
-    settle_many("w", s, DENSE);
-    for (size_t i = 0; i < DENSE; i++)
-        if (s[i].result != (i == 200 || i == DENSE - 1 ? JOBQ_ELEASE : 0))
-            fail_msg("hand-out %zu: %d", i, s[i].result);
+    s[SETTLED_JOBS - 1] = s[SETTLED_JOBS - 2];
+    settle_many("w", s, SETTLED_JOBS);
+    for (size_t i = 0; i < SETTLED_JOBS; i++)
+        if (s[i].result != (i == 200 || i == SETTLED_JOBS - 1 ? JOBQ_ELEASE : 0))
+            fail_msg("settlement %zu has result %d", i, s[i].result);
     assert_int_equal(count_jobs("q").reserved, 2);
-    assert_int_equal(find_job("job-0200")->state, 2);
-    assert_int_equal(find_job("job-0399")->state, 2);
+    assert_int_equal(find_job("job-0200")->state, JOB_RESERVED);
+    assert_int_equal(find_job("job-0399")->state, JOB_RESERVED);
     jobq__batch_free(&all);
     free(s);
 }

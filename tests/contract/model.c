@@ -31,12 +31,12 @@ enum {
 };
 
 /* A job's expected state, derived from the results so far. */
-typedef enum { GONE, WAITING, HELD, KEPT, DEAD } ledger_state;
+typedef enum { ABSENT, WAITING, RESERVED, RETAINED, DEAD } expected_state;
 
 typedef struct {
-    ledger_state ledger_state;
+    expected_state expected_state;
     int queue, unique; /* unique: 0 = no key */
-    int worker;        /* owner of a HELD job */
+    int worker;        /* owner of a RESERVED job */
     jobq_lease_token token;
 } entry;
 
@@ -45,11 +45,11 @@ typedef struct {
     jobq__store *oracle;
     jobq_lease_token tokens[2][JOBS]; /* the last ones seen: 0 subject, 1 oracle */
     jobq_counters counters[JOBS];
-    int key_owner[JOBS]; /* the worker that got them */
+    int last_worker[JOBS]; /* the worker that received those tokens */
     entry ledger[JOBS];
     unsigned seed;
     int64_t wall_ms, boot_ms; /* the model's own time */
-    int64_t began_wall_ms, began_mono_us, shifted_ms;
+    int64_t start_wall_ms, start_mono_us, shifted_ms;
     /* Counters that prove each path was exercised. */
     int delivered, was_rescued, settled, stale, dead_updated;
     bool host_clock, due_order, shared;
@@ -104,7 +104,7 @@ static int64_t mono_us(void)
  * a step. */
 static void sync_server_clock(model *m)
 {
-    const int64_t now_ms = m->began_wall_ms + (mono_us() - m->began_mono_us) / 1000 + m->shifted_ms;
+    const int64_t now_ms = m->start_wall_ms + (mono_us() - m->start_mono_us) / 1000 + m->shifted_ms;
 
     if (now_ms >= m->wall_ms)
         return;
@@ -140,19 +140,20 @@ static void record_push(model *m, unsigned i, int queue, unsigned unique, const 
     entry *e = &m->ledger[i];
 
     if (item->result == JOBQ_EEXISTS) {
-        assert_int_not_equal(e->ledger_state, GONE);
+        assert_int_not_equal(e->expected_state, ABSENT);
         return;
     }
-    if (item->result == 1) {
-        const entry *h = &m->ledger[atoi(item->key_owner + 1)];
+    if (item->result == PUSH_CONFLICT) {
+        const entry *owner = &m->ledger[atoi(item->key_owner + 1)];
 
-        assert_true(h->ledger_state == WAITING || h->ledger_state == HELD);
-        assert_int_equal(h->unique, unique);
-        assert_int_equal(h->queue, queue);
+        assert_true(owner->expected_state == WAITING || owner->expected_state == RESERVED);
+        assert_int_equal(owner->unique, unique);
+        assert_int_equal(owner->queue, queue);
         return;
     }
-    assert_true(e->ledger_state == GONE || e->ledger_state == KEPT); /* retained jobs expire */
-    *e = (entry){.ledger_state = WAITING, .queue = queue, .unique = (int)unique};
+    assert_true(e->expected_state == ABSENT ||
+                e->expected_state == RETAINED); /* retained jobs expire */
+    *e = (entry){.expected_state = WAITING, .queue = queue, .unique = (int)unique};
 }
 
 /* A delivered job must have been waiting or rescued. */
@@ -160,11 +161,11 @@ static void record_reserve(model *m, unsigned i, unsigned w, const jobq_record *
 {
     entry *e = &m->ledger[i];
 
-    assert_true(e->ledger_state == WAITING || (e->ledger_state == HELD && r->was_rescued));
+    assert_true(e->expected_state == WAITING || (e->expected_state == RESERVED && r->was_rescued));
     assert_string_equal(queue_names[e->queue], r->queue.p);
     m->delivered++;
     m->was_rescued += r->was_rescued;
-    e->ledger_state = HELD;
+    e->expected_state = RESERVED;
     e->worker = (int)w;
     e->token = r->token;
 }
@@ -178,35 +179,36 @@ static void record_settle(model *m, unsigned i, unsigned w, const jobq_settlemen
     m->stale += s->result != 0;
     if (s->result != 0)
         return;
-    assert_true(e->ledger_state == HELD && e->worker == (int)w && same_token(&e->token, &s->token));
+    assert_true(e->expected_state == RESERVED && e->worker == (int)w &&
+                same_token(&e->token, &s->token));
     switch (s->op) {
     case JOBQ_OP_DONE:
-        e->ledger_state = s->keep_ms > 0 ? KEPT : GONE;
+        e->expected_state = s->keep_ms > 0 ? RETAINED : ABSENT;
         break;
     case JOBQ_OP_DEAD:
-        e->ledger_state = DEAD;
+        e->expected_state = DEAD;
         break;
     default:
-        e->ledger_state = WAITING;
+        e->expected_state = WAITING;
     }
 }
 
 static void check_entry(const entry *e, const jobq_record *r)
 {
     static const struct {
-        ledger_state ledger_state;
+        expected_state expected_state;
         int absent, states[2];
-    } rows[] = {{GONE, true, {-1, -1}},
-                {WAITING, false, {0, 1}},
-                {HELD, false, {2, 0}}, /* 0: its worker's lease ran out */
-                {KEPT, true, {3, 3}},
-                {DEAD, false, {4, 4}}};
+    } rows[] = {{ABSENT, true, {-1, -1}},
+                {WAITING, false, {JOB_READY, JOB_DELAYED}},
+                {RESERVED, false, {JOB_RESERVED, JOB_READY}}, /* ready if its lease expired */
+                {RETAINED, true, {JOB_DONE, JOB_DONE}},
+                {DEAD, false, {JOB_DEAD, JOB_DEAD}}};
 
     if (!r)
-        assert_true(rows[e->ledger_state].absent);
+        assert_true(rows[e->expected_state].absent);
     else
-        assert_true((int)r->state == rows[e->ledger_state].states[0] ||
-                    (int)r->state == rows[e->ledger_state].states[1]);
+        assert_true((int)r->state == rows[e->expected_state].states[0] ||
+                    (int)r->state == rows[e->expected_state].states[1]);
 }
 
 /* ---- random operations ----------------------------------------------------------------------- */
@@ -215,11 +217,11 @@ static void op_push(model *m)
 {
     static const int delays[] = {0, 0, PUSH_SHORT_MS, PUSH_LONG_MS};
     const unsigned n = 1 + random_below(m, 3);
-    unsigned which[3], unique[3], queue[3], priority[3], delay[3];
+    unsigned job[3], unique[3], queue[3], priority[3], delay[3];
     jobq_push items[2][3];
 
     for (unsigned k = 0; k < n; k++) {
-        which[k] = random_below(m, JOBS);
+        job[k] = random_below(m, JOBS);
         queue[k] = random_below(m, QUEUES);
         unique[k] = random_below(m, 2) ? 0 : 1 + random_below(m, 3);
         priority[k] = random_below(m, 3);
@@ -229,18 +231,18 @@ static void op_push(model *m)
         for (unsigned k = 0; k < n; k++) {
             jobq_push *item = &items[s][k];
 
-            *item = job_item(job_id(which[k]), queue_names[queue[k]]);
+            *item = job_item(job_id(job[k]), queue_names[queue[k]]);
             item->priority = (uint8_t)priority[k];
             item->delay_ms = delay[k] ? delay[k] + 7 * k : 0;
             if (unique[k])
                 item->unique = TEXT(unique_key(unique[k]));
         }
-        assert_ok(jobq__store_push(store_at_model_time(m, s, which[0] % WORKERS), items[s], n));
+        assert_ok(jobq__store_push(store_at_model_time(m, s, job[0] % WORKERS), items[s], n));
     }
     for (unsigned k = 0; k < n; k++) {
-        record_push(m, which[k], (int)queue[k], unique[k], &items[0][k]);
+        record_push(m, job[k], (int)queue[k], unique[k], &items[0][k]);
         assert_int_equal(items[0][k].result, items[1][k].result);
-        if (items[0][k].result == 1)
+        if (items[0][k].result == PUSH_CONFLICT)
             assert_string_equal(items[0][k].key_owner, items[1][k].key_owner);
     }
 }
@@ -253,14 +255,14 @@ typedef struct {
 
 /* Adds a settlement for a random job, whose token is usually stale or another worker's. At most one
  * retry per batch has no delay, to avoid equal due times. */
-static void add_settlement(model *m, exchange_plan *t)
+static void add_settlement(model *m, exchange_plan *plan)
 {
-    const unsigned i = random_below(m, JOBS), op = random_below(m, 4), trace = random_below(m, 2),
-                   keep = random_below(m, 4);
-    const size_t k = t->settle_count++;
+    const unsigned i = random_below(m, JOBS), op = random_below(m, 4),
+                   with_detail = random_below(m, 2), keep = random_below(m, 4);
+    const size_t k = plan->settle_count++;
 
     for (int s = 0; s < 2; s++) {
-        jobq_settlement *x = &t->settle[s][k];
+        jobq_settlement *x = &plan->settle[s][k];
 
         *x = (jobq_settlement){.token = m->tokens[s][i],
                                .id = TEXT(job_id(i)),
@@ -273,15 +275,15 @@ static void add_settlement(model *m, exchange_plan *t)
                                .counters = m->counters[i]};
         x->counters.failures++;
         x->counters.stalls = 0;
-        if (trace)
+        if (with_detail)
             x->error = x->history = TEXT(job_id(i));
     }
 }
 
-static void compare_deliveries(model *m, const exchange_plan *t, const jobq_batch *mine,
-                               const jobq_batch *theirs)
+static void compare_deliveries(model *m, const exchange_plan *plan, const jobq_batch *actual,
+                               const jobq_batch *expected)
 {
-    const jobq_record *a = mine->first, *b = theirs->first;
+    const jobq_record *a = actual->first, *b = expected->first;
 
     for (; a && b; a = a->next, b = b->next) {
         const unsigned i = job_number(a);
@@ -291,82 +293,82 @@ static void compare_deliveries(model *m, const exchange_plan *t, const jobq_batc
         assert_int_equal(a->fence, b->fence);
         assert_int_equal(a->was_rescued, b->was_rescued);
         assert_int_equal(a->priority, b->priority);
-        record_reserve(m, i, t->worker, a);
+        record_reserve(m, i, plan->worker, a);
         m->tokens[0][i] = a->token;
         m->tokens[1][i] = b->token;
         m->counters[i] = a->counters;
-        m->key_owner[i] = (int)t->worker;
+        m->last_worker[i] = (int)plan->worker;
     }
     if (a || b)
-        fail_msg("%s was handed out by one only", a ? "more" : (const char *)b->id.p);
+        fail_msg("only one store delivered %s", (const char *)(a ? a : b)->id.p);
 }
 
-static void run_exchange(model *m, exchange_plan *t)
+static void run_exchange(model *m, exchange_plan *plan)
 {
     static jobq_batch out[2];
     const unsigned first = random_below(m, 2);
     jobq_slice queues[2] = {TEXT(queue_names[first]), TEXT(queue_names[1 - first])};
 
     for (int s = 0; s < 2; s++) {
-        jobq_exchange x = {.worker = TEXT(worker_id(t->worker)),
+        jobq_exchange x = {.worker = TEXT(worker_id(plan->worker)),
                            .lease_ms = LEASE_MS,
-                           .settle = t->settle[s],
-                           .settle_count = t->settle_count,
+                           .settle = plan->settle[s],
+                           .settle_count = plan->settle_count,
                            .queues = queues,
-                           .queue_count = t->want ? QUEUES : 0,
-                           .want = t->want,
-                           .want_rescued = t->want_rescued,
+                           .queue_count = plan->want ? QUEUES : 0,
+                           .want = plan->want,
+                           .want_rescued = plan->want_rescued,
                            .out = &out[s]};
 
         jobq__batch_reset(&out[s]);
-        assert_ok(jobq__store_exchange(store_at_model_time(m, s, t->worker), &x));
-        assert_true(x.settled || t->settle_count == 0);
+        assert_ok(jobq__store_exchange(store_at_model_time(m, s, plan->worker), &x));
+        assert_true(x.settled || plan->settle_count == 0);
     }
-    for (size_t k = 0; k < t->settle_count; k++) {
-        assert_int_equal(t->settle[0][k].result, t->settle[1][k].result);
-        record_settle(m, (unsigned)atoi((const char *)t->settle[0][k].id.p + 1), t->worker,
-                      &t->settle[0][k]);
+    for (size_t k = 0; k < plan->settle_count; k++) {
+        assert_int_equal(plan->settle[0][k].result, plan->settle[1][k].result);
+        record_settle(m, (unsigned)atoi((const char *)plan->settle[0][k].id.p + 1), plan->worker,
+                      &plan->settle[0][k]);
     }
-    compare_deliveries(m, t, &out[0], &out[1]);
+    compare_deliveries(m, plan, &out[0], &out[1]);
 }
 
 static void op_reserve(model *m)
 {
-    exchange_plan t = {.worker = random_below(m, WORKERS),
-                       .want = 1 + random_below(m, 4),
-                       .want_rescued = random_below(m, 3)};
+    exchange_plan plan = {.worker = random_below(m, WORKERS),
+                          .want = 1 + random_below(m, 4),
+                          .want_rescued = random_below(m, 3)};
 
-    run_exchange(m, &t);
+    run_exchange(m, &plan);
 }
 
 static void op_settle(model *m)
 {
-    exchange_plan t = {.worker = random_below(m, WORKERS)};
+    exchange_plan plan = {.worker = random_below(m, WORKERS)};
     const unsigned n = 1 + random_below(m, 4);
 
-    while (t.settle_count < n)
-        add_settlement(m, &t);
+    while (plan.settle_count < n)
+        add_settlement(m, &plan);
     if (random_below(m, 2)) { /* settle and reserve in one call, as a busy worker does */
-        t.want = 1 + random_below(m, 3);
-        t.want_rescued = random_below(m, 2);
+        plan.want = 1 + random_below(m, 3);
+        plan.want_rescued = random_below(m, 2);
     }
-    run_exchange(m, &t);
+    run_exchange(m, &plan);
 }
 
 /* Settles a job with its latest worker and token. Otherwise few jobs would ever finish. */
 static void op_finish(model *m)
 {
     const unsigned i = random_below(m, JOBS);
-    exchange_plan t = {.worker = (unsigned)m->key_owner[i]};
+    exchange_plan plan = {.worker = (unsigned)m->last_worker[i]};
 
-    add_settlement(m, &t);
-    t.settle[0][0].id = t.settle[1][0].id = TEXT(job_id(i));
-    t.settle[0][0].queue = t.settle[1][0].queue = TEXT(queue_names[m->ledger[i].queue]);
+    add_settlement(m, &plan);
+    plan.settle[0][0].id = plan.settle[1][0].id = TEXT(job_id(i));
+    plan.settle[0][0].queue = plan.settle[1][0].queue = TEXT(queue_names[m->ledger[i].queue]);
     for (int s = 0; s < 2; s++) {
-        t.settle[s][0].token = m->tokens[s][i];
-        t.settle[s][0].counters = m->counters[i];
+        plan.settle[s][0].token = m->tokens[s][i];
+        plan.settle[s][0].counters = m->counters[i];
     }
-    run_exchange(m, &t);
+    run_exchange(m, &plan);
 }
 
 static void maintain_both(model *m)
@@ -396,7 +398,7 @@ static void op_renew(model *m)
     const unsigned i = random_below(m, JOBS), list = random_below(m, 2),
                    w = random_below(m, WORKERS);
     int rc[2];
-    int64_t held[2];
+    int64_t reserved[2];
 
     for (int s = 0; s < 2; s++) {
         jobq_renewal r = {.worker = TEXT(worker_id(w)),
@@ -405,10 +407,10 @@ static void op_renew(model *m)
                           .running_count = list};
 
         rc[s] = jobq__store_renew(store_at_model_time(m, s, w), &r);
-        held[s] = r.reserved;
+        reserved[s] = r.reserved;
     }
     assert_int_equal(rc[0], rc[1]);
-    assert_int_equal(held[0], held[1]);
+    assert_int_equal(reserved[0], reserved[1]);
 }
 
 static void op_deregister(model *m)
@@ -434,7 +436,7 @@ static void op_list_reserved(model *m)
          r = r->next) { /* its tokens are the current ones */
         const entry *e = &m->ledger[job_number(r)];
 
-        assert_true(e->ledger_state == HELD && e->worker == (int)w &&
+        assert_true(e->expected_state == RESERVED && e->worker == (int)w &&
                     same_token(&e->token, &r->token));
     }
 }
@@ -442,17 +444,17 @@ static void op_list_reserved(model *m)
 static void op_update_dead(model *m)
 {
     const unsigned i = random_below(m, JOBS);
-    const int what = random_below(m, 3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
+    const int action = random_below(m, 3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
     entry *e = &m->ledger[i];
     int rc[2];
 
     for (int s = 0; s < 2; s++)
-        rc[s] = update_dead_job(store_at_model_time(m, s, 0), what, job_id(i), false);
+        rc[s] = update_dead_job(store_at_model_time(m, s, 0), action, job_id(i), false);
     assert_int_equal(rc[0], rc[1]);
-    assert_int_equal(rc[0] == JOBQ_ENOTFOUND, e->ledger_state != DEAD);
+    assert_int_equal(rc[0] == JOBQ_ENOTFOUND, e->expected_state != DEAD);
     m->dead_updated += rc[0] == 0;
     if (rc[0] == 0)
-        e->ledger_state = what == JOBQ_UPDATE_DEAD_RETRY ? WAITING : GONE;
+        e->expected_state = action == JOBQ_UPDATE_DEAD_RETRY ? WAITING : ABSENT;
 }
 
 static void op_list(model *m)
@@ -542,7 +544,8 @@ static void drain(model *m)
                        .out = &out};
 
     for (unsigned i = 0; i < JOBS; i++)
-        expected += m->ledger[i].ledger_state == WAITING || m->ledger[i].ledger_state == HELD;
+        expected +=
+            m->ledger[i].expected_state == WAITING || m->ledger[i].expected_state == RESERVED;
     m->wall_ms += 2 * LEASE_MS;
     m->boot_ms += 2 * LEASE_MS;
     maintain_both(m);
@@ -555,9 +558,9 @@ static void drain(model *m)
 
 static void begin(model *m)
 {
-    const char *given = getenv("JOBQUEUE_TEST_SEED"), *dsn;
+    const char *setting = getenv("JOBQUEUE_TEST_SEED"), *dsn;
 
-    m->seed = given ? (unsigned)strtoul(given, NULL, 10) : (unsigned)time(NULL);
+    m->seed = setting ? (unsigned)strtoul(setting, NULL, 10) : (unsigned)time(NULL);
     m->host_clock = contract_has(JOBQ_FEATURE_HOST_CLOCK);
     m->due_order = contract_has(JOBQ_FEATURE_DUE_ORDER);
     m->shared = contract_has(JOBQ_FEATURE_SHARED);
@@ -570,8 +573,8 @@ static void begin(model *m)
         m->wall_ms = jobq__clock_wall_ms();
     else
         assert_ok(jobq__store_now(m->subject[0], &m->wall_ms));
-    m->began_wall_ms = m->wall_ms;
-    m->began_mono_us = mono_us();
+    m->start_wall_ms = m->wall_ms;
+    m->start_mono_us = mono_us();
     m->boot_ms = jobq__clock_boot_ms();
 }
 
@@ -589,8 +592,8 @@ void test_model(void **state)
         op_push,        op_push,   op_push,          op_reserve,    op_reserve,
         op_settle,      op_settle, op_finish,        op_finish,     op_renew,
         op_update_dead, op_list,   op_list_reserved, op_deregister, op_advance_time};
-    const char *given = getenv("JOBQUEUE_TEST_STEPS");
-    const int steps = given ? atoi(given) : 3000;
+    const char *setting = getenv("JOBQUEUE_TEST_STEPS");
+    const int steps = setting ? atoi(setting) : 3000;
     model m = {0};
 
     (void)state;
@@ -606,7 +609,7 @@ void test_model(void **state)
     }
     compare_all(&m);
     drain(&m);
-    print_message("%d hand-outs (%d taken back), %d settled, %d stale tokens, %d mended\n",
+    print_message("%d deliveries (%d rescued), %d settled, %d stale tokens, %d dead updated\n",
                   m.delivered, m.was_rescued, m.settled, m.stale, m.dead_updated);
     assert_true(m.delivered > steps / 10 && m.was_rescued > 0 && m.settled > steps / 50 &&
                 m.stale > steps / 20 && m.dead_updated > 0);

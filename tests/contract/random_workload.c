@@ -16,10 +16,10 @@
 
 #include "core/job/id.h"
 
-enum { JOBS = 4000, HELD = 64, WORKERS = 3, KEYS = 4, LEASE_MS = 100000 };
+enum { JOBS = 4000, MAX_DELIVERIES = 64, WORKERS = 3, KEYS = 4, LEASE_MS = 100000 };
 
-/* A DEAD job can be retried. An ENDED job must never reappear. */
-typedef enum { NOT_STORED, STORED, DEAD, ENDED } ledger_state;
+/* A DEAD job can be retried. A FINISHED job must never reappear. */
+typedef enum { NOT_STORED, STORED, DEAD, FINISHED } ledger_state;
 
 typedef struct {
     char id[40];
@@ -35,10 +35,10 @@ typedef struct {
 static struct {
     unsigned seed;
     known_job jobs[JOBS];
-    int count, held_count;
-    delivery held[HELD];
-    int stored, delivered, settled, stale, cancelled, replayed, replaced, full;
-} t;
+    int count, delivery_count;
+    delivery deliveries[MAX_DELIVERIES];
+    int stored, delivered, settled, stale, cancelled, retried, replaced, full;
+} workload;
 
 static const char *const queues[] = {"qa", "qb"};
 static const char *const workers[WORKERS] = {"w0", "w1", "w2"};
@@ -46,31 +46,31 @@ static const char *const keys[KEYS] = {"k0", "k1", "k2", "k3"};
 
 static unsigned random_below(unsigned n)
 {
-    t.seed = t.seed * 1103515245u + 12345u;
-    return (t.seed >> 16) % n;
+    workload.seed = workload.seed * 1103515245u + 12345u;
+    return (workload.seed >> 16) % n;
 }
 
-static known_job *look_up(jobq_slice id)
+static known_job *find_known_job(jobq_slice id)
 {
-    for (int i = 0; i < t.count; i++)
-        if (jobq__slice_equal(jobq__slice_text(t.jobs[i].id), id))
-            return &t.jobs[i];
+    for (int i = 0; i < workload.count; i++)
+        if (jobq__slice_equal(jobq__slice_text(workload.jobs[i].id), id))
+            return &workload.jobs[i];
     return NULL;
 }
 
 /* Picks a random job, trying up to 30 times to find one in the wanted state. */
-static known_job *any_job(ledger_state wanted)
+static known_job *pick_job(ledger_state wanted)
 {
     known_job *job = NULL;
 
-    for (int i = 0; i < 30 && t.count && (!job || job->ledger_state != wanted); i++)
-        job = &t.jobs[random_below((unsigned)t.count)];
+    for (int i = 0; i < 30 && workload.count && (!job || job->ledger_state != wanted); i++)
+        job = &workload.jobs[random_below((unsigned)workload.count)];
     return job;
 }
 
-static void mark(const char *id, ledger_state new_state)
+static void set_expected_state(const char *id, ledger_state new_state)
 {
-    known_job *job = look_up(jobq__slice_text(id));
+    known_job *job = find_known_job(jobq__slice_text(id));
 
     if (job)
         job->ledger_state = new_state;
@@ -92,16 +92,16 @@ static void set_key(jobq_push *item)
 static void push_new(void)
 {
     static const uint8_t priorities[] = {0, 0, 0, 5, 9};
-    known_job *job = &t.jobs[t.count];
+    known_job *job = &workload.jobs[workload.count];
     jobq_push item;
 
-    if (t.count == JOBS)
+    if (workload.count == JOBS)
         return;
     if (random_below(2))
         jobq__id_new_job(job->id);
     else
-        snprintf(job->id, sizeof(job->id), "own-%d", t.count);
-    t.count++;
+        snprintf(job->id, sizeof(job->id), "own-%d", workload.count);
+    workload.count++;
     item = job_item(job->id, queues[random_below(2)]);
     item.fresh_id = strncmp(job->id, "own", 3) != 0;
     item.priority = contract_has(JOBQ_FEATURE_PRIORITY) ? priorities[random_below(5)] : 0;
@@ -109,11 +109,12 @@ static void push_new(void)
     set_key(&item);
     assert_ok(jobq__store_push(store, &item, 1));
     assert_int_not_equal(item.result, JOBQ_EEXISTS);
-    t.replaced += item.result == 2;
-    t.full += item.result == JOBQ_EFULL;
-    if (item.result == 0 || (item.result == 2 && strcmp(item.key_owner, job->id) == 0)) {
+    workload.replaced += item.result == PUSH_REPLACED;
+    workload.full += item.result == JOBQ_EFULL;
+    if (item.result == 0 ||
+        (item.result == PUSH_REPLACED && strcmp(item.key_owner, job->id) == 0)) {
         job->ledger_state = STORED;
-        t.stored++;
+        workload.stored++;
     }
 }
 
@@ -136,18 +137,20 @@ static void reserve_some(void)
     renew_lease(workers[worker], LEASE_MS);
     reserve_jobs(workers[worker], queue, 1 + random_below(3));
     for (const jobq_record *r = got.first; r; r = r->next) {
-        delivery *h = &t.held[t.held_count < HELD ? t.held_count++ : (int)random_below(HELD)];
-        known_job *job = look_up(r->id);
+        delivery *picked = &workload.deliveries[workload.delivery_count < MAX_DELIVERIES
+                                                    ? workload.delivery_count++
+                                                    : (int)random_below(MAX_DELIVERIES)];
+        known_job *job = find_known_job(r->id);
 
         assert_non_null(job);
         assert_int_not_equal(job->ledger_state, NOT_STORED);
-        if (job->ledger_state == ENDED)
-            fail_msg("%s was handed out after its end", job->id);
+        if (job->ledger_state == FINISHED)
+            fail_msg("%s was delivered after it had finished", job->id);
         job->ledger_state = STORED;
-        t.delivered++;
-        *h = (delivery){.s = settlement(r, JOBQ_OP_DONE), .worker = worker};
-        snprintf(h->id, sizeof(h->id), "%s", job->id);
-        snprintf(h->queue, sizeof(h->queue), "%s", queue);
+        workload.delivered++;
+        *picked = (delivery){.s = settlement(r, JOBQ_OP_DONE), .worker = worker};
+        snprintf(picked->id, sizeof(picked->id), "%s", job->id);
+        snprintf(picked->queue, sizeof(picked->queue), "%s", queue);
     }
 }
 
@@ -176,37 +179,39 @@ static void choose_op(jobq_settlement *s)
 
 static void settle_any(void)
 {
-    const int i = t.held_count ? (int)random_below((unsigned)t.held_count) : -1;
+    const int i =
+        workload.delivery_count ? (int)random_below((unsigned)workload.delivery_count) : -1;
     jobq_settlement s;
-    delivery h;
+    delivery picked;
     int rc;
 
     if (i < 0)
         return;
-    h = t.held[i];
-    s = h.s;
-    s.id = jobq__slice_text(h.id);
-    s.queue = jobq__slice_text(h.queue);
+    picked = workload.deliveries[i];
+    s = picked.s;
+    s.id = jobq__slice_text(picked.id);
+    s.queue = jobq__slice_text(picked.queue);
     choose_op(&s);
-    rc = settle_with(workers[h.worker], &s);
+    rc = settle_with(workers[picked.worker], &s);
     assert_true(rc == 0 || rc == JOBQ_ELEASE);
-    t.settled += rc == 0;
-    t.stale += rc != 0;
+    workload.settled += rc == 0;
+    workload.stale += rc != 0;
     if (rc != 0 || (s.op != JOBQ_OP_FREE_KEY && s.op != JOBQ_OP_PROGRESS))
-        t.held[i] = t.held[--t.held_count];
+        workload.deliveries[i] = workload.deliveries[--workload.delivery_count];
     if (rc == 0 && s.op == JOBQ_OP_DONE)
-        mark(h.id, ENDED);
+        set_expected_state(picked.id, FINISHED);
     else if (rc == 0 && s.op == JOBQ_OP_DEAD)
-        mark(h.id, DEAD);
+        set_expected_state(picked.id, DEAD);
 }
 
 /* ---- administrative operations --------------------------------------------------------------- */
 
 static void cancel_any(void)
 {
-    const known_job *job = any_job(STORED);
-    jobq_cancel_params c = {
-        .reason = 11, .keep_ms = random_below(2) ? 60000 : 0, .history = TEXT("entry")};
+    const known_job *job = pick_job(STORED);
+    jobq_cancel_params c = {.reason = REASON_CANCELLED,
+                            .keep_ms = random_below(2) ? 60000 : 0,
+                            .history = TEXT("entry")};
 
     if (!job)
         return;
@@ -216,20 +221,20 @@ static void cancel_any(void)
     if (c.result != 0)
         return;
     assert_int_equal(job->ledger_state, STORED);
-    mark(job->id, DEAD);
-    t.cancelled++;
+    set_expected_state(job->id, DEAD);
+    workload.cancelled++;
 }
 
 static void update_any_dead(void)
 {
-    const known_job *job = any_job(DEAD);
-    const int what = random_below(3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
+    const known_job *job = pick_job(DEAD);
+    const int action = random_below(3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
 
-    if (!job || update_dead_job(store, what, job->id, false) != 0)
+    if (!job || update_dead_job(store, action, job->id, false) != 0)
         return;
     assert_int_equal(job->ledger_state, DEAD);
-    mark(job->id, what == JOBQ_UPDATE_DEAD_RETRY ? STORED : ENDED);
-    t.replayed += what == JOBQ_UPDATE_DEAD_RETRY;
+    set_expected_state(job->id, action == JOBQ_UPDATE_DEAD_RETRY ? STORED : FINISHED);
+    workload.retried += action == JOBQ_UPDATE_DEAD_RETRY;
 }
 
 static void clear_some(void)
@@ -240,7 +245,7 @@ static void clear_some(void)
         assert_ok(jobq__store_clear(store, &c));
 }
 
-static void limit_any(void)
+static void set_random_capacity(void)
 {
     static const int64_t values[] = {0, 0, 3, 40};
     jobq_capacity_params l = {.queue = TEXT(queues[random_below(2)]),
@@ -250,7 +255,7 @@ static void limit_any(void)
 }
 
 /* Advances the clock so that leases, delays and retention periods can expire. */
-static void let_time_pass(void)
+static void advance_time(void)
 {
     const int64_t ms = random_below(12) ? 25000 : LEASE_MS + 50000;
 
@@ -261,9 +266,10 @@ static void let_time_pass(void)
 static void step(void)
 {
     static void (*const operations[])(void) = {
-        push_new,        push_new,   push_new,   push_new,     reserve_some, reserve_some,
-        reserve_some,    settle_any, settle_any, settle_any,   settle_any,   cancel_any,
-        update_any_dead, clear_some, limit_any,  let_time_pass};
+        push_new,     push_new,     push_new,        push_new,   reserve_some,
+        reserve_some, reserve_some, settle_any,      settle_any, settle_any,
+        settle_any,   cancel_any,   update_any_dead, clear_some, set_random_capacity,
+        advance_time};
 
     operations[random_below(sizeof(operations) / sizeof(operations[0]))]();
 }
@@ -272,14 +278,14 @@ static void step(void)
 
 static int delete_dead(void)
 {
-    jobq_batch shown = {.count = 0};
-    jobq_list_params l = {.state = 4, .limit = 500, .keys_only = true, .out = &shown};
+    jobq_batch page = {.count = 0};
+    jobq_list_params l = {.state = JOB_DEAD, .limit = 500, .keys_only = true, .out = &page};
     int n = 0;
 
     assert_ok(jobq__store_list(store, &l));
-    for (const jobq_record *r = shown.first; r; r = r->next)
+    for (const jobq_record *r = page.first; r; r = r->next)
         n += update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, (const char *)r->id.p, false) == 0;
-    jobq__batch_free(&shown);
+    jobq__batch_free(&page);
     return n;
 }
 
@@ -288,26 +294,20 @@ static void finish_queue(const char *queue)
     while (reserve_jobs("last", queue, 20) > 0)
         for (const jobq_record *r = got.first; r; r = r->next) {
             jobq_settlement s = settlement(r, JOBQ_OP_DONE);
-            const known_job *job = look_up(r->id);
+            const known_job *job = find_known_job(r->id);
 
-            if (job && job->ledger_state == ENDED)
-                fail_msg("%s was handed out after its end", job->id);
+            if (job && job->ledger_state == FINISHED)
+                fail_msg("%s was delivered after it had finished", job->id);
             assert_int_equal(settle_with("last", &s), 0);
             if (job)
-                mark(job->id, ENDED);
+                set_expected_state(job->id, FINISHED);
         }
 }
 
-static int64_t left_in(const char *queue)
+static void drain_store(void)
 {
-    const jobq_counts c = count_jobs(queue);
-
-    return c.ready + c.delayed + c.reserved + c.dead;
-}
-
-static void end_all(void)
-{
-    for (int round = 0; round < 20 && (round < 3 || left_in("qa") + left_in("qb") > 0); round++) {
+    for (int round = 0;
+         round < 20 && (round < 3 || count_all_jobs("qa") + count_all_jobs("qb") > 0); round++) {
         pass_time(LEASE_MS + 100000, LEASE_MS + 100000);
         for (int i = 0; i < 5; i++)
             maintain_all();
@@ -316,8 +316,8 @@ static void end_all(void)
         finish_queue("qb");
         delete_dead();
     }
-    assert_int_equal(left_in("qa"), 0);
-    assert_int_equal(left_in("qb"), 0);
+    assert_int_equal(count_all_jobs("qa"), 0);
+    assert_int_equal(count_all_jobs("qb"), 0);
 }
 
 /* Checks that no unique key was leaked. */
@@ -332,7 +332,7 @@ static void check_keys_free(const char *queue)
         item = job_item(id, queue);
         item.unique = TEXT(keys[i]);
         if (push_item(&item) != 0)
-            fail_msg("the key %s of %s is held by \"%s\"", keys[i], queue, item.key_owner);
+            fail_msg("the key %s of %s is still owned by \"%s\"", keys[i], queue, item.key_owner);
     }
     finish_queue(queue);
 }
@@ -346,7 +346,7 @@ static void check_capacity_free(const char *queue)
     for (int i = 0; i < 4; i++) {
         jobq_push item;
 
-        snprintf(id, sizeof(id), "place-%s-%d", queue, i);
+        snprintf(id, sizeof(id), "fill-%s-%d", queue, i);
         item = job_item(id, queue);
         assert_int_equal(push_item(&item), i < 3 ? 0 : JOBQ_EFULL);
     }
@@ -357,42 +357,42 @@ static void check_capacity_free(const char *queue)
 
 void run_random_workload(unsigned seed, int steps)
 {
-    memset(&t, 0, sizeof(t));
-    t.seed = seed;
+    memset(&workload, 0, sizeof(workload));
+    workload.seed = seed;
     for (int i = 0; i < steps; i++)
         step();
-    print_message("%d stored, %d replaced, %d full, %d handed out, %d settled, %d stale, %d "
-                  "cancelled, %d replayed\n",
-                  t.stored, t.replaced, t.full, t.delivered, t.settled, t.stale, t.cancelled,
-                  t.replayed);
+    print_message("%d stored, %d replaced, %d full, %d delivered, %d settled, %d stale, %d "
+                  "cancelled, %d retried\n",
+                  workload.stored, workload.replaced, workload.full, workload.delivered,
+                  workload.settled, workload.stale, workload.cancelled, workload.retried);
     contract_check();
     for (size_t i = 0; i < 2; i++) {
         jobq_capacity_params l = {.queue = TEXT(queues[i])};
 
         assert_ok(jobq__store_capacity(store, &l));
     }
-    end_all();
+    drain_store();
     for (size_t i = 0; i < 2; i++) {
         check_keys_free(queues[i]);
         check_capacity_free(queues[i]);
-        assert_int_equal(left_in(queues[i]), 0);
+        assert_int_equal(count_all_jobs(queues[i]), 0);
     }
     contract_check();
 }
 
-static int number_of(const char *variable, int otherwise)
+static int env_int(const char *variable, int default_value)
 {
     const char *text = getenv(variable);
 
-    return text && text[0] ? atoi(text) : otherwise;
+    return text && text[0] ? atoi(text) : default_value;
 }
 
 /* Rules B4, B6, C3. */
-void test_nothing_is_left(void **state)
+void test_random_workload_leaks_nothing(void **state)
 {
-    const unsigned seed = (unsigned)number_of("JOBQUEUE_TEST_SEED", (int)time(NULL));
+    const unsigned seed = (unsigned)env_int("JOBQUEUE_TEST_SEED", (int)time(NULL));
 
     (void)state;
     print_message("seed %u (JOBQUEUE_TEST_SEED)\n", seed);
-    run_random_workload(seed, number_of("JOBQUEUE_TEST_STEPS", 600));
+    run_random_workload(seed, env_int("JOBQUEUE_TEST_STEPS", 600));
 }

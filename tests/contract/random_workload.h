@@ -8,8 +8,7 @@
 
 #include "contract/contract.h"
 
-/* Part of the contract. */
-void test_nothing_is_left(void **state);
+void test_random_workload_leaks_nothing(void **state);
 /* Runs `steps` random operations on the current store, then drains it. */
 void run_random_workload(unsigned seed, int steps);
 

@@ -17,9 +17,9 @@
 #include "driver/queue_tag.h"
 #include "util/clock.h"
 
-enum { PUSHERS = 6, CHUNK = 7 };
+enum { PRODUCERS = 6, CHUNK = 7 };
 
-static jobq_batch shown;
+static jobq_batch output;
 
 /* ---- processes ------------------------------------------------------------------------------- */
 
@@ -59,14 +59,7 @@ static int64_t result_of(process p)
     return n;
 }
 
-static int64_t total(void)
-{
-    const jobq_counts c = count_jobs("q");
-
-    return c.ready + c.delayed + c.reserved + c.dead;
-}
-
-static void limit_queue(int64_t value)
+static void set_capacity(int64_t value)
 {
     jobq_capacity_params l = {.queue = TEXT("q"), .value = value};
 
@@ -114,57 +107,57 @@ static int64_t push_some(int child_index, int round)
 static int64_t push_until_full(int child_index)
 {
     int64_t stored = 0;
-    int refused = 0;
+    int rejected = 0;
 
-    for (int round = 0; refused < 20 && round < 20000; round++) {
+    for (int round = 0; rejected < 20 && round < 20000; round++) {
         const int64_t now = push_some(child_index, round);
 
-        refused = now ? 0 : refused + 1;
+        rejected = now ? 0 : rejected + 1;
         stored += now;
     }
-    return refused == 20 ? stored : -1;
+    return rejected == 20 ? stored : -1;
 }
 
 /* Rule B4: the capacity is exact with concurrent producers, for every kind of push. */
-void test_b4_exact_among_many(void **state)
+void test_b4_concurrent_producers(void **state)
 {
-    process pushers[PUSHERS];
+    process producers[PRODUCERS];
     int64_t stored = 0;
 
     (void)state;
-    limit_queue(333);
-    for (int i = 0; i < PUSHERS; i++)
-        pushers[i] = run_in_child(push_until_full, i);
-    for (int i = 0; i < PUSHERS; i++)
-        stored += result_of(pushers[i]);
+    set_capacity(333);
+    for (int i = 0; i < PRODUCERS; i++)
+        producers[i] = run_in_child(push_until_full, i);
+    for (int i = 0; i < PRODUCERS; i++)
+        stored += result_of(producers[i]);
     assert_int_equal(stored, 333);
-    assert_int_equal(total(), 333);
+    assert_int_equal(count_all_jobs("q"), 333);
 }
 
 /* Rule B4: setting or removing a capacity takes effect immediately, even for active producers. */
-void test_b4_set_while_others_push(void **state)
+void test_b4_set_capacity_during_pushes(void **state)
 {
-    process pushers[PUSHERS];
+    process producers[PRODUCERS];
     int64_t stored = 1;
 
     (void)state;
     push_job("first", "q");
-    for (int i = 0; i < PUSHERS; i++)
-        pushers[i] = run_in_child(push_until_full, i);
-    wait_until(total() > 500, 60);
-    limit_queue(20); /* far below the backlog: rejects pushes but evicts nothing */
-    const int64_t now = total();
-    for (int i = 0; i < PUSHERS; i++)
-        stored += result_of(pushers[i]);
+    for (int i = 0; i < PRODUCERS; i++)
+        producers[i] = run_in_child(push_until_full, i);
+    wait_until(count_all_jobs("q") > 500, 60);
+    set_capacity(20); /* far below the backlog: rejects pushes but evicts nothing */
+    const int64_t now = count_all_jobs("q");
+    for (int i = 0; i < PRODUCERS; i++)
+        stored += result_of(producers[i]);
     assert_true(now > 500);
-    assert_int_equal(total(), now);
+    assert_int_equal(count_all_jobs("q"), now);
     assert_int_equal(stored, now);
-    limit_queue(0);
-    assert_true(push_some(PUSHERS, 0) == CHUNK);
-    limit_queue(now + CHUNK + 2);
-    assert_true(push_some(PUSHERS + 1, 1) == 1);
-    assert_true(push_some(PUSHERS + 1, 0) == 1);
-    assert_int_equal(total(), now + CHUNK + 2);
+    set_capacity(0);
+    assert_true(push_some(PRODUCERS, 0) == CHUNK);
+    set_capacity(now + CHUNK + 2);
+    assert_true(push_some(PRODUCERS + 1, 1) == 1);
+    assert_true(push_some(PRODUCERS + 1, 0) == 1);
+    assert_int_equal(count_all_jobs("q"), now + CHUNK + 2);
 }
 
 static int64_t wait_for_job(int child_index)
@@ -178,7 +171,7 @@ static int64_t wait_for_job(int child_index)
 }
 
 /* Rules B4, C9: wake-ups, ordering and lookup by id also work in a queue with a capacity. */
-void test_b4_a_full_queue_wakes(void **state)
+void test_b4_wakeups_with_a_capacity(void **state)
 {
     const jobq_slice q = TEXT("q");
     jobq_wait w = {.queues = &q, .queue_count = 1, .timeout_ms = 100, .poll_ms = 10, .wake_fd = -1};
@@ -188,7 +181,7 @@ void test_b4_a_full_queue_wakes(void **state)
 
     (void)state;
     push_job("a", "q");
-    limit_queue(3);
+    set_capacity(3);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_RETRY), 0);
     push_job("b", "q");
     make_job_id(id, sizeof(id), 1, 1);
@@ -208,7 +201,7 @@ void test_b4_a_full_queue_wakes(void **state)
     poll(NULL, 0, 200);
     assert_int_equal(push_item(&item), 0);
     assert_int_equal(result_of(waiter), JOBQ_WAIT_JOBS);
-    limit_queue(0);
+    set_capacity(0);
     push_job("e", "q");
     assert_int_equal(reserve_jobs("w", "q", 9), 2);
     expect_ids("d e");
@@ -216,7 +209,7 @@ void test_b4_a_full_queue_wakes(void **state)
 
 /* ---- successors ------------------------------------------------------------------------------ */
 
-static char holder[16], successor[16];
+static char owner[16], successor[16];
 
 static int push_keyed(const char *id, int64_t delay_ms)
 {
@@ -228,12 +221,12 @@ static int push_keyed(const char *id, int64_t delay_ms)
     return push_item(&item);
 }
 
-static void end_done(void)
+static void complete_owner(void)
 {
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
 }
 
-static void end_kept(void)
+static void complete_and_retain_owner(void)
 {
     jobq_settlement s = settlement(got.first, JOBQ_OP_DONE);
 
@@ -241,29 +234,29 @@ static void end_kept(void)
     assert_int_equal(settle_with("w", &s), 0);
 }
 
-static void end_dead(void)
+static void bury_owner(void)
 {
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DEAD), 0);
 }
 
-static void end_free(void)
+static void release_owners_key(void)
 {
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_FREE_KEY), 0);
 }
 
-static void end_cancelled(void)
+static void cancel_ready_owner(void)
 {
-    jobq_cancel_params c = {.id = TEXT(holder), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT(owner), .reason = REASON_CANCELLED};
 
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
     assert_ok(jobq__store_cancel(store, &c));
     assert_int_equal(c.result, 0);
 }
 
-static void end_cancelled_while_delayed(void)
+static void cancel_delayed_owner(void)
 {
     jobq_settlement s = settlement(got.first, JOBQ_OP_RETRY);
-    jobq_cancel_params c = {.id = TEXT(holder), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT(owner), .reason = REASON_CANCELLED};
 
     s.delay_ms = 100000;
     assert_int_equal(settle_with("w", &s), 0);
@@ -271,65 +264,65 @@ static void end_cancelled_while_delayed(void)
     assert_int_equal(c.result, 0);
 }
 
-static void end_lost(void)
+static void rescue_and_bury_owner(void)
 {
     pass_time(31000, 31000);
     maintain_all();
-    assert_int_equal(find_job(successor)->state, 1); /* the rescued holder keeps the key */
-    assert_int_equal(settle_op("v", reserve_one("v", "q", holder), JOBQ_OP_DEAD), 0);
+    assert_int_equal(find_job(successor)->state, JOB_DELAYED); /* the rescued owner keeps the key */
+    assert_int_equal(settle_op("v", reserve_one("v", "q", owner), JOBQ_OP_DEAD), 0);
 }
 
-/* Rule B6: however the key's holder ends, its successor acquires the key and runs. */
-void test_b6_follower_at_every_end(void **state)
+/* Rule B6: however the key's owner finishes, its successor acquires the key and runs. */
+void test_b6_successor_runs_after_any_outcome(void **state)
 {
-    static void (*const ends[])(void) = {end_done, end_kept,      end_dead,
-                                         end_free, end_cancelled, end_cancelled_while_delayed,
-                                         end_lost};
+    static void (*const outcomes[])(void) = {
+        complete_owner,     complete_and_retain_owner, bury_owner,           release_owners_key,
+        cancel_ready_owner, cancel_delayed_owner,      rescue_and_bury_owner};
 
     (void)state;
-    for (size_t i = 0; i < sizeof(ends) / sizeof(ends[0]); i++) {
+    for (size_t i = 0; i < sizeof(outcomes) / sizeof(outcomes[0]); i++) {
         jobq_push other = job_item("other", "q");
         jobq_settlement first;
 
-        snprintf(holder, sizeof(holder), "holder %zu", i);
-        snprintf(successor, sizeof(successor), "follower %zu", i);
+        snprintf(owner, sizeof(owner), "owner %zu", i);
+        snprintf(successor, sizeof(successor), "successor %zu", i);
         other.unique = TEXT("key");
         begin_worker("w", 30000);
-        assert_int_equal(push_keyed(holder, 0), 0);
-        first = settlement(reserve_one("w", "q", holder), JOBQ_OP_DONE);
-        assert_int_equal(push_keyed(successor, 0), 2);
-        ends[i]();
-        assert_int_equal(push_item(&other), 1);
+        assert_int_equal(push_keyed(owner, 0), 0);
+        first = settlement(reserve_one("w", "q", owner), JOBQ_OP_DONE);
+        assert_int_equal(push_keyed(successor, 0), PUSH_REPLACED);
+        outcomes[i]();
+        assert_int_equal(push_item(&other), PUSH_CONFLICT);
         assert_string_equal(other.key_owner, successor);
-        assert_int_equal(find_job(successor)->state, 0);
+        assert_int_equal(find_job(successor)->state, JOB_READY);
         assert_int_equal(settle_op("v", reserve_one("v", "q", successor), JOBQ_OP_DONE), 0);
         assert_int_equal(push_item(&other), 0); /* the key is free */
         assert_int_equal(settle_op("v", reserve_one("v", "q", "other"), JOBQ_OP_DONE), 0);
-        if (ends[i] == end_free)
+        if (outcomes[i] == release_owners_key)
             assert_int_equal(settle_with("w", &first), 0);
     }
-    /* Clearing deletes a ready or delayed holder together with its successor. */
+    /* Clearing deletes a ready or delayed owner together with its successor. */
     for (int delayed = 0; delayed < 2; delayed++) {
         jobq_clear_params c = {.queue = TEXT("q"), .limit = 10};
         jobq_settlement s;
 
-        snprintf(holder, sizeof(holder), "next %d", delayed);
-        snprintf(successor, sizeof(successor), "its follower %d", delayed);
-        assert_int_equal(push_keyed(holder, 0), 0);
-        s = settlement(reserve_one("w", "q", holder), JOBQ_OP_RETRY);
+        snprintf(owner, sizeof(owner), "next %d", delayed);
+        snprintf(successor, sizeof(successor), "waiting %d", delayed);
+        assert_int_equal(push_keyed(owner, 0), 0);
+        s = settlement(reserve_one("w", "q", owner), JOBQ_OP_RETRY);
         s.delay_ms = delayed ? 100000 : 0;
-        assert_int_equal(push_keyed(successor, 0), 2);
+        assert_int_equal(push_keyed(successor, 0), PUSH_REPLACED);
         assert_int_equal(settle_with("w", &s), 0);
         assert_ok(jobq__store_clear(store, &c));
         assert_int_equal(c.cleared, 2);
-        assert_int_equal(total() - count_jobs("q").dead, 0);
+        assert_int_equal(count_all_jobs("q") - count_jobs("q").dead, 0);
         assert_int_equal(push_keyed("after", 0), 0);
         assert_int_equal(settle_op("w", reserve_one("w", "q", "after"), JOBQ_OP_DONE), 0);
     }
 }
 
-/* Rule B6: replacement also works if the holder was pushed normally, with a generated id. */
-void test_b6_replace_of_a_kept_fresh_id(void **state)
+/* Rule B6: replacement also works if the owner was pushed normally, with a generated id. */
+void test_b6_replace_job_with_generated_id(void **state)
 {
     char id[40], next[40];
     jobq_push item;
@@ -345,10 +338,10 @@ void test_b6_replace_of_a_kept_fresh_id(void **state)
     item.body = TEXT("new");
     item.priority = 7;
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
-    assert_int_equal(push_item(&item), 2);
+    assert_int_equal(push_item(&item), PUSH_REPLACED);
     assert_string_equal(item.key_owner, id);
     assert_null(find_job(next));
-    assert_int_equal(total(), 1);
+    assert_int_equal(count_all_jobs("q"), 1);
     reserve_one("w", "q", id);
     assert_memory_equal(got.first->body.p, "new", 3);
     assert_int_equal(got.first->priority, 7);
@@ -358,20 +351,20 @@ void test_b6_replace_of_a_kept_fresh_id(void **state)
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-enum { END_DONE, END_CANCEL, END_CLEAR };
+enum { COMPLETE, CANCEL, CLEAR };
 
-static char awaited_id[40]; /* the one job of the queue */
+static char awaited_id[40]; /* the queue's only job */
 
 /* Runs in a child process. */
-static int64_t end_the_job(int how)
+static int64_t finish_awaited_job(int action)
 {
-    jobq_cancel_params cancel = {.id = TEXT(awaited_id), .reason = 11};
+    jobq_cancel_params cancel = {.id = TEXT(awaited_id), .reason = REASON_CANCELLED};
     jobq_clear_params clear = {.queue = TEXT("q"), .limit = 10};
 
     poll(NULL, 0, 300);
-    if (how == END_CANCEL)
+    if (action == CANCEL)
         return jobq__store_cancel(store, &cancel);
-    if (how == END_CLEAR)
+    if (action == CLEAR)
         return jobq__store_clear(store, &clear);
     begin_worker("w", 3600000);
     while (reserve_jobs("w", "q", 1) == 0) {
@@ -383,17 +376,17 @@ static int64_t end_the_job(int how)
 
 /* Rule N7: a waiting client wakes promptly when the job is completed, cancelled or cleared, but not
  * when it merely becomes due. */
-void test_n7_every_end_wakes(void **state)
+void test_n7_any_outcome_wakes_the_waiter(void **state)
 {
     static const struct {
-        int delay_ms, how;
-    } rows[] = {{0, END_DONE},        {0, END_CANCEL},     {0, END_CLEAR},
-                {100000, END_CANCEL}, {100000, END_CLEAR}, {700, END_DONE}};
+        int delay_ms, action;
+    } rows[] = {{0, COMPLETE},    {0, CANCEL},     {0, CLEAR},
+                {100000, CANCEL}, {100000, CLEAR}, {700, COMPLETE}};
     const jobq_slice q = TEXT("q");
 
     (void)state;
     for (int i = 0; i < 12; i++) { /* each row with a custom id and a generated id */
-        const int how = rows[i / 2].how;
+        const int action = rows[i / 2].action;
         const int64_t start = jobq__clock_mono_ms();
         jobq_wait w = {.queues = &q, .timeout_ms = 20000, .poll_ms = 1000, .wake_fd = -1};
         jobq_push item;
@@ -404,12 +397,12 @@ void test_n7_every_end_wakes(void **state)
         item.fresh_id = i % 2;
         item.delay_ms = rows[i / 2].delay_ms;
         assert_int_equal(push_item(&item), 0);
-        other = run_in_child(end_the_job, how);
+        other = run_in_child(finish_awaited_job, action);
         w.job = TEXT(awaited_id);
         assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
         assert_in_range(jobq__clock_mono_ms() - start, 250, 6000);
         assert_int_equal(result_of(other), 0);
-        if (how == END_CANCEL)
+        if (action == CANCEL)
             assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, awaited_id, false), 0);
         assert_null(find_job(awaited_id));
     }
@@ -417,7 +410,7 @@ void test_n7_every_end_wakes(void **state)
 
 /* Rule N7: one exchange can report progress and settle the job. Dead jobs keep their progress
  * too. */
-void test_n7_progress_with_the_end(void **state)
+void test_n7_progress_and_outcome_together(void **state)
 {
     static const int ops[] = {JOBQ_OP_DEAD, JOBQ_OP_DONE, JOBQ_OP_RETRY, JOBQ_OP_REQUEUE};
 
@@ -445,12 +438,12 @@ void test_n7_progress_with_the_end(void **state)
     push_job("last", "q");
     jobq_settlement s = settlement(reserve_one("w", "q", "last"), JOBQ_OP_DEAD);
 
-    s.stored_result = TEXT("said at the end");
+    s.stored_result = TEXT("final progress");
     assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(find_job("last")->stored_result.n, strlen("said at the end"));
+    assert_int_equal(find_job("last")->stored_result.n, strlen("final progress"));
 }
 
-/* ---- guards and effects ---------------------------------------------------------------------- */
+/* ---- guards and fenced statements ------------------------------------------------------------ */
 
 static jobq_statement statement_of(const char *text, const jobq_param *params, size_t count)
 {
@@ -533,28 +526,28 @@ void test_b7_guards_of_a_batch(void **state)
         items[3].unique = TEXT("key");
         if (!pass) {
             assert_code(jobq__store_push(store, items, 4), JOBQ_EINVAL);
-            assert_int_equal(total(), 0);
+            assert_int_equal(count_all_jobs("q"), 0);
         } else {
             assert_ok(jobq__store_push(store, items, 4));
             assert_int_equal(items[0].result, 0);
             assert_int_equal(items[1].result, JOBQ_EGUARD);
             assert_int_equal(items[2].result, 0);
             assert_int_equal(items[3].result, 0);
-            assert_int_equal(total(), 3);
+            assert_int_equal(count_all_jobs("q"), 3);
         }
     }
-    items[0] = job_item("e", "q"); /* the key is held, but the guard comes first */
+    items[0] = job_item("e", "q"); /* the key is in use, but the guard comes first */
     items[0].unique = TEXT("key");
     items[0].guard = &no;
     assert_int_equal(push_item(&items[0]), JOBQ_EGUARD);
     items[0].guard = &yes;
-    assert_int_equal(push_item(&items[0]), 1);
+    assert_int_equal(push_item(&items[0]), PUSH_CONFLICT);
 }
 
-static jobq_param value_of(jobq_fenced_params *e, const char *text)
+static jobq_param fenced_result(jobq_fenced_params *e, const char *text)
 {
-    jobq__batch_reset(&shown);
-    e->out = &shown;
+    jobq__batch_reset(&output);
+    e->out = &output;
     e->statement = statement_of(text, e->statement.params, e->statement.param_count);
     assert_ok(jobq__store_execute_fenced(store, e));
     assert_int_equal(e->result, 0);
@@ -564,32 +557,32 @@ static jobq_param value_of(jobq_fenced_params *e, const char *text)
 #define COUNTER "KEYS[1] .. ':counter'"
 
 /* Rule O1: the script executes only with the current delivery's token. */
-void test_o1_effect_script(void **state)
+void test_o1_fenced_script(void **state)
 {
     const jobq_param params[] = {{.type = JOBQ_PARAM_TEXT, .bytes = TEXT("five")}};
     jobq_fenced_params e = {
-        .worker = TEXT("w"), .id = TEXT("a"), .queue = TEXT("q"), .out = &shown};
+        .worker = TEXT("w"), .id = TEXT("a"), .queue = TEXT("q"), .out = &output};
     jobq_param v;
 
     (void)state;
     push_job("a", "q");
     begin_worker("w", 30000);
     e.token = reserve_one("w", "q", "a")->token;
-    assert_int_equal(value_of(&e, "return redis.call('INCR', " COUNTER ")").integer, 1);
+    assert_int_equal(fenced_result(&e, "return redis.call('INCR', " COUNTER ")").integer, 1);
     assert_int_equal(e.value.type, JOBQ_PARAM_INT);
     e.statement.params = params;
     e.statement.param_count = 1;
-    v = value_of(&e, "return ARGV[1] .. '\\0'");
+    v = fenced_result(&e, "return ARGV[1] .. '\\0'");
     assert_int_equal(v.type, JOBQ_PARAM_BYTES);
     assert_int_equal(v.bytes.n, 5);
-    assert_int_equal(value_of(&e, "return {7, 8}").integer, 7);
-    assert_int_equal(value_of(&e, "return nil").type, JOBQ_PARAM_NULL);
-    v = value_of(&e, "return 0.25");
+    assert_int_equal(fenced_result(&e, "return {7, 8}").integer, 7);
+    assert_int_equal(fenced_result(&e, "return nil").type, JOBQ_PARAM_NULL);
+    v = fenced_result(&e, "return 0.25");
     assert_true(v.type == JOBQ_PARAM_DOUBLE && v.real == 0.25);
     e.statement.text = TEXT("return redis.call('GET')");
     assert_code(jobq__store_execute_fenced(store, &e), JOBQ_EINVAL);
     assert_error_contains("fenced statement");
-    /* The effect is rejected for another worker, after a requeue and after redelivery. */
+    /* The script is rejected for another worker, after a requeue and after redelivery. */
     e.statement.text = TEXT("return redis.call('INCR', " COUNTER ")");
     e.worker = TEXT("v");
     assert_ok(jobq__store_execute_fenced(store, &e));
@@ -602,7 +595,7 @@ void test_o1_effect_script(void **state)
     assert_ok(jobq__store_execute_fenced(store, &e));
     assert_int_equal(e.result, JOBQ_ELEASE);
     e.token = got.first->token;
-    assert_int_equal(value_of(&e, "return redis.call('GET', " COUNTER ")").bytes.n, 1);
+    assert_int_equal(fenced_result(&e, "return redis.call('GET', " COUNTER ")").bytes.n, 1);
     assert_memory_equal(e.value.bytes.p, "1", 1);
     pass_time(31000, 31000); /* expire the lease */
     maintain_all();
@@ -623,7 +616,7 @@ void test_o1_in_a_comma_locale(void **state)
 {
     if (!jobq_test_comma_locale())
         skip();
-    test_o1_effect_script(state);
+    test_o1_fenced_script(state);
     setlocale(LC_ALL, "C");
 }
 
@@ -631,7 +624,7 @@ void test_o1_in_a_comma_locale(void **state)
 
 /* Rule F4: expired dead jobs are deleted in batches, and count towards the capacity until then
  * (rule B4). */
-void test_f4_collected_in_steps(void **state)
+void test_f4_expired_jobs_deleted_in_batches(void **state)
 {
     enum { JOBS = 60 };
     jobq_maintenance m = {.limit = 25, .stalls_per_crash = 10, .allow_rescue = true};
@@ -650,14 +643,15 @@ void test_f4_collected_in_steps(void **state)
         s.keep_ms = i ? 10000 : 0;
         assert_int_equal(settle_with("w", &s), 0);
     }
-    limit_queue(JOBS);
+    set_capacity(JOBS);
     assert_int_equal(push_item(&item), JOBQ_EFULL);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "j1", false), 0);
-    assert_int_equal(settle_op("w", reserve_one("w", "q", "j1"), JOBQ_OP_DEAD), 0); /* for ever */
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "j1"), JOBQ_OP_DEAD),
+                     0); /* never expires */
     pass_time(11000, 11000);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "j2", true), JOBQ_ELIMIT);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "j2", false), 0);
-    limit_queue(JOBS - 1);
+    set_capacity(JOBS - 1);
     assert_int_equal(push_item(&item), JOBQ_EFULL);
     do {
         assert_ok(jobq__store_maintain(store, &m));
@@ -674,7 +668,7 @@ void test_f4_collected_in_steps(void **state)
 
 /* Rule F4: a worker whose queues are paused requests no jobs, but still learns when maintenance is
  * due. */
-void test_f4_due_of_paused_queues(void **state)
+void test_f4_next_due_while_paused(void **state)
 {
     const jobq_slice q = TEXT("q");
     jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 36000000};
@@ -707,11 +701,11 @@ void test_f4_due_of_paused_queues(void **state)
 
 /* ---- the audit ------------------------------------------------------------------------------- */
 
-enum { TRAFFIC_MS = 2500, STRAYS_MAX = 100 };
+enum { LOAD_MS = 2500 };
 
-static int64_t work_awhile(int child_index)
+static int64_t run_load_worker(int child_index)
 {
-    const int64_t end = jobq__clock_mono_ms() + TRAFFIC_MS;
+    const int64_t end = jobq__clock_mono_ms() + LOAD_MS;
     static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_RETRY, JOBQ_OP_DEAD,     JOBQ_OP_REQUEUE,
                               JOBQ_OP_DONE, JOBQ_OP_DONE,  JOBQ_OP_FREE_KEY, JOBQ_OP_DONE};
     char worker[8];
@@ -736,9 +730,9 @@ static int64_t work_awhile(int child_index)
     return n;
 }
 
-static int64_t push_awhile(int child_index)
+static int64_t run_load_producer(int child_index)
 {
-    const int64_t end = jobq__clock_mono_ms() + TRAFFIC_MS;
+    const int64_t end = jobq__clock_mono_ms() + LOAD_MS;
     int n = 0;
 
     for (; jobq__clock_mono_ms() < end; n++) {
@@ -763,18 +757,18 @@ static int64_t push_awhile(int child_index)
 static size_t audit_all(size_t limit, int64_t *seen, char *description, size_t size)
 {
     static char cursor[100];
-    jobq_audit a = {.queue = TEXT("q"), .limit = limit, .out = &shown};
+    jobq_audit a = {.queue = TEXT("q"), .limit = limit, .out = &output};
     size_t orphan_count = 0;
 
     *seen = 0;
     do {
-        jobq__batch_reset(&shown);
+        jobq__batch_reset(&output);
         assert_ok(jobq__store_audit(store, &a));
         for (int i = 0; i < 5; i++)
             *seen += a.seen[i];
         for (const jobq_orphan_record *s = a.orphans; s; s = s->next, orphan_count++)
             snprintf(description, size, "%.*s %x%s", (int)s->id.n, (const char *)s->id.p, s->states,
-                     s->ownerless ? " nobody's" : "");
+                     s->ownerless ? " ownerless" : "");
         if (a.next.p) {
             memcpy(cursor, a.next.p, a.next.n);
             a.after = jobq__slice(cursor, a.next.n);
@@ -784,19 +778,19 @@ static size_t audit_all(size_t limit, int64_t *seen, char *description, size_t s
 }
 
 /* Rule N5: concurrent traffic causes no false positives in the audit. */
-void test_n5_audit_while_traffic_flows(void **state)
+void test_n5_audit_under_load(void **state)
 {
-    const int64_t end = jobq__clock_mono_ms() + TRAFFIC_MS;
+    const int64_t end = jobq__clock_mono_ms() + LOAD_MS;
     process others[4];
     char description[200] = "";
     int64_t seen;
 
     (void)state;
     for (int i = 0; i < 4; i++)
-        others[i] = run_in_child(i < 2 ? push_awhile : work_awhile, i);
+        others[i] = run_in_child(i < 2 ? run_load_producer : run_load_worker, i);
     for (size_t round = 0; jobq__clock_mono_ms() < end; round++)
         if (audit_all(round % 2 ? 7 : 200, &seen, description, sizeof(description)))
-            fail_msg("a stray: %s", description);
+            fail_msg("the audit reported %s", description);
     for (int i = 0; i < 4; i++)
         assert_true(result_of(others[i]) > 20);
     assert_int_equal(audit_all(50, &seen, description, sizeof(description)), 0);
@@ -805,7 +799,7 @@ void test_n5_audit_while_traffic_flows(void **state)
 
 /* ---- unique keys with worker crashes --------------------------------------------------------- */
 
-enum { KEYS = 6, KEY_PUSHERS = 3, KEY_WORKERS = 3, STRESS_MS = 3000, KEY_LEASE_MS = 400 };
+enum { KEYS = 6, KEY_PRODUCERS = 3, KEY_WORKERS = 3, STRESS_MS = 3000, KEY_LEASE_MS = 400 };
 
 /* The latest job pushed and the latest job run for each key, shared between processes. */
 typedef struct {
@@ -820,7 +814,7 @@ static int64_t push_keys(int child_index)
     int n = 0;
 
     for (; jobq__clock_mono_ms() < end; n++) {
-        const int key = child_index + KEY_PUSHERS * (n % (KEYS / KEY_PUSHERS));
+        const int key = child_index + KEY_PRODUCERS * (n % (KEYS / KEY_PRODUCERS));
         char id[40], text[8], body[32];
         jobq_push item;
 
@@ -834,7 +828,8 @@ static int64_t push_keys(int child_index)
         item.delay_ms = n % 3 == 0 ? 20 : 0;
         item.max_wait_ms = 200;
         item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
-        if (jobq__store_push(store, &item, 1) < 0 || (item.result != 0 && item.result != 2))
+        if (jobq__store_push(store, &item, 1) < 0 ||
+            (item.result != 0 && item.result != PUSH_REPLACED))
             _exit(6);
         ledger->pushed[key] = n + 1;
         poll(NULL, 0, n % 4);
@@ -881,7 +876,7 @@ static void drain(void)
 {
     const int64_t end = jobq__clock_mono_ms() + 30000;
 
-    while (total() > 0 && jobq__clock_mono_ms() < end) {
+    while (count_all_jobs("q") > 0 && jobq__clock_mono_ms() < end) {
         maintain_all();
         reserve_jobs("last", "q", 10);
         for (const jobq_record *r = got.first; r; r = r->next) {
@@ -896,15 +891,15 @@ static void drain(void)
         }
         poll(NULL, 0, 20);
     }
-    assert_int_equal(total(), 0);
+    assert_int_equal(count_all_jobs("q"), 0);
 }
 
 /* Rule B6: although workers are killed at random, the latest job of each key eventually runs. A key
- * never has more than one holder and one successor, and no key is leaked. */
-void test_b6_keys_under_fire(void **state)
+ * never has more than one owner and one successor, and no key is leaked. */
+void test_b6_unique_keys_with_worker_kills(void **state)
 {
     const int64_t end = jobq__clock_mono_ms() + STRESS_MS;
-    process pushers[KEY_PUSHERS];
+    process producers[KEY_PRODUCERS];
     pid_t workers[KEY_WORKERS];
     char description[200] = "";
     int64_t seen;
@@ -913,8 +908,8 @@ void test_b6_keys_under_fire(void **state)
     ledger = mmap(NULL, sizeof(*ledger), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     assert_true(ledger != MAP_FAILED);
     push_job("first", "other");
-    for (int i = 0; i < KEY_PUSHERS; i++)
-        pushers[i] = run_in_child(push_keys, i);
+    for (int i = 0; i < KEY_PRODUCERS; i++)
+        producers[i] = run_in_child(push_keys, i);
     for (int i = 0; i < KEY_WORKERS; i++)
         workers[i] = start_worker();
     for (int round = 0; jobq__clock_mono_ms() < end; round++) {
@@ -924,16 +919,16 @@ void test_b6_keys_under_fire(void **state)
         assert_int_equal(kill(workers[victim], SIGKILL), 0);
         assert_int_equal(waitpid(workers[victim], NULL, 0), workers[victim]);
         workers[victim] = start_worker();
-        assert_true(total() <= 2 * KEYS);
+        assert_true(count_all_jobs("q") <= 2 * KEYS);
     }
-    for (int i = 0; i < KEY_PUSHERS; i++)
-        assert_true(result_of(pushers[i]) > 20);
+    for (int i = 0; i < KEY_PRODUCERS; i++)
+        assert_true(result_of(producers[i]) > 20);
     for (int i = 0; i < KEY_WORKERS; i++) {
         kill(workers[i], SIGKILL);
         waitpid(workers[i], NULL, 0);
     }
     if (audit_all(50, &seen, description, sizeof(description)))
-        fail_msg("a stray: %s", description);
+        fail_msg("the audit reported %s", description);
     drain();
     for (int i = 0; i < KEYS; i++) {
         char text[8];
@@ -969,7 +964,7 @@ void test_every_id_is_found(void **state)
     enum { JOBS = 500 };
     static char ids[JOBS][40];
     static jobq_push items[JOBS];
-    jobq_cancel_params c = {.reason = 11};
+    jobq_cancel_params c = {.reason = REASON_CANCELLED};
 
     (void)state;
     use_queues_once(100);
@@ -1004,9 +999,9 @@ void test_unused_queues_are_deleted(void **state)
     pass_time(660000, 660000);
     while (maintain_all().more)
         continue;
-    jobq__batch_reset(&shown);
-    assert_ok(jobq__store_queues(store, &shown));
-    assert_int_equal(shown.count, 1);
+    jobq__batch_reset(&output);
+    assert_ok(jobq__store_queues(store, &output));
+    assert_int_equal(output.count, 1);
     assert_non_null(find_job("waiting"));
     assert_int_equal(push_item(&item), 0); /* creates the queue again */
     assert_non_null(find_job(id));

@@ -57,13 +57,6 @@ static const char *redis_cli(const char *fmt, ...)
     return store_admin(redis, STORE_REDIS, text);
 }
 
-static int64_t total(const char *queue)
-{
-    jobq_counts c = count_jobs(queue);
-
-    return c.ready + c.delayed + c.reserved + c.dead;
-}
-
 /* ---- at maxmemory ---------------------------------------------------------------------------- */
 
 static jobq_settlement next_settlement(const char *queue, int op)
@@ -76,7 +69,7 @@ static jobq_settlement next_settlement(const char *queue, int op)
 }
 
 /* Operations other than push must keep working at maxmemory. */
-static void work_without_memory(void)
+static void run_operations_at_maxmemory(void)
 {
     jobq_settlement s;
 
@@ -99,7 +92,7 @@ static void work_without_memory(void)
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", false), 0);
 }
 
-/* rule K3, case B030. */
+/* rule K3, case B030: at maxmemory a push stores nothing, and workers continue. */
 static void test_k3_maxmemory(void **state)
 {
     static const char *const ids[] = {"a", "b", "c", "d", "e", "f"};
@@ -117,10 +110,10 @@ static void test_k3_maxmemory(void **state)
         assert_true(jobq_error_is_retryable(jobq_error_last()));
         assert_code(jobq__store_push(store, items, 1), JOBQ_EIO);
     }
-    work_without_memory();
+    run_operations_at_maxmemory();
     redis_cli("config set maxmemory 0");
-    assert_int_equal(total("q"), 4); /* b c d f; e is done and kept */
-    assert_int_equal(total("other"), 0);
+    assert_int_equal(count_all_jobs("q"), 4); /* b c d f; e is done and kept */
+    assert_int_equal(count_all_jobs("other"), 0);
     assert_int_equal(push_item(&items[1]), 0); /* its key was not left behind */
     assert_int_equal(reserve_jobs("w2", "q", 9), 4);
     expect_ids("f d c b");
@@ -130,7 +123,7 @@ static void test_k3_maxmemory(void **state)
 
 static int cancel_now(const char *id)
 {
-    jobq_cancel_params c = {.id = TEXT(id), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT(id), .reason = REASON_CANCELLED};
 
     assert_ok(jobq__store_cancel(store, &c));
     return c.result;
@@ -143,9 +136,9 @@ static void test_l3_cancelled_is_not_ready(void **state)
     jobq_wait w = {.queues = &q, .queue_count = 1, .timeout_ms = 50, .poll_ms = 10, .wake_fd = -1};
 
     (void)state;
-    push_job("held", "q");
+    push_job("reserved", "q");
     push_job("cancelled", "q");
-    reserve_one("w", "q", "held");
+    reserve_one("w", "q", "reserved");
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
     assert_int_equal(cancel_now("cancelled"), 0);
     assert_int_equal(reserve_jobs("w", "q", 1), 0);
@@ -154,10 +147,10 @@ static void test_l3_cancelled_is_not_ready(void **state)
 }
 
 /* Clearing a queue also removes its index entries, unique keys, details and due times. */
-static void test_clear_leaves_no_trace(void **state)
+static void test_clear_leaves_no_keys(void **state)
 {
-    static const char *const gone[] = {":q}:ids'",  ":q}:unique'",  ":q}:detail'",
-                                       ":q}:jobs'", ":q}:rescued'", ":q}:delayed'"};
+    static const char *const deleted_keys[] = {":q}:ids'",  ":q}:unique'",  ":q}:detail'",
+                                               ":q}:jobs'", ":q}:rescued'", ":q}:delayed'"};
     jobq_push item = job_item("later", "q");
     jobq_clear_params c = {.queue = TEXT("q"), .limit = 100};
     jobq_settlement s;
@@ -166,7 +159,7 @@ static void test_clear_leaves_no_trace(void **state)
     push_job("released", "q");
     s = next_settlement("q", JOBQ_OP_RETRY);
     assert_int_equal(settle_with("w", &s), 0);
-    push_job("given back", "q");
+    push_job("requeued", "q");
     item.delay_ms = 60000;
     item.unique = TEXT("key");
     assert_int_equal(push_item(&item), 0);
@@ -178,15 +171,15 @@ static void test_clear_leaves_no_trace(void **state)
     assert_ok(jobq__store_clear(store, &c));
     assert_int_equal(c.cleared, 4);
     assert_false(c.more);
-    for (size_t i = 0; i < sizeof(gone) / sizeof(gone[0]); i++)
-        assert_int_equal(atoi(redis_cli("exists '{%s%s", prefix, gone[i])), 0);
+    for (size_t i = 0; i < sizeof(deleted_keys) / sizeof(deleted_keys[0]); i++)
+        assert_int_equal(atoi(redis_cli("exists '{%s%s", prefix, deleted_keys[i])), 0);
     assert_int_equal(atoi(redis_cli("xlen '{%s:q}:p0'", prefix)), 0);
-    assert_int_equal(total("q"), 0);
+    assert_int_equal(count_all_jobs("q"), 0);
 }
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
-/* case B091. */
+/* case B091: the driver recovers when the server's script cache is flushed. */
 static void test_b091_scripts_are_loaded_again(void **state)
 {
     (void)state;
@@ -194,10 +187,10 @@ static void test_b091_scripts_are_loaded_again(void **state)
     redis_cli("script flush");
     push_job("b", "q");
     redis_cli("script flush");
-    assert_int_equal(reserve_jobs("w", "q", 2), 2); /* several scripts in one trip */
+    assert_int_equal(reserve_jobs("w", "q", 2), 2); /* several scripts in one round trip */
     redis_cli("script flush");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
-    assert_int_equal(total("q"), 2);
+    assert_int_equal(count_all_jobs("q"), 2);
 }
 
 /* rule K2, case B096: the driver reconnects transparently if an idle connection was closed. */
@@ -258,7 +251,7 @@ static void test_configuration_errors_are_fatal(void **state)
 static void test_missing_acl_permissions_are_reported(void **state)
 {
     static const struct {
-        const char *right;
+        const char *acl_rule;
         bool push; /* whether the push, rather than the exchange, fails */
     } rows[] = {{"-xgroup", true}, {"-script|load", true}, {"-xpending", false}, {"-time", false}};
     char text[300];
@@ -276,7 +269,7 @@ static void test_missing_acl_permissions_are_reported(void **state)
             push_job("b", "q");
         redis_cli("acl setuser app reset on nopass '~{%s*' +@read +@write +@scripting +@connection "
                   "+@pubsub +select +info +time '%s'",
-                  prefix, rows[i].right);
+                  prefix, rows[i].acl_rule);
         snprintf(text, sizeof(text), "redis://app:x@127.0.0.1:%d?prefix=%s", server_port(redis),
                  prefix);
         jobq__store_free(store);
@@ -309,7 +302,8 @@ static void test_acl_errors_of_all_versions(void **state)
         {"ERR ACL failure in script: User app has no permissions to run the 'xpending' "
          "command" SCRIPT_LOCATION,
          "run the 'xpending' command ("},
-        {"ERR Error running script (call to f_4a35): @user_script:1: The user executing the script can't run this command or subcommand",
+        {"ERR Error running script (call to f_4a35): @user_script:1: The user executing the "
+         "script can't run this command or subcommand",
          "can't run this command"},
         {"ERR ACL failure in script: No permissions to access a key" SCRIPT_LOCATION,
          "access a key ("},
@@ -332,7 +326,7 @@ static void test_acl_errors_of_all_versions(void **state)
 static void test_server_detection(void **state)
 {
     static const struct {
-        const char *info, *name, *refused; /* error in standalone mode; NULL if accepted */
+        const char *info, *name, *error; /* error in standalone mode; NULL if accepted */
     } rows[] = {
         {"# Server\r\nredis_version:7.0.15\r\nredis_mode:standalone\r\n", "Redis 7.0.15", NULL},
         {"# Server\r\nredis_version:6.0.16\r\nredis_mode:standalone\r\n", "Redis 6.0.16",
@@ -358,9 +352,9 @@ static void test_server_detection(void **state)
 
         jobq__redis_format_server_name(rows[i].info, name, sizeof(name));
         assert_string_equal(name, rows[i].name);
-        assert_int_equal(rc, rows[i].refused ? JOBQ_ECONF : 0);
-        if (rows[i].refused)
-            assert_error_contains(rows[i].refused);
+        assert_int_equal(rc, rows[i].error ? JOBQ_ECONF : 0);
+        if (rows[i].error)
+            assert_error_contains(rows[i].error);
     }
 }
 
@@ -386,18 +380,18 @@ static long long memory_of(const server *s)
     return line ? strtoll(line + strlen("used_memory:"), NULL, 10) : 0;
 }
 
-/* Returns the severity of a check, or -1 if it is absent. Fails unless its text contains `words`. */
-static int severity_of(const char *check, const char *words)
+/* Returns the severity of a check, or -1 if it is absent. Its text must contain `fragment`. */
+static int severity_of(const char *check, const char *fragment)
 {
-    static jobq_batch remarks;
-    jobq_diagnose_params e = {.out = &remarks};
+    static jobq_batch findings;
+    jobq_diagnose_params e = {.out = &findings};
 
-    jobq__batch_reset(&remarks);
+    jobq__batch_reset(&findings);
     assert_ok(jobq__store_diagnose(store, &e));
     for (const jobq_finding_record *r = e.findings; r; r = r->next)
         if (strcmp(r->check, check) == 0) {
-            if (!strstr(r->text, words))
-                fail_msg("%s: \"%s\" has no \"%s\"", check, r->text, words);
+            if (!strstr(r->text, fragment))
+                fail_msg("%s: \"%s\" does not contain \"%s\"", check, r->text, fragment);
             return r->severity;
         }
     return -1;
@@ -419,7 +413,7 @@ static void start_sentinel(const char *directory, int port, int master)
     assert_int_equal(system(text), 0);
 }
 
-static void end_sentinel(const char *directory)
+static void kill_sentinel(const char *directory)
 {
     char text[200];
 
@@ -428,7 +422,7 @@ static void end_sentinel(const char *directory)
 }
 
 /* rule N7: a wait that began on the old master must notice that the job ended on the new one. */
-static void wait_for_end_of(const char *id, int expected)
+static void wait_until_finished(const char *id, int expected)
 {
     const jobq_slice q = TEXT("q");
     const jobq_wait w = {.queues = &q,
@@ -437,7 +431,7 @@ static void wait_for_end_of(const char *id, int expected)
                          .wake_fd = -1,
                          .job = TEXT(id)};
     const int64_t start = jobq__clock_mono_ms();
-    jobq_cancel_params c = {.id = TEXT(id), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT(id), .reason = REASON_CANCELLED};
     pid_t pid = expected == JOBQ_WAIT_JOBS ? fork() : -1;
     int status = 0;
 
@@ -498,13 +492,13 @@ static void test_k2_sentinel(void **state)
     wait_until(is_replicated(second, port), 30);
     assert_int_equal(severity_of("sentinel", "1 of 2"), JOBQ_DIAGNOSE_NOTE); /* rule N5 */
     assert_int_equal(severity_of("replicas", "min-replicas-to-write"), JOBQ_DIAGNOSE_NOTE);
-    wait_for_end_of("a", JOBQ_WAIT_TIMEOUT);
+    wait_until_finished("a", JOBQ_WAIT_TIMEOUT);
     server_kill(first);
     assert_false(push_works("b"));
     wait_until(push_works("c"), 30);
     assert_true(find_job("a") != NULL);
-    wait_for_end_of("a", JOBQ_WAIT_JOBS);
-    end_sentinel(directory);
+    wait_until_finished("a", JOBQ_WAIT_JOBS);
+    kill_sentinel(directory);
     server_remove(first);
     server_remove(second);
 }
@@ -555,7 +549,7 @@ static void test_p2_tls(void **state)
     const char *directory = jobq_test_tmpdir();
     int port = server_free_port();
     char text[512], ca[128];
-    server *own;
+    server *dedicated;
 
     (void)state;
     server_make_certificate(directory);
@@ -563,7 +557,7 @@ static void test_p2_tls(void **state)
              "--tls-port %d --tls-cert-file %s/cert.pem --tls-key-file %s/key.pem "
              "--tls-ca-cert-file %s/cert.pem --tls-auth-clients no",
              port, directory, directory, directory);
-    own = server_start_with("redis", false, text);
+    dedicated = server_start_with("redis", false, text);
     snprintf(ca, sizeof(ca), "%s/cert.pem", directory);
     assert_int_equal(try_tls("", ca, "localhost", port), 0);
     assert_int_equal(try_tls("&verify=false", NULL, "127.0.0.1", port), 0);
@@ -574,7 +568,7 @@ static void test_p2_tls(void **state)
     assert_int_equal(try_tls("", "/no/such/none.pem", "localhost", port), JOBQ_ECONF);
     assert_error_contains("none.pem");
     assert_int_equal(
-        try_tls("&connect_timeout=1&verify=false", NULL, "127.0.0.1", server_port(own)),
+        try_tls("&connect_timeout=1&verify=false", NULL, "127.0.0.1", server_port(dedicated)),
         JOBQ_ECONNECT); /* this port does not use TLS */
     snprintf(dsn, sizeof(dsn), "rediss://localhost:%d?ca=%s/cert.pem&prefix=tls", port, directory);
     jobq__store_free(store);
@@ -591,30 +585,30 @@ static void test_p2_tls(void **state)
     }
     assert_int_equal(reserve_jobs("w", "q", 20), 20);
     assert_int_equal(got.last->body.n, 1 << 20);
-    server_remove(own);
+    server_remove(dedicated);
 }
 
 /* rule C5: no job is rescued until the server has been up for one lease period. */
 static void test_c5_grace_period_after_restart(void **state)
 {
-    server *own = server_start_with("redis", true, "--appendonly yes --appendfsync always");
+    server *dedicated = server_start_with("redis", true, "--appendonly yes --appendfsync always");
     jobq_maintenance m = {.limit = 100, .stalls_per_crash = 10, .allow_rescue = true};
 
     (void)state;
     jobq__store_free(store);
-    store = contract_open(server_dsn(own));
+    store = contract_open(server_dsn(dedicated));
     begin_worker("w", 10000);
     push_job("a", "q");
     reserve_one("w", "q", "a");
-    server_shift(own, 60000);
-    server_restart(own);
+    server_shift(dedicated, 60000);
+    server_restart(dedicated);
     assert_ok(jobq__store_maintain(store, &m));
     assert_int_equal(m.handled, 0);
     assert_true(m.next_due_ms > m.now_ms && m.next_due_ms <= m.now_ms + 11000);
-    server_shift(own, 12000);
+    server_shift(dedicated, 12000);
     assert_ok(jobq__store_maintain(store, &m));
     assert_int_equal(m.handled, 1);
-    server_remove(own);
+    server_remove(dedicated);
 }
 
 /* ---- keys ------------------------------------------------------------------------------------ */
@@ -622,7 +616,7 @@ static void test_c5_grace_period_after_restart(void **state)
 /* case B141: stores with overlapping prefixes are independent. */
 static void test_b141_prefixes(void **state)
 {
-    static const char *const prefixes_of[] = {"p", "p:a", "{p}", "p%3Aa", "p}:a"};
+    static const char *const names[] = {"p", "p:a", "{p}", "p%3Aa", "p}:a"};
     jobq__store *stores[5];
     char text[300];
 
@@ -630,7 +624,7 @@ static void test_b141_prefixes(void **state)
     jobq__store_free(store);
     for (size_t i = 0; i < 5; i++) {
         snprintf(text, sizeof(text), "%s?prefix=%s", server_dsn(redis),
-                 i == 3 ? "p%253Aa" : prefixes_of[i]);
+                 i == 3 ? "p%253Aa" : names[i]);
         stores[i] = store = contract_open(text);
         push_job("a", "a:b");
         push_job("b", "b");
@@ -640,8 +634,8 @@ static void test_b141_prefixes(void **state)
         store = stores[i];
         assert_int_equal(count_jobs("b").ready, 1);
         assert_int_equal(settle_op("w", reserve_one("w", "b", "b"), JOBQ_OP_DONE), 0);
-        assert_int_equal(total("a:b"), 1);
-        assert_int_equal(total("a:queues"), 1);
+        assert_int_equal(count_all_jobs("a:b"), 1);
+        assert_int_equal(count_all_jobs("a:queues"), 1);
         if (i > 0)
             jobq__store_free(stores[i]);
     }
@@ -665,7 +659,7 @@ static void run_mixed_workload(void)
 }
 
 /* The driver touches no key outside its prefix and cleans up after deleted jobs. */
-static void test_only_its_own_keys(void **state)
+static void test_keys_stay_within_the_prefix(void **state)
 {
     char *line, *text;
 
@@ -684,24 +678,25 @@ static void test_only_its_own_keys(void **state)
         assert_int_equal(settle_op("w2", r, JOBQ_OP_DONE), 0);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
     for (int i = 0; i < 7; i++) {
-        static const char *const parts[] = {"jobs",    "dead",   "delayed", "unique",
-                                            "rescued", "detail", "ids"};
+        static const char *const suffixes[] = {"jobs",    "dead",   "delayed", "unique",
+                                               "rescued", "detail", "ids"};
 
-        assert_string_equal(redis_cli("exists '{%s:q%%3A%%7D%%7B}:%s'", prefix, parts[i]), "0\n");
+        assert_string_equal(redis_cli("exists '{%s:q%%3A%%7D%%7B}:%s'", prefix, suffixes[i]),
+                            "0\n");
     }
 }
 
 /* rule C6, case B031: stream entries written by other programs are preserved and do not block the
  * queue. */
-static void test_b031_foreign_entries(void **state)
+static void test_b031_entries_of_other_programs(void **state)
 {
     (void)state;
     push_job("before", "q");
     redis_cli("xadd '{%s:q}:p0' '*' hello world", prefix);
     redis_cli("xadd '{%s:q}:p0' '*' j ''", prefix);
-    push_job("behind", "q");
+    push_job("after", "q");
     assert_int_equal(reserve_jobs("w", "q", 9), 4);
-    assert_string_equal(got.last->id.p, "behind");
+    assert_string_equal(got.last->id.p, "after");
     assert_memory_equal(got.first->next->name.p, "malformed", 9);
     assert_true(memmem(got.first->next->body.p, got.first->next->body.n, "world", 5) != NULL);
     for (const jobq_record *r = got.first; r; r = r->next)
@@ -805,16 +800,13 @@ static void test_c5_rescue_skips_deleted_entries(void **state)
 /* How often the server has run a command since `config resetstat`. */
 static long calls_of(const char *command)
 {
-    char word[40];
+    char field[40];
     const char *line;
 
-    snprintf(word, sizeof(word), "cmdstat_%s:calls=", command);
-    line = strstr(redis_cli("info commandstats"), word);
-    return line ? strtol(line + strlen(word), NULL, 10) : 0;
+    snprintf(field, sizeof(field), "cmdstat_%s:calls=", command);
+    line = strstr(redis_cli("info commandstats"), field);
+    return line ? strtol(line + strlen(field), NULL, 10) : 0;
 }
-
-/* States of records. */
-enum { DELAYED = 1, DEAD = 4 };
 
 static void push_many(int jobs, bool fresh, int64_t at_ms)
 {
@@ -851,7 +843,7 @@ static void check_pages(jobq_list_params l, int jobs)
         for (const jobq_record *r = page.first; r; r = r->next) {
             int order = strcmp(r->id.p, last);
 
-            assert_true(!*last || (l.state == DEAD ? order < 0 : order > 0));
+            assert_true(!*last || (l.state == JOB_DEAD ? order < 0 : order > 0));
             snprintf(last, sizeof(last), "%s", (const char *)r->id.p);
             seen++;
         }
@@ -868,18 +860,18 @@ static void check_pages(jobq_list_params l, int jobs)
 static void test_pagination_with_equal_timestamps(void **state)
 {
     enum { JOBS = 3000 };
-    jobq_list_params l = {.queue = TEXT("q"), .limit = 50, .state = DELAYED};
+    jobq_list_params l = {.queue = TEXT("q"), .limit = 50, .state = JOB_DELAYED};
 
     (void)state;
     push_many(JOBS, false, store_now() + 1000000);
     check_pages(l, JOBS);
     pass_time(1000000, 1000000);
     redis_cli("rename '{%s:q}:delayed' '{%s:q}:dead'", prefix, prefix);
-    l.state = DEAD;
+    l.state = JOB_DEAD;
     check_pages(l, JOBS);
 }
 
-/* ---- ids made by the library ----------------------------------------------------------------- */
+/* ---- generated ids --------------------------------------------------------------------------- */
 
 /* Rule B5: a generated id is found, and cannot be used again in another queue. */
 static void test_b5_generated_ids_are_found(void **state)
@@ -897,7 +889,7 @@ static void test_b5_generated_ids_are_found(void **state)
     push_job("other", "another");
     assert_int_equal(push_item(&item), 0);
     assert_string_equal(redis_cli("hlen '{%s:another}:ids'", prefix), "1\n");
-    assert_int_equal(find_job(id)->state, 0);
+    assert_int_equal(find_job(id)->state, JOB_READY);
     again = item;
     again.fresh_id = false;
     again.queue = TEXT("another");
@@ -905,9 +897,9 @@ static void test_b5_generated_ids_are_found(void **state)
     again.id = TEXT(old);
     assert_int_equal(push_item(&again), 0);
     reserve_one("w", "q", id);
-    assert_int_equal(find_job(id)->state, 2);
+    assert_int_equal(find_job(id)->state, JOB_RESERVED);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
-    assert_int_equal(find_job(id)->state, 0);
+    assert_int_equal(find_job(id)->state, JOB_READY);
     reserve_one("w", "q", id);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     assert_null(find_job(id));
@@ -941,14 +933,14 @@ static void test_memory_of_a_waiting_job(void **state)
         assert_ok(jobq__store_push(store, items, CHUNK));
     }
     each = (used_memory() - before) / JOBS - (long long)sizeof(body);
-    print_message("%lld bytes for a waiting job beside its body of 120\n", each);
+    print_message("%lld bytes per waiting job in addition to its 120-byte body\n", each);
     assert_true(each > 0 && each <= 250);
     redis_cli("del '{%s:q}:p0'", prefix);
 }
 
-/* ---- capacity, keys, retention on this layout ------------------------------------------------ */
+/* ---- capacity, unique keys and retention ----------------------------------------------------- */
 
-static void limit_queue(int64_t value)
+static void set_capacity(int64_t value)
 {
     jobq_capacity_params l = {.queue = TEXT("q"), .value = value};
 
@@ -965,18 +957,18 @@ static int push_replacing(const char *id)
 }
 
 /* rules K3, B4, B6, N7, F4: at maxmemory, pushes are rejected but jobs can still be settled. */
-static void test_k3_maxmemory_with_guarantees(void **state)
+static void test_k3_maxmemory_with_keys_and_results(void **state)
 {
     jobq_push item = job_item("more", "q");
     jobq_settlement s;
     jobq_metrics_record minute = {.queue = TEXT("q"), .minute = store_now() / 60000, .counts = {1}};
 
     (void)state;
-    limit_queue(10);
+    set_capacity(10);
     push_job("a", "q");
     push_job("b", "q");
     push_job("c", "q");
-    assert_int_equal(push_replacing("holder"), 0);
+    assert_int_equal(push_replacing("owner"), 0);
     reserve_one("w", "q", "a");
     redis_cli("config set maxmemory 1");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EIO);
@@ -994,11 +986,11 @@ static void test_k3_maxmemory_with_guarantees(void **state)
     assert_ok(jobq__store_add_metrics(store, &minute, 1));
     redis_cli("config set maxmemory 0");
     assert_int_equal(reserve_jobs("w", "q", 9), 3);
-    expect_ids("c holder a");
-    assert_int_equal(push_replacing("follower"), 2);
+    expect_ids("c owner a");
+    assert_int_equal(push_replacing("successor"), PUSH_REPLACED);
     redis_cli("config set maxmemory 1");
     assert_int_equal(settle_op("w", got.first->next, JOBQ_OP_DONE), 0);
-    reserve_one("w", "q", "follower");
+    reserve_one("w", "q", "successor");
     assert_memory_equal(find_job("a")->stored_result.p, "half", 4);
     redis_cli("config set maxmemory 0");
 }
@@ -1007,13 +999,13 @@ static void test_k3_maxmemory_with_guarantees(void **state)
 static void test_b6_lost_key(void **state)
 {
     (void)state;
-    push_replacing("holder");
-    reserve_one("w", "q", "holder");
-    assert_int_equal(push_replacing("follower"), 2);
+    push_replacing("owner");
+    reserve_one("w", "q", "owner");
+    assert_int_equal(push_replacing("successor"), PUSH_REPLACED);
     redis_cli("del '{%s:q}:unique'", prefix);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     maintain_all();
-    assert_int_equal(settle_op("w", reserve_one("w", "q", "follower"), JOBQ_OP_DONE), 0);
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "successor"), JOBQ_OP_DONE), 0);
     assert_int_equal(atoi(redis_cli("exists '{%s:q}:unique' '{%s:q}:successor'", prefix, prefix)),
                      0);
 }
@@ -1021,62 +1013,62 @@ static void test_b6_lost_key(void **state)
 static void test_n5_orphaned_successor(void **state)
 {
     (void)state;
-    push_replacing("holder");
-    reserve_one("w", "q", "holder");
-    assert_int_equal(push_replacing("follower"), 2);
+    push_replacing("owner");
+    reserve_one("w", "q", "owner");
+    assert_int_equal(push_replacing("successor"), PUSH_REPLACED);
     assert_string_equal(audit_orphans("q"), "");
     redis_cli("del '{%s:q}:successor'", prefix);
-    assert_string_equal(audit_orphans("q"), "follower/0 ");
+    assert_string_equal(audit_orphans("q"), "successor/0 ");
 }
 
 /* Jobs with unique keys, successors, progress or results leave no keys behind after they expire. */
-static void test_guarantees_leave_no_trace(void **state)
+static void test_expired_jobs_leave_no_keys(void **state)
 {
-    static const char *const parts[] = {"jobs",   "dead",     "delayed", "unique",    "rescued",
-                                        "detail", "delivery", "ids",     "successor", "expiry"};
+    static const char *const suffixes[] = {"jobs",   "dead",     "delayed", "unique",    "rescued",
+                                           "detail", "delivery", "ids",     "successor", "expiry"};
     jobq_settlement s;
 
     (void)state;
     begin_worker("w", 3600000);
     for (int i = 0; i < 4; i++) {
         static const int ops[] = {JOBQ_OP_DONE, JOBQ_OP_DONE, JOBQ_OP_DEAD, JOBQ_OP_RETRY};
-        char holder[8], successor[8];
+        char owner[8], successor[8];
 
-        snprintf(holder, sizeof(holder), "h%d", i);
+        snprintf(owner, sizeof(owner), "h%d", i);
         snprintf(successor, sizeof(successor), "f%d", i);
-        push_replacing(holder);
-        s = settlement(reserve_one("w", "q", holder), JOBQ_OP_PROGRESS);
+        push_replacing(owner);
+        s = settlement(reserve_one("w", "q", owner), JOBQ_OP_PROGRESS);
         s.stored_result = TEXT("half");
         assert_int_equal(settle_with("w", &s), 0);
-        assert_int_equal(push_replacing(successor), 2);
-        assert_int_equal(push_replacing("another"), 2);
+        assert_int_equal(push_replacing(successor), PUSH_REPLACED);
+        assert_int_equal(push_replacing("another"), PUSH_REPLACED);
         s.op = (uint8_t)ops[i];
         s.keep_ms = i ? 1000 : 0;
         assert_int_equal(settle_with("w", &s), 0);
         if (i == 3)
-            assert_int_equal(settle_op("w", reserve_one("w", "q", holder), JOBQ_OP_DONE), 0);
+            assert_int_equal(settle_op("w", reserve_one("w", "q", owner), JOBQ_OP_DONE), 0);
         assert_int_equal(settle_op("w", reserve_one("w", "q", successor), JOBQ_OP_DONE), 0);
     }
     pass_time(2000, 2000);
     maintain_all();
-    assert_int_equal(total("q"), 0);
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
-        assert_string_equal(redis_cli("exists '{%s:q}:%s'", prefix, parts[i]), "0\n");
+    assert_int_equal(count_all_jobs("q"), 0);
+    for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++)
+        assert_string_equal(redis_cli("exists '{%s:q}:%s'", prefix, suffixes[i]), "0\n");
 }
 
 /* A random workload leaves no job data behind. */
-static void test_traffic_leaves_no_trace(void **state)
+static void test_random_workload_leaves_no_keys(void **state)
 {
-    static const char *const parts[] = {"jobs",   "dead",     "delayed", "unique",    "rescued",
-                                        "detail", "delivery", "ids",     "successor", "expiry"};
+    static const char *const suffixes[] = {"jobs",   "dead",     "delayed", "unique",    "rescued",
+                                           "detail", "delivery", "ids",     "successor", "expiry"};
     const char *seed = getenv("JOBQUEUE_TEST_SEED");
 
     (void)state;
     run_random_workload(seed ? (unsigned)atoi(seed) : 7, 600);
     for (size_t q = 0; q < 2; q++)
-        for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
-            if (atoi(redis_cli("exists '{%s:%s}:%s'", prefix, q ? "qb" : "qa", parts[i])))
-                fail_msg("%s is left", parts[i]);
+        for (size_t i = 0; i < sizeof(suffixes) / sizeof(suffixes[0]); i++)
+            if (atoi(redis_cli("exists '{%s:%s}:%s'", prefix, q ? "qb" : "qa", suffixes[i])))
+                fail_msg("the key %s still exists", suffixes[i]);
     assert_string_equal(redis_cli("exists '{%s}:routes'", prefix), "0\n");
 }
 
@@ -1174,7 +1166,7 @@ static void test_commands_per_plain_job(void **state)
     assert_int_equal(calls_of("hget"), 0);
 }
 
-static void test_other_layouts_are_rejected(void **state)
+static void test_other_schemas_are_rejected(void **state)
 {
     static const char *const rows[][2] = {{"layout-1", "pre-release"},
                                           {"schema-2", "update the library"}};
@@ -1193,12 +1185,13 @@ static void test_other_layouts_are_rejected(void **state)
 /* rule N5: diagnostics accept a correctly configured server and report each bad setting. */
 static void test_n5_diagnose_server_settings(void **state)
 {
-    server *own = server_start_with("redis", false, "--appendonly yes --appendfsync everysec");
+    server *dedicated =
+        server_start_with("redis", false, "--appendonly yes --appendfsync everysec");
     char text[300];
 
     (void)state;
     jobq__store_free(store);
-    store = contract_open(server_dsn(own));
+    store = contract_open(server_dsn(dedicated));
     push_job("a", "q");
     assert_int_equal(severity_of("eviction", "noeviction"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("durability", "everysec"), JOBQ_DIAGNOSE_OK);
@@ -1210,30 +1203,30 @@ static void test_n5_diagnose_server_settings(void **state)
     assert_int_equal(severity_of("schema", "1"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("replicas", "no replica"), JOBQ_DIAGNOSE_OK);
     assert_int_equal(severity_of("sentinel", ""), -1);
-    store_admin(own, STORE_REDIS, "config set maxmemory-policy allkeys-lru");
+    store_admin(dedicated, STORE_REDIS, "config set maxmemory-policy allkeys-lru");
     assert_int_equal(severity_of("eviction", "allkeys-lru"), JOBQ_DIAGNOSE_PROBLEM);
-    store_admin(own, STORE_REDIS, "config set maxmemory-policy noeviction");
-    store_admin(own, STORE_REDIS, "config set appendfsync no");
+    store_admin(dedicated, STORE_REDIS, "config set maxmemory-policy noeviction");
+    store_admin(dedicated, STORE_REDIS, "config set appendfsync no");
     assert_int_equal(severity_of("durability", "power failure"), JOBQ_DIAGNOSE_NOTE);
-    store_admin(own, STORE_REDIS, "config set appendonly no");
+    store_admin(dedicated, STORE_REDIS, "config set appendonly no");
     assert_int_equal(severity_of("durability", "append-only"), JOBQ_DIAGNOSE_PROBLEM);
-    store_admin(own, STORE_REDIS, "config set maxmemory 1");
+    store_admin(dedicated, STORE_REDIS, "config set maxmemory 1");
     assert_int_equal(severity_of("memory", "is reached"), JOBQ_DIAGNOSE_PROBLEM);
-    snprintf(text, sizeof(text), "config set maxmemory %lld", memory_of(own) * 106 / 100);
-    store_admin(own, STORE_REDIS, text);
+    snprintf(text, sizeof(text), "config set maxmemory %lld", memory_of(dedicated) * 106 / 100);
+    store_admin(dedicated, STORE_REDIS, text);
     assert_int_equal(severity_of("memory", "soon"), JOBQ_DIAGNOSE_NOTE);
-    store_admin(own, STORE_REDIS, "config set maxmemory 0");
-    store_admin(own, STORE_REDIS,
+    store_admin(dedicated, STORE_REDIS, "config set maxmemory 0");
+    store_admin(dedicated, STORE_REDIS,
                 "acl setuser app reset on nopass '~{*' +@read +@write +@scripting +@connection "
                 "+@pubsub +select +info +time -zpopmax -hscan");
-    snprintf(text, sizeof(text), "redis://app:x@127.0.0.1:%d", server_port(own));
+    snprintf(text, sizeof(text), "redis://app:x@127.0.0.1:%d", server_port(dedicated));
     jobq__store_free(store);
     store = contract_open(text);
     assert_int_equal(severity_of("privileges", "ZPOPMAX"), JOBQ_DIAGNOSE_PROBLEM);
     assert_int_equal(severity_of("privileges", "HSCAN"), JOBQ_DIAGNOSE_PROBLEM);
-    store_admin(own, STORE_REDIS, "replicaof 127.0.0.1 1");
+    store_admin(dedicated, STORE_REDIS, "replicaof 127.0.0.1 1");
     assert_int_equal(severity_of("replicas", "replica"), JOBQ_DIAGNOSE_PROBLEM);
-    server_remove(own);
+    server_remove(dedicated);
 }
 
 /* ---- the audit ------------------------------------------------------------------------------- */
@@ -1252,7 +1245,7 @@ static const char *audit_queue(const char *queue)
         for (const jobq_orphan_record *s = a.orphans; s; s = s->next)
             snprintf(message + strlen(message), sizeof(message) - strlen(message), "%s%.*s %x%s",
                      *message ? ", " : "", (int)s->id.n, (const char *)s->id.p, s->states,
-                     s->ownerless ? " nobody's" : "");
+                     s->ownerless ? " ownerless" : "");
         if (a.next.p) {
             memcpy(cursor, a.next.p, a.next.n);
             a.after = jobq__slice(cursor, a.next.n);
@@ -1270,9 +1263,9 @@ static void create_audit_fixture(void)
     begin_worker("w", 3600000);
     push_job("dead", "q");
     assert_int_equal(settle_op("w", reserve_one("w", "q", "dead"), JOBQ_OP_DEAD), 0);
-    push_replacing("holder");
-    reserve_one("w", "q", "holder");
-    push_replacing("follower");
+    push_replacing("owner");
+    reserve_one("w", "q", "owner");
+    push_replacing("successor");
     assert_int_equal(push_item(&later), 0);
     for (int i = 0; i < 5; i++)
         push_job((char[]){(char)('a' + i), '\0'}, "q");
@@ -1282,7 +1275,7 @@ static void create_audit_fixture(void)
 static void test_n5_audit_finds_inconsistencies(void **state)
 {
     static const struct {
-        const char *script, *strays;
+        const char *script, *orphans;
     } rows[] = {
         {"return 1", ""},
         /* jobs with duplicate entries or in two states */
@@ -1295,13 +1288,13 @@ static void test_n5_audit_finds_inconsistencies(void **state)
         {"c('ZREM', q .. 'delayed', 'later')", "later 0"},
         {"c('HDEL', q .. 'jobs', 'dead')", "dead 10"},
         {"c('XDEL', q .. 'p0', c('HGET', q .. 'ids', 'b'):sub(3))", "b 0"},
-        /* a successor without a key holder; a reservation without a worker */
-        {"c('HDEL', q .. 'unique', 'key')", "follower 0"},
-        {"c('DEL', q .. 'workers', q .. 'worker:w')", "holder 4 nobody's"},
+        /* a successor without a key owner; a reservation without a worker */
+        {"c('HDEL', q .. 'unique', 'key')", "successor 0"},
+        {"c('DEL', q .. 'workers', q .. 'worker:w')", "owner 4 ownerless"},
         /* delivered, but no longer pending for any worker */
         {"local e = c('XPENDING', q .. 'p0', 'workers', '-', '+', 10)[1] "
          "c('XACK', q .. 'p0', 'workers', e[1])",
-         "holder 0"},
+         "owner 0"},
         {"c('XGROUP', 'SETID', q .. 'p0', 'workers', c('HGET', q .. 'ids', 'b'):sub(3))",
          "a 0, b 0"},
     };
@@ -1311,7 +1304,7 @@ static void test_n5_audit_finds_inconsistencies(void **state)
         create_audit_fixture();
         redis_cli("eval \"local c, q = redis.call, KEYS[1] %s\" 1 '{%s:q}:'", rows[i].script,
                   prefix);
-        assert_string_equal(audit_queue("q"), rows[i].strays);
+        assert_string_equal(audit_queue("q"), rows[i].orphans);
     }
 }
 
@@ -1325,19 +1318,19 @@ static void test_n5_audit_is_bounded(void **state)
     jobq__batch_reset(&got);
     redis_cli("config resetstat");
     assert_ok(jobq__store_audit(store, &a));
-    assert_int_equal(a.seen[0], 100);
+    assert_int_equal(a.seen[JOB_READY], 100);
     assert_non_null(a.next.p);
     assert_true(calls_of("xrange") <= 12);
     a.after = jobq__slice("0.1-1 x", 7);
     assert_code(jobq__store_audit(store, &a), JOBQ_EINVAL);
 }
 
-/* ---- cost beside other queues and workers ---------------------------------------------------- */
+/* ---- cost with many queues and workers ------------------------------------------------------- */
 
 static long commands_for_every_operation(const char *name)
 {
     static const char field[] = "total_commands_processed:";
-    jobq_cancel_params c = {.id = TEXT(name), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT(name), .reason = REASON_CANCELLED};
 
     jobq__store_free(store);
     store = contract_open(dsn);
@@ -1393,7 +1386,7 @@ static void test_a_job_wakes_one_worker(void **state)
 {
     enum { WORKERS = 5 };
     jobq__store *workers[WORKERS];
-    jobq_exchange takes_nothing = {.worker = TEXT("w"), .lease_ms = 30000};
+    jobq_exchange empty_exchange = {.worker = TEXT("w"), .lease_ms = 30000};
 
     (void)state;
     for (int i = 0; i < WORKERS; i++) {
@@ -1404,7 +1397,7 @@ static void test_a_job_wakes_one_worker(void **state)
     redis_cli("config resetstat");
     push_job("a", "q");
     assert_int_equal(calls_of("publish"), 2); /* worker 4 has disconnected, so worker 3 is woken */
-    assert_ok(jobq__store_exchange(workers[3], &takes_nothing));
+    assert_ok(jobq__store_exchange(workers[3], &empty_exchange));
     assert_int_equal(calls_of("publish"), 3); /* passed on to worker 2, which never reacts */
     assert_int_equal(wait_for_jobs(workers[0], 20000), JOBQ_WAIT_JOBS);
     for (int i = 0; i < WORKERS - 1; i++)
@@ -1463,7 +1456,7 @@ static void test_k2_planned_sentinel_failover(void **state)
     wait_until(strstr(store_admin(replica, STORE_REDIS, "role"), "master") != NULL, 30);
     push_job("b", "q");
     assert_string_equal(store_admin(replica, STORE_REDIS, "-n 2 xlen '{jobqueue:q}:p0'"), "2\n");
-    end_sentinel(directory);
+    kill_sentinel(directory);
     push_job("c", "q"); /* a working connection does not need the sentinels */
     server_remove(master);
     server_remove(replica);
@@ -1499,10 +1492,10 @@ int main(void)
                     JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_USER_STATEMENT,
         .shift = shift,
     };
-    static const struct CMUnitTest own[] = {
+    static const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_k3_maxmemory),
         cmocka_unit_test(test_l3_cancelled_is_not_ready),
-        cmocka_unit_test(test_clear_leaves_no_trace),
+        cmocka_unit_test(test_clear_leaves_no_keys),
         cmocka_unit_test(test_b091_scripts_are_loaded_again),
         cmocka_unit_test(test_k2_reconnects_after_idle_disconnect),
         cmocka_unit_test(test_configuration_errors_are_fatal),
@@ -1515,8 +1508,8 @@ int main(void)
         cmocka_unit_test(test_p2_sni_without_verification),
         cmocka_unit_test(test_c5_grace_period_after_restart),
         cmocka_unit_test(test_b141_prefixes),
-        cmocka_unit_test(test_only_its_own_keys),
-        cmocka_unit_test(test_b031_foreign_entries),
+        cmocka_unit_test(test_keys_stay_within_the_prefix),
+        cmocka_unit_test(test_b031_entries_of_other_programs),
         cmocka_unit_test(test_b054_lost_records),
         cmocka_unit_test(test_b054_deleted_indexes_are_rebuilt),
         cmocka_unit_test(test_b054_index_rebuild_resumes),
@@ -1524,16 +1517,16 @@ int main(void)
         cmocka_unit_test(test_pagination_with_equal_timestamps),
         cmocka_unit_test(test_b5_generated_ids_are_found),
         cmocka_unit_test(test_memory_of_a_waiting_job),
-        cmocka_unit_test(test_k3_maxmemory_with_guarantees),
+        cmocka_unit_test(test_k3_maxmemory_with_keys_and_results),
         cmocka_unit_test(test_b6_lost_key),
         cmocka_unit_test(test_n5_orphaned_successor),
-        cmocka_unit_test(test_guarantees_leave_no_trace),
-        cmocka_unit_test(test_traffic_leaves_no_trace),
+        cmocka_unit_test(test_expired_jobs_leave_no_keys),
+        cmocka_unit_test(test_random_workload_leaves_no_keys),
         cmocka_unit_test(test_n1_metrics_expire_after_a_day),
         cmocka_unit_test(test_find_queries_one_queue),
         cmocka_unit_test(test_n7_waiting_does_not_poll),
         cmocka_unit_test(test_commands_per_plain_job),
-        cmocka_unit_test(test_other_layouts_are_rejected),
+        cmocka_unit_test(test_other_schemas_are_rejected),
         cmocka_unit_test(test_n5_diagnose_server_settings),
         cmocka_unit_test(test_n5_audit_finds_inconsistencies),
         cmocka_unit_test(test_n5_audit_is_bounded),
@@ -1546,5 +1539,5 @@ int main(void)
         REDIS_COMMON_TESTS,
     };
 
-    return contract_main(&driver, own, sizeof(own) / sizeof(own[0]));
+    return contract_main(&driver, tests, sizeof(tests) / sizeof(tests[0]));
 }

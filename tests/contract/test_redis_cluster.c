@@ -120,7 +120,7 @@ static void test_b143_queue_keys_share_a_slot(void **state)
         push_job(ids[2], names[i]);
         assert_int_equal(push_item(&later), 0);
         later.id = TEXT("other");
-        assert_int_equal(push_item(&later), 1);
+        assert_int_equal(push_item(&later), PUSH_CONFLICT);
         reserve_one("w", names[i], ids[0]);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
         reserve_one("w", names[i], ids[1]);
@@ -251,7 +251,7 @@ static pid_t start_child(void (*run)(void))
     return pid;
 }
 
-/* Reserves and settles until every job was seen; each must come once. */
+/* Reserves and settles until every job was seen; each must be delivered once. */
 static void run_worker(void)
 {
     static bool seen[MOVED_JOBS];
@@ -279,7 +279,7 @@ static void run_worker(void)
 }
 
 /* Migrates a slot slowly, so that its keys are split between two nodes for a while. */
-static void move_slowly(int slot, size_t from, size_t to)
+static void migrate_slot_slowly(int slot, size_t from, size_t to)
 {
     cluster_begin_migration(&redis, slot, from, to);
     poll(NULL, 0, 100);
@@ -304,21 +304,21 @@ static void expect_clean_exit(pid_t pid)
  * jobs. */
 static void test_k2_moving_slot(void **state)
 {
-    pid_t pusher, worker;
+    pid_t producer, worker;
     int slot;
 
     (void)state;
     push_job("first", "q");
     assert_int_equal(settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DONE), 0);
     slot = slot_of("q");
-    pusher = start_child(run_producer);
+    producer = start_child(run_producer);
     worker = start_child(run_worker);
     for (int i = 0; i < 4; i++) {
         size_t from = cluster_owner(&redis, slot);
 
-        move_slowly(slot, from, (from + 1) % CLUSTER_MASTERS);
+        migrate_slot_slowly(slot, from, (from + 1) % CLUSTER_MASTERS);
     }
-    expect_clean_exit(pusher);
+    expect_clean_exit(producer);
     expect_clean_exit(worker);
     assert_int_equal(count_jobs("q").ready + count_jobs("q").reserved, 0); /* stale slot map */
 }
@@ -349,7 +349,7 @@ static void test_k2_moving_slot_wakes(void **state)
     from = cluster_owner(&redis, slot);
     waiter = start_child(wait_for_one);
     poll(NULL, 0, 300);
-    move_slowly(slot, from, (from + 1) % CLUSTER_MASTERS);
+    migrate_slot_slowly(slot, from, (from + 1) % CLUSTER_MASTERS);
     push_job("second", "q");
     expect_clean_exit(waiter);
 }
@@ -369,15 +369,15 @@ static int push_result(const char *id, const char *queue)
 static void test_k2_lost_master(void **state)
 {
     static cluster own;
-    char where[300];
+    char other_dsn[300];
     jobq__store *first = store;
     int tries = 0;
     bool down = false;
 
     (void)state;
     cluster_start(&own, false, 1000, "--appendonly yes --appendfsync always");
-    snprintf(where, sizeof(where), "%s?read_timeout=5&prefix=own", own.dsn);
-    store = contract_open(where);
+    snprintf(other_dsn, sizeof(other_dsn), "%s?read_timeout=5&prefix=own", own.dsn);
+    store = contract_open(other_dsn);
     push_job("a", "q");
     reserve_one("w", "q", "a");
     size_t lost = cluster_owner(&own, cluster_slot(&own, "{own:q}"));
@@ -407,31 +407,31 @@ static void test_k2_lost_master(void **state)
 
 /* ---- configuration errors -------------------------------------------------------------------- */
 
-static void expect_connect_error(const char *where, const char *why)
+static void expect_connect_error(const char *other_dsn, const char *fragment)
 {
-    jobq__store *other = contract_open(where);
+    jobq__store *other = contract_open(other_dsn);
     int64_t now_ms;
 
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
-    assert_error_contains(why);
+    assert_error_contains(fragment);
     jobq__store_free(other);
 }
 
 static void test_configuration_errors(void **state)
 {
-    char where[300];
+    char other_dsn[300];
 
     (void)state;
     expect_connect_error(server_dsn(redis.nodes[0]), "redis-cluster://");
-    snprintf(where, sizeof(where), "%s/1", redis.dsn);
-    expect_connect_error(where, "only database 0");
+    snprintf(other_dsn, sizeof(other_dsn), "%s/1", redis.dsn);
+    expect_connect_error(other_dsn, "only database 0");
     for (size_t i = 0; i < CLUSTER_MASTERS; i++)
         cluster_command(&redis, i, "config set requirepass secret");
     jobq__store_disconnect(store);
     expect_connect_error(redis.dsn, "NOAUTH");
-    snprintf(where, sizeof(where), "redis-cluster://:secret@%s?prefix=secret",
+    snprintf(other_dsn, sizeof(other_dsn), "redis-cluster://:secret@%s?prefix=secret",
              redis.dsn + strlen("redis-cluster://"));
-    jobq__store *other = contract_open(where);
+    jobq__store *other = contract_open(other_dsn);
     jobq_push item = job_item("a", "q");
 
     assert_int_equal(jobq__store_push(other, &item, 1), 0);
@@ -575,7 +575,7 @@ static void test_k2_unrelated_master_is_not_needed(void **state)
     cluster_remove(&own);
 }
 
-static void test_wait_replicas_asks_the_master_of_the_queue(void **state)
+static void test_wait_replicas_uses_the_queues_master(void **state)
 {
     char text[500];
     jobq__store *other;
@@ -617,7 +617,7 @@ int main(void)
         cmocka_unit_test(test_b7_scripts_are_limited_to_the_slot),
         cmocka_unit_test(test_n5_diagnose_server_settings),
         cmocka_unit_test(test_k2_unrelated_master_is_not_needed),
-        cmocka_unit_test(test_wait_replicas_asks_the_master_of_the_queue),
+        cmocka_unit_test(test_wait_replicas_uses_the_queues_master),
         REDIS_COMMON_TESTS,
     };
 
