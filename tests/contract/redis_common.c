@@ -1007,3 +1007,34 @@ void test_unused_queues_are_deleted(void **state)
     assert_non_null(find_job(id));
     reserve_one("w", "q", id);
 }
+
+/* Rule C5: a worker first reserves from one of its queues long after it started, and dies before
+ * its next renewal. A handle that does not serve that queue must still rescue the job. */
+void test_c5_rescue_in_a_queue_used_later(void **state)
+{
+    const char *dsn = contract_fresh_dsn();
+    jobq__store *worker = contract_open(dsn);
+    const jobq_slice queues[] = {TEXT("a"), TEXT("b")};
+    jobq_exchange x = {.worker = TEXT("w"),
+                       .lease_ms = 30000,
+                       .queues = queues,
+                       .queue_count = 2,
+                       .want = 1,
+                       .out = &got};
+    jobq_renewal renewal = {.worker = TEXT("w"), .lease_ms = 30000};
+
+    (void)state;
+    jobq__store_free(store);
+    store = contract_open(dsn);
+    push_job("first", "a");
+    assert_ok(jobq__store_exchange(worker, &x));
+    pass_time(20000, 20000);
+    assert_ok(jobq__store_renew(worker, &renewal));
+    pass_time(15000, 15000);
+    assert_int_equal(maintain_all().handled, 0); /* finds no lease in "b" and unschedules it */
+    push_job("second", "b");
+    assert_ok(jobq__store_exchange(worker, &x));
+    jobq__store_free(worker);
+    pass_time(60000, 60000);
+    assert_int_equal(maintain_all().handled, 2);
+}

@@ -25,6 +25,7 @@ void test_n5_audit_under_load(void **state);
 void test_b6_unique_keys_with_worker_kills(void **state);
 void test_every_id_is_found(void **state);
 void test_unused_queues_are_deleted(void **state);
+void test_c5_rescue_in_a_queue_used_later(void **state);
 
 /* Pushes a job to each of `count` queues and clears them. */
 void use_queues_once(int count);
@@ -44,6 +45,8 @@ void use_queues_once(int count);
         cmocka_unit_test(test_f4_next_due_while_paused),                                      \
         cmocka_unit_test(test_n5_audit_under_load),                                           \
         cmocka_unit_test(test_b6_unique_keys_with_worker_kills),                              \
-        cmocka_unit_test(test_every_id_is_found), cmocka_unit_test(test_unused_queues_are_deleted)
+        cmocka_unit_test(test_every_id_is_found),                                             \
+        cmocka_unit_test(test_unused_queues_are_deleted),                                     \
+        cmocka_unit_test(test_c5_rescue_in_a_queue_used_later)
 
 #endif

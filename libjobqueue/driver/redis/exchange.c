@@ -318,7 +318,7 @@ static int record_lease(rds_fetch *fetch)
 
     if (!worker)
         return jobq__error_nomem();
-    if (!fetch->lease_started && worker->tracked == queues->count)
+    if (!fetch->lease_started && !fetch->joined_queue && worker->tracked == queues->count)
         return 0;
     for (size_t i = 0; fetch->lease_started && worker->until_ms > 0 && i < queues->count; i++) {
         jobq__redis_begin_script(store, RDS_SCRIPT_RESTART_LEASE, &queues->names[i], 1, 2);
@@ -362,7 +362,7 @@ int jobq__redis_exchange(void *handle, jobq_exchange *x)
     rc = rc ? rc : jobq__redis_settle_register(store, x);
     rc = rc ? rc : jobq__redis_settle_begin(store, x, &batch, &scripts);
     rc = rc ? rc : exchange(&fetch, scripts, batch);
-    if (rc == 0 && (fetch.lease_started || fetch.count > 0))
+    if (rc == 0 && (fetch.lease_started || fetch.joined_queue || fetch.count > 0))
         rc = record_lease(&fetch);
     if (rc < 0) {
         jobq__redis_requeue_all(&fetch);

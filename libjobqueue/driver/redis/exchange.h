@@ -25,6 +25,7 @@ typedef struct {
     int64_t due_ms;     /* when maintenance is next due, by that server's clock; 0 = unknown */
     bool has_lease;     /* the worker has a lease in the queue being read */
     bool lease_started; /* a lease was created, or restarted after it had expired */
+    bool joined_queue;  /* the lease now covers a further queue */
     bool exhausted;     /* no ready jobs remain */
     bool script_only;   /* see rds_direct_stream */
 } rds_fetch;

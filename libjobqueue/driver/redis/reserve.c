@@ -9,7 +9,13 @@
 #include "util/error.h"
 
 /* Flags in the reply of reserve.lua. */
-enum { HAS_DIRECT_LEASE = 1, EXHAUSTED = 2, LEASE_STARTED = 4, AVOID_DIRECT_READ = 8 };
+enum {
+    HAS_DIRECT_LEASE = 1,
+    EXHAUSTED = 2,
+    LEASE_STARTED = 4,
+    AVOID_DIRECT_READ = 8,
+    JOINED_QUEUE = 16
+};
 
 bool jobq__redis_is_full(const rds_fetch *fetch)
 {
@@ -107,6 +113,7 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
     fetch->has_lease = flags & HAS_DIRECT_LEASE;
     fetch->script_only = fetch->script_only || flags & AVOID_DIRECT_READ;
     fetch->lease_started = fetch->lease_started || flags & LEASE_STARTED;
+    fetch->joined_queue = fetch->joined_queue || flags & JOINED_QUEUE;
     return rc;
 }
 

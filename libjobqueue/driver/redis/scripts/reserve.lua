@@ -27,7 +27,12 @@
 --- @include "includes/leases"
 --- @include "includes/streams"
 
-local HAS_DIRECT_LEASE, EXHAUSTED, LEASE_STARTED, AVOID_DIRECT_READ = 1, 2, 4, 8 -- as in reserve.c
+local HAS_DIRECT_LEASE = 1 -- the worker has a lease in the queue of the direct read
+local EXHAUSTED = 2 -- no ready jobs remain
+local LEASE_STARTED = 4 -- the worker had no valid lease and was given one
+local AVOID_DIRECT_READ = 8 -- the next exchange should use only this script
+local JOINED_QUEUE = 16 -- the worker's lease now covers a further queue
+
 local worker, new_lease_ms, current_lease_ms = ARGV[1], ARGV[2], ARGV[3]
 local current_expiry, jobs_left = tonumber(ARGV[4]), tonumber(ARGV[5])
 local rescued_left, max_bytes = tonumber(ARGV[6]), tonumber(ARGV[7])
@@ -37,7 +42,7 @@ local direct_priority, queue_count = tonumber(ARGV[10]), tonumber(ARGV[11])
 local consumer, now = consumer_of(worker), current_time()
 local bytes_left = max_bytes > 0 and max_bytes or math.huge
 local reply, lease_is_valid, has_large_jobs, empty_streams = {now, 0, 0}, {}, {}, {}
-local skipped_rescued, lease_started, avoid_direct_read = false, false, false
+local skipped_rescued, lease_started, joined_queue, avoid_direct_read = false, false, false, false
 
 local function is_full()
     return jobs_left <= 0 or bytes_left <= 0
@@ -58,6 +63,7 @@ local function ensure_lease(queue)
     allow_writes_at_maxmemory(queue)
     if current_expiry > now then
         store_lease(queue, worker, now, current_expiry, current_lease_ms)
+        joined_queue = true
     else
         store_lease(queue, worker, now, now + new_lease_ms, new_lease_ms)
         lease_started = true
@@ -209,5 +215,5 @@ end
 reply[2] = next_due_time(1, queue_count, server_started_at, worker)
 reply[3] = (direct_queue and has_lease(direct_queue) and HAS_DIRECT_LEASE or 0) +
     ((is_full() or skipped_rescued) and 0 or EXHAUSTED) + (lease_started and LEASE_STARTED or 0) +
-    (avoid_direct_read and AVOID_DIRECT_READ or 0)
+    (avoid_direct_read and AVOID_DIRECT_READ or 0) + (joined_queue and JOINED_QUEUE or 0)
 return reply
