@@ -165,13 +165,13 @@ static void test_b6_unique_key(void **state)
     need_feature(JOBQ_FEATURE_UNIQUE, "unique keys");
     first.unique = second.unique = other.unique = TEXT("x:y");
     assert_int_equal(push_item(&first), 0);
-    assert_int_equal(push_item(&second), PUSH_CONFLICT);
+    assert_int_equal(push_item(&second), ITEM_CONFLICT);
     assert_string_equal(second.key_owner, "first");
     assert_int_equal(push_item(&other), 0); /* unique within its queue */
     reserve_one("w", "q", "first");
-    assert_int_equal(push_item(&second), PUSH_CONFLICT);
+    assert_int_equal(push_item(&second), ITEM_CONFLICT);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
-    assert_int_equal(push_item(&second), PUSH_CONFLICT);
+    assert_int_equal(push_item(&second), ITEM_CONFLICT);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DONE), 0);
     assert_int_equal(push_item(&second), 0);
 }
@@ -194,7 +194,7 @@ static void test_b6_unique_key_and_death(void **state)
     assert_int_equal(find_job("first")->state, JOB_DEAD);
     settle_op("w", reserve_one("w", "q", "second"), JOBQ_OP_DONE);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "first", false), 0);
-    assert_int_equal(push_item(&third), PUSH_CONFLICT);
+    assert_int_equal(push_item(&third), ITEM_CONFLICT);
     settle_op("w", reserve_one("w", "q", "first"), JOBQ_OP_DEAD);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "first", false), 0);
     assert_int_equal(push_item(&third), 0);
@@ -212,7 +212,7 @@ static void test_b3_batch_has_per_item_results(void **state)
     assert_int_equal(items[0].result, 0);
     assert_int_equal(items[1].result, JOBQ_EEXISTS);
     assert_int_equal(items[2].result, 0);
-    assert_int_equal(items[3].result, PUSH_CONFLICT);
+    assert_int_equal(items[3].result, ITEM_CONFLICT);
     assert_string_equal(items[3].key_owner, "b");
     assert_int_equal(items[4].result, 0);
     reserve_jobs("w", "q", 10);

@@ -29,7 +29,7 @@ int contract_main(const contract_driver *driver, const struct CMUnitTest *own, s
 
 /* Values of jobq_record.state, jobq_push.result and jobq_record.reason. */
 enum { JOB_READY, JOB_DELAYED, JOB_RESERVED, JOB_DONE, JOB_DEAD };
-enum { PUSH_CONFLICT = 1, PUSH_REPLACED = 2 };
+enum { ITEM_CONFLICT = 1, ITEM_REPLACED = 2 };
 enum { REASON_CANCELLED = 11 };
 
 /* The current test's store. */

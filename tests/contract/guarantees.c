@@ -70,13 +70,13 @@ void test_b4_successor_needs_capacity(void **state)
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     reserve_one("w", "q", "first");
     item.id = TEXT("second");
-    assert_int_equal(push_item(&item), PUSH_REPLACED);
+    assert_int_equal(push_item(&item), ITEM_REPLACED);
     assert_string_equal(item.key_owner, "second");
     assert_int_equal(push_to("more", "q"), JOBQ_EFULL);
     assert_ok(jobq__store_push(store, &item, 1)); /* the same again: a duplicate id */
     assert_int_equal(item.result, JOBQ_EEXISTS);
     item.id = TEXT("third");
-    assert_int_equal(push_item(&item), PUSH_REPLACED); /* a replacement needs no capacity */
+    assert_int_equal(push_item(&item), ITEM_REPLACED); /* a replacement needs no capacity */
     set_capacity("p", 2, false);
     push_job("other", "p");
     item = job_item("reserved", "p");
@@ -152,12 +152,12 @@ void test_b6_replace_waiting_job(void **state)
 {
     (void)state;
     assert_int_equal(push_keyed("first", "1", 60000, 0), 0);
-    assert_int_equal(push_keyed("second", "2", 90000, 0), PUSH_REPLACED);
+    assert_int_equal(push_keyed("second", "2", 90000, 0), ITEM_REPLACED);
     assert_null(find_job("second"));
     assert_body("first", "2");
     assert_int_equal(count_jobs("q").delayed, 1);
     assert_true(find_job("first")->available_at_ms >= store_now() + 80000);
-    assert_int_equal(push_keyed("third", "3", 0, 0), PUSH_REPLACED);
+    assert_int_equal(push_keyed("third", "3", 0, 0), ITEM_REPLACED);
     assert_int_equal(count_jobs("q").ready, 1);
     assert_int_equal(count_jobs("q").delayed, 0);
     assert_body("first", "3");
@@ -174,7 +174,7 @@ void test_b6_replace_rescued_job(void **state)
     reserve_one("w", "q", "first");
     pass_time(31000, 31000);
     maintain_all();
-    assert_int_equal(push_keyed("second", "new", 0, 0), PUSH_REPLACED);
+    assert_int_equal(push_keyed("second", "new", 0, 0), ITEM_REPLACED);
     begin_worker("w2", 30000);
     reserve_one("w2", "q", "first");
     assert_false(got.first->was_rescued);
@@ -208,7 +208,7 @@ void test_b6_replace_keeps_retention_flags(void **state)
     (void)state;
     assert_int_equal(push_with_header("first", tracked, sizeof(tracked)), 0);
     pass_time(1000, 1000);
-    assert_int_equal(push_with_header("second", with_tries, sizeof(with_tries)), PUSH_REPLACED);
+    assert_int_equal(push_with_header("second", with_tries, sizeof(with_tries)), ITEM_REPLACED);
     found = find_job("first");
     enqueued_at_ms = found->enqueued_at_ms;
     assert_true(found->deadline_base_ms >= enqueued_at_ms + 1000);
@@ -259,9 +259,9 @@ void test_b6_max_wait(void **state)
     (void)state;
     push_keyed("first", "1", 10000, 25000);
     pass_time(9000, 9000);
-    assert_int_equal(push_keyed("second", "2", 10000, 25000), PUSH_REPLACED);
+    assert_int_equal(push_keyed("second", "2", 10000, 25000), ITEM_REPLACED);
     pass_time(9000, 9000);
-    assert_int_equal(push_keyed("third", "3", 10000, 25000), PUSH_REPLACED);
+    assert_int_equal(push_keyed("third", "3", 10000, 25000), ITEM_REPLACED);
     assert_true(find_job("first")->available_at_ms <= store_now() + 7500);
     pass_time(30000, 30000);
     maintain_all();
@@ -278,8 +278,8 @@ void test_b6_one_successor(void **state)
     push_keyed("first", "1", 0, 0);
     begin_worker("w", 30000);
     reserve_one("w", "q", "first");
-    assert_int_equal(push_keyed("second", "2", 0, 0), PUSH_REPLACED);
-    assert_int_equal(push_keyed("third", "3", 0, 0), PUSH_REPLACED);
+    assert_int_equal(push_keyed("second", "2", 0, 0), ITEM_REPLACED);
+    assert_int_equal(push_keyed("third", "3", 0, 0), ITEM_REPLACED);
     assert_null(find_job("third"));
     assert_body("second", "3");
     assert_int_equal(count_jobs("q").delayed, 1);
@@ -302,7 +302,7 @@ void test_b6_successor_acquires_the_key(void **state)
         snprintf(second, sizeof(second), "b%zu", i);
         assert_int_equal(push_keyed(first, "1", 0, 0), 0);
         reserve_one("w", "q", first);
-        assert_int_equal(push_keyed(second, "2", 0, 0), PUSH_REPLACED);
+        assert_int_equal(push_keyed(second, "2", 0, 0), ITEM_REPLACED);
         assert_int_equal(settle_op("w", got.first, ops[i]), 0);
         maintain_all();
         reserve_one("w", "q", second);
@@ -320,14 +320,14 @@ void test_b6_cancel_and_clear_successor(void **state)
     begin_worker("w", 30000);
     push_keyed("first", "1", 0, 0);
     reserve_one("w", "q", "first");
-    assert_int_equal(push_keyed("second", "2", 0, 0), PUSH_REPLACED);
+    assert_int_equal(push_keyed("second", "2", 0, 0), ITEM_REPLACED);
     assert_ok(jobq__store_cancel(store, &c));
     assert_int_equal(c.result, 0);
     assert_int_equal(find_job("second")->state, JOB_DEAD);
-    assert_int_equal(push_keyed("third", "3", 0, 0), PUSH_REPLACED);
+    assert_int_equal(push_keyed("third", "3", 0, 0), ITEM_REPLACED);
     assert_ok(jobq__store_clear(store, &clearing));
     assert_int_equal(clearing.cleared, 1);
-    assert_int_equal(push_keyed("fourth", "4", 0, 0), PUSH_REPLACED);
+    assert_int_equal(push_keyed("fourth", "4", 0, 0), ITEM_REPLACED);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
     reserve_one("w", "q", "first");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
@@ -347,14 +347,14 @@ void test_b6_key_released_at_start(void **state)
     begin_worker("w", 30000);
     push_keyed("first", "1", 0, 0);
     job = reserve_one("w", "q", "first");
-    assert_int_equal(push_item(&item), PUSH_CONFLICT);
+    assert_int_equal(push_item(&item), ITEM_CONFLICT);
     assert_int_equal(settle_op("v", job, JOBQ_OP_FREE_KEY), JOBQ_ELEASE);
     assert_int_equal(settle_op("w", job, JOBQ_OP_FREE_KEY), 0);
     assert_int_equal(find_job("first")->state, JOB_RESERVED);
     assert_int_equal(push_item(&item), 0);
     assert_int_equal(settle_op("w", job, JOBQ_OP_RETRY), 0);
     item.id = TEXT("third");
-    assert_int_equal(push_item(&item), PUSH_CONFLICT);
+    assert_int_equal(push_item(&item), ITEM_CONFLICT);
     assert_string_equal(item.key_owner, "next");
 }
 
@@ -634,7 +634,7 @@ void test_n5_audit(void **state)
     push_item(&later);
     push_keyed("owner", "1", 0, 0);
     reserve_one("w", "q", "owner");
-    assert_int_equal(push_keyed("successor", "2", 0, 0), PUSH_REPLACED);
+    assert_int_equal(push_keyed("successor", "2", 0, 0), ITEM_REPLACED);
     push_job("retried", "q");
     assert_int_equal(settle_op("w", reserve_one("w", "q", "retried"), JOBQ_OP_RETRY), 0);
     push_job("ready", "q");

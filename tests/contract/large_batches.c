@@ -36,7 +36,7 @@ static int expected_result(size_t i)
         return JOBQ_EEXISTS;
     case KEY_IN_USE:
     case DUPLICATE_KEY:
-        return contract_has(JOBQ_FEATURE_UNIQUE) ? PUSH_CONFLICT : 0;
+        return contract_has(JOBQ_FEATURE_UNIQUE) ? ITEM_CONFLICT : 0;
     default:
         return 0;
     }
@@ -44,7 +44,7 @@ static int expected_result(size_t i)
 
 static const char *expected_key_owner(size_t i)
 {
-    if (expected_result(i) != PUSH_CONFLICT)
+    if (expected_result(i) != ITEM_CONFLICT)
         return "";
     return i == KEY_IN_USE ? "owner" : "job-0519";
 }
@@ -252,7 +252,7 @@ void test_b6_replacement_within_a_batch(void **state)
     for (size_t i = 0; i < BATCH_SIZE; i++) {
         const bool replaces = i % 100 == 60;
 
-        assert_int_equal(items[i].result, replaces ? PUSH_REPLACED : 0);
+        assert_int_equal(items[i].result, replaces ? ITEM_REPLACED : 0);
         assert_string_equal(items[i].key_owner, replaces ? strings[i - 57].id : "");
     }
     assert_int_equal(count_jobs("q").ready, BATCH_SIZE - BATCH_SIZE / 100);

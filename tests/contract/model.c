@@ -143,7 +143,7 @@ static void record_push(model *m, unsigned i, int queue, unsigned unique, const 
         assert_int_not_equal(e->expected_state, ABSENT);
         return;
     }
-    if (item->result == PUSH_CONFLICT) {
+    if (item->result == ITEM_CONFLICT) {
         const entry *owner = &m->ledger[atoi(item->key_owner + 1)];
 
         assert_true(owner->expected_state == WAITING || owner->expected_state == RESERVED);
@@ -242,7 +242,7 @@ static void op_push(model *m)
     for (unsigned k = 0; k < n; k++) {
         record_push(m, job[k], (int)queue[k], unique[k], &items[0][k]);
         assert_int_equal(items[0][k].result, items[1][k].result);
-        if (items[0][k].result == PUSH_CONFLICT)
+        if (items[0][k].result == ITEM_CONFLICT)
             assert_string_equal(items[0][k].key_owner, items[1][k].key_owner);
     }
 }

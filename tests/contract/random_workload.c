@@ -109,10 +109,10 @@ static void push_new(void)
     set_key(&item);
     assert_ok(jobq__store_push(store, &item, 1));
     assert_int_not_equal(item.result, JOBQ_EEXISTS);
-    workload.replaced += item.result == PUSH_REPLACED;
+    workload.replaced += item.result == ITEM_REPLACED;
     workload.full += item.result == JOBQ_EFULL;
     if (item.result == 0 ||
-        (item.result == PUSH_REPLACED && strcmp(item.key_owner, job->id) == 0)) {
+        (item.result == ITEM_REPLACED && strcmp(item.key_owner, job->id) == 0)) {
         job->ledger_state = STORED;
         workload.stored++;
     }

@@ -290,9 +290,9 @@ void test_b6_successor_runs_after_any_outcome(void **state)
         begin_worker("w", 30000);
         assert_int_equal(push_keyed(owner, 0), 0);
         first = settlement(reserve_one("w", "q", owner), JOBQ_OP_DONE);
-        assert_int_equal(push_keyed(successor, 0), PUSH_REPLACED);
+        assert_int_equal(push_keyed(successor, 0), ITEM_REPLACED);
         outcomes[i]();
-        assert_int_equal(push_item(&other), PUSH_CONFLICT);
+        assert_int_equal(push_item(&other), ITEM_CONFLICT);
         assert_string_equal(other.key_owner, successor);
         assert_int_equal(find_job(successor)->state, JOB_READY);
         assert_int_equal(settle_op("v", reserve_one("v", "q", successor), JOBQ_OP_DONE), 0);
@@ -311,7 +311,7 @@ void test_b6_successor_runs_after_any_outcome(void **state)
         assert_int_equal(push_keyed(owner, 0), 0);
         s = settlement(reserve_one("w", "q", owner), JOBQ_OP_RETRY);
         s.delay_ms = delayed ? 100000 : 0;
-        assert_int_equal(push_keyed(successor, 0), PUSH_REPLACED);
+        assert_int_equal(push_keyed(successor, 0), ITEM_REPLACED);
         assert_int_equal(settle_with("w", &s), 0);
         assert_ok(jobq__store_clear(store, &c));
         assert_int_equal(c.cleared, 2);
@@ -338,7 +338,7 @@ void test_b6_replace_job_with_generated_id(void **state)
     item.body = TEXT("new");
     item.priority = 7;
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
-    assert_int_equal(push_item(&item), PUSH_REPLACED);
+    assert_int_equal(push_item(&item), ITEM_REPLACED);
     assert_string_equal(item.key_owner, id);
     assert_null(find_job(next));
     assert_int_equal(count_all_jobs("q"), 1);
@@ -541,7 +541,7 @@ void test_b7_guards_of_a_batch(void **state)
     items[0].guard = &no;
     assert_int_equal(push_item(&items[0]), JOBQ_EGUARD);
     items[0].guard = &yes;
-    assert_int_equal(push_item(&items[0]), PUSH_CONFLICT);
+    assert_int_equal(push_item(&items[0]), ITEM_CONFLICT);
 }
 
 static jobq_param fenced_result(jobq_fenced_params *e, const char *text)
@@ -829,7 +829,7 @@ static int64_t push_keys(int child_index)
         item.max_wait_ms = 200;
         item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
         if (jobq__store_push(store, &item, 1) < 0 ||
-            (item.result != 0 && item.result != PUSH_REPLACED))
+            (item.result != 0 && item.result != ITEM_REPLACED))
             _exit(6);
         ledger->pushed[key] = n + 1;
         poll(NULL, 0, n % 4);

@@ -987,7 +987,7 @@ static void test_k3_maxmemory_with_keys_and_results(void **state)
     redis_cli("config set maxmemory 0");
     assert_int_equal(reserve_jobs("w", "q", 9), 3);
     expect_ids("c owner a");
-    assert_int_equal(push_replacing("successor"), PUSH_REPLACED);
+    assert_int_equal(push_replacing("successor"), ITEM_REPLACED);
     redis_cli("config set maxmemory 1");
     assert_int_equal(settle_op("w", got.first->next, JOBQ_OP_DONE), 0);
     reserve_one("w", "q", "successor");
@@ -1001,7 +1001,7 @@ static void test_b6_lost_key(void **state)
     (void)state;
     push_replacing("owner");
     reserve_one("w", "q", "owner");
-    assert_int_equal(push_replacing("successor"), PUSH_REPLACED);
+    assert_int_equal(push_replacing("successor"), ITEM_REPLACED);
     redis_cli("del '{%s:q}:unique'", prefix);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     maintain_all();
@@ -1015,7 +1015,7 @@ static void test_n5_orphaned_successor(void **state)
     (void)state;
     push_replacing("owner");
     reserve_one("w", "q", "owner");
-    assert_int_equal(push_replacing("successor"), PUSH_REPLACED);
+    assert_int_equal(push_replacing("successor"), ITEM_REPLACED);
     assert_string_equal(audit_orphans("q"), "");
     redis_cli("del '{%s:q}:successor'", prefix);
     assert_string_equal(audit_orphans("q"), "successor/0 ");
@@ -1040,8 +1040,8 @@ static void test_expired_jobs_leave_no_keys(void **state)
         s = settlement(reserve_one("w", "q", owner), JOBQ_OP_PROGRESS);
         s.stored_result = TEXT("half");
         assert_int_equal(settle_with("w", &s), 0);
-        assert_int_equal(push_replacing(successor), PUSH_REPLACED);
-        assert_int_equal(push_replacing("another"), PUSH_REPLACED);
+        assert_int_equal(push_replacing(successor), ITEM_REPLACED);
+        assert_int_equal(push_replacing("another"), ITEM_REPLACED);
         s.op = (uint8_t)ops[i];
         s.keep_ms = i ? 1000 : 0;
         assert_int_equal(settle_with("w", &s), 0);

@@ -120,7 +120,7 @@ static void test_b143_queue_keys_share_a_slot(void **state)
         push_job(ids[2], names[i]);
         assert_int_equal(push_item(&later), 0);
         later.id = TEXT("other");
-        assert_int_equal(push_item(&later), PUSH_CONFLICT);
+        assert_int_equal(push_item(&later), ITEM_CONFLICT);
         reserve_one("w", names[i], ids[0]);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_RETRY), 0);
         reserve_one("w", names[i], ids[1]);
