@@ -95,7 +95,7 @@ static void poll_jobs(void)
             poll_job(&jobs[i]);
 }
 
-/* An idle child reis on the worker's descriptor to wake it. */
+/* An idle child relies on the worker's descriptor to wake it. */
 static void wait_for_wakeup(jobq_worker *worker)
 {
     struct pollfd fd = {.fd = jobq_worker_fd(worker), .events = POLLIN};

@@ -228,7 +228,7 @@ static void test_k2_resends_unapplied_settlements(void **state)
     }
 }
 
-/* A store without transactions appis only one of four settlements. */
+/* A store without transactions applies only one of four settlements. */
 static void test_k2_completes_partially_applied_batch(void **state)
 {
     fixture *f = *state;
