@@ -164,7 +164,7 @@ static void test_b8_transactions(void **state)
                         "stored");
     assert_string_equal(ask_text(client, "SELECT id || ' ' || result FROM push('q', 'n', '2', "
                                          "'{\"unique\": \"k\"}')"),
-                        "a held");
+                        "a conflict");
     assert_string_equal(ask_text(client, "SELECT id || ' ' || result FROM push('q', 'n', '2', "
                                          "'{\"id\": \"a\"}')"),
                         "a duplicate");
@@ -366,11 +366,11 @@ static void test_newer_schema(void **state)
     (void)state;
     push_job("a", "q");
     jobq__store_disconnect(store);
-    execute("ALTER TABLE meta ALTER schema_version SET DEFAULT 999");
+    execute("ALTER TABLE schema_version ALTER version SET DEFAULT 999");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
-    execute("ALTER TABLE meta ALTER schema_version SET DEFAULT 1");
+    execute("ALTER TABLE schema_version ALTER version SET DEFAULT 1");
     assert_ok(jobq__store_push(store, &item, 1));
 }
 

@@ -528,7 +528,7 @@ static void test_o1_effect_and_stale_token(void **state)
     assert_int_equal(value, 11);
     /* A failed effect is rolled back. */
     assert_code(run_effect(job, "INSERT INTO ledger VALUES (5), (5)", NULL), JOBQ_EINVAL);
-    assert_error_contains("effect is refused");
+    assert_error_contains("fenced statement failed");
     assert_int_equal(ask("SELECT count(*) FROM public.ledger"), 2);
     /* Session settings changed by an effect are reset. */
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
@@ -649,13 +649,13 @@ static void test_b8_statement_in_a_transaction(void **state)
     assert_string_equal(push_by_statement(client, &item), "a stored");
     assert_string_equal(push_by_statement(client, &item), "a duplicate");
     item.idempotent = true;
-    assert_string_equal(push_by_statement(client, &item), "a held");
+    assert_string_equal(push_by_statement(client, &item), "a conflict");
     item.id = TEXT("b");
-    assert_string_equal(push_by_statement(client, &item), "a held");
+    assert_string_equal(push_by_statement(client, &item), "a conflict");
     item.on_duplicate = JOBQ_DUPLICATE_ERROR;
     assert_string_equal(push_by_statement(client, &item), "a duplicate");
     item.id = TEXT("a");
-    assert_string_equal(push_by_statement(client, &item), "a held"); /* same id as the holder */
+    assert_string_equal(push_by_statement(client, &item), "a conflict"); /* same id as the holder */
     item.id = TEXT("b");
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
     item.delay_ms = 90000;
@@ -828,9 +828,9 @@ static void test_b8_sql_options(void **state)
                                "\"unique_scope\": \"until_started\", \"idempotent\": true, "
                                "\"idempotent_for\": 90}"),
                         "a stored");
-    assert_string_equal(ANSWER("{\"id\": \"a\", \"idempotent\": true}"), "a held");
+    assert_string_equal(ANSWER("{\"id\": \"a\", \"idempotent\": true}"), "a conflict");
     assert_string_equal(ANSWER("{\"id\": \"a\"}"), "a duplicate");
-    assert_string_equal(ANSWER("{\"unique\": \"k\"}"), "a held");
+    assert_string_equal(ANSWER("{\"unique\": \"k\"}"), "a conflict");
     assert_string_equal(ANSWER("{\"unique\": \"k\", \"on_duplicate\": \"error\"}"), "a duplicate");
     assert_string_equal(ANSWER("{\"unique\": \"k\", \"on_duplicate\": \"replace\", \"delay\": 90, "
                                "\"max_wait\": 5, \"track\": true, \"unique_scope\": "
@@ -1143,10 +1143,10 @@ static void test_n5_diagnose_indexes(void **state)
     jobq__batch_reset(&output);
     assert_ok(jobq__store_diagnose(store, &e));
     for (const jobq_finding_record *r = e.findings; r; r = r->next) {
-        start = r->advice ? strstr(r->advice, "carry out: ") : NULL;
+        start = r->advice ? strstr(r->advice, "execute: ") : NULL;
         if (!start)
             continue;
-        snprintf(sql, sizeof(sql), "%s", start + strlen("carry out: "));
+        snprintf(sql, sizeof(sql), "%s", start + strlen("execute: "));
         execute(sql);
     }
     assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
@@ -1251,7 +1251,7 @@ static void test_n5_diagnose_privileges(void **state)
     execute(sql);
     snprintf(text, sizeof(text), "%s&user=reader&migrate=false", dsn);
     store = contract_open(text);
-    assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "rights: this role may not"));
+    assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "privileges: this role cannot"));
     jobq__store_free(store);
     store = owner;
     execute("DROP OWNED BY reader");

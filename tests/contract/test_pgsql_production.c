@@ -92,8 +92,11 @@ static void test_truncated_and_dropped_tables(void **state)
 static void test_pre_release_schema(void **state)
 {
     (void)state;
-    execute("DROP TABLE meta; CREATE TABLE meta (version int); CREATE TABLE held ()");
+    execute("DROP TABLE schema_version; CREATE TABLE meta (schema_version int DEFAULT 1)");
     reopen("read_timeout=20");
+    assert_code(jobq__store_schema(store), JOBQ_ECONF);
+    assert_error_contains("pre-release");
+    execute("DROP TABLE meta; CREATE TABLE held ()");
     assert_code(jobq__store_schema(store), JOBQ_ECONF);
     assert_error_contains("pre-release");
 }

@@ -1,120 +1,55 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pausing, restarting, cancelling and clearing. Each operation is one statement.
+ * Pausing, restarting, cancelling and clearing (sql/functions/control.sql).
  */
 #include "driver/pgsql/pgsql.h"
-#include "util/error.h"
+#include "driver/pgsql/sql/queries/admin.sql.inc"
 
-#define CONTROL "SELECT * FROM @.set_control($1, $2, $3)"
-#define CANCEL "SELECT @.cancel($1, $2, $3, $4, $5, $6, $7)"
-#define CLEAR "SELECT @.clear($1, $2)"
-
-/* ---- pauses and the generation --------------------------------------------------------------- */
-
-static int read_pauses(const PGresult *res, jobq_control *c)
+int jobq__pgsql_control(void *store, jobq_control *control)
 {
-    pgsql_array queues = jobq__pgsql_array_of(res, 0, 3), untils = jobq__pgsql_array_of(res, 0, 4);
-    jobq_pause *first = NULL, **link = &first;
-    jobq_slice queue;
-
-    while (jobq__pgsql_array_next(&queues, &queue)) {
-        jobq_pause *pause = jobq_batch_alloc(c->out, sizeof(*pause));
-
-        if (!pause)
-            return jobq__error_nomem();
-        pause->until_ms = jobq__pgsql_array_int(&untils);
-        if (queue.n > 0)
-            pause->queue = jobq_batch_copy(c->out, queue.p, queue.n);
-        if (queue.n > 0 && !pause->queue.p)
-            return jobq__error_nomem();
-        *link = pause;
-        link = &pause->next;
-    }
-    c->pauses = first;
-    return 0;
-}
-
-static int control(pgsql_store *store, jobq_control *c)
-{
-    pgsql_params p = {0};
-    PGresult *res;
+    const bool read_only = control->action == JOBQ_CONTROL_READ;
+    pgsql_params args = {0};
+    pgsql_rows rows;
     int rc;
 
-    jobq__pgsql_int(&p, c->action);
-    jobq__pgsql_text(&p, c->queue.p ? c->queue : jobq__slice("", 0));
-    jobq__pgsql_int(&p, c->ttl_ms);
-    rc = jobq__pgsql_run(store, ST_CONTROL, CONTROL, &p, c->action != JOBQ_CONTROL_READ, &res);
-    if (rc < 0)
-        return rc;
-    c->now_ms = jobq__pgsql_get(res, 0, 0);
-    c->control_version = jobq__pgsql_get(res, 0, 1);
-    c->generation = jobq__pgsql_get(res, 0, 2);
-    rc = read_pauses(res, c);
-    PQclear(res);
+    jobq__pgsql_add_int(&args, control->action);
+    jobq__pgsql_add_text(&args, control->queue.p ? control->queue : jobq__slice("", 0));
+    jobq__pgsql_add_int(&args, control->ttl_ms);
+    rc = jobq__pgsql_call(store, SQL_SET_CONTROL, &args,
+                          read_only ? PG_REPEATABLE : PG_REPORT_UNKNOWN, &rows);
+    return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_control(&rows.base, control));
+}
+
+int jobq__pgsql_cancel(void *store, jobq_cancel_params *params)
+{
+    pgsql_params args = {0};
+    int64_t result;
+    int rc;
+
+    jobq__pgsql_add_text(&args, params->id);
+    jobq__pgsql_add_int(&args, params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
+    jobq__pgsql_add_int(&args, params->reason);
+    jobq__pgsql_add_bytes(&args, params->history);
+    jobq__pgsql_add_failure_hook(&args, params->failure_hook);
+    jobq__pgsql_add_int(&args, params->keep_ms);
+    rc = jobq__pgsql_call_integers(store, SQL_CANCEL, &args, PG_REPORT_UNKNOWN, &result, 1);
+    if (rc == 0)
+        params->result = (int)result;
     return rc;
 }
 
-int jobq__pgsql_control(void *handle, jobq_control *c)
+int jobq__pgsql_clear(void *store, jobq_clear_params *params)
 {
-    pgsql_store *store = handle;
-    int rc = jobq__pgsql_enter(store, false);
-
-    return rc < 0 ? rc : jobq__pgsql_leave(store, control(store, c));
-}
-
-/* ---- cancel ---------------------------------------------------------------------------------- */
-
-static int cancel(pgsql_store *store, jobq_cancel_params *c)
-{
-    pgsql_params p = {0};
-    PGresult *res;
+    pgsql_params args = {0};
+    int64_t cleared;
     int rc;
 
-    jobq__pgsql_text(&p, c->id);
-    jobq__pgsql_int(&p, c->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
-    jobq__pgsql_int(&p, c->reason);
-    jobq__pgsql_bytes(&p, c->history);
-    jobq__pgsql_put_failure_hook(&p, c->failure_hook);
-    jobq__pgsql_int(&p, c->keep_ms);
-    rc = jobq__pgsql_run(store, ST_CANCEL, CANCEL, &p, true, &res);
+    jobq__pgsql_add_text(&args, params->queue);
+    jobq__pgsql_add_int(&args, (int64_t)params->limit);
+    rc = jobq__pgsql_call_integers(store, SQL_CLEAR, &args, PG_REPORT_UNKNOWN, &cleared, 1);
     if (rc < 0)
         return rc;
-    c->result = (int)jobq__pgsql_get(res, 0, 0);
-    PQclear(res);
+    params->cleared = (size_t)cleared;
+    params->more = params->cleared >= params->limit;
     return 0;
-}
-
-int jobq__pgsql_cancel(void *handle, jobq_cancel_params *c)
-{
-    pgsql_store *store = handle;
-    int rc = jobq__pgsql_enter(store, false);
-
-    return rc < 0 ? rc : jobq__pgsql_leave(store, cancel(store, c));
-}
-
-/* ---- clear ----------------------------------------------------------------------------------- */
-
-static int clear(pgsql_store *store, jobq_clear_params *c)
-{
-    pgsql_params p = {0};
-    PGresult *res;
-    int rc;
-
-    jobq__pgsql_text(&p, c->queue);
-    jobq__pgsql_int(&p, (int64_t)c->limit);
-    rc = jobq__pgsql_run(store, ST_CLEAR, CLEAR, &p, true, &res);
-    if (rc < 0)
-        return rc;
-    c->cleared = (size_t)jobq__pgsql_get(res, 0, 0);
-    c->more = c->cleared >= c->limit;
-    PQclear(res);
-    return 0;
-}
-
-int jobq__pgsql_clear(void *handle, jobq_clear_params *c)
-{
-    pgsql_store *store = handle;
-    int rc = jobq__pgsql_enter(store, false);
-
-    return rc < 0 ? rc : jobq__pgsql_leave(store, clear(store, c));
 }

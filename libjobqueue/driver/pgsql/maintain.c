@@ -1,72 +1,60 @@
 /* SPDX-License-Identifier: MIT
  *
  * Maintenance in bounded batches: promotes due jobs, rescues the jobs of expired workers and purges
- * expired jobs. It writes only if there is work to do.
+ * expired jobs (sql/functions/maintain.sql). It writes only if there is work to do.
  */
 #include "driver/pgsql/pgsql.h"
+#include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "util/clock.h"
-#include "util/error.h"
-
-#define MAINTAIN "SELECT * FROM @.maintain($1, $2, $3, $4, $5, $6)"
-#define ORPHANS "SELECT @.rescue_orphans($1, $2)"
 
 enum { ORPHAN_CHECK_INTERVAL_US = 5000000 };
 
 /* Rescues reserved jobs whose worker record is missing, at most once per interval. */
-static int rescue_orphans(pgsql_store *store, jobq_maintenance *m)
+static int rescue_orphans(pgsql_store *store, jobq_maintenance *params)
 {
     const int64_t now_us = jobq__clock_mono_us();
-    pgsql_params p = {0};
-    PGresult *res;
+    pgsql_params args = {0};
+    int64_t rescued = 0;
     int rc;
 
     if (store->orphan_check_us && now_us - store->orphan_check_us < ORPHAN_CHECK_INTERVAL_US)
         return 0;
     store->orphan_check_us = now_us;
-    jobq__pgsql_int(&p, (int64_t)m->limit);
-    jobq__pgsql_int(&p, m->now_ms);
-    rc = jobq__pgsql_run(store, ST_ORPHANS, ORPHANS, &p, false, &res);
-    if (rc < 0)
-        return rc;
-    m->handled += (size_t)jobq__pgsql_get(res, 0, 0);
-    PQclear(res);
-    return 0;
+    jobq__pgsql_add_int(&args, (int64_t)params->limit);
+    jobq__pgsql_add_int(&args, params->now_ms);
+    rc = jobq__pgsql_run_integers(store, SQL_RESCUE_ORPHANS, &args, PG_REPEATABLE, &rescued, 1);
+    params->handled += (size_t)rescued;
+    return rc;
 }
 
-static int maintain(pgsql_store *store, jobq_maintenance *m)
+static int maintain(pgsql_store *store, jobq_maintenance *params)
 {
-    int64_t mark = jobq__pgsql_due_mark(store);
-    pgsql_params p = {0};
-    PGresult *res;
+    enum { NOW, HANDLED, NEXT_DUE, ELAPSED_US, COLUMNS };
+    const int64_t due_mark = jobq__pgsql_due_mark(store);
+    pgsql_params args = {0};
+    int64_t row[COLUMNS];
     int rc;
 
-    jobq__pgsql_int(&p, (int64_t)m->limit);
-    jobq__pgsql_int(&p, m->stalls_per_crash);
-    jobq__pgsql_bool(&p, m->allow_rescue);
-    jobq__pgsql_bytes(&p, m->crash_entry_head);
-    jobq__pgsql_bytes(&p, m->crash_entry_tail);
-    jobq__pgsql_int(&p, mark);
-    rc = jobq__pgsql_run(store, ST_MAINTAIN, MAINTAIN, &p, false, &res);
+    jobq__pgsql_add_int(&args, (int64_t)params->limit);
+    jobq__pgsql_add_int(&args, params->stalls_per_crash);
+    jobq__pgsql_add_bool(&args, params->allow_rescue);
+    jobq__pgsql_add_bytes(&args, params->crash_entry_head);
+    jobq__pgsql_add_bytes(&args, params->crash_entry_tail);
+    jobq__pgsql_add_int(&args, due_mark);
+    rc = jobq__pgsql_run_integers(store, SQL_MAINTAIN, &args, PG_REPEATABLE, row, COLUMNS);
     if (rc < 0)
         return rc;
-    m->now_ms = jobq__pgsql_get(res, 0, 0);
-    m->handled = (size_t)jobq__pgsql_get(res, 0, 1);
-    m->next_due_ms = jobq__pgsql_get(res, 0, 2);
-    m->more = m->handled >= m->limit;
-    jobq__pgsql_advance_due_mark(store, mark, jobq__pgsql_get(res, 0, 3), !m->more, m->now_ms);
-    PQclear(res);
-    return 0;
+    params->now_ms = row[NOW];
+    params->handled = (size_t)row[HANDLED];
+    params->next_due_ms = row[NEXT_DUE];
+    params->more = params->handled >= params->limit;
+    jobq__pgsql_advance_due_mark(store, due_mark, row[ELAPSED_US], !params->more, row[NOW]);
+    return params->allow_rescue && !params->more ? rescue_orphans(store, params) : 0;
 }
 
-int jobq__pgsql_maintain(void *handle, jobq_maintenance *m)
+int jobq__pgsql_maintain(void *store, jobq_maintenance *params)
 {
-    pgsql_store *store = handle;
-    int rc = jobq__pgsql_enter(store, false);
+    const int rc = jobq__pgsql_enter(store);
 
-    if (rc < 0)
-        return rc;
-    rc = maintain(store, m);
-    if (rc == 0 && m->allow_rescue && !m->more)
-        rc = rescue_orphans(store, m);
-    return jobq__pgsql_leave(store, rc);
+    return rc < 0 ? rc : jobq__pgsql_leave(store, maintain(store, params));
 }

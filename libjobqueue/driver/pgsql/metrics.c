@@ -1,135 +1,61 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue capacities and per-minute metrics.
+ * Per-minute metrics. Each queue and minute has one array: the counters, then the histogram.
  */
 #include "driver/output.h"
 #include "driver/pgsql/pgsql.h"
-#include "util/error.h"
+#include "driver/pgsql/sql/queries/admin.sql.inc"
 
-#define CAPACITY "SELECT @.set_capacity($1, $2, $3)"
-#define GET_CAPACITY "SELECT @.get_capacity($1)"
-#define ADD_METRICS "SELECT @.add_metrics($1, $2, $3)"
-#define READ_METRICS                                                                             \
-    "SELECT now_ms, m.* FROM @.now_ms() now_ms LEFT JOIN @.get_metrics($1, $2) m ON true ORDER " \
-    "BY m.minute"
-
-enum { METRIC_VALUES = JOBQ_METRIC_COUNTERS + JOBQ_METRIC_BUCKETS };
-
-/* ---- capacity -------------------------------------------------------------------------------- */
-
-static int capacity(pgsql_store *store, jobq_capacity_params *l)
+int jobq__pgsql_add_metrics(void *store, const jobq_metrics_record *records, size_t count)
 {
-    pgsql_params p = {0};
-    PGresult *res;
-    int rc;
+    pgsql_params args = {0};
 
-    jobq__pgsql_text(&p, l->queue);
-    if (l->read) {
-        rc = jobq__pgsql_run(store, ST_GET_CAPACITY, GET_CAPACITY, &p, false, &res);
-    } else {
-        jobq__pgsql_int(&p, l->value);
-        jobq__pgsql_bool(&p, l->only_if_none);
-        rc = jobq__pgsql_run(store, ST_CAPACITY, CAPACITY, &p, true, &res);
+    jobq__pgsql_add_array(&args, PG_INT8, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_int(&args, records[i].minute);
+    jobq__pgsql_add_array(&args, PG_TEXT, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_slice(&args, records[i].queue);
+    jobq__pgsql_add_array(&args, PG_INT8, count * (JOBQ_METRIC_COUNTERS + JOBQ_METRIC_BUCKETS));
+    for (size_t i = 0; i < count; i++) {
+        for (int counter = 0; counter < JOBQ_METRIC_COUNTERS; counter++)
+            jobq__pgsql_append_int(&args, records[i].counts[counter]);
+        for (int bucket = 0; bucket < JOBQ_METRIC_BUCKETS; bucket++)
+            jobq__pgsql_append_int(&args, records[i].run_ms[bucket]);
     }
-    if (rc < 0)
-        return rc;
-    l->capacity = PQntuples(res) ? jobq__pgsql_get(res, 0, 0) : 0;
-    PQclear(res);
-    return 0;
+    return jobq__pgsql_call_integers(store, SQL_ADD_METRICS, &args, PG_REPORT_UNKNOWN, NULL, 0);
 }
 
-int jobq__pgsql_capacity(void *handle, jobq_capacity_params *l)
+static int read_records(const PGresult *res, jobq_read_metrics_params *params)
 {
-    pgsql_store *store = handle;
-    int rc = jobq__pgsql_enter(store, false);
+    enum { NOW, MINUTE, COUNTERS };
+    jobq_metrics_record **link = &params->records;
 
-    return rc < 0 ? rc : jobq__pgsql_leave(store, capacity(store, l));
-}
+    params->records = NULL;
+    params->now_ms = jobq__pgsql_integer(res, 0, NOW);
+    for (int row = 0; row < PQntuples(res) && !PQgetisnull(res, row, MINUTE); row++) {
+        pgsql_array values = jobq__pgsql_array(res, row, COUNTERS);
+        jobq_metrics_record *record =
+            jobq__metrics_record_add(params, &link, jobq__pgsql_integer(res, row, MINUTE));
 
-/* ---- metrics --------------------------------------------------------------------------------- */
-
-static int add_metrics(pgsql_store *store, const jobq_metrics_record *minutes, size_t n)
-{
-    pgsql_params p = {0};
-    PGresult *res;
-    int rc;
-
-    jobq__pgsql_array(&p, PG_INT8, n);
-    for (size_t i = 0; i < n; i++)
-        jobq__pgsql_put_int8(&p, minutes[i].minute);
-    jobq__pgsql_end(&p);
-    jobq__pgsql_array(&p, PG_TEXT, n);
-    for (size_t i = 0; i < n; i++)
-        jobq__pgsql_put_slice(&p, minutes[i].queue);
-    jobq__pgsql_end(&p);
-    jobq__pgsql_array(&p, PG_INT8, n * METRIC_VALUES);
-    for (size_t i = 0; i < n; i++)
-        for (int k = 0; k < METRIC_VALUES; k++)
-            jobq__pgsql_put_int8(&p, k < JOBQ_METRIC_COUNTERS
-                                         ? minutes[i].counts[k]
-                                         : minutes[i].run_ms[k - JOBQ_METRIC_COUNTERS]);
-    jobq__pgsql_end(&p);
-    rc = jobq__pgsql_run(store, ST_ADD_METRICS, ADD_METRICS, &p, true, &res);
-    if (rc < 0)
-        return rc;
-    PQclear(res);
-    return 0;
-}
-
-int jobq__pgsql_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n)
-{
-    pgsql_store *store = handle;
-    int rc = jobq__pgsql_enter(store, false);
-
-    return rc < 0 ? rc : jobq__pgsql_leave(store, add_metrics(store, minutes, n));
-}
-
-static void read_numeric_fields(const PGresult *res, int row, jobq_metrics_record *to)
-{
-    pgsql_array numbers = jobq__pgsql_array_of(res, row, 2);
-
-    for (int k = 0; k < METRIC_VALUES; k++)
-        *(k < JOBQ_METRIC_COUNTERS ? &to->counts[k] : &to->run_ms[k - JOBQ_METRIC_COUNTERS]) =
-            jobq__pgsql_array_int(&numbers);
-}
-
-static int read_minutes(const PGresult *res, jobq_read_metrics_params *m)
-{
-    jobq_metrics_record **link = &m->records;
-
-    m->records = NULL;
-    m->now_ms = jobq__pgsql_get(res, 0, 0);
-    for (int row = 0; row < PQntuples(res) && !PQgetisnull(res, row, 1); row++) {
-        jobq_metrics_record *entry =
-            jobq__metrics_record_add(m, &link, jobq__pgsql_get(res, row, 1));
-
-        if (!entry)
+        if (!record)
             return jobq__error_code();
-        read_numeric_fields(res, row, entry);
+        for (int counter = 0; counter < JOBQ_METRIC_COUNTERS; counter++)
+            record->counts[counter] = jobq__pgsql_array_int(&values);
+        for (int bucket = 0; bucket < JOBQ_METRIC_BUCKETS; bucket++)
+            record->run_ms[bucket] = jobq__pgsql_array_int(&values);
     }
     return 0;
 }
 
-static int query_metrics(pgsql_store *store, jobq_read_metrics_params *m)
+int jobq__pgsql_read_metrics(void *store, jobq_read_metrics_params *params)
 {
-    pgsql_params p = {0};
-    PGresult *res;
+    pgsql_params args = {0};
+    pgsql_rows rows;
     int rc;
 
-    jobq__pgsql_text(&p, m->queue);
-    jobq__pgsql_int(&p, m->from_minute);
-    rc = jobq__pgsql_run(store, ST_READ_METRICS, READ_METRICS, &p, false, &res);
-    if (rc < 0)
-        return rc;
-    rc = read_minutes(res, m);
-    PQclear(res);
-    return rc;
-}
-
-int jobq__pgsql_read_metrics(void *handle, jobq_read_metrics_params *m)
-{
-    pgsql_store *store = handle;
-    int rc = jobq__pgsql_enter(store, false);
-
-    return rc < 0 ? rc : jobq__pgsql_leave(store, query_metrics(store, m));
+    jobq__pgsql_add_text(&args, params->queue);
+    jobq__pgsql_add_int(&args, params->from_minute);
+    rc = jobq__pgsql_call(store, SQL_GET_METRICS, &args, PG_REPEATABLE, &rows);
+    return rc ? rc : jobq__pgsql_free_rows(&rows, read_records(rows.res, params));
 }

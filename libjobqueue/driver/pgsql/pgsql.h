@@ -1,23 +1,30 @@
 /* SPDX-License-Identifier: MIT
  *
  * Internals of the PostgreSQL driver. sql/schema.sql describes the tables. Each operation calls a
- * stored function (sql/functions/), so it takes one round trip and one transaction.
+ * stored function (sql/functions/), so it takes one round trip and one transaction. The SQL_*
+ * macros are the named queries in sql/queries/.
  *
- * Behind a pooler the session's search path is unknown and may contain another role's objects.
- * Statements in C files must therefore qualify every function and operator, or set the path first.
- *
- * A lease token consists of word[0] = seq, word[1] = fence and word[2] = nonce.
+ * Behind a pooler the session's search path is unknown and may contain another role's objects. A
+ * query must therefore qualify every function and operator, or set the path first.
  */
 #ifndef JOBQ_DRIVER_PGSQL_H
 #define JOBQ_DRIVER_PGSQL_H
 
 #include <libpq-fe.h>
 
-#include "driver/common.h"
+#include "driver/sql/sql.h"
+#include "util/error.h"
 
-enum { PG_READY = 0, PG_DELAYED = 1, PG_RESERVED = 2, PG_DONE = 3, PG_DEAD = 4 };
-enum { PG_RANKS = 10, PG_QUEUES_CACHED = 64, PG_QUEUE_MAX = 129 };
-enum { PG_SCHEMA_MAX = 63 };
+enum {
+    PG_RANKS = JOBQ__TOP_PRIORITY + 1,
+    PG_QUEUE_MAX = 129, /* bytes in a queue name, including the prefix of an internal queue */
+    PG_SCHEMA_MAX = 63,
+    PG_CACHED_QUEUES = 64,
+    PG_MAX_STATEMENTS = 64, /* more than the number of queries */
+    PG_MAX_WAKEUPS = 32
+};
+
+/* The phases of an audit: one per table. */
 enum {
     PG_AUDIT_JOBS,
     PG_AUDIT_READY,
@@ -27,7 +34,7 @@ enum {
     PG_AUDIT_PHASES
 };
 
-/* The first character of a notification, and what follows it. */
+/* A notification starts with one of these characters. The comments describe the rest of it. */
 #define PG_NOTIFY_READY "r"        /* a queue that all its listeners should fetch from */
 #define PG_NOTIFY_DELAYED "d"      /* a queue whose next delayed job is now due earlier */
 #define PG_NOTIFY_CONTROL "c"      /* nothing: the control version has changed */
@@ -42,308 +49,316 @@ enum {
     PG_INT2 = 21,
     PG_INT4 = 23,
     PG_TEXT = 25,
+    PG_FLOAT4 = 700,
     PG_FLOAT8 = 701,
     PG_BYTEA_ARRAY = 1001,
     PG_INT2_ARRAY = 1005,
     PG_INT4_ARRAY = 1007,
     PG_TEXT_ARRAY = 1009,
-    PG_INT8_ARRAY = 1016
+    PG_INT8_ARRAY = 1016,
+    PG_NUMERIC = 1700
 };
 
-/* Statements are prepared once per connection, except behind a pooler. */
-typedef enum {
-    ST_INIT_SESSION,
-    ST_TERMINATE_LOST,
-    ST_SAVE_GRANTEES,
-    ST_VERSION,
-    ST_NOW,
-    ST_PUSH,
-    ST_PUSH_SINGLE,
-    ST_PUSH_PLAIN,
-    ST_EXCHANGE,
-    ST_RENEW,
-    ST_DEREGISTER,
-    ST_RESERVED,
-    ST_WORKERS,
-    ST_POLL,
-    ST_MAINTAIN,
-    ST_ORPHANS,
-    ST_REPAIR,
-    ST_FIND,
-    ST_LIST,
-    ST_COUNTS,
-    ST_QUEUES,
-    ST_UPDATE_DEAD,
-    ST_CONTROL,
-    ST_CANCEL,
-    ST_CLEAR,
-    ST_CAPACITY,
-    ST_GET_CAPACITY,
-    ST_ADD_METRICS,
-    ST_READ_METRICS,
-    ST_CHECK_LEASE,
-    ST_ID_EXISTS,
-    ST_ENDED,
-    ST_AUDIT,
-    ST_DIAGNOSE,
-    ST_DIAGNOSE_OBJECTS,
-    ST_MISSING,
-    ST_COUNT
+typedef struct {
+    const char *sql; /* the query's template; its address identifies the statement */
+    char *expanded;
+    bool used, prepared; /* on the current connection */
 } pgsql_statement;
 
 /* The low-water marks of a queue: where the next scan of each rank starts (scan_start.c). */
 typedef struct {
-    size_t n;
+    size_t name_length;
     char name[PG_QUEUE_MAX];
-    bool known;       /* the marks are valid */
-    int64_t epoch;    /* the queue's scan epoch when the marks were set */
-    int64_t start_us; /* monotonic time of the last full scan */
-    int64_t cost_us;  /* duration of that scan */
-    int64_t at[PG_RANKS], seq[PG_RANKS];
+    bool valid;
+    int64_t epoch;             /* the queue's scan epoch when the marks were set */
+    int64_t full_scan_us;      /* monotonic time of the last full scan */
+    int64_t full_scan_cost_us; /* duration of that scan */
+    int64_t available_at[PG_RANKS], seq[PG_RANKS];
 } pgsql_marks;
 
-enum { PG_MAX_WAKEUPS = 32 };
 typedef struct {
     int64_t due_us; /* monotonic */
-    char text[PG_QUEUE_MAX + 64];
+    char payload[PG_QUEUE_MAX + 64];
 } pgsql_wakeup;
 
+/* Times whose names end in _us are monotonic, unless they are a backend's start time. */
 typedef struct pgsql_store {
     const jobq_driver_config *config;
     char schema[PG_SCHEMA_MAX + 3]; /* in quotes */
     const char *prefix;             /* prepended to every object name */
-    char channel[64];
-    int64_t connect_ms, read_ms;
-    size_t host; /* the host to try first, modulo the number of hosts */
+    char channel[64];               /* for LISTEN and NOTIFY */
+    int64_t connect_timeout_ms, read_timeout_ms;
+
+    /* The connection. */
     PGconn *conn;
-    int64_t pid,
-        backend_start_us; /* the backend and its start time; pid is 0 if unknown or pooled */
+    size_t host_index; /* the host to try first, modulo the number of hosts */
+    int64_t pid;       /* of the backend; 0 if unknown or pooled */
+    int64_t backend_start_us;
     int64_t lost_pid, lost_backend_start_us; /* a backend that was abandoned during a call */
-    bool broken;                             /* drop the connection when the call ends */
     bool pooled;                             /* the session may be shared, so keep no state in it */
-    bool sent;                               /* the current request was completely written */
-    bool unreplicated;                       /* the wait for synchronous standbys was cancelled */
-    bool in_transaction;                     /* an explicit transaction is open */
     bool listening;                          /* LISTEN has been executed */
-    int64_t deadline_us;                     /* of the current call, monotonic */
-    char *expanded_sql[ST_COUNT];
-    bool used[ST_COUNT], prepared[ST_COUNT];
-    pgsql_marks queue_marks[PG_QUEUES_CACHED];
+    pgsql_statement statements[PG_MAX_STATEMENTS];
+    int statement_count;
+
+    /* The current call. */
+    int64_t deadline_us;
+    bool broken;         /* drop the connection when the call ends */
+    bool sent;           /* the current request was completely written */
+    bool unreplicated;   /* the wait for synchronous standbys was cancelled */
+    bool in_transaction; /* an explicit transaction is open */
+
+    /* scan_start.c. The due mark is the low-water mark for due and expired jobs. */
+    pgsql_marks queue_marks[PG_CACHED_QUEUES];
     size_t queue_marks_count;
-    /* The low-water mark for due and expired jobs, and the time and duration of its last full
-     * scan. */
-    int64_t due_mark, due_start_us, due_cost_us;
-    /* The registration as an idle worker (wait.c). */
-    int64_t idle_key;
-    int64_t idle_until_us;   /* monotonic, 0 = not registered */
-    int64_t idle_hash;       /* hash of the registered queues */
-    int64_t registered_us;   /* monotonic time of the registration */
-    int64_t idle_since_us;   /* when the last wait ended */
-    int64_t orphan_check_us; /* when maintenance last checked for orphaned reservations */
-    /* The queues that the last exchange found empty. They count as empty until a notification. */
-    int64_t empty_us; /* monotonic, 0 = not known */
+    int64_t due_mark, due_scan_us, due_scan_cost_us;
+
+    /* wait.c: the row in the `listener` table. */
+    int64_t listener_key;
+    int64_t listener_expires_us; /* 0 = not registered */
+    int64_t listener_hash;       /* of the registered queues */
+    int64_t registered_us;
+    int64_t wait_ended_us;
+    /* wait.c: the queues that the last exchange found empty stay so until a notification. */
+    int64_t empty_us; /* 0 = not known */
     int64_t empty_hash, empty_due_us;
-    int64_t control;                      /* last seen control version */
+    int64_t control_version;              /* the last one seen */
     bool check_found_job;                 /* the last wait ended because a check found a job */
     bool fetch_missed;                    /* the exchange after that wait reserved nothing */
     int64_t miss_backoff_ms;              /* backoff state for that case */
     pgsql_wakeup wakeups[PG_MAX_WAKEUPS]; /* received and not yet acknowledged */
     size_t wakeup_count;
+
+    int64_t orphan_check_us; /* when maintenance last checked for orphaned reservations */
 } pgsql_store;
 
 extern const jobq_driver jobq__pgsql_driver;
 
-/* ---- connect.c ------------------------------------------------------------------------------- */
+/* ---- connect.c, client/dial.c ---------------------------------------------------------------- */
 
-/* Every operation starts with enter, which connects if necessary and sets the deadline, and ends
- * with leave. */
-int jobq__pgsql_enter(pgsql_store *store, bool for_schema);
-int jobq__pgsql_leave(pgsql_store *store, int rc); /* returns rc */
+/* Every operation starts with enter, which connects if necessary and sets the deadline. If that
+ * succeeds, the operation ends with leave, which returns `rc`. */
+int jobq__pgsql_enter(pgsql_store *store);
+int jobq__pgsql_leave(pgsql_store *store, int rc);
+void jobq__pgsql_restart_deadline(pgsql_store *store);
 void jobq__pgsql_disconnect(pgsql_store *store);
-
-/* ---- dial.c ---------------------------------------------------------------------------------- */
-
-bool jobq__pgsql_accepts_option(const char *name);
-extern const char *const jobq__pgsql_client_options[];
 /* Opens store->conn, trying each host in turn. */
 int jobq__pgsql_dial(pgsql_store *store);
+bool jobq__pgsql_accepts_option(const char *name);
+extern const char *const jobq__pgsql_client_options[];
 
-/* ---- params.c: binary parameters ------------------------------------------------------------- */
+/* ---- client/params.c: parameters in binary format -------------------------------------------- */
 
-enum { PG_PARAMS = 25 };
+/* Zero-initialise this, and add the parameters in the order of the query's `params` line. */
+enum { PG_MAX_PARAMS = 25 };
 typedef struct {
     jobq__buf bytes;
-    int n;
-    Oid types[PG_PARAMS];
-    size_t offsets[PG_PARAMS];
-    int lengths[PG_PARAMS]; /* -1 = null */
-    const char *values[PG_PARAMS];
-    int formats[PG_PARAMS];
-} pgsql_params; /* zero-initialise; free `bytes` */
+    int count;
+    Oid types[PG_MAX_PARAMS];
+    size_t offsets[PG_MAX_PARAMS];
+    int lengths[PG_MAX_PARAMS]; /* -1 = NULL */
+    const char *values[PG_MAX_PARAMS];
+    int formats[PG_MAX_PARAMS];
+} pgsql_params;
 
-void jobq__pgsql_null(pgsql_params *p, Oid type);
-void jobq__pgsql_bool(pgsql_params *p, bool v);
-void jobq__pgsql_int(pgsql_params *p, int64_t v);               /* bigint */
-void jobq__pgsql_text(pgsql_params *p, jobq_slice s);           /* absent = null */
-void jobq__pgsql_bytes(pgsql_params *p, jobq_slice s);          /* absent = null */
-void jobq__pgsql_array(pgsql_params *p, Oid element, size_t n); /* n elements follow */
-void jobq__pgsql_put_slice(pgsql_params *p, jobq_slice s);      /* text or bytea; absent = null */
-void jobq__pgsql_put_int8(pgsql_params *p, int64_t v);
-void jobq__pgsql_put_int4(pgsql_params *p, int32_t v);
-void jobq__pgsql_put_int2(pgsql_params *p, int16_t v);
-void jobq__pgsql_end(pgsql_params *p); /* ends an array */
+/* An absent slice becomes NULL. */
+void jobq__pgsql_add_null(pgsql_params *args, Oid type);
+void jobq__pgsql_add_bool(pgsql_params *args, bool value);
+void jobq__pgsql_add_int(pgsql_params *args, int64_t value); /* bigint */
+void jobq__pgsql_add_optional_int(pgsql_params *args, bool present, int64_t value);
+void jobq__pgsql_add_text(pgsql_params *args, jobq_slice value);
+void jobq__pgsql_add_bytes(pgsql_params *args, jobq_slice value);
+void jobq__pgsql_add_text_array(pgsql_params *args, const jobq_slice *values, size_t count);
+/* Adds an array. The caller must then append exactly `count` elements. */
+void jobq__pgsql_add_array(pgsql_params *args, Oid element_type, size_t count);
+void jobq__pgsql_append_slice(pgsql_params *args, jobq_slice value); /* text or bytea */
+void jobq__pgsql_append_int(pgsql_params *args, int64_t value); /* of the array's integer type */
 
 /* 64-bit FNV-1a, for advisory lock keys and sets of queues. Start with PG_HASH_BEGIN. */
 #define PG_HASH_BEGIN UINT64_C(14695981039346656037)
 uint64_t jobq__pgsql_hash(uint64_t hash, jobq_slice bytes);
 
-void jobq__pgsql_texts(pgsql_params *p, const jobq_slice *strings, size_t n); /* text[] */
+/* ---- client/rows.c: results in binary format ------------------------------------------------- */
 
-/* Reads an integer or boolean from a binary result. NULL is returned as 0. */
-int64_t jobq__pgsql_get(const PGresult *res, int row, int column);
+/* Reads an integer or boolean. NULL is returned as 0. */
+int64_t jobq__pgsql_integer(const PGresult *res, int row, int column);
 /* Copies a value into the batch. NULL becomes an absent slice. Returns false if out of memory. */
 bool jobq__pgsql_copy(const PGresult *res, int row, int column, jobq_batch *out, jobq_slice *to);
-/* An iterator over a binary array. */
+
+/* An iterator over an array value. */
 typedef struct {
-    const unsigned char *p;
-    size_t left, count;
+    const unsigned char *next;
+    size_t bytes_left, count; /* `count` elements are left */
 } pgsql_array;
-pgsql_array jobq__pgsql_array_of(const PGresult *res, int row, int column);
-bool jobq__pgsql_array_next(pgsql_array *a, jobq_slice *element_out); /* null: absent */
-int64_t jobq__pgsql_array_int(pgsql_array *a);                        /* bigint, 0 at the end */
+pgsql_array jobq__pgsql_array(const PGresult *res, int row, int column);
+int64_t jobq__pgsql_array_int(pgsql_array *array); /* the next element, or 0 at the end */
 
-/* ---- call.c ---------------------------------------------------------------------------------- */
+/* A result in the form that the readers of driver/sql/sql.h take. */
+typedef struct {
+    jobq__sql_rows base;
+    PGresult *res;
+    int row;
+} pgsql_rows;
+pgsql_rows jobq__pgsql_rows(PGresult *res);
+int jobq__pgsql_free_rows(pgsql_rows *rows, int rc); /* frees the result and returns rc */
 
-/* Executes a statement and frees its parameters. If `write` is set, a lost reply is reported as
- * JOBQ_EUNKNOWN. The caller must PQclear *res_out. */
-int jobq__pgsql_run(pgsql_store *store, pgsql_statement which, const char *sql,
-                    pgsql_params *params, bool write, PGresult **res_out);
-/* Executes commands that have no parameters or result, such as migrations and LISTEN. */
+/* ---- client/call.c --------------------------------------------------------------------------- */
+
+/* How a lost reply is reported. */
+typedef enum {
+    PG_REPEATABLE,    /* as a retryable error, because repeating the statement is harmless */
+    PG_REPORT_UNKNOWN /* as JOBQ_EUNKNOWN, because the write may have been committed */
+} pgsql_lost_reply;
+
+/* Executes a query, whose `sql` must be static, and frees `args`, which may be NULL. On success the
+ * caller must PQclear *res_out. */
+int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
+                    pgsql_lost_reply lost_reply, PGresult **res_out);
+/* Like jobq__pgsql_run, but reads the first `count` columns of the first row as integers. */
+int jobq__pgsql_run_integers(pgsql_store *store, const char *sql, pgsql_params *args,
+                             pgsql_lost_reply lost_reply, int64_t *values, int count);
+/* For an operation that is a single query, these also call enter and leave. */
+int jobq__pgsql_call(pgsql_store *store, const char *sql, pgsql_params *args,
+                     pgsql_lost_reply lost_reply, pgsql_rows *rows_out);
+int jobq__pgsql_call_integers(pgsql_store *store, const char *sql, pgsql_params *args,
+                              pgsql_lost_reply lost_reply, int64_t *values, int count);
+/* Executes statements that have no parameters or result, such as migrations and LISTEN. */
 int jobq__pgsql_command(pgsql_store *store, const char *sql);
-/* Replaces placeholders (template.c). Free the result with jobq__free. NULL: out of memory. */
-char *jobq__pgsql_expand(const pgsql_store *store, const char *sql);
-/* Waits until the socket is readable, or writable if `writing`, or until the deadline. */
-int jobq__pgsql_poll(pgsql_store *store, bool writing);
+/* Waits for poll() events on the socket. Returns 0, JOBQ_ETIMEOUT or JOBQ_EIO without setting the
+ * last error. */
+int jobq__pgsql_wait_socket(const PGconn *conn, short events, int64_t deadline_us);
 
 /* Begins a transaction for application SQL, with the role's default search path. Statements within
  * it are not retried individually. */
 int jobq__pgsql_begin(pgsql_store *store);
 int jobq__pgsql_finish(pgsql_store *store, int rc); /* commits if rc is 0, else rolls back */
-/* Executes an application's statement with these parameters and returns its result in text format.
- * Only connection failures are returned as errors; the caller must check the result's status. */
+
+enum { PG_MAX_USER_PARAMS = 100 };
 typedef struct {
-    int n;
-    Oid types[100];
-    const char *values[100];
-    int lengths[100], formats[100];
+    int count;
+    Oid types[PG_MAX_USER_PARAMS];
+    const char *values[PG_MAX_USER_PARAMS];
+    int lengths[PG_MAX_USER_PARAMS], formats[PG_MAX_USER_PARAMS];
 } pgsql_user_params;
-int jobq__pgsql_run_user_sql(pgsql_store *store, const char *sql, const pgsql_user_params *params,
+/* Executes an application's statement and returns its result in text format. Only connection
+ * failures are returned as errors; the caller must check the result's status. */
+int jobq__pgsql_run_user_sql(pgsql_store *store, const char *sql, const pgsql_user_params *args,
                              PGresult **res_out);
 
-/* ---- error.c --------------------------------------------------------------------------------- */
+/* ---- client/error.c -------------------------------------------------------------------------- */
 
-/* Returns whether the last error was a server error with this SQLSTATE. */
-bool jobq__pgsql_last_error_is(const char *state);
-
-/* Sets the last error according to the result's SQLSTATE, and marks the connection if it is no
- * longer usable. `in_doubt` means that a write may have been committed. */
+/* These set the last error, and mark the connection if it is no longer usable. `in_doubt` means
+ * that a write may have been committed. */
 int jobq__pgsql_server_error(pgsql_store *store, const PGresult *res, bool in_doubt);
 int jobq__pgsql_connection_error(pgsql_store *store, bool in_doubt);
 int jobq__pgsql_timeout_error(pgsql_store *store, bool in_doubt);
 /* Sets the last error from libpq's message about a failed connection attempt. */
 int jobq__pgsql_dial_error(const char *message, bool needs_password);
-bool jobq__pgsql_is_transient(const PGresult *res); /* serialization failure or deadlock */
-/* Reports an error in application SQL as JOBQ_EINVAL, unless the server itself has a problem. */
-int jobq__pgsql_user_sql_error(pgsql_store *store, const PGresult *res, const char *what,
+/* Reports an error in application SQL as JOBQ_EINVAL, unless the server itself has a problem.
+ * `kind` names the statement in the message. */
+int jobq__pgsql_user_sql_error(pgsql_store *store, const PGresult *res, const char *kind,
                                bool in_doubt);
+/* These compare the SQLSTATE. */
 bool jobq__pgsql_state_is(const PGresult *res, const char *state);
+bool jobq__pgsql_last_error_is(const char *state);
+bool jobq__pgsql_is_transient(const PGresult *res); /* serialization failure or deadlock */
 
-/* ---- schema.c -------------------------------------------------------------------------------- */
+/* ---- template.c, schema.c -------------------------------------------------------------------- */
 
+/* Replaces `@.` and {NAME} in SQL. Free the result with jobq__free. NULL: out of memory. */
+char *jobq__pgsql_expand(const pgsql_store *store, const char *sql);
 /* Verifies the schema version, and creates or upgrades the schema if that is allowed. */
 int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate);
-/* For `jobqueue migrate`: also restores missing functions and the view. */
-int jobq__pgsql_make_schema(pgsql_store *store);
+/* Creates or upgrades the schema, and restores missing functions and the view. */
+int jobq__pgsql_migrate(pgsql_store *store);
 /* Returns the kind and name of each missing function or view. Needs a safe search path. */
-int jobq__pgsql_missing(pgsql_store *store, PGresult **res_out);
+int jobq__pgsql_list_missing_routines(pgsql_store *store, PGresult **res_out);
 
-/* ---- wakeup.c -------------------------------------------------------------------------------- */
+/* ---- wait.c, wakeup.c ------------------------------------------------------------------------ */
 
-const char *jobq__pgsql_wakeup_queue(const char *text);
+/* Records an exchange's job count and next due time, so that the next wait can skip a check. */
+void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *exchange, size_t reserved,
+                                 int64_t next_delayed_ms);
+/* Checks whether any of these queues has a ready job, including locked ones. */
+int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
+                             bool *ready_out);
+const char *jobq__pgsql_wakeup_queue(const char *payload);
 /* Starts the timer of a wakeup. Returns false if there is no space; the caller must fetch now. */
-bool jobq__pgsql_wakeup_add(pgsql_store *store, const char *text);
-void jobq__pgsql_wakeup_cancel(pgsql_store *store, const char *text);
+bool jobq__pgsql_wakeup_start(pgsql_store *store, const char *payload);
+void jobq__pgsql_wakeup_cancel(pgsql_store *store, const char *payload);
 int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store); /* INT64_MAX if there is none */
 /* Moves the due wakeups of these queues into a parameter, for an exchange to acknowledge. */
-void jobq__pgsql_put_wakeups(pgsql_store *store, pgsql_params *p, const jobq_slice *queues,
-                             size_t n);
+void jobq__pgsql_add_wakeups(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
+                             size_t count);
 
 /* ---- scan_start.c ---------------------------------------------------------------------------- */
 
-/* Checks whether any of these queues has a ready job, including locked ones (wait.c). */
-int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
-                             bool *ready_out);
-/* Appends four parameters: epochs, may_rescan, marks_at and marks_seq (exchange.sql). */
-void jobq__pgsql_put_marks(pgsql_store *store, pgsql_params *p, const jobq_slice *queues, size_t n);
-/* NULL if the name is too long */
+/* Adds the parameters epochs, may_rescan, marks_at and marks_seq. */
+void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
+                           size_t count);
+/* Returns NULL if the name is too long. */
 pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue);
-/* Records a scan's epoch. `us` is the duration of a full scan, or negative for a partial one. */
-void jobq__pgsql_record_scan(pgsql_marks *marks, int64_t epoch, int64_t us);
-void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t at, int64_t seq,
+/* Records a scan's epoch. `cost_us` is the duration of a full scan, or -1 for a partial one. */
+void jobq__pgsql_record_scan(pgsql_marks *marks, int64_t epoch, int64_t cost_us);
+void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t available_at, int64_t seq,
                               int64_t now_ms);
 /* Resets the marks of the ranks after `rank`, which the scan did not reach. */
 void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank);
 void jobq__pgsql_reset_marks(pgsql_store *store);
 /* Returns the due time at which the scan of delayed jobs starts, or -1 for a full scan. */
 int64_t jobq__pgsql_due_mark(pgsql_store *store);
-void jobq__pgsql_advance_due_mark(pgsql_store *store, int64_t mark, int64_t us, bool all,
-                                  int64_t now_ms);
+/* Records a scan that started at `mark`. The mark advances only if every due job was handled. */
+void jobq__pgsql_advance_due_mark(pgsql_store *store, int64_t mark, int64_t cost_us,
+                                  bool all_handled, int64_t now_ms);
 
-/* ---- settle.c -------------------------------------------------------------------------------- */
+/* ---- parts of one operation that another one calls ------------------------------------------- */
 
-/* Appends five parameters: two for plain completions and three for all other settlements. */
-void jobq__pgsql_put_settlements(pgsql_params *p, const jobq_settlement *s, size_t n);
-/* Appends one parameter: the results and progress of those other settlements. */
-void jobq__pgsql_put_results(pgsql_params *p, const jobq_settlement *s, size_t n);
-/* Appends two parameters that describe the failure-hook jobs. */
-void jobq__pgsql_put_failure_hooks(pgsql_params *p, const jobq_settlement *s, size_t n);
-void jobq__pgsql_put_failure_hook(pgsql_params *p, const jobq_push *hook); /* accepts NULL */
-/* Encodes a due time: 0 is now, a positive value is a timestamp and a negative one is a delay. */
-int64_t jobq__pgsql_due_of(const jobq_push *item);
-int jobq__pgsql_read_settled(pgsql_array *meta, jobq_exchange *x);
-/* Adds a running list as two parameters: the sequence numbers and the nonces. */
-void jobq__pgsql_put_running(pgsql_params *p, const jobq_lease_token *running, size_t count);
-
-/* ---- the operations -------------------------------------------------------------------------- */
-
-int jobq__pgsql_push(void *handle, jobq_push *items, size_t n);
+/* push.c. Encodes a due time: 0 is now, a positive value is a time and a negative one is a
+ * delay. */
+int64_t jobq__pgsql_encode_due(const jobq_push *item);
+/* push.c. Returns -1 if the push does not replace, and otherwise its max_wait_ms (0 = no limit). */
+int64_t jobq__pgsql_max_wait(const jobq_push *item);
+/* push.c. Pushes one job with the checks for a duplicate id and a key conflict. */
 int jobq__pgsql_push_checked(pgsql_store *store, jobq_push *item);
-int jobq__pgsql_push_guarded(pgsql_store *store, jobq_push *items, size_t n);
-int jobq__pgsql_exchange(void *handle, jobq_exchange *x);
-int jobq__pgsql_renew(void *handle, jobq_renewal *r);
-int jobq__pgsql_deregister(void *handle, jobq_slice worker);
-int jobq__pgsql_list_reserved(void *handle, jobq_slice worker, jobq_batch *out);
-int jobq__pgsql_workers(void *handle, jobq_batch *out);
-int jobq__pgsql_wait(void *handle, const jobq_wait *w);
-/* Records an exchange's job count and next due time, so that the next wait can skip a check. */
-void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *x, size_t got,
-                                 int64_t delayed_ms);
-int jobq__pgsql_maintain(void *handle, jobq_maintenance *m);
-int jobq__pgsql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);
-int jobq__pgsql_list(void *handle, jobq_list_params *l);
-int jobq__pgsql_counts(void *handle, jobq_slice queue, jobq_counts *counts_out);
-int jobq__pgsql_queues(void *handle, jobq_batch *out);
-int jobq__pgsql_update_dead(void *handle, jobq_update_dead_params *m);
-int jobq__pgsql_control(void *handle, jobq_control *c);
-int jobq__pgsql_cancel(void *handle, jobq_cancel_params *c);
-int jobq__pgsql_clear(void *handle, jobq_clear_params *c);
-int jobq__pgsql_now(void *handle, int64_t *now_ms_out);
-int jobq__pgsql_capacity(void *handle, jobq_capacity_params *l);
-int jobq__pgsql_add_metrics(void *handle, const jobq_metrics_record *minutes, size_t n);
-int jobq__pgsql_read_metrics(void *handle, jobq_read_metrics_params *m);
-int jobq__pgsql_audit(void *handle, jobq_audit *a);
-int jobq__pgsql_diagnose(void *handle, jobq_diagnose_params *e);
-int jobq__pgsql_execute_fenced(void *handle, jobq_fenced_params *e);
-int jobq__pgsql_tx_statement(void *handle, jobq_tx_params *r);
+/* user_statement.c */
+int jobq__pgsql_push_guarded(pgsql_store *store, jobq_push *items, size_t count);
+/* settle.c. Adds the exchange's parameters from done_seqs to hook_strings. */
+void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchange);
+/* settle.c. Adds the parameters hook_numbers and hook_strings for one job, which may be NULL. */
+void jobq__pgsql_add_failure_hook(pgsql_params *args, const jobq_push *hook);
+/* settle.c. Sets the result of each settlement from the end of the exchange's summary. */
+int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange);
+/* reserve.c. Reads the reserved jobs, and each queue's scan from the summary. */
+int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *summary,
+                              jobq_exchange *exchange, size_t queue_count, int64_t nonce);
+/* lease.c. Adds the parameters running_seqs and running_nonces. */
+void jobq__pgsql_add_running(pgsql_params *args, const jobq_lease_token *running, size_t count);
+
+/* ---- the operations of jobq_driver ----------------------------------------------------------- */
+
+int jobq__pgsql_schema(void *store);
+int jobq__pgsql_now(void *store, int64_t *now_ms_out);
+int jobq__pgsql_push(void *store, jobq_push *items, size_t count);
+int jobq__pgsql_exchange(void *store, jobq_exchange *exchange);
+int jobq__pgsql_renew(void *store, jobq_renewal *renewal);
+int jobq__pgsql_deregister(void *store, jobq_slice worker);
+int jobq__pgsql_list_reserved(void *store, jobq_slice worker, jobq_batch *out);
+int jobq__pgsql_workers(void *store, jobq_batch *out);
+int jobq__pgsql_wait(void *store, const jobq_wait *params);
+int jobq__pgsql_maintain(void *store, jobq_maintenance *params);
+int jobq__pgsql_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
+int jobq__pgsql_list(void *store, jobq_list_params *params);
+int jobq__pgsql_counts(void *store, jobq_slice queue, jobq_counts *counts_out);
+int jobq__pgsql_queues(void *store, jobq_batch *out);
+int jobq__pgsql_update_dead(void *store, jobq_update_dead_params *params);
+int jobq__pgsql_control(void *store, jobq_control *control);
+int jobq__pgsql_cancel(void *store, jobq_cancel_params *params);
+int jobq__pgsql_clear(void *store, jobq_clear_params *params);
+int jobq__pgsql_capacity(void *store, jobq_capacity_params *params);
+int jobq__pgsql_add_metrics(void *store, const jobq_metrics_record *records, size_t count);
+int jobq__pgsql_read_metrics(void *store, jobq_read_metrics_params *params);
+int jobq__pgsql_audit(void *store, jobq_audit *params);
+int jobq__pgsql_diagnose(void *store, jobq_diagnose_params *report);
+int jobq__pgsql_execute_fenced(void *store, jobq_fenced_params *params);
+int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params);
 
 #endif

@@ -1,286 +1,214 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes jobs with one statement per call. A batch is sent as arrays, and the result lists only the
- * items that were not simply inserted. Pushes with a guard are in user_statement.c.
+ * Pushes jobs with one statement per call. A batch is sent as one array per field, and the result
+ * lists only the items that were not simply inserted. Pushes with a guard are in user_statement.c.
  */
-#include <string.h>
+#include <stddef.h>
+#include <stdio.h>
 
 #include "driver/pgsql/pgsql.h"
-#include "util/error.h"
+#include "driver/pgsql/sql/queries/push.sql.inc"
 
-#define PUSH                              \
-    "SELECT item, result, owner_id FROM " \
-    "@.push_items($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)"
-#define PUSH_SINGLE \
-    "SELECT result, owner_id FROM @.push_single($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)"
+enum { COLUMN_RESULT, COLUMN_OWNER_ID, COLUMN_ITEM };
 
-#define PUSH_PLAIN "SELECT @.push_plain($1, $2, $3, $4, $5, $6, $7, $8)"
-
-typedef jobq_slice (*slice_of)(const jobq_push *item);
-
-static jobq_slice id_of(const jobq_push *item)
+int64_t jobq__pgsql_encode_due(const jobq_push *item)
 {
-    return item->id;
+    return item->at_ms > 0 ? item->at_ms : item->delay_ms > 0 ? -item->delay_ms : 0;
 }
 
-static jobq_slice queue_of(const jobq_push *item)
-{
-    return item->queue;
-}
-
-static jobq_slice name_of(const jobq_push *item)
-{
-    return item->name;
-}
-
-static jobq_slice unique_of(const jobq_push *item)
-{
-    return item->unique;
-}
-
-static jobq_slice header_of(const jobq_push *item)
-{
-    return item->header;
-}
-
-static jobq_slice body_of(const jobq_push *item)
-{
-    return item->body;
-}
-
-static bool is_same(jobq_slice a, jobq_slice b)
-{
-    return !a.p == !b.p && jobq__slice_equal(a, b);
-}
-
-static void put_slices(pgsql_params *p, Oid type, const jobq_push *items, size_t n, slice_of get)
-{
-    jobq__pgsql_array(p, type, n);
-    for (size_t i = 0; i < n; i++)
-        jobq__pgsql_put_slice(p, get(&items[i]));
-    jobq__pgsql_end(p);
-}
-
-/* Sends a single element if all items have the same value. */
-static void put_compacted(pgsql_params *p, Oid type, const jobq_push *items, size_t n, slice_of get)
-{
-    size_t same = 1;
-
-    while (same < n && is_same(get(&items[0]), get(&items[same])))
-        same++;
-    put_slices(p, type, items, same == n ? 1 : n, get);
-}
-
-static void put_versions(pgsql_params *p, const jobq_push *items, size_t n)
-{
-    size_t same = 1;
-
-    while (same < n && items[0].version == items[same].version)
-        same++;
-    n = same == n ? 1 : n;
-    jobq__pgsql_array(p, PG_INT4, n);
-    for (size_t i = 0; i < n; i++)
-        jobq__pgsql_put_int4(p, items[i].version);
-    jobq__pgsql_end(p);
-}
-
-static void put_ranks(pgsql_params *p, const jobq_push *items, size_t n)
-{
-    size_t same = 1;
-
-    while (same < n && items[0].priority == items[same].priority)
-        same++;
-    n = same == n ? 1 : n;
-    jobq__pgsql_array(p, PG_INT2, n);
-    for (size_t i = 0; i < n; i++)
-        jobq__pgsql_put_int2(p, (int16_t)(JOBQ__TOP_PRIORITY - items[i].priority));
-    jobq__pgsql_end(p);
-}
-
-/* Sends the delays and the timestamps. Each array is empty if no item uses it. */
-static void put_times(pgsql_params *p, const jobq_push *items, size_t n)
-{
-    bool delays = false, timestamps = false;
-
-    for (size_t i = 0; i < n; i++) {
-        delays |= items[i].delay_ms > 0;
-        timestamps |= items[i].at_ms > 0;
-    }
-    jobq__pgsql_array(p, PG_INT8, delays ? n : 0);
-    for (size_t i = 0; i < n && delays; i++)
-        jobq__pgsql_put_int8(p, items[i].delay_ms > 0 ? items[i].delay_ms : 0);
-    jobq__pgsql_end(p);
-    jobq__pgsql_array(p, PG_INT8, timestamps ? n : 0);
-    for (size_t i = 0; i < n && timestamps; i++)
-        jobq__pgsql_put_int8(p, items[i].at_ms > 0 ? items[i].at_ms : 0);
-    jobq__pgsql_end(p);
-}
-
-/* Returns -1 if the push does not replace, and otherwise its max_wait_ms (0 = no limit). */
-static int64_t wait_of(const jobq_push *item)
+int64_t jobq__pgsql_max_wait(const jobq_push *item)
 {
     if (!item->unique.p || item->on_duplicate != JOBQ_DUPLICATE_REPLACE)
         return -1;
     return item->max_wait_ms > 0 ? item->max_wait_ms : 0;
 }
 
-static void put_waits(pgsql_params *p, const jobq_push *items, size_t n)
+static void read_item_result(const PGresult *res, int row, jobq_push *item)
 {
-    bool any = false;
-
-    for (size_t i = 0; i < n; i++)
-        any |= wait_of(&items[i]) >= 0;
-    if (!any) {
-        jobq__pgsql_null(p, PG_INT8_ARRAY);
-        return;
-    }
-    jobq__pgsql_array(p, PG_INT8, n);
-    for (size_t i = 0; i < n; i++)
-        if (wait_of(&items[i]) >= 0)
-            jobq__pgsql_put_int8(p, wait_of(&items[i]));
-        else
-            jobq__pgsql_put_slice(p, jobq__slice(NULL, 0));
-    jobq__pgsql_end(p);
+    item->result = (int)jobq__pgsql_integer(res, row, COLUMN_RESULT);
+    if (item->result > 0)
+        snprintf(item->key_owner, sizeof(item->key_owner), "%s",
+                 PQgetvalue(res, row, COLUMN_OWNER_ID));
 }
 
-static void read_item_result(const PGresult *res, int row, int column, jobq_push *item)
-{
-    size_t length = (size_t)PQgetlength(res, row, column + 1);
+/* ---- one job --------------------------------------------------------------------------------- */
 
-    item->result = (int)jobq__pgsql_get(res, row, column);
-    if (item->result > 0 && length < sizeof(item->key_owner)) {
-        memcpy(item->key_owner, PQgetvalue(res, row, column + 1), length);
-        item->key_owner[length] = '\0';
-    }
+static void add_leading_params(pgsql_params *args, const jobq_push *item)
+{
+    jobq__pgsql_add_text(args, item->id);
+    jobq__pgsql_add_text(args, item->queue);
+    jobq__pgsql_add_text(args, item->name);
+    jobq__pgsql_add_int(args, item->version);
+    jobq__pgsql_add_int(args, JOBQ__TOP_PRIORITY - item->priority);
+    jobq__pgsql_add_int(args, jobq__pgsql_encode_due(item));
 }
 
-static void read_item_results(const PGresult *res, jobq_push *items, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        items[i].result = 0;
-    for (int row = 0; row < PQntuples(res); row++) {
-        int64_t at = jobq__pgsql_get(res, row, 0) - 1;
-
-        if (at >= 0 && at < (int64_t)n)
-            read_item_result(res, row, 1, &items[at]);
-    }
-}
-
-int64_t jobq__pgsql_due_of(const jobq_push *item)
-{
-    return item->at_ms > 0 ? item->at_ms : item->delay_ms > 0 ? -item->delay_ms : 0;
-}
-
-/* The fast path applies to the common case: a generated id, no unique key and no pooler. */
-static bool is_plain(const pgsql_store *store, const jobq_push *item)
-{
-    return item->fresh_id && !item->unique.p && !store->pooled;
-}
-
-static void put_head(pgsql_params *p, const jobq_push *item)
-{
-    jobq__pgsql_text(p, item->id);
-    jobq__pgsql_text(p, item->queue);
-    jobq__pgsql_text(p, item->name);
-    jobq__pgsql_int(p, item->version);
-    jobq__pgsql_int(p, JOBQ__TOP_PRIORITY - item->priority);
-    jobq__pgsql_int(p, jobq__pgsql_due_of(item));
-}
-
-static int push_plain(pgsql_store *store, jobq_push *item)
-{
-    pgsql_params p = {0};
-    PGresult *res;
-    int rc;
-
-    put_head(&p, item);
-    jobq__pgsql_bytes(&p, item->header);
-    jobq__pgsql_bytes(&p, item->body);
-    rc = jobq__pgsql_run(store, ST_PUSH_PLAIN, PUSH_PLAIN, &p, true, &res);
-    if (rc < 0)
-        return rc;
-    item->result = (int)jobq__pgsql_get(res, 0, 0);
-    PQclear(res);
-    return 0;
-}
-
-/* Pushes one job with the checks for a duplicate id and a key conflict. */
 int jobq__pgsql_push_checked(pgsql_store *store, jobq_push *item)
 {
-    pgsql_params p = {0};
+    const int64_t max_wait_ms = jobq__pgsql_max_wait(item);
+    pgsql_params args = {0};
     PGresult *res;
     int rc;
 
-    put_head(&p, item);
-    jobq__pgsql_bytes(&p, item->unique);
-    jobq__pgsql_bytes(&p, item->header);
-    jobq__pgsql_bytes(&p, item->body);
-    if (wait_of(item) >= 0)
-        jobq__pgsql_int(&p, wait_of(item));
-    else
-        jobq__pgsql_null(&p, PG_INT8);
-    rc = jobq__pgsql_run(store, ST_PUSH_SINGLE, PUSH_SINGLE, &p, true, &res);
+    add_leading_params(&args, item);
+    jobq__pgsql_add_bytes(&args, item->unique);
+    jobq__pgsql_add_bytes(&args, item->header);
+    jobq__pgsql_add_bytes(&args, item->body);
+    jobq__pgsql_add_optional_int(&args, max_wait_ms >= 0, max_wait_ms);
+    rc = jobq__pgsql_run(store, SQL_PUSH_SINGLE, &args, PG_REPORT_UNKNOWN, &res);
     if (rc < 0)
         return rc;
-    read_item_result(res, 0, 0, item);
+    read_item_result(res, 0, item);
     PQclear(res);
     return 0;
 }
 
+/* Uses the fast path in the common case: a generated id, no unique key and no pooler. */
 static int push_single(pgsql_store *store, jobq_push *item)
 {
-    if (is_plain(store, item)) {
-        const int rc = push_plain(store, item);
+    pgsql_params args = {0};
+    int64_t result;
+    int rc;
 
-        if (rc != JOBQ_EINVAL)
-            return rc;
-        jobq__error_clear(); /* the id may exist after all, which the general path reports */
-    }
+    if (!item->fresh_id || item->unique.p || store->pooled)
+        return jobq__pgsql_push_checked(store, item);
+    add_leading_params(&args, item);
+    jobq__pgsql_add_bytes(&args, item->header);
+    jobq__pgsql_add_bytes(&args, item->body);
+    rc = jobq__pgsql_run_integers(store, SQL_PUSH_PLAIN, &args, PG_REPORT_UNKNOWN, &result, 1);
+    if (rc == 0)
+        item->result = (int)result;
+    if (rc != JOBQ_EINVAL)
+        return rc;
+    jobq__error_clear(); /* the id may exist after all, which the general path reports */
     return jobq__pgsql_push_checked(store, item);
 }
 
-static int push(pgsql_store *store, jobq_push *items, size_t n)
+/* ---- a batch --------------------------------------------------------------------------------- */
+
+static jobq_slice field_at(const jobq_push *item, size_t offset)
 {
-    pgsql_params p = {0};
+    return *(const jobq_slice *)((const char *)item + offset);
+}
+
+/* Adds an array with one field of each item. `offset` is that of a jobq_slice in jobq_push. */
+static void add_field(pgsql_params *args, Oid type, const jobq_push *items, size_t count,
+                      size_t offset)
+{
+    jobq__pgsql_add_array(args, type, count);
+    for (size_t i = 0; i < count; i++)
+        jobq__pgsql_append_slice(args, field_at(&items[i], offset));
+}
+
+/* Like add_field, but sends a single element if all items have the same value. */
+static void add_compact_field(pgsql_params *args, Oid type, const jobq_push *items, size_t count,
+                              size_t offset)
+{
+    const jobq_slice first = field_at(items, offset);
+    bool differs = false;
+
+    for (size_t i = 1; i < count && !differs; i++) {
+        const jobq_slice value = field_at(&items[i], offset);
+
+        differs = !value.p != !first.p || !jobq__slice_equal(value, first);
+    }
+    add_field(args, type, items, differs ? count : 1, offset);
+}
+
+/* Each array has a single element if all items have the same value. */
+static void add_versions_and_ranks(pgsql_params *args, const jobq_push *items, size_t count)
+{
+    size_t versions = 1, ranks = 1;
+
+    for (size_t i = 1; i < count; i++) {
+        versions = items[i].version != items[0].version ? count : versions;
+        ranks = items[i].priority != items[0].priority ? count : ranks;
+    }
+    jobq__pgsql_add_array(args, PG_INT4, versions);
+    for (size_t i = 0; i < versions; i++)
+        jobq__pgsql_append_int(args, items[i].version);
+    jobq__pgsql_add_array(args, PG_INT2, ranks);
+    for (size_t i = 0; i < ranks; i++)
+        jobq__pgsql_append_int(args, JOBQ__TOP_PRIORITY - items[i].priority);
+}
+
+/* Each array is empty if no item uses it. */
+static void add_delays_and_times(pgsql_params *args, const jobq_push *items, size_t count)
+{
+    size_t delays = 0, times = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        delays = items[i].delay_ms > 0 ? count : delays;
+        times = items[i].at_ms > 0 ? count : times;
+    }
+    jobq__pgsql_add_array(args, PG_INT8, delays);
+    for (size_t i = 0; i < delays; i++)
+        jobq__pgsql_append_int(args, items[i].delay_ms > 0 ? items[i].delay_ms : 0);
+    jobq__pgsql_add_array(args, PG_INT8, times);
+    for (size_t i = 0; i < times; i++)
+        jobq__pgsql_append_int(args, items[i].at_ms > 0 ? items[i].at_ms : 0);
+}
+
+static void add_max_waits(pgsql_params *args, const jobq_push *items, size_t count)
+{
+    bool any_replaces = false;
+
+    for (size_t i = 0; i < count; i++)
+        any_replaces |= jobq__pgsql_max_wait(&items[i]) >= 0;
+    if (!any_replaces) {
+        jobq__pgsql_add_null(args, PG_INT8_ARRAY);
+        return;
+    }
+    jobq__pgsql_add_array(args, PG_INT8, count);
+    for (size_t i = 0; i < count; i++)
+        if (jobq__pgsql_max_wait(&items[i]) >= 0)
+            jobq__pgsql_append_int(args, jobq__pgsql_max_wait(&items[i]));
+        else
+            jobq__pgsql_append_slice(args, jobq__slice(NULL, 0));
+}
+
+static int push_batch(pgsql_store *store, jobq_push *items, size_t count)
+{
+    pgsql_params args = {0};
     PGresult *res;
     int rc;
 
-    put_slices(&p, PG_TEXT, items, n, id_of);
-    put_compacted(&p, PG_TEXT, items, n, queue_of);
-    put_compacted(&p, PG_TEXT, items, n, name_of);
-    put_versions(&p, items, n);
-    put_ranks(&p, items, n);
-    put_times(&p, items, n);
-    put_compacted(&p, PG_BYTEA, items, n, unique_of);
-    put_compacted(&p, PG_BYTEA, items, n, header_of);
-    put_slices(&p, PG_BYTEA, items, n, body_of);
-    put_waits(&p, items, n);
-    rc = jobq__pgsql_run(store, ST_PUSH, PUSH, &p, true, &res);
+    add_field(&args, PG_TEXT, items, count, offsetof(jobq_push, id));
+    add_compact_field(&args, PG_TEXT, items, count, offsetof(jobq_push, queue));
+    add_compact_field(&args, PG_TEXT, items, count, offsetof(jobq_push, name));
+    add_versions_and_ranks(&args, items, count);
+    add_delays_and_times(&args, items, count);
+    add_compact_field(&args, PG_BYTEA, items, count, offsetof(jobq_push, unique));
+    add_compact_field(&args, PG_BYTEA, items, count, offsetof(jobq_push, header));
+    add_field(&args, PG_BYTEA, items, count, offsetof(jobq_push, body));
+    add_max_waits(&args, items, count);
+    rc = jobq__pgsql_run(store, SQL_PUSH_BATCH, &args, PG_REPORT_UNKNOWN, &res);
     if (rc < 0)
         return rc;
-    read_item_results(res, items, n);
+    for (size_t i = 0; i < count; i++)
+        items[i].result = JOBQ__SQL_PUSH_STORED;
+    for (int row = 0; row < PQntuples(res); row++) {
+        const int64_t index = jobq__pgsql_integer(res, row, COLUMN_ITEM) - 1;
+
+        if (index >= 0 && index < (int64_t)count)
+            read_item_result(res, row, &items[index]);
+    }
     PQclear(res);
     return 0;
 }
 
-static bool is_guarded(const jobq_push *items, size_t n)
+int jobq__pgsql_push(void *store, jobq_push *items, size_t count)
 {
-    for (size_t i = 0; i < n; i++)
-        if (items[i].guard)
-            return true;
-    return false;
-}
-
-int jobq__pgsql_push(void *handle, jobq_push *items, size_t n)
-{
-    pgsql_store *store = handle;
-    int rc = jobq__pgsql_enter(store, false);
+    bool guarded = false;
+    int rc = jobq__pgsql_enter(store);
 
     if (rc < 0)
         return rc;
-    if (is_guarded(items, n))
-        rc = jobq__pgsql_push_guarded(store, items, n);
-    else
-        rc = n == 1 ? push_single(store, items) : push(store, items, n);
+    for (size_t i = 0; i < count; i++)
+        guarded |= items[i].guard != NULL;
+    if (guarded)
+        rc = jobq__pgsql_push_guarded(store, items, count);
+    else if (count > 0)
+        rc = count == 1 ? push_single(store, items) : push_batch(store, items, count);
     return jobq__pgsql_leave(store, rc);
 }

@@ -3,37 +3,11 @@
  * Creating and upgrading the schema. A migration is one transaction under an advisory lock, so
  * processes can start concurrently.
  */
-#include <stdio.h>
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
-#include "util/alloc.h"
-#include "util/error.h"
-
-/* Reads only the catalog, so it also works if the schema does not exist. */
-#define VERSION                                                                                  \
-    "SELECT (SELECT pg_catalog.pg_get_expr(d.adbin, d.adrelid)::int FROM pg_catalog.pg_attrdef " \
-    "d, pg_catalog.pg_attribute a WHERE d.adrelid OPERATOR(pg_catalog.=) "                       \
-    "pg_catalog.to_regclass('@.meta') AND (a.attrelid, a.attnum, a.attname) "                    \
-    "OPERATOR(pg_catalog.=) (d.adrelid, d.adnum, 'schema_version')), "                           \
-    "pg_catalog.to_regnamespace('{SCHEMA}') IS NOT NULL, "                                       \
-    "pg_catalog.to_regclass('{SCHEMA}.jobqueue_jobs') IS NOT NULL AND "                          \
-    "pg_catalog.to_regclass('{SCHEMA}.held') IS NOT NULL"
-
-/* The input of sql/privileges.sql. */
-#define SAVE_GRANTEES                                                                           \
-    "SELECT set_config('jobqueue.functions', $1::text, true), set_config('jobqueue.grantees', " \
-    "coalesce(string_agg(DISTINCT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE "                    \
-    "a.grantee::regrole::text END, ', '), ''), true) FROM pg_proc p, aclexplode(p.proacl) a "   \
-    "WHERE p.pronamespace = to_regnamespace('{SCHEMA}') AND p.proname IN "                      \
-    "('{PREFIX}push_single', '{PREFIX}exchange', '{PREFIX}maintain')"
-
-/* $1 contains the name of a function once per overload. */
-#define MISSING                                                                                  \
-    "SELECT 'function', '{PREFIX}' || f FROM unnest($1) f GROUP BY f HAVING count(*) > (SELECT " \
-    "count(*) FROM pg_proc p WHERE p.pronamespace = to_regnamespace('{SCHEMA}') AND p.proname =" \
-    " ('{PREFIX}' || f)::name) UNION ALL SELECT 'view', 'jobqueue_jobs' WHERE "                  \
-    "to_regclass('{SCHEMA}.jobqueue_jobs') IS NULL ORDER BY 1, 2"
+#include "driver/pgsql/sql/queries/connect.sql.inc"
+#include "driver/pgsql/sql/queries/schema.sql.inc"
 
 /* migrations[i] upgrades version i to i + 1 and records that version. */
 static const char *const migrations[] = {
@@ -53,11 +27,14 @@ static const char routines[] =
 #include "driver/pgsql/sql/functions/header.sql.inc"
 #include "driver/pgsql/sql/functions/push_api.sql.inc"
 #include "driver/pgsql/sql/functions/settle.sql.inc"
+#include "driver/pgsql/sql/functions/reserve.sql.inc"
 #include "driver/pgsql/sql/functions/exchange.sql.inc"
-#include "driver/pgsql/sql/functions/workers.sql.inc"
+#include "driver/pgsql/sql/functions/lease.sql.inc"
 #include "driver/pgsql/sql/functions/maintain.sql.inc"
-#include "driver/pgsql/sql/functions/admin.sql.inc"
-#include "driver/pgsql/sql/functions/inspect.sql.inc"
+#include "driver/pgsql/sql/functions/control.sql.inc"
+#include "driver/pgsql/sql/functions/dead.sql.inc"
+#include "driver/pgsql/sql/functions/list.sql.inc"
+#include "driver/pgsql/sql/functions/stats.sql.inc"
 #include "driver/pgsql/sql/functions/audit.sql.inc"
 #include "driver/pgsql/sql/views.sql.inc"
 #include "driver/pgsql/sql/privileges.sql.inc"
@@ -75,35 +52,25 @@ typedef struct {
 /* Fails for a schema that this library can neither use nor upgrade. */
 static int read_state(pgsql_store *store, schema_state *state)
 {
-    PGresult *res;
-    bool pre_release;
-    int rc = jobq__pgsql_run(store, ST_VERSION, VERSION, NULL, false, &res);
+    enum { VERSION, SCHEMA_EXISTS, HAS_PRE_RELEASE_TABLES, COLUMNS };
+    int64_t row[COLUMNS];
+    const int rc =
+        jobq__pgsql_run_integers(store, SQL_GET_SCHEMA_STATE, NULL, PG_REPEATABLE, row, COLUMNS);
 
     if (rc < 0)
         return rc;
-    state->version = (int)jobq__pgsql_get(res, 0, 0);
-    state->schema_exists = jobq__pgsql_get(res, 0, 1);
-    pre_release = state->version == 0 && jobq__pgsql_get(res, 0, 2);
-    PQclear(res);
-    if (pre_release)
+    state->version = (int)row[VERSION];
+    state->schema_exists = row[SCHEMA_EXISTS];
+    if (state->version == 0 && row[HAS_PRE_RELEASE_TABLES])
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
             "postgresql: the schema %s was created by a pre-release version and cannot be "
-            "upgraded: drop its jobqueue objects or use another schema",
+            "upgraded; drop its jobqueue objects or use another schema",
             store->schema);
     if (state->version < 0 || state->version > SCHEMA_VERSION)
         return jobq__error_schema_version("postgresql", store->schema, state->version,
                                           SCHEMA_VERSION);
     return 0;
-}
-
-static int execute(pgsql_store *store, const char *script)
-{
-    char *sql = jobq__pgsql_expand(store, script);
-    int rc = sql ? jobq__pgsql_command(store, sql) : jobq__error_code();
-
-    jobq__free(sql);
-    return rc;
 }
 
 /* Returns the name in the next function definition, or NULL. */
@@ -115,41 +82,37 @@ static const char *next_function(const char *sql)
     return found ? found + strlen(keyword) : NULL;
 }
 
-static void put_function_names(pgsql_params *p)
+static void add_function_names(pgsql_params *args)
 {
     size_t count = 0;
 
     for (const char *name = next_function(routines); name; name = next_function(name))
         count++;
-    jobq__pgsql_array(p, PG_TEXT, count);
+    jobq__pgsql_add_array(args, PG_TEXT, count);
     for (const char *name = next_function(routines); name; name = next_function(name))
-        jobq__pgsql_put_slice(p, jobq__slice(name, strcspn(name, "(")));
-    jobq__pgsql_end(p);
+        jobq__pgsql_append_slice(args, jobq__slice(name, strcspn(name, "(")));
 }
 
-int jobq__pgsql_missing(pgsql_store *store, PGresult **res_out)
+int jobq__pgsql_list_missing_routines(pgsql_store *store, PGresult **res_out)
 {
-    pgsql_params p = {0};
+    pgsql_params args = {0};
 
-    put_function_names(&p);
-    return jobq__pgsql_run(store, ST_MISSING, MISSING, &p, false, res_out);
+    add_function_names(&args);
+    return jobq__pgsql_run(store, SQL_LIST_MISSING_ROUTINES, &args, PG_REPEATABLE, res_out);
 }
 
 static int upgrade(pgsql_store *store, int version)
 {
-    pgsql_params p = {0};
-    PGresult *res = NULL;
+    pgsql_params args = {0};
     int rc;
 
     store->deadline_us += version > 0 ? (int64_t)UPGRADE_TIMEOUT_MS * 1000 : 0;
-    put_function_names(&p);
-    rc = jobq__pgsql_run(store, ST_SAVE_GRANTEES, SAVE_GRANTEES, &p, false, &res);
-    PQclear(res);
-    /* While the migration waits for a lock, all other clients wait behind it. */
-    rc = rc ? rc : execute(store, "SET LOCAL lock_timeout = '10s'");
+    add_function_names(&args);
+    rc = jobq__pgsql_run_integers(store, SQL_SAVE_GRANTEES, &args, PG_REPEATABLE, NULL, 0);
+    rc = rc ? rc : jobq__pgsql_command(store, SQL_LIMIT_LOCK_WAIT);
     for (int i = version; i < SCHEMA_VERSION && rc == 0; i++)
-        rc = execute(store, migrations[i]);
-    return rc ? rc : execute(store, routines);
+        rc = jobq__pgsql_command(store, migrations[i]);
+    return rc ? rc : jobq__pgsql_command(store, routines);
 }
 
 static int migrate_locked(pgsql_store *store)
@@ -159,27 +122,26 @@ static int migrate_locked(pgsql_store *store)
     int rc = read_state(store, &state);
 
     if (rc == 0 && !state.schema_exists)
-        rc = execute(store, "CREATE SCHEMA {SCHEMA}");
-    rc = rc ? rc : jobq__pgsql_missing(store, &missing);
+        rc = jobq__pgsql_command(store, SQL_CREATE_SCHEMA);
+    rc = rc ? rc : jobq__pgsql_list_missing_routines(store, &missing);
     if (rc == 0 && (state.version < SCHEMA_VERSION || PQntuples(missing) > 0))
         rc = upgrade(store, state.version);
     PQclear(missing);
     return rc;
 }
 
-static int migrate(pgsql_store *store)
+int jobq__pgsql_migrate(pgsql_store *store)
 {
-    const uint64_t key = jobq__pgsql_hash(PG_HASH_BEGIN, jobq__slice_text(store->schema));
-    char begin[256];
-    int rc;
+    const uint64_t lock_key = jobq__pgsql_hash(PG_HASH_BEGIN, jobq__slice_text(store->schema));
+    pgsql_params args = {0};
+    int rc = jobq__pgsql_command(store, SQL_BEGIN_MIGRATION);
 
-    snprintf(begin, sizeof(begin),
-             "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path = pg_catalog, pg_temp; "
-             "SET LOCAL standard_conforming_strings = on; SELECT pg_advisory_xact_lock(%lld)",
-             (long long)(int64_t)key);
-    rc = jobq__pgsql_command(store, begin);
+    if (rc == 0) {
+        jobq__pgsql_add_int(&args, (int64_t)lock_key);
+        rc = jobq__pgsql_run_integers(store, SQL_LOCK_MIGRATION, &args, PG_REPEATABLE, NULL, 0);
+    }
     rc = rc ? rc : migrate_locked(store);
-    rc = rc ? rc : jobq__pgsql_command(store, "COMMIT");
+    rc = rc ? rc : jobq__pgsql_command(store, SQL_COMMIT);
     store->broken |= rc < 0; /* disconnecting rolls back */
     return rc;
 }
@@ -192,18 +154,12 @@ int jobq__pgsql_check_schema(pgsql_store *store, bool may_migrate)
     if (rc < 0 || state.version == SCHEMA_VERSION)
         return rc;
     if (may_migrate)
-        return migrate(store);
+        return jobq__pgsql_migrate(store);
     if (state.version > 0)
         return jobq__error_schema_version("postgresql", store->schema, state.version,
                                           SCHEMA_VERSION);
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", 0,
-                                  "postgresql: the schema %s is not there (run `jobqueue migrate`, "
-                                  "or allow migrate)",
+                                  "postgresql: the schema %s has no jobqueue tables (run `jobqueue "
+                                  "migrate`, or set migrate=true)",
                                   store->schema);
-}
-
-int jobq__pgsql_make_schema(pgsql_store *store)
-{
-    /* Automatic migration happens when connecting and only compares versions. */
-    return store->config->migrate ? jobq__pgsql_check_schema(store, true) : migrate(store);
 }

@@ -1,253 +1,217 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes settlements and decodes their results. Plain completions are sent as two compact arrays.
- * All other settlements include their counters, details and failure-hook jobs.
+ * Encodes the settlements of an exchange and decodes their results (sql/functions/settle.sql). A
+ * completion that only deletes its job is sent in a short format: its seq and nonce. All other
+ * settlements are sent in the full format, with their counters, details and failure-hook jobs.
  */
+#include <stddef.h>
 #include <stdlib.h>
 
 #include "driver/pgsql/pgsql.h"
 #include "util/alloc.h"
-#include "util/error.h"
 
-enum { OTHER_NUMBERS = 14 };
-
-/* ---- encoding settlements -------------------------------------------------------------------- */
-
-static int64_t nonce_of(const jobq_lease_token *token)
-{
-    return (int64_t)token->word[2];
-}
-
-/* A plain completion only deletes the job. */
-static bool is_plain(const jobq_settlement *s)
-{
-    return s->op == JOBQ_OP_DONE && s->keep_ms <= 0 && !s->failure_hook;
-}
-
-/* Returns whether a job has both a plain and another settlement. Their order then matters, so the
- * whole batch is sent in the full format. */
-static bool is_mixed(const jobq_settlement *s, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        for (size_t k = 0; k < n && !is_plain(&s[i]); k++)
-            if (is_plain(&s[k]) && s[i].token.word[0] == s[k].token.word[0])
-                return true;
-    return false;
-}
-
-static void put_plain(pgsql_params *p, const jobq_settlement *s, size_t n, size_t plain,
-                      bool nonces)
-{
-    if (plain == 0) {
-        jobq__pgsql_null(p, PG_INT8_ARRAY);
-        return;
-    }
-    jobq__pgsql_array(p, PG_INT8, plain);
-    for (size_t i = 0; i < n; i++)
-        if (is_plain(&s[i]))
-            jobq__pgsql_put_int8(p, nonces ? nonce_of(&s[i].token) : (int64_t)s[i].token.word[0]);
-    jobq__pgsql_end(p);
-}
-
-static void put_other(pgsql_params *p, const jobq_settlement *s)
-{
-    const jobq_counters *c = &s->counters;
-    const int64_t numbers[] = {(int64_t)s->token.word[0],
-                               nonce_of(&s->token),
-                               s->op,
-                               s->reason,
-                               s->delay_ms,
-                               s->keep_ms,
-                               c->failures,
-                               c->crashes,
-                               c->releases,
-                               c->stalls,
-                               c->exceptions,
-                               c->snoozes,
-                               c->snoozed_since_ms,
-                               s->keep_tombstone};
-
-    _Static_assert(sizeof(numbers) / sizeof(numbers[0]) == OTHER_NUMBERS, "as the function reads");
-    for (size_t i = 0; i < OTHER_NUMBERS; i++)
-        jobq__pgsql_put_int8(p, numbers[i]);
-}
-
-static void put_details(pgsql_params *p, const jobq_settlement *s, size_t n, size_t others,
-                        bool history)
-{
-    jobq__pgsql_array(p, PG_BYTEA, others);
-    for (size_t i = 0; i < n; i++)
-        if (others == n || !is_plain(&s[i]))
-            jobq__pgsql_put_slice(p, history ? s[i].history : s[i].error);
-    jobq__pgsql_end(p);
-}
-
-static void put_others(pgsql_params *p, const jobq_settlement *s, size_t n, size_t others)
-{
-    if (others == 0) {
-        jobq__pgsql_null(p, PG_INT8_ARRAY);
-        jobq__pgsql_null(p, PG_BYTEA_ARRAY);
-        jobq__pgsql_null(p, PG_BYTEA_ARRAY);
-        return;
-    }
-    jobq__pgsql_array(p, PG_INT8, others * OTHER_NUMBERS);
-    for (size_t i = 0; i < n; i++)
-        if (others == n || !is_plain(&s[i]))
-            put_other(p, &s[i]);
-    jobq__pgsql_end(p);
-    put_details(p, s, n, others, false);
-    put_details(p, s, n, others, true);
-}
-
-static size_t count_plain(const jobq_settlement *s, size_t n)
-{
-    size_t plain = 0;
-
-    for (size_t i = 0; i < n; i++)
-        plain += is_plain(&s[i]);
-    return plain < n && is_mixed(s, n) ? 0 : plain;
-}
-
-void jobq__pgsql_put_settlements(pgsql_params *p, const jobq_settlement *s, size_t n)
-{
-    size_t plain = count_plain(s, n);
-
-    put_plain(p, s, n, plain, false);
-    put_plain(p, s, n, plain, true);
-    put_others(p, s, n, n - plain);
-}
-
-/* The array is parallel to those of put_others. */
-void jobq__pgsql_put_results(pgsql_params *p, const jobq_settlement *s, size_t n)
-{
-    const size_t others = n - count_plain(s, n);
-    bool any = false;
-
-    for (size_t i = 0; i < n; i++)
-        any |= s[i].stored_result.p != NULL;
-    if (!any) {
-        jobq__pgsql_null(p, PG_BYTEA_ARRAY);
-        return;
-    }
-    jobq__pgsql_array(p, PG_BYTEA, others);
-    for (size_t i = 0; i < n; i++)
-        if (others == n || !is_plain(&s[i]))
-            jobq__pgsql_put_slice(p, s[i].stored_result);
-    jobq__pgsql_end(p);
-}
+/* The array elements per settlement in settle_many(), and per job in push_failure_hook(). */
+enum { SETTLEMENT_NUMBERS = 14, HOOK_NUMBERS = 4, HOOK_STRINGS = 6 };
 
 /* ---- failure-hook jobs ----------------------------------------------------------------------- */
 
-static void put_hook_numbers(pgsql_params *p, int64_t at, const jobq_push *hook)
+/* `position` identifies the job's settlement among those in the full format, counting from 1. */
+static void append_hook_numbers(pgsql_params *args, int64_t position, const jobq_push *hook)
 {
-    jobq__pgsql_put_int8(p, at);
-    jobq__pgsql_put_int8(p, hook->version);
-    jobq__pgsql_put_int8(p, JOBQ__TOP_PRIORITY - hook->priority);
-    jobq__pgsql_put_int8(p, jobq__pgsql_due_of(hook));
+    jobq__pgsql_append_int(args, position);
+    jobq__pgsql_append_int(args, hook->version);
+    jobq__pgsql_append_int(args, JOBQ__TOP_PRIORITY - hook->priority);
+    jobq__pgsql_append_int(args, jobq__pgsql_encode_due(hook));
 }
 
-static void put_hook_slices(pgsql_params *p, const jobq_push *hook)
+static void append_hook_strings(pgsql_params *args, const jobq_push *hook)
 {
-    const jobq_slice parts[] = {hook->id,     hook->queue,  hook->name,
-                                hook->unique, hook->header, hook->body};
+    const jobq_slice strings[HOOK_STRINGS] = {hook->id,     hook->queue,  hook->name,
+                                              hook->unique, hook->header, hook->body};
 
-    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
-        jobq__pgsql_put_slice(p, parts[i]);
+    for (size_t i = 0; i < HOOK_STRINGS; i++)
+        jobq__pgsql_append_slice(args, strings[i]);
 }
 
-void jobq__pgsql_put_failure_hook(pgsql_params *p, const jobq_push *hook)
+void jobq__pgsql_add_failure_hook(pgsql_params *args, const jobq_push *hook)
 {
     if (!hook) {
-        jobq__pgsql_null(p, PG_INT8_ARRAY);
-        jobq__pgsql_null(p, PG_BYTEA_ARRAY);
+        jobq__pgsql_add_null(args, PG_INT8_ARRAY);
+        jobq__pgsql_add_null(args, PG_BYTEA_ARRAY);
         return;
     }
-    jobq__pgsql_array(p, PG_INT8, 4);
-    put_hook_numbers(p, 1, hook);
-    jobq__pgsql_end(p);
-    jobq__pgsql_array(p, PG_BYTEA, 6);
-    put_hook_slices(p, hook);
-    jobq__pgsql_end(p);
+    jobq__pgsql_add_array(args, PG_INT8, HOOK_NUMBERS);
+    append_hook_numbers(args, 1, hook);
+    jobq__pgsql_add_array(args, PG_BYTEA, HOOK_STRINGS);
+    append_hook_strings(args, hook);
 }
 
-/* Each hook job refers to its settlement by its position in put_others. A settlement with a hook
- * job is never plain. */
-static void put_all_hooks(pgsql_params *p, const jobq_settlement *s, size_t n, bool numbers)
+/* ---- encoding settlements -------------------------------------------------------------------- */
+
+typedef struct {
+    const jobq_settlement *items;
+    size_t count, short_count;
+} settlement_list;
+
+static bool only_deletes(const jobq_settlement *settlement)
 {
-    const bool all = count_plain(s, n) == 0;
-    int64_t at = 0;
-
-    for (size_t i = 0; i < n; i++) {
-        at += all || !is_plain(&s[i]);
-        if (s[i].failure_hook && numbers)
-            put_hook_numbers(p, at, s[i].failure_hook);
-        else if (s[i].failure_hook)
-            put_hook_slices(p, s[i].failure_hook);
-    }
-    jobq__pgsql_end(p);
+    return settlement->op == JOBQ_OP_DONE && settlement->keep_ms <= 0 && !settlement->failure_hook;
 }
 
-void jobq__pgsql_put_failure_hooks(pgsql_params *p, const jobq_settlement *s, size_t n)
+/* If a job would appear in both formats, the order of its settlements matters, so the whole batch
+ * uses the full format. */
+static size_t count_short(const jobq_settlement *items, size_t count)
+{
+    size_t short_count = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        short_count += only_deletes(&items[i]);
+        for (size_t k = 0; k < count && !only_deletes(&items[i]); k++)
+            if (only_deletes(&items[k]) &&
+                jobq__sql_token_seq(items[i].token) == jobq__sql_token_seq(items[k].token))
+                return 0;
+    }
+    return short_count;
+}
+
+static bool is_short(const settlement_list *list, size_t index)
+{
+    return list->short_count > 0 && only_deletes(&list->items[index]);
+}
+
+/* Adds an array, or NULL if it would be empty. */
+static void add_array_or_null(pgsql_params *args, Oid element_type, size_t count)
+{
+    if (count > 0)
+        jobq__pgsql_add_array(args, element_type, count);
+    else
+        jobq__pgsql_add_null(args, element_type == PG_BYTEA ? PG_BYTEA_ARRAY : PG_INT8_ARRAY);
+}
+
+static void add_short_format(pgsql_params *args, const settlement_list *list,
+                             int64_t (*token_part)(jobq_lease_token token))
+{
+    add_array_or_null(args, PG_INT8, list->short_count);
+    for (size_t i = 0; i < list->count; i++)
+        if (is_short(list, i))
+            jobq__pgsql_append_int(args, token_part(list->items[i].token));
+}
+
+static void append_numbers(pgsql_params *args, const jobq_settlement *settlement)
+{
+    const jobq_counters *counters = &settlement->counters;
+    const int64_t numbers[SETTLEMENT_NUMBERS] = {jobq__sql_token_seq(settlement->token),
+                                                 jobq__sql_token_nonce(settlement->token),
+                                                 settlement->op,
+                                                 settlement->reason,
+                                                 settlement->delay_ms,
+                                                 settlement->keep_ms,
+                                                 counters->failures,
+                                                 counters->crashes,
+                                                 counters->releases,
+                                                 counters->stalls,
+                                                 counters->exceptions,
+                                                 counters->snoozes,
+                                                 counters->snoozed_since_ms,
+                                                 settlement->keep_tombstone};
+
+    for (size_t i = 0; i < SETTLEMENT_NUMBERS; i++)
+        jobq__pgsql_append_int(args, numbers[i]);
+}
+
+/* Adds one field of each full settlement. `offset` is that of a jobq_slice in jobq_settlement. */
+static void add_details(pgsql_params *args, const settlement_list *list, size_t offset)
+{
+    add_array_or_null(args, PG_BYTEA, list->count - list->short_count);
+    for (size_t i = 0; i < list->count; i++)
+        if (!is_short(list, i))
+            jobq__pgsql_append_slice(args,
+                                     *(const jobq_slice *)((const char *)&list->items[i] + offset));
+}
+
+static void add_failure_hooks(pgsql_params *args, const settlement_list *list)
 {
     size_t hook_count = 0;
+    int64_t position = 0;
 
-    for (size_t i = 0; i < n; i++)
-        hook_count += s[i].failure_hook != NULL;
-    if (hook_count == 0) {
-        jobq__pgsql_put_failure_hook(p, NULL);
-        return;
+    for (size_t i = 0; i < list->count; i++)
+        hook_count += list->items[i].failure_hook != NULL;
+    add_array_or_null(args, PG_INT8, hook_count * HOOK_NUMBERS);
+    for (size_t i = 0; i < list->count; i++) {
+        position += !is_short(list, i);
+        if (list->items[i].failure_hook)
+            append_hook_numbers(args, position, list->items[i].failure_hook);
     }
-    jobq__pgsql_array(p, PG_INT8, hook_count * 4);
-    put_all_hooks(p, s, n, true);
-    jobq__pgsql_array(p, PG_BYTEA, hook_count * 6);
-    put_all_hooks(p, s, n, false);
+    add_array_or_null(args, PG_BYTEA, hook_count * HOOK_STRINGS);
+    for (size_t i = 0; i < list->count; i++)
+        if (list->items[i].failure_hook)
+            append_hook_strings(args, list->items[i].failure_hook);
+}
+
+void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchange)
+{
+    const settlement_list list = {exchange->settle, exchange->settle_count,
+                                  count_short(exchange->settle, exchange->settle_count)};
+
+    add_short_format(args, &list, jobq__sql_token_seq);
+    add_short_format(args, &list, jobq__sql_token_nonce);
+    add_array_or_null(args, PG_INT8, (list.count - list.short_count) * SETTLEMENT_NUMBERS);
+    for (size_t i = 0; i < list.count; i++)
+        if (!is_short(&list, i))
+            append_numbers(args, &list.items[i]);
+    add_details(args, &list, offsetof(jobq_settlement, error));
+    add_details(args, &list, offsetof(jobq_settlement, history));
+    add_details(args, &list, offsetof(jobq_settlement, stored_result));
+    add_failure_hooks(args, &list);
 }
 
 /* ---- decoding results ------------------------------------------------------------------------ */
 
+/* A settlement that the server has applied. */
 typedef struct {
     int64_t seq, nonce;
-    bool used;
-} settled;
+    bool matched;
+} accepted_token;
 
-static int compare_settled(const void *a, const void *b)
+static int compare_seq(const void *a, const void *b)
 {
-    const settled *left = a, *right = b;
+    const accepted_token *left = a, *right = b;
 
     return left->seq < right->seq ? -1 : left->seq > right->seq;
 }
 
-static void set_result(jobq_settlement *s, settled *list, size_t n)
+/* A job can occur more than once, for example with progress and then its completion. Each accepted
+ * token therefore matches only one settlement. */
+static bool match_token(jobq_lease_token token, accepted_token *accepted, size_t count)
 {
-    settled key = {.seq = (int64_t)s->token.word[0]};
-    settled *found = n ? bsearch(&key, list, n, sizeof(*list), compare_settled) : NULL;
+    const accepted_token key = {.seq = jobq__sql_token_seq(token)};
+    accepted_token *found = bsearch(&key, accepted, count, sizeof(*accepted), compare_seq);
 
-    s->result = JOBQ_ELEASE;
-    /* A job can occur more than once, for example with progress and then its completion. */
-    for (; found && found > list && found[-1].seq == key.seq; found--)
-        ;
-    for (; found && found < list + n && found->seq == key.seq; found++)
-        if (!found->used && found->nonce == nonce_of(&s->token)) {
-            found->used = true;
-            s->result = 0;
-            return;
+    while (found && found > accepted && found[-1].seq == key.seq)
+        found--;
+    for (; found && found < accepted + count && found->seq == key.seq; found++)
+        if (!found->matched && found->nonce == jobq__sql_token_nonce(token)) {
+            found->matched = true;
+            return true;
         }
+    return false;
 }
 
-int jobq__pgsql_read_settled(pgsql_array *meta, jobq_exchange *x)
+int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange)
 {
-    size_t n = meta->count / 2;
-    settled *list = jobq__alloc(n ? n * sizeof(*list) : 1);
+    const size_t count = summary->count / 2;
+    accepted_token *accepted = jobq__alloc(count ? count * sizeof(*accepted) : 1);
 
-    if (!list)
+    if (!accepted)
         return jobq__error_nomem();
-    for (size_t i = 0; i < n; i++)
-        list[i] = (settled){.seq = jobq__pgsql_array_int(meta)};
-    for (size_t i = 0; i < n; i++)
-        list[i].nonce = jobq__pgsql_array_int(meta);
-    qsort(list, n, sizeof(*list), compare_settled);
-    for (size_t i = 0; i < x->settle_count; i++)
-        set_result(&x->settle[i], list, n);
-    jobq__free(list);
+    for (size_t i = 0; i < count; i++)
+        accepted[i] = (accepted_token){.seq = jobq__pgsql_array_int(summary)};
+    for (size_t i = 0; i < count; i++)
+        accepted[i].nonce = jobq__pgsql_array_int(summary);
+    qsort(accepted, count, sizeof(*accepted), compare_seq);
+    for (size_t i = 0; i < exchange->settle_count; i++)
+        exchange->settle[i].result =
+            match_token(exchange->settle[i].token, accepted, count) ? 0 : JOBQ_ELEASE;
+    jobq__free(accepted);
     return 0;
 }

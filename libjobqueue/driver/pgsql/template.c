@@ -1,24 +1,24 @@
 /* SPDX-License-Identifier: MIT
  *
- * Placeholders in the driver's SQL. `@.name` becomes the qualified and prefixed name of one of the
- * store's objects. `{NAME}` becomes a constant, so that C and SQL share one definition.
+ * Replaces the markers in the driver's SQL files. `@.name` becomes the qualified name of one of the
+ * store's objects: "jobqueue".name, or "app".jobqueue_name in a schema that is shared with the
+ * application. `{NAME}` becomes a constant, so that C and SQL share one definition.
  */
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
 #include "util/alloc.h"
-#include "util/error.h"
 
 static const struct {
     const char *name;
     int64_t value;
 } numbers[] = {
-    {"{LIVE}", 0},
-    {"{READY}", PG_READY},
-    {"{DELAYED}", PG_DELAYED},
-    {"{RESERVED}", PG_RESERVED},
-    {"{DONE}", PG_DONE},
-    {"{DEAD}", PG_DEAD},
+    {"{LIVE}", 0}, /* the stored state of a job that is ready, delayed or reserved */
+    {"{READY}", JOBQ__SQL_READY},
+    {"{DELAYED}", JOBQ__SQL_DELAYED},
+    {"{RESERVED}", JOBQ__SQL_RESERVED},
+    {"{DONE}", JOBQ__SQL_DONE},
+    {"{DEAD}", JOBQ__SQL_DEAD},
     {"{OP_DONE}", JOBQ_OP_DONE},
     {"{OP_RETRY}", JOBQ_OP_RETRY},
     {"{OP_REQUEUE}", JOBQ_OP_REQUEUE},
@@ -30,9 +30,9 @@ static const struct {
     {"{CONTROL_RESUME}", JOBQ_CONTROL_RESUME},
     {"{CONTROL_RESTART}", JOBQ_CONTROL_RESTART},
     /* The values of jobq_push.result. PUSH_RETRY never leaves the server. */
-    {"{PUSH_STORED}", 0},
-    {"{PUSH_CONFLICT}", 1},
-    {"{PUSH_REPLACED}", 2},
+    {"{PUSH_STORED}", JOBQ__SQL_PUSH_STORED},
+    {"{PUSH_CONFLICT}", JOBQ__SQL_PUSH_CONFLICT},
+    {"{PUSH_REPLACED}", JOBQ__SQL_PUSH_REPLACED},
     {"{PUSH_RETRY}", 3},
     {"{PUSH_ID_EXISTS}", JOBQ_EEXISTS},
     {"{PUSH_FULL}", JOBQ_EFULL},
@@ -45,11 +45,13 @@ static const struct {
     {"{AUDIT_DELAYED}", PG_AUDIT_DELAYED},
     {"{AUDIT_RESERVED}", PG_AUDIT_RESERVED},
     {"{RANKS}", PG_RANKS},
+    {"{TOP_PRIORITY}", JOBQ__TOP_PRIORITY},
+    {"{HISTORY_MAX}", JOBQ__HISTORY_MAX},
     {"{KEY_RELEASED}", 0},
     {"{SUCCESSOR_DELAY}", INT64_C(1) << 60},
     {"{MAX_COUNTER}", INT64_C(1) << 61},
     {"{MAX_SECONDS}", 315619200}, /* ten years */
-    {"{METRIC_MINUTES}", 1440},
+    {"{METRIC_MINUTES}", 1440},   /* metrics are retained for a day */
     /* A job that becomes ready this late may be below a low-water mark (LAG_MS in scan_start.c). */
     {"{LATE_MS}", 800},
 };
@@ -73,6 +75,7 @@ static size_t expand_one(const pgsql_store *store, const char *sql, jobq__buf *o
         {"{NOTIFY_CONTROL}", "'" PG_NOTIFY_CONTROL "'"},
         {"{NOTIFY_WAKEUP}", "'" PG_NOTIFY_WAKEUP "'"},
         {"{NOTIFY_ACKNOWLEDGED}", "'" PG_NOTIFY_ACKNOWLEDGED "'"},
+        /* The settings of a function that clients call (sql/functions/common.sql). */
         {"{ENTRY_POINT}", "SET search_path = pg_catalog, pg_temp SET jit = off "
                           "SET enable_seqscan = off SET enable_bitmapscan = off "
                           "SET max_parallel_workers_per_gather = 0 "
@@ -101,20 +104,20 @@ static size_t expand_one(const pgsql_store *store, const char *sql, jobq__buf *o
 
 char *jobq__pgsql_expand(const pgsql_store *store, const char *sql)
 {
-    jobq__buf text = {0};
+    jobq__buf expanded = {0};
     char *copy;
 
     while (*sql) {
         const size_t literal = strcspn(sql, "@{");
 
-        jobq__buf_add(&text, sql, literal);
+        jobq__buf_add(&expanded, sql, literal);
         sql += literal;
         if (*sql)
-            sql += expand_one(store, sql, &text);
+            sql += expand_one(store, sql, &expanded);
     }
-    jobq__buf_addc(&text, '\0');
-    copy = text.failed ? NULL : jobq__memdup(text.p, text.n);
-    jobq__buf_free(&text);
+    jobq__buf_addc(&expanded, '\0');
+    copy = expanded.failed ? NULL : jobq__memdup(expanded.p, expanded.n);
+    jobq__buf_free(&expanded);
     if (!copy)
         jobq__error_nomem();
     return copy;

@@ -10,147 +10,139 @@
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
+#include "driver/pgsql/sql/queries/application.sql.inc"
 #include "util/alloc.h"
-#include "util/error.h"
 #include "util/str.h"
 
-#define CHECK_LEASE "SELECT 1 WHERE @.lock_reservation($1, $2, $3)"
-#define ID_EXISTS "SELECT 1 WHERE @.id_exists($1)"
-
 enum { MAX_ATTEMPTS = 5 };
-enum { PG_FLOAT4 = 700, PG_NUMERIC = 1700 };
 
 /* ---- values ---------------------------------------------------------------------------------- */
 
 typedef struct {
-    const char *what; /* names the statement in errors, such as "guard" */
-    pgsql_user_params params;
-    char numbers[100][40];
-    char *sql; /* NUL-terminated, as are the values */
+    const char *kind; /* JOBQ__SQL_GUARD or JOBQ__SQL_FENCED */
+    pgsql_user_params args;
+    char numbers[PG_MAX_USER_PARAMS][40]; /* numeric values in text format */
+    char *sql;                            /* NUL-terminated, as are the values */
     jobq__arena arena;
-} user_statement;
+} encoded_statement;
 
-static const char *copy_text(user_statement *f, jobq_slice s)
+static const char *copy_string(encoded_statement *encoded, jobq_slice value)
 {
-    char *copy = jobq__arena_alloc(&f->arena, s.n + 1);
+    char *copy = jobq__arena_alloc(&encoded->arena, value.n + 1);
 
     if (copy) {
-        if (s.n)
-            memcpy(copy, s.p, s.n);
-        copy[s.n] = '\0';
+        if (value.n)
+            memcpy(copy, value.p, value.n);
+        copy[value.n] = '\0';
     }
     return copy;
 }
 
-static int put_bytes(user_statement *f, int at, const jobq_param *p)
+static int encode_bytes(encoded_statement *encoded, int index, const jobq_param *value)
 {
-    pgsql_user_params *to = &f->params;
+    pgsql_user_params *args = &encoded->args;
 
-    to->values[at] = copy_text(f, p->bytes);
-    if (!to->values[at])
+    args->values[index] = copy_string(encoded, value->bytes);
+    if (!args->values[index])
         return jobq__error_nomem();
-    if (p->type == JOBQ_PARAM_BYTES) {
-        to->types[at] = PG_BYTEA;
-        to->formats[at] = 1;
-        to->lengths[at] = (int)p->bytes.n;
-    } else if (strlen(to->values[at]) != p->bytes.n) {
-        return jobq__error_set_driver(JOBQ_EINVAL, 0, "postgresql", 0,
-                                      "postgresql: the %s's value %d is a text with a NUL", f->what,
-                                      at + 1);
+    if (value->type == JOBQ_PARAM_BYTES) {
+        args->types[index] = PG_BYTEA;
+        args->formats[index] = 1;
+        args->lengths[index] = (int)value->bytes.n;
+    } else if (strlen(args->values[index]) != value->bytes.n) {
+        return jobq__sql_statement_error("postgresql", encoded->kind,
+                                         "has a NUL byte in string parameter %d; pass it as bytes",
+                                         index + 1);
     }
     return 0;
 }
 
-static int put_value(user_statement *f, int at, const jobq_param *p)
+static int encode_value(encoded_statement *encoded, int index, const jobq_param *value)
 {
-    pgsql_user_params *to = &f->params;
+    pgsql_user_params *args = &encoded->args;
 
-    to->values[at] = f->numbers[at];
-    switch (p->type) {
+    args->values[index] = encoded->numbers[index];
+    switch (value->type) {
     case JOBQ_PARAM_INT:
-        to->types[at] = PG_INT8;
-        snprintf(f->numbers[at], sizeof(f->numbers[at]), "%lld", (long long)p->integer);
+        args->types[index] = PG_INT8;
+        snprintf(encoded->numbers[index], sizeof(encoded->numbers[index]), "%lld",
+                 (long long)value->integer);
         return 0;
     case JOBQ_PARAM_DOUBLE:
-        to->types[at] = PG_FLOAT8;
-        jobq__str_put_double(f->numbers[at], 17, p->real);
+        args->types[index] = PG_FLOAT8;
+        jobq__str_put_double(encoded->numbers[index], 17, value->real);
         return 0;
     case JOBQ_PARAM_TEXT:
     case JOBQ_PARAM_BYTES:
-        return put_bytes(f, at, p);
+        return encode_bytes(encoded, index, value);
     default:
-        to->values[at] = NULL;
+        args->values[index] = NULL;
         return 0;
     }
 }
 
-static int prepare(user_statement *f, const jobq_statement *s)
+static int encode_statement(encoded_statement *encoded, const jobq_statement *statement)
 {
     int rc = 0;
 
-    if (s->param_count > sizeof(f->params.types) / sizeof(f->params.types[0]))
-        return jobq__error_set_driver(JOBQ_EINVAL, 0, "postgresql", 0,
-                                      "postgresql: the %s has %zu values (allowed: 100)", f->what,
-                                      s->param_count);
-    f->sql = (char *)copy_text(f, s->text);
-    if (!f->sql)
+    if (statement->param_count > PG_MAX_USER_PARAMS)
+        return jobq__sql_statement_error("postgresql", encoded->kind,
+                                         "has %zu values (allowed: at most %d)",
+                                         statement->param_count, PG_MAX_USER_PARAMS);
+    encoded->sql = (char *)copy_string(encoded, statement->text);
+    if (!encoded->sql)
         return jobq__error_nomem();
-    if (strlen(f->sql) != s->text.n)
-        return jobq__error_set_driver(JOBQ_EINVAL, 0, "postgresql", 0,
-                                      "postgresql: the %s has a NUL in it", f->what);
-    f->params.n = (int)s->param_count;
-    for (int i = 0; i < f->params.n && rc == 0; i++)
-        rc = put_value(f, i, &s->params[i]);
+    if (strlen(encoded->sql) != statement->text.n)
+        return jobq__sql_statement_error("postgresql", encoded->kind, "contains a NUL byte");
+    encoded->args.count = (int)statement->param_count;
+    for (int i = 0; i < encoded->args.count && rc == 0; i++)
+        rc = encode_value(encoded, i, &statement->params[i]);
     return rc;
 }
 
 /* ---- execution ------------------------------------------------------------------------------- */
 
-static int statement_error(const user_statement *f, const char *why)
-{
-    return jobq__error_set_driver(JOBQ_EINVAL, 0, "postgresql", 0, "postgresql: the %s %s", f->what,
-                                  why);
-}
-
 /* Checks that the statement succeeded and did not end the transaction. */
-static int check_result(pgsql_store *store, const user_statement *f, const PGresult *res)
+static int check_result(pgsql_store *store, const encoded_statement *encoded, const PGresult *res)
 {
     switch (PQresultStatus(res)) {
     case PGRES_TUPLES_OK:
     case PGRES_COMMAND_OK:
         if (PQtransactionStatus(store->conn) == PQTRANS_INTRANS)
             return 0;
-        return statement_error(f, "may not end the transaction");
+        return jobq__sql_statement_error("postgresql", encoded->kind,
+                                         "must not end the transaction");
     case PGRES_EMPTY_QUERY:
-        return statement_error(f, "is empty");
+        return jobq__sql_statement_error("postgresql", encoded->kind, "is empty");
     case PGRES_COPY_IN:
     case PGRES_COPY_OUT:
     case PGRES_COPY_BOTH:
-        return statement_error(f, "may not copy to or from the client");
+        return jobq__sql_statement_error("postgresql", encoded->kind,
+                                         "must not use COPY to or from the client");
     default:
-        return jobq__pgsql_user_sql_error(store, res, f->what, false);
+        return jobq__pgsql_user_sql_error(store, res, encoded->kind, false);
     }
 }
 
-static int execute_statement(pgsql_store *store, const char *what, const jobq_statement *s,
+static int execute_statement(pgsql_store *store, const char *kind, const jobq_statement *statement,
                              PGresult **res_out)
 {
-    user_statement *f = jobq__zalloc(sizeof(*f));
+    encoded_statement *encoded = jobq__zalloc(sizeof(*encoded));
     int rc;
 
-    if (!f)
+    if (!encoded)
         return jobq__error_nomem();
-    f->what = what;
-    rc = prepare(f, s);
+    encoded->kind = kind;
+    rc = encode_statement(encoded, statement);
     if (rc == 0)
-        rc = jobq__pgsql_run_user_sql(store, f->sql, &f->params, res_out);
+        rc = jobq__pgsql_run_user_sql(store, encoded->sql, &encoded->args, res_out);
     if (rc == 0) {
-        rc = check_result(store, f, *res_out);
+        rc = check_result(store, encoded, *res_out);
         if (rc < 0)
             PQclear(*res_out);
     }
-    jobq__arena_free(&f->arena);
-    jobq__free(f);
+    jobq__arena_free(&encoded->arena);
+    jobq__free(encoded);
     return rc;
 }
 
@@ -177,60 +169,42 @@ static bool is_true(const PGresult *res)
     return PQgetlength(res, 0, 0) > (PQftype(res, 0) == PG_BYTEA ? 2 : 0);
 }
 
-/* Returns 1, 0 or an error. */
-static int has_rows(pgsql_store *store, pgsql_statement which, const char *sql, pgsql_params *p)
-{
-    PGresult *res;
-    int rc = jobq__pgsql_run(store, which, sql, p, false, &res);
-
-    if (rc < 0)
-        return rc;
-    rc = PQntuples(res) > 0;
-    PQclear(res);
-    return rc;
-}
-
-static int id_exists(pgsql_store *store, jobq_slice id)
-{
-    pgsql_params p = {0};
-
-    jobq__pgsql_text(&p, id);
-    return has_rows(store, ST_ID_EXISTS, ID_EXISTS, &p);
-}
-
 /* Returns 1 if the guard is true. If it is false, rolls back its writes and returns 0. */
 static int evaluate_guard(pgsql_store *store, const jobq_statement *guard)
 {
     PGresult *res = NULL;
-    int rc = jobq__pgsql_command(store, "SAVEPOINT jobqueue_guard");
+    int rc = jobq__pgsql_command(store, SQL_BEFORE_GUARD);
 
-    rc = rc ? rc : execute_statement(store, "guard", guard, &res);
+    rc = rc ? rc : execute_statement(store, JOBQ__SQL_GUARD, guard, &res);
     if (rc < 0)
         return rc;
     rc = is_true(res);
     PQclear(res);
-    return rc ? rc : jobq__pgsql_command(store, "ROLLBACK TO SAVEPOINT jobqueue_guard");
+    return rc ? rc : jobq__pgsql_command(store, SQL_UNDO_GUARD);
 }
 
 /* A duplicate id takes precedence over a false guard. */
 static int push_one(pgsql_store *store, jobq_push *item)
 {
+    pgsql_params args = {0};
+    int64_t id_exists = false;
     int rc = item->guard ? evaluate_guard(store, item->guard) : 1;
 
     if (rc != 0)
         return rc < 0 ? rc : jobq__pgsql_push_checked(store, item);
-    rc = id_exists(store, item->id);
-    item->result = rc > 0 ? JOBQ_EEXISTS : JOBQ_EGUARD;
-    return rc < 0 ? rc : 0;
+    jobq__pgsql_add_text(&args, item->id);
+    rc = jobq__pgsql_run_integers(store, SQL_ID_EXISTS, &args, PG_REPEATABLE, &id_exists, 1);
+    item->result = id_exists ? JOBQ_EEXISTS : JOBQ_EGUARD;
+    return rc;
 }
 
-static int push_all(pgsql_store *store, jobq_push *items, size_t n)
+static int push_all(pgsql_store *store, jobq_push *items, size_t count)
 {
     int rc = jobq__pgsql_begin(store);
 
     if (rc < 0)
         return rc;
-    for (size_t i = 0; i < n && rc == 0; i++)
+    for (size_t i = 0; i < count && rc == 0; i++)
         rc = push_one(store, &items[i]);
     return jobq__pgsql_finish(store, rc);
 }
@@ -241,12 +215,12 @@ static bool should_retry(const pgsql_store *store, int rc, int attempt)
     return rc == JOBQ_EBUSY && !store->broken && attempt < MAX_ATTEMPTS;
 }
 
-int jobq__pgsql_push_guarded(pgsql_store *store, jobq_push *items, size_t n)
+int jobq__pgsql_push_guarded(pgsql_store *store, jobq_push *items, size_t count)
 {
     int attempt = 0, rc;
 
     do
-        rc = push_all(store, items, n);
+        rc = push_all(store, items, count);
     while (should_retry(store, rc, ++attempt));
     return rc;
 }
@@ -255,35 +229,35 @@ int jobq__pgsql_push_guarded(pgsql_store *store, jobq_push *items, size_t n)
 
 static int read_bytes(const PGresult *res, jobq_batch *out, jobq_param *value)
 {
-    size_t n = 0;
-    unsigned char *bytes = PQunescapeBytea((const unsigned char *)PQgetvalue(res, 0, 0), &n);
+    size_t count = 0;
+    unsigned char *bytes = PQunescapeBytea((const unsigned char *)PQgetvalue(res, 0, 0), &count);
 
     if (!bytes)
         return jobq__error_nomem();
-    value->bytes = jobq_batch_copy(out, bytes, n);
+    value->bytes = jobq_batch_copy(out, bytes, count);
     PQfreemem(bytes);
     return value->bytes.p ? 0 : jobq__error_nomem();
 }
 
 static int read_value(const PGresult *res, jobq_batch *out, jobq_param *value)
 {
-    const char *text = PQgetvalue(res, 0, 0);
+    const char *string = PQgetvalue(res, 0, 0);
 
     value->type = JOBQ_PARAM_NULL;
     if (PQgetisnull(res, 0, 0))
         return 0;
     switch (PQftype(res, 0)) {
     case PG_BOOL:
-        *value = (jobq_param){.type = JOBQ_PARAM_INT, .integer = text[0] == 't'};
+        *value = (jobq_param){.type = JOBQ_PARAM_INT, .integer = string[0] == 't'};
         return 0;
     case PG_INT2:
     case PG_INT4:
     case PG_INT8:
-        *value = (jobq_param){.type = JOBQ_PARAM_INT, .integer = strtoll(text, NULL, 10)};
+        *value = (jobq_param){.type = JOBQ_PARAM_INT, .integer = strtoll(string, NULL, 10)};
         return 0;
     case PG_FLOAT4:
     case PG_FLOAT8:
-        *value = (jobq_param){.type = JOBQ_PARAM_DOUBLE, .real = jobq__str_to_double(text)};
+        *value = (jobq_param){.type = JOBQ_PARAM_DOUBLE, .real = jobq__str_to_double(string)};
         return 0;
     case PG_BYTEA:
         value->type = JOBQ_PARAM_BYTES;
@@ -294,57 +268,53 @@ static int read_value(const PGresult *res, jobq_batch *out, jobq_param *value)
     }
 }
 
-static int read_result(const PGresult *res, jobq_fenced_params *e)
+/* Without a row, the value is the number of changed rows, which is 0 for a query. */
+static int read_result(const PGresult *res, jobq_fenced_params *params)
 {
-    e->value = (jobq_param){0};
+    params->value = (jobq_param){0};
     if (PQntuples(res) > 0 && PQnfields(res) > 0)
-        return read_value(res, e->out, &e->value);
-    e->value.type = JOBQ_PARAM_INT;
-    e->value.integer = PQresultStatus(res) == PGRES_TUPLES_OK && PQnfields(res) > 0
-                           ? 0
-                           : strtoll(PQcmdTuples((PGresult *)res), NULL, 10);
+        return read_value(res, params->out, &params->value);
+    params->value.type = JOBQ_PARAM_INT;
+    params->value.integer = PQresultStatus(res) == PGRES_TUPLES_OK && PQnfields(res) > 0
+                                ? 0
+                                : strtoll(PQcmdTuples((PGresult *)res), NULL, 10);
     return 0;
 }
 
-/* Returns 1 if the token is valid. The job then cannot be settled or rescued until the commit. */
-static int check_lease(pgsql_store *store, const jobq_fenced_params *e)
+/* The reservation stays locked, so the job cannot be settled or rescued until the commit. */
+static int run_fenced(pgsql_store *store, jobq_fenced_params *params)
 {
-    pgsql_params p = {0};
-
-    jobq__pgsql_text(&p, e->worker);
-    jobq__pgsql_int(&p, (int64_t)e->token.word[0]);
-    jobq__pgsql_int(&p, (int64_t)e->token.word[2]);
-    return has_rows(store, ST_CHECK_LEASE, CHECK_LEASE, &p);
-}
-
-static int run_fenced(pgsql_store *store, jobq_fenced_params *e)
-{
+    pgsql_params args = {0};
     PGresult *res = NULL;
+    int64_t has_lease = false;
     int rc = jobq__pgsql_begin(store);
 
     if (rc < 0)
         return rc;
-    rc = check_lease(store, e);
-    e->result = rc > 0 ? 0 : JOBQ_ELEASE;
-    if (rc > 0) {
-        rc = execute_statement(store, "effect", &e->statement, &res);
+    jobq__pgsql_add_text(&args, params->worker);
+    jobq__pgsql_add_int(&args, jobq__sql_token_seq(params->token));
+    jobq__pgsql_add_int(&args, jobq__sql_token_nonce(params->token));
+    rc = jobq__pgsql_run_integers(store, SQL_LOCK_RESERVATION, &args, PG_REPEATABLE, &has_lease, 1);
+    params->result = has_lease ? 0 : JOBQ_ELEASE;
+    if (has_lease) {
+        rc = execute_statement(store, JOBQ__SQL_FENCED, &params->statement, &res);
         if (rc == 0) {
-            rc = read_result(res, e);
+            rc = read_result(res, params);
             PQclear(res);
         }
     }
     return jobq__pgsql_finish(store, rc);
 }
 
-int jobq__pgsql_execute_fenced(void *handle, jobq_fenced_params *e)
+int jobq__pgsql_execute_fenced(void *handle, jobq_fenced_params *params)
 {
     pgsql_store *store = handle;
-    int attempt = 0, rc = jobq__pgsql_enter(store, false);
+    int attempt = 0, rc = jobq__pgsql_enter(store);
 
     if (rc < 0)
         return rc;
     do
-        rc = run_fenced(store, e);
+        rc = run_fenced(store, params);
     while (should_retry(store, rc, ++attempt));
     return jobq__pgsql_leave(store, rc);
 }

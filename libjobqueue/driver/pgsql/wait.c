@@ -11,40 +11,45 @@
  * Behind a pooler there are no notifications, and the worker polls at growing intervals.
  */
 #include <poll.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
+#include "driver/pgsql/sql/queries/connect.sql.inc"
+#include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "util/clock.h"
-#include "util/error.h"
-
-#define POLL "SELECT * FROM @.poll($1, $2, $3, $4, $5, $6, $7, $8)"
-#define ENDED "SELECT @.has_ended($1)"
 
 /* An awaited job is also polled, because it can finish without a notification. */
 enum { JOB_MARK = 2, JOB_CHECK_US = 1000000 };
 enum {
-    REGISTERED_MS = 60000, /* lifetime of a registration */
-    RENEW_US = 35000000,   /* renew it when less than this remains */
-    SAFETY_US = 30000000,  /* maximum interval between checks */
-    EMPTY_US = 20000000,   /* how long an exchange's "empty" result is trusted */
-    CONTROL_MS = 900,      /* maximum polling interval when watching the control version */
-    FAR_MS = 1000000000
+    REGISTRATION_TTL_MS = 60000,      /* lifetime of a registration */
+    RENEW_MARGIN_US = 35000000,       /* renew it when less than this remains */
+    MAX_CHECK_INTERVAL_US = 30000000, /* maximum interval between checks */
+    EMPTY_VALID_US = 20000000,        /* how long an exchange's "empty" result is trusted */
+    CONTROL_POLL_MS = 900,   /* maximum polling interval when watching the control version */
+    MAX_WAIT_MS = 1000000000 /* keeps the conversion to microseconds from overflowing */
 };
 /* The times after registering at which the queues are checked again. */
 static const int64_t recheck_us[] = {10000, 100000};
 enum { RECHECKS = sizeof(recheck_us) / sizeof(recheck_us[0]) };
 
 typedef struct {
-    const jobq_wait *w;
+    const jobq_wait *params;
     int64_t hash;     /* of the queues */
     int64_t end_us;   /* INT64_MAX = none */
     int64_t due_us;   /* when the next delayed job is due */
     int64_t check_us; /* time of the next scheduled check */
-    int step;         /* index into recheck_us; RECHECKS when finished */
+    int recheck;      /* index into recheck_us; RECHECKS when finished */
     int64_t poll_ms;
     char job[131]; /* JOB_MARK and the awaited job's id, "" = none */
 } wait_state;
+
+/* Converts a due time on the server's clock to the monotonic clock. INT64_MAX means never. */
+static int64_t to_monotonic_us(int64_t due_ms, int64_t now_ms)
+{
+    if (due_ms <= 0 || due_ms - now_ms >= MAX_WAIT_MS)
+        return INT64_MAX;
+    return jobq__clock_mono_us() + (due_ms - now_ms) * 1000;
+}
 
 /* ---- state from the last exchange ------------------------------------------------------------ */
 
@@ -63,185 +68,169 @@ static int64_t hash_queues(const jobq_slice *queues, size_t n, bool include_inte
     return (int64_t)hash;
 }
 
-void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *x, size_t got,
-                                 int64_t delayed_ms)
+void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *exchange, size_t reserved,
+                                 int64_t next_delayed_ms)
 {
-    int64_t now_us = jobq__clock_mono_us();
-
-    if (got > 0)
+    if (reserved > 0)
         store->miss_backoff_ms = 0;
-    store->fetch_missed = store->check_found_job && got == 0;
+    store->fetch_missed = store->check_found_job && reserved == 0;
     store->check_found_job = false;
     store->empty_us = 0;
-    if (!x->exhausted || store->idle_until_us == 0)
+    if (!exchange->exhausted || store->listener_expires_us == 0)
         return;
-    store->empty_us = now_us;
-    store->empty_hash = hash_queues(x->queues, x->queue_count, false);
-    store->empty_due_us = delayed_ms > 0 && delayed_ms - x->now_ms < FAR_MS
-                              ? now_us + (delayed_ms - x->now_ms) * 1000
-                              : INT64_MAX;
+    store->empty_us = jobq__clock_mono_us();
+    store->empty_hash = hash_queues(exchange->queues, exchange->queue_count, false);
+    store->empty_due_us = to_monotonic_us(next_delayed_ms, exchange->now_ms);
 }
 
 /* ---- checking for jobs ----------------------------------------------------------------------- */
 
-static bool must_register(const pgsql_store *store, const wait_state *v)
+static bool must_register(const pgsql_store *store, const wait_state *state)
 {
-    return store->listening && (v->w->queue_count > 0 || v->job[0]) &&
-           (store->idle_until_us - jobq__clock_mono_us() < RENEW_US || store->idle_hash != v->hash);
+    return store->listening && (state->params->queue_count > 0 || state->job[0]) &&
+           (store->listener_expires_us - jobq__clock_mono_us() < RENEW_MARGIN_US ||
+            store->listener_hash != state->hash);
 }
 
-static void record_registration(pgsql_store *store, wait_state *v)
+static void record_registration(pgsql_store *store, const wait_state *state)
 {
-    bool fresh = store->idle_until_us == 0 || store->idle_hash != v->hash;
+    bool is_new = store->listener_expires_us == 0 || store->listener_hash != state->hash;
 
-    store->idle_until_us = jobq__clock_mono_us() + (int64_t)REGISTERED_MS * 1000;
-    store->idle_hash = v->hash;
-    if (fresh)
+    store->listener_expires_us = jobq__clock_mono_us() + (int64_t)REGISTRATION_TTL_MS * 1000;
+    store->listener_hash = state->hash;
+    if (is_new)
         store->registered_us = jobq__clock_mono_us();
 }
 
-static bool has_control_changed(const pgsql_store *store, const jobq_wait *w)
+static bool has_control_changed(const pgsql_store *store, const jobq_wait *params)
 {
-    return w->control_version && *w->control_version != store->control;
+    return params->control_version && *params->control_version != store->control_version;
 }
 
 /* Returns JOBQ_WAIT_JOBS if the awaited job has finished or does not exist. */
-static int check_job(pgsql_store *store, const wait_state *v)
+static int check_job(pgsql_store *store, const wait_state *state)
 {
-    pgsql_params p = {0};
-    PGresult *res;
+    pgsql_params args = {0};
+    int64_t has_ended = false;
     int rc;
 
-    if (!v->job[0])
+    if (!state->job[0])
         return 0;
-    jobq__pgsql_text(&p, v->w->job);
-    rc = jobq__pgsql_run(store, ST_ENDED, ENDED, &p, false, &res);
-    if (rc < 0)
-        return rc;
-    rc = jobq__pgsql_get(res, 0, 0) ? JOBQ_WAIT_JOBS : 0;
-    PQclear(res);
-    return rc;
+    jobq__pgsql_add_text(&args, state->params->job);
+    rc = jobq__pgsql_run_integers(store, SQL_HAS_ENDED, &args, PG_REPEATABLE, &has_ended, 1);
+    return has_ended ? JOBQ_WAIT_JOBS : rc;
 }
 
-/* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL, or 0 if nothing was found. */
-static int read_check_result(pgsql_store *store, wait_state *v, const PGresult *res, int64_t mark)
-{
-    int64_t now_us = jobq__clock_mono_us(), now_ms = jobq__pgsql_get(res, 0, 0),
-            due_ms = jobq__pgsql_get(res, 0, 2);
+/* The result of poll(). */
+enum {
+    POLL_NOW,
+    POLL_READY,
+    POLL_NEXT_DELAYED,
+    POLL_ELAPSED_US,
+    POLL_CONTROL_VERSION,
+    POLL_COLUMNS
+};
 
-    due_ms = v->w->queue_count > 0 ? due_ms : 0;
-    v->due_us =
-        due_ms > 0 && due_ms - now_ms < FAR_MS ? now_us + (due_ms - now_ms) * 1000 : INT64_MAX;
-    jobq__pgsql_advance_due_mark(store, mark, jobq__pgsql_get(res, 0, 3), false, now_ms);
-    store->control = jobq__pgsql_get(res, 0, 4);
-    if (jobq__pgsql_get(res, 0, 1) || (due_ms > 0 && due_ms <= now_ms))
+/* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL, 0 if nothing was found, or an error. */
+static int check_store(pgsql_store *store, wait_state *state)
+{
+    const bool registering = must_register(store, state);
+    const int64_t due_mark = jobq__pgsql_due_mark(store);
+    pgsql_params args = {0};
+    int64_t row[POLL_COLUMNS], due_ms;
+    int rc;
+
+    jobq__pgsql_restart_deadline(store);
+    jobq__pgsql_add_array(&args, PG_TEXT, state->params->queue_count + (state->job[0] != 0));
+    for (size_t i = 0; i < state->params->queue_count; i++)
+        jobq__pgsql_append_slice(&args, state->params->queues[i]);
+    if (state->job[0])
+        jobq__pgsql_append_slice(&args, jobq__slice_text(state->job));
+    jobq__pgsql_add_marks(store, &args, state->params->queues, state->params->queue_count);
+    jobq__pgsql_add_optional_int(&args, registering, store->listener_key);
+    jobq__pgsql_add_int(&args, REGISTRATION_TTL_MS);
+    jobq__pgsql_add_int(&args, due_mark);
+    rc = jobq__pgsql_run_integers(store, SQL_POLL, &args, PG_REPEATABLE, row, POLL_COLUMNS);
+    if (rc < 0)
+        return rc;
+    if (registering)
+        record_registration(store, state);
+
+    due_ms = state->params->queue_count > 0 ? row[POLL_NEXT_DELAYED] : 0;
+    state->due_us = to_monotonic_us(due_ms, row[POLL_NOW]);
+    jobq__pgsql_advance_due_mark(store, due_mark, row[POLL_ELAPSED_US], false, row[POLL_NOW]);
+    store->control_version = row[POLL_CONTROL_VERSION];
+    if (row[POLL_READY] || (due_ms > 0 && due_ms <= row[POLL_NOW]))
         return JOBQ_WAIT_JOBS;
     store->wakeup_count = 0; /* their jobs have been reserved */
-    return has_control_changed(store, v->w) ? JOBQ_WAIT_CONTROL : 0;
-}
-
-static int check(pgsql_store *store, wait_state *v)
-{
-    bool registering = must_register(store, v);
-    int64_t mark = jobq__pgsql_due_mark(store);
-    pgsql_params p = {0};
-    PGresult *res;
-    int rc;
-
-    store->deadline_us = jobq__clock_mono_us() + store->read_ms * 1000;
-    jobq__pgsql_array(&p, PG_TEXT, v->w->queue_count + (v->job[0] != 0));
-    for (size_t i = 0; i < v->w->queue_count; i++)
-        jobq__pgsql_put_slice(&p, v->w->queues[i]);
-    if (v->job[0])
-        jobq__pgsql_put_slice(&p, jobq__slice_text(v->job));
-    jobq__pgsql_end(&p);
-    jobq__pgsql_put_marks(store, &p, v->w->queues, v->w->queue_count);
-    if (registering)
-        jobq__pgsql_int(&p, store->idle_key);
-    else
-        jobq__pgsql_null(&p, PG_INT8);
-    jobq__pgsql_int(&p, REGISTERED_MS);
-    jobq__pgsql_int(&p, mark);
-    rc = jobq__pgsql_run(store, ST_POLL, POLL, &p, false, &res);
-    if (rc < 0)
-        return rc;
-    if (registering)
-        record_registration(store, v);
-    rc = read_check_result(store, v, res, mark);
-    PQclear(res);
-    return rc ? rc : check_job(store, v);
+    return has_control_changed(store, state->params) ? JOBQ_WAIT_CONTROL : check_job(store, state);
 }
 
 /* Ignores low-water marks and row locks, and does not register a listener. */
 int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
                              bool *ready_out)
 {
-    pgsql_params p = {0};
-    PGresult *res;
+    pgsql_params args = {0};
+    int64_t row[POLL_COLUMNS];
     int rc;
 
-    jobq__pgsql_texts(&p, queues, count);
-    jobq__pgsql_put_marks(store, &p, NULL, 0);
-    jobq__pgsql_null(&p, PG_INT8);
-    jobq__pgsql_int(&p, 0);
-    jobq__pgsql_int(&p, 0);
-    rc = jobq__pgsql_run(store, ST_POLL, POLL, &p, false, &res);
-    if (rc < 0)
-        return rc;
-    *ready_out = jobq__pgsql_get(res, 0, 1) != 0;
-    PQclear(res);
-    return 0;
+    jobq__pgsql_add_text_array(&args, queues, count);
+    jobq__pgsql_add_marks(store, &args, NULL, 0);
+    jobq__pgsql_add_null(&args, PG_INT8);
+    jobq__pgsql_add_int(&args, 0);
+    jobq__pgsql_add_int(&args, 0);
+    rc = jobq__pgsql_run_integers(store, SQL_POLL, &args, PG_REPEATABLE, row, POLL_COLUMNS);
+    if (rc == 0)
+        *ready_out = row[POLL_READY];
+    return rc;
 }
 
 /* ---- notifications --------------------------------------------------------------------------- */
 
-static int listen(pgsql_store *store)
+static int start_listening(pgsql_store *store)
 {
-    char sql[96];
-
     if (store->pooled || store->listening)
         return 0;
-    snprintf(sql, sizeof(sql), "LISTEN \"%s\"", store->channel);
-    store->deadline_us = jobq__clock_mono_us() + store->read_ms * 1000;
-    store->listening = jobq__pgsql_command(store, sql) == 0;
+    jobq__pgsql_restart_deadline(store);
+    store->listening = jobq__pgsql_command(store, SQL_LISTEN) == 0;
     return store->listening ? 0 : jobq__error_code();
 }
 
-static bool is_awaited(const wait_state *v, const char *text)
+static bool is_awaited(const wait_state *state, const char *payload)
 {
-    const jobq_wait *w = v->w;
+    const jobq_wait *params = state->params;
 
-    if (text[0] == JOB_MARK)
-        return strcmp(v->job, text) == 0;
-    for (size_t i = 0; i < w->queue_count; i++)
-        if (jobq__slice_equal(w->queues[i], jobq__slice_text(text)))
+    if (payload[0] == JOB_MARK)
+        return strcmp(state->job, payload) == 0;
+    for (size_t i = 0; i < params->queue_count; i++)
+        if (jobq__slice_equal(params->queues[i], jobq__slice_text(payload)))
             return true;
     return false;
 }
 
 typedef struct {
-    bool ready, earlier, control;
+    bool ready, due_earlier, control_changed;
 } notifications;
 
 /* Processes the notifications received so far. */
-static notifications drain(pgsql_store *store, const wait_state *v)
+static notifications drain_notifications(pgsql_store *store, const wait_state *state)
 {
     notifications seen = {false, false, false};
     PGnotify *notification;
 
     while ((notification = PQnotifies(store->conn)) != NULL) {
-        const char *text = notification->extra;
+        const char *payload = notification->extra;
 
-        if (text[0] == PG_NOTIFY_CONTROL[0]) {
-            seen.control = true;
-        } else if (text[0] == PG_NOTIFY_WAKEUP[0]) {
-            if (is_awaited(v, jobq__pgsql_wakeup_queue(text + 1)))
-                seen.ready |= !jobq__pgsql_wakeup_add(store, text + 1);
-        } else if (text[0] == PG_NOTIFY_ACKNOWLEDGED[0]) {
-            jobq__pgsql_wakeup_cancel(store, text + 1);
-        } else if (text[0] && is_awaited(v, text + 1)) {
-            seen.ready |= text[0] == PG_NOTIFY_READY[0];
-            seen.earlier |= text[0] == PG_NOTIFY_DELAYED[0];
+        if (payload[0] == PG_NOTIFY_CONTROL[0]) {
+            seen.control_changed = true;
+        } else if (payload[0] == PG_NOTIFY_WAKEUP[0]) {
+            if (is_awaited(state, jobq__pgsql_wakeup_queue(payload + 1)))
+                seen.ready |= !jobq__pgsql_wakeup_start(store, payload + 1);
+        } else if (payload[0] == PG_NOTIFY_ACKNOWLEDGED[0]) {
+            jobq__pgsql_wakeup_cancel(store, payload + 1);
+        } else if (payload[0] && is_awaited(state, payload + 1)) {
+            seen.ready |= payload[0] == PG_NOTIFY_READY[0];
+            seen.due_earlier |= payload[0] == PG_NOTIFY_DELAYED[0];
         }
         PQfreemem(notification);
     }
@@ -250,164 +239,170 @@ static notifications drain(pgsql_store *store, const wait_state *v)
 
 /* ---- the wait -------------------------------------------------------------------------------- */
 
-static int64_t longest_gap_ms(const jobq_wait *w)
+static int64_t max_poll_interval_ms(const jobq_wait *params)
 {
-    return w->control_version && w->poll_ms > CONTROL_MS ? CONTROL_MS : w->poll_ms;
+    return params->control_version && params->poll_ms > CONTROL_POLL_MS ? CONTROL_POLL_MS
+                                                                        : params->poll_ms;
 }
 
-static void plan_next(const pgsql_store *store, wait_state *v)
+static void schedule_check(const pgsql_store *store, wait_state *state)
 {
     int64_t now_us = jobq__clock_mono_us();
 
-    while (v->step < RECHECKS && store->registered_us + recheck_us[v->step] <= now_us)
-        v->step++;
+    while (state->recheck < RECHECKS && store->registered_us + recheck_us[state->recheck] <= now_us)
+        state->recheck++;
     if (!store->listening) {
-        v->check_us = now_us + jobq__poll_backoff(&v->poll_ms, longest_gap_ms(v->w)) * 1000;
-    } else if (v->step < RECHECKS) {
-        v->check_us = store->registered_us + recheck_us[v->step++];
+        state->check_us =
+            now_us +
+            jobq__poll_backoff(&state->poll_ms, max_poll_interval_ms(state->params)) * 1000;
+    } else if (state->recheck < RECHECKS) {
+        state->check_us = store->registered_us + recheck_us[state->recheck++];
     } else {
-        v->check_us = now_us + (v->job[0] ? JOB_CHECK_US : SAFETY_US);
+        state->check_us = now_us + (state->job[0] ? JOB_CHECK_US : MAX_CHECK_INTERVAL_US);
     }
 }
 
-static int poll_once(const pgsql_store *store, const wait_state *v, struct pollfd fds[2])
+static int poll_once(const pgsql_store *store, const wait_state *state, struct pollfd fds[2])
 {
     int64_t now_us = jobq__clock_mono_us(), wakeup_us = jobq__pgsql_wakeup_next_us(store);
-    int64_t until = v->check_us < v->due_us ? v->check_us : v->due_us;
+    int64_t until = state->check_us < state->due_us ? state->check_us : state->due_us;
 
-    until = v->end_us < until ? v->end_us : until;
+    until = state->end_us < until ? state->end_us : until;
     until = wakeup_us < until ? wakeup_us : until;
-    fds[0] = (struct pollfd){.fd = v->w->wake_fd, .events = POLLIN};
+    fds[0] = (struct pollfd){.fd = state->params->wake_fd, .events = POLLIN};
     fds[1] = (struct pollfd){.fd = store->listening ? PQsocket(store->conn) : -1, .events = POLLIN};
     return jobq__poll_us(fds, 2, until - now_us);
 }
 
-enum { ROUND_AGAIN, ROUND_CHECK, ROUND_WOKEN, ROUND_END, ROUND_JOBS, ROUND_CONTROL };
+enum { SLEEP_AGAIN, SLEEP_CHECK, SLEEP_WOKEN, SLEEP_TIMEOUT, SLEEP_JOBS, SLEEP_CONTROL };
 
-/* Sleeps until the next event or timer. Returns a ROUND_ value or an error. */
-static int wait_round(pgsql_store *store, const wait_state *v)
+/* Sleeps until the next event or timer. Returns a SLEEP_ value or an error. */
+static int sleep_once(pgsql_store *store, const wait_state *state)
 {
     struct pollfd fds[2] = {{0}};
     /* Notifications that arrived along with a result do not make the socket readable. */
-    notifications seen = drain(store, v);
-    const bool notified = seen.ready | seen.earlier | seen.control;
+    notifications seen = drain_notifications(store, state);
+    const bool notified = seen.ready | seen.due_earlier | seen.control_changed;
     int64_t now_us;
 
-    if (!notified && poll_once(store, v, fds) < 0)
+    if (!notified && poll_once(store, state, fds) < 0)
         return jobq__error_wait_failed("postgresql");
     if (fds[0].revents)
-        return ROUND_WOKEN;
+        return SLEEP_WOKEN;
     if (fds[1].revents) {
         if (!PQconsumeInput(store->conn) || PQstatus(store->conn) == CONNECTION_BAD)
             return jobq__pgsql_connection_error(store, false);
-        seen = drain(store, v);
+        seen = drain_notifications(store, state);
     }
     now_us = jobq__clock_mono_us();
     seen.ready |= now_us >= jobq__pgsql_wakeup_next_us(store);
-    if (seen.ready || now_us >= v->due_us)
-        return ROUND_JOBS;
-    if (seen.control && v->w->control_version)
-        return ROUND_CONTROL;
-    if (seen.earlier || now_us >= v->check_us)
-        return ROUND_CHECK;
-    return now_us >= v->end_us ? ROUND_END : ROUND_AGAIN;
+    if (seen.ready || now_us >= state->due_us)
+        return SLEEP_JOBS;
+    if (seen.control_changed && state->params->control_version)
+        return SLEEP_CONTROL;
+    if (seen.due_earlier || now_us >= state->check_us)
+        return SLEEP_CHECK;
+    return now_us >= state->end_us ? SLEEP_TIMEOUT : SLEEP_AGAIN;
 }
 
 /* The first check can be skipped if an exchange has just found the queues empty and any later push
  * would have sent a notification. */
-static bool trust_exchange(pgsql_store *store, wait_state *v)
+static bool can_skip_first_check(pgsql_store *store, wait_state *state)
 {
     int64_t now_us = jobq__clock_mono_us();
 
-    if (v->job[0] || must_register(store, v) || !store->listening || store->empty_us == 0 ||
-        has_control_changed(store, v->w) ||
-        store->empty_hash != hash_queues(v->w->queues, v->w->queue_count, false) ||
+    if (state->job[0] || must_register(store, state) || !store->listening || store->empty_us == 0 ||
+        has_control_changed(store, state->params) ||
+        store->empty_hash !=
+            hash_queues(state->params->queues, state->params->queue_count, false) ||
         now_us - store->registered_us < 2 * recheck_us[RECHECKS - 1] ||
-        now_us - store->empty_us > EMPTY_US || now_us >= store->empty_due_us)
+        now_us - store->empty_us > EMPTY_VALID_US || now_us >= store->empty_due_us)
         return false;
-    v->due_us = store->empty_due_us;
+    state->due_us = store->empty_due_us;
     return true;
 }
 
-static const int wait_results[] = {[ROUND_WOKEN] = JOBQ_WAIT_WOKEN,
-                                   [ROUND_END] = JOBQ_WAIT_TIMEOUT,
-                                   [ROUND_JOBS] = JOBQ_WAIT_JOBS,
-                                   [ROUND_CONTROL] = JOBQ_WAIT_CONTROL};
+static const int wait_results[] = {[SLEEP_WOKEN] = JOBQ_WAIT_WOKEN,
+                                   [SLEEP_TIMEOUT] = JOBQ_WAIT_TIMEOUT,
+                                   [SLEEP_JOBS] = JOBQ_WAIT_JOBS,
+                                   [SLEEP_CONTROL] = JOBQ_WAIT_CONTROL};
 
 /* If the previous check also found a job but the exchange reserved nothing, another transaction has
  * locked it. Back off in that case, to avoid a busy loop. */
-static int report_ready(pgsql_store *store, wait_state *v)
+static int report_ready(pgsql_store *store, wait_state *state)
 {
-    int rc = ROUND_JOBS;
+    int rc = SLEEP_JOBS;
 
-    if (store->fetch_missed && has_control_changed(store, v->w))
+    if (store->fetch_missed && has_control_changed(store, state->params))
         return JOBQ_WAIT_CONTROL;
     store->check_found_job = true;
     if (store->fetch_missed) {
         store->wakeup_count = 0;
-        v->due_us = jobq__clock_mono_us() +
-                    jobq__poll_backoff(&store->miss_backoff_ms, longest_gap_ms(v->w)) * 1000;
-        v->check_us = INT64_MAX;
+        state->due_us =
+            jobq__clock_mono_us() +
+            jobq__poll_backoff(&store->miss_backoff_ms, max_poll_interval_ms(state->params)) * 1000;
+        state->check_us = INT64_MAX;
         do
-            rc = wait_round(store, v);
-        while (rc == ROUND_AGAIN || rc == ROUND_CHECK);
+            rc = sleep_once(store, state);
+        while (rc == SLEEP_AGAIN || rc == SLEEP_CHECK);
     }
     return rc < 0 ? rc : wait_results[rc];
 }
 
-static int wait_loop(pgsql_store *store, wait_state *v)
+static int wait_loop(pgsql_store *store, wait_state *state)
 {
-    bool known = trust_exchange(store, v);
+    bool skip_check = can_skip_first_check(store, state);
 
     for (;;) {
-        int rc = known ? 0 : check(store, v);
+        int rc = skip_check ? 0 : check_store(store, state);
 
-        known = false;
+        skip_check = false;
         if (rc != 0)
-            return rc == JOBQ_WAIT_JOBS ? report_ready(store, v) : rc;
+            return rc == JOBQ_WAIT_JOBS ? report_ready(store, state) : rc;
         store->fetch_missed = false; /* no locked job remains */
-        plan_next(store, v);
+        schedule_check(store, state);
         do
-            rc = wait_round(store, v);
-        while (rc == ROUND_AGAIN);
-        if (rc != ROUND_CHECK && rc != ROUND_CONTROL)
+            rc = sleep_once(store, state);
+        while (rc == SLEEP_AGAIN);
+        if (rc != SLEEP_CHECK && rc != SLEEP_CONTROL)
             return rc < 0 ? rc : wait_results[rc];
     }
 }
 
-static void name_job(wait_state *v)
+static void set_awaited_job(wait_state *state)
 {
-    const jobq_slice id = v->w->job;
+    const jobq_slice id = state->params->job;
 
-    if (id.p && id.n > 0 && id.n < sizeof(v->job) - 1) {
-        v->job[0] = JOB_MARK;
-        memcpy(v->job + 1, id.p, id.n);
+    if (id.p && id.n > 0 && id.n < sizeof(state->job) - 1) {
+        state->job[0] = JOB_MARK;
+        memcpy(state->job + 1, id.p, id.n);
     }
 }
 
-int jobq__pgsql_wait(void *handle, const jobq_wait *w)
+int jobq__pgsql_wait(void *handle, const jobq_wait *params)
 {
     pgsql_store *store = handle;
-    wait_state v = {.w = w, .end_us = INT64_MAX, .due_us = INT64_MAX};
-    int rc = jobq__pgsql_enter(store, false);
+    wait_state state = {.params = params, .end_us = INT64_MAX, .due_us = INT64_MAX};
+    int rc = jobq__pgsql_enter(store);
 
     if (rc < 0)
         return rc;
-    name_job(&v);
-    v.hash = hash_queues(w->queues, w->queue_count, true) ^
-             (int64_t)jobq__pgsql_hash(0, jobq__slice_text(v.job));
-    if (w->timeout_ms >= 0)
-        v.end_us = jobq__clock_mono_us() + (w->timeout_ms < FAR_MS ? w->timeout_ms : FAR_MS) * 1000;
-    rc = listen(store);
+    set_awaited_job(&state);
+    state.hash = hash_queues(params->queues, params->queue_count, true) ^
+                 (int64_t)jobq__pgsql_hash(0, jobq__slice_text(state.job));
+    if (params->timeout_ms >= 0)
+        state.end_us = jobq__clock_mono_us() +
+                       (params->timeout_ms < MAX_WAIT_MS ? params->timeout_ms : MAX_WAIT_MS) * 1000;
+    rc = start_listening(store);
     if (rc == 0) {
-        notifications seen = drain(store, &v);
+        notifications seen = drain_notifications(store, &state);
 
-        if (seen.ready || seen.earlier || seen.control ||
+        if (seen.ready || seen.due_earlier || seen.control_changed ||
             jobq__pgsql_wakeup_next_us(store) <= jobq__clock_mono_us())
             store->empty_us = 0;
-        rc = wait_loop(store, &v);
+        rc = wait_loop(store, &state);
     }
     store->empty_us = 0;
-    store->idle_since_us = jobq__clock_mono_us();
+    store->wait_ended_us = jobq__clock_mono_us();
     return jobq__pgsql_leave(store, rc);
 }

@@ -2,7 +2,7 @@
  *
  * Waking one of many idle workers.
  *
- * Every listener receives a wakeup, whose text is "CHOSEN_KEY TRANSACTION LISTENER_COUNT QUEUE".
+ * Every listener receives a wakeup, whose payload is "CHOSEN_KEY TRANSACTION LISTENER_COUNT QUEUE".
  * The chosen listener fetches at once, and its exchange broadcasts an acknowledgement. The others
  * start timers of random length, which the acknowledgement cancels. If the chosen worker is dead or
  * busy, the listener with the shortest timer fetches and acknowledges instead.
@@ -18,31 +18,31 @@
 enum { MIN_DELAY_US = 20000, SPREAD_PER_LISTENER_US = 5000, MAX_SPREAD_LISTENERS = 50 };
 enum { FIELD_LISTENER_COUNT = 2, FIELD_QUEUE = 3 };
 
-static const char *find_field(const char *text, int index)
+static const char *find_field(const char *payload, int index)
 {
-    for (; index > 0 && *text; text++)
-        index -= *text == ' ';
-    return text;
+    for (; index > 0 && *payload; payload++)
+        index -= *payload == ' ';
+    return payload;
 }
 
-const char *jobq__pgsql_wakeup_queue(const char *text)
+const char *jobq__pgsql_wakeup_queue(const char *payload)
 {
-    return find_field(text, FIELD_QUEUE);
+    return find_field(payload, FIELD_QUEUE);
 }
 
-bool jobq__pgsql_wakeup_add(pgsql_store *store, const char *text)
+bool jobq__pgsql_wakeup_start(pgsql_store *store, const char *payload)
 {
-    unsigned long listeners = strtoul(find_field(text, FIELD_LISTENER_COUNT), NULL, 10);
+    unsigned long listeners = strtoul(find_field(payload, FIELD_LISTENER_COUNT), NULL, 10);
     pgsql_wakeup *wakeup;
 
-    if (store->wakeup_count == PG_MAX_WAKEUPS || strlen(text) >= sizeof(wakeup->text))
+    if (store->wakeup_count == PG_MAX_WAKEUPS || strlen(payload) >= sizeof(wakeup->payload))
         return false;
     if (listeners > MAX_SPREAD_LISTENERS)
         listeners = MAX_SPREAD_LISTENERS;
     wakeup = &store->wakeups[store->wakeup_count++];
-    memcpy(wakeup->text, text, strlen(text) + 1);
+    memcpy(wakeup->payload, payload, strlen(payload) + 1);
     wakeup->due_us = jobq__clock_mono_us();
-    if (strtoll(text, NULL, 10) != store->idle_key)
+    if (strtoll(payload, NULL, 10) != store->listener_key)
         wakeup->due_us +=
             MIN_DELAY_US + (int64_t)(jobq__rng_unit() * (double)listeners * SPREAD_PER_LISTENER_US);
     return true;
@@ -54,10 +54,10 @@ static void remove_at(pgsql_store *store, size_t index)
         store->wakeups[index] = store->wakeups[store->wakeup_count];
 }
 
-void jobq__pgsql_wakeup_cancel(pgsql_store *store, const char *text)
+void jobq__pgsql_wakeup_cancel(pgsql_store *store, const char *payload)
 {
     for (size_t i = store->wakeup_count; i-- > 0;)
-        if (strcmp(store->wakeups[i].text, text) == 0)
+        if (strcmp(store->wakeups[i].payload, payload) == 0)
             remove_at(store, i);
 }
 
@@ -71,31 +71,30 @@ int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store)
     return next_us;
 }
 
-static bool is_served(const pgsql_wakeup *wakeup, const jobq_slice *queues, size_t n,
+static bool is_served(const pgsql_wakeup *wakeup, const jobq_slice *queues, size_t count,
                       int64_t now_us)
 {
-    const jobq_slice queue = jobq__slice_text(jobq__pgsql_wakeup_queue(wakeup->text));
+    const jobq_slice queue = jobq__slice_text(jobq__pgsql_wakeup_queue(wakeup->payload));
 
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < count; i++)
         if (jobq__slice_equal(queues[i], queue))
             return wakeup->due_us <= now_us;
     return false;
 }
 
-void jobq__pgsql_put_wakeups(pgsql_store *store, pgsql_params *p, const jobq_slice *queues,
-                             size_t n)
+void jobq__pgsql_add_wakeups(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
+                             size_t count)
 {
     const int64_t now_us = jobq__clock_mono_us();
     size_t served = 0;
 
     for (size_t i = 0; i < store->wakeup_count; i++)
-        served += is_served(&store->wakeups[i], queues, n, now_us);
-    jobq__pgsql_array(p, PG_TEXT, served);
+        served += is_served(&store->wakeups[i], queues, count, now_us);
+    jobq__pgsql_add_array(args, PG_TEXT, served);
     for (size_t i = store->wakeup_count; i-- > 0;) {
-        if (is_served(&store->wakeups[i], queues, n, now_us)) {
-            jobq__pgsql_put_slice(p, jobq__slice_text(store->wakeups[i].text));
+        if (is_served(&store->wakeups[i], queues, count, now_us)) {
+            jobq__pgsql_append_slice(args, jobq__slice_text(store->wakeups[i].payload));
             remove_at(store, i);
         }
     }
-    jobq__pgsql_end(p);
 }

@@ -162,8 +162,8 @@ static int check_pages(sqlite_store *store, jobq_diagnose_params *report)
         row[FREE_PAGES] > row[PAGE_COUNT] / 2)
         advice = "unused pages are reused; to shrink the file, stop the workers and run VACUUM";
     else if (row[PAGE_SIZE_BYTES] < 4096)
-        advice =
-            "4096-byte pages are faster: run PRAGMA journal_mode=delete, PRAGMA page_size=4096 and VACUUM";
+        advice = "4096-byte pages are faster: run PRAGMA journal_mode=delete, PRAGMA "
+                 "page_size=4096 and VACUUM";
     /* A negative cache size is in kilobytes, and a positive one in pages. */
     cache_kb =
         row[CACHE_SIZE] < 0 ? -row[CACHE_SIZE] : row[CACHE_SIZE] * row[PAGE_SIZE_BYTES] / 1024;
@@ -294,7 +294,8 @@ static int check_integrity(sqlite_store *store, jobq_diagnose_params *report)
     if (code == SQLITE_CORRUPT)
         return jobq__add_finding(
             report, JOBQ_DIAGNOSE_PROBLEM, "integrity",
-            "stop all programs that use the file, copy it, and recover the jobs with `sqlite3 FILE .recover`",
+            "stop all programs that use the file, copy it, and recover the jobs with "
+            "`sqlite3 FILE .recover`",
             "the file is corrupt: %s", problem);
     if (code == SQLITE_INTERRUPT)
         return jobq__add_finding(

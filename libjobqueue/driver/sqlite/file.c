@@ -70,7 +70,8 @@ static int check_file_system(const sqlite_store *store)
     if (fs_type->severity == JOBQ_DIAGNOSE_PROBLEM)
         return jobq__error_set_driver(
             JOBQ_ECONF, JOBQ__FATAL, "sqlite", 0,
-            "sqlite: %s is on a network file system (%s), where SQLite's locks are not safe; use a local disk or a database server",
+            "sqlite: %s is on a network file system (%s), where SQLite's locks are not safe; "
+            "use a local disk or a database server",
             store->path, fs_type->name);
     return 0;
 }

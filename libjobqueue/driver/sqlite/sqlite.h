@@ -48,7 +48,8 @@ typedef struct sqlite_store {
     bool broken;         /* drop the connection when it ends */
     int64_t deadline_us; /* monotonic */
 
-    /* The current transaction. Queue ids are not cached longer, because unused queues are deleted. */
+    /* The current transaction. Queue ids are not cached longer, because unused queues are
+     * deleted. */
     bool defer_checkpoint;   /* it is latency-sensitive, so avoid a checkpoint after it */
     int64_t unlimited_queue; /* a queue that is known to have no capacity limit; 0 = none */
     sqlite_queue queues[CACHED_QUEUES];

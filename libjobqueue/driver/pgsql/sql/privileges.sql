@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Restricts the store's functions to the roles that could execute them before the migration.
--- schema.c provides both lists. Other functions in the schema keep their privileges.
+-- save_grantees in queries/schema.sql provides both lists.
+-- Other functions in the schema keep their privileges.
+--
+-- template.c replaces {NAME} with a constant or a setting of the store.
+
 DO $$
 DECLARE
     signature regprocedure;

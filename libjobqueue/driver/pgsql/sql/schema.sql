@@ -3,16 +3,17 @@
 -- Tables and indexes of schema version 1.
 --
 -- Conventions for all SQL files of this driver:
---   * `@.name` is an object of the store and `{NAME}` is a constant. See template.c.
 --   * Times are milliseconds since 1970 on the server's clock.
 --   * Queue tables are empty one minute and full the next, so their statistics are unreliable.
 --     Each query therefore leaves the planner only one useful plan. Lookups are subqueries with
 --     OFFSET 0 or LIMIT instead of joins. `column + 0` and row comparisons exclude other indexes.
 --   * Every logged table has a primary key, which logical replication requires.
 --   * No table needs initial rows, so the store survives TRUNCATE and schema-only restores.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- Always empty. The version is the column's default, so that it is part of a schema-only dump.
-CREATE TABLE @.meta (schema_version int PRIMARY KEY DEFAULT 1);
+CREATE TABLE @.schema_version (version int PRIMARY KEY DEFAULT 1);
 
 CREATE TABLE @.job (
     seq bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
@@ -23,11 +24,13 @@ CREATE TABLE @.job (
     rank smallint NOT NULL,
     -- LIVE, DONE or DEAD.
     state smallint NOT NULL DEFAULT {LIVE},
+    -- Why the job is dead; the view jobqueue_jobs shows the names.
     reason smallint NOT NULL DEFAULT 0,
+    -- The job was recovered from a worker whose lease expired.
     rescued boolean NOT NULL DEFAULT false,
     -- The job has a job_detail row or a successor, so deleting it takes extra steps.
     has_detail boolean NOT NULL DEFAULT false,
-    -- NULL means enqueued_at.
+    -- Relative deadlines count from the last manual retry or replacement. NULL means enqueued_at.
     deadline_base bigint,
     -- NULL counters mean 0. `deliveries` and `fence` do not include the current reservation.
     deliveries bigint,
@@ -147,10 +150,10 @@ CREATE TABLE @.control (
 -- An empty name pauses all queues. `until` is 0 for a pause without a time limit.
 CREATE TABLE @.pause (queue text COLLATE "C" PRIMARY KEY, until bigint NOT NULL);
 
--- 0 means explicitly unlimited.
+-- The maximum number of jobs in a queue. 0 means explicitly unlimited.
 CREATE TABLE @.capacity (queue text COLLATE "C" PRIMARY KEY, value bigint NOT NULL);
 
--- See functions/capacity.sql.
+-- Changes to the number of jobs in a queue that has a capacity. See functions/capacity.sql.
 CREATE UNLOGGED TABLE @.size_delta (
     queue text COLLATE "C" NOT NULL,
     delta bigint NOT NULL,

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The documented view of all jobs.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- Returns UTF-8 as text and anything else in hexadecimal.
 CREATE OR REPLACE FUNCTION @.as_text(bytes bytea) RETURNS text
@@ -32,7 +34,7 @@ SELECT j.id, j.queue, j.name,
         ELSE 'ready' END AS state,
     w.id AS reserved_by,
     to_timestamp(w.lease_expires_at / 1000.0) AS reserved_until,
-    9 - j.rank AS priority,
+    {TOP_PRIORITY} - j.rank AS priority,
     j.version,
     @.increment(j.failures) + @.increment(j.crashes) - 1 AS attempt,
     @.increment(j.deliveries) - (r.seq IS NULL)::int AS deliveries,

@@ -167,7 +167,8 @@ CREATE TABLE jobqueue_metric(
 ) WITHOUT ROWID;
 CREATE INDEX jobqueue_metric_queue ON jobqueue_metric(queue, minute);
 
--- One row with the variables of the trigger jobqueue_push_insert. The caller reads job_id and result.
+-- One row with the variables of the trigger jobqueue_push_insert. The caller reads job_id and
+-- result.
 CREATE TABLE jobqueue_push_result(
     id INTEGER PRIMARY KEY,
     queue INTEGER,

@@ -152,8 +152,9 @@ BEGIN
     DELETE FROM jobqueue_result
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced');
     UPDATE jobqueue_job SET
-        name = new.name, version = new.version, rank = {TOP_PRIORITY} - new.priority, body = new.body,
-        -- Keep the retention flags in bytes 4 to 17 of the old header (see driver/retention_flags.h).
+        name = new.name, version = new.version, rank = {TOP_PRIORITY} - new.priority,
+        body = new.body,
+        -- Keep the retention flags in bytes 4 to 17 of the old header (driver/retention_flags.h).
         header = CASE
             WHEN substr(header, 4, 3) = x'a169d3' AND substr(new.header, 4, 3) = x'a169d3'
             THEN CAST(substr(new.header, 1, 3) || substr(header, 4, 13)
@@ -233,7 +234,8 @@ BEGIN
 
     -- Otherwise release its unique key and delete it.
     UPDATE jobqueue_job SET key_state = {KEY_RELEASED}
-    WHERE seq = new.seq AND unique_key IS NOT NULL AND state = {LIVE} AND key_state <> {KEY_RELEASED};
+    WHERE seq = new.seq
+        AND unique_key IS NOT NULL AND state = {LIVE} AND key_state <> {KEY_RELEASED};
     DELETE FROM jobqueue_error WHERE seq = new.seq AND new.keep_ms <= 0;
     DELETE FROM jobqueue_history WHERE seq = new.seq AND new.keep_ms <= 0;
     DELETE FROM jobqueue_result WHERE seq = new.seq AND new.keep_ms <= 0;

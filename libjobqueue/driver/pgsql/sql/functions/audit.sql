@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Checking that jobs and their entries agree. Manual edits and partial restores can break this.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- Returns every state that the tables record for a job, which should be exactly one.
 CREATE OR REPLACE FUNCTION @.recorded_states(job_seq bigint) RETURNS int[]

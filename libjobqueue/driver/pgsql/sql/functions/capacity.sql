@@ -5,6 +5,8 @@
 -- A shared counter would make pushes wait for each other. Instead, every change to the size of a
 -- limited queue inserts a size_delta row. The sum is valid once a row is marked `counted`.
 -- Before a push is rejected, the queue is counted again and the sum is corrected.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 CREATE OR REPLACE FUNCTION @.get_capacity(queue_name text) RETURNS bigint
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$

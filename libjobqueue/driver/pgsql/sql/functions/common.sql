@@ -4,6 +4,8 @@
 --
 -- All functions run with the caller's privileges. A function that clients call is marked
 -- ENTRY_POINT, which sets the search path and the planner options. Helpers inherit these settings.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- The view inlines the next three functions under its reader's search path, so they qualify
 -- every name.
@@ -44,6 +46,7 @@ BEGIN
     END IF;
 END $$;
 
+-- Adds a job to `ready` or `delayed`.
 CREATE OR REPLACE FUNCTION @.add_entry(
     job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size int, now_ms bigint
 ) RETURNS void LANGUAGE plpgsql AS $$
@@ -91,7 +94,7 @@ BEGIN
     ON CONFLICT (queue) DO UPDATE SET epoch = s.epoch + 1;
 END $$;
 
--- Stores the values that are not NULL and keeps the last ten history entries.
+-- Stores the values that are not NULL and keeps the last HISTORY_MAX history entries.
 -- The caller sets job.has_detail.
 CREATE OR REPLACE FUNCTION @.append_history(
     job_seq bigint, entry bytea, job_error bytea DEFAULT NULL, job_result bytea DEFAULT NULL
@@ -103,8 +106,8 @@ BEGIN
         ON CONFLICT (seq) DO UPDATE SET
             error = coalesce(excluded.error, d.error),
             result = coalesce(excluded.result, d.result),
-            history = (d.history || excluded.history)
-                [greatest(1, cardinality(d.history) + cardinality(excluded.history) - 9):];
+            history = (d.history || excluded.history)[greatest(
+                1, cardinality(d.history) + cardinality(excluded.history) - {HISTORY_MAX} + 1):];
     END IF;
 END $$;
 

@@ -1,8 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Validating the options of push() and encoding them as a job header (doc/reference/payload.md).
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
--- The subset of MessagePack that headers use.
+-- The pack_ functions encode the subset of MessagePack that headers use. Hexadecimal literals are
+-- its type bytes.
 CREATE OR REPLACE FUNCTION @.pack_int(n bigint)
 RETURNS bytea LANGUAGE sql IMMUTABLE AS $$
     SELECT CASE
@@ -13,58 +16,63 @@ RETURNS bytea LANGUAGE sql IMMUTABLE AS $$
         ELSE '\xcf'::bytea || int8send(n) END
 $$;
 
-CREATE OR REPLACE FUNCTION @.pack_text(s text)
+CREATE OR REPLACE FUNCTION @.pack_text(string text)
 RETURNS bytea LANGUAGE plpgsql IMMUTABLE AS $$
 DECLARE
-    b bytea := convert_to(s, 'UTF8');
-    n bigint := length(b);
+    bytes bytea := convert_to(string, 'UTF8');
+    size bigint := length(bytes);
 BEGIN
-    RETURN CASE WHEN n < 32 THEN substr(int8send(160 + n), 8)
-        WHEN n < 256 THEN '\xd9'::bytea || substr(int8send(n), 8)
-        ELSE '\xda'::bytea || substr(int8send(n), 7) END || b;
+    RETURN CASE WHEN size < 32 THEN substr(int8send(x'a0'::int + size), 8)
+        WHEN size < 256 THEN '\xd9'::bytea || substr(int8send(size), 8)
+        ELSE '\xda'::bytea || substr(int8send(size), 7) END || bytes;
 END $$;
 
--- Starts a map or an array. `small` and `large` are the type bytes of its short and long form.
-CREATE OR REPLACE FUNCTION @.pack_count(n bigint, small int, large bytea)
-RETURNS bytea LANGUAGE sql IMMUTABLE AS $$
-    SELECT CASE WHEN n < 16 THEN substr(int8send(small + n), 8)
-        ELSE large || substr(int8send(n), 7) END
+CREATE OR REPLACE FUNCTION @.pack_map_start(size int) RETURNS bytea LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN size < 16 THEN set_byte('\x00', 0, x'80'::int + size)
+        ELSE '\xde'::bytea || int2send(size::smallint) END
 $$;
 
+CREATE OR REPLACE FUNCTION @.pack_array_start(size int) RETURNS bytea LANGUAGE sql IMMUTABLE AS $$
+    SELECT CASE WHEN size < 16 THEN set_byte('\x00', 0, x'90'::int + size)
+        ELSE '\xdc'::bytea || int2send(size::smallint) END
+$$;
+
+-- Raises the error "NAME must be ALLOWED".
 CREATE OR REPLACE FUNCTION @.reject(name text, allowed text)
 RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    RAISE EXCEPTION 'jobqueue: % must be %', name, allowed USING ERRCODE = '22023';
+    RAISE EXCEPTION 'jobqueue: % must be %', name, allowed
+        USING ERRCODE = 'invalid_parameter_value';
 END $$;
 
 -- Converts seconds, given as a number or a string, to milliseconds.
 CREATE OR REPLACE FUNCTION @.parse_duration(name text, value jsonb, max_value numeric)
 RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
-    s numeric;
+    seconds numeric;
 BEGIN
     IF jsonb_typeof(value) IN ('number', 'string') AND value #>> '{}' ~ '^[0-9]+(\.[0-9]+)?$' THEN
-        s := (value #>> '{}')::numeric;
+        seconds := (value #>> '{}')::numeric;
     END IF;
-    IF s IS NULL OR s > max_value THEN
+    IF seconds IS NULL OR seconds > max_value THEN
         PERFORM @.reject(name, 'seconds from 0 to ' || max_value);
     END IF;
-    RETURN CASE WHEN s > 0 THEN greatest(round(s * 1000), 1) ELSE 0 END;
+    RETURN CASE WHEN seconds > 0 THEN greatest(round(seconds * 1000), 1) ELSE 0 END;
 END $$;
 
 CREATE OR REPLACE FUNCTION @.parse_integer(
     name text, value jsonb, min_value bigint, max_value bigint
 ) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
-    s numeric;
+    number numeric;
 BEGIN
     IF jsonb_typeof(value) IN ('number', 'string') AND value #>> '{}' ~ '^-?[0-9]+$' THEN
-        s := (value #>> '{}')::numeric;
+        number := (value #>> '{}')::numeric;
     END IF;
-    IF s IS NULL OR s < min_value OR s > max_value THEN
+    IF number IS NULL OR number < min_value OR number > max_value THEN
         PERFORM @.reject(name, 'an integer from ' || min_value || ' to ' || max_value);
     END IF;
-    RETURN s;
+    RETURN number;
 END $$;
 
 CREATE OR REPLACE FUNCTION @.parse_boolean(name text, options jsonb)
@@ -80,11 +88,11 @@ END $$;
 CREATE OR REPLACE FUNCTION @.check_unique(options jsonb)
 RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
-    k text;
+    name text;
 BEGIN
-    FOREACH k IN ARRAY ARRAY['unique_scope', 'on_duplicate', 'max_wait'] LOOP
-        IF options ? k AND NOT options ? 'unique' THEN
-            PERFORM @.reject(k, 'given along with unique');
+    FOREACH name IN ARRAY ARRAY['unique_scope', 'on_duplicate', 'max_wait'] LOOP
+        IF options ? name AND NOT options ? 'unique' THEN
+            PERFORM @.reject(name, 'used together with unique');
         END IF;
     END LOOP;
     IF options ? 'unique_scope' AND (jsonb_typeof(options->'unique_scope') <> 'string'
@@ -96,12 +104,12 @@ BEGIN
         PERFORM @.reject('on_duplicate', 'keep, replace or error');
     END IF;
     IF options ? 'max_wait' AND options->>'on_duplicate' IS DISTINCT FROM 'replace' THEN
-        PERFORM @.reject('max_wait', 'given along with on_duplicate replace');
+        PERFORM @.reject('max_wait', 'used together with on_duplicate=replace');
     END IF;
     IF @.parse_boolean('idempotent', options) AND NOT options ? 'id' THEN
-        PERFORM @.reject('idempotent', 'given along with id');
+        PERFORM @.reject('idempotent', 'used together with id');
     ELSIF options ? 'idempotent_for' AND NOT @.parse_boolean('idempotent', options) THEN
-        PERFORM @.reject('idempotent_for', 'given along with idempotent');
+        PERFORM @.reject('idempotent_for', 'used together with idempotent');
     ELSIF options->>'on_duplicate' IS DISTINCT FROM 'replace' THEN
         RETURN NULL;
     END IF;
@@ -113,14 +121,14 @@ END $$;
 CREATE OR REPLACE FUNCTION @.parse_time(value jsonb)
 RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
-    s text := value #>> '{}';
+    string text := value #>> '{}';
 BEGIN
     IF jsonb_typeof(value) <> 'string' THEN
         RETURN NULL;
-    ELSIF s ~ '^@[0-9]{1,11}(\.[0-9]+)?$' THEN
-        RETURN greatest(round(substr(s, 2)::numeric * 1000), 1);
-    ELSIF s ~* '^\d{4}-\d\d-\d\d[t ]\d\d:\d\d:\d\d(\.\d+)?(z|[+-]\d\d:\d\d)$' THEN
-        RETURN greatest(trunc(extract(epoch FROM s::timestamptz) * 1000), 1);
+    ELSIF string ~ '^@[0-9]{1,11}(\.[0-9]+)?$' THEN
+        RETURN greatest(round(substr(string, 2)::numeric * 1000), 1);
+    ELSIF string ~* '^\d{4}-\d\d-\d\d[t ]\d\d:\d\d:\d\d(\.\d+)?(z|[+-]\d\d:\d\d)$' THEN
+        RETURN greatest(trunc(extract(epoch FROM string::timestamptz) * 1000), 1);
     END IF;
     RETURN NULL;
 EXCEPTION WHEN data_exception THEN
@@ -128,147 +136,147 @@ EXCEPTION WHEN data_exception THEN
 END $$;
 
 -- Encodes a header field whose key differs for times and durations.
-CREATE OR REPLACE FUNCTION @.pack_deadline(name text, value jsonb, absolute text, relative text)
+CREATE OR REPLACE FUNCTION @.pack_deadline(name text, value jsonb, time_key text, duration_key text)
 RETURNS bytea LANGUAGE plpgsql AS $$
 DECLARE
-    at bigint := @.parse_time(value);
+    milliseconds bigint := @.parse_time(value);
 BEGIN
-    IF at IS NOT NULL THEN
-        RETURN @.pack_text(absolute) || @.pack_int(at);
+    IF milliseconds IS NOT NULL THEN
+        RETURN @.pack_text(time_key) || @.pack_int(milliseconds);
     END IF;
-    at := @.parse_duration(name, value, {MAX_SECONDS});
-    IF at = 0 THEN
+    milliseconds := @.parse_duration(name, value, {MAX_SECONDS});
+    IF milliseconds = 0 THEN
         PERFORM @.reject(name, 'seconds above 0, an RFC 3339 time or @SECONDS since 1970');
     END IF;
-    RETURN @.pack_text(relative) || @.pack_int(at);
+    RETURN @.pack_text(duration_key) || @.pack_int(milliseconds);
 END $$;
 
+-- The key is 'b' for a list of delays, or 'e' for the base and cap of an exponential backoff.
 CREATE OR REPLACE FUNCTION @.pack_backoff(value jsonb)
 RETURNS bytea LANGUAGE plpgsql AS $$
 DECLARE
     list jsonb := value;
-    letter text := 'b';
-    s text := value #>> '{}';
+    header_key text := 'b';
+    string text := value #>> '{}';
     packed bytea := '';
     entry jsonb;
 BEGIN
     IF jsonb_typeof(value) = 'string' THEN
-        IF s LIKE 'exponential:%' THEN
-            letter := 'e';
-            s := substr(s, 13);
+        IF string LIKE 'exponential:%' THEN
+            header_key := 'e';
+            string := substr(string, length('exponential:') + 1);
         END IF;
-        list := to_jsonb(string_to_array(replace(s, ' ', ''), ','));
+        list := to_jsonb(string_to_array(replace(string, ' ', ''), ','));
     ELSIF jsonb_typeof(value) = 'number' THEN
         list := jsonb_build_array(value);
     END IF;
     IF jsonb_typeof(list) <> 'array' OR jsonb_array_length(list) NOT BETWEEN 1 AND 16
-        OR (letter = 'e' AND jsonb_array_length(list) <> 2) THEN
+        OR (header_key = 'e' AND jsonb_array_length(list) <> 2) THEN
         PERFORM @.reject('backoff', 'seconds, a list of up to 16, or exponential:BASE,CAP');
     END IF;
-    IF letter = 'e' AND @.parse_duration('backoff', list->0, {MAX_SECONDS})
+    IF header_key = 'e' AND @.parse_duration('backoff', list->0, {MAX_SECONDS})
         > @.parse_duration('backoff', list->1, {MAX_SECONDS}) THEN
-        PERFORM @.reject('backoff', 'exponential:BASE,CAP with a CAP that is not below BASE');
+        PERFORM @.reject('backoff', 'exponential:BASE,CAP with CAP >= BASE');
     END IF;
     FOR entry IN SELECT * FROM jsonb_array_elements(list) LOOP
         packed := packed || @.pack_int(@.parse_duration('backoff', entry, {MAX_SECONDS}));
     END LOOP;
-    RETURN @.pack_text(letter) || @.pack_count(jsonb_array_length(list), 144, '\xdc') || packed;
+    RETURN @.pack_text(header_key) || @.pack_array_start(jsonb_array_length(list)) || packed;
 END $$;
 
 CREATE OR REPLACE FUNCTION @.pack_context(value jsonb)
 RETURNS bytea LANGUAGE plpgsql AS $$
 DECLARE
-    k text;
-    v jsonb;
-    n int := 0;
+    entry_key text;
+    entry_value jsonb;
+    entry_count int := 0;
     bytes int := 0;
     packed bytea := '';
 BEGIN
     IF jsonb_typeof(value) <> 'object' THEN
         PERFORM @.reject('context', 'an object of strings');
     END IF;
-    FOR k, v IN SELECT * FROM jsonb_each(value) LOOP
-        IF jsonb_typeof(v) <> 'string' OR k = '' THEN
+    FOR entry_key, entry_value IN SELECT * FROM jsonb_each(value) LOOP
+        IF jsonb_typeof(entry_value) <> 'string' OR entry_key = '' THEN
             PERFORM @.reject('context', 'an object of strings');
         END IF;
-        n := n + 1;
-        bytes := bytes + octet_length(convert_to(k, 'UTF8')) + octet_length(convert_to(v #>> '{}',
-            'UTF8'));
+        entry_count := entry_count + 1;
+        bytes := bytes + octet_length(convert_to(entry_key || (entry_value #>> '{}'), 'UTF8'));
         IF bytes > 8192 THEN
-            PERFORM @.reject('context', 'at max_value 8192 bytes together');
+            PERFORM @.reject('context', 'at most 8192 bytes in total');
         END IF;
-        packed := packed || @.pack_text(k) || @.pack_text(v #>> '{}');
+        packed := packed || @.pack_text(entry_key) || @.pack_text(entry_value #>> '{}');
     END LOOP;
-    RETURN CASE WHEN n = 0 THEN NULL
-        ELSE @.pack_text('c') || @.pack_count(n, 128, '\xde') || packed END;
+    RETURN CASE WHEN entry_count = 0 THEN NULL
+        ELSE @.pack_text('c') || @.pack_map_start(entry_count) || packed END;
 END $$;
 
 -- Encodes the protocol version, the body format and the options. NULL is the default header.
--- With a unique key, the retention flags come first and have a fixed size (driver/retention_flags.h).
+-- With a unique key, the retention flags come first and have a fixed size (see
+-- driver/retention_flags.h). \xc2 is false and \xc3 is true.
 CREATE OR REPLACE FUNCTION @.pack_header(is_json boolean, options jsonb)
 RETURNS bytea LANGUAGE plpgsql AS $$
 DECLARE
-    parts bytea[] := '{}';
+    fields bytea[] := '{}';
     packed bytea := '';
-    part bytea;
+    field bytea;
     deduplicate_ms bigint;
-    n int := 0;
+    field_count int := 0;
 BEGIN
     IF options ? 'tries' THEN
-        parts := parts || (@.pack_text('t')
+        fields := fields || (@.pack_text('t')
             || @.pack_int(@.parse_integer('tries', options->'tries', 0, 1000000)));
     END IF;
     IF options ? 'timeout' THEN
-        parts := parts ||
-            (@.pack_text('o')
-                || @.pack_int(@.parse_duration('timeout', options->'timeout', 31536000)));
+        fields := fields || (@.pack_text('o')
+            || @.pack_int(@.parse_duration('timeout', options->'timeout', 31536000)));
     END IF;
     IF options ? 'backoff' THEN
-        parts := parts || @.pack_backoff(options->'backoff');
+        fields := fields || @.pack_backoff(options->'backoff');
     END IF;
     IF options ? 'retry_until' THEN
-        parts := parts || @.pack_deadline('retry_until', options->'retry_until', 'r', 'R');
+        fields := fields || @.pack_deadline('retry_until', options->'retry_until', 'r', 'R');
     END IF;
     IF options ? 'expires' THEN
-        parts := parts || @.pack_deadline('expires', options->'expires', 'x', 'X');
+        fields := fields || @.pack_deadline('expires', options->'expires', 'x', 'X');
     END IF;
     IF options ? 'on_expire' THEN
         IF options->>'on_expire' IS NULL OR options->>'on_expire' NOT IN ('dead', 'drop') THEN
             PERFORM @.reject('on_expire', 'dead or drop');
         END IF;
         IF options->>'on_expire' = 'drop' THEN
-            parts := parts || (@.pack_text('d') || '\xc3'::bytea);
+            fields := fields || (@.pack_text('d') || '\xc3'::bytea);
         END IF;
     END IF;
     IF @.parse_boolean('track', options) AND NOT options ? 'unique' THEN
-        parts := parts || (@.pack_text('k') || '\xc3'::bytea);
+        fields := fields || (@.pack_text('k') || '\xc3'::bytea);
     END IF;
     IF options->>'unique_scope' = 'until_started' THEN
-        parts := parts || (@.pack_text('s') || '\xc3'::bytea);
+        fields := fields || (@.pack_text('s') || '\xc3'::bytea);
     END IF;
     deduplicate_ms := CASE WHEN options ? 'idempotent_for' THEN
         @.parse_duration('idempotent_for', options->'idempotent_for', {MAX_SECONDS})
         WHEN @.parse_boolean('idempotent', options) THEN 3600000 ELSE 0 END;
     IF options ? 'unique' THEN
-        parts := ARRAY[@.pack_text('i') || '\xd3'::bytea || int8send(deduplicate_ms),
+        fields := ARRAY[@.pack_text('i') || '\xd3'::bytea || int8send(deduplicate_ms),
             @.pack_text('k') ||
             CASE WHEN @.parse_boolean('track', options) THEN '\xc3'::bytea ELSE '\xc2' END]
-                || parts;
+                || fields;
     ELSIF deduplicate_ms > 0 THEN
-        parts := parts || (@.pack_text('i') || @.pack_int(deduplicate_ms));
+        fields := fields || (@.pack_text('i') || @.pack_int(deduplicate_ms));
     END IF;
     IF options ? 'context' THEN
-        parts := parts || @.pack_context(options->'context');
+        fields := fields || @.pack_context(options->'context');
     END IF;
-    FOREACH part IN ARRAY parts LOOP
-        IF part IS NOT NULL THEN
-            packed := packed || part;
-            n := n + 1;
+    FOREACH field IN ARRAY fields LOOP
+        IF field IS NOT NULL THEN
+            packed := packed || field;
+            field_count := field_count + 1;
         END IF;
     END LOOP;
-    IF n = 0 THEN
+    IF field_count = 0 THEN
         RETURN CASE WHEN is_json THEN '\x016a'::bytea END;
     END IF;
     RETURN CASE WHEN is_json THEN '\x016a'::bytea ELSE '\x016d'::bytea END
-        || @.pack_count(n, 128, '\xde') || packed;
+        || @.pack_map_start(field_count) || packed;
 END $$;

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Maintenance in bounded steps. Everything due up to `due_mark` has been handled before.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- Workers could not renew while the server was down, so they get one lease after it starts.
 CREATE OR REPLACE FUNCTION @.rescue_time(lease_expires_at bigint, lease bigint) RETURNS bigint
@@ -55,7 +57,7 @@ BEGIN
 END $$;
 
 -- Makes a worker's jobs ready again and returns their number. A job counts as crashed if it was
--- running, or if it has now been lost max_stalls times in a row (0 for no limit).
+-- running, or if it has now stalled max_stalls times in a row (0 for no limit).
 CREATE OR REPLACE FUNCTION @.rescue(
     worker_key int, max_jobs bigint, max_stalls bigint, crash_entry bytea, now_ms bigint
 ) RETURNS bigint LANGUAGE plpgsql AS $$
@@ -106,6 +108,8 @@ END $$;
 CREATE OR REPLACE FUNCTION @.rescue_orphans(max_jobs bigint, now_ms bigint) RETURNS bigint
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
+    worker_retention_ms CONSTANT int := 3600000;
+    listener_retention_ms CONSTANT int := 60000;
     worker_key int := -1;
     has_record boolean;
     total bigint := 0;
@@ -121,10 +125,11 @@ BEGIN
         END IF;
     END LOOP;
     DELETE FROM @.worker w WHERE w.key = ANY (ARRAY(
-        SELECT x.key FROM @.worker x WHERE x.lease_expires_at < now_ms - 3600000 - x.lease
+        SELECT x.key FROM @.worker x
+        WHERE x.lease_expires_at < now_ms - worker_retention_ms - x.lease
             AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.worker = x.key OFFSET 0)
         FOR UPDATE SKIP LOCKED));
-    DELETE FROM @.listener l WHERE l.expires_at < now_ms - 60000;
+    DELETE FROM @.listener l WHERE l.expires_at < now_ms - listener_retention_ms;
     RETURN total;
 END $$;
 
@@ -143,6 +148,7 @@ BEGIN
     PERFORM @.free_capacity(q, count(*)) FROM unnest(dead_job_queues) q GROUP BY q;
 END $$;
 
+-- Promotes due jobs, rescues the jobs of expired workers and purges expired jobs.
 -- The history entry of a crash is entry_head, the length-prefixed worker id, and entry_tail.
 CREATE OR REPLACE FUNCTION @.maintain(
     max_jobs bigint, max_stalls bigint, may_rescue boolean, entry_head bytea, entry_tail bytea,

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Per-minute metrics.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- `all_counters` is the concatenation of one metric.counters array per minute and queue.
 CREATE OR REPLACE FUNCTION @.add_metrics(minutes bigint[], queues text[], all_counters bigint[])

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Notifications and polling. wait.c and wakeup.c describe the protocol.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- A full notification queue would fail the commit, so stop well before that.
 CREATE OR REPLACE FUNCTION @.notify(payload text) RETURNS void LANGUAGE plpgsql AS $$

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Storing jobs. `result` is a PUSH_* code, and `owner_id` is the job that owns the unique key.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- `due` is 0 for now, a time, or a negated delay.
 CREATE OR REPLACE FUNCTION @.resolve_due(due bigint, now_ms bigint) RETURNS bigint
@@ -244,8 +246,8 @@ CREATE OR REPLACE FUNCTION @.push_message(
     header bytea, body bytea, max_wait bigint, idempotent bigint, OUT id text, OUT result text
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
-    pushed record := @.push_single(message_id, queue, name, version, 9 - priority, due, key,
-        header, body, max_wait, always_notify => true);
+    pushed record := @.push_single(message_id, queue, name, version, {TOP_PRIORITY} - priority,
+        due, key, header, body, max_wait, always_notify => true);
 BEGIN
     id := coalesce(pushed.owner_id, message_id);
     result := CASE pushed.result

@@ -1,48 +1,53 @@
 -- SPDX-License-Identifier: MIT
 --
 -- push(), the documented function for pushing in the application's own transaction.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
--- Rejects payloads that a worker could not decode.
+-- Rejects payloads that a worker could not decode. Each check starts with a cheap test of the
+-- serialized value, which rules it out for most payloads.
 CREATE OR REPLACE FUNCTION @.check_json(value jsonb)
 RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
-    s text := value::text;
+    serialized text := value::text;
     number numeric;
-    k text;
-    v jsonb;
+    tag text;
+    tagged jsonb;
 BEGIN
-    IF s ~ '[0-9]{19}' THEN
+    IF serialized ~ '[0-9]{19}' THEN
         FOR number IN SELECT (x #>> '{}')::numeric
             FROM jsonb_path_query(value, 'strict $.** ? ((@).type() == "number")') x
         LOOP
             IF scale(number) = 0
                 AND (number < -9223372036854775808 OR number > 18446744073709551615) THEN
-                PERFORM @.reject('payload', 'without integers beyond 64 bits');
+                PERFORM @.reject('payload', 'free of integers wider than 64 bits');
             ELSIF abs(number) >= 1.797693134862315808e308 THEN
-                PERFORM @.reject('payload', 'without numbers beyond what a double holds');
+                PERFORM @.reject('payload', 'free of numbers outside the range of a double');
             END IF;
         END LOOP;
     END IF;
-    IF length(s) > 128 AND jsonb_path_exists(value,
+    IF length(serialized) > 128 AND jsonb_path_exists(value,
         'strict $.**{64 to last} ? ((@).type() == "object" || (@).type() == "array")') THEN
-        PERFORM @.reject('payload', 'at max_value 64 lists and maps inside one another');
+        PERFORM @.reject('payload', 'nested at most 64 levels deep');
     END IF;
-    IF strpos(s, '"$') > 0 THEN
-        FOR k, v IN SELECT e.key, e.value
+    IF strpos(serialized, '"$') > 0 THEN
+        FOR tag, tagged IN SELECT e.key, e.value
             FROM jsonb_path_query(value, 'strict $.** ? ((@).type() == "object")') x,
                 jsonb_each(x) e
             WHERE (SELECT count(*) FROM jsonb_object_keys(x)) = 1
                 AND e.key IN ('$bytes', '$time', '$double', '$map')
         LOOP
-            IF NOT (CASE k
-                WHEN '$bytes' THEN jsonb_typeof(v) = 'string'
-                    AND v #>> '{}' ~ '^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$'
-                WHEN '$time' THEN @.parse_time(v) IS NOT NULL AND v #>> '{}' !~ '^@'
-                WHEN '$double' THEN v IN ('"NaN"', '"Infinity"', '"-Infinity"')
-                ELSE jsonb_typeof(v) = 'array' AND NOT jsonb_path_exists(v,
+            IF NOT (CASE tag
+                WHEN '$bytes' THEN jsonb_typeof(tagged) = 'string'
+                    AND tagged #>> '{}'
+                        ~ '^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$'
+                WHEN '$time' THEN @.parse_time(tagged) IS NOT NULL AND tagged #>> '{}' !~ '^@'
+                WHEN '$double' THEN tagged IN ('"NaN"', '"Infinity"', '"-Infinity"')
+                ELSE jsonb_typeof(tagged) = 'array' AND NOT jsonb_path_exists(tagged,
                     'strict $[*] ? ((@).type() != "array" || (@).size() != 2)')
             END) THEN
-                PERFORM @.reject('payload', 'valid in its tagged value {"' || k || '": ...}');
+                PERFORM @.reject(
+                    'the tagged value {"' || tag || '": ...} in payload', 'well-formed');
             END IF;
         END LOOP;
     END IF;
@@ -51,60 +56,63 @@ END $$;
 -- Generates a UUIDv7.
 CREATE OR REPLACE FUNCTION @.new_id()
 RETURNS text LANGUAGE sql VOLATILE AS $$
-    SELECT substr(t, 1, 8) || '-' || substr(t, 9, 4) || '-7' || substr(m, 1, 3) || '-' ||
-        substr('89ab', 1 + get_byte(decode(substr(m, 4, 2), 'hex'), 0) % 4, 1) || substr(m, 6, 3)
-            || '-' ||
-        substr(m, 9, 12)
-    FROM (SELECT lpad(to_hex(@.now_ms()), 12, '0') AS t,
+    SELECT concat_ws('-', substr(time_hex, 1, 8), substr(time_hex, 9, 4),
+        '7' || substr(random_hex, 1, 3),
+        substr('89ab', 1 + get_byte(decode(substr(random_hex, 4, 2), 'hex'), 0) % 4, 1)
+            || substr(random_hex, 6, 3),
+        substr(random_hex, 9, 12))
+    FROM (SELECT lpad(to_hex(@.now_ms()), 12, '0') AS time_hex,
         md5(random()::text || random()::text || clock_timestamp()::text || pg_backend_pid()::text ||
-            pg_postmaster_start_time()::text) AS m) x
+            pg_postmaster_start_time()::text) AS random_hex) parts
 $$;
 
-CREATE OR REPLACE FUNCTION @.check_label(name text, value text, max_value int)
+CREATE OR REPLACE FUNCTION @.check_label(name text, value text, max_bytes int)
 RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    IF value IS NULL OR octet_length(convert_to(value, 'UTF8')) NOT BETWEEN 1 AND max_value
+    IF value IS NULL OR octet_length(convert_to(value, 'UTF8')) NOT BETWEEN 1 AND max_bytes
         OR value ~ '[\u0001-\u001f\u007f-\u009f]' THEN
-        PERFORM @.reject(name, '1 to ' || max_value || ' bytes without control characters');
+        PERFORM @.reject(name, '1 to ' || max_bytes || ' bytes without control characters');
     END IF;
 END $$;
 
 -- Validates the arguments of push() and stores the job.
 CREATE OR REPLACE FUNCTION @.push_body(
-    queue text, name text, is_json boolean, body bytea, given jsonb, OUT id text, OUT result text
+    queue text, name text, is_json boolean, body bytea, raw_options jsonb,
+    OUT id text, OUT result text
 ) LANGUAGE plpgsql AS $$
 DECLARE
-    options jsonb := jsonb_strip_nulls(coalesce(given, '{}'));
+    options jsonb := jsonb_strip_nulls(coalesce(raw_options, '{}'));
     now_ms bigint := @.now_ms();
     due bigint := 0;
     unknown text;
     key text;
-    r record;
+    pushed record;
 BEGIN
     IF jsonb_typeof(options) <> 'object' THEN
         PERFORM @.reject('options', 'an object');
     END IF;
-    SELECT k INTO unknown FROM jsonb_object_keys(given) k
-    WHERE k NOT IN ('delay', 'at', 'priority', 'id', 'version', 'unique', 'tries', 'timeout',
-        'backoff', 'context', 'retry_until', 'expires', 'on_expire', 'track', 'unique_scope',
-        'on_duplicate', 'max_wait', 'idempotent', 'idempotent_for') LIMIT 1;
+    SELECT option_name INTO unknown FROM jsonb_object_keys(raw_options) option_name
+    WHERE option_name NOT IN ('delay', 'at', 'priority', 'id', 'version', 'unique', 'tries',
+        'timeout', 'backoff', 'context', 'retry_until', 'expires', 'on_expire', 'track',
+        'unique_scope', 'on_duplicate', 'max_wait', 'idempotent', 'idempotent_for') LIMIT 1;
     IF FOUND THEN
         RAISE EXCEPTION 'jobqueue: unknown option "%" (allowed: delay, at, priority, id, '
             'version, unique, tries, timeout, backoff, context, retry_until, expires, on_expire, '
             'track, unique_scope, on_duplicate, max_wait, idempotent, idempotent_for)',
-            unknown USING ERRCODE = '22023';
+            unknown USING ERRCODE = 'invalid_parameter_value';
     END IF;
     PERFORM @.check_label('queue', queue, 128);
     IF queue ~ '^[ \u00a0\u2003\u3000]|[ \u00a0\u2003\u3000]$' OR strpos(queue, ',') > 0 THEN
-        PERFORM @.reject('queue', 'without commas, leading or trailing spaces');
+        PERFORM @.reject('queue', 'free of commas and of leading or trailing spaces');
     END IF;
     PERFORM @.check_label('name', name, 255);
     IF length(body) > 67108864 THEN
-        PERFORM @.reject('payload', 'at max_value 67108864 bytes');
+        PERFORM @.reject('payload', 'at most 67108864 bytes');
     END IF;
     id := coalesce(options->>'id', @.new_id());
     IF id !~ '^[A-Za-z0-9][A-Za-z0-9_.:-]{0,127}$' THEN
-        PERFORM @.reject('id', '1 to 128 of A-Z a-z 0-9 _ . : - and begin with a letter or digit');
+        PERFORM @.reject('id',
+            '1 to 128 characters from A-Z a-z 0-9 _ . : - and begin with a letter or digit');
     END IF;
     key := options->>'unique';
     IF octet_length(convert_to(key, 'UTF8')) NOT BETWEEN 1 AND 255
@@ -112,7 +120,7 @@ BEGIN
         PERFORM @.reject('unique', 'a string of 1 to 255 bytes');
     END IF;
     IF options ? 'delay' AND options ? 'at' THEN
-        PERFORM @.reject('at', 'given without delay');
+        PERFORM @.reject('at', 'used without delay');
     END IF;
     IF options ? 'delay' THEN
         due := -@.parse_duration('delay', options->'delay', {MAX_SECONDS});
@@ -126,20 +134,21 @@ BEGIN
                 'an RFC 3339 time or @SECONDS since 1970, within ten years from now');
         END IF;
     END IF;
-    SELECT * INTO r FROM @.push_message(id, queue, name,
+    SELECT * INTO pushed FROM @.push_message(id, queue, name,
         CASE WHEN options ? 'version'
             THEN @.parse_integer('version', options->'version', 1, 2147483647)
             ELSE 1 END,
         CASE WHEN options ? 'priority'
-            THEN @.parse_integer('priority', options->'priority', 0, 9) ELSE 0 END,
+            THEN @.parse_integer('priority', options->'priority', 0, {TOP_PRIORITY}) ELSE 0 END,
         due, convert_to(key, 'UTF8'), @.pack_header(is_json, options), body,
         @.check_unique(options), @.parse_boolean('idempotent', options)::int::bigint);
-    result := CASE WHEN r.result = 'conflict' AND r.id <> id AND options->>'on_duplicate' = 'error'
-        THEN 'duplicate' ELSE r.result END;
-    id := r.id;
+    result := CASE
+        WHEN pushed.result = 'conflict' AND pushed.id <> id AND options->>'on_duplicate' = 'error'
+        THEN 'duplicate' ELSE pushed.result END;
+    id := pushed.id;
 END $$;
 
--- `result` is stored, held, replaced, full or duplicate. See doc/operations/postgresql.md.
+-- `result` is stored, conflict, replaced, full or duplicate. See doc/operations/postgresql.md.
 CREATE OR REPLACE FUNCTION @.push(
     queue text, name text, payload jsonb, options jsonb DEFAULT '{}', OUT id text, OUT result text
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp SET standard_conforming_strings = on AS $$

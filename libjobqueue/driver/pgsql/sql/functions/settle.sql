@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Settling reserved jobs.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- Locks a reservation until the transaction ends. Returns false if the worker has lost it.
 CREATE OR REPLACE FUNCTION @.lock_reservation(worker_id text, job_seq bigint, job_nonce bigint)

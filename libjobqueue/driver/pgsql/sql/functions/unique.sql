@@ -5,9 +5,11 @@
 -- A reserved owner cannot be replaced, so the new job becomes its successor. The push updates the
 -- owner's row. A concurrent settlement therefore waits and then sees the successor, or fails with
 -- a serialization error.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
--- The retention flags are at fixed offsets in the header (driver/retention_flags.h): bytes 7 to 14 hold
--- the deduplication window, and byte 17 holds `track`.
+-- The retention flags are at fixed offsets in the header (driver/retention_flags.h): bytes 7 to 14
+-- hold the deduplication window, and byte 17 holds `track`.
 CREATE OR REPLACE FUNCTION @.has_retention_flags(header bytea) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT substr(header, 4, 3) = decode('a169d3', 'hex')

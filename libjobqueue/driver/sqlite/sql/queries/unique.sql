@@ -32,7 +32,8 @@ WHERE seq = :seq;
 -- Lets a retry of an idempotent push find the job that it replaced, whose id is the alias's body.
 -- params: replaced_seq, push_id, deduplicate_ms
 INSERT INTO jobqueue_job (
-    queue, state, rank, version, available_at, enqueued_at, deadline_base, keep_until, id, name, body
+    queue, state, rank, version, available_at, enqueued_at, deadline_base, keep_until, id, name,
+    body
 )
 SELECT queue, {DONE}, rank, version, available_at, enqueued_at, enqueued_at,
     available_at + :deduplicate_ms, :push_id, name, CAST(id AS BLOB)

@@ -3,7 +3,6 @@
  * Opens a connection. The driver tries each host itself with a separate deadline, because libpq's
  * asynchronous connect would wait forever for an unresponsive host.
  */
-#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,10 +10,9 @@
 
 #include "driver/pgsql/pgsql.h"
 #include "util/clock.h"
-#include "util/error.h"
 #include "util/str.h"
 
-enum { MIN_SERVER = 120000, OPTIONS = 128, HOST_MAX = 256, FIRST_PASS_MS = 2000 };
+enum { MIN_SERVER_VERSION = 120000, MAX_OPTIONS = 128, HOST_MAX = 256, FIRST_PASS_MS = 2000 };
 
 /* Common libpq options, for spelling suggestions. */
 const char *const jobq__pgsql_client_options[] = {
@@ -44,33 +42,33 @@ const char *const jobq__pgsql_client_options[] = {
 bool jobq__pgsql_accepts_option(const char *name)
 {
     static const char *const reserved[] = {"client_encoding", "replication", "connect_timeout"};
-    PQconninfoOption *options;
+    PQconninfoOption *known;
     bool found = false;
 
     for (size_t i = 0; i < sizeof(reserved) / sizeof(reserved[0]); i++)
         if (strcmp(name, reserved[i]) == 0)
             return false;
-    options = PQconndefaults();
-    for (const PQconninfoOption *o = options; o && o->keyword && !found; o++)
-        found = strcmp(o->keyword, name) == 0;
-    PQconninfoFree(options);
+    known = PQconndefaults();
+    for (size_t i = 0; known && known[i].keyword && !found; i++)
+        found = strcmp(known[i].keyword, name) == 0;
+    PQconninfoFree(known);
     return found;
 }
 
 /* ---- libpq options --------------------------------------------------------------------------- */
 
 typedef struct {
-    const char *names[OPTIONS + 1], *values[OPTIONS + 1];
-    int n;
-} options;
+    const char *names[MAX_OPTIONS + 1], *values[MAX_OPTIONS + 1];
+    int count;
+} option_list;
 
 /* If a name occurs twice, libpq uses the later value. */
-static void add(options *o, const char *name, const char *value)
+static void add_option(option_list *list, const char *name, const char *value)
 {
-    if (!value || o->n >= OPTIONS)
+    if (!value || list->count >= MAX_OPTIONS)
         return;
-    o->names[o->n] = name;
-    o->values[o->n++] = value;
+    list->names[list->count] = name;
+    list->values[list->count++] = value;
 }
 
 static const char *find_option(const jobq_driver_config *config, const char *name)
@@ -109,39 +107,39 @@ static int check_sslmode(const jobq_driver_config *config)
                                   sslmode);
 }
 
-static void add_tls(options *o, const jobq_driver_config *config)
+static void add_tls_options(option_list *list, const jobq_driver_config *config)
 {
     const char *sslmode = required_sslmode(config);
 
-    add(o, "sslmode", sslmode);
+    add_option(list, "sslmode", sslmode);
     /* Given a root certificate, libpq verifies the chain even with sslmode=require. */
-    add(o, "sslrootcert", sslmode && strcmp(sslmode, "require") != 0 ? config->ca : NULL);
-    add(o, "sslcert", config->cert);
-    add(o, "sslkey", config->key);
+    add_option(list, "sslrootcert", sslmode && strcmp(sslmode, "require") != 0 ? config->ca : NULL);
+    add_option(list, "sslcert", config->cert);
+    add_option(list, "sslkey", config->key);
 }
 
-static void add_all(options *o, const jobq_driver_config *config, const char *host,
-                    const char *port, bool several)
+static void add_all_options(option_list *list, const jobq_driver_config *config, const char *host,
+                            const char *port, bool multiple_hosts)
 {
     const char *path = config->path.p;
 
-    add(o, "fallback_application_name", "jobqueue");
+    add_option(list, "fallback_application_name", "jobqueue");
     /* Detect a half-open connection sooner if there is another host to fail over to. */
-    add(o, "keepalives_idle", several ? "2" : "30");
-    add(o, "keepalives_interval", several ? "1" : "10");
-    add(o, "keepalives_count", "3");
-    add(o, "user", config->user.n ? config->user.p : NULL);
-    add(o, "password", config->password.p);
+    add_option(list, "keepalives_idle", multiple_hosts ? "2" : "30");
+    add_option(list, "keepalives_interval", multiple_hosts ? "1" : "10");
+    add_option(list, "keepalives_count", "3");
+    add_option(list, "user", config->user.n ? config->user.p : NULL);
+    add_option(list, "password", config->password.p);
     if (path && path[0] == '/') /* postgresql:///name */
         path++;
-    add(o, "dbname", path && path[0] ? path : NULL);
-    add(o, "target_session_attrs", several ? "read-write" : NULL);
+    add_option(list, "dbname", path && path[0] ? path : NULL);
+    add_option(list, "target_session_attrs", multiple_hosts ? "read-write" : NULL);
     for (size_t i = 0; i < config->extra_count; i++)
-        add(o, config->extra[i].name, config->extra[i].value);
-    add(o, "host", host[0] ? host : NULL);
-    add(o, "port", port[0] ? port : NULL);
-    add_tls(o, config);
-    add(o, "client_encoding", "UTF8");
+        add_option(list, config->extra[i].name, config->extra[i].value);
+    add_option(list, "host", host[0] ? host : NULL);
+    add_option(list, "port", port[0] ? port : NULL);
+    add_tls_options(list, config);
+    add_option(list, "client_encoding", "UTF8");
 }
 
 /* ---- hosts ----------------------------------------------------------------------------------- */
@@ -180,20 +178,21 @@ static jobq_slice list_item(const char *list, size_t index)
 /* Parses one item of a host list: "h", "h:1" or "[::1]:1". */
 static void parse_endpoint(const char *p, size_t n, endpoint *out)
 {
-    const char *close = n && p[0] == '[' ? memchr(p, ']', n) : NULL;
-    const char *colon = memchr(close ? close : p, ':', n - (size_t)((close ? close : p) - p));
-    size_t host_n = close ? (size_t)(close - p) - 1 : colon ? (size_t)(colon - p) : n;
+    const char *bracket = n && p[0] == '[' ? memchr(p, ']', n) : NULL;
+    const char *colon =
+        memchr(bracket ? bracket : p, ':', n - (size_t)((bracket ? bracket : p) - p));
+    size_t host_length = bracket ? (size_t)(bracket - p) - 1 : colon ? (size_t)(colon - p) : n;
 
-    snprintf(out->host, sizeof(out->host), "%.*s", (int)host_n, close ? p + 1 : p);
+    snprintf(out->host, sizeof(out->host), "%.*s", (int)host_length, bracket ? p + 1 : p);
     if (colon)
         snprintf(out->port, sizeof(out->port), "%.*s", (int)(n - (size_t)(colon - p) - 1),
                  colon + 1);
 }
 
-static void get_endpoint(const jobq_driver_config *config, size_t which, endpoint *out)
+static void get_endpoint(const jobq_driver_config *config, size_t index, endpoint *out)
 {
     const char *ports = find_option(config, "port");
-    const jobq_slice host = list_item(host_list(config), which);
+    const jobq_slice host = list_item(host_list(config), index);
 
     memset(out, 0, sizeof(*out));
     if (config->port && !ports)
@@ -207,7 +206,7 @@ static void get_endpoint(const jobq_driver_config *config, size_t which, endpoin
     else
         parse_endpoint(host.p, host.n, out);
     if (ports) {
-        const jobq_slice port = list_item(ports, which);
+        const jobq_slice port = list_item(ports, index);
 
         snprintf(out->port, sizeof(out->port), "%.*s", (int)port.n, (const char *)port.p);
     }
@@ -227,22 +226,6 @@ static void on_notice(void *payload, const PGresult *notice)
     store->broken |= state && strncmp(state, "57P", 3) == 0;
 }
 
-/* 0 or JOBQ_ETIMEOUT. */
-static int wait_socket(PGconn *conn, bool writing, int64_t deadline_us)
-{
-    for (;;) {
-        int64_t left_us = deadline_us - jobq__clock_mono_us();
-        struct pollfd fd = {.fd = PQsocket(conn), .events = writing ? POLLOUT : POLLIN};
-        int n;
-
-        if (left_us <= 0)
-            return JOBQ_ETIMEOUT;
-        n = poll(&fd, 1, (int)(left_us / 1000 < 60000 ? left_us / 1000 + 1 : 60000));
-        if (n > 0 || (n < 0 && errno != EINTR))
-            return 0;
-    }
-}
-
 static int await_connection(PGconn *conn, int64_t deadline_us)
 {
     PostgresPollingStatusType status = PGRES_POLLING_WRITING;
@@ -250,24 +233,24 @@ static int await_connection(PGconn *conn, int64_t deadline_us)
     if (PQstatus(conn) == CONNECTION_BAD)
         return JOBQ_ECONNECT;
     while (status == PGRES_POLLING_READING || status == PGRES_POLLING_WRITING) {
-        int rc = wait_socket(conn, status == PGRES_POLLING_WRITING, deadline_us);
+        const short events = status == PGRES_POLLING_WRITING ? POLLOUT : POLLIN;
 
-        if (rc < 0)
-            return rc;
+        if (jobq__pgsql_wait_socket(conn, events, deadline_us) == JOBQ_ETIMEOUT)
+            return JOBQ_ETIMEOUT;
         status = PQconnectPoll(conn);
     }
     return status == PGRES_POLLING_OK ? 0 : JOBQ_ECONNECT;
 }
 
-static int dial_endpoint(pgsql_store *store, const endpoint *where, bool several,
+static int dial_endpoint(pgsql_store *store, const endpoint *address, bool multiple_hosts,
                          int64_t timeout_ms)
 {
-    options o = {.n = 0};
+    option_list list = {.count = 0};
     PGconn *conn;
     int rc;
 
-    add_all(&o, store->config, where->host, where->port, several);
-    conn = PQconnectStartParams(o.names, o.values, 0);
+    add_all_options(&list, store->config, address->host, address->port, multiple_hosts);
+    conn = PQconnectStartParams(list.names, list.values, 0);
     if (!conn)
         return jobq__error_nomem();
     PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);
@@ -280,8 +263,8 @@ static int dial_endpoint(pgsql_store *store, const endpoint *where, bool several
     }
     if (rc == JOBQ_ETIMEOUT)
         rc = jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "postgresql", 0,
-                                    "postgresql: %s does not answer within %lld ms",
-                                    where->host[0] ? where->host : "the server",
+                                    "postgresql: cannot connect to %s: no response within %lld ms",
+                                    address->host[0] ? address->host : "the server",
                                     (long long)timeout_ms);
     else
         rc = jobq__pgsql_dial_error(PQerrorMessage(conn), PQconnectionNeedsPassword(conn));
@@ -293,32 +276,32 @@ static int check_server(pgsql_store *store)
 {
     int version = PQserverVersion(store->conn);
 
-    if (version >= MIN_SERVER)
+    if (version >= MIN_SERVER_VERSION)
         return 0;
     return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", version,
-                                  "postgresql: the server is version %d.%d, 12 or newer is needed",
+                                  "postgresql: PostgreSQL 12 or newer is required, found %d.%d",
                                   version / 10000, version / 100 % 100);
 }
 
 int jobq__pgsql_dial(pgsql_store *store)
 {
     size_t n = count_hosts(store->config);
-    const bool several = strchr(host_list(store->config), ',') != NULL;
+    const bool multiple_hosts = strchr(host_list(store->config), ',') != NULL;
     /* A short first pass keeps a frozen host from delaying the connection to a healthy one. */
-    const size_t quick_attempts = n > 1 && store->connect_ms > FIRST_PASS_MS ? n : 0;
+    const size_t quick_attempts = n > 1 && store->connect_timeout_ms > FIRST_PASS_MS ? n : 0;
     int rc = check_sslmode(store->config);
 
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < quick_attempts + n; i++) {
-        size_t which = (store->host + i) % n;
-        endpoint where;
+        size_t index = (store->host_index + i) % n;
+        endpoint address;
 
-        get_endpoint(store->config, which, &where);
-        rc = dial_endpoint(store, &where, several,
-                           i < quick_attempts ? FIRST_PASS_MS : store->connect_ms);
+        get_endpoint(store->config, index, &address);
+        rc = dial_endpoint(store, &address, multiple_hosts,
+                           i < quick_attempts ? FIRST_PASS_MS : store->connect_timeout_ms);
         if (rc == 0) {
-            store->host = which;
+            store->host_index = index;
             break;
         }
     }

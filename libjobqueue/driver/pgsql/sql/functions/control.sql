@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pausing, restarting, cancelling, clearing, and retrying or deleting dead jobs.
--- Results are 0 or an error code of the library.
+-- Pausing, restarting, cancelling and clearing.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 CREATE OR REPLACE FUNCTION @.notify_control(is_restart boolean) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -11,11 +12,12 @@ BEGIN
     PERFORM @.notify({NOTIFY_CONTROL});
 END $$;
 
--- Applies a CONTROL_* action and returns the resulting state. An empty name means all queues.
+-- Applies a CONTROL_* action and returns the resulting state, with one row per pause. An empty
+-- name means all queues.
 CREATE OR REPLACE FUNCTION @.set_control(
-    action bigint, queue_name text, ttl bigint,
-    OUT now_ms bigint, OUT control_version bigint, OUT generation bigint,
-    OUT paused_queues text[], OUT paused_until bigint[]
+    action bigint, queue_name text, ttl bigint
+) RETURNS TABLE (
+    now_ms bigint, control_version bigint, generation bigint, paused_queue text, paused_until bigint
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
     now_ms := @.now_ms();
@@ -31,11 +33,12 @@ BEGIN
         DELETE FROM @.pause p WHERE p.queue = queue_name;
     END IF;
     SELECT c.version, c.generation INTO control_version, generation FROM @.control c;
-    SELECT array_agg(p.queue ORDER BY p.queue), array_agg(p.until ORDER BY p.queue)
-    INTO paused_queues, paused_until FROM @.pause p WHERE p.until = 0 OR p.until > now_ms;
+    RETURN QUERY SELECT now_ms, control_version, generation, p.queue, p.until
+    FROM (SELECT) one_row LEFT JOIN @.pause p ON p.until = 0 OR p.until > now_ms ORDER BY p.queue;
 END $$;
 
--- Buries a waiting job. For a reserved job it records the request and returns EEXISTS.
+-- Marks a waiting job as dead and returns 0. For a reserved job it records the request and returns
+-- EEXISTS. The loop repeats while the job is moving between these states.
 CREATE OR REPLACE FUNCTION @.cancel(
     job_id text, request bigint, dead_reason bigint, history_entry bytea,
     hook_numbers bigint[], hook_strings bytea[], keep_ms bigint
@@ -101,63 +104,4 @@ BEGIN
     PERFORM @.delete_jobs(cleared, @.now_ms());
     PERFORM @.free_capacity(queue_name, cardinality(cleared));
     RETURN cardinality(cleared);
-END $$;
-
--- Makes a dead job ready with fresh counters.
-CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint) RETURNS void
-LANGUAGE plpgsql AS $$
-DECLARE
-    job record;
-BEGIN
-    UPDATE @.job j SET
-        state = {LIVE}, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
-        deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
-        deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
-        exceptions = NULL, snoozes = NULL, snoozed_since = NULL
-    WHERE j.seq = job_seq RETURNING j.queue, j.rank, length(j.body) AS size INTO job;
-    PERFORM @.add_entry(job_seq, job.queue, job.rank, now_ms, job.size, now_ms);
-    PERFORM @.notify_queue(job.queue, now_ms, now_ms);
-END $$;
-
--- Returns one result per id. ELIMIT means that the job's retention has ended, and EEXISTS that
--- another job owns its unique key.
-CREATE OR REPLACE FUNCTION @.retry_or_delete_dead(ids text[], is_delete boolean, dry_run boolean)
-RETURNS TABLE (result int) LANGUAGE plpgsql {ENTRY_POINT} AS $$
-DECLARE
-    now_ms bigint := @.now_ms();
-    job_id text;
-    job record;
-    simulated text[] := '{}';
-BEGIN
-    FOREACH job_id IN ARRAY ids LOOP
-        result := 0;
-        SELECT j.seq, j.queue, j.unique_key, j.keep_until INTO job
-        FROM @.job j WHERE j.id = job_id AND j.state = {DEAD} FOR UPDATE;
-        IF NOT FOUND OR job_id = ANY (simulated) THEN
-            result := {ENOTFOUND};
-        ELSIF NOT is_delete AND job.keep_until <= now_ms THEN
-            result := {ELIMIT};
-        ELSIF NOT is_delete AND EXISTS (
-            SELECT FROM @.job j WHERE j.queue = job.queue AND j.unique_key = job.unique_key
-                AND j.state = {LIVE} AND j.predecessor IS NULL)
-        THEN
-            result := {EEXISTS};
-        ELSIF dry_run THEN
-            simulated := simulated || job_id;
-        ELSIF is_delete THEN
-            PERFORM @.delete_jobs(ARRAY[job.seq], now_ms);
-            PERFORM @.free_capacity(job.queue, 1);
-        ELSIF job.unique_key IS NULL THEN
-            PERFORM @.retry_dead(job.seq, now_ms);
-        ELSE
-            BEGIN
-                PERFORM @.retry_dead(job.seq, now_ms);
-            EXCEPTION WHEN unique_violation THEN
-                -- A concurrent push took the key.
-                result := {EEXISTS};
-            END;
-        END IF;
-        RETURN NEXT;
-    END LOOP;
-    PERFORM @.await_standbys() WHERE NOT dry_run;
 END $$;

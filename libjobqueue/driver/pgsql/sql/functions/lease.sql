@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Worker records and leases.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- Returns NULLs for an unknown worker. An expired worker is locked, because maintenance also locks
 -- a worker before its reservations.

@@ -1,0 +1,20 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads or sets the limit on the number of jobs in a queue. sql/functions/capacity.sql enforces it.
+ */
+#include "driver/pgsql/pgsql.h"
+#include "driver/pgsql/sql/queries/admin.sql.inc"
+
+int jobq__pgsql_capacity(void *store, jobq_capacity_params *params)
+{
+    pgsql_params args = {0};
+
+    jobq__pgsql_add_text(&args, params->queue);
+    if (params->read)
+        return jobq__pgsql_call_integers(store, SQL_GET_CAPACITY, &args, PG_REPEATABLE,
+                                         &params->capacity, 1);
+    jobq__pgsql_add_int(&args, params->value);
+    jobq__pgsql_add_bool(&args, params->only_if_none);
+    return jobq__pgsql_call_integers(store, SQL_SET_CAPACITY, &args, PG_REPORT_UNKNOWN,
+                                     &params->capacity, 1);
+}

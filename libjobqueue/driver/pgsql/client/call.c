@@ -1,0 +1,363 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Executes statements with a deadline. libpq's blocking functions have no timeout, so only its
+ * asynchronous API is used. Input is consumed while sending, to avoid a deadlock with the server.
+ */
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "driver/pgsql/pgsql.h"
+#include "driver/pgsql/sql/queries/connect.sql.inc"
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/rng.h"
+
+enum { MAX_ATTEMPTS = 10, TRY_AGAIN = 1, TEXT_FORMAT = 0, BINARY_FORMAT = 1 };
+
+/* ---- waiting for the socket ------------------------------------------------------------------ */
+
+int jobq__pgsql_wait_socket(const PGconn *conn, short events, int64_t deadline_us)
+{
+    for (;;) {
+        const int64_t remaining_us = deadline_us - jobq__clock_mono_us();
+        struct pollfd fd = {.fd = PQsocket(conn), .events = events};
+        int ready;
+
+        if (remaining_us <= 0)
+            return JOBQ_ETIMEOUT;
+        ready = jobq__poll_us(&fd, 1, remaining_us);
+        if (ready > 0)
+            return 0;
+        if (ready < 0 && errno != EINTR)
+            return JOBQ_EIO;
+    }
+}
+
+static int flush(pgsql_store *store)
+{
+    int rc;
+
+    for (;;) {
+        rc = PQflush(store->conn);
+        store->sent = rc == 0;
+        if (rc <= 0)
+            return rc ? JOBQ_EIO : 0;
+        rc = jobq__pgsql_wait_socket(store->conn, POLLIN | POLLOUT, store->deadline_us);
+        if (rc < 0)
+            return rc;
+        if (!PQconsumeInput(store->conn))
+            return JOBQ_EIO;
+    }
+}
+
+/* Reads the next result. *res_out is NULL after the last one. */
+static int next_result(pgsql_store *store, PGresult **res_out)
+{
+    while (PQisBusy(store->conn)) {
+        int rc = jobq__pgsql_wait_socket(store->conn, POLLIN, store->deadline_us);
+
+        if (rc < 0)
+            return rc;
+        if (!PQconsumeInput(store->conn))
+            break; /* input received earlier may contain the server's error */
+    }
+    *res_out = PQgetResult(store->conn);
+    return 0;
+}
+
+/* The driver does not support the COPY protocol. */
+static bool is_copy(const PGresult *res)
+{
+    ExecStatusType status = PQresultStatus(res);
+
+    return status == PGRES_COPY_IN || status == PGRES_COPY_OUT || status == PGRES_COPY_BOTH;
+}
+
+static bool is_success(const PGresult *res)
+{
+    ExecStatusType status = PQresultStatus(res);
+
+    return status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK;
+}
+
+/* A success counts only if the commit was replicated and the connection survived it. */
+static bool is_reliable(const pgsql_store *store, const PGresult *res)
+{
+    return res && !store->unreplicated &&
+           (!is_success(res) || PQstatus(store->conn) != CONNECTION_BAD);
+}
+
+/* Reads all results, because the server commits after it has sent the rows. */
+static int read_results(pgsql_store *store, PGresult **res_out)
+{
+    static const char admin_shutdown[] = "57P01";
+    PGresult *kept = NULL, *res;
+    int rc = flush(store);
+
+    while (rc == 0 && (rc = next_result(store, &res)) == 0 && res) {
+        if (kept && !is_success(kept)) {
+            PQclear(res); /* keep the first error, which is the cause */
+            continue;
+        }
+        /* A session that is terminated after its last result may already have committed. */
+        if (kept && jobq__pgsql_state_is(res, admin_shutdown))
+            rc = JOBQ_EIO;
+        PQclear(kept);
+        kept = res;
+        if (is_copy(res)) {
+            store->broken = true;
+            break;
+        }
+    }
+    if (rc < 0 || !is_reliable(store, kept)) {
+        PQclear(kept);
+        return rc ? rc : JOBQ_EIO;
+    }
+    *res_out = kept;
+    return 0;
+}
+
+static int handle_lost_reply(pgsql_store *store, int rc, bool write)
+{
+    bool in_doubt = write && store->sent;
+
+    store->host_index++; /* try this host last */
+    if (store->pid) {
+        store->lost_pid = store->pid;
+        store->lost_backend_start_us = store->backend_start_us;
+    }
+    return rc == JOBQ_ETIMEOUT ? jobq__pgsql_timeout_error(store, in_doubt)
+                               : jobq__pgsql_connection_error(store, in_doubt);
+}
+
+/* ---- statements ------------------------------------------------------------------------------ */
+
+static int set_values(pgsql_params *args)
+{
+    if (args->bytes.failed)
+        return jobq__error_nomem();
+    for (int i = 0; i < args->count; i++) {
+        /* libpq treats a NULL pointer as SQL NULL, so an empty value needs a valid pointer. */
+        args->values[i] = args->lengths[i] < 0    ? NULL
+                          : args->lengths[i] == 0 ? ""
+                                                  : args->bytes.p + args->offsets[i];
+        args->formats[i] = BINARY_FORMAT;
+    }
+    return 0;
+}
+
+/* Returns the cache entry of a query, or NULL with the error set. */
+static pgsql_statement *find_statement(pgsql_store *store, const char *sql)
+{
+    pgsql_statement *statement = store->statements;
+
+    while (statement->sql && statement->sql != sql)
+        statement++;
+    store->statement_count += !statement->sql;
+    statement->sql = sql;
+    if (!statement->expanded)
+        statement->expanded = jobq__pgsql_expand(store, sql);
+    return statement->expanded ? statement : NULL;
+}
+
+/* Waits for the result of a command that does not modify jobs. */
+static int expect_success(pgsql_store *store)
+{
+    PGresult *res = NULL;
+    int rc = read_results(store, &res);
+
+    if (rc < 0)
+        return handle_lost_reply(store, rc, false);
+    if (!is_success(res))
+        rc = jobq__pgsql_server_error(store, res, false);
+    PQclear(res);
+    return rc;
+}
+
+/* A statement is prepared only at its second use, so that a single use takes one round trip. */
+static int send_statement(pgsql_store *store, pgsql_statement *statement, const pgsql_params *args)
+{
+    char name[24];
+    int rc, queued;
+
+    snprintf(name, sizeof(name), "jobqueue_%d", (int)(statement - store->statements));
+    if (statement->used && !statement->prepared && !store->pooled) {
+        if (!PQsendPrepare(store->conn, name, statement->expanded, args->count, args->types))
+            return jobq__pgsql_connection_error(store, false);
+        rc = expect_success(store);
+        if (rc < 0)
+            return rc;
+        statement->prepared = true;
+    }
+    statement->used = !store->pooled;
+    store->sent = false;
+    if (statement->prepared)
+        queued = PQsendQueryPrepared(store->conn, name, args->count, args->values, args->lengths,
+                                     args->formats, BINARY_FORMAT);
+    else
+        queued = PQsendQueryParams(store->conn, statement->expanded, args->count, args->types,
+                                   args->values, args->lengths, args->formats, BINARY_FORMAT);
+    return queued ? 0 : jobq__pgsql_connection_error(store, false);
+}
+
+/* Returns TRY_AGAIN after a transient error, if `may_retry` is set. */
+static int read_statement_result(pgsql_store *store, bool write, bool may_retry, PGresult **res_out)
+{
+    PGresult *res = NULL;
+    int rc = read_results(store, &res);
+
+    if (rc < 0)
+        return handle_lost_reply(store, rc, write);
+    if (is_success(res)) {
+        *res_out = res;
+        return 0;
+    }
+    rc = may_retry && jobq__pgsql_is_transient(res)
+             ? TRY_AGAIN
+             : jobq__pgsql_server_error(store, res, write && store->sent);
+    PQclear(res);
+    return rc;
+}
+
+static void back_off(int attempt)
+{
+    struct timespec delay = {0, (long)(jobq__rng_unit() * 2e6 * (attempt + 1))};
+
+    nanosleep(&delay, NULL);
+}
+
+int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
+                    pgsql_lost_reply lost_reply, PGresult **res_out)
+{
+    /* In a transaction, an error aborts everything, and a write is in doubt only at the commit. */
+    const bool write = lost_reply == PG_REPORT_UNKNOWN && !store->in_transaction;
+    pgsql_statement *statement = find_statement(store, sql);
+    pgsql_params none = {0};
+    int rc;
+
+    args = args ? args : &none;
+    rc = statement ? set_values(args) : jobq__error_code();
+    for (int attempt = 1; rc == 0; attempt++) {
+        const bool may_retry = !store->in_transaction && attempt < MAX_ATTEMPTS &&
+                               jobq__clock_mono_us() < store->deadline_us;
+
+        rc = send_statement(store, statement, args);
+        rc = rc ? rc : read_statement_result(store, write, may_retry, res_out);
+        if (rc != TRY_AGAIN)
+            break;
+        back_off(attempt);
+        rc = 0;
+    }
+    jobq__buf_free(&args->bytes);
+    return rc;
+}
+
+static int read_integers(PGresult *res, int64_t *values, int count)
+{
+    for (int i = 0; i < count; i++)
+        values[i] = PQntuples(res) > 0 ? jobq__pgsql_integer(res, 0, i) : 0;
+    PQclear(res);
+    return 0;
+}
+
+int jobq__pgsql_run_integers(pgsql_store *store, const char *sql, pgsql_params *args,
+                             pgsql_lost_reply lost_reply, int64_t *values, int count)
+{
+    PGresult *res = NULL;
+    const int rc = jobq__pgsql_run(store, sql, args, lost_reply, &res);
+
+    return rc ? rc : read_integers(res, values, count);
+}
+
+int jobq__pgsql_call(pgsql_store *store, const char *sql, pgsql_params *args,
+                     pgsql_lost_reply lost_reply, pgsql_rows *rows_out)
+{
+    const int rc = jobq__pgsql_enter(store);
+
+    *rows_out = jobq__pgsql_rows(NULL);
+    if (rc == 0)
+        return jobq__pgsql_leave(store,
+                                 jobq__pgsql_run(store, sql, args, lost_reply, &rows_out->res));
+    if (args)
+        jobq__buf_free(&args->bytes);
+    return rc;
+}
+
+int jobq__pgsql_call_integers(pgsql_store *store, const char *sql, pgsql_params *args,
+                              pgsql_lost_reply lost_reply, int64_t *values, int count)
+{
+    pgsql_rows rows;
+    const int rc = jobq__pgsql_call(store, sql, args, lost_reply, &rows);
+
+    return rc ? rc : read_integers(rows.res, values, count);
+}
+
+int jobq__pgsql_command(pgsql_store *store, const char *sql)
+{
+    char *expanded = jobq__pgsql_expand(store, sql);
+    bool queued;
+
+    if (!expanded)
+        return jobq__error_code();
+    queued = PQsendQuery(store->conn, expanded);
+    jobq__free(expanded);
+    return queued ? expect_success(store) : jobq__pgsql_connection_error(store, false);
+}
+
+/* ---- explicit transactions ------------------------------------------------------------------- */
+
+int jobq__pgsql_begin(pgsql_store *store)
+{
+    int rc = jobq__pgsql_command(store, SQL_BEGIN_USER_SQL);
+
+    store->in_transaction = rc == 0;
+    store->broken |= rc < 0; /* BEGIN may have succeeded */
+    return rc;
+}
+
+static int commit(pgsql_store *store)
+{
+    PGresult *res = NULL;
+    int rc;
+
+    store->sent = false;
+    /* Behind a pooler the session is shared, so its settings must not be reset. */
+    if (!PQsendQuery(store->conn, store->pooled ? SQL_COMMIT : SQL_COMMIT_USER_SQL))
+        return jobq__pgsql_connection_error(store, false);
+    rc = read_results(store, &res);
+    if (rc < 0)
+        return handle_lost_reply(store, rc, true);
+    if (!is_success(res))
+        rc = jobq__pgsql_user_sql_error(store, res, "transaction", store->sent);
+    PQclear(res);
+    return rc;
+}
+
+int jobq__pgsql_finish(pgsql_store *store, int rc)
+{
+    struct jobq_error saved;
+
+    store->in_transaction = false;
+    if (rc == 0)
+        return commit(store);
+    jobq__error_save(&saved);
+    if (!store->broken)
+        store->broken = jobq__pgsql_command(store, SQL_ROLLBACK) < 0;
+    jobq__error_restore(&saved);
+    return rc;
+}
+
+int jobq__pgsql_run_user_sql(pgsql_store *store, const char *sql, const pgsql_user_params *args,
+                             PGresult **res_out)
+{
+    int rc;
+
+    store->sent = false;
+    if (!PQsendQueryParams(store->conn, sql, args->count, args->types, args->values, args->lengths,
+                           args->formats, TEXT_FORMAT))
+        return jobq__pgsql_connection_error(store, false);
+    rc = read_results(store, res_out);
+    return rc < 0 ? handle_lost_reply(store, rc, false) : 0;
+}

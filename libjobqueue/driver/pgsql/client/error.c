@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Translates PostgreSQL errors by SQLSTATE. Messages quote one line from the server or libpq, which
+ * never contains the password.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "driver/pgsql/pgsql.h"
+
+/* The first matching prefix applies, so specific states precede their class. `disconnect` closes
+ * the connection after the call. */
+static const struct {
+    const char *state;
+    int code, flags;
+    bool disconnect;
+} error_map[] = {
+    {"25006", JOBQ_EIO, JOBQ__RETRYABLE,
+     true}, /* read-only: perhaps demoted, so find the new primary */
+    {"42501", JOBQ_ECONF, JOBQ__FATAL, false}, /* insufficient privilege */
+    {"42P01", JOBQ_EIO, JOBQ__RETRYABLE,
+     true}, /* undefined table: reconnect and check the schema */
+    {"42883", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* undefined function */
+    {"3F000", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* undefined schema */
+    {"26000", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* a prepared statement is gone */
+    {"0A000", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* a prepared statement's result type has changed */
+    {"57014", JOBQ_ETIMEOUT, JOBQ__RETRYABLE, false}, /* query cancelled */
+    {"55P03", JOBQ_EBUSY, JOBQ__RETRYABLE, false},    /* lock not available */
+    {"08", JOBQ_EIO, JOBQ__RETRYABLE, true},          /* connection exception */
+    {"22", JOBQ_EINVAL, 0, false},                    /* data exception */
+    {"23", JOBQ_EINVAL, 0, false},                    /* constraint violation */
+    {"25", JOBQ_EIO, JOBQ__RETRYABLE, true},          /* invalid transaction state */
+    {"28", JOBQ_ECONF, JOBQ__FATAL, true},            /* authentication failed */
+    {"3D", JOBQ_ECONF, JOBQ__FATAL, true},            /* unknown database */
+    {"40", JOBQ_EBUSY, JOBQ__RETRYABLE, false},       /* deadlock or serialization failure */
+    {"42", JOBQ_ECONF, JOBQ__FATAL, false},           /* syntax error or access rule violation */
+    {"53", JOBQ_EIO, JOBQ__RETRYABLE, false}, /* disk full, out of memory, too many connections */
+    {"54", JOBQ_EINVAL, 0, false},            /* program limit exceeded */
+    {"57", JOBQ_EIO, JOBQ__RETRYABLE, true},  /* shutdown or other operator intervention */
+    {"", JOBQ_EIO, JOBQ__RETRYABLE, false},
+};
+
+static size_t find_mapping(const char *state)
+{
+    size_t i = 0;
+
+    while (strncmp(state, error_map[i].state, strlen(error_map[i].state)) != 0)
+        i++;
+    return i;
+}
+
+/* Encodes an SQLSTATE as a base-36 number. */
+static int64_t encode_state(const char *state)
+{
+    int64_t n = 0;
+
+    for (; *state; state++)
+        n = n * 36 + (*state >= 'A' ? *state - 'A' + 10 : *state - '0');
+    return n;
+}
+
+bool jobq__pgsql_last_error_is(const char *state)
+{
+    struct jobq_error error;
+
+    jobq__error_save(&error);
+    return error.native == encode_state(state);
+}
+
+bool jobq__pgsql_state_is(const PGresult *res, const char *state)
+{
+    const char *actual = PQresultErrorField(res, PG_DIAG_SQLSTATE);
+
+    return actual && strcmp(actual, state) == 0;
+}
+
+bool jobq__pgsql_is_transient(const PGresult *res)
+{
+    return jobq__pgsql_state_is(res, "40001") || jobq__pgsql_state_is(res, "40P01");
+}
+
+int jobq__pgsql_server_error(pgsql_store *store, const PGresult *res, bool in_doubt)
+{
+    const char *state = PQresultErrorField(res, PG_DIAG_SQLSTATE);
+    const char *message = PQresultErrorField(res, PG_DIAG_MESSAGE_PRIMARY);
+    size_t i;
+
+    if (!state) /* an error from libpq itself means that the connection was lost */
+        return jobq__pgsql_connection_error(store, in_doubt);
+    i = find_mapping(state);
+    store->broken |= error_map[i].disconnect || PQstatus(store->conn) == CONNECTION_BAD;
+    return jobq__error_set_driver(error_map[i].code, error_map[i].flags, "postgresql",
+                                  encode_state(state), "postgresql: %s (%s)",
+                                  message ? message : "no message", state);
+}
+
+/* Returns whether the SQLSTATE indicates a server problem rather than an invalid statement. */
+static bool is_server_problem(const char *state)
+{
+    static const char *const classes[] = {"08", "40", "53", "55P03", "57", "25006", "58", "XX"};
+
+    if (strcmp(state, "08P01") == 0) /* wrong number of parameters */
+        return false;
+    for (size_t i = 0; i < sizeof(classes) / sizeof(classes[0]); i++)
+        if (strncmp(state, classes[i], strlen(classes[i])) == 0)
+            return true;
+    return false;
+}
+
+int jobq__pgsql_user_sql_error(pgsql_store *store, const PGresult *res, const char *kind,
+                               bool in_doubt)
+{
+    const char *state = PQresultErrorField(res, PG_DIAG_SQLSTATE);
+    const char *message = PQresultErrorField(res, PG_DIAG_MESSAGE_PRIMARY);
+
+    if (!state || is_server_problem(state))
+        return jobq__pgsql_server_error(store, res, in_doubt);
+    return jobq__error_set_driver(JOBQ_EINVAL, 0, "postgresql", encode_state(state),
+                                  "postgresql: the %s failed: %s (%s)", kind,
+                                  message ? message : "no message", state);
+}
+
+int jobq__pgsql_connection_error(pgsql_store *store, bool in_doubt)
+{
+    const char *message = PQerrorMessage(store->conn); /* only the first line is used */
+
+    store->broken = true;
+    if (store->unreplicated)
+        return jobq__error_set_driver(
+            in_doubt ? JOBQ_EUNKNOWN : JOBQ_EIO, in_doubt ? 0 : JOBQ__RETRYABLE, "postgresql", 0,
+            "postgresql: no synchronous standby confirmed the commit; it may "
+            "not survive a failover");
+    if (in_doubt)
+        return jobq__error_set_driver(
+            JOBQ_EUNKNOWN, 0, "postgresql", 0,
+            "postgresql: the connection was lost before the reply arrived; the write may or "
+            "may not have been committed");
+    return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "postgresql", 0,
+                                  "postgresql: the connection was lost: %.*s",
+                                  (int)strcspn(message, "\n"), message);
+}
+
+int jobq__pgsql_timeout_error(pgsql_store *store, bool in_doubt)
+{
+    store->broken = true;
+    if (in_doubt)
+        return jobq__error_set_driver(
+            JOBQ_EUNKNOWN, 0, "postgresql", 0,
+            "postgresql: no reply within %lld ms; the write may or may not have been committed",
+            (long long)store->read_timeout_ms);
+    return jobq__error_set_driver(JOBQ_ETIMEOUT, JOBQ__RETRYABLE, "postgresql", 0,
+                                  "postgresql: no reply within %lld ms (read_timeout)",
+                                  (long long)store->read_timeout_ms);
+}
+
+/* ---- connecting ------------------------------------------------------------------------------ */
+
+/* Connection errors have no SQLSTATE field, so parse it from the verbose message, as in "FATAL:
+ * 28P01: ...". Returns the rest of the message, or NULL. */
+static const char *find_state(const char *message, char state[6])
+{
+    const char *p = message;
+
+    while ((p = strstr(p, ":  ")) != NULL) {
+        p += 3;
+        if (strspn(p, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == 5 && p[5] == ':') {
+            memcpy(state, p, 5);
+            state[5] = '\0';
+            return p + 7;
+        }
+    }
+    return NULL;
+}
+
+/* Reports an error from libpq itself as one line. A missing password and an invalid option value
+ * (the message starts with "invalid") are fatal. */
+static int client_error(const char *message, bool needs_password)
+{
+    bool fatal = needs_password || strncmp(message, "invalid ", 8) == 0;
+    char line[512];
+    size_t n = 0;
+
+    for (; *message && n < sizeof(line) - 1; message++)
+        if (*message != '\n' && *message != '\t')
+            line[n++] = *message;
+        else if (n && line[n - 1] != ' ')
+            line[n++] = ' ';
+    while (n > 0 && line[n - 1] == ' ')
+        n--;
+    return jobq__error_set_driver(fatal ? JOBQ_ECONF : JOBQ_ECONNECT,
+                                  fatal ? JOBQ__FATAL : JOBQ__RETRYABLE, "postgresql", 0,
+                                  "postgresql: %.*s", (int)n, line);
+}
+
+/* Uses only the first line of a server error, which omits the source location. */
+int jobq__pgsql_dial_error(const char *message, bool needs_password)
+{
+    char state[6] = "";
+    const char *server_message = find_state(message, state);
+    size_t n = strcspn(server_message ? server_message : message, "\n");
+
+    if (!server_message)
+        return client_error(message, needs_password);
+    if (error_map[find_mapping(state)].flags & JOBQ__FATAL)
+        return jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, "postgresql", encode_state(state),
+                                      "postgresql: %.*s (%s)", (int)n, server_message, state);
+    return jobq__error_set_driver(JOBQ_ECONNECT, JOBQ__RETRYABLE, "postgresql", encode_state(state),
+                                  "postgresql: %.*s (%s)", (int)n, server_message, state);
+}

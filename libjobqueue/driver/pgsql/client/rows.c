@@ -1,0 +1,125 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decodes results in binary format.
+ */
+#include "driver/pgsql/pgsql.h"
+
+/* Five 32-bit fields precede the elements of a one-dimensional array. The fourth is their count. */
+enum { ARRAY_HEADER_SIZE = 20, ARRAY_COUNT_OFFSET = 12 };
+
+/* Decodes a signed big-endian integer, or a boolean. */
+static int64_t decode_integer(const unsigned char *bytes, size_t size)
+{
+    uint64_t value = size > 1 && (bytes[0] & 0x80) ? UINT64_MAX : 0;
+
+    for (size_t i = 0; i < size; i++)
+        value = value << 8 | bytes[i];
+    return (int64_t)value;
+}
+
+int64_t jobq__pgsql_integer(const PGresult *res, int row, int column)
+{
+    return decode_integer((const unsigned char *)PQgetvalue(res, row, column),
+                          (size_t)PQgetlength(res, row, column));
+}
+
+bool jobq__pgsql_copy(const PGresult *res, int row, int column, jobq_batch *out, jobq_slice *to)
+{
+    *to = jobq__slice(NULL, 0);
+    if (PQgetisnull(res, row, column))
+        return true;
+    *to = jobq_batch_copy(out, PQgetvalue(res, row, column), (size_t)PQgetlength(res, row, column));
+    return to->p != NULL;
+}
+
+/* ---- arrays ---------------------------------------------------------------------------------- */
+
+pgsql_array jobq__pgsql_array(const PGresult *res, int row, int column)
+{
+    const unsigned char *bytes = (const unsigned char *)PQgetvalue(res, row, column);
+    const size_t size = (size_t)PQgetlength(res, row, column);
+
+    if (size < ARRAY_HEADER_SIZE) /* NULL or empty */
+        return (pgsql_array){0};
+    return (pgsql_array){bytes + ARRAY_HEADER_SIZE, size - ARRAY_HEADER_SIZE,
+                         (size_t)decode_integer(bytes + ARRAY_COUNT_OFFSET, 4)};
+}
+
+/* Returns false at the end. A NULL element becomes an absent slice. */
+static bool next_element(pgsql_array *array, jobq_slice *element_out)
+{
+    int64_t size;
+
+    if (array->count == 0 || array->bytes_left < 4)
+        return false;
+    size = decode_integer(array->next, 4);
+    array->next += 4;
+    array->bytes_left -= 4;
+    array->count--;
+    if (size > (int64_t)array->bytes_left)
+        return false;
+    *element_out = size < 0 ? jobq__slice(NULL, 0) : jobq__slice(array->next, (size_t)size);
+    array->next += element_out->n;
+    array->bytes_left -= element_out->n;
+    return true;
+}
+
+int64_t jobq__pgsql_array_int(pgsql_array *array)
+{
+    jobq_slice element;
+
+    return next_element(array, &element) ? decode_integer(element.p, element.n) : 0;
+}
+
+/* ---- the methods of jobq__sql_rows ----------------------------------------------------------- */
+
+static int rows_next(jobq__sql_rows *base)
+{
+    pgsql_rows *rows = (pgsql_rows *)base;
+
+    return ++rows->row < PQntuples(rows->res);
+}
+
+static int64_t rows_integer(const jobq__sql_rows *base, int column)
+{
+    const pgsql_rows *rows = (const pgsql_rows *)base;
+
+    return jobq__pgsql_integer(rows->res, rows->row, column);
+}
+
+static bool rows_copy(const jobq__sql_rows *base, int column, jobq_batch *out, jobq_slice *to)
+{
+    const pgsql_rows *rows = (const pgsql_rows *)base;
+
+    return jobq__pgsql_copy(rows->res, rows->row, column, out, to);
+}
+
+static int rows_history(const jobq__sql_rows *base, int column, jobq_batch *out, jobq_record *job)
+{
+    const pgsql_rows *rows = (const pgsql_rows *)base;
+    pgsql_array entries = jobq__pgsql_array(rows->res, rows->row, column);
+    jobq_slice entry;
+
+    if (entries.count == 0)
+        return 0;
+    job->history = jobq_batch_alloc(out, entries.count * sizeof(*job->history));
+    if (!job->history)
+        return jobq__error_nomem();
+    while (next_element(&entries, &entry)) {
+        job->history[job->history_count] = jobq_batch_copy(out, entry.p, entry.n);
+        if (!job->history[job->history_count++].p)
+            return jobq__error_nomem();
+    }
+    return 0;
+}
+
+pgsql_rows jobq__pgsql_rows(PGresult *res)
+{
+    return (pgsql_rows){{rows_next, rows_integer, rows_copy, rows_history}, res, -1};
+}
+
+int jobq__pgsql_free_rows(pgsql_rows *rows, int rc)
+{
+    PQclear(rows->res);
+    return rc;
+}

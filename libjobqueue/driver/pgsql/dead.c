@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Retries or deletes dead jobs (sql/functions/dead.sql).
+ */
+#include "driver/pgsql/pgsql.h"
+#include "driver/pgsql/sql/queries/admin.sql.inc"
+
+int jobq__pgsql_update_dead(void *store, jobq_update_dead_params *params)
+{
+    pgsql_params args = {0};
+    pgsql_rows rows;
+    int rc;
+
+    jobq__pgsql_add_text_array(&args, params->ids, params->count);
+    jobq__pgsql_add_bool(&args, params->action == JOBQ_UPDATE_DEAD_DELETE);
+    jobq__pgsql_add_bool(&args, params->dry_run);
+    rc = jobq__pgsql_call(store, SQL_UPDATE_DEAD, &args,
+                          params->dry_run ? PG_REPEATABLE : PG_REPORT_UNKNOWN, &rows);
+    if (rc < 0)
+        return rc;
+    for (int i = 0; i < (int)params->count && i < PQntuples(rows.res); i++)
+        params->results[i] = (int)jobq__pgsql_integer(rows.res, i, 0);
+    return jobq__pgsql_free_rows(&rows, 0);
+}

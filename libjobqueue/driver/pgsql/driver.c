@@ -1,0 +1,110 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The PostgreSQL driver's operation table, and the creation of a store handle. The handle connects
+ * on first use (connect.c).
+ */
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "driver/pgsql/pgsql.h"
+#include "util/alloc.h"
+#include "util/rng.h"
+
+enum { MAX_BATCH = 4096, MAX_BODY = 64 << 20, DEFAULT_TIMEOUT_MS = 5000 };
+
+static void free_store(pgsql_store *store)
+{
+    for (int i = 0; i < store->statement_count; i++)
+        jobq__free(store->statements[i].expanded);
+    jobq__free(store);
+}
+
+static int open_store(const jobq_driver_config *config, void **store_out)
+{
+    const char *schema = config->schema ? config->schema : "jobqueue";
+    pgsql_store *store = jobq__zalloc(sizeof(*store));
+    const size_t length = strlen(schema), max_suffix = PG_SCHEMA_MAX - strlen("jobqueue_");
+
+    if (!store)
+        return jobq__error_nomem();
+    store->config = config;
+    snprintf(store->schema, sizeof(store->schema), "\"%s\"", schema);
+    /* Any other schema may also contain the application's objects. */
+    store->prefix = strncmp(schema, "jobqueue", strlen("jobqueue")) == 0 ? "" : "jobqueue_";
+    /* Channel names, like all identifiers, are limited to 63 bytes. */
+    snprintf(store->channel, sizeof(store->channel), "jobqueue_%s",
+             length > max_suffix ? schema + length - max_suffix : schema);
+    store->connect_timeout_ms =
+        config->connect_timeout_ms > 0 ? config->connect_timeout_ms : DEFAULT_TIMEOUT_MS;
+    store->read_timeout_ms =
+        config->read_timeout_ms > 0 ? config->read_timeout_ms : DEFAULT_TIMEOUT_MS;
+    store->listener_key = (int64_t)(jobq__rng_u64() >> 1);
+    *store_out = store;
+    return 0;
+}
+
+static void close_store(void *handle)
+{
+    pgsql_store *store = handle;
+
+    if (!store)
+        return;
+    jobq__pgsql_disconnect(store);
+    free_store(store);
+}
+
+/* Called in a forked child. PQfinish would terminate the parent's session, so this closes only the
+ * child's descriptor and leaks libpq's memory. */
+static void close_after_fork(void *handle)
+{
+    pgsql_store *store = handle;
+
+    if (store->conn && PQsocket(store->conn) >= 0)
+        close(PQsocket(store->conn));
+    store->conn = NULL;
+    free_store(store);
+}
+
+const jobq_driver jobq__pgsql_driver = {
+    .abi = JOBQ_DRIVER_ABI,
+    .size = sizeof(jobq_driver),
+    .name = "postgresql",
+    .schemes = "postgresql postgres",
+    .features = JOBQ_FEATURE_SHARED | JOBQ_FEATURE_WAKE | JOBQ_FEATURE_PRIORITY |
+                JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
+                JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_TX_STATEMENT,
+    .max_batch = MAX_BATCH,
+    .max_body = MAX_BODY,
+    .options = "schema ca cert key verify listen connect_timeout",
+    .accepts_option = jobq__pgsql_accepts_option,
+    .client_options = jobq__pgsql_client_options,
+    .open = open_store,
+    .close = close_store,
+    .after_fork = close_after_fork,
+    .schema = jobq__pgsql_schema,
+    .push = jobq__pgsql_push,
+    .exchange = jobq__pgsql_exchange,
+    .renew = jobq__pgsql_renew,
+    .deregister = jobq__pgsql_deregister,
+    .list_reserved = jobq__pgsql_list_reserved,
+    .workers = jobq__pgsql_workers,
+    .wait = jobq__pgsql_wait,
+    .maintain = jobq__pgsql_maintain,
+    .find = jobq__pgsql_find,
+    .audit = jobq__pgsql_audit,
+    .diagnose = jobq__pgsql_diagnose,
+    .capacity = jobq__pgsql_capacity,
+    .add_metrics = jobq__pgsql_add_metrics,
+    .read_metrics = jobq__pgsql_read_metrics,
+    .execute_fenced = jobq__pgsql_execute_fenced,
+    .tx_statement = jobq__pgsql_tx_statement,
+    .list = jobq__pgsql_list,
+    .counts = jobq__pgsql_counts,
+    .queues = jobq__pgsql_queues,
+    .update_dead = jobq__pgsql_update_dead,
+    .control = jobq__pgsql_control,
+    .cancel = jobq__pgsql_cancel,
+    .clear = jobq__pgsql_clear,
+    .now = jobq__pgsql_now,
+};

@@ -1,0 +1,114 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads the jobs that an exchange has reserved, and advances the low-water marks of their queues.
+ * The query that reserves them is in sql/functions/reserve.sql.
+ */
+#include "driver/pgsql/pgsql.h"
+
+/* The columns of a job. The first row of the result is the summary, and the jobs follow it. */
+enum {
+    COLUMN_QUEUE_INDEX = 1, /* counts from 1 */
+    COLUMN_RANK,
+    COLUMN_AVAILABLE_AT,
+    COLUMN_SEQ,
+    COLUMN_ID,
+    COLUMN_NAME,
+    COLUMN_VERSION,
+    COLUMN_UNIQUE_KEY,
+    COLUMN_COUNTERS,
+    COLUMN_RESCUED = COLUMN_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
+    COLUMN_CANCEL,
+    COLUMN_HEADER,
+    COLUMN_BODY
+};
+
+/* Returns false if out of memory. */
+static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, jobq_record *job)
+{
+    const PGresult *res = rows->res;
+    const int row = rows->row;
+
+    job->state = JOBQ__SQL_RESERVED;
+    job->priority = (uint8_t)(JOBQ__TOP_PRIORITY - jobq__pgsql_integer(res, row, COLUMN_RANK));
+    if (job->priority > JOBQ__TOP_PRIORITY) /* a corrupt row; the rank is used as an array index */
+        job->priority = 0;
+    job->available_at_ms = jobq__pgsql_integer(res, row, COLUMN_AVAILABLE_AT);
+    job->version = (int32_t)jobq__pgsql_integer(res, row, COLUMN_VERSION);
+    jobq__sql_read_counters(&rows->base, COLUMN_COUNTERS, job);
+    if (job->deadline_base_ms == 0)
+        job->deadline_base_ms = job->enqueued_at_ms;
+    job->was_rescued = jobq__pgsql_integer(res, row, COLUMN_RESCUED);
+    job->cancel = (uint8_t)jobq__pgsql_integer(res, row, COLUMN_CANCEL);
+    job->token = jobq__sql_token(jobq__pgsql_integer(res, row, COLUMN_SEQ), job->fence, nonce);
+    return jobq__pgsql_copy(res, row, COLUMN_ID, out, &job->id) &&
+           jobq__pgsql_copy(res, row, COLUMN_NAME, out, &job->name) &&
+           jobq__pgsql_copy(res, row, COLUMN_UNIQUE_KEY, out, &job->unique) &&
+           jobq__pgsql_copy(res, row, COLUMN_HEADER, out, &job->header) &&
+           jobq__pgsql_copy(res, row, COLUMN_BODY, out, &job->body);
+}
+
+/* Reads the jobs of one queue, starting at the current row. *last_rank is set if there are any. */
+static int read_queue(pgsql_rows *rows, const jobq_exchange *exchange, size_t index, int64_t nonce,
+                      pgsql_marks *marks, int *last_rank)
+{
+    jobq_slice queue = {0};
+
+    for (; rows->row < PQntuples(rows->res) &&
+           jobq__pgsql_integer(rows->res, rows->row, COLUMN_QUEUE_INDEX) == (int64_t)index + 1;
+         rows->row++) {
+        jobq_record *job = jobq_batch_add(exchange->out);
+
+        if (!queue.p)
+            queue = jobq_batch_copy(exchange->out, exchange->queues[index].p,
+                                    exchange->queues[index].n);
+        if (!job || !queue.p || !read_job(rows, nonce, exchange->out, job))
+            return jobq__error_nomem();
+        job->queue = queue;
+        *last_rank = JOBQ__TOP_PRIORITY - job->priority;
+        if (marks && !job->was_rescued)
+            jobq__pgsql_advance_mark(marks, *last_rank, job->available_at_ms,
+                                     jobq__sql_token_seq(job->token), exchange->now_ms);
+    }
+    return 0;
+}
+
+/* Returns whether the reservation ran out of jobs before it reached any limit. */
+static bool is_exhausted(const PGresult *res, const jobq_exchange *exchange)
+{
+    size_t bytes = 0, rescued_count = 0;
+
+    for (int row = 1; row < PQntuples(res); row++) {
+        bytes += (size_t)PQgetlength(res, row, COLUMN_BODY);
+        rescued_count += jobq__pgsql_integer(res, row, COLUMN_RESCUED) != 0;
+    }
+    return (size_t)PQntuples(res) - 1 < exchange->want && rescued_count < exchange->want_rescued &&
+           (exchange->want_bytes == 0 || bytes < exchange->want_bytes);
+}
+
+int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *summary,
+                              jobq_exchange *exchange, size_t queue_count, int64_t nonce)
+{
+    /* A scan that stopped at a limit may not have reached the lower priorities. */
+    const bool may_have_stopped =
+        exchange->want_bytes > 0 || (size_t)PQntuples(res) - 1 >= exchange->want;
+    pgsql_rows rows = jobq__pgsql_rows(res);
+    int rc = 0;
+
+    rows.row = 1;
+    exchange->exhausted = queue_count > 0 && is_exhausted(res, exchange);
+    for (size_t i = 0; i < queue_count && rc == 0; i++) {
+        const int64_t epoch = jobq__pgsql_array_int(summary); /* -1: the queue was not scanned */
+        const int64_t full_scan_cost_us = jobq__pgsql_array_int(summary); /* -1: a partial scan */
+        pgsql_marks *marks = NULL;
+        int last_rank = -1;
+
+        if (epoch >= 0 && queue_count <= PG_CACHED_QUEUES)
+            marks = jobq__pgsql_get_marks(store, exchange->queues[i]);
+        if (marks)
+            jobq__pgsql_record_scan(marks, epoch, full_scan_cost_us);
+        rc = read_queue(&rows, exchange, i, nonce, marks, &last_rank);
+        if (marks && full_scan_cost_us >= 0 && may_have_stopped && last_rank >= 0)
+            jobq__pgsql_reset_marks_after(marks, last_rank);
+    }
+    return rc;
+}

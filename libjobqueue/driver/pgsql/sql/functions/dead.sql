@@ -1,0 +1,64 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Retrying or deleting dead jobs.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+
+-- Makes a dead job ready with fresh counters.
+CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    job record;
+BEGIN
+    UPDATE @.job j SET
+        state = {LIVE}, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
+        deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
+        deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
+        exceptions = NULL, snoozes = NULL, snoozed_since = NULL
+    WHERE j.seq = job_seq RETURNING j.queue, j.rank, length(j.body) AS size INTO job;
+    PERFORM @.add_entry(job_seq, job.queue, job.rank, now_ms, job.size, now_ms);
+    PERFORM @.notify_queue(job.queue, now_ms, now_ms);
+END $$;
+
+-- Returns one result per id: 0 or an error code. ELIMIT means that the job's retention has ended,
+-- and EEXISTS that another job owns its unique key.
+CREATE OR REPLACE FUNCTION @.retry_or_delete_dead(ids text[], is_delete boolean, dry_run boolean)
+RETURNS TABLE (result int) LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    now_ms bigint := @.now_ms();
+    job_id text;
+    job record;
+    simulated text[] := '{}';
+BEGIN
+    FOREACH job_id IN ARRAY ids LOOP
+        result := 0;
+        SELECT j.seq, j.queue, j.unique_key, j.keep_until INTO job
+        FROM @.job j WHERE j.id = job_id AND j.state = {DEAD} FOR UPDATE;
+        IF NOT FOUND OR job_id = ANY (simulated) THEN
+            result := {ENOTFOUND};
+        ELSIF NOT is_delete AND job.keep_until <= now_ms THEN
+            result := {ELIMIT};
+        ELSIF NOT is_delete AND EXISTS (
+            SELECT FROM @.job j WHERE j.queue = job.queue AND j.unique_key = job.unique_key
+                AND j.state = {LIVE} AND j.predecessor IS NULL)
+        THEN
+            result := {EEXISTS};
+        ELSIF dry_run THEN
+            simulated := simulated || job_id;
+        ELSIF is_delete THEN
+            PERFORM @.delete_jobs(ARRAY[job.seq], now_ms);
+            PERFORM @.free_capacity(job.queue, 1);
+        ELSIF job.unique_key IS NULL THEN
+            PERFORM @.retry_dead(job.seq, now_ms);
+        ELSE
+            BEGIN
+                PERFORM @.retry_dead(job.seq, now_ms);
+            EXCEPTION WHEN unique_violation THEN
+                -- A concurrent push took the key.
+                result := {EEXISTS};
+            END;
+        END IF;
+        RETURN NEXT;
+    END LOOP;
+    PERFORM @.await_standbys() WHERE NOT dry_run;
+END $$;

@@ -1,0 +1,48 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The query that reserves jobs. It locks the first ready and rescued entries of a queue with FOR
+-- UPDATE SKIP LOCKED and moves them to `reserved`. exchange.sql calls it once per queue.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+
+-- Reserves jobs of one queue in delivery order. The scan of each rank starts at its low-water mark
+-- (scan_start.c), or at the beginning if mark_at is NULL. max_bytes is NULL for no limit.
+CREATE OR REPLACE FUNCTION @.reserve(
+    queue_name text, worker_key int, new_nonce bigint, mark_at bigint[], mark_seq bigint[],
+    max_jobs bigint, max_rescued bigint, max_bytes bigint,
+    OUT seqs bigint[], OUT bytes bigint, OUT rescued_count bigint
+) LANGUAGE plpgsql AS $$
+BEGIN
+    WITH from_ready AS MATERIALIZED (
+        SELECT head.* FROM generate_series(1, {RANKS}) n, LATERAL (
+            SELECT e.ctid AS row_id, false AS rescued, e.rank, e.available_at, e.seq, e.size
+            FROM @.ready e
+            WHERE e.queue = queue_name AND e.rank = n - 1
+                AND (e.available_at, e.seq) > (coalesce(mark_at[n], -1), coalesce(mark_seq[n], -1))
+            ORDER BY e.available_at, e.seq LIMIT max_jobs FOR UPDATE SKIP LOCKED) head
+        LIMIT max_jobs
+    ), from_rescued AS MATERIALIZED (
+        SELECT e.ctid AS row_id, true AS rescued, e.rank, e.available_at, e.seq, e.size
+        FROM @.rescued e WHERE e.queue = queue_name
+        ORDER BY e.rank, e.available_at, e.seq LIMIT least(max_jobs, max_rescued)
+        FOR UPDATE SKIP LOCKED
+    ), candidates AS (
+        SELECT c.*, row_number() OVER w AS ordinal, sum(c.size) OVER w - c.size AS bytes_before
+        FROM (TABLE from_ready UNION ALL TABLE from_rescued) c
+        WINDOW w AS (ORDER BY c.rank, c.available_at, c.seq ROWS UNBOUNDED PRECEDING)
+    ), chosen AS MATERIALIZED (
+        SELECT * FROM candidates c
+        WHERE c.ordinal <= max_jobs AND (max_bytes IS NULL OR c.bytes_before < max_bytes)
+    ), delete_ready AS (
+        DELETE FROM @.ready e
+        WHERE e.ctid = ANY (ARRAY(SELECT c.row_id FROM chosen c WHERE NOT c.rescued))
+    ), delete_rescued AS (
+        DELETE FROM @.rescued e
+        WHERE e.ctid = ANY (ARRAY(SELECT c.row_id FROM chosen c WHERE c.rescued))
+    ), insert_reserved AS (
+        INSERT INTO @.reserved (worker, seq, queue, nonce)
+        SELECT worker_key, c.seq, queue_name, new_nonce FROM chosen c
+    )
+    SELECT array_agg(c.seq ORDER BY c.ordinal), sum(c.size), count(*) FILTER (WHERE c.rescued)
+    INTO seqs, bytes, rescued_count FROM chosen c;
+END $$;

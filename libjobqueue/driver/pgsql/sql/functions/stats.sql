@@ -1,0 +1,61 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Job counts and queue names. A job that is due or whose lease has expired counts as ready, even
+-- before maintenance has moved it.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+
+CREATE OR REPLACE FUNCTION @.queue_counts(
+    queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint,
+    OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint
+) LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+BEGIN
+    now_ms := @.now_ms();
+    SELECT count(*) FILTER (WHERE live.state = {READY}),
+        count(*) FILTER (WHERE live.state = {DELAYED}),
+        count(*) FILTER (WHERE live.state = {RESERVED}),
+        min(live.available_at) FILTER (WHERE live.state = {READY})
+    INTO ready, delayed, reserved, oldest_ready_at
+    FROM (
+        SELECT {READY} AS state, e.available_at FROM @.ready e WHERE e.queue = queue_name
+        UNION ALL
+        SELECT {READY}, e.available_at FROM @.rescued e WHERE e.queue = queue_name
+        UNION ALL
+        SELECT CASE WHEN e.due > now_ms THEN {DELAYED} ELSE {READY} END, e.due
+        FROM @.delayed e WHERE e.queue = queue_name
+        UNION ALL
+        SELECT CASE WHEN r.lease_expires_at > now_ms THEN {RESERVED} ELSE {READY} END,
+            (SELECT j.available_at FROM @.job j WHERE j.seq = r.seq)
+        FROM @.queue_reservations(queue_name) r
+    ) live;
+    SELECT count(*) INTO dead FROM @.job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL;
+    capacity := @.get_capacity(queue_name);
+END $$;
+
+-- A queue exists while it has jobs, current metrics or a capacity. The recursive queries read one
+-- index entry per queue.
+CREATE OR REPLACE FUNCTION @.list_queues() RETURNS SETOF text
+LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+DECLARE
+    expired_minute bigint := @.now_ms() / 60000 - {METRIC_MINUTES};
+BEGIN
+    RETURN QUERY WITH RECURSIVE with_jobs(queue) AS (
+        SELECT '' COLLATE "C"
+        UNION ALL
+        SELECT n.queue FROM with_jobs previous, LATERAL (
+            SELECT j.queue FROM @.job j WHERE j.rank >= 0 AND j.queue > previous.queue
+            ORDER BY j.queue LIMIT 1) n
+    ), with_metrics(queue) AS (
+        SELECT '' COLLATE "C"
+        UNION ALL
+        SELECT n.queue FROM with_metrics previous, LATERAL (
+            SELECT m.queue FROM @.metric m
+            WHERE m.queue > previous.queue AND m.minute + 0 > expired_minute
+            ORDER BY m.queue LIMIT 1) n
+    )
+    TABLE with_jobs
+    UNION TABLE with_metrics
+    UNION SELECT c.queue FROM @.capacity c WHERE c.value > 0
+    EXCEPT SELECT ''
+    ORDER BY 1;
+END $$;

@@ -1,0 +1,69 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Administrative calls of the stored functions in ../functions/, which describe their parameters.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+
+-- name: now
+SELECT @.now_ms();
+
+-- name: find_job
+-- params: id, queue
+SELECT info.* FROM @.job_info(@.find_seq(:id, :queue), false, @.now_ms()) info;
+
+-- name: list_jobs
+-- params: state, queue, limit, after_rank, after_time, after_seq, name, reason, min_age, keys_only
+SELECT info.*, key_rank, key_time, key_seq
+FROM @.now_ms() now_ms,
+    @.list_jobs(
+        :state, :queue, :limit, :after_rank, :after_time, :after_seq, :name, :reason, :min_age,
+        now_ms) page,
+    @.job_info(page.job_seq, :keys_only, now_ms) info
+ORDER BY key_rank, key_time, key_seq;
+
+-- name: count_jobs
+-- params: queue
+SELECT * FROM @.queue_counts(:queue);
+
+-- name: list_queues
+SELECT * FROM @.list_queues();
+
+-- name: update_dead
+-- params: ids, is_delete, dry_run
+SELECT result FROM @.retry_or_delete_dead(:ids, :is_delete, :dry_run);
+
+-- name: set_control
+-- params: action, queue, ttl
+SELECT * FROM @.set_control(:action, :queue, :ttl);
+
+-- name: cancel
+-- params: id, request, reason, history_entry, hook_numbers, hook_strings, keep_ms
+SELECT @.cancel(:id, :request, :reason, :history_entry, :hook_numbers, :hook_strings, :keep_ms);
+
+-- name: clear
+-- params: queue, limit
+SELECT @.clear(:queue, :limit);
+
+-- name: get_capacity
+-- params: queue
+SELECT @.get_capacity(:queue);
+
+-- name: set_capacity
+-- params: queue, value, only_if_unset
+SELECT @.set_capacity(:queue, :value, :only_if_unset);
+
+-- name: add_metrics
+-- params: minutes, queues, counters
+SELECT @.add_metrics(:minutes, :queues, :counters);
+
+-- name: get_metrics
+-- If there are no metrics, returns one row with the time and NULLs.
+-- params: queue, from_minute
+SELECT now_ms, m.minute, m.counters
+FROM @.now_ms() now_ms
+LEFT JOIN @.get_metrics(:queue, :from_minute) m ON true
+ORDER BY m.minute;
+
+-- name: audit
+-- params: phase, queue, limit, after_rank, after_time, after_seq
+SELECT * FROM @.audit(:phase, :queue, :limit, :after_rank, :after_time, :after_seq);

@@ -1,0 +1,20 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Calls of the stored functions in ../functions/push.sql, which describes their parameters.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+
+-- name: push_plain
+-- params: id, queue, name, version, rank, due, header, body
+SELECT @.push_plain(:id, :queue, :name, :version, :rank, :due, :header, :body);
+
+-- name: push_single
+-- params: id, queue, name, version, rank, due, unique_key, header, body, max_wait
+SELECT result, owner_id FROM @.push_single(
+    :id, :queue, :name, :version, :rank, :due, :unique_key, :header, :body, :max_wait);
+
+-- name: push_batch
+-- params: ids, queues, names, versions, ranks, delays, times, keys, headers, bodies, max_waits
+SELECT result, owner_id, item FROM @.push_items(
+    :ids, :queues, :names, :versions, :ranks, :delays, :times, :keys, :headers, :bodies,
+    :max_waits);

@@ -1,0 +1,57 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Inspecting the schema and preparing a migration.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+
+-- name: get_schema_state
+-- Reads only the catalog, so it also works if the schema does not exist. It can run under any
+-- search path. Pre-release versions had one of the tables `meta` and `held`.
+SELECT (
+        SELECT pg_catalog.pg_get_expr(d.adbin, d.adrelid)::int FROM pg_catalog.pg_attrdef d
+        WHERE d.adrelid OPERATOR(pg_catalog.=) pg_catalog.to_regclass('@.schema_version')
+    ) AS version,
+    pg_catalog.to_regnamespace('{SCHEMA}') IS NOT NULL AS schema_exists,
+    pg_catalog.to_regclass('{SCHEMA}.jobqueue_jobs') IS NOT NULL AND (
+        pg_catalog.to_regclass('@.meta') IS NOT NULL
+        OR pg_catalog.to_regclass('{SCHEMA}.held') IS NOT NULL
+    ) AS has_pre_release_tables;
+
+-- name: begin_migration
+BEGIN ISOLATION LEVEL READ COMMITTED;
+SET LOCAL search_path = pg_catalog, pg_temp;
+SET LOCAL standard_conforming_strings = on;
+
+-- name: lock_migration
+-- params: lock_key
+SELECT pg_advisory_xact_lock(:lock_key);
+
+-- name: limit_lock_wait
+-- While a migration waits for a table lock, all other clients wait behind it.
+SET LOCAL lock_timeout = '10s';
+
+-- name: create_schema
+CREATE SCHEMA {SCHEMA};
+
+-- name: save_grantees
+-- Stores the input of ../privileges.sql: the functions, and the roles that can execute them now.
+-- params: function_names
+SELECT set_config('jobqueue.functions', :function_names::text, true),
+    set_config('jobqueue.grantees', coalesce(string_agg(
+        DISTINCT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END, ', '
+    ), ''), true)
+FROM pg_proc p, aclexplode(p.proacl) a
+WHERE p.pronamespace = to_regnamespace('{SCHEMA}')
+    AND p.proname IN ('{PREFIX}push_single', '{PREFIX}exchange', '{PREFIX}maintain');
+
+-- name: list_missing_routines
+-- The array contains the name of a function once per overload.
+-- params: function_names
+SELECT 'function', '{PREFIX}' || f FROM unnest(:function_names) f
+GROUP BY f
+HAVING count(*) > (
+    SELECT count(*) FROM pg_proc p
+    WHERE p.pronamespace = to_regnamespace('{SCHEMA}') AND p.proname = ('{PREFIX}' || f)::name)
+UNION ALL
+SELECT 'view', 'jobqueue_jobs' WHERE to_regclass('{SCHEMA}.jobqueue_jobs') IS NULL
+ORDER BY 1, 2;

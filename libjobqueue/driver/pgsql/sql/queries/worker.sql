@@ -1,0 +1,54 @@
+-- SPDX-License-Identifier: MIT
+--
+-- A worker's calls of the stored functions in ../functions/, which describe their parameters.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+
+-- name: exchange
+-- params: worker_id, lease_ms, done_seqs, done_nonces, settlement_numbers, errors, history_entries
+-- params: results, hook_numbers, hook_strings, queues, epochs, may_rescan, marks_at, marks_seq
+-- params: max_jobs, max_rescued, max_bytes, nonce, due_mark, listener_key, deregister, wakeups
+-- params: running_seqs, running_nonces
+SELECT * FROM @.exchange(
+    :worker_id, :lease_ms, :done_seqs, :done_nonces, :settlement_numbers, :errors, :history_entries,
+    :results, :hook_numbers, :hook_strings, :queues, :epochs, :may_rescan, :marks_at, :marks_seq,
+    :max_jobs, :max_rescued, :max_bytes, :nonce, :due_mark, :listener_key, :deregister, :wakeups,
+    :running_seqs, :running_nonces);
+
+-- name: repair_entries
+-- params: queues
+SELECT @.repair_entries(:queues);
+
+-- name: renew
+-- params: worker_id, lease_ms, running_seqs, running_nonces, host, pid, queues, handlers, processes
+SELECT * FROM @.renew(
+    :worker_id, :lease_ms, :running_seqs, :running_nonces, :host, :pid, :queues, :handlers,
+    :processes);
+
+-- name: deregister
+-- params: worker_id, listener_key
+SELECT @.deregister(:worker_id, :listener_key);
+
+-- name: list_reservations
+-- params: worker_id
+SELECT * FROM @.worker_reservations(:worker_id);
+
+-- name: list_workers
+SELECT * FROM @.list_workers();
+
+-- name: poll
+-- params: queues, epochs, may_rescan, marks_at, marks_seq, listener_key, listener_ttl, due_mark
+SELECT * FROM @.poll(
+    :queues, :epochs, :may_rescan, :marks_at, :marks_seq, :listener_key, :listener_ttl, :due_mark);
+
+-- name: has_ended
+-- params: id
+SELECT @.has_ended(:id);
+
+-- name: maintain
+-- params: max_jobs, max_stalls, may_rescue, entry_head, entry_tail, due_mark
+SELECT * FROM @.maintain(:max_jobs, :max_stalls, :may_rescue, :entry_head, :entry_tail, :due_mark);
+
+-- name: rescue_orphans
+-- params: max_jobs, now
+SELECT @.rescue_orphans(:max_jobs, :now);

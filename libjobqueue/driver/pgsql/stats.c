@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Job counts, queue names and the server's clock.
+ */
+#include "driver/pgsql/pgsql.h"
+#include "driver/pgsql/sql/queries/admin.sql.inc"
+
+int jobq__pgsql_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
+{
+    pgsql_params args = {0};
+    pgsql_rows rows;
+    int rc;
+
+    jobq__pgsql_add_text(&args, queue);
+    rc = jobq__pgsql_call(store, SQL_COUNT_JOBS, &args, PG_REPEATABLE, &rows);
+    return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_counts(&rows.base, counts_out));
+}
+
+int jobq__pgsql_queues(void *store, jobq_batch *out)
+{
+    pgsql_rows rows;
+    const int rc = jobq__pgsql_call(store, SQL_LIST_QUEUES, NULL, PG_REPEATABLE, &rows);
+
+    return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_queue_names(&rows.base, out));
+}
+
+int jobq__pgsql_now(void *store, int64_t *now_ms_out)
+{
+    return jobq__pgsql_call_integers(store, SQL_NOW, NULL, PG_REPEATABLE, now_ms_out, 1);
+}
