@@ -74,7 +74,7 @@ check_sql_login_errors() {
     assert_dsn_error 2 'does not exist' sqlite:no/such/x.db
     assert_dsn_error 2 'does not exist' "sqlite:$TEST_DIR/no/such/x.db"
     assert_dsn_error 2 'directory.db' "sqlite:$TEST_DIR/directory.db"
-    assert_dsn_error 2 'not an sqlite database' "sqlite:$TEST_DIR/text.db"
+    assert_dsn_error 2 'not an SQLite database' "sqlite:$TEST_DIR/text.db"
 }
 
 @test "redis: an unreachable server exits with 1 and an invalid DSN with 2" {
