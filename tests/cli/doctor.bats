@@ -79,7 +79,7 @@ assert_healthy() {
     chmod 755 .
     chmod 444 store.db
     capture 1 "${as_other_user[@]}" doctor
-    assert_stdout_contains 'problem  access' 'cannot be written by this user' 'give it to the user'
+    assert_stdout_contains 'problem  access' 'cannot be written by this user' 'change its owner to the user'
     assert_stderr_contains 'error: '
 
     # WAL files created by the other user would lock out the owner of the store.
