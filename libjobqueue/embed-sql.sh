@@ -132,7 +132,8 @@ function expand(sql,    done, token, depth, i, c) {
 
 # Question marks are escaped because they could form trigraphs.
 function c_string(s) {
-    return "\"" replace_all(replace_all(replace_all(s, "\\", "\\\\"), "\"", "\\\""), "?", "\\?") "\""
+    s = replace_all(replace_all(s, "\\", "\\\\"), "\"", "\\\"")
+    return "\"" replace_all(s, "?", "\\?") "\""
 }
 
 function finish_definition() {

@@ -89,7 +89,8 @@ int jobq__mysql_wire_connect(mysql_store *store, MYSQL *db, const char *host, un
         }
         status = mysql_real_connect_cont(&connected, db, wait_for_socket(store, db, status));
     }
-    if (connected) /* libmariadb would let programs that the application starts inherit the socket */
+    /* libmariadb would let programs that the application starts inherit the socket. */
+    if (connected)
         fcntl(mysql_get_socket(db), F_SETFD, FD_CLOEXEC);
     if (store->tls && (connected ? !mysql_get_ssl_cipher(db) : lacks_tls))
         return jobq__error_set_driver(

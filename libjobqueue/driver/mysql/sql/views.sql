@@ -42,7 +42,8 @@ SELECT
     CONVERT(j.unique_key USING utf8mb4) COLLATE utf8mb4_bin AS unique_key,
     -- The second byte of the header is "j" for JSON. MessagePack is shown in hexadecimal.
     CASE
-        WHEN SUBSTRING(j.header, 2, 1) = X'6A' THEN CONVERT(j.body USING utf8mb4) COLLATE utf8mb4_bin
+        WHEN SUBSTRING(j.header, 2, 1) = X'6A'
+            THEN CONVERT(j.body USING utf8mb4) COLLATE utf8mb4_bin
         ELSE HEX(j.body)
     END AS payload
 FROM jobqueue_job j

@@ -7,9 +7,9 @@
 -- MODIFIES SQL DATA (error 1418), which would also stop a replica or a restore. That check protects
 -- statement-based logging, with which the driver does not use the function (tx_statement.c).
 CREATE FUNCTION jobqueue_push(
-    p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT, p_ranking INT,
-    p_delay_ms BIGINT, p_at BIGINT, p_key VARBINARY(1024), p_replace BOOLEAN, p_reject BOOLEAN,
-    p_max_wait_ms BIGINT, p_idempotent BOOLEAN, p_header LONGBLOB, p_body LONGBLOB
+    p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT,
+    p_ranking INT, p_delay_ms BIGINT, p_at BIGINT, p_key VARBINARY(1024), p_replace BOOLEAN,
+    p_reject BOOLEAN, p_max_wait_ms BIGINT, p_idempotent BOOLEAN, p_header LONGBLOB, p_body LONGBLOB
 )
 RETURNS VARBINARY(145)
 SQL SECURITY INVOKER NOT DETERMINISTIC READS SQL DATA

@@ -2,9 +2,9 @@
 --
 -- Calls jobqueue_store_job (store_job.sql) atomically and returns one row: id and result.
 CREATE PROCEDURE jobqueue_push(
-    p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT, p_ranking INT,
-    p_delay_ms BIGINT, p_at BIGINT, p_key VARBINARY(1024), p_replace BOOLEAN, p_reject BOOLEAN,
-    p_max_wait_ms BIGINT, p_idempotent BOOLEAN, p_header LONGBLOB, p_body LONGBLOB
+    p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT,
+    p_ranking INT, p_delay_ms BIGINT, p_at BIGINT, p_key VARBINARY(1024), p_replace BOOLEAN,
+    p_reject BOOLEAN, p_max_wait_ms BIGINT, p_idempotent BOOLEAN, p_header LONGBLOB, p_body LONGBLOB
 )
 SQL SECURITY INVOKER MODIFIES SQL DATA
 BEGIN

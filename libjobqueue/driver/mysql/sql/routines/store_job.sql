@@ -48,7 +48,8 @@ BEGIN
     -- are then the deduplication window, and byte 17 is the tracking flag.
     DECLARE RETENTION_TAG BINARY(3) DEFAULT X'a169d3';
 
-    DECLARE v_now BIGINT DEFAULT TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000;
+    DECLARE v_now BIGINT DEFAULT
+        TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000;
     DECLARE v_has_retention BOOLEAN DEFAULT SUBSTRING(p_header, 4, 3) <=> RETENTION_TAG;
     DECLARE v_window_ms BIGINT DEFAULT
         IF(v_has_retention, CAST(CONV(HEX(SUBSTRING(p_header, 7, 8)), 16, 10) AS SIGNED), 0);
@@ -104,7 +105,8 @@ BEGIN
             ORDER BY key_state DESC LIMIT 1;
             IF v_snapshot_seq IS NOT NULL AND NOT v_stale THEN
                 SET v_stale = TRUE;
-                SELECT seq, state_or_worker, id, enqueued_at, has_successor AND key_state = KEY_OWNER
+                SELECT seq, state_or_worker, id, enqueued_at,
+                    has_successor AND key_state = KEY_OWNER
                 INTO v_other_seq, v_other_state, v_other_id, v_other_enqueued_at, v_stale
                 FROM jobqueue_job FORCE INDEX (PRIMARY)
                 WHERE seq = v_snapshot_seq
@@ -115,24 +117,28 @@ BEGIN
                 SELECT seq, state_or_worker, id, enqueued_at
                 INTO v_other_seq, v_other_state, v_other_id, v_other_enqueued_at
                 FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
-                WHERE queue = p_queue AND unique_key = p_key AND key_state IN (KEY_OWNER, KEY_SUCCESSOR)
+                WHERE queue = p_queue AND unique_key = p_key
+                    AND key_state IN (KEY_OWNER, KEY_SUCCESSOR)
                 ORDER BY key_state DESC LIMIT 1
                 FOR UPDATE;
             END IF;
         ELSEIF p_key IS NOT NULL THEN
             SELECT id INTO v_other_id
-            FROM jobqueue_job WHERE queue = p_queue AND unique_key = p_key AND key_state = KEY_OWNER;
+            FROM jobqueue_job
+            WHERE queue = p_queue AND unique_key = p_key AND key_state = KEY_OWNER;
             -- MariaDB executes only the first versioned comment, and MySQL only the second.
             IF v_stale OR (v_other_id IS NOT NULL AND
                 /*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ NOT LIKE 'READ-%')
             THEN
                 SET v_other_id = NULL;
                 SELECT id INTO v_other_id
-                FROM jobqueue_job WHERE queue = p_queue AND unique_key = p_key AND key_state = KEY_OWNER
+                FROM jobqueue_job
+                WHERE queue = p_queue AND unique_key = p_key AND key_state = KEY_OWNER
                 LOCK IN SHARE MODE;
             END IF;
             IF v_other_id IS NOT NULL THEN
-                SET v_id = v_other_id, v_result = IF(p_reject AND v_id <> p_id, 'duplicate', 'conflict');
+                SET v_id = v_other_id,
+                    v_result = IF(p_reject AND v_id <> p_id, 'duplicate', 'conflict');
                 LEAVE attempts;
             END IF;
         END IF;
@@ -180,19 +186,25 @@ BEGIN
         IF NOT v_overwrite OR v_window_ms > 0 THEN
             IF v_old_seq IS NULL THEN
                 INSERT INTO jobqueue_job
-                SET id = p_id, queue = p_queue, name = p_name, version = p_version, ranking = p_ranking,
+                SET id = p_id, queue = p_queue, name = p_name, version = p_version,
+                    ranking = p_ranking,
                     state_or_worker = v_state, key_state = v_key_state, due = v_due,
-                    enqueued_at = v_enqueued_at, available_at = v_available_at, deadline_base = v_now,
-                    unique_key = IF(v_overwrite, NULL, p_key), header = IF(v_overwrite, NULL, p_header),
+                    enqueued_at = v_enqueued_at, available_at = v_available_at,
+                    deadline_base = v_now,
+                    unique_key = IF(v_overwrite, NULL, p_key),
+                    header = IF(v_overwrite, NULL, p_header),
                     body = IF(v_overwrite, v_other_id, p_body);
             ELSE
                 UPDATE jobqueue_job
                 SET queue = p_queue, name = p_name, version = p_version, ranking = p_ranking,
                     state_or_worker = v_state, key_state = v_key_state, due = v_due,
-                    enqueued_at = v_enqueued_at, available_at = v_available_at, deadline_base = v_now,
-                    unique_key = IF(v_overwrite, NULL, p_key), header = IF(v_overwrite, NULL, p_header),
+                    enqueued_at = v_enqueued_at, available_at = v_available_at,
+                    deadline_base = v_now,
+                    unique_key = IF(v_overwrite, NULL, p_key),
+                    header = IF(v_overwrite, NULL, p_header),
                     body = IF(v_overwrite, v_other_id, p_body),
-                    deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, exceptions = 0,
+                    deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
+                    exceptions = 0,
                     snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0, result = NULL,
                     fence = 0, nonce = 0, reason = 0, has_successor = 0, died_at = 0,
                     keep_until = NULL, error = NULL, history = NULL
