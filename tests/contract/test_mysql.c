@@ -94,9 +94,10 @@ static void kill_other_sessions(void)
     char sql[64];
     int64_t id;
 
-    while ((id = query_int_on(client, "SELECT id FROM information_schema.processlist "
-                                      "WHERE id<>CONNECTION_ID() AND user IN ('jobqueue', 'poor') "
-                                      "ORDER BY RAND()")) > 0) {
+    while ((id = query_int_on(client,
+                              "SELECT id FROM information_schema.processlist "
+                              "WHERE id<>CONNECTION_ID() AND user IN ('jobqueue', 'limited_user') "
+                              "ORDER BY RAND()")) > 0) {
         snprintf(sql, sizeof(sql), "KILL %lld", (long long)id);
         mysql_query(client, sql); /* fails if the session has just ended */
     }
@@ -148,7 +149,7 @@ static const char *fresh_dsn(void)
         kill_other_sessions(); /* a failed test may have left locks */
         snprintf(sql, sizeof(sql), "DROP DATABASE IF EXISTS %s", database);
         execute(sql);
-        execute("DROP USER IF EXISTS poor@'%'");
+        execute("DROP USER IF EXISTS limited_user@'%'");
     }
     snprintf(database, sizeof(database), "jobs_%d", ++databases);
     snprintf(sql, sizeof(sql), "CREATE DATABASE %s", database);
@@ -167,11 +168,11 @@ static void shift(int64_t ms)
 /* Opens another store on the test server with the given user, database and options. */
 static jobq__store *open_other(const char *user, const char *db, const char *options)
 {
-    char text[400];
+    char url[400];
 
-    snprintf(text, sizeof(text), "mysql://%s@127.0.0.1:%d/%s?%s", user, server_port(mariadb), db,
+    snprintf(url, sizeof(url), "mysql://%s@127.0.0.1:%d/%s?%s", user, server_port(mariadb), db,
              options);
-    return contract_open(text);
+    return contract_open(url);
 }
 
 /* Replaces the test's store by one whose user has only these privileges on the database. */
@@ -179,18 +180,36 @@ static void connect_with_privileges(const char *privileges)
 {
     char sql[300];
 
-    execute("CREATE USER poor@'%'");
-    snprintf(sql, sizeof(sql), "GRANT %s ON %s.* TO poor@'%%'", privileges, database);
+    execute("CREATE USER limited_user@'%'");
+    snprintf(sql, sizeof(sql), "GRANT %s ON %s.* TO limited_user@'%%'", privileges, database);
     execute(sql);
     jobq__store_free(store);
-    store = open_other("poor", database, "");
+    store = open_other("limited_user", database, "");
 }
 
 /* Checks that the columns of every job row are consistent with its state. */
 static void check_job_states(void)
 {
+    /* sql/schema.sql of the driver explains the values of state_or_worker, key_state and due. */
     static const char sql[] =
-        "SELECT COUNT(*) FROM jobqueue_job j LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker WHERE (state_or_worker BETWEEN 6 AND 15) OR (state_or_worker>=16 AND w.worker IS NULL) OR (state_or_worker>=16)<>(nonce<>0) OR (state_or_worker=2)<>(IFNULL(due, -1) BETWEEN 0 AND 1<<60) OR (state_or_worker=3)<>(IFNULL(due, -1)>=1<<61) OR (state_or_worker=4)<>(IFNULL(due, 0)<0) OR (state_or_worker=4)<>(died_at<>0) OR (state_or_worker=1 AND j.rescued=0) OR (key_state IS NOT NULL AND (unique_key IS NULL OR state_or_worker IN (3, 4))) OR (IFNULL(key_state, 0)=2)<>(state_or_worker=5) OR (state_or_worker=5 AND NOT EXISTS(SELECT 1 FROM jobqueue_job h WHERE h.queue=j.queue AND h.unique_key=j.unique_key AND h.key_state=1 AND h.has_successor=1)) OR (state_or_worker=4 AND keep_until IS NOT NULL)<>EXISTS(SELECT 1 FROM jobqueue_expiry k WHERE k.seq=j.seq AND k.keep_until=j.keep_until) OR ranking NOT BETWEEN 0 AND 9";
+        "SELECT COUNT(*) FROM jobqueue_job j "
+        "LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker "
+        "WHERE (state_or_worker BETWEEN 6 AND 15) OR ranking NOT BETWEEN 0 AND 9 "
+        /* A job is reserved if and only if it has a nonce, and its worker must exist. */
+        "OR (state_or_worker>=16 AND w.worker IS NULL) OR (state_or_worker>=16)<>(nonce<>0) "
+        /* Delayed, done and dead jobs each have their own range of due. */
+        "OR (state_or_worker=2)<>(IFNULL(due, -1) BETWEEN 0 AND 1<<60) "
+        "OR (state_or_worker=3)<>(IFNULL(due, -1)>=1<<61) "
+        "OR (state_or_worker=4)<>(IFNULL(due, 0)<0) OR (state_or_worker=4)<>(died_at<>0) "
+        "OR (state_or_worker=1 AND j.rescued=0) "
+        /* Finished jobs own no unique key, and every successor waits for an owner. */
+        "OR (key_state IS NOT NULL AND (unique_key IS NULL OR state_or_worker IN (3, 4))) "
+        "OR (IFNULL(key_state, 0)=2)<>(state_or_worker=5) "
+        "OR (state_or_worker=5 AND NOT EXISTS(SELECT 1 FROM jobqueue_job o WHERE o.queue=j.queue "
+        "AND o.unique_key=j.unique_key AND o.key_state=1 AND o.has_successor=1)) "
+        /* Exactly the dead jobs with a retention period are listed in jobqueue_expiry. */
+        "OR (state_or_worker=4 AND keep_until IS NOT NULL)<>EXISTS(SELECT 1 FROM jobqueue_expiry e "
+        "WHERE e.seq=j.seq AND e.keep_until=j.keep_until)";
 
     if (query_int("SELECT COUNT(*) FROM information_schema.tables WHERE table_schema=DATABASE() "
                   "AND table_name='jobqueue_job'"))
@@ -199,7 +218,7 @@ static void check_job_states(void)
 
 /* ---- the server's version -------------------------------------------------------------------- */
 
-/* case B102. */
+/* case B102: servers without SKIP LOCKED are rejected with a fatal error. */
 static void test_b102_minimum_server_version(void **state)
 {
     static const struct {
@@ -234,13 +253,13 @@ static void test_b102_minimum_server_version(void **state)
 /* ---- opening --------------------------------------------------------------------------------- */
 
 static void expect_connect_error(const char *user, const char *db, const char *options, int code,
-                                 const char *text)
+                                 const char *message)
 {
     jobq__store *other = open_other(user, db, options);
     int64_t now_ms;
 
     assert_code(jobq__store_now(other, &now_ms), code);
-    assert_error_contains(text);
+    assert_error_contains(message);
     assert_int_equal(jobq_error_is_fatal(jobq_error_last()), code == JOBQ_ECONF);
     assert_int_equal(jobq_error_is_retryable(jobq_error_last()), code != JOBQ_ECONF);
     assert_null(strstr(jobq_error_message(jobq_error_last()), "sesame"));
@@ -255,9 +274,9 @@ static void test_bad_dsns(void **state)
     int64_t now_ms;
 
     (void)state;
-    execute("CREATE USER poor@'%' IDENTIFIED BY 'sesame'");
-    expect_connect_error("poor:open-sesame", database, "", JOBQ_ECONF, "Access denied");
-    expect_connect_error("poor:sesame", database, "", JOBQ_ECONF, "Access denied");
+    execute("CREATE USER limited_user@'%' IDENTIFIED BY 'sesame'");
+    expect_connect_error("limited_user:open-sesame", database, "", JOBQ_ECONF, "Access denied");
+    expect_connect_error("limited_user:sesame", database, "", JOBQ_ECONF, "Access denied");
     expect_connect_error("jobqueue", "no_such_database", "", JOBQ_ECONF, "no_such_database");
     expect_connect_error("jobqueue", "", "", JOBQ_ECONF, "has no database name");
     assert_code(jobq__store_new("mysql://h/d?tls=perhaps", NULL, &other), JOBQ_ECONF);
@@ -272,70 +291,70 @@ static void test_bad_dsns(void **state)
 
 static void test_unix_socket(void **state)
 {
-    char text[400];
+    char url[400];
     jobq__store *other;
 
     (void)state;
     push_job("a", "q");
-    snprintf(text, sizeof(text), "mariadb://jobqueue@/%s?socket=%s", database,
+    snprintf(url, sizeof(url), "mariadb://jobqueue@/%s?socket=%s", database,
              server_socket(mariadb));
-    other = contract_open(text);
+    other = contract_open(url);
     assert_int_equal(update_dead_job(other, JOBQ_UPDATE_DEAD_DELETE, "a", true), JOBQ_ENOTFOUND);
     jobq__store_free(other);
 }
 
 /* Proxies one client and removes MariaDB's extended capabilities from the handshake. The standard
  * capability flags follow the version, connection id and salt. */
-static void relay_without_arrays(int listener)
+static void relay_without_bulk_execution(int listener)
 {
     struct sockaddr_un to = {.sun_family = AF_UNIX};
-    struct pollfd ends[2] = {{.events = POLLIN}, {.events = POLLIN}};
-    static unsigned char piece[65536];
-    const int client = accept(listener, NULL, NULL), up = socket(AF_UNIX, SOCK_STREAM, 0);
+    struct pollfd fds[2] = {{.events = POLLIN}, {.events = POLLIN}};
+    static unsigned char packet[65536];
+    const int client = accept(listener, NULL, NULL), upstream = socket(AF_UNIX, SOCK_STREAM, 0);
     ssize_t n;
-    size_t at;
+    size_t offset;
 
     snprintf(to.sun_path, sizeof(to.sun_path), "%s", server_socket(mariadb));
-    if (client < 0 || connect(up, (struct sockaddr *)&to, sizeof(to)))
+    if (client < 0 || connect(upstream, (struct sockaddr *)&to, sizeof(to)))
         _exit(1);
-    n = read(up, piece, sizeof(piece));
-    at = 5 + strlen((const char *)piece + 5) + 1 + 4 + 8 + 1;
-    piece[at] |= CLIENT_MYSQL;
-    memset(piece + at + 15, 0, 4);
-    ends[0].fd = client;
-    ends[1].fd = up;
+    n = read(upstream, packet, sizeof(packet));
+    offset = 5 + strlen((const char *)packet + 5) + 1 + 4 + 8 + 1;
+    packet[offset] |= CLIENT_MYSQL;
+    memset(packet + offset + 15, 0, 4);
+    fds[0].fd = client;
+    fds[1].fd = upstream;
     for (int from = 1;;) {
-        if (n <= 0 || write(ends[!from].fd, piece, (size_t)n) != n)
+        if (n <= 0 || write(fds[!from].fd, packet, (size_t)n) != n)
             _exit(0);
-        poll(ends, 2, -1);
-        from = ends[1].revents != 0;
-        n = read(ends[from].fd, piece, sizeof(piece));
+        poll(fds, 2, -1);
+        from = fds[1].revents != 0;
+        n = read(fds[from].fd, packet, sizeof(packet));
     }
 }
 
-/* rule B3: a large batch works without array binding. A duplicate fails only its own item. */
-static void test_b3_batch_without_array_binding(void **state)
+/* rule B3: a large batch works without bulk execution. A duplicate fails only its own item. */
+static void test_b3_batch_without_bulk_execution(void **state)
 {
-    struct sockaddr_in here = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     const int listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    socklen_t size = sizeof(here);
+    socklen_t size = sizeof(address);
     jobq_push items[700];
-    char ids[700][16], text[400];
+    char ids[700][16], url[400];
     pid_t relay;
 
     (void)state;
     push_job("job-333", "q");
-    assert_int_equal(bind(listener, (struct sockaddr *)&here, size), 0);
+    assert_int_equal(bind(listener, (struct sockaddr *)&address, size), 0);
     assert_int_equal(listen(listener, 1), 0);
-    assert_int_equal(getsockname(listener, (struct sockaddr *)&here, &size), 0);
+    assert_int_equal(getsockname(listener, (struct sockaddr *)&address, &size), 0);
     relay = fork();
     if (relay == 0)
-        relay_without_arrays(listener);
+        relay_without_bulk_execution(listener);
     close(listener);
     jobq__store_free(store);
-    snprintf(text, sizeof(text), "mysql://jobqueue@127.0.0.1:%d/%s", ntohs(here.sin_port),
+    snprintf(url, sizeof(url), "mysql://jobqueue@127.0.0.1:%d/%s", ntohs(address.sin_port),
              database);
-    store = contract_open(text);
+    store = contract_open(url);
     for (int i = 0; i < 700; i++) {
         snprintf(ids[i], sizeof(ids[i]), "job-%d", i);
         items[i] = job_item(ids[i], "q");
@@ -356,12 +375,12 @@ static void test_required_privileges(void **state)
 
     (void)state;
     push_job("a", "q");
-    execute("CREATE USER poor@'%' IDENTIFIED BY 'sesame'");
-    snprintf(sql, sizeof(sql), "GRANT SELECT, INSERT, UPDATE, DELETE ON %s.* TO poor@'%%'",
+    execute("CREATE USER limited_user@'%' IDENTIFIED BY 'sesame'");
+    snprintf(sql, sizeof(sql), "GRANT SELECT, INSERT, UPDATE, DELETE ON %s.* TO limited_user@'%%'",
              database);
     execute(sql);
     {
-        jobq__store *other = open_other("poor:sesame", database, "migrate=true");
+        jobq__store *other = open_other("limited_user:sesame", database, "migrate=true");
         jobq_push item = job_item("b", "q");
 
         assert_ok(jobq__store_push(other, &item, 1));
@@ -370,7 +389,7 @@ static void test_required_privileges(void **state)
     jobq__store_disconnect(store);
     snprintf(sql, sizeof(sql), "DROP TABLE %s.jobqueue_control", database);
     execute(sql);
-    expect_connect_error("poor:sesame", database, "", JOBQ_ECONF, "denied");
+    expect_connect_error("limited_user:sesame", database, "", JOBQ_ECONF, "denied");
 }
 
 static void test_too_many_connections(void **state)
@@ -381,13 +400,13 @@ static void test_too_many_connections(void **state)
 
     (void)state;
     push_job("a", "q");
-    snprintf(sql, sizeof(sql), "CREATE USER poor@'%%' WITH MAX_USER_CONNECTIONS 1");
+    snprintf(sql, sizeof(sql), "CREATE USER limited_user@'%%' WITH MAX_USER_CONNECTIONS 1");
     execute(sql);
-    snprintf(sql, sizeof(sql), "GRANT ALL ON %s.* TO poor@'%%'", database);
+    snprintf(sql, sizeof(sql), "GRANT ALL ON %s.* TO limited_user@'%%'", database);
     execute(sql);
-    other = open_other("poor", database, "");
+    other = open_other("limited_user", database, "");
     assert_ok(jobq__store_now(other, &now_ms));
-    expect_connect_error("poor", database, "", JOBQ_ECONNECT, "max_user_connections");
+    expect_connect_error("limited_user", database, "", JOBQ_ECONNECT, "max_user_connections");
     jobq__store_free(other);
 }
 
@@ -400,10 +419,10 @@ static void test_k3_read_only(void **state)
 
     (void)state;
     push_job("a", "q");
-    execute("CREATE USER poor@'%'");
-    snprintf(sql, sizeof(sql), "GRANT ALL ON %s.* TO poor@'%%'", database);
+    execute("CREATE USER limited_user@'%'");
+    snprintf(sql, sizeof(sql), "GRANT ALL ON %s.* TO limited_user@'%%'", database);
     execute(sql);
-    other = open_other("poor", database, "");
+    other = open_other("limited_user", database, "");
     execute("SET GLOBAL read_only=1");
     assert_code(jobq__store_push(other, &item, 1), JOBQ_EIO);
     execute("SET GLOBAL read_only=0");
@@ -427,11 +446,11 @@ static void expect_reconnects_when_read_only(const char *user)
                        .out = &got};
     jobq_push item = job_item("a", "q");
     proxy *address = proxy_start(server_port(mariadb), NULL);
-    char text[200];
+    char url[200];
 
-    snprintf(text, sizeof(text), "mysql://%s@127.0.0.1:%d/%s", user, proxy_port(address), database);
+    snprintf(url, sizeof(url), "mysql://%s@127.0.0.1:%d/%s", user, proxy_port(address), database);
     jobq__store_free(store);
-    store = contract_open(text);
+    store = contract_open(url);
     for (int call = 0; call < 3; call++) {
         int connections, rc;
 
@@ -456,7 +475,7 @@ static void test_demoted_primary(void **state)
 {
     (void)state;
     connect_with_privileges("ALL");
-    expect_reconnects_when_read_only("poor");
+    expect_reconnects_when_read_only("limited_user");
     expect_reconnects_when_read_only("jobqueue"); /* exempt from read_only */
 }
 
@@ -466,23 +485,23 @@ static void test_tls_fails_closed(void **state)
     static const char *const options[] = {"tls=on", "tls=on&verify=false", "verify=true"};
     server *plain =
         server_start_with("mariadb", false, is_mariadb() ? "--skip-ssl" : "--tls-version=");
-    proxy *tap = proxy_start(server_port(plain), NULL);
-    char text[200];
+    proxy *recorder = proxy_start(server_port(plain), NULL);
+    char url[200];
     int64_t now_ms;
 
     (void)state;
     for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
         jobq__store *other;
 
-        snprintf(text, sizeof(text), "mysql://jobqueue@127.0.0.1:%d/jobqueue?%s", proxy_port(tap),
-                 options[i]);
-        other = contract_open(text);
+        snprintf(url, sizeof(url), "mysql://jobqueue@127.0.0.1:%d/jobqueue?%s",
+                 proxy_port(recorder), options[i]);
+        other = contract_open(url);
         assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
         assert_error_contains("requires TLS");
         jobq__store_free(other);
     }
-    assert_int_equal(proxy_bytes(tap, TO_SERVER), 0);
-    proxy_stop(tap);
+    assert_int_equal(proxy_bytes(recorder, TO_SERVER), 0);
+    proxy_stop(recorder);
     server_remove(plain);
 }
 
@@ -586,7 +605,7 @@ static void test_view_needs_show_view(void **state)
     connect_with_privileges("SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, DROP, CREATE VIEW");
     push_job("a", "q");
     assert_int_equal(query_int(views), 0);
-    query_int("GRANT SHOW VIEW ON * TO poor@'%'");
+    query_int("GRANT SHOW VIEW ON * TO limited_user@'%'");
     jobq__store_disconnect(store);
     assert_ok(jobq__store_schema(store));
     assert_int_equal(query_int(views), 1);
@@ -600,15 +619,15 @@ static void test_databases_are_independent(void **state)
 
     (void)state;
     push_job("a", "q");
-    execute("CREATE DATABASE beside");
-    other = open_other("jobqueue", "beside", "");
+    execute("CREATE DATABASE neighbor");
+    other = open_other("jobqueue", "neighbor", "");
     assert_ok(jobq__store_push(other, &item, 1));
     assert_int_equal(item.result, 0);
     jobq__store_free(other);
     reserve_one("w", "q", "a");
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
-    assert_int_equal(query_int("SELECT COUNT(*) FROM beside.jobqueue_job"), 1);
-    execute("DROP DATABASE beside");
+    assert_int_equal(query_int("SELECT COUNT(*) FROM neighbor.jobqueue_job"), 1);
+    execute("DROP DATABASE neighbor");
 }
 
 /* ---- the jobqueue_jobs view ------------------------------------------------------------------ */
@@ -621,7 +640,7 @@ static int64_t count_view_rows(const char *where)
     return query_int(sql);
 }
 
-/* rule N6. */
+/* rule N6: the view shows jobs in every state, with readable columns. */
 static void test_n6_view(void **state)
 {
     jobq_push json = job_item("json", "mail");
@@ -645,15 +664,15 @@ static void test_n6_view(void **state)
     assert_int_equal(count_view_rows("queue='Mail'"), 0);
 }
 
-/* rule N6 */
+/* rule N6: the view shows the reasons of dead jobs by name. */
 static void test_n6_reasons_in_the_view(void **state)
 {
     (void)state;
     expect_reason_names(count_view_rows);
 }
 
-/* rules N6, F6: the view omits hidden queues, even those with the longest possible name. */
-static void test_n6_hidden_queues(void **state)
+/* rules N6, F6: the view omits internal queues, even those with the longest possible name. */
+static void test_n6_view_omits_internal_queues(void **state)
 {
     char name[129 + 1] = {0};
     jobq_push item;
@@ -677,37 +696,37 @@ static void test_n6_hidden_queues(void **state)
 /* case B006: names, ids and unique keys are compared byte by byte. */
 static void test_b006_strings_compare_bytewise(void **state)
 {
-    static const char *const texts[] = {"Mail",
-                                        "mail",
-                                        "m\xc3\xa4il",
-                                        "ma\xcc\x88il",
-                                        "mail ",
-                                        "\xf0\x9f\x98\x80",
-                                        "\xf0\x9f\x98\x81",
-                                        "stra\xc3\x9f"
-                                        "e",
-                                        "strasse"};
-    enum { TEXTS = sizeof(texts) / sizeof(texts[0]) };
+    static const char *const strings[] = {"Mail",
+                                          "mail",
+                                          "m\xc3\xa4il",
+                                          "ma\xcc\x88il",
+                                          "mail ",
+                                          "\xf0\x9f\x98\x80",
+                                          "\xf0\x9f\x98\x81",
+                                          "stra\xc3\x9f"
+                                          "e",
+                                          "strasse"};
+    enum { STRING_COUNT = sizeof(strings) / sizeof(strings[0]) };
 
     (void)state;
-    for (size_t i = 0; i < TEXTS; i++) {
-        jobq_push item = job_item(texts[i], texts[i]), second = job_item("other", "one");
+    for (size_t i = 0; i < STRING_COUNT; i++) {
+        jobq_push item = job_item(strings[i], strings[i]), second = job_item("other", "one");
 
-        item.name = TEXT(texts[i]);
+        item.name = TEXT(strings[i]);
         assert_int_equal(push_item(&item), 0);
-        second.id = jobq__slice(&texts[i], sizeof(texts[i])); /* any bytes */
-        second.unique = TEXT(texts[i]);
+        second.id = jobq__slice(&strings[i], sizeof(strings[i])); /* any bytes */
+        second.unique = TEXT(strings[i]);
         assert_int_equal(push_item(&second), 0);
     }
-    for (size_t i = 0; i < TEXTS; i++) {
+    for (size_t i = 0; i < STRING_COUNT; i++) {
         const jobq_record *r;
 
-        assert_int_equal(count_jobs(texts[i]).ready, 1);
-        r = find_job(texts[i]);
-        assert_true(jobq__slice_equal(r->name, TEXT(texts[i])));
-        assert_true(jobq__slice_equal(r->queue, TEXT(texts[i])));
+        assert_int_equal(count_jobs(strings[i]).ready, 1);
+        r = find_job(strings[i]);
+        assert_true(jobq__slice_equal(r->name, TEXT(strings[i])));
+        assert_true(jobq__slice_equal(r->queue, TEXT(strings[i])));
     }
-    assert_int_equal(count_jobs("one").ready, TEXTS);
+    assert_int_equal(count_jobs("one").ready, STRING_COUNT);
 }
 
 /* case B115: bodies stay intact around the sizes at which the driver changes how it fetches
@@ -803,7 +822,7 @@ static void test_c6_job_survives_lower_packet_limit(void **state)
 /* rule B9: the store's clock is correct regardless of the server's session defaults. */
 static void test_b9_unusual_session_defaults(void **state)
 {
-    static const char *const odd[] = {
+    static const char *const unusual_defaults[] = {
         "time_zone='+05:45'",
         "time_zone='-11:00'",
         "sql_mode=''",
@@ -824,10 +843,10 @@ static void test_b9_unusual_session_defaults(void **state)
     char sql[200], id[16];
 
     (void)state;
-    for (size_t i = 0; i < sizeof(odd) / sizeof(odd[0]); i++) {
+    for (size_t i = 0; i < sizeof(unusual_defaults) / sizeof(unusual_defaults[0]); i++) {
         jobq_push later;
 
-        snprintf(sql, sizeof(sql), "SET GLOBAL %s", odd[i]);
+        snprintf(sql, sizeof(sql), "SET GLOBAL %s", unusual_defaults[i]);
         execute(sql);
         jobq__store_disconnect(store);
         snprintf(id, sizeof(id), "later-%zu", i);
@@ -850,7 +869,8 @@ static void test_b9_unusual_session_defaults(void **state)
             execute(sql);
         }
     }
-    assert_int_equal(count_jobs("q").delayed, sizeof(odd) / sizeof(odd[0]));
+    assert_int_equal(count_jobs("q").delayed,
+                     sizeof(unusual_defaults) / sizeof(unusual_defaults[0]));
 }
 
 /* case B096: the driver reconnects after the server closes an idle connection. */
@@ -864,7 +884,7 @@ static void test_b096_reconnects_after_idle_disconnect(void **state)
     assert_null(find_job("a"));
 }
 
-/* rule K2. */
+/* rule K2: calls fail with a retryable error while the server is down, and then recover. */
 static void test_k2_server_restarts(void **state)
 {
     jobq_push item = job_item("b", "q");
@@ -905,16 +925,16 @@ static void test_b5_frozen_server(void **state)
 {
     jobq__store *short_timeout = open_other("jobqueue", database, "read_timeout=0.3");
     jobq_push item = job_item("b", "q"), more[2] = {job_item("c", "q"), job_item("d", "q")};
-    int64_t now_ms, began;
+    int64_t now_ms, start_ms;
 
     (void)state;
     assert_ok(jobq__store_now(store, &now_ms)); /* creates the schema */
     wait_until(jobq__store_now(short_timeout, &now_ms) == 0, 20);
     server_freeze(mariadb);
-    began = jobq__clock_mono_ms();
+    start_ms = jobq__clock_mono_ms();
     assert_code(jobq__store_push(short_timeout, &item, 1), JOBQ_EUNKNOWN);
     server_thaw(mariadb);
-    assert_true(jobq__clock_mono_ms() - began < 5000);
+    assert_true(jobq__clock_mono_ms() - start_ms < 5000);
     wait_until(jobq__store_now(short_timeout, &now_ms) == 0,
                20); /* wait for the server to recover */
     server_freeze(mariadb);
@@ -929,9 +949,9 @@ static void test_b5_frozen_server(void **state)
 
 /* ---- locks ----------------------------------------------------------------------------------- */
 
-#define FOREIGN_PUSH                                                                             \
+#define EXTERNAL_PUSH                                                                            \
     "INSERT INTO jobqueue_job(id, queue, name, body, available_at, enqueued_at, deadline_base) " \
-    "VALUES('foreign', 'q', 'test', 'body', 1, 1, 1)"
+    "VALUES('external', 'q', 'test', 'body', 1, 1, 1)"
 
 /* Runs the common write operations. Callers keep another transaction open meanwhile. */
 static void run_write_operations(void)
@@ -967,19 +987,19 @@ static void run_write_operations(void)
 static void test_uncommitted_push_does_not_block(void **state)
 {
     MYSQL *client;
-    int64_t began = jobq__clock_mono_ms();
+    int64_t start_ms = jobq__clock_mono_ms();
 
     (void)state;
     push_job("first", "other");
     client = connect_client(database);
     run_sql(client, "START TRANSACTION");
-    run_sql(client, FOREIGN_PUSH);
+    run_sql(client, EXTERNAL_PUSH);
     run_write_operations();
-    assert_true(jobq__clock_mono_ms() - began < 5000); /* no lock was waited for */
+    assert_true(jobq__clock_mono_ms() - start_ms < 5000); /* no lock was waited for */
     assert_int_equal(count_jobs("q").ready, 0);
     run_sql(client, "COMMIT");
     mysql_close(client);
-    reserve_one("w", "q", "foreign");
+    reserve_one("w", "q", "external");
 }
 
 /* Closes the client and waits until its transaction is rolled back. */
@@ -997,7 +1017,7 @@ static void close_client(MYSQL *client)
 static void test_locked_rows_are_skipped(void **state)
 {
     MYSQL *client;
-    int64_t began = jobq__clock_mono_ms();
+    int64_t start_ms = jobq__clock_mono_ms();
 
     (void)state;
     push_job("x", "q");
@@ -1012,7 +1032,7 @@ static void test_locked_rows_are_skipped(void **state)
                      1);
     settle_op("w", reserve_one("w", "q", "y"), JOBQ_OP_DONE);
     run_write_operations();
-    assert_true(jobq__clock_mono_ms() - began < 5000);
+    assert_true(jobq__clock_mono_ms() - start_ms < 5000);
     close_client(client);
     reserve_one("w", "q", "x");
 }
@@ -1063,7 +1083,7 @@ static void test_lock_wait_times_out(void **state)
     jobq__store *short_timeout = open_other("jobqueue", database, "read_timeout=2"),
                 *original = store;
     MYSQL *client;
-    int64_t began;
+    int64_t start_ms;
 
     (void)state;
     push_job("a", "q");
@@ -1075,11 +1095,11 @@ static void test_lock_wait_times_out(void **state)
         jobq_settlement s = settlement(got.first, JOBQ_OP_DONE);
         jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = &s, .settle_count = 1};
 
-        began = jobq__clock_mono_ms();
+        start_ms = jobq__clock_mono_ms();
         assert_code(jobq__store_exchange(short_timeout, &x), JOBQ_EBUSY);
         assert_true(jobq_error_is_retryable(jobq_error_last()));
         assert_false(x.settled);
-        assert_true(jobq__clock_mono_ms() - began < 10000);
+        assert_true(jobq__clock_mono_ms() - start_ms < 10000);
     }
     close_client(client);
     assert_ptr_equal(original, store);
@@ -1181,7 +1201,7 @@ static void test_connection_killed_during_call(void **state)
     waitpid(pid, &status, 0);
     assert_int_equal(status, 0);
     close_client(client);
-    assert_int_equal(find_job("a")->state, 2);
+    assert_int_equal(find_job("a")->state, JOBQ__SQL_RESERVED);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
 }
 
@@ -1191,7 +1211,7 @@ static void test_k2_timed_out_exchange_is_terminated(void **state)
 {
     jobq__store *short_timeout = open_other("jobqueue", database, "read_timeout=0.5"),
                 *original = store;
-    jobq_batch held = {0};
+    jobq_batch reserved = {0};
     jobq_settlement s;
     jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = &s, .settle_count = 1};
     const int expected = is_mariadb() ? JOBQ_EUNKNOWN : JOBQ_ETIMEOUT;
@@ -1206,13 +1226,13 @@ static void test_k2_timed_out_exchange_is_terminated(void **state)
     run_sql(client, "SELECT * FROM jobqueue_job FOR UPDATE");
     assert_code(jobq__store_exchange(short_timeout, &x), expected);
     assert_true(has_lock_waiter()); /* the statement is still running */
-    assert_ok(jobq__store_list_reserved(short_timeout, TEXT("w"), &held));
-    assert_int_equal(held.count, 1);
-    jobq__batch_free(&held);
+    assert_ok(jobq__store_list_reserved(short_timeout, TEXT("w"), &reserved));
+    assert_int_equal(reserved.count, 1);
+    jobq__batch_free(&reserved);
     assert_false(has_lock_waiter());
     close_client(client);
     assert_ptr_equal(original, store);
-    assert_int_equal(find_job("a")->state, 2);
+    assert_int_equal(find_job("a")->state, JOBQ__SQL_RESERVED);
     assert_ok(jobq__store_exchange(short_timeout, &x));
     assert_int_equal(s.result, 0);
     jobq__store_free(short_timeout);
@@ -1334,7 +1354,7 @@ static void delete_worker_during_exchange(int ready_fd)
 static void test_worker_record_deleted_during_exchange(void **state)
 {
     const jobq_slice queue = TEXT("q");
-    jobq_batch out = {0}, held = {0};
+    jobq_batch out = {0}, reserved = {0};
     jobq_settlement s;
     jobq_exchange x = {.worker = TEXT("w"),
                        .lease_ms = 30000,
@@ -1365,11 +1385,11 @@ static void test_worker_record_deleted_during_exchange(void **state)
     close(fds[0]);
     assert_int_equal(s.result, JOBQ_ELEASE);
     assert_int_equal(out.count, 1);
-    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &held));
-    assert_int_equal(held.count, 1);
-    assert_memory_equal(held.first->id.p, "b", 1);
+    assert_ok(jobq__store_list_reserved(store, TEXT("w"), &reserved));
+    assert_int_equal(reserved.count, 1);
+    assert_memory_equal(reserved.first->id.p, "b", 1);
     jobq__batch_free(&out);
-    jobq__batch_free(&held);
+    jobq__batch_free(&reserved);
     query_int("DELETE FROM jobqueue_job WHERE id='a'"); /* orphaned by this test */
 }
 
@@ -1386,7 +1406,7 @@ static int delivery_order(const jobq_record *r)
  * statement or several. */
 static void test_order_and_limits_across_queues(void **state)
 {
-    enum { JOBS = 40, ONE = 2 };
+    enum { JOBS = 40, LARGE_ROUNDS = 2 }; /* these rounds reserve all jobs at once */
     static char ids[JOBS][16];
     const jobq_slice queues[] = {TEXT("second"), TEXT("first")};
     jobq_exchange x = {
@@ -1394,7 +1414,7 @@ static void test_order_and_limits_across_queues(void **state)
 
     (void)state;
     for (int round = 0; round < 4; round++) {
-        size_t left = JOBS;
+        size_t remaining = JOBS;
 
         for (int i = 0; i < JOBS; i++) {
             jobq_push item;
@@ -1404,18 +1424,20 @@ static void test_order_and_limits_across_queues(void **state)
             item.priority = (uint8_t)(i % 4 == 0);
             assert_int_equal(push_item(&item), 0);
         }
-        x.want = round < ONE ? 100 : 3;
+        x.want = round < LARGE_ROUNDS ? 100 : 3;
         x.want_bytes = round == 3 ? 1 : 0;
-        for (int last = -1; left > 0;) {
+        for (int last = -1; remaining > 0;) {
             jobq__batch_reset(&got);
             assert_ok(jobq__store_exchange(store, &x));
-            assert_int_equal(got.count, round < ONE ? JOBS : round == 3 || left == 1 ? 1 : 3);
-            assert_true(x.exhausted ? left == got.count : round >= ONE);
+            assert_int_equal(got.count, round < LARGE_ROUNDS           ? JOBS
+                                        : round == 3 || remaining == 1 ? 1
+                                                                       : 3);
+            assert_true(x.exhausted ? remaining == got.count : round >= LARGE_ROUNDS);
             for (const jobq_record *r = got.first; r; last = delivery_order(r), r = r->next)
                 assert_true(delivery_order(r) > last);
             for (const jobq_record *r = got.first; r; r = r->next)
                 assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
-            left -= got.count;
+            remaining -= got.count;
         }
     }
 }
@@ -1505,17 +1527,17 @@ static const char *execute_statement(MYSQL *client, const jobq_statement *s)
     return bad ? failed : NULL;
 }
 
-static void expect_finding(int severity, const char *text)
+static void expect_finding(int severity, const char *expected)
 {
     const char *reported = diagnose_findings(severity);
 
-    if (!strstr(reported, text))
-        fail_msg("no remark \"%s\" in: %s", text, reported);
+    if (!strstr(reported, expected))
+        fail_msg("no finding \"%s\" in: %s", expected, reported);
 }
 
 /* ---- capacity -------------------------------------------------------------------------------- */
 
-static void limit_queue(const char *queue, int64_t value)
+static void set_capacity(const char *queue, int64_t value)
 {
     jobq_capacity_params l = {.queue = TEXT(queue), .value = value};
 
@@ -1584,7 +1606,7 @@ static void test_b4_unlimited_push_is_one_statement(void **state)
     int64_t before;
 
     (void)state;
-    limit_queue("limited", 5);
+    set_capacity("limited", 5);
     for (int i = 0; i < 3; i++) { /* the first iterations warm up the connection */
         char id[16];
 
@@ -1600,17 +1622,17 @@ static void test_b4_unlimited_push_is_one_statement(void **state)
 enum { PUSHERS = 6, CAPACITY = 150 };
 
 /* Child process that pushes single jobs or batches of seven until the queue is full. */
-static void push_until_full(int me, bool many)
+static void push_until_full(int process, bool in_batches)
 {
     static char ids[7][32];
     jobq_push items[7];
-    const size_t n = many ? 7 : 1;
+    const size_t n = in_batches ? 7 : 1;
     int full = 0;
 
     store = contract_open(dsn);
     for (int k = 0; full < 3; k++) {
         for (size_t i = 0; i < n; i++) {
-            snprintf(ids[i], sizeof(ids[i]), "%d-%d-%d-%zu", (int)getpid(), me, k, i);
+            snprintf(ids[i], sizeof(ids[i]), "%d-%d-%d-%zu", (int)getpid(), process, k, i);
             items[i] = job_item(ids[i], "q");
         }
         if (jobq__store_push(store, items, n) < 0)
@@ -1622,7 +1644,7 @@ static void push_until_full(int me, bool many)
 }
 
 /* Fills the queue from several processes, kills one of them, and returns the final job count. */
-static int64_t fill_queue_concurrently(bool many)
+static int64_t fill_queue_concurrently(bool in_batches)
 {
     pid_t pids[PUSHERS];
     int status;
@@ -1630,7 +1652,7 @@ static int64_t fill_queue_concurrently(bool many)
     for (int i = 0; i < PUSHERS; i++) {
         pids[i] = fork();
         if (pids[i] == 0)
-            push_until_full(i, many);
+            push_until_full(i, in_batches);
     }
     usleep(1000 *
            (unsigned)(query_int("SELECT COUNT(*) FROM jobqueue_job") % 97)); /* vary the timing */
@@ -1652,7 +1674,7 @@ static void test_b4_capacity_with_concurrent_producers(void **state)
     int64_t count;
 
     (void)state;
-    limit_queue("q", CAPACITY);
+    set_capacity("q", CAPACITY);
     for (int round = 0; round < 4; round++) {
         const int in_flight = (PUSHERS - 1) * (round % 2 ? 7 : 1);
 
@@ -1736,7 +1758,7 @@ static void end_cancelled(jobq_record *r)
     assert_int_equal(cancel_one(id), 0);
 }
 
-/* Clears the oldest job, which is the one that holds the key. */
+/* Clears the oldest job, which is the one that owns the key. */
 static void end_cleared(jobq_record *r)
 {
     jobq_clear_params c = {.queue = TEXT("q"), .limit = 1};
@@ -1746,7 +1768,7 @@ static void end_cleared(jobq_record *r)
     assert_int_equal(c.cleared, 1);
 }
 
-static void end_by_statement(jobq_record *r)
+static void end_in_transaction(jobq_record *r)
 {
     jobq_settlement s = settlement(r, JOBQ_OP_DONE);
     jobq_tx_params request = {.worker = TEXT("w"), .done = &s, .out = &statements};
@@ -1758,13 +1780,13 @@ static void end_by_statement(jobq_record *r)
     mysql_close(client);
 }
 
-/* rule B6: however the key's holder ends, the successor atomically takes over the key and keeps its
- * own due time. The next push treats it as the holder. */
+/* rule B6: however the key's owner ends, the successor atomically takes over the key and keeps its
+ * own due time. The next push treats it as the owner. */
 static void test_b6_successor_always_inherits_key(void **state)
 {
-    static void (*const ends[])(jobq_record *) = {end_done,    end_in_batch,     end_retained,
-                                                  end_dead,    end_key_released, end_cancelled,
-                                                  end_cleared, end_by_statement};
+    static void (*const ends[])(jobq_record *) = {end_done,    end_in_batch,      end_retained,
+                                                  end_dead,    end_key_released,  end_cancelled,
+                                                  end_cleared, end_in_transaction};
     enum { ENDS = sizeof(ends) / sizeof(ends[0]) };
 
     (void)state;
@@ -1790,15 +1812,15 @@ static void test_b6_successor_always_inherits_key(void **state)
 }
 
 /* Runs in a child process. */
-static void debounce(int me)
+static void debounce(int process)
 {
     char id[32], body[32];
     jobq_push item;
 
     store = contract_open(dsn);
     for (int k = 0; k < 120; k++) {
-        snprintf(id, sizeof(id), "%d-%03d", me, k);
-        snprintf(body, sizeof(body), "%d-%03d", me, k);
+        snprintf(id, sizeof(id), "%d-%03d", process, k);
+        snprintf(body, sizeof(body), "%d-%03d", process, k);
         item = job_item(id, "q");
         item.unique = TEXT("key");
         item.body = TEXT(body);
@@ -1813,7 +1835,7 @@ static void debounce(int me)
 }
 
 /* rule B6: each producer's last push is either executed or replaced by a later push. No successor
- * is left waiting for a key that has no holder. */
+ * is left waiting for a key that has no owner. */
 static void test_b6_debounce_race(void **state)
 {
     enum { PROCESSES = 3 };
@@ -1850,7 +1872,7 @@ static void test_b6_debounce_race(void **state)
 }
 
 /* Runs in a child process until killed. */
-static void replace_all_the_time(int me)
+static void replace_continuously(int process)
 {
     char id[32];
 
@@ -1858,7 +1880,7 @@ static void replace_all_the_time(int me)
     for (int k = 0;; k++) {
         jobq_push item;
 
-        snprintf(id, sizeof(id), "%d-%d", me, k);
+        snprintf(id, sizeof(id), "%d-%d", process, k);
         item = job_item(id, "q");
         item.unique = TEXT("key");
         item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
@@ -1881,7 +1903,7 @@ static void test_b6_replacement_does_not_starve_job(void **state)
     for (int i = 0; i < PROCESSES; i++) {
         pids[i] = fork();
         if (pids[i] == 0)
-            replace_all_the_time(i);
+            replace_continuously(i);
     }
     for (int runs = 0; runs < 8; runs++) {
         int64_t late_ms;
@@ -1899,7 +1921,7 @@ static void test_b6_replacement_does_not_starve_job(void **state)
     }
 }
 
-/* rule B6: maintenance promotes a successor whose key holder was deleted outside the library. */
+/* rule B6: maintenance promotes a successor whose key owner was deleted outside the library. */
 static void test_b6_orphaned_successor_is_promoted(void **state)
 {
     MYSQL *client;
@@ -1942,7 +1964,7 @@ static void test_n7_oversized_result_is_rejected(void **state)
     assert_ok(jobq__store_exchange(store, &x));
     assert_int_equal(s[0].result, JOBQ_EINVAL);
     assert_int_equal(s[1].result, 0);
-    assert_int_equal(find_job("a")->state, 2);
+    assert_int_equal(find_job("a")->state, JOBQ__SQL_RESERVED);
     s[0].stored_result.n = 12 << 20;
     assert_int_equal(settle_with("w", s), 0);
     assert_int_equal(find_job("a")->stored_result.n, 12 << 20);
@@ -1987,7 +2009,7 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
 {
     enum { DEAD = 30 };
     jobq_maintenance m = {.limit = 8, .allow_rescue = true, .stalls_per_crash = 10};
-    jobq_cancel_params c = {.id = TEXT("waits"), .reason = 11, .keep_ms = 20000};
+    jobq_cancel_params c = {.id = TEXT("waiting"), .reason = 11, .keep_ms = 20000};
     char id[16];
 
     (void)state;
@@ -2001,9 +2023,9 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
         s.keep_ms = i < DEAD / 2 ? 10000 : 0;
         assert_int_equal(settle_with("w", &s), 0);
     }
-    push_job("waits", "q");
+    push_job("waiting", "q");
     assert_ok(jobq__store_cancel(store, &c));
-    assert_int_equal(find_job("waits")->keep_until_ms, find_job("waits")->died_at_ms + 20000);
+    assert_int_equal(find_job("waiting")->keep_until_ms, find_job("waiting")->died_at_ms + 20000);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "dead-00", false), 0);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead-01", false), 0);
     {
@@ -2024,7 +2046,7 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
     assert_true(m.next_due_ms > m.now_ms && m.next_due_ms <= m.now_ms + 10000);
     shift(10000);
     assert_int_equal(maintain_all().handled, 1);
-    assert_null(find_job("waits"));
+    assert_null(find_job("waiting"));
     assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_expiry"), 0);
 }
 
@@ -2107,20 +2129,20 @@ static void test_b7_values_in_a_comma_locale(void **state)
 }
 
 /* Runs in a child process. */
-static void push_until_guard_rejects(int me)
+static void push_until_guard_rejects(int process)
 {
     char id[32];
-    int refused = 0;
+    int rejected = 0;
 
     store = contract_open(dsn);
-    for (int k = 0; refused < 2; k++) {
+    for (int k = 0; rejected < 2; k++) {
         int rc;
 
-        snprintf(id, sizeof(id), "%d-%d", me, k);
+        snprintf(id, sizeof(id), "%d-%d", process, k);
         rc = push_guarded(id, "SELECT COUNT(*)<10 FROM jobqueue_job WHERE queue='q'", NULL, 0);
         if (rc < 0 && rc != JOBQ_EGUARD && rc != JOBQ_EBUSY)
             _exit(1);
-        refused += rc == JOBQ_EGUARD;
+        rejected += rc == JOBQ_EGUARD;
     }
     jobq__store_free(store);
     _exit(0);
@@ -2152,9 +2174,9 @@ static void test_b7_guard_and_push_are_atomic(void **state)
     assert_int_equal(count_jobs("q").ready, 10);
 }
 
-/* ---- effects --------------------------------------------------------------------------------- */
+/* ---- fenced statements ----------------------------------------------------------------------- */
 
-static int run_effect(const jobq_record *r, const char *worker, const char *sql,
+static int run_fenced(const jobq_record *r, const char *worker, const char *sql,
                       const jobq_param *params, size_t n, jobq_param *value)
 {
     jobq_fenced_params e = {.worker = TEXT(worker),
@@ -2172,9 +2194,9 @@ static int run_effect(const jobq_record *r, const char *worker, const char *sql,
     return rc < 0 ? rc : e.result;
 }
 
-/* rule O1: an effect runs only with the current reservation token, and is rolled back on
+/* rule O1: a fenced statement runs only with the current lease token, and is rolled back on
  * failure. */
-static void test_o1_effect_is_fenced(void **state)
+static void test_o1_fenced_statement_needs_the_lease(void **state)
 {
     const jobq_param n = {.type = JOBQ_PARAM_INT, .integer = 7};
     jobq_batch first = {0};
@@ -2190,37 +2212,37 @@ static void test_o1_effect_is_fenced(void **state)
     begin_worker("v", 30000);
     old = *reserve_one("w", "q", "a");
     old.id = jobq_batch_copy(&first, old.id.p, old.id.n);
-    assert_int_equal(run_effect(&old, "w", "INSERT INTO work(n) VALUES(?)", &n, 1, &value), 0);
+    assert_int_equal(run_fenced(&old, "w", "INSERT INTO work(n) VALUES(?)", &n, 1, &value), 0);
     assert_int_equal(value.type, JOBQ_PARAM_INT);
     assert_int_equal(value.integer, 1);
-    assert_int_equal(run_effect(&old, "v", "INSERT INTO work(n) VALUES(8)", NULL, 0, NULL),
+    assert_int_equal(run_fenced(&old, "v", "INSERT INTO work(n) VALUES(8)", NULL, 0, NULL),
                      JOBQ_ELEASE);
     /* A statement that fails after inserting some rows is rolled back completely. */
     assert_int_equal(
-        run_effect(&old, "w", "INSERT INTO work(n) VALUES(9), (10), (7)", NULL, 0, NULL),
+        run_fenced(&old, "w", "INSERT INTO work(n) VALUES(9), (10), (7)", NULL, 0, NULL),
         JOBQ_EINVAL);
     assert_error_contains("the fenced statement failed");
-    assert_int_equal(run_effect(&old, "w", "ALTER TABLE work ADD COLUMN x INT", NULL, 0, NULL),
+    assert_int_equal(run_fenced(&old, "w", "ALTER TABLE work ADD COLUMN x INT", NULL, 0, NULL),
                      JOBQ_EINVAL);
     assert_int_equal(settle_op("w", &old, JOBQ_OP_RETRY), 0);
-    assert_int_equal(run_effect(&old, "w", "INSERT INTO work(n) VALUES(11)", NULL, 0, NULL),
+    assert_int_equal(run_fenced(&old, "w", "INSERT INTO work(n) VALUES(11)", NULL, 0, NULL),
                      JOBQ_ELEASE);
     reserve_one("w", "q", "a");
-    assert_int_equal(run_effect(&old, "w", "INSERT INTO work(n) VALUES(12)", NULL, 0, NULL),
+    assert_int_equal(run_fenced(&old, "w", "INSERT INTO work(n) VALUES(12)", NULL, 0, NULL),
                      JOBQ_ELEASE);
-    assert_int_equal(run_effect(got.first, "w", "UPDATE work SET t='x' WHERE n=?", &n, 1, &value),
+    assert_int_equal(run_fenced(got.first, "w", "UPDATE work SET t='x' WHERE n=?", &n, 1, &value),
                      0);
     assert_int_equal(value.integer, 1);
-    assert_int_equal(run_effect(got.first, "w", "SELECT t, n FROM work", NULL, 0, &value), 0);
+    assert_int_equal(run_fenced(got.first, "w", "SELECT t, n FROM work", NULL, 0, &value), 0);
     assert_int_equal(value.type, JOBQ_PARAM_TEXT);
     assert_memory_equal(value.bytes.p, "x", 2);
     assert_int_equal(query_int("SELECT GROUP_CONCAT(n) FROM work"), 7);
     jobq__batch_free(&first);
 }
 
-/* rule O1: an effect may call a procedure. If the procedure ends the transaction, the driver
+/* rule O1: a fenced statement may call a procedure. If that ends the transaction, the driver
  * reports an error and does not reuse the session state. */
-static void test_o1_effect_by_procedure(void **state)
+static void test_o1_fenced_statement_calls_procedure(void **state)
 {
     MYSQL *client;
     jobq_param value;
@@ -2235,9 +2257,9 @@ static void test_o1_effect_by_procedure(void **state)
                     "SET autocommit=0; END");
     begin_worker("w", 30000);
     reserve_one("w", "q", "a");
-    assert_int_equal(run_effect(got.first, "w", "CALL good(5)", NULL, 0, &value), 0);
+    assert_int_equal(run_fenced(got.first, "w", "CALL good(5)", NULL, 0, &value), 0);
     assert_int_equal(value.integer, 6);
-    assert_int_equal(run_effect(got.first, "w", "CALL bad()", NULL, 0, NULL), JOBQ_EINVAL);
+    assert_int_equal(run_fenced(got.first, "w", "CALL bad()", NULL, 0, NULL), JOBQ_EINVAL);
     assert_error_contains("ended its transaction");
     push_job("b", "q");
     assert_int_equal(query_int_on(client, "SELECT COUNT(*) FROM jobqueue_job"), 2);
@@ -2245,8 +2267,8 @@ static void test_o1_effect_by_procedure(void **state)
     mysql_close(client);
 }
 
-/* rule O1: another connection cannot settle a job while its effect is running. */
-static void test_o1_effect_blocks_settlement(void **state)
+/* rule O1: another connection cannot settle a job while its fenced statement is running. */
+static void test_o1_fenced_statement_blocks_settlement(void **state)
 {
     MYSQL *client;
     jobq__store *other = open_other("jobqueue", database, "read_timeout=2");
@@ -2264,7 +2286,7 @@ static void test_o1_effect_blocks_settlement(void **state)
     pid = fork();
     if (pid == 0) {
         store = contract_open(dsn);
-        _exit(run_effect(got.first, "w", "INSERT INTO work SELECT SLEEP(3)", NULL, 0, NULL) != 0);
+        _exit(run_fenced(got.first, "w", "INSERT INTO work SELECT SLEEP(3)", NULL, 0, NULL) != 0);
     }
     wait_until(query_int_on(client, "SELECT COUNT(*) FROM information_schema.processlist "
                                     "WHERE state='User sleep'") == 1,
@@ -2292,7 +2314,7 @@ static const char *push_by_statement(MYSQL *client, jobq_push *item)
     return failed ? failed : last_row;
 }
 
-/* rule B8, for each isolation that a client may have. */
+/* rule B8: checks every result of a transactional push at the given isolation level. */
 static void push_in_a_transaction(const char *isolation)
 {
     jobq_push item = job_item("a", "q");
@@ -2327,7 +2349,7 @@ static void push_in_a_transaction(const char *isolation)
     assert_string_equal(push_by_statement(client, &item), "d conflict");
     run_sql(client, "COMMIT");
     mysql_close(client);
-    assert_int_equal(find_job("a")->state, 1);
+    assert_int_equal(find_job("a")->state, JOBQ__SQL_DELAYED);
     assert_true(find_job("a")->available_at_ms < store_now() + 40000);
     assert_memory_equal(find_job("a")->body.p, "\xff\0\x80'\\", 5);
     assert_null(find_job("b"));
@@ -2354,12 +2376,12 @@ static void test_b8_push_in_a_transaction(void **state)
 
     (void)state;
     push_job("first", "full");
-    limit_queue("full", 1);
+    set_capacity("full", 1);
     for (size_t i = 0; i < sizeof(isolations) / sizeof(isolations[0]); i++)
         push_in_a_transaction(isolations[i]);
 }
 
-/* rule B8: a push creates a successor while the key's holder is running. The caller tests this with
+/* rule B8: a push creates a successor while the key's owner is running. The caller tests this with
  * no capacity, a removed capacity and spare capacity. */
 static void replace_in_a_transaction(MYSQL *client)
 {
@@ -2408,9 +2430,9 @@ static void test_b8_replace_in_a_transaction(void **state)
     begin_worker("w", 3600000);
     client = connect_client(NULL);
     replace_in_a_transaction(client);
-    limit_queue("q", 0);
+    set_capacity("q", 0);
     replace_in_a_transaction(client);
-    limit_queue("q", 2);
+    set_capacity("q", 2);
     replace_in_a_transaction(client);
     mysql_close(client);
 }
@@ -2447,10 +2469,10 @@ static void push_under_old_snapshot(bool isolated)
     assert_int_equal(push_item(&item), 0);
     item.id = TEXT("later");
     if (isolated) {
-        const char *answer = push_by_statement(client, &item);
+        const char *result = push_by_statement(client, &item);
 
-        if (!strstr(answer, "Record has changed"))
-            fail_msg("expected a snapshot conflict, got: %s", answer);
+        if (!strstr(result, "Record has changed"))
+            fail_msg("expected a snapshot conflict, got: %s", result);
         run_sql(client, "ROLLBACK");
         run_sql(client, "START TRANSACTION WITH CONSISTENT SNAPSHOT");
     }
@@ -2468,12 +2490,12 @@ static void test_b8_old_snapshot(void **state)
     push_under_old_snapshot(true);
 }
 
-/* rule B8: an uncommitted push is invisible and blocks no other client, even if it found its key
- * held. */
+/* rule B8: an uncommitted push is invisible and blocks no other client, even if it found its
+ * unique key in use. */
 static void test_b8_does_not_block_others(void **state)
 {
-    jobq_push item = job_item("mine", "q");
-    int64_t began = jobq__clock_mono_ms();
+    jobq_push item = job_item("owner", "q");
+    int64_t start_ms = jobq__clock_mono_ms();
     MYSQL *client;
 
     (void)state;
@@ -2483,14 +2505,14 @@ static void test_b8_does_not_block_others(void **state)
     run_sql(client, "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED");
     run_sql(client, "START TRANSACTION");
     item.id = TEXT("other");
-    assert_string_equal(push_by_statement(client, &item), "mine conflict");
+    assert_string_equal(push_by_statement(client, &item), "owner conflict");
     item = job_item("free", "q");
     assert_string_equal(push_by_statement(client, &item), "free stored");
-    settle_op("w", reserve_one("w", "q", "mine"), JOBQ_OP_DONE);
-    limit_queue("q", 5);
+    settle_op("w", reserve_one("w", "q", "owner"), JOBQ_OP_DONE);
+    set_capacity("q", 5);
     assert_int_equal(count_jobs("q").ready, 0);
     run_write_operations();
-    assert_true(jobq__clock_mono_ms() - began < 8000);
+    assert_true(jobq__clock_mono_ms() - start_ms < 8000);
     run_sql(client, "COMMIT");
     mysql_close(client);
     reserve_one("w", "q", "free");
@@ -2525,12 +2547,12 @@ static void test_o1_done_in_a_transaction(void **state)
     run_sql(client, "INSERT INTO work VALUES(1)");
     assert_null(execute_statement(client, &r.statement));
     run_sql(client, "ROLLBACK");
-    assert_int_equal(find_job("a")->state, 2);
+    assert_int_equal(find_job("a")->state, JOBQ__SQL_RESERVED);
     run_sql(client, "START TRANSACTION");
     run_sql(client, "INSERT INTO work VALUES(2)");
     assert_null(execute_statement(client, &r.statement));
     run_sql(client, "COMMIT");
-    assert_int_equal(find_job("a")->state, 3);
+    assert_int_equal(find_job("a")->state, JOBQ__SQL_DONE);
     assert_memory_equal(find_job("a")->stored_result.p, "result", 6);
     assert_int_equal(find_job("a")->body.n, 0);
     assert_true(find_job("a")->keep_until_ms > store_now());
@@ -2557,29 +2579,29 @@ static void test_b8_missing_routine_privilege(void **state)
     jobq__store *restricted;
 
     (void)state;
-    execute("CREATE USER poor@'%'");
+    execute("CREATE USER limited_user@'%'");
     execute("CREATE DATABASE plain");
     execute("GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, ALTER, INDEX, DROP, CREATE VIEW "
-            "ON plain.* TO poor@'%'");
-    restricted = open_other("poor", "plain", "");
+            "ON plain.* TO limited_user@'%'");
+    restricted = open_other("limited_user", "plain", "");
     assert_ok(jobq__store_push(restricted, &item, 1));
     jobq__batch_reset(&statements);
     assert_code(jobq__store_tx_statement(restricted, &r), JOBQ_ECONF);
     assert_error_contains("jobqueue_push");
     assert_error_contains("CREATE ROUTINE");
     {
-        jobq__store *mine = store;
+        jobq__store *original = store;
 
         store = restricted;
         assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "routines: "));
-        store = mine;
+        store = original;
     }
-    execute("GRANT CREATE ROUTINE, ALTER ROUTINE, EXECUTE ON plain.* TO poor@'%'");
+    execute("GRANT CREATE ROUTINE, ALTER ROUTINE, EXECUTE ON plain.* TO limited_user@'%'");
     jobq__store_disconnect(restricted);
     assert_ok(jobq__store_tx_statement(restricted, &r)); /* creates the routine */
     jobq__store_free(restricted);
     execute("DROP PROCEDURE plain.jobqueue_push");
-    restricted = open_other("poor", "plain", "migrate=false");
+    restricted = open_other("limited_user", "plain", "migrate=false");
     assert_code(jobq__store_tx_statement(restricted, &r), JOBQ_ECONF);
     assert_ok(jobq__store_schema(restricted)); /* `jobqueue migrate` */
     assert_ok(jobq__store_tx_statement(restricted, &r));
@@ -2590,17 +2612,17 @@ static void test_b8_missing_routine_privilege(void **state)
 /* ---- diagnostics ----------------------------------------------------------------------------- */
 
 /* Child process that pushes and settles jobs until killed. */
-static void make_traffic(int me)
+static void make_traffic(int process)
 {
     char worker[16], id[32];
 
     store = contract_open(dsn);
-    snprintf(worker, sizeof(worker), "worker-%d", me);
+    snprintf(worker, sizeof(worker), "worker-%d", process);
     for (int k = 0;; k++) {
         jobq_push item;
         jobq_settlement s;
 
-        snprintf(id, sizeof(id), "%d-%d", me, k);
+        snprintf(id, sizeof(id), "%d-%d", process, k);
         item = job_item(id, "q");
         item.delay_ms = k % 5 == 0 ? 20 : 0;
         if (k % 3 == 0) {
@@ -2643,25 +2665,25 @@ static void test_c5_orphaned_jobs_are_rescued(void **state)
 /* rule N5: under load, the audit reports exactly the corrupted jobs. */
 static void test_n5_audit_under_load(void **state)
 {
-    static const char *const breaks[] = {
-        "UPDATE jobqueue_job SET state_or_worker=7 WHERE id='none'",
-        "UPDATE jobqueue_job SET state_or_worker=999999999, nonce=1 WHERE id='nobody'",
-        "UPDATE jobqueue_job SET due=NULL WHERE id='never'",
-        "UPDATE jobqueue_job SET due=-5 WHERE id='both'",
-        "UPDATE jobqueue_job SET state_or_worker=5 WHERE id='follows'",
+    static const char *const corruptions[] = {
+        "UPDATE jobqueue_job SET state_or_worker=7 WHERE id='no-state'",
+        "UPDATE jobqueue_job SET state_or_worker=999999999, nonce=1 WHERE id='ownerless'",
+        "UPDATE jobqueue_job SET due=NULL WHERE id='no-due'",
+        "UPDATE jobqueue_job SET due=-5 WHERE id='two-states'",
+        "UPDATE jobqueue_job SET state_or_worker=5 WHERE id='successor'",
     };
-    static const char *const wrong[] = {"none/0 ", "nobody/4! ", "never/0 ", "both/17 ",
-                                        "follows/0 "};
+    static const char *const expected_orphans[] = {"no-state/0 ", "ownerless/4! ", "no-due/0 ",
+                                                   "two-states/17 ", "successor/0 "};
     pid_t pids[3];
-    jobq_push later = job_item("never", "q");
+    jobq_push later = job_item("no-due", "q");
     MYSQL *client;
 
     (void)state;
-    push_job("none", "p");
-    push_job("nobody", "p");
-    push_job("both", "p");
-    push_job("follows", "p");
-    push_job("right", "p");
+    push_job("no-state", "p");
+    push_job("ownerless", "p");
+    push_job("two-states", "p");
+    push_job("successor", "p");
+    push_job("valid", "p");
     later.queue = TEXT("p");
     later.delay_ms = 600000;
     push_item(&later);
@@ -2675,11 +2697,11 @@ static void test_n5_audit_under_load(void **state)
         assert_string_equal(audit_orphans("q"), "");
     assert_string_equal(audit_orphans("p"), "");
     client = connect_client(database);
-    for (size_t i = 0; i < sizeof(breaks) / sizeof(breaks[0]); i++)
-        run_sql(client, breaks[i]);
-    for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
-        assert_non_null(strstr(audit_orphans("p"), wrong[i]));
-    assert_null(strstr(audit_orphans("p"), "right"));
+    for (size_t i = 0; i < sizeof(corruptions) / sizeof(corruptions[0]); i++)
+        run_sql(client, corruptions[i]);
+    for (size_t i = 0; i < sizeof(expected_orphans) / sizeof(expected_orphans[0]); i++)
+        assert_non_null(strstr(audit_orphans("p"), expected_orphans[i]));
+    assert_null(strstr(audit_orphans("p"), "valid"));
     assert_string_equal(audit_orphans("q"), "");
     for (int i = 0; i < 3; i++) {
         kill(pids[i], SIGKILL);
@@ -2740,8 +2762,8 @@ static void test_n5_misconfigured(void **state)
  * tables. Migration recreates them and restores the rows that can be derived from the jobs. */
 static void test_n5_missing_tables(void **state)
 {
-    static const char *const lost[] = {"expiry", "metric", "pause", "worker", "size_delta"};
-    char text[120];
+    static const char *const dropped[] = {"expiry", "metric", "pause", "worker", "size_delta"};
+    char buffer[120];
     jobq_settlement s;
     MYSQL *client;
 
@@ -2751,19 +2773,19 @@ static void test_n5_missing_tables(void **state)
     s = settlement(reserve_one("w", "q", "dead"), JOBQ_OP_DEAD);
     s.keep_ms = 1000;
     assert_int_equal(settle_with("w", &s), 0);
-    push_job("held", "q");
-    reserve_one("w", "q", "held");
+    push_job("reserved", "q");
+    reserve_one("w", "q", "reserved");
     client = connect_client(database);
-    for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++) {
-        snprintf(text, sizeof(text), "DROP TABLE jobqueue_%s", lost[i]);
-        run_sql(client, text);
+    for (size_t i = 0; i < sizeof(dropped) / sizeof(dropped[0]); i++) {
+        snprintf(buffer, sizeof(buffer), "DROP TABLE jobqueue_%s", dropped[i]);
+        run_sql(client, buffer);
     }
     run_sql(client, "DROP VIEW jobqueue_jobs");
     jobq__store_free(store);
     store = contract_open(dsn);
-    for (size_t i = 0; i < sizeof(lost) / sizeof(lost[0]); i++) {
-        snprintf(text, sizeof(text), "schema: the table jobqueue_%s is missing; ", lost[i]);
-        expect_finding(JOBQ_DIAGNOSE_PROBLEM, text);
+    for (size_t i = 0; i < sizeof(dropped) / sizeof(dropped[0]); i++) {
+        snprintf(buffer, sizeof(buffer), "schema: the table jobqueue_%s is missing; ", dropped[i]);
+        expect_finding(JOBQ_DIAGNOSE_PROBLEM, buffer);
     }
     expect_finding(JOBQ_DIAGNOSE_NOTE, "schema: the view jobqueue_jobs is missing; ");
     assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "index: "));
@@ -2773,11 +2795,11 @@ static void test_n5_missing_tables(void **state)
     shift(60000);
     assert_int_equal(maintain_all().handled, 2); /* 1 expired, 1 rescued */
     assert_null(find_job("dead"));
-    reserve_one("v", "q", "held");
+    reserve_one("v", "q", "reserved");
     mysql_close(client);
 }
 
-static void collect(void *payload, const jobq_finding *f)
+static void append_finding(void *payload, const jobq_finding *f)
 {
     char *all = payload;
     const size_t n = strlen(all);
@@ -2799,7 +2821,7 @@ static void test_n5_missing_index(void **state)
     push_item(&later);
     run_sql(client, "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state");
     assert_ok(jobq_queue_new(dsn, NULL, &queue));
-    assert_true(jobq_queue_doctor(queue, collect, found) > 0);
+    assert_true(jobq_queue_doctor(queue, append_finding, found) > 0);
     assert_non_null(strstr(found, "index: the index jobqueue_job_state of jobqueue_job"));
     assert_non_null(strstr(found, ": check skipped: "));
     assert_null(strstr(found, "no job has waited"));
@@ -2837,19 +2859,19 @@ static void test_n5_newer_tables(void **state)
 /* rule N5: diagnostics name the privileges that a read-only user lacks. */
 static void test_n5_missing_privileges(void **state)
 {
-    jobq__store *restricted, *mine = store;
+    jobq__store *restricted, *original = store;
     char sql[200];
 
     (void)state;
     push_job("a", "q");
-    execute("CREATE USER poor@'%'");
-    snprintf(sql, sizeof(sql), "GRANT SELECT ON %s.* TO poor@'%%'", database);
+    execute("CREATE USER limited_user@'%'");
+    snprintf(sql, sizeof(sql), "GRANT SELECT ON %s.* TO limited_user@'%%'", database);
     execute(sql);
-    restricted = open_other("poor", database, "");
+    restricted = open_other("limited_user", database, "");
     store = restricted;
     expect_finding(JOBQ_DIAGNOSE_PROBLEM, "privileges: this user lacks INSERT");
     expect_finding(JOBQ_DIAGNOSE_PROBLEM, "privileges: this user lacks DELETE");
-    store = mine;
+    store = original;
     jobq__store_free(restricted);
 }
 
@@ -2862,23 +2884,23 @@ static void test_n5_binary_log(void **state)
     jobq_push item = job_item("b", "q");
     jobq_settlement done;
     jobq_tx_params r = {.worker = TEXT("w"), .done = &done, .out = &statements};
-    jobq__store *mine = store, *administrator;
+    jobq__store *original = store, *administrator;
     MYSQL *client = mysql_init(NULL), *application;
-    char text[200];
+    char url[200];
 
     (void)state;
     assert_non_null(
         mysql_real_connect(client, NULL, "jobqueue", NULL, NULL, 0, server_socket(logging), 0));
     run_sql(client, "CREATE DATABASE q");
-    run_sql(client, "CREATE USER poor@'%'");
-    run_sql(client, "GRANT ALL ON q.* TO poor@'%'");
-    snprintf(text, sizeof(text), "mysql://poor@127.0.0.1:%d/q", server_port(logging));
-    store = contract_open(text);
+    run_sql(client, "CREATE USER limited_user@'%'");
+    run_sql(client, "GRANT ALL ON q.* TO limited_user@'%'");
+    snprintf(url, sizeof(url), "mysql://limited_user@127.0.0.1:%d/q", server_port(logging));
+    store = contract_open(url);
     push_job("a", "q");
     jobq__batch_reset(&statements);
     application = mysql_init(NULL);
-    assert_non_null(
-        mysql_real_connect(application, NULL, "poor", NULL, NULL, 0, server_socket(logging), 0));
+    assert_non_null(mysql_real_connect(application, NULL, "limited_user", NULL, NULL, 0,
+                                       server_socket(logging), 0));
     done = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     assert_ok(jobq__store_tx_statement(store, &r));
     run_sql(application, "START TRANSACTION");
@@ -2890,9 +2912,9 @@ static void test_n5_binary_log(void **state)
     assert_non_null(find_job("b"));
     run_sql(client, "SET GLOBAL binlog_format='ROW'");
     assert_push_verb("CALL");
-    snprintf(text, sizeof(text), "mysql://jobqueue@127.0.0.1:%d/q?migrate=false",
+    snprintf(url, sizeof(url), "mysql://jobqueue@127.0.0.1:%d/q?migrate=false",
              server_port(logging));
-    administrator = contract_open(text);
+    administrator = contract_open(url);
     assert_ok(jobq__store_schema(administrator));
     jobq__store_free(administrator);
     assert_push_verb("SELECT");
@@ -2903,7 +2925,7 @@ static void test_n5_binary_log(void **state)
     run_sql(client, "SET GLOBAL binlog_format=STATEMENT");
     expect_finding(JOBQ_DIAGNOSE_PROBLEM, "binlog: ");
     jobq__store_free(store);
-    store = mine;
+    store = original;
     mysql_close(client);
     server_remove(logging);
 }
@@ -2915,7 +2937,7 @@ static void test_b8_call_is_atomic(void **state)
     jobq_push good = job_item("good", "q"), bad = job_item("bad", "limited");
 
     (void)state;
-    limit_queue("limited", 5);
+    set_capacity("limited", 5);
     query_int("ALTER TABLE jobqueue_size_delta ADD CONSTRAINT last_write_fails CHECK (added=0)");
     assert_non_null(strstr(push_by_statement(client, &bad), "last_write_fails"));
     run_sql(client, "SET autocommit=0");
@@ -3077,7 +3099,7 @@ static void test_many_queues_take_few_statements(void **state)
     int64_t before;
 
     (void)state;
-    limit_queue("q-5-only-capacity", 1);
+    set_capacity("q-5-only-capacity", 1);
     query_int("INSERT INTO jobqueue_job(id, queue, name, enqueued_at, deadline_base, available_at) "
               "WITH RECURSIVE d(n) AS (SELECT 1 UNION ALL SELECT n+1 FROM d WHERE n<600) "
               "SELECT n, CONCAT('q-', n), 'test', 1, 1, 1 FROM d");
@@ -3102,11 +3124,11 @@ int main(void)
         .shift = shift,
         .check = check_job_states,
     };
-    static const struct CMUnitTest own[] = {
+    static const struct CMUnitTest driver_tests[] = {
         cmocka_unit_test(test_b102_minimum_server_version),
         cmocka_unit_test(test_bad_dsns),
         cmocka_unit_test(test_unix_socket),
-        cmocka_unit_test(test_b3_batch_without_array_binding),
+        cmocka_unit_test(test_b3_batch_without_bulk_execution),
         cmocka_unit_test(test_required_privileges),
         cmocka_unit_test(test_too_many_connections),
         cmocka_unit_test(test_k3_read_only),
@@ -3119,7 +3141,7 @@ int main(void)
         cmocka_unit_test(test_databases_are_independent),
         cmocka_unit_test(test_n6_view),
         cmocka_unit_test(test_n6_reasons_in_the_view),
-        cmocka_unit_test(test_n6_hidden_queues),
+        cmocka_unit_test(test_n6_view_omits_internal_queues),
         cmocka_unit_test(test_b006_strings_compare_bytewise),
         cmocka_unit_test(test_b115_body_sizes),
         cmocka_unit_test(test_b115_oversized_job_is_rejected),
@@ -3158,9 +3180,9 @@ int main(void)
         cmocka_unit_test(test_b7_values_in_a_comma_locale),
         cmocka_unit_test(test_b7_guard_within_a_batch),
         cmocka_unit_test(test_b7_guard_and_push_are_atomic),
-        cmocka_unit_test(test_o1_effect_is_fenced),
-        cmocka_unit_test(test_o1_effect_by_procedure),
-        cmocka_unit_test(test_o1_effect_blocks_settlement),
+        cmocka_unit_test(test_o1_fenced_statement_needs_the_lease),
+        cmocka_unit_test(test_o1_fenced_statement_calls_procedure),
+        cmocka_unit_test(test_o1_fenced_statement_blocks_settlement),
         cmocka_unit_test(test_b8_push_in_a_transaction),
         cmocka_unit_test(test_b8_replace_in_a_transaction),
         cmocka_unit_test(test_b8_old_snapshot),
@@ -3188,5 +3210,5 @@ int main(void)
         cmocka_unit_test(test_cost_is_independent_of_other_queues),
     };
 
-    return contract_main(&driver, own, sizeof(own) / sizeof(own[0]));
+    return contract_main(&driver, driver_tests, sizeof(driver_tests) / sizeof(driver_tests[0]));
 }

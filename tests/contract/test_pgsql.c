@@ -3,7 +3,7 @@
  * Runs the driver contract suite on PostgreSQL, plus server-specific tests: the view, pushing from
  * SQL, privileges, terminated backends, connection poolers and concurrent transactions.
  */
-#include "contract/on_pgsql.h"
+#include "contract/pgsql_fixture.h"
 
 #include <netinet/in.h>
 #include <signal.h>
@@ -28,10 +28,10 @@ static int64_t count_view_rows(const char *where)
     char sql[400];
 
     snprintf(sql, sizeof(sql), "SELECT count(*) FROM jobqueue_jobs WHERE %s", where);
-    return ask(sql);
+    return query_int(sql);
 }
 
-/* rule N6. */
+/* rule N6: the view shows jobs in every state, with readable columns. */
 static void test_n6_view(void **state)
 {
     jobq_push json = job_item("json", "mail");
@@ -54,7 +54,7 @@ static void test_n6_view(void **state)
                      1);
 }
 
-/* rule N6 */
+/* rule N6: the view shows the reasons of dead jobs by name. */
 static void test_n6_reasons_in_the_view(void **state)
 {
     (void)state;
@@ -145,8 +145,8 @@ static void test_b8_sql_header_matches_library(void **state)
     assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
 }
 
-/* rule B8, cases B039, B121: a rollback discards the job. A held key is reported as a result and
- * does not abort the transaction. */
+/* rule B8, cases B039, B121: a rollback discards the job. A key conflict is reported as a result
+ * and does not abort the transaction. */
 static void test_b8_transactions(void **state)
 {
     PGconn *client;
@@ -154,25 +154,27 @@ static void test_b8_transactions(void **state)
     (void)state;
     assert_int_equal(count_jobs("q").ready, 0);
     client = connect_client();
-    say(client, "BEGIN");
-    say(client, "SELECT push('q', 'n', '1', '{\"id\": \"gone\"}')");
-    say(client, "ROLLBACK");
+    run_sql(client, "BEGIN");
+    run_sql(client, "SELECT push('q', 'n', '1', '{\"id\": \"gone\"}')");
+    run_sql(client, "ROLLBACK");
     assert_null(find_job("gone"));
-    say(client, "BEGIN");
-    assert_string_equal(ask_text(client, "SELECT result FROM push('q', 'n', '1', '{\"id\": \"a\", "
-                                         "\"unique\": \"k\"}')"),
+    run_sql(client, "BEGIN");
+    assert_string_equal(query_string(client,
+                                     "SELECT result FROM push('q', 'n', '1', '{\"id\": \"a\", "
+                                     "\"unique\": \"k\"}')"),
                         "stored");
-    assert_string_equal(ask_text(client, "SELECT id || ' ' || result FROM push('q', 'n', '2', "
-                                         "'{\"unique\": \"k\"}')"),
+    assert_string_equal(query_string(client, "SELECT id || ' ' || result FROM push('q', 'n', '2', "
+                                             "'{\"unique\": \"k\"}')"),
                         "a conflict");
-    assert_string_equal(ask_text(client, "SELECT id || ' ' || result FROM push('q', 'n', '2', "
-                                         "'{\"id\": \"a\"}')"),
+    assert_string_equal(query_string(client, "SELECT id || ' ' || result FROM push('q', 'n', '2', "
+                                             "'{\"id\": \"a\"}')"),
                         "a duplicate");
-    assert_string_equal(ask_text(client, "SELECT result FROM push('q', 'n', '\\x81a161c0'::bytea, "
-                                         "'{\"id\": \"packed\", \"delay\": 0}')"),
+    assert_string_equal(query_string(client,
+                                     "SELECT result FROM push('q', 'n', '\\x81a161c0'::bytea, "
+                                     "'{\"id\": \"packed\", \"delay\": 0}')"),
                         "stored");
     assert_null(find_job("a"));
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     PQfinish(client);
     assert_int_equal(reserve_jobs("w", "q", 9), 2);
     expect_ids("a packed");
@@ -218,8 +220,8 @@ static void test_b8_invalid_arguments_are_rejected(void **state)
     client = connect_client();
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         snprintf(sql, sizeof(sql), "SELECT push(%s)", rows[i].arguments);
-        if (try_say(client, sql))
-            fail_msg("%s was taken", sql);
+        if (try_sql(client, sql))
+            fail_msg("%s was accepted", sql);
         if (!strstr(PQerrorMessage(client), rows[i].message))
             fail_msg("%s: %s", sql, PQerrorMessage(client));
     }
@@ -240,14 +242,14 @@ static void test_b8_backslashes(void **state)
     jobq__store_free(store);
     store = contract_open(dsn);
     assert_int_equal(count_jobs("q").ready, 0); /* creates the schema with that setting */
-    say(client, "SELECT push('q', 'n', '{\"a\": 1.5}', '{\"tries\": 5, \"delay\": \"0.5\"}')");
-    say(client, "SELECT push('q', 'n', decode('c0', 'hex'), '{\"id\": \"b\", \"tries\": 5}')");
+    run_sql(client, "SELECT push('q', 'n', '{\"a\": 1.5}', '{\"tries\": 5, \"delay\": \"0.5\"}')");
+    run_sql(client, "SELECT push('q', 'n', decode('c0', 'hex'), '{\"id\": \"b\", \"tries\": 5}')");
     PQfinish(client);
     execute("ALTER DATABASE jobqueue RESET standard_conforming_strings");
-    assert_int_equal(ask("SELECT count(*) FROM job WHERE header = decode('016a81a17405', 'hex')"),
-                     1);
-    assert_int_equal(ask("SELECT count(*) FROM job WHERE header = decode('016d81a17405', 'hex')"),
-                     1);
+    assert_int_equal(
+        query_int("SELECT count(*) FROM job WHERE header = decode('016a81a17405', 'hex')"), 1);
+    assert_int_equal(
+        query_int("SELECT count(*) FROM job WHERE header = decode('016d81a17405', 'hex')"), 1);
 }
 
 /* rule B8: the commit wakes an idle worker. */
@@ -257,7 +259,7 @@ static void test_b8_commit_wakes(void **state)
     jobq_wait w = {
         .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 20000, .wake_fd = -1};
     PGconn *client;
-    int64_t began;
+    int64_t start_ms;
     pid_t pid;
 
     (void)state;
@@ -265,15 +267,15 @@ static void test_b8_commit_wakes(void **state)
     pid = fork();
     if (pid == 0) {
         client = connect_client();
-        say(client, "BEGIN; SELECT push('q', 'n', '1')");
+        run_sql(client, "BEGIN; SELECT push('q', 'n', '1')");
         usleep(400000); /* the worker goes idle meanwhile */
-        say(client, "COMMIT");
+        run_sql(client, "COMMIT");
         _exit(0);
     }
-    began = jobq__clock_mono_ms();
+    start_ms = jobq__clock_mono_ms();
     usleep(100000);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
-    assert_true(jobq__clock_mono_ms() - began < 5000);
+    assert_true(jobq__clock_mono_ms() - start_ms < 5000);
     assert_int_equal(reserve_jobs("w", "q", 1), 1);
     waitpid(pid, NULL, 0);
 }
@@ -293,7 +295,7 @@ static void test_parameters_avoid_new_keywords(void **state)
              "'json_scalar', 'json_serialize', 'json_table', 'json_value', 'merge_action', "
              "'system_user')",
              schema);
-    assert_int_equal(ask(sql), 0);
+    assert_int_equal(query_int(sql), 0);
 }
 
 /* Objects earlier in the caller's search_path must not shadow those that push() uses. */
@@ -304,44 +306,45 @@ static void test_b8_search_path(void **state)
     (void)state;
     assert_int_equal(count_jobs("q").ready, 0);
     client = connect_client();
-    say(client, "DROP SCHEMA IF EXISTS evil CASCADE; CREATE SCHEMA evil; "
-                "CREATE FUNCTION evil.trap(text, text) RETURNS boolean LANGUAGE plpgsql AS "
-                "'BEGIN RAISE EXCEPTION ''trapped''; END'; "
-                "CREATE OPERATOR evil.= (LEFTARG = text, RIGHTARG = text, PROCEDURE = evil.trap); "
-                "CREATE FUNCTION evil.pg_notify(text, text) RETURNS void LANGUAGE plpgsql AS "
-                "'BEGIN RAISE EXCEPTION ''trapped''; END'; "
-                "CREATE TABLE evil.job(); CREATE TABLE evil.queue(); "
-                "SET search_path = evil, pg_catalog");
-    assert_false(try_say(client, "SELECT 'a'::text = 'b'::text"));
+    run_sql(client,
+            "DROP SCHEMA IF EXISTS evil CASCADE; CREATE SCHEMA evil; "
+            "CREATE FUNCTION evil.trap(text, text) RETURNS boolean LANGUAGE plpgsql AS "
+            "'BEGIN RAISE EXCEPTION ''trapped''; END'; "
+            "CREATE OPERATOR evil.= (LEFTARG = text, RIGHTARG = text, PROCEDURE = evil.trap); "
+            "CREATE FUNCTION evil.pg_notify(text, text) RETURNS void LANGUAGE plpgsql AS "
+            "'BEGIN RAISE EXCEPTION ''trapped''; END'; "
+            "CREATE TABLE evil.job(); CREATE TABLE evil.queue(); "
+            "SET search_path = evil, pg_catalog");
+    assert_false(try_sql(client, "SELECT 'a'::text = 'b'::text"));
     {
         char sql[128];
 
         snprintf(sql, sizeof(sql), "SELECT result FROM %s.push('q', 'n', '1')", schema);
-        assert_string_equal(ask_text(client, sql), "stored");
+        assert_string_equal(query_string(client, sql), "stored");
     }
-    say(client, "DROP SCHEMA evil CASCADE");
+    run_sql(client, "DROP SCHEMA evil CASCADE");
     PQfinish(client);
     assert_int_equal(count_jobs("q").ready, 1);
 }
 
 /* ---- schema and privileges ------------------------------------------------------------------- */
 
-static int pause_all(jobq__store *where)
+static int pause_all(jobq__store *handle)
 {
     jobq_batch out = {0};
     jobq_control c = {.action = JOBQ_CONTROL_PAUSE, .out = &out};
-    int rc = jobq__store_control(where, &c);
+    int rc = jobq__store_control(handle, &c);
 
     jobq__batch_free(&out);
     return rc;
 }
 
-static jobq__store *open_with(const char *more)
+static jobq__store *open_with(const char *options)
 {
-    char text[600];
+    char url[600];
 
-    snprintf(text, sizeof(text), "%s&%s", dsn, more);
-    return contract_open(text);
+    snprintf(url, sizeof(url), "%s&%s", dsn, options);
+    return contract_open(url);
 }
 
 static void test_migrate_false(void **state)
@@ -401,13 +404,13 @@ static void test_required_privileges(void **state)
         "USAGE ON ALL SEQUENCES IN SCHEMA", "EXECUTE ON ALL FUNCTIONS IN SCHEMA"};
     jobq_push item = job_item("a", "q");
     jobq__store *other;
-    char sql[200], text[500];
+    char sql[200], url[500];
 
     (void)state;
     assert_int_equal(count_jobs("q").ready, 0);
     execute("DO $$ BEGIN CREATE ROLE worker LOGIN; EXCEPTION WHEN duplicate_object THEN END $$");
-    snprintf(text, sizeof(text), "%s&user=worker&migrate=false", dsn);
-    other = contract_open(text);
+    snprintf(url, sizeof(url), "%s&user=worker&migrate=false", dsn);
+    other = contract_open(url);
     assert_code(jobq__store_push(other, &item, 1), JOBQ_ECONF);
     assert_error_contains("permission denied");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
@@ -426,7 +429,7 @@ static void test_required_privileges(void **state)
 }
 
 /* case B095: connection errors name the cause and never include the password. */
-static void test_bad_addresses(void **state)
+static void test_connection_errors(void **state)
 {
     static const struct {
         const char *before; /* text before the port; NULL selects the unused port 1 */
@@ -439,38 +442,38 @@ static void test_bad_addresses(void **state)
         {NULL, "/jobqueue?x=1", 0, "unknown option"},
         {NULL, "/jobqueue?options=-cgeqo=on", JOBQ_ECONNECT, "refused"},
         {"", "/jobqueue?sslmode=require", JOBQ_ECONNECT, "SSL"},
-        {"1,127.0.0.1:", "/jobqueue", 0, NULL}, /* the second host answers */
+        {"1,127.0.0.1:", "/jobqueue", 0, NULL}, /* the second host responds */
         {"", "/jobqueue?application_name=mine", 0, NULL},
     };
 
     (void)state;
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         jobq__store *other = NULL;
-        char text[300];
+        char url[300];
         int64_t now_ms;
         int rc;
 
-        snprintf(text, sizeof(text), "postgresql://jobqueue:secret@127.0.0.1:%s%d%s",
+        snprintf(url, sizeof(url), "postgresql://jobqueue:secret@127.0.0.1:%s%d%s",
                  rows[i].before ? rows[i].before : "", rows[i].before ? server_port(postgres) : 1,
                  rows[i].after);
-        rc = jobq__store_new(text, NULL, &other);
+        rc = jobq__store_new(url, NULL, &other);
         if (rc == 0)
             rc = jobq__store_now(other, &now_ms);
         if (rows[i].message ? rc >= 0 : rc < 0)
-            fail_msg("%s: %d %s", text, rc, jobq_error_message(jobq_error_last()));
+            fail_msg("%s: %d %s", url, rc, jobq_error_message(jobq_error_last()));
         if (rc < 0) {
             if (!strstr(jobq_error_message(jobq_error_last()), rows[i].message) ||
                 strstr(jobq_error_message(jobq_error_last()), "secret") ||
                 (rows[i].code && rc != rows[i].code))
-                fail_msg("%s: %d %s", text, rc, jobq_error_message(jobq_error_last()));
+                fail_msg("%s: %d %s", url, rc, jobq_error_message(jobq_error_last()));
         }
         jobq__store_free(other);
     }
 }
 
-static void test_refused_password(void **state)
+static void test_wrong_password(void **state)
 {
-    char path[300], text[300];
+    char path[300], url[300];
     jobq__store *other;
     int64_t now_ms;
     FILE *f;
@@ -491,9 +494,9 @@ static void test_refused_password(void **state)
     }
     fclose(f);
     execute("SELECT pg_reload_conf()");
-    snprintf(text, sizeof(text), "postgresql://locked:wrong@127.0.0.1:%d/jobqueue",
+    snprintf(url, sizeof(url), "postgresql://locked:wrong@127.0.0.1:%d/jobqueue",
              server_port(postgres));
-    other = contract_open(text);
+    other = contract_open(url);
     wait_until(jobq__store_now(other, &now_ms) == JOBQ_ECONF &&
                    strstr(jobq_error_message(jobq_error_last()), "password"),
                10);
@@ -504,10 +507,6 @@ static void test_refused_password(void **state)
 
 /* ---- outages --------------------------------------------------------------------------------- */
 
-#define OTHERS                                                 \
-    "FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND " \
-    "application_name = 'jobqueue'"
-
 /* rule K2: a connection that ended while idle is noticed before anything is sent. */
 static void test_k2_terminated_while_idle(void **state)
 {
@@ -516,14 +515,14 @@ static void test_k2_terminated_while_idle(void **state)
     for (int i = 0; i < 3; i++) {
         char id[8];
 
-        execute("SELECT pg_terminate_backend(pid) " OTHERS);
-        wait_until(ask("SELECT count(*) " OTHERS) == 0, 10);
+        execute("SELECT pg_terminate_backend(pid) " FROM_DRIVER_SESSIONS);
+        wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS) == 0, 10);
         snprintf(id, sizeof(id), "b%d", i);
         push_job(id, "q");
     }
     reserve_one("w", "q", "a");
-    execute("SELECT pg_terminate_backend(pid) " OTHERS);
-    wait_until(ask("SELECT count(*) " OTHERS) == 0, 10);
+    execute("SELECT pg_terminate_backend(pid) " FROM_DRIVER_SESSIONS);
+    wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS) == 0, 10);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0); /* the token is still valid */
     assert_int_equal(count_jobs("q").ready, 3);
 }
@@ -534,8 +533,11 @@ static pid_t terminate_when_blocked(void)
     pid_t pid = fork();
 
     if (pid == 0) {
-        wait_until(ask("SELECT count(*) " OTHERS " AND wait_event_type = 'Lock'") == 1, 20);
-        execute("SELECT pg_terminate_backend(pid) " OTHERS " AND wait_event_type = 'Lock'");
+        wait_until(
+            query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND wait_event_type = 'Lock'") == 1,
+            20);
+        execute("SELECT pg_terminate_backend(pid) " FROM_DRIVER_SESSIONS
+                " AND wait_event_type = 'Lock'");
         _exit(0);
     }
     return pid;
@@ -556,13 +558,13 @@ static void test_k2_terminated_during_call(void **state)
     for (int round = 0; round < 2; round++) {
         jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = &s, .settle_count = 1};
 
-        say(client, "BEGIN; LOCK TABLE job IN ACCESS EXCLUSIVE MODE");
+        run_sql(client, "BEGIN; LOCK TABLE job IN ACCESS EXCLUSIVE MODE");
         pid = terminate_when_blocked();
         assert_code(round ? jobq__store_exchange(store, &x) : jobq__store_push(store, &item, 1),
                     JOBQ_EIO);
         assert_true(jobq_error_is_retryable(jobq_error_last()));
         assert_error_contains("57P01");
-        say(client, "COMMIT");
+        run_sql(client, "COMMIT");
         waitpid(pid, NULL, 0);
         if (round == 0)
             assert_null(find_job("b"));
@@ -575,7 +577,7 @@ static void test_k2_terminated_during_call(void **state)
 
 /* rule C6: jobs locked by another transaction neither make the queue appear empty nor cause busy
  * polling. */
-static void poll_locked_queue(jobq__store *where, bool ask)
+static void poll_locked_queue(jobq__store *handle, bool want_skipped)
 {
     const jobq_slice queue = TEXT("q");
     jobq_exchange x = {.worker = TEXT("w"),
@@ -583,7 +585,7 @@ static void poll_locked_queue(jobq__store *where, bool ask)
                        .queues = &queue,
                        .queue_count = 1,
                        .want = 5,
-                       .want_skipped_locked = ask,
+                       .want_skipped_locked = want_skipped,
                        .out = &got};
     const jobq_wait w = {
         .queues = &queue, .queue_count = 1, .timeout_ms = 1000, .poll_ms = 200, .wake_fd = -1};
@@ -591,10 +593,10 @@ static void poll_locked_queue(jobq__store *where, bool ask)
     int rounds = 0;
 
     for (; jobq__clock_mono_ms() < end_ms; rounds++) {
-        assert_ok(jobq__store_exchange(where, &x));
-        assert_int_equal(x.skipped_locked, ask);
-        assert_false(ask && x.exhausted);
-        assert_true(jobq__store_wait(where, &w) >= 0);
+        assert_ok(jobq__store_exchange(handle, &x));
+        assert_int_equal(x.skipped_locked, want_skipped);
+        assert_false(want_skipped && x.exhausted);
+        assert_true(jobq__store_wait(handle, &w) >= 0);
     }
     if (rounds >= 50)
         fail_msg("%d rounds in 1.5 s", rounds);
@@ -608,13 +610,13 @@ static void test_c6_locked_is_not_empty(void **state)
     (void)state;
     push_job("a", "q");
     client = connect_client();
-    say(client, "BEGIN");
-    say(client, "SELECT * FROM ready FOR UPDATE");
+    run_sql(client, "BEGIN");
+    run_sql(client, "SELECT * FROM ready FOR UPDATE");
     poll_locked_queue(store, true);
     poll_locked_queue(store, false);
     poll_locked_queue(pooled, true);
     poll_locked_queue(pooled, false);
-    say(client, "ROLLBACK");
+    run_sql(client, "ROLLBACK");
     PQfinish(client);
     jobq__store_free(pooled);
     reserve_one("w", "q", "a");
@@ -625,14 +627,14 @@ static void test_k2_timed_out_call_reserves_nothing(void **state)
 {
     jobq_slice q = TEXT("q");
     jobq__store *short_timeout;
-    jobq_batch held = {0};
+    jobq_batch reserved = {0};
     PGconn *client;
-    char text[500];
+    char url[500];
 
     (void)state;
     push_job("a", "q");
-    snprintf(text, sizeof(text), "%s?schema=%s&read_timeout=1", server_dsn(postgres), schema);
-    short_timeout = contract_open(text);
+    snprintf(url, sizeof(url), "%s?schema=%s&read_timeout=1", server_dsn(postgres), schema);
+    short_timeout = contract_open(url);
     client = connect_client();
     for (int round = 0; round < 3; round++) {
         jobq_exchange x = {.worker = TEXT("w"),
@@ -642,14 +644,17 @@ static void test_k2_timed_out_call_reserves_nothing(void **state)
                            .want = 1,
                            .out = &got};
 
-        say(client, "BEGIN; LOCK TABLE ready IN ACCESS EXCLUSIVE MODE");
+        run_sql(client, "BEGIN; LOCK TABLE ready IN ACCESS EXCLUSIVE MODE");
         assert_code(jobq__store_exchange(short_timeout, &x), JOBQ_ETIMEOUT);
-        assert_ok(jobq__store_list_reserved(short_timeout, TEXT("w"), &held));
-        assert_null(held.first);
-        say(client, "COMMIT");
-        wait_until(ask("SELECT count(*) " OTHERS " AND wait_event_type = 'Lock'") == 0, 10);
-        wait_until(ask("SELECT count(*) " OTHERS " AND state = 'active'") == 0, 10);
-        assert_int_equal(ask("SELECT count(*) FROM reserved"), 0);
+        assert_ok(jobq__store_list_reserved(short_timeout, TEXT("w"), &reserved));
+        assert_null(reserved.first);
+        run_sql(client, "COMMIT");
+        wait_until(
+            query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND wait_event_type = 'Lock'") == 0,
+            10);
+        wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND state = 'active'") == 0,
+                   10);
+        assert_int_equal(query_int("SELECT count(*) FROM reserved"), 0);
     }
     PQfinish(client);
     jobq__store_free(short_timeout);
@@ -663,7 +668,7 @@ static void test_b093_listens_again(void **state)
     jobq_slice q = TEXT("q");
     jobq_wait w = {
         .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 20000, .wake_fd = -1};
-    int64_t began;
+    int64_t start_ms;
     pid_t pid;
 
     (void)state;
@@ -671,7 +676,7 @@ static void test_b093_listens_again(void **state)
     pid = fork();
     if (pid == 0) {
         usleep(300000);
-        execute("SELECT pg_terminate_backend(pid) " OTHERS);
+        execute("SELECT pg_terminate_backend(pid) " FROM_DRIVER_SESSIONS);
         _exit(0);
     }
     assert_code(jobq__store_wait(store, &w), JOBQ_EIO);
@@ -679,19 +684,19 @@ static void test_b093_listens_again(void **state)
     waitpid(pid, NULL, 0);
     pid = fork();
     if (pid == 0) {
-        jobq__store *mine = contract_open(dsn);
+        jobq__store *child_store = contract_open(dsn);
         jobq_push item = job_item("a", "q");
 
         usleep(500000);
-        _exit(jobq__store_push(mine, &item, 1) < 0);
+        _exit(jobq__store_push(child_store, &item, 1) < 0);
     }
-    began = jobq__clock_mono_ms();
+    start_ms = jobq__clock_mono_ms();
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
-    assert_true(jobq__clock_mono_ms() - began < 5000);
+    assert_true(jobq__clock_mono_ms() - start_ms < 5000);
     waitpid(pid, NULL, 0);
 }
 
-/* rule K3. */
+/* rule K3: a read-only database rejects a push with a descriptive, temporary error. */
 static void test_k3_read_only(void **state)
 {
     jobq_push item = job_item("b", "q");
@@ -705,15 +710,15 @@ static void test_k3_read_only(void **state)
     assert_error_contains("read-only");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     client = connect_client();
-    say(client, "SET default_transaction_read_only = off");
-    say(client, "ALTER DATABASE jobqueue RESET default_transaction_read_only");
+    run_sql(client, "SET default_transaction_read_only = off");
+    run_sql(client, "ALTER DATABASE jobqueue RESET default_transaction_read_only");
     PQfinish(client);
     assert_ok(jobq__store_push(store, &item, 1));
     assert_int_equal(count_jobs("q").ready, 2);
 }
 
 /* A value that the server rejects does not affect later calls. */
-static void test_refused_value(void **state)
+static void test_rejected_value(void **state)
 {
     jobq_push item = job_item("a", "q");
 
@@ -727,24 +732,24 @@ static void test_frozen_server_times_out(void **state)
 {
     jobq_push item = job_item("b", "q");
     jobq__store *short_timeout;
-    char text[500];
-    int64_t began, now_ms;
+    char url[500];
+    int64_t start_ms, now_ms;
 
     (void)state;
-    snprintf(text, sizeof(text), "%s?schema=%s&read_timeout=1&connect_timeout=1",
+    snprintf(url, sizeof(url), "%s?schema=%s&read_timeout=1&connect_timeout=1",
              server_dsn(postgres), schema);
-    short_timeout = contract_open(text);
+    short_timeout = contract_open(url);
     assert_ok(jobq__store_schema(store)); /* can take more than a second on a busy machine */
     assert_ok(jobq__store_push(short_timeout, &item, 1));
     item = job_item("b2", "q");
     assert_ok(jobq__store_push(short_timeout, &item, 1)); /* prepared from here on */
     item = job_item("c", "q");
     server_freeze(postgres);
-    began = jobq__clock_mono_ms();
+    start_ms = jobq__clock_mono_ms();
     assert_code(jobq__store_push(short_timeout, &item, 1), JOBQ_EUNKNOWN);
     assert_code(jobq__store_push(short_timeout, &item, 1), JOBQ_ECONNECT);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
-    assert_true(jobq__clock_mono_ms() - began < 10000);
+    assert_true(jobq__clock_mono_ms() - start_ms < 10000);
     server_thaw(postgres);
     wait_until(jobq__store_now(short_timeout, &now_ms) == 0, 20);
     assert_ok(jobq__store_push(short_timeout, &item, 1));
@@ -757,7 +762,7 @@ static void test_frozen_server_times_out(void **state)
  * past it. */
 static void test_c1_requeued_by_another_worker(void **state)
 {
-    jobq__store *mine = store, *other = contract_open(dsn);
+    jobq__store *original = store, *other = contract_open(dsn);
     jobq_record first;
 
     (void)state;
@@ -770,12 +775,12 @@ static void test_c1_requeued_by_another_worker(void **state)
     store = other;
     first = *reserve_one("w2", "q", "a");
     first.id = TEXT("a");
-    store = mine;
+    store = original;
     reserve_one("w1", "q", "b");
     reserve_one("w1", "q", "c");
     store = other;
     assert_int_equal(settle_op("w2", &first, JOBQ_OP_REQUEUE), 0);
-    store = mine;
+    store = original;
     reserve_one("w1", "q", "a");
     reserve_one("w1", "q", "d");
     jobq__store_free(other);
@@ -791,7 +796,7 @@ static void test_late_commit(void **state)
     push_job("a", "q");
     reserve_one("w", "q", "a");
     client = connect_client();
-    say(client, "BEGIN; SELECT push('q', 'n', '1', '{\"id\": \"late\"}')");
+    run_sql(client, "BEGIN; SELECT push('q', 'n', '1', '{\"id\": \"late\"}')");
     shift(5000);
     for (int i = 0; i < 4; i++) {
         snprintf(id, sizeof(id), "b%d", i);
@@ -800,7 +805,7 @@ static void test_late_commit(void **state)
     shift(5000);
     reserve_one("w", "q", "b0");
     reserve_one("w", "q", "b1");
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     PQfinish(client);
     usleep(2100000); /* the driver periodically rescans from the start */
     reserve_one("w", "q", "late");
@@ -845,7 +850,7 @@ static void test_b1_push_with_generated_id(void **state)
     assert_int_equal(reserve_jobs("w", "q", 9), 2);
     expect_ids("a key");
     pass_time(61000, 61000);
-    assert_int_equal(find_job("later")->state, 0);
+    assert_int_equal(find_job("later")->state, JOBQ__SQL_READY);
     assert_ok(jobq__store_queues(store, &queues));
     assert_int_equal(queues.count, 1);
     jobq__batch_free(&queues);
@@ -863,13 +868,13 @@ static void test_b8_new_queue_in_a_long_transaction(void **state)
     (void)state;
     assert_int_equal(count_jobs("q").ready, 0);
     client = connect_client();
-    say(client, "BEGIN; SELECT push('new', 'n', '1', '{\"id\": \"late\"}')");
+    run_sql(client, "BEGIN; SELECT push('new', 'n', '1', '{\"id\": \"late\"}')");
     push_job("single", "new");
     items[0] = job_item("many-1", "new");
     items[1] = job_item("many-2", "new");
     assert_ok(jobq__store_push(store, items, 2));
     reserve_one("w", "new", "single");
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     PQfinish(client);
     assert_int_equal(count_jobs("new").ready, 3);
     assert_ok(jobq__store_queues(store, &queues));
@@ -888,12 +893,12 @@ static void test_b8_new_queues_do_not_deadlock(void **state)
     assert_int_equal(count_jobs("q").ready, 0);
     left = connect_client();
     right = connect_client();
-    say(left, "SET lock_timeout = '2s'; BEGIN; SELECT push('a', 'n', '1')");
-    say(right, "SET lock_timeout = '2s'; BEGIN; SELECT push('b', 'n', '1')");
-    say(left, "SELECT push('b', 'n', '2')");
-    say(right, "SELECT push('a', 'n', '2')");
-    say(right, "COMMIT");
-    say(left, "COMMIT");
+    run_sql(left, "SET lock_timeout = '2s'; BEGIN; SELECT push('a', 'n', '1')");
+    run_sql(right, "SET lock_timeout = '2s'; BEGIN; SELECT push('b', 'n', '1')");
+    run_sql(left, "SELECT push('b', 'n', '2')");
+    run_sql(right, "SELECT push('a', 'n', '2')");
+    run_sql(right, "COMMIT");
+    run_sql(left, "COMMIT");
     PQfinish(left);
     PQfinish(right);
     assert_int_equal(count_jobs("a").ready, 2);
@@ -906,7 +911,7 @@ static void test_b8_new_queues_do_not_deadlock(void **state)
 /* ---- worker control -------------------------------------------------------------------------- */
 
 /* Returns how many milliseconds a waiting store takes to notice a pause from another process. */
-static int64_t wait_for_control(jobq__store *where)
+static int64_t wait_for_control(jobq__store *handle)
 {
     jobq_slice q = TEXT("q");
     jobq_batch out = {0};
@@ -917,23 +922,23 @@ static int64_t wait_for_control(jobq__store *where)
                    .poll_ms = 20000,
                    .wake_fd = -1,
                    .control_version = &c.control_version};
-    int64_t began;
+    int64_t start_ms, latency_ms;
     pid_t pid;
 
-    assert_ok(jobq__store_control(where, &c));
+    assert_ok(jobq__store_control(handle, &c));
     jobq__batch_free(&out);
     pid = fork();
     if (pid == 0) {
-        jobq__store *mine = contract_open(dsn);
+        jobq__store *child_store = contract_open(dsn);
 
         usleep(500000); /* let the parent finish its initial polls */
-        _exit(pause_all(mine) < 0);
+        _exit(pause_all(child_store) < 0);
     }
-    began = jobq__clock_mono_ms();
-    assert_int_equal(jobq__store_wait(where, &w), JOBQ_WAIT_CONTROL);
-    began = jobq__clock_mono_ms() - began - 500;
+    start_ms = jobq__clock_mono_ms();
+    assert_int_equal(jobq__store_wait(handle, &w), JOBQ_WAIT_CONTROL);
+    latency_ms = jobq__clock_mono_ms() - start_ms - 500;
     waitpid(pid, NULL, 0);
-    return began;
+    return latency_ms;
 }
 
 /* rule L1: an idle worker is notified of commands immediately. Without LISTEN it polls every
@@ -962,19 +967,21 @@ static void test_l3_cancel_race_and_failure_hook(void **state)
     (void)state;
     push_job("a", "q");
     client = connect_client();
-    say(client, "BEGIN; WITH t AS (DELETE FROM ready RETURNING seq), "
-                "w AS (INSERT INTO worker(id, lease_expires_at, lease, started_at) "
-                "VALUES ('w', 4000000000000, 60000, 0) RETURNING key) "
-                "INSERT INTO reserved(seq, nonce, worker, queue) SELECT t.seq, 5, w.key, 'q' "
-                "FROM t, w");
+    run_sql(client, "BEGIN; WITH t AS (DELETE FROM ready RETURNING seq), "
+                    "w AS (INSERT INTO worker(id, lease_expires_at, lease, started_at) "
+                    "VALUES ('w', 4000000000000, 60000, 0) RETURNING key) "
+                    "INSERT INTO reserved(seq, nonce, worker, queue) SELECT t.seq, 5, w.key, 'q' "
+                    "FROM t, w");
     pid = fork();
     if (pid == 0) {
-        jobq__store *mine = contract_open(dsn);
+        jobq__store *child_store = contract_open(dsn);
 
-        _exit(jobq__store_cancel(mine, &c) < 0 || c.result != JOBQ_EEXISTS);
+        _exit(jobq__store_cancel(child_store, &c) < 0 || c.result != JOBQ_EEXISTS);
     }
-    wait_until(ask("SELECT count(*) " OTHERS " AND wait_event_type = 'Lock'") == 1, 20);
-    say(client, "COMMIT");
+    wait_until(query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND wait_event_type = 'Lock'") ==
+                   1,
+               20);
+    run_sql(client, "COMMIT");
     PQfinish(client);
     {
         int status;
@@ -987,11 +994,11 @@ static void test_l3_cancel_race_and_failure_hook(void **state)
     c.id = TEXT("b");
     assert_ok(jobq__store_cancel(store, &c));
     assert_int_equal(c.result, 0);
-    assert_int_equal(find_job("b")->state, 4);
+    assert_int_equal(find_job("b")->state, JOBQ__SQL_DEAD);
     reserve_one("v", "\x01q", "hook");
 }
 
-/* After an empty exchange, the next wait skips its initial poll, even if it includes hidden
+/* After an empty exchange, the next wait skips its initial poll, even if it includes internal
  * queues. */
 static void test_wait_skips_poll_after_empty_exchange(void **state)
 {
@@ -1011,7 +1018,8 @@ static void test_wait_skips_poll_after_empty_exchange(void **state)
     assert_ok(jobq__store_exchange(store, &x));
     assert_true(x.exhausted);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
-    assert_int_equal(ask("SELECT count(*) " OTHERS " AND query LIKE '%exchange(%'"), 1);
+    assert_int_equal(
+        query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND query LIKE '%exchange(%'"), 1);
     push_job("hook", "\x01q"); /* still wakes the worker */
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
 }
@@ -1073,8 +1081,8 @@ static void stop_pooler(pid_t pid)
         print_message("%s failed\n", command);
 }
 
-/* rules B7, O1: guards and effects need multi-statement transactions. */
-static void work_with_statements(void)
+/* rules B7, O1: guards and fenced statements need multi-statement transactions. */
+static void run_guard_and_fenced_statement(void)
 {
     const jobq_statement guard = {.text =
                                       TEXT("SELECT current_setting('search_path') LIKE '%public'")};
@@ -1112,7 +1120,7 @@ static void work_through_pooler(const char *address)
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     }
     store = stores[0];
-    work_with_statements();
+    run_guard_and_fenced_statement();
     {
         jobq_slice q = TEXT("q");
         jobq_wait w = {
@@ -1157,7 +1165,7 @@ static void test_listen_false(void **state)
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_TIMEOUT);
-    assert_int_equal(ask("SELECT count(*) FROM listener"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM listener"), 0);
     jobq__store_free(direct);
 }
 
@@ -1170,9 +1178,9 @@ int main(void)
                     JOBQ_FEATURE_UNIQUE | JOBQ_FEATURE_ATOMIC_BATCH | JOBQ_FEATURE_DUE_ORDER |
                     JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_TX_STATEMENT,
         .shift = shift,
-        .check = check_places,
+        .check = check_job_states,
     };
-    static const struct CMUnitTest own[] = {
+    static const struct CMUnitTest driver_tests[] = {
         cmocka_unit_test(test_n6_view),
         cmocka_unit_test(test_n6_reasons_in_the_view),
         cmocka_unit_test(test_f6_failure_hooks_are_hidden),
@@ -1188,15 +1196,15 @@ int main(void)
         cmocka_unit_test(test_newer_schema),
         cmocka_unit_test(test_schemas_side_by_side),
         cmocka_unit_test(test_required_privileges),
-        cmocka_unit_test(test_bad_addresses),
-        cmocka_unit_test(test_refused_password),
+        cmocka_unit_test(test_connection_errors),
+        cmocka_unit_test(test_wrong_password),
         cmocka_unit_test(test_k2_terminated_while_idle),
         cmocka_unit_test(test_k2_terminated_during_call),
         cmocka_unit_test(test_c6_locked_is_not_empty),
         cmocka_unit_test(test_k2_timed_out_call_reserves_nothing),
         cmocka_unit_test(test_b093_listens_again),
         cmocka_unit_test(test_k3_read_only),
-        cmocka_unit_test(test_refused_value),
+        cmocka_unit_test(test_rejected_value),
         cmocka_unit_test(test_frozen_server_times_out),
         cmocka_unit_test(test_c1_requeued_by_another_worker),
         cmocka_unit_test(test_late_commit),
@@ -1210,5 +1218,5 @@ int main(void)
         cmocka_unit_test(test_listen_false),
     };
 
-    return contract_main(&driver, own, sizeof(own) / sizeof(own[0]));
+    return contract_main(&driver, driver_tests, sizeof(driver_tests) / sizeof(driver_tests[0]));
 }

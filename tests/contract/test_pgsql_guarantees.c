@@ -4,7 +4,7 @@
  * application transactions, races on unique keys, and diagnostics.
  */
 #include "contract/guarantees.h"
-#include "contract/on_pgsql.h"
+#include "contract/pgsql_fixture.h"
 
 #include <locale.h>
 #include <signal.h>
@@ -29,20 +29,21 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    check_places();
+    check_job_states();
     jobq__store_free(store);
     store = NULL;
     return 0;
 }
 
-static void limit_queue(const char *queue, int64_t value)
+static void set_capacity(const char *queue, int64_t value)
 {
     jobq_capacity_params l = {.queue = TEXT(queue), .value = value};
 
     assert_ok(jobq__store_capacity(store, &l));
 }
 
-static void must(bool ok)
+/* An assertion for child processes, which cannot report to cmocka. */
+static void child_assert(bool ok)
 {
     if (!ok)
         _exit(9);
@@ -59,7 +60,7 @@ static void reap(const pid_t *pids, size_t n)
 }
 
 /* Pushes a job as if the library had generated its id, which is the common case. */
-static int push_fresh(const char *id, const char *queue)
+static int push_with_fresh_id(const char *id, const char *queue)
 {
     jobq_push item = job_item(id, queue);
 
@@ -87,9 +88,9 @@ static int push_many(int producer)
             items[k] = job_item(ids[k], "q");
             items[k].fresh_id = true;
         }
-        must(jobq__store_push(store, items, n) == 0);
+        child_assert(jobq__store_push(store, items, n) == 0);
         for (size_t k = 0; k < n; k++) {
-            must(items[k].result == 0 || items[k].result == JOBQ_EFULL);
+            child_assert(items[k].result == 0 || items[k].result == JOBQ_EFULL);
             stored += items[k].result == 0;
         }
     }
@@ -103,7 +104,7 @@ static void test_b4_capacity_with_concurrent_producers(void **state)
     int out[2], stored = 0, counted;
 
     (void)state;
-    limit_queue("q", LIMIT);
+    set_capacity("q", LIMIT);
     assert_int_equal(pipe(out), 0);
     for (int producer = 0; producer < PUSHERS; producer++) {
         pids[producer] = fork();
@@ -121,11 +122,11 @@ static void test_b4_capacity_with_concurrent_producers(void **state)
         stored += n;
     }
     counted = (int)count_jobs("q").ready;
-    print_message("%d of at most %d stored\n", counted, LIMIT);
+    print_message("%d jobs stored with a capacity of %d\n", counted, LIMIT);
     assert_int_equal(counted, stored);
     assert_true(counted >= LIMIT && counted < LIMIT + 3 * PUSHERS);
-    assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
-    assert_true(ask("SELECT count(*) FROM size_delta") < 200); /* deltas are compacted */
+    assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
+    assert_true(query_int("SELECT count(*) FROM size_delta") < 200); /* deltas are compacted */
 }
 
 static void push_until(int producer, int64_t until_ms)
@@ -135,17 +136,17 @@ static void push_until(int producer, int64_t until_ms)
         char id[32];
 
         snprintf(id, sizeof(id), "%d-%d", producer, i);
-        push_fresh(id, "q");
+        push_with_fresh_id(id, "q");
     }
     _exit(0);
 }
 
-static const char *text_of(jobq_slice s)
+static const char *to_string(jobq_slice s)
 {
-    static char text[64];
+    static char string[64];
 
-    snprintf(text, sizeof(text), "%.*s", (int)s.n, (const char *)s.p);
-    return text;
+    snprintf(string, sizeof(string), "%.*s", (int)s.n, (const char *)s.p);
+    return string;
 }
 
 /* Processes batches of varying size. Some jobs are marked dead and then deleted. */
@@ -161,9 +162,9 @@ static void finish_until(const char *worker, int64_t until_ms)
         x.settle_count = 0;
         for (jobq_record *r = got.first; r; r = r->next)
             s[x.settle_count++] = settlement(r, i % 7 == 0 ? JOBQ_OP_DEAD : JOBQ_OP_DONE);
-        must(jobq__store_exchange(store, &x) == 0);
+        child_assert(jobq__store_exchange(store, &x) == 0);
         for (jobq_record *r = got.first; r && i % 7 == 0; r = r->next)
-            update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, text_of(r->id), false);
+            update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, to_string(r->id), false);
     }
     _exit(0);
 }
@@ -173,11 +174,11 @@ static void finish_until(const char *worker, int64_t until_ms)
 static void test_b4_capacity_with_producers_and_workers(void **state)
 {
     const int64_t until_ms = jobq__clock_mono_ms() + 3000;
-    int64_t most = 0, n;
+    int64_t max_size = 0, n;
     pid_t pids[7];
 
     (void)state;
-    limit_queue("q", 50);
+    set_capacity("q", 50);
     for (int i = 0; i < 7; i++) {
         char worker[8];
 
@@ -189,8 +190,8 @@ static void test_b4_capacity_with_producers_and_workers(void **state)
             finish_until(worker, until_ms);
     }
     for (int i = 0; jobq__clock_mono_ms() < until_ms; i++) {
-        n = ask("SELECT count_jobs('q')");
-        most = n > most ? n : most;
+        n = query_int("SELECT count_jobs('q')");
+        max_size = n > max_size ? n : max_size;
         if (i == 20) {
             kill(pids[0], SIGKILL);
             kill(pids[6], SIGKILL);
@@ -199,11 +200,12 @@ static void test_b4_capacity_with_producers_and_workers(void **state)
     reap(pids + 1, 5);
     waitpid(pids[0], NULL, 0);
     waitpid(pids[6], NULL, 0);
-    print_message("%d at most of 50\n", (int)most);
-    assert_true(most >= 40 && most < 50 + 4);
+    print_message("largest size: %d, with a capacity of 50\n", (int)max_size);
+    assert_true(max_size >= 40 && max_size < 50 + 4);
     wait_until(
-        ask("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'jobqueue'") == 1, 10);
-    assert_true(ask("SELECT sum(delta) - count_jobs('q') FROM size_delta") >= 0);
+        query_int("SELECT count(*) FROM pg_stat_activity WHERE application_name = 'jobqueue'") == 1,
+        10);
+    assert_true(query_int("SELECT sum(delta) - count_jobs('q') FROM size_delta") >= 0);
 }
 
 /* An uncommitted push does not block other producers. */
@@ -212,36 +214,36 @@ static void test_b4_pushes_do_not_wait(void **state)
     PGconn *client;
 
     (void)state;
-    limit_queue("q", 3);
+    set_capacity("q", 3);
     client = connect_client();
-    say(client, "BEGIN");
-    assert_string_equal(ask_text(client, "SELECT result FROM push('q', 'n', '1')"), "stored");
-    assert_int_equal(push_fresh("a", "q"), 0); /* while the first push is uncommitted */
-    assert_int_equal(push_fresh("b", "q"), 0);
-    assert_string_equal(ask_text(client, "SELECT result FROM push('q', 'n', '1')"), "full");
-    say(client, "COMMIT"); /* a full queue does not abort the transaction */
+    run_sql(client, "BEGIN");
+    assert_string_equal(query_string(client, "SELECT result FROM push('q', 'n', '1')"), "stored");
+    assert_int_equal(push_with_fresh_id("a", "q"), 0); /* while the first push is uncommitted */
+    assert_int_equal(push_with_fresh_id("b", "q"), 0);
+    assert_string_equal(query_string(client, "SELECT result FROM push('q', 'n', '1')"), "full");
+    run_sql(client, "COMMIT"); /* a full queue does not abort the transaction */
     PQfinish(client);
-    assert_int_equal(push_fresh("c", "q"), JOBQ_EFULL);
+    assert_int_equal(push_with_fresh_id("c", "q"), JOBQ_EFULL);
     assert_int_equal(count_jobs("q").ready, 3);
 }
 
 /* A capacity set through another handle applies to the next push. */
 static void test_b4_capacity_set_by_another_client(void **state)
 {
-    jobq__store *other = contract_open(dsn), *mine = store;
+    jobq__store *other = contract_open(dsn), *original = store;
 
     (void)state;
-    assert_int_equal(push_fresh("a", "q"), 0);
+    assert_int_equal(push_with_fresh_id("a", "q"), 0);
     store = other;
-    limit_queue("q", 2);
-    store = mine;
-    assert_int_equal(push_fresh("b", "q"), 0);
-    assert_int_equal(push_fresh("c", "q"), JOBQ_EFULL);
+    set_capacity("q", 2);
+    store = original;
+    assert_int_equal(push_with_fresh_id("b", "q"), 0);
+    assert_int_equal(push_with_fresh_id("c", "q"), JOBQ_EFULL);
     store = other;
-    limit_queue("q", 0);
-    store = mine;
-    assert_int_equal(push_fresh("c", "q"), 0);
-    assert_int_equal(push_fresh("d", "q"), 0);
+    set_capacity("q", 0);
+    store = original;
+    assert_int_equal(push_with_fresh_id("c", "q"), 0);
+    assert_int_equal(push_with_fresh_id("d", "q"), 0);
     jobq__store_free(other);
 }
 
@@ -250,18 +252,18 @@ static void test_b4_capacity_survives_a_crash(void **state)
     int64_t now_ms;
 
     (void)state;
-    limit_queue("q", 2);
-    assert_int_equal(push_fresh("a", "q"), 0);
+    set_capacity("q", 2);
+    assert_int_equal(push_with_fresh_id("a", "q"), 0);
     execute("CHECKPOINT"); /* test servers do not commit durably */
     server_kill(postgres);
     server_restart(postgres);
     wait_until(jobq__store_now(store, &now_ms) == 0, 20);
-    assert_int_equal(ask("SELECT count(*) FROM listener"), 0);
-    assert_int_equal(push_fresh("b", "q"), 0);
-    assert_int_equal(push_fresh("c", "q"), JOBQ_EFULL);
-    assert_int_equal(push_fresh("d", "q"), JOBQ_EFULL);
+    assert_int_equal(query_int("SELECT count(*) FROM listener"), 0);
+    assert_int_equal(push_with_fresh_id("b", "q"), 0);
+    assert_int_equal(push_with_fresh_id("c", "q"), JOBQ_EFULL);
+    assert_int_equal(push_with_fresh_id("d", "q"), JOBQ_EFULL);
     settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE);
-    assert_int_equal(push_fresh("d", "q"), 0);
+    assert_int_equal(push_with_fresh_id("d", "q"), 0);
 }
 
 /* Completing or deleting a job frees capacity. */
@@ -271,19 +273,19 @@ static void test_b4_removed_jobs_free_capacity(void **state)
     char id[16];
 
     (void)state;
-    limit_queue("q", 2);
+    set_capacity("q", 2);
     for (int round = 0; round < 150; round++) {
         snprintf(id, sizeof(id), "r%d", round);
-        assert_int_equal(push_fresh(id, "q"), 0);
+        assert_int_equal(push_with_fresh_id(id, "q"), 0);
         settle_op("w", reserve_one("w", "q", id), JOBQ_OP_DONE);
     }
-    assert_int_equal(push_fresh("a", "q"), 0);
-    assert_int_equal(push_fresh("b", "q"), 0);
+    assert_int_equal(push_with_fresh_id("a", "q"), 0);
+    assert_int_equal(push_with_fresh_id("b", "q"), 0);
     assert_ok(jobq__store_cancel(store, &c)); /* dead jobs still count */
-    assert_int_equal(push_fresh("c", "q"), JOBQ_EFULL);
+    assert_int_equal(push_with_fresh_id("c", "q"), JOBQ_EFULL);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", false), 0);
-    assert_int_equal(push_fresh("c", "q"), 0);
-    assert_int_equal(push_fresh("d", "q"), JOBQ_EFULL);
+    assert_int_equal(push_with_fresh_id("c", "q"), 0);
+    assert_int_equal(push_with_fresh_id("d", "q"), JOBQ_EFULL);
 }
 
 /* The size of a large, full queue is cached. Completed, deleted, cleared and expired jobs must
@@ -295,29 +297,29 @@ static void test_b4_cached_size_tracks_removals(void **state)
 
     (void)state;
     begin_worker("w", 3600000);
-    limit_queue("q", 2);
-    assert_int_equal(push_fresh("a", "q"), 0);
-    assert_int_equal(push_fresh("b", "q"), 0);
-    assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL); /* triggers an exact count */
+    set_capacity("q", 2);
+    assert_int_equal(push_with_fresh_id("a", "q"), 0);
+    assert_int_equal(push_with_fresh_id("b", "q"), 0);
+    assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL); /* triggers an exact count */
     execute("INSERT INTO size_delta VALUES ('q', 0, false, 4000000000000)");
     settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE);
-    assert_int_equal(push_fresh("c", "q"), 0);
-    assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
+    assert_int_equal(push_with_fresh_id("c", "q"), 0);
+    assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
     settle_op("w", reserve_one("w", "q", "b"), JOBQ_OP_DEAD);
-    assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
+    assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", false), 0);
-    assert_int_equal(push_fresh("d", "q"), 0);
+    assert_int_equal(push_with_fresh_id("d", "q"), 0);
     assert_ok(jobq__store_clear(store, &clearing));
-    assert_int_equal(push_fresh("e", "q"), 0);
-    assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
+    assert_int_equal(push_with_fresh_id("e", "q"), 0);
+    assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
     s = settlement(reserve_one("w", "q", NULL), JOBQ_OP_DEAD);
     s.keep_ms = 1000;
     assert_int_equal(settle_with("w", &s), 0);
     shift(2000);
-    assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
+    assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
     assert_int_equal(maintain_all().handled, 1);
-    assert_int_equal(push_fresh("f", "q"), 0);
-    assert_int_equal(push_fresh("more", "q"), JOBQ_EFULL);
+    assert_int_equal(push_with_fresh_id("f", "q"), 0);
+    assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
 }
 
 /* ---- guards (rule B7) ------------------------------------------------------------------------ */
@@ -375,7 +377,7 @@ static void test_b7_guard_parameters_and_results(void **state)
     execute("DROP TABLE public.stock");
 }
 
-/* rules B7, O1: a locale with a decimal comma does not affect guards or effects. */
+/* rules B7, O1: a locale with a decimal comma does not affect guards or fenced statements. */
 static void test_b7_values_in_a_comma_locale(void **state)
 {
     jobq_fenced_params e = {.worker = TEXT("w"),
@@ -413,12 +415,9 @@ static void test_b7_writing_guard(void **state)
     assert_int_equal(items[0].result, 0);
     assert_int_equal(items[1].result, JOBQ_EGUARD);
     assert_non_null(find_job("a"));
-    assert_int_equal(ask("SELECT count(*) FROM public.seen"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM public.seen"), 0);
     execute("DROP TABLE public.seen");
 }
-
-#define OTHERS \
-    "FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND application_name = 'jobqueue'"
 
 /* A guard error stores nothing, leaves no open transaction and does not affect the next push. */
 static void test_b7_guard_errors(void **state)
@@ -442,7 +441,8 @@ static void test_b7_guard_errors(void **state)
         if (rc != JOBQ_EINVAL)
             fail_msg("%s: %d %s", bad[i], rc, jobq_error_message(jobq_error_last()));
         assert_error_contains("guard");
-        assert_int_equal(ask("SELECT count(*) " OTHERS " AND state LIKE 'idle in%'"), 0);
+        assert_int_equal(
+            query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND state LIKE 'idle in%'"), 0);
         assert_null(find_job("a"));
     }
     assert_int_equal(push_guarded("a", "SELECT 1", NULL, 0), 0);
@@ -465,7 +465,7 @@ static void test_b7_guard_settings_are_reset(void **state)
     }
     assert_int_equal(
         push_guarded("d", "SELECT current_setting('statement_timeout') = '0'", NULL, 0), 0);
-    assert_int_equal(push_fresh("e", "q"), 0);
+    assert_int_equal(push_with_fresh_id("e", "q"), 0);
 }
 
 /* A guard error aborts the whole batch. A guard that returns false rejects only its own job. */
@@ -488,9 +488,9 @@ static void test_b7_batch(void **state)
     assert_int_equal(push_guarded("a", "SELECT false", NULL, 0), JOBQ_EEXISTS);
 }
 
-/* ---- effects (rule O1) ----------------------------------------------------------------------- */
+/* ---- fenced statements (rule O1) ------------------------------------------------------------- */
 
-static int run_effect(const jobq_record *job, const char *sql, int64_t *value_out)
+static int run_fenced(const jobq_record *job, const char *sql, int64_t *value_out)
 {
     jobq_fenced_params e = {.worker = TEXT("w"),
                             .queue = TEXT("q"),
@@ -505,11 +505,11 @@ static int run_effect(const jobq_record *job, const char *sql, int64_t *value_ou
     return rc < 0 ? rc : e.result;
 }
 
-#define STILL_OURS                                                                        \
+#define SESSION_IS_UNCHANGED                                                              \
     "SELECT (current_setting('statement_timeout') = '0' AND current_user = session_user " \
     "AND current_setting('default_transaction_read_only') = 'off')::int"
 
-static void test_o1_effect_and_stale_token(void **state)
+static void test_o1_fenced_statement_and_stale_token(void **state)
 {
     static const char *const settings[] = {
         "SET search_path = nowhere", "SELECT set_config('statement_timeout', '86400000', false)",
@@ -522,34 +522,35 @@ static void test_o1_effect_and_stale_token(void **state)
     push_job("a", "q");
     begin_worker("w", 30000);
     job = reserve_one("w", "q", "a");
-    assert_int_equal(run_effect(job, "INSERT INTO ledger VALUES (1), (2)", &value), 0);
+    assert_int_equal(run_fenced(job, "INSERT INTO ledger VALUES (1), (2)", &value), 0);
     assert_int_equal(value, 2);
-    assert_int_equal(run_effect(job, "UPDATE ledger SET n = n + 10 RETURNING n", &value), 0);
+    assert_int_equal(run_fenced(job, "UPDATE ledger SET n = n + 10 RETURNING n", &value), 0);
     assert_int_equal(value, 11);
-    /* A failed effect is rolled back. */
-    assert_code(run_effect(job, "INSERT INTO ledger VALUES (5), (5)", NULL), JOBQ_EINVAL);
+    /* A failed statement is rolled back. */
+    assert_code(run_fenced(job, "INSERT INTO ledger VALUES (5), (5)", NULL), JOBQ_EINVAL);
     assert_error_contains("fenced statement failed");
-    assert_int_equal(ask("SELECT count(*) FROM public.ledger"), 2);
-    /* Session settings changed by an effect are reset. */
+    assert_int_equal(query_int("SELECT count(*) FROM public.ledger"), 2);
+    /* Session settings changed by a statement are reset. */
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
-        assert_int_equal(run_effect(job, settings[i], NULL), 0);
+        assert_int_equal(run_fenced(job, settings[i], NULL), 0);
         value = 0;
-        assert_int_equal(run_effect(job, STILL_OURS, &value), 0);
+        assert_int_equal(run_fenced(job, SESSION_IS_UNCHANGED, &value), 0);
         if (value != 1)
-            fail_msg("\"%s\" stays", settings[i]);
+            fail_msg("\"%s\" was not reset", settings[i]);
     }
-    assert_int_equal(push_fresh("b", "q"), 0);
+    assert_int_equal(push_with_fresh_id("b", "q"), 0);
     assert_int_equal(settle_op("w", job, JOBQ_OP_RETRY), 0);
-    assert_int_equal(run_effect(job, "INSERT INTO ledger VALUES (7)", NULL), JOBQ_ELEASE);
+    assert_int_equal(run_fenced(job, "INSERT INTO ledger VALUES (7)", NULL), JOBQ_ELEASE);
     job = reserve_one("w", "q", NULL);
     assert_int_equal(settle_op("w", job, JOBQ_OP_DONE), 0);
-    assert_int_equal(run_effect(job, "INSERT INTO ledger VALUES (8)", NULL), JOBQ_ELEASE);
-    assert_int_equal(ask("SELECT count(*) FROM public.ledger"), 2);
+    assert_int_equal(run_fenced(job, "INSERT INTO ledger VALUES (8)", NULL), JOBQ_ELEASE);
+    assert_int_equal(query_int("SELECT count(*) FROM public.ledger"), 2);
     execute("DROP TABLE public.ledger");
 }
 
-/* A job cannot be rescued while its effect is running. Maintenance skips it without blocking. */
-static void test_o1_effect_prevents_rescue(void **state)
+/* A job cannot be rescued while its fenced statement is running. Maintenance skips it without
+ * blocking. */
+static void test_o1_fenced_statement_prevents_rescue(void **state)
 {
     jobq_record *job;
     pid_t pid;
@@ -564,20 +565,21 @@ static void test_o1_effect_prevents_rescue(void **state)
     pid = fork();
     if (pid == 0) {
         store = contract_open(dsn);
-        _exit(run_effect(job, "INSERT INTO ledger SELECT 1 FROM pg_sleep(1.5)", NULL) != 0);
+        _exit(run_fenced(job, "INSERT INTO ledger SELECT 1 FROM pg_sleep(1.5)", NULL) != 0);
     }
-    wait_until(ask("SELECT count(*) " OTHERS " AND query LIKE '%pg_sleep%'") == 1, 20);
+    wait_until(
+        query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND query LIKE '%pg_sleep%'") == 1, 20);
     shift(5000);
     {
-        const int64_t began = jobq__clock_mono_ms();
+        const int64_t start_ms = jobq__clock_mono_ms();
 
         assert_int_equal(maintain_all().handled, 1);
-        assert_true(jobq__clock_mono_ms() - began < 1000);
+        assert_true(jobq__clock_mono_ms() - start_ms < 1000);
     }
     assert_int_equal(reserve_jobs("v", "q", 2), 1);
     expect_ids("b");
     reap(&pid, 1);
-    assert_int_equal(ask("SELECT count(*) FROM public.ledger"), 1);
+    assert_int_equal(query_int("SELECT count(*) FROM public.ledger"), 1);
     assert_int_equal(maintain_all().handled, 1);
     reserve_one("v", "q", "a");
     execute("DROP TABLE public.ledger");
@@ -589,9 +591,9 @@ static void test_o1_effect_prevents_rescue(void **state)
  * error. */
 static const char *run_statement(PGconn *client, const jobq_statement *s)
 {
-    static char answer[600];
+    static char row[600];
     const char *values[20] = {0};
-    char texts[20][300], sql[1000];
+    char strings[20][300], sql[1000];
     PGresult *res;
 
     assert_true(s->param_count <= 20 && s->text.n < sizeof(sql));
@@ -601,20 +603,21 @@ static const char *run_statement(PGconn *client, const jobq_statement *s)
 
         assert_true(p->type != JOBQ_PARAM_BYTES);
         if (p->type == JOBQ_PARAM_INT)
-            snprintf(texts[i], sizeof(texts[i]), "%lld", (long long)p->integer);
+            snprintf(strings[i], sizeof(strings[i]), "%lld", (long long)p->integer);
         else if (p->type == JOBQ_PARAM_TEXT)
-            snprintf(texts[i], sizeof(texts[i]), "%.*s", (int)p->bytes.n, (const char *)p->bytes.p);
-        values[i] = p->type == JOBQ_PARAM_NULL ? NULL : texts[i];
+            snprintf(strings[i], sizeof(strings[i]), "%.*s", (int)p->bytes.n,
+                     (const char *)p->bytes.p);
+        values[i] = p->type == JOBQ_PARAM_NULL ? NULL : strings[i];
     }
     res = PQexecParams(client, sql, (int)s->param_count, NULL, values, NULL, NULL, 0);
     if (PQresultStatus(res) == PGRES_TUPLES_OK && PQnfields(res) == 2)
-        snprintf(answer, sizeof(answer), "%s %s", PQgetvalue(res, 0, 0), PQgetvalue(res, 0, 1));
+        snprintf(row, sizeof(row), "%s %s", PQgetvalue(res, 0, 0), PQgetvalue(res, 0, 1));
     else if (PQresultStatus(res) == PGRES_TUPLES_OK)
-        snprintf(answer, sizeof(answer), "%s", PQgetvalue(res, 0, 0));
+        snprintf(row, sizeof(row), "%s", PQgetvalue(res, 0, 0));
     else
-        answer[0] = '\0';
+        row[0] = '\0';
     PQclear(res);
-    return answer[0] ? answer : NULL;
+    return row[0] ? row : NULL;
 }
 
 static const char *push_by_statement(PGconn *client, const jobq_push *item)
@@ -633,7 +636,7 @@ static void test_b8_statement_in_a_transaction(void **state)
     PGconn *client;
 
     (void)state;
-    limit_queue("full", 1);
+    set_capacity("full", 1);
     push_job("first", "full");
     item.unique = jobq__slice("k\0\xff", 3);
     item.body = jobq__slice("\x93\0\xff\\", 4);
@@ -641,11 +644,11 @@ static void test_b8_statement_in_a_transaction(void **state)
     item.delay_ms = 60000;
     item.priority = 3;
     client = connect_client();
-    say(client, "BEGIN");
+    run_sql(client, "BEGIN");
     assert_string_equal(push_by_statement(client, &item), "a stored");
-    say(client, "ROLLBACK");
+    run_sql(client, "ROLLBACK");
     assert_null(find_job("a"));
-    say(client, "BEGIN");
+    run_sql(client, "BEGIN");
     assert_string_equal(push_by_statement(client, &item), "a stored");
     assert_string_equal(push_by_statement(client, &item), "a duplicate");
     item.idempotent = true;
@@ -655,17 +658,17 @@ static void test_b8_statement_in_a_transaction(void **state)
     item.on_duplicate = JOBQ_DUPLICATE_ERROR;
     assert_string_equal(push_by_statement(client, &item), "a duplicate");
     item.id = TEXT("a");
-    assert_string_equal(push_by_statement(client, &item), "a conflict"); /* same id as the holder */
+    assert_string_equal(push_by_statement(client, &item), "a conflict"); /* same id as the owner */
     item.id = TEXT("b");
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
     item.delay_ms = 90000;
     assert_string_equal(push_by_statement(client, &item), "a replaced");
     item = job_item("c", "full");
     assert_string_equal(push_by_statement(client, &item), "c full");
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     PQfinish(client);
     job = find_job("a");
-    assert_int_equal(job->state, 1);
+    assert_int_equal(job->state, JOBQ__SQL_DELAYED);
     assert_int_equal(job->priority, 3);
     assert_true(job->available_at_ms > store_now() + 80000);
     assert_int_equal(job->body.n, 4);
@@ -686,7 +689,7 @@ static void test_b8_statement_wakes(void **state)
         .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 20000, .wake_fd = -1};
     const jobq_push item = job_item("a", "q");
     PGconn *client;
-    int64_t began;
+    int64_t start_ms;
     pid_t pid;
 
     (void)state;
@@ -694,16 +697,16 @@ static void test_b8_statement_wakes(void **state)
     if (pid == 0) {
         store = contract_open(dsn);
         client = connect_client();
-        say(client, "BEGIN");
-        must(push_by_statement(client, &item) != NULL);
+        run_sql(client, "BEGIN");
+        child_assert(push_by_statement(client, &item) != NULL);
         usleep(400000);
-        say(client, "COMMIT");
+        run_sql(client, "COMMIT");
         _exit(0);
     }
     usleep(100000);
-    began = jobq__clock_mono_ms();
+    start_ms = jobq__clock_mono_ms();
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
-    assert_true(jobq__clock_mono_ms() - began < 5000);
+    assert_true(jobq__clock_mono_ms() - start_ms < 5000);
     reserve_one("w", "q", "a");
     reap(&pid, 1);
 }
@@ -739,35 +742,35 @@ static void test_o1_done_in_a_transaction(void **state)
     s = reserve_for_completion("a");
     s.keep_ms = 100000;
     s.keep_tombstone = true;
-    s.stored_result = TEXT("it is done");
+    s.stored_result = TEXT("job result");
     s.history = TEXT("entry");
     assert_int_equal(push_successor("next", "a"), 2);
     client = connect_client();
     jobq__batch_reset(&output);
     assert_ok(jobq__store_tx_statement(store, &r));
-    say(client, "BEGIN; INSERT INTO public.work VALUES (1)");
+    run_sql(client, "BEGIN; INSERT INTO public.work VALUES (1)");
     assert_string_equal(run_statement(client, &r.statement), "t");
-    say(client, "ROLLBACK"); /* undoes both the insert and the completion */
-    assert_int_equal(find_job("a")->state, 2);
-    say(client, "BEGIN; INSERT INTO public.work VALUES (1)");
+    run_sql(client, "ROLLBACK"); /* undoes both the insert and the completion */
+    assert_int_equal(find_job("a")->state, JOBQ__SQL_RESERVED);
+    run_sql(client, "BEGIN; INSERT INTO public.work VALUES (1)");
     assert_string_equal(run_statement(client, &r.statement), "t");
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     job = find_job("a");
-    assert_int_equal(job->state, 3);
+    assert_int_equal(job->state, JOBQ__SQL_DONE);
     assert_int_equal(job->body.n, 0);
-    assert_memory_equal(job->stored_result.p, "it is done", 10);
+    assert_memory_equal(job->stored_result.p, "job result", 10);
     assert_int_equal(job->history_count, 1);
     assert_int_equal(settle_with("w", &s), JOBQ_ELEASE);
     /* The token is stale now: the application's transaction fails. */
-    say(client, "BEGIN; INSERT INTO public.work VALUES (2)");
+    run_sql(client, "BEGIN; INSERT INTO public.work VALUES (2)");
     assert_null(run_statement(client, &r.statement));
     assert_non_null(strstr(PQerrorMessage(client), "the lease of job a is lost"));
-    assert_false(try_say(client, "INSERT INTO public.work VALUES (3)"));
-    say(client, "COMMIT");
-    assert_int_equal(ask("SELECT count(*) FROM public.work"), 1);
+    assert_false(try_sql(client, "INSERT INTO public.work VALUES (3)"));
+    run_sql(client, "COMMIT");
+    assert_int_equal(query_int("SELECT count(*) FROM public.work"), 1);
     PQfinish(client);
     maintain_all();
-    reserve_one("w", "q", "next"); /* the successor now holds the key */
+    reserve_one("w", "q", "next"); /* the successor now owns the key */
     execute("DROP TABLE public.work");
 }
 
@@ -784,24 +787,24 @@ static void test_o1_done_under_an_old_snapshot(void **state)
     jobq__batch_reset(&output);
     assert_ok(jobq__store_tx_statement(store, &r));
     client = connect_client();
-    say(client, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM job");
+    run_sql(client, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM job");
     assert_int_equal(push_successor("next", "a"), 2);
     assert_null(run_statement(client, &r.statement));
     assert_non_null(strstr(PQerrorMessage(client), "could not serialize"));
-    say(client, "ROLLBACK");
-    say(client, "BEGIN ISOLATION LEVEL REPEATABLE READ");
+    run_sql(client, "ROLLBACK");
+    run_sql(client, "BEGIN ISOLATION LEVEL REPEATABLE READ");
     assert_string_equal(run_statement(client, &r.statement), "t");
-    say(client, "COMMIT");
+    run_sql(client, "COMMIT");
     PQfinish(client);
     maintain_all();
     reserve_one("w", "q", "next");
 }
 
-/* ---- pushing in SQL, with the options -------------------------------------------------------- */
+/* ---- the options of the SQL push function ---------------------------------------------------- */
 
 static void test_b8_sql_options(void **state)
 {
-    static const char *const refused[] = {
+    static const char *const invalid[] = {
         "'{\"on_duplicate\": \"replace\"}'",
         "'{\"unique\": \"k\", \"on_duplicate\": \"sometimes\"}'",
         "'{\"unique\": \"k\", \"max_wait\": 5}'",
@@ -816,28 +819,31 @@ static void test_b8_sql_options(void **state)
     char sql[300];
 
     (void)state;
-    for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++) {
-        snprintf(sql, sizeof(sql), "SELECT push('q', 'n', '1', %s)", refused[i]);
-        if (try_say(client, sql))
-            fail_msg("%s was taken", sql);
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
+        snprintf(sql, sizeof(sql), "SELECT push('q', 'n', '1', %s)", invalid[i]);
+        if (try_sql(client, sql))
+            fail_msg("%s was accepted", sql);
     }
-    say(client, "BEGIN");
-#define ANSWER(options) \
-    ask_text(client, "SELECT id || ' ' || result FROM push('q', 'n', '1', '" options "')")
-    assert_string_equal(ANSWER("{\"id\": \"a\", \"unique\": \"k\", \"delay\": 60, \"track\": true, "
-                               "\"unique_scope\": \"until_started\", \"idempotent\": true, "
-                               "\"idempotent_for\": 90}"),
-                        "a stored");
-    assert_string_equal(ANSWER("{\"id\": \"a\", \"idempotent\": true}"), "a conflict");
-    assert_string_equal(ANSWER("{\"id\": \"a\"}"), "a duplicate");
-    assert_string_equal(ANSWER("{\"unique\": \"k\"}"), "a conflict");
-    assert_string_equal(ANSWER("{\"unique\": \"k\", \"on_duplicate\": \"error\"}"), "a duplicate");
-    assert_string_equal(ANSWER("{\"unique\": \"k\", \"on_duplicate\": \"replace\", \"delay\": 90, "
-                               "\"max_wait\": 5, \"track\": true, \"unique_scope\": "
-                               "\"until_started\", \"id\": \"b\", \"idempotent\": true}"),
-                        "a replaced");
-#undef ANSWER
-    say(client, "COMMIT");
+    run_sql(client, "BEGIN");
+#define PUSH_RESULT(options) \
+    query_string(client, "SELECT id || ' ' || result FROM push('q', 'n', '1', '" options "')")
+    assert_string_equal(
+        PUSH_RESULT("{\"id\": \"a\", \"unique\": \"k\", \"delay\": 60, \"track\": true, "
+                    "\"unique_scope\": \"until_started\", \"idempotent\": true, "
+                    "\"idempotent_for\": 90}"),
+        "a stored");
+    assert_string_equal(PUSH_RESULT("{\"id\": \"a\", \"idempotent\": true}"), "a conflict");
+    assert_string_equal(PUSH_RESULT("{\"id\": \"a\"}"), "a duplicate");
+    assert_string_equal(PUSH_RESULT("{\"unique\": \"k\"}"), "a conflict");
+    assert_string_equal(PUSH_RESULT("{\"unique\": \"k\", \"on_duplicate\": \"error\"}"),
+                        "a duplicate");
+    assert_string_equal(
+        PUSH_RESULT("{\"unique\": \"k\", \"on_duplicate\": \"replace\", \"delay\": 90, "
+                    "\"max_wait\": 5, \"track\": true, \"unique_scope\": "
+                    "\"until_started\", \"id\": \"b\", \"idempotent\": true}"),
+        "a replaced");
+#undef PUSH_RESULT
+    run_sql(client, "COMMIT");
     PQfinish(client);
     assert_true(find_job("a")->available_at_ms <= store_now() + 5000);
     assert_int_equal(jobq__envelope_read(find_job("a")->header, &arena, &h), 0);
@@ -848,30 +854,42 @@ static void test_b8_sql_options(void **state)
 
 /* ---- successors (rule B6) -------------------------------------------------------------------- */
 
-/* However the key's holder ends, its successor takes over the key and runs. */
+/* However the key's owner ends, its successor takes over the key and runs. */
 static void test_b6_successor_always_inherits_key(void **state)
 {
-    enum { DONE, KEPT, DEAD, FREED, STATEMENT, CANCELLED, CLEARED, RESCUED_AND_DONE, WAYS };
+    enum {
+        DONE,
+        RETAINED,
+        DEAD,
+        KEY_RELEASED,
+        STATEMENT,
+        CANCELLED,
+        CLEARED,
+        RESCUED_AND_DONE,
+        SCENARIO_COUNT
+    };
     jobq_renewal renewal = {.worker = TEXT("w"), .lease_ms = 30000};
 
     (void)state;
     begin_worker("w", 30000);
-    for (int way = 0; way < WAYS; way++) {
+    for (int scenario = 0; scenario < SCENARIO_COUNT; scenario++) {
         char first[16], second[16];
         jobq_settlement s;
         jobq_push again;
 
-        snprintf(first, sizeof(first), "first-%d", way);
-        snprintf(second, sizeof(second), "second-%d", way);
+        snprintf(first, sizeof(first), "first-%d", scenario);
+        snprintf(second, sizeof(second), "second-%d", scenario);
         s = reserve_for_completion(first);
         assert_int_equal(push_successor(second, first), 2);
-        s.op = way == DEAD ? JOBQ_OP_DEAD : way == FREED ? JOBQ_OP_FREE_KEY : JOBQ_OP_DONE;
-        s.keep_ms = way == KEPT ? 1000 : 0;
-        if (way == CANCELLED || way == CLEARED) {
+        s.op = scenario == DEAD           ? JOBQ_OP_DEAD
+               : scenario == KEY_RELEASED ? JOBQ_OP_FREE_KEY
+                                          : JOBQ_OP_DONE;
+        s.keep_ms = scenario == RETAINED ? 1000 : 0;
+        if (scenario == CANCELLED || scenario == CLEARED) {
             s.op = JOBQ_OP_RETRY;
-            s.delay_ms = way == CLEARED ? 60000 : 0;
+            s.delay_ms = scenario == CLEARED ? 60000 : 0;
         }
-        if (way == STATEMENT) {
+        if (scenario == STATEMENT) {
             jobq_tx_params r = {.worker = TEXT("w"), .done = &s, .out = &output};
             PGconn *client = connect_client();
 
@@ -879,7 +897,7 @@ static void test_b6_successor_always_inherits_key(void **state)
             assert_ok(jobq__store_tx_statement(store, &r));
             assert_non_null(run_statement(client, &r.statement));
             PQfinish(client);
-        } else if (way == RESCUED_AND_DONE) {
+        } else if (scenario == RESCUED_AND_DONE) {
             shift(40000);
             maintain_all();
             assert_code(jobq__store_renew(store, &renewal), JOBQ_ELEASE);
@@ -889,12 +907,12 @@ static void test_b6_successor_always_inherits_key(void **state)
         } else {
             assert_int_equal(settle_with("w", &s), 0);
         }
-        if (way == CANCELLED) {
+        if (scenario == CANCELLED) {
             jobq_cancel_params c = {.id = TEXT(first), .reason = 11};
 
             assert_ok(jobq__store_cancel(store, &c));
             assert_int_equal(c.result, 0);
-        } else if (way == CLEARED) {
+        } else if (scenario == CLEARED) {
             jobq_clear_params c = {.queue = TEXT("q"), .limit = 1};
 
             assert_ok(jobq__store_clear(store, &c));
@@ -907,14 +925,14 @@ static void test_b6_successor_always_inherits_key(void **state)
         assert_int_equal(push_item(&again), 1);
         assert_string_equal(again.key_owner, second);
         s.op = JOBQ_OP_DONE;
-        assert_int_equal(settle_with("w", &s), way == FREED ? 0 : JOBQ_ELEASE);
-        assert_int_equal(push_item(&again), 1); /* the successor still holds the key */
+        assert_int_equal(settle_with("w", &s), scenario == KEY_RELEASED ? 0 : JOBQ_ELEASE);
+        assert_int_equal(push_item(&again), 1); /* the successor still owns the key */
         assert_int_equal(settle_op("w", reserve_one("w", "q", second), JOBQ_OP_DONE), 0);
         assert_string_equal(audit_orphans("q"), "");
     }
 }
 
-static void replace_for_a_while(int producer, int64_t until_ms)
+static void replace_until(int producer, int64_t until_ms)
 {
     char id[32];
 
@@ -924,12 +942,12 @@ static void replace_for_a_while(int producer, int64_t until_ms)
 
         snprintf(id, sizeof(id), "%d-%d", producer, i);
         snprintf(key, sizeof(key), "k%d", i % 3);
-        must(push_successor(id, key) >= 0);
+        child_assert(push_successor(id, key) >= 0);
     }
     _exit(0);
 }
 
-static void work_for_a_while(const char *worker, int64_t until_ms)
+static void work_until(const char *worker, int64_t until_ms)
 {
     store = contract_open(dsn);
     begin_worker(worker, 30000);
@@ -942,9 +960,9 @@ static void work_for_a_while(const char *worker, int64_t until_ms)
         if (reserve_jobs(worker, "q", 1) == 0)
             continue;
         s = settlement(got.first, ops[i % 5]);
-        must(settle_with(worker, &s) == 0);
+        child_assert(settle_with(worker, &s) == 0);
         s.op = JOBQ_OP_DONE;
-        must(i % 5 != 4 || settle_with(worker, &s) == 0);
+        child_assert(i % 5 != 4 || settle_with(worker, &s) == 0);
     }
     _exit(0);
 }
@@ -963,9 +981,9 @@ static void test_b6_concurrent_successors(void **state)
         snprintf(worker, sizeof(worker), "w%d", i);
         pids[i] = fork();
         if (pids[i] == 0 && i < 4)
-            replace_for_a_while(i, until_ms);
+            replace_until(i, until_ms);
         if (pids[i] == 0)
-            work_for_a_while(worker, until_ms);
+            work_until(worker, until_ms);
     }
     while (jobq__clock_mono_ms() < until_ms)
         assert_string_equal(audit_orphans("q"), "");
@@ -980,7 +998,7 @@ static void test_b6_concurrent_successors(void **state)
             assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     }
     assert_int_equal(count_jobs("q").delayed + count_jobs("q").reserved, 0);
-    assert_int_equal(ask("SELECT count(*) FROM job WHERE state = 0"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM job WHERE state = 0"), 0);
 }
 
 /* ---- retention (rule F4) --------------------------------------------------------------------- */
@@ -998,12 +1016,12 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
         push_job(id, "q");
         s = settlement(reserve_one("w", "q", id), JOBQ_OP_DEAD);
         s.keep_ms = 10000;
-        s.error = TEXT("why");
+        s.error = TEXT("error");
         s.history = TEXT("entry");
         assert_int_equal(settle_with("w", &s), 0);
     }
-    push_job("for ever", "q");
-    assert_int_equal(settle_op("w", reserve_one("w", "q", "for ever"), JOBQ_OP_DEAD), 0);
+    push_job("forever", "q");
+    assert_int_equal(settle_op("w", reserve_one("w", "q", "forever"), JOBQ_OP_DEAD), 0);
     assert_true(maintain_all().next_due_ms > store_now());
     shift(11000);
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "d0", true), JOBQ_ELIMIT);
@@ -1013,8 +1031,8 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
         assert_int_equal(m.more, i < 2);
     }
     assert_int_equal(count_jobs("q").dead, 1);
-    assert_int_equal(ask("SELECT count(*) FROM job_detail"), 0);
-    assert_non_null(find_job("for ever"));
+    assert_int_equal(query_int("SELECT count(*) FROM job_detail"), 0);
+    assert_non_null(find_job("forever"));
 }
 
 /* ---- diagnostics (rule N5) ------------------------------------------------------------------- */
@@ -1022,7 +1040,7 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
 /* rule C6: a manually inserted duplicate entry does not block the queue. */
 static void test_c6_duplicate_entry_does_not_block(void **state)
 {
-    static const char *const twice[] = {
+    static const char *const duplicates[] = {
         "INSERT INTO ready(queue, rank, available_at, seq, size) "
         "SELECT queue, rank, available_at + 1, seq, 1 FROM job WHERE id = 'a'",
         "INSERT INTO rescued(queue, rank, available_at, seq, size) "
@@ -1030,10 +1048,10 @@ static void test_c6_duplicate_entry_does_not_block(void **state)
 
     (void)state;
     begin_worker("w", 3600000);
-    for (size_t i = 0; i < sizeof(twice) / sizeof(twice[0]); i++) {
+    for (size_t i = 0; i < sizeof(duplicates) / sizeof(duplicates[0]); i++) {
         push_job("a", "q");
         push_job("b", "q");
-        execute(twice[i]);
+        execute(duplicates[i]);
         assert_int_equal(reserve_jobs("w", "q", 9), 2);
         for (const jobq_record *r = got.first; r; r = r->next)
             assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
@@ -1061,7 +1079,7 @@ static void test_c5_orphaned_jobs_are_rescued(void **state)
 static void test_n5_audit_finds_inconsistencies(void **state)
 {
     int64_t until_ms;
-    char want[400], seq[32];
+    char expected[400], seq[32];
     jobq_settlement s;
     jobq_push later;
     pid_t pid;
@@ -1104,27 +1122,26 @@ static void test_n5_audit_finds_inconsistencies(void **state)
             item = job_item(id, "q");
             item.priority = 9;
             item.delay_ms = i % 3 == 2;
-            must(push_item(&item) == 0);
+            child_assert(push_item(&item) == 0);
             maintain_without_workers();
             if (reserve_jobs("v", "q", 1) == 1 && memcmp(got.first->id.p, "t", 1) == 0)
-                must(settle_op("v", got.first, i % 2 ? JOBQ_OP_RETRY : JOBQ_OP_DONE) == 0);
+                child_assert(settle_op("v", got.first, i % 2 ? JOBQ_OP_RETRY : JOBQ_OP_DONE) == 0);
         }
         _exit(0);
     }
     snprintf(seq, sizeof(seq), "#999999999");
-    snprintf(want, sizeof(want), "none/0 ownerless/4! two/17 %s/2 also ready/3 ", seq);
+    snprintf(expected, sizeof(expected), "none/0 ownerless/4! two/17 %s/2 also ready/3 ", seq);
     while (jobq__clock_mono_ms() < until_ms) {
         const char *found = audit_orphans("q");
 
         if (!strstr(found, "none/0 ") || !strstr(found, "ownerless/4! ") ||
             !strstr(found, "two/17 ") || !strstr(found, "#999999999/2 ") ||
-            !strstr(found, "also ready/3 ") || strlen(found) != strlen(want))
+            !strstr(found, "also ready/3 ") || strlen(found) != strlen(expected))
             fail_msg("found %s", found);
     }
     kill(pid, SIGKILL);
     waitpid(pid, NULL, 0);
-    execute(
-        "DROP SCHEMA IF EXISTS spare CASCADE; TRUNCATE job, ready, rescued, delayed, reserved, job_detail");
+    execute("TRUNCATE job, ready, rescued, delayed, reserved, job_detail");
 }
 
 static void test_n5_diagnose_indexes(void **state)
@@ -1151,23 +1168,25 @@ static void test_n5_diagnose_indexes(void **state)
     }
     assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     execute("DROP TABLE metric");
-    assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "the table metric is missing"));
+    assert_non_null(
+        strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "the table metric is missing"));
 }
 
 /* rules N5, N6: diagnostics report missing functions and the view. Migration recreates them with
  * the same grants as the remaining functions. */
 static void test_n5_diagnose_functions(void **state)
 {
-    static const char *const gone[] = {"exchange", "push_plain", "push", "now_ms"};
+    static const char *const dropped[] = {"exchange", "push_plain", "push", "now_ms"};
     const char *problems;
     jobq_push item = job_item("a", "q");
-    char text[120];
+    char buffer[120];
 
     (void)state;
     assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     execute("DO $$ BEGIN CREATE ROLE pusher; EXCEPTION WHEN duplicate_object THEN END $$");
-    snprintf(text, sizeof(text), "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA %s TO pusher", schema);
-    execute(text);
+    snprintf(buffer, sizeof(buffer), "GRANT EXECUTE ON ALL FUNCTIONS IN SCHEMA %s TO pusher",
+             schema);
+    execute(buffer);
     execute("DO $$ DECLARE f regprocedure; BEGIN FOR f IN SELECT p.oid FROM pg_proc p WHERE "
             "p.pronamespace = current_schema()::regnamespace AND p.proname IN ('exchange', "
             "'push_plain', 'now_ms') LOOP EXECUTE 'DROP FUNCTION ' || f || ' CASCADE'; END LOOP; "
@@ -1176,9 +1195,9 @@ static void test_n5_diagnose_functions(void **state)
     jobq__store_free(store);
     store = contract_open(dsn); /* diagnostics must not repair the schema */
     problems = diagnose_findings(JOBQ_DIAGNOSE_PROBLEM);
-    for (size_t i = 0; i < sizeof(gone) / sizeof(gone[0]); i++) {
-        snprintf(text, sizeof(text), "schema: the function %s is missing; ", gone[i]);
-        assert_non_null(strstr(problems, text));
+    for (size_t i = 0; i < sizeof(dropped) / sizeof(dropped[0]); i++) {
+        snprintf(buffer, sizeof(buffer), "schema: the function %s is missing; ", dropped[i]);
+        assert_non_null(strstr(problems, buffer));
     }
     assert_non_null(strstr(problems, "schema: the view jobqueue_jobs is missing; "));
     assert_null(strstr(problems, "the function push_single"));
@@ -1186,10 +1205,10 @@ static void test_n5_diagnose_functions(void **state)
     assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
     assert_int_equal(push_item(&item), 0);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
-    assert_int_equal(ask("SELECT count(*) FROM jobqueue_jobs"), 0);
-    assert_int_equal(ask("SELECT count(*) FROM pg_proc WHERE pronamespace = "
-                         "current_schema()::regnamespace AND NOT "
-                         "has_function_privilege('pusher', oid, 'EXECUTE')"),
+    assert_int_equal(query_int("SELECT count(*) FROM jobqueue_jobs"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM pg_proc WHERE pronamespace = "
+                               "current_schema()::regnamespace AND NOT "
+                               "has_function_privilege('pusher', oid, 'EXECUTE')"),
                      0);
     execute("DROP OWNED BY pusher");
 }
@@ -1198,18 +1217,18 @@ static void test_n5_diagnose_functions(void **state)
 static void test_n5_migrate_keeps_the_view(void **state)
 {
     (void)state;
-    execute("CREATE VIEW mine AS SELECT id FROM jobqueue_jobs; "
+    execute("CREATE VIEW dependent AS SELECT id FROM jobqueue_jobs; "
             "DROP FUNCTION deregister(text, bigint)");
     assert_ok(jobq__store_schema(store));
     assert_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "schema:"));
-    assert_int_equal(ask("SELECT count(*) FROM mine"), 0);
+    assert_int_equal(query_int("SELECT count(*) FROM dependent"), 0);
 }
 
 static void test_n5_diagnose_settings(void **state)
 {
-    server *mine = postgres;
+    server *original_server = postgres;
     jobq__store *owner = store;
-    char text[500];
+    char url[500];
     const char *problems = diagnose_findings(JOBQ_DIAGNOSE_PROBLEM);
 
     (void)state;
@@ -1219,28 +1238,28 @@ static void test_n5_diagnose_settings(void **state)
     postgres = server_start_with("postgres", false,
                                  "-c fsync=on -c full_page_writes=on -c synchronous_commit=on "
                                  "-c autovacuum=off -c idle_in_transaction_session_timeout=600000");
-    snprintf(text, sizeof(text), "%s?schema=%s", server_dsn(postgres), schema);
-    store = contract_open(text);
+    snprintf(url, sizeof(url), "%s?schema=%s", server_dsn(postgres), schema);
+    store = contract_open(url);
     assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "vacuum: autovacuum is off; ");
     assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "");
     execute("ALTER ROLE jobqueue SET synchronous_commit = off");
     execute("ALTER ROLE jobqueue SET statement_timeout = 1000");
     jobq__store_free(store);
-    snprintf(text, sizeof(text), "%s?schema=%s&listen=false", server_dsn(postgres), schema);
-    store = contract_open(text);
+    snprintf(url, sizeof(url), "%s?schema=%s&listen=false", server_dsn(postgres), schema);
+    store = contract_open(url);
     assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "synchronous_commit is off"));
     assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "listen: listen=false"));
     assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "statement_timeout is 1000 ms"));
     jobq__store_free(store);
     server_remove(postgres);
-    postgres = mine;
+    postgres = original_server;
     store = owner;
 }
 
 static void test_n5_diagnose_privileges(void **state)
 {
     jobq__store *owner = store;
-    char sql[200], text[500];
+    char sql[200], url[500];
 
     (void)state;
     execute("DO $$ BEGIN CREATE ROLE reader LOGIN; EXCEPTION WHEN duplicate_object THEN END $$");
@@ -1249,9 +1268,10 @@ static void test_n5_diagnose_privileges(void **state)
         "GRANT USAGE ON SCHEMA %s TO reader; GRANT SELECT ON ALL TABLES IN SCHEMA %s TO reader",
         schema, schema);
     execute(sql);
-    snprintf(text, sizeof(text), "%s&user=reader&migrate=false", dsn);
-    store = contract_open(text);
-    assert_non_null(strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "privileges: this role cannot"));
+    snprintf(url, sizeof(url), "%s&user=reader&migrate=false", dsn);
+    store = contract_open(url);
+    assert_non_null(
+        strstr(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "privileges: this role cannot"));
     jobq__store_free(store);
     store = owner;
     execute("DROP OWNED BY reader");
@@ -1270,11 +1290,13 @@ static void test_k2_interrupted_read_is_retryable(void **state)
     (void)state;
     push_job("a", "q");
     client = connect_client();
-    say(client, "CHECKPOINT");
-    say(client, "BEGIN; LOCK TABLE job IN ACCESS EXCLUSIVE MODE");
+    run_sql(client, "CHECKPOINT");
+    run_sql(client, "BEGIN; LOCK TABLE job IN ACCESS EXCLUSIVE MODE");
     pid = fork();
     if (pid == 0) {
-        wait_until(ask("SELECT count(*) " OTHERS " AND wait_event_type = 'Lock'") == 1, 20);
+        wait_until(
+            query_int("SELECT count(*) " FROM_DRIVER_SESSIONS " AND wait_event_type = 'Lock'") == 1,
+            20);
         server_kill(postgres);
         _exit(0);
     }
@@ -1287,43 +1309,43 @@ static void test_k2_interrupted_read_is_retryable(void **state)
     assert_non_null(find_job("a"));
 }
 
-#define ROW(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
+#define TEST(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
 
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
-        ROW(test_b4_capacity_with_concurrent_producers),
-        ROW(test_b4_capacity_with_producers_and_workers),
-        ROW(test_b4_pushes_do_not_wait),
-        ROW(test_b4_capacity_set_by_another_client),
-        ROW(test_b4_capacity_survives_a_crash),
-        ROW(test_b4_removed_jobs_free_capacity),
-        ROW(test_b4_cached_size_tracks_removals),
-        ROW(test_b7_guard_parameters_and_results),
-        ROW(test_b7_values_in_a_comma_locale),
-        ROW(test_b7_guard_errors),
-        ROW(test_b7_writing_guard),
-        ROW(test_b7_guard_settings_are_reset),
-        ROW(test_b7_batch),
-        ROW(test_o1_effect_and_stale_token),
-        ROW(test_o1_effect_prevents_rescue),
-        ROW(test_b8_statement_in_a_transaction),
-        ROW(test_b8_statement_wakes),
-        ROW(test_o1_done_in_a_transaction),
-        ROW(test_o1_done_under_an_old_snapshot),
-        ROW(test_b8_sql_options),
-        ROW(test_b6_successor_always_inherits_key),
-        ROW(test_b6_concurrent_successors),
-        ROW(test_f4_expired_jobs_deleted_in_batches),
-        ROW(test_c6_duplicate_entry_does_not_block),
-        ROW(test_c5_orphaned_jobs_are_rescued),
-        ROW(test_n5_audit_finds_inconsistencies),
-        ROW(test_n5_diagnose_indexes),
-        ROW(test_n5_diagnose_functions),
-        ROW(test_n5_migrate_keeps_the_view),
-        ROW(test_n5_diagnose_settings),
-        ROW(test_n5_diagnose_privileges),
-        ROW(test_k2_interrupted_read_is_retryable),
+        TEST(test_b4_capacity_with_concurrent_producers),
+        TEST(test_b4_capacity_with_producers_and_workers),
+        TEST(test_b4_pushes_do_not_wait),
+        TEST(test_b4_capacity_set_by_another_client),
+        TEST(test_b4_capacity_survives_a_crash),
+        TEST(test_b4_removed_jobs_free_capacity),
+        TEST(test_b4_cached_size_tracks_removals),
+        TEST(test_b7_guard_parameters_and_results),
+        TEST(test_b7_values_in_a_comma_locale),
+        TEST(test_b7_guard_errors),
+        TEST(test_b7_writing_guard),
+        TEST(test_b7_guard_settings_are_reset),
+        TEST(test_b7_batch),
+        TEST(test_o1_fenced_statement_and_stale_token),
+        TEST(test_o1_fenced_statement_prevents_rescue),
+        TEST(test_b8_statement_in_a_transaction),
+        TEST(test_b8_statement_wakes),
+        TEST(test_o1_done_in_a_transaction),
+        TEST(test_o1_done_under_an_old_snapshot),
+        TEST(test_b8_sql_options),
+        TEST(test_b6_successor_always_inherits_key),
+        TEST(test_b6_concurrent_successors),
+        TEST(test_f4_expired_jobs_deleted_in_batches),
+        TEST(test_c6_duplicate_entry_does_not_block),
+        TEST(test_c5_orphaned_jobs_are_rescued),
+        TEST(test_n5_audit_finds_inconsistencies),
+        TEST(test_n5_diagnose_indexes),
+        TEST(test_n5_diagnose_functions),
+        TEST(test_n5_migrate_keeps_the_view),
+        TEST(test_n5_diagnose_settings),
+        TEST(test_n5_diagnose_privileges),
+        TEST(test_k2_interrupted_read_is_retryable),
     };
 
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY"));

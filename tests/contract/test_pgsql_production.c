@@ -3,7 +3,7 @@
  * PostgreSQL under production conditions: shared databases, replication, old data, many workers.
  */
 #include "contract/guarantees.h"
-#include "contract/on_pgsql.h"
+#include "contract/pgsql_fixture.h"
 
 #include <sys/wait.h>
 #include <unistd.h>
@@ -49,6 +49,7 @@ static void exercise_store(void)
     jobq__batch_free(&out);
 }
 
+/* The store can share a schema with application objects of the same names. */
 static void test_shared_schema(void **state)
 {
     (void)state;
@@ -57,12 +58,13 @@ static void test_shared_schema(void **state)
             "CREATE FUNCTION now_ms() RETURNS bigint LANGUAGE sql AS 'SELECT 7::bigint'");
     reopen("read_timeout=20");
     exercise_store();
-    assert_int_equal(ask("SELECT now_ms()"), 7);
-    assert_true(ask("SELECT has_function_privilege('public', 'now_ms()', 'EXECUTE')::int"));
-    assert_false(ask(
+    assert_int_equal(query_int("SELECT now_ms()"), 7);
+    assert_true(query_int("SELECT has_function_privilege('public', 'now_ms()', 'EXECUTE')::int"));
+    assert_false(query_int(
         "SELECT has_function_privilege('public', 'jobqueue_exchange'::regproc, 'EXECUTE')::int"));
 }
 
+/* Logical replication needs a primary key on every table that is updated. */
 static void test_publication(void **state)
 {
     (void)state;
@@ -70,7 +72,9 @@ static void test_publication(void **state)
     exercise_store();
     execute("DROP PUBLICATION everything");
     assert_int_equal(
-        ask("SELECT count(*) FROM pg_class c WHERE relkind = 'r' AND relpersistence = 'p' AND relnamespace = current_schema()::regnamespace AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary)"),
+        query_int("SELECT count(*) FROM pg_class c WHERE relkind = 'r' AND relpersistence = 'p' "
+                  "AND relnamespace = current_schema()::regnamespace AND NOT EXISTS "
+                  "(SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary)"),
         0);
 }
 
@@ -158,7 +162,7 @@ static void test_corrupt_rows_do_not_block(void **state)
             "UPDATE job SET fence = 9223372036854775807, rank = 200");
     assert_int_equal(reserve_jobs("w", "q", 2), 1);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DEAD), 0);
-    check_places();
+    check_job_states();
 }
 
 static void test_reservation_survives_a_crash(void **state)
@@ -189,8 +193,8 @@ static void test_unreplicated_push_is_never_confirmed(void **state)
         const pid_t canceller = fork();
 
         if (canceller == 0) {
-            wait_until(ask("SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity "
-                           "WHERE wait_event = 'SyncRep'") > 0,
+            wait_until(query_int("SELECT count(pg_cancel_backend(pid)) FROM pg_stat_activity "
+                                 "WHERE wait_event = 'SyncRep'") > 0,
                        20);
             _exit(0);
         }
@@ -247,17 +251,16 @@ static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
 
     (void)state;
     snprintf(listen, sizeof(listen), "LISTEN jobqueue_%s", schema);
-    say(observer, listen);
+    run_sql(observer, listen);
     assert_int_equal(wait_for_jobs(store, 300), JOBQ_WAIT_TIMEOUT);
     execute("UPDATE listener SET busy = true; "
             "INSERT INTO listener (key, expires_at, queue) VALUES (7, 4000000000000, 'q')");
     store_now(); /* so that the next poll can be recognized */
     producer = fork();
     if (producer == 0) {
-        wait_until(
-            ask("SELECT count(*) FROM pg_stat_activity WHERE state = 'idle' AND query LIKE '%.poll($%' AND application_name = 'jobqueue'") >
-                0,
-            20);
+        wait_until(query_int("SELECT count(*) FROM pg_stat_activity WHERE state = 'idle' "
+                             "AND query LIKE '%.poll($%' AND application_name = 'jobqueue'") > 0,
+                   20);
         execute("SELECT push('q', 'n', '1')");
         _exit(0);
     }
@@ -266,7 +269,7 @@ static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
     waitpid(producer, NULL, 0);
     expect_notification(observer, "w7 ");
     expect_notification(observer, "a7 ");
-    assert_true(ask("SELECT busy::int FROM listener WHERE key = 7"));
+    assert_true(query_int("SELECT busy::int FROM listener WHERE key = 7"));
     PQfinish(observer);
 }
 
@@ -325,11 +328,11 @@ static int64_t count_pages(PGconn *client, const char *operation)
 
     snprintf(sql, sizeof(sql), "SELECT * FROM %s", operation);
     for (int run = 0; run < 2; run++) {
-        say(client, "BEGIN");
-        pages = -atoll(ask_text(client, fetched));
-        say(client, sql);
-        pages += atoll(ask_text(client, fetched));
-        say(client, "ROLLBACK");
+        run_sql(client, "BEGIN");
+        pages = -atoll(query_string(client, fetched));
+        run_sql(client, sql);
+        pages += atoll(query_string(client, fetched));
+        run_sql(client, "ROLLBACK");
     }
     return pages;
 }
@@ -363,18 +366,19 @@ static void check_aged_store(bool analyze_while_small)
     push_job("ready", "q");
     assert_int_equal(reserve_jobs("w", "q", 2), 2);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DEAD), 0);
-    say(client,
+    run_sql(
+        client,
         "UPDATE reserved SET nonce = 1; "
         "SELECT push('q', 'n', '1', '{\"id\": \"later\", \"delay\": 3600, \"unique\": \"k\"}')");
     if (analyze_while_small)
-        say(client, "VACUUM ANALYZE job, ready, delayed, reserved, metric");
+        run_sql(client, "VACUUM ANALYZE job, ready, delayed, reserved, metric");
     for (int i = 0; i < OPERATIONS; i++)
         baseline[i] = count_pages(client, operations[i]);
-    say(client, add_unrelated_jobs);
+    run_sql(client, add_unrelated_jobs);
     expect_similar_costs(client, baseline, "old plans");
-    say(client, "DISCARD PLANS");
+    run_sql(client, "DISCARD PLANS");
     expect_similar_costs(client, baseline, "old statistics");
-    say(client, "ANALYZE job, ready, delayed, reserved, metric");
+    run_sql(client, "ANALYZE job, ready, delayed, reserved, metric");
     expect_similar_costs(client, baseline, "fresh statistics");
     PQfinish(client);
 }

@@ -24,6 +24,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "driver/sql/sql.h"
 #include "util/clock.h"
 #include "util/fd.h"
 
@@ -59,14 +60,14 @@ static void check_job_states(void)
 {
     static const char sql[] =
         "WITH live(seq) AS (SELECT seq FROM jobqueue_job WHERE state=0), "
-        "place(seq) AS (SELECT seq FROM jobqueue_ready "
+        "entry(seq) AS (SELECT seq FROM jobqueue_ready "
         "UNION ALL SELECT seq FROM jobqueue_rescued "
         "UNION ALL SELECT seq FROM jobqueue_delayed "
         "UNION ALL SELECT seq FROM jobqueue_reserved "
         "UNION ALL SELECT seq FROM jobqueue_job WHERE state=0 AND key_state=2) "
-        "SELECT abs((SELECT count(*) FROM place) - (SELECT count(*) FROM live)) + "
-        "(SELECT count(*) FROM place WHERE seq NOT IN (SELECT seq FROM live)) + "
-        "(SELECT count(*) - count(DISTINCT seq) FROM place) + "
+        "SELECT abs((SELECT count(*) FROM entry) - (SELECT count(*) FROM live)) + "
+        "(SELECT count(*) FROM entry WHERE seq NOT IN (SELECT seq FROM live)) + "
+        "(SELECT count(*) - count(DISTINCT seq) FROM entry) + "
         "(SELECT count(*) FROM jobqueue_history WHERE seq NOT IN (SELECT seq FROM jobqueue_job)) + "
         "(SELECT count(*) FROM jobqueue_error WHERE seq NOT IN (SELECT seq FROM jobqueue_job))";
 
@@ -90,7 +91,7 @@ static mode_t mode_of(const char *suffix)
     return st.st_mode & 0777;
 }
 
-/* rule P2. */
+/* rule P2: only the owner can access the database files, whatever the umask is. */
 static void test_p2_file_is_private(void **state)
 {
     mode_t old = umask(0);
@@ -105,30 +106,30 @@ static void test_p2_file_is_private(void **state)
 
 static void test_bad_files(void **state)
 {
-    char text[512];
+    char location[512];
     jobq__store *other;
     int64_t now_ms;
     FILE *f;
 
     (void)state;
-    snprintf(text, sizeof(text), "sqlite://%s", jobq_test_tmpdir());
-    other = contract_open(text);
+    snprintf(location, sizeof(location), "sqlite://%s", jobq_test_tmpdir());
+    other = contract_open(location);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
     assert_error_contains("directory");
     jobq__store_free(other);
-    snprintf(text, sizeof(text), "sqlite://%s/none/q.db", jobq_test_tmpdir());
-    other = contract_open(text);
+    snprintf(location, sizeof(location), "sqlite://%s/none/q.db", jobq_test_tmpdir());
+    other = contract_open(location);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONNECT);
     assert_error_contains("directory does not exist");
     assert_true(jobq_error_is_fatal(jobq_error_last())); /* a wrong path: waiting will not help */
     jobq__store_free(other);
-    snprintf(text, sizeof(text), "%s/text.db", jobq_test_tmpdir());
-    f = fopen(text, "w");
+    snprintf(location, sizeof(location), "%s/location.db", jobq_test_tmpdir());
+    f = fopen(location, "w");
     for (int i = 0; i < 500; i++)
-        fputs("this is no database\n", f);
+        fputs("this is not a database\n", f);
     fclose(f);
-    snprintf(text, sizeof(text), "sqlite://%s/text.db", jobq_test_tmpdir());
-    other = contract_open(text);
+    snprintf(location, sizeof(location), "sqlite://%s/location.db", jobq_test_tmpdir());
+    other = contract_open(location);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
     assert_error_contains("not an SQLite database");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
@@ -137,13 +138,13 @@ static void test_bad_files(void **state)
 
 static void test_migrate_false(void **state)
 {
-    char text[512];
+    char url[512];
     jobq__store *other;
     int64_t now_ms;
 
     (void)state;
-    snprintf(text, sizeof(text), "sqlite://%s/absent.db?migrate=false", jobq_test_tmpdir());
-    other = contract_open(text);
+    snprintf(url, sizeof(url), "sqlite://%s/absent.db?migrate=false", jobq_test_tmpdir());
+    other = contract_open(url);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
     assert_error_contains("jobqueue migrate");
     assert_ok(jobq__store_schema(other)); /* explicit migration still works */
@@ -169,13 +170,14 @@ static void test_newer_schema(void **state)
     (void)state;
     push_job("a", "q");
     jobq__store_disconnect(store);
-    execute("DROP VIEW jobqueue_schema_version; CREATE VIEW jobqueue_schema_version AS SELECT 999 AS version");
+    execute(
+        "DROP VIEW jobqueue_schema_version; CREATE VIEW jobqueue_schema_version AS SELECT 999 AS version");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
 }
 
-static void test_a_file_of_utf_16_is_refused(void **state)
+static void test_utf16_database_is_rejected(void **state)
 {
     jobq_push item = job_item("a", "q");
 
@@ -203,7 +205,7 @@ static int64_t count_view_rows(const char *where)
     return query_int(sql);
 }
 
-/* rule N6. */
+/* rule N6: the view shows jobs in every state, with readable columns. */
 static void test_n6_view(void **state)
 {
     jobq_push json = job_item("json", "mail");
@@ -232,7 +234,7 @@ static void test_n6_no_hooks_in_the_view(void **state)
     assert_int_equal(count_view_rows("id='job'"), 1);
 }
 
-/* rule N6 */
+/* rule N6: the view shows the reasons of dead jobs by name. */
 static void test_n6_reasons_in_the_view(void **state)
 {
     (void)state;
@@ -246,18 +248,18 @@ static void test_locked_beyond_the_deadline(void **state)
     jobq_push item = job_item("b", "q");
     sqlite3 *db = NULL;
     jobq__store *short_timeout;
-    char text[512];
-    int64_t began;
+    char url[512];
+    int64_t start_ms;
 
     (void)state;
     push_job("a", "q");
-    snprintf(text, sizeof(text), "sqlite://%s?read_timeout=0.3", path);
-    short_timeout = contract_open(text);
+    snprintf(url, sizeof(url), "sqlite://%s?read_timeout=0.3", path);
+    short_timeout = contract_open(url);
     assert_int_equal(sqlite3_open(path, &db), SQLITE_OK);
     assert_int_equal(sqlite3_exec(db, "BEGIN IMMEDIATE", NULL, NULL, NULL), SQLITE_OK);
-    began = jobq__clock_mono_ms();
+    start_ms = jobq__clock_mono_ms();
     assert_code(jobq__store_push(short_timeout, &item, 1), JOBQ_EBUSY);
-    assert_true(jobq__clock_mono_ms() - began >= 300);
+    assert_true(jobq__clock_mono_ms() - start_ms >= 300);
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_error_contains("locked");
     sqlite3_exec(db, "ROLLBACK", NULL, NULL, NULL);
@@ -270,7 +272,7 @@ static void test_locked_beyond_the_deadline(void **state)
 
 /* ---- long-held write locks ------------------------------------------------------------------- */
 
-enum { STALL_LEASE_MS = 1500 };
+enum { SHORT_LEASE_MS = 1500 };
 
 /* Forks a process that holds the write lock for `ms`. Returns once the lock is acquired. */
 static pid_t hold_lock(int ms)
@@ -311,11 +313,11 @@ static int64_t lease_expires_at(void)
     return query_int("SELECT lease_expires_at FROM jobqueue_worker WHERE id='w'");
 }
 
-static void begin_stall(void)
+static void reserve_with_short_lease(void)
 {
     push_job("a", "q");
     push_job("b", "q");
-    begin_worker("w", STALL_LEASE_MS);
+    begin_worker("w", SHORT_LEASE_MS);
     reserve_jobs("w", "q", 2);
 }
 
@@ -330,42 +332,42 @@ static void test_c5_lock_held_beyond_a_lease(void **state)
     item.delay_ms = 1;
     assert_ok(jobq__store_push(store, &item, 1));
     pass_time(10, 0);
-    begin_stall();
-    pid = hold_lock(STALL_LEASE_MS + 500);
+    reserve_with_short_lease();
+    pid = hold_lock(SHORT_LEASE_MS + 500);
     assert_int_equal(maintain_all().handled, 1); /* the due job makes it wait for the lock */
     wait_for_lock_holder(pid);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
-    pass_time(0, 2 * STALL_LEASE_MS); /* "w" never renews its lease */
+    pass_time(0, 2 * SHORT_LEASE_MS); /* "w" never renews its lease */
     assert_int_equal(maintain_all().handled, 1);
     assert_int_equal(reserve_jobs("w2", "q", 2), 2);
     expect_ids("due b");
 }
 
 /* Leases are also extended when a push, rather than maintenance, waited for the lock. */
-static void test_c5_others_waited_for_the_lock(void **state)
+static void test_c5_push_waited_for_the_lock(void **state)
 {
     jobq_push item = job_item("c", "q");
     int64_t before;
     pid_t pid;
 
     (void)state;
-    begin_stall();
+    reserve_with_short_lease();
     before = lease_expires_at();
-    pid = hold_lock(STALL_LEASE_MS + 500);
+    pid = hold_lock(SHORT_LEASE_MS + 500);
     assert_ok(jobq__store_push(store, &item, 1));
     wait_for_lock_holder(pid);
     assert_true(lease_expires_at() > before);
-    assert_true(lease_expires_at() <= jobq__clock_boot_ms() + STALL_LEASE_MS / 3);
+    assert_true(lease_expires_at() <= jobq__clock_boot_ms() + SHORT_LEASE_MS / 3);
 }
 
 /* Runs maintenance while another process holds the write lock for `ms`. */
 static jobq_maintenance maintain_behind_lock(int ms, int64_t *duration_ms)
 {
     const pid_t pid = hold_lock(ms);
-    const int64_t began_ms = jobq__clock_mono_ms();
+    const int64_t start_ms = jobq__clock_mono_ms();
     const jobq_maintenance m = maintain_all();
 
-    *duration_ms = jobq__clock_mono_ms() - began_ms;
+    *duration_ms = jobq__clock_mono_ms() - start_ms;
     wait_for_lock_holder(pid);
     return m;
 }
@@ -380,11 +382,11 @@ static void test_c5_grace_period_after_lock_wait(void **state)
     jobq_maintenance m;
 
     (void)state;
-    begin_stall();
-    pass_time(0, 10 * STALL_LEASE_MS);
+    reserve_with_short_lease();
+    pass_time(0, 10 * SHORT_LEASE_MS);
     m = maintain_behind_lock(1000, &duration_ms);
     if (m.handled > 0 && (duration_ms < 100 || duration_ms >= 1000 + GRACE_MS))
-        skip_because("the machine stood still for longer than the lock was held");
+        skip_because("the machine was suspended for longer than the lock was conflict");
     assert_int_equal(m.handled, 0);
     for (int i = 0; m.handled == 0; i++) {
         assert_in_range(m.next_due_ms, m.now_ms + 1, m.now_ms + 1000);
@@ -402,11 +404,11 @@ static void test_c5_grace_period_after_lock_wait(void **state)
 /* Estimates how many rows this machine can count in one second of CPU time. */
 static int rows_per_second(void)
 {
-    const clock_t began = clock();
+    const clock_t start_ms = clock();
 
     query_int("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<200000) "
               "SELECT count(*) FROM n");
-    return (int)(200000 * (double)CLOCKS_PER_SEC / (double)(clock() - began + 1));
+    return (int)(200000 * (double)CLOCKS_PER_SEC / (double)(clock() - start_ms + 1));
 }
 
 /* A writer that held the lock for a long time extends the leases before it commits. A slow trigger
@@ -414,39 +416,39 @@ static int rows_per_second(void)
 static void test_c5_slow_writer_extends_leases(void **state)
 {
     jobq_push item = job_item("slow", "q");
-    int64_t before, began_ms;
+    int64_t before, start_ms;
     char sql[400];
 
     (void)state;
-    begin_stall();
+    reserve_with_short_lease();
     snprintf(sql, sizeof(sql),
              "CREATE TRIGGER slow AFTER INSERT ON jobqueue_job BEGIN "
              "SELECT count(*) FROM (WITH RECURSIVE n(i) AS "
              "(SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<%d) SELECT i FROM n); END",
              2 * rows_per_second());
     execute(sql);
-    begin_worker("w", STALL_LEASE_MS);
+    begin_worker("w", SHORT_LEASE_MS);
     before = lease_expires_at();
-    began_ms = jobq__clock_mono_ms();
+    start_ms = jobq__clock_mono_ms();
     assert_ok(jobq__store_push(store, &item, 1));
-    if (jobq__clock_mono_ms() - began_ms < 2 * STALL_LEASE_MS / 3 + 100)
+    if (jobq__clock_mono_ms() - start_ms < 2 * SHORT_LEASE_MS / 3 + 100)
         skip_because("the trigger was too quick");
     assert_true(lease_expires_at() > before);
 }
 
 /* A push to a deleted or replaced file must fail instead of silently losing the job. */
-static void test_file_vanishes(void **state)
+static void test_deleted_file_fails_the_push(void **state)
 {
     jobq_push item = job_item("b", "q");
-    char side[300];
+    char sidecar[300];
 
     (void)state;
     push_job("a", "q");
     unlink(path);
-    snprintf(side, sizeof(side), "%s-wal", path);
-    unlink(side);
-    snprintf(side, sizeof(side), "%s-shm", path);
-    unlink(side);
+    snprintf(sidecar, sizeof(sidecar), "%s-wal", path);
+    unlink(sidecar);
+    snprintf(sidecar, sizeof(sidecar), "%s-shm", path);
+    unlink(sidecar);
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EIO);
     assert_error_contains("deleted or replaced");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
@@ -474,13 +476,13 @@ static void test_wait_notices_deletion(void **state)
     waitpid(pid, NULL, 0);
 }
 
-static bool mount_small(const char *directory, const char *options)
+static bool mount_tmpfs(const char *directory, const char *options)
 {
     mkdir(directory, 0700);
     return geteuid() == 0 && mount("tmpfs", directory, "tmpfs", 0, options) == 0;
 }
 
-static void fill_up(const char *directory)
+static void fill_disk(const char *directory)
 {
     static const char zeros[1024];
     char name[300];
@@ -497,20 +499,20 @@ static void fill_up(const char *directory)
 static void test_k3_disk_full(void **state)
 {
     static char body[100000];
-    char directory[200], text[300], id[16];
+    char directory[200], url[300], id[16];
     jobq_push item;
     int stored = 0, rc = 0;
 
     (void)state;
     snprintf(directory, sizeof(directory), "%s/small", jobq_test_tmpdir());
-    if (!mount_small(directory, "size=2m")) {
+    if (!mount_tmpfs(directory, "size=2m")) {
         print_message("skipped: a small file system needs root and mount\n");
         skip();
     }
     jobq__store_free(store);
     snprintf(path, sizeof(path), "%s/q.db", directory);
-    snprintf(text, sizeof(text), "sqlite://%s?synchronous=full", path);
-    store = contract_open(text);
+    snprintf(url, sizeof(url), "sqlite://%s?synchronous=full", path);
+    store = contract_open(url);
     for (int i = 0; i < 100 && rc == 0; i++) {
         snprintf(id, sizeof(id), "job-%d", i);
         item = job_item(id, "q");
@@ -522,7 +524,7 @@ static void test_k3_disk_full(void **state)
     assert_error_contains("disk is full");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_true(stored > 1);
-    fill_up(directory);
+    fill_disk(directory);
     jobq__store_disconnect(store);
     /* The error must be the same after reopening. */
     assert_code(jobq__store_push(store, &item, 1), JOBQ_EIO);
@@ -540,19 +542,19 @@ static void test_k3_disk_full(void **state)
 
 static void test_k3_read_only(void **state)
 {
-    char directory[200], text[300];
+    char directory[200], url[300];
     jobq_push item = job_item("b", "q");
 
     (void)state;
     snprintf(directory, sizeof(directory), "%s/ro", jobq_test_tmpdir());
-    if (!mount_small(directory, "size=4m")) {
+    if (!mount_tmpfs(directory, "size=4m")) {
         print_message("skipped: a read-only file system needs root and mount\n");
         skip();
     }
     jobq__store_free(store);
     snprintf(path, sizeof(path), "%s/q.db", directory);
-    snprintf(text, sizeof(text), "sqlite://%s", path);
-    store = contract_open(text);
+    snprintf(url, sizeof(url), "sqlite://%s", path);
+    store = contract_open(url);
     push_job("a", "q");
     jobq__store_disconnect(store);
     assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT | MS_RDONLY, NULL), 0);
@@ -657,9 +659,9 @@ static void test_b099_fork_with_open_handle(void **state)
     assert_true(round > 3);
 }
 
-/* ---- waking ---------------------------------------------------------------------------------- */
+/* ---- wakeups --------------------------------------------------------------------------------- */
 
-static int64_t wall_us(void)
+static int64_t monotonic_us(void)
 {
     struct timespec ts;
 
@@ -668,14 +670,14 @@ static int64_t wall_us(void)
 }
 
 /* A push by another program, which does not notify workers. */
-static const char foreign_push[] =
+static const char external_push[] =
     "INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, deadline_base, id, name) "
     "SELECT id, 9, 1, 1, 1, 1, hex(randomblob(8)), 'n' FROM jobqueue_queue WHERE name='q';"
     "INSERT INTO jobqueue_ready "
     "SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq=last_insert_rowid()";
 
 /* A child pushes `n` jobs 10 ms apart and writes each commit's time into the pipe. */
-static pid_t start_pusher(int fd, int n, bool foreign)
+static pid_t start_pusher(int fd, int n, bool external)
 {
     pid_t pid = fork();
 
@@ -686,31 +688,31 @@ static pid_t start_pusher(int fd, int n, bool foreign)
         jobq_push item;
         int64_t now_us;
 
-        snprintf(id, sizeof(id), "%s-%d", foreign ? "foreign" : "own", i);
+        snprintf(id, sizeof(id), "%s-%d", external ? "external" : "library", i);
         item = job_item(id, "q");
         usleep(10000);
-        if (foreign)
-            execute(foreign_push);
+        if (external)
+            execute(external_push);
         else if (jobq__store_push(store, &item, 1) < 0)
             _exit(1);
-        now_us = wall_us();
+        now_us = monotonic_us();
         if (write(fd, &now_us, sizeof(now_us)) != sizeof(now_us))
             _exit(1);
     }
     _exit(0);
 }
 
-static int by_size(const void *a, const void *b)
+static int compare_latencies(const void *a, const void *b)
 {
     int64_t x = *(const int64_t *)a, y = *(const int64_t *)b;
 
     return x < y ? -1 : x > y;
 }
 
-static int64_t median_latency_us(bool foreign)
+static int64_t median_latency_us(bool external)
 {
     enum { N = 50 };
-    int64_t taken[N];
+    int64_t latencies[N];
     jobq_slice q = TEXT("q");
     jobq_wait w = {
         .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 1000, .wake_fd = -1};
@@ -718,29 +720,30 @@ static int64_t median_latency_us(bool foreign)
     pid_t pid;
 
     assert_int_equal(pipe(fds), 0);
-    pid = start_pusher(fds[1], N, foreign);
+    pid = start_pusher(fds[1], N, external);
     for (int i = 0; i < N; i++) {
         int64_t pushed_us, woken_us;
 
         assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
-        woken_us = wall_us();
+        woken_us = monotonic_us();
         reserve_one("w", "q", NULL);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
         assert_int_equal(read(fds[0], &pushed_us, sizeof(pushed_us)), sizeof(pushed_us));
-        taken[i] = woken_us - pushed_us;
+        latencies[i] = woken_us - pushed_us;
     }
     reap(&pid, 1);
     close(fds[0]);
     close(fds[1]);
-    qsort(taken, N, sizeof(taken[0]), by_size);
+    qsort(latencies, N, sizeof(latencies[0]), compare_latencies);
     print_message("wake-up after %s push: p50 %lld us, p98 %lld us\n",
-                  foreign ? "a foreign" : "our", (long long)taken[N / 2], (long long)taken[N - 1]);
-    return taken[N / 2];
+                  external ? "an external" : "a library", (long long)latencies[N / 2],
+                  (long long)latencies[N - 1]);
+    return latencies[N / 2];
 }
 
 /* rule C7: workers wake promptly, even after another program's push. The limits are generous, so
  * the measured latencies are printed. */
-static void test_c7_wakes_at_once(void **state)
+static void test_c7_wakes_promptly(void **state)
 {
     (void)state;
     push_job("warm", "q");
@@ -785,7 +788,7 @@ static void test_c7_slow_commit(void **state)
         vfs->xSetSystemCall(vfs, "pwrite", (sqlite3_syscall_ptr)slow_pwrite);
         vfs->xSetSystemCall(vfs, "pwrite64", (sqlite3_syscall_ptr)slow_pwrite);
         usleep(200000); /* the waiter is asleep */
-        execute(foreign_push);
+        execute(external_push);
         _exit(0);
     }
     assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
@@ -802,7 +805,7 @@ static bool as_text; /* bind all parameters as text, as some clients do */
 /* Returns the result row (such as "ID stored"), "" if there is none, or NULL on error. */
 static const char *execute_statement(sqlite3 *db, const jobq_statement *s)
 {
-    static char answer[64];
+    static char row[64];
     sqlite3_stmt *stmt = NULL;
     int step;
 
@@ -824,12 +827,12 @@ static const char *execute_statement(sqlite3 *db, const jobq_statement *s)
             sqlite3_bind_blob(stmt, i + 1, p->bytes.p, (int)p->bytes.n, SQLITE_TRANSIENT);
     }
     step = sqlite3_step(stmt);
-    answer[0] = '\0';
+    row[0] = '\0';
     if (step == SQLITE_ROW)
-        snprintf(answer, sizeof(answer), "%s %s", (const char *)sqlite3_column_text(stmt, 0),
+        snprintf(row, sizeof(row), "%s %s", (const char *)sqlite3_column_text(stmt, 0),
                  (const char *)sqlite3_column_text(stmt, 1));
     sqlite3_finalize(stmt);
-    return step == SQLITE_ROW || step == SQLITE_DONE ? answer : NULL;
+    return step == SQLITE_ROW || step == SQLITE_DONE ? row : NULL;
 }
 
 static const char *push_by_statement(sqlite3 *db, const jobq_push *item)
@@ -886,7 +889,7 @@ static void test_b8_push_in_a_transaction(void **state)
     assert_string_equal(push_by_statement(db, &item), "d conflict");
     run_sql(db, "COMMIT");
     sqlite3_close(db);
-    assert_int_equal(find_job("a")->state, 1);
+    assert_int_equal(find_job("a")->state, JOBQ__SQL_DELAYED);
     assert_null(find_job("b"));
     assert_null(find_job("c"));
     reserve_one("w", "q", "d");
@@ -902,17 +905,17 @@ static void test_b8_locked_new_file(void **state)
     jobq_tx_params r = {.push = &item, .out = &statements};
     sqlite3 *db = NULL;
     jobq__store *short_timeout;
-    char file[400], text[512];
+    char file[400], url[512];
 
     (void)state;
     snprintf(file, sizeof(file), "%s/fresh.db", jobq_test_tmpdir());
-    snprintf(text, sizeof(text), "sqlite://%s?read_timeout=0.3", file);
+    snprintf(url, sizeof(url), "sqlite://%s?read_timeout=0.3", file);
     for (int wal = 0; wal < 2; wal++) {
         unlink(file);
         assert_int_equal(sqlite3_open(file, &db), SQLITE_OK);
         run_sql(db, wal ? "PRAGMA journal_mode=WAL" : "PRAGMA journal_mode=DELETE");
         run_sql(db, "BEGIN IMMEDIATE; CREATE TABLE orders(n)");
-        short_timeout = contract_open(text);
+        short_timeout = contract_open(url);
         jobq__batch_reset(&statements);
         assert_code(jobq__store_tx_statement(short_timeout, &r), JOBQ_EBUSY);
         assert_error_contains("migrate before it begins");
@@ -978,11 +981,11 @@ static void test_o1_done_with_its_result(void **state)
 
     (void)state;
     begin_worker("w", 3600000);
-    for (int bare = 0; bare < 2; bare++) {
-        push_job(bare ? "bare" : "a", "q");
-        s = settlement(reserve_one("w", "q", bare ? "bare" : "a"), JOBQ_OP_DONE);
+    for (int tombstone = 0; tombstone < 2; tombstone++) {
+        push_job(tombstone ? "tombstone" : "a", "q");
+        s = settlement(reserve_one("w", "q", tombstone ? "tombstone" : "a"), JOBQ_OP_DONE);
         s.keep_ms = 1000000;
-        s.keep_tombstone = bare;
+        s.keep_tombstone = tombstone;
         s.stored_result = TEXT("result");
         s.history = TEXT("attempt");
         jobq__batch_reset(&statements);
@@ -991,11 +994,11 @@ static void test_o1_done_with_its_result(void **state)
         assert_non_null(execute_statement(db, &r.statement));
         sqlite3_close(db);
     }
-    assert_int_equal(find_job("a")->state, 3);
+    assert_int_equal(find_job("a")->state, JOBQ__SQL_DONE);
     assert_memory_equal(find_job("a")->stored_result.p, "result", 6);
     assert_int_equal(find_job("a")->history_count, 1);
     assert_true(find_job("a")->body.n > 0);
-    assert_int_equal(find_job("bare")->body.n, 0);
+    assert_int_equal(find_job("tombstone")->body.n, 0);
     assert_string_equal(audit_orphans("q"), "");
 }
 
@@ -1129,26 +1132,26 @@ static void test_b7_writing_guard(void **state)
 
 /* rules B7, O1: transaction control statements are rejected even after comments or whitespace. No
  * job in the batch is stored. */
-static void test_b7_hidden_commit(void **state)
+static void test_b7_disguised_commit(void **state)
 {
-    static const char *const hidden[] = {"/* x */ COMMIT",
-                                         "-- x\nCOMMIT",
-                                         "/**/--\n /* ; */ROLLBACK",
-                                         "; COMMIT",
-                                         " \v\fEND",
-                                         "\xef\xbb\xbf"
-                                         "COMMIT",
-                                         "/* x */ ATTACH ':memory:' AS other",
-                                         "/*/ */ COMMIT"};
+    static const char *const disguised[] = {"/* x */ COMMIT",
+                                            "-- x\nCOMMIT",
+                                            "/**/--\n /* ; */ROLLBACK",
+                                            "; COMMIT",
+                                            " \v\fEND",
+                                            "\xef\xbb\xbf"
+                                            "COMMIT",
+                                            "/* x */ ATTACH ':memory:' AS other",
+                                            "/*/ */ COMMIT"};
     jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &statements};
 
     (void)state;
     begin_worker("w", 30000);
-    push_job("held", "q");
-    e.token = reserve_one("w", "q", "held")->token;
-    e.id = TEXT("held");
-    for (size_t i = 0; i < sizeof(hidden) / sizeof(hidden[0]); i++) {
-        jobq_statement guard = {.text = TEXT(hidden[i])};
+    push_job("reserved", "q");
+    e.token = reserve_one("w", "q", "reserved")->token;
+    e.id = TEXT("reserved");
+    for (size_t i = 0; i < sizeof(disguised) / sizeof(disguised[0]); i++) {
+        jobq_statement guard = {.text = TEXT(disguised[i])};
         jobq_push items[2] = {job_item("a", "q"), job_item("b", "q")};
 
         items[1].guard = &guard;
@@ -1170,8 +1173,8 @@ static void test_b7_guard_within_a_batch(void **state)
     expect_guard_sees_its_batch("jobqueue_jobs");
 }
 
-/* rules B7, O1: guards and effects hold the write lock, so they are interrupted at read_timeout.
- * The call is rolled back and the connection stays usable. */
+/* rules B7, O1: guards and fenced statements hold the write lock, so they are interrupted at
+ * read_timeout. The call is rolled back and the connection stays usable. */
 static void test_o1_slow_statements(void **state)
 {
     static const char slow[] =
@@ -1179,32 +1182,33 @@ static void test_o1_slow_statements(void **state)
     jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &statements};
     jobq_push items[2] = {job_item("b", "q"), job_item("c", "q")};
     jobq_statement guard = {0};
-    char text[512], sql[2][300];
+    char url[512], sql[2][300];
     jobq__store *short_timeout;
-    int64_t began;
+    int64_t start_ms;
 
     (void)state;
     begin_worker("w", 30000);
     push_job("a", "q");
     e.token = reserve_one("w", "q", "a")->token;
     e.id = TEXT("a");
-    snprintf(text, sizeof(text), "sqlite://%s?read_timeout=0.3", path);
+    snprintf(url, sizeof(url), "sqlite://%s?read_timeout=0.3", path);
     snprintf(sql[0], sizeof(sql[0]), "%s SELECT count(*) FROM n", slow);
-    snprintf(sql[1], sizeof(sql[1]), "CREATE TABLE own AS %s SELECT i FROM n WHERE i<0", slow);
-    short_timeout = contract_open(text);
+    snprintf(sql[1], sizeof(sql[1]), "CREATE TABLE application AS %s SELECT i FROM n WHERE i<0",
+             slow);
+    short_timeout = contract_open(url);
     guard.text = (jobq_slice){sql[0], strlen(sql[0])};
     items[1].guard = &guard;
-    began = jobq__clock_mono_ms();
+    start_ms = jobq__clock_mono_ms();
     assert_code(jobq__store_push(short_timeout, items, 2), JOBQ_ETIMEOUT);
-    assert_true(jobq__clock_mono_ms() - began >= 250);
+    assert_true(jobq__clock_mono_ms() - start_ms >= 250);
     assert_error_contains("the guard took longer than read_timeout (0.3 s");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
     assert_null(find_job("b"));
     e.statement.text = (jobq_slice){sql[1], strlen(sql[1])};
     assert_code(jobq__store_execute_fenced(short_timeout, &e), JOBQ_ETIMEOUT);
     assert_error_contains("the fenced statement took longer than read_timeout (0.3 s");
-    assert_int_equal(query_int("SELECT count(*) FROM sqlite_schema WHERE name='own'"), 0);
-    e.statement.text = TEXT("CREATE TABLE own(x)");
+    assert_int_equal(query_int("SELECT count(*) FROM sqlite_schema WHERE name='application'"), 0);
+    e.statement.text = TEXT("CREATE TABLE application(x)");
     assert_ok(jobq__store_execute_fenced(short_timeout, &e)); /* the lock was released */
     assert_int_equal(e.result, 0);
     items[1].guard = NULL;
@@ -1215,17 +1219,17 @@ static void test_o1_slow_statements(void **state)
 }
 
 /* rules K3, O1: a full disk is reported as an I/O error, not as an invalid statement. */
-static void test_o1_effect_on_full_disk(void **state)
+static void test_o1_fenced_statement_on_full_disk(void **state)
 {
     static const struct {
         const char *sql;
         int rc;
-    } steps[] = {{"CREATE TABLE own(x UNIQUE)", 0},
-                 {"INSERT INTO own VALUES(1)", 0},
-                 {"INSERT INTO own VALUES(1)", JOBQ_EINVAL},
-                 {"INSERT OR ROLLBACK INTO own VALUES(1)", JOBQ_EINVAL},
+    } steps[] = {{"CREATE TABLE application(x UNIQUE)", 0},
+                 {"INSERT INTO application VALUES(1)", 0},
+                 {"INSERT INTO application VALUES(1)", JOBQ_EINVAL},
+                 {"INSERT OR ROLLBACK INTO application VALUES(1)", JOBQ_EINVAL},
                  {"PRAGMA max_page_count=1", 0}, /* caps the file at its current size */
-                 {"INSERT INTO own VALUES(zeroblob(1000000))", JOBQ_EIO}};
+                 {"INSERT INTO application VALUES(zeroblob(1000000))", JOBQ_EIO}};
     jobq_fenced_params e = {.worker = TEXT("w"), .queue = TEXT("q"), .out = &statements};
 
     (void)state;
@@ -1239,7 +1243,7 @@ static void test_o1_effect_on_full_disk(void **state)
     }
     assert_error_contains("the disk is full");
     assert_true(jobq_error_is_retryable(jobq_error_last()));
-    assert_int_equal(query_int("SELECT count(*) FROM own"), 1);
+    assert_int_equal(query_int("SELECT count(*) FROM application"), 1);
 }
 
 /* ---- the schema ------------------------------------------------------------------------------ */
@@ -1370,7 +1374,7 @@ static void run_every_operation(void)
     jobq_cancel_params cancel = {.id = TEXT("b"), .history = TEXT("entry")};
     jobq_clear_params clear = {.queue = item.queue, .limit = 10};
     jobq_read_metrics_params metrics = {.queue = item.queue, .out = &statements};
-    jobq_list_params dead = {.state = 4, .limit = 2, .out = &statements};
+    jobq_list_params dead = {.state = JOBQ__SQL_DEAD, .limit = 2, .out = &statements};
 
     assert_ok(jobq__store_capacity(store, &limit));
     push_job("a", "q");
@@ -1444,7 +1448,7 @@ static void test_cost_with_fresh_statistics(void **state)
     check_costs(false, true, 1000);
 }
 
-static void test_cost_beside_one_large_queue(void **state)
+static void test_cost_with_one_large_queue(void **state)
 {
     (void)state;
     check_costs(false, true, 1);
@@ -1455,7 +1459,7 @@ static void test_cost_beside_one_large_queue(void **state)
 /* rule C6: a manually inserted duplicate entry does not block the queue. */
 static void test_c6_duplicate_entry_does_not_block(void **state)
 {
-    static const char *const twice[] = {
+    static const char *const duplicates[] = {
         "INSERT INTO jobqueue_ready SELECT queue, rank, available_at+1, seq FROM jobqueue_job "
         "WHERE id='a'",
         "INSERT INTO jobqueue_rescued SELECT queue, rank, available_at, seq FROM jobqueue_job "
@@ -1466,10 +1470,10 @@ static void test_c6_duplicate_entry_does_not_block(void **state)
 
     (void)state;
     begin_worker("w", 3600000);
-    for (size_t i = 0; i < sizeof(twice) / sizeof(twice[0]); i++) {
+    for (size_t i = 0; i < sizeof(duplicates) / sizeof(duplicates[0]); i++) {
         push_job("a", "q");
         push_job("b", "q");
-        execute(twice[i]);
+        execute(duplicates[i]);
         assert_int_equal(reserve_jobs("w", "q", 9), i == 2 ? 1 : 2);
         for (const jobq_record *r = got.first; r; r = r->next)
             assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
@@ -1506,29 +1510,29 @@ static void test_n5_audit_finds_inconsistencies(void **state)
     (void)state;
     begin_worker("w", 3600000);
     push_job("fine", "q");
-    push_job("nowhere", "q");
+    push_job("no state", "q");
     push_job("twice", "q");
     push_job("ownerless", "q");
     push_job("dead and ready", "q");
-    push_job("follower", "q");
-    push_job("also later", "q");
+    push_job("successor", "q");
+    push_job("also delayed", "q");
     assert_string_equal(audit_orphans("q"), "");
     execute(
         "CREATE TEMP TABLE s AS SELECT seq, id FROM jobqueue_job;"
-        "DELETE FROM jobqueue_ready WHERE seq=(SELECT seq FROM s WHERE id='nowhere');"
+        "DELETE FROM jobqueue_ready WHERE seq=(SELECT seq FROM s WHERE id='no state');"
         "INSERT INTO jobqueue_reserved SELECT seq, (SELECT key FROM jobqueue_worker), 1, 1 FROM s "
         "WHERE id='twice';"
         "DELETE FROM jobqueue_ready WHERE seq=(SELECT seq FROM s WHERE id='ownerless');"
         "INSERT INTO jobqueue_reserved SELECT seq, 77, 1, 1 FROM s WHERE id='ownerless';"
         "UPDATE jobqueue_job SET state=4, died_at=1 WHERE id='dead and ready';"
-        "DELETE FROM jobqueue_ready WHERE seq=(SELECT seq FROM s WHERE id='follower');"
-        "UPDATE jobqueue_job SET key_state=2, unique_key='k' WHERE id='follower';"
+        "DELETE FROM jobqueue_ready WHERE seq=(SELECT seq FROM s WHERE id='successor');"
+        "UPDATE jobqueue_job SET key_state=2, unique_key='k' WHERE id='successor';"
         "INSERT INTO jobqueue_ready VALUES(1, 9, 1, 4711);"
         "INSERT INTO jobqueue_delayed VALUES(1, 4712, 1, 9);"
-        "INSERT INTO jobqueue_delayed SELECT 2, seq, 1, 9 FROM s WHERE id='also later';");
+        "INSERT INTO jobqueue_delayed SELECT 2, seq, 1, 9 FROM s WHERE id='also delayed';");
     assert_string_equal(audit_orphans("q"),
-                        "nowhere/0 twice/5 ownerless/4! dead and ready/17 follower/0 "
-                        "#4711/1 dead and ready/17 #4712/2 also later/3 ");
+                        "no state/0 twice/5 ownerless/4! dead and ready/17 successor/0 "
+                        "#4711/1 dead and ready/17 #4712/2 also delayed/3 ");
     execute("DELETE FROM jobqueue_job; DELETE FROM jobqueue_ready; DELETE FROM jobqueue_delayed; "
             "DELETE FROM jobqueue_reserved");
 }
@@ -1536,11 +1540,11 @@ static void test_n5_audit_finds_inconsistencies(void **state)
 static void assert_contains(const char *text, const char *part)
 {
     if (!strstr(text, part))
-        fail_msg("\"%s\" holds no \"%s\"", text, part);
+        fail_msg("\"%s\" does not contain \"%s\"", text, part);
 }
 
 /* Returns the advice of the finding whose text contains `part`. */
-static const char *advice_on(const char *part)
+static const char *advice_for(const char *part)
 {
     jobq_diagnose_params e = {.out = &statements};
 
@@ -1549,7 +1553,7 @@ static const char *advice_on(const char *part)
     for (const jobq_finding_record *r = e.findings; r; r = r->next)
         if (strstr(r->text, part))
             return r->advice;
-    fail_msg("nothing is said of \"%s\"", part);
+    fail_msg("no finding mentions \"%s\"", part);
     return "";
 }
 
@@ -1558,31 +1562,32 @@ static char printed[20000];
 /* Creates the fresh store from which the advice says to copy definitions. */
 static void create_reference_store(void)
 {
-    jobq__store *mine = store;
-    char text[400];
+    jobq__store *original = store;
+    char url[400];
 
-    snprintf(text, sizeof(text), "sqlite:%s.new", path);
-    store = contract_open(text);
+    snprintf(url, sizeof(url), "sqlite:%s.new", path);
+    store = contract_open(url);
     assert_ok(jobq__store_schema(store));
     jobq__store_free(store);
-    store = mine;
+    store = original;
 }
 
 /* Runs the advised command on the fresh store and executes its output on the test's database. */
 static void follow_advice(const char *advice)
 {
-    char text[800], beside[400];
-    const char *at;
+    char command[800], reference_path[400];
+    const char *start;
     FILE *pipe;
     size_t n;
 
     assert_contains(advice, "jobqueue migrate --dsn sqlite:NEW");
-    at = strstr(advice, "`sqlite3 NEW ");
-    assert_non_null(at);
-    snprintf(beside, sizeof(beside), "%s.new", path);
-    snprintf(text, sizeof(text), "sqlite3 %s %s", beside, at + strlen("`sqlite3 NEW "));
-    *strrchr(text, '`') = '\0';
-    pipe = popen(text, "r");
+    start = strstr(advice, "`sqlite3 NEW ");
+    assert_non_null(start);
+    snprintf(reference_path, sizeof(reference_path), "%s.new", path);
+    snprintf(command, sizeof(command), "sqlite3 %s %s", reference_path,
+             start + strlen("`sqlite3 NEW "));
+    *strrchr(command, '`') = '\0';
+    pipe = popen(command, "r");
     assert_non_null(pipe);
     n = fread(printed, 1, sizeof(printed) - 1, pipe);
     printed[n] = '\0';
@@ -1616,9 +1621,9 @@ static void test_n5_schema_is_compared(void **state)
     assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM),
                         "schema: the trigger jobqueue_key_released is missing; ");
     create_reference_store();
-    follow_advice(advice_on("jobqueue_key_released"));
+    follow_advice(advice_for("jobqueue_key_released"));
     execute("DROP TRIGGER jobqueue_push_insert");
-    follow_advice(advice_on("jobqueue_push_insert"));
+    follow_advice(advice_for("jobqueue_push_insert"));
     assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
 }
 
@@ -1656,21 +1661,21 @@ static void test_n5_network_file_system(void **state)
 
 static void test_n5_settings(void **state)
 {
-    char text[400];
+    char url[400];
 
     (void)state;
     push_job("a", "q");
     assert_contains(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "synchronous is normal");
     jobq__store_free(store);
-    snprintf(text, sizeof(text), "sqlite://%s", path);
-    store = contract_open(text);
+    snprintf(url, sizeof(url), "sqlite://%s", path);
+    store = contract_open(url);
     assert_contains(diagnose_findings(JOBQ_DIAGNOSE_OK), "journal_mode wal, synchronous full");
     assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "");
     assert_int_equal(chmod(path, 0644), 0);
     assert_contains(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "(mode 0644)");
 }
 
-static void collect(void *payload, const jobq_finding *f)
+static void append_finding(void *payload, const jobq_finding *f)
 {
     char *all = payload;
     const size_t n = strlen(all);
@@ -1681,26 +1686,26 @@ static void collect(void *payload, const jobq_finding *f)
 /* rule N5: diagnostics report that the current user cannot write the file. */
 static void test_n5_read_only(void **state)
 {
-    char directory[200], text[300], found[4000] = "";
+    char directory[200], url[300], found[4000] = "";
     jobq_queue *queue;
 
     (void)state;
-    snprintf(directory, sizeof(directory), "%s/ro-look", jobq_test_tmpdir());
-    if (!mount_small(directory, "size=80m")) {
+    snprintf(directory, sizeof(directory), "%s/read-only-doctor", jobq_test_tmpdir());
+    if (!mount_tmpfs(directory, "size=80m")) {
         print_message("skipped: a read-only file system needs root and mount\n");
         skip();
     }
     jobq__store_free(store);
     snprintf(path, sizeof(path), "%s/q.db", directory);
-    snprintf(text, sizeof(text), "sqlite://%s", path);
-    store = contract_open(text);
+    snprintf(url, sizeof(url), "sqlite://%s", path);
+    store = contract_open(url);
     push_job("a", "q");
     jobq__store_disconnect(store);
     assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT | MS_RDONLY, NULL), 0);
     assert_contains(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "cannot be written by this user");
-    assert_contains(advice_on("cannot be written"), "mount its file system for writing");
-    assert_ok(jobq_queue_new(text, NULL, &queue));
-    assert_true(jobq_queue_doctor(queue, collect, found) < 0);
+    assert_contains(advice_for("cannot be written"), "mount its file system for writing");
+    assert_ok(jobq_queue_new(url, NULL, &queue));
+    assert_true(jobq_queue_doctor(queue, append_finding, found) < 0);
     assert_contains(found, "is read-only (opening) -> make the file and its directory writable");
     jobq_queue_free(queue);
     assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT, NULL), 0);
@@ -1710,7 +1715,7 @@ static void test_n5_read_only(void **state)
     umount(directory);
 }
 
-/* A damaged page is found. */
+/* rule N5: the integrity check finds a corrupt page. */
 static void test_n5_corrupt_page_is_detected(void **state)
 {
     char zeros[4096] = "";
@@ -1748,27 +1753,27 @@ int main(void)
                     JOBQ_FEATURE_TX_STATEMENT,
         .check = check_job_states,
     };
-    static const struct CMUnitTest own[] = {
+    static const struct CMUnitTest driver_tests[] = {
         cmocka_unit_test(test_p2_file_is_private),
         cmocka_unit_test(test_bad_files),
         cmocka_unit_test(test_migrate_false),
         cmocka_unit_test(test_newer_schema),
         cmocka_unit_test(test_in_an_application_database),
-        cmocka_unit_test(test_a_file_of_utf_16_is_refused),
+        cmocka_unit_test(test_utf16_database_is_rejected),
         cmocka_unit_test(test_n6_view),
         cmocka_unit_test(test_n6_no_hooks_in_the_view),
         cmocka_unit_test(test_n6_reasons_in_the_view),
         cmocka_unit_test(test_locked_beyond_the_deadline),
         cmocka_unit_test(test_c5_lock_held_beyond_a_lease),
-        cmocka_unit_test(test_c5_others_waited_for_the_lock),
+        cmocka_unit_test(test_c5_push_waited_for_the_lock),
         cmocka_unit_test(test_c5_grace_period_after_lock_wait),
         cmocka_unit_test(test_c5_slow_writer_extends_leases),
-        cmocka_unit_test(test_file_vanishes),
+        cmocka_unit_test(test_deleted_file_fails_the_push),
         cmocka_unit_test(test_wait_notices_deletion),
         cmocka_unit_test(test_k3_disk_full),
         cmocka_unit_test(test_k3_read_only),
         cmocka_unit_test(test_b099_fork_with_open_handle),
-        cmocka_unit_test(test_c7_wakes_at_once),
+        cmocka_unit_test(test_c7_wakes_promptly),
         cmocka_unit_test(test_c7_slow_commit),
         cmocka_unit_test(test_b8_push_in_a_transaction),
         cmocka_unit_test(test_b8_replace_in_a_transaction),
@@ -1779,11 +1784,11 @@ int main(void)
         cmocka_unit_test(test_b8_replace_as_text),
         cmocka_unit_test(test_o1_done_as_text),
         cmocka_unit_test(test_b7_numbered_placeholders),
-        cmocka_unit_test(test_b7_hidden_commit),
+        cmocka_unit_test(test_b7_disguised_commit),
         cmocka_unit_test(test_b7_guard_within_a_batch),
         cmocka_unit_test(test_b7_writing_guard),
         cmocka_unit_test(test_b8_locked_new_file),
-        cmocka_unit_test(test_o1_effect_on_full_disk),
+        cmocka_unit_test(test_o1_fenced_statement_on_full_disk),
         cmocka_unit_test(test_o1_slow_statements),
         cmocka_unit_test(test_prerelease_schema_is_rejected),
         cmocka_unit_test(test_truncated_and_dropped_tables),
@@ -1791,7 +1796,7 @@ int main(void)
         cmocka_unit_test(test_cost_without_statistics),
         cmocka_unit_test(test_cost_with_stale_statistics),
         cmocka_unit_test(test_cost_with_fresh_statistics),
-        cmocka_unit_test(test_cost_beside_one_large_queue),
+        cmocka_unit_test(test_cost_with_one_large_queue),
         cmocka_unit_test(test_c6_duplicate_entry_does_not_block),
         cmocka_unit_test(test_c5_orphaned_jobs_are_rescued),
         cmocka_unit_test(test_n5_audit_finds_inconsistencies),
@@ -1802,5 +1807,5 @@ int main(void)
         cmocka_unit_test(test_n5_corrupt_page_is_detected),
     };
 
-    return contract_main(&sqlite, own, sizeof(own) / sizeof(own[0]));
+    return contract_main(&sqlite, driver_tests, sizeof(driver_tests) / sizeof(driver_tests[0]));
 }

@@ -2,8 +2,8 @@
  *
  * PostgreSQL fixtures: a private server, one schema per test, and a direct libpq client.
  */
-#ifndef JOBQ_TESTS_ON_PGSQL_H
-#define JOBQ_TESTS_ON_PGSQL_H
+#ifndef JOBQ_TESTS_PGSQL_FIXTURE_H
+#define JOBQ_TESTS_PGSQL_FIXTURE_H
 
 #include "contract/contract.h"
 
@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "driver/sql/sql.h"
 #include "harness/server.h"
 
 static server *postgres;
@@ -39,6 +40,10 @@ static inline void shift(int64_t ms)
 
 /* ---- direct client --------------------------------------------------------------------------- */
 
+/* Completes a query that selects the server's sessions that belong to the driver. */
+#define FROM_DRIVER_SESSIONS \
+    "FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND application_name = 'jobqueue'"
+
 static inline PGconn *connect_client(void)
 {
     PGconn *client = PQconnectdb(server_dsn(postgres));
@@ -52,7 +57,7 @@ static inline PGconn *connect_client(void)
     return client;
 }
 
-static inline bool try_say(PGconn *client, const char *sql)
+static inline bool try_sql(PGconn *client, const char *sql)
 {
     PGresult *res = PQexec(client, sql);
     ExecStatusType status = PQresultStatus(res);
@@ -61,29 +66,29 @@ static inline bool try_say(PGconn *client, const char *sql)
     return status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK;
 }
 
-static inline void say(PGconn *client, const char *sql)
+static inline void run_sql(PGconn *client, const char *sql)
 {
-    if (!try_say(client, sql))
+    if (!try_sql(client, sql))
         fail_msg("%s: %s", sql, PQerrorMessage(client));
 }
 
-/* The first cell, borrowed until the next call. */
-static inline const char *ask_text(PGconn *client, const char *sql)
+/* Returns the first column of the first row. The string is valid until the next call. */
+static inline const char *query_string(PGconn *client, const char *sql)
 {
-    static char text[512];
+    static char value[512];
     PGresult *res = PQexec(client, sql);
 
     if (PQresultStatus(res) != PGRES_TUPLES_OK)
         fail_msg("%s: %s", sql, PQerrorMessage(client));
-    snprintf(text, sizeof(text), "%s", PQntuples(res) ? PQgetvalue(res, 0, 0) : "");
+    snprintf(value, sizeof(value), "%s", PQntuples(res) ? PQgetvalue(res, 0, 0) : "");
     PQclear(res);
-    return text;
+    return value;
 }
 
-static inline int64_t ask(const char *sql)
+static inline int64_t query_int(const char *sql)
 {
     PGconn *client = connect_client();
-    int64_t value = atoll(ask_text(client, sql));
+    int64_t value = atoll(query_string(client, sql));
 
     PQfinish(client);
     return value;
@@ -93,24 +98,24 @@ static inline void execute(const char *sql)
 {
     PGconn *client = connect_client();
 
-    say(client, sql);
+    run_sql(client, sql);
     PQfinish(client);
 }
 
 /* Checks that every live job is in exactly one state table and that no rows are orphaned. */
-static inline void check_places(void)
+static inline void check_job_states(void)
 {
     static const char sql[] =
         "WITH live AS (SELECT seq FROM job WHERE state = 0), "
-        "place AS (SELECT seq FROM ready UNION ALL SELECT seq FROM rescued "
+        "entry AS (SELECT seq FROM ready UNION ALL SELECT seq FROM rescued "
         "UNION ALL SELECT seq FROM delayed UNION ALL SELECT seq FROM reserved) "
-        "SELECT abs((SELECT count(*) FROM place) - (SELECT count(*) FROM live)) + "
-        "(SELECT count(*) FROM place WHERE seq NOT IN (SELECT seq FROM live)) + "
-        "(SELECT count(*) - count(DISTINCT seq) FROM place) + "
+        "SELECT abs((SELECT count(*) FROM entry) - (SELECT count(*) FROM live)) + "
+        "(SELECT count(*) FROM entry WHERE seq NOT IN (SELECT seq FROM live)) + "
+        "(SELECT count(*) - count(DISTINCT seq) FROM entry) + "
         "(SELECT count(*) FROM job_detail WHERE seq NOT IN (SELECT seq FROM job)) + "
         "(SELECT count(*) FROM reserved WHERE worker NOT IN (SELECT key FROM worker))";
 
-    assert_int_equal(ask(sql), 0);
+    assert_int_equal(query_int(sql), 0);
 }
 
 #endif
