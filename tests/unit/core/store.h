@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Fixtures and message helpers for suites that need a store.
+ *
+ * on_both(test) runs a test twice, with a new memory store and with a new SQLite store.
  */
 #ifndef JOBQ_TESTS_CORE_STORE_H
 #define JOBQ_TESTS_CORE_STORE_H
@@ -76,6 +78,7 @@ static inline void push(jobq_queue *queue, const char *name, const char *option,
     jobq_message_free(m);
 }
 
+/* Reserves the next job of queue "q" with a lease of 30 s. Returns NULL if there is none. */
 static inline jobq_job *reserve(jobq_queue *queue)
 {
     static const char *const names[] = {"q"};

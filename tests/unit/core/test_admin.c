@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests listing and counting jobs, and retrying and deleting dead jobs (rules F1, F4, N1).
+ *
+ * To resolve a dead job is to retry it or to delete (forget) it.
  */
 #include <jobqueue/jobqueue.h>
 
@@ -97,6 +99,7 @@ static void resolves_dead_jobs_by_id(void **state)
 {
     jobq_queue *queue = *state;
     char id[129];
+    /* 7 is not a valid result, so it reveals entries that the call did not set. */
     int results[3] = {7, 7, 7};
     jobq_job *job;
 
@@ -193,7 +196,7 @@ static void resolves_dead_jobs_by_filter(void **state)
                                         abort_after_first_page, NULL),
                 JOBQ_ECALLBACK);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD),
-                     N + 1 - 499); /* the job with the key conflict was skipped */
+                     N + 1 - 499); /* one page of 500, minus the job with the key conflict */
     assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, false,
                                                        &skipped, NULL, NULL)),
                      N - 499);

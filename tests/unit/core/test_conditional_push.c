@@ -3,6 +3,9 @@
  * Tests conditional pushes: capacity (B4), duplicate ids (B5), unique keys (B6), guards (B7) and
  * pushing in the caller's transaction (B8). Tests run on the memory and SQLite stores where
  * supported.
+ *
+ * A guard is a condition that the store checks atomically with a push. jobq_queue_push() returns 0
+ * if the job was stored, 1 if it was a duplicate, and 2 if it replaced a waiting job.
  */
 #include <jobqueue/jobqueue.h>
 

@@ -12,6 +12,7 @@
 #include "core/config/conf_table.h"
 #include "harness/harness.h"
 
+/* Abbreviations of the scopes, which say where an option may be set. */
 enum {
     C = JOBQ_SCOPE_CONNECTION,
     W = JOBQ_SCOPE_WORKER,

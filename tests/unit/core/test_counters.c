@@ -2,6 +2,9 @@
  *
  * Tests counters (rule N2), the original enqueue time (rule N3) and manual lease extension (rules
  * O1, O2).
+ *
+ * A manual reservation is a job taken with jobq_queue_reserve() instead of by a worker. An inline
+ * worker runs handlers in the calling process. To settle a job is to record its outcome.
  */
 #include <jobqueue/jobqueue.h>
 

@@ -2,6 +2,10 @@
  *
  * Tests operations on a reserved job: progress and results (N7), fenced statements and
  * transactional completion (O1), and fingerprints (O2). Also tests waiting for a job (N7).
+ *
+ * The store executes a fenced statement only while the caller still owns the job. A fingerprint is
+ * a hash of a job's name, version and payload. A tracked job keeps its state and result after it
+ * ends.
  */
 #include <jobqueue/jobqueue.h>
 

@@ -2,6 +2,9 @@
  *
  * Tests how job errors are recorded (rule F5, case B118): size limits, truncation, invalid bytes
  * and allocation failure.
+ *
+ * jobq__alloc_fail_at(n, sticky) makes the n-th allocation from now fail and, if `sticky` is set,
+ * all later ones. n = 0 turns this off.
  */
 #include "core/job/job_error.h"
 
@@ -49,7 +52,7 @@ static void errors_and_history_round_trip(void **state)
     for (size_t n = 0; n < buf.n; n++) /* every truncated prefix is rejected */
         assert_false(jobq__history_entry_read((jobq_slice){buf.p, n}, &arena, &decoded));
     assert_false(decoded.shared);
-    entry.shared = true;
+    entry.shared = true; /* other jobs were running in the process that crashed */
     jobq__history_entry_write(&buf, &entry);
     assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &decoded));
     assert_true(decoded.shared);
@@ -60,7 +63,8 @@ static void errors_and_history_round_trip(void **state)
     jobq__arena_free(&arena);
 }
 
-/* Covers case B037: the head, a worker id and the tail concatenate to a valid history entry. */
+/* Covers case B037: when a lease expires, the driver builds the job's history entry from a fixed
+ * head, the worker id and a fixed tail. The result must be a valid entry. */
 static void lease_lost_entry_is_readable(void **state)
 {
     const char id[] = "host:4711:ab";

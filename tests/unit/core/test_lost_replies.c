@@ -2,6 +2,11 @@
  *
  * Tests queue handles when the store's reply to a push, reservation or acknowledgement is lost
  * (rules B5, C5, K2, O3).
+ *
+ * scripted_fail(call, n, timing, code) makes the n-th store call of that kind from now fail with
+ * `code`: either without executing (SCRIPTED_BEFORE) or after executing, as if the reply were lost
+ * (SCRIPTED_AFTER). See harness/scripted.h. An exchange is the store call that acknowledges
+ * finished jobs and reserves new ones.
  */
 #include "store.h"
 
@@ -29,7 +34,7 @@ static int try_reserve(jobq_queue *queue, jobq_job **job_out)
 static void test_b5_push_reports_unknown_outcome(void **state)
 {
     static const struct {
-        scripted_timing moment;
+        scripted_timing timing;
         int64_t stored;
     } cases[] = {{SCRIPTED_BEFORE, 0}, {SCRIPTED_AFTER, 1}};
     jobq_queue *queue = *state;
@@ -38,7 +43,7 @@ static void test_b5_push_reports_unknown_outcome(void **state)
         jobq_message *m = message("a", NULL, NULL);
         const int calls = scripted_count(SCRIPTED_PUSH);
 
-        scripted_fail(SCRIPTED_PUSH, 1, cases[i].moment, JOBQ_EUNKNOWN);
+        scripted_fail(SCRIPTED_PUSH, 1, cases[i].timing, JOBQ_EUNKNOWN);
         assert_code(jobq_queue_push(queue, m), JOBQ_EUNKNOWN);
         assert_string_equal(jobq_error_subject(jobq_error_last()), jobq_message_id(m));
         assert_int_equal(strlen(jobq_message_id(m)), 36);
@@ -70,7 +75,7 @@ static void test_b5_batch_reports_unknown_outcomes(void **state)
  * retryable. The next push sets the capacity again. */
 static void test_b5_lost_capacity_reply_is_retryable(void **state)
 {
-    static const scripted_timing moments[] = {SCRIPTED_BEFORE, SCRIPTED_AFTER};
+    static const scripted_timing timings[] = {SCRIPTED_BEFORE, SCRIPTED_AFTER};
     jobq_queue *queue;
     jobq_message *m[2];
 
@@ -81,7 +86,7 @@ static void test_b5_lost_capacity_reply_is_retryable(void **state)
             scripted_install(queue);
             m[0] = message("a", NULL, NULL);
             m[1] = message("b", NULL, NULL);
-            scripted_fail(SCRIPTED_CAPACITY, 1, moments[i], JOBQ_EUNKNOWN);
+            scripted_fail(SCRIPTED_CAPACITY, 1, timings[i], JOBQ_EUNKNOWN);
             assert_code(many ? jobq_queue_push_many(queue, m, 2) : jobq_queue_push(queue, m[0]),
                         JOBQ_EIO);
             assert_true(jobq_error_is_retryable(jobq_message_error(m[0])));
@@ -124,7 +129,7 @@ static void test_k2_recovers_job_after_lost_reserve_reply(void **state)
     }
 }
 
-/* A connection failure reserves nothing, so no reconciliation is needed. */
+/* A connection failure reserves nothing, so the handle need not list its reservations. */
 static void test_k2_connect_failure_reserves_nothing(void **state)
 {
     jobq_queue *queue = *state;
@@ -139,7 +144,8 @@ static void test_k2_connect_failure_reserves_nothing(void **state)
     jobq_job_free(job);
 }
 
-/* Rule C5: after a store failure, the handle rescues no jobs for one lease period. */
+/* Rule C5: after a store failure, the handle waits for one lease period before it rescues (takes
+ * back) the jobs of workers whose lease has expired. */
 static void test_c5_failure_suspends_rescue(void **state)
 {
     jobq_queue *queue = *state;
@@ -177,7 +183,7 @@ static void test_k2_lost_ack_reply_is_unknown_outcome(void **state)
     jobq_job_free(job);
 }
 
-/* If the acknowledgement never reached the store, a retry settles the job exactly once. */
+/* If the acknowledgement never reached the store, a retry completes the job exactly once. */
 static void test_k2_unsent_ack_can_be_retried(void **state)
 {
     jobq_queue *queue = *state;

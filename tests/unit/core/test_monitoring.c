@@ -2,6 +2,9 @@
  *
  * Tests per-minute metrics (N1), the consistency audit and doctor (F1, N5), lookups with
  * invalid ids, and schema mismatches.
+ *
+ * The audit scans all jobs and checks that each is in exactly one state. The doctor checks the
+ * store's configuration, its queues and its workers.
  */
 #include <jobqueue/jobqueue.h>
 
@@ -139,7 +142,7 @@ static void audit_counts_jobs_by_state(void **state)
         push(queue, "n", NULL, NULL, NULL);
     push(queue, "n", "delay", "60", NULL);
     job = reserve(queue);
-    assert_ok(jobq_job_fail(job)); /* also enqueues a failure hook */
+    assert_ok(jobq_job_fail(job)); /* also enqueues an internal job for the `failed` callback */
     jobq_job_free(job);
     job = reserve(queue);
     assert_int_equal(assert_ok(jobq_queue_audit(queue, record_finding, NULL, &r)), 0);
@@ -232,11 +235,11 @@ static void flags_schema_mismatch(void **state)
     push(queue, "n", NULL, NULL, NULL);
     jobq_queue_disconnect(queue);
     assert_int_equal(sqlite3_open(strchr(dsn, ':') + 1, &db), SQLITE_OK);
-    assert_int_equal(
-        sqlite3_exec(
-            db, "DROP VIEW jobqueue_schema_version; CREATE VIEW jobqueue_schema_version AS SELECT 999 AS version",
-            NULL, NULL, NULL),
-        SQLITE_OK);
+    assert_int_equal(sqlite3_exec(db,
+                                  "DROP VIEW jobqueue_schema_version; "
+                                  "CREATE VIEW jobqueue_schema_version AS SELECT 999 AS version",
+                                  NULL, NULL, NULL),
+                     SQLITE_OK);
     sqlite3_close(db);
     assert_ok(jobq_queue_new(dsn, NULL, &other));
     assert_code(jobq_queue_stats(other, "q", 1, values), JOBQ_ECONF);

@@ -3,6 +3,9 @@
  * Tests allocation failure. Each public queue call is repeated with each of its allocations failing
  * in turn. It must succeed or return JOBQ_ENOMEM, leak nothing (checked under ASan) and leave the
  * handle usable.
+ *
+ * jobq__alloc_fail_at(n, sticky) makes the n-th allocation from now fail and, if `sticky` is set,
+ * all later ones. n = 0 turns this off.
  */
 #include <jobqueue/jobqueue.h>
 
@@ -11,7 +14,7 @@
 
 typedef struct {
     jobq_queue *queue;
-    char dead[129];
+    char dead_id[129];
 } fixture;
 
 static int64_t make_conf(fixture *f)
@@ -180,7 +183,7 @@ static int64_t inspect_jobs(fixture *f)
     jobq_list *list = NULL;
     char **names = NULL;
     size_t n = 0;
-    int rc = jobq_queue_find(f->queue, f->dead, strlen(f->dead), &info);
+    int rc = jobq_queue_find(f->queue, f->dead_id, strlen(f->dead_id), &info);
 
     rc = rc ? rc : jobq_info_check(info);
     if (rc == 0) {
@@ -248,7 +251,7 @@ static void every_call_survives_allocation_failure(void **state)
         for (int sticky = 0; sticky < 2; sticky++) {
             jobq_job *job;
 
-            push(f.queue, "n", "tries", "1", f.dead);
+            push(f.queue, "n", "tries", "1", f.dead_id);
             while ((job = reserve(f.queue)) != NULL) {
                 assert_ok(jobq_job_fail(job));
                 jobq_job_free(job);

@@ -2,6 +2,9 @@
  *
  * Tests messages and pushing: name formats (rule A1), size limits (rules A4, A5, A8), single and
  * batch pushes, duplicates and due times (rules B1, B3, B5, B6, B9), and counters (rule N2).
+ *
+ * jobq_queue_push() returns 0 if the job was stored and 1 if it was a duplicate. A message is a job
+ * that has not been pushed yet.
  */
 #include <jobqueue/jobqueue.h>
 
@@ -190,6 +193,7 @@ static void stores_job_with_its_options(void **state)
     jobq_message_free(m);
     assert_code(jobq_queue_find(queue, "nothing", 7, &info), JOBQ_ENOTFOUND);
     assert_code(jobq_queue_find(queue, "\xff", 1, &info), JOBQ_ENOTFOUND);
+    /* Counter 0 is "pushed" and counter 1 is "push_rejected". */
     assert_int_equal(jobq_queue_counter(queue, 0, NULL), 1);
     assert_int_equal(jobq_queue_counter(queue, 1, NULL), 1);
 

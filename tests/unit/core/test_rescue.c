@@ -2,6 +2,10 @@
  *
  * Tests the grace period before the jobs of an expired worker are rescued (rule C5), using a
  * simulated clock.
+ *
+ * To rescue a job is to return it to its queue. An expired lease may also mean that the store was
+ * down, so a process first waits until it has been in contact with the store for the grace period:
+ * 10 s, or the expired lease's length if that is shorter.
  */
 #include <jobqueue/jobqueue.h>
 
@@ -9,6 +13,7 @@
 #include "store.h"
 #include "util/clock.h"
 
+/* A longer gap between two store calls could hide an outage, so it restarts the grace period. */
 enum { MAX_GAP_MS = 15000 };
 
 /* Leaves a job of queue "q" with a worker that never renews its lease. */
@@ -27,6 +32,8 @@ static void abandon_job(jobq_queue *queue, int64_t lease_ms)
     jobq_job_free(job);
 }
 
+/* Advances the clock by `ms`, then decides whether a worker of the queue `served` may rescue
+ * jobs. */
 static jobq__rescue_decision check_after(jobq_queue *queue, int64_t ms, const char *served)
 {
     const jobq_slice name = jobq__slice_text(served);
@@ -75,6 +82,8 @@ static void other_queues_are_protected_without_waiting(void **state)
     assert_int_equal(check_after(*state, 0, "other").wait_ms, 0);
 }
 
+/* reserve() does not wait for the grace period if another lease of this process could expire
+ * meanwhile. */
 static void reserve_does_not_endanger_its_own_lease(void **state)
 {
     abandon_job(*state, 30000);

@@ -2,6 +2,10 @@
  *
  * Tests manual reservation (rules O3, G8): outcomes, tokens, leases and jobs that must not be
  * delivered.
+ *
+ * Manual reservation means taking jobs with jobq_queue_reserve() instead of running a worker. To
+ * settle a job is to record its outcome. A failure-hook job is an internal job that runs the
+ * `failed` callback of a dead job. Those of queue "q" are kept in the hidden queue "\1q".
  */
 #include <jobqueue/jobqueue.h>
 
@@ -166,6 +170,8 @@ static void skips_undecodable_jobs(void **state)
     size_t n;
     int format;
 
+    /* A header starts with the protocol version and the body's format ('m' is MessagePack). 0xc1 is
+     * never valid MessagePack. */
     store_raw(queue, "bad-header", "\x01m\xc1", 3, "\xc0", 1);
     store_raw(queue, "bad-body", "\x01m", 2, "\x92\x01", 2);
     store_raw(queue, "later", "\x63m\x80", 3, "\xc1\xc1", 2);
@@ -192,8 +198,8 @@ static void skips_undecodable_jobs(void **state)
     jobq_info_free(info);
 }
 
-/* Covers rules C3 and C11: after a job is rescued, every operation on the old delivery fails and
- * has no effect. */
+/* Covers rules C3 and C11: after a job's lease has expired and the job was returned to the queue
+ * (rescued), every operation on the old delivery fails and has no effect. */
 static void rejects_operations_after_lease_loss(void **state)
 {
     static const char *const names[] = {"q"};
@@ -212,7 +218,7 @@ static void rejects_operations_after_lease_loss(void **state)
     }
     unsetenv("JOBQUEUE_TEST_SHORT_LEASE");
     assert_string_equal(jobq_job_id(again), jobq_job_id(job));
-    assert_int_equal(jobq_job_get(again, JOBQ_JOB_CRASHES), 1); /* G8: it was listed as running */
+    assert_int_equal(jobq_job_get(again, JOBQ_JOB_CRASHES), 1); /* G8: it counted as running */
     assert_true(jobq_job_get(again, JOBQ_JOB_FENCE) > jobq_job_get(job, JOBQ_JOB_FENCE));
     assert_code(jobq_job_extend(job), JOBQ_ELEASE);
     assert_true(jobq_job_is_cancelled(job));
@@ -339,6 +345,7 @@ static void failure_hooks_are_hidden(void **state)
     jobq__batch_free(&hooks);
 }
 
+/* Failure-hook jobs that no worker has run are deleted after a day. */
 static void expired_hooks_are_deleted(void **state)
 {
     jobq_queue *queue = *state;

@@ -2,6 +2,11 @@
  *
  * Tests the retry policy and backoff with tables of cases, whose names start with the rule that
  * they cover: rules B5, B6, C4, C5, D1, D3, D4, E1-E3, F2-F4, I2, N7.
+ *
+ * The policy returns a disposition: what to do with a job after an attempt (complete, retry,
+ * requeue or mark dead), with the delay and the new counters. A stall is a delivery whose lease
+ * expired before the job was recorded as running. A snooze postpones a job for which the worker has
+ * no handler. A tombstone is the id of a completed job, kept for deduplication.
  */
 #include "core/job/retry.h"
 
@@ -252,7 +257,7 @@ static const struct {
      .op = JOBQ_OP_RETRY,
      .delay_ms = 300000,
      .after = {.crashes = 100}},
-    {.name = "C5 a stall is not charged as an attempt",
+    {.name = "C5 a stall does not count as an attempt",
      .limits = DEFAULTS,
      .before = {.failures = 2, .stalls = 3},
      .outcome = JOBQ_OUTCOME_LEASE_LOST,
@@ -272,7 +277,7 @@ static const struct {
      .op = JOBQ_OP_DEAD,
      .reason = JOBQ__REASON_CRASHED,
      .after = {.crashes = 3}},
-    {.name = "C4 a release is not charged as an attempt",
+    {.name = "C4 a release does not count as an attempt",
      .limits = DEFAULTS,
      .before = {.failures = 2, .stalls = 1},
      .outcome = JOBQ_OUTCOME_RELEASED,
@@ -361,6 +366,7 @@ static const struct {
      .op = JOBQ_OP_DEAD,
      .reason = JOBQ__REASON_UNSUPPORTED_VERSION,
      .after = {.snoozes = 1, .snoozed_since_ms = NOW - 600000}},
+    /* While the timeout is suspended, snoozed_since_ms holds the elapsed time, negated. */
     {.name = "F3 another worker has the handler: snooze 1 s and suspend the timeout",
      .limits = DEFAULTS,
      .before = {.snoozes = 3, .snoozed_since_ms = NOW - 500000},
@@ -580,6 +586,8 @@ static void decides_whether_job_may_start(void **state)
     }
 }
 
+/* The start of an attempt must be stored before the handler runs if it is the final attempt, or if
+ * a worker has already died while holding the job. */
 static void records_start_of_final_attempts(void **state)
 {
     jobq__policy p = policy_of(&(limits)DEFAULTS);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests DSN parsing and store selection. No message may contain a password (rule P2).
+ *
+ * "hunter2" is the password that must never appear.
  */
 #include "harness/harness.h"
 

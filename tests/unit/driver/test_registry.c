@@ -2,6 +2,8 @@
  *
  * Tests the driver registry: available drivers and the errors for missing drivers and unsupported
  * options. No connections are opened.
+ *
+ * "hunter2" is a password, which must never appear in an error.
  */
 #include "harness/harness.h"
 

@@ -2,6 +2,9 @@
  *
  * Tests the store layer with a fake driver: lazy connection, forks, batch splitting and retrying an
  * exchange that was rejected because of one value.
+ *
+ * An exchange is one store call that settles finished jobs (records their outcomes) and reserves
+ * new ones. A settlement is the outcome of one job.
  */
 #include "harness/harness.h"
 
@@ -57,7 +60,9 @@ static int fake_push(void *store, jobq_push *items, size_t n)
     return 0;
 }
 
-/* Rejects the whole exchange if any settlement has the error "bad" or the id "worst". */
+/* Rejects the whole exchange if any settlement has the error "bad" or the id "worst". A token that
+ * starts with 9 stands for a lost lease. The number of jobs requested is returned in now_ms, so
+ * that the tests can check it. They preset results to 7 to detect entries that were not set. */
 static int fake_exchange(void *store, jobq_exchange *x)
 {
     (void)store;

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Helpers that decode, format, rewrite and load payloads for the payload suites.
+ *
+ * A body is an encoded payload. bodies.h describes each function and the notation for tokens.
  */
 #include "unit/payload/bodies.h"
 

@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
  * Helpers for the payload suites: decode hex payloads and format tokens as comparable strings.
+ *
+ * A body is an encoded payload. Its decoded tokens are written in this notation:
+ *
+ *     i5, u5   signed, unsigned integer     s1:a, b1:a   string, bytes (length:content)
+ *     d3ff0... double (its bits in hex)     t1.000000000 time (seconds.nanoseconds)
+ *     [2], {2} list, map with 2 entries     key          the next token is a map key
  */
 #ifndef JOBQ_TESTS_BODIES_H
 #define JOBQ_TESTS_BODIES_H

@@ -6,6 +6,9 @@
  *
  * Bodies with 32-bit counts are skipped because msgpack-c allocates the declared length. Bodies
  * beyond its nesting limit of 32 are also skipped.
+ *
+ * A body is an encoded payload. Both sides are converted to the token notation of bodies.h and
+ * compared as strings.
  */
 #include "unit/payload/bodies.h"
 
@@ -314,6 +317,7 @@ static void compare(const jobq__buf *body, totals *t)
     jobq__buf_free(&expected);
 }
 
+/* 0xdd and 0xdf start a list and a map with a 32-bit count. */
 static bool has_long_count(const jobq__buf *body)
 {
     return body->n && (memchr(body->p, 0xdd, body->n) || memchr(body->p, 0xdf, body->n));

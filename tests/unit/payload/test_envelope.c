@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests the job header: encoding, decoding, malformed input and future versions (rules A8, A9).
+ *
+ * The header (envelope) holds the options that are stored with a job. It is empty, or consists of
+ * the protocol version (one byte), the body's format ('m' for MessagePack, 'j' for JSON) and an
+ * optional map with one-letter keys, such as "t" for tries.
  */
 #include "payload/envelope.h"
 

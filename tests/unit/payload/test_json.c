@@ -2,6 +2,12 @@
  *
  * Tests JSON payloads (rule A8): valid input, invalid input and round trips between msgpack and
  * JSON.
+ *
+ * A body is an encoded payload. Its decoded tokens are written in this notation:
+ *
+ *     i5, u5   signed, unsigned integer     s1:a, b1:a   string, bytes (length:content)
+ *     d3ff0... double (its bits in hex)     t1.000000000 time (seconds.nanoseconds)
+ *     [2], {2} list, map with 2 entries     key          the next token is a map key
  */
 #include "unit/payload/bodies.h"
 

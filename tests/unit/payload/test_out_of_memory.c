@@ -2,6 +2,9 @@
  *
  * Fails each allocation of the payload functions in turn. A call must succeed, or return
  * JOBQ_ENOMEM and leave its outputs unchanged. Sanitizer builds also check for leaks.
+ *
+ * jobq__alloc_fail_at(n, sticky) makes the n-th allocation from now fail and, if `sticky` is set,
+ * all later ones. n = 0 turns this off.
  */
 #include "unit/payload/bodies.h"
 

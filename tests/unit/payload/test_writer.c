@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests the writer: minimal encodings, element counts, sticky errors and limits (rules A2, A4).
+ *
+ * An error is sticky if every later call repeats it until the writer is reset. Expected output is
+ * MessagePack in hex.
  */
 #include "unit/payload/bodies.h"
 

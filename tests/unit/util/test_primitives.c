@@ -2,6 +2,10 @@
  *
  * Tests buffers, arenas, allocation failure injection, random numbers, fork detection, errors and
  * file descriptors.
+ *
+ * jobq__alloc_fail_at(n, sticky) makes the n-th allocation from now fail and, if `sticky` is set,
+ * all later ones. n = 0 turns this off. The fork generation is a number that changes in a forked
+ * child.
  */
 #include <errno.h>
 #include <string.h>

@@ -230,7 +230,7 @@ static void suggests_nearest_name(void **state)
         {"max_tme", "max_time"},
         {"timout", "timeout"},
         {"max_jbs", "max_jobs"},
-        {"rteis", NULL}, /* two swaps of five letters */
+        {"rteis", NULL}, /* two swaps are too many for five letters */
         {"tires", "tries"},
         {"rties", "tries"},
         {"TRIES", "tries"},

@@ -3,6 +3,15 @@
  * Tests how the scheduler handles store failures (rules K1, K2, C3, C5, D6): unknown outcomes,
  * partially applied batches, outages and lost leases. The tests run in one process with the memory
  * store, injected failures and a simulated clock.
+ *
+ * An exchange is one store call that settles finished jobs (records their outcomes) and reserves
+ * new ones. After a lost reply, the scheduler reconciles: it compares its own jobs with the
+ * reservations in the store. To rescue is to take back the jobs of a worker whose lease has
+ * expired.
+ *
+ * scripted_fail(call, n, timing, code) makes the n-th store call of that kind from now fail with
+ * `code`: either without executing (SCRIPTED_BEFORE) or after executing, as if the reply were lost
+ * (SCRIPTED_AFTER). See harness/scripted.h.
  */
 #include "harness/harness.h"
 
@@ -34,12 +43,12 @@ typedef struct {
     jobq__scheduler *scheduler;
 } fixture;
 
-static fixture shared_fixture;
+static fixture the_fixture;
 
 static int set_up(void **state)
 {
     const char *queues[] = {"default"};
-    fixture *f = &shared_fixture;
+    fixture *f = &the_fixture;
 
     memset(f, 0, sizeof(*f));
     assert_ok(jobq_queue_new("memory:", NULL, &f->queue));
@@ -128,6 +137,8 @@ static void push_and_fetch(fixture *f, int n)
     assert_int_equal(f->scheduler->jobs->prefetched.count, n);
 }
 
+/* `prefetched` (not started) and `ended` (outcome not yet stored) count jobs in the worker. `ready`
+ * and `reserved` count jobs in the store. */
 static void assert_job_counts(fixture *f, size_t prefetched, size_t ended, int64_t ready,
                               int64_t reserved)
 {
@@ -586,7 +597,7 @@ static void test_k1_abandons_results(void **state)
 static void lose_lease(void)
 {
     jobq_maintenance maintenance = {.limit = 100, .stalls_per_crash = 10, .allow_rescue = true};
-    fixture *f = &shared_fixture;
+    fixture *f = &the_fixture;
 
     jobq__clock_shift(40000, 40000);
     assert_ok(jobq__store_maintain(f->queue->store, &maintenance));
@@ -615,8 +626,8 @@ static void test_b6_retries_key_release_after_outage(void **state)
     fixture *f = *state;
     jobq__inflight *inflight = fetch_unique_job(f);
 
-    for (int moment = SCRIPTED_BEFORE; moment <= SCRIPTED_AFTER; moment++) {
-        scripted_fail(SCRIPTED_EXCHANGE, 1, (scripted_timing)moment, JOBQ_EUNKNOWN);
+    for (int timing = SCRIPTED_BEFORE; timing <= SCRIPTED_AFTER; timing++) {
+        scripted_fail(SCRIPTED_EXCHANGE, 1, (scripted_timing)timing, JOBQ_EUNKNOWN);
         assert_false(jobq__exchange_free_key(f->scheduler, inflight));
         assert_int_equal(inflight->phase, JOBQ__INFLIGHT_PREFETCHED);
         assert_false(inflight->maybe_settled); /* no outcome was sent */
@@ -645,8 +656,9 @@ static void test_b6_rejected_key_release_drops_job(void **state)
     assert_int_equal(get_counter(f, JOBQ__COUNT_REQUEUED), 0);
 }
 
-/* Rule O1: a rejected settlement counts as done only if the handler requested the done statement.
- * If the lease is known to be lost, the handler must also have succeeded. */
+/* Rule O1: a handler can complete its job in its own transaction with the "done statement". The
+ * store then rejects the worker's settlement, which counts as done only if the handler requested
+ * that statement. If the lease is known to be lost, the handler must also have succeeded. */
 static void test_o1_rejected_settlement_with_done_statement(void **state)
 {
     static const struct {

@@ -85,10 +85,10 @@ static void tear_down(fixture *f)
 
 typedef struct {
     jobq_outcome outcome;
-    jobq__disposition disposition;
-    int64_t duration_ms;
+    jobq__disposition disposition; /* what happens to the job next */
+    int64_t duration_ms;           /* -1 if the job never started */
     const char *message;
-    int status;
+    int status; /* 0, or the error from storing the outcome */
     const char *line;
 } line_case;
 
@@ -158,7 +158,7 @@ static void log_case(fixture *f, const line_case *c)
                        c->message ? &job_error : NULL, c->status);
 }
 
-/* Rule G4: the text line for each combination of outcome, disposition and settlement status. */
+/* Rule G4: the text line for each case in `lines`. */
 static void formats_each_outcome(void **state)
 {
     static fixture f;

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests when the `looping` and `idle` events are emitted (rule M1), using a simulated clock.
+ *
+ * As in Laravel, `looping` precedes each job, and a listener can veto it to keep the worker from
+ * starting jobs. `idle` reports that the worker has run out of jobs.
  */
 #include "harness/harness.h"
 

@@ -2,6 +2,12 @@
  *
  * Table-driven tests of the worker loop's policy: rules C9, G3, H1, H2, J1, J2, K1. Each case
  * modifies the state of an idle, connected worker and lists the expected actions.
+ *
+ * An exchange is one store call that settles finished jobs (records their outcomes) and reserves
+ * new ones. `want` is the number to reserve, and `demand` is the number that the child processes
+ * could accept. Hooks are internal jobs that run the `failed` callback of a dead job. Control
+ * changes are pauses, restarts and cancellations. A veto is an event listener's refusal to start
+ * jobs. worker/scheduler/policy.h describes every field.
  */
 #include "harness/harness.h"
 
@@ -29,6 +35,7 @@ typedef struct {
     jobq__actions expected;
 } policy_case;
 
+/* Defines a function that modifies the idle worker's state. `cases` refers to it by name. */
 #define CHANGE(name, ...)                       \
     static void name(jobq__policy_input *input) \
     {                                           \
@@ -195,7 +202,7 @@ CHANGE(metrics_due_in_outage, input->metrics_at_ms = NOW; input->reserve_failure
        input->retry_at_ms = NOW + 700)
 
 static const policy_case cases[] = {
-    {"rule B6: a key is freed before its job starts", key_release, {.exchange = true}},
+    {"rule B6: a unique key is freed before its job starts", key_release, {.exchange = true}},
     {"rule B6: the key release waits for the end of an outage",
      key_release_in_outage,
      {.wait_ms = 30}},
@@ -263,7 +270,7 @@ static const policy_case cases[] = {
     {"the lease is renewed in time (rule C2)", lease_due, {.renew = true, .wait_store = true}},
     {"waits until a delayed job is due", due_soon, {.wait_store = true, .wait_ms = 120}},
     {"maintenance when due", due_now, {.maintain = true, .wait_store = true}},
-    {"rest between jobs", resting, {.wait_ms = 70}},
+    {"waits for the `rest` interval between jobs", resting, {.wait_ms = 70}},
     {"rule G3: once fetches one job regardless of demand",
      once_fresh,
      {.exchange = true, .want = 1}},
@@ -296,7 +303,7 @@ static const policy_case cases[] = {
     {"case B151: not empty while a job is unsettled",
      empty_but_unsettled,
      {.exchange = true, .want = 2}},
-    {"case B151: a promotion that is due counts as ready",
+    {"case B151: a delayed job that is due counts as ready",
      empty_but_due,
      {.maintain = true, .wait_store = true}},
     {"case B151: not empty before the first fetch",
@@ -382,21 +389,21 @@ static const policy_case cases[] = {
      {.give_up = true, .exit_code = 1}},
 };
 
-#define COMPARE(field)                                                                            \
-    if (fetched.field != c->expected.field) {                                                     \
-        print_error("%s: " #field " is %lld, expected %lld\n", c->name, (long long)fetched.field, \
-                    (long long)c->expected.field);                                                \
-        mismatches++;                                                                             \
+#define COMPARE(field)                                                                           \
+    if (actual.field != c->expected.field) {                                                     \
+        print_error("%s: " #field " is %lld, expected %lld\n", c->name, (long long)actual.field, \
+                    (long long)c->expected.field);                                               \
+        mismatches++;                                                                            \
     }
 
 static int count_mismatches(const policy_case *c)
 {
     jobq__policy_input input = idle_worker;
-    jobq__actions fetched;
+    jobq__actions actual;
     int mismatches = 0;
 
     c->change(&input);
-    jobq__policy_decide_actions(&input, &fetched);
+    jobq__policy_decide_actions(&input, &actual);
     COMPARE(renew)
     COMPARE(control)
     COMPARE(maintain)

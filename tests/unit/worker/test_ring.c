@@ -2,6 +2,10 @@
  *
  * Tests the ring buffers between the dispatcher and its children. Every message must arrive exactly
  * once, intact and in order.
+ *
+ * The dispatcher is the worker process that talks to the store, and the children run the handlers.
+ * A writer reserves space and then publishes the message. A reader peeks at it and then releases
+ * the space.
  */
 #include "harness/harness.h"
 

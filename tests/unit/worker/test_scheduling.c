@@ -1,7 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Prefetch bounds (rule C13) and write-ahead starts (rules C5, B6). The tests simulate the
- * children through real slots, use the memory store, and control the clock.
+ * Tests how many jobs a worker prefetches (rule C13) and when it records their start in the store
+ * (rules C5, B6). The tests use the memory store, a frozen clock and simulated child processes.
+ *
+ * If a worker dies, the jobs in its running list in the store count as crashed, and its other jobs
+ * are only requeued. A final attempt must therefore be listed before it starts (a write-ahead
+ * start), but only once a child has capacity for it.
+ *
+ * An exchange is one store call that settles finished jobs (records their outcomes) and reserves
+ * new ones. A jobq__slot is the shared memory of one child. In test names, a slot is the capacity
+ * to run one job.
  */
 #include "harness/harness.h"
 
@@ -30,7 +38,7 @@ typedef struct {
     jobq__scheduler *scheduler;
 } fixture;
 
-static fixture shared_fixture;
+static fixture the_fixture;
 
 static void add_handler(fixture *f, const char *name, const char *option, const char *value)
 {
@@ -80,8 +88,8 @@ static void open_scheduler(fixture *f, const char *concurrency)
 
 static int set_up(void **state)
 {
-    open_scheduler(&shared_fixture, "1");
-    *state = &shared_fixture;
+    open_scheduler(&the_fixture, "1");
+    *state = &the_fixture;
     return 0;
 }
 
@@ -142,6 +150,7 @@ static void assign(fixture *f)
         assert_ok(jobq__heartbeat_send(scheduler, LEASE_MS, NULL));
 }
 
+/* Raises the prefetch allowance, which is the number of jobs that finished recently. */
 static void record_short_jobs(fixture *f, int count)
 {
     while (count-- > 0)
@@ -223,6 +232,7 @@ static rescue_counts simulate_host_failure(fixture *f)
     return counts;
 }
 
+/* Simulates a host failure, then checks how many jobs count as crashed and how many do not. */
 static void assert_rescue_counts(fixture *f, int crashed, int others)
 {
     const rescue_counts counts = simulate_host_failure(f);
@@ -390,6 +400,7 @@ static void test_c1_nothing_overtakes_a_final_attempt(void **state)
     assert_string_equal(start_job(f, 0)->delivery->name, "one_try");
 }
 
+/* A job that is not async needs a child to itself, so one child stops receiving async jobs. */
 static void test_g1_one_child_drains_for_an_exclusive_job(void **state)
 {
     fixture *f = *state;
@@ -425,6 +436,7 @@ static void test_c13_allowance_follows_recent_jobs(void **state)
     assert_int_equal(f->scheduler->input.demand, CHILDREN);
 }
 
+/* Once a prefetched job has waited for 120 ms, all unstarted jobs go back to the store. */
 static void test_c13_timeout_returns_all_unstarted_jobs(void **state)
 {
     fixture *f = *state;
@@ -474,6 +486,8 @@ static void test_c13_long_job_releases_its_fetch_batch(void **state)
     assert_int_equal(inflight->record->body.n, LARGE_BODY + 2);
 }
 
+/* Another worker may still return the jobs that it prefetched. stop_when_empty therefore fetches
+ * once more, after twice the prefetch timeout of 120 ms. */
 static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
 {
     fixture *f = *state;

@@ -1,8 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests delivery states while the child and the dispatcher race for them and the child is killed
- * at random. Every delivery must have exactly one outcome, and only the running job may be charged
- * with a crash (rule C5, case B074).
+ * at random. Every delivery must have exactly one outcome, and only the running job may count as
+ * crashed (rule C5, case B074).
+ *
+ * A slot is the shared memory between the dispatcher (the worker process that talks to the store)
+ * and one child process. A delivery is one job assigned to that child. The dispatcher can revoke it
+ * until the child starts it. The control block is the memory that all of a worker's processes
+ * share.
  */
 #include "harness/harness.h"
 
@@ -335,7 +340,7 @@ static void test_child_maps_only_its_own_slot(void **state)
     }
     assert_int_equal(shared.control_block->processes, 2);
     jobq__shared_free(&shared);
-    assert_ok(jobq__shared_new(&shared, 0, 1, 0, 0)); /* inline mode: control block only */
+    assert_ok(jobq__shared_new(&shared, 0, 1, 0, 0)); /* no children: control block only */
     assert_null(shared.deliveries);
     jobq__shared_free(&shared);
 }

@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Table-driven tests of job timeouts (rules I1, I2, I3, H1).
+ *
+ * The worker's supervisor process first interrupts an overdue job with a signal. It kills the child
+ * process if the job has not ended after the grace period. A delivery is one run of a job,
+ * identified by a number.
  */
 #include "harness/harness.h"
 
@@ -18,12 +22,13 @@ enum {
 enum { TIMEOUT = JOBQ_INTERRUPT_TIMEOUT, STOP = JOBQ_INTERRUPT_STOP };
 #define NEVER INT64_MAX
 
+/* `running`, `interrupt_sent` and `interrupt_received` are delivery numbers. 0 means none. */
 static const struct {
     const char *title;
     jobq__timeout_input input;
     int64_t now_ms;
-    bool hard;
-    jobq__timeout_decision expected;
+    bool hard;                       /* a hard stop (forced shutdown) is in progress */
+    jobq__timeout_decision expected; /* action, kind of interrupt or kill, time of the next check */
 } cases[] = {
     {"rule I3: no job is running", {.deadline_ms = 100}, 5000, true, {WAIT, 0, NEVER}},
     {"the job has no timeout", {.running = 7}, 5000, false, {WAIT, 0, NEVER}},

@@ -86,8 +86,8 @@ static void test_lists_handlers_and_queues(void **state)
                 JOBQ_EINVAL);
 }
 
-/* The memory store is private to one process, so the worker runs inline and rejects child
- * processes. */
+/* The memory store is private to one process, so the worker runs handlers in that process
+ * (inline) and rejects child processes. */
 static void test_memory_store_runs_inline(void **state)
 {
     fixture *f = *state;
@@ -173,8 +173,8 @@ static void test_rejects_unknown_event(void **state)
     assert_error_contains("job.krashed");
 }
 
-/* Rule L2: creating a worker reads the restart generation, but succeeds even if the store is
- * unreachable. */
+/* Rule L2: creating a worker reads the generation, which counts the store's restart requests. If
+ * the store is unreachable, creation still succeeds and the generation is -1 (unknown). */
 static void test_creation_with_unreachable_store(void **state)
 {
     jobq_queue *queue;
