@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
 # Selecting a store: DSN errors, named connections, missing SQLite files, migrate and ping.
+# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
 
 load helpers
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
 # Controlling queues and workers: the pause, resume, restart, cancel and clear commands.
+# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
 
 load helpers
 
@@ -75,7 +76,7 @@ load helpers
     done
 }
 
-@test "restart increments the generation (rule L2)" {
+@test "restart increments the restart counter, called generation (rule L2)" {
     run_jobqueue 0 restart --json
     assert_stdout '{"generation":1}'
     run_jobqueue 0 queue:restart

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
 # Listing, retrying and deleting dead jobs: the dead, retry, forget, flush and prune commands.
+# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
 
 load helpers
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
 # Exporting jobs with `show --raw` and importing them with `push --raw`.
+# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
 
 load helpers
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
 # The help, version and config commands, and the manual page.
+# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
 
 load helpers
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
 # The read-only commands show, jobs, stats and workers.
+# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
 
 load helpers
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
 # The monitor command, which checks queues against thresholds.
+# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
 
 load helpers
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
 # The push command, for single jobs and for bulk input.
+# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
 
 load helpers
 
@@ -46,7 +47,7 @@ load helpers
     assert_error 1 "$id" push other --id="$id"
 }
 
-@test "the memory store does not support guards (rule B7)" {
+@test "the memory store does not support guards, the SQL or Lua conditions of a push (rule B7)" {
     assert_usage_error 'guard' push a --dsn=memory: --guard='SELECT 1'
 }
 

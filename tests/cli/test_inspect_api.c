@@ -19,7 +19,7 @@ static jobq_queue *open_queue(const char *dsn)
     return queue;
 }
 
-/* Reserves a job so that the store has a worker. */
+/* Reserves a job without running a worker (a manual reservation), which the store lists as one. */
 static jobq_job *reserve_job(jobq_queue *queue)
 {
     jobq_message *m = jobq_message_new();

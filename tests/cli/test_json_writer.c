@@ -38,7 +38,7 @@ static const escape_case encoded_values[] = {
     CASE("\"\x7f\xc2\x9b\xc3\xa9\"", "\"\\u007f\\u009b\xc3\xa9\""),
 };
 
-static void assert_written_as_expected(const escape_case *c, bool raw)
+static void assert_written_as_expected(const escape_case *c, bool is_encoded)
 {
     char *out = NULL;
     size_t n;
@@ -46,7 +46,7 @@ static void assert_written_as_expected(const escape_case *c, bool raw)
     jobq__json j = {.out = f};
 
     assert_non_null(f);
-    if (raw)
+    if (is_encoded)
         jobq__json_raw(&j, NULL, c->input, c->n);
     else
         jobq__json_string_n(&j, NULL, c->input, c->n);

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests valid and invalid input lines of `push -`, and their error messages (rules A1, A4).
+ *
+ * `jobqueue push -` reads one JSON object per line (NDJSON) from standard input. A guard is a
+ * condition that the store checks atomically with a push.
  */
 #include "harness/harness.h"
 

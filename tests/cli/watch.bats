@@ -4,7 +4,7 @@
 
 load helpers
 
-@test "without a terminal, it appends a table per refresh and exits with 0 on SIGINT" {
+@test "without a terminal, --watch appends a table per refresh and exits with 0 on SIGINT" {
     push a --queue=a:b
     start_jobqueue stats --watch=0.1 a:b
     wait_for_log '^QUEUE' 3
@@ -15,7 +15,7 @@ load helpers
     log_contains '^$' 2
 }
 
-@test "with --json, it prints a line per refresh and exits with 0 on SIGTERM" {
+@test "with --json, --watch prints a line per refresh and exits with 0 on SIGTERM" {
     push a --queue=a:b
     start_jobqueue stats --watch=0.1 --json
     wait_for_log '^{"time":"20.*"queues":\[{"queue":"a:b"' 3
@@ -23,7 +23,7 @@ load helpers
     wait_for_exit 0
 }
 
-@test "on a terminal, it redraws the screen and exits with 0 on Ctrl-C" {
+@test "on a terminal, --watch redraws the screen and exits with 0 on Ctrl-C" {
     require_command tmux
     push a --queue=a:b
     push a --queue=a:b --delay=60
@@ -37,11 +37,11 @@ load helpers
     wait_for_screen 'exited 0'
 }
 
-@test "an error on the first refresh ends it" {
+@test "an error on the first refresh ends --watch" {
     assert_usage_error '' stats --watch=1 --dsn="sqlite:$TEST_DIR/no/such/x.db"
 }
 
-@test "it switches to a store that is created later" {
+@test "--watch switches to a store that is created later" {
     export JOBQUEUE_DSN=sqlite:$TEST_DIR/missing.db
     start_jobqueue stats --watch=0.1 new
     wait_for_log '^QUEUE' 2
@@ -50,7 +50,7 @@ load helpers
     [ "$(grep -c 'there is no store' background.log)" = 1 ]
 }
 
-@test "it reports an outage without the password, and recovers (rules K2, P2)" {
+@test "--watch reports an outage without the password, and recovers (rules K2, P2)" {
     start_server redis --durable -- --requirepass s3cret
     JOBQUEUE_DSN=redis://:s3cret@${JOBQUEUE_DSN#*://}
     push a --queue=mail

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
 # The work command with --exec, which runs an external program for each job.
+# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
 
 load helpers
 

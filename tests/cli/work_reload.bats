@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
 # The work command with --reload, which restarts the worker when its program changes.
+# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
 
 load helpers
 
@@ -58,7 +59,7 @@ start_reloader() {
     assert_stdout_contains 'finished' 'Processed: a'
 }
 
-@test "a deleted program is waited for" {
+@test "the worker waits for a deleted program to reappear" {
     write_script handler <<<'echo old code'
     start_reloader
     rm handler
@@ -81,7 +82,7 @@ start_reloader() {
     run_jobqueue 2 work --exec=true --reload --dsn=nowhere
 }
 
-@test "the worker stops gracefully if the watcher is killed (rule H3)" {
+@test "the worker stops gracefully if the process that watches the files is killed (rule H3)" {
     write_script handler <<<'exit 0'
     start_reloader
     worker=$(sed -n 's/^Worker [^:]*:\([0-9]*\):.*/\1/p' background.log)

@@ -2,6 +2,9 @@
  *
  * Fuzzes the decoders for results, errors, history entries and failure hook bodies. The first byte
  * selects the decoder. Accepted input must survive a round trip.
+ *
+ * A failure hook body is the payload of the internal job that runs the `failed` callback of a dead
+ * job.
  */
 #include "core/job/failure_hook.h"
 #include "core/job/result.h"
