@@ -2,7 +2,7 @@
 """The failover scenarios.
 
 Each function starts its servers and returns their DSN and a function that causes the fault. That
-function returns as soon as the store accepts writes again.
+function returns as soon as the store accepts writes again. "Master" always means a Redis primary.
 """
 
 import time
@@ -13,7 +13,9 @@ from functools import partial
 import servers
 from worker import QUEUE
 
-LONGER_THAN_A_LEASE = 36  # ends early in a five-second timeout, which is the worst case
+# Seconds; a lease lasts 30. The outage ends just after a client has begun another five-second
+# timeout, which is the worst case for the recovery time.
+LONGER_THAN_A_LEASE = 36
 
 
 @dataclass(frozen=True)
@@ -63,7 +65,7 @@ def cluster_own_master(action):
 
 
 def cluster_unrelated_master():
-    # By default, Redis itself rejects all commands while any slot has no master.
+    # By default, Redis itself rejects all commands while any hash slot has no master.
     cluster = servers.RedisCluster("--cluster-require-full-coverage", "no")
 
     def fault():

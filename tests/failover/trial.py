@@ -1,8 +1,11 @@
 # SPDX-License-Identifier: MIT
 """trial.py SCENARIO DIRECTORY: runs one scenario under traffic and prints the result as JSON.
 
-Losses and duplicates come from comparing the producer's record with the handlers' ledger, and do
-not depend on what the store reports.
+The "existing" worker starts before the fault and must keep its long-running jobs throughout. The
+"new" worker starts right after the outage and must not take those jobs away.
+
+Losses and duplicates come from comparing the producer's record with the file job_log, in which the
+handlers record every start. They do not depend on what the store reports.
 """
 
 import contextlib
@@ -25,7 +28,9 @@ LONG_JOBS = 2
 # Every second job is delayed. A job that runs at once would hide the loss of its push.
 DELAY_SECONDS = 15
 WARM_UP_SECONDS = 4
-OBSERVATION_SECONDS = 20  # twice the grace period, so that a wrongful rescue has time to happen
+# A new worker waits 10 s before it takes back the jobs of workers whose lease has expired. Observe
+# for twice as long, so that it has time to take a live worker's jobs by mistake.
+OBSERVATION_SECONDS = 20
 MAX_RECOVERY_SECONDS = 5
 MAX_ASYNCHRONOUS_LOSS = 2 * PUSHES_PER_SECOND
 
@@ -59,20 +64,20 @@ class Trial:
         self.directory = directory
         self.dsn, self.cause_fault = scenario.set_up()
         self.producer = Producer(self.dsn)
-        (directory / "ledger").touch()
+        (directory / "job_log").touch()
 
     def start_worker(self, role):
         command = (sys.executable, worker.__file__, self.dsn, self.directory, role)
         return start_process(*command, log=self.directory / f"{role}.log")
 
-    def ledger(self):
-        return [json.loads(line) for line in (self.directory / "ledger").read_text().splitlines()]
+    def job_log(self):
+        return [json.loads(line) for line in (self.directory / "job_log").read_text().splitlines()]
 
     def run(self):
         for number in range(LONG_JOBS):
             self.producer.queue.push("long", number)
-        self.resident = self.start_worker("resident")
-        wait_for("the long jobs to start", lambda: len(self.ledger()) == LONG_JOBS)
+        self.existing_worker = self.start_worker("existing")
+        wait_for("the long jobs to start", lambda: len(self.job_log()) == LONG_JOBS)
         self.producer.start()
         time.sleep(WARM_UP_SECONDS)
 
@@ -80,7 +85,7 @@ class Trial:
         self.cause_fault()
         self.available_at = time.monotonic()
         print(time.strftime("%T"), "the store is available", file=sys.stderr)
-        self.newcomer = self.start_worker("newcomer")
+        self.new_worker = self.start_worker("new")
         time.sleep(OBSERVATION_SECONDS)
         self.stopped_at = time.monotonic()
 
@@ -92,12 +97,12 @@ class Trial:
             wait_for("the queue to drain", lambda: queue.stats(worker.QUEUE).backlog == 0, 45)
         return self.evaluate(queue.stats(worker.QUEUE))
 
-    def recovery_seconds(self, ledger):
-        """The longest time after the outage in which the resident worker started no new job."""
+    def recovery_seconds(self, job_log):
+        """The longest time after the outage in which the existing worker started no new job."""
         starts = sorted(
             entry["time"]
-            for entry in ledger
-            if entry["worker"] == "resident"
+            for entry in job_log
+            if entry["worker"] == "existing"
             and entry["time"] < self.stopped_at
             and self.producer.acknowledged_at.get(entry["number"], 0) > self.available_at
         )
@@ -105,15 +110,15 @@ class Trial:
         return max(later - earlier for earlier, later in itertools.pairwise(times))
 
     def evaluate(self, stats):
-        ledger = self.ledger()
-        runs = Counter(entry["number"] for entry in ledger)
+        job_log = self.job_log()
+        runs = Counter(entry["number"] for entry in job_log)
         lost = len(self.producer.acknowledged_at.keys() - runs.keys())
         duplicated = sum(count > 1 for count in runs.values())
-        recovery = self.recovery_seconds(ledger)
+        recovery = self.recovery_seconds(job_log)
         allowed = 0 if self.scenario.lossless else MAX_ASYNCHRONOUS_LOSS
         checks = {
-            "the resident worker exited": self.resident.poll() is not None,
-            "the new worker failed": self.newcomer.poll() not in (None, 0),
+            "the existing worker exited": self.existing_worker.poll() is not None,
+            "the new worker failed": self.new_worker.poll() not in (None, 0),
             "a live worker lost a running job": any(runs[n] != 1 for n in range(LONG_JOBS)),
             "a rejected push was executed": self.producer.rejected & runs.keys(),
             f"{lost} jobs were lost": lost > allowed,

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""worker.py DSN DIRECTORY resident|newcomer: a worker that records its jobs in a ledger file."""
+"""worker.py DSN DIRECTORY existing|new: a worker that records each start in DIRECTORY/job_log.
+
+trial.py starts the "existing" worker before the fault and the "new" one after it. A "long" job runs
+until DIRECTORY/finish exists.
+"""
 
 import json
 import sys
@@ -10,16 +14,16 @@ from jobqueue import Queue, Worker
 
 QUEUE = "main"
 OPTIONS = {
-    "resident": {"processes": 4},
-    "newcomer": {"processes": 1, "stop_when_empty": True},
+    "existing": {"processes": 4},
+    "new": {"processes": 1, "stop_when_empty": True},
 }
 
 
 def main(dsn, directory, role):
     def handle(job, number):
         entry = {"number": number, "worker": role, "time": time.monotonic()}
-        with open(directory / "ledger", "a") as ledger:
-            ledger.write(json.dumps(entry) + "\n")
+        with open(directory / "job_log", "a") as job_log:
+            job_log.write(json.dumps(entry) + "\n")
         time.sleep(0.02)
         while job.name == "long" and not (directory / "finish").exists():
             time.sleep(0.5)

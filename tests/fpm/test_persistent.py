@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Persistent connections under php-fpm (rule K9)."""
+"""Tests that PHP reuses its connection to the store across php-fpm requests (rule K9)."""
 import contextlib
 import os
 import select
@@ -135,7 +135,7 @@ def test_push_with_a_lost_reply_is_not_repeated(fpm, proxy):
     assert fpm.evaluate(COUNT, DSN=proxy.dsn) == "11"
 
 
-def test_connection_that_waited_is_closed(fpm, proxy):
+def test_connection_is_not_reused_after_waiting_for_a_job(fpm, proxy):
     fpm.evaluate(OPEN + "$queue->wait($queue->push('job', track: true), 1);", DSN=proxy.dsn)
     before = proxy.connections
     push(fpm, proxy.dsn)
