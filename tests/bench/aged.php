@@ -1,7 +1,8 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * The aged store of the store workloads. It is filled through the public API, so it does not depend on any schema.
+ * Compares the speed of single operations on a small store and on an aged one: a store with many old jobs in every
+ * state and many queues. Both are filled through the public API, so this does not depend on any schema.
  */
 use JobQueue\{Job, Queue, Worker};
 
@@ -23,7 +24,7 @@ final class AgedStore
         $this->fill('dead', $dead, fn () => []);
         ini_set('error_log', '/dev/null'); /* the worker logs every dead job */
         (new Worker($this->queue, output: 'quiet', stopWhenEmpty: true, keepDone: self::DAY))
-            ->on('child.started', fn () => $this->queue->ping()) /* or the child connects for each dead job */
+            ->on('child.started', fn () => $this->queue->ping()) /* otherwise the child reconnects for each dead job */
             ->handle('done', fn () => null)
             ->handle('dead', fn (Job $job) => $job->fail('aged'))
             ->run([QUEUE]);

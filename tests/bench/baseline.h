@@ -28,8 +28,9 @@
 #include <time.h>
 #include <unistd.h>
 
-/* BODY is the encoded size of the job that the jobqueue benchmarks push. */
-enum { BODY = 64, ID = 36, BATCH = 100, BULK = 500, PINGS = 200, PING_MS = 20 };
+/* BODY and ID are sizes in bytes; BODY matches the job that the jobqueue benchmarks push. BATCH is
+ * the number of jobs per exchange, and BULK the number per bulk push. */
+enum { BODY = 64, ID = 36, BATCH = 100, BULK = 500, LATENCY_JOBS = 200, LATENCY_INTERVAL_MS = 20 };
 
 typedef struct {
     char id[ID + 1];
@@ -170,24 +171,24 @@ static inline void print_latency(double *latency, int n)
 }
 
 /* The consumer of the latency phase. */
-static inline void wait_for_pings(const char *address)
+static inline void consume_latency_jobs(const char *address)
 {
     static baseline_job out[BATCH];
-    static double latency[PINGS];
+    static double latency[LATENCY_JOBS];
     int count = 0;
 
     baseline->open(address);
     baseline->listen(true);
-    while (count < PINGS)
+    while (count < LATENCY_JOBS)
         for (int n = baseline->await(out); n > 0; n = baseline->exchange(out)) {
             int64_t now = nanoseconds(CLOCK_MONOTONIC), at;
 
-            for (int i = 0; i < n && count < PINGS; i++) {
+            for (int i = 0; i < n && count < LATENCY_JOBS; i++) {
                 memcpy(&at, out[i].body, sizeof(at));
                 latency[count++] = (double)(now - at) / 1e6;
             }
         }
-    print_latency(latency, PINGS);
+    print_latency(latency, LATENCY_JOBS);
     fflush(stdout);
     baseline->close();
     _exit(0);
@@ -195,7 +196,7 @@ static inline void wait_for_pings(const char *address)
 
 static inline void phase_latency(const char *address, int jobs)
 {
-    const struct timespec pause = {0, PING_MS * 1000000};
+    const struct timespec pause = {0, LATENCY_INTERVAL_MS * 1000000};
     int status;
     pid_t pid;
 
@@ -205,11 +206,11 @@ static inline void phase_latency(const char *address, int jobs)
     fflush(stdout);
     pid = fork();
     if (pid == 0)
-        wait_for_pings(address);
+        consume_latency_jobs(address);
     baseline->open(address);
     baseline->listen(false);
     usleep(300000);
-    for (int i = 0; i < PINGS; i++) {
+    for (int i = 0; i < LATENCY_JOBS; i++) {
         push_singly(1);
         nanosleep(&pause, NULL);
     }

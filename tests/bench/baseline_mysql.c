@@ -5,6 +5,10 @@
  * the next with SKIP LOCKED. The second marks those rows as reserved. An idle consumer polls.
  *
  *     baseline_mysql HOST:PORT:USER:DATABASE JOBS PHASE...
+ *
+ * A baseline is a minimal hand-written queue against which the benchmarks compare jobqueue. An
+ * exchange acknowledges (settles) one batch of jobs and reserves the next. The column `nonce`
+ * identifies the reservation, `fence` counts a job's deliveries, and `rank` is its priority.
  */
 #include "baseline.h"
 
@@ -14,7 +18,7 @@ enum { POLL_MS = 5, FLAGS = CLIENT_MULTI_STATEMENTS };
 
 #define INSERT_SQL "INSERT INTO baseline_job(id, queue, rank, at, name, body) VALUES"
 #define PUSH_SQL INSERT_SQL "(?, 1, 9, now(3), 'noop', ?)"
-#define LOOK_SQL                                                                                  \
+#define SELECT_SQL                                                                                \
     "SELECT seq, id, name, body, fence FROM baseline_job FORCE INDEX(ready) WHERE queue = 1 AND " \
     "rank = 9 AND worker = 0 AND seq > %" PRId64 " ORDER BY seq LIMIT %d FOR UPDATE SKIP LOCKED"
 
@@ -106,14 +110,14 @@ static MYSQL_STMT *prepare_push(void)
 static void push(const baseline_job *job)
 {
     static unsigned long id_length = ID, body_length = BODY;
-    static const MYSQL *before;
+    static const MYSQL *last_connection;
     static baseline_job bound;
     MYSQL_BIND bind[2] = {
         {.buffer_type = MYSQL_TYPE_STRING, .buffer = bound.id, .length = &id_length},
         {.buffer_type = MYSQL_TYPE_BLOB, .buffer = bound.body, .length = &body_length}};
 
-    if (before != db) {
-        before = db;
+    if (last_connection != db) {
+        last_connection = db;
         push_as_text(job);
         return;
     }
@@ -185,7 +189,7 @@ static int settle_and_select(baseline_job *out)
         p = put_reserved(stpcpy(p, "DELETE FROM baseline_job WHERE seq IN ("));
         p += sprintf(p, " AND nonce = %" PRIu64 ";", nonce);
     }
-    p += sprintf(p, LOOK_SQL, last_seq, BATCH);
+    p += sprintf(p, SELECT_SQL, last_seq, BATCH);
     run(sql, (size_t)(p - sql));
     next_result("settle");
     if (settled) {

@@ -5,6 +5,10 @@
  * SKIP LOCKED that resumes after the last reserved row. The latency phase uses LISTEN and NOTIFY.
  *
  *     baseline_pgsql CONNINFO JOBS PHASE...
+ *
+ * A baseline is a minimal hand-written queue against which the benchmarks compare jobqueue. An
+ * exchange acknowledges (settles) one batch of jobs and reserves the next. The column `nonce`
+ * identifies the reservation, `fence` counts a job's deliveries, and `rank` is its priority.
  */
 #include "baseline.h"
 
@@ -39,7 +43,7 @@ typedef enum { ST_PUSH, ST_BULK, ST_SETTLE, ST_RESERVE, ST_NOTIFY, ST_COUNT } st
 static const char *const names[] = {"push", "bulk", "settle", "reserve", "notify"};
 
 static PGconn *db;
-static bool prepared[ST_COUNT], used;
+static bool prepared[ST_COUNT], has_pushed;
 static int64_t reserved[BATCH], last_seq;
 static int reserved_count;
 static uint64_t nonce = 1;
@@ -73,7 +77,7 @@ static void open_pgsql(const char *address)
     if (PQstatus(db) != CONNECTION_OK)
         fail("connecting", PQerrorMessage(db));
     memset(prepared, 0, sizeof(prepared));
-    used = false;
+    has_pushed = false;
     reserved_count = 0;
     last_seq = 0;
 }
@@ -92,7 +96,7 @@ static void reset_pgsql(void)
     PQclear(check(PQexec(db, schema), "schema"));
 }
 
-/* Once per connection. */
+/* Prepares the statement unless this connection has already done so. */
 static void prepare_once(statement which)
 {
     static const char *const sql[] = {PUSH_SQL, BULK_SQL, SETTLE_SQL, RESERVE_SQL,
@@ -123,9 +127,9 @@ static void push(const baseline_job *job)
     const char *values[] = {job->id, job->body};
     const int lengths[] = {ID, BODY}, formats[] = {1, 1};
 
-    if (!notifies && !used) {
+    if (!notifies && !has_pushed) {
         PQclear(check(PQexecParams(db, PUSH_SQL, 2, NULL, values, lengths, formats, 1), "push"));
-        used = true;
+        has_pushed = true;
         return;
     }
     prepare_once(ST_PUSH);
@@ -192,8 +196,8 @@ static int64_t read64(const PGresult *rows, int row, int column)
 
 static void send_settle(void)
 {
-    char seqs[ARRAY_HEAD + BATCH * 12], fence[8], *p;
-    const char *values[] = {seqs, fence};
+    char seqs[ARRAY_HEAD + BATCH * 12], nonce_param[8], *p;
+    const char *values[] = {seqs, nonce_param};
     const int formats[] = {1, 1};
     int lengths[] = {0, 8};
 
@@ -201,19 +205,19 @@ static void send_settle(void)
     for (int i = 0; i < reserved_count; i++)
         p = put64(put32(p, 8), (uint64_t)reserved[i]);
     lengths[0] = (int)(p - seqs);
-    put64(fence, nonce);
+    put64(nonce_param, nonce);
     PQsendQueryPrepared(db, "settle", 2, values, lengths, formats, 1);
 }
 
 static void send_reserve(void)
 {
-    char fence[8], limit[4], behind[8];
-    const char *values[] = {fence, limit, behind};
+    char nonce_param[8], limit[4], after_seq[8];
+    const char *values[] = {nonce_param, limit, after_seq};
     const int lengths[] = {8, 4, 8}, formats[] = {1, 1, 1};
 
-    put64(fence, nonce + 1);
+    put64(nonce_param, nonce + 1);
     put32(limit, BATCH);
-    put64(behind, (uint64_t)last_seq);
+    put64(after_seq, (uint64_t)last_seq);
     PQsendQueryPrepared(db, "reserve", 3, values, lengths, formats, 1);
 }
 
@@ -273,12 +277,12 @@ static void listen_pgsql(bool waiting)
 static int await(baseline_job *out)
 {
     struct pollfd pfd = {.fd = PQsocket(db), .events = POLLIN};
-    PGnotify *note;
+    PGnotify *notification;
 
     poll(&pfd, 1, 1000);
     PQconsumeInput(db);
-    while ((note = PQnotifies(db)))
-        PQfreemem(note);
+    while ((notification = PQnotifies(db)))
+        PQfreemem(notification);
     return exchange(out);
 }
 

@@ -5,6 +5,9 @@
  * followed by XREADGROUP.
  *
  *     baseline_redis HOST:PORT JOBS PHASE...
+ *
+ * A baseline is a minimal hand-written queue against which the benchmarks compare jobqueue. An
+ * exchange acknowledges (settles) one batch of jobs and reserves the next.
  */
 #include "baseline.h"
 

@@ -4,6 +4,10 @@
  * exchange is one transaction that deletes each reserved job and runs one UPDATE ... RETURNING.
  *
  *     baseline_sqlite FILE JOBS PHASE...
+ *
+ * A baseline is a minimal hand-written queue against which the benchmarks compare jobqueue. An
+ * exchange acknowledges (settles) one batch of jobs and reserves the next. The column `fence`
+ * counts a job's deliveries, and `rank` is its priority.
  */
 #include "baseline.h"
 

@@ -2,6 +2,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * The base class of the benchmarks, with helpers that start subprocesses and inspect them through /proc and strace.
+ *
+ * The ledger is a file in which the workers record their measurements. To drain a queue is to run
+ * all its jobs. A baseline is a minimal hand-written queue on the same store (baseline.h).
  */
 
 /* A running subprocess. An interactive one has pipes for its standard input and output. */
@@ -53,7 +56,7 @@ final class Subprocess
         $this->await();
     }
 
-    /* Returns the pids of a worker's master, dispatcher and children, in that order. */
+    /* Returns the pids of a worker's master (supervisor), dispatcher (store client) and children, in that order. */
     public function pids(): array
     {
         return [$this->pid, ...Proc::children($this->pid)];

@@ -33,7 +33,7 @@ final class BuildComparison extends Benchmark
         return $this->results();
     }
 
-    /* Throughput pushes into existing tables, alternating between the builds. */
+    /* Measures pushes into existing tables, alternating between the builds. */
     private function pushes(array $builds, string $function, int $n): void
     {
         $dsns = [];

@@ -1,8 +1,11 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * jobqueue:work against queue:work with Laravel's own driver, on the same server and in the same skeleton application.
+ * Compares jobqueue:work with queue:work and Laravel's own driver, on the same server and in the same skeleton application.
  * doc/internals/performance.md describes the rows.
+ *
+ * The queue connection "stock" uses Laravel's driver, and "bridge" uses jobqueue's Laravel
+ * integration.
  */
 final class Laravel extends Benchmark
 {
@@ -24,7 +27,7 @@ final class Laravel extends Benchmark
         return $this->results();
     }
 
-    /* One of the store workloads: the time of a dispatch in a web request. */
+    /* Called by store_workloads.php. Measures the time of a dispatch in a web request. */
     public function dispatchUnderFpm(): array
     {
         $this->install();
@@ -84,9 +87,11 @@ final class Laravel extends Benchmark
             throw new RuntimeException("$command left jobs in the queue");
     }
 
-    /* Throughput while every process is inside a job. Workers start one by one because stock workers contend for SQLite's lock. */
+    /* Measures memory while every process is inside a job. Workers start one by one because stock workers contend for SQLite's lock. */
     private function memory(string $connection, array $commands): void
     {
+        /* Each job writes a line to the file "journal" and then waits until the file "gate"
+         * exists. */
         @unlink($this->ledger = "$this->storage/journal");
         @unlink("$this->storage/gate");
         $this->evaluate("Queue::connection('$connection')->bulk(array_fill(0, " . self::PROCESSES . ", job('a', fn () => wait_for_gate())));");

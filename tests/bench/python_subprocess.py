@@ -45,7 +45,7 @@ def push_many(dsn: str, n: str) -> dict[str, float]:
 
 
 def drain(dsn: str, processes: str, max_jobs: str, ledger: str) -> dict[str, int]:
-    """Each child records its first and last start time and its job count."""
+    """Runs all jobs. Each child appends its first and last start and job count to `ledger`."""
     first = last = count = 0
 
     def noop(job: Job, _payload: Any) -> None:

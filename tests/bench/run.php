@@ -7,6 +7,11 @@
  *     --json, --markdown  select the output format
  *     --quick             uses a tenth of the jobs, to check that the benchmarks work
  *     --against=TREE      compares this build with the one in another source tree
+ *
+ * In TARGETS, to drain is to run all jobs of a queue. A baseline is a minimal hand-written queue on
+ * the same store (baseline.h). A worker consists of a master (supervisor), a dispatcher (store
+ * client) and children that run handlers. An aged store holds many old jobs. Tracked and kept jobs
+ * stay in the store after they complete.
  */
 require __DIR__ . '/benchmark.php';
 require __DIR__ . '/stores.php';
@@ -23,7 +28,7 @@ const GROUPS = ['throughput' => Throughput::class, 'scheduling' => Scheduling::c
 /* name => [class, driver name] */
 const STORES = ['sqlite' => [SqliteStore::class, 'sqlite'], 'redis' => [RedisStore::class, 'redis'],
     'postgres' => [PostgresStore::class, 'pgsql'], 'mariadb' => [MariadbStore::class, 'mysql']];
-/* measurement => [description, unit, baseline measurement, comparison, target or one target per store].
+/* measurement => [description, unit, baseline measurement, comparison, target or one per entry of STORES].
  * A comparison that ends in "ratio" applies to the measurement divided by its baseline. Rows without a target are informational. */
 const TARGETS = [
     'push' => ['single push', '/s', 'baseline_push', '>= ratio', 0.70],

@@ -4,6 +4,8 @@
  * Scheduling workloads: jobs whose duration or size varies. doc/internals/performance.md describes each row.
  *
  * A workload is a list of phases in push order. A phase is [number of jobs, duration in seconds, payload bytes].
+ *
+ * The ledger is a file in which the workers record their measurements.
  */
 final class Scheduling extends Benchmark
 {

@@ -20,6 +20,8 @@ final class StoreWorkloads extends Benchmark
         return $this->results();
     }
 
+    /* PostgreSQL: the time to run all jobs (drain) with and without planner statistics, and with
+     * graphile-worker. */
     private function analyzedDrain(): void
     {
         $jobs = $this->scaled(200_000);
@@ -36,6 +38,8 @@ final class StoreWorkloads extends Benchmark
         $this->store->setAutovacuum(true);
     }
 
+    /* Redis: the cost of keeping completed jobs (the options `track` and `keepDone`), and a
+     * comparison with BullMQ. */
     private function retainedDrain(): void
     {
         $jobs = $this->scaled(100_000);
@@ -54,6 +58,7 @@ final class StoreWorkloads extends Benchmark
                 $this->record($name, $value);
     }
 
+    /* Counts the store commands per job with one mostly idle worker and with 30. */
     private function idleWorkers(): void
     {
         $jobs = $this->scaled(60);
@@ -76,6 +81,7 @@ final class StoreWorkloads extends Benchmark
         $this->store->trackCommands(false);
     }
 
+    /* Compares a small store with one that holds a million old jobs; see aged.php. */
     private function agedStore(): void
     {
         $times = $this->call('compare_aged', $this->fresh('small'), $this->fresh('aged'), $this->scaled(1_000_000));

@@ -3,7 +3,7 @@
  *
  * Usage: subprocess.php FUNCTION DSN ARGUMENT...
  * Calls one of the producers or workers below and prints its result as JSON. The benchmarks start this script so that
- * each measurement has a process of its own. Workers write their observations to a ledger file.
+ * each measurement has a process of its own. Workers write their observations to the file $ledger.
  */
 use JobQueue\{Bytes, Event, Job, Queue, Worker};
 
@@ -80,7 +80,7 @@ function push_delayed(string $dsn, string $n, string $at): array
     return ['pushed' => (int) $n];
 }
 
-/* Each child records its first and last start time and its job count. */
+/* Runs jobs until the queue is empty. Each child records its first and last start time and its job count. */
 function drain(string $dsn, string $processes, string $max, string $ledger, array $options = []): array
 {
     $first = $last = 0;
@@ -116,7 +116,7 @@ function await_workers(string $dsn, string $count): array
 }
 
 /* Marks every waiting job as dead. */
-function bury_all(string $dsn): array
+function fail_all(string $dsn): array
 {
     ini_set('error_log', '/dev/null'); /* the worker logs every dead job */
     return work($dsn, 1, fn (Job $job) => $job->fail('benchmark'), fn () => null, ['stopWhenEmpty' => true]);

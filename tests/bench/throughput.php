@@ -3,6 +3,10 @@
  *
  * Throughput, latency and resource use with trivial jobs. A measurement and its baseline alternate in short
  * repetitions, so that changing load on the machine affects both.
+ *
+ * A baseline is a minimal hand-written queue on the same store (baseline.h). To drain a queue is to
+ * run all its jobs. The ledger is a file in which the workers record their measurements. A worker
+ * consists of a master (supervisor), a dispatcher (store client) and children that run handlers.
  */
 final class Throughput extends Benchmark
 {
@@ -95,7 +99,7 @@ final class Throughput extends Benchmark
         $this->call('push_many', $queues['depth'], $this->scaled(1_000_000));
         $this->call('push_delayed', $queues['depth_delayed'], $this->scaled(1_000_000), time() + 86400);
         $this->call('push_many', $queues['depth_dead'], $this->scaled(100_000));
-        $this->call('bury_all', $queues['depth_dead']);
+        $this->call('fail_all', $queues['depth_dead']);
         foreach ($this->repetitions(30) as $_)
             foreach (['depth_shallow' => $this->fresh('shallow')] + $queues as $name => $dsn) {
                 if ($name !== 'depth')
@@ -220,6 +224,8 @@ final class Throughput extends Benchmark
 
     /* ---- exact counts --------------------------------------------------------------------------- */
 
+    /* Round trips, commits and system calls per job. Subtracting a short run from a long one
+     * removes the startup cost. */
     private function counts(): void
     {
         $few = $this->countDrain(2000);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: MIT
 // drain.js graphile|bullmq DSN JOBS
-// Pushes trivial jobs with another library and drains them with one process. Like Lab::drained(), it measures jobs per
-// second between the first and the last start of a handler.
+// Pushes trivial jobs with another library and drains them with one process. Like Benchmark::timeDrain(), it measures
+// jobs per second between the first and the last start of a handler.
 const [peer, dsn] = process.argv.slice(2);
 const jobs = Number(process.argv[4]);
 const CHUNK = 1000;
