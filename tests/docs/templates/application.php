@@ -1,7 +1,7 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * A small application for the PHP samples: its tables, functions and job classes.
+ * A small application for the PHP samples in the documentation: its tables, functions and job classes.
  */
 use JobQueue\{Job, Queue, Worker};
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A small application for the Python samples: its tables and helper functions."""
+"""A small application for the Python samples in the documentation: its tables and helper functions."""
 import os
 import sqlite3
 from urllib.parse import urlsplit

@@ -1,6 +1,7 @@
 <?php
 // SPDX-License-Identifier: MIT
 // Template for an application's jobqueue.php, which returns its worker.
+// tests/docs/samples.py replaces the SAMPLE line with a code block from the documentation.
 namespace App {
     #[\JobQueue\AsJob('invoice.send')]
     final class SendInvoice

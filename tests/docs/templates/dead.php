@@ -1,6 +1,8 @@
 <?php
 // SPDX-License-Identifier: MIT
 // Template for a sample that needs two dead jobs.
+// tests/docs/samples.py replaces the SAMPLE line with a code block from the documentation.
+// JOBQ_DOCS is the path of this directory.
 use JobQueue\{AsJob, Bytes, DuplicateJob, Event, Job, JobInfo, NotRetryable, Queue, RetryAfter, State, Worker};
 
 require getenv('JOBQ_DOCS') . '/start.php';

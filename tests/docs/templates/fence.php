@@ -1,6 +1,8 @@
 <?php
 // SPDX-License-Identifier: MIT
 // Template for the fencing token sample: a redelivered job, followed by a job with a lower token.
+// tests/docs/samples.py replaces the SAMPLE line with a code block from the documentation.
+// JOBQ_DOCS is the path of this directory.
 use JobQueue\Worker;
 
 require getenv('JOBQ_DOCS') . '/start.php';

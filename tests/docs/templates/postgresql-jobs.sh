@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 # Template for a sample that imports jobs from a PostgreSQL table with psql.
+# tests/docs/samples.py replaces the SAMPLE line with a code block from the documentation.
 # shellcheck shell=bash
 psql() { command psql "$JOBQUEUE_DSN" "$@"; }
 psql -q -c "CREATE DATABASE docs_$$"

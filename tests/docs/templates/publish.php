@@ -1,6 +1,8 @@
 <?php
 // SPDX-License-Identifier: MIT
 // Template for the versioning sample: updates of one record are redelivered, repeated and out of order.
+// tests/docs/samples.py replaces the SAMPLE line with a code block from the documentation.
+// JOBQ_DOCS is the path of this directory.
 use JobQueue\Worker;
 
 require getenv('JOBQ_DOCS') . '/start.php';
@@ -9,7 +11,7 @@ $search = new VersionedService();
 $worker = new Worker($queue, processes: 0, tries: 1, output: "quiet");
 // SAMPLE
 $queue->push("profile.publish", ["id" => 3, "version" => 1]);
-$queue->reserve()->release(0); // the oldest update now has the highest fence
+$queue->reserve()->release(0); // the oldest update now has the highest fencing token (delivery counter)
 foreach ([3, 3, 2] as $version) {
     $queue->push("profile.publish", ["id" => 3, "version" => $version]);
 }

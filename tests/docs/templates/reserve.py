@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
 # Template for a sample that reserves jobs itself. It must complete the jobs pushed here.
+# tests/docs/samples.py replaces the SAMPLE line with a code block from the documentation.
+# JOBQ_DOCS is the path of this directory.
 import asyncio, os, sys
 import jobqueue
 from jobqueue import *

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""sql.py FILE: executes an SQL sample in a new PostgreSQL database with the queue's schema."""
+"""sql.py FILE: executes an SQL sample from the documentation in a new PostgreSQL database."""
 import os
 import sys
 

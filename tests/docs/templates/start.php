@@ -1,7 +1,7 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * Creates the queue and the variables that the PHP samples use. It opens no application database.
+ * Creates the queue and the variables that the PHP samples in the documentation use.
  */
 use JobQueue\{Job, Queue, Worker};
 

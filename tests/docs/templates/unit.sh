@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
-# unit.sh FILE: fails if systemd reports an error in the unit file. Missing programs are ignored.
+# unit.sh FILE: fails if systemd reports an error in a unit file from the documentation.
+# Missing programs are ignored.
 command -v systemd-analyze >/dev/null || { echo "systemd-analyze is not installed"; exit 1; }
 errors=$(systemd-analyze verify "$1" 2>&1 | grep "${1##*/}:[0-9]*: ") || exit 0
 echo "$errors"

@@ -1,5 +1,6 @@
 <?php
 // SPDX-License-Identifier: MIT
+// A fake external service for the documentation samples that fence.php and publish.php test.
 
 final class VersionConflict extends Exception
 {
