@@ -37,7 +37,8 @@ unit_setting() { deploy_file jobqueue-worker.service | sed -n "s/^$1=//p"; }
 # number_after PREFIX FILE: prints the first number that directly follows PREFIX in the file.
 number_after() { grep -om 1 -e "$1[0-9][0-9]*" "$DEPLOY/$2" | head -n 1 | tr -dc 0-9; }
 
-# assert_stop_timeout FILE PREFIX: the stop timeout covers the drain, the grace period and 10 s for a slow store.
+# assert_stop_timeout FILE PREFIX: the stop timeout covers --drain (time for running jobs to finish),
+# --timeout-grace (time for interrupted jobs to end) and 10 s for a slow store.
 assert_stop_timeout() {
     [ "$(number_after "$2" "$1")" -ge $(($(number_after --drain= "$1") + $(number_after --timeout-grace= "$1") + 10)) ]
 }

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 # Follows the getting-started guides on a simulated new account: installs the release packages with the guides' own
 # commands, then runs their samples against that installation.
+# $SHARED is a temporary directory that all tests of this file use.
 load helpers
 
 @test "the getting-started guides work with the release packages" {

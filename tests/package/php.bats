@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 # The PECL package is reproducible and valid, installs offline, and works in a PHP without other extensions.
+# $SHARED is a temporary directory that all tests of this file use.
 load helpers
 
 INSTALLED=$SHARED/ext/jobqueue.so

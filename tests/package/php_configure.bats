@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 # When a build dependency is missing, the PHP extension's configure script fails and names the Debian package.
+# $SHARED is a temporary directory that all tests of this file use.
 load helpers
 
 setup_file() {

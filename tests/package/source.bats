@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 # The source release is reproducible, builds without git in paths that contain spaces, installs, and passes distcheck.
+# $SHARED is a temporary directory that all tests of this file use.
 load helpers
 
 SOURCE="$SHARED/the source"

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 # The Composer package gives an application vendor/bin/jobqueue, which runs its worker and the other commands.
+# $SHARED is a temporary directory that all tests of this file use.
 load ../helpers
 
 export COMPOSER_ALLOW_SUPERUSER=1 COMPOSER_HOME=$SHARED/home COMPOSER_DISABLE_NETWORK=1

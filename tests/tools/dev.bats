@@ -39,7 +39,7 @@ teardown() { [ -e "$BATS_TEST_TMPDIR/dist/existing-release" ]; }
 }
 
 # The test suites may install a client library that the first build did not find.
-@test "./dev watches every optional library of configure.ac" {
+@test "./dev reconfigures when any optional library of configure.ac changes" {
     . "$ROOT/tools/dev/build.sh"
     watched=$(optional_libraries)
     for module in $(sed -n -e 's/^JOBQ_DRIVER(.*\[\(.*\)\], \[.*\])$/\1/p' \

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 # The extensions refuse to run with an older libjobqueue, such as one left in /usr/local/lib.
+# $SHARED is a temporary directory that all tests of this file use.
 load ../helpers
 
 MESSAGE='older: 0\.0\.9 \(.*/libjobqueue\.so\.0\)'
