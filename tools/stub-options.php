@@ -6,7 +6,7 @@
  * doc/reference/configuration.md, which tools/gen-docs generates from the library's option table.
  */
 
-/* Not in the option table, because a guard is not a scalar. */
+/* Not in the option table, because a guard (a condition that the store checks with a push) is not a scalar. */
 const GUARD = ['array|string|null', 'array{0: string, 1?: list<int|float|string|bool|null>}|string|null', 'a statement, or [statement, [parameter, ...]]: the job is stored only if it is true'];
 /* method => [section of configuration.md, parameters that are not library options] */
 const METHODS = [

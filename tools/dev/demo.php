@@ -1,8 +1,8 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * The PHP half of ./dev demo: demo.php push DSN | work DSN LEDGER | remaining DSN. The ledger gets a line for each job
- * that succeeded.
+ * The PHP half of ./dev demo: demo.php push DSN | work DSN LEDGER | remaining DSN. LEDGER is a file that gets a line for
+ * each job that succeeded.
  */
 use JobQueue\{Job, Queue, Worker};
 

@@ -3,7 +3,7 @@
 #
 # In a fresh root file system for each Debian release (bookworm: PHP 8.2, Python 3.11; trixie: PHP 8.4, Python 3.13),
 # it builds and installs the Debian packages, runs the PHP and Python suites against the apt, pecl and pip
-# installations, and builds the source release. This takes tens of minutes, so it is not environment of `./dev test`.
+# installations, and builds the source release. This takes tens of minutes, so it is not part of `./dev test`.
 #
 # "zts" tests thread-safe PHP (tools/dev/zts.sh). "spaces" tests a clone whose path contains spaces. "servers" is
 # described in tools/dev/matrix_servers.sh.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# The steps that ./dev matrix runs inside a fresh root, one function per step. The working directory is a clean source
+# The steps that ./dev matrix runs inside a fresh Debian chroot, one function per step. The working directory is a clean source
 # tree, and the release archives are in ../dist. The JOBQUEUE_TEST_… variables point to servers on the host.
 # shellcheck shell=bash disable=SC2317,SC2164 # called by name; set -e is on
 
@@ -14,6 +14,7 @@ MATRIX_PACKAGES='build-essential debhelper dh-php chrpath autoconf-archive autom
 fails() { if "$@"; then return 1; fi; }
 
 prepare() {
+    # Keep the packages from starting their services.
     printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d
     chmod 755 /usr/sbin/policy-rc.d
     apt-get -qq update
@@ -107,7 +108,7 @@ remove_debs() {
 
 no_extension() { fails php --ri jobqueue >/dev/null 2>&1; }
 
-# phpt_suite [ARGUMENT…]: with the extension that PHP's configuration loads, or the arguments
+# phpt_suite [ARGUMENT…]: runs the PHP tests; php.ini or the arguments must load the extension
 phpt_suite() {
     local run_tests
     run_tests=$(php-config --prefix)/lib/php/$(php-config --phpapi)/build/run-tests.php
