@@ -9,16 +9,17 @@
 #include "driver/pgsql/sql/queries/application.sql.inc"
 #include "util/alloc.h"
 
-/* Encodes bytes as "\x..." in the batch. The result has no bytes if `bytes` is absent or allocation
- * fails. */
-static jobq_param encode_hex(jobq_batch *out, jobq_slice bytes)
+/* Encodes bytes as "\x..." in the batch. An absent slice becomes NULL. Sets *out_of_memory if the
+ * allocation fails. */
+static jobq_param encode_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_memory)
 {
     static const char digits[] = "0123456789abcdef";
     const unsigned char *from = bytes.p;
     char *to = bytes.p ? jobq_batch_alloc(out, bytes.n * 2 + 3) : NULL;
 
+    *out_of_memory |= bytes.p && !to;
     if (!to)
-        return (jobq_param){.type = bytes.p ? JOBQ_PARAM_TEXT : JOBQ_PARAM_NULL};
+        return (jobq_param){.type = JOBQ_PARAM_NULL};
     to[0] = '\\';
     to[1] = 'x';
     for (size_t i = 0; i < bytes.n; i++) {
@@ -43,6 +44,7 @@ static int build_push(pgsql_store *store, jobq_tx_params *params)
 {
     const jobq_push *item = params->push;
     const int64_t max_wait_ms = jobq__pgsql_max_wait(item);
+    bool out_of_memory = false;
     const jobq_param values[] = {
         jobq__tx_conflict_id(item),
         jobq__sql_string(item->id),
@@ -51,21 +53,24 @@ static int build_push(pgsql_store *store, jobq_tx_params *params)
         jobq__sql_integer(item->version),
         jobq__sql_integer(item->priority),
         jobq__sql_integer(jobq__pgsql_encode_due(item)),
-        encode_hex(params->out, item->unique),
-        encode_hex(params->out, item->header),
-        encode_hex(params->out, item->body),
+        encode_hex(params->out, item->unique, &out_of_memory),
+        encode_hex(params->out, item->header, &out_of_memory),
+        encode_hex(params->out, item->body, &out_of_memory),
         max_wait_ms >= 0 ? jobq__sql_integer(max_wait_ms) : (jobq_param){.type = JOBQ_PARAM_NULL},
         jobq__sql_integer(item->idempotent),
     };
 
     if (item->guard)
         return jobq__sql_tx_guard_error("postgresql");
+    if (out_of_memory)
+        return jobq__error_nomem();
     return build_statement(store, params, SQL_TX_PUSH, values, sizeof(values) / sizeof(values[0]));
 }
 
 static int build_done(pgsql_store *store, jobq_tx_params *params)
 {
     const jobq_settlement *done = params->done;
+    bool out_of_memory = false;
     const jobq_param values[] = {
         jobq__sql_string(done->id),
         jobq__sql_string(params->worker),
@@ -73,10 +78,12 @@ static int build_done(pgsql_store *store, jobq_tx_params *params)
         jobq__sql_integer(jobq__sql_token_nonce(done->token)),
         jobq__sql_integer(done->keep_ms > 0 ? done->keep_ms : 0),
         jobq__sql_integer(done->keep_tombstone),
-        encode_hex(params->out, done->stored_result),
-        encode_hex(params->out, done->history),
+        encode_hex(params->out, done->stored_result, &out_of_memory),
+        encode_hex(params->out, done->history, &out_of_memory),
     };
 
+    if (out_of_memory)
+        return jobq__error_nomem();
     return build_statement(store, params, SQL_TX_DONE, values, sizeof(values) / sizeof(values[0]));
 }
 
