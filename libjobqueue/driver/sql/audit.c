@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pages through the phases of an audit and collects the inconsistent jobs.
+ * Pages through an audit, which checks that each job of a queue is in exactly one state, and
+ * collects the inconsistent jobs (orphans). Each phase of the audit reads one table. The SQL
+ * drivers share this code and supply the queries.
  */
 #include <string.h>
 
@@ -9,7 +11,8 @@
 #include "driver/sql/sql.h"
 #include "util/error.h"
 
-/* A cursor has only three parts, so the first one is phase * PHASE_STEP + rank + 1. */
+/* A cursor has only three parts, so the phase and the rank share the first one: phase * PHASE_STEP
+ * + rank + 1. */
 enum { PHASE_STEP = 100 };
 
 static const jobq__sql_sort_key phase_start = {-1, -1, -1};

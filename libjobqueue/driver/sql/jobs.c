@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts rows to job records, and pages through listings.
+ * Converts result rows to job records, and pages through job listings. The SQL drivers share this
+ * code and supply the queries; sql.h documents each function. A job's rank is 9 minus its priority,
+ * and its fence is a number that grows with each delivery.
  */
 #include "driver/cursor.h"
 #include "driver/sql/sql.h"

@@ -3,7 +3,7 @@
  * Code shared by the SQLite, PostgreSQL and MySQL drivers. The drivers have different schemas and
  * therefore different SQL, but their administrative queries return the same columns. A driver runs
  * its own query, wraps the result in a jobq__sql_rows, and passes it to one of the readers below.
- * Pushing, reserving and settling stay in each driver.
+ * Pushing, reserving and acknowledging jobs stay in each driver.
  *
  * Each reader lists the columns that it expects, in order. NULL is read as 0 or as an absent slice.
  * Times are milliseconds since 1970 on the store's clock. Unless stated otherwise, a function
@@ -22,7 +22,8 @@ enum { JOBQ__SQL_PUSH_STORED, JOBQ__SQL_PUSH_CONFLICT, JOBQ__SQL_PUSH_REPLACED }
 
 /* ---- lease tokens ---------------------------------------------------------------------------- */
 
-/* `seq` is the job's primary key. `nonce` is a random number chosen for each reservation. */
+/* A lease token identifies one reservation of a job. `seq` is the job's primary key. `fence` grows
+ * with each delivery of the job. `nonce` is a random number chosen for each reservation. */
 static inline jobq_lease_token jobq__sql_token(int64_t seq, int64_t fence, int64_t nonce)
 {
     return (jobq_lease_token){{(uint64_t)seq, (uint64_t)fence, (uint64_t)nonce}};
@@ -56,8 +57,9 @@ struct jobq__sql_rows {
 /* ---- jobs.c ---------------------------------------------------------------------------------- */
 
 /* Reads these columns of the current row, starting at `first_column`: deliveries, failures,
- * crashes, releases, stalls, exceptions, snoozes, snoozed_since, fence, enqueued_at,
- * deadline_base. */
+ * crashes, releases, stalls, exceptions, snoozes, snoozed_since, fence, enqueued_at, deadline_base.
+ * A stall is a delivery whose lease expired before the job started. A snooze postpones a job for
+ * which the worker has no handler. */
 enum { JOBQ__SQL_COUNTER_COLUMNS = 11 };
 void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_record *job);
 
@@ -83,7 +85,8 @@ int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
 /* Reads a worker's reservations. Columns: id, queue, seq, fence, nonce, cancel. */
 int jobq__sql_read_reserved_jobs(jobq__sql_rows *rows, jobq_batch *out);
 
-/* Lets a failed exchange remove the jobs that it added to its batch, which may be NULL. */
+/* A saved position in a batch. A failed exchange (the call that acknowledges finished jobs and
+ * reserves new ones) uses it to remove the jobs that it added. The batch may be NULL. */
 typedef struct {
     jobq_record *last;
     size_t count;
@@ -104,11 +107,12 @@ int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out);
 int jobq__sql_read_workers(jobq__sql_rows *rows, jobq_batch *out);
 
 /* One row per active pause, or one row with a NULL queue if there is none. The empty queue name
- * means all queues. Columns: now, control_version, generation, queue, until. */
+ * means all queues. Columns: now, control_version, generation, queue, until. The control version
+ * counts pauses, restarts and cancel requests; the generation counts only restarts. */
 int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control);
 
-/* Metrics are stored as numbered slots per queue and minute (see driver/output.h). Returns the
- * value of a slot, or 0 if the slot is not in use. */
+/* Each queue and minute has one numbered slot per counter and histogram bucket (see
+ * driver/output.h). Returns the value of a slot, or 0 if the slot is not in use. */
 enum { JOBQ__SQL_METRIC_SLOTS = 16 + JOBQ_METRIC_BUCKETS };
 int64_t jobq__sql_metric_slot(const jobq_metrics_record *metrics, int slot);
 /* The rows must be sorted by minute. Columns: minute, slot, value. Does not set params->now_ms. */
@@ -116,8 +120,8 @@ int jobq__sql_read_metrics(jobq__sql_rows *rows, jobq_read_metrics_params *param
 
 /* ---- audit.c --------------------------------------------------------------------------------- */
 
-/* An audit has one phase per table. Phase 0 checks the jobs; later phases check the entries of the
- * tables that index them. */
+/* An audit checks that each job is in exactly one state. It has one phase per table. Phase 0 checks
+ * the jobs; later phases check the entries of the tables that index them. */
 typedef struct {
     jobq_audit *params;
     int phase;
@@ -131,7 +135,8 @@ typedef struct {
 int jobq__sql_audit_page(jobq_audit *params, int phase_count,
                          int (*scan)(void *store, jobq__sql_audit *audit), void *store);
 /* Columns: the three parts of the sort key, id (NULL for an entry without a job), is_valid,
- * state_mask (1 << state for each state that the job is in), is_ownerless. */
+ * state_mask (1 << state for each state that the job is in), is_ownerless (the job is reserved by a
+ * worker that has no record). */
 int jobq__sql_read_audit(jobq__sql_rows *rows, jobq__sql_audit *audit);
 
 /* ---- statement.c: SQL from and for the application ------------------------------------------- */
@@ -152,10 +157,12 @@ static inline jobq_param jobq__sql_blob(jobq_slice value)
     return (jobq_param){.type = value.p ? JOBQ_PARAM_BYTES : JOBQ_PARAM_NULL, .bytes = value};
 }
 
-/* Whether a guard's result lets the push proceed: it is not NULL, zero or empty. */
+/* Whether the result of a guard (a query that is the condition of a push) lets the push proceed: it
+ * is not NULL, zero or empty. */
 bool jobq__sql_is_true(const jobq_param *value);
 
-/* The kinds of application statement, as named in error messages. */
+/* The kinds of application statement, as named in error messages. A fenced statement is executed
+ * only while the worker still owns its job. */
 #define JOBQ__SQL_GUARD "guard"
 #define JOBQ__SQL_FENCED "fenced statement"
 

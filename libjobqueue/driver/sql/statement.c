@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Truth values and error messages for the application's SQL: push guards and fenced statements.
+ * Truth values and error messages for SQL that the application supplies. A guard is a query that
+ * must be true for a push to proceed. A fenced statement is executed only while the worker still
+ * owns its job.
  */
 #include <stdarg.h>
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts rows to queue names, counts, worker records, pauses and metrics.
+ * Converts result rows to queue names, job counts, worker records, pauses and metrics. The SQL
+ * drivers share this code and supply the queries; sql.h documents each function. A metric slot is
+ * the number under which a counter or histogram bucket is stored.
  */
 #include "driver/output.h"
 #include "driver/sql/sql.h"
@@ -74,6 +76,7 @@ int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
         control->now_ms = rows->integer(rows, NOW);
         control->control_version = rows->integer(rows, CONTROL_VERSION);
         control->generation = rows->integer(rows, GENERATION);
+        /* A NULL name means that nothing is paused, and an empty one that all queues are. */
         if (!pause->queue.p)
             continue;
         if (pause->queue.n == 0)
