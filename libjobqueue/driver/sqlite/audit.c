@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Checks that every job is in exactly one state, and repairs entries that would block a queue. Each
- * job is checked by a single statement and thus in one snapshot.
+ * job is checked by a single statement and thus in one snapshot. An entry is a job's row in one of
+ * the tables that record its state: ready, rescued (ready again after its worker's lease expired),
+ * delayed or reserved.
  */
 #include "driver/sqlite/sql/queries/audit.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -34,8 +36,8 @@ int jobq__sqlite_audit(void *store, jobq_audit *params)
     return jobq__sqlite_leave(store, jobq__sql_audit_page(params, PHASE_COUNT, scan_phase, store));
 }
 
-/* Reserving a surplus entry violates the primary key of jobqueue_reserved, which would block the
- * rest of the queue. */
+/* Deletes entries that are duplicates or no longer match their job. Reserving such an entry
+ * violates the primary key of jobqueue_reserved, which would block the rest of the queue. */
 static int repair_queue(sqlite_store *store, jobq_slice name)
 {
     int64_t queue;

@@ -32,8 +32,8 @@ int jobq__sqlite_capacity(void *store, jobq_capacity_params *params)
                         : jobq__sqlite_leave_transaction(store, rc, false);
 }
 
-/* jobqueue_queue.remaining is a lower bound, so the jobs are counted only when it reaches 0. The
- * count excludes the new job, which is not scheduled yet. */
+/* jobqueue_queue.remaining is a lower bound of the free capacity, so the jobs are counted only when
+ * it reaches 0. The count excludes the new job, which is not in the ready or delayed table yet. */
 int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue)
 {
     enum { CAPACITY, REMAINING, COLUMNS };

@@ -157,7 +157,7 @@ static int enable_wal(sqlite_store *store)
 }
 
 /* Replaces SQLite's automatic checkpoint. Pushes and reservations use a higher threshold, so the
- * cost normally falls on a worker's settlements. */
+ * cost normally falls on the transactions in which a worker acknowledges jobs. */
 static int checkpoint(void *payload, sqlite3 *db, const char *name, int frames)
 {
     const sqlite_store *store = payload;
@@ -223,6 +223,7 @@ static int connect_store(sqlite_store *store, bool for_schema)
     return rc;
 }
 
+/* `for_schema` is set for an explicit migration, which may create the file and the tables. */
 static int enter(sqlite_store *store, bool for_schema)
 {
     int rc = 0;
@@ -293,8 +294,9 @@ int jobq__sqlite_now(void *store, int64_t *now_ms_out)
     return jobq__sqlite_leave(store, rc);
 }
 
-/* Frameworks reset their database by truncating the file (Laravel's migrate:fresh). That fails if
- * an idle connection keeps the WAL open, so only a file without other tables stays open. */
+/* Returns whether the connection may stay open between web requests. Frameworks reset their
+ * database by truncating the file (Laravel's migrate:fresh). That fails if an idle connection keeps
+ * the WAL open, so only a file without other tables stays open. */
 bool jobq__sqlite_can_persist(void *handle)
 {
     sqlite_store *store = handle;

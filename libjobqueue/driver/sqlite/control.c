@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pausing, restarting, cancelling and clearing. Changes that concern workers increment the control
- * version, which each worker compares with the last one it saw.
+ * Pausing, restarting, cancelling and clearing. Changes that concern workers increment a counter,
+ * the control version, which each worker compares with the last value it saw. A restart also
+ * increments the generation, which makes the running workers restart.
  */
 #include "driver/sqlite/sql/queries/control.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -74,6 +75,7 @@ static int cancel(sqlite_store *store, jobq_cancel_params *params)
         return rc;
     if (!job[IS_RESERVED])
         return cancel_waiting(store, params, job[SEQ]);
+    /* The job is reserved, so only its worker can stop it. */
     params->result = JOBQ_EEXISTS;
     rc = jobq__sqlite_execute(store, SQL_REQUEST_CANCEL, ARGS(INTEGER(job[SEQ]), INTEGER(request)));
     return rc ? rc : jobq__sqlite_execute(store, SQL_INCREMENT_CONTROL_VERSION, NO_ARGS);

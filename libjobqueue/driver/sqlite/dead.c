@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries or deletes dead jobs.
+ * Retries or deletes dead jobs. The result for a job is JOBQ_ELIMIT if its retention has ended, and
+ * JOBQ_EEXISTS if another job now owns its unique key.
  */
 #include "driver/sqlite/sql/queries/dead.sql.inc"
 #include "driver/sqlite/sqlite.h"

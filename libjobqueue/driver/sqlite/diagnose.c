@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Read-only checks for `doctor`: file system, permissions, settings, schema and integrity.
+ * Read-only checks for `jobqueue doctor`: file system, permissions, settings, schema and integrity.
  */
 #include <errno.h>
 #include <inttypes.h>
@@ -18,7 +18,7 @@ enum {
     WAL_LARGE_MB = 64, /* equals journal_size_limit; a larger WAL means blocked checkpoints */
     FREELIST_LARGE_MB = 64,
     INTEGRITY_CHECK_US = 2000000, /* time limit of the integrity check */
-    DEADLINE_CHECK_STEPS = 10000,
+    DEADLINE_CHECK_STEPS = 10000, /* SQLite instructions between checks of that limit */
     ADVICE_MAX = 400
 };
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settles one batch (settle.c) and reserves the next (reserve.c) in a single transaction.
+ * The exchange: one transaction that records the outcomes of a worker's finished jobs (settle.c),
+ * stores the list of its running jobs, and reserves its next jobs (reserve.c).
  */
 #include "driver/sqlite/sqlite.h"
 
@@ -53,7 +54,8 @@ static int try_exchange(sqlite_store *store, jobq_exchange *exchange, bool *noti
     return rc;
 }
 
-/* A job with more than one index entry violates the primary key of jobqueue_reserved. */
+/* A job with more than one row in jobqueue_ready and jobqueue_rescued violates the primary key of
+ * jobqueue_reserved. */
 static bool is_duplicate_entry(const jobq_exchange *exchange, int rc)
 {
     struct jobq_error error;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Steps that several operations share: looking up a queue's id, adding and removing a job's index
- * entry, appending to its history, and deleting it.
+ * entry, appending to its history, and deleting it. A job's index entry is its row in
+ * jobqueue_ready, jobqueue_rescued or jobqueue_delayed. `seq` is the job's primary key.
  */
 #include <string.h>
 
@@ -95,8 +96,8 @@ int jobq__sqlite_release_key(sqlite_store *store, int64_t seq)
     return jobq__sqlite_execute(store, SQL_RELEASE_KEY, ARGS(INTEGER(seq)));
 }
 
-/* Most jobs have no unique key and no details, and need one statement. Delete triggers for the
- * others would reduce the throughput of all jobs by a fifth. */
+/* Most jobs have no unique key and no details (error, history or result), and need one statement.
+ * Delete triggers for the others would reduce the throughput of all jobs by a fifth. */
 int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq)
 {
     static const char *const statements[] = {SQL_RELEASE_KEY,    SQL_DELETE_ERROR,

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Worker records. Leases use the boot clock, which never jumps and includes time spent suspended. A
- * record from an earlier boot counts as expired.
+ * Worker records and their leases. A worker renews its lease with a heartbeat. If the lease
+ * expires, maintenance rescues the worker's jobs, that is, makes them ready again. Leases use the
+ * boot clock, which never jumps and includes time spent suspended. A record from an earlier boot
+ * counts as expired.
  */
 #include "driver/sqlite/sql/queries/lease.sql.inc"
 #include "driver/sqlite/sqlite.h"

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintenance in bounded batches: promotes due jobs, rescues the jobs of expired workers and purges
- * expired jobs. It takes the write lock only if there is work to do.
+ * Maintenance in bounded batches: makes due jobs ready (promotion), makes the jobs of workers whose
+ * lease has expired ready again (rescue), and deletes jobs whose retention has ended. It takes the
+ * write lock only if there is work to do.
  */
 #include "driver/sqlite/sql/queries/maintain.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -109,7 +110,8 @@ static int rescue_job(sqlite_store *store, jobq_maintenance *params, int64_t seq
     return rc ? rc : jobq__sqlite_schedule(store, seq, ENTRY_RESCUED);
 }
 
-/* A worker that had no jobs is deleted. Any other one is marked as rescued. */
+/* Rescues a worker's jobs. Its record is deleted if it had none, and is otherwise marked as
+ * rescued, so that the worker learns of the loss if it returns. */
 static int rescue_worker_jobs(sqlite_store *store, jobq_maintenance *params,
                               const expired_worker *worker)
 {
@@ -228,15 +230,16 @@ int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t exce
     return 0;
 }
 
-/* While rescues are suspended (slow_lock.c), expired workers are not due. */
+/* Sets when maintenance has work next. Expired leases do not count while rescues are suspended
+ * after a long wait for the write lock (slow_lock.c). */
 static int set_next_due(sqlite_store *store, jobq_maintenance *params)
 {
-    const int64_t grace_ms = params->allow_rescue ? jobq__sqlite_rescue_grace_ms(store) : 0;
-    const int rc = jobq__sqlite_next_due(store, params->allow_rescue && grace_ms == 0, 0,
+    const int64_t suspended_ms = params->allow_rescue ? jobq__sqlite_rescue_grace_ms(store) : 0;
+    const int rc = jobq__sqlite_next_due(store, params->allow_rescue && suspended_ms == 0, 0,
                                          params->now_ms, &params->next_due_ms);
 
-    if (rc == 0 && grace_ms)
-        params->next_due_ms = earlier_of(params->next_due_ms, params->now_ms + grace_ms);
+    if (rc == 0 && suspended_ms)
+        params->next_due_ms = earlier_of(params->next_due_ms, params->now_ms + suspended_ms);
     return rc;
 }
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Per-minute metrics, stored as one row per nonzero value.
+ * Per-minute metrics of each queue, stored as one row per nonzero value. A row's slot is the number
+ * of the counter or histogram bucket.
  */
 #include "driver/sqlite/sql/queries/stats.sql.inc"
 #include "driver/sqlite/sqlite.h"

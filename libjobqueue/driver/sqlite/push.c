@@ -2,6 +2,10 @@
  *
  * Pushes jobs in one transaction per call. Unique indexes detect conflicts. The lookups that
  * distinguish a duplicate id from a key conflict run only after an insert fails.
+ *
+ * A waiting job has a row in jobqueue_job and an index entry in jobqueue_ready or jobqueue_delayed.
+ * A guard is the application's query that must be true for a push to proceed. A failure-hook job
+ * runs the application's `failed` callback for a dead job.
  */
 #include "driver/sqlite/sql/queries/push.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -10,7 +14,8 @@
 
 enum { ID_UNUSED, ID_IN_USE, ID_FREED };
 
-/* Deletes an expired job with this id, so that reuse of the id does not depend on maintenance. */
+/* Returns an ID_ value or an error. Deletes a job with this id whose retention has ended, so that
+ * reuse of the id does not depend on maintenance. */
 static int check_id(sqlite_store *store, jobq_slice id, int64_t now_ms)
 {
     enum { SEQ, IS_EXPIRED, COLUMNS };
@@ -143,8 +148,8 @@ static int64_t due_time(const jobq_push *item, int64_t now_ms)
     return item->delay_ms > 0 ? now_ms + item->delay_ms : now_ms;
 }
 
-/* A duplicate id takes precedence over the guard. Pending entries are flushed first, because the
- * guard may query the state of earlier jobs in the batch. */
+/* Returns 1 if the insert should proceed. A duplicate id takes precedence over the guard. Pending
+ * entries are flushed first, because the guard may query the state of earlier jobs in the batch. */
 static int evaluate_guard(sqlite_store *store, jobq_push *item, int64_t now_ms,
                           entry_range *pending)
 {

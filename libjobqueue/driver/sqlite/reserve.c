@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reserves jobs by merging the first entries of jobqueue_ready and jobqueue_rescued. It always
- * takes a prefix of each table, so that two statements can move all of a table's entries.
+ * Reserves jobs for a worker by merging the first entries of two sorted tables: jobqueue_ready, and
+ * jobqueue_rescued for jobs recovered from workers whose lease expired. It always takes a prefix of
+ * each table, so one INSERT and one DELETE move that table's entries to jobqueue_reserved.
  */
 #include "driver/sqlite/sql/queries/reserve.sql.inc"
 #include "driver/sqlite/sqlite.h"
 #include "util/rng.h"
 
-/* The columns of select_ready and select_rescued. The first three are the sort key. */
+/* The columns of select_ready and select_rescued. The first three are the sort key. `rank` is 9
+ * minus the priority, and `seq` is the job's primary key. */
 enum {
     COLUMN_RANK,
     COLUMN_AVAILABLE_AT,
@@ -35,7 +37,7 @@ typedef struct {
     sqlite_store *store;
     const jobq_exchange *exchange;
     sqlite_worker *worker; /* its record is created or renewed only if a job is reserved */
-    int64_t nonce;
+    int64_t nonce;         /* random; the worker must present it to acknowledge these jobs */
     size_t count, bytes, rescued_count; /* reserved so far */
 } reservation;
 
@@ -110,7 +112,8 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
     job->was_rescued = scan->is_rescued;
     job->cancel = (uint8_t)sqlite3_column_int(stmt, COLUMN_CANCEL);
     jobq__sql_read_counters(&counters.base, COLUMN_COUNTERS, job);
-    /* The row does not include the current delivery until the job is settled. */
+    /* The stored delivery count and fence (a delivery number that is never reset) are incremented
+     * only when the reservation ends. */
     job->counters.deliveries++;
     job->fence++;
     job->token = jobq__sql_token(scan->last.seq, job->fence, state->nonce);

@@ -85,10 +85,11 @@ int jobq__sqlite_check_schema(sqlite_store *store)
 
 enum { STATISTICS_INTERVAL_US = 5000000, STATISTICS_LOCK_TIMEOUT_US = 50000 };
 
-/* The tables grow from empty to millions of rows within seconds. With statistics from an
- * application's ANALYZE, SQLite then scans tables that it believes to be tiny, even for a lookup by
- * primary key. Without statistics it always uses the indexes. A connection loads statistics
- * together with the schema, so they matter only after connecting and after a schema change. */
+/* Deletes the planner statistics of the queue's tables. The tables grow from empty to millions of
+ * rows within seconds. With statistics from an application's ANALYZE, SQLite then scans tables that
+ * it believes to be tiny, even for a lookup by primary key. Without statistics it always uses the
+ * indexes. A connection loads statistics together with the schema, so they matter only after
+ * connecting and after a schema change. */
 void jobq__sqlite_discard_statistics(sqlite_store *store)
 {
     const int64_t now_us = jobq__clock_mono_us(), deadline_us = store->deadline_us;

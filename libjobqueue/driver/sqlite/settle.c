@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settlements. Each one first deletes the reservation that matches its lease token, and changes the
- * job only if that succeeds.
+ * Applies settlements, the outcomes that a worker reports for its reserved jobs: done, retry,
+ * requeue (return to the old position) or dead. Each first deletes the reservation that matches its
+ * lease token, and changes the job only if that succeeds. A lease token identifies one reservation
+ * by the job's primary key (seq) and a random number (nonce).
  */
 #include "driver/sqlite/sql/queries/settle.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -11,6 +13,7 @@
         INTEGER((counters).stalls), INTEGER((counters).exceptions), INTEGER((counters).snoozes), \
         INTEGER((counters).snoozed_since_ms)
 
+/* A job's details are its error, history and result, which have their own tables. */
 static bool adds_detail(const jobq_settlement *settlement)
 {
     return settlement->error.p || settlement->history.p || settlement->stored_result.p;
@@ -30,6 +33,8 @@ static int store_details(sqlite_store *store, const jobq_settlement *settlement,
     return rc ? rc : jobq__sqlite_add_history(store, seq, settlement->history);
 }
 
+/* Deletes the job, or keeps it as done for keep_ms. A tombstone is a done job without its body,
+ * which is kept only to detect a repeated push of its id. */
 static int complete(sqlite_store *store, const jobq_settlement *settlement, int64_t seq,
                     int64_t now_ms)
 {
@@ -75,7 +80,8 @@ static int bury(sqlite_store *store, const jobq_settlement *settlement, int64_t 
                                      INTEGER(settlement->reason), INTEGER(settlement->keep_ms)));
 }
 
-/* Applies JOBQ_OP_FREE_KEY or JOBQ_OP_PROGRESS, which leave the job reserved. */
+/* Applies JOBQ_OP_FREE_KEY (release the unique key) or JOBQ_OP_PROGRESS, which leave the job
+ * reserved. */
 static int update_reserved(sqlite_store *store, jobq_settlement *settlement, int64_t seq,
                            sqlite_args reservation)
 {

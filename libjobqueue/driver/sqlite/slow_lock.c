@@ -2,8 +2,9 @@
  *
  * Protects leases when the write lock is held for a long time, for example by a stopped process or
  * because of a slow disk. No worker can renew meanwhile, and the first to get the lock afterwards
- * would rescue the jobs of healthy workers. A connection that detects such a delay therefore
- * extends the leases that were valid when it began, long enough for their owners to renew.
+ * would treat healthy workers as dead and make their jobs ready again (a rescue). A connection that
+ * detects such a delay therefore extends the leases that were valid when it began, long enough for
+ * their owners to renew.
  */
 #include "driver/sqlite/sql/queries/lease.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -25,7 +26,8 @@ static int extend_leases(sqlite_store *store, int64_t locked_us)
         ARGS(BOOT_AND_UPTIME(store), INTEGER(locked_us / 1000), INTEGER(RENEWALS_PER_LEASE)));
 }
 
-/* The next transaction then measures its wait from the first attempt. */
+/* Records when the first failed attempt to get the lock began, so that the next successful
+ * transaction measures its wait from that time. */
 void jobq__sqlite_record_lock_timeout(sqlite_store *store, int64_t requested_us)
 {
     if (store->lock_requested_us == 0)

@@ -2,6 +2,10 @@
  *
  * Internals of the SQLite driver. sql/schema.sql describes the tables. The SQL_* macros are the
  * named queries and constants in sql/queries/.
+ *
+ * An exchange is one transaction that settles jobs (records their outcomes) and reserves new ones.
+ * To rescue a job is to make it ready again after its worker's lease has expired. `seq` is a job's
+ * primary key. The control version counts pauses, restarts and cancel requests.
  */
 #ifndef JOBQ_DRIVER_SQLITE_H
 #define JOBQ_DRIVER_SQLITE_H
@@ -14,7 +18,8 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-/* STATEMENT_SLOTS is a prime, and more than twice the number of queries. */
+/* STATEMENT_SLOTS, the size of a hash table, is a prime and more than twice the number of
+ * queries. */
 enum { STATEMENT_SLOTS = 251, CACHED_QUEUES = 32 };
 
 typedef struct {
@@ -204,14 +209,16 @@ int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq); /* it must have n
 /* push.c. Inserts the job's row without scheduling it. Returns 1, or 0 on a unique violation. */
 int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t queue,
                             int64_t due_ms, int64_t now_ms, int key_state);
-/* push.c. Inserts a failure-hook job in the current transaction. Does nothing for NULL. */
+/* push.c. Inserts the job that runs a dead job's `failed` callback, in the current transaction.
+ * Does nothing for NULL. */
 int jobq__sqlite_add_failure_hook(sqlite_store *store, const jobq_push *hook, int64_t now_ms);
 /* unique.c. Resolves a key conflict for JOBQ_DUPLICATE_REPLACE and sets the item's output. */
 int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms);
 /* capacity.c. Takes one unit of the queue's capacity. Returns 1, or 0 if the queue is full. */
 int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue);
-/* user_statement.c. Returns 1 if the guard is true, or 0 if it is false. */
+/* user_statement.c. Runs the query that is the condition of a push. Returns 1 for true, 0 for
+ * false. */
 int jobq__sqlite_evaluate_guard(sqlite_store *store, const jobq_statement *guard);
 
 /* lease.c */
@@ -223,6 +230,7 @@ int jobq__sqlite_find_worker(sqlite_store *store, jobq_slice id, sqlite_worker *
 /* Creates the worker's record, or restarts an expired lease. A reservation needs a live record. */
 int jobq__sqlite_ensure_worker(sqlite_store *store, jobq_slice id, int64_t lease_ms,
                                sqlite_worker *worker);
+/* Stores the exchange's list of running jobs, which count as crashed if the lease expires. */
 int jobq__sqlite_store_running(sqlite_store *store, const sqlite_worker *worker,
                                jobq_exchange *exchange);
 

@@ -11,16 +11,16 @@
 static sqlite3_stmt *prepare(sqlite_store *store, const char *sql)
 {
     size_t index = (uintptr_t)sql % STATEMENT_SLOTS;
-    sqlite_statement *slot;
+    sqlite_statement *cached;
 
     while (store->statements[index].sql && store->statements[index].sql != sql)
         index = (index + 1) % STATEMENT_SLOTS;
-    slot = &store->statements[index];
-    slot->sql = sql;
-    if (!slot->stmt && sqlite3_prepare_v3(store->db, sql, -1, SQLITE_PREPARE_PERSISTENT,
-                                          &slot->stmt, NULL) != SQLITE_OK)
+    cached = &store->statements[index];
+    cached->sql = sql;
+    if (!cached->stmt && sqlite3_prepare_v3(store->db, sql, -1, SQLITE_PREPARE_PERSISTENT,
+                                            &cached->stmt, NULL) != SQLITE_OK)
         jobq__sqlite_error(store, "preparing a statement");
-    return slot->stmt;
+    return cached->stmt;
 }
 
 void jobq__sqlite_finalize_statements(sqlite_store *store)

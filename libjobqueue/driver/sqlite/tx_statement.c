@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the statements that push or complete a job in the application's own transaction.
+ * Builds the statements that push or complete a job in the application's own transaction. The
+ * application executes them on its own connection. sql/queries/application.sql has their text and
+ * the order of their parameters.
  */
 #include "driver/output.h"
 #include "driver/retention_flags.h"

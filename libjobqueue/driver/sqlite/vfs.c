@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * A VFS that is safe beside another copy of SQLite in the same process, such as the one in a
- * statically linked interpreter.
+ * A VFS (SQLite's file access layer) that is safe beside another copy of SQLite in the same
+ * process, such as the one in a statically linked interpreter.
  *
  * The default VFS uses POSIX locks, so two copies ignore and release each other's locks and corrupt
  * the database (https://sqlite.org/howtocorrupt.html, section 2.2). This VFS locks the same bytes

@@ -9,8 +9,8 @@
  * before the commit is visible, so the queues are checked several times at growing intervals. It
  * also watches the directory, to detect that the database was deleted or replaced.
  *
- * Empty checks lower the check rate, so that traffic on other queues costs little. Without inotify
- * the driver polls with backoff.
+ * Checks that find no job (empty checks) lower the check rate, so that traffic on other queues
+ * costs little. Without inotify the driver polls with backoff.
  */
 #include <fcntl.h>
 #include <poll.h>
@@ -138,6 +138,9 @@ static file_events drain_events(const sqlite_store *store, int fd)
 
 /* ---- the wait -------------------------------------------------------------------------------- */
 
+/* The polled descriptors. The caller makes FD_WAKE readable to end the wait. */
+enum { FD_WAKE, FD_NOTIFY, FD_CHANGE, FD_COUNT };
+
 typedef struct {
     const jobq_wait *params;
     int64_t end_us;   /* INT64_MAX = none */
@@ -151,7 +154,8 @@ typedef struct {
     int64_t poll_ms;    /* polling backoff state */
 } wait_state;
 
-/* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL, 0 if nothing was found, or an error. */
+/* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL (after a pause, restart or cancel request), 0 if
+ * nothing was found, or an error. */
 static int check_store(sqlite_store *store, wait_state *state)
 {
     int64_t due_ms = 0, now_us = jobq__clock_mono_us(), now_ms = jobq__clock_wall_ms();
@@ -183,7 +187,8 @@ static int64_t min_interval_us(const wait_state *state)
     return state->empty_checks <= 8 ? 0 : state->empty_checks <= 40 ? 1000 : 5000;
 }
 
-/* A slow commit causes no further event when it becomes visible, so the checks continue. */
+/* The interval after the times in recheck_us have passed. A slow commit causes no further event
+ * when it becomes visible, so the checks continue. */
 static int64_t late_interval_us(const wait_state *state, int64_t now_us)
 {
     const int64_t elapsed_us = now_us - state->changed_us;
@@ -213,7 +218,8 @@ static void schedule_check(const sqlite_store *store, wait_state *state)
 }
 
 /* Ignores notify_fd until the minimum interval since the last check has passed. */
-static int poll_once(const sqlite_store *store, const wait_state *state, struct pollfd fds[3])
+static int poll_once(const sqlite_store *store, const wait_state *state,
+                     struct pollfd fds[FD_COUNT])
 {
     int64_t now_us = jobq__clock_mono_us();
     int64_t until = state->check_us < state->due_us ? state->check_us : state->due_us;
@@ -222,10 +228,11 @@ static int poll_once(const sqlite_store *store, const wait_state *state, struct 
 
     until = state->end_us < until ? state->end_us : until;
     until = notify_masked && allowed_us < until ? allowed_us : until;
-    fds[0] = (struct pollfd){.fd = state->params->wake_fd, .events = POLLIN};
-    fds[1] = (struct pollfd){.fd = notify_masked ? -1 : store->notify_fd, .events = POLLIN};
-    fds[2] = (struct pollfd){.fd = state->rechecking ? -1 : store->change_fd, .events = POLLIN};
-    return jobq__poll_us(fds, 3, until - now_us);
+    fds[FD_WAKE] = (struct pollfd){.fd = state->params->wake_fd, .events = POLLIN};
+    fds[FD_NOTIFY] = (struct pollfd){.fd = notify_masked ? -1 : store->notify_fd, .events = POLLIN};
+    fds[FD_CHANGE] =
+        (struct pollfd){.fd = state->rechecking ? -1 : store->change_fd, .events = POLLIN};
+    return jobq__poll_us(fds, FD_COUNT, until - now_us);
 }
 
 /* Watches the files again after one of them was recreated. Fails if that was the database. */
@@ -247,15 +254,15 @@ static void start_rechecks(wait_state *state)
 }
 
 /* Reads the inotify events and sets *check_now if the queues should be checked. */
-static int read_events(sqlite_store *store, wait_state *state, const struct pollfd fds[3],
+static int read_events(sqlite_store *store, wait_state *state, const struct pollfd fds[FD_COUNT],
                        bool *check_now)
 {
     int64_t now_us = jobq__clock_mono_us();
     file_events seen = {false, false, false};
 
-    if (fds[1].revents)
+    if (fds[FD_NOTIFY].revents)
         *check_now = drain_events(store, store->notify_fd).any;
-    if (fds[2].revents)
+    if (fds[FD_CHANGE].revents)
         seen = drain_events(store, store->change_fd);
     if (seen.replaced) {
         *check_now = true;
@@ -275,7 +282,7 @@ enum { SLEEP_AGAIN, SLEEP_CHECK, SLEEP_WOKEN, SLEEP_TIMEOUT, SLEEP_JOB_DUE };
 
 static int sleep_once(sqlite_store *store, wait_state *state)
 {
-    struct pollfd fds[3];
+    struct pollfd fds[FD_COUNT];
     bool check_now = false;
     int64_t now_us;
     int polled, rc;
@@ -286,7 +293,7 @@ static int sleep_once(sqlite_store *store, wait_state *state)
         return rc;
     if (polled < 0)
         return polled;
-    if (fds[0].revents)
+    if (fds[FD_WAKE].revents)
         return SLEEP_WOKEN;
     rc = read_events(store, state, fds, &check_now);
     if (rc < 0)

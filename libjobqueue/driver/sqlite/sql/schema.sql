@@ -33,14 +33,17 @@ CREATE TABLE jobqueue_job(
     -- A pending cancel request. 1: cooperative. 2: forced.
     cancel INTEGER NOT NULL DEFAULT 0,
     version INTEGER NOT NULL,
-    -- deliveries and fence do not include the current reservation. The fence is never reset.
+    -- deliveries and fence do not include the current reservation. The fence counts deliveries too,
+    -- but is never reset, so it can serve as a fencing token.
     deliveries INTEGER NOT NULL DEFAULT 0,
     fence INTEGER NOT NULL DEFAULT 0,
     failures INTEGER NOT NULL DEFAULT 0,
     crashes INTEGER NOT NULL DEFAULT 0,
     releases INTEGER NOT NULL DEFAULT 0,
+    -- Consecutive deliveries whose lease expired before the job started.
     stalls INTEGER NOT NULL DEFAULT 0,
     exceptions INTEGER NOT NULL DEFAULT 0,
+    -- How often, and since when, the job was postponed because a worker had no handler for it.
     snoozes INTEGER NOT NULL DEFAULT 0,
     snoozed_since INTEGER NOT NULL DEFAULT 0,
     -- Why the job is dead; the view jobqueue_jobs shows the names.
@@ -50,6 +53,7 @@ CREATE TABLE jobqueue_job(
     -- Relative deadlines count from the last push, manual retry or replacement.
     deadline_base INTEGER NOT NULL,
     died_at INTEGER,
+    -- When a done or dead job is deleted. NULL: never.
     keep_until INTEGER,
     id TEXT NOT NULL,
     name TEXT NOT NULL,
@@ -100,7 +104,7 @@ CREATE TABLE jobqueue_reserved(
     seq INTEGER PRIMARY KEY,
     worker INTEGER NOT NULL,
     queue INTEGER NOT NULL,
-    -- Random for each reservation. A settlement must present it.
+    -- Random for each reservation. The worker must present it to acknowledge the job.
     nonce INTEGER NOT NULL
 );
 CREATE INDEX jobqueue_reserved_worker ON jobqueue_reserved(worker, queue);

@@ -14,7 +14,8 @@ CREATE VIEW jobqueue_clock AS
 SELECT CAST(strftime('%s', 'now') AS INTEGER) * 1000
     + CAST(substr(strftime('%f', 'now'), 4) AS INTEGER) AS now;
 
--- Jobs in readable form, for ad hoc queries. Failure-hook jobs are left out.
+-- Jobs in readable form, for ad hoc queries. The internal jobs that run `failed` callbacks are left
+-- out.
 DROP VIEW IF EXISTS jobqueue_jobs;
 CREATE VIEW jobqueue_jobs AS
 SELECT j.id, q.name AS queue, j.name,
@@ -100,7 +101,8 @@ BEGIN
     INSERT INTO jobqueue_queue(name)
     SELECT new.queue WHERE NOT EXISTS(SELECT 1 FROM jobqueue_queue WHERE name = new.queue);
 
-    -- Decide the result. seq is the job to replace: the key's successor, or else its owner.
+    -- Decide the result. seq is the job to replace: the key's successor (the job that waits for a
+    -- reserved owner to release the key), or else its owner.
     INSERT OR REPLACE INTO jobqueue_push_result(id, queue, seq, job_id, result, due)
     SELECT 1, q.id, ifnull(successor.seq, owner.seq),
         CASE
@@ -154,7 +156,8 @@ BEGIN
     UPDATE jobqueue_job SET
         name = new.name, version = new.version, rank = {TOP_PRIORITY} - new.priority,
         body = new.body,
-        -- Keep the retention flags in bytes 4 to 17 of the old header (driver/retention_flags.h).
+        -- Keep the deduplication window and the `track` flag, which are in bytes 4 to 17 of the old
+        -- header if it has the marker a169d3 (see driver/retention_flags.h).
         header = CASE
             WHEN substr(header, 4, 3) = x'a169d3' AND substr(new.header, 4, 3) = x'a169d3'
             THEN CAST(substr(new.header, 1, 3) || substr(header, 4, 13)
@@ -168,7 +171,8 @@ BEGIN
         available_at = (SELECT due FROM jobqueue_push_result)
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced');
 
-    -- An idempotent push that replaced a job leaves a tombstone whose body is that job's id.
+    -- An idempotent push that replaced a job leaves an alias: a done job with the id of the push,
+    -- whose body is the replaced job's id.
     INSERT INTO jobqueue_job(queue, state, rank, version, available_at, enqueued_at, deadline_base,
         keep_until, id, name, body)
     SELECT queue, {DONE}, rank, version, available_at, enqueued_at, enqueued_at,
@@ -203,7 +207,9 @@ BEGIN
     UPDATE jobqueue_push_result SET result = 'replaced' WHERE result = 'successor';
 END;
 
--- Inserting into this view completes a reserved job in the application's transaction.
+-- Inserting into this view completes a reserved job in the application's transaction. A lease token
+-- identifies one reservation by the job's primary key (seq) and a random number (nonce). With
+-- `tombstone`, the job is kept without its body.
 DROP VIEW IF EXISTS jobqueue_done;
 CREATE VIEW jobqueue_done AS
 SELECT seq, nonce, 0 AS keep_ms, NULL AS result, NULL AS history, 0 AS tombstone

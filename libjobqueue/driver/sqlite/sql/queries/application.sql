@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- The lease check of a fenced statement, and the statements that the application executes in its
--- own transaction. The latter insert into views (../views.sql). Their casts are for clients that
--- bind every value as a string.
+-- The lease check before a fenced statement (application SQL that is executed only while the worker
+-- still owns its job), and the statements that push or complete a job in the application's own
+-- transaction. The latter insert into views (../views.sql). Their casts are for clients that bind
+-- every value as a string. A lease token identifies one reservation by the job's primary key (seq)
+-- and a random number (nonce).
 
 -- name: check_lease
 -- params: seq, nonce, worker_id

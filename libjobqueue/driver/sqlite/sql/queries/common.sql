@@ -14,8 +14,8 @@
 -- constant: DONE = 3
 -- constant: DEAD = 4
 
--- jobqueue_job.key_state: the job owns its unique key, has released it, or is the successor that
--- waits for it.
+-- jobqueue_job.key_state: the job owns its unique key, has released it, or waits for it. A job that
+-- waits for the key is called the successor.
 -- constant: KEY_OWNED = 0
 -- constant: KEY_RELEASED = 1
 -- constant: KEY_AWAITED = 2
@@ -27,13 +27,15 @@
 -- constant: MAX_COUNTER = 2305843009213693951
 
 -- fragment: claims_key(job)
--- SQLite uses the partial index jobqueue_job_unique only if a query repeats its condition.
+-- Whether the job owns its unique key or waits for it. SQLite uses the partial index
+-- jobqueue_job_unique only if a query repeats its condition.
 {job}.unique_key IS NOT NULL AND {job}.state = {LIVE} AND {job}.key_state <> {KEY_RELEASED}
 
 -- fragment: is_successor(job)
 {claims_key({job})} AND {job}.key_state = {KEY_AWAITED}
 
 -- fragment: key_owner(queue, unique_key)
+-- Selects the id of the job that owns a unique key.
 SELECT owner.id FROM jobqueue_job owner
 WHERE owner.queue = {queue} AND owner.unique_key = {unique_key}
     AND {claims_key(owner)} AND owner.key_state = {KEY_OWNED}
@@ -58,8 +60,10 @@ rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0
 snoozes = 0, snoozed_since = 0
 
 -- fragment: count_delivery
--- A delivery is added to the job's row when its reservation ends.
+-- The fence counts deliveries too, but is never reset. A delivery is added to the job's row when
+-- its reservation ends.
 fence = fence + 1, deliveries = deliveries + 1
 
 -- fragment: control_version
+-- A counter of pauses, restarts and cancel requests, which workers watch for changes.
 (SELECT value FROM jobqueue_control WHERE name = 'version')

@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Retrying dead jobs. Names in braces are defined in common.sql.
+-- Retrying dead jobs. Names in braces are defined in common.sql. A dead job cannot be retried if
+-- its retention has ended or another job now owns its unique key.
 
 -- name: find_dead_job
 -- params: id, now

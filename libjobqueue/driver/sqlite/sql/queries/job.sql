@@ -1,7 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Steps that several operations share: looking up a queue, adding and removing a job's index entry,
--- storing its details, and deleting it. Names in braces are defined here or in common.sql.
+-- storing its details, and deleting it. Names in braces are defined here or in common.sql. A job's
+-- index entry is its row in jobqueue_ready, jobqueue_rescued or jobqueue_delayed. Its details are
+-- its error, history and result. `seq` is its primary key.
 
 -- name: find_queue
 -- params: name
@@ -51,7 +53,7 @@ WHERE seq = :seq
     AND position <= (SELECT max(position) FROM jobqueue_history WHERE seq = :seq) - {HISTORY_MAX};
 
 -- name: release_key
--- The trigger jobqueue_key_released passes the key to the successor.
+-- The trigger jobqueue_key_released passes the key to the job that waits for it, if any.
 -- params: seq
 UPDATE jobqueue_job AS j SET key_state = {KEY_RELEASED} WHERE seq = :seq AND {claims_key(j)};
 

@@ -1,16 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Finding and listing jobs. A job that is due or whose lease has expired is reported as ready, even
--- before maintenance has moved it. Names in braces are defined here or in common.sql.
+-- before maintenance has moved it. Names in braces are defined here or in common.sql. `rank` is 9
+-- minus the priority, and `seq` is the job's primary key. :keys_only omits the payload, error,
+-- history and result. A successor is a job that waits for a reserved job to release its unique key.
 
 -- fragment: counter(column)
+-- Limits a corrupt counter, so that arithmetic on it cannot overflow.
 max(0, min(CAST(j.{column} AS INTEGER), {MAX_COUNTER}))
 
 -- fragment: detail(value)
 CASE WHEN j.has_detail AND NOT :keys_only THEN {value} END
 
 -- fragment: job_columns
--- The columns of jobq__sql_read_job. In place of the history, list.c gets the seq to look it up.
+-- The columns of jobq__sql_read_job. In place of the history, statement.c gets the seq to look it
+-- up.
 q.name,
 CASE
     WHEN j.state <> {LIVE} THEN j.state
@@ -55,6 +59,8 @@ CROSS JOIN jobqueue_job j ON j.seq = k.seq {job_joins}
 ORDER BY k.rank, k.time, k.tiebreaker
 
 -- fragment: first_entries(source, entry, time)
+-- The next :limit sort keys of one table. `source` must end in a WHERE clause, and `entry` is the
+-- table's alias.
 SELECT * FROM (
     SELECT {entry}.rank, {entry}.{time}, {entry}.seq, {entry}.seq FROM {source}
         AND ({entry}.rank, {entry}.{time}, {entry}.seq) > (:after_rank, :after_time, :after_seq)

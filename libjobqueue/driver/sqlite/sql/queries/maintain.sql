@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Promoting due jobs, rescuing the jobs of expired workers, and deleting expired data. :uptime is
--- the time since the boot whose id is :boot. Names in braces are defined here or in common.sql.
+-- Making due jobs ready (promotion), making the jobs of workers whose lease has expired ready again
+-- (rescue), and deleting expired data. :uptime is the time since the boot whose id is :boot. Names
+-- in braces are defined here or in common.sql.
 
 -- name: next_due_times
 SELECT (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1),
@@ -56,7 +57,8 @@ LIMIT 1;
 (:was_running OR (:stalls_per_crash > 0 AND stalls + 1 >= :stalls_per_crash))
 
 -- name: rescue_job
--- Counts a crash if the job was running or has stalled too often in a row, and otherwise a stall.
+-- Counts a crash if the job was running or has stalled too often in a row, and otherwise a stall (a
+-- delivery whose lease expired before the job started).
 -- params: seq, was_running, stalls_per_crash, has_crash_entry
 UPDATE jobqueue_job SET
     rescued = 1, {count_delivery},

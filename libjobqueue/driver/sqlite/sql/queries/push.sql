@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Inserting jobs and their index entries. Names in braces are defined in common.sql.
+-- Inserting jobs and their index entries. Names in braces are defined in common.sql. An index entry
+-- is a job's row in jobqueue_ready or jobqueue_delayed. `rank` is 9 minus the priority, and `seq`
+-- is the job's primary key.
 
 -- name: insert_job
 -- params: queue, rank, version, due, now, id, name, unique_key, header, body, key_state

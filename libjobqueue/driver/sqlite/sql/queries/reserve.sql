@@ -2,7 +2,9 @@
 --
 -- Reserving jobs. reserve.c reads the first entries of jobqueue_ready and jobqueue_rescued, merges
 -- them, and moves a prefix of each to jobqueue_reserved. A name in braces is a fragment, which is
--- inserted at build time.
+-- inserted at build time. Rescued jobs were recovered from workers whose lease expired. `rank` is 9
+-- minus the priority, and `seq` is the job's primary key. :nonce is a random number that identifies
+-- the reservation.
 
 -- fragment: first_jobs(table)
 SELECT e.rank, e.available_at, e.seq, j.id, j.name, j.version, j.unique_key, j.cancel,

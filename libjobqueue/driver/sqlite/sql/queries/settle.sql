@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Settling reserved jobs. Names in braces are defined here or in common.sql.
+-- Recording the outcome of reserved jobs: done, retry, requeue or dead. `seq` is the job's primary
+-- key, and :nonce is the random number that identifies its reservation. has_detail says that the
+-- job has an error, history or result. Names in braces are defined here or in common.sql.
 
 -- name: delete_reservation
 -- params: seq, nonce, worker

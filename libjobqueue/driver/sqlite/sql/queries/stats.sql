@@ -1,6 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Queue names, job counts, capacities and metrics. Names in braces are defined in common.sql.
+-- Rescued jobs were recovered from workers whose lease expired. A successor is a job that waits for
+-- a reserved job to release its unique key. A metric's slot is the number of its counter or
+-- histogram bucket.
 
 -- name: list_queues
 SELECT name FROM jobqueue_queue ORDER BY name;
@@ -19,7 +22,7 @@ SELECT :now,
     (SELECT count(*) FROM {queue_reservations} WHERE {is_alive(w)}) AS reserved,
     (SELECT count(*) FROM jobqueue_job WHERE queue = :queue AND state = {DEAD}) AS dead,
     (SELECT min(available_at) FROM (
-        -- jobqueue_ready is sorted by rank first, so the oldest job is the first of one rank.
+        -- jobqueue_ready is sorted by rank (9 minus the priority), so take the first job of each.
         SELECT (
             SELECT available_at FROM jobqueue_ready WHERE queue = :queue AND rank = ranks.column1
             ORDER BY available_at LIMIT 1

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Pushes that replace a job with the same unique key. Names in braces are defined in common.sql.
+-- The owner is the job that holds the key. While it is reserved, one more job, the successor, can
+-- wait for the key.
 
 -- name: find_job_to_replace
 -- Selects the key's successor if there is one, and otherwise its owner.
@@ -19,7 +21,8 @@ LIMIT 1;
 UPDATE jobqueue_job SET
     name = :name, version = :version, rank = :rank, body = :body, available_at = :due,
     deadline_base = :now, cancel = 0, {reset_counters},
-    -- Keep the retention flags in bytes 4 to 17 of the old header (see driver/retention_flags.h).
+    -- Keep the deduplication window and the `track` flag, which are in bytes 4 to 17 of the old
+    -- header if it has the marker a169d3 (see driver/retention_flags.h).
     header = CASE
         WHEN substr(header, 4, 3) = x'a169d3' AND substr(:header, 4, 3) = x'a169d3'
         THEN CAST(substr(:header, 1, 3) || substr(header, 4, 13)
@@ -29,7 +32,8 @@ UPDATE jobqueue_job SET
 WHERE seq = :seq;
 
 -- name: insert_alias
--- Lets a retry of an idempotent push find the job that it replaced, whose id is the alias's body.
+-- An alias is a done job with the id of an idempotent push, whose body is the id of the job that
+-- the push replaced. It lets a retry of the push find that job.
 -- params: replaced_seq, push_id, deduplicate_ms
 INSERT INTO jobqueue_job (
     queue, state, rank, version, available_at, enqueued_at, deadline_base, keep_until, id, name,

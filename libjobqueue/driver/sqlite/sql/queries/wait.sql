@@ -3,7 +3,8 @@
 -- The checks of a client that waits for jobs. Names in braces are defined in common.sql.
 
 -- name: poll_queue
--- One statement, because it then needs only one read transaction.
+-- Checks for a ready job, the next due time, and the control version (a counter of pauses, restarts
+-- and cancel requests). As one statement, it needs only one read transaction.
 -- params: queue_name
 SELECT (
         SELECT EXISTS (SELECT 1 FROM jobqueue_ready WHERE queue = q.id)
@@ -14,5 +15,6 @@ SELECT (
     {control_version};
 
 -- name: is_job_live
+-- Returns a row if the job is neither done nor dead.
 -- params: id
 SELECT 1 FROM jobqueue_job WHERE id = :id AND state = {LIVE};
