@@ -34,7 +34,7 @@ void jobq__pgsql_disconnect(pgsql_store *store)
     jobq__pgsql_reset_marks(store);
 }
 
-/* Detects a pooler, and sets a safe search path unless the session is shared. */
+/* Detects a pooler, and sets a safe search path unless other clients may use the same session. */
 static int init_session(pgsql_store *store)
 {
     enum { PID, BACKEND_START, COLUMNS };
@@ -54,7 +54,7 @@ static int init_session(pgsql_store *store)
 }
 
 /* Terminates the backend of an abandoned call. Otherwise that call could still reserve jobs after
- * the worker has reconciled its list of reservations. */
+ * the worker has asked the server which jobs it holds. */
 static int terminate_lost_backend(pgsql_store *store)
 {
     const int64_t until_us = jobq__clock_mono_us() + TERMINATE_TIMEOUT_US;
@@ -117,6 +117,7 @@ static bool is_connection_closed(pgsql_store *store)
     return store->broken || PQstatus(store->conn) == CONNECTION_BAD;
 }
 
+/* `for_schema` is set for an explicit migration, which may create the tables. */
 static int enter(pgsql_store *store, bool for_schema)
 {
     if (store->conn && is_connection_closed(store))

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settles one batch (settle.c) and reserves the next (reserve.c) with a single call of the stored
- * function in sql/functions/exchange.sql.
+ * The exchange: one call of the stored function in sql/functions/exchange.sql, which records the
+ * outcomes of a worker's finished jobs (settle.c) and reserves its next jobs (reserve.c). The call
+ * also carries the positions at which index scans start (marks, scan_start.c) and the notifications
+ * that this worker has acted on (wakeups, wakeup.c).
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "util/clock.h"
 #include "util/rng.h"
 
-/* A worker that has been busy for this long stops being a listener (wait.c). */
+/* A worker that has been busy for this long stops being a listener, that is, pushes no longer
+ * notify it (wait.c). */
 enum { LISTENER_LINGER_US = 1000000 };
 
 static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchange,
@@ -37,6 +40,7 @@ static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchang
 static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
 {
     const size_t queue_count = exchange->want > 0 ? exchange->queue_count : 0;
+    /* The worker must present this random number to acknowledge the jobs that it reserves now. */
     const int64_t nonce = (int64_t)(jobq__rng_u64() >> 2);
     const bool is_listener = store->listener_expires_us != 0;
     const bool deregister =
@@ -89,7 +93,8 @@ int jobq__pgsql_exchange(void *store, jobq_exchange *exchange)
         return rc;
     rc = try_exchange(store, exchange);
     if (rc == JOBQ_EINVAL && exchange->want > 0 && jobq__pgsql_last_error_is(unique_violation)) {
-        /* A job has more than one entry and cannot be reserved twice. */
+        /* A job has more than one row in the tables ready, rescued and reserved, and cannot be
+         * reserved twice. */
         pgsql_params args = {0};
 
         jobq__pgsql_add_text_array(&args, exchange->queues, exchange->queue_count);

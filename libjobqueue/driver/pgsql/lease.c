@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Worker records: renewal, deregistration and listing. Leases use the server's clock.
+ * Worker records: renewal, deregistration and listing. Leases use the server's clock. If a lease
+ * expires, maintenance rescues the worker's jobs, that is, makes them ready again. A lease token
+ * identifies one reservation by the job's primary key (seq) and a random number (nonce).
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"

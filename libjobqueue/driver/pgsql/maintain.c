@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintenance in bounded batches: promotes due jobs, rescues the jobs of expired workers and purges
- * expired jobs (sql/functions/maintain.sql). It writes only if there is work to do.
+ * Maintenance in bounded batches: makes due jobs ready, makes the jobs of workers whose lease has
+ * expired ready again (rescue), and deletes jobs whose retention has ended
+ * (sql/functions/maintain.sql). It writes only if there is work to do. The due mark is the time up
+ * to which all due jobs have been handled (scan_start.c).
  */
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/worker.sql.inc"

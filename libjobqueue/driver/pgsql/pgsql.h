@@ -6,6 +6,11 @@
  *
  * Behind a pooler the session's search path is unknown and may contain another role's objects. A
  * query must therefore qualify every function and operator, or set the path first.
+ *
+ * An exchange is one call that settles jobs (records their outcomes) and reserves new ones. `seq`
+ * is a job's primary key, and its rank is 9 minus its priority. A listener is a connection that has
+ * registered to be notified of new jobs. The control version counts pauses, restarts and cancel
+ * requests.
  */
 #ifndef JOBQ_DRIVER_PGSQL_H
 #define JOBQ_DRIVER_PGSQL_H
@@ -38,8 +43,8 @@ enum {
 #define PG_NOTIFY_READY "r"        /* a queue that all its listeners should fetch from */
 #define PG_NOTIFY_DELAYED "d"      /* a queue whose next delayed job is now due earlier */
 #define PG_NOTIFY_CONTROL "c"      /* nothing: the control version has changed */
-#define PG_NOTIFY_WAKEUP "w"       /* a wakeup (wakeup.c) */
-#define PG_NOTIFY_ACKNOWLEDGED "a" /* a wakeup that has been served */
+#define PG_NOTIFY_WAKEUP "w"       /* a request for one listener to fetch (wakeup.c) */
+#define PG_NOTIFY_ACKNOWLEDGED "a" /* a wakeup that a listener has acted on */
 
 /* OIDs of built-in types. */
 enum {
@@ -70,7 +75,7 @@ typedef struct {
     size_t name_length;
     char name[PG_QUEUE_MAX];
     bool valid;
-    int64_t epoch;             /* the queue's scan epoch when the marks were set */
+    int64_t epoch;             /* the queue's row in scan_epoch when the marks were set */
     int64_t full_scan_us;      /* monotonic time of the last full scan */
     int64_t full_scan_cost_us; /* duration of that scan */
     int64_t available_at[PG_RANKS], seq[PG_RANKS];
@@ -107,7 +112,8 @@ typedef struct pgsql_store {
     bool unreplicated;   /* the wait for synchronous standbys was cancelled */
     bool in_transaction; /* an explicit transaction is open */
 
-    /* scan_start.c. The due mark is the low-water mark for due and expired jobs. */
+    /* scan_start.c. The due mark is the time up to which all due and expired jobs have been
+     * handled. */
     pgsql_marks queue_marks[PG_CACHED_QUEUES];
     size_t queue_marks_count;
     int64_t due_mark, due_scan_us, due_scan_cost_us;
@@ -118,7 +124,8 @@ typedef struct pgsql_store {
     int64_t listener_hash;       /* of the registered queues */
     int64_t registered_us;
     int64_t wait_ended_us;
-    /* wait.c: the queues that the last exchange found empty stay so until a notification. */
+    /* wait.c: when the last exchange found its queues empty, a hash of their names, and when their
+     * next delayed job is due. They count as empty until a notification arrives. */
     int64_t empty_us; /* 0 = not known */
     int64_t empty_hash, empty_due_us;
     int64_t control_version;              /* the last one seen */
@@ -323,11 +330,14 @@ int jobq__pgsql_push_checked(pgsql_store *store, jobq_push *item);
 int jobq__pgsql_push_guarded(pgsql_store *store, jobq_push *items, size_t count);
 /* settle.c. Adds the exchange's parameters from done_seqs to hook_strings. */
 void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchange);
-/* settle.c. Adds the parameters hook_numbers and hook_strings for one job, which may be NULL. */
+/* settle.c. Adds the parameters hook_numbers and hook_strings for the job that runs a dead job's
+ * `failed` callback. `hook` may be NULL. */
 void jobq__pgsql_add_failure_hook(pgsql_params *args, const jobq_push *hook);
-/* settle.c. Sets the result of each settlement from the end of the exchange's summary. */
+/* settle.c. Sets the result of each settlement from the end of the summary, the array in the first
+ * row of the exchange's result. */
 int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange);
-/* reserve.c. Reads the reserved jobs, and each queue's scan from the summary. */
+/* reserve.c. Reads the reserved jobs, and from the summary the epoch and duration of each queue's
+ * scan. */
 int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *summary,
                               jobq_exchange *exchange, size_t queue_count, int64_t nonce);
 /* lease.c. Adds the parameters running_seqs and running_nonces. */

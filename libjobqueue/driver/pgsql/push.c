@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Pushes jobs with one statement per call. A batch is sent as one array per field, and the result
- * lists only the items that were not simply inserted. Pushes with a guard are in user_statement.c.
+ * lists only the items that were not simply inserted. Pushes with a guard (an SQL condition from
+ * the application) are in user_statement.c.
  */
 #include <stddef.h>
 #include <stdio.h>

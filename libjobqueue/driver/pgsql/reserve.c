@@ -1,11 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the jobs that an exchange has reserved, and advances the low-water marks of their queues.
- * The query that reserves them is in sql/functions/reserve.sql.
+ * Reads the jobs that an exchange (the call that acknowledges finished jobs and reserves new ones)
+ * has reserved, and advances the low-water marks of their queues. A low-water mark is the index
+ * position at which a scan starts, so that it skips deleted rows (scan_start.c). Each rank (9 minus
+ * the priority) has its own mark. The query that reserves the jobs is in sql/functions/reserve.sql.
  */
 #include "driver/pgsql/pgsql.h"
 
-/* The columns of a job. The first row of the result is the summary, and the jobs follow it. */
+/* The columns of a job. The first row of the result is a summary of the exchange, and the jobs
+ * follow it. */
 enum {
     COLUMN_QUEUE_INDEX = 1, /* counts from 1 */
     COLUMN_RANK,

@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Low-water marks for index scans. A deleted entry stays in the index until vacuum removes it,
- * which any old snapshot prevents. To avoid scanning these dead entries, a reservation starts after
- * the last job that it took, per queue and priority.
+ * Low-water marks: the positions at which scans of the `ready` and `delayed` indexes start. A
+ * deleted entry stays in the index until vacuum removes it, which any old snapshot prevents. To
+ * avoid scanning these dead entries, a reservation starts after the last job that it took, per
+ * queue and rank (9 minus the priority).
  *
- * A transaction that inserts an entry below the marks (a requeue or a late promotion) increments
- * the queue's scan epoch, which invalidates them. A push that is slow to commit does not. To find
- * such jobs, the marks stay LAG_MS behind the clock, and a full scan runs every RESCAN_US and
- * whenever a partial scan finds too few jobs. Full scans use at most 1/RESCAN_COST_FACTOR of the
- * time.
+ * A transaction that inserts an entry below the marks (a job that returns to its old position, or a
+ * delayed job that becomes ready late) increments a counter, the queue's scan epoch, which
+ * invalidates them. A push that is slow to commit does not. To find such jobs, the marks stay
+ * LAG_MS behind the clock, and a full scan runs every RESCAN_US and whenever a partial scan finds
+ * too few jobs. Full scans use at most 1/RESCAN_COST_FACTOR of the time.
  */
 #include <string.h>
 
@@ -117,6 +118,7 @@ void jobq__pgsql_reset_marks_after(pgsql_marks *marks, int rank)
 
 /* ---- delayed jobs ---------------------------------------------------------------------------- */
 
+/* The due mark is the time up to which all due jobs have been handled. -1 requests a full scan. */
 int64_t jobq__pgsql_due_mark(pgsql_store *store)
 {
     const int64_t now_us = jobq__clock_mono_us();

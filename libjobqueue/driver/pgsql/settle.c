@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes the settlements of an exchange and decodes their results (sql/functions/settle.sql). A
- * completion that only deletes its job is sent in a short format: its seq and nonce. All other
- * settlements are sent in the full format, with their counters, details and failure-hook jobs.
+ * Encodes settlements, the outcomes that a worker reports for its jobs, as parameters of the stored
+ * function exchange(), and decodes which of them were accepted (sql/functions/settle.sql).
+ *
+ * A completion that only deletes its job is sent in a short format: its seq (the job's primary key)
+ * and nonce (the random number of its reservation). All other settlements are sent in the full
+ * format, with their counters, details (error, history and result) and failure-hook jobs. A
+ * failure-hook job runs the application's `failed` callback for a dead job.
  */
 #include <stddef.h>
 #include <stdlib.h>

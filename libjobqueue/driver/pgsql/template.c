@@ -47,12 +47,14 @@ static const struct {
     {"{RANKS}", PG_RANKS},
     {"{TOP_PRIORITY}", JOBQ__TOP_PRIORITY},
     {"{HISTORY_MAX}", JOBQ__HISTORY_MAX},
-    {"{KEY_RELEASED}", 0},
+    {"{KEY_RELEASED}", 0}, /* job.predecessor of a job that has released its unique key */
+    /* Added to the due time of a job that waits for a unique key, so that it never becomes due. */
     {"{SUCCESSOR_DELAY}", INT64_C(1) << 60},
     {"{MAX_COUNTER}", INT64_C(1) << 61},
     {"{MAX_SECONDS}", 315619200}, /* ten years */
     {"{METRIC_MINUTES}", 1440},   /* metrics are retained for a day */
-    /* A job that becomes ready this late may be below a low-water mark (LAG_MS in scan_start.c). */
+    /* A job that becomes ready this late may sort before the position at which the workers' scans
+     * start (LAG_MS in scan_start.c). */
     {"{LATE_MS}", 800},
 };
 

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds statements for the application's own transaction. Every parameter is a string or an
- * integer with an explicit cast, and bytes are hex-encoded, so the statements also work with
- * clients that send all parameters as text.
+ * Builds the statements that push or complete a job in the application's own transaction. Every
+ * parameter is a string or an integer with an explicit cast, and bytes are hex-encoded, so the
+ * statements also work with clients that send all parameters as text.
  */
 #include "driver/output.h"
 #include "driver/pgsql/pgsql.h"

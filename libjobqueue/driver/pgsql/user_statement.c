@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Executes the application's SQL: push guards and fenced statements. Each runs in one transaction
- * with its push or lease check. Values are always passed as parameters: integers as bigint, doubles
- * as double precision and bytes as bytea. Strings are untyped, so the server infers their type as
- * it does for a quoted literal.
+ * Executes SQL that the application supplies. A guard is a query that must be true for a push to
+ * proceed. A fenced statement is executed only while the worker still owns its job. Each runs in
+ * one transaction with its push or lease check. Values are always passed as parameters: integers as
+ * bigint, doubles as double precision and bytes as bytea. Strings are untyped, so the server infers
+ * their type as it does for a quoted literal.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,7 +48,7 @@ static int encode_bytes(encoded_statement *encoded, int index, const jobq_param 
         return jobq__error_nomem();
     if (value->type == JOBQ_PARAM_BYTES) {
         args->types[index] = PG_BYTEA;
-        args->formats[index] = 1;
+        args->formats[index] = 1; /* binary */
         args->lengths[index] = (int)value->bytes.n;
     } else if (strlen(args->values[index]) != value->bytes.n) {
         return jobq__sql_statement_error("postgresql", encoded->kind,
@@ -281,7 +282,8 @@ static int read_result(const PGresult *res, jobq_fenced_params *params)
     return 0;
 }
 
-/* The reservation stays locked, so the job cannot be settled or rescued until the commit. */
+/* The reservation stays locked, so the job cannot be acknowledged or given to another worker until
+ * the commit. */
 static int run_fenced(pgsql_store *store, jobq_fenced_params *params)
 {
     pgsql_params args = {0};

@@ -4,10 +4,11 @@
  *
  * An idle worker registers in the `listener` table. Pushes notify only queues that have listeners,
  * so they cost no NOTIFY while all workers are busy. A push that started before the registration
- * notifies no one, so the worker polls twice more shortly after registering. An exchange removes
- * the registration once the worker has been busy for a second.
+ * notifies no one, so the worker polls twice more shortly after registering. An exchange (the call
+ * that acknowledges finished jobs and reserves new ones) removes the registration once the worker
+ * has been busy for a second.
  *
- * A client that waits for the end of one job registers under JOB_MARK and the job's id.
+ * A client that waits for the end of one job registers under JOB_PREFIX and the job's id.
  * Behind a pooler there are no notifications, and the worker polls at growing intervals.
  */
 #include <poll.h>
@@ -19,14 +20,14 @@
 #include "util/clock.h"
 
 /* An awaited job is also polled, because it can finish without a notification. */
-enum { JOB_MARK = 2, JOB_CHECK_US = 1000000 };
+enum { JOB_PREFIX = 2, JOB_CHECK_US = 1000000 };
 enum {
     REGISTRATION_TTL_MS = 60000,      /* lifetime of a registration */
     RENEW_MARGIN_US = 35000000,       /* renew it when less than this remains */
     MAX_CHECK_INTERVAL_US = 30000000, /* maximum interval between checks */
     EMPTY_VALID_US = 20000000,        /* how long an exchange's "empty" result is trusted */
-    CONTROL_POLL_MS = 900,   /* maximum polling interval when watching the control version */
-    MAX_WAIT_MS = 1000000000 /* keeps the conversion to microseconds from overflowing */
+    CONTROL_POLL_MS = 900,            /* maximum interval when polling for pauses and restarts */
+    MAX_WAIT_MS = 1000000000          /* keeps the conversion to microseconds from overflowing */
 };
 /* The times after registering at which the queues are checked again. */
 static const int64_t recheck_us[] = {10000, 100000};
@@ -39,8 +40,8 @@ typedef struct {
     int64_t due_us;   /* when the next delayed job is due */
     int64_t check_us; /* time of the next scheduled check */
     int recheck;      /* index into recheck_us; RECHECKS when finished */
-    int64_t poll_ms;
-    char job[131]; /* JOB_MARK and the awaited job's id, "" = none */
+    int64_t poll_ms;  /* polling backoff state */
+    char job[131];    /* JOB_PREFIX and the awaited job's id, "" = none */
 } wait_state;
 
 /* Converts a due time on the server's clock to the monotonic clock. INT64_MAX means never. */
@@ -53,8 +54,9 @@ static int64_t to_monotonic_us(int64_t due_ms, int64_t now_ms)
 
 /* ---- state from the last exchange ------------------------------------------------------------ */
 
-/* Comparisons with an exchange omit internal queues, because a worker always waits for them but
- * fetches from them only occasionally. */
+/* Hashes a list of queue names. Comparisons with an exchange omit internal queues (those for
+ * `failed` callbacks), because a worker always waits for them but fetches from them only
+ * occasionally. */
 static int64_t hash_queues(const jobq_slice *queues, size_t n, bool include_internal)
 {
     uint64_t hash = PG_HASH_BEGIN;
@@ -121,7 +123,7 @@ static int check_job(pgsql_store *store, const wait_state *state)
     return has_ended ? JOBQ_WAIT_JOBS : rc;
 }
 
-/* The result of poll(). */
+/* The result of the stored function poll(). */
 enum {
     POLL_NOW,
     POLL_READY,
@@ -131,7 +133,8 @@ enum {
     POLL_COLUMNS
 };
 
-/* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL, 0 if nothing was found, or an error. */
+/* Returns JOBQ_WAIT_JOBS, JOBQ_WAIT_CONTROL (after a pause, restart or cancel request), 0 if
+ * nothing was found, or an error. */
 static int check_store(pgsql_store *store, wait_state *state)
 {
     const bool registering = must_register(store, state);
@@ -162,11 +165,11 @@ static int check_store(pgsql_store *store, wait_state *state)
     store->control_version = row[POLL_CONTROL_VERSION];
     if (row[POLL_READY] || (due_ms > 0 && due_ms <= row[POLL_NOW]))
         return JOBQ_WAIT_JOBS;
-    store->wakeup_count = 0; /* their jobs have been reserved */
+    store->wakeup_count = 0; /* other workers have reserved the jobs they announced */
     return has_control_changed(store, state->params) ? JOBQ_WAIT_CONTROL : check_job(store, state);
 }
 
-/* Ignores low-water marks and row locks, and does not register a listener. */
+/* Scans the queues from the start, ignores row locks, and does not register a listener. */
 int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_t count,
                              bool *ready_out)
 {
@@ -200,7 +203,7 @@ static bool is_awaited(const wait_state *state, const char *payload)
 {
     const jobq_wait *params = state->params;
 
-    if (payload[0] == JOB_MARK)
+    if (payload[0] == JOB_PREFIX)
         return strcmp(state->job, payload) == 0;
     for (size_t i = 0; i < params->queue_count; i++)
         if (jobq__slice_equal(params->queues[i], jobq__slice_text(payload)))
@@ -262,16 +265,20 @@ static void schedule_check(const pgsql_store *store, wait_state *state)
     }
 }
 
-static int poll_once(const pgsql_store *store, const wait_state *state, struct pollfd fds[2])
+/* The polled descriptors. The caller makes FD_WAKE readable to end the wait. */
+enum { FD_WAKE, FD_SERVER, FD_COUNT };
+
+static int poll_once(const pgsql_store *store, const wait_state *state, struct pollfd fds[FD_COUNT])
 {
     int64_t now_us = jobq__clock_mono_us(), wakeup_us = jobq__pgsql_wakeup_next_us(store);
     int64_t until = state->check_us < state->due_us ? state->check_us : state->due_us;
 
     until = state->end_us < until ? state->end_us : until;
     until = wakeup_us < until ? wakeup_us : until;
-    fds[0] = (struct pollfd){.fd = state->params->wake_fd, .events = POLLIN};
-    fds[1] = (struct pollfd){.fd = store->listening ? PQsocket(store->conn) : -1, .events = POLLIN};
-    return jobq__poll_us(fds, 2, until - now_us);
+    fds[FD_WAKE] = (struct pollfd){.fd = state->params->wake_fd, .events = POLLIN};
+    fds[FD_SERVER] =
+        (struct pollfd){.fd = store->listening ? PQsocket(store->conn) : -1, .events = POLLIN};
+    return jobq__poll_us(fds, FD_COUNT, until - now_us);
 }
 
 enum { SLEEP_AGAIN, SLEEP_CHECK, SLEEP_WOKEN, SLEEP_TIMEOUT, SLEEP_JOBS, SLEEP_CONTROL };
@@ -279,7 +286,7 @@ enum { SLEEP_AGAIN, SLEEP_CHECK, SLEEP_WOKEN, SLEEP_TIMEOUT, SLEEP_JOBS, SLEEP_C
 /* Sleeps until the next event or timer. Returns a SLEEP_ value or an error. */
 static int sleep_once(pgsql_store *store, const wait_state *state)
 {
-    struct pollfd fds[2] = {{0}};
+    struct pollfd fds[FD_COUNT] = {{0}};
     /* Notifications that arrived along with a result do not make the socket readable. */
     notifications seen = drain_notifications(store, state);
     const bool notified = seen.ready | seen.due_earlier | seen.control_changed;
@@ -287,9 +294,9 @@ static int sleep_once(pgsql_store *store, const wait_state *state)
 
     if (!notified && poll_once(store, state, fds) < 0)
         return jobq__error_wait_failed("postgresql");
-    if (fds[0].revents)
+    if (fds[FD_WAKE].revents)
         return SLEEP_WOKEN;
-    if (fds[1].revents) {
+    if (fds[FD_SERVER].revents) {
         if (!PQconsumeInput(store->conn) || PQstatus(store->conn) == CONNECTION_BAD)
             return jobq__pgsql_connection_error(store, false);
         seen = drain_notifications(store, state);
@@ -374,7 +381,7 @@ static void set_awaited_job(wait_state *state)
     const jobq_slice id = state->params->job;
 
     if (id.p && id.n > 0 && id.n < sizeof(state->job) - 1) {
-        state->job[0] = JOB_MARK;
+        state->job[0] = JOB_PREFIX;
         memcpy(state->job + 1, id.p, id.n);
     }
 }

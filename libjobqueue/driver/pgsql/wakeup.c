@@ -2,10 +2,11 @@
  *
  * Waking one of many idle workers.
  *
- * Every listener receives a wakeup, whose payload is "CHOSEN_KEY TRANSACTION LISTENER_COUNT QUEUE".
- * The chosen listener fetches at once, and its exchange broadcasts an acknowledgement. The others
- * start timers of random length, which the acknowledgement cancels. If the chosen worker is dead or
- * busy, the listener with the shortest timer fetches and acknowledges instead.
+ * Every listener (an idle worker that has registered for the queue) receives a wakeup, a
+ * notification with the payload "CHOSEN_KEY TRANSACTION LISTENER_COUNT QUEUE". The chosen listener
+ * fetches at once, and that call broadcasts an acknowledgement. The others start timers of random
+ * length, which the acknowledgement cancels. If the chosen worker is dead or busy, the listener
+ * with the shortest timer fetches and acknowledges instead.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -71,8 +72,8 @@ int64_t jobq__pgsql_wakeup_next_us(const pgsql_store *store)
     return next_us;
 }
 
-static bool is_served(const pgsql_wakeup *wakeup, const jobq_slice *queues, size_t count,
-                      int64_t now_us)
+static bool is_due_for_queues(const pgsql_wakeup *wakeup, const jobq_slice *queues, size_t count,
+                              int64_t now_us)
 {
     const jobq_slice queue = jobq__slice_text(jobq__pgsql_wakeup_queue(wakeup->payload));
 
@@ -86,13 +87,13 @@ void jobq__pgsql_add_wakeups(pgsql_store *store, pgsql_params *args, const jobq_
                              size_t count)
 {
     const int64_t now_us = jobq__clock_mono_us();
-    size_t served = 0;
+    size_t due_count = 0;
 
     for (size_t i = 0; i < store->wakeup_count; i++)
-        served += is_served(&store->wakeups[i], queues, count, now_us);
-    jobq__pgsql_add_array(args, PG_TEXT, served);
+        due_count += is_due_for_queues(&store->wakeups[i], queues, count, now_us);
+    jobq__pgsql_add_array(args, PG_TEXT, due_count);
     for (size_t i = store->wakeup_count; i-- > 0;) {
-        if (is_served(&store->wakeups[i], queues, count, now_us)) {
+        if (is_due_for_queues(&store->wakeups[i], queues, count, now_us)) {
             jobq__pgsql_append_slice(args, jobq__slice_text(store->wakeups[i].payload));
             remove_at(store, i);
         }

@@ -82,7 +82,8 @@ static bool is_success(const PGresult *res)
     return status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK;
 }
 
-/* A success counts only if the commit was replicated and the connection survived it. */
+/* A result cannot be trusted if the wait for synchronous standbys was cancelled, or if it is a
+ * success but the connection was lost afterwards. */
 static bool is_reliable(const pgsql_store *store, const PGresult *res)
 {
     return res && !store->unreplicated &&
@@ -119,6 +120,8 @@ static int read_results(pgsql_store *store, PGresult **res_out)
     return 0;
 }
 
+/* Reports a reply that never arrived. Records the backend, so that the next connection can
+ * terminate it. A write that was sent is in doubt: it may have been committed. */
 static int handle_lost_reply(pgsql_store *store, int rc, bool write)
 {
     bool in_doubt = write && store->sent;
@@ -323,7 +326,8 @@ static int commit(pgsql_store *store)
     int rc;
 
     store->sent = false;
-    /* Behind a pooler the session is shared, so its settings must not be reset. */
+    /* Behind a connection pooler other clients use the same session, so its settings must not be
+     * reset. */
     if (!PQsendQuery(store->conn, store->pooled ? SQL_COMMIT : SQL_COMMIT_USER_SQL))
         return jobq__pgsql_connection_error(store, false);
     rc = read_results(store, &res);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Translates PostgreSQL errors by SQLSTATE. Messages quote one line from the server or libpq, which
- * never contains the password.
+ * never contains the password. `in_doubt` means that a write may have been committed.
  */
 #include <stdio.h>
 #include <string.h>

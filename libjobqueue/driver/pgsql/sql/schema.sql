@@ -32,7 +32,9 @@ CREATE TABLE @.job (
     has_detail boolean NOT NULL DEFAULT false,
     -- Relative deadlines count from the last manual retry or replacement. NULL means enqueued_at.
     deadline_base bigint,
-    -- NULL counters mean 0. `deliveries` and `fence` do not include the current reservation.
+    -- NULL counters mean 0. `deliveries` and `fence` do not include the current reservation. The
+    -- fence counts deliveries too, but is never reset. A stall is a delivery whose lease expired
+    -- before the job started. A snooze postpones a job for which the worker has no handler.
     deliveries bigint,
     failures bigint,
     crashes bigint,
@@ -44,6 +46,7 @@ CREATE TABLE @.job (
     fence bigint,
     -- Set if and only if the job is dead.
     died_at bigint,
+    -- When a done or dead job is deleted. NULL: never.
     keep_until bigint,
     -- NULL if the job owns its unique key, KEY_RELEASED, or the seq of the owner that it waits for.
     predecessor bigint,
@@ -86,7 +89,8 @@ CREATE TABLE @.ready (
 CREATE TABLE @.rescued (LIKE @.ready INCLUDING INDEXES)
     WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
--- `due` is job.available_at. For a successor it is SUCCESSOR_DELAY later, which never arrives.
+-- `due` is job.available_at. For a job that waits for a unique key it is SUCCESSOR_DELAY later,
+-- which never arrives.
 CREATE TABLE @.delayed (
     due bigint NOT NULL,
     seq bigint NOT NULL,
@@ -98,7 +102,7 @@ CREATE TABLE @.delayed (
 -- The condition hides the index from queries that do not compare the queue.
 CREATE INDEX {PREFIX}delayed_queue ON @.delayed (queue, due, seq) WHERE queue IS NOT NULL;
 
--- `nonce` identifies the fetch and is part of the lease token.
+-- `nonce` is a random number per fetch, which the worker must present to acknowledge the job.
 CREATE TABLE @.reserved (
     seq bigint PRIMARY KEY,
     nonce bigint NOT NULL,
@@ -136,11 +140,13 @@ CREATE UNLOGGED TABLE @.listener (
 ) WITH (fillfactor = 50);
 CREATE INDEX {PREFIX}listener_key ON @.listener (key);
 
--- The epoch changes when a job becomes ready below the workers' low-water marks (scan_start.c).
+-- The epoch changes when a job becomes ready before the position at which the workers' scans start
+-- (scan_start.c).
 CREATE TABLE @.scan_epoch (queue text COLLATE "C" PRIMARY KEY, epoch bigint NOT NULL)
     WITH (fillfactor = 50);
 
--- At most one row. Pause, resume, restart and cancel requests increment `version`.
+-- At most one row. Pause, resume, restart and cancel requests increment `version`. Only restarts
+-- increment `generation`.
 CREATE TABLE @.control (
     id boolean PRIMARY KEY DEFAULT true CHECK (id),
     version bigint NOT NULL,

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Checking that jobs and their entries agree. Manual edits and partial restores can break this.
+-- Checking that jobs and their entries agree. Manual edits and partial restores can break this. An
+-- entry is a job's row in one of the tables that record its state: ready, rescued (ready again
+-- after its worker's lease expired), delayed or reserved.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
@@ -18,7 +20,7 @@ BEGIN
                 = (j.queue, j.rank, j.available_at, j.seq)),
         (SELECT {DELAYED} FROM @.delayed e
             WHERE e.due = @.due_of(j.available_at, j.predecessor) AND e.seq = j.seq
-                -- A successor needs a predecessor that will pass the key on.
+                -- A job that waits for a unique key needs an owner that will pass the key on.
                 AND (e.due = j.available_at OR (
                     SELECT p.state = {LIVE} AND p.predecessor IS NULL AND p.successor = j.seq
                     FROM @.job p WHERE p.seq = j.predecessor))),

@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Queue capacities.
+-- Enforces the capacity of a queue, the limit on its number of jobs.
 --
 -- A shared counter would make pushes wait for each other. Instead, every change to the size of a
--- limited queue inserts a size_delta row. The sum is valid once a row is marked `counted`.
--- Before a push is rejected, the queue is counted again and the sum is corrected.
+-- limited queue inserts a size_delta row. The sum of these rows is the queue's size, provided that
+-- one of them is marked `counted`, that is, results from counting the jobs. Before a push is
+-- rejected, the queue is counted again and the sum is corrected.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
@@ -74,7 +75,8 @@ BEGIN
     END IF;
 END $$;
 
--- Returns how many jobs still fit, or NULL for an unlimited queue. The caller needs `wanted`.
+-- Returns how many jobs still fit, or NULL for an unlimited queue. The jobs are counted again only
+-- if the recorded size leaves no room for `wanted` more, or is not known.
 CREATE OR REPLACE FUNCTION @.remaining_capacity(queue_name text, wanted bigint) RETURNS bigint
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -104,7 +106,8 @@ BEGIN
     END IF;
     SELECT @.count_jobs(queue_name) AS size, coalesce(sum(d.delta), 0) AS recorded
     INTO actual FROM @.size_delta d WHERE d.queue = queue_name;
-    -- The count of a large queue stays valid for about ten times as long as counting takes.
+    -- The count of a large queue is trusted for 1 ms per 300 jobs, which is about ten times as long
+    -- as counting takes.
     INSERT INTO @.size_delta (queue, delta, counted, valid_until)
     SELECT queue_name, actual.size - actual.recorded, true,
         CASE WHEN actual.size >= 10000 THEN @.now_ms() + least(actual.size / 300, 1000) END

@@ -1,21 +1,25 @@
 -- SPDX-License-Identifier: MIT
 --
--- Helpers shared by the other files.
+-- Helpers shared by the other files. An entry is a job's row in one of the tables that record its
+-- state: ready, rescued (ready again after its worker's lease expired), delayed or reserved. A
+-- successor is a job that waits for a reserved job to release its unique key. That job is its
+-- predecessor.
 --
 -- All functions run with the caller's privileges. A function that clients call is marked
 -- ENTRY_POINT, which sets the search path and the planner options. Helpers inherit these settings.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
--- The view inlines the next three functions under its reader's search path, so they qualify
--- every name.
+-- The view jobqueue_jobs inlines the next three functions under its reader's search path, so they
+-- qualify every name.
 CREATE OR REPLACE FUNCTION @.now_ms() RETURNS bigint LANGUAGE sql VOLATILE AS $$
     SELECT pg_catalog.floor(
         pg_catalog.date_part('epoch', pg_catalog.clock_timestamp()) OPERATOR(pg_catalog.*) 1000
     )::bigint
 $$;
 
--- Saturates, because an overflow in one corrupt row would fail the whole batch.
+-- Adds 1 to a counter, where NULL means 0. Saturates, because an overflow in one corrupt row would
+-- fail the whole batch.
 CREATE OR REPLACE FUNCTION @.increment(counter bigint) RETURNS bigint LANGUAGE sql IMMUTABLE AS $$
     SELECT least(coalesce(counter, 0), {MAX_COUNTER}) OPERATOR(pg_catalog.+) 1
 $$;
@@ -86,7 +90,8 @@ BEGIN
     RETURN FOUND;
 END $$;
 
--- Makes workers scan these queues from the start. Sorting the names prevents deadlocks.
+-- Makes workers scan these queues from the start instead of from their remembered position
+-- (scan_start.c). Sorting the names prevents deadlocks.
 CREATE OR REPLACE FUNCTION @.advance_scan_epoch(queues text[]) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     INSERT INTO @.scan_epoch AS s (queue, epoch)

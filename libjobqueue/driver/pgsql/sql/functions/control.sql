@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Pausing, restarting, cancelling and clearing.
+-- Pausing, restarting, cancelling and clearing. The control version counts pauses, restarts and
+-- cancel requests, so that workers notice them. The generation counts only restarts.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
@@ -38,7 +39,8 @@ BEGIN
 END $$;
 
 -- Marks a waiting job as dead and returns 0. For a reserved job it records the request and returns
--- EEXISTS. The loop repeats while the job is moving between these states.
+-- EEXISTS. The loop repeats while the job is moving between these states. The hook_ arrays describe
+-- the job that runs the `failed` callback, if there is one.
 CREATE OR REPLACE FUNCTION @.cancel(
     job_id text, request bigint, dead_reason bigint, history_entry bytea,
     hook_numbers bigint[], hook_strings bytea[], keep_ms bigint
@@ -47,7 +49,7 @@ DECLARE
     job record;
     now_ms bigint;
 BEGIN
-    -- A concurrent settlement waits for this lock and then sees the request.
+    -- A worker that is acknowledging the job waits for this lock and then sees the request.
     SELECT j.seq, j.successor INTO job FROM @.job j WHERE j.id = job_id AND j.state = {LIVE}
     FOR NO KEY UPDATE;
     IF NOT FOUND THEN

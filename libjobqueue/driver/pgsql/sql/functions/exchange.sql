@@ -1,11 +1,18 @@
 -- SPDX-License-Identifier: MIT
 --
--- Settling one batch and reserving the next in a single transaction.
+-- The exchange: one transaction that settles a worker's finished jobs (records their outcomes) and
+-- reserves its next jobs.
+--
+-- A low-water mark is the index position at which a scan starts, so that it skips deleted rows
+-- (scan_start.c). The marks are valid while the queue's scan epoch, a counter, is unchanged.
+-- due_mark is the time at which the scan of delayed jobs starts. A rank is 9 minus the priority.
+-- new_nonce is a random number that identifies the new reservations.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
--- The commit is synchronous even if the call only reserves. Otherwise a server crash could undo
--- the reservation of a running job, which would then be delivered again with the same fence.
+-- The commit is synchronous even if the call only reserves. Otherwise a server crash could undo the
+-- reservation of a running job, which would then be delivered again with the same fence (the
+-- fencing token, which must grow with each delivery).
 --
 -- The first row contains only `summary`, which read_result() in exchange.c decodes.
 -- The other rows are the reserved jobs in delivery order.
@@ -21,7 +28,8 @@ CREATE OR REPLACE FUNCTION @.exchange(
     queues text[], epochs bigint[], may_rescan smallint[], marks_at bigint[], marks_seq bigint[],
     -- max_bytes is 0 for no limit.
     max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint,
-    -- listener_key is NULL unless the connection is registered.
+    -- listener_key is NULL unless the connection has registered for notifications. `wakeups` are
+    -- the notifications that this call acts on (wakeup.c).
     listener_key bigint, deregister boolean, wakeups text[],
     running_seqs bigint[], running_nonces bigint[]
 ) RETURNS TABLE (

@@ -211,9 +211,9 @@ BEGIN
         ELSE @.pack_text('c') || @.pack_map_start(entry_count) || packed END;
 END $$;
 
--- Encodes the protocol version, the body format and the options. NULL is the default header.
--- With a unique key, the retention flags come first and have a fixed size (see
--- driver/retention_flags.h). \xc2 is false and \xc3 is true.
+-- Encodes the protocol version, the body format and the options. NULL is the default header. With a
+-- unique key, the retention flags (the deduplication window and `track`) come first and have a
+-- fixed size (see driver/retention_flags.h). \xc2 is false and \xc3 is true.
 CREATE OR REPLACE FUNCTION @.pack_header(is_json boolean, options jsonb)
 RETURNS bytea LANGUAGE plpgsql AS $$
 DECLARE

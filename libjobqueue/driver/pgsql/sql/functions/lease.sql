@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Worker records and leases.
+-- Worker records and leases. If a lease expires, maintenance rescues the worker's jobs, that is,
+-- makes them ready again. A reservation is identified by the job's primary key (seq) and a random
+-- number (nonce).
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Finding and listing jobs. A job that is due or whose lease has expired counts as ready, even
--- before maintenance has moved it.
+-- before maintenance has moved it. `rank` is 9 minus the priority, and `seq` is the job's primary
+-- key.
 --
 -- The functions are STABLE, so all calls in one statement share its snapshot.
 --
@@ -15,7 +16,7 @@ BEGIN
         WHERE j.id = job_id AND (queue_name IS NULL OR j.queue = queue_name));
 END $$;
 
--- keys_only omits the payload and the details.
+-- keys_only omits the payload and the error, history and result.
 CREATE OR REPLACE FUNCTION @.job_info(job_seq bigint, keys_only boolean, now_ms bigint)
 RETURNS TABLE (
     queue text, state int, rank smallint, available_at bigint, id text, name text, version int,

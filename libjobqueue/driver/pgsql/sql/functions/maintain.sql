@@ -1,10 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Maintenance in bounded steps. Everything due up to `due_mark` has been handled before.
+-- Maintenance in bounded steps: makes due jobs ready (promotion), makes the jobs of workers whose
+-- lease has expired ready again (rescue), and deletes jobs whose retention has ended. Earlier calls
+-- have handled everything that was due up to the time `due_mark`.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
--- Workers could not renew while the server was down, so they get one lease after it starts.
+-- Returns when a worker's jobs may be rescued. Workers could not renew while the server was down,
+-- so they get one lease after it starts.
 CREATE OR REPLACE FUNCTION @.rescue_time(lease_expires_at bigint, lease bigint) RETURNS bigint
 LANGUAGE sql STABLE AS $$
     SELECT greatest(lease_expires_at,
@@ -47,6 +50,7 @@ BEGIN
         SELECT m.queue, count(*) AS job_count, min(m.due) AS earliest
         FROM moved m GROUP BY m.queue ORDER BY m.queue
     LOOP
+        -- These jobs may sort before the position at which the workers' scans start.
         IF promoted.earliest < now_ms - {LATE_MS} THEN
             PERFORM @.advance_scan_epoch(ARRAY[promoted.queue]);
         END IF;
@@ -57,7 +61,8 @@ BEGIN
 END $$;
 
 -- Makes a worker's jobs ready again and returns their number. A job counts as crashed if it was
--- running, or if it has now stalled max_stalls times in a row (0 for no limit).
+-- running, or if it has now stalled max_stalls times in a row (0 for no limit). A stall is a
+-- delivery whose lease expired before the job started.
 CREATE OR REPLACE FUNCTION @.rescue(
     worker_key int, max_jobs bigint, max_stalls bigint, crash_entry bytea, now_ms bigint
 ) RETURNS bigint LANGUAGE plpgsql AS $$
@@ -70,7 +75,7 @@ DECLARE
 BEGIN
     SELECT w.running_seq, w.running_nonce INTO worker FROM @.worker w WHERE w.key = worker_key;
     FOR reservation IN
-        -- A reservation is locked while its job executes a fenced statement.
+        -- A reservation is locked while its job executes SQL that requires the lease.
         DELETE FROM @.reserved r WHERE r.ctid = ANY (ARRAY(
             SELECT x.ctid FROM @.reserved x WHERE x.worker = worker_key
             ORDER BY x.seq + 0 LIMIT max_jobs FOR UPDATE SKIP LOCKED))
@@ -167,7 +172,8 @@ BEGIN
     IF next_due IS NULL OR next_due > now_ms THEN
         RETURN;
     END IF;
-    -- Maintenance that a crash undoes is repeated. A reservation that depends on it flushes it.
+    -- If a server crash undoes this work, the next call repeats it. The synchronous commit of any
+    -- later reservation makes it durable.
     SET LOCAL synchronous_commit = off;
 
     handled := @.promote_delayed(max_jobs, due_mark, now_ms);

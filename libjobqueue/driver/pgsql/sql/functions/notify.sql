@@ -1,6 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Notifications and polling. wait.c and wakeup.c describe the protocol.
+-- Notifications and polling. wait.c and wakeup.c describe the protocol. A listener is a connection
+-- that has registered to be notified of new jobs. A wakeup is a notification that asks one chosen
+-- listener to fetch. A low-water mark is the index position at which a scan starts, so that it
+-- skips deleted rows (scan_start.c).
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
@@ -44,6 +47,7 @@ BEGIN
     END IF;
 END $$;
 
+-- Wakes the clients that wait for this job. They register under chr(2) and the job's id.
 CREATE OR REPLACE FUNCTION @.notify_job_ended(job_id text, now_ms bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -72,7 +76,7 @@ BEGIN
     END LOOP;
 END $$;
 
--- Returns the low-water marks of one queue, one per rank, out of the marks of all queues.
+-- Returns the low-water marks of one queue, one per priority, out of the marks of all queues.
 CREATE OR REPLACE FUNCTION @.queue_marks(marks bigint[], queue_index int) RETURNS bigint[]
 LANGUAGE sql IMMUTABLE AS $$
     SELECT marks[(queue_index - 1) * {RANKS} + 1 : queue_index * {RANKS}]

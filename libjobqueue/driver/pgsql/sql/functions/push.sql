@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Storing jobs. `result` is a PUSH_* code, and `owner_id` is the job that owns the unique key.
+-- Inserting jobs. A rank is 9 minus the priority. `result` is a PUSH_* code, and `owner_id` is the
+-- job that owns the unique key.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
@@ -139,7 +140,7 @@ DECLARE
     one_by_one boolean := limited_queues <> '{}' OR max_waits IS NOT NULL;
     remaining bigint[];
     initially_remaining bigint[];
-    slot int;
+    limited_index int;
 BEGIN
     IF NOT one_by_one THEN
         -- Conflicts are rare, and ON CONFLICT would make the insert a quarter slower.
@@ -177,18 +178,18 @@ BEGIN
             SELECT @.remaining_capacity(q, cardinality(ids)) FROM unnest(limited_queues) q);
         initially_remaining := remaining;
         FOR i IN 1 .. cardinality(ids) LOOP
-            slot := array_position(limited_queues, coalesce(common_queue, queues[i]));
+            limited_index := array_position(limited_queues, coalesce(common_queue, queues[i]));
             SELECT i, p.result, p.owner_id INTO item, result, owner_id
             FROM @.push_one(coalesce(common_queue, queues[i]), ids[i],
                 coalesce(common_name, names[i]), coalesce(common_version, versions[i]),
                 coalesce(common_rank, ranks[i]),
                 greatest(now_ms, coalesce(nullif(times[i], 0), now_ms + delays[i])),
                 coalesce(common_key, keys[i]), coalesce(common_header, headers[i]), bodies[i],
-                remaining[slot], max_waits[i], now_ms) p;
-            IF slot IS NOT NULL
+                remaining[limited_index], max_waits[i], now_ms) p;
+            IF limited_index IS NOT NULL
                 AND (result = {PUSH_STORED} OR (result = {PUSH_REPLACED} AND owner_id = ids[i]))
             THEN
-                remaining[slot] := remaining[slot] - 1;
+                remaining[limited_index] := remaining[limited_index] - 1;
             END IF;
             IF result <> {PUSH_STORED} THEN
                 RETURN NEXT;
@@ -207,8 +208,8 @@ BEGIN
     FROM unnest(queues) q GROUP BY q;
 END $$;
 
--- Stores the failure-hook job of the settlement with this index, if it has one.
--- settle.c flattens the jobs into the two arrays.
+-- Inserts the job that runs a dead job's `failed` callback, if the outcome (settlement) with this
+-- index has one. settle.c flattens the jobs into the two arrays.
 CREATE OR REPLACE FUNCTION @.push_failure_hook(
     settlement_index int, numbers bigint[], strings bytea[]
 ) RETURNS void LANGUAGE plpgsql STRICT AS $$
@@ -232,7 +233,8 @@ BEGIN
     END LOOP;
 END $$;
 
--- Checks whether a push that its guard rejected is the retry of a successful push.
+-- Checks whether a push that its guard (an SQL condition from the application) rejected is the
+-- retry of a successful push.
 CREATE OR REPLACE FUNCTION @.id_exists(job_id text) RETURNS boolean
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN

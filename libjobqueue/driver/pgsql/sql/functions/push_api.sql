@@ -30,6 +30,7 @@ BEGIN
         'strict $.**{64 to last} ? ((@).type() == "object" || (@).type() == "array")') THEN
         PERFORM @.reject('payload', 'nested at most 64 levels deep');
     END IF;
+    -- An object with one of these keys and no other encodes a value that JSON lacks.
     IF strpos(serialized, '"$') > 0 THEN
         FOR tag, tagged IN SELECT e.key, e.value
             FROM jsonb_path_query(value, 'strict $.** ? ((@).type() == "object")') x,

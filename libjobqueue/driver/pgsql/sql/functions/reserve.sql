@@ -1,12 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
 -- The query that reserves jobs. It locks the first ready and rescued entries of a queue with FOR
--- UPDATE SKIP LOCKED and moves them to `reserved`. exchange.sql calls it once per queue.
+-- UPDATE SKIP LOCKED and moves them to `reserved`. exchange.sql calls it once per queue. Rescued
+-- jobs were recovered from workers whose lease expired. new_nonce is a random number that
+-- identifies the new reservations.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
--- Reserves jobs of one queue in delivery order. The scan of each rank starts at its low-water mark
--- (scan_start.c), or at the beginning if mark_at is NULL. max_bytes is NULL for no limit.
+-- Reserves jobs of one queue in delivery order. The scan of each rank (9 minus the priority) starts
+-- after the position (mark_at, mark_seq) that the worker remembers (scan_start.c), or at the
+-- beginning if mark_at is NULL. max_bytes is NULL for no limit.
 CREATE OR REPLACE FUNCTION @.reserve(
     queue_name text, worker_key int, new_nonce bigint, mark_at bigint[], mark_seq bigint[],
     max_jobs bigint, max_rescued bigint, max_bytes bigint,

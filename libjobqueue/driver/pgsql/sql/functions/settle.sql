@@ -1,6 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Settling reserved jobs.
+-- Applies settlements, the outcomes that a worker reports for its reserved jobs: done, dead, retry
+-- or requeue (return to the old position). Two more operations leave the job reserved: storing its
+-- progress and releasing its unique key.
+--
+-- A reservation is identified by the job's primary key (seq) and a random number (nonce). The fence
+-- is a delivery count that is never reset. A successor is a job that waits for a reserved job to
+-- release its unique key.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
@@ -207,7 +213,8 @@ DECLARE
     now_ms bigint := @.now_ms();
     worker record := @.find_worker(worker_id, now_ms);
 BEGIN
-    -- The worker that could run the successor may become idle before the commit.
+    -- Notify even if no worker is idle now: one that could run the successor may become idle before
+    -- the commit.
     PERFORM @.notify({NOTIFY_DELAYED} || j.queue)
     FROM @.job j WHERE j.seq = job_seq AND j.successor IS NOT NULL;
     IF NOT @.settle_one(worker.key, now_ms, job_seq, job_nonce, {OP_DONE}, keep_ms, drop_body <> 0,

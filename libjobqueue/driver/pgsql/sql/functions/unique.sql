@@ -2,9 +2,10 @@
 --
 -- Pushes that replace the owner of a unique key.
 --
--- A reserved owner cannot be replaced, so the new job becomes its successor. The push updates the
--- owner's row. A concurrent settlement therefore waits and then sees the successor, or fails with
--- a serialization error.
+-- A reserved owner cannot be replaced, so the new job becomes its successor: a job that waits until
+-- the owner (its predecessor) releases the key. The push updates the owner's row. A worker that is
+-- acknowledging the owner therefore waits and then sees the successor, or fails with a
+-- serialization error.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
@@ -15,8 +16,8 @@ LANGUAGE sql IMMUTABLE AS $$
     SELECT substr(header, 4, 3) = decode('a169d3', 'hex')
 $$;
 
--- Overwrites a waiting job whose entry was removed, and returns its id. The job keeps its id,
--- enqueue time, history and retention flags.
+-- Overwrites a waiting job whose row in ready, rescued or delayed was removed, and returns its id.
+-- The job keeps its id, enqueue time, history and retention flags.
 CREATE OR REPLACE FUNCTION @.overwrite(
     job_seq bigint, push_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
     job_header bytea, job_body bytea, max_wait bigint, now_ms bigint
@@ -42,7 +43,8 @@ BEGIN
     PERFORM @.add_entry(job_seq, job.queue, job_rank,
         @.due_of(job.available_at, job.predecessor), length(job_body), now_ms);
 
-    -- A tombstone under the id of the push lets an idempotent retry find the replaced job.
+    -- An alias (a done job with the id of the push, whose body is the replaced job's id) lets an
+    -- idempotent retry find the replaced job.
     IF @.has_retention_flags(job_header) AND deduplicate_ms > 0 THEN
         INSERT INTO @.job
             (queue, state, rank, version, available_at, enqueued_at, keep_until, id, name, body)

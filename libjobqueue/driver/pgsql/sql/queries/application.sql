@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Support for push guards and fenced statements, and the statements that the application executes
--- in its own transaction. The casts in the latter are for clients that send every value as a
--- string.
+-- Support for SQL that the application supplies. A guard is a query that must be true for a push to
+-- proceed. A fenced statement is executed only while the worker still owns its job.
+--
+-- tx_push and tx_done are the statements that the application executes in its own transaction.
+-- Their casts are for clients that send every value as a string.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 

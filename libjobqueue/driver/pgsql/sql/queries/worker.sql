@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- A worker's calls of the stored functions in ../functions/, which describe their parameters.
+-- A worker's calls of the stored functions in ../functions/, which describe their parameters. The
+-- main one is exchange(), which acknowledges finished jobs and reserves new ones.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
