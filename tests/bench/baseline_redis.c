@@ -125,7 +125,7 @@ static int read_entries(const redisReply *reply, baseline_job *out)
 static void append_settle(void)
 {
     const char *argv[BATCH + 5] = {"EVALSHA", script_sha, "1", STREAM, "baseline"};
-    size_t length[BATCH + 5] = {7, 40, 1, sizeof(STREAM) - 1, 5};
+    size_t length[BATCH + 5] = {7, 40, 1, sizeof(STREAM) - 1, strlen("baseline")};
 
     for (int i = 0; i < reserved_count; i++) {
         argv[5 + i] = reserved[i];

@@ -30,7 +30,7 @@ enum {
 };
 
 typedef struct {
-    int action; /* JOBQ__WATCH_* */
+    int action; /* JOBQ__TIMEOUT_* */
     uint32_t kind;
     int64_t next_ms; /* next check; INT64_MAX = none */
 } jobq__timeout_decision;
