@@ -20,6 +20,7 @@ static char dsn[400], schema[32];
 static int schemas;
 static int64_t shifted_ms;
 
+/* Returns the DSN of a new schema. Starts the server on first use. */
 static inline const char *fresh_dsn(void)
 {
     if (!postgres)
@@ -32,6 +33,7 @@ static inline const char *fresh_dsn(void)
     return dsn;
 }
 
+/* Advances the server's clock. */
 static inline void shift(int64_t ms)
 {
     server_shift(postgres, ms);
@@ -102,7 +104,8 @@ static inline void execute(const char *sql)
     PQfinish(client);
 }
 
-/* Checks that every live job is in exactly one state table and that no rows are orphaned. */
+/* Checks that every job that is neither done nor dead is in exactly one state table and that no
+ * rows are orphaned. */
 static inline void check_job_states(void)
 {
     static const char sql[] =

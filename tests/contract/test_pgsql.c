@@ -1,7 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the driver contract suite on PostgreSQL, plus server-specific tests: the view, pushing from
- * SQL, privileges, terminated backends, connection poolers and concurrent transactions.
+ * Runs the contract suite (the tests that every driver must pass) on PostgreSQL, plus
+ * server-specific tests: the view, pushing from SQL, privileges, terminated backends, connection
+ * poolers and concurrent transactions.
+ *
+ * To settle a job is to record its outcome, and an exchange is one store call that settles jobs and
+ * reserves new ones. A guard is an SQL query that must be true for a push to proceed. A fenced
+ * statement is application SQL that is executed only while the worker still owns its job.
+ *
+ * `store` is the handle under test, and `got` holds the jobs reserved last (contract.h). A push
+ * result is 0 (stored), 1 (key conflict), 2 (replaced) or an error. shift() advances the server's
+ * clock.
  */
 #include "contract/pgsql_fixture.h"
 
@@ -61,7 +70,9 @@ static void test_n6_reasons_in_the_view(void **state)
     expect_reason_names(count_view_rows);
 }
 
-/* rule F6: failure hooks appear in neither the view nor the counts. */
+/* rule F6: failure hooks appear in neither the view nor the counts. A failure hook is the job that
+ * runs a dead job's `failed` callback. It is in an internal queue, whose name starts with byte
+ * 1. */
 static void test_f6_failure_hooks_are_hidden(void **state)
 {
     (void)state;
@@ -941,7 +952,7 @@ static int64_t wait_for_control(jobq__store *handle)
     return latency_ms;
 }
 
-/* rule L1: an idle worker is notified of commands immediately. Without LISTEN it polls every
+/* rule L1: an idle worker is notified of a pause immediately. Without LISTEN it polls every
  * second. */
 static void test_l1_idle_worker_is_notified(void **state)
 {

@@ -1,7 +1,18 @@
 /* SPDX-License-Identifier: MIT
  *
- * PostgreSQL tests beyond the contract suite: capacity with concurrent producers, statements in
- * application transactions, races on unique keys, and diagnostics.
+ * PostgreSQL tests beyond those that every driver must pass: capacity with concurrent producers,
+ * statements in application transactions, races on unique keys, and diagnostics.
+ *
+ * To settle a job is to record its outcome, and an exchange is one store call that settles jobs and
+ * reserves new ones. To rescue a job is to make it ready again after its worker's lease has
+ * expired. A successor is a job that waits for a reserved job to release its unique key. A guard is
+ * an SQL query that must be true for a push to proceed. A fenced statement is application SQL that
+ * is executed only while the worker still owns its job.
+ *
+ * `store` is the handle under test, and `got` holds the jobs reserved last (contract.h). A push
+ * result is 0 (stored), 1 (key conflict), 2 (replaced) or an error. shift() advances the server's
+ * clock. The driver tracks the size of a queue with a capacity as the sum of its rows in the table
+ * size_delta.
  */
 #include "contract/guarantees.h"
 #include "contract/pgsql_fixture.h"
@@ -301,6 +312,7 @@ static void test_b4_cached_size_tracks_removals(void **state)
     assert_int_equal(push_with_fresh_id("a", "q"), 0);
     assert_int_equal(push_with_fresh_id("b", "q"), 0);
     assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL); /* triggers an exact count */
+    /* Keeps the cached size valid until the far future. */
     execute("INSERT INTO size_delta VALUES ('q', 0, false, 4000000000000)");
     settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     assert_int_equal(push_with_fresh_id("c", "q"), 0);
@@ -711,6 +723,8 @@ static void test_b8_statement_wakes(void **state)
     reap(&pid, 1);
 }
 
+/* Pushes and reserves a job whose unique key is its id. Returns the settlement that completes
+ * it. */
 static jobq_settlement reserve_for_completion(const char *id)
 {
     jobq_push item = job_item(id, "q");
@@ -1075,7 +1089,10 @@ static void test_c5_orphaned_jobs_are_rescued(void **state)
     expect_ownerless_jobs_rescued(delete_worker_records, force_orphan_check);
 }
 
-/* Under load, the audit reports exactly the corrupted jobs. */
+/* Under load, the audit reports exactly the corrupted jobs. The audit prints "ID/STATES" for each
+ * inconsistent job. STATES is the sum of 1 (ready), 2 (delayed), 4 (reserved), 8 (done) and 16
+ * (dead). "!" means that its worker has no record, and "#N" is an entry whose job, with primary key
+ * N, is missing. */
 static void test_n5_audit_finds_inconsistencies(void **state)
 {
     int64_t until_ms;

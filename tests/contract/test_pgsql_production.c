@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * PostgreSQL under production conditions: shared databases, replication, old data, many workers.
+ *
+ * To settle a job is to record its outcome. `store` is the handle under test, and `got` holds the
+ * jobs reserved last (contract.h). In raw SQL, job states are 0 (ready, delayed or reserved), 3
+ * (done) and 4 (dead), and rank is 9 minus the priority.
  */
 #include "contract/guarantees.h"
 #include "contract/pgsql_fixture.h"
@@ -181,6 +185,8 @@ static void test_reservation_survives_a_crash(void **state)
     assert_int_equal(reserve_jobs("other", "q", 1), 0);
 }
 
+/* A push whose wait for a synchronous standby is cancelled has an unknown outcome, as does its
+ * retry. */
 static void test_unreplicated_push_is_never_confirmed(void **state)
 {
     jobq_push item = job_item("a", "q");
@@ -243,6 +249,8 @@ static void expect_notification(PGconn *client, const char *start)
     PQfreemem(notification);
 }
 
+/* A push wakes one chosen idle worker, here a dead one with the key 7. Another worker must fetch
+ * the job instead. The notification "w7 ..." is the wakeup, and "a7 ..." its acknowledgement. */
 static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
 {
     PGconn *observer = connect_client();
@@ -277,7 +285,8 @@ static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
 #define AGED_JOBS "30000"
 #endif
 
-/* `version` selects the state: ready, delayed, reserved, done or dead. */
+/* Fills other queues, whose names sort before and after "q". The job's `version` selects its state:
+ * 0 ready, 1 delayed, 2 reserved, 3 done, 4 dead. */
 static const char add_unrelated_jobs[] =
     "INSERT INTO job (queue, id, name, version, rank, enqueued_at, available_at, unique_key, state, "
     "died_at, keep_until) SELECT chr(97 + i % 2 * 25) || i % 2501, i, 'n', s, 9, i, "
@@ -292,6 +301,7 @@ static const char add_unrelated_jobs[] =
 
 #define LIST(state, queue) \
     "list_jobs(" state ", " queue ", 1, -1, -5000000000000, -1, NULL, 0, 0, now_ms())"
+/* Calls of the driver's stored functions (libjobqueue/driver/pgsql/sql/functions). */
 static const char *const operations[] = {
     "job_info(find_seq('later', 'q'), false, 0)",
     "has_ended('later')",
@@ -337,7 +347,8 @@ static int64_t count_pages(PGconn *client, const char *operation)
     return pages;
 }
 
-/* The indexes grow from one level to at most three. */
+/* Each operation may read about three times as many pages as on the small store, because the
+ * indexes grow from one level to at most three. */
 static void expect_similar_costs(PGconn *client, const int64_t *baseline, const char *condition)
 {
     bool similar = true;
@@ -354,6 +365,7 @@ static void expect_similar_costs(PGconn *client, const int64_t *baseline, const 
     assert_true(similar);
 }
 
+/* Checks that operations on one queue stay cheap after many jobs are added to other queues. */
 static void check_aged_store(bool analyze_while_small)
 {
     PGconn *client = connect_client();

@@ -1,7 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the driver contract suite on SQLite, plus file-specific tests: permissions, locks, full
- * disks, forks and access by other programs.
+ * Runs the contract suite (the tests that every driver must pass) on SQLite, plus file-specific
+ * tests: permissions, locks, full disks, forks and access by other programs.
+ *
+ * To settle a job is to record its outcome, and an exchange is one store call that settles jobs and
+ * reserves new ones. To rescue a job is to make it ready again after its worker's lease has
+ * expired. A successor is a job that waits for a reserved job to release its unique key. A guard is
+ * an SQL query that must be true for a push to proceed. A fenced statement is application SQL that
+ * is executed only while the worker still owns its job.
+ *
+ * `store` is the handle under test, and `got` holds the jobs reserved last (contract.h). A push
+ * result is 0 (stored), 1 (key conflict), 2 (replaced) or an error. In raw SQL, job states are 0
+ * (ready, delayed or reserved), 3 (done) and 4 (dead), and rank is 9 minus the priority.
  */
 #include "contract/contract.h"
 #include "contract/guarantees.h"
@@ -123,12 +133,12 @@ static void test_bad_files(void **state)
     assert_error_contains("directory does not exist");
     assert_true(jobq_error_is_fatal(jobq_error_last())); /* a wrong path: waiting will not help */
     jobq__store_free(other);
-    snprintf(location, sizeof(location), "%s/location.db", jobq_test_tmpdir());
+    snprintf(location, sizeof(location), "%s/text.db", jobq_test_tmpdir());
     f = fopen(location, "w");
     for (int i = 0; i < 500; i++)
         fputs("this is not a database\n", f);
     fclose(f);
-    snprintf(location, sizeof(location), "sqlite://%s/location.db", jobq_test_tmpdir());
+    snprintf(location, sizeof(location), "sqlite://%s/text.db", jobq_test_tmpdir());
     other = contract_open(location);
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
     assert_error_contains("not an SQLite database");
@@ -224,7 +234,8 @@ static void test_n6_view(void **state)
                      1);
 }
 
-/* rules N6, F6: the view omits failure hooks. */
+/* rules N6, F6: the view omits failure hooks. A failure hook is the job that runs a dead job's
+ * `failed` callback. It is in an internal queue, whose name starts with byte 1. */
 static void test_n6_no_hooks_in_the_view(void **state)
 {
     (void)state;
@@ -374,11 +385,11 @@ static jobq_maintenance maintain_behind_lock(int ms, int64_t *duration_ms)
 
 enum { GRACE_MS = 200, GRACE_INTERVAL_MS = 1000 };
 
-/* After even a short lock wait, workers may have been blocked for longer. Maintenance grants them a
- * grace period, at most once per second. */
+/* After even a short lock wait, workers may have been blocked for longer. Maintenance then
+ * postpones rescues for GRACE_MS, at most once per second. */
 static void test_c5_grace_period_after_lock_wait(void **state)
 {
-    int64_t stalled_ms, duration_ms;
+    int64_t round_start_ms, duration_ms;
     jobq_maintenance m;
 
     (void)state;
@@ -386,16 +397,16 @@ static void test_c5_grace_period_after_lock_wait(void **state)
     pass_time(0, 10 * SHORT_LEASE_MS);
     m = maintain_behind_lock(1000, &duration_ms);
     if (m.handled > 0 && (duration_ms < 100 || duration_ms >= 1000 + GRACE_MS))
-        skip_because("the machine was suspended for longer than the lock was conflict");
+        skip_because("the machine was suspended for longer than the lock was held");
     assert_int_equal(m.handled, 0);
     for (int i = 0; m.handled == 0; i++) {
         assert_in_range(m.next_due_ms, m.now_ms + 1, m.now_ms + 1000);
-        stalled_ms = jobq__clock_mono_ms();
+        round_start_ms = jobq__clock_mono_ms();
         pass_time(0, m.next_due_ms - m.now_ms);
         m = maintain_behind_lock(300, &duration_ms);
         /* contention must not prevent rescue */
         assert_true(m.handled == 2 ||
-                    jobq__clock_mono_ms() - stalled_ms >= GRACE_INTERVAL_MS - GRACE_MS);
+                    jobq__clock_mono_ms() - round_start_ms >= GRACE_INTERVAL_MS - GRACE_MS);
         assert_true(i < 20);
     }
     assert_int_equal(m.handled, 2);
@@ -412,7 +423,7 @@ static int rows_per_second(void)
 }
 
 /* A writer that held the lock for a long time extends the leases before it commits. A slow trigger
- * simulates the stall. */
+ * simulates the delay. */
 static void test_c5_slow_writer_extends_leases(void **state)
 {
     jobq_push item = job_item("slow", "q");
@@ -1315,7 +1326,7 @@ static void test_unused_queues_are_deleted(void **state)
     assert_string_equal(find_job("c")->queue.p, "unused");
 }
 
-/* ---- cost on an aged store ------------------------------------------------------------------- */
+/* ---- cost on a large store ------------------------------------------------------------------- */
 
 /* Scanning any table that add_unrelated_data fills takes more steps than this. */
 enum { MAX_VM_STEPS = 1500 };
@@ -1339,7 +1350,8 @@ static int trace_connection(sqlite3 *db, char **error, const sqlite3_api_routine
     return sqlite3_trace_v2(db, SQLITE_TRACE_PROFILE, check_cost, NULL);
 }
 
-/* Adds jobs in every state, evenly spread over the queues. seq % 6 selects the state. */
+/* Adds jobs in every state, evenly spread over the queues. `kind` is the state: 0 ready, 1 delayed,
+ * 2 reserved, 3 done, 4 dead, 5 rescued. */
 static void add_unrelated_data(int jobs, int queues)
 {
     char *sql = sqlite3_mprintf(
@@ -1413,6 +1425,7 @@ static void run_every_operation(void)
     assert_int_equal(clear.cleared, 3);
 }
 
+/* Checks that no statement scans a large table, whether ANALYZE ran before or after it grew. */
 static void check_costs(bool analyze_before, bool analyze_after, int queues)
 {
     begin_worker("unrelated", 3600000);
@@ -1503,8 +1516,10 @@ static void test_c5_orphaned_jobs_are_rescued(void **state)
 
 /* ---- diagnostics ----------------------------------------------------------------------------- */
 
-/* rule N5: the audit reports inconsistencies between tables, with the states of each affected
- * job. */
+/* rule N5: the audit reports inconsistencies between tables, with the states of each affected job.
+ * The audit prints "ID/STATES" for each inconsistent job. STATES is the sum of 1 (ready), 2
+ * (delayed), 4 (reserved), 8 (done) and 16 (dead). "!" means that its worker has no record, and
+ * "#N" is an entry whose job, with primary key N, is missing. */
 static void test_n5_audit_finds_inconsistencies(void **state)
 {
     (void)state;
@@ -1648,11 +1663,11 @@ static void test_n5_network_file_system(void **state)
     (void)state;
     push_job("a", "q");
     jobq__store_disconnect(store);
-    fake_magic = 0x6969;
+    fake_magic = 0x6969; /* NFS */
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("network file system (NFS)");
     assert_contains(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "is on NFS");
-    fake_magic = 0x65735546;
+    fake_magic = 0x65735546; /* FUSE */
     assert_contains(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "is on FUSE");
     assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
     fake_magic = 0;
@@ -1718,7 +1733,7 @@ static void test_n5_read_only(void **state)
 /* rule N5: the integrity check finds a corrupt page. */
 static void test_n5_corrupt_page_is_detected(void **state)
 {
-    char zeros[4096] = "";
+    char garbage[4096] = "";
     int64_t root;
     int fd;
 
@@ -1732,10 +1747,10 @@ static void test_n5_corrupt_page_is_detected(void **state)
     root = query_int("SELECT rootpage FROM sqlite_master WHERE name='jobqueue_ready'");
     execute("PRAGMA wal_checkpoint(TRUNCATE)");
     jobq__store_disconnect(store);
-    memset(zeros, 0x5a, sizeof(zeros));
+    memset(garbage, 0x5a, sizeof(garbage));
     fd = open(path, O_WRONLY | O_CLOEXEC);
     assert_true(fd >= 0);
-    assert_int_equal(pwrite(fd, zeros, sizeof(zeros), (root - 1) * 4096), sizeof(zeros));
+    assert_int_equal(pwrite(fd, garbage, sizeof(garbage), (root - 1) * 4096), sizeof(garbage));
     close(fd);
     assert_contains(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "integrity: the file is corrupt");
     jobq__store_free(store);
