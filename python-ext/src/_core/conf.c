@@ -5,19 +5,19 @@
  */
 #include "codec/codec.h"
 
-/* Validates only the name, for values that may never reach a setter. */
+/* Validates only the option's name, for values that may never reach the library. */
 static bool check_option(core_state *state, jobq_conf *conf, const char *name)
 {
     return core_check(state, jobq_conf_check(conf, name));
 }
 
 /* Checks that the option accepts this type. Unlike on the command line, "no" is not a bool and "3"
- * is not a number. The setter rejects unknown names. */
+ * is not a number. Unknown names are rejected later, by jobq_conf_set(). */
 static bool check_kind(jobq_conf *conf, const char *name, int kind, PyObject *value)
 {
     const char *string = kind == JOBQ_VALUE_TEXT ? PyUnicode_AsUTF8AndSize(value, NULL) : NULL;
     const char *expected = jobq_conf_expects(conf, name, kind, string);
-    PyErr_Clear(); /* a lone surrogate, which the setter reports */
+    PyErr_Clear(); /* a string with a lone surrogate is reported later, by set_string() */
     return !expected || core_reject_type(name, value, expected);
 }
 

@@ -55,10 +55,10 @@ typedef struct {
     PyTypeObject *queue_type, *worker_type, *job_type;
     core_queue *queues;  /* list of all Queue objects */
     jobq_reader *reader; /* reused for decoding */
-    /* Interrupt state; see worker/interrupt.c. */
+    /* State for interrupting a job after a timeout or a forced stop (worker/interrupt.c). */
     jobq_job *job;            /* the job that can be interrupted, or NULL */
-    core_queue *job_queue;    /* inline mode: the queue to lock when checking `job`; borrowed */
-    unsigned protected_depth; /* nesting depth of protected calls */
+    core_queue *job_queue;    /* with processes=0, the Queue to lock to check `job`; borrowed */
+    unsigned protected_depth; /* nesting of core_worker_call(), where interrupts may raise */
     int interrupt;            /* the JOBQ_INTERRUPT_* that `job` received */
     PyObject *cancel;         /* if set, called to cancel an asyncio task instead of raising */
 } core_state;

@@ -44,7 +44,7 @@ static PyObject *class_of(core_state *state, const jobq_error *err, const char *
     return core_get(state, CORE_QUEUE_ERROR);
 }
 
-/* Steals the message. */
+/* Steals the reference to `message`. */
 static PyObject *make_exception(PyObject *class, PyObject *message)
 {
     return message ? PyObject_CallFunction(class, "N", message) : NULL;
@@ -116,7 +116,7 @@ PyObject *core_none_or_raise(core_state *state, int64_t rc)
 
 /* ---- errors that the binding detects itself -------------------------------------------------- */
 
-/* Steals the message. */
+/* Steals the reference to `message`. */
 static PyObject *make_with_code(core_state *state, core_import class, const char *error_code,
                                 PyObject *message)
 {
@@ -128,7 +128,7 @@ static PyObject *make_with_code(core_state *state, core_import class, const char
     return exception;
 }
 
-/* Steals the exception and the value. */
+/* Steals the references to `exception` and `value`. */
 static PyObject *raise_with_attribute(PyObject *exception, const char *name, PyObject *value)
 {
     if (!exception) {

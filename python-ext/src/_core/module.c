@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The module's state, imports, functions and constants.
+ * Defines the extension module jobqueue._core: its state, imports, functions and constants.
  */
 #include "classes/worker.h"
 #include "codec/codec.h"
@@ -75,7 +75,8 @@ core_state *core_state_of_type(PyTypeObject *type)
 
 /* ---- fork detection -------------------------------------------------------------------------- */
 
-/* Detecting forks with getpid() would cost six system calls per job. */
+/* Increases in every forked process. Detecting forks with getpid() instead would cost six system
+ * calls per job. */
 static uint64_t fork_generation;
 
 static void increment_fork_generation(void)

@@ -3,8 +3,9 @@
 
     find handler -> job.processing -> middleware, handler -> outcome event -> cleanups -> settle
 
-Application code runs in protected calls (src/_core/worker/interrupt.c), and a timeout is raised
-only inside those calls. Attempt._handle_result turns the result of a call into the job's outcome.
+To settle is to record the outcome in the store. Application code runs through core.call(), which
+returns (ok, result or exception). An interrupt (a timeout or a forced stop) is raised only inside
+such a call. Attempt._handle_result turns the result of a call into the job's outcome.
 """
 from __future__ import annotations
 
@@ -52,7 +53,7 @@ class Attempt:
         self.handler: Callback | None = None
         self.failure_hook: Callback | None = None
         self.outcome = _core.OUTCOME_DONE
-        self.delay_ms = -1
+        self.delay_ms = -1  # before the next attempt; -1 uses the backoff
         self.error: BaseException | None = None
         self.explicit = False  # the outcome comes from release(), fail() or delete()
         self.exit_status: int | None = None  # the status passed to sys.exit()
@@ -128,7 +129,7 @@ class Attempt:
         return self.core.received_interrupt()
 
     def _retire(self, reason: str) -> None:
-        """Makes this child exit instead of running another job."""
+        """Makes this child process exit instead of running another job."""
         self.core.retire(reason)
 
     def _classify_exception(self, error: BaseException, kind: int) -> None:
@@ -213,7 +214,10 @@ class Attempt:
         return False
 
     def _use_resolved(self, handler: Any) -> bool:
-        """Reports the options of the resolver's handler. Returns whether it may run now."""
+        """Passes the options of the resolver's handler to the library.
+
+        Returns whether the job may run now. Otherwise it goes back to the queue.
+        """
         self.handler = as_handler(handler)
         concurrent = False
         options: dict[str, Any] = {}
@@ -254,7 +258,7 @@ class Attempt:
                 ok, value = self.runner.complete(value, context)
             self._finish_handler(ok, value)
         finally:
-            del value  # see Runner.call
+            del value  # avoids a reference cycle through an exception's traceback
 
     def _entry_point(self) -> tuple[Any, ...]:
         """Returns the handler or the middleware chain, followed by its arguments."""

@@ -1,10 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Implements async_concurrency: a child runs several jobs at once as asyncio tasks.
+"""Implements async_concurrency: one child process runs several jobs at once as asyncio tasks.
 
 The child polls the library for its next step:
 
     job of a concurrent handler   start a task (ConcurrentAttempt)
-    any other job, failure hook   arrives only when no task is left; run it outside the event loop
+    other job or failure hook     run it outside the event loop (sent only when no task is running)
     nothing to do                 sleep until the worker's descriptor is readable or a task ends
 
 An exception raised from a signal handler could hit the wrong job. The event loop therefore handles
@@ -24,7 +24,7 @@ from ._reporting import log_exception
 if TYPE_CHECKING:
     from .worker import Worker
 
-_POLL_SECONDS = 1.0  # detects a dead parent, which sends no wakeup
+_POLL_SECONDS = 1.0  # needed to notice that the parent process has died, which sends no wakeup
 _FALLBACK_POLL_SECONDS = 0.02  # after a handler has closed the wakeup descriptor
 
 
@@ -79,7 +79,7 @@ class ConcurrentAttempt(Attempt):
         return self.job._interrupt, self.interrupt_error
 
     def _retire(self, reason: str) -> None:
-        """Omits the reason, because a crash would attach it to every running job."""
+        """Makes this child exit. Omits the reason, which a crash would add to every running job."""
         self.core.retire("")
 
 
@@ -128,7 +128,7 @@ class ConcurrentLoop:
     async def _process_steps(self) -> Attempt | None:
         worker = self.worker
         while True:
-            step = self.core.poll()
+            step = self.core.poll()  # for a job: (STEP_JOB, job, handler index, decoding error)
             if step[0] == _core.STEP_STOP:
                 while self.running:
                     await asyncio.wait([a.task for a in self.running if a.task is not None])

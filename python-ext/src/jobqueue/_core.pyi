@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 # Type stubs of the extension module. test_types.py checks them against the module with stubtest.
+# The docstrings are in src/_core/classes; help(jobqueue.Queue) and help(jobqueue.Job) show them.
 from collections.abc import Callable, Iterable
 from datetime import datetime
 from typing import Any, final
@@ -203,6 +204,8 @@ class Job:
     def _freeze_outcome(self, outcome: int, /) -> None: ...
     def _pop_cleanup(self) -> Callable[[], Any] | None: ...
 
+# Internal: jobqueue.Worker wraps this class, whose methods are described in classes/worker.c and
+# worker/*.c. For example, settle() records a job's outcome and retire() ends a child process.
 @final
 class Worker:
     def __new__(cls, queue: Queue, options: dict[str, Any], /) -> Worker: ...

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 """The application's state in a child process: what the child inherits, and what runs at its exit.
 
+The master is the process that loads the application and forks the children, which run the jobs.
 See doc/guides/forking.md. Optional libraries are looked up in sys.modules and never imported.
 """
 from __future__ import annotations
@@ -42,7 +43,8 @@ _FILE_TYPES = (io.TextIOWrapper, io.BufferedWriter)
 # A child ignores these signals because they are meant for the master.
 _MASTER_SIGNALS = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGCONT")
 
-# Collected once in the master. A search in each child would copy every shared memory page.
+# Collected once in the master. Scanning all objects in each child would touch, and so copy, every
+# copy-on-write page.
 _files: weakref.WeakSet[Any] = weakref.WeakSet()
 _log_listeners: weakref.WeakSet[Any] = weakref.WeakSet()
 _executors: weakref.WeakSet[Any] = weakref.WeakSet()
@@ -107,7 +109,7 @@ def flush_output() -> None:
 
 
 def prepare_pool() -> str:
-    """Called before the first fork. Returns a database client that is still connected, or ""."""
+    """Called before the first fork. Returns the name of a connected database client, or ""."""
     with _logging_errors("closing Django's database connections"):
         _close_django_connections()
     _files.update(_instances(_FILE_TYPES))
@@ -204,7 +206,7 @@ def _reset_logging() -> None:
         if isinstance(handler, handlers.BufferingHandler):
             handler.buffer.clear()
         elif isinstance(handler, handlers.SocketHandler) and handler.sock:
-            handler.sock.close()  # it would lose one record before it reconnects
+            handler.sock.close()  # otherwise the handler loses a record before it reconnects
             handler.sock = None
     for records in _multiprocessing_log_queues():
         records._after_fork()  # multiprocessing does this only in its own processes

@@ -97,7 +97,7 @@ class Runner:
         task.get_loop().call_soon_threadsafe(task.cancel)
 
     def allow_reuse(self, job: Job) -> None:
-        """Cancelling a task leaves the process usable, unless a thread is still working for it."""
+        """Marks this process as reusable after a cancelled task, unless its thread still runs."""
         if self._loop is not None and not self._loop.abandoned_thread:
             job._set_cooperative()
 

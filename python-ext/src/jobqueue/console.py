@@ -49,14 +49,15 @@ def _load(source: str | None) -> Worker | int:
 class _SelectedStore:
     """The store that the command line or the environment selects.
 
-    Its restart generation is read before the application is loaded, so that no restart is missed.
+    Its restart generation (the number of worker restarts requested so far) is read before the
+    application is loaded, so that a restart requested during loading is not missed.
     The schema is not created here, and connection errors are left for the worker to handle.
     """
 
     def __init__(self, dsn: str | None) -> None:
         self.explicit = dsn is not None
         self.masked_dsn: str | None = None
-        self.generation = -1
+        self.generation = -1  # unknown
         try:
             queue = Queue(dsn, migrate=False)
         except ValueError:

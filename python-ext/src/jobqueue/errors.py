@@ -43,7 +43,7 @@ class QueueFull(QueueError):
 
 
 class GuardFailed(QueueError):
-    """The guard condition of a push was not met, so the job was not stored."""
+    """The condition in a push's `guard` option was false, so the job was not stored."""
 
 
 class JobDead(QueueError):
@@ -81,7 +81,7 @@ class NotFound(QueueError):
 
 
 class JobTimeout(QueueError):
-    """Raised in a handler that exceeds its timeout. A child that keeps running is killed."""
+    """Raised in a handler that exceeds its timeout. If it keeps running, its process is killed."""
 
 
 class JobStop(QueueError):
@@ -92,7 +92,7 @@ class JobStop(QueueError):
 
 
 class RecordedError(QueueError):
-    """The last stored error of a dead job. It is passed to the failure hook and is never raised.
+    """The last stored error of a dead job. It is passed to the `failed` hook and is never raised.
 
     class_name is None if there was no exception because the process crashed or was killed.
     location is "file:line", and recorded_trace is the formatted traceback.

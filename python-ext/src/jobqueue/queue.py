@@ -32,7 +32,7 @@ Value = Union[None, bool, int, float, str, bytes]
 # "SQL", or [SQL (on Redis: a script), parameters]
 Statement = Union[str, tuple[str], tuple[str, Sequence[Value]], list[Any]]
 
-_MAX_IDLE_HANDLES = 4  # connections kept for the next wait()
+_MAX_IDLE_HANDLES = 4  # spare connections (native Queue objects) kept for the next wait()
 _WAIT_THREADS = 32  # threads for await_(); additional calls are queued
 _MEMORY_POLL_SECONDS = 0.01  # the memory store has no notifications
 _wait_executor: ThreadPoolExecutor | None = None
@@ -173,7 +173,7 @@ class Queue(_core.Queue):
 
     @contextmanager
     def _separate_handle(self) -> Iterator[_core.Queue]:
-        """Provides a separate handle, so that a long call does not block other threads."""
+        """Provides a separate connection, so that a long call does not block other threads."""
         if self.driver == "memory":  # a memory store cannot be opened twice
             yield self
             return

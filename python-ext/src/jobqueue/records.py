@@ -37,7 +37,7 @@ class JobInfo:
     crashes: int
     releases: int
     deliveries: int
-    stalls: int
+    stalls: int  # consecutive deliveries whose lease expired before the job was recorded as running
     priority: int
     payload: Any
     payload_error: str | None  # why the payload could not be decoded
@@ -56,7 +56,7 @@ class JobInfo:
     result_error: str | None = None  # why the result could not be stored or decoded
     kept_until: datetime | None = None  # when the retention of a done or dead job ends
     unique: str | None = None  # the unique key
-    # Set by Queue.jobs() and dead(). Pass it as `after`, on any handle, to get the following jobs.
+    # Set by Queue.jobs() and dead(). Pass it as `after`, on any Queue, to get the following jobs.
     cursor: str | None = field(default=None, compare=False)
 
 
@@ -79,7 +79,7 @@ class Stats:
     delayed: int
     reserved: int
     dead: int
-    backlog: int
+    backlog: int  # ready + delayed + reserved
     oldest_ready_age: float | None
     paused: bool = False
     capacity: int = 0  # 0: no limit

@@ -73,7 +73,7 @@ def as_handler(handler: Any) -> Callable[..., Any]:
 def split_options(
     name: str, function: Any, options: dict[str, Any]
 ) -> tuple[Callable[..., Any] | None, bool, dict[str, Any]]:
-    """Returns the failure hook, whether jobs run concurrently, and the options for the library."""
+    """Returns the `failed` hook, whether jobs run concurrently, and the options for the library."""
     options = dict(options)
     failed = options.pop("failed", None)
     if failed is not None and not callable(failed):
@@ -89,7 +89,7 @@ def split_options(
 
 
 def _mismatch(message: str, path: str = "payload") -> PayloadError:
-    """Builds the error for an argument mismatch, which makes the job dead as undecodable."""
+    """Builds the error for an argument mismatch. The job then fails without retries."""
     error = PayloadError(f"{path}: {message}")
     error.error_code = "payload"
     error.path = path

@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Worker: handler registration, and the job loop that runs inline or in each child."""
+"""Worker: handler registration, and the job loop that runs inline or in each child.
+
+With processes=0 the worker is inline: it runs jobs in the calling process. Otherwise that process
+becomes the master, which forks and supervises the children that run jobs. The loop asks the C
+library for one step at a time: a job, the `failed` hook of a dead job, an event, or a stop.
+"""
 from __future__ import annotations
 
 import gc
@@ -99,8 +104,8 @@ class Worker:
     def resolver(self, resolver: Callable[[str], Any]) -> Worker:
         """Sets resolver(name), which returns a callable, a task or None for an unregistered name.
 
-        It is called for every such job, and once more for the first job of a name. A task keeps
-        its options except async_concurrency; the options of a name must not change during a run.
+        It is called for every such job, and twice for the first job with each name. A task keeps
+        its options except async_concurrency. A name's options must not change during a run.
         """
         if not callable(resolver):
             raise TypeError("a resolver must be callable as resolver(name)")
@@ -280,6 +285,7 @@ class Worker:
         return self._listeners.get(name, ()), Event(name, job, queue, self.queue.connection, data)
 
     def _retire_on_exit(self, error: BaseException | None) -> None:
+        """Makes this child exit before its next job if a listener called sys.exit()."""
         if isinstance(error, SystemExit):
             self._core.retire("a listener called sys.exit()")
 
@@ -328,7 +334,7 @@ class Worker:
         """Runs a child until it exits. It must never return into the stack of the master."""
         self._is_child = True
         try:
-            if not self._core.is_spawned():
+            if not self._core.is_spawned():  # forked, rather than started with preload=False
                 gc.freeze()  # the collector would copy the memory pages shared with the master
                 _process.reset_after_fork(self._core.finish)
             os.register_at_fork(after_in_child=_process.restore_signals)

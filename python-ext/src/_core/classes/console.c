@@ -9,7 +9,7 @@
 
 typedef struct {
     core_state *state;
-    PyObject *work;    /* work(source, dsn, queues, overrides) -> exit code */
+    PyObject *work;    /* work(value of --app, dsn, queues, option overrides) -> exit code */
     core_queue *queue; /* the Queue of a worker that the application passed in, or NULL */
     PyThreadState *saved_thread;
 } console_call;
@@ -42,7 +42,9 @@ static int work(void *payload, const char *source, const char *dsn, const char *
     console_call *call = payload;
     PyEval_RestoreThread(call->saved_thread);
     int rc = 0;
-    if (dsn && call->queue) { /* the library has only switched the worker's private handle */
+    /* The library has applied the command line's DSN to the worker's own connection. Apply it to
+     * the application's Queue too. */
+    if (dsn && call->queue) {
         CORE_CALL(call->queue, rc, jobq_queue_select(call->queue->queue, dsn));
     }
     const int code =

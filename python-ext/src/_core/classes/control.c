@@ -44,7 +44,8 @@ PyObject *core_queue_restart_workers(core_queue *self, PyObject *Py_UNUSED(args)
     return core_none_or_raise(self->state, rc);
 }
 
-/* Returns the restart generation for the console, or -1 if the store is unavailable. */
+/* Returns the restart generation (the number of worker restarts requested so far), or -1 if the
+ * store is unavailable. */
 PyObject *core_queue_generation(core_queue *self, PyObject *Py_UNUSED(args))
 {
     int64_t generation = -1;

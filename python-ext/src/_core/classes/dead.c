@@ -4,7 +4,7 @@
  */
 #include "classes/job.h"
 
-/* The arguments that select dead jobs. */
+/* The arguments that select dead (permanently failed) jobs. */
 typedef struct {
     core_str_arg queue, name, reason;
     PyObject *older_than;
@@ -12,7 +12,10 @@ typedef struct {
 
 static filter_args default_filter_args(void)
 {
-    return (filter_args){{"queue", true}, {"name", true}, {"reason", true}, Py_None};
+    return (filter_args){.queue = {"queue", .optional = true},
+                         .name = {"name", .optional = true},
+                         .reason = {"reason", .optional = true},
+                         .older_than = Py_None};
 }
 
 static bool read_filter(const filter_args *args, jobq_filter *filter)

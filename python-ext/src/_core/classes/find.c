@@ -32,7 +32,7 @@ static int64_t now_ms(void)
     return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
-/* A signal whose handler raises nothing does not end the wait. */
+/* Resumes the wait after a signal, unless the signal's Python handler raises an exception. */
 static int wait_through_signals(core_queue *self, const char *id, size_t n, int64_t timeout_ms,
                                 jobq_info **info_out)
 {
@@ -78,7 +78,7 @@ static PyObject *result_of(core_queue *self, const jobq_info *info)
                               core_str_or_none(result_error));
 }
 
-/* _wait(id, timeout) */
+/* Queue._wait(id, timeout): waits until the job has finished and returns its result. */
 PyObject *core_queue_wait(core_queue *self, PyObject *args)
 {
     core_str_arg id = {.name = "id"};

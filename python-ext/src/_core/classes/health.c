@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.workers() and doctor().
+ * Queue.workers(), which lists the live workers, and Queue.doctor(), which runs health checks and
+ * returns one finding per check. Its optional audit verifies that every job is in exactly one
+ * state.
  */
 #include "classes/queue.h"
 #include "codec/codec.h"

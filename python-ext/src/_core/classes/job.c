@@ -9,7 +9,17 @@
 #include <stddef.h>
 #include <structmember.h>
 
-/* The getters below refer to these by index. */
+/* Indexes into core_job.counters and counter_fields. */
+enum {
+    COUNTER_VERSION,
+    COUNTER_ATTEMPT,
+    COUNTER_FAILURES,
+    COUNTER_CRASHES,
+    COUNTER_RELEASES,
+    COUNTER_DELIVERIES,
+    COUNTER_STALLS,
+    COUNTER_FENCE
+};
 static const jobq_job_number counter_fields[CORE_JOB_COUNTERS] = {
     JOBQ_JOB_VERSION,  JOBQ_JOB_ATTEMPT,    JOBQ_JOB_FAILURES, JOBQ_JOB_CRASHES,
     JOBQ_JOB_RELEASES, JOBQ_JOB_DELIVERIES, JOBQ_JOB_STALLS,   JOBQ_JOB_FENCE};
@@ -112,7 +122,7 @@ static void job_dealloc(core_job *self)
 static PyObject *job_repr(core_job *self)
 {
     return PyUnicode_FromFormat("<Job %U %U, attempt %lld>", self->name, self->id,
-                                (long long)self->counters[1]);
+                                (long long)self->counters[COUNTER_ATTEMPT]);
 }
 
 /* ---- attributes ------------------------------------------------------------------------------ */
@@ -131,7 +141,7 @@ static PyObject *job_counter(core_job *self, void *index)
     return PyLong_FromLongLong(self->counters[(intptr_t)index]);
 }
 
-/* The JOBQ_INTERRUPT_* that a concurrent job has received, or 0. */
+/* For a job run with async_concurrency: the JOBQ_INTERRUPT_* (timeout or stop) received, or 0. */
 static PyObject *job_interrupt(core_job *self, void *Py_UNUSED(closure))
 {
     return PyLong_FromLong(self->interrupt);
@@ -155,19 +165,24 @@ static PyMemberDef members[] = {
 
 #define INDEX(i) ((void *)(intptr_t)(i))
 static PyGetSetDef getters[] = {
-    {"version", (getter)job_counter, NULL, "The version of the payload format.", INDEX(0)},
+    {"version", (getter)job_counter, NULL, "The version of the payload format.",
+     INDEX(COUNTER_VERSION)},
     {"attempt", (getter)job_counter, NULL, "The number of this attempt: failures + crashes + 1.",
-     INDEX(1)},
-    {"failures", (getter)job_counter, NULL, "How many earlier attempts failed.", INDEX(2)},
+     INDEX(COUNTER_ATTEMPT)},
+    {"failures", (getter)job_counter, NULL, "How many earlier attempts failed.",
+     INDEX(COUNTER_FAILURES)},
     {"crashes", (getter)job_counter, NULL,
-     "How many earlier attempts ended with the death of their process.", INDEX(3)},
-    {"releases", (getter)job_counter, NULL, "How many times release() was called.", INDEX(4)},
-    {"deliveries", (getter)job_counter, NULL, "How many times the job was reserved.", INDEX(5)},
+     "How many earlier attempts ended with the death of their process.", INDEX(COUNTER_CRASHES)},
+    {"releases", (getter)job_counter, NULL, "How many times release() was called.",
+     INDEX(COUNTER_RELEASES)},
+    {"deliveries", (getter)job_counter, NULL, "How many times the job was reserved.",
+     INDEX(COUNTER_DELIVERIES)},
     {"stalls", (getter)job_counter, NULL,
-     "How many consecutive deliveries ended with an expired lease, without using a try.", INDEX(6)},
+     "How many consecutive deliveries ended with an expired lease, without using a try.",
+     INDEX(COUNTER_STALLS)},
     {"fence", (getter)job_counter, NULL,
      "A fencing token. It increases with each delivery and is not comparable between jobs.",
-     INDEX(7)},
+     INDEX(COUNTER_FENCE)},
     {"enqueued_at", (getter)job_enqueued_at, NULL,
      "When the job was first pushed, as a datetime in UTC.", NULL},
     {"_outcome", (getter)job_outcome, NULL, NULL, NULL},

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * jobqueue.Job, a reserved job, and jobqueue.JobInfo, a snapshot of a stored job.
+ *
+ * To settle a job is to record its outcome in the store (acknowledge, retry or fail it). An inline
+ * worker runs handlers in the calling process instead of in a pool of child processes.
  */
 #ifndef JOBQUEUE_PYTHON_JOB_H
 #define JOBQUEUE_PYTHON_JOB_H
@@ -22,13 +25,13 @@ typedef struct {
     core_job_kind kind;
     bool has_outcome; /* `outcome` and `delay_ms` are final */
     bool lease_lost;  /* only for CORE_JOB_RESERVED */
-    bool needs_lock;  /* its calls access the store (from Queue.reserve(), or run inline) */
-    bool used_store;  /* its handler used the queue's handle; see core_worker_settle() */
-    bool concurrent;  /* see core_worker_mark_concurrent() */
-    int interrupt;    /* the JOBQ_INTERRUPT_* that a concurrent job received */
+    bool needs_lock;  /* calls lock `queue`: the job came from Queue.reserve() or runs inline */
+    bool used_store;  /* the handler used `queue`'s connection, so settling must lock it */
+    bool concurrent;  /* runs as an asyncio task alongside other jobs (async_concurrency) */
+    int interrupt;    /* JOBQ_INTERRUPT_* (timeout or stop) that a concurrent job received */
     jobq_outcome outcome;
     int64_t delay_ms, enqueued_at_ms;
-    int64_t counters[CORE_JOB_COUNTERS]; /* copied, so that they stay readable after the end */
+    int64_t counters[CORE_JOB_COUNTERS]; /* copied, so that they stay readable without `job` */
     PyObject *id, *name, *queue_name, *payload, *context;
     PyObject *cleanups; /* list of callables from defer(), or NULL */
     core_queue *queue;  /* the Queue that the job belongs to */

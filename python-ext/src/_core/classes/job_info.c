@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds JobInfo snapshots. The class is defined in jobqueue/records.py.
+ * Builds JobInfo objects, the read-only snapshots of stored jobs that find(), jobs() and dead()
+ * return. The class is defined in jobqueue/records.py.
  */
 #include "classes/job.h"
 #include "codec/codec.h"
@@ -31,7 +32,7 @@ static bool add_value_or_error(PyObject *fields, const char *key, PyObject *valu
     return core_dict_set(fields, error_key, error ? error : Py_NewRef(Py_None)) && ok;
 }
 
-/* Listing never fails on a bad body: the payload is None and the error says why. */
+/* An undecodable payload does not raise: `payload` is None and `payload_error` says why. */
 static bool add_payload(core_state *state, PyObject *fields, const jobq_info *info)
 {
     size_t n;

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * The methods of Job and their docstrings.
+ *
+ * To settle a job is to record its outcome in the store (acknowledge, retry or fail it). The handle
+ * is the library connection of the job's Queue. An interrupt is a timeout or a forced stop.
  */
 #include "classes/worker.h"
 #include "codec/codec.h"
@@ -347,7 +350,7 @@ static PyObject *job_extend(core_job *self, PyObject *Py_UNUSED(args))
     return core_none_or_raise(self->state, rc);
 }
 
-/* Returns 1, 0, or -1 after raising. Outside a pool this may query the store. */
+/* Returns 1, 0, or -1 after raising. May query the store, unless this is a pool's child process. */
 static int poll_cancelled(core_job *self)
 {
     bool cancelled = false;
@@ -417,7 +420,7 @@ static PyObject *job_resolve_outcome(core_job *self, PyObject *value)
     return PyLong_FromLong(jobq_job_resolve_outcome(self->job, (jobq_outcome)outcome));
 }
 
-/* Declares that the job stopped cleanly after its interrupt, so the child can be reused. */
+/* Declares that the job stopped cleanly after its interrupt, so its process can be reused. */
 static PyObject *job_set_cooperative(core_job *self, PyObject *Py_UNUSED(args))
 {
     jobq_job_set_cooperative(self->job);
@@ -483,8 +486,8 @@ PyMethodDef core_job_methods[] = {
      "may be async. One that raises fails the attempt. Returns `cleanup`."},
     {"extend", METHOD(job_extend), METH_NOARGS,
      "extend($self, /)\n--\n\n"
-     "Renews the lease of a job that runs inline or came from Queue.reserve(). In a pool it\n"
-     "only checks the lease. Raises LeaseLost if the lease was lost."},
+     "Renews the lease of a job that runs inline (processes=0) or came from\n"
+     "Queue.reserve(). In a pool it only checks the lease. Raises LeaseLost if it was lost."},
     {"is_cancelled", METHOD(job_is_cancelled), METH_NOARGS,
      "is_cancelled($self, /)\n--\n\n"
      "Returns whether the job was cancelled or its lease was lost."},

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Fills a library message with a job's name, payload, options, context and guard.
+ * Fills a jobq_message, the library's description of a job to push, with the name, payload,
+ * options, context and guard (a condition that the store checks atomically with the push).
  */
 #include "classes/queue.h"
 #include "codec/codec.h"

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue.push(), push_statement() and the chunks of push_many(). A message is filled while holding
- * the GIL (message.c) and sent without it. Each Queue caches one message for reuse.
+ * Queue.push(), push_statement() and the chunks of push_many(). Each job is described by a
+ * jobq_message, which is filled while holding the GIL (message.c) and sent without it. Each Queue
+ * caches one message for reuse.
  */
 #include "classes/queue.h"
 #include "codec/codec.h"
@@ -73,7 +74,7 @@ PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
     }
     if (core_message_fill(self->state, message, name, payload, options, true)) {
         CORE_CALL(self, rc, jobq_queue_push(self->queue, message));
-        /* A positive result means that the job already existed, which is not an event. */
+        /* A positive result means that the job already existed, so job.pushed is not fired. */
         if (core_check(self->state, rc) &&
             (rc > 0 || !self->on_pushed || fire_pushed(self, message, name))) {
             id = PyUnicode_FromString(jobq_message_id(message));
@@ -135,7 +136,7 @@ typedef struct {
     core_queue *queue;
     PyObject *items; /* a list */
     chunk_entry *entries;
-    jobq_message **sent;            /* messages of the valid entries, starting at `first` */
+    jobq_message **sent;            /* buffer for the messages that send_pending() pushes */
     Py_ssize_t first, count, total; /* entries first..count-1 are filled but not yet sent */
     size_t bytes;                   /* their payload size */
 } push_chunk;

@@ -2,6 +2,9 @@
  *
  * The Queue type and its lock. Most methods are in the other files of this directory.
  * jobqueue/queue.py adds listeners and asyncio support.
+ *
+ * The handle (jobq_queue) is the library's connection to the store. It is not thread-safe, so each
+ * call holds the lock. The fork generation is a counter that increases in every forked process.
  */
 #include "classes/queue.h"
 #include "classes/queue_doc.h"

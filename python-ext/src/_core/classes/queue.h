@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The native part of jobqueue.Queue: a library handle and the lock that makes it thread-safe.
+ * The native part of jobqueue.Queue: a handle (the library's connection to the store) and the lock
+ * that makes it thread-safe. An inline worker, which runs jobs in the calling process, also takes
+ * that lock.
  */
 #ifndef JOBQUEUE_PYTHON_QUEUE_H
 #define JOBQUEUE_PYTHON_QUEUE_H
@@ -13,9 +15,9 @@ struct core_queue {
     core_queue *next, **link;    /* position in state->queues */
     jobq_message *message;       /* reused by the next push; NULL while in use */
     PyThread_type_lock lock;     /* library handles are not thread-safe */
-    uint64_t generation;         /* fork generation in which the lock was created */
+    uint64_t generation;         /* core_fork_generation() when the lock was created */
     _Atomic unsigned long owner; /* the thread that holds the lock, or 0 */
-    unsigned depth;              /* recursion depth; the output callable can re-enter */
+    unsigned depth;              /* recursion depth; a worker's log callback can re-enter */
     jobq_worker *idle_worker;    /* inline worker to wake after the handle is used, or NULL */
     PyObject *on_pushed;         /* callable (id, name, queue), or NULL */
 };

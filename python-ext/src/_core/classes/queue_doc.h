@@ -41,15 +41,15 @@
     "ValueError or TypeError for an invalid option; the job is then not stored.\n"             \
     "OutcomeUnknown means that the reply was lost and the job may have been stored."
 
-#define DOC_PUSH_STATEMENT                                                                       \
-    "push_statement($self, /, name, payload=None, *, paramstyle=None, **options)\n--\n\n"        \
-    "Returns the (SQL, parameters) that push a job inside your own transaction (PostgreSQL,\n"   \
-    "MariaDB, SQLite). Takes the same options as push().\n\n"                                    \
-    "The statement returns one row (id, result) and does not fail for a rejected job.\n"         \
-    "result is 'stored', 'conflict' (the job with that id has the key), 'replaced', 'full' or\n" \
-    "'duplicate'.\n\n"                                                                           \
-    "paramstyle is 'qmark' (?), 'format' (%s) or 'numeric' ($1). The default is 'qmark' for\n"   \
-    "SQLite and 'format' otherwise. Call migrate() first, because the statement cannot\n"        \
+#define DOC_PUSH_STATEMENT                                                                     \
+    "push_statement($self, /, name, payload=None, *, paramstyle=None, **options)\n--\n\n"      \
+    "Returns the (SQL, parameters) that push a job inside your own transaction (PostgreSQL,\n" \
+    "MariaDB, SQLite). Takes the same options as push().\n\n"                                  \
+    "The statement returns one row (id, result) and does not fail for a rejected job.\n"       \
+    "result is 'stored', 'conflict' (the job with the returned id owns the unique key),\n"     \
+    "'replaced', 'full' or 'duplicate' (the id is in use).\n\n"                                \
+    "paramstyle is 'qmark' (?), 'format' (%s) or 'numeric' ($1). The default is 'qmark' for\n" \
+    "SQLite and 'format' otherwise. Call migrate() first, because the statement cannot\n"      \
     "create the tables. Listeners of job.pushed are not called."
 
 #define DOC_RESERVE                                                                            \
@@ -58,7 +58,7 @@
     "queues is a name, 'high,default' or an iterable, in priority order, and defaults to\n"    \
     "the connection's queue. Finish the job with done(), retry(), release(), fail() or\n"      \
     "delete(), and renew its lease with extend(). The call also runs any store maintenance\n"  \
-    "that is due."
+    "that is due, such as recovering jobs whose lease has expired."
 
 #define DOC_STATS                                                                            \
     "stats($self, /, queue, minutes=60)\n--\n\n"                                             \

@@ -7,7 +7,7 @@
 
 /* Marks an undecodable job as dead with its payload intact. The caller then reserves the next
  * job. */
-static bool bury(core_queue *self, jobq_job *job)
+static bool mark_undecodable(core_queue *self, jobq_job *job)
 {
     int rc = 0;
     PyObject *exception = core_exception_take();
@@ -18,7 +18,7 @@ static bool bury(core_queue *self, jobq_job *job)
         jobq_job_set_error(job, name, sizeof(name) - 1, PyBytes_AsString(bytes),
                            (size_t)PyBytes_Size(bytes), NULL, 0, NULL, 0);
         CORE_CALL(self, rc, jobq_job_settle(job, JOBQ_OUTCOME_UNDECODABLE, -1));
-        (void)rc; /* if the lease was lost, the next owner buries the job */
+        (void)rc; /* if the lease was lost, the job's next owner marks it as dead */
     }
     Py_XDECREF(bytes);
     jobq_job_free(job);
@@ -47,11 +47,11 @@ static PyObject *reserve(core_queue *self, const core_names *names, int64_t leas
             }
             return object;
         }
-        if (!invalid) { /* the job may be valid; it is rescued when its lease expires */
+        if (!invalid) { /* the job may be valid; it is redelivered when its lease expires */
             jobq_job_free(job);
             return NULL;
         }
-        if (!bury(self, job)) {
+        if (!mark_undecodable(self, job)) {
             return NULL;
         }
     }

@@ -1,13 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * The native type behind jobqueue/worker.py: handler registration, control and status. The step API
- * is in worker/run.c.
+ * The native type behind jobqueue/worker.py: handler registration, control and status. Starting the
+ * worker and fetching its steps (the next job or event) are in worker/run.c.
+ *
+ * A worker runs jobs in a pool of child processes, or inline in the calling process.
  */
 #include "classes/worker.h"
 
 /* ---- the object ------------------------------------------------------------------------------ */
 
-/* Creates the library's worker on a private handle. */
+/* Creates the library's worker with its own connection to the store, if the driver allows one. */
 static bool create_worker(core_worker *self, core_queue *queue, const jobq_conf *conf)
 {
     int rc = -1;
@@ -120,7 +122,8 @@ static PyObject *worker_enable_resolver(core_worker *self, PyObject *Py_UNUSED(a
     Py_RETURN_NONE;
 }
 
-/* set_resolved_options({option: value}) -> whether the current job may run now */
+/* set_resolved_options({option: value}) reports the options of the handler that the application's
+ * resolver callback returned for the current job. Returns whether the job may run now. */
 static PyObject *worker_set_resolved_options(core_worker *self, PyObject *options)
 {
     jobq_conf *conf = core_conf_make(self->state, JOBQ_SCOPE_HANDLER, options);
@@ -131,7 +134,8 @@ static PyObject *worker_set_resolved_options(core_worker *self, PyObject *option
     return ok ? PyBool_FromLong(rc == 0) : NULL;
 }
 
-/* Sets the restart generation that was read before the application was loaded. */
+/* Sets the number of restarts that had been requested before the application was loaded. The
+ * worker exits when the store's number is higher. */
 static PyObject *worker_set_generation(core_worker *self, PyObject *generation)
 {
     const long long value = PyLong_AsLongLong(generation);
@@ -214,7 +218,7 @@ static PyObject *worker_id(core_worker *self, PyObject *Py_UNUSED(args))
     return core_str_or_none(jobq_worker_id(self->worker));
 }
 
-/* Includes the counters of the application's Queue, where its pushes are counted. */
+/* Returns the worker's i-th counter plus that of the application's Queue, which counts pushes. */
 static int64_t counter_entry(const void *source, size_t i, const char **name)
 {
     const core_worker *self = source;
@@ -254,7 +258,7 @@ static PyObject *worker_begin_exit(core_worker *self, PyObject *Py_UNUSED(args))
     return PyBool_FromLong(jobq_worker_begin_exit(self->worker));
 }
 
-/* Returns whether this process is a child of a worker with preload=False. */
+/* Returns whether this process is a child that loads the application itself (preload=False). */
 static PyObject *worker_is_spawned(core_worker *Py_UNUSED(self), PyObject *Py_UNUSED(args))
 {
     return PyBool_FromLong(jobq_worker_is_spawned());

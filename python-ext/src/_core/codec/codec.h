@@ -23,7 +23,7 @@ bool core_time_read(core_state *state, PyObject *value, int64_t *seconds_out,
 PyObject *core_time_make(core_state *state, int64_t seconds, uint32_t microseconds);
 PyObject *core_time_from_ms(core_state *state, int64_t ms);
 
-/* Collects the fields of a library record in a dict. */
+/* Collects the fields of a library record (job info, statistics and so on) in a dict. */
 typedef struct {
     core_state *state;
     jobq_field_visitor visitor;

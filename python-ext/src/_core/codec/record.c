@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds dicts from the library's records (job info, statistics, workers and findings), whose field
- * names are defined in <jobqueue/fields.h>.
+ * Builds dicts from the library's records (job info, statistics, workers and the findings of
+ * doctor()), whose field names are defined in <jobqueue/fields.h>.
  */
 #include "codec/codec.h"
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts statements between Python and the library. The application supplies statements for
- * guards and execute_fenced(). The library supplies statements for the application's own
+ * Converts statements (SQL, or a Lua script on Redis, with parameters) between Python and the
+ * library. The application supplies them for Job.execute_fenced() and for guards, which are
+ * conditions checked atomically with a push. The library supplies them for the application's own
  * transactions.
  */
 #include "codec/codec.h"

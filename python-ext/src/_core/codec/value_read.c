@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes a payload to Python values directly from the reader's tokens, and converts datetimes in
- * both directions.
+ * Decodes a MessagePack payload to Python values, one token of the library's reader at a time, and
+ * converts datetimes in both directions.
  */
 #include "codec/codec.h"
 

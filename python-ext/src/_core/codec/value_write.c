@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes Python values directly into the library's writer. An unsupported value raises an
- * exception that contains its path.
+ * Encodes Python values as MessagePack with the library's writer. An unsupported value raises an
+ * exception that contains its path, such as payload.user.name.
  *
  * Reading an Enum value or a dataclass field can run application code, so the encoder holds a
  * strong reference to each value that it writes.
@@ -394,7 +394,7 @@ PyObject *core_encode_bytes(core_state *state, PyObject *value, const char *root
     const void *p;
     size_t n;
     PyObject *bytes = NULL;
-    jobq_writer *writer = jobq_writer_new((size_t)64 << 20);
+    jobq_writer *writer = jobq_writer_new((size_t)64 << 20 /* the largest allowed payload */);
     if (!writer) {
         return core_raise_last(state);
     }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Protected calls: runs application code so that a timeout or hard stop can interrupt it.
+ * Runs application code so that a timeout or a forced stop can interrupt it. Such a call, made
+ * through core_worker_call(), is a protected call.
  *
  * The library's signal handler marks SIGURG as pending in the interpreter. The interpreter then
  * calls core_interrupt() between two bytecodes or from an interrupted blocking call. That function
@@ -11,7 +12,7 @@
 #include <signal.h>
 #include <unistd.h>
 
-/* Returns JOBQ_INTERRUPT_*, or -1 after raising. In inline mode this may query the store. */
+/* Returns JOBQ_INTERRUPT_*, or -1 after raising. With processes=0 this may query the store. */
 static int poll_interrupt(core_state *state)
 {
     core_queue *queue = state->job_queue;
@@ -111,8 +112,8 @@ PyObject *core_worker_received_interrupt(core_worker *self, PyObject *Py_UNUSED(
                          interrupt_exception(state, state->interrupt, state->job));
 }
 
-/* poll_interrupt(job): returns the exception for a concurrent job's pending interrupt, once, and
- * otherwise None. */
+/* poll_interrupt(job): for a job run with async_concurrency, returns the exception for its pending
+ * interrupt, or None. Each interrupt is returned only once. */
 PyObject *core_worker_poll_interrupt(core_worker *self, PyObject *args)
 {
     core_job *job;

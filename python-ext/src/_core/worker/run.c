@@ -1,9 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Exposes the worker's step API to Python and implements the fork hooks.
+ * Starts a worker, implements its fork hooks and passes its steps to Python. A step is the next
+ * thing to do: run a job, run the failure hook of a dead job, fire an event, wait or stop. After
+ * running a job, Python settles it, which records its outcome.
  *
+ * A worker runs either inline, in the calling process, or as a master process that forks children.
  * The master holds the GIL only around forks and callbacks, so that the application's other threads
- * keep running. Children release the GIL during each step.
+ * keep running. Children release the GIL while they fetch a step.
  */
 #include "classes/worker.h"
 #include "codec/codec.h"
@@ -22,7 +25,8 @@ static void mark_started(core_worker *self)
     }
 }
 
-/* Stores in `client` the name of a database client that is still connected, if any. */
+/* Runs before the first fork. Writes to `client` the name of a database client that is still
+ * connected, if any. */
 static void prepare_pool(void *payload, char *client, size_t size)
 {
     core_worker *self = payload;
@@ -71,7 +75,7 @@ static void interrupt(void *payload)
     PyErr_SetInterruptEx(SIGURG);
 }
 
-/* Only an inline worker holds the handle's lock during a step. */
+/* Only an inline worker holds the Queue's lock during a step. It releases the lock while idle. */
 static void idle_enter(void *payload)
 {
     core_worker *self = payload;
@@ -88,7 +92,7 @@ static void idle_leave(void *payload)
     }
 }
 
-/* Runs a worker call without the GIL. In inline mode the handle is locked, except while idle. */
+/* Runs a worker call without the GIL. An inline worker locks its Queue, except while idle. */
 #define WORKER_CALL(self, result, call)                                         \
     do {                                                                        \
         const bool locked_ = !(self)->in_pool;                                  \
@@ -278,7 +282,8 @@ static PyObject *make_job_step(core_worker *self, jobq_job *job)
                          decode_error);
 }
 
-/* Returns (STEP_HOOK, the failure hook's own Job, handler index or -1, the dead job's JobInfo). */
+/* A failure hook runs as an internal job of its own. Returns (STEP_HOOK, that Job, handler index or
+ * -1, the dead job's JobInfo). */
 static PyObject *make_hook_step(core_worker *self, jobq_job *job)
 {
     const jobq_info *dead = jobq_worker_dead(self->worker);
@@ -340,8 +345,8 @@ PyObject *core_worker_poll(core_worker *self, PyObject *Py_UNUSED(args))
     return next_step(self, jobq_worker_poll);
 }
 
-/* Marks the current job as concurrent. It stays valid across later steps until it is settled, and
- * the signal handler does not raise in it. */
+/* Marks the current job as one that runs alongside others (async_concurrency). It stays valid
+ * across later steps until it is settled, and the signal handler does not raise in it. */
 PyObject *core_worker_mark_concurrent(core_worker *self, PyObject *Py_UNUSED(args))
 {
     if (self->job) {
@@ -362,7 +367,7 @@ PyObject *core_worker_settle(core_worker *self, PyObject *args)
         !core_job_check_attached(job)) {
         return NULL;
     }
-    /* Settling a job that used the queue's handle accesses that handle again. Even a child must
+    /* Settling a job that used the Queue's connection uses that connection again. Even a child must
      * then lock it, because the handler's threads may still be using it. */
     if (job->used_store) {
         CORE_CALL(self->queue, rc, jobq_job_settle(job->job, (jobq_outcome)outcome, delay_ms));
