@@ -161,7 +161,7 @@ def wait_for(condition: Callable[[], Any], description: str, timeout: float = 30
 def run_one(
     queue: Queue, handler: Callable[..., Any], payload: Any = None, **options: Any
 ) -> JobInfo | None:
-    """Pushes a job, runs it inline and returns its JobInfo, or None if it was deleted."""
+    """Pushes a job, runs it in this process and returns its JobInfo, or None if it was deleted."""
     name = re.sub(r"\W", "", getattr(handler, "__name__", "handler")) or "handler"
     worker = Worker(queue, processes=0, tries=1)
     worker.handle(name, handler, **options)

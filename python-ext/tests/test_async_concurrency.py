@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""With async_concurrency, one child runs several jobs of async handlers at once."""
+"""With async_concurrency, one child process runs several jobs of async handlers at once.
+
+The `program` fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name)
+registers a handler and record() passes values to the test.
+"""
 from __future__ import annotations
 
 import asyncio
@@ -159,9 +163,9 @@ def test_timeout_cancels_only_its_own_job(program: Program) -> None:
 
 @pytest.mark.slow
 def test_job_that_ignores_cancellation_is_killed(program: Program) -> None:
-    """Rule I1: a job that swallows the cancellation is killed after the grace period. The others
+    """Rule I1: a job that swallows the cancellation is killed after timeout_grace. The others
     are requeued without using a try, and run again."""
-    stubborn = program.queue.push("swallows", timeout=0.5)
+    ignoring_id = program.queue.push("swallows", timeout=0.5)
     program.queue.push_many([("sleeps", None)] * 3)
     run = program.run(
         """
@@ -178,15 +182,15 @@ def test_job_that_ignores_cancellation_is_killed(program: Program) -> None:
         timeout_grace=0.5,
     )
     assert run.code == 0, run.err
-    assert [info.id for info in run.queue.dead()] == [stubborn]
-    assert "killed" in (last_attempt(run.queue, stubborn)["message"] or "")
+    assert [info.id for info in run.queue.dead()] == [ignoring_id]
+    assert "killed" in (last_attempt(run.queue, ignoring_id)["message"] or "")
     records = run.records()
     assert records.count(["slept", 1, 0]) == 3 and len(records) == 4
 
 
 @pytest.mark.parametrize("case", ["os._exit(3)", "os.kill(os.getpid(), 9)"])
 def test_crash_is_recorded_for_every_running_job(program: Program, case: str) -> None:
-    """Rule C5: each running job records a crash, marked as shared."""
+    """Rule C5: each running job records a crash, marked `shared` because any may be the cause."""
     ids = program.queue.push_many([("sleeps", None)] * 3)
     process = program.start(
         f"""
@@ -279,7 +283,7 @@ def test_other_handlers_run_exclusively(program: Program) -> None:
     assert "killed" not in (info.last_error or {})["message"]
 
 
-def test_drain(program: Program) -> None:
+def test_sigterm_waits_for_all_running_jobs(program: Program) -> None:
     """Rule H1: after SIGTERM, the worker waits for all running jobs."""
     program.queue.push_many([("sleeps", None)] * 20)
     process = program.start(

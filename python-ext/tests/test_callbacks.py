@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""A callback whose body does not run is never treated as a success (rule D9)."""
+"""A callback whose body does not run is never treated as a success (rule D9).
+
+The `program` fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name)
+registers a handler and record() passes values to the test.
+"""
 from __future__ import annotations
 
 import contextlib

@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""What a child inherits from the application, and what runs at its exit (doc/guides/forking.md)."""
+"""What a child inherits from the application, and what runs at its exit (doc/guides/forking.md).
+
+In a pool, the master process forks and supervises the children, which run the jobs. The `program`
+fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name) registers a
+handler and record() passes values to the test.
+"""
 from __future__ import annotations
 
 import os
@@ -53,7 +58,9 @@ def database(request: pytest.FixtureRequest, directory: Path) -> Iterator[str]:
 
 
 @pytest.mark.slow
-def test_open_database_requires_loading_after_the_fork(program: Program, database: str) -> None:
+def test_database_opened_before_the_fork_needs_preload_false(
+    program: Program, database: str
+) -> None:
     application = f"""
         sys.path.append({HERE!r})
         from clients import open_database
@@ -258,7 +265,7 @@ def test_sentry_receives_each_event_once(program: Program) -> None:
     assert len(events) == 20
 
 
-def test_blocked_exit_is_bounded(program: Program) -> None:
+def test_child_that_hangs_at_exit_is_killed(program: Program) -> None:
     application = """
         worker.handle("a", lambda job, n: threading.Thread(target=threading.Event().wait).start())
         """

@@ -1,5 +1,12 @@
 # SPDX-License-Identifier: MIT
-"""Tests capacity, unique keys, guards, results, progress and fenced statements on every store."""
+"""Tests capacity, unique keys, guards, results, progress and fenced statements on every store.
+
+A guard is a condition that the store checks atomically with a push. A fenced statement is SQL (on
+Redis, Lua) that the store executes only while the attempt still owns its job. An inline worker
+(processes=0) runs jobs in the calling process. The `program` fixture (conftest.py) runs a worker
+script in a subprocess. In the script, @on(name) registers a handler and record() passes values to
+the test.
+"""
 from __future__ import annotations
 
 import asyncio
@@ -460,7 +467,7 @@ def test_result_with_middleware_or_an_explicit_outcome(queue: Queue) -> None:
 
 
 def test_done_rejects_an_unserializable_result(queue: Queue) -> None:
-    """After reserve(), done() rejects the result, and the job can still be settled."""
+    """After reserve(), done() rejects the result, and can then be called again."""
     id = queue.push("a", track=True)
     job = queue.reserve()
     assert job is not None
@@ -559,8 +566,8 @@ def test_execute_fenced(program: Program, statement_for: Callable[[dict[str, str
 def test_threads_push_during_fenced_statements(
     program: Program, statement_for: Callable[[dict[str, str]], str], kind: str
 ) -> None:
-    """Rule O1: any thread may use a Queue, even the one that runs fenced statements and settles
-    the job."""
+    """Rule O1: any thread may use a Queue, even the one that runs fenced statements and
+    acknowledges the job."""
     queue = program.queue
     for n in range(30):
         queue.push(kind, track=True, id=f"job-{n}")
@@ -582,7 +589,7 @@ def test_threads_push_during_fenced_statements(
             keep_pushing.clear()
             for thread in threads:
                 thread.join()
-            queue.close()  # execute_fenced() reconnects; settling closes it again
+            queue.close()  # execute_fenced() reconnects; acknowledging the job closes it again
             job.execute_fenced([write, [1]])
             pushing.clear()
             keep_pushing.set()
@@ -719,7 +726,7 @@ def test_per_minute_metrics(queue: Queue) -> None:
 
 
 def test_audit_passes_under_load(queue: Queue, dsn: str) -> None:
-    """Rule N5: the audit accounts for every job by id during concurrent pushes."""
+    """Rule N5: doctor(audit=True) finds every job in exactly one state despite other traffic."""
     queue.push_many([("a", n) for n in range(50)])
     stop = threading.Event()
 

@@ -2,7 +2,10 @@
 """A job stays tracked or idempotent when a later push replaces it, until its retention ends (rules
 B5, B6, N7). Tested on every store with every push method.
 
-When an idempotent push replaces another job, its id is kept as an alias of that job.
+A tracked job keeps its result after it ends. Repeating an idempotent push with the same id has no
+effect during its window (idempotent_for). A push with on_duplicate="replace" overwrites the waiting
+job that has the same unique key. If that push is idempotent, its id is kept as an alias of that
+job.
 """
 from __future__ import annotations
 
@@ -71,7 +74,7 @@ def push(method: str, dsn: str, queue: Queue) -> Iterator[Push]:
             yield in_transaction
 
 
-def drain(queue: Queue) -> list[Any]:
+def complete_ready_jobs(queue: Queue) -> list[Any]:
     """Completes each ready job with its payload as the result, and returns the payloads."""
     payloads = []
     while job := queue.reserve():
@@ -84,7 +87,7 @@ def drain(queue: Queue) -> list[Any]:
 @pytest.mark.parametrize("tracked", [0, 1, 2])
 def test_job_is_tracked_if_any_of_its_pushes_was(queue: Queue, push: Push, tracked: int) -> None:
     (id,) = {push(n, track=n == tracked, **DEBOUNCED) for n in range(3)}
-    assert drain(queue) == [2]
+    assert complete_ready_jobs(queue) == [2]
     assert queue.wait(id, 0) == 2
 
 
@@ -97,9 +100,9 @@ def test_replaced_job_keeps_its_idempotency_window(queue: Queue, push: Push) -> 
     info = queue.find("first")
     assert info and info.context == {"trace": "t"} and "timeout" not in info.options
     assert (info.options["tries"], info.options["idempotent_for"]) == (4, 86400)
-    assert drain(queue) == [2]
+    assert complete_ready_jobs(queue) == [2]
     assert push(1, **first) == "first"
-    assert drain(queue) == []
+    assert complete_ready_jobs(queue) == []
 
 
 @every_push_method
@@ -112,7 +115,7 @@ def test_successor_stays_tracked_and_idempotent(queue: Queue, push: Push) -> Non
     assert push(2, id="two", idempotent=True, **DEBOUNCED) == "one"
     assert push(3, **DEBOUNCED) == "one"
     running.done()
-    assert wait_for(lambda: drain(queue), "the successor") == [3]
+    assert wait_for(lambda: complete_ready_jobs(queue), "the successor") == [3]
     for id in ("one", "two"):
         assert push(4, id=id, idempotent=True, **DEBOUNCED) == id
         assert queue.wait(id, 0) == 3
@@ -138,9 +141,9 @@ def test_replacing_push_is_idempotent(queue: Queue, push: Push) -> None:
     with pytest.raises(WaitTimeout):
         queue.wait("again", 0)
     push(4)
-    assert drain(queue) == [3, 4]
+    assert complete_ready_jobs(queue) == [3, 4]
     assert push(2, **again) == "again"
-    assert drain(queue) == [] and queue.wait("again", 0) == 3
+    assert complete_ready_jobs(queue) == [] and queue.wait("again", 0) == 3
 
 
 @every_push_method
@@ -167,7 +170,7 @@ def test_only_idempotent_ids_are_retained(queue: Queue, push: Push) -> None:
     push(1, id="owner", unique="k")
     push(2, id="plain", **DEBOUNCED)
     push(3, id="alias", idempotent=True, **DEBOUNCED)
-    assert drain(queue) == [3]
+    assert complete_ready_jobs(queue) == [3]
     assert [info.id for info in queue.jobs("default", State.DONE)] == ["alias"]
 
 
@@ -209,18 +212,18 @@ def test_id_of_a_dead_job_is_free_after_its_window(queue: Queue, push: Push, bec
     info = queue.find("hourly")
     assert info and (info.id, info.reason, info.died_at) == (id, None, None)
     queue.prune()
-    assert drain(queue) == [2]
+    assert complete_ready_jobs(queue) == [2]
 
 
 @pytest.mark.parametrize(("store", "method"), [("sqlite", "statement"), ("mariadb", "statement")])
 def test_deadlines_count_from_the_replacing_push(dsn: str, queue: Queue, push: Push) -> None:
-    """Rule E3 for push statements with their own SQL. The contract suite covers the rest."""
+    """Rule E3 for drivers whose push_statement() has separate SQL. C tests cover the others."""
     push(1, **DEBOUNCED)
     with closing(open_database(dsn)) as db:
         db.execute("UPDATE jobqueue_job SET deadline_base = deadline_base - 3600000")
         db.connection.commit()
     push(2, expires=600, **DEBOUNCED)
-    assert drain(queue) == [2]
+    assert complete_ready_jobs(queue) == [2]
 
 
 @every_push_method
@@ -233,7 +236,7 @@ def test_replacing_a_job_clears_its_cancellation_and_progress(queue: Queue, push
     job.release(60)
     info = queue.find(push(2, **DEBOUNCED))
     assert info and info.progress is None
-    assert drain(queue) == [2]
+    assert complete_ready_jobs(queue) == [2]
 
 
 @pytest.mark.parametrize("store", ["memory", *STORES])

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""What a worker logs about failures and child replacement (rule G4)."""
+"""What a worker logs about failures and child replacement (rule G4).
+
+The `program` fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name)
+registers a handler and record() passes values to the test.
+"""
 from __future__ import annotations
 
 import json

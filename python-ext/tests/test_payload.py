@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Payload encoding and decoding (rules A2 to A7)."""
+"""Payload encoding and decoding (rules A2 to A7).
+
+The vectors are MessagePack bodies with their expected values, shared with the C and PHP tests.
+"""
 from __future__ import annotations
 
 from collections import OrderedDict, namedtuple
@@ -16,7 +19,7 @@ from payload_vectors import VECTORS, identical, to_value
 
 
 @pytest.mark.parametrize("vector", VECTORS["good"], ids=lambda v: v["name"])
-def test_golden_bytes_are_read_and_written(vector: dict[str, Any]) -> None:
+def test_valid_vectors_are_read_and_written(vector: dict[str, Any]) -> None:
     """Rule A5: each vector decodes to its value and encodes to its bytes."""
     body, expected = bytes.fromhex(vector["hex"]), to_value(vector["value"])
     assert identical(_core.decode(body), expected)

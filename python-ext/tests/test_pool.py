@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Worker pools: timeouts, exits, crashes, signals, and handlers that alter their process."""
+"""Worker pools: timeouts, exits, crashes, signals, and handlers that alter their process.
+
+In a pool, the master process forks and supervises the children, which run the jobs. The `program`
+fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name) registers a
+handler and record() passes values to the test.
+"""
 from __future__ import annotations
 
 import os

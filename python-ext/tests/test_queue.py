@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Queue: pushing, reserving, inspection and administration."""
+"""Queue: pushing, reserving, listing and administering jobs."""
 from __future__ import annotations
 
 import gc
@@ -265,8 +265,8 @@ def test_reserve_then_release_retry_and_fail(queue: Queue) -> None:
     assert info.history[1]["class"] == "ValueError" and info.history[1]["message"] == "no luck"
 
 
-def test_settling_after_the_lease_expired_is_rejected(queue: Queue, dsn: str) -> None:
-    """Rule C3: only the current owner can settle a job."""
+def test_acknowledging_after_the_lease_expired_is_rejected(queue: Queue, dsn: str) -> None:
+    """Rule C3: only the current owner can complete or release a job."""
     queue.push("a")
     job = queue.reserve(lease=1)
     assert job is not None
@@ -360,8 +360,8 @@ def test_lists_page_by_cursor(queue: Queue) -> None:
         queue.jobs("default", "bogus")
 
 
-def test_doctor_accounts_for_manual_reservations(queue: Queue, dsn: str) -> None:
-    """Rule N5: reserving from one queue does not count as serving the others."""
+def test_doctor_counts_reserve_calls_as_a_worker(queue: Queue, dsn: str) -> None:
+    """Rule N5: a client that calls reserve() counts as a worker only for the queues it reads."""
 
     def problems() -> list[str]:
         return [
@@ -443,7 +443,7 @@ def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
     assert not queue.stats("default").paused
     with pytest.raises(ValueError):
         queue.pause(ttl=-1)
-    before = queue._generation()
+    before = queue._generation()  # the number of restarts requested so far
     queue.restart_workers()
     assert queue._generation() == before + 1
     waiting = queue.push("b", delay=60)
@@ -512,7 +512,7 @@ def test_a_context_manager_closes(dsn: str) -> None:
 
 
 def test_threads_share_a_queue(queue: Queue) -> None:
-    """One thread uses a handle at a time. The others wait without holding the GIL."""
+    """One thread uses the Queue at a time. The others wait without holding the GIL."""
     errors: list[BaseException] = []
 
     def push() -> None:

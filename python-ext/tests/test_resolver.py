@@ -1,5 +1,10 @@
 # SPDX-License-Identifier: MIT
-"""Tasks from a resolver keep their options (rule G6)."""
+"""Tasks from a resolver keep their options (rule G6).
+
+A resolver is a callback that returns the handler for a job name that is not registered. The
+`program` fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name)
+registers a handler and record() passes values to the test.
+"""
 from __future__ import annotations
 
 import pytest
@@ -52,8 +57,9 @@ def test_a_final_attempt_runs_once_despite_a_crash(program: Program, kill_worker
             master = os.getppid()
             if {kill_worker}:
                 os.kill(master, signal.SIGSTOP)
+                # The master supervises the pool. Its first child process renews the lease.
                 with open(f"/proc/{{master}}/task/{{master}}/children") as children:
-                    os.kill(int(children.read().split()[0]), signal.SIGKILL)  # the dispatcher
+                    os.kill(int(children.read().split()[0]), signal.SIGKILL)
                 os.kill(master, signal.SIGKILL)
             os.kill(os.getpid(), signal.SIGKILL)
         worker.resolver(lambda name: charge)

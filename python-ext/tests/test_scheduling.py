@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Job order and prefetch bounds with real workers on every store (rules C1, C13, G3)."""
+"""Job order and prefetch bounds with real workers on every store (rules C1, C13, G3).
+
+The `program` fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name)
+registers a handler and record() passes values to the test.
+"""
 from __future__ import annotations
 
 import time

@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: MIT
 """Threads can use an inline worker's Queue without interfering with the worker. These cases would
-lose jobs, hang or crash if the worker shared the Queue's handle."""
+lose jobs, hang or crash if the worker shared the Queue's handle.
+
+An inline worker (processes=0) runs jobs in the calling process. A handle is the library's
+connection to the store.
+"""
 from __future__ import annotations
 
 import os
@@ -114,7 +118,7 @@ def test_a_push_by_a_thread_wakes_an_idle_worker(dsn: str) -> None:
 
 
 def test_a_thread_stops_an_idle_worker(dsn: str) -> None:
-    """Rule H1: an idle worker stops immediately, and `drain` interrupts a running handler."""
+    """Rule H1: an idle worker stops immediately."""
     queue = Queue(dsn)
     worker = Worker(queue, processes=0, memory=0, output="quiet")
 
@@ -173,7 +177,7 @@ def test_stop_from_a_thread_starts_the_drain(queue: Queue) -> None:
     id = queue.push("sleeps")
     threads = in_threads(1, stop)
     started = time.monotonic()
-    assert worker.run(max_time=60) == 13
+    assert worker.run(max_time=60) == 13  # the exit code after an interrupted job
     join(threads)
     assert time.monotonic() - started < 30
     info = queue.find(id)

@@ -1,6 +1,12 @@
 # SPDX-License-Identifier: MIT
 """Pushing and finishing inside the application's own transaction (rules B8, O1), through
-sqlite3, psycopg and PyMySQL."""
+sqlite3, psycopg and PyMySQL.
+
+push_statement() and done_statement() return SQL that the application executes on its own
+connection. An inline worker (processes=0) runs jobs in the calling process. The `program` fixture
+(conftest.py) runs a worker script in a subprocess. In the script, @on(name) registers a handler and
+record() passes values to the test.
+"""
 from __future__ import annotations
 
 import time

@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Handlers, middleware, events and outcomes, tested with an inline worker."""
+"""Handlers, middleware, events and outcomes, tested with an inline worker.
+
+An inline worker (processes=0) runs jobs in the calling process. run_one() pushes and runs one job,
+and returns its JobInfo, or None if the job succeeded and was deleted.
+"""
 from __future__ import annotations
 
 import asyncio
@@ -147,7 +151,7 @@ def test_system_exit_inline(queue: Queue, code: Any, status: int) -> None:
     id = queue.push("a")
     with pytest.raises(SystemExit) as caught:
         worker.run_next()
-    assert caught.value.code == (status or 13)
+    assert caught.value.code == (status or 13)  # 0 becomes 13, because the job did not finish
     info = queue.find(id)
     message = f"the handler called sys.exit({status})" + (f": {code}" if code == "bye" else "")
     assert last_outcome(info) == "exited" and info is not None and info.last_error
@@ -363,7 +367,7 @@ def test_registration(queue: Queue) -> None:
     assert len(worker.id()) <= 64 and worker.id().count(":") == 2 and not worker.ready()
 
 
-def test_unknown_names_and_versions_are_snoozed(queue: Queue) -> None:
+def test_unknown_names_and_versions_are_postponed(queue: Queue) -> None:
     """Rule F3: the job is delayed without using a try."""
     worker = Worker(queue, processes=0).handle("known", must_not_run)
     for name, version in (("unknown", 1), ("known", 2)):
@@ -374,7 +378,7 @@ def test_unknown_names_and_versions_are_snoozed(queue: Queue) -> None:
 
 
 def test_resolver_supplies_handlers(queue: Queue) -> None:
-    """Rules F3, G6: a name that the resolver does not know is snoozed."""
+    """Rules F3, G6: a name that the resolver does not know is postponed."""
     seen: list[str] = []
 
     @task("by.task")
@@ -637,7 +641,7 @@ def test_job_events(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
 
 
 def test_failure_hook(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
-    """Rule F6: the failure hook runs after the dead job is stored, receives its details, logs one
+    """Rule F6: the `failed` hook runs after the dead job is stored, receives its details, logs one
     line and is retried."""
     hook_calls: list[Any] = []
 
@@ -726,7 +730,7 @@ def test_working_directory_is_restored(queue: Queue, directory: Path) -> None:
     assert os.getcwd() == before
 
 
-def test_handler_objects_are_freed_before_the_job_is_settled(queue: Queue) -> None:
+def test_handler_objects_are_freed_before_the_job_is_acknowledged(queue: Queue) -> None:
     """Rule D1: finalizers run while the job is still reserved."""
 
     class Resource:
