@@ -138,7 +138,7 @@ function store_kind(): string
     return getenv('JOBQUEUE_TEST_STORE') ?: 'sqlite';
 }
 
-/** Builds a guard or fenced statement with integer parameters, in the current store's syntax. */
+/** Builds [SQL or Lua, integer parameters] for the `guard` option or executeFenced(), in the current store's syntax. */
 function statement(string $sqlite, string $redis, mixed ...$params): array
 {
     $n = 0;

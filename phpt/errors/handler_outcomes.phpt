@@ -1,5 +1,10 @@
 --TEST--
 Outcomes of exceptions, exit, fatal errors and signals in a handler (rules D2 - D5, E2; case B067)
+--DESCRIPTION--
+Each output line shows a job's state after one attempt, followed by its stored error.
+job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
+"gone" means that the job has succeeded and was deleted.
+work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --INI--
@@ -47,8 +52,8 @@ $handlers = [
     'delete then exit' => function (Job $job) { $job->delete(); exit(1); },
     'twice' => function (Job $job) { $job->release(600); $job->fail('x'); },
 ];
-foreach (['posix' => 'kill', 'pcntl' => 'fork', 'pcntl ' => 'fork and return'] as $extension => $name) {
-    if (!extension_loaded(trim($extension))) {
+foreach (['kill' => 'posix', 'fork' => 'pcntl', 'fork and return' => 'pcntl'] as $name => $extension) {
+    if (!extension_loaded($extension)) {
         $handlers[$name] = fn () => null;
     }
 }

@@ -1,5 +1,5 @@
 --TEST--
-An attempt lost with its worker appears in the history, and a resulting dead job has an error (rule F5; cases B037, B065)
+An attempt whose lease expires appears in the job's history, and the job gets an error if that makes it dead (rule F5; cases B037, B065)
 --EXTENSIONS--
 jobqueue
 --ENV--

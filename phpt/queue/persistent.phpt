@@ -1,5 +1,7 @@
 --TEST--
-Persistent connections are keyed by options and directory, bounded, and not shared with children (rule K9)
+Persistent connections are reused for the same options and working directory, limited to 8, and not shared with forked processes (rule K9)
+--DESCRIPTION--
+work() runs a worker until its queues are empty.
 --EXTENSIONS--
 jobqueue
 pcntl

@@ -1,5 +1,8 @@
 --TEST--
-Queue::reserve: settled by the caller, in priority order, fenced (rules C1, C3, D3, O3)
+Queue::reserve: jobs come in priority order, the caller acknowledges them, and an expired lease prevents that (rules C1, C3, D3, O3)
+--DESCRIPTION--
+A job's fence is a fencing token: a number that increases with each delivery.
+job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
 --EXTENSIONS--
 jobqueue
 --FILE--
@@ -40,7 +43,7 @@ print_exception(fn () => serialize($queue));
 print_exception(fn () => (new ReflectionClass(JobQueue\Job::class))->newInstanceWithoutConstructor());
 unset($job);
 
-// After its lease has expired, the previous owner cannot settle the job.
+// After its lease has expired, the previous owner cannot acknowledge, release or extend the job.
 putenv('JOBQUEUE_TEST_SHORT_LEASE=1');
 $queue->push('fenced', null, queue: 'fence');
 $stale = $queue->reserve('fence', lease: 1);

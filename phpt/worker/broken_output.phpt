@@ -1,5 +1,7 @@
 --TEST--
 A handler keeps running when its output has no reader (case B149, rule D7)
+--DESCRIPTION--
+work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--

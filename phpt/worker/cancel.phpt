@@ -1,5 +1,7 @@
 --TEST--
-Cancellation: isCancelled(), checkpoint(), hard cancel; returning completes the job and throwing buries it (rule L3)
+Cancellation: isCancelled(), checkpoint(), hard cancel; returning completes a cancelled job and throwing makes it dead (rule L3)
+--DESCRIPTION--
+journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 posix

@@ -1,5 +1,7 @@
 --TEST--
 Output: a job that closes STDOUT and STDERR does not affect later jobs (rule K8)
+--DESCRIPTION--
+work() runs a worker until its queues are empty.
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,7 @@
 --TEST--
 Console::run with a given worker and with --bootstrap; exit codes (rules G2, J1)
+--DESCRIPTION--
+journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --FILE--

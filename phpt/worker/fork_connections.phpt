@@ -1,5 +1,7 @@
 --TEST--
 Fork: an open PDO connection prevents the start, unless each child loads the application (rules K5, K6)
+--DESCRIPTION--
+work() runs a worker until its queues are empty.
 --EXTENSIONS--
 jobqueue
 pdo_sqlite

@@ -1,5 +1,7 @@
 --TEST--
 forwardSignals reaches a child's signal handler, and stop() sets the exit code
+--DESCRIPTION--
+work() runs a worker until its queues are empty.
 --EXTENSIONS--
 jobqueue
 posix

@@ -1,5 +1,7 @@
 --TEST--
 A callback that contains yield is rejected or fails its job (rule D9)
+--DESCRIPTION--
+work() runs a worker until its queues are empty.
 --EXTENSIONS--
 jobqueue
 --INI--

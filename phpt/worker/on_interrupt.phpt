@@ -1,5 +1,7 @@
 --TEST--
 Job::onInterrupt() runs before the stack unwinds and may kill the child
+--DESCRIPTION--
+work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 posix

@@ -1,5 +1,7 @@
 --TEST--
 Shutdown functions can report that a child has exhausted its memory limit
+--DESCRIPTION--
+work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 --SKIPIF--

@@ -1,5 +1,7 @@
 --TEST--
 delete(), release() and fail() still apply when the child dies afterwards
+--DESCRIPTION--
+work() runs a worker until its queues are empty.
 --EXTENSIONS--
 jobqueue
 posix

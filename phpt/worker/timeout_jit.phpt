@@ -1,5 +1,7 @@
 --TEST--
 Timeouts interrupt JIT-compiled loops and never affect the next job (case B070)
+--DESCRIPTION--
+work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
 --EXTENSIONS--
 jobqueue
 opcache
