@@ -15,8 +15,8 @@ use Symfony\Component\Mailer\Transport\Smtp\SmtpTransport;
 /**
  * Closes the connections that the application opened while booting, so that forked children do not share them.
  *
- * The connection objects are kept. Cache stores and other singletons hold references to them, and a purged database connection
- * that reconnects resets its replacement, even in the middle of a transaction.
+ * The connection objects are kept. Cache stores and other singletons hold references to them, so DB::purge() is not safe: when
+ * a purged connection reconnects, it resets the connection that replaced it, even in the middle of a transaction.
  *
  * @internal
  */

@@ -40,7 +40,7 @@ final class Connector implements ConnectorInterface
         );
     }
 
-    /** Lifts the limits that stock drivers do not have, unless the DSN or the options set them. */
+    /** Laravel's own drivers limit neither crashes nor payload size, so lift both limits unless the DSN or the options set them. */
     private function nativeOptions(array $config): array
     {
         $options = $config['options'] ?? [];

@@ -8,7 +8,7 @@ use Illuminate\Cache\Events\KeyWritten;
 use Illuminate\Contracts\Events\Dispatcher;
 
 /**
- * Briefly remembers the restart and pause flags, because reading them from the cache costs more than a trivial job.
+ * Remembers the flags of queue:restart and queue:pause for 10 ms, because reading Laravel's cache costs more than a trivial job.
  * A flag that this process sets takes effect at once.
  *
  * @internal

@@ -9,7 +9,7 @@ use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\Jobs\Job as Base;
 use JobQueue\JobInfo;
 
-/** A job that is dead in the store, such as a cancelled one, adapted for Laravel's failed-job handling. */
+/** Adapts a job that jobqueue has marked as dead (permanently failed or cancelled) for Laravel's failed-job handling. */
 final class DeadJob extends Base implements JobContract
 {
     public function __construct(Container $container, private readonly JobInfo $info, string $connection)
@@ -19,6 +19,7 @@ final class DeadJob extends Base implements JobContract
         $this->queue = $info->queue;
     }
 
+    /** Unlike jobqueue, Laravel counts a release as an attempt. */
     public function attempts(): int
     {
         return $this->info->attempt + $this->info->releases;

@@ -7,7 +7,7 @@ namespace JobQueue\Laravel;
 use JobQueue\Job as Native;
 use JobQueue\JobInfo;
 
-/** Gives the pool one handler object, with a failure hook, for all Laravel jobs. */
+/** The handler that JobQueue\Worker calls for every Laravel job: __invoke() runs it, and failed() reports its permanent failure. */
 final class Handler
 {
     /**

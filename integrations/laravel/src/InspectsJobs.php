@@ -8,7 +8,10 @@ use Illuminate\Queue\Jobs\InspectedJob;
 use Illuminate\Support\Collection;
 use JobQueue\State;
 
-/** The counting and listing methods of Laravel's queue drivers. The lists need Laravel 13. */
+/**
+ * The counting and listing methods of Laravel's queue drivers. The lists need Laravel 13.
+ * $this->native is the extension's JobQueue\Queue; `minutes: 0` skips its per-minute metrics.
+ */
 trait InspectsJobs
 {
     public function size($queue = null): int

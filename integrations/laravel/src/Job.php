@@ -10,7 +10,7 @@ use Illuminate\Queue\Jobs\Job as Base;
 use JobQueue\Job as Native;
 use JobQueue\LeaseLost;
 
-/** A reserved job. The first call of release(), delete() or fail() decides what happens to it in the store. */
+/** A reserved job. The first call of release(), delete() or fail() settles it: that outcome is stored, and later ones are ignored. */
 final class Job extends Base implements JobContract
 {
     private readonly int $reservedAtNs;
@@ -18,7 +18,7 @@ final class Job extends Base implements JobContract
     private ?\Throwable $failure = null;
     private ?array $decoded = null;
 
-    /** @param bool $previousAttempt represent the attempt before this delivery, to report its timeout */
+    /** @param bool $previousAttempt true if this object stands for the job's previous attempt, whose timeout is being reported late */
     public function __construct(
         Container $container,
         private readonly Queue $driver,
@@ -31,7 +31,7 @@ final class Job extends Base implements JobContract
         $this->reservedAtNs = hrtime(true);
     }
 
-    /** The extension's job, for progress(), isCancelled() and the like. Do not settle it directly. */
+    /** The extension's job, for progress(), isCancelled() and the like. Do not call its release(), delete() or fail(). */
     public function native(): Native
     {
         return $this->native;

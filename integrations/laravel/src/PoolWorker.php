@@ -17,8 +17,9 @@ use JobQueue\JobInfo;
 use JobQueue\Worker as NativeWorker;
 
 /**
- * Laravel's worker, driven by the native pool instead of by daemon().
+ * Laravel's worker, driven by the extension's process pool (JobQueue\Worker) instead of by daemon().
  *
+ * The process that calls runPool() becomes the master. It forks and supervises the children, which run the jobs.
  * Each child has its own copy of this object and runs the inherited steps of daemon() from the pool's callbacks. Laravel alone
  * decides whether a job is retried or failed; the pool only delivers jobs and counts attempts.
  *
@@ -100,7 +101,7 @@ final class PoolWorker extends Worker
         }
     }
 
-    /** Laravel's timeout handler ends here. Nothing is killed when it reports the timeout of an earlier attempt. */
+    /** Laravel's timeout handler calls this last. No job is running, and nothing is killed, if an earlier attempt timed out. */
     public function kill($status = 0, $options = null, $reason = null, $connectionName = null, $queue = null)
     {
         if ($this->runningJob) {
@@ -141,7 +142,7 @@ final class PoolWorker extends Worker
             'stopWhenEmptyFor' => $options->stopWhenEmpty ? 0 : $options->stopWhenEmptyFor ?? 0,
             'lease' => min($this->driver->retryAfter, 30),
             'backoff' => array_map(fn (int $seconds) => min($seconds, $this->driver->retryAfter), self::CRASH_BACKOFF),
-            // Any attempt may be the last one by Laravel's count, so the store has to know which jobs have started.
+            // Record every start, so that after a crash only started jobs lose an attempt. Laravel may treat any attempt as the last.
             'recordStarts' => true,
             'forwardSignals' => true,
             // Laravel limits tries and memory, and prints the output.
@@ -257,7 +258,7 @@ final class PoolWorker extends Worker
             return false;
         }
         $previous = last($this->driver->native()->find($native->id)->history ?? []);
-        // A release adds no history entry, so later deliveries see the same timeout again.
+        // A release adds no history entry, so later deliveries see the same timeout. The cache key makes sure it is reported once.
         if (($previous['outcome'] ?? null) !== 'timed_out'
             || ! $this->cache->add("jobqueue:timeout:$native->id:$native->failures", true, self::TIMEOUT_MARKER_SECONDS)) {
             return false;
@@ -268,7 +269,7 @@ final class PoolWorker extends Worker
         return $job->hasFailed();
     }
 
-    /** Reports a job that died without Laravel's decision, such as a cancelled one, so that its batch and locks are updated. */
+    /** Fails a job that jobqueue rather than Laravel gave up on, such as a cancelled one, so that its batch and locks are updated. */
     private function handleDeadJob(JobInfo $info, ?\Throwable $cause): void
     {
         if ($info->reason === 'failed_by_handler' || ! is_string($info->payload)) {

@@ -7,7 +7,8 @@ namespace JobQueue\Laravel;
 use Illuminate\Queue\NullQueue;
 
 /**
- * Stands in for the connection in Worker::getNextJob(), which raises its events and pops only from queues that are not paused.
+ * A fake queue connection that PoolWorker passes to Laravel's Worker::getNextJob(). That call raises Laravel's events and pops
+ * only from queues that are not paused, so $popped shows whether a job may start. The real job comes from the extension.
  *
  * @internal
  */

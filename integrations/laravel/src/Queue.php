@@ -22,7 +22,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** The longest timeout that the store accepts: one year. */
     private const MAX_TIMEOUT_SECONDS = 31_536_000;
 
-    /** @param float $retryAfter seconds from the start of a job until it is delivered again, unless it was settled */
+    /** @param float $retryAfter seconds from the start of a job until it is delivered again, unless it was deleted or released */
     public function __construct(
         private readonly Native $native,
         private readonly string $default,

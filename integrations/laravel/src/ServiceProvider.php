@@ -22,7 +22,8 @@ final class ServiceProvider extends Base
 
     public function boot(): void
     {
-        // The pool's dispatcher cannot read Laravel's cache, so the pause of a single queue is copied to the store.
+        // Laravel keeps pauses in its cache, which the process that fetches jobs for jobqueue:work cannot read.
+        // The pause of a single queue is therefore copied to jobqueue's own database.
         $this->app['events']->listen(QueuePaused::class,
             fn (QueuePaused $event) => $this->driver($event->connection)?->pauseInStore($event->queue, $event->ttl));
         $this->app['events']->listen(QueueResumed::class,

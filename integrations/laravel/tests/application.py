@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""Runs artisan in the skeleton application, with private storage, databases and queues."""
+"""Runs artisan in a fresh Laravel application, with private storage, databases and queues.
+
+The PHP code reports to the test through a journal file, which holds notes (values passed to
+record()), queue events and reported exceptions.
+"""
 import json
 import os
 import shutil
@@ -155,6 +159,7 @@ class Application:
         wait_until(finished, "an empty queue")
 
     def open_gate(self):
+        """Unblocks the jobs that are in wait_for_gate()."""
         (self.storage / "gate").touch()
 
     def _journal(self):

@@ -14,6 +14,7 @@ from application import POOL, Application  # noqa: E402
 
 @pytest.fixture(scope="session")
 def skeleton():
+    """The directory of a laravel/laravel application with the integration installed."""
     build = os.environ.get("JOBQUEUE_BUILD", HERE.parents[2] / "build")
     return Path(subprocess.check_output([HERE / "install-app", build], text=True).strip())
 

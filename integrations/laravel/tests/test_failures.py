@@ -1,5 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Exceptions, retries, timeouts and crashes."""
+"""Exceptions, retries, timeouts and crashes.
+
+@differential runs a test with Laravel's database driver, with queue:work on jobqueue and with
+jobqueue:work, and requires the same results. In the PHP code, job('a', body) creates a job that
+adds "a ATTEMPT" to app.notes() and then calls the body. record() adds any other note.
+wait_for_gate() blocks forever here. app.supervise() restarts the worker until no job is left.
+"""
 from application import differential
 
 
@@ -40,7 +46,7 @@ def test_backoff(app):
 
 
 @differential
-def test_explicit_settlement(app):
+def test_job_calls_release_fail_or_delete(app):
     app.php(
         r"""
         dispatch(job('releases', fn ($job) => $job->release()));

@@ -1,5 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Behaviour that stock Laravel does not have, including the deliberate differences."""
+"""Behaviour that stock Laravel does not have, including the deliberate differences.
+
+The `pool` fixture is an application whose worker is jobqueue:work: a master process that supervises
+the children, which run the jobs. In the PHP code, job('a', body) creates a job that adds "a
+ATTEMPT" to pool.notes() and then calls the body. record() adds any other note. wait_for_gate()
+blocks until the test calls open_gate().
+"""
 import os
 import signal
 from pathlib import Path
@@ -97,7 +103,7 @@ def test_end_of_drain_returns_the_job_without_unwinding(pool):
     worker = pool.start_worker("--drain=0.2")
     pool.wait_for("a 1")
     worker.terminate()
-    assert worker.status() == 13
+    assert worker.status() == 13  # a running job was interrupted
     pool.open_gate()
     pool.work()
     assert pool.notes() == ["a 1", "a 1", "end"]

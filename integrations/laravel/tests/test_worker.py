@@ -1,5 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Options, output, events, signals and the commands that control a worker."""
+"""Options, output, events, signals and the commands that control a worker.
+
+@differential runs a test with Laravel's database driver, with queue:work on jobqueue and with
+jobqueue:work, and requires the same results. In the PHP code, job('a', body) creates a job that
+adds "a ATTEMPT" to app.notes() and then calls the body. record() adds any other note.
+wait_for_gate() blocks until the test calls open_gate().
+"""
 import json
 import re
 import signal
@@ -15,6 +21,7 @@ def test_limits_and_stop_reasons(app):
     app.on_boot(RECORD_STOP)
     app.php("Queue::bulk(array_map('job', range('a', 'e')));")
     limits = "--once", "--max-jobs=2", "--memory=1", "--stop-when-empty", "--max-time=1"
+    # 12 is Laravel's exit status for the memory limit.
     assert [app.start_worker(limit).status() for limit in limits] == [0, 0, 12, 0, 0]
 
 
