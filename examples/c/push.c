@@ -1,13 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes one job from C: push DSN NUMBER. Build: cc push.c $(pkg-config --cflags --libs
- * libjobqueue).
+ * Pushes one job from C. Usage: push DSN NUMBER
+ * Build: cc push.c $(pkg-config --cflags --libs libjobqueue)
  */
 #include <jobqueue/jobqueue.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Builds {"invoice": NUMBER} with up to five tries. The push reports any writer error. */
+/* Builds {"invoice": NUMBER} with up to five tries. Each string is followed by its length.
+ * The jobq_writer_* calls need no checks, because the push reports their errors. */
 static int fill(jobq_message *message, int64_t number)
 {
     jobq_writer *w = jobq_message_payload(message);

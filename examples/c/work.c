@@ -12,7 +12,7 @@ static int64_t invoice_of(jobq_job *job)
     jobq_reader *reader = jobq_reader_new();
     jobq_token token;
     int64_t number = -1;
-    bool wanted = false;
+    bool after_key = false;
     int format;
     size_t n;
     const void *body = jobq_job_body(job, &n, &format);
@@ -21,10 +21,10 @@ static int64_t invoice_of(jobq_job *job)
         return -1;
     jobq_reader_open(reader, format, body, n);
     while (jobq_reader_next(reader, &token) > 0) {
-        if (wanted && token.kind == JOBQ_INT)
+        if (after_key && token.kind == JOBQ_INT)
             number = token.as.integer;
-        wanted = token.key && token.kind == JOBQ_STR && token.as.text.n == 7 &&
-                 !memcmp(token.as.text.p, "invoice", 7);
+        after_key = token.key && token.kind == JOBQ_STR && token.as.text.n == 7 &&
+                    !memcmp(token.as.text.p, "invoice", 7);
     }
     jobq_reader_free(reader);
     return number;
@@ -36,7 +36,8 @@ static int send_invoice(jobq_job *job, void *payload)
 
     (void)payload;
     if (number < 0) {
-        jobq_job_set_error(job, NULL, 0, "the payload names no invoice", 28, NULL, 0, NULL, 0);
+        static const char message[] = "the payload names no invoice";
+        jobq_job_set_error(job, NULL, 0, message, sizeof(message) - 1, NULL, 0, NULL, 0);
         return JOBQ_OUTCOME_FAILED_BY_HANDLER;
     }
     printf("sending invoice %lld\n", (long long)number);
@@ -58,7 +59,7 @@ int main(int argc, char **argv)
     if (conf && jobq_conf_set_int(conf, "processes", 2) >= 0 &&
         jobq_conf_set_bool(conf, "stop_when_empty", true) >= 0 &&
         jobq_queue_new(argv[1], NULL, &queue) >= 0 && jobq_worker_new(queue, conf, &worker) >= 0 &&
-        jobq_worker_handle(worker, "invoice.send", 12, 1, NULL) >= 0)
+        jobq_worker_handle(worker, "invoice.send", 12, 1 /* version */, NULL) >= 0)
         code = jobq_worker_run(worker, NULL, 0, send_invoice, NULL);
     if (code < 0)
         fprintf(stderr, "work: %s\n", jobq_error_message(jobq_error_last()));

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 #
-# The program and a worker in a container. From the root of the source tree:
+# Builds an image that runs a jobqueue worker. From the root of the source tree:
 #   docker build -f examples/deploy/Dockerfile -t jobqueue-worker .
 #   docker run -e JOBQUEUE_DSN=redis://redis --stop-timeout 75 jobqueue-worker
 

@@ -13,7 +13,8 @@ spec:
     metadata:
       labels: {app: jobqueue-worker}
     spec:
-      # drain + timeout-grace plus a margin for the store. After this time the pod is killed.
+      # The pod is killed after this time. Set it to drain (time for jobs to finish) + timeout-grace (time between
+      # interrupting and killing a job) + a few seconds to record the outcomes.
       terminationGracePeriodSeconds: 75
       containers:
         - name: worker
@@ -38,13 +39,13 @@ spec:
             exec: {command: [jobqueue, ping, --quiet]}
             timeoutSeconds: 10
             failureThreshold: 30
-          # Not ready while draining, paused, or without a readable store.
+          # The pod is not ready while the worker is shutting down, is paused, or cannot read from the store.
           readinessProbe:
             exec: {command: [test, -e, /run/jobqueue/ready]}
           # Do not add a liveness probe that queries the store. During an outage it would kill every worker and lose
           # the outcomes not yet recorded. A worker exits by itself if the outage lasts too long.
           resources:
-            # processes x (memory + what one job may add) + 64 MB for the supervisor
+            # processes x (the memory option + the peak use of one job) + 64 MB for the worker's own processes
             limits: {memory: 1Gi}
           volumeMounts:
             - {name: run, mountPath: /run/jobqueue}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""A producer behind WSGI: POST /invoices/17 pushes a job, GET /jobs/ID returns its state.
+"""A WSGI application: POST /invoices/17 pushes a job, GET /jobs/ID returns its state.
 
 Any WSGI server runs it (gunicorn web:app); python web.py [PORT] runs it standalone.
 """

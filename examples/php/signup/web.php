@@ -12,7 +12,7 @@ function state_of(?string $id): string
 {
     $info = $id ? queue()->find($id) : null;
     if (!$info) {
-        return 'done';
+        return 'done'; // finished jobs are deleted unless they were pushed with track: true
     }
     $progress = $info->progress ? sprintf(' %d %%', $info->progress['percent']) : '';
     return $info->state->value . ($info->reason ? ": $info->reason" : $progress);

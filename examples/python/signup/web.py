@@ -23,7 +23,7 @@ def state_of(job: str) -> str:
     """Returns the job's state for display."""
     info = queue.find(job)
     if info is None:
-        return "done"
+        return "done"  # finished jobs are deleted unless they were pushed with track=True
     if info.reason:
         return f"{info.state}: {info.reason}"
     return f"{info.state} {info.progress['percent']:.0f} %" if info.progress else str(info.state)
