@@ -2,7 +2,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The PHP side of test_interop.py. Usage: peer.php COMMAND DSN [ARGUMENT]. Prints its result as JSON.
- * "Vectors" are the values in vectors/payload.json that PHP can represent. MAPS is array or object.
+ * "Vectors" are the values in vectors/payload.json that PHP can represent. MAPS is array or object: the
+ * PHP type that the handler receives for a map.
  *
  *   push                pushes an "echo" job for each vector and prints their number
  *   echo MAPS           runs the "echo" jobs by pushing each payload as a "reply" job to the queue "replies"

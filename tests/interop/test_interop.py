@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: MIT
-"""PHP and Python share a store: payloads, results and errors cross intact, and pools can mix.
+"""PHP and Python share a store: each reads the other's payloads, results and errors.
 
 Runs on SQLite and on each server that JOBQUEUE_TEST_REDIS, _POSTGRES and _MARIADB name. The PHP
-side is peer.php, run by TEST_PHP_EXECUTABLE with the extension JOBQUEUE_EXTENSION.
+side is peer.php, run by TEST_PHP_EXECUTABLE with the extension JOBQUEUE_EXTENSION. The vectors are
+the sample payloads in vectors/payload.json.
 """
 from __future__ import annotations
 
@@ -93,7 +94,7 @@ def survives_php(value: Any, maps: str) -> bool:
     return True
 
 
-GOLDEN = {vector["name"]: to_value(vector["value"]) for vector in VECTORS["good"]}
+VECTOR_VALUES = {vector["name"]: to_value(vector["value"]) for vector in VECTORS["good"]}
 
 
 def echo_back(queue: Queue) -> int:
@@ -123,7 +124,7 @@ def test_php_pushes_python_handles_php_compares(dsn: str) -> None:
 @pytest.mark.parametrize("maps", ["array", "object"])
 def test_python_pushes_php_handles_python_compares(dsn: str, maps: str) -> None:
     """Rules A2, A5: every vector that PHP can represent survives a round trip through it."""
-    values = {name: value for name, value in GOLDEN.items() if survives_php(value, maps)}
+    values = {name: value for name, value in VECTOR_VALUES.items() if survives_php(value, maps)}
     assert len(values) > 80
     queue = Queue(dsn)
     queue.push_many(
@@ -167,7 +168,7 @@ def test_php_reads_results_from_python(dsn: str) -> None:
 @pytest.mark.parametrize("maps", ["array", "object"])
 def test_python_reads_results_from_php(dsn: str, maps: str) -> None:
     """Rule N7: Python reads the result and the progress that a PHP handler stored."""
-    values = {name: value for name, value in GOLDEN.items() if survives_php(value, maps)}
+    values = {name: value for name, value in VECTOR_VALUES.items() if survives_php(value, maps)}
     queue = Queue(dsn)
     ids = {
         name: queue.push("identity", {"value": value}, track=True) for name, value in values.items()

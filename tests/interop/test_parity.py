@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""PHP, Python and the CLI report the same fields and errors, and reserve() matches a worker."""
+"""PHP, Python and the CLI report the same fields and errors, and reserve() matches a worker.
+
+python(), php() and cli() run the same operation through each interface.
+"""
 from __future__ import annotations
 
 import json
@@ -29,7 +32,7 @@ def dsn(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
 
 @pytest.fixture
 def queue(dsn: str) -> Iterator[Queue]:
-    """Has the dead jobs a, b and c. The ready job "owner" has the unique key of a."""
+    """Has the dead jobs a, b and c. The ready job "owner" has the same unique key as job a."""
     with closing(Queue(dsn)) as queue:
         for id in "abc":
             queue.push("mail", {"to": 1}, id=id, unique=id, track=True, tries=2, context={"k": "v"})
@@ -82,7 +85,7 @@ def test_worker_fields(dsn: str, queue: Queue) -> None:
     assert python(dsn, "workers")[0].keys() == php(dsn, "workers")[0].keys() == listed
 
 
-def test_a_cursor_outlives_its_job_and_its_handle(dsn: str, queue: Queue) -> None:
+def test_a_cursor_works_in_any_client_after_its_job_is_retried(dsn: str, queue: Queue) -> None:
     first, *rest = queue.dead()
     queue.retry(first.id)
     for page in (
@@ -151,6 +154,7 @@ def run_failure_hooks(queue: Queue) -> list[str]:
 
 
 def test_prune_deletes_only_the_hooks_of_deleted_jobs(queue: Queue) -> None:
+    """Each dead job has a pending internal job that fires job.failed in a worker."""
     queue.forget(["a", "c"])
     queue.prune()
     assert run_failure_hooks(queue) == ["b"]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""No front end shows a password from its command line (rule P2)."""
+"""`ps` never shows a password from the command line of a C, PHP or Python worker (rule P2)."""
 import os
 import subprocess
 import sys
@@ -8,7 +8,7 @@ from pathlib import Path
 import jobqueue
 import pytest
 
-# Each handler writes the titles of its process and of the master.
+# Each handler writes the titles of its process and of its parent, which supervises the pool.
 PHP_APP = """<?php
 $worker = new JobQueue\\Worker(new JobQueue\\Queue());
 $worker->handle('job', fn () => exec('./titles ' . getmypid()));
