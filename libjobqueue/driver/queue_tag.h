@@ -2,7 +2,7 @@
  *
  * A generated job id carries a 16-bit hash of its queue's name in place of four random hexadecimal
  * digits. A store that partitions its data by queue can then find the job without a global index.
- * The hash is part of the stored format: redis/scripts/lib.lua computes it too.
+ * The hash is part of the stored format: the Redis driver's routes.lua computes it too.
  */
 #ifndef JOBQ_DRIVER_QUEUE_TAG_H
 #define JOBQ_DRIVER_QUEUE_TAG_H

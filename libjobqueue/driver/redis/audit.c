@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Verifies that every job is in exactly one state. scripts/audit.lua checks one page per call.
+ * Verifies that every job is in exactly one state. scripts/audit.lua checks one page per call. An
+ * inconsistent job is reported as an "orphan".
  */
 #include <string.h>
 
@@ -8,7 +9,8 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* A cursor is "section.position", where the position is a stream entry id or a SCAN cursor. */
+/* A cursor is "section.position". The section is one character that names the key being checked
+ * (SECTIONS in audit.lua). The position is a stream entry id or a SCAN cursor. */
 static bool is_cursor(jobq_slice cursor)
 {
     const char *p = cursor.p;
@@ -31,6 +33,8 @@ static int read_orphan(rds_iter *iter, jobq_audit *audit, jobq_orphan_record ***
     return id.p ? jobq__orphan_add(audit, tail, id, 0, states, ownerless) : jobq__error_nomem();
 }
 
+/* The reply is the next cursor, the number of consistent jobs in each of the five states, and the
+ * list of orphans. */
 static int read_page(rds_store *store, const rds_reply *reply, jobq_audit *audit)
 {
     rds_iter iter = {reply, 0}, orphans;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens and closes a store, and manages its connections and their handshake.
+ * Opens and closes a store, and manages its connections and their handshake. "Master" means the
+ * primary Redis server.
  */
 #include "driver/redis/redis.h"
 

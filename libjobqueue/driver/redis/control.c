@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pausing queues, restarting workers, cancelling jobs and clearing queues. Changes that concern
- * workers increment the control version, which each worker compares with the last one it saw.
+ * Pauses queues, restarts workers, cancels jobs and clears queues. A change that concerns workers
+ * increments the control version, a counter that each worker compares with the last value it saw. A
+ * restart request also increments the generation, a counter that tells workers to restart.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* ---- pauses and the generation --------------------------------------------------------------- */
+/* ---- pauses and restart requests ------------------------------------------------------------- */
 
 static jobq_pause *read_pause(rds_iter *iter, jobq_batch *out)
 {
@@ -24,7 +25,7 @@ static jobq_pause *read_pause(rds_iter *iter, jobq_batch *out)
     return pause;
 }
 
-enum { CANCEL_REQUESTED = 4 }; /* extends JOBQ_CONTROL_* */
+enum { CANCEL_REQUESTED = 4 }; /* an action of control.lua, in addition to JOBQ_CONTROL_* */
 
 static void add_control_script(rds_store *store, int action, jobq_slice queue, int64_t ttl_ms)
 {
@@ -63,7 +64,10 @@ int jobq__redis_control(void *handle, jobq_control *params)
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-static bool hook_shares_slot(jobq_slice hook_queue, jobq_slice queue)
+/* A failure hook is a job that is pushed when another job becomes dead. On a Cluster the script can
+ * store it only in the same queue or in that queue's internal queue, whose name has a one-byte
+ * prefix. */
+static bool in_same_hash_slot(jobq_slice hook_queue, jobq_slice queue)
 {
     const char *name = hook_queue.p;
 
@@ -76,8 +80,8 @@ static void add_cancel_script(const rds_visit *visit)
 {
     const jobq_cancel_params *params = visit->context;
     const bool with_hook =
-        params->failure_hook &&
-        (!visit->store->cluster || hook_shares_slot(params->failure_hook->queue, visit->queues[0]));
+        params->failure_hook && (!visit->store->cluster ||
+                                 in_same_hash_slot(params->failure_hook->queue, visit->queues[0]));
     rds_conn *conn = &visit->store->conn;
 
     jobq__redis_begin_visit_script(visit, RDS_SCRIPT_CANCEL, 5 + (with_hook ? RDS_ITEM_ARGS : 0));
@@ -108,7 +112,8 @@ static int notify_worker(rds_store *store)
     return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 
-/* On a Cluster cancel.lua can neither register the failure hook nor schedule the job's expiry. */
+/* On a Cluster cancel.lua cannot write store-wide keys. The client therefore registers the
+ * failure-hook job's id and schedules the maintenance that later deletes the cancelled job. */
 static int prepare_cluster_cancel(rds_store *store, const jobq_cancel_params *params,
                                   const rds_names *queues)
 {

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries and deletes dead jobs.
+ * Retries and deletes dead jobs. The job ids are first mapped to their queues (the "routes"), and
+ * then update_dead.lua runs once per queue.
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"

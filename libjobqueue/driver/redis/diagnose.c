@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks for `jobqueue doctor`: the configuration of each master, the account's privileges and the
- * sentinels.
+ * Checks for `jobqueue doctor`: the configuration of each Redis master, the account's privileges
+ * and the sentinels.
  */
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The operation tables for a single server (with or without Sentinel) and for a Cluster.
+ * The Redis driver's two function tables: one for a single server (with or without Sentinel) and
+ * one for a Cluster.
  */
 #include <string.h>
 

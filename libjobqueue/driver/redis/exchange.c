@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settles and reserves jobs, normally in one round trip. The pipeline holds the settle scripts,
- * reserve.lua (for requeued jobs and streams of higher precedence), and a plain XREADGROUP on the
- * stream that last supplied jobs. That "direct read" avoids passing the job bodies through Lua. A
- * second round trip follows only if more jobs are needed and streams of lower precedence exist.
+ * Implements the exchange: one call that settles jobs (records their outcomes) and reserves new
+ * ones, normally in one round trip.
+ *
+ * Jobs are in one stream per queue and priority. A stream has higher precedence if its queue is
+ * listed earlier or, within a queue, if its priority is higher. The pipeline holds the settle
+ * scripts, reserve.lua (for requeued jobs and streams of higher precedence), and a plain XREADGROUP
+ * on the stream that last supplied jobs. That "direct read" avoids passing the job bodies through
+ * Lua. A second round trip follows only if more jobs are needed and streams of lower precedence
+ * exist.
  *
  * On a Cluster a script can access only one queue, so each further queue costs another round trip.
  */
@@ -43,6 +48,7 @@ static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_di
     rds_conn *conn = &store->conn;
     const jobq_exchange *x = fetch->x;
     const size_t range_size = fetch->range_end - fetch->range_start;
+    /* The remaining byte limit. It is at least 1, because 0 means unlimited. */
     size_t bytes = x->want_bytes > fetch->bytes ? x->want_bytes - fetch->bytes
                    : x->want_bytes              ? 1
                                                 : 0;
@@ -214,8 +220,9 @@ static int finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directl
     return rc;
 }
 
-/* Pipelines a read of the control version and the first reservation, or TIME if there are no
- * queues. */
+/* Pipelines a read of the control version (a counter that changes with every pause, resume, restart
+ * or cancel request) and the first reservation. If there are no queues, TIME replaces the
+ * reservation. */
 static void add_first_reads(const rds_fetch *fetch, bool read_directly)
 {
     const jobq_exchange *x = fetch->x;
@@ -243,6 +250,7 @@ static int read_first_replies(rds_fetch *fetch, rds_reply **replies, bool read_d
     return 0;
 }
 
+/* Reads the replies of set_running.lua, which stores the list of the worker's running jobs. */
 static int read_running_stored(rds_fetch *fetch, rds_reply **replies, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -346,7 +354,7 @@ static int64_t next_due(const rds_fetch *fetch)
     if (fetch->x->queue_count > 0)
         store->next_due_ms = fetch->due_ms;
     return jobq__redis_earliest(jobq__redis_earliest(fetch->due_ms, store->next_due_ms),
-                                store->tasks_overdue ? fetch->now_ms : 0);
+                                store->schedule_overdue ? fetch->now_ms : 0);
 }
 
 int jobq__redis_exchange(void *handle, jobq_exchange *x)

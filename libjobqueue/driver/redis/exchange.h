@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state of one exchange, shared by exchange.c, settle.c and reserve.c.
+ * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones.
+ * This header has the state and functions that exchange.c, settle.c and reserve.c share. The
+ * "direct read" is a plain XREADGROUP that follows reserve.lua in the same pipeline.
  */
 #ifndef JOBQ_DRIVER_REDIS_EXCHANGE_H
 #define JOBQ_DRIVER_REDIS_EXCHANGE_H
 
 #include "driver/redis/redis.h"
 
+/* The progress of reserving jobs in one exchange. */
 typedef struct {
     rds_store *store;
     jobq_exchange *x;
@@ -18,7 +21,7 @@ typedef struct {
     jobq_slice *priorities;      /* the priorities in use in each queue, as digits */
     size_t surplus_count;        /* entries read beyond the requested amount */
     rds_token *surplus;
-    uint8_t last_priority;
+    uint8_t last_priority; /* with last_queue: the stream of the last reserved job */
     size_t last_queue;
     size_t range_start, range_end; /* the range of queues in the current round trip */
     int64_t now_ms;                /* clock of the first server that replied */
@@ -27,7 +30,7 @@ typedef struct {
     bool lease_started; /* a lease was created, or restarted after it had expired */
     bool joined_queue;  /* the lease now covers a further queue */
     bool exhausted;     /* no ready jobs remain */
-    bool script_only;   /* see rds_direct_stream */
+    bool script_only;   /* the next exchange must not use a direct read */
 } rds_fetch;
 
 /* settle.c: pipelines the settle scripts of a batch and reads their replies. */
@@ -37,7 +40,7 @@ int jobq__redis_settle_begin(rds_store *store, jobq_exchange *x, rds_settle_batc
                              size_t *scripts_out);
 int jobq__redis_read_settle_replies(rds_fetch *fetch, rds_settle_batch *batch, rds_reply **replies);
 
-/* lease.c: pipelines one script per queue to store the exchange's running list, and returns their
+/* lease.c: pipelines one script per queue to store the list of running jobs, and returns their
  * number. *complete_out is true if this handle knows the queue of every listed job. */
 size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *x, bool *complete_out);
 
@@ -46,7 +49,7 @@ void jobq__redis_track_worker(rds_store *store, jobq_slice worker, int64_t lease
 
 /* Whether the requested number of jobs or bytes has been reached. */
 bool jobq__redis_is_full(const rds_fetch *fetch);
-/* COUNT of the direct read. */
+/* Returns the COUNT argument of the direct read. */
 size_t jobq__redis_direct_read_count(const rds_fetch *fetch);
 /* Records a server's current time and its next due time. */
 void jobq__redis_record_due(rds_fetch *fetch, int64_t now_ms, int64_t due_ms);

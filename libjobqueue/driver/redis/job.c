@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes stored jobs and lease tokens. job.lua and metadata.lua in scripts/includes
- * describe the formats.
+ * Encodes and decodes stored jobs and lease tokens (a token identifies one delivery of a job).
+ * job.lua and metadata.lua in scripts/includes describe the job formats.
  */
 #include <stdio.h>
 #include <string.h>
@@ -36,7 +36,7 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
     int flags = (item->fresh_id ? 0 : RDS_CUSTOM_ID) | (item->unique.p ? RDS_UNIQUE : 0) |
                 (item->header.p ? RDS_HEADER : 0) | (item->body.p ? RDS_BODY : 0);
 
-    jobq__buf_addc(out, 1);
+    jobq__buf_addc(out, 1); /* format version */
     jobq__buf_addc(out, (char)flags);
     jobq__redis_write_le(out, item->id.n, 1);
     jobq__redis_write_le(out, item->name.n, 1);
@@ -126,6 +126,9 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
                          copy_field(out, &record->body, p + header_size, n, *flags & RDS_BODY));
 }
 
+/* A new job has no metadata, so its times come from its stream entry id. The deliveries that Redis
+ * has counted for the entry are added to the stored delivery count and to the fence (a delivery
+ * number that is never reset). */
 static void read_metadata(const rds_stored_job *stored, jobq_record *record)
 {
     int64_t *const fields[] = {&record->counters.deliveries, &record->fence,
@@ -189,7 +192,7 @@ void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry)
 /* ---- tokens ---------------------------------------------------------------------------------- */
 
 /* The entry id, delivery count and queue identify the delivery. The flags and the priority save a
- * lookup when it is settled. */
+ * lookup when its outcome is recorded. */
 jobq_lease_token jobq__redis_token(const rds_token *parts)
 {
     jobq_lease_token token = {{(parts->entry.ms & 0xffffffffffffu) | (uint64_t)parts->flags << 48 |

@@ -2,7 +2,8 @@
  *
  * Key names. A queue's keys start with "{prefix:queue}" and store-wide keys with "{prefix}"; the
  * braces are the Cluster hash tag. '%', braces and colons in names are percent-encoded to prevent
- * collisions. An internal queue shares the hash tag of its parent: "{prefix:queue}:hooks".
+ * collisions. The internal queue that holds a queue's failure-hook jobs (callbacks for dead jobs)
+ * shares that queue's hash tag: "{prefix:queue}:hooks".
  */
 #include <string.h>
 

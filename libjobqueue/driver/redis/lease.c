@@ -2,6 +2,9 @@
  *
  * Renews and ends worker leases, and lists a worker's reserved jobs. A worker has a separate lease
  * in each of its queues, because on a Cluster the queues may be on different servers.
+ *
+ * The running list names the reserved jobs that the worker has started. If the lease expires, these
+ * jobs count as crashed.
  */
 #include "driver/redis/exchange.h"
 #include "util/error.h"
@@ -42,7 +45,7 @@ size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *x, bool *c
         jobq__redis_add_slice(&store->conn, x->worker);
         jobq__buf_reset(&store->scratch);
         format_tokens(store, x->running, x->running_count, queue);
-        /* A pipeline is not atomic, so finished jobs stay listed in case settling them fails. */
+        /* A pipeline is not atomic, so finished jobs stay listed in case their outcome is lost. */
         for (size_t i = 0; i < x->settle_count; i++)
             if (x->settle[i].op != JOBQ_OP_REQUEUE)
                 format_tokens(store, &x->settle[i].token, 1, queue);
@@ -77,8 +80,8 @@ static void add_worker_command(rds_store *store, const char *command, const char
     jobq__redis_add_buf(&store->conn, key);
 }
 
-/* Also tracks the queues in which another handle reserved jobs for this worker, for example before
- * the dispatcher was restarted. */
+/* Adds the queues in which another connection reserved jobs for this worker, for example before the
+ * worker's fetching process (the dispatcher) was restarted. */
 static int load_worker_queues(rds_store *store, jobq_slice worker)
 {
     rds_reply *reply;
@@ -128,7 +131,8 @@ static void add_renew_script(const rds_visit *visit)
     jobq__redis_add_buf(&visit->store->conn, &visit->store->scratch);
 }
 
-static void read_description(rds_store *store, rds_reply **replies, void *context)
+/* Reads the replies of register_worker.lua and track_worker.lua. */
+static void read_registration_replies(rds_store *store, rds_reply **replies, void *context)
 {
     const renewal_state *state = context;
     rds_iter iter = {replies[0], 0};
@@ -136,9 +140,11 @@ static void read_description(rds_store *store, rds_reply **replies, void *contex
     state->renewal->now_ms = jobq__redis_next_int(&iter);
     state->renewal->control_version = store->control_version = jobq__redis_next_int(&iter);
     state->renewal->reserved = 0;
-    store->tasks_overdue = replies[1]->integer != 0;
+    store->schedule_overdue = replies[1]->integer != 0;
 }
 
+/* After the time, the reply has the number of reserved jobs, whether jobs were taken from the
+ * worker because its lease had expired, and whether it has a lease in this queue. */
 static int read_renew_reply(const rds_visit *visit, const rds_reply *reply)
 {
     renewal_state *state = visit->context;
@@ -155,7 +161,7 @@ int jobq__redis_renew(void *handle, jobq_renewal *renewal)
 {
     static const rds_visitor visitor = {.add_script = add_renew_script,
                                         .read = read_renew_reply,
-                                        .read_earlier = read_description,
+                                        .read_earlier = read_registration_replies,
                                         .idempotency = RDS_IDEMPOTENT};
     rds_store *store = handle;
     rds_worker *worker = jobq__redis_local_worker(store, renewal->worker, true);

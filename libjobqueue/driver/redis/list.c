@@ -162,7 +162,7 @@ typedef struct {
     const rds_reply **pages;         /* replies of the current round trip */
     size_t *positions, count, limit; /* position in each page; number of pages; page size */
     bool more;                       /* a further job was seen */
-    bool ended;                      /* no script stopped at its scan limit */
+    bool ended;                      /* false if a script stopped at its scan limit */
 } page_state;
 
 static void add_dead_script(rds_store *store, const page_state *state, const jobq_slice *queues,
@@ -299,6 +299,7 @@ static int list(rds_store *store, jobq_list_params *params, const rds_names *que
         return jobq__error_nomem();
     while (rc == 0 && !state.ended && !state.more) {
         state.count = 0;
+        /* One extra job shows whether another page follows. */
         state.limit = params->limit - state.returned + 1;
         rc = jobq__redis_visit_queues(store, &visitor, queues, &state);
         rc = rc ? rc : read_pages(store, &state);

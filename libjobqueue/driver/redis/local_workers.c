@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The workers that use this handle, with their leases, and the queues they have reserved from.
- * Renewals and maintenance visit these queues.
+ * Remembers, in process memory, the workers that use this store handle, their leases, and the
+ * queues that they have reserved jobs from. Lease renewals and maintenance visit these queues.
  */
 #include <string.h>
 

@@ -1,12 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintenance in bounded steps. A handle maintains the queues that it serves. Other queues are
- * visited only when one of the prefix's schedules says that they are due:
+ * Maintenance in bounded steps: promotes delayed jobs that are due, deletes expired jobs, and
+ * rescues (makes ready again) the jobs of workers whose lease has expired.
  *
- *   :due            delayed jobs to promote, retained jobs to delete, leases that may have expired
- *   :queues         periodic inspection, which repairs a queue and deletes it if it is unused
- *   :active_queues  queues that may have no workers any more
- *   :route_checks   on a Cluster, routes whose job may be gone
+ * A store handle maintains the queues that it reserves from. Other queues are visited only when
+ * they are due in one of four schedules, which are store-wide sorted sets scored by time:
+ *
+ *   :queues         all queues; each is repaired periodically, and deleted if it is unused
+ *   :due            queues with delayed jobs, expiring jobs or leases that may have expired
+ *   :active_queues  queues with workers; a queue is removed when it has no workers left
+ *   :route_checks   on a Cluster, routes (job id to queue); one is removed when its job is gone
  */
 #include <string.h>
 
@@ -27,7 +30,7 @@ typedef struct {
     jobq_maintenance *params;
     due_queue *queues; /* in the store's arena */
     size_t count;
-    int64_t due_ms; /* milliseconds until the next task; -1 = none */
+    int64_t due_ms; /* milliseconds until more work is due; -1 = none */
     bool clock_read;
     int64_t *next_ms; /* for each visited queue: when it is due next, 0 = never */
     size_t visited;
@@ -223,17 +226,18 @@ static int maintain_own_queues(rds_store *store, jobq_maintenance *params)
     return maintain_queues(store, queues, &due);
 }
 
-/* ---- scheduled tasks ------------------------------------------------------------------------- */
+/* ---- the store-wide schedules ---------------------------------------------------------------- */
 
-enum { QUEUES, DUE, ACTIVE_QUEUES, ROUTES, SCHEDULES }; /* in the order of claim_tasks.lua */
-enum { TASKS_PER_CALL = 100, MINUTE_MS = 60000, HOUR_MS = 60 * MINUTE_MS };
+enum { QUEUES, DUE, ACTIVE_QUEUES, ROUTES, SCHEDULES }; /* as in claim_maintenance.lua */
+enum { MEMBERS_PER_CALL = 100, MINUTE_MS = 60000, HOUR_MS = 60 * MINUTE_MS };
 
 typedef struct {
-    int64_t now_ms, claim;
+    int64_t now_ms;
+    int64_t claimed_until_ms; /* the score that claim_maintenance.lua gave to the members */
     rds_names members[SCHEDULES];
-} claimed_tasks;
+} claimed_members;
 
-static void check_queue(rds_store *store, jobq_slice queue)
+static void delete_if_unused(rds_store *store, jobq_slice queue)
 {
     jobq__redis_begin_script(store, RDS_SCRIPT_DELETE_UNUSED_QUEUE, &queue, 1, 0);
 }
@@ -260,40 +264,40 @@ static const struct {
     void (*check)(rds_store *store, jobq_slice member);
     int interval_ms;
 } schedules[SCHEDULES] = {
-    [QUEUES] = {":queues", check_queue, HOUR_MS},
+    [QUEUES] = {":queues", delete_if_unused, HOUR_MS},
     [DUE] = {":due", NULL, 0},
     [ACTIVE_QUEUES] = {":active_queues", check_workers, MINUTE_MS},
     [ROUTES] = {":route_checks", check_route, 6 * HOUR_MS},
 };
 
-static int claim_tasks(rds_store *store, jobq_maintenance *params, claimed_tasks *tasks)
+static int claim_maintenance(rds_store *store, jobq_maintenance *params, claimed_members *claimed)
 {
     rds_reply *reply;
     rds_iter iter;
     int rc;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_CLAIM_TASKS, NULL, 0, 1);
-    jobq__redis_add_int(&store->conn, TASKS_PER_CALL);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CLAIM_MAINTENANCE, NULL, 0, 1);
+    jobq__redis_add_int(&store->conn, MEMBERS_PER_CALL);
     rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
     if (reply->count != 3 + SCHEDULES)
         return jobq__redis_protocol_error(store);
     iter = (rds_iter){reply, 0};
-    params->now_ms = tasks->now_ms = jobq__redis_next_int(&iter);
-    tasks->claim = jobq__redis_next_int(&iter);
+    params->now_ms = claimed->now_ms = jobq__redis_next_int(&iter);
+    claimed->claimed_until_ms = jobq__redis_next_int(&iter);
     params->next_due_ms = jobq__redis_earliest(params->next_due_ms, jobq__redis_next_int(&iter));
     for (size_t i = 0; i < SCHEDULES && rc == 0; i++) {
-        rc = jobq__redis_copy_names(store, reply->item[3 + i], &tasks->members[i]);
-        params->more |= tasks->members[i].count == TASKS_PER_CALL;
+        rc = jobq__redis_copy_names(store, reply->item[3 + i], &claimed->members[i]);
+        params->more |= claimed->members[i].count == MEMBERS_PER_CALL;
     }
     return rc;
 }
 
-static int run_tasks(rds_store *store, jobq_maintenance *params, const claimed_tasks *tasks,
-                     int schedule)
+static int process_schedule(rds_store *store, jobq_maintenance *params,
+                            const claimed_members *claimed, int schedule)
 {
-    const rds_names *members = &tasks->members[schedule];
+    const rds_names *members = &claimed->members[schedule];
     due_work due = {.params = params};
     rds_reply **in_use = NULL;
     int rc = schedule == QUEUES ? repair(store, members) : 0;
@@ -309,16 +313,16 @@ static int run_tasks(rds_store *store, jobq_maintenance *params, const claimed_t
     }
     if (rc < 0)
         return rc;
-    jobq__redis_begin_script(store, RDS_SCRIPT_FINISH_TASKS, NULL, 0, 2 + 2 * members->count);
+    jobq__redis_begin_script(store, RDS_SCRIPT_FINISH_MAINTENANCE, NULL, 0, 2 + 2 * members->count);
     jobq__redis_add_string(&store->conn, schedules[schedule].key);
-    jobq__redis_add_int(&store->conn, tasks->claim);
+    jobq__redis_add_int(&store->conn, claimed->claimed_until_ms);
     for (size_t i = 0; i < members->count; i++) {
         int64_t next_ms = 0;
 
         if (schedule == DUE)
             next_ms = due.next_ms[i];
         else if (in_use[i]->integer)
-            next_ms = tasks->now_ms + schedules[schedule].interval_ms;
+            next_ms = claimed->now_ms + schedules[schedule].interval_ms;
         jobq__redis_add_slice(&store->conn, members->names[i]);
         jobq__redis_add_int(&store->conn, next_ms);
     }
@@ -328,26 +332,26 @@ static int run_tasks(rds_store *store, jobq_maintenance *params, const claimed_t
 int jobq__redis_maintain(void *handle, jobq_maintenance *params)
 {
     rds_store *store = handle;
-    claimed_tasks tasks = {0};
+    claimed_members claimed = {0};
     int rc = jobq__redis_begin_operation(store);
 
     params->handled = 0;
     params->more = false;
     params->next_due_ms = 0;
     rc = rc ? rc : maintain_own_queues(store, params);
-    rc = rc ? rc : claim_tasks(store, params, &tasks);
+    rc = rc ? rc : claim_maintenance(store, params, &claimed);
     if (rc < 0)
         return rc;
     for (int i = 0; i < SCHEDULES && rc == 0; i++)
-        rc = run_tasks(store, params, &tasks, i);
-    /* The master of another queue may be down. That must not stop this worker; the tasks are
-     * claimed again in a minute. */
+        rc = process_schedule(store, params, &claimed, i);
+    /* The Cluster node of another queue may be down. That must not stop this worker; the members
+     * are claimed again in a minute. */
     if (rc < 0 && store->cluster && jobq_error_is_retryable(jobq_error_last())) {
         jobq__error_clear();
         params->more = false;
         rc = 0;
     }
-    store->tasks_overdue = params->more;
+    store->schedule_overdue = params->more;
     params->more |= params->handled >= params->limit;
     store->next_due_ms = params->next_due_ms;
     return rc;

@@ -19,10 +19,10 @@ static size_t count_args(const jobq_metrics_record *record)
     return argc;
 }
 
-static void add_count(rds_conn *conn, int slot, int64_t count)
+static void add_count(rds_conn *conn, int counter, int64_t count)
 {
     if (count) {
-        jobq__redis_add_int(conn, slot);
+        jobq__redis_add_int(conn, counter);
         jobq__redis_add_int(conn, count);
     }
 }
@@ -47,7 +47,7 @@ int jobq__redis_add_metrics(void *handle, const jobq_metrics_record *records, si
     return rc ? rc : jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 
-/* Parses [minute, slot, count, slot, count, ...]. */
+/* Parses [minute, counter, count, counter, count, ...]. */
 static int read_minute(const rds_reply *reply, jobq_read_metrics_params *params,
                        jobq_metrics_record ***tail)
 {
@@ -58,9 +58,9 @@ static int read_minute(const rds_reply *reply, jobq_read_metrics_params *params,
     if (!record)
         return jobq__error_code();
     while (jobq__redis_has_next(&iter)) {
-        const int64_t slot = jobq__redis_next_int(&iter);
+        const int64_t counter = jobq__redis_next_int(&iter);
 
-        jobq__metrics_record_set(record, slot, jobq__redis_next_int(&iter));
+        jobq__metrics_record_set(record, counter, jobq__redis_next_int(&iter));
     }
     return 0;
 }

@@ -2,6 +2,10 @@
  *
  * Stores a batch of jobs with one script. At maxmemory Redis rejects the script's first write, so
  * it never stores part of a batch.
+ *
+ * Jobs that need no checks use push.lua, and all others push_checked.lua. A route is an entry that
+ * maps a job id to its queue. Generated ids need none, because they contain a hash of the queue
+ * name.
  */
 #include <stdio.h>
 #include <string.h>
@@ -9,10 +13,11 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-/* Larger jobs go through push_checked.lua, which flags their queue. Must match store_job.lua. */
+/* Larger jobs go through push_checked.lua, which marks their queue so that workers read it in
+ * smaller batches. Must match store_job.lua. */
 enum { LARGE_JOB_SIZE = 16384 };
 
-/* A script stored nothing and the push must be sent in another way. */
+/* A return value: the script stored nothing, because the queue or stream must be created first. */
 enum { NOT_STORED = 1 };
 
 #define PARTLY_STORED "other queues of the batch were stored"
@@ -76,6 +81,7 @@ void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_repl
     rds_conn *conn = &store->conn;
     char priority[32] = {(char)('0' + item->priority)};
 
+    /* A replacing push appends "r" and its maximum wait to the priority digit. */
     if (may_replace && item->unique.p && item->on_duplicate == JOBQ_DUPLICATE_REPLACE)
         snprintf(priority + 1, sizeof(priority) - 1, "r%lld",
                  (long long)(item->max_wait_ms > 0 ? item->max_wait_ms : 0));
@@ -97,7 +103,8 @@ typedef struct {
 /* The reply lists the items that were not simply inserted. */
 static int read_push_reply(rds_store *store, const rds_reply *reply, const push_group *group)
 {
-    /* Indexed by the results of push_checked.lua. */
+    /* Indexed by the results of push_checked.lua. 1 means a unique key conflict, and 2 that a job
+     * was replaced. */
     static const int results[] = {0, 1, 2, JOBQ_EEXISTS, JOBQ_EFULL, JOBQ_EGUARD};
 
     if (reply->type == RDS_ERROR)
@@ -233,7 +240,8 @@ static int push_plain(rds_store *store, jobq_push *items, size_t n)
     return 0;
 }
 
-/* Different Cluster nodes could not detect that a batch contains an id twice. */
+/* Separate Cluster nodes cannot detect that a batch contains an id twice, so such a batch is pushed
+ * one job at a time. */
 static bool has_duplicate_ids(const jobq_push *items, size_t n)
 {
     for (size_t i = 1; i < n; i++)

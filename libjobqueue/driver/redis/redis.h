@@ -2,10 +2,18 @@
  *
  * Internal interface of the Redis driver. Jobs are stored in streams, one per queue and priority,
  * each with one consumer group; doc/operations/redis.md lists the keys. Operations that must be
- * atomic are Lua scripts (scripts/). On a Cluster all keys of a queue are in one slot.
+ * atomic are Lua scripts (scripts/). On a Cluster all keys of a queue are in one hash slot.
  *
- * A handle has one command connection and, once it has waited, one subscription for wake-ups. On a
- * Cluster it has both for each master that it uses.
+ * A handle (rds_store) has one command connection and, once it has waited, one subscription for
+ * wake-ups. On a Cluster it has both for each master that it uses.
+ *
+ * Terms:
+ *   master           a primary Redis server
+ *   exchange         one call that settles jobs (records their outcomes) and reserves new ones
+ *   rescue           to make the jobs of a worker whose lease has expired ready again
+ *   route            an entry that maps a job id to its queue
+ *   control version  a counter that changes with every pause, resume, restart or cancel request
+ *   base key         "{prefix:queue}", the start of a queue's key names
  */
 #ifndef JOBQ_DRIVER_REDIS_H
 #define JOBQ_DRIVER_REDIS_H
@@ -46,7 +54,7 @@ typedef struct {
     char *id;
     size_t id_length;
     int64_t lease_ms, until_ms; /* from the last renewal, in server time; 0 = none */
-    bool complete;              /* all queues in which it may have reserved jobs are known */
+    bool complete;              /* this handle knows every queue in which it may have jobs */
     size_t tracked;             /* how many of the handle's queues track_worker.lua has recorded */
 } rds_worker;
 
@@ -59,7 +67,7 @@ typedef struct {
     jobq__arena arena; /* holds the queue names */
 } rds_local_workers;
 
-/* The stream that the next exchange reads directly (see exchange.c). */
+/* The stream that the next exchange reads directly, with a plain XREADGROUP instead of a script. */
 typedef struct {
     bool known;
     size_t queue; /* index into the caller's list of queues */
@@ -88,7 +96,7 @@ typedef struct rds_sentinels rds_sentinels;
 typedef struct {
     const jobq_driver_config *config;
     jobq__buf base;       /* "{prefix}" */
-    rds_conn conn;        /* command connection; on a Cluster only a buffer */
+    rds_conn conn;        /* for commands; on a Cluster it only buffers the pipeline */
     rds_waiter *waiter;   /* wait.c */
     rds_cluster *cluster; /* NULL for a single server */
     rds_local_workers local;
@@ -100,10 +108,10 @@ typedef struct {
     bool schema_checked;
     uint32_t connection_count; /* number of command connections opened so far */
     int64_t started_at_ms;     /* server start time, on the server's clock */
-    int64_t control_version;   /* last control version seen */
+    int64_t control_version;   /* as last read from the server */
     int64_t next_due_ms;       /* last known time of the next maintenance; 0 = none */
     rds_direct_stream direct;
-    bool tasks_overdue;                  /* the last renewal found a maintenance schedule behind */
+    bool schedule_overdue;               /* store-wide maintenance is behind schedule */
     rds_finished_reader finished_reader; /* wait_job.c */
     int64_t repaired_ms;                 /* monotonic time of the last repair; 0 = never */
     rds_script_hashes script_hashes;
@@ -158,8 +166,8 @@ int jobq__redis_flush(rds_store *store, rds_reply ***replies_out, rds_idempotenc
 /* These send a single command. An error reply is returned as an error. */
 int jobq__redis_call(rds_store *store, rds_reply **reply_out, rds_idempotency idempotency);
 int jobq__redis_call_array(rds_store *store, rds_iter *iter_out, rds_idempotency idempotency);
-/* Starts an EVALSHA whose keys are the base keys of `queues` (at most one on a Cluster), or the
- * prefix key if n is 0. The caller then adds `argc` arguments. */
+/* Starts an EVALSHA whose keys are the base keys of `queues` (at most one on a Cluster), or
+ * "{prefix}" if n is 0. The caller then adds `argc` arguments. */
 void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_slice *queues,
                               size_t n, size_t argc);
 /* Pipelines GET {prefix}<suffix>. */
@@ -290,7 +298,7 @@ bool jobq__redis_next_host(const jobq_driver_config *config, const char **list, 
 
 /* Flags of an encoded job; scripts/includes/job.lua describes the format. */
 enum { RDS_CUSTOM_ID = 1, RDS_UNIQUE = 2, RDS_HEADER = 4, RDS_BODY = 8, RDS_JOB_FLAGS = 15 };
-/* Additional flags of a lease token: the job has metadata, or was rescued. */
+/* Additional flags of a lease token, the value that identifies one delivery of a job. */
 enum { RDS_HAS_METADATA = 16, RDS_RESCUED = 32 };
 
 /* The id of a stream entry. */
@@ -315,10 +323,10 @@ bool jobq__redis_is_token_of(const rds_token *token, jobq_slice queue);
 /* A job as it is stored. */
 typedef struct {
     jobq_slice job, meta;
-    jobq_slice rescue_counters; /* empty unless the job was rescued */
+    jobq_slice rescue_counters; /* counters that a rescue has updated; otherwise empty */
     jobq_slice entry;           /* entry id; empty unless the job is in a stream */
     uint8_t priority;
-    int64_t count;
+    int64_t count;          /* deliveries of this stream entry, as counted by Redis */
     uint8_t cancel_request; /* JOBQ_CANCEL_* requested while the job was reserved */
 } rds_stored_job;
 /* Decodes a job into `record` and its token flags into *flags_out. Returns 0 or JOBQ_ENOMEM. */
@@ -333,7 +341,8 @@ void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n);
 /* push.c: adds the RDS_ITEM_ARGS arguments of a push item (scripts/includes/push_item.lua). */
 enum { RDS_ITEM_ARGS = 7 };
 void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_replace);
-/* user_statement.c: pipelines push_checked.lua with the items and their guards. */
+/* user_statement.c: pipelines push_checked.lua with the items and their guards (the conditions that
+ * the application attached to them). */
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
                                   bool registered);
 
@@ -342,7 +351,8 @@ int64_t jobq__redis_parse_version(const rds_reply *reply);
 /* Reads the version from the server. With `create`, writes the marker if it is missing. */
 int jobq__redis_query_version(rds_store *store, bool create, int64_t *version_out);
 
-/* wait.c: pipelines the scripts that take this handle off the idle lists. Returns their number. */
+/* wait.c: pipelines the scripts that remove this handle from its queues' lists of idle workers.
+ * Returns the number of scripts. */
 size_t jobq__redis_end_idle(rds_store *store);
 void jobq__redis_waiter_free(rds_waiter *waiter);
 int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params); /* wait_job.c */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts reserved stream entries to job records, and requeues any surplus.
+ * Converts the stream entries that a worker has reserved to job records. They come from reserve.lua
+ * or from the "direct read", a plain XREADGROUP in the same pipeline. The direct read can return
+ * more entries than the worker wants; this surplus is requeued.
  */
 #include "driver/redis/exchange.h"
 
@@ -187,7 +189,8 @@ static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *tok
     jobq__redis_add_string(conn, "JUSTID");
 }
 
-/* Errors are ignored: the jobs then stay reserved until the worker reconciles or expires. */
+/* Errors are ignored. The jobs then stay reserved until the worker compares its jobs with the
+ * store's list, or until its lease expires. */
 static void send_requeues(rds_store *store, size_t n)
 {
     rds_reply **replies = RDS_NEW_ARRAY(store, rds_reply *, n);

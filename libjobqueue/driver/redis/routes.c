@@ -1,10 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the queue of a job id. A generated id carries its queue's tag (driver/queue_tag.h), which
- * {prefix}:tags resolves. Every other id has an entry in {prefix}:routes.
+ * Finds the queue of a job id. A generated id contains a tag, a short hash of its queue's name
+ * (driver/queue_tag.h). The Redis hash {prefix}:tags maps tags to queue names. Every other id has
+ * a route: an entry in {prefix}:routes that names its queue.
  *
  * On a single server the scripts update both hashes atomically with the job. On a Cluster the
- * hashes are in another slot, so the client writes an entry before it stores the job, and
+ * hashes may be on another node, so the client writes an entry before it stores the job, and
  * maintenance removes the entry after the job is gone. An entry can therefore be stale, but not
  * missing.
  */

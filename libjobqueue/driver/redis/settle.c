@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Groups settlements by stream and applies them with one script call per queue.
+ * Records the outcomes of reserved jobs. A settlement is one change to a reserved job, such as
+ * done, retry or dead. The settlements are grouped by stream and applied with one call of
+ * settle.lua per queue.
  */
 #include "driver/redis/exchange.h"
 
@@ -8,7 +10,7 @@
 
 #include "util/error.h"
 
-enum { NO_GROUP = -1, REASONS = 256 };
+enum { NO_GROUP = -1, REASONS = 256 /* number of possible reason codes */ };
 #define MAX_RETENTION_MS ((int64_t)1 << 44)
 
 /* Operation codes; settle.lua describes them. */
@@ -94,6 +96,8 @@ static void write_optional(jobq__buf *out, jobq_slice value)
     jobq__buf_add(out, value.p, value.n);
 }
 
+/* Writes the job's new counters, error and history entry. The meaning of `number` depends on the
+ * operation: a delay, a retention period, or a reason and a retention period combined. */
 static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int64_t number)
 {
     const jobq_counters *counters = &settlement->counters;
@@ -194,7 +198,8 @@ static void add_group(rds_store *store, const jobq_exchange *x, rds_settle_batch
         }
 }
 
-/* Adds the failure-hook jobs of this script's settlements. */
+/* Adds the failure-hook jobs (callbacks that are enqueued when a job becomes dead) of this script's
+ * settlements. */
 static void add_failure_hooks(rds_store *store, const jobq_exchange *x,
                               const rds_settle_batch *batch, size_t start)
 {
@@ -240,8 +245,9 @@ static void add_script(rds_store *store, const jobq_exchange *x, rds_settle_batc
     add_failure_hooks(store, x, batch, batch->starts[batch->scripts - 1]);
 }
 
-/* On a Cluster, failure hooks need a route before they are stored. So do dead jobs that another
- * program wrote to the stream. */
+/* On a Cluster, the client must store a route (an entry from job id to queue) for each failure-hook
+ * job first. The same applies to a dead job whose id does not identify its queue, because another
+ * program may have written that job to the stream. */
 int jobq__redis_settle_register(rds_store *store, const jobq_exchange *x)
 {
     for (size_t i = 0; i < x->settle_count && store->cluster; i++) {

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue counts and names, and the server's clock.
+ * Reads a queue's job counts, the list of queue names and the server's clock.
  */
 #include <stdlib.h>
 #include <string.h>

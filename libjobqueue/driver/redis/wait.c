@@ -1,14 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Waiting for jobs. An idle handle subscribes to a channel of its own and lists that channel in
- * each of its queues (poll.lua). A script that makes a job ready publishes to one listed channel,
- * so a job wakes one worker. The handle's next exchange takes it off the lists (end_idle.lua).
+ * Waits for jobs. An idle store handle subscribes to a Pub/Sub channel of its own and adds that
+ * channel to the idle list of each of its queues (poll.lua). A script that makes a job ready
+ * publishes to one listed channel, so a job wakes one worker. The handle leaves the lists when it
+ * next reserves or acknowledges jobs (end_idle.lua).
  *
  * Messages are only hints. A waiting handle also polls every POLL_MS, which bounds the delay when
  * the chosen worker is frozen or a subscription is half-open.
  *
  * PUBLISH counts only the subscribers of its own server, so on a Cluster the handle subscribes on
- * each master that has one of its queues.
+ * each Redis master that has one of its queues.
  */
 #include <inttypes.h>
 #include <poll.h>
@@ -43,7 +44,7 @@ struct rds_waiter {
     jobq__arena arena;          /* holds `queues` */
     rds_names queues;           /* of the last wait */
     bool idle;                  /* the channel may be listed in those queues */
-    int64_t poll_at_ms, due_ms; /* monotonic clock; due_ms 0 = no timer */
+    int64_t poll_at_ms, due_ms; /* next poll and next due job (0 = none); monotonic clock */
 };
 
 void jobq__redis_waiter_free(rds_waiter *waiter)
@@ -224,7 +225,7 @@ size_t jobq__redis_end_idle(rds_store *store)
     return add_scripts(store, RDS_SCRIPT_END_IDLE);
 }
 
-static bool has_queues(const rds_waiter *waiter, const jobq_wait *params)
+static bool has_same_queues(const rds_waiter *waiter, const jobq_wait *params)
 {
     if (waiter->queues.count != params->queue_count)
         return false;
@@ -256,7 +257,8 @@ static int change_queues(rds_store *store, const jobq_wait *params)
     return 0;
 }
 
-/* Reads the control version, joins the idle lists and sets the timer. */
+/* Reads the control version (a counter that changes with every pause, resume, restart or cancel
+ * request), joins the idle lists, and sets the timer for the next due job. */
 static int poll_queues(rds_store *store)
 {
     rds_waiter *waiter = store->waiter;
@@ -332,7 +334,7 @@ int jobq__redis_wait(void *handle, const jobq_wait *params)
     if (params->job.p && params->queue_count == 0)
         return jobq__redis_wait_for_job(store, params);
     rc = store->waiter ? 0 : create_waiter(store);
-    if (rc == 0 && !has_queues(store->waiter, params))
+    if (rc == 0 && !has_same_queues(store->waiter, params))
         rc = change_queues(store, params);
     if (rc < 0)
         return rc;

@@ -2,8 +2,8 @@
  *
  * Waits for one job to finish. The client sets the queue's expiring flag :has_waiters. While it is
  * set, scripts append finished jobs to the stream :finished, which the client reads with a blocking
- * XREAD. An event contains the job's location and id. If the wait returns early, the XREAD stays
- * outstanding for the next wait on that queue.
+ * XREAD. An event contains the job's id and location (where in the queue it was stored). If the
+ * wait returns early, the XREAD stays outstanding for the next wait on that queue.
  */
 #include <poll.h>
 #include <stdio.h>
@@ -17,8 +17,8 @@ enum {
     BLOCK_MS = 10000,
     LATE_MS = 1000,                /* a reply this late means that the connection is dead */
     WAITER_FLAG_MS = 3 * BLOCK_MS, /* lifetime of :has_waiters */
-    CONTROL_MS = 800,              /* interval for checking the control version */
-    POLL_MS = 100,
+    CONTROL_MS = 800, /* interval for checking for pause, restart and cancel requests */
+    POLL_MS = 100,    /* delay between polls when the stream cannot be read */
     EVENTS_PER_READ = 100,
     ENTRY_ID_SIZE = 48,
     LOCATION_SIZE = 64
@@ -67,7 +67,8 @@ static void close_reader(rds_finished_reader *reader)
     reader->read_pending = false;
 }
 
-/* Reconnects whenever the command connection has, because a former master receives no events. */
+/* Reconnects whenever the command connection has reconnected, because after a failover the old
+ * server receives no events. */
 static int connect_reader(rds_store *store, const awaited_job *awaited, rds_finished_reader *reader,
                           int64_t deadline_ms)
 {
@@ -191,7 +192,7 @@ static int handle_reply(rds_store *store, awaited_job *awaited, const rds_reply 
     if (!jobq__redis_cluster_check_redirect(store, reply))
         return jobq__redis_reply_error(store, reply);
     close_reader(&store->finished_reader);
-    poll(NULL, 0, POLL_MS); /* avoid a busy loop while the slot is moving */
+    poll(NULL, 0, POLL_MS); /* avoid a busy loop while the hash slot migrates */
     return 1;
 }
 

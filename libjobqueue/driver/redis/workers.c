@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists live workers by merging their registrations with their per-queue lease records.
+ * Lists live workers. Each worker's store-wide description (list_workers.lua) is merged with its
+ * lease in each queue (list_leases.lua).
  */
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -59,7 +60,7 @@ static int read_worker(rds_store *store, worker_list *list, const rds_reply *rep
     return 0;
 }
 
-static void add_leases_script(const rds_visit *visit)
+static void add_list_leases_script(const rds_visit *visit)
 {
     jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST_LEASES, 0);
 }
@@ -91,12 +92,13 @@ static int output_workers(worker_list *list)
     return 0;
 }
 
-/* Workers call this before they rescue jobs, so on a Cluster the unreachable master of another
- * queue must not make it fail. It then reads only the queues that this handle serves. */
+/* Merges the leases of all queues that have workers. Workers call this before they recover the jobs
+ * of expired leases, so an unreachable Cluster node must not make it fail. In that case it reads
+ * only the queues that this handle reserves from. */
 static int read_queue_workers(rds_store *store, worker_list *list)
 {
     static const rds_visitor visitor = {
-        .add_script = add_leases_script, .read = read_workers, .idempotency = RDS_IDEMPOTENT};
+        .add_script = add_list_leases_script, .read = read_workers, .idempotency = RDS_IDEMPOTENT};
     rds_names queues = {0};
     int rc = jobq__redis_read_queue_set(store, ":active_queues", &queues);
 
@@ -106,6 +108,7 @@ static int read_queue_workers(rds_store *store, worker_list *list)
     if (rc == 0 || !store->cluster || !jobq_error_is_retryable(jobq_error_last()))
         return rc;
     jobq__error_clear();
+    /* Discard the partial counts of the failed attempt. */
     for (jobq_worker_record *row = list->rows; row; row = row->next)
         row->reserved = 0;
     return jobq__redis_visit_queues(store, &visitor, &store->local.queues, list);

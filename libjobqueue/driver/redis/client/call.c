@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Script calls and round trips on the command connection.
+ * Sends pipelined commands and Lua script calls to Redis and reads their replies. If the server has
+ * not cached a script, the scripts are loaded and the call is repeated.
  */
 #include <string.h>
 
@@ -23,8 +24,9 @@ void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_sli
         jobq__redis_add_buf(conn, jobq__redis_queue_key(store, queues[i], ""));
     if (n == 0)
         jobq__redis_add_buf(conn, &store->base);
-    /* While a slot migrates, a queue's keys are split between two nodes and a script must run on
-     * neither. Declaring a second key that never exists makes both reject the call (TRYAGAIN). */
+    /* While a Cluster hash slot migrates, a queue's keys are split between two nodes and a script
+     * must run on neither. Declaring a second key that never exists makes both reject the call
+     * (TRYAGAIN). */
     if (store->cluster)
         jobq__redis_add_buf(conn, n ? jobq__redis_queue_key(store, queues[0], "!")
                                     : jobq__redis_prefix_key(store, "!"));

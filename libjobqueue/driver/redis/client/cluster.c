@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Redis Cluster client: keeps the slot table and a connection to each master in use, and routes
- * pipelined commands by key. A command that fails with MOVED, ASK, TRYAGAIN or NOSCRIPT was not
- * executed, so it is resent. Other failures are returned to the caller.
+ * Redis Cluster client. It keeps the slot table (which master node owns each hash slot) and a
+ * connection to each master in use, and sends each pipelined command to the owner of its key. A
+ * command that fails with MOVED, ASK, TRYAGAIN or NOSCRIPT was not executed, so it is resent. Other
+ * failures are returned to the caller.
  */
 #include <poll.h>
 #include <stdlib.h>
@@ -235,7 +236,7 @@ static cluster_node *owner_of(rds_store *store, jobq_slice key)
     rds_cluster *cluster = store->cluster;
     size_t target;
 
-    if (!key.p) /* commands without a key go to the owner of the prefix */
+    if (!key.p) /* commands without a key go to the node that has the store-wide keys */
         key = jobq__slice(store->base.p, store->base.n);
     target = cluster->owner[jobq__redis_slot(key.p, key.n)];
     return target == NO_OWNER ? NULL : cluster->nodes[target];

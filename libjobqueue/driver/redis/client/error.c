@@ -15,7 +15,7 @@
 #define ACL_FAILURE "ERR ACL failure in script"
 #define ACL_ADVICE " (an account needs " RDS_PRIVILEGES ", and on a Cluster +cluster)"
 
-/* The prefix that includes/user_script.lua gives to errors in a user statement. */
+/* The prefix that includes/user_script.lua gives to errors in the application's Lua code. */
 #define USER_SCRIPT_ERROR "USERSCRIPT"
 
 /* The first match wins. A pattern that contains a space may occur anywhere in the message. */
@@ -24,7 +24,7 @@ static const struct {
     int code, flags;
     bool reconnect;
 } error_map[] = {
-    {"READONLY", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* failover: look up the master again */
+    {"READONLY", JOBQ_EIO, JOBQ__RETRYABLE, true}, /* failover: find the new Redis master */
     {"LOADING", JOBQ_EIO, JOBQ__RETRYABLE, false},
     {"MASTERDOWN", JOBQ_EIO, JOBQ__RETRYABLE, true},
     {"CLUSTERDOWN", JOBQ_EIO, JOBQ__RETRYABLE, true},
@@ -34,7 +34,7 @@ static const struct {
     {"MISCONF", JOBQ_EIO, JOBQ__RETRYABLE, false}, /* the disk is full */
     {"NOREPLICAS", JOBQ_EIO, JOBQ__RETRYABLE, false},
     {"BUSY", JOBQ_EBUSY, JOBQ__RETRYABLE, false},
-    {USER_SCRIPT_ERROR, JOBQ_EINVAL, 0, false}, /* invalid user statement */
+    {USER_SCRIPT_ERROR, JOBQ_EINVAL, 0, false},
     {"NOSCRIPT", JOBQ_EIO, JOBQ__RETRYABLE, false},
     {"NOAUTH", JOBQ_ECONF, JOBQ__FATAL, true},
     {"WRONGPASS", JOBQ_ECONF, JOBQ__FATAL, true},

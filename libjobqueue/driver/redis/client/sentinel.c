@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the master through Sentinel. In a planned failover the old master keeps accepting writes
- * for about ten seconds and then discards them, so waiting for a connection error is not enough.
- * The handle subscribes to the failover events of every sentinel (only the one that leads a
+ * Finds the Redis master through Sentinel. In a planned failover the old master keeps accepting
+ * writes for about ten seconds and then discards them, so waiting for a connection error is not
+ * enough. The client subscribes to the failover events of every sentinel (only the one that leads a
  * failover announces its start) and checks for an event before each operation.
  */
 #include <errno.h>
@@ -199,7 +199,8 @@ int jobq__redis_find_master(rds_sentinels *sentinels, rds_address *out, int64_t 
     master_view view = {0};
     int rc;
 
-    /* Writes to the old master would be lost. If the failover stalls, that master stays in use. */
+    /* Wait for a failover in progress, because writes to the old master would be lost. If the
+     * failover takes too long, the old master stays in use. */
     do
         rc = query_all(sentinels, &view, deadline_ms);
     while (rc == 0 && view.promoting && jobq__clock_mono_ms() < give_up_ms &&

@@ -9,7 +9,7 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { MIN_VERSION = 60200 };
+enum { MIN_VERSION = 60200 }; /* 6.2.0, as read_version() encodes it */
 
 jobq_slice jobq__redis_info(const char *info, const char *name)
 {

@@ -19,7 +19,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-enum { READ_CHUNK = 65536, KEEP_IDLE_S = 30, KEEP_GAP_S = 10, KEEP_COUNT = 3 };
+enum { READ_CHUNK = 65536, KEEPALIVE_IDLE_S = 30, KEEPALIVE_INTERVAL_S = 10, KEEPALIVE_PROBES = 3 };
 
 static int io_error(int code, int error, const char *operation)
 {
@@ -55,9 +55,9 @@ static void set_options(int fd)
         int level, name, value;
     } options[] = {{SOL_SOCKET, SO_KEEPALIVE, 1},
                    {IPPROTO_TCP, TCP_NODELAY, 1},
-                   {IPPROTO_TCP, TCP_KEEPIDLE, KEEP_IDLE_S},
-                   {IPPROTO_TCP, TCP_KEEPINTVL, KEEP_GAP_S},
-                   {IPPROTO_TCP, TCP_KEEPCNT, KEEP_COUNT}};
+                   {IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S},
+                   {IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S},
+                   {IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES}};
 
     for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++)
         setsockopt(fd, options[i].level, options[i].name, &options[i].value,

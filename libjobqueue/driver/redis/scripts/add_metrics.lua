@@ -2,7 +2,7 @@
 --
 -- Adds to one minute of a queue's metrics, which expire after 24 hours.
 --
---   KEYS[1]    base key of the queue
+--   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    minutes since 1970
 --   ARGV[2..]  pairs: counter number, increment
 --

@@ -1,8 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Checks, one page at a time, that every job of a queue is in exactly one state.
+-- Checks, one page at a time, that every job of a queue is in exactly one state. A record is a
+-- delayed, done or dead job in the hash :jobs; ready and reserved jobs are stream entries. A
+-- location is "priority:entry id", the position of a job in the queue's streams. A successor is a
+-- job that waits for a running job to release its unique key.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  approximate number of jobs to check
 --   ARGV[2]  cursor "section.position", or '' to start. Sections 9 to 0 are the streams; SCANS
 --            below defines the others.
@@ -19,7 +22,7 @@
 local SECTIONS = '9876543210rdoxin' -- must match audit.c
 local MAX_BYTES, PAGE_SIZE = 16777216, 50
 local queue, remaining, bytes_read = KEYS[1], tonumber(ARGV[1]), 0
-local counts, orphans = {0, 0, 0, 0, 0}, {}
+local counts, inconsistent = {0, 0, 0, 0, 0}, {}
 local seen_ids, has_lease_record = {}, {}
 
 local function has_budget()
@@ -30,8 +33,9 @@ local function count_consistent(state)
     counts[state + 1] = counts[state + 1] + 1
 end
 
+-- `state_mask` has the bit 2 ^ state for each state in which the job was found.
 local function report(id, state_mask, ownerless)
-    append_all(orphans, {id, state_mask, ownerless and 1 or 0})
+    append_all(inconsistent, {id, state_mask, ownerless and 1 or 0})
 end
 
 local function is_known_worker(worker)
@@ -189,5 +193,5 @@ while section ~= '' and has_budget() do
 end
 
 local reply = {section == '' and '' or section .. '.' .. position, unpack(counts)}
-reply[#reply + 1] = orphans
+reply[#reply + 1] = inconsistent
 return reply

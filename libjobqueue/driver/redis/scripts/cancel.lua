@@ -2,13 +2,14 @@
 --
 -- Cancels a job. A waiting job becomes dead. For a reserved job the request is recorded.
 --
---   KEYS[1]    base key of the queue
+--   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    job id
---   ARGV[2]    1 soft, 2 hard
+--   ARGV[2]    1 soft, 2 hard (a running handler is interrupted)
 --   ARGV[3]    reason code
 --   ARGV[4]    history entry, or ''
 --   ARGV[5]    retention of the dead job in milliseconds (0: unlimited)
---   ARGV[6..]  optional push item (includes/push_item.lua) of the failure-hook job
+--   ARGV[6..]  optional push item (includes/push_item.lua) of the job that runs the
+--              failure callback
 --
 -- Returns CANCELLED, REQUESTED or NOT_FOUND.
 
@@ -33,6 +34,7 @@ if not location then
     return NOT_FOUND
 end
 
+-- Stores the job as dead.
 local function bury(priority, meta, job)
     if history_entry ~= '' then
         meta.has_detail = true
@@ -49,6 +51,7 @@ local function bury(priority, meta, job)
     return CANCELLED
 end
 
+-- A delayed, done or dead job is a record in the hash :jobs. Other jobs are stream entries.
 if location == IN_RECORDS then
     local record = read_record(queue, id)
     if not record or record.is_corrupt or record.state ~= STATE_DELAYED then
@@ -73,6 +76,7 @@ if worker_of(consumer) then
     return REQUESTED
 end
 
+-- The job is ready. It may have progress and counters from a delivery whose lease expired.
 local meta = decode_meta(encoded_meta, entry_id, delivery_count)
 local rescue_counters = call('HGET', queue .. ':rescued', location)
 local progress = call('HGET', queue .. ':delivery', PROGRESS_FIELD .. location)

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads or sets a queue's capacity.
+-- Reads or sets a queue's capacity, the maximum number of jobs in it.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  capacity (0: unlimited)
 --   ARGV[2]  'read', 'set' or 'set_if_absent'
 --

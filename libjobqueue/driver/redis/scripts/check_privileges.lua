@@ -2,7 +2,7 @@
 --
 -- Tests the account's privileges by executing each required command on a temporary key.
 --
---   KEYS[1]  base key of the prefix
+--   KEYS[1]  "{prefix}", the start of all store-wide key names
 --
 -- Returns the names of the commands that were denied.
 

@@ -2,7 +2,7 @@
 --
 -- Deletes ready and delayed jobs, at most 16 MiB per call.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  maximum number of jobs
 --
 -- Returns the number of jobs deleted, and 1 if more may remain.
@@ -77,12 +77,13 @@ local function delete_delayed(id)
     local record = read_record(queue, id)
     call('ZREM', queue .. ':delayed', id)
     call('HDEL', queue .. ':jobs', id)
-    if record then -- a successor that has just become ready has no record
+    if record then -- nil if an earlier deletion has just made this job ready
         finish_deletion(IN_RECORDS, id, record.job)
     end
 end
 
--- Deleting a job can make its successor ready in a stream that has already been cleared.
+-- Deleting a job can make its successor (a job that waits for its unique key) ready in a stream
+-- that has already been cleared, so the loop may have to repeat.
 allow_writes_at_maxmemory(queue)
 local has_successors = call('EXISTS', queue .. ':successor') == 1
 repeat

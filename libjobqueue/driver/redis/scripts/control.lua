@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reads or changes pauses and the restart generation. Every change increments the control version.
+-- Reads or changes queue pauses and restart requests. A restart request increments the generation,
+-- a counter that tells workers to restart. Every change increments the control version, a counter
+-- that tells workers to read this state again.
 --
---   KEYS[1]  base key of the prefix
+--   KEYS[1]  "{prefix}", the start of all store-wide key names
 --   ARGV[1]  0 read, 1 pause, 2 resume, 3 restart, 4 only increment the version
 --   ARGV[2]  queue name ('': all queues)
 --   ARGV[3]  length of a pause in milliseconds (0: until resumed)

@@ -2,7 +2,7 @@
 --
 -- Counts the jobs of a queue. Jobs that are due, or whose lease has expired, count as ready.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --
 -- Returns the time; the numbers of ready, delayed, reserved and dead jobs; when the oldest ready
 -- job became ready (0: none); and the capacity (0: unlimited).

@@ -2,7 +2,7 @@
 --
 -- Deletes a queue that has no jobs, workers, metrics or capacity.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --
 -- Returns 1 if the queue is in use, or 0 if it was deleted.
 

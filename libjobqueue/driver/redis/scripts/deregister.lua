@@ -2,7 +2,7 @@
 --
 -- Deletes a worker's lease in a queue, unless the worker has reserved jobs there.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
 --   ARGV[2]  1 for a dry run
 --

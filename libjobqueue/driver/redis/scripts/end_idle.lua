@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Removes a worker from the idle lists. It may be busy from now on, so its timer and any jobs that
--- are still ready are passed to the next idle worker.
+-- Removes a worker from its queues' lists of idle workers. It may be busy from now on, so the next
+-- idle worker is woken if jobs are still ready, or if this worker was the one that waited for the
+-- next delayed job (the owner of :timer).
 --
---   KEYS[1..n]  base keys of the queues
---   ARGV[1]     n
+--   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
+--   ARGV[1]     n, the number of queues
 --   ARGV[2]     the worker's wake-up channel
 --
 -- Returns nothing.

@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Executes the application's script if the job is still reserved by the given delivery.
+-- Executes the application's Lua code, but only if the worker still owns the job. ARGV[1..4]
+-- identify the delivery of the job.
 --
---   KEYS[1]    base key of the queue
---   ARGV[1]    the worker's consumer name
+--   KEYS[1]    "{prefix:queue}", the start of the queue's key names
+--   ARGV[1]    the worker's name in the stream's consumer group
 --   ARGV[2]    priority
---   ARGV[3]    entry id
+--   ARGV[3]    stream entry id
 --   ARGV[4]    delivery count
 --   ARGV[5]    Lua source
 --   ARGV[6..]  its arguments

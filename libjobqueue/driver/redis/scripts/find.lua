@@ -2,11 +2,11 @@
 --
 -- Reads one job.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  queue name
 --   ARGV[2]  job id
 --
--- Returns a list with one job info (includes/job_info.lua), or an empty list.
+-- Returns a list with one job description (includes/job_info.lua), or an empty list.
 
 --- @include "includes/base"
 --- @include "includes/job_info"
@@ -18,6 +18,8 @@ local queue, id = KEYS[1], ARGV[2]
 local source = {queue = queue, name = ARGV[1], now = current_time()}
 
 local location = locate(queue, id)
+-- A record is a delayed, done or dead job in the hash :jobs; ready and reserved jobs are stream
+-- entries.
 if location == IN_RECORDS then
     return {record_info(source, '', id, read_record(queue, id))}
 elseif location then

@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finds the maintenance that some queues need. Does not write.
+-- Finds the maintenance that the given queues need: delayed jobs that are due, finished jobs whose
+-- retention has ended, and workers whose lease has expired. Does not write.
 --
---   KEYS[1..n]  base keys of the queues
---   ARGV[1]     n
+--   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
+--   ARGV[1]     n, the number of queues
 --   ARGV[2]     1 to include workers whose lease has expired
---   ARGV[3]     start time of the server
+--   ARGV[3]     when Redis started (no job is rescued for one lease period after that)
 --
 -- Returns the time, the next due time (0: none), and three values per queue: 1 if jobs are due or
 -- have expired, the list of expired workers, and the queue's next due time including leases.

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Finds the queues that may contain each of some job ids.
+-- For each job id, finds the queues that may contain the job.
 --
---   KEYS[1]    base key of the prefix
+--   KEYS[1]    "{prefix}", the start of all store-wide key names
 --   ARGV[1..]  job ids
 --
 -- Returns a flat list of pairs: index of the id (from 0), queue name.

@@ -1,13 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Checks whether a job has finished, and makes other scripts report finished jobs in :finished.
+-- Checks whether a job has finished, for a client that waits for it. Also sets the flag
+-- :has_waiters, which makes other scripts append finished jobs to the stream :finished.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  job id
 --   ARGV[2]  for how many milliseconds to report finished jobs
 --
--- Returns 1 if the job has finished or does not exist (otherwise 0), its location, and the id of
--- the last entry in :finished.
+-- Returns 1 if the job has finished or does not exist (otherwise 0), where it is stored (see
+-- includes/locate.lua), and the id of the last entry in :finished.
 
 --- @include "includes/base"
 --- @include "includes/locate"

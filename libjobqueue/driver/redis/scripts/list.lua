@@ -1,15 +1,16 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists a page of a queue's jobs in one state.
+-- Lists a page of a queue's jobs in one state. A record is a delayed, done or dead job in the hash
+-- :jobs; ready and reserved jobs are stream entries.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  queue name
 --   ARGV[2]  state: 0 ready, 1 delayed, 2 reserved, 3 done
 --   ARGV[3]  page size
 --   ARGV[4]  1 to omit bodies and details
 --   ARGV[5]  cursor "rank.section.position" of the previous job, or '' to start
 --
--- Returns a list of job infos (includes/job_info.lua).
+-- Returns a list of job descriptions (includes/job_info.lua).
 
 --- @include "includes/base"
 --- @include "includes/job"
@@ -19,8 +20,9 @@
 --- @include "includes/sorted_sets"
 --- @include "includes/streams"
 
--- Ready jobs are ordered by rank (9 minus the priority), and within a rank by these sections.
--- Other states use only rank 0 and section 0.
+-- Ready jobs are ordered by rank (9 minus the priority), and within a rank by section: jobs that
+-- were delivered before, jobs that were never delivered, and delayed jobs that are due. Other
+-- states use only rank 0 and section 0.
 local SECTION_RETURNED, SECTION_NEW, SECTION_DUE = 0, 1, 2
 local SCAN_SIZE = 500
 local queue, state, limit, now = KEYS[1], tonumber(ARGV[2]), tonumber(ARGV[3]), current_time()
@@ -71,7 +73,7 @@ local function add_pending(cursor, entry)
         entry.count, entry.job, entry.meta)
 end
 
--- Lists jobs that were requeued or rescued, or whose lease has expired.
+-- Lists jobs that a worker has returned to the queue, or whose lease has expired.
 local function list_returned(rank, priority, after)
     local next_entry = pending_entries(priority, after and '(' .. after or '-', false)
     while #infos < limit do

@@ -2,7 +2,7 @@
 --
 -- Lists a page of the dead jobs of some queues, newest first.
 --
---   KEYS[1..n]  base keys of the queues
+--   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
 --   ARGV[1]     job name ('': any)
 --   ARGV[2]     reason code (0: any)
 --   ARGV[3]     minimum age in milliseconds
@@ -11,7 +11,7 @@
 --   ARGV[6]     cursor "time of death.id", or '' to start
 --   ARGV[7..]   the n queue names
 --
--- Returns a list of job infos (includes/job_info.lua). If MAX_SCANNED jobs were read without
+-- Returns a list of job descriptions (includes/job_info.lua). If MAX_SCANNED jobs were read without
 -- filling the page, the last element is the cursor to continue from.
 
 --- @include "includes/base"
@@ -48,6 +48,8 @@ local function matches_filters(record)
         (job_name == '' or (id_end and record.job:sub(id_end + 1, name_end) == job_name))
 end
 
+-- A source reads one queue's dead jobs, newest first. `unread` is the number that it has not
+-- fetched yet.
 local sources = {}
 for i, name in ipairs({unpack(ARGV, FIRST_NAME_ARG)}) do
     local key = KEYS[i] .. ':dead'

@@ -2,7 +2,7 @@
 --
 -- Lists the workers that have a valid lease in a queue, or still have reserved jobs there.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --
 -- Returns one list per worker: id, expiry of the lease, number of reserved jobs, start time, lease
 -- length.

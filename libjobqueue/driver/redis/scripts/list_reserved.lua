@@ -2,11 +2,12 @@
 --
 -- Lists the jobs that a worker has reserved in a queue.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
 --
--- Returns nine values per job: priority, entry id, delivery count, job id, job flags, 1 if it has
--- metadata, 1 if it was rescued, fence, cancel request (0 none, 1 soft, 2 hard).
+-- Returns nine values per job: priority, stream entry id, delivery count, job id, job flags, 1 if
+-- it has metadata, 1 if it was rescued from an expired lease, fence (a delivery number that is
+-- never reset), cancel request (0 none, 1 soft, 2 hard).
 
 --- @include "includes/base"
 --- @include "includes/detail"

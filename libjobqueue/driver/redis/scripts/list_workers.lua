@@ -2,7 +2,7 @@
 --
 -- Lists the descriptions of live workers, which register_worker.lua stores.
 --
---   KEYS[1]  base key of the prefix
+--   KEYS[1]  "{prefix}", the start of all store-wide key names
 --
 -- Returns one list per worker: id, expiry of the lease, 0 (list_leases.lua counts the reserved
 -- jobs), start time, lease length, running jobs, host, queues, handlers, pid, number of processes.

@@ -3,8 +3,8 @@
 -- Checks queues for ready jobs, and lists the caller as idle in each so that a later push can wake
 -- it.
 --
---   KEYS[1..n]  base keys of the queues
---   ARGV[1]     n
+--   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
+--   ARGV[1]     n, the number of queues
 --   ARGV[2]     the caller's wake-up channel
 --
 -- Returns the milliseconds until the caller should reserve: 0 for now, -1 if no job is expected.

@@ -2,7 +2,7 @@
 --
 -- Makes due jobs ready in order of due time, and deletes jobs whose retention has ended.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  maximum number of jobs
 --
 -- Returns the number of jobs promoted or deleted.

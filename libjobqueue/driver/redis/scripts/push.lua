@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Appends ready jobs that need no checks to one stream. push_checked.lua handles all other pushes.
+-- Appends ready jobs to one stream. This is the fast path for jobs without a custom id, unique key,
+-- delay or condition. push_checked.lua handles all other pushes.
 --
---   KEYS[1]    base key of the queue
+--   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    priority
---   ARGV[2..]  pairs: job id (generated, with the queue's tag), encoded job
+--   ARGV[2..]  pairs: job id (generated, so it contains a hash of the queue name), encoded job
 --
 -- Returns the number of jobs stored (the others exceed the capacity), or nil if the stream does
 -- not exist yet.
@@ -15,8 +16,8 @@
 
 local queue, priority, count = KEYS[1], ARGV[1], (#ARGV - 1) / 2
 
-local in_use, capacity = unpack(call('MGET', queue .. ':priorities', queue .. ':capacity'))
-if not in_use or not in_use:find(priority, 1, true) then
+local used_priorities, capacity = unpack(call('MGET', queue .. ':priorities', queue .. ':capacity'))
+if not used_priorities or not used_priorities:find(priority, 1, true) then
     return nil
 end
 if capacity and capacity ~= '0' then

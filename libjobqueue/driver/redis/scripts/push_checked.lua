@@ -3,7 +3,11 @@
 -- Stores a batch of jobs, checking for each its id, guard, unique key and the capacity, in this
 -- order. All guards are evaluated before anything is stored.
 --
---   KEYS[1]    base key of the first item's queue; on a Cluster all items are in that queue
+-- A guard is the application's Lua condition for storing a job. A successor is a job that waits for
+-- a running job to release its unique key. A record is a delayed, done or dead job in the hash
+-- :jobs; ready and reserved jobs are stream entries.
+--
+--   KEYS[1]    "{prefix:queue}" of the first item; on a Cluster all items are in that queue
 --   ARGV[1]    1 if the client has registered the queue (routes.c); ignored on a single server
 --   ARGV[2]    number of items
 --   ARGV[3..]  the push items (includes/push_item.lua)
@@ -47,7 +51,7 @@ local function has_duplicate_id(item)
     return is_id_in_use(item.queue, item.id)
 end
 
--- Also creates the item's stream.
+-- Whether the item's queue has room for another job. Also creates the item's stream.
 local capacities, has_stream = {}, {}
 local function has_capacity(item)
     local queue = item.queue
@@ -69,8 +73,9 @@ local function with_id(job, id)
 end
 
 -- The header of a job that may be replaced starts with two MessagePack fields of fixed size (see
--- doc/reference/payload.md): "i", the deduplication window, and "k", whether the job is tracked.
--- Returns the position of the first field, or nil. The offsets below are relative to it.
+-- doc/reference/payload.md): "i", the deduplication window, and "k", whether the job is tracked
+-- (its result is kept). Returns the position of the first field, or nil. The offsets below are
+-- relative to it.
 local WINDOW_OFFSET, TRACKED_OFFSET = 3, 13
 local function find_retention_flags(job)
     local _, _, key_end, header_end = field_ends(job)
@@ -186,7 +191,7 @@ local function push_item(item, guard_result)
         return guard_result
     end
     local owner = item.unique_key and call('HGET', item.queue .. ':unique', item.unique_key)
-    if owner and not item.max_wait then
+    if owner and not item.max_wait then -- only a replacing push has max_wait
         return CONFLICT, owner
     elseif owner then
         local result, id = replace(item, owner)

@@ -2,7 +2,7 @@
 --
 -- Reads a queue's metrics, oldest first.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  first minute, counted from 1970
 --
 -- Returns the time, then one list per minute: the minute, followed by pairs of counter number and

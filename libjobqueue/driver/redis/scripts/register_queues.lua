@@ -1,8 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
--- Registers queues and, on a Cluster, the routes of jobs that are about to be stored.
+-- Adds queues to the store-wide list of queues. On a Cluster it also stores routes (entries that
+-- map a job id to its queue) for jobs that are about to be pushed. Maintenance later checks each
+-- queue and route, and removes it if it is unused.
 --
---   KEYS[1]    base key of the prefix
+--   KEYS[1]    "{prefix}", the start of all store-wide key names
 --   ARGV[1..]  pairs: queue name, job id ('' if no route is needed)
 --
 -- Returns nothing.
@@ -10,7 +12,7 @@
 --- @include "includes/base"
 --- @include "includes/routes"
 
-local is_registered, inspect_at = {}, current_time() + REGISTRATION_GRACE_MS
+local is_registered, first_check_at = {}, current_time() + FIRST_CHECK_DELAY_MS
 
 allow_writes_at_maxmemory(PREFIX)
 for i = 1, #ARGV, 2 do
@@ -21,6 +23,6 @@ for i = 1, #ARGV, 2 do
     end
     if id ~= '' then
         set_membership(PREFIX .. ':routes', id, name, true)
-        call('ZADD', PREFIX .. ':route_checks', inspect_at, name .. '\n' .. id)
+        call('ZADD', PREFIX .. ':route_checks', first_check_at, name .. '\n' .. id)
     end
 end

@@ -2,13 +2,14 @@
 --
 -- Stores a worker's description for monitoring. Its leases are stored per queue (renew.lua).
 --
---   KEYS[1]     base key of the prefix
+--   KEYS[1]     "{prefix}", the start of all store-wide key names
 --   ARGV[1]     worker id
 --   ARGV[2]     lease length in milliseconds
 --   ARGV[3]     number of running jobs
 --   ARGV[4..8]  optional: host, queues, handlers, pid, number of processes
 --
--- Returns the time and the control version.
+-- Returns the current time and the control version (a counter that changes with every pause,
+-- resume, restart or cancel request).
 
 --- @include "includes/base"
 

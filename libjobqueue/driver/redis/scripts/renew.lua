@@ -2,13 +2,13 @@
 --
 -- Extends a worker's lease in a queue. No lease is created for a worker without reserved jobs.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
 --   ARGV[2]  lease length in milliseconds
 --   ARGV[3]  running jobs, each as "priority:entry id:delivery count" followed by a space
 --
--- Returns the time, the number of reserved jobs, 1 if jobs were rescued since the last renewal,
--- and 1 if the worker has a lease.
+-- Returns the current time, the number of reserved jobs, 1 if the lease had expired and jobs were
+-- rescued (made ready for other workers) since the last renewal, and 1 if the worker has a lease.
 
 --- @include "includes/base"
 --- @include "includes/leases"
@@ -27,6 +27,7 @@ if reserved == 0 and call('EXISTS', key) == 0 then
     return {now, 0, 0, 0}
 end
 
-local was_rescued = call('HDEL', key, 'rescued') -- as a deletion, also allows writes at maxmemory
+-- After this deletion, Redis allows the script's other writes even at maxmemory.
+local was_rescued = call('HDEL', key, 'rescued')
 store_lease(queue, worker, now, now + lease_ms, lease_ms, 'running', running)
 return {now, reserved, was_rescued, 1}

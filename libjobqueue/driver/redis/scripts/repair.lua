@@ -1,9 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Restores bookkeeping keys that were deleted manually: leases, the list of priorities, the sorted
--- sets that index the records, and unique keys that have a successor.
+-- sets that index the records (the delayed, done and dead jobs in :jobs), and unique keys that have
+-- a successor (a job that waits for the key).
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  length in milliseconds of restored leases
 --
 -- Returns nothing.

@@ -1,13 +1,14 @@
 -- SPDX-License-Identifier: MIT
 --
--- Makes the jobs of a worker with an expired lease ready again. Jobs in its running list are
--- charged a crash, and the others a stall.
+-- Makes the jobs of a worker with an expired lease ready again. For each job that the worker had
+-- reported as running, this counts as a crash. For the others it counts as a stall: a delivery that
+-- was lost before the job started.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
 --   ARGV[2]  maximum number of jobs
 --   ARGV[3]  number of consecutive stalls that count as a crash (0: never)
---   ARGV[4]  start time of the server
+--   ARGV[4]  the Redis server's start time (no job is rescued for one lease period after it)
 --   ARGV[5]  history entry for a crash, or ''
 --
 -- Returns the number of jobs handled.
@@ -46,6 +47,7 @@ local function rescue_job(priority, entry_id, delivery_count)
     if rescue_counters then
         merge_rescue_counters(meta, rescue_counters)
     end
+    -- The counters start with failures, crashes, releases and stalls.
     local _, crashes, _, stalls = struct.unpack('<i8i8i8i8', meta.counters)
     stalls = stalls + 1
     if is_running[location .. ':' .. delivery_count] or

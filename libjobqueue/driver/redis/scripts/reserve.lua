@@ -2,9 +2,10 @@
 --
 -- Reserves jobs in order of queue and priority. The client may follow this script with a plain
 -- XREADGROUP on one stream (the "direct read", see exchange.c). The script then reserves only the
--- jobs that must go first: those in earlier streams, and requeued and rescued jobs.
+-- jobs that must go first: those in earlier streams, and requeued and rescued jobs. A requeued job
+-- was returned by a worker; a rescued job was recovered from an expired lease.
 --
---   KEYS[1..n]  base keys of the queues, in order of precedence
+--   KEYS[1..n]  "{prefix:queue}" for each queue, in order of precedence
 --   ARGV[1]     worker id
 --   ARGV[2]     length of a new lease in milliseconds
 --   ARGV[3]     length of the worker's current lease in its other queues
@@ -12,14 +13,15 @@
 --   ARGV[5]     maximum number of jobs
 --   ARGV[6]     maximum number of rescued jobs among them
 --   ARGV[7]     maximum body bytes (0: unlimited)
---   ARGV[8]     start time of the server
+--   ARGV[8]     when Redis started (no job is rescued for one lease period after that)
 --   ARGV[9]     index in KEYS of the queue of the direct read (0: no direct read)
 --   ARGV[10]    priority of the direct read
---   ARGV[11]    n
+--   ARGV[11]    n, the number of queues
 --
--- Returns the time, the next due time, the sum of the flags below, the priorities in use in each
--- queue, and eight values per job: index of its queue (from 0), priority, entry id, delivery
--- count, encoded job, encoded metadata, rescue counters, cancel request.
+-- Returns the current time, when maintenance is next due, the sum of the flags below, the
+-- priorities in use in each queue, and eight values per job: index of its queue (from 0), priority,
+-- entry id, delivery count, encoded job, encoded metadata, the counters that a rescue has updated,
+-- cancel request.
 
 --- @include "includes/base"
 --- @include "includes/detail"
@@ -30,7 +32,7 @@
 local HAS_DIRECT_LEASE = 1 -- the worker has a lease in the queue of the direct read
 local EXHAUSTED = 2 -- no ready jobs remain
 local LEASE_STARTED = 4 -- the worker had no valid lease and was given one
-local AVOID_DIRECT_READ = 8 -- the next exchange should use only this script
+local AVOID_DIRECT_READ = 8 -- the worker's next reservation should use only this script
 local JOINED_QUEUE = 16 -- the worker's lease now covers a further queue
 
 local worker, new_lease_ms, current_lease_ms = ARGV[1], ARGV[2], ARGV[3]
@@ -191,8 +193,9 @@ end
 
 for index = 1, queue_count do
     local queue = KEYS[index]
-    local in_use, large = unpack(call('MGET', queue .. ':priorities', queue .. ':has_large_jobs'))
-    reply[#reply + 1], has_large_jobs[index] = in_use or '', large
+    local used_priorities, large =
+        unpack(call('MGET', queue .. ':priorities', queue .. ':has_large_jobs'))
+    reply[#reply + 1], has_large_jobs[index] = used_priorities or '', large
     avoid_direct_read = avoid_direct_read or large
 end
 

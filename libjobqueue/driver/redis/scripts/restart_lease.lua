@@ -2,7 +2,7 @@
 --
 -- Restarts an expired lease, because the worker has just reserved a job in another queue.
 --
---   KEYS[1]  base key of the queue
+--   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
 --   ARGV[2]  lease length in milliseconds
 --

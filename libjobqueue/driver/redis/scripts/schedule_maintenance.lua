@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Makes a queue due for maintenance. On a Cluster the queue's own scripts cannot do this.
+-- Makes a queue due for maintenance in the store-wide sorted set :due. On a Cluster the queue's own
+-- scripts cannot do this, because that key is in another hash slot.
 --
---   KEYS[1]  base key of the prefix
+--   KEYS[1]  "{prefix}", the start of all store-wide key names
 --   ARGV[1]  queue name
 --
 -- Returns nothing.

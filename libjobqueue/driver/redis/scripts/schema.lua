@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Marks the prefix as a jobqueue store, unless it has a marker already.
+-- Stores the schema version, which marks the keys under this prefix as a jobqueue store. An
+-- existing marker is kept.
 --
---   KEYS[1]  base key of the prefix
+--   KEYS[1]  "{prefix}", the start of all store-wide key names
 --   ARGV[1]  schema version of this library
 --
 -- Returns the stored marker, "schema-VERSION".

@@ -1,10 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Records the outcome of reserved jobs in one queue.
+-- Records the outcome of reserved jobs in one queue. A settlement is one change to a reserved job,
+-- such as done, retry or dead. A failure-hook job is the callback for a job that becomes dead. A
+-- successor is a job that waits for a running job to release its unique key. A route is an entry
+-- that maps a job id to its queue. A rescued job was recovered from an expired lease.
 --
---   KEYS[1]    base key of the queue
---   ARGV[1]    the worker's consumer name
---   ARGV[2]    1 to return the next due time
+--   KEYS[1]    "{prefix:queue}", the start of the queue's key names
+--   ARGV[1]    the worker's name in the consumer group
+--   ARGV[2]    1 to return when maintenance is next due
 --   ARGV[3]    number of streams
 --   ARGV[4..]  for each stream: priority, lowest and highest entry id, number of settlements; then
 --              for each settlement: entry id, delivery count, operation
@@ -13,9 +16,10 @@
 --
 -- Returns the time, the next due time, and the indexes of the settlements whose lease is lost.
 --
--- An operation is one of the letters below, followed by its data. "Changes" are an 8-byte number,
--- the seven counters, and up to three strings: error, history entry and result. Each string is
--- preceded by its 4-byte length, which is -1 if it is absent. settle.c writes this format.
+-- An operation is one of the letters below, followed by its data. "Changes" are an 8-byte `number`,
+-- the job's seven counters (includes/metadata.lua), and up to three strings: error, history entry
+-- and result. Each string is preceded by its 4-byte length, which is -1 if it is absent. settle.c
+-- writes this format.
 
 --- @include "includes/base"
 --- @include "includes/delete_job"
@@ -30,6 +34,7 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
+-- Each comment names the operation's data, if any, and then the job's new state.
 local DELETE_PLAIN = 'D' -- id: done, and the job has only a stream entry and an index entry
 local DELETE_WITH_DETAIL = 'F' -- id: done, and it may also have a route and details
 local DELETE_WITH_KEY = 'E' -- done, and it may also have a unique key or rescue counters
@@ -37,7 +42,7 @@ local RETAIN = 'K' -- changes: done, and retained for `number` milliseconds
 local RETAIN_TOMBSTONE = 'L' -- changes: the same, without the body
 local RETRY = 'B' -- changes: ready again after `number` milliseconds
 local BURY = 'X' -- changes: dead; `number` is the reason + 256 * the retention
-local REQUEUE = 'G' -- optional changes: ready again, without being charged an attempt
+local REQUEUE = 'G' -- optional changes: ready again, without using an attempt
 local REQUEUE_RESCUED = 'T' -- optional changes: the same, for a job that had been rescued
 local RELEASE_KEY = 'U' -- still reserved, but no longer owns its unique key
 local PROGRESS = 'P' -- progress: still reserved

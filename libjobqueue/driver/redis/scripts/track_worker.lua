@@ -1,14 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Records the queues in which a worker may have reserved jobs, so that no operation has to search
--- for them.
+-- for them. Also schedules maintenance of these queues for the time when the worker's lease would
+-- expire.
 --
---   KEYS[1]    base key of the prefix
+--   KEYS[1]    "{prefix}", the start of all store-wide key names
 --   ARGV[1]    worker id
 --   ARGV[2]    milliseconds until the worker's lease expires
 --   ARGV[3..]  queue names
 --
--- Returns 1 if a maintenance schedule is more than a minute behind, otherwise 0.
+-- Returns 1 if store-wide maintenance work is more than a minute overdue, otherwise 0.
 
 --- @include "includes/base"
 

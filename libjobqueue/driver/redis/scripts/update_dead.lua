@@ -2,12 +2,13 @@
 --
 -- Retries or deletes dead jobs.
 --
---   KEYS[1]    base key of the queue
+--   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    0 retry, 1 delete
 --   ARGV[2]    1 for a dry run
 --   ARGV[3..]  job ids
 --
--- Returns one result per id: OK, NOT_FOUND, KEY_IN_USE or EXPIRED (its retention has ended).
+-- Returns one result per id: OK, NOT_FOUND, KEY_IN_USE (another job has its unique key) or EXPIRED
+-- (its retention has ended).
 
 --- @include "includes/base"
 --- @include "includes/delete_job"

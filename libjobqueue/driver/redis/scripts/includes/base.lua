@@ -17,7 +17,8 @@ local MINUTE_MS, HOUR_MS = 60000, 3600000
 -- The base key of the store-wide keys, "{prefix}".
 local PREFIX = KEYS[1]:match('^{[^:}]*') .. '}'
 
--- On a Cluster a script may access only one slot, and the client appends a key that ends in "!".
+-- On a Cluster a script may access only one hash slot. The client signals a Cluster by appending a
+-- key that ends in "!".
 local IS_CLUSTER = KEYS[#KEYS]:sub(-1) == '!'
 
 local function current_time()

@@ -1,6 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes jobs and releases their unique keys.
+-- Deletes jobs and releases their unique keys. A successor is a job that waits for a running job to
+-- release its unique key. A location is "priority:entry id", the position of a job in the queue's
+-- streams. A record is a delayed, done or dead job in the hash :jobs; ready and reserved jobs are
+-- stream entries.
 
 --- @include "includes/base"
 --- @include "includes/detail"
@@ -55,7 +58,8 @@ local function delete_finished_record(queue, id)
     call('HDEL', queue .. ':jobs', id)
 end
 
--- Deletes what remains of a job after its entry or record: its route, index entry and details.
+-- Deletes what remains of a job once its stream entry or record is gone: its route (the entry that
+-- maps its id to its queue), its location in :ids, and its error, history and result.
 local function delete_job_data(queue, id)
     remove_routes(id)
     call('HDEL', queue .. ':ids', id)

@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Data that only some jobs have. The hash :detail stores a job's last error, history and result
--- under a prefix and the job's id. The hash :delivery stores the cancel request of a reserved job
--- under its location ("priority:entry id"), and its progress under a prefix and its location.
+-- in the fields "eID", "hID" and "rID". The hash :delivery stores the cancel request of a reserved
+-- job under its location ("priority:entry id"), and its progress under "p" plus its location.
 
 --- @include "includes/base"
 --- @include "includes/job"
@@ -30,14 +30,15 @@ local function append_history(queue, id, entry)
     call('HSET', queue .. ':detail', HISTORY_FIELD .. id, history)
 end
 
--- Returns 0 (none), 1 (soft) or 2 (hard).
+-- Returns the job's cancel request: 0 (none), 1 (soft) or 2 (hard: the handler is interrupted). It
+-- is in :delivery, or in the flags of the metadata if it was made during an earlier delivery.
 local function cancel_request(queue, location, encoded_meta)
     local while_reserved = tonumber(call('HGET', queue .. ':delivery', location) or 0)
     return math.max(while_reserved, math.floor((encoded_meta:byte(1) or 0) / 2))
 end
 
 -- Returns the metadata of a redelivered entry. A new job that was requeued with an error or
--- history is given metadata, so that settling it also deletes those details.
+-- history is given metadata, so that completing it also deletes those details.
 local function redelivery_meta(queue, priority, entry_id, job, encoded_meta)
     if encoded_meta == '' then
         local id = identify(job, priority, entry_id)

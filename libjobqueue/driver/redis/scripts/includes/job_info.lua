@@ -13,6 +13,10 @@
 --    9  expiry of its lease           19  progress or result
 --   10  encoded metadata
 --
+-- A record is a delayed, done or dead job in the hash :jobs; ready and reserved jobs are stream
+-- entries. The rescue counters are the counters that were updated when the job's lease expired (see
+-- metadata.lua).
+--
 -- The parameter `source` has the fields `queue`, `name` (of the queue), `now` and `keys_only`,
 -- which omits the header, body and details.
 

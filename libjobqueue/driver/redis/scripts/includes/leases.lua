@@ -11,8 +11,8 @@ local function lease_expiry(queue, worker)
     return tonumber(call('ZSCORE', queue .. ':workers', worker) or 0)
 end
 
--- Returns when a worker's jobs may be rescued. After a server restart, every worker gets one lease
--- period to reconnect.
+-- Returns when a worker's jobs may be rescued (made ready for other workers). After a server
+-- restart, every worker gets one lease period to reconnect.
 local function rescue_time(queue, worker, server_started_at)
     local lease_ms = tonumber(call('HGET', queue .. ':worker:' .. worker, 'lease') or 0)
     return math.max(lease_expiry(queue, worker), server_started_at + lease_ms)

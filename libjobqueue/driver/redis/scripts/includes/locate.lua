@@ -7,7 +7,8 @@
 --- @include "includes/records"
 --- @include "includes/streams"
 
--- Returns the job's location: "priority:entry id", IN_RECORDS, or nil if it does not exist.
+-- Returns the job's location: "priority:entry id" for a job in a stream, IN_RECORDS for a delayed,
+-- done or dead job in the hash :jobs, or nil if it does not exist.
 local function locate(queue, id)
     local location = call('HGET', queue .. ':ids', id) or
         (call('HEXISTS', queue .. ':jobs', id) == 1 and IN_RECORDS)
@@ -30,7 +31,8 @@ local function is_id_in_use(queue, id)
     if not expires_at or tonumber(expires_at) > current_time() then
         return true
     end
-    fail_at_maxmemory(queue) -- otherwise the deletion would allow the push that follows
+    -- Once a script has deleted a key, Redis allows all its writes, so check the memory first.
+    fail_at_maxmemory(queue)
     delete_finished_record(queue, id)
     delete_job_data(queue, id)
     return false

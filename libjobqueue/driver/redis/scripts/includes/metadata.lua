@@ -6,6 +6,10 @@
 --   deliveries, fence, enqueue time, deadline base, available time, and the counters: failures,
 --   crashes, releases, stalls, exceptions, snoozes, start of the current snooze
 --
+-- The fence is a delivery number that is never reset. Relative deadlines count from the deadline
+-- base. A stall is a delivery whose lease expired before the job started. A snooze is a
+-- postponement because the worker had no handler for the job.
+--
 -- A new ready job has no metadata (''), because its stream entry id contains the enqueue time.
 
 local META_PREFIX, META_PREFIX_SIZE, META_SIZE = '<Bi8i8i8i8i8', 41, 97
@@ -49,8 +53,9 @@ local function reset_attempts(meta, now, available_at)
     meta.deadline_base, meta.available_at = now, available_at
 end
 
--- A rescued job keeps its stream entry, which cannot be changed. Its new crash and stall counts
--- are stored in :rescued, and are merged into the metadata when the job leaves the stream.
+-- A job that is rescued from an expired lease keeps its stream entry, which cannot be changed. Its
+-- new crash and stall counts are stored in :rescued, and are merged into the metadata when the job
+-- leaves the stream.
 local function merge_rescue_counters(meta, rescue_counters)
     local old = meta.counters
     meta.counters = old:sub(1, 8) .. rescue_counters:sub(1, 8) .. old:sub(17, 24) ..

@@ -25,6 +25,7 @@ local function reset_timer(queue)
     wake_worker(queue, 'poll')
 end
 
+-- Whether a client is waiting for one of the queue's jobs to finish.
 local function has_waiters(queue)
     return call('EXISTS', queue .. ':has_waiters') == 1
 end

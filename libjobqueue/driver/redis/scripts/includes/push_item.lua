@@ -2,7 +2,7 @@
 --
 -- Reads and stores new jobs. Each is passed to a script as a push item of seven arguments:
 --
---   1  base key of the queue
+--   1  "{prefix:queue}", the start of the queue's key names
 --   2  priority; for an item that may replace the owner of its unique key, followed by "r" and
 --      the maximum wait in milliseconds (0: unlimited)
 --   3  job id
@@ -52,8 +52,8 @@ local function store_item(item)
     end
 end
 
--- Stores a failure-hook job, unless its id or unique key is in use. Its queue must be in the
--- script's slot.
+-- Stores a failure-hook job (the callback for a job that has become dead), unless its id or unique
+-- key is in use. On a Cluster its queue must be in the script's hash slot.
 local function store_failure_hook(first_arg)
     local item = read_item(first_arg)
     if (has_custom_id(item.job) and locate(item.queue, item.id)) or

@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Encodes and decodes records: the delayed, done and dead jobs in the hash :jobs. A record
--- consists of the metadata, priority (1 byte), state (1), reason (1), a time (8) and the job.
+-- consists of the metadata, priority (1 byte), state (1), reason of death (1), a time (8) and the
+-- job.
 --
 -- The time is when a dead job died or a done job expires. For a delayed job it is IS_SUCCESSOR if
--- the job is waiting for a unique key, and otherwise 0.
+-- the job is waiting for a running job to release its unique key, and otherwise 0.
 
 --- @include "includes/base"
 --- @include "includes/metadata"

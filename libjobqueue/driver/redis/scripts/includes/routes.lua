@@ -1,15 +1,17 @@
 -- SPDX-License-Identifier: MIT
 --
--- Maintains the store-wide keys that list the queues and map a job id to its queue. routes.c
--- explains the scheme.
+-- Maintains the store-wide keys that list the queues and map a job id to its queue. A generated id
+-- contains a tag (a short hash of its queue's name), which :tags maps to the queue. Any other id
+-- has a route, an entry in :routes that names its queue.
 
 --- @include "includes/base"
 
--- A new queue or route is not inspected for this long, so that the push that registered it can
--- finish.
-local REGISTRATION_GRACE_MS = 600000
+-- Maintenance removes unused queues and routes. It does not check a new one for this long, so that
+-- the push that registered it can finish.
+local FIRST_CHECK_DELAY_MS = 600000
 
--- These two functions convert between a queue's name and its base key. They must match keys.c.
+-- These two functions convert between a queue's name and its base key, "{prefix:name}". A name that
+-- starts with byte 1 is the internal queue for failure callbacks. They must match keys.c.
 local function queue_key(name)
     local internal, plain = name:match('^(\1?)(.*)$')
     plain = plain:gsub('[%%{}:]', function(char) return string.format('%%%02X', char:byte()) end)
@@ -57,12 +59,12 @@ local function candidate_queues(id)
 end
 
 local function register_queue(name)
-    call('ZADD', PREFIX .. ':queues', current_time() + REGISTRATION_GRACE_MS, name)
+    call('ZADD', PREFIX .. ':queues', current_time() + FIRST_CHECK_DELAY_MS, name)
     set_membership(PREFIX .. ':tags', queue_tag(name), name, true)
 end
 
 -- The remaining functions update store-wide keys from a queue's script. On a Cluster those keys
--- are in another slot, and the client updates them instead.
+-- are in another hash slot, and the client updates them instead.
 local function add_route(queue, id)
     local name = not IS_CLUSTER and queue_name(queue)
     if name and id_tag(id) ~= queue_tag(name) then

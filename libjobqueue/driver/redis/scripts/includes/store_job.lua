@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Stores a job in a given state. `encoded_meta` and `job` are in their stored formats.
+-- Stores a job in a given state. `encoded_meta` and `job` are in their stored formats. Ready jobs
+-- are appended to a stream; delayed, done and dead jobs are records in the hash :jobs. A location
+-- is "priority:entry id", the position of a job in the queue's streams.
 
 --- @include "includes/base"
 --- @include "includes/notify"
@@ -53,7 +55,8 @@ local function store_delayed(queue, id, priority, encoded_meta, job, due_at)
     end
 end
 
--- A successor is a delayed job that never becomes due. It runs when its unique key is released.
+-- A successor is a job that waits for a running job to release its unique key. It is stored as a
+-- delayed job that never becomes due.
 local function store_successor(queue, id, priority, encoded_meta, job)
     store_record(queue, id, encoded_meta, priority, STATE_DELAYED, 0, IS_SUCCESSOR, job)
     call('ZADD', queue .. ':delayed', NEVER, id)
@@ -68,7 +71,7 @@ end
 local function store_dead(queue, id, priority, encoded_meta, job, reason, now, retention_ms)
     store_record(queue, id, encoded_meta, priority, STATE_DEAD, reason, now, job)
     call('ZADD', queue .. ':dead', now, id)
-    add_route(queue, id) -- a stream entry written by another program has no route yet
+    add_route(queue, id) -- if another program wrote the job, its id is not mapped to the queue yet
     if retention_ms > 0 then
         schedule_expiry(queue, id, now + retention_ms)
     end

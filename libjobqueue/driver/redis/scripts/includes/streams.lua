@@ -4,8 +4,9 @@
 -- has the field j (the job) and, unless the job is new, the field m (its metadata).
 --
 -- Each stream has one consumer group. A reserved job is a pending entry of the consumer "w" plus
--- the worker id. Requeued and rescued jobs are ready, but stay pending for two special consumers
--- so that they keep their position.
+-- the worker id. Jobs that a worker has returned (requeued) or that were recovered from an expired
+-- lease (rescued) are ready, but stay pending for two special consumers so that they keep their
+-- position.
 
 --- @include "includes/base"
 --- @include "includes/metadata"

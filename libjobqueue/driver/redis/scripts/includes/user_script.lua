@@ -1,10 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Executes Lua code supplied by the application: push guards and fenced statements.
+-- Executes Lua code supplied by the application: guards (conditions for a push) and fenced
+-- statements (code that runs only while a worker still owns its job).
 
 --- @include "includes/base"
 
--- Returns a replacement for the `redis` table that rejects keys outside the queue's slot.
+-- Returns a replacement for the `redis` table that rejects keys outside the queue's hash slot.
 local function restrict_to_slot(queue)
     local function check_keys(...)
         local keys = redis.pcall('COMMAND', 'GETKEYS', ...)

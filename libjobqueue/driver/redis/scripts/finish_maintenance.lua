@@ -1,11 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reschedules or removes members claimed by claim_tasks.lua. A member whose score has changed was
--- used again in the meantime, and is left unchanged.
+-- Reschedules or removes the members of a maintenance schedule (a sorted set scored by time) that
+-- claim_maintenance.lua has claimed. A member whose score has changed was used again in the
+-- meantime, and is left unchanged.
 --
---   KEYS[1]    base key of the prefix
+--   KEYS[1]    "{prefix}", the start of all store-wide key names
 --   ARGV[1]    schedule: ':queues', ':due', ':active_queues' or ':route_checks'
---   ARGV[2]    the claim
+--   ARGV[2]    the score that claim_maintenance.lua gave to the members
 --   ARGV[3..]  pairs: member, next time (0: remove it)
 --
 -- Returns nothing.
@@ -13,18 +14,20 @@
 --- @include "includes/base"
 --- @include "includes/routes"
 
-local schedule, claim = ARGV[1], tonumber(ARGV[2])
+local schedule, claimed_until = ARGV[1], tonumber(ARGV[2])
 local key, now = PREFIX .. schedule, current_time()
 
 allow_writes_at_maxmemory(PREFIX)
 for i = 3, #ARGV, 2 do
     local member, next_time = ARGV[i], tonumber(ARGV[i + 1])
-    local is_unchanged = tonumber(call('ZSCORE', key, member) or 0) == claim
+    local is_unchanged = tonumber(call('ZSCORE', key, member) or 0) == claimed_until
     if is_unchanged and next_time ~= 0 then
         -- Unfinished work is scheduled after the other members that are due.
         call('ZADD', key, math.max(next_time, now), member)
     elseif is_unchanged then
         call('ZREM', key, member)
+        -- Also remove the entry that maps job ids to the queue. A member of :route_checks is a
+        -- queue name, a newline and a job id.
         if schedule == ':queues' then
             set_membership(PREFIX .. ':tags', queue_tag(member), member, false)
         elseif schedule == ':route_checks' then
