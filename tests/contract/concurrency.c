@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Multi-process tests: wake-ups, forks and races. Child processes never return to the test runner.
+ * Tests that every driver must pass with several processes: wake-ups, forks and races. Child
+ * processes never return to the test runner.
+ *
+ * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones.
+ * `store` is the store under test, and `got` holds the jobs that were reserved last.
  */
 #include "contract/contract.h"
 
@@ -14,7 +18,7 @@
 #include <time.h>
 #include <unistd.h>
 
-static void need_shared(void)
+static void need_multi_process(void)
 {
     need_feature(JOBQ_FEATURE_SHARED, "access from other processes");
 }
@@ -60,7 +64,7 @@ static void sleep_ms(int ms)
 
 enum { WAKES = 30 };
 
-/* Pushes jobs 50 ms apart and writes the time of each confirmation to `fd`. */
+/* Pushes jobs 50 ms apart and writes the time at which each push returned to `fd`. */
 static void push_slowly(int fd)
 {
     for (int i = 0; i < WAKES; i++) {
@@ -97,7 +101,7 @@ void test_c7_push_wakes_a_waiting_worker(void **state)
     pid_t pid;
 
     (void)state;
-    need_shared();
+    need_multi_process();
     push_job("warm", "q");
     settle_op("w", reserve_one("w", "q", "warm"), JOBQ_OP_DONE);
     assert_int_equal(pipe(fds), 0);
@@ -179,7 +183,7 @@ static void finish_slowly(int fd)
 
         child_assert(reserve_jobs("w", "q", 1) == 1);
         s = settlement(got.first, i % 3 == 1 ? JOBQ_OP_DEAD : JOBQ_OP_DONE);
-        s.keep_ms = 1000000; /* only tracked jobs can be awaited */
+        s.keep_ms = 1000000; /* only a job that is kept after it ends can be awaited */
         sleep_ms(30);
         child_assert(settle_with("w", &s) == 0);
         now_us = clock_us(CLOCK_MONOTONIC);
@@ -198,7 +202,7 @@ void test_n7_finished_job_wakes_its_waiter(void **state)
     pid_t pid;
 
     (void)state;
-    need_shared();
+    need_multi_process();
     for (int i = 0; i < FINISHED_JOBS; i++) {
         snprintf(id, sizeof(id), "job-%02d", i);
         push_job(id, "q");
@@ -285,7 +289,7 @@ void test_c7_idle_wait_uses_little_cpu(void **state)
     pid_t pid;
 
     (void)state;
-    need_shared();
+    need_multi_process();
     push_job("b", "idle");
     settle_op("w", reserve_one("w", "idle", "b"), JOBQ_OP_DONE);
     quiet_us = cpu_time_of_wait(&w);
@@ -339,7 +343,7 @@ void test_k4_fork(void **state)
     pid_t pids[2];
 
     (void)state;
-    need_shared();
+    need_multi_process();
     push_job("parent", "q");
     reserve_one("w", "q", "parent");
     for (int i = 0; i < 2; i++) {
@@ -383,7 +387,7 @@ void test_b3_batch_is_atomic(void **state)
     int status = -1;
 
     (void)state;
-    need_shared();
+    need_multi_process();
     need_feature(JOBQ_FEATURE_ATOMIC_BATCH, "atomic batches");
     pid = fork();
     if (pid == 0)
@@ -394,12 +398,14 @@ void test_b3_batch_is_atomic(void **state)
     assert_int_equal(count_jobs("q").ready, CHUNK * CHUNKS);
 }
 
+/* Several processes that use an empty store at the same moment can all create its schema and
+ * push. */
 void test_schema_race(void **state)
 {
     enum { RACERS = 4 };
 
     (void)state;
-    need_shared();
+    need_multi_process();
     for (int round = 0; round < 3; round++) {
         const char *fresh = contract_fresh_dsn();
         jobq__store *after;
@@ -452,9 +458,9 @@ static void run_producer(int number)
     _exit(0);
 }
 
-/* Requeues odd-numbered jobs on their first delivery. Otherwise writes the id to the ledger and
+/* Requeues odd-numbered jobs on their first delivery. Otherwise writes the id to `done_fd` and
  * completes the job. */
-static size_t build_settlements(const jobq_batch *out, jobq_settlement *s, int ledger)
+static size_t build_settlements(const jobq_batch *out, jobq_settlement *s, int done_fd)
 {
     size_t n = 0;
 
@@ -465,12 +471,13 @@ static size_t build_settlements(const jobq_batch *out, jobq_settlement *s, int l
 
         s[n] = settlement(r, requeue ? JOBQ_OP_REQUEUE : JOBQ_OP_DONE);
         if (!requeue)
-            child_assert(write(ledger, line, (size_t)length) == length);
+            child_assert(write(done_fd, line, (size_t)length) == length);
     }
     return n;
 }
 
-static void run_worker(int number, int ledger, int barrier)
+/* Processes jobs until the parent closes the other end of `stop_fd`. */
+static void run_worker(int number, int done_fd, int stop_fd)
 {
     static jobq_batch out[2];
     jobq_settlement settle[8];
@@ -479,8 +486,7 @@ static void run_worker(int number, int ledger, int barrier)
     size_t reserved = 0;
 
     snprintf(worker, sizeof(worker), "worker-%d", number);
-    for (int current = 0; read(barrier, &byte, 1) < 0 || reserved;
-         current = !current) { /* until EOF */
+    for (int current = 0; read(stop_fd, &byte, 1) < 0 || reserved; current = !current) {
         jobq_exchange x = {.worker = TEXT(worker),
                            .lease_ms = 60000,
                            .settle = settle,
@@ -495,18 +501,18 @@ static void run_worker(int number, int ledger, int barrier)
         child_assert(jobq__store_exchange(store, &x) == 0);
         for (size_t i = 0; i < reserved; i++)
             child_assert(settle[i].result == 0);
-        reserved = build_settlements(&out[current], settle, ledger);
+        reserved = build_settlements(&out[current], settle, done_fd);
         if (reserved == 0)
             sleep_ms(2);
     }
     _exit(0);
 }
 
-/* Reads all ids from the ledger and fails on a duplicate. */
-static void check_ledger(int ledger)
+/* Reads the ids of all completed jobs and fails on a duplicate. */
+static void expect_each_job_done_once(int done_fd)
 {
     static char seen[PRODUCERS][JOBS_PER_PRODUCER];
-    FILE *f = fdopen(ledger, "r");
+    FILE *f = fdopen(done_fd, "r");
     char line[64];
 
     memset(seen, 0, sizeof(seen));
@@ -525,28 +531,28 @@ static void check_ledger(int ledger)
 void test_c3_concurrent_workers(void **state)
 {
     pid_t pids[PRODUCERS + WORKERS];
-    int ledger[2], barrier[2];
+    int done_pipe[2], stop_pipe[2];
 
     (void)state;
-    need_shared();
+    need_multi_process();
     push_job("warm", "q");
     settle_op("w", reserve_one("w", "q", "warm"), JOBQ_OP_DONE);
-    assert_int_equal(pipe(ledger), 0);
-    assert_int_equal(pipe2(barrier, O_NONBLOCK), 0);
+    assert_int_equal(pipe(done_pipe), 0);
+    assert_int_equal(pipe2(stop_pipe, O_NONBLOCK), 0);
     for (int i = 0; i < PRODUCERS + WORKERS; i++) {
         pids[i] = fork();
         if (pids[i] == 0) {
-            close(barrier[1]);
-            close(ledger[0]);
+            close(stop_pipe[1]);
+            close(done_pipe[0]);
             if (i < PRODUCERS)
                 run_producer(i);
-            run_worker(i, ledger[1], barrier[0]);
+            run_worker(i, done_pipe[1], stop_pipe[0]);
         }
     }
-    close(ledger[1]);
-    close(barrier[0]);
-    check_ledger(ledger[0]);
-    close(barrier[1]);
+    close(done_pipe[1]);
+    close(stop_pipe[0]);
+    expect_each_job_done_once(done_pipe[0]);
+    close(stop_pipe[1]);
     expect_clean_exit(pids, PRODUCERS + WORKERS);
     assert_int_equal(count_jobs("q").ready + count_jobs("r").ready, 0);
     assert_int_equal(count_jobs("q").reserved + count_jobs("r").reserved, 0);

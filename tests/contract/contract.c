@@ -2,6 +2,12 @@
  *
  * Tests that every driver must pass. Each test gets an empty store and simulates time by shifting
  * the clock.
+ *
+ * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones. A
+ * token identifies one delivery of a job, and the fence is a delivery number that is never reset.
+ * To rescue a job is to make it ready again after its lease has expired. `store` is the store under
+ * test, and `got` holds the jobs that were reserved last. pass_time(wall_ms, boot_ms) advances the
+ * clock for delays and the clock for leases.
  */
 #include "contract/contract.h"
 
@@ -261,8 +267,7 @@ static void test_push_rejects_invalid_arguments(void **state)
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ELIMIT);
 }
 
-/* cases B004, B141: names may contain colons, braces and non-ASCII characters. The next test covers
- * large binary bodies. */
+/* cases B004, B141: names may contain colons, braces and non-ASCII characters. */
 static void test_b141_names_do_not_collide(void **state)
 {
     static const char *const queues[] = {
@@ -430,8 +435,8 @@ static size_t reserve_remaining(void)
     return reserve_jobs("rest", "a", 20) + reserve_jobs("rest", "b", 20);
 }
 
-/* Setting `exhausted` is optional. A driver must not set it while jobs remain, because the worker
- * would go to sleep. */
+/* A driver may set `exhausted` to report that the queues have no more ready jobs. It must not do so
+ * while jobs remain, because the worker would go to sleep. */
 static void test_exhausted_is_never_wrong(void **state)
 {
     static const struct {
@@ -624,7 +629,7 @@ static void test_c3_stale_tokens(void **state)
     s = settlement(&old, JOBQ_OP_REQUEUE);
     assert_int_equal(settle_with("w", &s), 0);
     for (int pass = 0; pass < 2; pass++) { /* first while ready, then after redelivery */
-        for (int op = 0; op < 4; op++)
+        for (int op = 0; op < 4; op++)     /* DONE, RETRY, REQUEUE and DEAD */
             stale[op] = settlement(&old, op);
         assert_ok(jobq__store_exchange(store, &x));
         for (int op = 0; op < 4; op++)
@@ -801,8 +806,9 @@ static int64_t renew(const char *worker, int64_t lease_ms, const jobq_lease_toke
     return rc;
 }
 
-/* rule C5: when a lease expires, jobs reported as running count a crash and the others a stall.
- * All keep their position and are marked as rescued. */
+/* rule C5: when a lease expires, a job that was reported as running counts as a crash, and any
+ * other as a stall (a delivery that was lost before the job started). All keep their position and
+ * are marked as rescued. */
 static void test_c5_crash_and_stall(void **state)
 {
     jobq_lease_token running;
@@ -862,6 +868,7 @@ static void test_b037_history_names_lost_worker(void **state)
     assert_ok(jobq__store_maintain(store, &m));
     assert_int_equal(m.handled, 2);
     assert_int_equal(find_job("a")->history_count, 1);
+    /* The entry is the head, the worker id preceded by its length (one byte), and the tail. */
     assert_true(jobq__slice_equal(find_job("a")->history[0], TEXT("lost \001w at night")));
     assert_int_equal(find_job("b")->history_count, 0);
     reserve_one("w2", "q", "a");
@@ -940,6 +947,8 @@ static void test_expired_lease_usable_until_rescue(void **state)
     assert_int_equal(find_job("b")->state, JOB_RESERVED);
 }
 
+/* During a grace period, which gives other workers time to renew their leases, the caller disables
+ * rescue. */
 static void test_no_rescue_during_grace_period(void **state)
 {
     jobq_maintenance m = {.limit = 100, .stalls_per_crash = 10, .allow_rescue = false};
@@ -1021,7 +1030,8 @@ static void test_list_reserved_and_deregister(void **state)
     jobq__batch_free(&reserved);
 }
 
-/* Rule C5: the grace period needs the length of an expired lease. */
+/* Rule C5: expired leases are listed with their length, which determines how long other workers
+ * wait before they rescue the jobs. */
 static void test_c5_expired_leases_are_listed(void **state)
 {
     jobq_batch out = {0};
@@ -1067,7 +1077,7 @@ static void test_n4_worker_record(void **state)
     jobq__batch_free(&out);
 }
 
-/* ---- inspection ------------------------------------------------------------------------------ */
+/* ---- counting, listing and managing jobs ----------------------------------------------------- */
 
 /* case B138, rule N1: every driver reports the same counts. */
 static void test_b138_counts(void **state)
@@ -1092,7 +1102,7 @@ static void test_b138_counts(void **state)
     begin_worker("w", 60000);
     reserve_jobs("w", "q", 2);
     c = count_jobs("q");
-    assert_int_equal(c.ready, 3 + 1);
+    assert_int_equal(c.ready, 3 + 1); /* including the job whose lease has expired */
     assert_int_equal(c.delayed, 4);
     assert_int_equal(c.reserved, 2);
     assert_int_equal(c.dead, 5);
@@ -1367,8 +1377,8 @@ static int run_basic_operations(const char *id, const char *queue)
  * return JOBQ_EUNKNOWN if the allocation fails between a command and its reply. */
 static void test_allocation_failures(void **state)
 {
-    const bool host = contract_has(JOBQ_FEATURE_HOST_CLOCK);
-    const char *dsn = host ? NULL : driver->fresh_dsn();
+    const bool is_local = contract_has(JOBQ_FEATURE_HOST_CLOCK);
+    const char *dsn = is_local ? NULL : driver->fresh_dsn();
     int rc = -1;
 
     (void)state;
@@ -1377,13 +1387,13 @@ static void test_allocation_failures(void **state)
         jobq_counts c;
 
         jobq__store_free(store);
-        store = contract_open(host ? driver->fresh_dsn() : dsn);
+        store = contract_open(is_local ? driver->fresh_dsn() : dsn);
         snprintf(id, sizeof(id), "a%lld", (long long)n);
         snprintf(queue, sizeof(queue), "q%lld", (long long)n);
         jobq__alloc_fail_at(n, 0);
         rc = run_basic_operations(id, queue);
         jobq__alloc_fail_at(0, 0);
-        if (rc != 0 && (host || rc != JOBQ_EUNKNOWN))
+        if (rc != 0 && (is_local || rc != JOBQ_EUNKNOWN))
             assert_int_equal(rc, JOBQ_ENOMEM);
         c = count_jobs(queue);
         assert_int_equal(c.ready + c.reserved, find_job(id) ? 1 : 0);
@@ -1401,7 +1411,7 @@ static void test_features(void **state)
 
 #define CONTRACT_TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
 
-static const struct CMUnitTest shared[] = {
+static const struct CMUnitTest common_tests[] = {
     CONTRACT_TEST(test_features),
     CONTRACT_TEST(test_push_keeps_every_field),
     CONTRACT_TEST(test_push_absent_is_not_empty),
@@ -1506,20 +1516,20 @@ static const struct CMUnitTest shared[] = {
     CONTRACT_TEST(test_random_workload_leaks_nothing),
 };
 
-enum { SHARED = sizeof(shared) / sizeof(shared[0]), MAX_DRIVER_TESTS = 96 };
+enum { COMMON_TESTS = sizeof(common_tests) / sizeof(common_tests[0]), MAX_DRIVER_TESTS = 96 };
 
 int contract_main(const contract_driver *tested_driver, const struct CMUnitTest *own,
                   size_t own_count)
 {
-    struct CMUnitTest all[SHARED + MAX_DRIVER_TESTS];
+    struct CMUnitTest all[COMMON_TESTS + MAX_DRIVER_TESTS];
 
     driver = tested_driver;
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY")); /* a pattern: test_c1_* */
-    memcpy(all, shared, sizeof(shared));
+    memcpy(all, common_tests, sizeof(common_tests));
     for (size_t i = 0; i < own_count && i < MAX_DRIVER_TESTS; i++) {
-        all[SHARED + i] = own[i];
-        all[SHARED + i].setup_func = set_up;
-        all[SHARED + i].teardown_func = tear_down;
+        all[COMMON_TESTS + i] = own[i];
+        all[COMMON_TESTS + i].setup_func = set_up;
+        all[COMMON_TESTS + i].teardown_func = tear_down;
     }
-    return _cmocka_run_group_tests(tested_driver->name, all, SHARED + own_count, NULL, NULL);
+    return _cmocka_run_group_tests(tested_driver->name, all, COMMON_TESTS + own_count, NULL, NULL);
 }

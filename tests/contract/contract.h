@@ -16,7 +16,7 @@ typedef struct {
      * cheap, such as a new prefix, schema or database on a running server. */
     const char *(*fresh_dsn)(void);
     uint64_t features; /* the exact JOBQ_FEATURE_* set that the driver must report */
-    /* Moves the store's clock ahead (server_shift); NULL where the store's clock is the host's. */
+    /* Advances the database server's clock. NULL if the store uses the host's clock. */
     void (*shift)(int64_t ms);
     /* Checks the internal consistency of the most recently created store. May be NULL. */
     void (*check)(void);
@@ -39,8 +39,8 @@ const char *contract_fresh_dsn(void);
 bool contract_has(uint64_t feature); /* whether the current store has the feature */
 void contract_check(void);           /* runs the driver's consistency check */
 
-/* Advances the store's time. The host's wall and boot clocks are shifted separately. A server has
- * one clock, which advances by the larger value. */
+/* Advances the store's time. The host's wall clock (for delays) and boot clock (for leases) are
+ * shifted separately. A server has one clock, which advances by the larger value. */
 void pass_time(int64_t wall_ms, int64_t boot_ms);
 int64_t store_now(void);
 /* Skips the test and prints the reason. */
@@ -72,8 +72,9 @@ void test_c5_exchange_stores_running_list(void **state);
 #define TEXT(s) jobq__slice((s), strlen(s))
 
 jobq_push job_item(const char *id, const char *queue); /* name "test", priority 0, body "body" */
-void push_job(const char *id, const char *queue);      /* must be stored */
+void push_job(const char *id, const char *queue);      /* fails the test if it is rejected */
 int push_item(jobq_push *item);                        /* returns item->result */
+/* Registers a worker, or renews its lease. */
 void begin_worker(const char *worker, int64_t lease_ms);
 /* The jobs returned by the last reserve_jobs() or reserve_one(). */
 extern jobq_batch got;
@@ -81,14 +82,17 @@ size_t reserve_jobs(const char *worker, const char *queue, size_t want);
 /* Reserves and returns one job. Fails the test if there is none, or if `id` is given and
  * differs. */
 jobq_record *reserve_one(const char *worker, const char *queue, const char *id);
+/* A settlement records the outcome `op` (JOBQ_OP_*) of a reserved job. settlement() builds one,
+ * settle_with() applies it, and settle_op() does both. */
 jobq_settlement settlement(const jobq_record *record, int op);
 int settle_with(const char *worker, jobq_settlement *s); /* returns s->result */
+int settle_op(const char *worker, const jobq_record *record, int op);
 /* Retries or deletes one dead job and returns its result code. */
 int update_dead_job(jobq__store *target, int action, const char *id, bool dry_run);
-int settle_op(const char *worker, const jobq_record *record, int op);
-void expect_ids(const char *ids);    /* of `got`, in order: "a b c" */
-jobq_maintenance maintain_all(void); /* limit 1000, rescue enabled, 10 stalls per crash */
-/* Runs maintenance without rescuing jobs. */
+void expect_ids(const char *ids);    /* checks the ids in `got`, in order: "a b c" */
+jobq_maintenance maintain_all(void); /* also rescues the jobs of expired leases */
+/* Runs maintenance without rescuing jobs, that is, without making the jobs of expired leases ready
+ * again. */
 jobq_maintenance maintain_without_workers(void);
 /* Rule C5, case B054: a reserved job is rescued after its worker's record was deleted manually.
  * `delete_records` deletes the record, and `make_scan_due` makes the next scan for orphaned jobs
@@ -104,8 +108,8 @@ void store_one_of_each(jobq_push *json);
  * numbers. `count_rows` counts the view's rows that match a condition. */
 void expect_reason_names(int64_t (*count_rows)(const char *where));
 
-/* rules B3, B7: a guard sees the earlier jobs of its batch. `view` is the store's SQL name for
- * jobqueue_jobs. */
+/* rules B3, B7: a guard (an SQL condition of a push) sees the earlier jobs of its batch. `view` is
+ * the store's SQL name for jobqueue_jobs. */
 void expect_guard_sees_its_batch(const char *view);
 
 #endif

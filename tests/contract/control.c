@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Contract tests for pausing, restart generations, cancellation, clearing and failure hooks (rules
- * L1 to L3, F6).
+ * Tests that every driver must pass for pausing queues, restart requests, cancellation, clearing
+ * and failure hooks (rules L1 to L3, F6).
+ *
+ * The generation counts restart requests. The control version is a counter that changes with every
+ * pause, resume, restart or cancel request. A failure hook is a job that is pushed when another job
+ * is buried (marked dead); the hooks of queue "q" go to the internal queue "\x01q". To rescue a job
+ * is to make it ready again after its lease has expired. `store` is the store under test, and `got`
+ * holds the jobs that were reserved last.
  */
 #include "contract/control.h"
 
@@ -44,7 +50,7 @@ static int cancel_job(const char *id, bool hard)
                             .hard = hard,
                             .reason = REASON_CANCELLED,
                             .history = TEXT("entry"),
-                            .result = 77};
+                            .result = 77 /* must be overwritten */};
 
     assert_ok(jobq__store_cancel(store, &c));
     return c.result;
@@ -101,7 +107,8 @@ void test_l2_generation(void **state)
     assert_int_equal(c.generation, generation);
 }
 
-/* The exchange, renew and wait operations all report a change of the control version. */
+/* The exchange (acknowledge and reserve), renew and wait operations all report a change of the
+ * control version. */
 void test_control_version_is_reported(void **state)
 {
     jobq_slice q = TEXT("q");
@@ -288,7 +295,7 @@ void test_f6_failure_hook_is_stored_atomically(void **state)
     reserve_one("w", "q", "a");
     s = settlement(got.first, JOBQ_OP_DEAD);
     s.failure_hook = &hook;
-    memset(&s.token, 0, sizeof(s.token)); /* not current */
+    memset(&s.token, 0, sizeof(s.token)); /* an invalid delivery token */
     assert_int_equal(settle_with("w", &s), JOBQ_ELEASE);
     assert_null(find_job("hook"));
     s.token = got.first->token;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests of control.c, listed in the suite of contract.c.
+ * Declares the driver tests in control.c (pausing, restart requests, cancellation, clearing and
+ * failure callbacks), so that contract.c can run them.
  */
 #ifndef JOBQ_TESTS_CONTRACT_CONTROL_H
 #define JOBQ_TESTS_CONTRACT_CONTROL_H

@@ -1,7 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Contract tests for capacity, replacement by unique key, dead job retention, results and metrics
- * (rules B4 to B6, F4, N1, N7).
+ * Tests that every driver must pass for capacity, replacement by unique key, retention, results,
+ * metrics, application statements and the audit (rules B4 to B6, F4, N1, N7).
+ *
+ * To settle a job is to record its outcome. To rescue a job is to make it ready again after its
+ * lease has expired. A successor is a job that waits for a running job to release its unique key. A
+ * guard is a condition for a push, and a fenced statement executes only while the worker owns its
+ * job. The audit reports jobs in an inconsistent state as orphans. `store` is the store under test,
+ * and `got` holds the jobs that were reserved last.
  */
 #include "contract/guarantees.h"
 
@@ -183,8 +189,8 @@ void test_b6_replace_rescued_job(void **state)
     assert_int_equal(settle_op("w2", got.first, JOBQ_OP_DONE), 0);
 }
 
-/* Job headers (see doc/reference/payload.md). The first retains the id for 30 s and is tracked. The
- * second retains it for 20 s, is untracked and allows five tries. */
+/* Job headers (see doc/reference/payload.md). The first retains the id for 30 s and is tracked (its
+ * result is kept). The second retains it for 20 s, is untracked and allows five tries. */
 #define RETENTION_FLAGS(ms) "\xa1i\xd3\0\0\0\0\0\0" ms "\xa1k"
 static const char tracked[] = "\1m\x82" RETENTION_FLAGS("\x75\x30") "\xc3";
 static const char with_tries[] = "\1j\x83" RETENTION_FLAGS("\x4e\x20") "\xc2\xa1t\5";
@@ -199,6 +205,8 @@ static int push_with_header(const char *id, const char *header, size_t size)
     return push_item(&item);
 }
 
+/* A replaced job keeps its id retention and stays tracked. The replacing push's id is retained as a
+ * done job whose body is the replaced job's id. */
 void test_b6_replace_keeps_retention_flags(void **state)
 {
     static const char both[] = "\1j\x83" RETENTION_FLAGS("\x75\x30") "\xc3\xa1t\5";
@@ -254,6 +262,7 @@ void test_b5_id_is_free_after_retention(void **state)
     assert_int_equal(reserve_jobs("w", "other", 3), 2);
 }
 
+/* Repeated replacement postpones a job by at most max_wait after its first push. */
 void test_b6_max_wait(void **state)
 {
     (void)state;
@@ -265,8 +274,8 @@ void test_b6_max_wait(void **state)
     assert_true(find_job("first")->available_at_ms <= store_now() + 7500);
     pass_time(30000, 30000);
     maintain_all();
-    assert_int_equal(push_keyed("fourth", "4", 10000, 25000),
-                     2); /* max_wait has passed, so it is ready at once */
+    /* max_wait has passed, so the job is ready at once. */
+    assert_int_equal(push_keyed("fourth", "4", 10000, 25000), ITEM_REPLACED);
     assert_int_equal(count_jobs("q").ready, 1);
     assert_body("first", "4");
 }
@@ -433,6 +442,7 @@ void test_n7_progress_keeps_the_token(void **state)
     assert_null(find_job("a"));
 }
 
+/* A tombstone is a done job that is kept only so that its id stays in use. */
 void test_b5_tombstone_has_no_body(void **state)
 {
     jobq_settlement s;
@@ -675,7 +685,8 @@ void test_n5_audit_after_lease_expiry(void **state)
     assert_int_equal(sum.seen[JOB_READY], 1);
 }
 
-/* A failure hook queue can be audited, even if the source queue's name has the maximum length. */
+/* The internal queue for failure callbacks ("\1" plus the name of its queue) can be audited, even
+ * if that name has the maximum length. */
 void test_n5_audit_of_an_internal_queue(void **state)
 {
     char longest[130] = "\1";

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Contract tests for capacity, unique keys, retention, results and metrics.
+ * Declares the driver tests in guarantees.c (capacity, unique keys, retention, results, metrics and
+ * the audit), so that contract.c can run them. A successor is a job that waits for a running job to
+ * release its unique key.
  */
 #ifndef JOBQ_TESTS_GUARANTEES_H
 #define JOBQ_TESTS_GUARANTEES_H
@@ -35,7 +37,9 @@ void test_find_with_a_queue(void **state);
 
 /* Helpers for driver-specific tests. The returned strings are valid until the next call. */
 
-/* Audits the queue. Returns "id/states " for each inconsistent job, with "!" if it is ownerless. */
+/* Checks that each job of the queue is in exactly one state. Returns "id/states " for each job that
+ * is not, where `states` is a bit mask (1 << state). A "!" follows the mask if the job is reserved
+ * by a worker that has no record. */
 const char *audit_orphans(const char *queue);
 /* Returns "check: text; " for each finding of the given severity (JOBQ_DIAGNOSE_*). */
 const char *diagnose_findings(int severity);

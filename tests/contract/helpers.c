@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers for the contract tests, declared in contract.h.
+ * Shorthands for pushing, reserving and inspecting jobs in the tests that every driver must pass.
+ * contract.h documents each function. An exchange is one store call that settles jobs (records
+ * their outcomes) and reserves new ones.
  */
 #include "contract/contract.h"
 #include "contract/guarantees.h"
@@ -124,7 +126,7 @@ int settle_with(const char *worker, jobq_settlement *s)
 {
     jobq_exchange x = {.worker = TEXT(worker), .lease_ms = 30000, .settle = s, .settle_count = 1};
 
-    s->result = 77;
+    s->result = 77; /* must be overwritten */
     assert_ok(jobq__store_exchange(store, &x));
     assert_true(x.settled);
     return s->result;
@@ -176,6 +178,7 @@ void expect_ownerless_jobs_rescued(void (*delete_records)(void), void (*make_sca
     assert_int_equal(reserve_jobs("w", "q", 2), 2);
     s = settlement(got.first, JOBQ_OP_DONE);
     delete_records();
+    /* Both jobs are reserved (state mask 4) by a worker that has no record ("!"). */
     assert_string_equal(audit_orphans("q"), "a/4! b/4! ");
     make_scan_due();
     assert_int_equal(maintain_without_workers().handled, 0);

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests for large batches, for which drivers use separate code paths. A rejected item must not
- * affect the rest of its batch.
+ * Tests that every driver must pass with large batches, for which drivers use separate code paths.
+ * A rejected item must not affect the rest of its batch.
+ *
+ * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones. A
+ * token identifies one delivery of a job. `store` is the store under test, and `got` holds the jobs
+ * that were reserved last.
  */
 #include "contract/contract.h"
 
@@ -81,7 +85,7 @@ static void expect_stored(const jobq_push *item, size_t i)
     const jobq_record *r = find_job(item->id.p);
 
     assert_non_null(r);
-    assert_int_equal(r->state, delay_of(i) > 0);
+    assert_int_equal(r->state, delay_of(i) > 0 ? JOB_DELAYED : JOB_READY);
     assert_int_equal(r->version, item->version);
     assert_true(jobq__slice_equal(r->body, item->body));
     assert_true(jobq__slice_equal(r->header, item->header));
@@ -242,6 +246,7 @@ void test_b6_replacement_within_a_batch(void **state)
         snprintf(strings[i].body, sizeof(strings[i].body), "body of %zu", i);
         items[i] = job_item(strings[i].id, "q");
         items[i].body = TEXT(strings[i].body);
+        /* In each hundred, item 60 replaces item 3, which is 57 positions earlier. */
         if (i % 100 == 3 || i % 100 == 60) {
             snprintf(strings[i].key, sizeof(strings[i].key), "key-%zu", i / 100);
             items[i].unique = TEXT(strings[i].key);
@@ -265,7 +270,8 @@ void test_b6_replacement_within_a_batch(void **state)
     free(strings);
 }
 
-/* rules B3, B7: a guard sees the earlier jobs of its batch in their correct states. */
+/* rules B3, B7: a guard (an SQL condition of a push) sees the earlier jobs of its batch in their
+ * correct states. */
 void expect_guard_sees_its_batch(const char *view)
 {
     char text[200];
@@ -431,6 +437,8 @@ static bool start_next(jobq_settlement *finished, const jobq_settlement *next)
     return x.running_stored;
 }
 
+/* An exchange can store the list of running jobs. When the lease expires, only a listed job counts
+ * as crashed. */
 void test_c5_exchange_stores_running_list(void **state)
 {
     static const char *const ids[] = {"done", "kept", "running", "prefetched"};

@@ -1,9 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Model-based test. Several workers apply random operations to the store under test and to the
- * memory driver (the oracle), and all results must match. An independent ledger, built from those
- * results, checks that no job is lost, duplicated or in two states. JOBQUEUE_TEST_SEED and
+ * Model-based test. Several workers apply random operations to the store under test (the subject)
+ * and to the memory driver (the oracle), and all results must match. Arrays of two, indexed by `s`,
+ * hold the subject's value and then the oracle's. The ledger, an independent table of each job's
+ * expected state, checks that no job is lost, duplicated or in two states. JOBQUEUE_TEST_SEED and
  * JOBQUEUE_TEST_STEPS override the seed and the number of steps.
+ *
+ * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones. A
+ * token identifies one delivery of a job. To rescue a job is to make it ready again after its lease
+ * has expired.
  *
  * Each step simulates ten seconds. Each kind of duration ends at a different offset within a step,
  * so no job becomes due between the calls to the two stores, and no two jobs are due at the same
@@ -41,7 +46,7 @@ typedef struct {
 } entry;
 
 typedef struct {
-    jobq__store *subject[WORKERS]; /* each worker's own handle where the store can be shared */
+    jobq__store *subject[WORKERS]; /* one handle per worker, if the driver allows several */
     jobq__store *oracle;
     jobq_lease_token tokens[2][JOBS]; /* the last ones seen: 0 subject, 1 oracle */
     jobq_counters counters[JOBS];
@@ -52,7 +57,7 @@ typedef struct {
     int64_t start_wall_ms, start_mono_us, shifted_ms;
     /* Counters that prove each path was exercised. */
     int delivered, was_rescued, settled, stale, dead_updated;
-    bool host_clock, due_order, shared;
+    bool host_clock, due_order, separate_handles; /* features of the subject's driver */
 } model;
 
 static const char *const queue_names[QUEUES] = {"qa", "qb"};
@@ -233,6 +238,7 @@ static void op_push(model *m)
 
             *item = job_item(job_id(job[k]), queue_names[queue[k]]);
             item->priority = (uint8_t)priority[k];
+            /* The offset of 7 ms per item keeps the due times distinct. */
             item->delay_ms = delay[k] ? delay[k] + 7 * k : 0;
             if (unique[k])
                 item->unique = TEXT(unique_key(unique[k]));
@@ -563,11 +569,11 @@ static void begin(model *m)
     m->seed = setting ? (unsigned)strtoul(setting, NULL, 10) : (unsigned)time(NULL);
     m->host_clock = contract_has(JOBQ_FEATURE_HOST_CLOCK);
     m->due_order = contract_has(JOBQ_FEATURE_DUE_ORDER);
-    m->shared = contract_has(JOBQ_FEATURE_SHARED);
+    m->separate_handles = contract_has(JOBQ_FEATURE_SHARED);
     print_message("model seed %u (JOBQUEUE_TEST_SEED)\n", m->seed);
     dsn = contract_fresh_dsn();
     for (int w = 0; w < WORKERS; w++)
-        m->subject[w] = w == 0 || m->shared ? contract_open(dsn) : m->subject[0];
+        m->subject[w] = w == 0 || m->separate_handles ? contract_open(dsn) : m->subject[0];
     m->oracle = contract_open("memory:");
     if (m->host_clock)
         m->wall_ms = jobq__clock_wall_ms();
@@ -581,7 +587,7 @@ static void begin(model *m)
 static void end(model *m)
 {
     for (int w = 0; w < WORKERS; w++)
-        if (w == 0 || m->shared)
+        if (w == 0 || m->separate_handles)
             jobq__store_free(m->subject[w]);
     jobq__store_free(m->oracle);
 }

@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Randomized test with three workers, two queues, four unique keys and changing capacities. It
- * mixes all kinds of pushes and settlements with lease expiry and administrative operations. A
- * finished job must never be delivered again (rule C3). At the end, no jobs may remain, and all
- * unique keys (rule B6) and all capacity (rule B4) must be free.
+ * mixes all kinds of pushes and settlements (job outcomes) with lease expiry and administrative
+ * operations. A finished job must never be delivered again (rule C3). At the end, no jobs may
+ * remain, and all unique keys (rule B6) and all capacity (rule B4) must be free.
  *
  * JOBQUEUE_TEST_SEED and JOBQUEUE_TEST_STEPS override the seed and the number of steps.
  */
@@ -19,11 +19,11 @@
 enum { JOBS = 4000, MAX_DELIVERIES = 64, WORKERS = 3, KEYS = 4, LEASE_MS = 100000 };
 
 /* A DEAD job can be retried. A FINISHED job must never reappear. */
-typedef enum { NOT_STORED, STORED, DEAD, FINISHED } ledger_state;
+typedef enum { NOT_STORED, STORED, DEAD, FINISHED } expected_state;
 
 typedef struct {
     char id[40];
-    ledger_state ledger_state;
+    expected_state expected_state;
 } known_job;
 
 typedef struct {
@@ -59,21 +59,21 @@ static known_job *find_known_job(jobq_slice id)
 }
 
 /* Picks a random job, trying up to 30 times to find one in the wanted state. */
-static known_job *pick_job(ledger_state wanted)
+static known_job *pick_job(expected_state wanted)
 {
     known_job *job = NULL;
 
-    for (int i = 0; i < 30 && workload.count && (!job || job->ledger_state != wanted); i++)
+    for (int i = 0; i < 30 && workload.count && (!job || job->expected_state != wanted); i++)
         job = &workload.jobs[random_below((unsigned)workload.count)];
     return job;
 }
 
-static void set_expected_state(const char *id, ledger_state new_state)
+static void set_expected_state(const char *id, expected_state new_state)
 {
     known_job *job = find_known_job(jobq__slice_text(id));
 
     if (job)
-        job->ledger_state = new_state;
+        job->expected_state = new_state;
 }
 
 /* ---- pushing --------------------------------------------------------------------------------- */
@@ -113,7 +113,7 @@ static void push_new(void)
     workload.full += item.result == JOBQ_EFULL;
     if (item.result == 0 ||
         (item.result == ITEM_REPLACED && strcmp(item.key_owner, job->id) == 0)) {
-        job->ledger_state = STORED;
+        job->expected_state = STORED;
         workload.stored++;
     }
 }
@@ -143,10 +143,10 @@ static void reserve_some(void)
         known_job *job = find_known_job(r->id);
 
         assert_non_null(job);
-        assert_int_not_equal(job->ledger_state, NOT_STORED);
-        if (job->ledger_state == FINISHED)
+        assert_int_not_equal(job->expected_state, NOT_STORED);
+        if (job->expected_state == FINISHED)
             fail_msg("%s was delivered after it had finished", job->id);
-        job->ledger_state = STORED;
+        job->expected_state = STORED;
         workload.delivered++;
         *picked = (delivery){.s = settlement(r, JOBQ_OP_DONE), .worker = worker};
         snprintf(picked->id, sizeof(picked->id), "%s", job->id);
@@ -220,7 +220,7 @@ static void cancel_any(void)
     assert_ok(jobq__store_cancel(store, &c));
     if (c.result != 0)
         return;
-    assert_int_equal(job->ledger_state, STORED);
+    assert_int_equal(job->expected_state, STORED);
     set_expected_state(job->id, DEAD);
     workload.cancelled++;
 }
@@ -232,7 +232,7 @@ static void update_any_dead(void)
 
     if (!job || update_dead_job(store, action, job->id, false) != 0)
         return;
-    assert_int_equal(job->ledger_state, DEAD);
+    assert_int_equal(job->expected_state, DEAD);
     set_expected_state(job->id, action == JOBQ_UPDATE_DEAD_RETRY ? STORED : FINISHED);
     workload.retried += action == JOBQ_UPDATE_DEAD_RETRY;
 }
@@ -296,7 +296,7 @@ static void finish_queue(const char *queue)
             jobq_settlement s = settlement(r, JOBQ_OP_DONE);
             const known_job *job = find_known_job(r->id);
 
-            if (job && job->ledger_state == FINISHED)
+            if (job && job->expected_state == FINISHED)
                 fail_msg("%s was delivered after it had finished", job->id);
             assert_int_equal(settle_with("last", &s), 0);
             if (job)

@@ -1,6 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests shared by standalone Redis and Redis Cluster.
+ * Redis driver tests that run on both a single server and a Cluster.
+ *
+ * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones.
+ * To rescue a job is to make it ready again after its lease has expired. A successor is a job that
+ * waits for a running job to release its unique key. A guard is a Lua condition for a push, and a
+ * fenced statement is Lua code that executes only while the worker owns its job. The audit checks
+ * that each job is in exactly one state. `store` is the store under test, and `got` holds the jobs
+ * that were reserved last.
  */
 #include "contract/redis_common.h"
 
@@ -69,6 +76,8 @@ static void set_capacity(int64_t value)
 
 /* ---- capacity -------------------------------------------------------------------------------- */
 
+/* Builds an id like those that the library generates: a UUIDv7 that contains the hash of queue
+ * "q". */
 static void make_job_id(char *id, size_t size, int child_index, int n)
 {
     const int64_t now = jobq__clock_wall_ms();
@@ -110,10 +119,10 @@ static int64_t push_until_full(int child_index)
     int rejected = 0;
 
     for (int round = 0; rejected < 20 && round < 20000; round++) {
-        const int64_t now = push_some(child_index, round);
+        const int64_t accepted = push_some(child_index, round);
 
-        rejected = now ? 0 : rejected + 1;
-        stored += now;
+        rejected = accepted ? 0 : rejected + 1;
+        stored += accepted;
     }
     return rejected == 20 ? stored : -1;
 }
@@ -146,18 +155,18 @@ void test_b4_set_capacity_during_pushes(void **state)
         producers[i] = run_in_child(push_until_full, i);
     wait_until(count_all_jobs("q") > 500, 60);
     set_capacity(20); /* far below the backlog: rejects pushes but evicts nothing */
-    const int64_t now = count_all_jobs("q");
+    const int64_t backlog = count_all_jobs("q");
     for (int i = 0; i < PRODUCERS; i++)
         stored += result_of(producers[i]);
-    assert_true(now > 500);
-    assert_int_equal(count_all_jobs("q"), now);
-    assert_int_equal(stored, now);
+    assert_true(backlog > 500);
+    assert_int_equal(count_all_jobs("q"), backlog);
+    assert_int_equal(stored, backlog);
     set_capacity(0);
     assert_true(push_some(PRODUCERS, 0) == CHUNK);
-    set_capacity(now + CHUNK + 2);
+    set_capacity(backlog + CHUNK + 2);
     assert_true(push_some(PRODUCERS + 1, 1) == 1);
     assert_true(push_some(PRODUCERS + 1, 0) == 1);
-    assert_int_equal(count_all_jobs("q"), now + CHUNK + 2);
+    assert_int_equal(count_all_jobs("q"), backlog + CHUNK + 2);
 }
 
 static int64_t wait_for_job(int child_index)
@@ -801,12 +810,13 @@ void test_n5_audit_under_load(void **state)
 
 enum { KEYS = 6, KEY_PRODUCERS = 3, KEY_WORKERS = 3, STRESS_MS = 3000, KEY_LEASE_MS = 400 };
 
-/* The latest job pushed and the latest job run for each key, shared between processes. */
+/* For each unique key, the sequence numbers of the latest job pushed and the latest job run. This
+ * is in shared memory. */
 typedef struct {
     int pushed[KEYS], run[KEYS];
-} key_ledger;
+} latest_jobs;
 
-static key_ledger *ledger;
+static latest_jobs *latest;
 
 static int64_t push_keys(int child_index)
 {
@@ -831,7 +841,7 @@ static int64_t push_keys(int child_index)
         if (jobq__store_push(store, &item, 1) < 0 ||
             (item.result != 0 && item.result != ITEM_REPLACED))
             _exit(6);
-        ledger->pushed[key] = n + 1;
+        latest->pushed[key] = n + 1;
         poll(NULL, 0, n % 4);
     }
     return n;
@@ -847,8 +857,8 @@ static void run_some(const char *worker)
         snprintf(text, sizeof(text), "%.*s", (int)r->body.n, (const char *)r->body.p);
         if (sscanf(text, "%d %d", &key, &n) != 2)
             _exit(5);
-        if (ledger->run[key] < n)
-            ledger->run[key] = n;
+        if (latest->run[key] < n)
+            latest->run[key] = n;
         settle_op(worker, r, n % 5 ? JOBQ_OP_DONE : JOBQ_OP_RETRY);
     }
 }
@@ -885,8 +895,8 @@ static void drain(void)
 
             snprintf(text, sizeof(text), "%.*s", (int)r->body.n, (const char *)r->body.p);
             assert_int_equal(sscanf(text, "%d %d", &key, &n), 2);
-            if (ledger->run[key] < n)
-                ledger->run[key] = n;
+            if (latest->run[key] < n)
+                latest->run[key] = n;
             assert_int_equal(settle_op("last", r, JOBQ_OP_DONE), 0);
         }
         poll(NULL, 0, 20);
@@ -905,8 +915,8 @@ void test_b6_unique_keys_with_worker_kills(void **state)
     int64_t seen;
 
     (void)state;
-    ledger = mmap(NULL, sizeof(*ledger), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    assert_true(ledger != MAP_FAILED);
+    latest = mmap(NULL, sizeof(*latest), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    assert_true(latest != MAP_FAILED);
     push_job("first", "other");
     for (int i = 0; i < KEY_PRODUCERS; i++)
         producers[i] = run_in_child(push_keys, i);
@@ -934,14 +944,14 @@ void test_b6_unique_keys_with_worker_kills(void **state)
         char text[8];
         jobq_push item = job_item("free", "q");
 
-        assert_true(ledger->pushed[i] > 0);
-        assert_int_equal(ledger->run[i], ledger->pushed[i]);
+        assert_true(latest->pushed[i] > 0);
+        assert_int_equal(latest->run[i], latest->pushed[i]);
         snprintf(text, sizeof(text), "key %d", i);
         item.unique = TEXT(text);
         assert_int_equal(push_item(&item), 0);
         assert_int_equal(settle_op("last", reserve_one("last", "q", "free"), JOBQ_OP_DONE), 0);
     }
-    munmap(ledger, sizeof(*ledger));
+    munmap(latest, sizeof(*latest));
 }
 
 /* ---- many queues ----------------------------------------------------------------------------- */
@@ -983,6 +993,7 @@ void test_every_id_is_found(void **state)
     assert_int_equal(c.result, 0);
 }
 
+/* Maintenance deletes an empty queue once ten minutes have passed since it was created. */
 void test_unused_queues_are_deleted(void **state)
 {
     char id[40];

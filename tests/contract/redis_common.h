@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Tests shared by standalone Redis and Redis Cluster: capacity, successors, user scripts and more.
+ * Declares the tests in redis_common.c, which run on both a single Redis server and a Cluster. A
+ * successor is a job that waits for a running job to release its unique key.
  */
 #ifndef JOBQ_TESTS_REDIS_COMMON_H
 #define JOBQ_TESTS_REDIS_COMMON_H

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the driver contract suite on the memory driver.
+ * Runs the tests that every driver must pass (contract.c) on the in-memory driver.
  */
 #include "contract/contract.h"
 

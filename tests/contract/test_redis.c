@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the driver contract suite on Redis, plus Redis-specific tests.
+ * Runs the tests that every driver must pass (contract.c) on Redis, plus Redis-specific tests.
+ *
+ * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones.
+ * To rescue a job is to make it ready again after its lease has expired. A successor is a job that
+ * waits for a running job to release its unique key. "Master" means the primary Redis server.
+ * `store` is the store under test, and `got` holds the jobs that were reserved last.
  */
 #include "contract/guarantees.h"
 #include "contract/random_workload.h"
@@ -913,7 +918,7 @@ static long long used_memory(void)
     return memory_of(redis);
 }
 
-/* At most 250 bytes beyond a body of 120, including the index entry. */
+/* A waiting job uses at most 250 bytes in addition to its body, including its index entry. */
 static void test_memory_of_a_waiting_job(void **state)
 {
     enum { JOBS = 100000, CHUNK = 500 };
@@ -995,7 +1000,7 @@ static void test_k3_maxmemory_with_keys_and_results(void **state)
     redis_cli("config set maxmemory 0");
 }
 
-/* case B054: maintenance requeues a successor whose unique key was deleted. */
+/* case B054: maintenance makes a successor ready if its unique key was deleted. */
 static void test_b6_lost_key(void **state)
 {
     (void)state;
@@ -1018,6 +1023,7 @@ static void test_n5_orphaned_successor(void **state)
     assert_int_equal(push_replacing("successor"), ITEM_REPLACED);
     assert_string_equal(audit_orphans("q"), "");
     redis_cli("del '{%s:q}:successor'", prefix);
+    /* The audit finds the job in no valid state (mask 0). */
     assert_string_equal(audit_orphans("q"), "successor/0 ");
 }
 
@@ -1166,6 +1172,7 @@ static void test_commands_per_plain_job(void **state)
     assert_int_equal(calls_of("hget"), 0);
 }
 
+/* The driver refuses to use keys that have another schema version. */
 static void test_other_schemas_are_rejected(void **state)
 {
     static const char *const rows[][2] = {{"layout-1", "pre-release"},
@@ -1231,7 +1238,9 @@ static void test_n5_diagnose_server_settings(void **state)
 
 /* ---- the audit ------------------------------------------------------------------------------- */
 
-/* Runs a full audit and returns "id states" for each inconsistent job. */
+/* Runs a full audit, which checks that each job is in exactly one state. Returns "id states" for
+ * each job that is not, where `states` is a hexadecimal bit mask: 1 ready, 2 delayed, 4 reserved, 8
+ * done, 10 dead. "ownerless" means that its worker has no record. */
 static const char *audit_queue(const char *queue)
 {
     static char message[400], cursor[100];
@@ -1275,6 +1284,8 @@ static void create_audit_fixture(void)
 static void test_n5_audit_finds_inconsistencies(void **state)
 {
     static const struct {
+        /* The script corrupts the queue; in it, `c` is redis.call and `q` the start of the queue's
+         * key names. `orphans` is the expected result of audit_queue(). */
         const char *script, *orphans;
     } rows[] = {
         {"return 1", ""},

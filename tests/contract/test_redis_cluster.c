@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the driver contract suite on a Redis Cluster with three masters, plus cluster-specific
- * tests.
+ * Runs the tests that every driver must pass (contract.c) on a Redis Cluster with three master
+ * nodes, plus Cluster-specific tests. A slot is a Cluster hash slot.
+ *
+ * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones.
+ * `store` is the store under test, and `got` holds the jobs that were reserved last.
  */
 #include "contract/redis_common.h"
 
@@ -16,7 +19,7 @@
 #include "harness/cluster.h"
 #include "harness/stores.h"
 
-enum { NEVER_MS = 1000000000 };
+enum { NEVER_MS = 1000000000 }; /* a node timeout that no clock shift reaches */
 
 static cluster redis;
 static bool started;
@@ -48,7 +51,7 @@ static void test_slots(void **state)
 {
     static const struct {
         const char *key;
-        int slot;
+        int slot; /* -1: only compared with the server's answer */
     } rows[] = {{"123456789", 0x31c3 % RDS_SLOTS}, {"{a}b", 15495}, {"a", 15495}, {"{}a", -1}};
     static const char command[] = "*4\r\n$7\r\nEVALSHA\r\n$3\r\nabc\r\n$1\r\n1\r\n$5\r\n{p:q}\r\n";
     jobq_slice key = jobq__redis_key_of(command, sizeof(command) - 1);
@@ -177,7 +180,7 @@ static void test_c1_queue_order_across_nodes(void **state)
     assert_true(x.exhausted);
 }
 
-/* rule C7, C9: a wait across nodes ends on a push to any of its queues, or on a control command. */
+/* rule C7, C9: a wait across nodes ends on a push to any of its queues, or on a restart request. */
 static void test_c9_wait_across_nodes(void **state)
 {
     const char *names[3];
@@ -320,7 +323,8 @@ static void test_k2_moving_slot(void **state)
     }
     expect_clean_exit(producer);
     expect_clean_exit(worker);
-    assert_int_equal(count_jobs("q").ready + count_jobs("q").reserved, 0); /* stale slot map */
+    /* This also works although this process has not seen the migrations. */
+    assert_int_equal(count_jobs("q").ready + count_jobs("q").reserved, 0);
 }
 
 /* A worker that waits during a slot migration must be woken by a push to the new node. */
@@ -481,8 +485,8 @@ static void test_p2_tls(void **state)
 
 /* ---- user scripts ---------------------------------------------------------------------------- */
 
-/* rules B7, O1: user scripts may only access keys in the queue's slot, even if other keys are on
- * the same node. */
+/* rules B7, O1: the application's Lua code (push conditions and statements of a running job) may
+ * only access keys in the queue's slot, even if other keys are on the same node. */
 static void test_b7_scripts_are_limited_to_the_slot(void **state)
 {
     static const char *const names[] = {"other", "another", "x", "y", "z"};
@@ -537,6 +541,7 @@ static void test_n5_diagnose_server_settings(void **state)
     assert_int_equal(bad, 1);
 }
 
+/* A worker continues if the lost node has neither its queue nor the store-wide keys. */
 static void test_k2_unrelated_master_is_not_needed(void **state)
 {
     static cluster own;
