@@ -157,8 +157,8 @@ bool pool_kill(pid_t pid);
 size_t pool_children(pool *p, pid_t *out, size_t max);
 /* Returns the pid in the first ledger line with this prefix, or 0. */
 pid_t pool_ledger_pid(const pool *p, const char *prefix);
-int pool_ledger_pid_count(const pool *p,
-                          const char *prefix); /* counts distinct pids in such lines */
-bool pool_all_exited(const pool *p);           /* every process ever seen has ended */
+/* Counts the distinct pids in ledger lines with this prefix. */
+int pool_ledger_pid_count(const pool *p, const char *prefix);
+bool pool_all_exited(const pool *p); /* true if every process in `known` has exited */
 
 #endif

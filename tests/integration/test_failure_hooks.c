@@ -26,12 +26,12 @@ static int count_hook_runs(const pool *p, const char *reason, const char *id)
     return pool_ledger_count(p, prefix);
 }
 
-static int64_t worker_counter(const jobq_worker *worker, const char *wanted)
+static int64_t worker_counter(const jobq_worker *worker, const char *counter_name)
 {
     const char *name;
 
     for (size_t i = 0; jobq_worker_counter(worker, i, &name), name; i++)
-        if (strcmp(name, wanted) == 0)
+        if (strcmp(name, counter_name) == 0)
             return jobq_worker_counter(worker, i, NULL);
     return -1;
 }

@@ -158,12 +158,12 @@ static void test_completed_job_is_deleted(void **state)
     assert_string_equal(jobq_worker_stop_reason(f->worker), "the queues are empty");
 }
 
-static int64_t worker_counter(const fixture *f, const char *wanted)
+static int64_t worker_counter(const fixture *f, const char *counter_name)
 {
     const char *name = "";
     int64_t n = 0;
 
-    for (size_t i = 0; name && strcmp(name, wanted) != 0; i++)
+    for (size_t i = 0; name && strcmp(name, counter_name) != 0; i++)
         n = jobq_worker_counter(f->worker, i, &name);
     return n;
 }

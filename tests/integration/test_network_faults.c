@@ -142,7 +142,7 @@ typedef struct {
 /* Each evenly spaced point is cut in both directions, with a full close and with a half close. */
 enum { CUT_POINTS = 7, CUTS = 2 * CUT_POINTS * 2 };
 
-/* Returns the k-th cut for an operation that transfers bytes[] bytes in each direction. */
+/* Returns the k-th cut for an operation that transfers this many bytes in each direction. */
 static cut nth_cut(int k, const int64_t bytes[2])
 {
     const proxy_direction direction = k % 2 ? TO_CLIENT : TO_SERVER;

@@ -486,14 +486,14 @@ static void test_b149_jobs_run_with_full_pipe(void **state)
 static const char *json_field(const char *line, const char *key)
 {
     static char value[256];
-    char wanted[40];
+    char pattern[40];
     const char *at;
 
-    snprintf(wanted, sizeof(wanted), "\"%s\":", key);
-    at = strstr(line, wanted);
+    snprintf(pattern, sizeof(pattern), "\"%s\":", key);
+    at = strstr(line, pattern);
     if (!at)
         return NULL;
-    at += strlen(wanted);
+    at += strlen(pattern);
     snprintf(value, sizeof(value), "%.*s", (int)strcspn(at, ",}"), at);
     return value;
 }

@@ -59,11 +59,11 @@ static const char *insert_statement(void)
 {
     switch (store_under_test()) {
     case STORE_REDIS:
-        return "return redis.call('RPUSH', KEYS[1] .. 'effects', ARGV[1])";
+        return "return redis.call('RPUSH', KEYS[1] .. 'job_writes', ARGV[1])";
     case STORE_POSTGRES:
-        return "INSERT INTO effects(job) VALUES($1::text)";
+        return "INSERT INTO job_writes(job) VALUES($1::text)";
     default:
-        return "INSERT INTO effects(job) VALUES(?)";
+        return "INSERT INTO job_writes(job) VALUES(?)";
     }
 }
 
@@ -358,12 +358,12 @@ static void test_n7_result_survives_child_crash(void **state)
 
 /* ---- fenced statements (rule O1) ------------------------------------------------------------- */
 
-/* Counts the rows of the effects table. Using a fenced statement on a temporary job works on every
- * store. */
+/* Counts the rows that the handlers inserted. It uses a fenced statement on a temporary job,
+ * because that works on every store. */
 static int64_t count_rows(pool *p)
 {
-    static const char sql[] = "SELECT count(*) FROM effects",
-                      lua[] = "return redis.call('LLEN', KEYS[1] .. 'effects')";
+    static const char sql[] = "SELECT count(*) FROM job_writes",
+                      lua[] = "return redis.call('LLEN', KEYS[1] .. 'job_writes')";
     const char *text = store_under_test() == STORE_REDIS ? lua : sql;
     const jobq_statement s = {.text = {text, strlen(text)}};
     const char *queues[] = {"default"};
@@ -378,7 +378,7 @@ static int64_t count_rows(pool *p)
     return value.type == JOBQ_PARAM_INT ? value.integer : atoll(value.bytes.p);
 }
 
-static void create_effects_table(const pool *p)
+static void create_job_writes_table(const pool *p)
 {
     app_db *db;
 
@@ -386,8 +386,8 @@ static void create_effects_table(const pool *p)
         return;
     db = app_db_open(p->dsn);
     if (store_under_test() == STORE_POSTGRES)
-        app_db_execute(db, "DROP TABLE IF EXISTS effects");
-    app_db_execute(db, "CREATE TABLE effects(job varchar(128))");
+        app_db_execute(db, "DROP TABLE IF EXISTS job_writes");
+    app_db_execute(db, "CREATE TABLE job_writes(job varchar(128))");
     app_db_close(db);
 }
 
@@ -407,7 +407,7 @@ static void test_o1_lost_lease_rejects_fenced_statement(void **state)
     pid_t children[8], dispatcher;
     size_t n;
 
-    create_effects_table(p);
+    create_job_writes_table(p);
     pool_open_at(&other, p->dsn, NULL);
     assert_int_equal(client_push(p, "fenced_insert", 0, "backoff=0", NULL), 0);
     start_worker(p, "processes=1 lease=1");
@@ -435,7 +435,7 @@ static void test_d7_fenced_statement_after_closing_descriptors(void **state)
 {
     pool *p = *state;
 
-    create_effects_table(p);
+    create_job_writes_table(p);
     pool_open_gate(p);
     assert_int_equal(client_push(p, "fenced_insert", 1, "tries=1", NULL), 0);
     start_worker(p, "processes=1");
@@ -454,7 +454,7 @@ enum { TX_JOBS = 60 };
 static int64_t count_distinct(const pool *p)
 {
     app_db *db = app_db_open(p->dsn);
-    const int64_t n = app_db_query_int(db, "SELECT count(DISTINCT job) FROM effects");
+    const int64_t n = app_db_query_int(db, "SELECT count(DISTINCT job) FROM job_writes");
 
     app_db_close(db);
     return n;
@@ -480,7 +480,7 @@ static void test_o1_completion_is_atomic_under_kills(void **state)
     pool *p = *state;
     const int rolled_back = TX_JOBS / SCENARIOS;
 
-    create_effects_table(p);
+    create_job_writes_table(p);
     start_worker(p, "processes=3 max_crashes=0");
     for (int i = 0; i < TX_JOBS; i++)
         assert_int_equal(client_push(p, "complete_in_tx", i, "backoff=0 tries=0", NULL), 0);
@@ -505,7 +505,7 @@ static void test_g8_inline_results_and_fenced_statements(void **state)
     jobq_info *info;
     size_t n = 0;
 
-    create_effects_table(p);
+    create_job_writes_table(p);
     pool_open_gate(p);
     assert_int_equal(client_push(p, "report_progress", 300000, "id=inline track=true", NULL), 0);
     assert_int_equal(client_push(p, "fenced_insert", 0, NULL, NULL), 0);
@@ -529,7 +529,7 @@ static void test_o1_work_after_commit_keeps_lease(void **state)
 {
     pool *p = *state;
 
-    create_effects_table(p);
+    create_job_writes_table(p);
     assert_int_equal(client_push(p, "complete_in_tx", CONTINUES_AFTER_COMMIT, NULL, NULL), 0);
     start_worker(p, "processes=1 lease=0.6");
     wait_until(pool_ledger_count(p, "done complete_in_tx") == 1, 30);
@@ -587,7 +587,7 @@ static void test_n7_concurrent_results(void **state)
     pool *p = *state;
     char id[32];
 
-    create_effects_table(p);
+    create_job_writes_table(p);
     for (int i = 0; i < CONCURRENT_JOBS; i++) {
         snprintf(id, sizeof(id), "id=concurrent-%d track=true", i);
         assert_int_equal(client_push(p, "concurrent", i, id, NULL), 0);
