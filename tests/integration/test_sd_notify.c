@@ -183,11 +183,13 @@ static void test_g5_ignores_unusable_settings(void **state)
     setenv("WATCHDOG_USEC", "20000", 1);
     setenv("WATCHDOG_PID", "1", 1);
     pool_push(&f->pool, "sleep", 300, NULL);
-    assert_int_equal(pool_run(&f->pool, "processes=1 stop_when_empty=1"), 0);
-    f->pool.pid = 0;
+    pool_start(&f->pool, "processes=1 stop_when_empty=1");
+    f->main_pid = f->pool.pid;
+    assert_int_equal(pool_wait(&f->pool, 60), 0);
+    assert_int_equal(count_received(f, "READY=1|"), 1);
+    assert_int_equal(count_received(f, "WATCHDOG"), 0);
     close(f->fd);
     f->fd = -1;
-    assert_null(strstr(f->received, "WATCHDOG"));
     pool_push(&f->pool, "noop", 0, NULL);
     assert_int_equal(pool_run(&f->pool, "processes=1 stop_when_empty=1"), 0);
     setenv("NOTIFY_SOCKET", "relative", 1);
