@@ -168,7 +168,7 @@ static int do_complete_in_tx(jobq_job *job, int arg)
     return ok && scenario != FAILS_AFTER_COMMIT ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED;
 }
 
-static int do_not_retryable(jobq_job *job, int arg)
+static int do_fail_permanently(jobq_job *job, int arg)
 {
     (void)arg;
     jobq_job_progress(job, 50, "in progress", 11);
@@ -176,7 +176,7 @@ static int do_not_retryable(jobq_job *job, int arg)
     return JOBQ_OUTCOME_NOT_RETRYABLE;
 }
 
-static int do_noop(jobq_job *job, int arg)
+static int do_succeed(jobq_job *job, int arg)
 {
     (void)job;
     (void)arg;
@@ -187,9 +187,9 @@ static const struct {
     const char *name;
     int (*run)(jobq_job *job, int arg);
 } handlers[] = {
-    {"report_progress", do_report_progress}, {"result_error", do_result_error},
-    {"fenced_insert", do_fenced_insert},     {"complete_in_tx", do_complete_in_tx},
-    {"not_retryable", do_not_retryable},     {"noop", do_noop},
+    {"report_progress", do_report_progress},   {"result_error", do_result_error},
+    {"fenced_insert", do_fenced_insert},       {"complete_in_tx", do_complete_in_tx},
+    {"fail_permanently", do_fail_permanently}, {"succeed", do_succeed},
 };
 enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 
@@ -309,10 +309,10 @@ static void test_n7_wait_without_result(void **state)
     jobq_info *info;
     char id[129];
 
-    assert_int_equal(client_push(p, "not_retryable", 0, "id=dead track=true", NULL), 0);
+    assert_int_equal(client_push(p, "fail_permanently", 0, "id=dead track=true", NULL), 0);
     assert_int_equal(client_push(p, "result_error", 0, "id=unencodable track=true", NULL), 0);
-    assert_int_equal(client_push(p, "noop", 0, NULL, id), 0);
-    assert_int_equal(client_push(p, "noop", 0, "id=delayed delay=60", NULL), 0);
+    assert_int_equal(client_push(p, "succeed", 0, NULL, id), 0);
+    assert_int_equal(client_push(p, "succeed", 0, "id=delayed delay=60", NULL), 0);
     start_worker(p, "processes=1");
     assert_code(jobq_queue_wait(p->queue, "dead", 4, 30000, &info), JOBQ_EDEAD);
     jobq_info_free(info);
@@ -624,10 +624,10 @@ static void push_until_confirmed(pool *p, int number)
     for (int i = number; i < PUSHES; i += 2) {
         snprintf(expected, sizeof(expected), "push-%d", i);
         snprintf(options, sizeof(options), "id=%s idempotent=true", expected);
-        for (int tries = 0; client_push(p, "noop", i, options, id) < 0; tries++)
+        for (int tries = 0; client_push(p, "succeed", i, options, id) < 0; tries++)
             assert_true(tries < 500);
         assert_string_equal(id, expected);
-        if (client_push(p, "noop", i, options, id) == 0)
+        if (client_push(p, "succeed", i, options, id) == 0)
             pool_ledger_write(p, "stored twice");
         usleep(5000);
     }
@@ -649,7 +649,7 @@ static void test_b5_repeated_push_runs_once(void **state)
     clients_start(&clients, &proxied, 2, push_until_confirmed);
     for (int i = 0; relay && i < CUTS; i++) {
         proxy_cut(relay, i % 3 ? TO_CLIENT : TO_SERVER, (int64_t)(rand_r(&seed) % 900));
-        wait_until(proxy_cuts(relay) > i || pool_ledger_count(p, "done noop") >= PUSHES - 4, 60);
+        wait_until(proxy_cuts(relay) > i || pool_ledger_count(p, "done succeed") >= PUSHES - 4, 60);
     }
     clients_wait(&clients, 60);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
@@ -658,8 +658,8 @@ static void test_b5_repeated_push_runs_once(void **state)
     pool_close(&proxied);
     if (relay)
         proxy_stop(relay);
-    assert_int_equal(pool_ledger_count(p, "begin noop"), PUSHES);
-    assert_int_equal(count_ledger_job_ids(p, "begin noop"), PUSHES);
+    assert_int_equal(pool_ledger_count(p, "begin succeed"), PUSHES);
+    assert_int_equal(count_ledger_job_ids(p, "begin succeed"), PUSHES);
 }
 
 int main(void)
