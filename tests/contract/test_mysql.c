@@ -2,6 +2,17 @@
  *
  * Runs the driver contract suite on MariaDB or MySQL, plus server-specific tests: collations,
  * session settings, locks, deadlocks, killed connections, packet limits and privileges.
+ *
+ * Terms: an exchange is one store call that settles (acknowledges) a worker's finished jobs and
+ * reserves new ones. A rescued job is one that became ready again because its worker's lease
+ * expired. A successor is a job that waits for a reserved job to release its unique key. A guard is
+ * a query that must be true for a push to proceed, and a fenced statement runs only while the
+ * worker owns its job.
+ *
+ * From contract.h: `store` is the test's store, and `got` holds the jobs of the last reservation.
+ * push_item() returns 0 (stored), 1 (unique key in use), 2 (replaced) or an error. audit_orphans()
+ * returns "ID/STATES " for each inconsistent job, where STATES is a bit mask, followed by "!" if
+ * the job's worker has no record.
  */
 #include "contract/contract.h"
 #include "contract/guarantees.h"
@@ -159,6 +170,7 @@ static const char *fresh_dsn(void)
     return dsn;
 }
 
+/* Moves the server's clock forward. */
 static void shift(int64_t ms)
 {
     server_shift(mariadb, ms);
@@ -1283,7 +1295,8 @@ static int64_t count_statements(MYSQL *client)
 /* On MariaDB, reserving and settling a job take one statement each, even with a unique key. */
 static void test_statements_per_job(void **state)
 {
-    /* MySQL has no compound statements outside stored programs. */
+    /* The counts for reserving and for settling. MySQL needs more, because it has no compound
+     * statements outside stored programs. */
     const int expected[2] = {is_mariadb() ? 1 : 5, is_mariadb() ? 1 : 4};
     MYSQL *client = connect_client(database);
 
@@ -1349,8 +1362,8 @@ static void delete_worker_during_exchange(int ready_fd)
     _exit(0);
 }
 
-/* If the worker record is deleted during a stalled exchange, new reservations must belong to a new
- * record so that they can be rescued later. */
+/* If the worker record is deleted while an exchange is blocked, new reservations must belong to a
+ * new record so that they can be rescued later. */
 static void test_worker_record_deleted_during_exchange(void **state)
 {
     const jobq_slice queue = TEXT("q");
@@ -1705,6 +1718,7 @@ static int push_replacing(const char *id, const char *body)
     return push_item(&item);
 }
 
+/* Each end_* function ends a reserved job's ownership of its unique key in a different way. */
 static void end_done(jobq_record *r)
 {
     assert_int_equal(settle_op("w", r, JOBQ_OP_DONE), 0);
@@ -1811,7 +1825,7 @@ static void test_b6_successor_always_inherits_key(void **state)
     assert_string_equal(audit_orphans("q"), "");
 }
 
-/* Runs in a child process. */
+/* Child process that replaces the same job 120 times. */
 static void debounce(int process)
 {
     char id[32], body[32];
@@ -1871,7 +1885,7 @@ static void test_b6_debounce_race(void **state)
     assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_job WHERE state_or_worker<>4"), 0);
 }
 
-/* Runs in a child process until killed. */
+/* Child process that replaces the same job until it is killed. */
 static void replace_continuously(int process)
 {
     char id[32];
@@ -2128,7 +2142,7 @@ static void test_b7_values_in_a_comma_locale(void **state)
     setlocale(LC_ALL, "C");
 }
 
-/* Runs in a child process. */
+/* Child process that pushes until the guard has rejected two jobs. */
 static void push_until_guard_rejects(int process)
 {
     char id[32];
@@ -2359,6 +2373,7 @@ static void push_in_a_transaction(const char *isolation)
     assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
 }
 
+/* Checks whether the push statement starts with SELECT (the function) or CALL (the procedure). */
 static void assert_push_verb(const char *verb)
 {
     jobq_push item = job_item("unused", "q");
@@ -3002,7 +3017,7 @@ static void test_corrupt_counters_do_not_block_the_queue(void **state)
     assert_int_equal(reserve_jobs("v", "q", 2), 2);
 }
 
-/* ---- an aged store --------------------------------------------------------------------------- */
+/* ---- a store with many old jobs -------------------------------------------------------------- */
 
 enum { OLD_QUEUES = 20, MAX_ROWS_READ = 400 };
 
@@ -3031,6 +3046,7 @@ static int64_t rows_read(void)
     return global_status("Handler_read%") + global_status("Handler_icp_attempts");
 }
 
+/* Reading the counters reads rows too, so that overhead (second - first) is subtracted. */
 #define assert_reads_few_rows(operation)                                                   \
     do {                                                                                   \
         const int64_t first = rows_read(), second = rows_read();                           \

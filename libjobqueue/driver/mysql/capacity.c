@@ -1,11 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue capacities, enforced without locks between pushes. Each push adds a row to
- * jobqueue_size_delta. jobqueue_capacity.remaining minus the sum of those rows is a lower bound on
- * the free capacity, because jobs that leave the queue are not credited. The queue is counted only
- * when that bound is exhausted, and the deltas are then compacted into a new `remaining`.
- * Compaction reads the count and the deltas from one snapshot, so an uncommitted push is in
- * neither.
+ * Enforces queue capacities (the maximum number of jobs) without locks between pushes. Each push
+ * adds a size delta, a row in jobqueue_size_delta with the number of jobs added.
+ * jobqueue_capacity.remaining minus the sum of the deltas is a lower bound on the free capacity,
+ * because it ignores jobs that have left the queue. The queue is counted only when that bound is
+ * too small for a push. Compaction then deletes the deltas and stores a new `remaining`. It reads
+ * the count and the deltas from one snapshot, so an uncommitted push is in neither.
  *
  * Each connection caches which queues have a capacity. The INSERT in push.c validates that cache
  * against a version number.
@@ -15,6 +15,7 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/capacity.sql.inc"
 
+/* After a push had to count the queue, compaction pays off only if this many more jobs fit. */
 enum { MIN_COMPACTION_GAIN = 16 };
 
 /* ---- the cache of limited queues ------------------------------------------------------------- */
@@ -52,6 +53,7 @@ int jobq__mysql_load_capacities(mysql_store *store)
         mysql_queue queue = {0};
 
         queue.length = jobq__mysql_read_string(rows, QUEUE, queue.name, sizeof(queue.name));
+        /* The row with the empty name holds the version in its capacity column. */
         if (queue.length == 0)
             store->capacity_cache.version = rows->integer(rows, CAPACITY);
         else

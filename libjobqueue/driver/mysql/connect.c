@@ -35,6 +35,7 @@ void jobq__mysql_disconnect(mysql_store *store)
     store->server_start_ms = 0;
 }
 
+/* A third of read_timeout, so that there is time to retry after a lock wait has timed out. */
 int jobq__mysql_lock_timeout_s(const mysql_store *store)
 {
     const int64_t seconds = store->config->read_timeout_ms / 3000;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Pausing queues, restarting workers, cancelling jobs and clearing queues. Changes that concern
- * workers increment the control version, which each worker compares with the last one it saw. To
- * avoid deadlocks, a transaction always locks that row last.
+ * workers increment a counter, the control version, which each worker compares with the last one it
+ * saw. To avoid deadlocks, a transaction always locks the counter's row last.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
@@ -41,7 +41,8 @@ int jobq__mysql_control(void *handle, jobq_control *control)
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
-/* The columns of unfinished_job_lock. The key is NULL unless the job has a successor. */
+/* The columns of SQL_UNFINISHED_JOB_LOCK. The unique key is NULL unless the job has a successor (a
+ * job that waits for that key). */
 enum { JOB_SEQ, JOB_STATE, JOB_HISTORY, JOB_QUEUE, JOB_KEY };
 
 static int cancel_waiting_job(mysql_store *store, const jobq_cancel_params *params,
@@ -78,6 +79,7 @@ static int cancel(mysql_store *store, void *context)
         return rc;
     if (job->integer(job, JOB_STATE) < SQL_FIRST_WORKER)
         return cancel_waiting_job(store, params, job);
+    /* The job is reserved, so only its worker can stop it. */
     params->result = JOBQ_EEXISTS;
     rc = jobq__mysql_run(store, SQL_RESERVED_JOB_REQUEST_CANCEL,
                          ARGS(int_arg(job->integer(job, JOB_SEQ)),

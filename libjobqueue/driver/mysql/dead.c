@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retries or deletes dead jobs.
+ * Retries or deletes dead jobs. The result for a job that cannot be retried is JOBQ_ELIMIT if its
+ * retention has ended, or JOBQ_EEXISTS if another job now owns its unique key.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settles a batch and reserves the next one in a single transaction. The fast path uses one
- * compound statement (fast_path.c), and the slow path uses separate statements (settle.c,
- * reserve.c).
+ * The exchange: one transaction that settles a worker's finished jobs (records their outcomes) and
+ * reserves its next jobs. The fast path uses one compound statement (fast_path.c), and the slow
+ * path uses separate statements (settle.c, reserve.c).
+ *
+ * A rescued job is one that became ready again because its worker's lease expired.
  */
 #include "driver/mysql/exchange.h"
 
@@ -15,7 +17,7 @@ typedef struct {
 typedef struct {
     jobq_exchange *x;
     batch_mark start; /* the end of x->out before this exchange */
-    bool one_by_one;
+    bool one_by_one;  /* settle each job separately, because a multi-row statement missed one */
 } exchange_call;
 
 static batch_mark mark_batch(const jobq_batch *out)
@@ -23,7 +25,7 @@ static batch_mark mark_batch(const jobq_batch *out)
     return out ? (batch_mark){out->last, out->count} : (batch_mark){NULL, 0};
 }
 
-/* Removes the jobs that a failed attempt added to the batch. */
+/* Removes the jobs that a failed transaction added to the batch. */
 static void truncate_batch(jobq_batch *out, batch_mark mark)
 {
     if (!out)
@@ -128,7 +130,8 @@ static int run_fast_path(mysql_store *store, exchange_call *call, mysql_status *
     return rc;
 }
 
-/* Determines whether nothing was reserved only because the ready jobs were locked. */
+/* Sets x->skipped_locked if jobs are ready, but none was reserved because other transactions had
+ * locked them. */
 static int check_skipped_locked(mysql_store *store, const exchange_call *call,
                                 const mysql_status *status)
 {

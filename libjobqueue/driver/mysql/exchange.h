@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parts of an exchange: settle.c and reserve.c form the slow path, and fast_path.c does the
- * work of both in one statement.
+ * The parts of an exchange, the transaction that settles a worker's finished jobs (records their
+ * outcomes) and reserves new ones. settle.c and reserve.c form the slow path, and fast_path.c does
+ * the work of both in one statement.
  */
 #ifndef JOBQ_DRIVER_MYSQL_EXCHANGE_H
 #define JOBQ_DRIVER_MYSQL_EXCHANGE_H
@@ -26,11 +27,12 @@ enum {
     JOB_COLUMN_COUNT
 };
 
-/* The jobs that one exchange has reserved so far. */
+/* The jobs that one exchange has reserved so far. A nonce is a random number that identifies one
+ * reservation of a job. Rescued jobs are those recovered from a worker whose lease expired. */
 typedef struct {
     jobq_exchange *x;
     mysql_status *status;
-    int64_t nonce_base; /* a delivery's nonce is this value plus the job's seq */
+    int64_t nonce_base; /* a job's nonce is this value plus its primary key (seq) */
     size_t count, bytes, rescued_count;
     bool more_ready; /* more jobs may be ready */
 } reservation;
@@ -42,8 +44,8 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
 /* Must be called in a transaction. */
 int jobq__mysql_reserve(mysql_store *store, jobq_exchange *x, mysql_status *status);
 
-/* Must be called in a transaction. SETTLE_MISMATCH means that a bulk statement missed a job. The
- * caller must then roll back and retry with `one_by_one` set. */
+/* Must be called in a transaction. SETTLE_MISMATCH means that a multi-row statement matched fewer
+ * jobs than expected. The caller must then roll back and retry with `one_by_one` set. */
 enum { SETTLE_MISMATCH = 1 };
 int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_status *status, bool one_by_one);
 

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The fast path for small exchanges on MariaDB. In one round trip, a compound statement reads the
- * status, deletes completed jobs, reserves ready jobs and commits. It declines other cases without
- * changing anything. An error leaves its transaction open for the caller to roll back.
+ * The fast path for small exchanges on MariaDB. An exchange is one store call that acknowledges a
+ * worker's finished jobs and reserves new ones. In one round trip, a compound statement (BEGIN ...
+ * END) reads the store's status, deletes completed jobs, reserves ready jobs and commits. It
+ * declines other cases without changing anything. An error leaves its transaction open for the
+ * caller to roll back.
  */
 #include "driver/mysql/exchange.h"
 
@@ -50,6 +52,7 @@ static int send_statement(mysql_store *store, const reservation *r, size_t max_j
 /* Reads the result set of one queue. */
 static int read_jobs(jobq__sql_rows *rows, reservation *r)
 {
+    /* Two extra columns: whether the job fits within x->want_bytes, and the index of its queue. */
     enum { FITS = JOB_COLUMN_COUNT, QUEUE_INDEX };
     jobq_slice queue = {NULL, 0};
     int rc = 0;
@@ -74,6 +77,7 @@ static int run_statement(mysql_store *store, reservation *r, size_t max_jobs)
     jobq__sql_rows *rows;
     int rc = send_statement(store, r, max_jobs, &rows), result;
 
+    /* Result sets of jobs come first. The last one has fewer columns and holds the status. */
     while (rc > 0 && jobq__mysql_column_count(rows) > JOB_COLUMN_COUNT) {
         rc = read_jobs(rows, r);
         rc = rc ? rc : jobq__mysql_next_result(store, rows);

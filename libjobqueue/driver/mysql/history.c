@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The format of jobqueue_job.history: up to JOBQ__HISTORY_MAX entries, oldest first, each prefixed
- * with its length as a 32-bit big-endian number.
+ * A job's history of attempts. jobqueue_job.history holds up to JOBQ__HISTORY_MAX entries, oldest
+ * first, each prefixed with its length as a 32-bit big-endian number.
  */
 #include "driver/mysql/mysql.h"
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Worker records and leases. A renewal is a single UPDATE unless the worker is new or its jobs have
- * been rescued.
+ * Worker records and their leases. A worker renews its lease with a heartbeat. If the lease
+ * expires, maintenance rescues the worker's jobs, that is, makes them ready again. A renewal is a
+ * single UPDATE unless the worker is new or its jobs have been rescued.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/lease.sql.inc"
@@ -22,7 +23,7 @@ static int write_worker(mysql_store *store, const char *sql, const jobq_renewal 
                                 bytes_arg(r->handlers), int_arg(r->processes)));
 }
 
-/* Runs in the transaction of an exchange. */
+/* Runs in the transaction that reserves jobs for the worker. */
 int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
                               mysql_status *status)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Maintenance in bounded steps: promotes delayed jobs, rescues the jobs of expired workers, and
- * deletes jobs whose retention has ended. Locked rows are left for the next call. If nothing is
- * due, nothing is written.
+ * Maintenance in bounded steps: makes due jobs ready (promotion), makes the jobs of workers whose
+ * lease has expired ready again (rescue), and deletes jobs whose retention has ended. Locked rows
+ * are left for the next call. If nothing is due, nothing is written.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
@@ -10,12 +10,13 @@
 #include "util/clock.h"
 
 enum { RETRY_DELAY_MS = 50 }; /* when all due rows are locked */
+/* An ownerless job is reserved by a worker whose record no longer exists. */
 enum { REPAIR_EVERY_US = 5000000, MAX_OWNERLESS_JOBS = 100 };
 
 /* One transaction that locks rows and applies one or two changes to them. */
 typedef struct {
     const char *lock, *changes[2];
-    bool changes_jobs; /* whether the rows count as handled jobs */
+    bool changes_jobs; /* whether the rows count towards jobq_maintenance.handled */
 } maintenance_step;
 
 static const maintenance_step promote_due = {SQL_DUE_JOBS_LOCK, {SQL_DUE_JOBS_PROMOTE}, true};
@@ -55,8 +56,8 @@ static int run_step(mysql_store *store, jobq_maintenance *m, const maintenance_s
 /* ---- expired workers ------------------------------------------------------------------------- */
 
 typedef struct {
-    int64_t key;
-    jobq_slice running;     /* an array of jobq_lease_token */
+    int64_t key;            /* jobqueue_worker.worker */
+    jobq_slice running;     /* a jobq_lease_token for each job that it had started */
     jobq_slice crash_entry; /* the history entry for its crashed jobs; absent = none */
 } expired_worker;
 
@@ -98,8 +99,9 @@ static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce
     return false;
 }
 
-/* A job in the worker's running list counts as a crash. Any other job counts as a stall, which uses
- * up no attempt, until stalls_per_crash stalls add up to a crash. Returns the number of jobs. */
+/* A job that the worker had reported as running counts as a crash. Any other job counts as a stall,
+ * which uses up no attempt. However, stalls_per_crash consecutive stalls count as one crash.
+ * Returns the number of jobs. */
 static int rescue_jobs(mysql_store *store, const jobq_maintenance *m, const expired_worker *worker)
 {
     enum { SEQ, NONCE, STALLS, HISTORY };
@@ -229,8 +231,9 @@ int jobq__mysql_maintain(void *handle, jobq_maintenance *m)
     rc = jobq__mysql_run_operation(store, MYSQL_NEEDS_SERVER_START, maintain, m);
     if (rc < 0 || jobq__clock_mono_us() - store->last_repair_us <= REPAIR_EVERY_US)
         return rc;
-    /* Orphaned jobs have no due time to trigger maintenance, so they are looked for periodically.
-     * Errors are ignored because the repair is repeated. */
+    /* Ownerless jobs, and jobs that wait for a unique key that nobody owns, have no due time to
+     * trigger maintenance. They are therefore looked for periodically. Errors are ignored because
+     * the repair is repeated. */
     jobq__mysql_repair_successors(store);
     if (m->allow_rescue)
         jobq__mysql_run_operation(store, 0, rescue_ownerless_jobs, m);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Per-minute metrics, stored as one row for each slot (driver/output.h) that is not zero.
+ * Per-minute metrics of each queue, stored as one row per nonzero value. A row's slot is the number
+ * of the counter or histogram bucket (driver/output.h).
  */
 #include <stdlib.h>
 
@@ -66,7 +67,8 @@ static int compare_records(const void *left, const void *right)
     return order ? order : (a->minute > b->minute) - (a->minute < b->minute);
 }
 
-/* Once per minute, deletes old metrics and compacts the queue size deltas. */
+/* Once per minute, deletes old metrics and compacts the rows that track the size of limited queues
+ * (capacity.c). */
 static void clean_up(mysql_store *store, int64_t minute)
 {
     if (minute <= store->last_cleanup_minute)

@@ -3,6 +3,11 @@
  * Internal interface of the driver for MariaDB and MySQL. A job is one row of jobqueue_job from its
  * push to its deletion. sql/schema.sql describes the tables, and the SQL_* macros are generated
  * from sql/queries/.
+ *
+ * Terms used below: an exchange is one store call that settles a worker's finished jobs (records
+ * their outcomes) and reserves new ones. A rescued job is one that became ready again because its
+ * worker's lease expired. A successor is a job that waits for a reserved job to release its unique
+ * key. The control version is a counter of pauses, restarts and cancel requests.
  */
 #ifndef JOBQ_DRIVER_MYSQL_H
 #define JOBQ_DRIVER_MYSQL_H
@@ -53,7 +58,7 @@ struct mysql_store {
         int64_t server_id, server_start_ms;
     } abandoned; /* a dropped connection whose statement may still be executing */
 
-    /* The current attempt of an operation. */
+    /* The current try of an operation (see jobq__mysql_run_operation). */
     int64_t deadline_us;
     jobq_batch scratch;  /* temporary memory, freed when the attempt ends */
     size_t matched_rows; /* by the last write */
@@ -68,7 +73,7 @@ struct mysql_store {
 
     /* Reserving and polling. */
     size_t reserved_count; /* by the last exchange */
-    bool contended;        /* it reserved nothing although jobs were ready or due */
+    bool contended;        /* the last exchange reserved nothing, but jobs were ready or due */
     mysql_scan_start scan_starts[MYSQL_SCAN_STARTS];
     size_t next_scan_start;
     int64_t poll_interval_ms; /* grows while idle */
@@ -173,16 +178,18 @@ int64_t jobq__mysql_max_job_bytes(int64_t max_packet);
 /* If the item's id is in use, sets its result to JOBQ_EEXISTS and returns 1. An expired job with
  * that id is deleted. */
 int jobq__mysql_check_duplicate_id(mysql_store *store, jobq_push *item);
-/* Inserts a failure-hook job in the current transaction. Does nothing if given NULL. */
+/* Inserts a failure-hook job, which runs the application's `failed` callback for a dead job, in the
+ * current transaction. Does nothing if given NULL. */
 int jobq__mysql_push_failure_hook(mysql_store *store, const jobq_push *hook);
-/* Evaluates a guard in the current transaction. Returns 1, 0 or an error. */
+/* Evaluates a guard (the application's query that must be true for a push to proceed) in the
+ * current transaction. Returns 1, 0 or an error. */
 int jobq__mysql_evaluate_guard(mysql_store *store, const jobq_statement *guard);
 
 /* Replaces the job that owns the item's unique key. Returns 1 if the item has its result, or 0 if
  * the key is free. `has_capacity` says whether the queue can take another job. */
 int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_capacity);
-/* Passes a unique key that the current transaction has released to its successor, if any. Lowers
- * *next_due to the successor's due time, unless it is NULL. */
+/* Passes a unique key that the current transaction has released to its successor, if any. Unless
+ * next_due is NULL, lowers *next_due to the successor's due time. */
 int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *next_due);
 /* Passes keys to successors whose owner is gone, for example after a manual DELETE. */
 void jobq__mysql_repair_successors(mysql_store *store);
@@ -192,7 +199,7 @@ typedef struct {
     jobq_slice queue;
     int64_t remaining;
     int64_t added;         /* jobs added by this push */
-    bool needs_compaction; /* the queue's size deltas should be compacted */
+    bool needs_compaction; /* the queue's size deltas (capacity.c) should be compacted */
 } mysql_quota;
 bool jobq__mysql_is_limited(const mysql_store *store, jobq_slice queue);
 int jobq__mysql_load_capacities(mysql_store *store);

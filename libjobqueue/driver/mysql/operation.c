@@ -38,6 +38,7 @@ void jobq__mysql_roll_back(mysql_store *store)
     if (!store->in_transaction)
         return;
     store->in_transaction = false;
+    /* Jobs that become ready again may lie before the saved scan positions (reserve.c). */
     memset(store->scan_starts, 0, sizeof(store->scan_starts));
     if (store->broken)
         return;
@@ -86,6 +87,7 @@ static bool back_off(const mysql_store *store, int retries)
     const int64_t sleep_us = (int64_t)(jobq__rng_unit() * 1000 * (retries < 6 ? 1 << retries : 64));
     int64_t needed_us = sleep_us;
 
+    /* The retry may have to wait for the same lock again: allow for that timeout plus 10%. */
     if (jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT))
         needed_us += jobq__mysql_lock_timeout_s(store) * INT64_C(1100000);
     if (jobq__clock_mono_us() + needed_us >= store->deadline_us)

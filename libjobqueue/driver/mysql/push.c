@@ -2,10 +2,12 @@
  *
  * Stores jobs with multi-row INSERTs. Unique indexes detect conflicts; the queries that distinguish
  * a duplicate id from a duplicate unique key run only after an INSERT has failed. A job is stored
- * individually if it has a guard, replaces another job, or goes to a nearly full queue.
+ * individually if it has a guard (the application's query that must be true for the push to
+ * proceed), replaces another job, or goes to a nearly full queue.
  *
- * The INSERT also validates the connection's cached capacities. If they are stale it fails, and the
- * push is retried after reloading them. Single pushes validate at most once per VALIDATE_EVERY_US.
+ * The INSERT also validates the connection's cache of queue capacities. If the cache is stale the
+ * INSERT fails, and the push is retried after reloading it. Single pushes validate at most once per
+ * VALIDATE_EVERY_US.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
@@ -258,8 +260,9 @@ static int push_with_checks(mysql_store *store, const push_batch *batch, jobq_pu
 
 /* ---- the batch ------------------------------------------------------------------------------- */
 
-/* Charges a new job or successor to its queue's capacity. */
-static void charge_quota(const push_batch *batch, const jobq_push *item)
+/* Counts the item against its queue's capacity if it added a job. A replacing push adds one only if
+ * the unique key's owner is reserved; key_owner is then the item's own id. */
+static void count_against_quota(const push_batch *batch, const jobq_push *item)
 {
     mysql_quota *quota = find_quota(batch, item->queue);
 
@@ -271,7 +274,7 @@ static void charge_quota(const push_batch *batch, const jobq_push *item)
     }
 }
 
-/* The rest of a batch is still stored. Only a single push fails, with the detailed message. */
+/* In a batch, only this item is rejected. A push of a single job fails with a detailed message. */
 static int reject_oversized(const mysql_store *store, const push_batch *batch, jobq_push *item)
 {
     const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet) - ROW_OVERHEAD_BYTES;
@@ -304,7 +307,7 @@ static int store_batch(mysql_store *store, const push_batch *batch)
         if (rc < 0)
             return rc;
         for (size_t i = 0; i < count; i++)
-            charge_quota(batch, &items[i]);
+            count_against_quota(batch, &items[i]);
     }
     for (size_t i = 0; i < batch->quota_count && rc >= 0; i++)
         rc = jobq__mysql_add_size_delta(store, &batch->quotas[i]);
@@ -324,8 +327,8 @@ static int add_quota(mysql_store *store, push_batch *batch, jobq_slice queue)
                                   &batch->quotas[batch->quota_count++]);
 }
 
-/* Capacities and the ids of guarded items are read before the transaction, because with a guard it
- * is serializable and locks everything that it reads. */
+/* Capacities and the ids of guarded items are read before the transaction, because a transaction
+ * with a guard is serializable and locks everything that it reads. */
 static int push(mysql_store *store, void *context)
 {
     push_batch *batch = context;

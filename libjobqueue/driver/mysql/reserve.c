@@ -1,12 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reserves jobs on the slow path. It scans a queue's ready and rescued jobs with SKIP LOCKED,
- * merges the two scans, and marks the chosen jobs with one UPDATE. Large bodies are fetched
- * afterwards, for the chosen jobs only.
+ * Reserves jobs with separate statements when fast_path.c cannot be used. It scans a queue's ready
+ * jobs and its rescued jobs (recovered from a worker whose lease expired) with SKIP LOCKED, merges
+ * the two scans, and marks the chosen jobs with one UPDATE. Large bodies are fetched afterwards,
+ * for the chosen jobs only.
  *
  * Reserved jobs leave deleted index entries until InnoDB purges them. To avoid reading those, the
- * scan after a large reservation starts where that reservation ended. It starts from the beginning
- * periodically, and whenever this connection may have put a job before that position.
+ * scan after a large reservation starts where that reservation ended, at the saved scan start. It
+ * starts from the beginning periodically, and whenever this connection may have put a job before
+ * that position.
+ *
+ * `seq` is a job's primary key, and `ranking` is 9 minus its priority. A random nonce identifies
+ * each reservation.
  */
 #include "driver/mysql/exchange.h"
 #include "util/clock.h"
@@ -20,7 +25,7 @@ typedef struct {
     bool has_row;
 } job_scan;
 
-/* The jobs chosen on the slow path. Each array has x->want elements. */
+/* The jobs chosen for reservation. Each array has x->want elements. */
 typedef struct {
     int64_t *seqs;
     jobq_record **large; /* the jobs whose body has not been fetched yet */
@@ -56,6 +61,8 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
     job->version = (int32_t)row->integer(row, JOB_VERSION);
     job->cancel = (uint8_t)row->integer(row, JOB_CANCEL);
     jobq__sql_read_counters(row, JOB_COUNTERS, job);
+    /* The row was read before the UPDATE that increments the delivery count and the fence (a
+     * delivery number that is never reset). */
     job->counters.deliveries = saturating_increment(job->counters.deliveries);
     job->fence = saturating_increment(job->fence);
     job->token = jobq__sql_token(seq, job->fence, r->nonce_base + seq);

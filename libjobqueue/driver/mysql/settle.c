@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settles a batch. Plain completions and requeues use one statement each, fenced by worker and
- * nonce. Consecutive jobs from one reservation are deleted as a range, which is cheaper.
+ * Applies settlements, the outcomes that a worker reports for its reserved jobs. Plain completions
+ * and requeues use one statement each. Consecutive jobs that were reserved together are deleted as
+ * a range, which is cheaper. Every change checks the worker and the lease token, which identifies
+ * one reservation by the job's primary key (seq) and a random number (nonce).
  *
  * If these statements match fewer rows than expected, the batch is rolled back and repeated one job
  * at a time, with the rows locked and each token checked.
@@ -16,7 +18,8 @@ enum { MIN_JOBS_PER_RANGE = 64 }; /* each range costs a round trip */
 
 typedef struct {
     int64_t seq, nonce; /* the nonce is 0 once the job is settled */
-    /* Only for locked rows. `queue` and `key` are set only if the job has a successor. */
+    /* Only for locked rows. `queue` and `key` are set only if the job has a successor (a job that
+     * waits for its unique key). */
     int64_t worker;
     jobq_slice history, queue, key;
 } delivery;
@@ -39,14 +42,15 @@ static int compare_seqs(const void *a, const void *b)
 
 /* ---- bulk settlement ------------------------------------------------------------------------- */
 
-/* Whether a bulk statement can store the settlement. */
+/* A plain settlement needs no data of its own, so one statement can apply it to many jobs. */
 static bool is_plain(const jobq_settlement *s)
 {
     return s->keep_ms <= 0 && !s->failure_hook &&
            (s->op == JOBQ_OP_DONE || (s->op == JOBQ_OP_REQUEUE && !s->error.p && !s->history.p));
 }
 
-/* Returns the end of the consecutive range that starts at `first`. A duplicate starts a new one. */
+/* Returns the end of the consecutive range that starts at `first`. A repeated seq starts a new
+ * range. */
 static size_t range_end(const settle_batch *batch, size_t first)
 {
     size_t end = first + 1;

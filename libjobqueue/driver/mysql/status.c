@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads, in one query, what an exchange or maintenance needs first: the time, the worker's record,
- * the next due time and whether jobs are ready.
+ * Reads, in one query, what is needed before acknowledging and reserving jobs or running
+ * maintenance: the time, the worker's record, the next due time and whether jobs are ready. It also
+ * reads the control version, a counter of pauses, restarts and cancel requests.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"

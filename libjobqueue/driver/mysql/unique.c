@@ -1,9 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes that replace the owner of a unique key. If the owner is reserved, the new job becomes its
- * successor and receives the key when the owner releases it. The owner's has_successor column tells
- * the settling transaction to pass the key on. The owner's row is always locked before the
- * successor's.
+ * Pushes that replace the owner of a unique key. If the owner is still waiting, it is overwritten.
+ * If it is reserved, the new job becomes its successor and receives the key when the owner releases
+ * it. The owner's has_successor column tells the transaction that acknowledges it to pass the key
+ * on. The owner's row is always locked before the successor's.
  */
 #include <time.h>
 
@@ -17,7 +17,7 @@ enum { MAX_LOOKUPS = 8, MAX_YIELD_MS = 20 };
 
 typedef struct {
     int64_t seq; /* 0 = no such job */
-    int64_t state, enqueued_at_ms, overdue_ms;
+    int64_t state, enqueued_at_ms, ready_for_ms;
     char id[129];
 } keyed_job;
 
@@ -25,7 +25,7 @@ typedef struct {
 static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job *owner,
                            keyed_job *successor)
 {
-    enum { SEQ, KEY_STATE, STATE, ID, ENQUEUED_AT, OVERDUE };
+    enum { SEQ, KEY_STATE, STATE, ID, ENQUEUED_AT, READY_FOR };
     jobq__sql_rows *rows;
     const int rc = jobq__mysql_select(store, SQL_KEY_JOBS_GET,
                                       ARGS(bytes_arg(item->queue), bytes_arg(item->unique)), &rows);
@@ -36,7 +36,7 @@ static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job 
         job->seq = rows->integer(rows, SEQ);
         job->state = rows->integer(rows, STATE);
         job->enqueued_at_ms = rows->integer(rows, ENQUEUED_AT);
-        job->overdue_ms = rows->integer(rows, OVERDUE);
+        job->ready_for_ms = rows->integer(rows, READY_FOR);
         jobq__mysql_read_string(rows, ID, job->id, sizeof(job->id));
     }
     return rc;
@@ -53,7 +53,8 @@ static int request_retry(mysql_store *store)
  * replacing it grows with the time that the job has been ready. */
 static void yield_to_workers(const mysql_store *store, const keyed_job *job)
 {
-    const int64_t max_ms = job->overdue_ms / 8 < MAX_YIELD_MS ? job->overdue_ms / 8 : MAX_YIELD_MS;
+    const int64_t max_ms =
+        job->ready_for_ms / 8 < MAX_YIELD_MS ? job->ready_for_ms / 8 : MAX_YIELD_MS;
 
     if (max_ms > 1 && !store->in_transaction)
         nanosleep(&(struct timespec){0, (long)(jobq__rng_unit() * (double)max_ms * 1e6)}, NULL);
@@ -62,7 +63,7 @@ static void yield_to_workers(const mysql_store *store, const keyed_job *job)
 /* Returns 1 if the job was replaced, 0 if its state has changed since the lookup, or an error. */
 static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, const char *sql)
 {
-    const int64_t window_ms = jobq__retention_dedup_ms(item->header);
+    const int64_t dedup_ms = jobq__retention_dedup_ms(item->header);
     const mysql_arg name = bytes_arg(item->name), version = int_arg(item->version),
                     ranking = int_arg(JOBQ__TOP_PRIORITY - item->priority),
                     at = int_arg(item->at_ms), max_wait = int_arg(item->max_wait_ms),
@@ -70,7 +71,7 @@ static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, 
     int rc;
 
     yield_to_workers(store, job);
-    if (window_ms > 0 && (rc = jobq__mysql_begin(store)) < 0)
+    if (dedup_ms > 0 && (rc = jobq__mysql_begin(store)) < 0)
         return rc;
     store->in_doubt = !store->in_transaction;
     rc = jobq__mysql_run(store, sql,
@@ -79,12 +80,13 @@ static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, 
     store->in_doubt = false;
     if (rc < 0 || store->matched_rows == 0)
         return rc;
-    if (window_ms > 0)
+    /* An alias row keeps this push's id, so that a repeated push is detected. */
+    if (dedup_ms > 0)
         rc = jobq__mysql_run(store, SQL_ALIAS_ADD,
                              ARGS(bytes_arg(item->id), bytes_arg(item->queue), name, version,
                                   ranking, bytes_arg(jobq__slice_text(job->id)),
                                   int_arg(job->enqueued_at_ms), at, delay, max_wait,
-                                  int_arg(window_ms)));
+                                  int_arg(dedup_ms)));
     /* If a concurrent push has stored the same id, the retry finds that duplicate. */
     if (rc < 0)
         return rc == JOBQ_EEXISTS ? request_retry(store) : rc;
@@ -104,7 +106,7 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
     item->result = JOBQ_EFULL;
     if (!has_capacity)
         return 1;
-    /* The lock keeps the owner from being settled until its successor is stored. */
+    /* The lock keeps the owner from being acknowledged until its successor is stored. */
     rc = jobq__mysql_begin(store);
     rc = rc ? rc : jobq__mysql_select_ints(store, SQL_KEY_OWNER_LOCK, owner, &state, 1);
     if (rc < 0 || state < SQL_FIRST_WORKER)

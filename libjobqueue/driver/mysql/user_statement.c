@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * SQL supplied by the application: push guards and fenced statements. It is always prepared, which
- * rules out multiple statements and keeps values out of the SQL text. It runs in the driver's
- * transaction and must not end it.
+ * Executes SQL supplied by the application: guards (queries that must be true for a push to
+ * proceed) and fenced statements (executed only while the worker still owns its job). The SQL is
+ * always prepared, which rules out multiple statements and keeps values out of the SQL text. It
+ * runs in the driver's transaction and must not end it.
  */
 #include <ctype.h>
 #include <stdio.h>

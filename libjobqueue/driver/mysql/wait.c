@@ -3,6 +3,9 @@
  * Waits for jobs by polling, because the server has no notifications. The interval starts at 10 ms
  * and grows while nothing happens. It persists across calls, so that a series of short waits also
  * backs off. The backoff also applies when ready jobs are locked by another connection.
+ *
+ * An exchange is one store call that acknowledges a worker's finished jobs and reserves new ones.
+ * The control version is a counter of pauses, restarts and cancel requests; a change ends the wait.
  */
 #include <poll.h>
 

@@ -31,6 +31,7 @@ int jobq__mysql_bind_bulk(mysql_statement *s, const mysql_call *call)
     unsigned long *length;
     char *indicator;
 
+    /* One buffer holds three arrays: the values, their lengths and their NULL indicators. */
     jobq__buf_reset(&s->bulk_arrays);
     if (!jobq__buf_reserve(&s->bulk_arrays, cells * (sizeof(*value) + sizeof(*length) + 1)))
         return jobq__error_nomem();

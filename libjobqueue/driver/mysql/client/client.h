@@ -55,7 +55,7 @@ int jobq__mysql_fail_read_only(mysql_store *store);
 /* Reports the failure of an application's statement as JOBQ_EINVAL, unless it is a server or
  * connection problem. `kind` names the statement in the message. */
 int jobq__mysql_user_statement_error(mysql_store *store, const char *kind, MYSQL_STMT *stmt);
-/* Converts the last error to JOBQ_EUNKNOWN if a write may have been committed. */
+/* Changes the last error to JOBQ_EUNKNOWN if a write may have been committed. */
 int jobq__mysql_lost_reply_error(mysql_store *store);
 int jobq__mysql_missing_result_error(void); /* JOBQ_EPROTO */
 
@@ -94,7 +94,7 @@ static inline mysql_arg bytes_list_arg(const jobq_slice *values, size_t count)
 /* A query from sql/queries/ with its arguments. It is prepared once per connection and cached by
  * the address of `sql`. Two extensions handle a variable number of values:
  *
- * - A list argument expands to its elements, separated by commas, as in `IN (:seqs)`.
+ * - A list argument expands to its elements, separated by commas, as in `IN (:ids)`.
  * - A section in [brackets] is repeated, without a trailing comma in the last copy. In the i-th
  *   copy, a list argument stands for its i-th element. */
 typedef struct {

@@ -161,10 +161,12 @@ int jobq__mysql_missing_result_error(void)
                                   "mysql: protocol error: the status query returned no row");
 }
 
-/* Returns whether the write of a failed statement may have been committed. */
+/* Updates the connection's flags. Returns whether the failed statement's write may have been
+ * committed. */
 static bool apply_effects(mysql_store *store, int effects)
 {
-    /* Retry a demotion only once: if a new connection is read-only too, there is no primary yet. */
+    /* After a read-only error, reconnect and retry only once. If a new connection is read-only too,
+     * there is no primary yet. */
     if ((effects & DEMOTED) && store->was_connected)
         effects |= RETRY;
     store->should_retry = (effects & RETRY) && !store->timed_out;

@@ -16,7 +16,7 @@ bool jobq__mysql_accepts_option(const char *name)
     return false;
 }
 
-/* The error has no driver name because it does not come from the server. */
+/* The error's driver field is NULL, because the mistake is in the DSN and not on the server. */
 static int config_error(const char *problem)
 {
     return jobq__error_set_driver(

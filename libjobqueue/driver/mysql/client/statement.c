@@ -9,6 +9,8 @@
 
 /* ---- expanding lists and repeated sections --------------------------------------------------- */
 
+/* Builds the SQL to prepare from a query with list arguments or a [repeated section]. See
+ * mysql_call in client.h. */
 typedef struct {
     const mysql_call *call;
     const mysql_statement *statement;

@@ -7,7 +7,8 @@
 
 #include "driver/mysql/mysql.h"
 
-/* Where the value of a placeholder comes from. */
+/* The source of a placeholder's value: an index into the call's arguments and, if that argument is
+ * a list, the index of the element. */
 typedef struct {
     size_t arg, list_index;
 } mysql_placeholder;

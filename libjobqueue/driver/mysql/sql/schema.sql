@@ -7,8 +7,8 @@
 
 CREATE TABLE IF NOT EXISTS jobqueue_job (
     seq             BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
-    -- 0 ready, 1 ready after a rescue, 2 delayed, 3 done, 4 dead, 5 waiting for its unique key.
-    -- From 16 up: reserved, and the value is jobqueue_worker.worker.
+    -- 0 ready, 1 ready after a rescue (see `rescued`), 2 delayed, 3 done, 4 dead, 5 waiting for its
+    -- unique key. From 16 up: reserved, and the value is jobqueue_worker.worker.
     state_or_worker BIGINT NOT NULL DEFAULT 0,
     -- 9 - priority, so that ascending index order is delivery order.
     ranking         TINYINT NOT NULL DEFAULT 9,
@@ -22,15 +22,19 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     -- Why the job is dead. views.sql lists the values.
     reason          TINYINT NOT NULL DEFAULT 0,
     version         INT NOT NULL DEFAULT 1,
-    -- Identifies the current delivery; 0 unless the job is reserved.
+    -- A random number that identifies the current reservation; 0 unless the job is reserved.
     nonce           BIGINT NOT NULL DEFAULT 0,
+    -- Counts reservations like `deliveries`, but is never reset. Handlers use it as a fencing
+    -- token.
     fence           BIGINT NOT NULL DEFAULT 0,
     deliveries      BIGINT NOT NULL DEFAULT 0,
     failures        BIGINT NOT NULL DEFAULT 0,
     crashes         BIGINT NOT NULL DEFAULT 0,
     releases        BIGINT NOT NULL DEFAULT 0,
+    -- Consecutive reservations whose lease expired before the job was recorded as running.
     stalls          BIGINT NOT NULL DEFAULT 0,
     exceptions      BIGINT NOT NULL DEFAULT 0,
+    -- How often, and since when, the job was postponed because a worker had no handler for it.
     snoozes         BIGINT NOT NULL DEFAULT 0,
     snoozed_since   BIGINT NOT NULL DEFAULT 0,
     available_at    BIGINT NOT NULL,
@@ -123,7 +127,8 @@ CREATE TABLE IF NOT EXISTS jobqueue_size_delta (
     KEY jobqueue_size_delta_queue (queue, added)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- Per-minute metrics of the last day. Slots 0 to 6 are counters; run-time buckets start at 16.
+-- Per-minute metrics of the last day. `slot` numbers the values: 0 to 6 are counters, and the
+-- buckets of the run-time histogram start at 16.
 CREATE TABLE IF NOT EXISTS jobqueue_metric (
     queue  VARBINARY(129) NOT NULL,
     minute BIGINT NOT NULL,

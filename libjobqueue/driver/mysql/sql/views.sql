@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Jobs in readable form, for ad hoc queries. The driver does not use this view. Times are UTC.
+-- schema.sql explains the columns and the values of state_or_worker.
 CREATE OR REPLACE SQL SECURITY INVOKER VIEW jobqueue_jobs AS
 SELECT
     CONVERT(j.id USING utf8mb4) COLLATE utf8mb4_bin AS id,
@@ -48,4 +49,5 @@ SELECT
     END AS payload
 FROM jobqueue_job j
 LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker
+-- Omit the library's internal queues.
 WHERE LEFT(j.queue, 1) <> X'01'

@@ -1,12 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
--- Queue capacities and the size estimates that enforce them (capacity.c).
+-- Queue capacities and the size estimates that enforce them (capacity.c). A size delta is a row
+-- that records how many jobs one push added. Compaction deletes the deltas and recounts the queue.
+-- Names in braces are defined here or in common.sql.
 
 -- A queue's size deltas are compacted when there are more than this many.
 -- constant: MAX_SIZE_DELTAS = 64
 
 -- name: capacities_list
--- The first row has an empty name and holds the capacity version.
+-- The first row has an empty name and holds the capacity version, which changes whenever any
+-- capacity changes.
 SELECT queue, capacity FROM jobqueue_capacity WHERE queue = '' OR capacity > 0 ORDER BY queue;
 
 -- name: capacity_get

@@ -4,7 +4,9 @@
 -- format of these files, and client/client.h describes list parameters and [repeated sections].
 -- Queries on jobqueue_job name their index, so that their plans do not depend on table statistics.
 
--- The values of jobqueue_job.state_or_worker. From FIRST_WORKER up, the job is reserved.
+-- The values of jobqueue_job.state_or_worker. From FIRST_WORKER up, the job is reserved, and the
+-- value is its worker's key. A rescued job is one that became ready again because its worker's
+-- lease expired. A successor is a job that waits for a reserved job to release its unique key.
 -- constant: STATE_READY = 0
 -- constant: STATE_RESCUED = 1
 -- constant: STATE_DELAYED = 2
@@ -13,11 +15,12 @@
 -- constant: STATE_SUCCESSOR = 5
 -- constant: FIRST_WORKER = 16
 
--- The values of jobqueue_job.key_state.
+-- The values of jobqueue_job.key_state: the job owns its unique key, or waits for it.
 -- constant: KEY_OWNER = 1
 -- constant: KEY_SUCCESSOR = 2
 
--- A done job has due = expiry time + 2^61, and a dead job has due = died_at - 2^62.
+-- The offsets let one index on `due` serve delayed, done and dead jobs. A done job has due = expiry
+-- time + 2^61, and a dead job has due = died_at - 2^62.
 -- constant: DUE_DONE = 2305843009213693952
 -- constant: DUE_DEAD = 4611686018427387904
 
@@ -28,7 +31,8 @@
 -- constant: API_DONE = 3
 -- constant: API_DEAD = 4
 
--- Returned instead of the control version if the server accepts no writes.
+-- Returned instead of the control version (a counter of pauses, restarts and cancel requests) if
+-- the server accepts no writes.
 -- constant: CONTROL_READ_ONLY = -1
 
 -- fragment: now
@@ -36,8 +40,9 @@
 (TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)
 
 -- fragment: is_read_only
--- The server's own check is not enough to notice a demotion: idle workers rarely write, and
--- administrators are exempt from read_only. Newer MariaDB versions make the variable an enum.
+-- The server's own check is not enough to notice that a failover has made it a replica: idle
+-- workers rarely write, and administrators are exempt from read_only. Newer MariaDB versions make
+-- the variable an enum.
 (CONCAT(@@global.read_only) NOT IN ('0', 'OFF') OR @@global.innodb_read_only)
 
 -- fragment: capacity_version
@@ -64,7 +69,7 @@ GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
 {column} = LEAST({column}, 9223372036854775806) + 1
 
 -- fragment: counter_columns
--- The columns that jobq__sql_read_counters() reads.
+-- The columns that jobq__sql_read_counters() reads. ../schema.sql describes them.
 deliveries, failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since, fence,
 enqueued_at, deadline_base
 
@@ -78,8 +83,8 @@ state_or_worker = {STATE_DEAD}, key_state = NULL, rescued = 0, cancel = 0, reaso
 died_at = {now}, due = {now} - {DUE_DEAD}, keep_until = IF(:retention > 0, {now} + :retention, NULL)
 
 -- fragment: for_each_ranking(query, condition)
--- jobqueue_job_state is sorted by ranking before available_at. To read it in order of time, this
--- combines one copy of the fragment `query` for each ranking.
+-- jobqueue_job_state is sorted by ranking (9 minus the priority) before available_at. To read it in
+-- order of time, this combines one copy of the fragment `query` for each ranking.
 {{query}(ranking = 0 AND {condition})} UNION ALL {{query}(ranking = 1 AND {condition})} UNION ALL
 {{query}(ranking = 2 AND {condition})} UNION ALL {{query}(ranking = 3 AND {condition})} UNION ALL
 {{query}(ranking = 4 AND {condition})} UNION ALL {{query}(ranking = 5 AND {condition})} UNION ALL

@@ -1,6 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Operator commands: pause, restart, cancel and clear (control.c), and retrying dead jobs (dead.c).
+--
+-- The control version counts pauses, restarts and cancel requests, so that workers notice them. The
+-- generation counts only restarts. A successor is a job that waits for a reserved job to release
+-- its unique key. Names in braces are defined in common.sql.
 
 -- name: control_get
 SELECT {now}, c.control_version, c.generation, p.queue, p.expires_at

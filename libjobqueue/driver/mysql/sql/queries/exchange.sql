@@ -1,7 +1,11 @@
 -- SPDX-License-Identifier: MIT
 --
--- Reading the store's status and reserving jobs, with separate statements (status.c, reserve.c) or
--- with one compound statement (fast_path.c).
+-- The exchange is one store call that acknowledges a worker's finished jobs and reserves new ones.
+-- These queries read the store's status and reserve jobs, with separate statements (status.c,
+-- reserve.c) or with one compound statement (the fast path, fast_path.c).
+--
+-- A rescued job is one that became ready again because its worker's lease expired. The control
+-- version counts pauses, restarts and cancel requests. ../schema.sql describes the columns.
 
 -- fragment: any_ready
 EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
@@ -49,6 +53,7 @@ SELECT {any_ready}, {next_delayed_due} - {now}, {control_version};
 SELECT 1 FROM jobqueue_job WHERE id = :id AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD});
 
 -- name: running_list_set
+-- Records the jobs that the worker has started. They count as crashed if its lease expires.
 -- params: worker, running
 UPDATE jobqueue_worker SET running = :running WHERE worker = :worker AND rescued = 0;
 
@@ -92,7 +97,7 @@ SELECT seq, body FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs);
 
 -- fragment: mark_reserved(condition)
 -- The shared lock keeps maintenance from deleting the worker's record before the commit, which
--- could happen if this process stalls.
+-- could happen if this process is suspended for a long time.
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
 SET state_or_worker = :worker, nonce = :nonce_base + seq, {increment(fence)},
     {increment(deliveries)}
@@ -108,7 +113,8 @@ WHERE {condition}
 -- params: worker, nonce_base, first, last, count
 {mark_reserved(seq BETWEEN :first AND :last)} ORDER BY seq LIMIT :count;
 
--- The fast path commits only if its result is FAST_PATH_OK.
+-- The fast path commits only if its result is FAST_PATH_OK. MISMATCH means that a finished job
+-- could not be deleted, and DECLINED that the case needs separate statements.
 -- constant: FAST_PATH_OK = 0
 -- constant: FAST_PATH_MISMATCH = 1
 -- constant: FAST_PATH_DECLINED = 2

@@ -1,10 +1,15 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Worker records and their leases (lease.c, user_statement.c).
+--
+-- If a lease expires, maintenance makes the worker's jobs ready again and sets `rescued` in its
+-- record. `running` lists the jobs that the worker has started. ../schema.sql describes the other
+-- columns, and common.sql defines the names in braces.
 
 -- name: worker_add
 -- The key is the time in microseconds, followed by ten bits of the connection id. AUTO_INCREMENT
--- would restart at 1 after TRUNCATE and collide with the job states.
+-- would restart at 1 after TRUNCATE and collide with the job states, which share
+-- jobqueue_job.state_or_worker with these keys.
 -- params: id, lease, running, host, pid, queues, handlers, processes
 INSERT INTO jobqueue_worker
 SET worker = LAST_INSERT_ID(

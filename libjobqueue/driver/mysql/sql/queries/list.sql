@@ -1,6 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Looking up, listing and auditing jobs (list.c, audit.c).
+--
+-- A rescued job is one that became ready again because its worker's lease expired. A successor is a
+-- job that waits for a reserved job to release its unique key. ../schema.sql describes the columns.
 
 -- fragment: api_state
 CASE WHEN j.state_or_worker >= {FIRST_WORKER} THEN {API_RESERVED}
@@ -125,7 +128,7 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
 -- name: audit_page
 -- state_mask has one bit for the state that state_or_worker implies, and one for the state that due
 -- implies. It is 0 if no query would ever select the job: it lacks a required due time, or it waits
--- for a key that has no owner.
+-- for a key that has no owner. An ownerless job is reserved by a worker that has no record.
 -- params: queue, after_died_at, after_seq, limit
 SELECT 0, died_at, seq, id,
     BIT_COUNT(state_mask) = 1 AND NOT is_ownerless, state_mask, is_ownerless

@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Promoting, rescuing and purging jobs (maintain.c).
+-- Maintenance (maintain.c): makes due jobs ready (promotion), makes the jobs of workers whose lease
+-- has expired ready again (rescue), and deletes jobs whose retention has ended. A rescue counts as
+-- a crash if the job was running. Otherwise it is a stall, which uses up no attempt.
 
 -- How long a worker's record is kept after its lease has expired.
 -- constant: WORKER_RETENTION_MS = 3600000
@@ -97,7 +99,7 @@ SELECT worker FROM jobqueue_worker WHERE lease_expires_at + {WORKER_RETENTION_MS
 LIMIT :limit FOR UPDATE SKIP LOCKED;
 
 -- name: old_workers_delete
--- Jobs are checked only after the records are locked. A stalled exchange either still holds its
--- lock on the record, or has committed jobs that this statement sees.
+-- Jobs are checked only after the records are locked. A slow transaction that reserves jobs either
+-- still holds its lock on the record, or has committed reservations that this statement sees.
 -- params: workers
 DELETE FROM jobqueue_worker WHERE worker IN (:workers) AND NOT {has_jobs(jobqueue_worker)};

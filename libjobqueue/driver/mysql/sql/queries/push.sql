@@ -1,6 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Inserting jobs, and replacing the job that owns a unique key (push.c, unique.c).
+--
+-- A successor is a job that waits for a reserved job to release its unique key. `ranking` is 9
+-- minus the priority. A section in [brackets] is repeated for each job. Names in braces are defined
+-- here or in common.sql.
 
 -- fragment: job_columns
 id, queue, name, version, ranking, unique_key, header, body, enqueued_at, deadline_base, key_state,
@@ -92,7 +96,8 @@ GREATEST({now}, LEAST(
     IF(:at > 0, :at, {now} + :delay), IF(:max_wait > 0, enqueued_at + :max_wait, {DUE_DONE})))
 
 -- fragment: merged_header(new)
--- The new header with the row's retention flags. driver/retention_flags.h describes the bytes.
+-- The new header with the row's retention flags (its deduplication window and whether its result is
+-- kept). driver/retention_flags.h describes the bytes.
 IF(SUBSTRING(header, 4, 3) = X'a169d3' AND SUBSTRING({new}, 4, 3) = X'a169d3',
     INSERT({new}, 4, 14, CONCAT(
         SUBSTRING(header, 4, 13), GREATEST(SUBSTRING(header, 17, 1), SUBSTRING({new}, 17, 1)))),
@@ -119,7 +124,8 @@ UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {replace_payload}
 WHERE seq = :seq AND key_state = {KEY_SUCCESSOR};
 
 -- name: alias_add
--- An alias is a done row that keeps the id of a replacing push for the deduplication window.
+-- A replaced job keeps its old id. An alias is a done row that stores the id of the replacing push
+-- for :window ms, so that a repeated push is detected.
 -- params: id, queue, name, version, ranking, replaced_id, enqueued_at, at, delay, max_wait, window
 INSERT INTO jobqueue_job
 SET id = :id, queue = :queue, name = :name, version = :version, ranking = :ranking,

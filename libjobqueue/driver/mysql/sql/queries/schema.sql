@@ -90,8 +90,8 @@ INSERT IGNORE INTO jobqueue_expiry (keep_until, seq)
 SELECT keep_until, seq FROM jobqueue_job WHERE keep_until IS NOT NULL;
 
 -- name: tx_push_with_function
--- In the statements for the application's transaction, ~ stands for the quoted database name. LIMIT
--- makes the server materialize the derived table, so the function runs only once.
+-- In the statements for the application's transaction, `~` stands for the quoted database name.
+-- LIMIT makes the server materialize the derived table, so the function runs only once.
 SELECT CONVERT(SUBSTRING(reply, LOCATE(' ', reply) + 1) USING utf8mb4) AS id,
     CONVERT(SUBSTRING_INDEX(reply, ' ', 1) USING utf8mb4) AS result
 FROM (SELECT ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) AS reply LIMIT 1) pushed;

@@ -1,6 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Storing the outcome of reserved jobs (settle.c).
+-- Stores the outcomes of reserved jobs (settle.c). `seq` is a job's primary key, and the nonce is a
+-- random number that identifies one reservation. A successor is a job that waits for a reserved job
+-- to release its unique key. A rescued job is one that became ready again because its worker's
+-- lease expired.
 
 -- name: complete_list
 -- A nonce is unique to a delivery, so matching separate lists of seqs and nonces is safe. Jobs that
@@ -18,6 +21,7 @@ WHERE seq BETWEEN :first AND :last AND nonce = seq + :nonce_base AND state_or_wo
 ORDER BY seq LIMIT :count;
 
 -- fragment: requeue
+-- Returns the job to its old position in the queue.
 state_or_worker = IF(rescued, {STATE_RESCUED}, {STATE_READY})
 
 -- name: requeue_list
@@ -52,6 +56,7 @@ UPDATE jobqueue_job SET result = :result WHERE seq = :seq;
 UPDATE jobqueue_job SET {requeue}, {end_delivery} WHERE seq = :seq;
 
 -- name: job_retain
+-- Keeps a completed job for :retention ms instead of deleting it.
 -- params: seq, result, error, history, retention, drop_body
 UPDATE jobqueue_job
 SET state_or_worker = {STATE_DONE}, due = {now} + :retention + {DUE_DONE}, key_state = NULL,
@@ -71,6 +76,7 @@ SET {set_counters}, {end_delivery}, rescued = 0,
 WHERE seq = :seq;
 
 -- name: job_bury
+-- Marks the job as dead.
 -- params: seq, result, error, history, retention, drop_body, reason, delay
 -- params: failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since
 UPDATE jobqueue_job

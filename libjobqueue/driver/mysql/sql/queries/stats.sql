@@ -1,6 +1,10 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Job counts, queue names and metrics (stats.c, metrics.c).
+--
+-- A rescued job is one that became ready again because its worker's lease expired. A successor is a
+-- job that waits for a reserved job to release its unique key. A metric's slot is the number of its
+-- counter or histogram bucket.
 
 -- fragment: count(condition)
 (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)

@@ -1,7 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Completes a reserved job in the caller's transaction. Returns no result set. Fails with
--- SQLSTATE 45000 if the delivery identified by p_seq and p_nonce is no longer current.
+-- Completes a reserved job in the caller's transaction. Returns no result set. Fails with SQLSTATE
+-- 45000 if the worker has lost the job. p_seq is the job's primary key, and p_nonce is the random
+-- number that identifies its reservation.
 CREATE PROCEDURE jobqueue_done(
     p_seq BIGINT,
     p_nonce BIGINT,
@@ -46,6 +47,8 @@ BEGIN
         SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'jobqueue: the lease of the job is lost';
     END IF;
 
+    -- Append to the history, and drop its oldest entry if it is full. Each entry is prefixed with
+    -- its length in four bytes.
     IF p_keep_ms > 0 AND p_history_entry IS NOT NULL THEN
         WHILE v_offset <= LENGTH(v_history) DO
             SET v_offset = v_offset + 4 + CONV(HEX(SUBSTRING(v_history, v_offset, 4)), 16, 10),
@@ -68,6 +71,7 @@ BEGIN
         DELETE FROM jobqueue_job WHERE seq = p_seq;
     END IF;
 
+    -- Pass the unique key to the job that waits for it (the successor).
     IF v_has_successor THEN
         UPDATE jobqueue_job FORCE INDEX (jobqueue_job_unique)
         SET key_state = KEY_OWNER,

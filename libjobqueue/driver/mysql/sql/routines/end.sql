@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Keeps or undoes the changes made since jobqueue_begin. The caller's transaction stays open.
+-- Keeps or undoes the changes made since jobqueue_begin (begin.sql). It ends the transaction only
+-- if jobqueue_begin started it (p_own_transaction). The caller's transaction stays open.
 CREATE PROCEDURE jobqueue_end(p_own_transaction BOOLEAN, p_succeeded BOOLEAN)
 SQL SECURITY INVOKER
 BEGIN

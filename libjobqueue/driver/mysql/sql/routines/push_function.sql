@@ -1,11 +1,13 @@
 -- SPDX-License-Identifier: MIT
 --
--- Calls jobqueue_store_job (store_job.sql) and returns the result and the id, separated by a space.
--- The push is atomic because it is part of the calling statement.
+-- Pushes a job in the caller's transaction. It calls jobqueue_store_job, whose parameters
+-- store_job.sql describes, and returns the result and the id, separated by a space. The push is
+-- atomic because it is part of the calling statement.
 --
 -- The function writes, but is declared READS SQL DATA. A server with binary logging rejects
 -- MODIFIES SQL DATA (error 1418), which would also stop a replica or a restore. That check protects
--- statement-based logging, with which the driver does not use the function (tx_statement.c).
+-- statement-based logging, and the driver uses the function only if logging is off or row-based
+-- (tx_statement.c).
 CREATE FUNCTION jobqueue_push(
     p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT,
     p_ranking INT, p_delay_ms BIGINT, p_at BIGINT, p_key VARBINARY(1024), p_replace BOOLEAN,

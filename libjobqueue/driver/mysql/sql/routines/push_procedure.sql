@@ -1,6 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Calls jobqueue_store_job (store_job.sql) atomically and returns one row: id and result.
+-- Pushes a job atomically, in the caller's transaction if there is one, and returns one row: id and
+-- result. store_job.sql describes the parameters and the results.
 CREATE PROCEDURE jobqueue_push(
     p_id VARBINARY(128), p_queue VARBINARY(129), p_name VARBINARY(255), p_version INT,
     p_ranking INT, p_delay_ms BIGINT, p_at BIGINT, p_key VARBINARY(1024), p_replace BOOLEAN,

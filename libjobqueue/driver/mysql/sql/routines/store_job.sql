@@ -8,11 +8,15 @@
 -- with a locking read, and detects what they miss as a duplicate-key error. It locks by primary key
 -- where possible: a lock on a secondary index also covers the adjacent gap, which would block
 -- unrelated pushes until the caller commits.
+--
+-- A successor is a job that waits for a reserved job to release its unique key. The deduplication
+-- window is the time for which a repeated push of the same id is detected.
 CREATE PROCEDURE jobqueue_store_job(
     p_id VARBINARY(128),
     p_queue VARBINARY(129),
     p_name VARBINARY(255),
     p_version INT,
+    -- 9 minus the priority.
     p_ranking INT,
     p_delay_ms BIGINT,
     -- An absolute time that overrides p_delay_ms, or 0.
@@ -23,6 +27,7 @@ CREATE PROCEDURE jobqueue_store_job(
     p_reject BOOLEAN,
     -- How long replacements may postpone a job after its first push, or 0 for no limit.
     p_max_wait_ms BIGINT,
+    -- Whether an existing id is reported as 'conflict' instead of the error 'duplicate'.
     p_idempotent BOOLEAN,
     p_header LONGBLOB,
     p_body LONGBLOB,
@@ -45,7 +50,7 @@ BEGIN
     DECLARE DUE_DONE BIGINT DEFAULT 1 << 61;
     DECLARE MAX_ATTEMPTS INT DEFAULT 5;
     -- Bytes 4 to 6 of a header that has retention flags (driver/retention_flags.h). Bytes 7 to 14
-    -- are then the deduplication window, and byte 17 is the tracking flag.
+    -- are then the deduplication window, and byte 17 is the flag for keeping the job's result.
     DECLARE RETENTION_TAG BINARY(3) DEFAULT X'a169d3';
 
     DECLARE v_now BIGINT DEFAULT
@@ -64,6 +69,8 @@ BEGIN
     -- The row to write.
     DECLARE v_state, v_key_state, v_enqueued_at, v_available_at, v_due BIGINT;
     DECLARE v_snapshot_seq, v_capacity, v_remaining BIGINT;
+    -- v_stale: the snapshot may be out of date, so a locking read is needed. v_overwrite: the push
+    -- replaces a waiting job. v_conflict: the write raised a duplicate-key error.
     DECLARE v_stale, v_overwrite, v_conflict BOOLEAN;
     DECLARE v_attempt INT DEFAULT 0;
 
@@ -143,8 +150,9 @@ BEGIN
             END IF;
         END IF;
 
-        -- Step 2: decide what to store under p_id. If the push overwrites a waiting job, that is an
-        -- alias, which points to that job for the duration of the deduplication window.
+        -- Step 2: decide what to store under p_id. If the push overwrites a waiting job, that job
+        -- keeps its id. p_id is then stored as an alias, a done row that points to that job for the
+        -- duration of the deduplication window.
         SET v_overwrite = (v_other_state < FIRST_WORKER) IS TRUE,
             v_available_at = GREATEST(v_now, IF(p_at > 0, p_at, v_now + p_delay_ms));
         IF v_overwrite THEN
