@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Batches and slice helpers. A batch allocates its records in one arena, so they stay valid until
- * the batch is reset or freed.
+ * Helpers for batches (the lists of records that drivers return) and slices (a pointer and a
+ * length). A batch allocates its records in one arena, so they stay valid until the batch is reset
+ * or freed.
  */
 #include <string.h>
 

@@ -22,7 +22,7 @@ int jobq__error_lease_expired(const char *driver, jobq_slice worker); /* JOBQ_EL
 int jobq__error_schema_version(const char *driver, const char *location, int version, int expected);
 int jobq__error_wait_failed(const char *driver); /* JOBQ_EINTR or JOBQ_EIO, depending on errno */
 
-/* Appends a finding, truncated to 1000 bytes. Returns 0 or JOBQ_ENOMEM. */
+/* Appends a finding for `jobqueue doctor`, truncated to 1000 bytes. Returns 0 or JOBQ_ENOMEM. */
 JOBQ_PRINTF(5, 6)
 int jobq__add_finding(jobq_diagnose_params *e, int severity, const char *check, const char *advice,
                       const char *fmt, ...);
@@ -33,14 +33,16 @@ int jobq__poll_us(struct pollfd *fds, nfds_t n, int64_t timeout_us);
  * backoff state; set it to 0 to restart. */
 int64_t jobq__poll_backoff(int64_t *interval_ms, int64_t max_ms);
 
-/* Settlements and recorded starts must survive a power failure. A reservation alone need not wait
- * for the disk, because losing it only leaves the jobs ready. */
+/* An exchange is one store call that records the outcomes of finished jobs and the list of running
+ * jobs, and reserves new jobs. The outcomes and the list must survive a power failure. A
+ * reservation alone need not wait for the disk, because losing it only leaves the jobs ready. */
 static inline bool jobq__exchange_must_persist(const jobq_exchange *x)
 {
     return x->settle_count > 0 || x->running_count > 0;
 }
 
-/* The running list of an exchange as a blob; absent if the exchange has none. */
+/* Returns the exchange's list of running jobs as bytes. The pointer is NULL if the list is
+ * empty. */
 static inline jobq_slice jobq__running_bytes(const jobq_exchange *x)
 {
     return (jobq_slice){x->running_count ? x->running : NULL,

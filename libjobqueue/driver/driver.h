@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * The store layer, through which the rest of the library calls drivers. It connects on first use
- * and after a fork, validates arguments, and splits batches that exceed the driver's limit. If the
- * store rejects a value in an exchange, it retries the settlements one by one.
+ * and after a fork, validates arguments, and splits batches that exceed the driver's limit. An
+ * exchange is one call that stores settlements (the outcomes of finished jobs) and reserves new
+ * jobs. If the store rejects a value in an exchange, this layer retries the settlements one by one.
  */
 #ifndef JOBQ_DRIVER_DRIVER_H
 #define JOBQ_DRIVER_DRIVER_H
@@ -12,7 +13,7 @@
 #include "core/config/settings.h"
 #include "util/buf.h"
 
-/* A zero-initialized batch is empty. */
+/* The records that a driver returns, and their memory. A zero-initialized batch is empty. */
 struct jobq_batch {
     jobq__arena arena;
     jobq_record *first, *last;
@@ -21,7 +22,8 @@ struct jobq_batch {
 };
 void jobq__batch_reset(jobq_batch *batch); /* empties the batch but keeps its memory */
 void jobq__batch_free(jobq_batch *batch);
-/* Like jobq_batch_copy, but an absent slice stays absent. Returns false if out of memory. */
+/* Like jobq_batch_copy, but an absent slice (one with a NULL pointer) stays absent. Returns false
+ * if out of memory. */
 bool jobq__batch_copy_slice(jobq_batch *batch, jobq_slice *to, jobq_slice from);
 
 typedef struct jobq__store jobq__store;
@@ -50,7 +52,7 @@ int jobq__store_schema(jobq__store *store);
  * stored. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n);
 /* If an exchange fails, settlements that are not known to be committed have this result. x->settled
- * is true if there are none. */
+ * is true if no settlement has it. */
 enum { JOBQ__UNCONFIRMED = 1 };
 int jobq__store_exchange(jobq__store *store, jobq_exchange *x);
 int jobq__store_renew(jobq__store *store, jobq_renewal *r);
@@ -61,13 +63,13 @@ int jobq__store_workers(jobq__store *store, jobq_batch *out); /* live workers */
 int jobq__store_leases(jobq__store *store, jobq_batch *out);
 int jobq__store_wait(jobq__store *store, const jobq_wait *w);
 int jobq__store_maintain(jobq__store *store, jobq_maintenance *m);
-/* queue absent = any */
+/* Searches all queues if `queue` is absent. */
 int jobq__store_find(jobq__store *store, jobq_slice queue, jobq_slice id, jobq_batch *out);
 int jobq__store_list(jobq__store *store, jobq_list_params *l);
 int jobq__store_counts(jobq__store *store, jobq_slice queue, jobq_counts *counts_out);
 int jobq__store_queues(jobq__store *store, jobq_batch *out);
 int jobq__store_all_queues(jobq__store *store, jobq_batch *out); /* including internal queues */
-int jobq__store_update_dead(jobq__store *store, jobq_update_dead_params *m); /* any count */
+int jobq__store_update_dead(jobq__store *store, jobq_update_dead_params *m); /* splits batches */
 int jobq__store_control(jobq__store *store, jobq_control *c);
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c);
 int jobq__store_clear(jobq__store *store, jobq_clear_params *c);
@@ -94,8 +96,9 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
 /* The DSN with its password replaced by "***", NUL-terminated in the arena. */
 const char *jobq__dsn_mask(const char *dsn, jobq__arena *arena);
 
-/* Failure-hook jobs go to an internal queue, whose name is this byte followed by the name of the
- * failed job's queue. Users cannot name or list internal queues. */
+/* Failure-hook jobs, which run the application's `failed` callback for a dead job, go to an
+ * internal queue, whose name is this byte followed by the name of the failed job's queue. Users
+ * cannot name or list internal queues. */
 enum { JOBQ__INTERNAL_QUEUE_MARK = 1 };
 
 static inline jobq_slice jobq__slice(const void *p, size_t n)

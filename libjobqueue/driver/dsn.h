@@ -19,7 +19,7 @@ typedef struct {
 size_t jobq__dsn_scheme_length(const char *dsn);
 
 /* Rewrites the scheme and the options of other libraries to ours, in place. Sets config->verify to
- * false if an alias asks for TLS without verification. Returns 0 or JOBQ_ECONF. */
+ * false if such an option asks for TLS without verification. Returns 0 or JOBQ_ECONF. */
 int jobq__dsn_translate(jobq_driver_config *config, jobq__dsn_options *options);
 
 /* Masks a URL that starts anywhere in the string, in place. The string never grows, and the bytes

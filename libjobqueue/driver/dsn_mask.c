@@ -18,7 +18,7 @@ static bool contains(const char *p, size_t n, const char *fragment)
     return false;
 }
 
-/* A percent-encoded name could be any of the others. */
+/* A name that contains "%" counts as secret, because it could be an encoded form of any name. */
 static bool is_secret_name(const char *p, size_t n)
 {
     static const char *const fragments[] = {"pass", "pwd", "secret", "auth", "token", "%"};
@@ -45,8 +45,8 @@ static void mark_parameters(const char *dsn, bool *is_secret)
     }
 }
 
-/* Returns the '@' that ends the credentials, or NULL. That is the last one, unless it is the value
- * of a user or password parameter that follows a path. */
+/* Returns the '@' that ends the credentials, or NULL. That is the last one, unless it is in the
+ * value of a user or password parameter that follows a path. */
 static const char *find_credentials_end(const char *start)
 {
     const size_t before_query = strcspn(start, "?");

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers that build driver output.
+ * Helpers with which drivers build their results: inconsistent jobs found by an audit (orphans),
+ * per-minute metrics, and statements for the application's own transaction. output.h documents each
+ * function.
  */
 #include "driver/output.h"
 

@@ -1,23 +1,26 @@
 /* SPDX-License-Identifier: MIT
  *
- * Helpers that build driver output: audit orphans, metrics and transaction statements. All output
- * is allocated in the batch.
+ * Helpers with which drivers build their results: inconsistent jobs found by an audit (orphans),
+ * per-minute metrics, and statements for the application's own transaction. All output is allocated
+ * in the request's `out` batch.
  */
 #ifndef JOBQ_DRIVER_OUTPUT_H
 #define JOBQ_DRIVER_OUTPUT_H
 
 #include "driver/driver.h"
 
-/* Appends an orphan at *link and advances the link. `id` must already be in the batch. It is absent
- * for an index entry without a job, which is then named by `seq`, as in "#17". */
+/* Appends an orphan at *link and advances the link. `id` must already be in the batch. Its pointer
+ * is NULL for an index entry without a job, which is then named by its sequence number `seq`, as in
+ * "#17". */
 int jobq__orphan_add(jobq_audit *a, jobq_orphan_record ***link, jobq_slice id, int64_t seq,
                      unsigned states, bool ownerless);
 
-/* Appends an empty minute at *link and advances the link. Returns NULL with the error set. */
+/* Appends an empty record for one minute at *link and advances the link. Returns NULL with the
+ * error set. */
 jobq_metrics_record *jobq__metrics_record_add(jobq_read_metrics_params *m,
                                               jobq_metrics_record ***link, int64_t minute);
-/* For stores that keep metrics in numbered slots: counters start at 0 and histogram buckets at this
- * offset. Other slots belong to later versions and are ignored. */
+/* For stores that identify each metric value by a number, its slot: counters start at 0 and
+ * histogram buckets at this offset. Other slots belong to later versions and are ignored. */
 enum { JOBQ__METRIC_BUCKETS_OFFSET = 16 };
 void jobq__metrics_record_set(jobq_metrics_record *minute, int64_t slot, int64_t n);
 

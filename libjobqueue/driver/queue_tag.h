@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * A generated job id carries a 16-bit hash of its queue's name in place of four random hexadecimal
- * digits. A store that partitions its data by queue can then find the job without a global index.
- * The hash is part of the stored format: the Redis driver's routes.lua computes it too.
+ * A generated job id carries a 16-bit hash of its queue's name, the queue tag, in place of four
+ * random hexadecimal digits. A store that partitions its data by queue can then find the job
+ * without a global index. The hash is part of the stored format: the Redis driver's routes.lua
+ * computes it too.
  */
 #ifndef JOBQ_DRIVER_QUEUE_TAG_H
 #define JOBQ_DRIVER_QUEUE_TAG_H

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Retention flags and aliases. The drivers' SQL and Lua implement the same rules.
+ * Reads and merges the retention flags in a job's header: how long a repeated push of its id is
+ * detected (the deduplication window), and whether its result is kept. It also follows aliases, the
+ * done records that map the id of a replacing push to the job that it replaced. retention_flags.h
+ * has the format. The drivers' SQL and Lua implement the same rules.
  */
 #include "driver/retention_flags.h"
 
@@ -41,6 +44,7 @@ void jobq__retention_merge(jobq_slice old, void *header, size_t n)
         to[TRACK_OFFSET] = from[TRACK_OFFSET];
 }
 
+/* The fence counts deliveries, and only an alias is done without ever having been delivered. */
 bool jobq__record_is_alias(const jobq_record *record)
 {
     return record->state == JOBQ_DONE && record->fence == 0;

@@ -17,12 +17,12 @@ struct jobq__store {
     const char *masked_dsn;  /* the DSN with passwords masked */
     const char *file;        /* full path, NULL: no file */
     void *handle;            /* driver handle, NULL if not open */
-    int64_t fork_generation; /* fork generation in which the handle was opened */
+    int64_t fork_generation; /* jobq__fork_generation() at opening; differs after a fork */
     bool schema_done;        /* this handle has checked the schema */
     struct {
-        jobq_slice key;        /* absent: the store must not be cached */
+        jobq_slice key;        /* NULL pointer: the store must not be cached */
         int64_t expires_ms;    /* monotonic; 0 until the store is first cached */
-        int64_t idle_since_ms; /* monotonic; set from caching until the next operation, else 0 */
+        int64_t idle_since_ms; /* monotonic time of caching; 0 once it is used again */
     } cache;
 };
 

@@ -207,7 +207,8 @@ static int read_conf(jobq__store *store, const jobq_conf *conf)
     const jobq__settings *s = &conf->s;
 
     config->migrate = s->migrate;
-    /* An alias such as ssl-mode=REQUIRED waives verification only if nothing else asks for it. */
+    /* An option such as ssl-mode=REQUIRED turns off certificate verification, unless `ca` or
+     * `verify` is also set. */
     if (s->ca || jobq__conf_is_set(conf, verify))
         config->verify = s->verify;
     config->verify_explicit = jobq__conf_is_set(conf, verify);

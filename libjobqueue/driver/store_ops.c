@@ -2,6 +2,10 @@
  *
  * The operations of the store layer. Each validates its arguments, connects if necessary and calls
  * the driver.
+ *
+ * An exchange is one store call that applies settlements (the outcomes of a worker's finished
+ * jobs), records which jobs are running, and reserves new jobs. A cached connection is one that was
+ * kept open between web requests.
  */
 #include "driver/driver.h"
 
@@ -239,8 +243,8 @@ int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 
 /* ---- exchange -------------------------------------------------------------------------------- */
 
-/* Executes some of the settlements and reserves up to `want` jobs. The running list goes only with
- * the part that contains the last settlement, so that no unsettled job is dropped from it. */
+/* Executes some of the settlements and reserves up to `want` jobs. The new list of running jobs
+ * omits finished jobs, so it is sent only with the part that contains the last settlement. */
 static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *settle, size_t n,
                          size_t want)
 {

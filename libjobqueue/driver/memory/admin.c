@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finding, listing and counting jobs, and retrying or deleting dead jobs.
+ * The memory driver's operations for finding, listing and counting jobs, and for retrying or
+ * deleting dead jobs.
  */
 #include <string.h>
 
@@ -9,7 +10,8 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-/* Due delayed jobs and jobs with an expired lease are reported as ready. */
+/* Due delayed jobs and jobs with an expired lease are reported as ready. A successor (a job that
+ * waits for its unique key) stays delayed. */
 static uint8_t reported_state(const mem_job *job, int64_t now_ms)
 {
     if (job->state == MEM_DELAYED && !job->successor && job->available_at_ms <= now_ms)

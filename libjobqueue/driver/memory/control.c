@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pausing, restarting, cancelling and clearing.
+ * Pausing, restarting, cancelling and clearing in the memory driver. The control version counts
+ * pauses, restarts and cancel requests, so that workers notice them. The generation changes only
+ * with a restart.
  */
 #include "driver/memory/memory.h"
 #include "util/alloc.h"
@@ -107,7 +109,7 @@ int jobq__memory_control(void *handle, jobq_control *c)
 
 /* ---- cancel, clear --------------------------------------------------------------------------- */
 
-static int bury(mem_store *store, mem_job *job, const jobq_cancel_params *c)
+static int mark_cancelled(mem_store *store, mem_job *job, const jobq_cancel_params *c)
 {
     if (!jobq__memory_add_history(job, c->history) ||
         !jobq__memory_add_failure_hook(store, c->failure_hook))
@@ -135,10 +137,10 @@ int jobq__memory_cancel(void *handle, jobq_cancel_params *c)
         if (job->cancel != JOBQ_CANCEL_HARD)
             job->cancel = c->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT;
         store->control_version++;
-        c->result = JOBQ_EEXISTS;
+        c->result = JOBQ_EEXISTS; /* only the job's worker can stop it */
         return 0;
     }
-    c->result = bury(store, job, c);
+    c->result = mark_cancelled(store, job, c);
     return c->result;
 }
 

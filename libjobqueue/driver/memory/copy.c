@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Copies data into the store, where each slice is a separate allocation, and out of it into a
- * batch.
+ * Copies data into the memory store, where each slice (pointer and length) is a separate
+ * allocation, and out of it into a batch of result records.
  */
 #include <string.h>
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Audit and diagnostics. A job has a single state field here, so the only possible inconsistency is
- * a reservation without a worker.
+ * The memory driver's checks for `jobqueue doctor`. The audit verifies that every job is in exactly
+ * one state. A job has a single state field here, so the only possible inconsistency is a
+ * reservation without a worker.
  */
 #include "driver/cursor.h"
 #include "driver/memory/memory.h"

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The exchange: settles finished jobs and reserves new ones.
+ * The memory driver's exchange: one call that settles a worker's finished jobs (records their
+ * outcomes) and reserves new ones. A rescued job is one that became ready again because its
+ * worker's lease expired. A failure hook is a job that runs the application's `failed` callback for
+ * a dead job.
  */
 #include "driver/memory/memory.h"
 #include "util/clock.h"
@@ -33,7 +36,7 @@ static void settle_done(mem_store *store, mem_job *job, const jobq_settlement *s
         return;
     }
     jobq__memory_release_key(store, job);
-    if (s->keep_tombstone)
+    if (s->keep_tombstone) /* keep the job only to detect a repeated push of its id */
         job->body.n = 0;
     job->state = MEM_DONE;
     job->cancel = JOBQ_CANCEL_NONE;
@@ -152,8 +155,9 @@ static int reserve_from(mem_store *store, const jobq_exchange *x, jobq_slice que
     return 0;
 }
 
-/* Reverts the reservations made after `nonce`, following an allocation failure. */
-static void undo(mem_store *store, uint64_t nonce)
+/* Reverts reservations after an allocation failure. Each reservation gets the next nonce, so those
+ * to revert have a nonce above `nonce`. */
+static void undo_reservations(mem_store *store, uint64_t nonce)
 {
     for (mem_job *job = store->first; job; job = job->next)
         if (job->state == MEM_RESERVED && job->nonce > nonce) {
@@ -172,7 +176,7 @@ static int reserve(mem_store *store, jobq_exchange *x)
     for (size_t i = 0; i < x->queue_count && rc == 0; i++)
         rc = reserve_from(store, x, x->queues[i], &count, &rescued, &bytes);
     if (rc < 0)
-        undo(store, nonce);
+        undo_reservations(store, nonce);
     return rc;
 }
 

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Worker records and maintenance: promoting due jobs, rescuing jobs and purging expired ones.
+ * The memory driver's worker records, leases and maintenance. Maintenance makes due jobs ready,
+ * makes the jobs of workers whose lease has expired ready again (rescue), and deletes jobs whose
+ * retention has ended. A successor is a job that waits for a reserved job to release its unique
+ * key.
  */
 #include "driver/memory/memory.h"
 #include "util/alloc.h"
@@ -199,7 +202,7 @@ static bool was_running(const mem_worker *worker, const mem_job *job)
     return false;
 }
 
-/* The entry is skipped if memory runs out. */
+/* Records the crash in the job's history. The entry is skipped if memory runs out. */
 static void add_crash_entry(mem_job *job, const jobq_maintenance *m)
 {
     jobq__buf entry = {0};
@@ -215,8 +218,8 @@ static void add_crash_entry(mem_job *job, const jobq_maintenance *m)
     jobq__buf_free(&entry);
 }
 
-/* A job in the running list is charged a crash, and any other job a stall. `stalls_per_crash`
- * consecutive stalls also count as a crash. */
+/* A job that the worker had reported as running counts as a crash. Any other job counts as a stall,
+ * which uses up no attempt. However, `stalls_per_crash` consecutive stalls count as one crash. */
 static void rescue_job(mem_job *job, const jobq_maintenance *m)
 {
     mem_worker *worker = job->worker;

@@ -2,6 +2,11 @@
  *
  * The memory driver. Tests use it as the reference for the other drivers, so it favors simple lists
  * and scans over speed. Each handle is a separate store for one thread of one process.
+ *
+ * Terms used below: an exchange is one call that acknowledges a worker's finished jobs and reserves
+ * new ones. To rescue a job is to make it ready again after its worker's lease has expired. A
+ * successor is a job that waits for a reserved job to release its unique key. A slice is absent if
+ * its pointer is NULL.
  */
 #ifndef JOBQ_DRIVER_MEMORY_H
 #define JOBQ_DRIVER_MEMORY_H
@@ -17,7 +22,7 @@ typedef struct mem_worker {
     int64_t pid, processes, started_at_ms, lease_ms;
     int64_t lease_expires_at_boot_ms; /* on the boot clock, so wall-clock jumps do not affect it */
     bool rescued;                     /* the lease expired and jobs were rescued */
-    jobq_lease_token *running;
+    jobq_lease_token *running;        /* the jobs that the worker has started */
     size_t running_count;
 } mem_worker;
 
@@ -56,7 +61,7 @@ typedef struct mem_pause {
 typedef struct mem_minute {
     struct mem_minute *next;
     jobq_slice queue;
-    jobq_metrics_record sums; /* its own queue and next are not used */
+    jobq_metrics_record sums; /* sums.queue and sums.next are not used */
 } mem_minute;
 
 typedef struct {
@@ -68,7 +73,8 @@ typedef struct {
     mem_minute *minutes;
     int64_t last_seq;
     uint64_t last_nonce;
-    int64_t generation, control_version;
+    int64_t control_version; /* counts pauses, restarts and cancel requests */
+    int64_t generation;      /* the control version of the last restart */
 } mem_store;
 
 extern const jobq_driver jobq__memory_driver;
@@ -78,7 +84,8 @@ bool jobq__memory_copy(jobq_slice *to, jobq_slice from);
 bool jobq__memory_assign(jobq_slice *to, jobq_slice from); /* also frees the old value */
 void jobq__memory_drop(jobq_slice *s);
 bool jobq__memory_add_history(mem_job *job, jobq_slice entry);
-/* Append a job to the batch. A delivery also has the lease token. */
+/* These append a job to the batch. The second also sets the lease token, which identifies the
+ * reservation. */
 jobq_record *jobq__memory_add_record(const mem_job *job, jobq_batch *out, bool keys_only);
 bool jobq__memory_add_delivery(const mem_job *job, jobq_batch *out, bool keys_only);
 /* push.c */

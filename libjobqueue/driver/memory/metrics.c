@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue capacities and per-minute metrics.
+ * The memory driver's queue capacities (the maximum number of jobs) and per-minute metrics.
  */
 #include "driver/memory/memory.h"
 #include "util/alloc.h"

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores, looks up and removes jobs, and enforces unique keys and capacities.
+ * Stores, looks up and removes jobs in the memory driver, and enforces unique keys and capacities.
+ * A successor is a job that waits for a reserved job to release its unique key.
  */
 #include <string.h>
 
@@ -10,6 +11,10 @@
 #include "util/clock.h"
 #include "util/error.h"
 
+/* The values of jobq_push.result that are not errors. */
+enum { PUSH_STORED, PUSH_CONFLICT, PUSH_REPLACED };
+
+/* An FNV-1a hash of the id. */
 static size_t bucket_of(jobq_slice id)
 {
     uint32_t hash = 2166136261u;
@@ -170,7 +175,7 @@ static int insert_job(mem_store *store, jobq_push *item, int64_t now_ms, bool su
     if (successor)
         job->state = MEM_DELAYED;
     link_job(store, job);
-    item->result = successor ? 2 : 0;
+    item->result = successor ? PUSH_REPLACED : PUSH_STORED;
     return 0;
 }
 
@@ -185,17 +190,19 @@ static bool replace_header(mem_job *job, jobq_slice header)
     return true;
 }
 
+/* A replaced job keeps its old id. The id of the replacing push is stored as an alias, a done job
+ * that points to it, so that a repeated push is detected. */
 static int add_alias(mem_store *store, const mem_job *job, const jobq_push *item)
 {
     const int64_t dedup_ms = jobq__retention_dedup_ms(item->header);
-    jobq_push tombstone = *item;
+    jobq_push alias_item = *item;
     mem_job *alias;
 
     if (dedup_ms <= 0)
         return 0;
-    tombstone.header = tombstone.unique = (jobq_slice){0};
-    tombstone.body = job->id;
-    alias = make_job(&tombstone, job->enqueued_at_ms);
+    alias_item.header = alias_item.unique = (jobq_slice){0};
+    alias_item.body = job->id;
+    alias = make_job(&alias_item, job->enqueued_at_ms);
     if (!alias)
         return jobq__error_nomem();
     alias->state = MEM_DONE;
@@ -226,7 +233,7 @@ static int replace_job(mem_store *store, mem_job *job, jobq_push *item, int64_t 
     job->available_at_ms = due_ms;
     job->state = job->successor || due_ms > now_ms ? MEM_DELAYED : MEM_READY;
     memcpy(item->key_owner, job->id.p, job->id.n + 1);
-    item->result = 2;
+    item->result = PUSH_REPLACED;
     return add_alias(store, job, item);
 }
 
@@ -238,13 +245,13 @@ static int resolve_key_conflict(mem_store *store, mem_job *owner, jobq_push *ite
 
     if (item->on_duplicate != JOBQ_DUPLICATE_REPLACE) {
         memcpy(item->key_owner, owner->id.p, owner->id.n + 1);
-        item->result = 1;
+        item->result = PUSH_CONFLICT;
         return 0;
     }
     if (successor || owner->state != MEM_RESERVED)
         return replace_job(store, successor ? successor : owner, item, now_ms);
     rc = insert_job(store, item, now_ms, true);
-    if (rc == 0 && item->result == 2) {
+    if (rc == 0 && item->result == PUSH_REPLACED) {
         memcpy(item->key_owner, item->id.p, item->id.n);
         item->key_owner[item->id.n] = '\0';
     }
