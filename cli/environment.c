@@ -27,7 +27,7 @@ static const job_variable times[] = {{"TIMEOUT", JOBQ_JOB_TIMEOUT_MS},
 enum {
     NUMBERS = sizeof(numbers) / sizeof(numbers[0]),
     TIMES = sizeof(times) / sizeof(times[0]),
-    STRINGS = 4
+    STRINGS = 4 /* ID, NAME, QUEUE and CONTEXT */
 };
 
 /* Returns "JOBQUEUE_name=value", or NULL if out of memory. */
@@ -48,7 +48,8 @@ static char *format_number(const job_variable *f, int64_t value, int64_t unit)
     return format_variable(f->name, string, (size_t)n);
 }
 
-/* Encodes the context as a JSON object, using the payload writer for escaping. */
+/* Encodes the job's context (key-value pairs attached by the push) as a JSON object, using the
+ * payload writer for escaping. */
 static char *format_context(const jobq_job *job)
 {
     jobq_writer *w = jobq_writer_new(1 << 20);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * work --exec: runs an external program for each job and maps its exit status to an outcome.
+ * `jobqueue work --exec`: runs an external program for each job. Exit status 0 completes the job,
+ * 75 returns it to the queue without using a try, and any other status fails the attempt.
  */
 #include "exec.h"
 
@@ -105,7 +106,7 @@ static int run_worker(jobq_queue *queue, exec_program *program, const char *cons
 
     if (rc < 0)
         return rc;
-    jobq_worker_set_resolver(worker, true);
+    jobq_worker_set_resolver(worker, true); /* accept jobs of any name */
     rc = jobq_worker_set_hooks(worker, &hooks);
     if (rc >= 0)
         rc = jobq_worker_run(worker, queues, count, run_job, program);

@@ -21,7 +21,7 @@
 
 #include "exec.h"
 
-enum { BUFFER_SIZE = 4096, POLL_MS = 20 };
+enum { BUFFER_SIZE = 4096, FALLBACK_POLL_MS = 20 };
 
 /* ---- interrupt wakeup ------------------------------------------------------------------------ */
 
@@ -189,7 +189,8 @@ static int spawn_wrapped(pid_t *pid_out, const char *path,
     return rc;
 }
 
-/* The program stays in this process group, because the master kills the group on a timeout. */
+/* The program stays in this process group, because the worker's supervisor process kills the group
+ * on a timeout. */
 static int spawn(const char *path, char *const *args, char *const *env, int in, int err,
                  pid_t *pid_out)
 {
@@ -289,7 +290,8 @@ static bool has_exited(pid_t pid, program_result *result)
     return rc == pid || (rc < 0 && errno == ECHILD);
 }
 
-/* Forwards an interrupt as SIGTERM. The master sends SIGKILL if that is not enough. */
+/* Forwards an interrupt (a timeout or a stop request) as SIGTERM. The worker's supervisor process
+ * sends SIGKILL if that is not enough. */
 static void forward_interrupt(jobq_job *job, pid_t pid, program_result *result)
 {
     char drained[64];
@@ -313,7 +315,7 @@ static void wait_for_exit(jobq_job *job, pid_t pid, error_stream *errors, progra
             {pidfd, POLLIN, 0}, {errors->fd, POLLIN, 0}, {wakeup_read_fd, POLLIN, 0}};
 
         forward_interrupt(job, pid, result);
-        poll(fds, 3, pidfd >= 0 && wakeup_read_fd >= 0 ? -1 : POLL_MS);
+        poll(fds, 3, pidfd >= 0 && wakeup_read_fd >= 0 ? -1 : FALLBACK_POLL_MS);
         read_stderr(errors, result);
     }
     if (pidfd >= 0)

@@ -60,6 +60,7 @@ int jobq__cli_open(jobq__cli *cli)
     if (cli->owns_queue)
         jobq_queue_free(cli->queue);
     cli->owns_queue = false;
+    /* An application that has already created its worker also determines the store. */
     if (cli->binding.ready_worker) {
         cli->queue = cli->binding.ready_worker->queue;
     } else if (jobq_queue_new(cli->parsed.dsn, NULL, &cli->queue) < 0) {

@@ -2,6 +2,9 @@
  *
  * The state of one invocation of the command line: its parsed arguments and its store connection.
  * commands.c has the command table, options.c the option table, and cmd/ the commands themselves.
+ *
+ * The binding is the host program that embeds the command line: the jobqueue program, PHP or
+ * Python.
  */
 #ifndef JOBQ_CONSOLE_CLI_H
 #define JOBQ_CONSOLE_CLI_H
@@ -29,7 +32,8 @@ typedef struct {
     size_t count;
 } jobq__arg_list;
 
-/* The console's own options, named as on the command line. `args` are the positional arguments. */
+/* The console's own options, named as on the command line. `args` are the positional arguments, and
+ * `source` is the value of --exec, --bootstrap or --app. */
 typedef struct {
     const char *dsn, *queue, *name, *reason, *after, *source, *completion, *guard;
     jobq__arg_list queues, contexts, guard_params, args;
@@ -43,11 +47,11 @@ typedef struct {
 } jobq__cli_args;
 
 typedef struct {
-    jobq_console binding;               /* copied; fields unknown to an older binding are zero */
+    jobq_console binding;               /* from the host program; fields that it lacks are zero */
     const char *program, *program_file; /* display name and argv[0] */
     const struct jobq__command *command;
     jobq__cli_args parsed;
-    jobq_conf *conf;   /* options of the command's scope, NULL when it has none */
+    jobq_conf *conf;   /* the command's library options; NULL if it accepts none */
     jobq_queue *queue; /* set by jobq__cli_open */
     bool owns_queue;
     jobq__if_missing if_missing;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The entry point of the command line: parses the arguments and runs the command.
+ * The entry point of the command line: parses the arguments and runs the command. The binding is
+ * the host program that calls it: the jobqueue program, PHP or Python.
  */
 #include <errno.h>
 #include <string.h>

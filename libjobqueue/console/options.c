@@ -228,8 +228,9 @@ static void view_option(const cli_option *option, jobq__option_view *out)
     out->global = option->group == JOBQ__OPTS_GLOBAL;
 }
 
-/* Describes the binding's source option (--exec, --bootstrap or --app). Its description may start
- * with a placeholder, as in "PROGRAM: ...". */
+/* Describes the source option (--exec, --bootstrap or --app), with which the host program (the
+ * binding) names the code that runs the jobs. Its description may start with a placeholder, as in
+ * "PROGRAM: ...". */
 static void view_source(const jobq_console *binding, jobq__option_view *out)
 {
     const char *description = binding->source_help ? binding->source_help : "";

@@ -7,7 +7,8 @@
 
 #include "console/commands.h"
 
-/* A common description of console options and library options. */
+/* Describes a console option (defined in options.c) or a library option (defined in the table that
+ * DSNs and the language bindings also use). */
 typedef struct {
     char name[48];        /* kebab-case, without the leading dashes */
     char placeholder[24]; /* "SECONDS"; "[=SECONDS]" if optional; "" for a flag */
@@ -22,7 +23,8 @@ typedef struct {
  * past the end. */
 bool jobq__option_at(const jobq_console *binding, const jobq__command *command, size_t i,
                      jobq__option_view *out);
-/* Gets the i-th library option of a scope. Returns false past the end. */
+/* Gets the i-th library option of a scope (JOBQ_SCOPE_*, such as worker or push). Returns false
+ * past the end. */
 bool jobq__option_in_scope(int scope, size_t i, jobq__option_view *out);
 /* Finds an option by name, including hidden options. */
 bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const char *name,

@@ -31,7 +31,7 @@ static const char *nearest_option(jobq__cli *cli, const char *name)
     return jobq__str_nearest(name, next_candidate, &known);
 }
 
-/* Lists buffer the option is valid: commands, the DSN or handler registration. Returns "" if the
+/* Lists where the option is valid: commands, the DSN or handler registration. Returns "" if the
  * option is unknown. */
 static const char *list_valid_uses(const jobq__cli *cli, const char *name, jobq__buf *out)
 {
@@ -52,7 +52,8 @@ static const char *list_valid_uses(const jobq__cli *cli, const char *name, jobq_
     return jobq__buf_text(out);
 }
 
-/* Rejects the source option of another binding. Returns 0 if `name` is not such an option. */
+/* Rejects --exec, --bootstrap or --app if it belongs to another host program. Returns 0 if `name`
+ * is not such an option. */
 static int reject_source(jobq__cli *cli, const char *name)
 {
     static const struct {

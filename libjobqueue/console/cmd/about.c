@@ -12,6 +12,7 @@
 
 /* ---- config ---------------------------------------------------------------------------------- */
 
+/* An option's scopes are the places where it can be set. */
 static const struct {
     int scope;
     const char *name;

@@ -137,6 +137,7 @@ int jobq__cmd_resume(jobq__cli *cli)
 
 /* ---- restart --------------------------------------------------------------------------------- */
 
+/* The generation is a number that grows with each restart request. Workers exit when it changes. */
 int jobq__cmd_restart(jobq__cli *cli)
 {
     int code = jobq__cli_open(cli);

@@ -49,8 +49,8 @@ static int show_audit_progress(void *payload, int64_t checked)
     return jobq__progress_show(&r->progress, checked);
 }
 
-/* Runs the health checks and, with --audit, the audit. Returns the number of problems or a negative
- * error code. */
+/* Runs the health checks and, with --audit, verifies that every job is in exactly one state.
+ * Returns the number of problems or a negative error code. */
 static int run_checks(doctor_report *r, bool json)
 {
     void (*const print)(void *, const jobq_finding *) = json ? print_finding_json : print_finding;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Splits the outer JSON object of a line into members without validating their values. Each value
- * is then parsed separately, so the outer object does not count towards the payload's depth limit.
+ * Parses one input line of "push -", a JSON object that describes a job (see ndjson.h). It splits
+ * the object into members without validating their values. Each value is then parsed separately, so
+ * the outer object does not count towards the payload's depth limit.
  */
 #include "console/cmd/ndjson.h"
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts one input line of "push -" into a message.
+ * Converts one input line of "push -" into a message, that is, a job to be pushed.
  */
 #ifndef JOBQ_CONSOLE_CMD_NDJSON_H
 #define JOBQ_CONSOLE_CMD_NDJSON_H
@@ -12,7 +12,7 @@
  *   "name", "payload", "context" and any push option
  *   "raw"     an encoded body, {"$bytes": ...}, instead of "payload"
  *   "format"  the encoding of "raw": "msgpack" (default) or "json"
- *   "guard"   "SQL" or ["SQL", [value, ...]]
+ *   "guard"   a query that must be true for the push: "SQL" or ["SQL", [value, ...]]
  *
  * `defaults` provides push options and may be NULL. Returns 0, or sets the thread's error and
  * returns its code. */

@@ -56,6 +56,7 @@ static int build_message(jobq__cli *cli, jobq_message *m)
     if (jobq_message_set_name(m, args->items[0], strlen(args->items[0])) < 0 ||
         add_contexts(cli, m) < 0 || jobq_conf_merge(jobq_message_options(m), cli->conf) < 0)
         return -1;
+    /* A guard is a query that must be true for the job to be stored. */
     if (cli->parsed.guard &&
         jobq__guard_from_args(cli->parsed.guard, cli->parsed.guard_params.items,
                               cli->parsed.guard_params.count, &cli->arena, m) < 0)

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Parses a push guard from --guard and --guard-param, or from an input line of "push -".
+ * Parses a guard (a query that must be true for a push to proceed) from --guard and --guard-param,
+ * or from an input line of "push -".
  */
 #include "console/cmd/push_guard.h"
 

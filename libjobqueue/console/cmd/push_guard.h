@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Parses the guard of a conditional push. Both functions set the guard on the message and return 0,
- * or set the thread's error and return its code.
+ * Parses a guard, the query that must be true for a push to proceed. Both functions set the guard
+ * on the message and return 0, or set the thread's error and return its code.
  */
 #ifndef JOBQ_CONSOLE_CMD_PUSH_GUARD_H
 #define JOBQ_CONSOLE_CMD_PUSH_GUARD_H

@@ -21,11 +21,11 @@ typedef struct {
     jobq_message *message; /* kept for reuse while it is small */
     int64_t line_number;
     size_t bytes;
-} push_slot;
+} pending_job;
 
 typedef struct {
     jobq__cli *cli;
-    push_slot slots[JOBQ_PUSH_CHUNK];
+    pending_job pending[JOBQ_PUSH_CHUNK];
     size_t count, bytes; /* waiting to be sent */
     int64_t line_number, pushed, replaced, duplicates, rejected;
     int code; /* exit code after a fatal error */
@@ -38,16 +38,16 @@ typedef struct {
 
 /* ---- reporting ------------------------------------------------------------------------------- */
 
-static void report_stored(bulk_push *bulk, const push_slot *slot, int result)
+static void report_stored(bulk_push *bulk, const pending_job *job, int result)
 {
-    const char *id = jobq_message_id(slot->message);
+    const char *id = jobq_message_id(job->message);
 
     bulk->pushed += result == JOBQ__PUSH_STORED;
     bulk->duplicates += result == JOBQ__PUSH_DUPLICATE;
     bulk->replaced += result == JOBQ__PUSH_REPLACED;
     if (jobq__cli_prints_json(bulk->cli)) {
         jobq__json_open(&bulk->json, NULL, '{');
-        jobq__json_int(&bulk->json, "line", slot->line_number);
+        jobq__json_int(&bulk->json, "line", job->line_number);
         jobq__json_string(&bulk->json, "id", id);
         jobq__json_bool(&bulk->json, "stored", result != JOBQ__PUSH_DUPLICATE);
         jobq__json_bool(&bulk->json, "replaced", result == JOBQ__PUSH_REPLACED);
@@ -79,11 +79,11 @@ static void report_rejected(bulk_push *bulk, int64_t line_number, const jobq_err
 static void reset_chunk(bulk_push *bulk)
 {
     for (size_t i = 0; i < bulk->count; i++) {
-        if (bulk->slots[i].bytes > MAX_REUSED_BYTES) {
-            jobq_message_free(bulk->slots[i].message);
-            bulk->slots[i].message = NULL;
+        if (bulk->pending[i].bytes > MAX_REUSED_BYTES) {
+            jobq_message_free(bulk->pending[i].message);
+            bulk->pending[i].message = NULL;
         } else {
-            jobq_message_reset(bulk->slots[i].message);
+            jobq_message_reset(bulk->pending[i].message);
         }
     }
     bulk->count = bulk->bytes = 0;
@@ -91,7 +91,7 @@ static void reset_chunk(bulk_push *bulk)
 
 static void fail_chunk(bulk_push *bulk)
 {
-    const push_slot *first = &bulk->slots[0], *last = &bulk->slots[bulk->count - 1];
+    const pending_job *first = &bulk->pending[0], *last = &bulk->pending[bulk->count - 1];
 
     jobq__progress_end(&bulk->progress);
     bulk->code = jobq__cli_exit_code(jobq_error_last());
@@ -107,7 +107,7 @@ static void send_chunk(bulk_push *bulk)
     if (bulk->count == 0)
         return;
     for (size_t i = 0; i < bulk->count; i++)
-        messages[i] = bulk->slots[i].message;
+        messages[i] = bulk->pending[i].message;
     rc = jobq_queue_push_many(bulk->cli->queue, messages, bulk->count);
     if (rc < 0)
         fail_chunk(bulk);
@@ -115,9 +115,9 @@ static void send_chunk(bulk_push *bulk)
         int result = jobq_message_result(messages[i]);
 
         if (result < 0)
-            report_rejected(bulk, bulk->slots[i].line_number, jobq_message_error(messages[i]));
+            report_rejected(bulk, bulk->pending[i].line_number, jobq_message_error(messages[i]));
         else
-            report_stored(bulk, &bulk->slots[i], result);
+            report_stored(bulk, &bulk->pending[i], result);
     }
     reset_chunk(bulk);
     fflush(stdout);
@@ -136,19 +136,19 @@ static bool is_blank(const char *p, size_t n)
 
 static void add_message(bulk_push *bulk, const char *p, size_t n)
 {
-    push_slot *slot = &bulk->slots[bulk->count];
+    pending_job *job = &bulk->pending[bulk->count];
 
-    if (!slot->message)
-        slot->message = jobq_message_new();
-    if (!slot->message) {
+    if (!job->message)
+        job->message = jobq_message_new();
+    if (!job->message) {
         bulk->code = jobq__cli_usage(bulk->cli, "out of memory");
         return;
     }
-    slot->line_number = bulk->line_number;
-    slot->bytes = n;
-    if (jobq__ndjson_parse(p, n, bulk->cli->conf, slot->message) < 0) {
+    job->line_number = bulk->line_number;
+    job->bytes = n;
+    if (jobq__ndjson_parse(p, n, bulk->cli->conf, job->message) < 0) {
         report_rejected(bulk, bulk->line_number, jobq_error_last());
-        jobq_message_reset(slot->message);
+        jobq_message_reset(job->message);
         return;
     }
     bulk->count++;
@@ -287,7 +287,7 @@ int jobq__cmd_push_stdin(jobq__cli *cli)
     jobq__progress_end(&bulk->progress);
     code = print_summary(bulk);
     for (size_t i = 0; i < JOBQ_PUSH_CHUNK; i++)
-        jobq_message_free(bulk->slots[i].message);
+        jobq_message_free(bulk->pending[i].message);
     jobq__buf_free(&bulk->partial_line);
     return code;
 }

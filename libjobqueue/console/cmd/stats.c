@@ -147,7 +147,8 @@ static jobq_metrics sum_metrics(const stats_row *row)
     return sum;
 }
 
-/* Formats the bucket that contains the quantile, such as "<= 64 ms", or "-" if no job ran. */
+/* Bucket i of the run-time histogram ends at 2^i ms. Formats the bucket that contains the quantile,
+ * such as "<= 64 ms", or "-" if no job ran. */
 static const char *format_quantile(jobq__cli *cli, const jobq_metrics *m, double quantile)
 {
     int64_t total = 0, below = 0;

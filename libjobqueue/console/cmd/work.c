@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The work command: validates its options, then calls the binding's `work` callback.
+ * The work command: validates its options, then calls the `work` callback of the binding, the host
+ * program that embeds this command line (jobqueue, PHP or Python). `ready_worker` is set if the
+ * application has already created its worker.
  */
 #include <jobqueue/control.h>
 #include <string.h>
@@ -26,6 +28,8 @@ static int select_connection(jobq__cli *cli, const char **dsn_out)
             return 0;
         if (jobq_queue_select(worker->queue, parsed->args.items[0]) < 0)
             return jobq__cli_fail(cli);
+        /* Restart requests that were made before now in the new store do not apply to this
+         * worker. */
         jobq_worker_set_generation(worker, jobq_queue_generation(worker->queue));
     }
     *dsn_out = parsed->args.count ? parsed->args.items[0] : parsed->dsn;
@@ -45,8 +49,8 @@ static int select_output(jobq__cli *cli)
     return jobq_conf_set(cli->conf, "output", output, strlen(output)) < 0 ? jobq__cli_fail(cli) : 0;
 }
 
-/* The binding's source option (--exec, --bootstrap or --app) is required, unless the application
- * supplied a worker. In that case it is rejected. */
+/* The source option (--exec, --bootstrap or --app) names the code that runs the jobs. It is
+ * required, unless the application supplied a worker. In that case it is rejected. */
 static int check_source(const jobq__cli *cli)
 {
     const bool has_worker = cli->binding.ready_worker != NULL,

@@ -190,6 +190,7 @@ static void print_state(jobq__cli *cli, const jobq_info *info)
     print_field("state", string);
 }
 
+/* A stall is a delivery whose lease expired before the job was recorded as running. */
 static void print_counters(const jobq_info *info)
 {
     static const struct {

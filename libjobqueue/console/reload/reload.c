@@ -34,7 +34,8 @@ typedef struct {
     char received[PATH_SIZE]; /* partially received path */
     size_t received_n;
     pid_t child;              /* 0 if no child is running */
-    bool loaded, first;       /* the child has reported a file; it is the first child */
+    bool loaded;              /* the child has reported at least one loaded file */
+    bool first;               /* the child has not been restarted yet */
     bool restarting, exiting; /* a file change or a signal is stopping the child */
     bool changed;             /* a file changed and may still be being written */
 } reloader;
