@@ -14,7 +14,8 @@ ZEND_DECLARE_MODULE_GLOBALS(jobqueue)
 
 static void (*previous_interrupt)(zend_execute_data *execute_data);
 
-/* The VM calls this between two opcodes of user code, never asynchronously inside the extension. */
+/* Throws a pending timeout or stop request into the running job. The VM calls this between two
+ * opcodes of user code, never asynchronously inside the extension. */
 static void interrupt_vm(zend_execute_data *execute_data)
 {
     if (previous_interrupt) {
@@ -53,7 +54,8 @@ static PHP_MINIT_FUNCTION(jobqueue)
     if (library_is_old()) {
         return FAILURE;
     }
-    if (jobq_worker_is_spawned()) { /* do not wait until the application has loaded */
+    /* In a worker's child process, hide DSN passwords from ps before the application loads. */
+    if (jobq_worker_is_spawned()) {
         jobq_mask_process_title();
     }
     php_jobq_register_exceptions();

@@ -4,6 +4,11 @@
  * between PHP values and the library's types, and worker/ runs user code for the worker.
  *
  * A function that returns FAILURE has thrown an exception.
+ *
+ * Terms: an attempt is one run of a job. To settle a job is to report its outcome to the store. An
+ * inline worker runs jobs in the calling process. Otherwise a supervisor process (the master)
+ * starts child processes that run them. A failure hook is the `failed` callback that runs when a
+ * job has failed permanently.
  */
 #ifndef PHP_JOBQUEUE_H
 #define PHP_JOBQUEUE_H
@@ -84,11 +89,12 @@ typedef struct {
     zval resolver, middleware, listeners;
     zval output;          /* the constructor's `output` option, if it is a stream or callable */
     zval output_callable; /* the output callable of the current run */
-    /* muted: the output callable must not be called. output_fatal: it had a fatal error, so the
-     * process ends as soon as the library returns. */
+    /* muted: the output callable must not be called. output_fatal: that callable had a fatal error,
+     * so the process ends as soon as the library returns. */
     bool muted, output_fatal;
-    int exit_status;     /* status that user code passed to exit() in inline mode */
-    bool child, started; /* started: an inline run has fired child.started */
+    int exit_status; /* status that user code passed to exit() in inline mode */
+    bool child;      /* this process is a child of the master */
+    bool started;    /* an inline run has fired child.started */
     zend_object std;
 } php_jobq_worker;
 
@@ -348,8 +354,9 @@ void php_jobq_context(zval *out, bool (*get)(const void *source, size_t i, php_j
 
 /* ---- worker/callback.c: protected calls ------------------------------------------------------ */
 
-/* How a protected call ended. After THREW, EG(exception) is pending. After EXITED, *status_out
- * holds the argument of exit(). After FATAL, the process must end. */
+/* A protected call runs user code and catches exit() and fatal errors. This is how it ended. After
+ * THREW, EG(exception) is pending. After EXITED, *status_out holds the argument of exit(). After
+ * FATAL, the process must end. */
 typedef enum {
     PHP_JOBQ_RETURNED,
     PHP_JOBQ_THREW,
@@ -411,8 +418,9 @@ struct php_jobq_attempt {
     int decoded;                /* return code of php_jobq_decode() */
     bool has_handler, mismatch; /* mismatch: the payload does not match the constructor */
     bool settled;
-    int interrupt;        /* the JOBQ_INTERRUPT_* that the attempt received */
-    bool exited, decided; /* exited: user code called exit() */
+    int interrupt; /* the JOBQ_INTERRUPT_* that the attempt received */
+    bool exited;   /* user code called exit() */
+    bool decided;  /* release(), fail() or delete() set the outcome */
     jobq_outcome outcome;
     int64_t delay_ms;
     zval exception; /* thrown by the handler; passed to listeners */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the #[AsJob] attribute and converts job objects to messages. as_job_build.c does the
- * reverse.
+ * Reads the #[AsJob] attribute and converts job objects to messages (jobs to be pushed).
+ * as_job_build.c does the reverse.
  */
 #include "php_jobqueue.h"
 

@@ -91,8 +91,9 @@ typedef struct {
     int64_t generation;        /* restart generation; negative if unknown */
 } store_snapshot;
 
-/* Reads the restart generation before the application loads, so that a restart requested during
- * loading is not missed. Connection errors are left for the worker to handle. */
+/* Reads the generation (a number that grows with each `restart` command) before the application
+ * loads, so that a restart requested during loading is not missed. Connection errors are left for
+ * the worker to handle. */
 static void read_generation(jobq_queue *queue, store_snapshot *snapshot)
 {
     const char *masked_dsn = jobq_queue_dsn(queue);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Job: passed to handlers and returned by Queue::reserve(). In a handler, release(), fail() and
- * delete() only record the outcome. After reserve() they settle the job immediately.
+ * delete() only record the outcome. After reserve() they settle the job (write its outcome to the
+ * store) immediately. A delay_ms of -1 means that no delay was given.
  */
 #include "php_jobqueue.h"
 

@@ -106,7 +106,7 @@ static zend_result decode_reserved(jobq_job *job, zval *payload)
     if (rc >= 0) {
         return SUCCESS;
     }
-    if (rc == JOBQ_ENOMEM) { /* the job may be valid; it is rescued when its lease expires */
+    if (rc == JOBQ_ENOMEM) { /* the job may be valid; it is redelivered when its lease expires */
         if (!EG(exception)) {
             php_jobq_throw_last();
         }
@@ -209,7 +209,7 @@ ZEND_METHOD(JobQueue_Queue, stats)
     }
 }
 
-/* A list of names (minutes < 0), or name => Stats. */
+/* Returns a list of queue names if `minutes` is negative, and otherwise a map of name => Stats. */
 static void return_queues(php_jobq_queue *queue, zend_long minutes, zval *return_value)
 {
     char **names;

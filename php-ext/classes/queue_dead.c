@@ -186,7 +186,7 @@ static void apply_to_filter(php_jobq_queue *queue, int action, const filter_argu
     RETVAL_LONG((zend_long)affected);
 }
 
-static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all)
+static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all_by_default)
 {
     filter_arguments a = {.no_age = true};
     size_t queue_n, name_n, reason_n;
@@ -215,7 +215,8 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all
         list = Z_ARRVAL(single);
     }
     bool by_id = list != NULL;
-    bool filtered = given_all || a.queue || a.name || a.reason || !a.no_age || (all && !by_id);
+    bool filtered =
+        given_all || a.queue || a.name || a.reason || !a.no_age || (all_by_default && !by_id);
     if (jobq_selection_check(by_id, by_id ? zend_hash_num_elements(list) : 0, filtered) < 0) {
         php_jobq_throw_last();
     } else if (by_id) {

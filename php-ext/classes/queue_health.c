@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::workers() and doctor().
+ * Queue::workers(), which lists the live workers, and Queue::doctor(), which runs the health
+ * checks.
  */
 #include "php_jobqueue.h"
 

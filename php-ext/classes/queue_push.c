@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::push() and pushStatement(). Each Queue reuses one message for all calls.
+ * Queue::push(), and pushStatement(), which returns SQL that pushes the job in the application's
+ * own transaction. Each Queue reuses one message (the library's description of a job to push) for
+ * all calls.
  */
 #include "php_jobqueue.h"
 
@@ -68,7 +70,7 @@ void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *jo
         Z_TRY_ADDREF_P(job);
         add_assoc_zval(&data, "name", job);
     } else {
-        /* cached by push */
+        /* Cannot fail, because the push has already cached the attribute. */
         zval name = php_jobq_as_job_of(Z_OBJCE_P(job))->fields[PHP_JOBQ_AS_NAME];
         Z_TRY_ADDREF(name);
         add_assoc_zval(&data, "name", &name);
@@ -127,7 +129,8 @@ static const char *type_name(char type)
                          : "int|float|array|string|null";
 }
 
-/* Each parameter, positional or named, has one slot, which is null or undefined if omitted. */
+/* Each parameter, positional or named, has a fixed position in `arguments`, which is null or
+ * undefined if omitted. */
 static zend_result set_options(jobq_conf *conf, zval *arguments, uint32_t count)
 {
     for (uint32_t i = 0; i < OPTIONS && FIRST_OPTION + i < count; i++) {
@@ -163,7 +166,8 @@ static zend_result set_context(jobq_message *m, zval *arguments, uint32_t count)
     return php_jobq_message_context(m, Z_ARRVAL_P(context));
 }
 
-/* Variadic options have camelCase names, so they are collected in a separate option set. */
+/* The extras are the options passed through the variadic parameter. They have camelCase names, so
+ * they are collected in a separate option set. */
 zend_result php_jobq_extras_begin(php_jobq_queue *queue)
 {
     if (queue->extras) {
@@ -180,6 +184,7 @@ zend_result php_jobq_extras_end(php_jobq_queue *queue, jobq_message *m)
     return php_jobq_check(jobq_conf_merge(jobq_message_options(m), queue->extras));
 }
 
+/* A guard is a query that must be true for the job to be stored. */
 static zend_result set_guard(jobq_message *m, zval *value)
 {
     php_jobq_statement guard;

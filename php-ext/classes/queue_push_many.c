@@ -13,7 +13,7 @@ typedef struct {
     uint32_t allocated, used;
     zval names[JOBQ_PUSH_CHUNK]; /* name or job object of messages[i], for listeners */
     struct {
-        uint32_t message; /* index, when error is undefined */
+        uint32_t message; /* index into `messages`; valid if `error` is undefined */
         zval error;
     } items[JOBQ_PUSH_CHUNK];
     uint32_t count;
@@ -96,7 +96,7 @@ static void flush(bulk *b)
 
 /* ---- one item -------------------------------------------------------------------------------- */
 
-/* ['name', payload, 'queue' => ..., 'context' => ...] */
+/* Reads an item of the form ['name', payload, 'queue' => ..., 'context' => ...] */
 static zend_result fill_from_array(php_jobq_queue *queue, jobq_message *m, HashTable *item)
 {
     zval *name = zend_hash_index_find(item, 0), *payload = zend_hash_index_find(item, 1), *value;

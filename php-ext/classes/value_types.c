@@ -9,7 +9,7 @@
 
 zend_class_entry *php_jobq_ce_bigint, *php_jobq_ce_bytes;
 
-/* -?(0|[1-9][0-9]*) */
+/* Whether the string matches -?(0|[1-9][0-9]*) */
 bool php_jobq_is_decimal(const char *p, size_t n)
 {
     const char *digits = n && *p == '-' ? p + 1 : p, *end = p + n;

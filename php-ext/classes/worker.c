@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The Worker object and handler registration. The job loop is in worker/run.c.
+ *
+ * The resolver is the application's callable or PSR-11 container that supplies handlers by name.
  */
 #include "php_jobqueue.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Converts between library statements and their PHP form, a string or [SQL, [parameters]].
+ * Converts between the library's statements (SQL or Lua with parameters) and their PHP form, a
+ * string or [SQL, [parameters]].
  */
 #include "php_jobqueue.h"
 

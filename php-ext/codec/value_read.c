@@ -19,7 +19,8 @@ static int read_value(decoder *d, const jobq_token *token, zval *out);
 
 /* ---- dates ----------------------------------------------------------------------------------- */
 
-/* "2026-11-30 10:00:01.000250 UTC"; beyond the years 1 to 9999 "@seconds.microseconds". */
+/* Formats a time as "2026-11-30 10:00:01.000250 UTC", or as "@seconds.microseconds" outside the
+ * years 1 to 9999. */
 static size_t format_time(char *out, size_t size, int64_t seconds, uint32_t microseconds)
 {
     struct tm tm;

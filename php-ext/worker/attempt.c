@@ -5,8 +5,10 @@
  *     decode -> find handler -> job.processing -> build handler -> middleware, handler
  *            -> outcome event -> cleanups -> destructors -> settle
  *
- * Each step that can run user code is a protected call. php_jobq_attempt_apply_status() turns the
- * result of such a call into the job's outcome.
+ * Each step that can run user code is a protected call, which catches exit() and fatal errors
+ * (callback.c). php_jobq_attempt_apply_status() turns the result of such a call into the job's
+ * outcome. Cleanups are the callbacks of Job::defer(). To settle the job is to report its outcome
+ * to the store. A delay_ms of -1 means that no delay was given.
  */
 #include "php_jobqueue.h"
 
@@ -105,7 +107,8 @@ static void handle_exception(php_jobq_attempt *a)
     zend_clear_exception();
 }
 
-/* The process must not run another job after user code has called exit(). */
+/* The process must not run another job after user code has called exit(). Retiring it asks the
+ * worker to replace the process. */
 static void retire_after_exit(php_jobq_attempt *a, int status, const char *reason)
 {
     a->exited = true;

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Protected calls. A call to user code ends in one of four ways: it returns, throws, calls exit()
- * or has a fatal error. PHP unwinds fatal errors with longjmp, which is caught here.
+ * Protected calls, which run user code and always report how it ended. A call to user code ends in
+ * one of four ways: it returns, throws, calls exit() or has a fatal error. PHP unwinds fatal errors
+ * with longjmp, which is caught here.
  */
 #include "php_jobqueue.h"
 
@@ -15,11 +16,11 @@
 
 /* Incremented in each forked child. Detecting forks with getpid() would cost six system calls per
  * job. */
-static uint64_t generation;
+static uint64_t fork_count;
 
 static void count_fork(void)
 {
-    generation++;
+    fork_count++;
 }
 
 void php_jobq_fork_startup(void)
@@ -65,7 +66,7 @@ php_jobq_call_status php_jobq_protected_call(void (*body)(void *), void *argumen
 {
     zend_execute_data *frame = EG(current_execute_data);
     volatile bool fatal = false;
-    const uint64_t start_generation = generation;
+    const uint64_t forks_before = fork_count;
     clear_last_error();
     EG(exit_status) = 0;
     zend_try
@@ -78,7 +79,7 @@ php_jobq_call_status php_jobq_protected_call(void (*body)(void *), void *argumen
         EG(current_execute_data) = frame;
     }
     zend_end_try();
-    if (UNEXPECTED(generation != start_generation)) {
+    if (UNEXPECTED(fork_count != forks_before)) {
         php_jobq_exit_process(EG(exit_status));
     }
     if (fatal) {
@@ -116,7 +117,8 @@ zend_result php_jobq_reject_generator_callable(zval *callable)
     return result;
 }
 
-/* Wrappers and resolvers hide a generator function from the checks at registration. */
+/* Registration cannot detect a generator function that is wrapped or looked up later, so the result
+ * of each call is checked too. */
 static void reject_unfinished_generator(zval *result)
 {
     ZVAL_DEREF(result);

@@ -6,6 +6,7 @@
 
 #include <zend_smart_str.h>
 
+/* Producer events belong to a Queue. All other events belong to a Worker. */
 static bool is_producer_event(const char *name)
 {
     return strcmp(name, "job.pushed") == 0;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the failure hook of a dead job: logs one line, fires job.failed, and calls the handler's
- * `failed` option or failed() method. The hook is a separate attempt with the dead job's timeout.
- * If it throws, it is retried without repeating the log line and the event.
+ * Runs the failure hook of a dead (permanently failed) job: logs one line, fires job.failed, and
+ * calls the handler's `failed` option or failed() method. The hook is a separate attempt with the
+ * dead job's timeout. If it throws, it is retried without repeating the log line and the event.
  */
 #include "php_jobqueue.h"
 
@@ -174,7 +174,8 @@ static void run_body(void *argument)
 
 /* ---- entry point ----------------------------------------------------------------------------- */
 
-/* Reports the dead job on the first try, and again after a crash, which may have prevented it. */
+/* Reports the dead job on the first try, and again after a crash, which may have prevented the
+ * report. Crashes do not count as failures. */
 static bool should_report(const jobq_job *job)
 {
     return jobq_job_get(job, JOBQ_JOB_FAILURES) == 0;

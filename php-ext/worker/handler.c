@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Finds the handler for a job, builds its callable and calls it through the middleware chain.
+ *
+ * The resolver is the application's callable or PSR-11 container that supplies handlers by name. In
+ * an attempt, `spec` is the handler as registered or resolved, and `handler` is the callable built
+ * from it.
  */
 #include "php_jobqueue.h"
 
@@ -67,7 +71,8 @@ static zend_class_entry *class_of(zval *handler)
     return handler && Z_TYPE_P(handler) == IS_OBJECT ? Z_OBJCE_P(handler) : NULL;
 }
 
-/* Reports the #[AsJob] options of the resolver's handler, and decides whether it may run now. */
+/* Passes the #[AsJob] options of the resolver's handler to the library, and sets a->has_handler if
+ * the job may run now. */
 static zend_result use_resolved(php_jobq_attempt *a)
 {
     jobq_worker *worker = a->worker->worker;

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The application's state in a child process: what the child inherits, and what runs when it exits.
- * See doc/guides/forking.md.
+ * The application's state in a child process, which the worker forks to run jobs: what the child
+ * inherits, and what runs when it exits. See doc/guides/forking.md.
  */
 #include "php_jobqueue.h"
 

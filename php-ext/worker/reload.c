@@ -24,7 +24,8 @@ void php_jobq_reload_report(void)
     JQG(files_reported) = count;
 }
 
-/* A file that failed to compile is not in the list, so take its name from the exception. */
+/* A file that failed to compile is not among the included files, so take its name from the
+ * exception. */
 void php_jobq_reload_report_exception(void)
 {
     zval rv;

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
  * Implements Worker::run() and runNext(): the job loop, fork hooks and process exit.
+ *
+ * An inline worker runs jobs in the calling process. Otherwise a supervisor process (the master)
+ * starts child processes that run them. To retire a child is to have it replaced after its current
+ * job. A spawned child (preload=false) is a new program instead of a fork, so it inherits no PHP
+ * state.
  */
 #include "php_jobqueue.h"
 
@@ -13,6 +18,7 @@
 
 /* ---- fork and signal hooks ------------------------------------------------------------------- */
 
+/* Reseeds PHP's random number generators, so that children do not repeat each other's numbers. */
 static void after_fork_child(void *payload)
 {
     uint32_t seed;
@@ -81,7 +87,8 @@ static bool fire(php_jobq_worker *worker, const char *name, zval *data)
     return call_status == PHP_JOBQ_EXITED;
 }
 
-/* After an interruption a listener could commit the transaction that the job left open. */
+/* The event is skipped after an interrupted job, because a listener could commit the transaction
+ * that the job left open. */
 static void fire_child_stopping(php_jobq_worker *worker)
 {
     if (!jobq_worker_is_interrupted(worker->worker)) {
@@ -282,7 +289,7 @@ static ZEND_COLD void child_main(php_jobq_worker *worker)
     php_jobq_exit_process(0); /* not reached: finish does not return in a child */
 }
 
-/* Resumes the exit() of an inline handler after its job has been settled. */
+/* Resumes the exit() of an inline handler after its job's outcome has been recorded. */
 static int rethrow_exit(int status)
 {
     EG(exit_status) = status;
