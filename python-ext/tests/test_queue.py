@@ -245,7 +245,8 @@ def test_reserve_then_release_retry_and_fail(queue: Queue) -> None:
         {"trace": "t"},
     )
     assert (job.attempt, job.failures, job.releases, job.deliveries) == (1, 0, 0, 1)
-    assert job.age() >= 0 and job.remaining() is None or isinstance(job.remaining(), float)
+    assert job.age() >= 0
+    assert job.remaining() is None or isinstance(job.remaining(), float)
     job.extend()
     job.release()
     with pytest.raises(RuntimeError, match="outcome is already set"):
