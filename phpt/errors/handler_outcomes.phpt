@@ -5,6 +5,7 @@ Each output line shows a job's state after one attempt, followed by its stored e
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
 "gone" means that the job has succeeded and was deleted.
 work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+Rule numbers refer to doc/reference/behaviour.md. Cases such as B067 are listed in doc/internals/cases.md.
 --EXTENSIONS--
 jobqueue
 --INI--

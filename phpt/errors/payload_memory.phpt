@@ -4,6 +4,7 @@ A payload that exceeds memory_limit crashes its job rather than being "undecodab
 The two error lines come from reporting the dead job, which decodes its payload again.
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
 work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --SKIPIF--

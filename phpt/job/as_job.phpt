@@ -3,6 +3,7 @@ Job classes: pushed by their properties, rebuilt by named arguments with declare
 --DESCRIPTION--
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
 work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -2,6 +2,7 @@
 Queue::workers lists live workers, doctor runs health checks, and flush deletes dead jobs (rules N4, N5, F4)
 --DESCRIPTION--
 work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -3,6 +3,7 @@ Queue::reserve: jobs come in priority order, the caller acknowledges them, and a
 --DESCRIPTION--
 A job's fence is a fencing token: a number that increases with each delivery.
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

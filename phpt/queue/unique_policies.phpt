@@ -3,6 +3,7 @@ Unique keys: keep, replace with one successor, error, until_started; idempotent 
 --DESCRIPTION--
 A successor is a job that waits for a running job to give up the same unique key.
 work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

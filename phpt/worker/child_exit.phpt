@@ -3,6 +3,7 @@ Child exit: flushes Monolog and runs the child's shutdown functions and destruct
 --DESCRIPTION--
 The master is the process that forks the children, which run the jobs.
 work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 pdo_sqlite

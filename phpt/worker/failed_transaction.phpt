@@ -2,6 +2,7 @@
 Later jobs do not run in the transaction that a failed job left open (rule I4)
 --DESCRIPTION--
 work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 pdo_sqlite

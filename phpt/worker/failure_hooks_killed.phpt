@@ -3,6 +3,7 @@ A killed failure hook is retried; its third and last try does not receive the jo
 --DESCRIPTION--
 A failure hook is the `failed` callback, which runs when a job has failed permanently (is dead).
 work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 posix

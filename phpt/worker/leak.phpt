@@ -2,6 +2,7 @@
 Memory of a child stays flat over many jobs of every kind (case B144; tests/bench/leak.php runs a million)
 --DESCRIPTION--
 work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+Cases such as B144 are listed in doc/internals/cases.md.
 --EXTENSIONS--
 jobqueue
 --SKIPIF--

@@ -4,6 +4,7 @@ The looping and idle events, vetoing from looping, and the queue.paused and queu
 The looping event fires before each job. A listener that returns false vetoes it: no job starts.
 An inline worker runs jobs in the calling process instead of in child processes.
 work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -3,6 +3,7 @@ The output option sends the worker's log to a stream or a callable, in a pool an
 --DESCRIPTION--
 An inline worker runs jobs in the calling process instead of in child processes.
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --INI--

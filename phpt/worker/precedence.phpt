@@ -1,5 +1,7 @@
 --TEST--
 Option precedence: push, handler, command line, run(), constructor, default (rules B2, G1)
+--DESCRIPTION--
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --INI--

@@ -3,6 +3,7 @@ Tracked jobs: progress(), results and wait(); results that cannot be stored (rul
 --DESCRIPTION--
 A job pushed with track: true keeps its progress and result after it ends.
 work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -3,6 +3,7 @@ runNext() runs one job inline without log output; exit ends the process after th
 --DESCRIPTION--
 An inline worker runs jobs in the calling process instead of in child processes.
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -5,6 +5,7 @@ Each line starts with the worker's exit code, which is 13 if a job was interrupt
 job_summary() prints NAME STATE REASON LAST_OUTCOME and the counters. REASON is "-" unless the job is dead.
 "gone" means that the job has succeeded and was deleted.
 journal() returns the lines that any process has passed to record().
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 posix

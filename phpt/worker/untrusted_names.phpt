@@ -2,6 +2,7 @@
 Security: a job's name or payload cannot reach unregistered classes, functions or files (rule P1); extend() works in a child process (rule O1)
 --DESCRIPTION--
 work() runs a worker until its queues are empty; journal() returns the lines that any process has passed to record().
+Rule numbers refer to doc/reference/behaviour.md.
 --EXTENSIONS--
 jobqueue
 --FILE--

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""python -m jobqueue offers the same commands as the jobqueue program."""
+"""python -m jobqueue offers the same commands as the jobqueue program.
+
+Rule numbers refer to doc/reference/behaviour.md.
+"""
 from __future__ import annotations
 
 import os

@@ -6,6 +6,8 @@ Redis, Lua) that the store executes only while the attempt still owns its job. A
 (processes=0) runs jobs in the calling process. The `program` fixture (conftest.py) runs a worker
 script in a subprocess. In the script, @on(name) registers a handler and record() passes values to
 the test.
+
+Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 

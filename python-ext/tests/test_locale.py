@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Messages and log lines use a decimal point even if the locale uses a comma (rule G4)."""
+"""Messages and log lines use a decimal point even if the locale uses a comma (rule G4).
+
+Rule numbers refer to doc/reference/behaviour.md.
+"""
 from __future__ import annotations
 
 import os

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Queue: pushing, reserving, listing and administering jobs."""
+"""Queue: pushing, reserving, listing and administering jobs.
+
+Rule numbers refer to doc/reference/behaviour.md.
+"""
 from __future__ import annotations
 
 import gc

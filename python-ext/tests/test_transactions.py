@@ -6,6 +6,9 @@ push_statement() and done_statement() return SQL that the application executes o
 connection. An inline worker (processes=0) runs jobs in the calling process. The `program` fixture
 (conftest.py) runs a worker script in a subprocess. In the script, @on(name) registers a handler and
 record() passes values to the test.
+
+Rule numbers refer to doc/reference/behaviour.md. Cases such as B017 are listed in
+doc/internals/cases.md.
 """
 from __future__ import annotations
 

@@ -2,6 +2,7 @@
 #
 # Selecting a store: DSN errors, named connections, missing SQLite files, migrate and ping.
 # The first argument of run_jobqueue is the expected exit status (see helpers.bash).
+# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

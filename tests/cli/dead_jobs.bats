@@ -2,6 +2,7 @@
 #
 # Listing, retrying and deleting dead jobs: the dead, retry, forget, flush and prune commands.
 # The first argument of run_jobqueue is the expected exit status (see helpers.bash).
+# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

@@ -4,6 +4,7 @@
 # A guard is a condition that the store checks atomically with a push. The audit checks that every
 # job is in exactly one state.
 # The first argument of run_jobqueue is the expected exit status (see helpers.bash).
+# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

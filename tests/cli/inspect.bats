@@ -2,6 +2,7 @@
 #
 # The read-only commands show, jobs, stats and workers.
 # The first argument of run_jobqueue is the expected exit status (see helpers.bash).
+# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

@@ -2,6 +2,7 @@
 #
 # The push command, for single jobs and for bulk input.
 # The first argument of run_jobqueue is the expected exit status (see helpers.bash).
+# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

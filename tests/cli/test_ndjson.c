@@ -4,6 +4,8 @@
  *
  * `jobqueue push -` reads one JSON object per line (NDJSON) from standard input. A guard is a
  * condition that the store checks atomically with a push.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 

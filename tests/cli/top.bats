@@ -2,6 +2,7 @@
 #
 # The interactive top command, run inside tmux.
 # Test names that start with a single letter refer to that key.
+# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 #
 # The periodic refresh of `stats --watch`.
+# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

@@ -2,6 +2,7 @@
 #
 # The work command with --reload, which restarts the worker when its program changes.
 # The first argument of run_jobqueue is the expected exit status (see helpers.bash).
+# Rule numbers refer to doc/reference/behaviour.md.
 
 load helpers
 

@@ -5,6 +5,8 @@
  *
  * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones.
  * `store` is the store under test, and `got` holds the jobs that were reserved last.
+ *
+ * Ids such as C7 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "contract/contract.h"
 

@@ -8,6 +8,9 @@
  * To rescue a job is to make it ready again after its lease has expired. `store` is the store under
  * test, and `got` holds the jobs that were reserved last. pass_time(wall_ms, boot_ms) advances the
  * clock for delays and the clock for leases.
+ *
+ * Ids such as B5 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
+ * B120 are listed in doc/internals/cases.md.
  */
 #include "contract/contract.h"
 

@@ -8,6 +8,8 @@
  * is buried (marked dead); the hooks of queue "q" go to the internal queue "\x01q". To rescue a job
  * is to make it ready again after its lease has expired. `store` is the store under test, and `got`
  * holds the jobs that were reserved last.
+ *
+ * Ids such as L1 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "contract/control.h"
 

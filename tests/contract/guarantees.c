@@ -8,6 +8,8 @@
  * guard is a condition for a push, and a fenced statement executes only while the worker owns its
  * job. The audit reports jobs in an inconsistent state as orphans. `store` is the store under test,
  * and `got` holds the jobs that were reserved last.
+ *
+ * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "contract/guarantees.h"
 

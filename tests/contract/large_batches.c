@@ -6,6 +6,8 @@
  * An exchange is one store call that settles jobs (records their outcomes) and reserves new ones. A
  * token identifies one delivery of a job. `store` is the store under test, and `got` holds the jobs
  * that were reserved last.
+ *
+ * Ids such as B3 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "contract/contract.h"
 

@@ -8,6 +8,8 @@
  * fenced statement is Lua code that executes only while the worker owns its job. The audit checks
  * that each job is in exactly one state. `store` is the store under test, and `got` holds the jobs
  * that were reserved last.
+ *
+ * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "contract/redis_common.h"
 

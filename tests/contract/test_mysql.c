@@ -13,6 +13,9 @@
  * push_item() returns 0 (stored), 1 (unique key in use), 2 (replaced) or an error. audit_orphans()
  * returns "ID/STATES " for each inconsistent job, where STATES is a bit mask, followed by "!" if
  * the job's worker has no record.
+ *
+ * Ids such as B3 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
+ * B102 are listed in doc/internals/cases.md.
  */
 #include "contract/contract.h"
 #include "contract/guarantees.h"

@@ -11,6 +11,9 @@
  * `store` is the handle under test, and `got` holds the jobs reserved last (contract.h). A push
  * result is 0 (stored), 1 (key conflict), 2 (replaced) or an error. shift() advances the server's
  * clock.
+ *
+ * Ids such as N6 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
+ * B039 are listed in doc/internals/cases.md.
  */
 #include "contract/pgsql_fixture.h"
 

@@ -13,6 +13,8 @@
  * result is 0 (stored), 1 (key conflict), 2 (replaced) or an error. shift() advances the server's
  * clock. The driver tracks the size of a queue with a capacity as the sum of its rows in the table
  * size_delta.
+ *
+ * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "contract/guarantees.h"
 #include "contract/pgsql_fixture.h"

@@ -6,6 +6,9 @@
  * To rescue a job is to make it ready again after its lease has expired. A successor is a job that
  * waits for a running job to release its unique key. "Master" means the primary Redis server.
  * `store` is the store under test, and `got` holds the jobs that were reserved last.
+ *
+ * Ids such as K3 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
+ * B030 are listed in doc/internals/cases.md.
  */
 #include "contract/guarantees.h"
 #include "contract/random_workload.h"

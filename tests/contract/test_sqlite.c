@@ -12,6 +12,9 @@
  * `store` is the handle under test, and `got` holds the jobs reserved last (contract.h). A push
  * result is 0 (stored), 1 (key conflict), 2 (replaced) or an error. In raw SQL, job states are 0
  * (ready, delayed or reserved), 3 (done) and 4 (dead), and rank is 9 minus the priority.
+ *
+ * Ids such as N6 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
+ * B099 are listed in doc/internals/cases.md.
  */
 #include "contract/contract.h"
 #include "contract/guarantees.h"

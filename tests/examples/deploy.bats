@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: MIT
 # Tests the deployment files in examples/deploy. Each test extracts the commands from a file and runs them, with the
 # system paths redirected to a temporary directory.
+# Rule numbers refer to doc/reference/behaviour.md.
 load ../helpers
 
 DEPLOY=$ROOT/examples/deploy

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Tests that PHP reuses its connection to the store across php-fpm requests (rule K9)."""
+"""Tests that PHP reuses its connection to the store across php-fpm requests (rule K9).
+
+Rule numbers refer to doc/reference/behaviour.md.
+"""
 import contextlib
 import os
 import select

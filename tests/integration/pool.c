@@ -2,6 +2,9 @@
  *
  * The worker fixture of the integration tests (see pool.h). The handlers at the top run in the
  * children of the worker. The functions at the bottom run in the test process.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md. Cases such as B052 are listed in
+ * doc/internals/cases.md.
  */
 #include "integration/pool.h"
 

@@ -2,6 +2,8 @@
  *
  * Concurrent jobs in one child (rules C5, D1, G1, H1, I1), on every store. The child uses the step
  * API the way an event loop would.
+ *
+ * Ids such as G1 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

@@ -10,6 +10,8 @@
  *
  * JOBQUEUE_CHAOS_SECONDS (default 5) sets the duration, JOBQUEUE_CHAOS_WORKERS (default 4) the
  * number of workers and JOBQUEUE_TEST_SEED the random seed.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/clients.h"

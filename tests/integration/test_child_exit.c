@@ -2,6 +2,8 @@
  *
  * When a child of a C worker exits, it flushes stdio and runs the exit handlers that jobs
  * registered, but not those inherited from the master (rule K7).
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "integration/pool.h"
 

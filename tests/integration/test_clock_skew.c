@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Clock skew between hosts: only the store's clock matters (rules B9, C10, C12, E3, N3).
+ *
+ * Rule numbers refer to doc/reference/behaviour.md. Cases such as B127 are listed in
+ * doc/internals/cases.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * A worker on Redis Cluster during slot migration and node failure (rules C5, D6, K2; case B143).
+ *
+ * Ids such as K2 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
+ * B143 are listed in doc/internals/cases.md.
  */
 #include "harness/cluster.h"
 #include "integration/pool.h"

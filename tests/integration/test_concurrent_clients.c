@@ -2,6 +2,8 @@
  *
  * Queue guarantees under concurrency and random kills, verified against the ledger on every store
  * (rules B4 to B6, N1, N5).
+ *
+ * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/clients.h"

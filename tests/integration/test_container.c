@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * A worker in a container: running as PID 1 (case B085) and the OOM killer (case B056).
+ *
+ * Ids such as H1 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
+ * B085 are listed in doc/internals/cases.md.
  */
 #include "integration/pool.h"
 

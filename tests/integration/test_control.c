@@ -2,6 +2,8 @@
  *
  * Controlling running workers through the store: pause, restart and cancel (rules L1 to L3, H2, G3,
  * G5).
+ *
+ * Ids such as L1 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

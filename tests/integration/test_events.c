@@ -2,6 +2,8 @@
  *
  * Events raised outside the child that ran the job (rule M1). Each is delivered once to the next
  * idle child, even if the job crashed its process.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 

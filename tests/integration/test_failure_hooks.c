@@ -3,6 +3,8 @@
  * Failure hooks (rule F6). A hook runs after the job is stored as dead, on a worker that has a
  * handler for the job's name. It normally runs once, uses the job's timeout and is not counted as a
  * job.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

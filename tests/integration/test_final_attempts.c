@@ -2,6 +2,8 @@
  *
  * A job's final attempt never starts twice, whichever processes are killed. When a whole worker
  * dies, at most one job per concurrency slot may be buried without having run (rule C5).
+ *
+ * Ids such as C5 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/clients.h"

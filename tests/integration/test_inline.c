@@ -2,6 +2,9 @@
  *
  * Inline workers on the memory store (rules D3, D4, E, F3, G3, G8, I1). Most tests advance the
  * clock instead of sleeping.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md. Cases such as B140 are listed in
+ * doc/internals/cases.md.
  */
 #include "harness/harness.h"
 

@@ -2,6 +2,8 @@
  *
  * End-to-end tests on every store: push a job, run a worker and check the job's stored state (rules
  * A7, A9, B2, C4, C5, D1, D3, D4, E1-E3, F2-F5, G1, I2, J1, N3).
+ *
+ * Ids such as C4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

@@ -3,6 +3,9 @@
  * SIGKILL for each kind of process, and handlers that crash. Only the running job is charged with
  * the crash, and no other job is lost or repeated (rules C5, D4, D5, D7, H3; cases B052, B072,
  * B074).
+ *
+ * Rule numbers refer to doc/reference/behaviour.md. Cases such as B052 are listed in
+ * doc/internals/cases.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

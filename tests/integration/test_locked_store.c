@@ -2,6 +2,8 @@
  *
  * A locked or broken SQLite store (rules K1, K2, D6, J1), and the scheduling of prefetched jobs
  * when a child is idle (C5) or the worker is paused (H2).
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "integration/pool.h"
 

@@ -3,6 +3,9 @@
  * Network faults: connections are cut at arbitrary bytes, delayed, frozen or refused. A call's
  * result must match the stored data, a partly read connection must not be reused, and the next call
  * must succeed (rules B5, K2).
+ *
+ * Ids such as B5 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
+ * B045 are listed in doc/internals/cases.md.
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"

@@ -2,6 +2,9 @@
  *
  * Handler output (rules D7, G4; case B149). Lines stay intact and in order, and survive a kill. An
  * unwritable destination neither fails handlers nor blocks the worker.
+ *
+ * Ids such as D7 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
+ * B149 are listed in doc/internals/cases.md.
  */
 #include "integration/pool.h"
 

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Basic pool behaviour: each job runs once, stop limits are exact, and children are recycled.
+ *
+ * Ids such as G7 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
+ * B083 are listed in doc/internals/cases.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

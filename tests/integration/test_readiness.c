@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Readiness (rule G5): `ready_file` exists exactly while the worker is ready.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

@@ -3,6 +3,8 @@
  * Rule C5: the grace period before jobs are rescued, on every store. To a process that starts
  * afterwards, an outage looks exactly like a worker that was suspended for longer than its lease,
  * so these tests suspend the worker and leave the server alone.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

@@ -2,6 +2,8 @@
  *
  * Progress, results and waiting (rule N7), fenced statements and transactional completion under
  * kills and lost leases (rule O1), and idempotent pushes (rule B5), on every store.
+ *
+ * Ids such as N7 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"

@@ -2,6 +2,8 @@
  *
  * systemd notifications (rule G5): READY when the worker accepts jobs, WATCHDOG while it runs and
  * STOPPING at the first stop request. All must come from the main process.
+ *
+ * Ids such as G5 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "integration/pool.h"
 

@@ -2,6 +2,8 @@
  *
  * Servers that are read-only, full, loading, locked, unreachable or speak the wrong protocol. The
  * tests use real servers where possible, and a scripted peer otherwise (rules J1, K2, K3, P2).
+ *
+ * Ids such as K2 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 #include "harness/stores.h"

@@ -3,6 +3,9 @@
  * A worker whose store is stopped, killed, frozen or disconnected. The ledger must show that no job
  * is lost, and that a job runs twice only if the worker logged a reason (rules C2, C5, D6, H2, J1,
  * K1, K2).
+ *
+ * Ids such as D6 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
+ * B104 are listed in doc/internals/cases.md.
  */
 #include "harness/proxy.h"
 #include "harness/stores.h"

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * How a worker responds to stop, pause and status signals (rules H1, H2, H3; cases B083, B085).
+ *
+ * Ids such as H2 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
+ * B083 are listed in doc/internals/cases.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Enforcement of job timeouts (rules I1, I2; cases B050, B074, B078).
+ *
+ * Rule numbers refer to doc/reference/behaviour.md. Cases such as B050 are listed in
+ * doc/internals/cases.md.
  */
 #include "harness/stores.h"
 #include "integration/pool.h"

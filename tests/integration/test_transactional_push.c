@@ -2,6 +2,8 @@
  *
  * Guarded pushes (rule B7) and pushes in the application's transaction (rule B8), from concurrent
  * producers that are killed at random.
+ *
+ * Ids such as B7 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
 #include "integration/app_db.h"

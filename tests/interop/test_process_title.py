@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""`ps` never shows a password from the command line of a C, PHP or Python worker (rule P2)."""
+"""`ps` never shows a password from the command line of a C, PHP or Python worker (rule P2).
+
+Rule numbers refer to doc/reference/behaviour.md.
+"""
 import os
 import subprocess
 import sys

@@ -6,6 +6,8 @@
  *
  * A guard is a condition that the store checks atomically with a push. jobq_queue_push() returns 0
  * if the job was stored, 1 if it was a duplicate, and 2 if it replaced a waiting job.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
 

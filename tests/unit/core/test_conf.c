@@ -2,6 +2,8 @@
  *
  * Tests option parsing: all types, invalid values, the three naming styles, merging and the option
  * table.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/conf.h>
 #include <math.h>

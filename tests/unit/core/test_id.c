@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Tests generated ids: format, ordering within a process and uniqueness after a fork.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "core/job/id.h"
 

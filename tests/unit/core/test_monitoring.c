@@ -5,6 +5,8 @@
  *
  * The audit scans all jobs and checks that each is in exactly one state. The doctor checks the
  * store's configuration, its queues and its workers.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
 

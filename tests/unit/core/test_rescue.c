@@ -6,6 +6,8 @@
  * To rescue a job is to return it to its queue. An expired lease may also mean that the store was
  * down, so a process first waits until it has been in contact with the store for the grace period:
  * 10 s, or the expired lease's length if that is shorter.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
 

@@ -6,6 +6,8 @@
  * Manual reservation means taking jobs with jobq_queue_reserve() instead of running a worker. To
  * settle a job is to record its outcome. A failure-hook job is an internal job that runs the
  * `failed` callback of a dead job. Those of queue "q" are kept in the hidden queue "\1q".
+ *
+ * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
 

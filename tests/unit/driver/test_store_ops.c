@@ -5,6 +5,8 @@
  *
  * An exchange is one store call that settles finished jobs (records their outcomes) and reserves
  * new ones. A settlement is the outcome of one job.
+ *
+ * Ids such as K4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 

@@ -12,6 +12,8 @@
  * scripted_fail(call, n, timing, code) makes the n-th store call of that kind from now fail with
  * `code`: either without executing (SCRIPTED_BEFORE) or after executing, as if the reply were lost
  * (SCRIPTED_AFTER). See harness/scripted.h.
+ *
+ * Ids such as K2 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 

@@ -2,6 +2,9 @@
  *
  * Tests the logger: text lines (rule G4), JSON output, summaries above 100 jobs per second, and
  * writing to a full or broken pipe (cases B118, B149).
+ *
+ * Rule numbers refer to doc/reference/behaviour.md. Cases such as B118 are listed in
+ * doc/internals/cases.md.
  */
 #include "harness/harness.h"
 

@@ -8,6 +8,9 @@
  * could accept. Hooks are internal jobs that run the `failed` callback of a dead job. Control
  * changes are pauses, restarts and cancellations. A veto is an event listener's refusal to start
  * jobs. worker/scheduler/policy.h describes every field.
+ *
+ * Rule numbers refer to doc/reference/behaviour.md. Cases such as B151 are listed in
+ * doc/internals/cases.md.
  */
 #include "harness/harness.h"
 

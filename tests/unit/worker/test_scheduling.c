@@ -10,6 +10,8 @@
  * An exchange is one store call that settles finished jobs (records their outcomes) and reserves
  * new ones. A jobq__slot is the shared memory of one child. In test names, a slot is the capacity
  * to run one job.
+ *
+ * Ids such as C5 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
 
