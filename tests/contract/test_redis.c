@@ -1467,7 +1467,9 @@ static void test_k2_planned_sentinel_failover(void **state)
     wait_until(is_replicated(replica, port), 30);
     snprintf(text, sizeof(text), "redis-cli -p %d sentinel failover jobs | grep -qx OK", port);
     wait_until(system(text) == 0, 30);
-    wait_until(strstr(store_admin(replica, STORE_REDIS, "role"), "master") != NULL, 30);
+    /* The promotion disconnects the replica's clients, so a poll may fail. */
+    snprintf(text, sizeof(text), "redis-cli -p %d role | grep -qx master", server_port(replica));
+    wait_until(system(text) == 0, 30);
     push_job("b", "q");
     assert_string_equal(store_admin(replica, STORE_REDIS, "-n 2 xlen '{jobqueue:q}:p0'"), "2\n");
     kill_sentinel(directory);
