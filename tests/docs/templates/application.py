@@ -10,6 +10,8 @@ TABLES = {
     "orders": "id int PRIMARY KEY, total int, paid boolean",
     "payments": "id int",
     "accounts": "id int, balance int",
+    "ledger": "invoice int, amount int",
+    "job_done": "id varchar(128) PRIMARY KEY, done_at timestamp",
 }
 
 
