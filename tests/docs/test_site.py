@@ -1,9 +1,24 @@
 # SPDX-License-Identifier: MIT
-"""The documentation site builds without warnings or broken links."""
+"""The documentation site builds without warnings or broken links, and names only existing files."""
+import re
 import subprocess
 
-from samples import ROOT
+from samples import ROOT, pages
 
 
 def test_site_builds():
     subprocess.run([ROOT / "dev", "docs"], check=True)
+
+
+def test_source_paths_exist():
+    """Checks each path in backticks that starts with a directory of the repository or library."""
+    missing = []
+    for page in pages():
+        for path in re.findall(r"`(\w[\w-]*/[\w./*-]*)`", page.read_text(encoding="utf-8")):
+            top = path.split("/")[0]
+            if top in ("build", "dist") or "NAME" in path:  # build output, or a placeholder
+                continue
+            bases = [base for base in (ROOT, ROOT / "libjobqueue") if (base / top).is_dir()]
+            if bases and not any(any(base.glob(path)) for base in bases):
+                missing.append(f"{page.relative_to(ROOT)}: {path}")
+    assert not missing

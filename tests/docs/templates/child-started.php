@@ -1,0 +1,12 @@
+<?php
+// SPDX-License-Identifier: MIT
+// Template for a worker whose children connect to shop.db. It must complete the job pushed here.
+use JobQueue\{Job, Worker};
+
+require getenv('JOBQ_DOCS') . '/start.php';
+(new PDO('sqlite:shop.db'))->exec('CREATE TABLE IF NOT EXISTS carts (expired boolean)');
+$queue->push("carts.clean");
+register_shutdown_function(function () use ($queue): void {
+    check($queue->stats("default")->backlog === 0 && !$queue->dead(), "the job is done");
+});
+// SAMPLE
