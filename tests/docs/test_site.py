@@ -11,14 +11,14 @@ def test_site_builds():
 
 
 def test_source_paths_exist():
-    """Checks each path in backticks that starts with a directory of the repository or library."""
+    """Checks the paths in backticks, relative to the repository, the library or the page."""
     missing = []
     for page in pages():
         for path in re.findall(r"`(\w[\w-]*/[\w./*-]*)`", page.read_text(encoding="utf-8")):
             top = path.split("/")[0]
             if top in ("build", "dist") or "NAME" in path:  # build output, or a placeholder
                 continue
-            bases = [base for base in (ROOT, ROOT / "libjobqueue") if (base / top).is_dir()]
+            bases = [d for d in (ROOT, ROOT / "libjobqueue", page.parent) if (d / top).is_dir()]
             if bases and not any(any(base.glob(path)) for base in bases):
                 missing.append(f"{page.relative_to(ROOT)}: {path}")
     assert not missing
