@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "util/alloc.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 
 enum {
     MINUTE_MS = 60000,

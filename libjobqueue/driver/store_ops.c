@@ -18,7 +18,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 #include "util/str.h"
 
 enum {

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs the registered suspend and resume functions around every fork.
+ * The pthread_atfork handlers of the library. Children created by a raw clone() are not detected.
  */
 #include "util/fork.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
+#include <unistd.h>
 
 static void (*suspend_library)(void), (*resume_library)(void);
 static atomic_int registered;
@@ -28,4 +29,25 @@ int jobq__fork_inspect(int (*inspect)(const void *payload), const void *payload)
     rc = inspect(payload);
     resume_library();
     return rc;
+}
+
+static int64_t generation;
+static pthread_once_t installed = PTHREAD_ONCE_INIT;
+
+/* The generation includes the pid, so it is unique among live processes. */
+static void advance_generation(void)
+{
+    generation = (generation & ~(int64_t)0x7fffffff) + ((int64_t)1 << 31) + getpid();
+}
+
+static void install(void)
+{
+    advance_generation();
+    pthread_atfork(NULL, NULL, advance_generation);
+}
+
+int64_t jobq__fork_generation(void)
+{
+    pthread_once(&installed, install);
+    return generation;
 }

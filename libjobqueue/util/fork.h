@@ -1,10 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Suspends a client library whose connections must not be open during a fork (SQLite).
+ * Detects forks, and suspends a client library whose connections must not be open during a fork
+ * (SQLite).
  */
 #ifndef JOBQ_UTIL_FORK_H
 #define JOBQ_UTIL_FORK_H
 
+#include <stdint.h>
+
+/* Returns a value that is constant within a process and different in each forked child. */
+int64_t jobq__fork_generation(void);
 /* Registers the functions that run before and after every fork. Call at most once. */
 void jobq__fork_register(void (*suspend)(void), void (*resume)(void));
 /* Calls `inspect` while the library is suspended, as it would be in a fork. Returns its result. */

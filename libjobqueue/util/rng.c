@@ -8,7 +8,7 @@
 #include <sys/random.h>
 
 #include "util/clock.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 
 static _Thread_local struct {
     unsigned char bytes[256];

@@ -12,7 +12,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 #include "worker/child/child.h"
 #include "worker/common/handlers.h"
 #include "worker/common/hook_run.h"

@@ -12,7 +12,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 #include "util/rng.h"
 
 static jobq__reservation *reservation_of(const jobq_job *job)

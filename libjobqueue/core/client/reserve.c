@@ -15,7 +15,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fd.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 
 enum {
     LEASE_MAX_MS = 86400000,

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "util/clock.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 #include "util/rng.h"
 
 enum { COUNTER_BITS = 26 };

@@ -19,7 +19,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 #include "util/process.h"
 #include "util/str.h"
 #include "worker/common/connections.h"

@@ -9,7 +9,7 @@
 #include <sys/types.h>
 
 #include "core/job/job.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 #include "worker/common/loop_events.h"
 #include "worker/common/stdio_guard.h"
 #include "worker/ipc/shm.h"

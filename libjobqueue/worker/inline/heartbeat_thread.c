@@ -11,7 +11,7 @@
 
 #include "core/queue.h"
 #include "util/alloc.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 
 enum { RETRY_MS = 1000, NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
 

@@ -17,7 +17,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 #include "util/process.h"
 #include "worker/child/child.h"
 #include "worker/common/connections.h"

@@ -16,7 +16,7 @@
 
 #include "driver/store.h"
 #include "util/error.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 
 enum { BATCH = 4 };
 

@@ -18,7 +18,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fd.h"
-#include "util/fork_generation.h"
+#include "util/fork.h"
 #include "util/rng.h"
 
 static void buffer_grows_and_reports_failure(void **state)
