@@ -49,7 +49,7 @@ static jobq_slice intern_name(jobq__metrics_buffer *buffer, jobq_slice queue)
     for (size_t i = 0; i < buffer->count; i++)
         if (jobq__slice_equal(buffer->cells[i].queue, queue))
             return buffer->cells[i].queue;
-    return jobq__slice(jobq__arena_copy(&buffer->names, queue.p, queue.n), queue.n);
+    return jobq__arena_slice(&buffer->names, queue.p, queue.n);
 }
 
 static jobq_metrics_record *add_cell(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t minute)

@@ -40,7 +40,7 @@ jobq_worker_record *jobq_batch_add_worker(jobq_batch *batch)
 
 jobq_slice jobq_batch_copy(jobq_batch *batch, const void *p, size_t n)
 {
-    return jobq__slice(jobq__arena_copy(&batch->arena, p, n), n);
+    return jobq__arena_slice(&batch->arena, p, n);
 }
 
 bool jobq__batch_copy_slice(jobq_batch *batch, jobq_slice *to, jobq_slice from)
@@ -56,12 +56,8 @@ void *jobq_batch_alloc(jobq_batch *batch, size_t n)
 
 void jobq__batch_reset(jobq_batch *batch)
 {
-    jobq__arena arena;
-
     jobq__arena_reset(&batch->arena);
-    arena = batch->arena;
-    memset(batch, 0, sizeof(*batch));
-    batch->arena = arena;
+    *batch = (jobq_batch){.arena = batch->arena};
 }
 
 void jobq__batch_free(jobq_batch *batch)

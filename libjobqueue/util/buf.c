@@ -139,6 +139,13 @@ void *jobq__arena_copy(jobq__arena *a, const void *p, size_t n)
     return copy;
 }
 
+jobq_slice jobq__arena_slice(jobq__arena *a, const void *p, size_t n)
+{
+    const void *copy = jobq__arena_copy(a, p, n);
+
+    return (jobq_slice){copy, copy ? n : 0};
+}
+
 void jobq__arena_reset(jobq__arena *a)
 {
     jobq__arena_chunk *keep = NULL, *next;

@@ -6,7 +6,7 @@
 #ifndef JOBQ_UTIL_BUF_H
 #define JOBQ_UTIL_BUF_H
 
-#include <jobqueue/common.h>
+#include <jobqueue/statement.h>
 
 typedef struct {
     char *p;
@@ -30,7 +30,9 @@ typedef struct {
 
 void *jobq__arena_alloc(jobq__arena *a, size_t n); /* 16-byte aligned, zeroed; NULL: no memory */
 void *jobq__arena_copy(jobq__arena *a, const void *p, size_t n); /* appends a NUL */
-void jobq__arena_reset(jobq__arena *a);                          /* keeps one chunk for reuse */
+/* Like jobq__arena_copy. The slice is empty and absent if out of memory. */
+jobq_slice jobq__arena_slice(jobq__arena *a, const void *p, size_t n);
+void jobq__arena_reset(jobq__arena *a); /* keeps one chunk for reuse */
 void jobq__arena_free(jobq__arena *a);
 
 #endif

@@ -35,8 +35,7 @@ static int copy_scalar(const jobq_token *token, jobq__arena *arena, jobq_param *
     case JOBQ_STR:
     case JOBQ_BYTES:
         out->type = token->kind == JOBQ_STR ? JOBQ_PARAM_TEXT : JOBQ_PARAM_BYTES;
-        out->bytes.n = token->as.text.n;
-        out->bytes.p = jobq__arena_copy(arena, token->as.text.p, token->as.text.n);
+        out->bytes = jobq__arena_slice(arena, token->as.text.p, token->as.text.n);
         return out->bytes.p ? 1 : jobq__error_nomem();
     default:
         return 0;
@@ -103,8 +102,7 @@ static int read_statement(guard_parser *parser, const jobq_token *token)
 {
     if (token->kind != JOBQ_STR)
         return malformed();
-    parser->statement.text.n = token->as.text.n;
-    parser->statement.text.p = jobq__arena_copy(&parser->arena, token->as.text.p, token->as.text.n);
+    parser->statement.text = jobq__arena_slice(&parser->arena, token->as.text.p, token->as.text.n);
     return parser->statement.text.p ? 0 : jobq__error_nomem();
 }
 

@@ -163,8 +163,8 @@ int jobq_message_add_context(jobq_message *m, const char *key, size_t key_n, con
         rc = grow_context(m);
     if (rc < 0)
         return rc;
-    pair.key = jobq__slice(jobq__arena_copy(&m->context_arena, key, key_n), key_n);
-    pair.value = jobq__slice(jobq__arena_copy(&m->context_arena, value, value_n), value_n);
+    pair.key = jobq__arena_slice(&m->context_arena, key, key_n);
+    pair.value = jobq__arena_slice(&m->context_arena, value, value_n);
     if (!pair.key.p || !pair.value.p)
         return jobq__error_nomem();
     m->context[m->context_count++] = pair;

@@ -68,7 +68,7 @@ static bool set_key(jobq__store *store, const jobq_conf *conf)
             if (strncmp(*variable, "PG", 2) == 0)
                 add_string(&key, *variable);
     if (!key.failed)
-        store->cache.key = jobq__slice(jobq__arena_copy(&store->arena, key.p, key.n), key.n);
+        store->cache.key = jobq__arena_slice(&store->arena, key.p, key.n);
     jobq__buf_free(&key);
     return store->cache.key.p != NULL;
 }

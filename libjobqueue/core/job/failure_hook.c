@@ -40,13 +40,6 @@ static void put_body(jobq_writer *w, const jobq__dead_job *dead_job)
     put_string(w, "message", dead_job->message, JOBQ__FAILURE_HOOK_MESSAGE_MAX);
 }
 
-static jobq_slice copy_slice(jobq__arena *arena, const void *p, size_t n)
-{
-    const void *copy = p ? jobq__arena_copy(arena, p, n) : NULL;
-
-    return jobq__slice(copy, copy ? n : 0);
-}
-
 static jobq_slice build_body(jobq__arena *arena, const jobq__dead_job *dead_job)
 {
     jobq_writer *w = jobq_writer_new(BODY_MAX);
@@ -57,7 +50,7 @@ static jobq_slice build_body(jobq__arena *arena, const jobq__dead_job *dead_job)
     if (w)
         put_body(w, dead_job);
     if (w && jobq_writer_finish(w, &p, &n) == 0)
-        body = copy_slice(arena, p, n);
+        body = jobq__arena_slice(arena, p, n);
     jobq_writer_free(w);
     return body;
 }
@@ -74,8 +67,7 @@ static jobq_slice build_header(jobq__arena *arena, jobq_slice from)
         header.timeout_ms = dead.timeout_ms;
     }
     if (jobq__envelope_write(&buf, &header) == 0)
-        encoded =
-            copy_slice(arena, buf.n ? buf.p : "", buf.n); /* a default header has zero length */
+        encoded = jobq__arena_slice(arena, buf.p, buf.n);
     jobq__buf_free(&buf);
     return encoded;
 }
@@ -88,45 +80,23 @@ jobq_slice jobq__failure_hook_queue(char *out, jobq_slice queue)
     return jobq__slice(out, queue.n + 1);
 }
 
-static jobq_slice build_queue_name(jobq__arena *arena, jobq_slice queue)
-{
-    char *p = jobq__arena_alloc(arena, queue.n + 1);
-
-    return p ? jobq__failure_hook_queue(p, queue) : (jobq_slice){0};
-}
-
 const jobq_push *jobq__failure_hook_build(jobq__arena *arena, const jobq__dead_job *dead_job)
 {
     jobq_push *push = jobq__arena_alloc(arena, sizeof(*push));
-    char id[JOBQ__UUID_SIZE];
+    char id[JOBQ__UUID_SIZE], *queue = jobq__arena_alloc(arena, dead_job->queue.n + 1);
 
-    if (!push)
+    if (!push || !queue)
         return NULL;
     jobq__id_new_job(id);
-    push->queue = build_queue_name(arena, dead_job->queue);
-    if (push->queue.p)
-        jobq__queue_tag(push->queue, id + JOBQ__TAG_OFFSET);
-    push->id = copy_slice(arena, id, sizeof(id) - 1);
-    push->name = copy_slice(arena, dead_job->name.p, dead_job->name.n);
+    push->queue = jobq__failure_hook_queue(queue, dead_job->queue);
+    jobq__queue_tag(push->queue, id + JOBQ__TAG_OFFSET);
+    push->id = jobq__arena_slice(arena, id, sizeof(id) - 1);
+    push->name = jobq__arena_slice(arena, dead_job->name.p, dead_job->name.n);
     push->header = build_header(arena, dead_job->header);
     push->body = build_body(arena, dead_job);
     push->version = dead_job->version;
     push->fresh_id = true;
-    return push->id.p && push->queue.p && push->name.p && push->header.p && push->body.p ? push
-                                                                                         : NULL;
-}
-
-const jobq_push *jobq__failure_hook_from_error(jobq__arena *arena, jobq__dead_job *dead_job,
-                                               jobq_slice error)
-{
-    jobq__job_error job_error;
-
-    if (!dead_job->class_name.p && !dead_job->message.p && error.p &&
-        jobq__job_error_read(error, arena, &job_error)) {
-        dead_job->class_name = job_error.class_name;
-        dead_job->message = job_error.message;
-    }
-    return jobq__failure_hook_build(arena, dead_job);
+    return push->id.p && push->name.p && push->header.p && push->body.p ? push : NULL;
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -140,7 +110,7 @@ static bool is_key(const jobq_token *key, const char *key_name)
 static void set_string_field(const jobq_token *key, const jobq_token *value, jobq__arena *arena,
                              jobq__dead_job *out)
 {
-    const jobq_slice text = copy_slice(arena, value->as.text.p, value->as.text.n);
+    const jobq_slice text = jobq__arena_slice(arena, value->as.text.p, value->as.text.n);
 
     if (is_key(key, "id"))
         out->id = text;

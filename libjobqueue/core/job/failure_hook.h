@@ -28,10 +28,6 @@ typedef struct {
 
 /* Builds the hook job in the arena. Returns NULL if out of memory. */
 const jobq_push *jobq__failure_hook_build(jobq__arena *arena, const jobq__dead_job *dead_job);
-/* Like jobq__failure_hook_build, but takes the class and message from the encoded `error` if both
- * are absent. */
-const jobq_push *jobq__failure_hook_from_error(jobq__arena *arena, jobq__dead_job *dead_job,
-                                               jobq_slice error);
 /* Decodes a hook's body into the arena. Fields that the body does not contain are left unchanged.
  * Returns false if it is malformed. */
 bool jobq__failure_hook_read(jobq_slice body, jobq__arena *arena, jobq__dead_job *out);

@@ -16,22 +16,14 @@
 
 void jobq__job_reset(jobq_job *job)
 {
-    jobq__arena arena = job->arena, job_error_arena = job->job_error_arena;
-    jobq__buf note = job->note, result = job->result;
-    jobq_batch scratch = job->scratch;
-    const jobq__job_ops *ops = job->ops;
-    void *owner = job->owner;
-    const int64_t max_result = job->max_result;
-
-    memset(job, 0, sizeof(*job));
-    job->arena = arena;
-    job->job_error_arena = job_error_arena;
-    job->note = note;
-    job->result = result;
-    job->scratch = scratch;
-    job->ops = ops;
-    job->owner = owner;
-    job->max_result = max_result;
+    *job = (jobq_job){.arena = job->arena,
+                      .job_error_arena = job->job_error_arena,
+                      .note = job->note,
+                      .result = job->result,
+                      .scratch = job->scratch,
+                      .ops = job->ops,
+                      .owner = job->owner,
+                      .max_result = job->max_result};
     jobq__arena_reset(&job->arena);
     jobq__arena_reset(&job->job_error_arena);
     jobq__buf_reset(&job->note);
@@ -46,25 +38,6 @@ void jobq__job_release_memory(jobq_job *job)
     jobq__buf_free(&job->note);
     jobq__buf_free(&job->result);
     jobq__batch_free(&job->scratch);
-}
-
-static bool copy_slice(jobq_job *job, jobq_slice *to, jobq_slice from)
-{
-    *to = jobq__slice(jobq__arena_copy(&job->arena, from.p, from.n), from.n);
-    return to->p != NULL;
-}
-
-static void copy_scalar_fields(jobq_job *job, const jobq_record *record, int64_t now_ms)
-{
-    job->counters = record->counters;
-    job->token = record->token;
-    job->fence = record->fence;
-    job->enqueued_at_ms = record->enqueued_at_ms;
-    job->deadline_base_ms = record->deadline_base_ms;
-    job->version = record->version;
-    job->priority = record->priority;
-    job->delivered_at_ms = now_ms;
-    job->delivered_mono_ms = jobq__clock_mono_ms();
 }
 
 /* A job with a newer header format waits indefinitely for a worker that can read it. */
@@ -87,11 +60,21 @@ int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *wo
     jobq__job_reset(job);
     if (n)
         memcpy(job->id, record->id.p, n);
-    if (!copy_slice(job, &job->queue, record->queue) ||
-        !copy_slice(job, &job->name, record->name) || !copy_slice(job, &job->body, record->body) ||
-        !copy_slice(job, &job->header_bytes, record->header))
+    job->queue = jobq__arena_slice(&job->arena, record->queue.p, record->queue.n);
+    job->name = jobq__arena_slice(&job->arena, record->name.p, record->name.n);
+    job->body = jobq__arena_slice(&job->arena, record->body.p, record->body.n);
+    job->header_bytes = jobq__arena_slice(&job->arena, record->header.p, record->header.n);
+    if (!job->queue.p || !job->name.p || !job->body.p || !job->header_bytes.p)
         return jobq__error_nomem();
-    copy_scalar_fields(job, record, now_ms);
+    job->counters = record->counters;
+    job->token = record->token;
+    job->fence = record->fence;
+    job->enqueued_at_ms = record->enqueued_at_ms;
+    job->deadline_base_ms = record->deadline_base_ms;
+    job->version = record->version;
+    job->priority = record->priority;
+    job->delivered_at_ms = now_ms;
+    job->delivered_mono_ms = jobq__clock_mono_ms();
     read_header(job, worker, handler);
     return job->header_error == JOBQ_ENOMEM ? JOBQ_ENOMEM : 0;
 }

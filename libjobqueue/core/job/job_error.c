@@ -154,8 +154,7 @@ static bool read_strings(jobq_reader *r, jobq__arena *arena, jobq_slice *out, si
         out[i] = (jobq_slice){0};
         if (token.kind == JOBQ_NIL)
             continue;
-        out[i] = (jobq_slice){jobq__arena_copy(arena, token.as.text.p, token.as.text.n),
-                              token.as.text.n};
+        out[i] = jobq__arena_slice(arena, token.as.text.p, token.as.text.n);
         if (!out[i].p)
             return false;
     }

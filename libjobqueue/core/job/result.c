@@ -70,7 +70,7 @@ static bool read_slice(jobq_reader *r, jobq_kind kind, jobq__arena *arena, jobq_
         return false;
     if (token.kind == JOBQ_NIL)
         return true;
-    *out = (jobq_slice){jobq__arena_copy(arena, token.as.text.p, token.as.text.n), token.as.text.n};
+    *out = jobq__arena_slice(arena, token.as.text.p, token.as.text.n);
     return out->p != NULL;
 }
 

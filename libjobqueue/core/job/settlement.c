@@ -36,9 +36,7 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
 
 static jobq_slice copy_to_arena(jobq__arena *arena, const jobq__buf *buf)
 {
-    const void *p = buf->failed ? NULL : jobq__arena_copy(arena, buf->p, buf->n);
-
-    return jobq__slice(p, p ? buf->n : 0);
+    return buf->failed ? (jobq_slice){0} : jobq__arena_slice(arena, buf->p, buf->n);
 }
 
 static const jobq_push *build_failure_hook(const jobq__ended_delivery *ended, int reason,

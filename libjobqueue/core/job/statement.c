@@ -35,23 +35,21 @@ int jobq__statement_check(const char *subject, const jobq_statement *statement)
     return 0;
 }
 
-static bool copy_slice(jobq__arena *arena, jobq_slice *s)
-{
-    s->p = jobq__arena_copy(arena, s->p ? s->p : "", s->n);
-    return s->p != NULL;
-}
-
 int jobq__statement_copy(jobq__arena *arena, const jobq_statement *from, jobq_statement *to)
 {
     jobq_param *params = jobq__arena_alloc(arena, (from->param_count + 1) * sizeof(*params));
 
     *to = *from;
     to->params = params;
-    if (!params || !copy_slice(arena, &to->text))
+    to->text = jobq__arena_slice(arena, from->text.p, from->text.n);
+    if (!params || !to->text.p)
         return jobq__error_nomem();
     for (size_t i = 0; i < from->param_count; i++) {
         params[i] = from->params[i];
-        if (params[i].type >= JOBQ_PARAM_TEXT && !copy_slice(arena, &params[i].bytes))
+        if (params[i].type < JOBQ_PARAM_TEXT)
+            continue;
+        params[i].bytes = jobq__arena_slice(arena, params[i].bytes.p, params[i].bytes.n);
+        if (!params[i].bytes.p)
             return jobq__error_nomem();
     }
     return 0;
