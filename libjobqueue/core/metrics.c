@@ -28,22 +28,6 @@ static bool cell_matches(const jobq__metrics_buffer *buffer, size_t i, jobq_slic
            jobq__slice_equal(buffer->cells[i].queue, queue);
 }
 
-static bool grow_cells(jobq__metrics_buffer *buffer)
-{
-    const size_t capacity = buffer->capacity ? buffer->capacity * 2 : CELLS_INITIAL;
-    jobq_metrics_record *cells;
-
-    if (buffer->count < buffer->capacity)
-        return true;
-    cells =
-        buffer->count < CELLS_MAX ? jobq__realloc(buffer->cells, capacity * sizeof(*cells)) : NULL;
-    if (!cells)
-        return false;
-    buffer->cells = cells;
-    buffer->capacity = capacity;
-    return true;
-}
-
 static jobq_slice intern_name(jobq__metrics_buffer *buffer, jobq_slice queue)
 {
     for (size_t i = 0; i < buffer->count; i++)
@@ -56,8 +40,17 @@ static jobq_metrics_record *add_cell(jobq__metrics_buffer *buffer, jobq_slice qu
 {
     const jobq_slice name = intern_name(buffer, queue);
 
-    if (!name.p || !grow_cells(buffer))
+    if (!name.p || buffer->count >= CELLS_MAX)
         return NULL;
+    if (buffer->count == buffer->capacity) {
+        const size_t capacity = buffer->capacity ? buffer->capacity * 2 : CELLS_INITIAL;
+        jobq_metrics_record *cells = jobq__realloc(buffer->cells, capacity * sizeof(*cells));
+
+        if (!cells)
+            return NULL;
+        buffer->cells = cells;
+        buffer->capacity = capacity;
+    }
     buffer->cells[buffer->count] = (jobq_metrics_record){.queue = name, .minute = minute};
     return &buffer->cells[buffer->count++];
 }

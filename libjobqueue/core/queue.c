@@ -227,21 +227,10 @@ void jobq__queue_warn_unknown(jobq_queue *queue, const char *const *names, size_
 
 int jobq__queue_count_error(jobq_queue *queue, int rc)
 {
-    switch (rc) {
-    case JOBQ_ECONNECT:
-    case JOBQ_EIO:
-    case JOBQ_ETIMEOUT:
-    case JOBQ_EPROTO:
-    case JOBQ_EBUSY:
-    case JOBQ_EUNKNOWN:
+    if (jobq__queue_error_is_ambiguous(rc) || rc == JOBQ_ECONNECT || rc == JOBQ_EBUSY)
         queue->counters[JOBQ__COUNT_STORE_FAILURES]++;
-        break;
-    case JOBQ_ELEASE:
+    else if (rc == JOBQ_ELEASE)
         queue->counters[JOBQ__COUNT_LEASE_REJECTED]++;
-        break;
-    default:
-        break;
-    }
     return rc;
 }
 

@@ -82,26 +82,17 @@ int jobq__capacity_apply(jobq_queue *queue, jobq_slice name)
 
 /* ---- full queues ----------------------------------------------------------------------------- */
 
-/* Reads the capacity for the error message, caching it in `cache`. Returns 0 if the read fails. */
-static int64_t read_capacity(jobq_queue *queue, jobq_slice name, jobq__full_queue *cache)
-{
-    jobq_capacity_params l = {.queue = name, .read = true};
-
-    if (cache->queue.p && jobq__slice_equal(cache->queue, name))
-        return cache->capacity;
-    cache->queue = name;
-    cache->capacity = jobq__store_capacity(queue->store, &l) < 0 ? 0 : l.capacity;
-    return cache->capacity;
-}
-
 int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *cache)
 {
-    const int64_t capacity = read_capacity(queue, name, cache);
+    jobq_capacity_params l = {.queue = name, .read = true};
     char limit[48] = "";
 
-    if (capacity > 0)
-        snprintf(limit, sizeof(limit), " (capacity %lld)", (long long)capacity);
+    if (!cache->queue.p || !jobq__slice_equal(cache->queue, name))
+        *cache =
+            (jobq__full_queue){name, jobq__store_capacity(queue->store, &l) < 0 ? 0 : l.capacity};
+    if (cache->capacity > 0)
+        snprintf(limit, sizeof(limit), " (capacity %lld)", (long long)cache->capacity);
     jobq__error_set_subject(JOBQ_EFULL, name.p, name.n, "queue \"%.*s\" is full%s", (int)name.n,
                             (const char *)name.p, limit);
-    return jobq__error_mark_retryable(capacity);
+    return jobq__error_mark_retryable(cache->capacity);
 }

@@ -325,7 +325,6 @@ static void fill_item(jobq_message *m, const char *queue, jobq_push *item)
 
     memset(item, 0, offsetof(jobq_push, key_owner));
     item->key_owner[0] = '\0';
-    item->id = jobq__slice_text(m->id);
     item->queue = jobq__slice_text(s->queue ? s->queue : queue);
     item->name = jobq__slice(m->name.p, m->name.n);
     item->unique = jobq__slice_text(s->unique);
@@ -356,16 +355,6 @@ static int encode_message(jobq_message *m, int64_t max_payload, jobq_push *item)
     return rc;
 }
 
-static void assign_id(jobq_message *m)
-{
-    const char *id = m->options->s.id;
-
-    if (id)
-        memcpy(m->id, id, strlen(id) + 1); /* the length was validated by the option parser */
-    else
-        jobq__id_new_job(m->id);
-}
-
 int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payload, jobq_push *item)
 {
     int rc;
@@ -385,10 +374,13 @@ int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payloa
     rc = encode_message(m, max_payload, item);
     if (rc < 0)
         return rc;
-    assign_id(m);
-    item->id = jobq__slice_text(m->id);
     item->fresh_id = m->options->s.id == NULL;
-    if (item->fresh_id)
+    if (item->fresh_id) {
+        jobq__id_new_job(m->id);
         jobq__queue_tag(item->queue, m->id + JOBQ__TAG_OFFSET);
+    } else { /* the option parser has validated the length */
+        memcpy(m->id, m->options->s.id, strlen(m->options->s.id) + 1);
+    }
+    item->id = jobq__slice_text(m->id);
     return 0;
 }

@@ -26,12 +26,6 @@ static int record_result(jobq_queue *queue, jobq_message *m, int rc)
 
 /* ---- rejected messages ----------------------------------------------------------------------- */
 
-static int fail_duplicate_id(const jobq_message *m)
-{
-    return jobq__error_set_subject(JOBQ_EEXISTS, m->id, strlen(m->id),
-                                   "a job with the id \"%s\" already exists", m->id);
-}
-
 /* For on_duplicate=error. m->id has already been replaced by the id of the key's owner. */
 static int fail_duplicate_key(const jobq_message *m, const jobq_push *item)
 {
@@ -46,7 +40,8 @@ static int fail_rejected(jobq_queue *queue, const jobq_message *m, const jobq_pu
 {
     switch (item->result) {
     case JOBQ_EEXISTS:
-        return fail_duplicate_id(m);
+        return jobq__error_set_subject(JOBQ_EEXISTS, m->id, strlen(m->id),
+                                       "a job with the id \"%s\" already exists", m->id);
     case JOBQ_EFULL:
         return jobq__capacity_error(queue, item->queue, full);
     case JOBQ_EGUARD:
@@ -102,6 +97,14 @@ static int apply_capacity(jobq_queue *queue, const jobq_push *item)
     return queue->conf->s.capacity > 0 ? jobq__capacity_apply(queue, item->queue) : 0;
 }
 
+static int push_item(jobq_queue *queue, jobq_message *m, jobq_push *item, jobq__full_queue *full)
+{
+    int rc = apply_capacity(queue, item);
+
+    rc = jobq__queue_count_error(queue, rc < 0 ? rc : jobq__store_push(queue->store, item, 1));
+    return rc < 0 ? record_failure(m, rc) : record_item_result(queue, m, item, full);
+}
+
 int jobq_queue_push(jobq_queue *queue, jobq_message *m)
 {
     jobq__full_queue full = {0};
@@ -112,11 +115,7 @@ int jobq_queue_push(jobq_queue *queue, jobq_message *m)
     if (!queue || !m)
         return jobq__error_set(JOBQ_EINVAL, "queue and message must not be NULL");
     rc = prepare_item(queue, m, &item);
-    if (rc < 0)
-        return record_result(queue, m, rc);
-    rc = apply_capacity(queue, &item);
-    rc = jobq__queue_count_error(queue, rc < 0 ? rc : jobq__store_push(queue->store, &item, 1));
-    return rc < 0 ? record_failure(m, rc) : record_item_result(queue, m, &item, &full);
+    return rc < 0 ? record_result(queue, m, rc) : push_item(queue, m, &item, &full);
 }
 
 int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int placeholders,
@@ -197,16 +196,6 @@ static bool should_push_individually(int rc, size_t n)
     return rc == JOBQ_EINVAL && n > 1;
 }
 
-static int push_individually(jobq_queue *queue, jobq_message *m, jobq_push *item,
-                             jobq__full_queue *full)
-{
-    int rc;
-
-    jobq__error_clear();
-    rc = jobq__queue_count_error(queue, jobq__store_push(queue->store, item, 1));
-    return rc < 0 ? record_failure(m, rc) : record_item_result(queue, m, item, full);
-}
-
 /* Records each message's result and returns the number of stored jobs. A failed call may have
  * stored some of them. */
 static int64_t record_batch_results(jobq_queue *queue, jobq_message *const *m, size_t n, int rc)
@@ -221,7 +210,7 @@ static int64_t record_batch_results(jobq_queue *queue, jobq_message *const *m, s
         if (m[i]->result < 0)
             continue;
         if (should_push_individually(rc, n) && item->result == rc) {
-            stored += push_individually(queue, m[i], item, &full) == 0;
+            stored += push_item(queue, m[i], item, &full) == 0;
         } else if (rc < 0 && item->result == rc) {
             jobq__error_restore(&failure);
             record_failure(m[i], rc);

@@ -279,21 +279,12 @@ static void free_reservation(jobq_job *job)
 
 /* ---- progress and statements ----------------------------------------------------------------- */
 
-static int send_settlement(jobq__reservation *res, jobq_settlement *settlement)
-{
-    const int rc = jobq__reservation_send(res, res->worker, settlement);
-
-    if (rc == 0 && settlement->result == JOBQ_ELEASE)
-        res->lost = true;
-    return jobq__queue_count_error(
-        res->queue, rc < 0 ? rc : jobq__reservation_error(&res->job, settlement->result));
-}
-
 static int store_progress(jobq_job *job)
 {
     jobq__reservation *res = reservation_of(job);
     const jobq__disposition disposition = {.op = JOBQ_OP_PROGRESS, .counters = job->counters};
     jobq_settlement settlement;
+    int rc;
 
     if (res->lost)
         return jobq__reservation_error(job, JOBQ_ELEASE);
@@ -302,14 +293,16 @@ static int store_progress(jobq_job *job)
         return jobq__error_nomem();
     jobq__job_settlement(job, &disposition, &settlement);
     settlement.stored_result = jobq__slice(res->result.p, res->result.n);
-    return send_settlement(res, &settlement);
+    rc = jobq__reservation_send(res, res->worker, &settlement);
+    res->lost = rc == 0 && settlement.result == JOBQ_ELEASE;
+    rc = rc < 0 ? rc : jobq__reservation_error(job, settlement.result);
+    return jobq__queue_count_error(res->queue, rc);
 }
 
-static int acquire_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
+static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     jobq__reservation *res = reservation_of(job);
 
-    (void)for_done;
     if (res->lost)
         return jobq__reservation_error(job, JOBQ_ELEASE);
     access->store = res->queue->store;

@@ -192,7 +192,8 @@ static int fetch_job(reserve_context *ctx)
     return rc < 0 ? rc : 1;
 }
 
-/* Transfers the idle worker record to the reservation and marks the job as running. */
+/* Transfers the idle worker record to the reservation and marks the job as running. Returns 1 or an
+ * error code. */
 static int mark_running(reserve_context *ctx)
 {
     jobq__reservation *res = ctx->res;
@@ -205,7 +206,7 @@ static int mark_running(reserve_context *ctx)
     res->until_mono_ms = now + res->lease_ms;
     if (rc == JOBQ_ELEASE)
         return jobq__reservation_error(&res->job, rc);
-    return rc;
+    return rc < 0 ? rc : 1;
 }
 
 /* Returns true if the job may be delivered. Otherwise *rejection says how to settle it. */
@@ -279,16 +280,6 @@ static int settle_undelivered(reserve_context *ctx, const jobq__disposition *dis
     return rc;
 }
 
-/* Returns 1 if the caller now owns the job, 0 if its lease was lost, or an error code. */
-static int deliver_job(reserve_context *ctx)
-{
-    int rc = release_unique_key(ctx);
-
-    if (rc > 0 && (rc = mark_running(ctx)) == 0)
-        rc = 1;
-    return rc;
-}
-
 static void exclude_paused(reserve_context *ctx)
 {
     ctx->active_count = 0;
@@ -357,10 +348,10 @@ static int fetch_deliverable_job(reserve_context *ctx)
             return requeue_job(ctx);
         if ((rc = is_paused_now(ctx)) != 0)
             rc = rc < 0 ? rc : requeue_job(ctx);
-        else if (may_deliver(ctx->res, &rejection))
-            rc = deliver_job(ctx);
-        else
+        else if (!may_deliver(ctx->res, &rejection))
             rc = settle_undelivered(ctx, &rejection.disposition, rejection.outcome);
+        else if ((rc = release_unique_key(ctx)) > 0)
+            rc = mark_running(ctx);
         if (rc != 0)
             return rc;
     }
@@ -402,10 +393,10 @@ static int check_lease(int64_t lease_ms)
 static int init_queue_list(reserve_context *ctx, const char *const *names, size_t count)
 {
     jobq_slice *slices = jobq__alloc(2 * (count ? count : 1) * sizeof(*slices));
-    int rc = slices ? 0 : jobq__error_nomem();
+    int rc = 0;
 
     if (!slices)
-        return rc;
+        return jobq__error_nomem();
     slices[0] = jobq__slice_text(jobq_queue_default(ctx->queue));
     for (size_t i = 0; i < count && rc == 0; i++) {
         slices[i] = jobq__slice_text(names[i]);

@@ -125,14 +125,7 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
 
 /* ---- statements ------------------------------------------------------------------------------ */
 
-static int fail_lease_lost(const jobq_job *job)
-{
-    return jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
-                                   "the lease of job \"%s\" is lost; nothing was executed",
-                                   job->id);
-}
-
-static int acquire_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
+static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     int rc = check_reserved(job);
 
@@ -145,7 +138,7 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access, bool for
     if (!job->ops->acquire_store)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "this job has no access to the store");
     jobq__batch_reset(&job->scratch);
-    return job->ops->acquire_store(job, access, for_done);
+    return job->ops->acquire_store(job, access);
 }
 
 static int release_store(jobq_job *job, jobq__job_store_access *access, bool for_done, int rc)
@@ -166,7 +159,7 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
     if (!statement)
         return jobq__error_set(JOBQ_EINVAL, "statement must not be NULL");
     if ((rc = jobq__statement_check("execute_fenced", statement)) < 0 ||
-        (rc = acquire_store(job, &access, false)) < 0)
+        (rc = acquire_store(job, &access)) < 0)
         return rc;
     e = (jobq_fenced_params){.worker = access.worker,
                              .id = jobq__slice_text(job->id),
@@ -176,7 +169,9 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
                              .out = &job->scratch};
     rc = jobq__store_execute_fenced(access.store, &e);
     if (rc == 0 && e.result == JOBQ_ELEASE)
-        rc = fail_lease_lost(job);
+        rc = jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
+                                     "the lease of job \"%s\" is lost; nothing was executed",
+                                     job->id);
     rc = release_store(job, &access, false, rc);
     if (rc == 0 && value_out)
         *value_out = e.value;
@@ -202,40 +197,27 @@ static void build_done_settlement(jobq_job *job, jobq_settlement *s)
     jobq__buf_free(&buf);
 }
 
-/* Allocates from job->scratch. Sets the error and returns NULL on failure. */
-static const jobq_statement *
-build_done_statement(jobq_job *job, const jobq__job_store_access *access, int placeholders)
-{
-    jobq_statement *statement = jobq_batch_alloc(&job->scratch, sizeof(*statement));
-    jobq_settlement s;
-    jobq_tx_params params = {.done = &s, .worker = access->worker, .out = &job->scratch};
-
-    if (!statement) {
-        jobq__error_nomem();
-        return NULL;
-    }
-    build_done_settlement(job, &s);
-    if (jobq__store_tx_statement(access->store, &params) < 0 ||
-        jobq__statement_adapt(&job->scratch.arena, placeholders, &params.statement) < 0)
-        return NULL;
-    *statement = params.statement;
-    return statement;
-}
-
+/* Allocates the statement from job->scratch. */
 static int get_done_statement(jobq_job *job, int placeholders, const jobq_statement **statement_out)
 {
-    const jobq_statement *statement;
     jobq__job_store_access access = {0};
+    jobq_settlement s;
+    jobq_tx_params params = {.done = &s};
+    const jobq_statement *statement = NULL;
     int rc;
 
-    if ((rc = jobq__placeholders_check(placeholders)) < 0 ||
-        (rc = acquire_store(job, &access, true)) < 0)
+    if ((rc = jobq__placeholders_check(placeholders)) < 0 || (rc = acquire_store(job, &access)) < 0)
         return rc;
-    statement = build_done_statement(job, &access, placeholders);
-    rc = release_store(job, &access, true, statement ? 0 : jobq__error_code());
+    params.worker = access.worker;
+    params.out = &job->scratch;
+    build_done_settlement(job, &s);
+    rc = jobq__store_tx_statement(access.store, &params);
+    rc = rc < 0 ? rc : jobq__statement_adapt(&job->scratch.arena, placeholders, &params.statement);
     if (rc == 0)
+        statement = jobq_batch_copy(&job->scratch, &params.statement, sizeof(*statement)).p;
+    if (statement)
         *statement_out = statement;
-    return rc;
+    return release_store(job, &access, true, rc < 0 || statement ? rc : jobq__error_nomem());
 }
 
 /* The result moves into the statement, so that it is not stored if the caller rolls back. */

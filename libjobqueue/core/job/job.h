@@ -35,7 +35,7 @@ typedef struct {
     int (*progress)(jobq_job *job); /* publishes the progress stored in the job */
     /* Acquire and release store access for a fenced statement or, with `for_done`, a completion
      * statement. The first returns 0 or an error code. The second may be NULL. */
-    int (*acquire_store)(jobq_job *job, jobq__job_store_access *r, bool for_done);
+    int (*acquire_store)(jobq_job *job, jobq__job_store_access *r);
     void (*release_store)(jobq_job *job, jobq__job_store_access *r, bool for_done);
 } jobq__job_ops;
 

@@ -101,15 +101,13 @@ static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__stored_result 
 bool jobq__stored_result_read(jobq_slice bytes, jobq__arena *arena, jobq__stored_result *out)
 {
     jobq_reader *r = bytes.p ? jobq_reader_new() : NULL;
+    jobq__stored_result result = {0};
     bool ok;
 
-    *out = (jobq__stored_result){0};
-    if (!r)
-        return false;
-    jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
-    ok = read_fields(r, arena, out);
+    if (r)
+        jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
+    ok = r && read_fields(r, arena, &result);
     jobq_reader_free(r);
-    if (!ok)
-        *out = (jobq__stored_result){0};
+    *out = ok ? result : (jobq__stored_result){0};
     return ok;
 }

@@ -58,13 +58,6 @@ static void apply_worker_options(jobq__policy *policy, const jobq_conf *worker,
     policy->jitter = PICK(jitter);
 }
 
-static void backoff_from_header(jobq__backoff *to, const jobq__header *header)
-{
-    *to = (jobq__backoff){.exponential = header->backoff_exponential};
-    to->count = header->backoff_exponential ? 0 : header->backoff_count;
-    memcpy(to->list_ms, header->backoff_ms, sizeof(to->list_ms));
-}
-
 static int64_t max_ms(int64_t a_ms, int64_t b_ms)
 {
     return a_ms > b_ms ? a_ms : b_ms;
@@ -84,8 +77,11 @@ static void apply_push_options(jobq__policy *policy, const jobq__header *header,
     }
     if (header->has_timeout)
         policy->timeout_ms = header->timeout_ms;
-    if (header->has_backoff)
-        backoff_from_header(&policy->backoff, header);
+    if (header->has_backoff) {
+        policy->backoff = (jobq__backoff){.exponential = header->backoff_exponential};
+        policy->backoff.count = header->backoff_exponential ? 0 : header->backoff_count;
+        memcpy(policy->backoff.list_ms, header->backoff_ms, sizeof(policy->backoff.list_ms));
+    }
     if (header->has_retry_until)
         policy->retry_until_at_ms = resolve_deadline(
             header->retry_until_ms, header->retry_until_relative, deadline_base_ms);

@@ -223,9 +223,8 @@ static int report_progress(jobq_job *job)
 }
 
 /* The lease is not checked here, because the store checks it with the statement. */
-static int acquire_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
+static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
-    (void)for_done;
     if (check_process(job) < 0)
         return JOBQ_EFORKED;
     return jobq__child_acquire_store(job, access);

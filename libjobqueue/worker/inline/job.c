@@ -296,12 +296,11 @@ static int report_progress(jobq_job *job)
     return rc == JOBQ_ELEASE ? lease_lost_error(job) : 0;
 }
 
-static int acquire_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
+static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     struct jobq__inline *state = state_of(job);
     const int rc = check_current(job);
 
-    (void)for_done;
     if (rc < 0)
         return rc;
     access->store = state->scheduler->store;
