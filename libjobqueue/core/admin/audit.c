@@ -79,42 +79,31 @@ static void report_inconsistency(audit *a, const jobq_orphan_record *entry)
 
 /* ---- pages ----------------------------------------------------------------------------------- */
 
-static void process_page(audit *a, const jobq_audit *page)
-{
-    for (int i = 0; i < JOBQ_STATES; i++) {
-        a->seen[i] += page->seen[i];
-        a->scanned += page->seen[i];
-    }
-    for (const jobq_orphan_record *entry = page->orphans; entry; entry = entry->next) {
-        a->scanned++;
-        report_inconsistency(a, entry);
-    }
-}
-
-/* Two batches alternate because the cursor points into the previous page. */
 static int audit_queue(audit *a, jobq_slice queue)
 {
-    jobq_batch pages[2] = {{.count = 0}, {.count = 0}};
-    jobq_audit page = {.queue = queue, .limit = PAGE};
-    int rc = 0;
+    jobq_batch previous = {0}; /* owns the cursor */
+    jobq_slice after = {0};
+    int rc;
 
-    for (int i = 0; rc == 0; i = !i) {
-        jobq__batch_reset(&pages[i]);
-        /* cppcheck-suppress autoVariables ; read inside of this function only */
-        page.out = &pages[i];
-        page.orphans = NULL;
-        page.next = (jobq_slice){0};
-        memset(page.seen, 0, sizeof(page.seen));
+    do {
+        jobq_batch batch = {0};
+        jobq_audit page = {.queue = queue, .limit = PAGE, .after = after, .out = &batch};
+
         rc = jobq__queue_count_error(a->queue, jobq__store_audit(a->queue->store, &page));
-        if (rc == 0)
-            process_page(a, &page);
+        for (int i = 0; rc == 0 && i < JOBQ_STATES; i++) {
+            a->seen[i] += page.seen[i];
+            a->scanned += page.seen[i];
+        }
+        for (const jobq_orphan_record *o = page.orphans; rc == 0 && o; o = o->next) {
+            a->scanned++;
+            report_inconsistency(a, o);
+        }
         rc = rc < 0 ? rc : jobq__report_progress(a->progress, a->payload, a->scanned);
-        page.after = page.next;
-        if (!page.after.p)
-            break;
-    }
-    jobq__batch_free(&pages[0]);
-    jobq__batch_free(&pages[1]);
+        jobq__batch_free(&previous);
+        previous = batch;
+        after = page.next;
+    } while (rc == 0 && after.p);
+    jobq__batch_free(&previous);
     return rc;
 }
 

@@ -23,6 +23,7 @@ static int send_control(jobq_queue *queue, jobq_control *c)
 {
     int rc;
 
+    jobq__error_clear();
     c->out = &queue->batch;
     jobq__batch_reset(c->out);
     rc = c->queue.p ? jobq__check_queue(c->queue.p, c->queue.n) : 0;
@@ -34,7 +35,6 @@ int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_
     jobq_control c = {
         .action = JOBQ_CONTROL_PAUSE, .queue = jobq__slice(name, name ? n : 0), .ttl_ms = ttl_ms};
 
-    jobq__error_clear();
     if (ttl_ms < 0 || ttl_ms > JOBQ__TEN_YEARS_MS)
         return jobq__error_invalid("ttl",
                                    "ttl must be 0 (until resumed) to 315619200 seconds, got "
@@ -47,7 +47,6 @@ int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n)
 {
     jobq_control c = {.action = JOBQ_CONTROL_RESUME, .queue = jobq__slice(name, name ? n : 0)};
 
-    jobq__error_clear();
     return send_control(queue, &c);
 }
 
@@ -57,7 +56,6 @@ int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t 
     int64_t until_ms;
     int rc;
 
-    jobq__error_clear();
     rc = send_control(queue, &c);
     if (rc < 0)
         return rc;
@@ -71,7 +69,6 @@ int jobq_queue_restart_workers(jobq_queue *queue)
 {
     jobq_control c = {.action = JOBQ_CONTROL_RESTART};
 
-    jobq__error_clear();
     return send_control(queue, &c);
 }
 
@@ -80,7 +77,6 @@ int64_t jobq_queue_generation(jobq_queue *queue)
     jobq_control c = {.action = JOBQ_CONTROL_READ};
     int rc;
 
-    jobq__error_clear();
     rc = send_control(queue, &c);
     return rc < 0 ? rc : c.generation;
 }

@@ -28,10 +28,14 @@ static int check_reason(const char *name, uint8_t *reason_out)
     return 0;
 }
 
-static int check_filter(const jobq_filter *f)
+/* A NULL filter matches all dead jobs. */
+static int build_listing(const jobq_filter *f, size_t limit, jobq_list_params *listing)
 {
-    int rc = 0;
+    int rc;
 
+    *listing = (jobq_list_params){.state = JOBQ_DEAD, .limit = limit};
+    if (!f)
+        return 0;
     if (f->size != sizeof(*f))
         return jobq__error_set(JOBQ_EINVAL,
                                "filter: size must be sizeof(jobq_filter) = %zu, got %zu",
@@ -40,28 +44,13 @@ static int check_filter(const jobq_filter *f)
         return jobq__error_invalid("older_than",
                                    "older_than must be 0 or more seconds, got %lld ms",
                                    (long long)f->older_than_ms);
-    if (f->queue)
-        rc = jobq__check_queue(f->queue, strlen(f->queue));
+    listing->queue = jobq__slice_text(f->queue);
+    listing->name = jobq__slice_text(f->name);
+    listing->older_than_ms = f->older_than_ms;
+    rc = f->queue ? jobq__check_queue(f->queue, listing->queue.n) : 0;
     if (rc == 0 && f->name)
-        rc = jobq__check_name(f->name, strlen(f->name));
-    return rc;
-}
-
-/* A NULL filter matches all dead jobs. */
-static int build_listing(const jobq_filter *filter, size_t limit, jobq_list_params *listing)
-{
-    int rc;
-
-    *listing = (jobq_list_params){.state = JOBQ_DEAD, .limit = limit};
-    if (!filter)
-        return 0;
-    rc = check_filter(filter);
-    if (rc == 0)
-        rc = check_reason(filter->reason, &listing->reason);
-    listing->queue = jobq__slice_text(filter->queue);
-    listing->name = jobq__slice_text(filter->name);
-    listing->older_than_ms = filter->older_than_ms;
-    return rc;
+        rc = jobq__check_name(f->name, listing->name.n);
+    return rc < 0 ? rc : check_reason(f->reason, &listing->reason);
 }
 
 int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit, const char *after,
@@ -71,12 +60,9 @@ int jobq_queue_dead(jobq_queue *queue, const jobq_filter *filter, size_t limit, 
     int rc;
 
     jobq__error_clear();
-    rc = jobq__list_check(limit);
-    rc = rc < 0 ? rc : build_listing(filter, limit, &listing);
-    if (rc < 0)
-        return rc;
+    rc = build_listing(filter, limit, &listing);
     listing.after = jobq__slice_text(after);
-    return jobq__list_load(queue, &listing, list_out);
+    return rc < 0 ? rc : jobq__list_load(queue, &listing, list_out);
 }
 
 /* ---- retrying and deleting ------------------------------------------------------------------- */

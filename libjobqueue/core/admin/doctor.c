@@ -29,7 +29,6 @@ typedef struct {
     void *payload;
     int problems;
     int64_t slowest_us, skew_ms, uncertainty_ms;
-    bool connected;
     bool schema_broken; /* the driver reported missing schema objects */
     bool incomplete;    /* a check failed while the schema was broken */
     jobq_workers *workers;
@@ -138,14 +137,13 @@ static int check_connection(doctor *d)
     rc = rc < 0 ? rc : measure_round_trips(d);
     if (rc < 0)
         return report_error(d, "connection", jobq__queue_count_error(d->queue, rc));
-    d->connected = true;
     report_finding(d, JOBQ_FINDING_OK, "connection", NULL,
                    "%s is reachable; the slowest of %d round trips took %.3f ms",
                    jobq_queue_dsn(d->queue), PINGS, (double)d->slowest_us / 1000);
     return 0;
 }
 
-static int check_clock(doctor *d)
+static void check_clock(doctor *d)
 {
     int64_t skew = d->skew_ms < 0 ? -d->skew_ms : d->skew_ms;
     bool is_skewed = skew > d->uncertainty_ms + SKEW_NOTE_MS,
@@ -166,29 +164,25 @@ static int check_clock(doctor *d)
                 : NULL,
             "the store's clock is %" PRId64 " ms %s this host's (+/- %" PRId64 " ms)", skew,
             d->skew_ms < 0 ? "behind" : "ahead of", d->uncertainty_ms);
-    return 0;
 }
 
 /* ---- schema, lease --------------------------------------------------------------------------- */
 
-static int check_schema(doctor *d)
+static void check_schema(doctor *d)
 {
-    int rc = jobq_queue_workers(d->queue, &d->workers);
-
-    if (rc < 0) {
+    if (jobq_queue_workers(d->queue, &d->workers) < 0) {
         report_finding(d, JOBQ_FINDING_PROBLEM, "schema",
                        "run \"jobqueue migrate\" as a user who is allowed to change the schema",
                        "%s", jobq_error_message(jobq_error_last()));
-        return 0;
+        return;
     }
     report_finding(d, JOBQ_FINDING_OK, "schema", NULL,
                    "the schema is up to date for libjobqueue %s", jobq_version());
-    return 0;
 }
 
 /* A failed renewal must be retried within the remaining two thirds of the lease, on a connection
  * that also carries all other traffic. */
-static int check_lease(doctor *d)
+static void check_lease(doctor *d)
 {
     const int64_t timeout = d->queue->conf->s.read_timeout_ms;
     size_t n = jobq_workers_count(d->workers);
@@ -216,7 +210,6 @@ static int check_lease(doctor *d)
         report_finding(d, JOBQ_FINDING_OK, "lease", NULL,
                        "%s lease is %.10g s and is renewed after a third of that time", which,
                        (double)lease / 1000);
-    return 0;
 }
 
 /* ---- workers --------------------------------------------------------------------------------- */
@@ -380,48 +373,32 @@ static int run_driver_checks(doctor *d)
     return rc;
 }
 
-static int check_store_setup(doctor *d)
-{
-    int rc = run_driver_checks(d);
-
-    return rc < 0 ? report_error(d, "store", rc) : 0;
-}
-
-/* ---- the library ----------------------------------------------------------------------------- */
-
-static void check_library(doctor *d)
-{
-    char drivers[256];
-
-    jobq__driver_list(drivers, sizeof(drivers));
-    report_finding(d, JOBQ_FINDING_OK, "library", NULL, "libjobqueue %s with %s", jobq_version(),
-                   drivers);
-}
-
-/* Runs the driver's checks while preserving the connection error. */
-static void diagnose_connection_failure(doctor *d)
-{
-    struct jobq_error saved;
-
-    jobq__error_save(&saved);
-    run_driver_checks(d);
-    jobq__error_restore(&saved);
-}
+/* ---- entry point ----------------------------------------------------------------------------- */
 
 int jobq_queue_doctor(jobq_queue *queue, void (*found)(void *payload, const jobq_finding *finding),
                       void *payload)
 {
-    static int (*const checks[])(doctor *) = {check_connection, check_clock,       check_schema,
-                                              check_lease,      check_store_setup, check_workers};
     doctor d = {.queue = queue, .found = found, .payload = payload};
-    int rc = 0;
+    struct jobq_error connection_error;
+    char drivers[256];
+    int rc;
 
     jobq__error_clear();
-    check_library(&d);
-    for (size_t i = 0; i < sizeof(checks) / sizeof(checks[0]) && rc == 0; i++)
-        rc = checks[i](&d);
-    if (rc < 0 && !d.connected)
-        diagnose_connection_failure(&d);
+    jobq__driver_list(drivers, sizeof(drivers));
+    report_finding(&d, JOBQ_FINDING_OK, "library", NULL, "libjobqueue %s with %s", jobq_version(),
+                   drivers);
+    if ((rc = check_connection(&d)) < 0) {
+        jobq__error_save(&connection_error);
+        run_driver_checks(&d);
+        jobq__error_restore(&connection_error);
+        return rc;
+    }
+    check_clock(&d);
+    check_schema(&d);
+    check_lease(&d);
+    if ((rc = run_driver_checks(&d)) < 0)
+        rc = report_error(&d, "store", rc);
+    rc = rc < 0 ? rc : check_workers(&d);
     jobq_workers_free(d.workers);
     if (rc == 0)
         jobq__error_clear();

@@ -209,9 +209,13 @@ static int fill_list(jobq_list *list)
 int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out)
 {
     jobq_list_params l = *params;
-    jobq_list *list = jobq__zalloc(sizeof(*list));
+    jobq_list *list;
     int rc;
 
+    if (l.limit < 1 || l.limit > 1000)
+        return jobq__error_invalid("limit", "limit must be 1 to 1000, got %lld",
+                                   (long long)l.limit);
+    list = jobq__zalloc(sizeof(*list));
     if (!list)
         return jobq__error_nomem();
     list->page = new_page();
@@ -262,13 +266,6 @@ int jobq__report_progress(int (*progress)(void *payload, int64_t done), void *pa
                            jobq__plural(done));
 }
 
-int jobq__list_check(size_t limit)
-{
-    if (limit >= 1 && limit <= 1000)
-        return 0;
-    return jobq__error_invalid("limit", "limit must be 1 to 1000, got %lld", (long long)limit);
-}
-
 int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state state, size_t limit,
                     const char *after, jobq_list **list_out)
 {
@@ -283,7 +280,6 @@ int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state st
         return jobq__error_invalid(
             "state", "state must be ready, delayed, reserved, done or dead, got %d", (int)state);
     rc = jobq__check_queue(name, n);
-    rc = rc < 0 ? rc : jobq__list_check(limit);
     return rc < 0 ? rc : jobq__list_load(queue, &l, list_out);
 }
 

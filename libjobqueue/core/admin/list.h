@@ -39,7 +39,7 @@ int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq
 int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, size_t n,
                     jobq_info **info_out);
 
-/* Loads one page of jobs. The caller owns *list_out. */
+/* Loads one page of 1 to 1000 jobs. The caller owns *list_out. */
 int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
 /* Calls `visit` for each page of a listing until it returns a value other than 0. Returns that
  * value, 0 after the last page, or the store's error. */
@@ -48,7 +48,5 @@ int jobq__list_each_page(jobq__store *store, jobq_list_params params,
 /* Calls the application's progress callback, if any. Returns JOBQ_ECALLBACK if it aborts. */
 int jobq__report_progress(int (*progress)(void *payload, int64_t done), void *payload,
                           int64_t done);
-/* Returns 0 if the page size is between 1 and 1000, or JOBQ_EINVAL. */
-int jobq__list_check(size_t limit);
 
 #endif

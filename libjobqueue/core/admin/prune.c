@@ -50,25 +50,20 @@ void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_m
 }
 
 /* A hook contains the error message, which should not outlive a deleted job. */
-static int delete_hook_if_orphaned(jobq__store *store, const jobq_record *hook)
-{
-    jobq_batch found = {0};
-    jobq__dead_job dead_job = {0};
-    int rc = 0;
-
-    if (jobq__failure_hook_read(hook->body, &found.arena, &dead_job))
-        rc = jobq__store_find(store, jobq__failure_hook_source_queue(hook->queue), dead_job.id,
-                              &found);
-    jobq__batch_free(&found);
-    return rc == JOBQ_ENOTFOUND ? delete_hook(store, hook->id) : rc;
-}
-
 static int delete_orphans_of_page(void *store, const jobq_batch *page)
 {
     int rc = 0;
 
-    for (const jobq_record *hook = page->first; hook && rc == 0; hook = hook->next)
-        rc = delete_hook_if_orphaned(store, hook);
+    for (const jobq_record *hook = page->first; hook && rc == 0; hook = hook->next) {
+        jobq_batch found = {0};
+        jobq__dead_job dead_job = {0};
+
+        if (jobq__failure_hook_read(hook->body, &found.arena, &dead_job))
+            rc = jobq__store_find(store, jobq__failure_hook_source_queue(hook->queue), dead_job.id,
+                                  &found);
+        jobq__batch_free(&found);
+        rc = rc == JOBQ_ENOTFOUND ? delete_hook(store, hook->id) : rc;
+    }
     return rc;
 }
 

@@ -111,24 +111,11 @@ static int fail_not_found(const wait_context *w)
         (int)(w->n < 128 ? w->n : 128), w->id, w->queue_name[0] ? " any more" : "");
 }
 
-static int set_wait_error(const wait_context *w, int rc, int64_t timeout_ms)
-{
-    switch (rc) {
-    case JOBQ_EPENDING:
-        return fail_pending(w, timeout_ms);
-    case JOBQ_EDEAD:
-        return fail_dead(w);
-    case JOBQ_ENOTFOUND:
-        return fail_not_found(w);
-    default:
-        return rc;
-    }
-}
-
 int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout_ms,
                     jobq_info **info_out)
 {
     wait_context w = {.queue = queue, .id = id, .n = n, .info_out = info_out};
+    int rc;
 
     jobq__error_clear();
     if (!queue || !info_out)
@@ -137,5 +124,10 @@ int jobq_queue_wait(jobq_queue *queue, const char *id, size_t n, int64_t timeout
         return jobq__error_invalid("timeout", "timeout must be 0 to 315619200 seconds, got %lld ms",
                                    (long long)timeout_ms);
     w.until_mono_ms = jobq__clock_mono_ms() + timeout_ms;
-    return set_wait_error(&w, wait_for_job(&w), timeout_ms);
+    rc = wait_for_job(&w);
+    if (rc == JOBQ_EPENDING)
+        return fail_pending(&w, timeout_ms);
+    if (rc == JOBQ_EDEAD)
+        return fail_dead(&w);
+    return rc == JOBQ_ENOTFOUND ? fail_not_found(&w) : rc;
 }

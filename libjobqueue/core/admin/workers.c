@@ -63,26 +63,22 @@ static int split_lines(jobq_workers *w, string_list *out, jobq_slice string)
     return 0;
 }
 
-static int fill_row(jobq_workers *w, worker_row *r, const jobq_worker_record *record)
-{
-    int rc;
-
-    r->record = record;
-    rc = copy_string(w, &r->id, record->id);
-    rc = rc ? rc : split_host(w, r, record->host);
-    rc = rc ? rc : split_lines(w, &r->queues, record->queues);
-    return rc ? rc : split_lines(w, &r->handlers, record->handlers);
-}
-
 static int fill_rows(jobq_workers *w)
 {
     int rc = 0;
 
-    w->rows = jobq__zalloc(w->batch.count * sizeof(*w->rows));
+    w->rows = jobq_batch_alloc(&w->batch, w->batch.count * sizeof(*w->rows));
     if (!w->rows)
         return jobq__error_nomem();
-    for (const jobq_worker_record *r = w->batch.first_worker; r && rc == 0; r = r->next)
-        rc = fill_row(w, &w->rows[w->count++], r);
+    for (const jobq_worker_record *r = w->batch.first_worker; r && rc == 0; r = r->next) {
+        worker_row *row = &w->rows[w->count++];
+
+        row->record = r;
+        rc = copy_string(w, &row->id, r->id);
+        rc = rc ? rc : split_host(w, row, r->host);
+        rc = rc ? rc : split_lines(w, &row->queues, r->queues);
+        rc = rc ? rc : split_lines(w, &row->handlers, r->handlers);
+    }
     return rc;
 }
 
@@ -156,6 +152,5 @@ void jobq_workers_free(jobq_workers *workers)
     if (!workers)
         return;
     jobq__batch_free(&workers->batch);
-    jobq__free(workers->rows);
     jobq__free(workers);
 }
