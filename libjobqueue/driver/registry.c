@@ -24,18 +24,8 @@
 #define JOBQ_WITH_MYSQL 0
 #endif
 /* Declared here because the drivers' headers include those of their client libraries. */
-#if JOBQ_WITH_SQLITE
-extern const jobq_driver jobq__sqlite_driver;
-#endif
-#if JOBQ_WITH_REDIS
-extern const jobq_driver jobq__redis_driver, jobq__redis_cluster_driver;
-#endif
-#if JOBQ_WITH_PGSQL
-extern const jobq_driver jobq__pgsql_driver;
-#endif
-#if JOBQ_WITH_MYSQL
-extern const jobq_driver jobq__mysql_driver;
-#endif
+extern const jobq_driver jobq__sqlite_driver, jobq__redis_driver, jobq__redis_cluster_driver,
+    jobq__pgsql_driver, jobq__mysql_driver;
 
 static const jobq_driver *const drivers[] = {
 #if JOBQ_WITH_SQLITE

@@ -120,10 +120,11 @@ static const struct {
     {"listen", offsetof(jobq__settings, listen), 0},
     {"connect_timeout", offsetof(jobq__settings, connect_timeout_ms), 0},
 };
+enum { DRIVER_OPTIONS = sizeof(driver_options) / sizeof(driver_options[0]) };
 
 static bool supports_option(const jobq_driver *driver, const char *name)
 {
-    for (size_t i = 0; i < sizeof(driver_options) / sizeof(driver_options[0]); i++)
+    for (size_t i = 0; i < DRIVER_OPTIONS; i++)
         if (strcmp(driver_options[i].name, name) == 0)
             return jobq__str_list_contains(driver->options, name, strlen(name));
     return true;
@@ -192,7 +193,7 @@ static int read_dsn(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_c
 /* Rejects options that the driver does not support, rather than ignoring them. */
 static int check_options(const jobq_driver *driver, const jobq_conf *conf)
 {
-    for (size_t i = 0; i < sizeof(driver_options) / sizeof(driver_options[0]); i++)
+    for (size_t i = 0; i < DRIVER_OPTIONS; i++)
         if (jobq__conf_is_set_at(conf, driver_options[i].setting) &&
             !supports_option(driver, driver_options[i].name))
             return jobq__error_config(
@@ -215,7 +216,7 @@ static int read_conf(jobq__store *store, const jobq_conf *conf)
     config->listen = s->listen;
     config->read_timeout_ms = s->read_timeout_ms;
     config->connect_timeout_ms = s->connect_timeout_ms;
-    for (size_t i = 0; i < sizeof(driver_options) / sizeof(driver_options[0]); i++) {
+    for (size_t i = 0; i < DRIVER_OPTIONS; i++) {
         const char *const *from = (const void *)((const char *)s + driver_options[i].setting);
         const char **to = (void *)((char *)config + driver_options[i].config);
 
@@ -303,9 +304,7 @@ static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf, jobq
         return jobq__error_code();
     rc = check_has_authority(store);
     rc = rc ? rc : read_dsn(store, resolved_dsn, conf, query);
-    if (rc < 0)
-        return rc;
-    rc = read_conf(store, conf);
+    rc = rc ? rc : read_conf(store, conf);
     return rc < 0 ? rc : resolve_file(store);
 }
 

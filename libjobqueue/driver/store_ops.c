@@ -157,19 +157,13 @@ static int check_length(const char *field, jobq_slice s, size_t min, size_t max)
                                jobq__plural((int64_t)s.n), min, max);
 }
 
-/* Rejects options that the store does not support, rather than ignoring them. */
-static int check_features(const jobq_driver *driver, const jobq_push *item)
+/* Rejects a feature that the store does not support, rather than ignoring it. */
+static int check_feature(const jobq_driver *driver, bool used, unsigned feature, const char *name)
 {
-    if (item->unique.p && !(driver->features & JOBQ_FEATURE_UNIQUE))
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store does not support unique keys",
-                               driver->name);
-    if (item->guard && !(driver->features & JOBQ_FEATURE_USER_STATEMENT))
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store does not support guards",
-                               driver->name);
-    if (item->priority && !(driver->features & JOBQ_FEATURE_PRIORITY))
-        return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store does not support priorities",
-                               driver->name);
-    return 0;
+    if (!used || driver->features & feature)
+        return 0;
+    return jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store does not support %s", driver->name,
+                           name);
 }
 
 static int check_queue(jobq_slice queue)
@@ -184,7 +178,9 @@ static int check_push(const jobq_driver *driver, const jobq_push *item)
     rc = rc ? rc : check_queue(item->queue);
     rc = rc ? rc : check_length("name", item->name, 1, NAME_MAX_BYTES);
     rc = rc ? rc : check_length("unique", item->unique, item->unique.p ? 1 : 0, UNIQUE_MAX);
-    rc = rc ? rc : check_features(driver, item);
+    rc = rc ? rc : check_feature(driver, item->unique.p, JOBQ_FEATURE_UNIQUE, "unique keys");
+    rc = rc ? rc : check_feature(driver, item->guard, JOBQ_FEATURE_USER_STATEMENT, "guards");
+    rc = rc ? rc : check_feature(driver, item->priority, JOBQ_FEATURE_PRIORITY, "priorities");
     if (rc)
         return rc;
     if (item->priority > PRIORITY_MAX)
@@ -287,18 +283,6 @@ static int settle_single(jobq__store *store, jobq_exchange *x, jobq_settlement *
     return rc == JOBQ_EINVAL ? 0 : rc;
 }
 
-static int settle_one_by_one(jobq__store *store, jobq_exchange *x, jobq_settlement *settle,
-                             size_t n)
-{
-    int rc = 0;
-
-    for (size_t i = 0; i < n && rc == 0; i++)
-        rc = settle_single(store, x, &settle[i]);
-    if (rc == 0)
-        jobq__error_clear(); /* rejections are reported per settlement */
-    return rc;
-}
-
 static int settle_part(jobq__store *store, jobq_exchange *x, jobq_settlement *settle, size_t n,
                        size_t want)
 {
@@ -306,8 +290,11 @@ static int settle_part(jobq__store *store, jobq_exchange *x, jobq_settlement *se
 
     if (rc != JOBQ_EINVAL || n == 0)
         return rc;
-    rc = settle_one_by_one(store, x, settle, n);
-    if (rc == 0 && (want || x->running_count) && settle + n == x->settle + x->settle_count)
+    for (size_t i = 0; i < n; i++)
+        if ((rc = settle_single(store, x, &settle[i])) != 0)
+            return rc;
+    jobq__error_clear(); /* rejections are reported per settlement */
+    if ((want || x->running_count) && settle + n == x->settle + x->settle_count)
         rc = exchange_part(store, x, NULL, 0, want);
     return rc;
 }
@@ -539,9 +526,8 @@ int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e)
 {
     int rc = check_length("execute_fenced", e->statement.text, 1, STATEMENT_MAX);
 
-    if (rc == 0 && !(store->driver->features & JOBQ_FEATURE_USER_STATEMENT))
-        rc = jobq__error_set(JOBQ_EUNSUPPORTED, "the %s store does not support fenced statements",
-                             store->driver->name);
+    if (rc == 0)
+        rc = check_feature(store->driver, true, JOBQ_FEATURE_USER_STATEMENT, "fenced statements");
     return rc ? rc : CALL_DRIVER(store, execute_fenced, e);
 }
 
@@ -549,10 +535,9 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r)
 {
     int rc = r->push ? check_push(store->driver, r->push) : 0;
 
-    if (rc == 0 && !(store->driver->features & JOBQ_FEATURE_TX_STATEMENT))
-        rc = jobq__error_set(JOBQ_EUNSUPPORTED,
-                             "the %s store does not support transaction statements",
-                             store->driver->name);
+    if (rc == 0)
+        rc =
+            check_feature(store->driver, true, JOBQ_FEATURE_TX_STATEMENT, "transaction statements");
     return rc ? rc : CALL_DRIVER(store, tx_statement, r);
 }
 
