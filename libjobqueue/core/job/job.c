@@ -211,6 +211,12 @@ int jobq__job_check_open(const jobq_job *job, int code)
     return 0;
 }
 
+int jobq__job_lease_lost_error(const jobq_job *job)
+{
+    return jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
+                                   "the lease of job %s was lost", job->id);
+}
+
 static int check_settle_args(const jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     int rc;

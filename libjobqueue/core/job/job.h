@@ -80,6 +80,7 @@ int jobq__job_fill(jobq_job *job, const jobq_record *record, const jobq_conf *wo
                    const jobq_conf *handler, int64_t now_ms);
 /* Returns 0 for an unsettled job, JOBQ_ELEASE after a rejected settlement, and otherwise `code`. */
 int jobq__job_check_open(const jobq_job *job, int code);
+int jobq__job_lease_lost_error(const jobq_job *job); /* sets and returns JOBQ_ELEASE */
 /* JOBQ_INTERRUPT_*. Unlike jobq_job_interrupted, this does not consume the interruption. */
 int jobq__job_interruption(const jobq_job *job);
 /* Encodes the latest progress and, optionally, the result. Call this only if one of them was set.

@@ -203,15 +203,6 @@ static void skip_message(const jobq_worker *worker)
         jobq__child_wake_dispatcher(worker);
 }
 
-static void set_current_message(struct jobq__child *child, const jobq__job_message *message,
-                                uint64_t cursor)
-{
-    child->has_message = true;
-    child->message_has_overflow = message->body_in_overflow;
-    child->message_is_event = message->kind == JOBQ__MSG_EVENT;
-    child->cursor = cursor;
-}
-
 /* Returns 0 if a job may start, JOBQ_STEP_EVENT to emit `looping` first, or -1 after a veto. */
 static int emit_looping_before_job(jobq_worker *worker, jobq_event **event_out)
 {
@@ -263,7 +254,10 @@ static int next_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
              (!message->policy.unresolved &&
               (rc = emit_looping_before_job(worker, event_out)) != 0)))
             return rc > 0 ? rc : 0;
-        set_current_message(child, message, cursor);
+        child->has_message = true;
+        child->message_has_overflow = message->body_in_overflow;
+        child->message_is_event = message->kind == JOBQ__MSG_EVENT;
+        child->cursor = cursor;
         if (message->kind == JOBQ__MSG_EVENT) {
             if ((rc = jobq__child_open_event(worker, message, event_out)) != 0)
                 return rc;

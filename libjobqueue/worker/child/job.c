@@ -113,15 +113,6 @@ static void write_result(const jobq_worker *worker, jobq__result_message *result
     jobq__ring_publish(&child->slot->results, n);
 }
 
-static void encode_job_error(struct jobq__child *child, const jobq_job *job,
-                             jobq__result_message *result)
-{
-    if (jobq__job_error_is_empty(&job->job_error))
-        return;
-    jobq__job_error_write(&child->job_error, &job->job_error);
-    result->job_error_n = (uint32_t)child->job_error.n;
-}
-
 /* Retires the child if the job may have left it in an unknown state. Returns whether it did. */
 static bool retire_if_unsafe(jobq_worker *worker, const jobq_job *job, jobq_outcome outcome)
 {
@@ -169,7 +160,10 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     result.after_exit = retire_if_unsafe(worker, job, outcome);
     jobq__child_check_stdio(worker);
     jobq__child_check_limits(worker, result.ended_mono_ms);
-    encode_job_error(child, job, &result);
+    if (!jobq__job_error_is_empty(&job->job_error)) {
+        jobq__job_error_write(&child->job_error, &job->job_error);
+        result.job_error_n = (uint32_t)child->job_error.n;
+    }
     if (job->has_progress_or_result && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
         jobq__child_encode_result(worker, job, &result);
     write_result(worker, &result);
@@ -209,10 +203,7 @@ static int extend_job(jobq_job *job)
 {
     if (check_process(job) < 0)
         return JOBQ_EFORKED;
-    if (is_job_lost(job))
-        return jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
-                                       "the lease of job %s was lost", job->id);
-    return 0;
+    return is_job_lost(job) ? jobq__job_lease_lost_error(job) : 0;
 }
 
 static int report_progress(jobq_job *job)

@@ -129,12 +129,6 @@ int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy 
                : scheduler->settings->lease_ms;
 }
 
-static void copy_job_error(jobq__inflight *inflight, const jobq_job *job)
-{
-    if (!jobq__job_error_is_empty(&job->job_error))
-        jobq__inflight_set_error(inflight, &job->job_error);
-}
-
 /* Counts as a stop request, so that the worker does not wait forever for a store that the job's own
  * open transaction has locked. */
 static void stop_interrupted(const struct jobq__inline *state, uint32_t reason)
@@ -226,7 +220,8 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         return rc;
     jobq__stdio_guard_restore(&worker->stdio);
     outcome = jobq__worker_adjust_outcome(worker, job, outcome);
-    copy_job_error(state->current, job);
+    if (!jobq__job_error_is_empty(&job->job_error))
+        jobq__inflight_set_error(state->current, &job->job_error);
     if (job->has_progress_or_result && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {
         jobq__job_encode_result(job, true, &state->result_data);
         jobq__inflight_set_result(state->current,
@@ -234,12 +229,6 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     }
     jobq__inline_end_current(state, outcome, delay_ms);
     return 0;
-}
-
-static int lease_lost_error(const jobq_job *job)
-{
-    return jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
-                                   "the lease of job %s was lost", job->id);
 }
 
 static bool is_job_lost(const jobq_job *job)
@@ -261,7 +250,7 @@ static int extend_job(jobq_job *job)
         rc = jobq__heartbeat_send(
             state->scheduler, jobq__inline_lease(state->scheduler, &job->policy), state->current);
     if (is_job_lost(job))
-        return lease_lost_error(job);
+        return jobq__job_lease_lost_error(job);
     if (rc == 0)
         jobq__control_poll_cancellations(state->scheduler);
     return rc;
@@ -286,14 +275,14 @@ static int report_progress(jobq_job *job)
     if (rc < 0)
         return rc;
     if (is_job_lost(job))
-        return lease_lost_error(job);
+        return jobq__job_lease_lost_error(job);
     jobq__job_encode_result(job, false, &state->result_data);
     if (state->result_data.n > 0)
         jobq__progress_record(state->scheduler, state->current, state->result_data.p,
                               state->result_data.n);
     rc = jobq__progress_flush(state->scheduler, state->current);
     jobq__error_clear();
-    return rc == JOBQ_ELEASE ? lease_lost_error(job) : 0;
+    return rc == JOBQ_ELEASE ? jobq__job_lease_lost_error(job) : 0;
 }
 
 static int acquire_store(jobq_job *job, jobq__job_store_access *access)
