@@ -5,8 +5,6 @@
  */
 #include "php_jobqueue.h"
 
-#include <ext/spl/spl_exceptions.h>
-
 /* Codes that are not listed become a plain QueueException. */
 static const struct {
     int code;
@@ -91,14 +89,14 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
     }
 }
 
-void php_jobq_throw_last(void)
+zend_result php_jobq_throw_last(void)
 {
     zval exception;
-    if (EG(exception)) {
-        return;
+    if (!EG(exception)) {
+        php_jobq_error_make(&exception, NULL);
+        zend_throw_exception_object(&exception);
     }
-    php_jobq_error_make(&exception, NULL);
-    zend_throw_exception_object(&exception);
+    return FAILURE;
 }
 
 void php_jobq_throw_wait(int rc, const char *id, const jobq_info *info)
@@ -153,19 +151,10 @@ static void throw_formatted(zend_class_entry *ce, const char *error_code, const 
     throw_formatted(ce, error_code, fmt, args); \
     va_end(args)
 
-void php_jobq_throw_usage(const char *fmt, ...)
+zend_result php_jobq_throw(zend_class_entry *ce, const char *fmt, ...)
 {
-    THROW(zend_ce_value_error, NULL);
-}
-
-void php_jobq_throw_type(const char *fmt, ...)
-{
-    THROW(zend_ce_type_error, NULL);
-}
-
-void php_jobq_throw_logic(const char *fmt, ...)
-{
-    THROW(spl_ce_LogicException, NULL);
+    THROW(ce, NULL);
+    return FAILURE;
 }
 
 void php_jobq_throw_unsupported(const char *fmt, ...)

@@ -21,9 +21,9 @@ static zend_result add_list_item(jobq_conf *conf, const char *name, zval *value)
         smart_str_append_double(&item, Z_DVAL_P(value), 17, false);
         break;
     default:
-        php_jobq_throw_type("%s: expected a list of strings or numbers, got an element of type %s",
-                            name, zend_zval_type_name(value));
-        return FAILURE;
+        return php_jobq_throw_type(
+            "%s: expected a list of strings or numbers, got an element of type %s", name,
+            zend_zval_type_name(value));
     }
     smart_str_0(&item);
     int rc = jobq_conf_add(conf, name, ZSTR_VAL(item.s), ZSTR_LEN(item.s));
@@ -41,8 +41,8 @@ static zend_result check_kind(jobq_conf *conf, const char *name, int kind, zval 
         (kind == JOBQ_VALUE_TEXT && !jobq_conf_expects(conf, name, JOBQ_VALUE_NUMBER, NULL))) {
         return SUCCESS;
     }
-    php_jobq_throw_type("%s: expected %s, got %s", name, expected, zend_zval_type_name(value));
-    return FAILURE;
+    return php_jobq_throw_type("%s: expected %s, got %s", name, expected,
+                               zend_zval_type_name(value));
 }
 
 static int kind_of(const zval *value)
@@ -76,8 +76,8 @@ static zend_result set_list(jobq_conf *conf, const char *name, HashTable *list)
         return FAILURE;
     }
     if (zend_hash_num_elements(list) == 0) {
-        php_jobq_throw_usage("%s: the list is empty; omit the option to use its default", name);
-        return FAILURE;
+        return php_jobq_throw_usage("%s: the list is empty; omit the option to use its default",
+                                    name);
     }
     ZEND_HASH_FOREACH_VAL (list, item) {
         ZVAL_DEREF(item);
@@ -99,16 +99,14 @@ static zend_result set_time(jobq_conf *conf, const char *name, zval *value)
     }
     if (!instanceof_function(Z_OBJCE_P(value), php_date_get_interface_ce()) ||
         !php_jobq_time_read(value, &seconds, &microseconds)) {
-        php_jobq_throw_type("%s: an object of class %s cannot be used here", name,
-                            ZSTR_VAL(Z_OBJCE_P(value)->name));
-        return FAILURE;
+        return php_jobq_throw_type("%s: an object of class %s cannot be used here", name,
+                                   ZSTR_VAL(Z_OBJCE_P(value)->name));
     }
     char date[64];
     struct tm tm;
     time_t when = (time_t)MAX(seconds, 0);
     if (!php_gmtime_r(&when, &tm) || tm.tm_year > 9999 - 1900) {
-        php_jobq_throw_usage("%s: the year must be 9999 or earlier", name);
-        return FAILURE;
+        return php_jobq_throw_usage("%s: the year must be 9999 or earlier", name);
     }
     size_t n = strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &tm);
     n += (size_t)snprintf(date + n, sizeof(date) - n, ".%03uZ", microseconds / 1000);
@@ -156,13 +154,12 @@ zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value)
 zend_result php_jobq_conf_named(jobq_conf *conf, zend_string *name, zval *value)
 {
     if (strlen(ZSTR_VAL(name)) != ZSTR_LEN(name)) {
-        php_jobq_throw_usage("an option name must not contain a NUL byte");
-        return FAILURE;
+        return php_jobq_throw_usage("an option name must not contain a NUL byte");
     }
     return php_jobq_conf_set(conf, ZSTR_VAL(name), value);
 }
 
-zend_result php_jobq_conf_all(jobq_conf *conf, HashTable *options, const char *except)
+static zend_result set_all(jobq_conf *conf, HashTable *options, const char *except)
 {
     zend_string *name;
     zval *value;
@@ -171,8 +168,7 @@ zend_result php_jobq_conf_all(jobq_conf *conf, HashTable *options, const char *e
     }
     ZEND_HASH_FOREACH_STR_KEY_VAL (options, name, value) {
         if (!name) {
-            php_jobq_throw_usage("options must be passed by name, not by position");
-            return FAILURE;
+            return php_jobq_throw_usage("options must be passed by name, not by position");
         }
         bool skip = except && zend_string_equals_cstr(name, except, strlen(except));
         if (!skip && php_jobq_conf_named(conf, name, value) == FAILURE) {
@@ -183,12 +179,23 @@ zend_result php_jobq_conf_all(jobq_conf *conf, HashTable *options, const char *e
     return SUCCESS;
 }
 
+jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except)
+{
+    jobq_conf *conf = jobq_conf_new(scope, JOBQ_STYLE_CAMEL);
+    if (!conf) {
+        php_jobq_throw_last();
+    } else if (set_all(conf, options, except) == FAILURE) {
+        jobq_conf_free(conf);
+        conf = NULL;
+    }
+    return conf;
+}
+
 /* A positive duration is never rounded to zero, which would mean "off" or "forever". */
 zend_result php_jobq_seconds(double seconds, const char *name, int64_t *ms_out)
 {
     if (!(seconds >= 0) || seconds > 1e12) {
-        php_jobq_throw_usage("%s must be a number of seconds, 0 or more", name);
-        return FAILURE;
+        return php_jobq_throw_usage("%s must be a number of seconds, 0 or more", name);
     }
     *ms_out = (int64_t)(seconds * 1000.0 + 0.5);
     if (*ms_out == 0 && seconds > 0)
@@ -218,14 +225,12 @@ static void split_names(zval *out, zend_string *comma_list)
 static zend_result check_name(zval *name)
 {
     if (Z_TYPE_P(name) != IS_STRING) {
-        php_jobq_throw_type("queues: expected a list of strings, got an element of type %s",
-                            zend_zval_type_name(name));
-        return FAILURE;
+        return php_jobq_throw_type("queues: expected a list of strings, got an element of type %s",
+                                   zend_zval_type_name(name));
     }
     if (Z_STRLEN_P(name) == 0 || strlen(Z_STRVAL_P(name)) != Z_STRLEN_P(name)) {
-        php_jobq_throw_usage(
+        return php_jobq_throw_usage(
             "queues: a queue name must be 1 to 128 bytes without control characters");
-        return FAILURE;
     }
     return SUCCESS;
 }

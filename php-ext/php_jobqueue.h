@@ -14,6 +14,8 @@
 #define PHP_JOBQUEUE_H
 
 #include <php.h>
+
+#include <ext/spl/spl_exceptions.h>
 #include <zend_exceptions.h>
 #include <zend_interfaces.h>
 
@@ -175,21 +177,19 @@ static inline void php_jobq_init_property(zend_object *object, uint32_t i, zval 
 /* Creates the exception for `err`, or for the last error if `err` is NULL. Usage errors become
  * \ValueError. */
 void php_jobq_error_make(zval *out, const jobq_error *err);
-/* Throws the library's last error, unless an exception is already pending. */
-void php_jobq_throw_last(void);
+/* Throws the library's last error, unless an exception is already pending. Returns FAILURE. */
+zend_result php_jobq_throw_last(void);
 /* Throws the last error and returns FAILURE if the library's return code `rc` is negative. */
 static inline zend_result php_jobq_check(int64_t rc)
 {
-    if (UNEXPECTED(rc < 0)) {
-        php_jobq_throw_last();
-        return FAILURE;
-    }
-    return SUCCESS;
+    return UNEXPECTED(rc < 0) ? php_jobq_throw_last() : SUCCESS;
 }
-/* These throw \ValueError, \TypeError and \LogicException. */
-void php_jobq_throw_usage(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
-void php_jobq_throw_type(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
-void php_jobq_throw_logic(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
+/* Throws an exception of class `ce` and returns FAILURE. */
+zend_result php_jobq_throw(zend_class_entry *ce, const char *fmt, ...)
+    ZEND_ATTRIBUTE_FORMAT(printf, 2, 3);
+#define php_jobq_throw_usage(...) php_jobq_throw(zend_ce_value_error, __VA_ARGS__)
+#define php_jobq_throw_type(...) php_jobq_throw(zend_ce_type_error, __VA_ARGS__)
+#define php_jobq_throw_logic(...) php_jobq_throw(spl_ce_LogicException, __VA_ARGS__)
 /* These throw a QueueException or one of its subclasses. */
 void php_jobq_throw_unsupported(const char *fmt, ...) ZEND_ATTRIBUTE_FORMAT(printf, 1, 2);
 void php_jobq_throw_payload(zend_string *path, const char *fmt, ...)
@@ -209,11 +209,12 @@ zend_object *php_jobq_exception_previous(zend_object *exception); /* or NULL */
 
 /* ---- options.c ------------------------------------------------------------------------------- */
 
-/* Set options, and fail on an invalid name or value. A null value keeps the default. The option
- * named by `except` (may be NULL) is skipped. */
+/* Set options, and fail on an invalid name or value. A null value keeps the default. */
 zend_result php_jobq_conf_set(jobq_conf *conf, const char *name, zval *value);
 zend_result php_jobq_conf_named(jobq_conf *conf, zend_string *name, zval *value);
-zend_result php_jobq_conf_all(jobq_conf *conf, HashTable *options, const char *except);
+/* Builds an option set from camelCase options, omitting `except` (may be NULL), which the caller
+ * handles itself. Returns NULL after throwing. */
+jobq_conf *php_jobq_conf_new(int scope, HashTable *options, const char *except);
 /* Converts seconds to milliseconds. Rejects negative values and NaN. */
 zend_result php_jobq_seconds(double seconds, const char *name, int64_t *ms_out);
 
@@ -245,7 +246,6 @@ void php_jobq_names_free(php_jobq_names *names);
 
 /* Fills a message from a name and payload, or from a job object. */
 zend_result php_jobq_message_fill(jobq_message *m, zval *job, zval *payload);
-zend_result php_jobq_message_context(jobq_message *m, HashTable *context);
 /* Sets a named push option, including context and guard. Call php_jobq_extras_begin() first. */
 zend_result php_jobq_message_option(php_jobq_queue *queue, jobq_message *m, zend_string *name,
                                     zval *value);

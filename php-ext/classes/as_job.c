@@ -70,10 +70,9 @@ static zend_result read_attribute(zend_class_entry *ce, zend_attribute *attribut
     for (uint32_t i = 0; i < attribute->argc; i++) {
         int field = field_of(&attribute->args[i], i);
         if (field < 0) {
-            php_jobq_throw_usage("#[AsJob] of class %s: unknown argument %s", ZSTR_VAL(ce->name),
-                                 attribute->args[i].name ? ZSTR_VAL(attribute->args[i].name)
-                                                         : "at the end");
-            return FAILURE;
+            return php_jobq_throw_usage(
+                "#[AsJob] of class %s: unknown argument %s", ZSTR_VAL(ce->name),
+                attribute->args[i].name ? ZSTR_VAL(attribute->args[i].name) : "at the end");
         }
         if (zend_get_attribute_value(&entry->fields[field], attribute, i, ce) == FAILURE) {
             ZVAL_UNDEF(&entry->fields[field]);
@@ -81,17 +80,17 @@ static zend_result read_attribute(zend_class_entry *ce, zend_attribute *attribut
         }
     }
     if (Z_TYPE(entry->fields[PHP_JOBQ_AS_NAME]) != IS_STRING) {
-        php_jobq_throw_usage("#[AsJob] of class %s: the name is required", ZSTR_VAL(ce->name));
-        return FAILURE;
+        return php_jobq_throw_usage("#[AsJob] of class %s: the name is required",
+                                    ZSTR_VAL(ce->name));
     }
     zval *version = &entry->fields[PHP_JOBQ_AS_VERSION],
          *unique = &entry->fields[PHP_JOBQ_AS_UNIQUE];
     if ((Z_TYPE_P(version) != IS_UNDEF && Z_TYPE_P(version) != IS_LONG) ||
         (Z_TYPE_P(unique) > IS_NULL && Z_TYPE_P(unique) != IS_STRING)) {
-        php_jobq_throw_usage("#[AsJob] of class %s: version must be an int, and unique must name a "
-                             "constructor parameter",
-                             ZSTR_VAL(ce->name));
-        return FAILURE;
+        return php_jobq_throw_usage(
+            "#[AsJob] of class %s: version must be an int, and unique must name a "
+            "constructor parameter",
+            ZSTR_VAL(ce->name));
     }
     return SUCCESS;
 }
@@ -158,12 +157,8 @@ static zend_result set_options(jobq_conf *conf, const php_jobq_as_job *entry, co
 jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry)
 {
     static const int fields[] = {PHP_JOBQ_AS_TRIES, PHP_JOBQ_AS_TIMEOUT, PHP_JOBQ_AS_BACKOFF};
-    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_CAMEL);
-    if (!conf) {
-        php_jobq_throw_last();
-        return NULL;
-    }
-    if (set_options(conf, entry, fields, sizeof(fields) / sizeof(fields[0])) == FAILURE) {
+    jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_HANDLER, NULL, NULL);
+    if (conf && set_options(conf, entry, fields, sizeof(fields) / sizeof(fields[0])) == FAILURE) {
         jobq_conf_free(conf);
         return NULL;
     }
@@ -207,14 +202,12 @@ static zend_result write_payload(jobq_message *m, zend_object *object)
         constructor && constructor->type == ZEND_USER_FUNCTION ? constructor->common.num_args : 0;
     jobq_writer *w = jobq_message_payload(m);
     if (constructor && (constructor->common.fn_flags & ZEND_ACC_VARIADIC)) {
-        php_jobq_throw_usage(
+        return php_jobq_throw_usage(
             "class %s: the constructor of a job class cannot take a variadic parameter",
             ZSTR_VAL(object->ce->name));
-        return FAILURE;
     }
     if (jobq_writer_map(w, n) < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
+        return php_jobq_throw_last();
     }
     for (uint32_t i = 0; i < n; i++) {
         if (write_parameter(w, object, constructor->op_array.arg_info[i].name) == FAILURE) {
@@ -269,8 +262,7 @@ zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
     }
     const zval *name = &entry->fields[PHP_JOBQ_AS_NAME];
     if (jobq_message_set_name(m, Z_STRVAL_P(name), Z_STRLEN_P(name)) < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
+        return php_jobq_throw_last();
     }
     if (set_options(jobq_message_options(m), entry, fixed_at_push,
                     sizeof(fixed_at_push) / sizeof(fixed_at_push[0])) == FAILURE) {

@@ -93,15 +93,8 @@ typedef struct {
 
 /* Reads the generation (a number that grows with each `restart` command) before the application
  * loads, so that a restart requested during loading is not missed. Connection errors are left for
- * the worker to handle. */
-static void read_generation(jobq_queue *queue, store_snapshot *snapshot)
-{
-    const char *masked_dsn = jobq_queue_dsn(queue);
-    snapshot->masked_dsn = zend_string_init(masked_dsn, strlen(masked_dsn), 0);
-    snapshot->generation = jobq_queue_generation(queue);
-}
-
-/* Also makes the DSN of "work CONNECTION" the default for `new Queue()` in the bootstrap file.
+ * the worker to handle.
+ * Also makes the DSN of "work CONNECTION" the default for `new Queue()` in the bootstrap file.
  * Returns 0 or a negative library error code. */
 static int snapshot_store(const char *dsn, store_snapshot *snapshot)
 {
@@ -115,7 +108,9 @@ static int snapshot_store(const char *dsn, store_snapshot *snapshot)
         return rc;
     }
     if (queue) {
-        read_generation(queue, snapshot);
+        const char *masked_dsn = jobq_queue_dsn(queue);
+        snapshot->masked_dsn = zend_string_init(masked_dsn, strlen(masked_dsn), 0);
+        snapshot->generation = jobq_queue_generation(queue);
         jobq_queue_free(queue);
     }
     if (dsn) {

@@ -392,14 +392,9 @@ ZEND_METHOD(JobQueue_Job, fingerprint)
 {
     ZEND_PARSE_PARAMETERS_NONE();
     php_jobq_job *job = this_job(ZEND_THIS);
-    const char *fingerprint = job ? jobq_job_fingerprint(job->job) : NULL;
-    if (job && !fingerprint) {
-        php_jobq_throw_last();
+    if (job) {
+        RETURN_STRING(jobq_job_fingerprint(job->job));
     }
-    if (!fingerprint) {
-        RETURN_THROWS();
-    }
-    RETURN_STRING(fingerprint);
 }
 
 ZEND_METHOD(JobQueue_Job, progress)
@@ -451,14 +446,9 @@ ZEND_METHOD(JobQueue_Job, doneStatement)
         Z_PARAM_ZVAL_OR_NULL(result)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_active(ZEND_THIS, "doneStatement");
-    if (!job || (style && php_jobq_placeholders(style, &placeholders) == FAILURE)) {
-        RETURN_THROWS();
-    }
-    if (result && php_jobq_result_set(job->job, result) == FAILURE) {
-        RETURN_THROWS();
-    }
-    if (jobq_job_done_statement(job->job, placeholders, &statement) < 0) {
-        php_jobq_throw_last();
+    if (!job || (style && php_jobq_placeholders(style, &placeholders) == FAILURE) ||
+        (result && php_jobq_result_set(job->job, result) == FAILURE) ||
+        php_jobq_check(jobq_job_done_statement(job->job, placeholders, &statement)) == FAILURE) {
         RETURN_THROWS();
     }
     php_jobq_statement_make(return_value, statement);

@@ -84,11 +84,9 @@ ZEND_METHOD(JobQueue_Queue, __construct)
         zend_throw_error(NULL, "the Queue is already constructed");
         RETURN_THROWS();
     }
-    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_CAMEL);
-    if (!conf || !(queue->message = queue->message ? queue->message : jobq_message_new())) {
-        php_jobq_throw_last();
-    } else if (php_jobq_conf_all(conf, options, NULL) == SUCCESS &&
-               jobq_queue_new(dsn, conf, &queue->queue) < 0) {
+    jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_CONNECTION, options, NULL);
+    queue->message = queue->message ? queue->message : jobq_message_new();
+    if (conf && (!queue->message || jobq_queue_new(dsn, conf, &queue->queue) < 0)) {
         php_jobq_throw_last();
     }
     jobq_conf_free(conf);
@@ -107,9 +105,7 @@ static zend_result decode_reserved(jobq_job *job, zval *payload)
         return SUCCESS;
     }
     if (rc == JOBQ_ENOMEM) { /* the job may be valid; it is redelivered when its lease expires */
-        if (!EG(exception)) {
-            php_jobq_throw_last();
-        }
+        php_jobq_throw_last();
         jobq_job_free(job);
         return FAILURE;
     }
@@ -127,11 +123,7 @@ static void reserve(php_jobq_queue *queue, zval *self, const php_jobq_names *nam
         jobq_job *job = NULL;
         zval payload;
         int rc = jobq_queue_reserve(queue->queue, names->names, names->count, lease_ms, &job);
-        if (rc < 0) {
-            php_jobq_throw_last();
-            return;
-        }
-        if (rc == 0) {
+        if (php_jobq_check(rc) == FAILURE || rc == 0) {
             return;
         }
         if (decode_reserved(job, &payload) == SUCCESS) {
@@ -186,8 +178,7 @@ static zend_result make_stats(php_jobq_queue *queue, const char *name, size_t n,
     size_t count = 0;
     if (jobq_queue_stats(queue->queue, name, n, values) < 0 ||
         (minutes > 0 && jobq_queue_metrics(queue->queue, name, n, minutes, &list, &count) < 0)) {
-        php_jobq_throw_last();
-        return FAILURE;
+        return php_jobq_throw_last();
     }
     php_jobq_stats_make(out, name, n, values, list, count);
     jobq_metrics_free(list);
@@ -281,15 +272,10 @@ ZEND_METHOD(JobQueue_Queue, find)
         RETURN_THROWS();
     }
     int rc = jobq_queue_find(queue->queue, ZSTR_VAL(id), ZSTR_LEN(id), &info);
-    if (rc == JOBQ_ENOTFOUND) {
-        RETURN_NULL();
+    if (rc != JOBQ_ENOTFOUND && php_jobq_check(rc) == SUCCESS) {
+        php_jobq_job_info_make(return_value, info, true);
+        jobq_info_free(info);
     }
-    if (rc < 0) {
-        php_jobq_throw_last();
-        RETURN_THROWS();
-    }
-    php_jobq_job_info_make(return_value, info, true);
-    jobq_info_free(info);
 }
 
 /* Runs PHP's pending signal handlers and timeout, which the VM only checks between opcodes. */

@@ -6,25 +6,10 @@
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
-/* Selects the jobs to list. */
-typedef struct {
-    php_jobq_queue *queue;
-    const char *name; /* queue name, or NULL to list dead jobs by `filter` */
-    size_t name_n;
-    jobq_state state;
-    jobq_filter filter;
-} list_query;
-
-static void return_page(const list_query *query, zend_long limit, const char *after,
-                        zval *return_value)
+/* Returns and frees the list, or throws if `rc` is an error. */
+static void return_list(int rc, jobq_list *list, zval *return_value)
 {
-    jobq_queue *queue = query->queue->queue;
-    jobq_list *list = NULL;
-    int rc = query->name ? jobq_queue_jobs(queue, query->name, query->name_n, query->state,
-                                           (size_t)limit, after, &list)
-                         : jobq_queue_dead(queue, &query->filter, (size_t)limit, after, &list);
-    if (rc < 0) {
-        php_jobq_throw_last();
+    if (php_jobq_check(rc) == FAILURE) {
         return;
     }
     array_init(return_value);
@@ -43,7 +28,8 @@ ZEND_METHOD(JobQueue_Queue, jobs)
     zend_long limit = 50;
     char *after = NULL;
     size_t after_n;
-    list_query query = {0};
+    jobq_state state;
+    jobq_list *list = NULL;
     ZEND_PARSE_PARAMETERS_START(2, 4)
         Z_PARAM_STR(name)
         Z_PARAM_OBJECT_OF_CLASS(state_object, php_jobq_ce_state)
@@ -55,14 +41,13 @@ ZEND_METHOD(JobQueue_Queue, jobs)
     if (!queue) {
         RETURN_THROWS();
     }
-    query.queue = queue;
-    query.name = ZSTR_VAL(name);
-    query.name_n = ZSTR_LEN(name);
-    if (!php_jobq_state_value(Z_OBJ_P(state_object), &query.state)) {
+    if (!php_jobq_state_value(Z_OBJ_P(state_object), &state)) {
         php_jobq_throw_last();
         RETURN_THROWS();
     }
-    return_page(&query, limit, after, return_value);
+    int rc = jobq_queue_jobs(queue->queue, ZSTR_VAL(name), ZSTR_LEN(name), state, (size_t)limit,
+                             after, &list);
+    return_list(rc, list, return_value);
 }
 
 /* ---- filters --------------------------------------------------------------------------------- */
@@ -86,7 +71,8 @@ ZEND_METHOD(JobQueue_Queue, dead)
     size_t queue_n, name_n, reason_n, after_n;
     zend_long limit = 50;
     char *after = NULL;
-    list_query query = {0};
+    jobq_filter filter;
+    jobq_list *list = NULL;
     ZEND_PARSE_PARAMETERS_START(0, 6)
         Z_PARAM_OPTIONAL
         Z_PARAM_PATH_OR_NULL(a.queue, queue_n)
@@ -97,11 +83,11 @@ ZEND_METHOD(JobQueue_Queue, dead)
         Z_PARAM_PATH_OR_NULL(after, after_n)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (!queue || make_filter(&a, &query.filter) == FAILURE) {
+    if (!queue || make_filter(&a, &filter) == FAILURE) {
         RETURN_THROWS();
     }
-    query.queue = queue;
-    return_page(&query, limit, after, return_value);
+    int rc = jobq_queue_dead(queue->queue, &filter, (size_t)limit, after, &list);
+    return_list(rc, list, return_value);
 }
 
 /* ---- retry, forget --------------------------------------------------------------------------- */
@@ -113,13 +99,11 @@ static zend_result read_ids(HashTable *list, const char **ids)
     ZEND_HASH_FOREACH_VAL (list, id) {
         ZVAL_DEREF(id);
         if (Z_TYPE_P(id) != IS_STRING) {
-            php_jobq_throw_type("ids: expected a list of strings, got an element of type %s",
-                                zend_zval_type_name(id));
-            return FAILURE;
+            return php_jobq_throw_type("ids: expected a list of strings, got an element of type %s",
+                                       zend_zval_type_name(id));
         }
         if (strlen(Z_STRVAL_P(id)) != Z_STRLEN_P(id)) {
-            php_jobq_throw_usage("ids: an id must not contain a NUL byte");
-            return FAILURE;
+            return php_jobq_throw_usage("ids: an id must not contain a NUL byte");
         }
         ids[i++] = Z_STRVAL_P(id);
     }
@@ -170,22 +154,6 @@ static void apply_to_ids(php_jobq_queue *queue, int action, HashTable *list, boo
     efree(results);
 }
 
-static void apply_to_filter(php_jobq_queue *queue, int action, const filter_arguments *a,
-                            bool dry_run, zval *return_value)
-{
-    jobq_filter filter;
-    if (make_filter(a, &filter) == FAILURE) {
-        return;
-    }
-    int64_t affected =
-        jobq_queue_resolve_dead(queue->queue, action, &filter, dry_run, NULL, NULL, NULL);
-    if (affected < 0) {
-        php_jobq_throw_last();
-        return;
-    }
-    RETVAL_LONG((zend_long)affected);
-}
-
 static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all_by_default)
 {
     filter_arguments a = {.no_age = true};
@@ -204,6 +172,7 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all
         PHP_JOBQ_PARAM_FLAG(dry_run)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
+    jobq_filter filter;
     zval single;
     if (!queue) {
         RETURN_THROWS();
@@ -221,8 +190,10 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all
         php_jobq_throw_last();
     } else if (by_id) {
         apply_to_ids(queue, action, list, dry_run, return_value);
-    } else {
-        apply_to_filter(queue, action, &a, dry_run, return_value);
+    } else if (make_filter(&a, &filter) == SUCCESS) {
+        RETVAL_LONG((zend_long)jobq_queue_resolve_dead(queue->queue, action, &filter, dry_run, NULL,
+                                                       NULL, NULL));
+        php_jobq_check(Z_LVAL_P(return_value));
     }
     zval_ptr_dtor(&single);
 }

@@ -12,11 +12,7 @@ ZEND_METHOD(JobQueue_Queue, workers)
     jobq_workers *workers = NULL;
     ZEND_PARSE_PARAMETERS_NONE();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (!queue) {
-        RETURN_THROWS();
-    }
-    if (jobq_queue_workers(queue->queue, &workers) < 0) {
-        php_jobq_throw_last();
+    if (!queue || php_jobq_check(jobq_queue_workers(queue->queue, &workers)) == FAILURE) {
         RETURN_THROWS();
     }
     array_init(return_value);

@@ -13,26 +13,24 @@ zend_result php_jobq_message_fill(jobq_message *m, zval *job, zval *payload)
     ZVAL_DEREF(job);
     if (Z_TYPE_P(job) == IS_OBJECT) {
         if (payload && Z_TYPE_P(payload) != IS_NULL) {
-            php_jobq_throw_usage(
+            return php_jobq_throw_usage(
                 "cannot pass a payload together with a job object; pass either the object "
                 "or a name and a payload");
-            return FAILURE;
         }
         return php_jobq_as_job_fill(m, Z_OBJ_P(job));
     }
     if (Z_TYPE_P(job) != IS_STRING) {
-        php_jobq_throw_type("job: expected a name or an object with #[JobQueue\\AsJob], got %s",
-                            zend_zval_type_name(job));
-        return FAILURE;
+        return php_jobq_throw_type(
+            "job: expected a name or an object with #[JobQueue\\AsJob], got %s",
+            zend_zval_type_name(job));
     }
     if (jobq_message_set_name(m, Z_STRVAL_P(job), Z_STRLEN_P(job)) < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
+        return php_jobq_throw_last();
     }
     return payload ? php_jobq_encode(jobq_message_payload(m), payload) : SUCCESS;
 }
 
-zend_result php_jobq_message_context(jobq_message *m, HashTable *context)
+static zend_result add_context(jobq_message *m, HashTable *context)
 {
     zend_string *key;
     zend_ulong index;
@@ -43,14 +41,12 @@ zend_result php_jobq_message_context(jobq_message *m, HashTable *context)
         int n = key ? 0 : snprintf(digits, sizeof(digits), ZEND_LONG_FMT, (zend_long)index);
         const char *name = key ? ZSTR_VAL(key) : digits;
         if (Z_TYPE_P(value) != IS_STRING) {
-            php_jobq_throw_type("context: the value of \"%s\" must be a string, %s given", name,
-                                zend_zval_type_name(value));
-            return FAILURE;
+            return php_jobq_throw_type("context: the value of \"%s\" must be a string, %s given",
+                                       name, zend_zval_type_name(value));
         }
         if (jobq_message_add_context(m, name, key ? ZSTR_LEN(key) : (size_t)n, Z_STRVAL_P(value),
                                      Z_STRLEN_P(value)) < 0) {
-            php_jobq_throw_last();
-            return FAILURE;
+            return php_jobq_throw_last();
         }
     }
     ZEND_HASH_FOREACH_END();
@@ -66,15 +62,12 @@ void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *jo
     const char *queue_name = jobq_message_queue(m, queue->queue);
     array_init_size(&data, 2);
     add_assoc_string(&data, "id", jobq_message_id(m));
-    if (Z_TYPE_P(job) == IS_STRING) {
-        Z_TRY_ADDREF_P(job);
-        add_assoc_zval(&data, "name", job);
-    } else {
-        /* Cannot fail, because the push has already cached the attribute. */
-        zval name = php_jobq_as_job_of(Z_OBJCE_P(job))->fields[PHP_JOBQ_AS_NAME];
-        Z_TRY_ADDREF(name);
-        add_assoc_zval(&data, "name", &name);
-    }
+    /* The attribute lookup cannot fail, because the push has already cached it. */
+    zval name = Z_TYPE_P(job) == IS_STRING
+                    ? *job
+                    : php_jobq_as_job_of(Z_OBJCE_P(job))->fields[PHP_JOBQ_AS_NAME];
+    Z_TRY_ADDREF(name);
+    add_assoc_zval(&data, "name", &name);
     int status = 0;
     php_jobq_call_status call_status =
         php_jobq_fire(&queue->listeners, "job.pushed", NULL, queue_name, strlen(queue_name),
@@ -163,7 +156,7 @@ static zend_result set_context(jobq_message *m, zval *arguments, uint32_t count)
                                  zend_zval_type_name(context));
         return FAILURE;
     }
-    return php_jobq_message_context(m, Z_ARRVAL_P(context));
+    return add_context(m, Z_ARRVAL_P(context));
 }
 
 /* The extras are the options passed through the variadic parameter. They have camelCase names, so
@@ -173,8 +166,7 @@ zend_result php_jobq_extras_begin(php_jobq_queue *queue)
     if (queue->extras) {
         jobq_conf_reset(queue->extras);
     } else if (!(queue->extras = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_CAMEL))) {
-        php_jobq_throw_last();
-        return FAILURE;
+        return php_jobq_throw_last();
     }
     return SUCCESS;
 }
@@ -210,10 +202,9 @@ zend_result php_jobq_message_option(php_jobq_queue *queue, jobq_message *m, zend
         return php_jobq_conf_named(queue->extras, name, value);
     }
     if (Z_TYPE_P(value) == IS_ARRAY) {
-        return php_jobq_message_context(m, Z_ARRVAL_P(value));
+        return add_context(m, Z_ARRVAL_P(value));
     }
-    php_jobq_throw_type("context must be an array, %s given", zend_zval_type_name(value));
-    return FAILURE;
+    return php_jobq_throw_type("context must be an array, %s given", zend_zval_type_name(value));
 }
 
 static zend_result set_extras(php_jobq_queue *queue, jobq_message *m, HashTable *extra)
@@ -235,18 +226,6 @@ static zend_result set_extras(php_jobq_queue *queue, jobq_message *m, HashTable 
     return php_jobq_extras_end(queue, m);
 }
 
-static zend_result fill(php_jobq_queue *queue, zval *arguments, uint32_t count, HashTable *extra)
-{
-    jobq_message *m = queue->message;
-    jobq_conf *conf = jobq_message_options(m);
-    return php_jobq_message_fill(m, arguments, count > 1 ? arguments + 1 : NULL) == FAILURE ||
-                   set_options(conf, arguments, count) == FAILURE ||
-                   set_context(m, arguments, count) == FAILURE ||
-                   set_extras(queue, m, extra) == FAILURE
-               ? FAILURE
-               : SUCCESS;
-}
-
 /* Fills the queue's message, or returns NULL after throwing. The types are checked manually because
  * most calls pass only two of the thirteen parameters. */
 static php_jobq_queue *parse_push_arguments(zend_execute_data *execute_data, HashTable *extra)
@@ -260,8 +239,15 @@ static php_jobq_queue *parse_push_arguments(zend_execute_data *execute_data, Has
     if (!queue) {
         return NULL;
     }
-    jobq_message_reset(queue->message);
-    return fill(queue, ZEND_CALL_ARG(execute_data, 1), count, extra) == SUCCESS ? queue : NULL;
+    jobq_message *m = queue->message;
+    zval *arguments = ZEND_CALL_ARG(execute_data, 1);
+    jobq_message_reset(m);
+    if (php_jobq_message_fill(m, arguments, count > 1 ? arguments + 1 : NULL) == FAILURE ||
+        set_options(jobq_message_options(m), arguments, count) == FAILURE ||
+        set_context(m, arguments, count) == FAILURE || set_extras(queue, m, extra) == FAILURE) {
+        return NULL;
+    }
+    return queue;
 }
 
 ZEND_METHOD(JobQueue_Queue, push)
@@ -293,8 +279,8 @@ static zend_result extract_placeholders(HashTable *extra, int *out)
     }
     ZVAL_DEREF(value);
     if (Z_TYPE_P(value) != IS_STRING) {
-        php_jobq_throw_type("placeholders must be a string, %s given", zend_zval_type_name(value));
-        return FAILURE;
+        return php_jobq_throw_type("placeholders must be a string, %s given",
+                                   zend_zval_type_name(value));
     }
     zend_result result = php_jobq_placeholders(Z_STR_P(value), out);
     zend_hash_str_del(extra, ZEND_STRL("placeholders"));

@@ -28,8 +28,7 @@ static zend_result init_value(zval *self, zend_string *string)
 {
     zval value;
     if (Z_TYPE_P(OBJ_PROP_NUM(Z_OBJ_P(self), 0)) != IS_UNDEF) {
-        php_jobq_throw_logic("the object is already constructed");
-        return FAILURE;
+        return php_jobq_throw_logic("the object is already constructed");
     }
     ZVAL_STR(&value, string);
     php_jobq_init_property(Z_OBJ_P(self), 0, &value);

@@ -72,20 +72,6 @@ php_jobq_worker *php_jobq_worker_get(zval *object)
     return worker;
 }
 
-/* Builds an option set from camelCase options, omitting `except` (may be NULL), which the caller
- * handles itself. Returns NULL after throwing. */
-static jobq_conf *conf_of(int scope, HashTable *options, const char *except)
-{
-    jobq_conf *conf = jobq_conf_new(scope, JOBQ_STYLE_CAMEL);
-    if (!conf) {
-        php_jobq_throw_last();
-    } else if (php_jobq_conf_all(conf, options, except) == FAILURE) {
-        jobq_conf_free(conf);
-        conf = NULL;
-    }
-    return conf;
-}
-
 /* Builds the worker options. An `output` stream or callable is returned separately in *output,
  * which is otherwise undefined. */
 static jobq_conf *worker_conf_of(HashTable *options, zval *output)
@@ -93,7 +79,8 @@ static jobq_conf *worker_conf_of(HashTable *options, zval *output)
     if (php_jobq_output_read(options, output) == FAILURE) {
         return NULL;
     }
-    jobq_conf *conf = conf_of(JOBQ_SCOPE_WORKER, options, Z_ISUNDEF_P(output) ? NULL : "output");
+    jobq_conf *conf =
+        php_jobq_conf_new(JOBQ_SCOPE_WORKER, options, Z_ISUNDEF_P(output) ? NULL : "output");
     if (!conf) {
         zval_ptr_dtor(output);
         ZVAL_UNDEF(output);
@@ -213,9 +200,8 @@ static zend_result read_failure_hook(HashTable *options, zval *failed)
     }
     ZVAL_DEREF(given);
     if (!zend_is_callable(given, 0, NULL)) {
-        php_jobq_throw_type("failed must be of type ?callable, %s given",
-                            zend_zval_type_name(given));
-        return FAILURE;
+        return php_jobq_throw_type("failed must be of type ?callable, %s given",
+                                   zend_zval_type_name(given));
     }
     ZVAL_COPY_VALUE(failed, given);
     return php_jobq_reject_generator_callable(given);
@@ -242,7 +228,7 @@ ZEND_METHOD(JobQueue_Worker, handle)
         php_jobq_throw_usage("unknown option \"asyncConcurrency\": only Python has async handlers");
         RETURN_THROWS();
     }
-    jobq_conf *conf = conf_of(JOBQ_SCOPE_HANDLER, options, "failed");
+    jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_HANDLER, options, "failed");
     if (!conf || add_handler(worker, name, version, handler, NULL, conf) == FAILURE) {
         RETURN_THROWS();
     }
@@ -266,8 +252,7 @@ static zend_result register_class(php_jobq_worker *worker, zend_string *class_na
         return FAILURE;
     }
     if (!has_method(ce, ZEND_STRL("handle"))) {
-        php_jobq_throw_usage("job class %s has no method handle()", ZSTR_VAL(ce->name));
-        return FAILURE;
+        return php_jobq_throw_usage("job class %s has no method handle()", ZSTR_VAL(ce->name));
     }
     jobq_conf *conf = php_jobq_as_job_options(entry);
     if (!conf) {
@@ -369,11 +354,8 @@ ZEND_METHOD(JobQueue_Worker, on)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
     if (!worker ||
-        php_jobq_listen(&worker->listeners, event, &fci.function_name, false) == FAILURE) {
-        RETURN_THROWS();
-    }
-    if (jobq_worker_listen(worker->worker, ZSTR_VAL(event)) < 0) {
-        php_jobq_throw_last();
+        php_jobq_listen(&worker->listeners, event, &fci.function_name, false) == FAILURE ||
+        php_jobq_check(jobq_worker_listen(worker->worker, ZSTR_VAL(event))) == FAILURE) {
         RETURN_THROWS();
     }
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));

@@ -19,8 +19,7 @@ zend_result php_jobq_result_set(jobq_job *job, zval *result)
     }
     jobq_writer *w = jobq_writer_new((size_t)64 << 20); /* the largest possible payload limit */
     if (!w) {
-        php_jobq_throw_last();
-        return FAILURE;
+        return php_jobq_throw_last();
     }
     zend_result encoded = php_jobq_encode(w, result);
     if (encoded == SUCCESS && set_result(job, w) < 0) {

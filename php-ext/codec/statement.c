@@ -7,10 +7,9 @@
 
 static zend_result reject_parameter(const char *argument, uint32_t i, zval *value)
 {
-    php_jobq_throw_type(
+    return php_jobq_throw_type(
         "%s: parameter %u: expected null, bool, int, float, string, Bytes or BigInt, got %s",
         argument, i + 1, zend_zval_type_name(value));
-    return FAILURE;
 }
 
 static void set_bytes(jobq_param *param, int type, zend_string *string)
@@ -98,9 +97,8 @@ zend_result php_jobq_statement_read(const char *argument, bool allow_string, zva
     }
     if (!source || Z_TYPE_P(source) != IS_STRING || (params && Z_TYPE_P(params) != IS_ARRAY) ||
         zend_hash_num_elements(Z_ARRVAL_P(value)) > (params ? 2 : 1)) {
-        php_jobq_throw_type("%s: expected %s[statement, [parameter, ...]]", argument,
-                            allow_string ? "a string or " : "");
-        return FAILURE;
+        return php_jobq_throw_type("%s: expected %s[statement, [parameter, ...]]", argument,
+                                   allow_string ? "a string or " : "");
     }
     out->statement.text = (jobq_slice){Z_STRVAL_P(source), Z_STRLEN_P(source)};
     return params ? read_params(argument, Z_ARRVAL_P(params), out) : SUCCESS;
@@ -153,9 +151,8 @@ zend_result php_jobq_placeholders(zend_string *style, int *out)
         *out = question ? JOBQ_PLACEHOLDER_QUESTION : JOBQ_PLACEHOLDER_DOLLAR;
         return SUCCESS;
     }
-    php_jobq_throw_usage(
+    return php_jobq_throw_usage(
         "placeholders must be \"?\" (PDO, mysqli, SQLite3) or \"$\" (pg_query_params), "
         "\"%s\" given",
         ZSTR_VAL(style));
-    return FAILURE;
 }

@@ -130,20 +130,14 @@ static void handle_exit(php_jobq_attempt *a, int status)
 bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status call_status,
                                    int status)
 {
-    switch (call_status) {
-    case PHP_JOBQ_RETURNED:
-        return true;
-    case PHP_JOBQ_THREW:
+    if (call_status == PHP_JOBQ_THREW) {
         handle_exception(a);
-        return false;
-    case PHP_JOBQ_EXITED:
+    } else if (call_status == PHP_JOBQ_EXITED) {
         handle_exit(a, status);
-        return false;
-    case PHP_JOBQ_FATAL:
+    } else if (call_status == PHP_JOBQ_FATAL) {
         php_jobq_fatal(a->worker);
-        return false;
     }
-    return false;
+    return call_status == PHP_JOBQ_RETURNED;
 }
 
 void php_jobq_attempt_resolve(php_jobq_attempt *a)

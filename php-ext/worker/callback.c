@@ -98,12 +98,11 @@ zend_result php_jobq_reject_generator(const zend_function *function)
     if (!function || !(function->common.fn_flags & ZEND_ACC_GENERATOR)) {
         return SUCCESS;
     }
-    php_jobq_throw_type(
+    return php_jobq_throw_type(
         "%s() at %s:%u is a generator, so calling it does not run its body; use return "
         "instead of yield",
         ZSTR_VAL(function->common.function_name), ZSTR_VAL(function->op_array.filename),
         function->op_array.line_start);
-    return FAILURE;
 }
 
 zend_result php_jobq_reject_generator_callable(zval *callable)

@@ -49,12 +49,8 @@ static void throw_unknown_event(const char *name, bool producer)
 
 zend_result php_jobq_listen(zval *listeners, zend_string *name, zval *callable, bool producer)
 {
-    bool known = false;
-    for (size_t i = 0; jobq_event_list(i) && !known; i++) {
-        known = zend_string_equals_cstr(name, jobq_event_list(i), strlen(jobq_event_list(i))) &&
-                is_producer_event(ZSTR_VAL(name)) == producer;
-    }
-    if (!known) {
+    if (strlen(ZSTR_VAL(name)) != ZSTR_LEN(name) || !is_event(ZSTR_VAL(name)) ||
+        is_producer_event(ZSTR_VAL(name)) != producer) {
         throw_unknown_event(ZSTR_VAL(name), producer);
         return FAILURE;
     }

@@ -15,9 +15,8 @@ static zend_result call_method(zval *object, const char *method, size_t n, zval 
 {
     zend_function *function = zend_hash_str_find_ptr(&Z_OBJCE_P(object)->function_table, method, n);
     if (!function) {
-        php_jobq_throw_type("the resolver %s has no method %s()", ZSTR_VAL(Z_OBJCE_P(object)->name),
-                            method);
-        return FAILURE;
+        return php_jobq_throw_type("the resolver %s has no method %s()",
+                                   ZSTR_VAL(Z_OBJCE_P(object)->name), method);
     }
     zend_call_known_function(function, Z_OBJ_P(object), Z_OBJCE_P(object), result, 1, argument,
                              NULL);
@@ -162,9 +161,8 @@ static zend_result callable_of(zval *object, zval *out)
         ZVAL_COPY(out, object);
         return SUCCESS;
     }
-    php_jobq_throw_type("the handler %s has neither handle() nor __invoke()",
-                        ZSTR_VAL(Z_OBJCE_P(object)->name));
-    return FAILURE;
+    return php_jobq_throw_type("the handler %s has neither handle() nor __invoke()",
+                               ZSTR_VAL(Z_OBJCE_P(object)->name));
 }
 
 /* Gets the instance for a class name from the resolver, or else constructs one. */
@@ -213,9 +211,9 @@ zend_result php_jobq_handler_build(php_jobq_attempt *a)
     case IS_OBJECT:
         return callable_of(&a->spec, &a->handler);
     default:
-        php_jobq_throw_type("handler: expected a callable, an object or a class name, got %s",
-                            zend_zval_type_name(&a->spec));
-        return FAILURE;
+        return php_jobq_throw_type(
+            "handler: expected a callable, an object or a class name, got %s",
+            zend_zval_type_name(&a->spec));
     }
 }
 

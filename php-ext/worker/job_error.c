@@ -21,14 +21,11 @@ static void append_frame_field(smart_str *out, HashTable *frame, zend_known_stri
 static void append_frame(smart_str *out, zend_long number, HashTable *frame)
 {
     zval *line = zend_hash_find(frame, ZSTR_KNOWN(ZEND_STR_LINE));
-    smart_str_appendc(out, '#');
-    smart_str_append_long(out, number);
-    smart_str_appendc(out, ' ');
+    smart_str_append_printf(out, "#" ZEND_LONG_FMT " ", number);
     if (zend_hash_exists(frame, ZSTR_KNOWN(ZEND_STR_FILE))) {
         append_frame_field(out, frame, ZEND_STR_FILE);
-        smart_str_appendc(out, '(');
-        smart_str_append_long(out, line && Z_TYPE_P(line) == IS_LONG ? Z_LVAL_P(line) : 0);
-        smart_str_appends(out, "): ");
+        smart_str_append_printf(
+            out, "(" ZEND_LONG_FMT "): ", line && Z_TYPE_P(line) == IS_LONG ? Z_LVAL_P(line) : 0);
     } else {
         smart_str_appends(out, "[internal function]: ");
     }
@@ -51,9 +48,7 @@ static void append_trace(smart_str *out, zend_object *exception)
         }
         ZEND_HASH_FOREACH_END();
     }
-    smart_str_appendc(out, '#');
-    smart_str_append_long(out, number);
-    smart_str_appends(out, " {main}");
+    smart_str_append_printf(out, "#" ZEND_LONG_FMT " {main}", number);
 }
 
 static void append_location(smart_str *out, zend_object *exception)

@@ -47,8 +47,7 @@ zend_result php_jobq_install_hooks(jobq_worker *worker)
         .interrupt = interrupt,
     };
     if (jobq_worker_set_hooks(worker, &hooks) < 0) {
-        php_jobq_throw_last();
-        return FAILURE;
+        return php_jobq_throw_last();
     }
     jobq_worker_set_failure_hooks(worker, true);
     return SUCCESS;
@@ -324,22 +323,10 @@ static int run_inline(php_jobq_worker *worker, bool single_job, int64_t *jobs_ou
     if (worker->output_fatal) {
         php_jobq_fatal(worker);
     }
-    if (EG(exception)) {
-        return -1;
-    }
-    if (code < 0) {
-        php_jobq_throw_last();
+    if (EG(exception) || php_jobq_check(code) == FAILURE) {
         return -1;
     }
     return exited ? rethrow_exit(status ? status : JOBQ_EXIT_INTERRUPTED) : code;
-}
-
-/* Without this setting, PHP aborts a handler whose output pipe is closed. Returns the old value. */
-static bool set_ignore_user_abort(bool ignore)
-{
-    bool previous = PG(ignore_user_abort);
-    PG(ignore_user_abort) = ignore;
-    return previous;
 }
 
 /* ---- entry points ---------------------------------------------------------------------------- */
@@ -422,9 +409,10 @@ int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t coun
             FAILURE) {
         return -1;
     }
-    bool ignored = set_ignore_user_abort(true);
+    const bool ignored = PG(ignore_user_abort);
+    PG(ignore_user_abort) = true; /* or PHP aborts a handler whose output pipe is closed */
     int code = run_with_output(worker, queues, count, overrides);
-    set_ignore_user_abort(ignored);
+    PG(ignore_user_abort) = ignored;
     php_jobq_output_release(worker);
     return code;
 }
@@ -441,9 +429,10 @@ int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t
         return -1;
     }
     JQG(running) = true;
-    bool ignored = set_ignore_user_abort(true);
+    const bool ignored = PG(ignore_user_abort);
+    PG(ignore_user_abort) = true; /* or PHP aborts a handler whose output pipe is closed */
     int code = run_inline(worker, true, &jobs);
-    set_ignore_user_abort(ignored);
+    PG(ignore_user_abort) = ignored;
     JQG(running) = false;
     if (code < 0) {
         return -1;
