@@ -126,21 +126,12 @@ int jobq__cmd_version(jobq__cli *cli)
 
 /* ---- help ------------------------------------------------------------------------------------ */
 
-static void print_option(jobq__cli *cli, const jobq__option_view *o)
-{
-    const char *value_help = jobq__option_value_help(cli, o);
-    char syntax[96];
-
-    jobq__option_syntax(o, syntax, sizeof(syntax));
-    printf("  %-28s %s\n", syntax, o->description);
-    if (value_help)
-        printf("  %-28s   %s\n", "", value_help);
-}
-
 static void print_options(jobq__cli *cli, const jobq__command *command, bool global)
 {
     jobq__option_view o;
     bool printed_title = false;
+    const char *value_help;
+    char syntax[96];
 
     for (size_t i = 0; jobq__option_at(&cli->binding, command, i, &o); i++) {
         if (o.global != global)
@@ -148,7 +139,10 @@ static void print_options(jobq__cli *cli, const jobq__command *command, bool glo
         if (!printed_title)
             puts(global ? "\nGlobal options:" : "\nOptions:");
         printed_title = true;
-        print_option(cli, &o);
+        jobq__option_syntax(&o, syntax, sizeof(syntax));
+        printf("  %-28s %s\n", syntax, o.description);
+        if ((value_help = jobq__option_value_help(cli, &o)))
+            printf("  %-28s   %s\n", "", value_help);
     }
 }
 

@@ -67,19 +67,6 @@ static int apply_to_filter(jobq__cli *cli, const dead_action *action, dead_total
     return 0;
 }
 
-static void count_results(jobq__cli *cli, const int *results, dead_totals *totals)
-{
-    const jobq__arg_list *args = &cli->parsed.args;
-
-    for (size_t i = 0; i < args->count; i++) {
-        totals->unknown += results[i] == JOBQ_ENOTFOUND;
-        totals->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
-        totals->expired += results[i] == JOBQ_ELIMIT;
-        if (jobq_queue_partial_error(cli->queue, &args->items[i], 1, &results[i]) < 0)
-            jobq__cli_fail(cli);
-    }
-}
-
 static int apply_to_ids(jobq__cli *cli, const dead_action *action, dead_totals *totals)
 {
     const jobq__arg_list *args = &cli->parsed.args;
@@ -91,7 +78,13 @@ static int apply_to_ids(jobq__cli *cli, const dead_action *action, dead_totals *
                                                args->count, cli->parsed.dry_run, results);
     if (totals->done < 0)
         return jobq__cli_fail(cli);
-    count_results(cli, results, totals);
+    for (size_t i = 0; i < args->count; i++) {
+        totals->unknown += results[i] == JOBQ_ENOTFOUND;
+        totals->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
+        totals->expired += results[i] == JOBQ_ELIMIT;
+        if (jobq_queue_partial_error(cli->queue, &args->items[i], 1, &results[i]) < 0)
+            jobq__cli_fail(cli);
+    }
     return 0;
 }
 

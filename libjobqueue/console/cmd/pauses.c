@@ -5,18 +5,13 @@
 #include "console/cmd/pauses.h"
 
 #include "core/pauses.h"
-#include "util/error.h"
 
 int jobq__pauses_fetch(jobq__cli *cli, jobq__pauses *out)
 {
-    jobq_batch *batch = jobq__arena_alloc(&cli->arena, sizeof(*batch));
-    jobq_control c = {.action = JOBQ_CONTROL_READ, .out = batch};
+    jobq_control c = {.action = JOBQ_CONTROL_READ, .out = &out->batch};
     int rc;
 
-    *out = (jobq__pauses){.batch = batch};
-    if (!batch)
-        return jobq__error_nomem();
-    *batch = (jobq_batch){.count = 0};
+    *out = (jobq__pauses){0};
     rc = jobq__queue_count_error(cli->queue, jobq__store_control(cli->queue->store, &c));
     out->first = c.pauses;
     return rc;
@@ -38,7 +33,6 @@ bool jobq__pauses_contain(const jobq__pauses *pauses, const char *queue)
 
 void jobq__pauses_free(jobq__pauses *pauses)
 {
-    if (pauses->batch)
-        jobq__batch_free(pauses->batch);
-    *pauses = (jobq__pauses){.first = NULL};
+    jobq__batch_free(&pauses->batch);
+    pauses->first = NULL;
 }

@@ -6,10 +6,11 @@
 #define JOBQ_CONSOLE_CMD_PAUSES_H
 
 #include "console/cli.h"
+#include "driver/driver.h"
 
 typedef struct {
-    struct jobq_batch *batch;
-    const struct jobq_pause *first;
+    jobq_batch batch;
+    const jobq_pause *first;
 } jobq__pauses;
 
 /* Fetches the active pauses. Returns 0 or an error code. Free `out` in both cases. */

@@ -33,7 +33,6 @@ static int fetch_row(jobq__cli *cli, stats_row *row)
 {
     const size_t n = strlen(row->queue);
 
-    row->paused_until_ms = 0;
     if (jobq_queue_stats(cli->queue, row->queue, n, row->values) < 0 ||
         (row->values[JOBQ_STAT_PAUSED] &&
          jobq_queue_is_paused(cli->queue, row->queue, n, &row->paused_until_ms) < 0) ||
@@ -41,33 +40,6 @@ static int fetch_row(jobq__cli *cli, stats_row *row)
                                                    &row->metrics, &row->minutes) < 0))
         return jobq__cli_fail(cli);
     return 0;
-}
-
-static void free_metrics(const stats_row *rows, size_t n)
-{
-    for (size_t i = 0; i < n; i++)
-        jobq_metrics_free(rows[i].metrics);
-}
-
-/* Fetches all rows before anything is printed, so that a failure cannot leave partial output. On
- * failure, returns NULL and sets *code_out. */
-static stats_row *fetch_rows(jobq__cli *cli, const jobq__arg_list *queues, int *code_out)
-{
-    stats_row *rows = jobq__arena_alloc(&cli->arena, (queues->count + 1) * sizeof(*rows));
-
-    if (!rows) {
-        *code_out = jobq__cli_usage(cli, "out of memory");
-        return NULL;
-    }
-    for (size_t i = 0; i < queues->count; i++) {
-        rows[i] = (stats_row){.queue = queues->items[i]};
-        *code_out = fetch_row(cli, &rows[i]);
-        if (*code_out) {
-            free_metrics(rows, i + 1);
-            return NULL;
-        }
-    }
-    return rows;
 }
 
 static void print_json(const jobq__cli *cli, const stats_row *rows, size_t n)
@@ -122,7 +94,6 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
         jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">RESERVED", ">DEAD", ">BACKLOG",
                           ">OLDEST", "PAUSED", (char *)NULL);
     for (size_t i = 0; i < n; i++) {
-
         jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
         for (size_t k = 0; k < COLUMNS; k++)
             jobq__table_add_int(&t, rows[i].values[columns[k]]);
@@ -216,18 +187,24 @@ static void print_tables(jobq__cli *cli, const stats_row *rows, size_t n)
         jobq__cli_notice(cli, "the store has no queues yet");
 }
 
+/* Fetches all rows before anything is printed, so that a failure cannot leave partial output. */
 static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
 {
+    stats_row *rows = jobq__arena_alloc(&cli->arena, (queues->count + 1) * sizeof(*rows));
     int code = 0;
-    const stats_row *rows = fetch_rows(cli, queues, &code);
 
     if (!rows)
-        return code;
-    if (jobq__cli_prints_json(cli))
+        return jobq__cli_usage(cli, "out of memory");
+    for (size_t i = 0; i < queues->count && code == 0; i++) {
+        rows[i].queue = queues->items[i];
+        code = fetch_row(cli, &rows[i]);
+    }
+    if (code == 0 && jobq__cli_prints_json(cli))
         print_json(cli, rows, queues->count);
-    if (jobq__cli_prints_text(cli))
+    if (code == 0 && jobq__cli_prints_text(cli))
         print_tables(cli, rows, queues->count);
-    free_metrics(rows, queues->count);
+    for (size_t i = 0; i < queues->count; i++)
+        jobq_metrics_free(rows[i].metrics);
     return code;
 }
 
@@ -288,7 +265,6 @@ static int refresh(jobq__cli *cli)
 /* An error on the first refresh ends the command. Later errors are printed and retried. */
 static int watch(jobq__cli *cli)
 {
-
     sigset_t signals, saved_mask;
     bool succeeded = false, stop = false;
     int code = 0;
