@@ -4,10 +4,10 @@
  */
 #include "util/clock.h"
 
-#include <fcntl.h>
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
+
+#include "util/fd.h"
 
 static int64_t shift_wall_ms, shift_mono_ms;
 static struct timespec frozen_at[CLOCK_BOOTTIME + 1];
@@ -44,14 +44,9 @@ int64_t jobq__clock_mono_us(void)
 
 void jobq__clock_boot_id(char out[37])
 {
-    int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
-    ssize_t n = fd < 0 ? 0 : read(fd, out, 36);
-
-    if (fd >= 0)
-        close(fd);
-    if (n != 36)
-        memcpy(out, "00000000-0000-0000-0000-000000000000", 36);
-    out[36] = '\0';
+    jobq__read_file("/proc/sys/kernel/random/boot_id", out, 37);
+    if (strlen(out) != 36)
+        memcpy(out, "00000000-0000-0000-0000-000000000000", 37);
 }
 
 void jobq__clock_shift(int64_t wall_ms, int64_t mono_ms)

@@ -84,3 +84,13 @@ bool jobq__fd_is(int fd, const jobq__fd_identity *identity)
     return jobq__fd_identify(fd, &now) && now.device == identity->device &&
            now.inode == identity->inode;
 }
+
+void jobq__read_file(const char *path, char *out, size_t size)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const ssize_t n = fd < 0 ? 0 : read(fd, out, size - 1);
+
+    if (fd >= 0)
+        close(fd);
+    out[n > 0 ? n : 0] = '\0';
+}

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "util/alloc.h"
+#include "util/fd.h"
 
 static int each_entry(const char *path, jobq__process_visitor visit, void *payload)
 {
@@ -54,6 +55,17 @@ int jobq__process_thread_count(void)
 
     jobq__process_each_thread(count_entry, &count);
     return count;
+}
+
+char jobq__process_state(int id)
+{
+    char path[64], status[256]; /* "ID (NAME) STATE ..." */
+    const char *name_end;
+
+    snprintf(path, sizeof(path), "/proc/%d/task/%d/stat", id, id);
+    jobq__read_file(path, status, sizeof(status));
+    name_end = strrchr(status, ')');
+    return name_end && name_end[1] ? name_end[2] : '\0';
 }
 
 static int reopen_if_read_only(void *payload, int fd)
@@ -113,15 +125,12 @@ char **jobq__process_arguments(void)
 char *jobq__process_title(size_t *size_out)
 {
     enum { FIELD_COMM = 2, FIELD_ARG_START = 48 }; /* see proc(5); arg_end follows arg_start */
-    char line[2048] = "", *p;
-    const int fd = open("/proc/self/stat", O_RDONLY | O_CLOEXEC);
+    char line[2048], *p;
     uintptr_t start;
 
     *size_out = 0;
-    if (fd < 0)
-        return NULL;
-    p = read(fd, line, sizeof(line) - 1) > 0 ? strrchr(line, ')') : NULL;
-    close(fd);
+    jobq__read_file("/proc/self/stat", line, sizeof(line));
+    p = strrchr(line, ')');
     for (int field = FIELD_COMM; p && field < FIELD_ARG_START; field++)
         p = strchr(p + 1, ' ');
     start = p ? strtoul(p, &p, 10) : 0;

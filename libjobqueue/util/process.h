@@ -13,6 +13,8 @@ typedef int (*jobq__process_visitor)(void *payload, int number);
 int jobq__process_each_fd(jobq__process_visitor visit, void *payload);
 int jobq__process_each_thread(jobq__process_visitor visit, void *payload);
 int jobq__process_thread_count(void);
+/* The state letter of any process or thread, such as R or Z, or 0 if it does not exist. */
+char jobq__process_state(int id);
 
 /* After a fork: reopens the regular files that are open for reading only, at the same position.
  * Inherited descriptors share one position, so a read in one process would move it for all. */

@@ -4,26 +4,15 @@
  */
 #include "worker/common/memory.h"
 
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include "util/clock.h"
+#include "util/fd.h"
 
 enum { CHECK_INTERVAL_US = 100, MEASUREMENT_MAX_AGE_US = 250000 };
-
-/* Reads the start of a file as a string, which is empty on error. */
-static void read_file(const char *path, char *text, size_t size)
-{
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    const ssize_t n = fd < 0 ? 0 : read(fd, text, size - 1);
-
-    if (fd >= 0)
-        close(fd);
-    text[n > 0 ? n : 0] = '\0';
-}
 
 /* Returns the number that follows `key`, or 0 if the key is absent. */
 static int64_t find_number(const char *text, const char *key)
@@ -41,7 +30,7 @@ static int64_t private_kb(void)
     char text[4096];
     int64_t sum = 0;
 
-    read_file("/proc/self/smaps_rollup", text, sizeof(text));
+    jobq__read_file("/proc/self/smaps_rollup", text, sizeof(text));
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
         sum += find_number(text, keys[i]);
     return sum;
@@ -56,7 +45,7 @@ static int64_t resident_kb(void)
 {
     char text[128];
 
-    read_file("/proc/self/statm", text, sizeof(text));
+    jobq__read_file("/proc/self/statm", text, sizeof(text));
     return pages_to_kb(find_number(text, " ")); /* the second field */
 }
 

@@ -6,12 +6,11 @@
 
 #include <dirent.h>
 #include <signal.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "util/process.h"
 #include "util/rng.h"
 
 enum { KILL_PASSES = 20, KILL_PAUSE_US = 2000 };
@@ -42,18 +41,9 @@ void jobq__subprocess_untag(void)
 
 bool jobq__process_is_running(int32_t pid)
 {
-    char path[64], text[256];
-    const char *name_end;
-    FILE *file;
+    const char state = jobq__process_state(pid);
 
-    snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-    file = fopen(path, "re");
-    if (!file)
-        return false;
-    text[fread(text, 1, sizeof(text) - 1, file)] = '\0';
-    fclose(file);
-    name_end = strrchr(text, ')'); /* "PID (NAME) STATE ..." */
-    return name_end && name_end[1] && name_end[2] != 'Z' && name_end[2] != 'X';
+    return state && state != 'Z' && state != 'X';
 }
 
 /* Sends the signal (0: none) to every tagged process. Returns whether any was still running. */

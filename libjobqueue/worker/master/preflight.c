@@ -154,17 +154,10 @@ int jobq__preflight_check(const jobq_worker *worker)
 
 static int is_other_running_thread(void *payload, int thread)
 {
-    char path[64], status[128] = ""; /* "ID (NAME) STATE ..." */
-    const char *name_end;
-    int fd;
+    const char state = thread == syscall(SYS_gettid) ? '\0' : jobq__process_state(thread);
 
-    snprintf(path, sizeof(path), "/proc/self/task/%d/stat", thread);
     (void)payload;
-    if (thread == syscall(SYS_gettid) || (fd = open(path, O_RDONLY | O_CLOEXEC)) < 0)
-        return false;
-    name_end = read(fd, status, sizeof(status) - 1) > 0 ? strrchr(status, ')') : NULL;
-    close(fd);
-    return name_end && (name_end[2] == 'R' || name_end[2] == 'D');
+    return state == 'R' || state == 'D';
 }
 
 void jobq__preflight_wait_for_threads(void)
