@@ -17,14 +17,6 @@ static jobq_slice next_string(const char **p, size_t n)
     return string;
 }
 
-/* A copy in the arena, NUL-terminated. */
-static bool copy_string(jobq__arena *arena, jobq_slice from, jobq_slice *out)
-{
-    out->p = jobq__arena_copy(arena, from.p, from.n);
-    out->n = from.n;
-    return out->p != NULL;
-}
-
 static bool copy_payload(jobq__buf *copy, jobq_job *job)
 {
     const size_t header_n = job->header_bytes.n, body_n = job->body.n;
@@ -53,8 +45,9 @@ bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jo
                     message->body_n);
     if (copy && !copy_payload(copy, job))
         return false;
-    if (id.n >= sizeof(job->id) || !copy_string(&job->arena, queue, &job->queue) ||
-        !copy_string(&job->arena, name, &job->name))
+    job->queue = jobq__arena_slice(&job->arena, queue.p, queue.n);
+    job->name = jobq__arena_slice(&job->arena, name.p, name.n);
+    if (id.n >= sizeof(job->id) || !job->queue.p || !job->name.p)
         return false;
     memcpy(job->id, id.p, id.n);
     job->id[id.n] = '\0';

@@ -12,16 +12,6 @@
 
 enum { RETRY_MS = 1000, MAX_POSTPONEMENTS = 20 /* while the store is unreachable */ };
 
-static jobq_record record_of(const jobq_job *job)
-{
-    jobq_record hook = {
-        .id = jobq__slice_text(job->id), .queue = job->queue, .name = job->name, .body = job->body};
-
-    hook.version = job->version;
-    hook.enqueued_at_ms = job->enqueued_at_ms;
-    return hook;
-}
-
 /* Releases the hook without charging an attempt, up to MAX_POSTPONEMENTS times. */
 static int postpone(jobq_job *job)
 {
@@ -40,7 +30,13 @@ static int postpone(jobq_job *job)
  * application opened stays open. */
 static int load(jobq_worker *worker)
 {
-    const jobq_record hook = record_of(&worker->job);
+    const jobq_job *job = &worker->job;
+    const jobq_record hook = {.id = jobq__slice_text(job->id),
+                              .queue = job->queue,
+                              .name = job->name,
+                              .body = job->body,
+                              .version = job->version,
+                              .enqueued_at_ms = job->enqueued_at_ms};
     jobq__store *store = worker->queue->store;
     const bool keep = worker->role != JOBQ_ROLE_CHILD || jobq__store_is_open(store);
     const int rc = jobq__info_for_failure_hook(worker->queue, &hook, &worker->dead);

@@ -172,21 +172,15 @@ static bool is_overdue(const dispatcher_state *dispatcher)
 
 /* ---- one round ------------------------------------------------------------------------------- */
 
-static bool is_serving(const jobq__scheduler *scheduler)
+static bool is_active(const jobq__policy_input *input)
 {
-    const jobq__policy_input *input = &scheduler->input;
-
-    return input->stop == JOBQ__SHUTDOWN_NONE && !input->restart && !input->paused &&
-           !input->all_paused;
+    return input->stop == JOBQ__SHUTDOWN_NONE && !input->restart && !input->paused;
 }
 
 /* Failure hooks still run while all queues are paused. */
-static bool is_assigning(const jobq__scheduler *scheduler)
+static bool is_assigning(const jobq__policy_input *input)
 {
-    const jobq__policy_input *input = &scheduler->input;
-
-    return is_serving(scheduler) || (input->stop == JOBQ__SHUTDOWN_NONE && !input->restart &&
-                                     !input->paused && input->hooks_unfinished > 0);
+    return is_active(input) && (!input->all_paused || input->hooks_unfinished > 0);
 }
 
 static void refresh_state(dispatcher_state *dispatcher)
@@ -204,7 +198,7 @@ static void refresh_state(dispatcher_state *dispatcher)
     jobq__event_queue_deliver(scheduler); /* before jobs, which may crash the child */
     jobq__write_ahead_clear_requests(scheduler);
     scheduler->input.poll_at_ms = 0;
-    if (is_assigning(scheduler) && !jobq__outage_is_backing_off(scheduler)) {
+    if (is_assigning(&scheduler->input) && !jobq__outage_is_backing_off(scheduler)) {
         jobq__assign_jobs(scheduler);
         jobq__demand_refresh(scheduler);
     }
@@ -218,7 +212,7 @@ static void refresh_state(dispatcher_state *dispatcher)
 static void publish_state(const jobq__scheduler *scheduler)
 {
     const bool connected = jobq__scheduler_is_connected(scheduler),
-               ready = is_serving(scheduler) && connected;
+               ready = is_active(&scheduler->input) && !scheduler->input.all_paused && connected;
     const bool newly_registered = connected && !atomic_load(&scheduler->control_block->registered);
 
     if (newly_registered)

@@ -49,7 +49,7 @@ void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason)
     jobq__master_wake_by(master, master->now_ms);
 }
 
-bool jobq__master_has_children(const jobq__master *master)
+static bool has_children(const jobq__master *master)
 {
     for (uint32_t i = 0; i < master->control_block->slot_count; i++)
         if (master->children[i].pid)
@@ -250,7 +250,7 @@ static int run_loop(jobq__master *master)
             master, jobq__notify_tick(&master->notifier, master->control_block, master->now_ms));
         refork_dispatcher(master);
         if (!master->dispatcher && atomic_load(&master->control_block->settled) &&
-            !jobq__master_has_children(master))
+            !has_children(master))
             return JOBQ_ROLE_MASTER;
         if (fork_missing_children(master) == JOBQ_ROLE_CHILD)
             return JOBQ_ROLE_CHILD;
@@ -332,29 +332,22 @@ static void log_shutdown(jobq__master *master, int *code_out)
     jobq__logger_tick(master->logger, jobq__clock_mono_ms());
 }
 
-static void clean_up(jobq__master *master)
-{
-    jobq__capture_free(master->capture);
-    jobq__logger_free(master->logger);
-    jobq__free(master->children);
-    if (master->spawn_fd >= 0)
-        close(master->spawn_fd);
-}
-
 /* A child does not free the master's allocations, because that would only copy shared pages. */
 int jobq__master_run(jobq_worker *worker, int *code_out)
 {
     jobq__master master = {.worker = worker, .spawn_fd = -1};
-    int rc = prepare(&master);
+    const int rc = prepare(&master);
 
-    if (rc < 0) {
-        clean_up(&master);
-        return rc;
+    if (rc >= 0) {
+        jobq__preflight_warn(worker, master.logger);
+        if (run_loop(&master) == JOBQ_ROLE_CHILD)
+            return JOBQ_ROLE_CHILD;
+        log_shutdown(&master, code_out);
     }
-    jobq__preflight_warn(worker, master.logger);
-    if (run_loop(&master) == JOBQ_ROLE_CHILD)
-        return JOBQ_ROLE_CHILD;
-    log_shutdown(&master, code_out);
-    clean_up(&master);
-    return JOBQ_ROLE_MASTER;
+    jobq__capture_free(master.capture);
+    jobq__logger_free(master.logger);
+    jobq__free(master.children);
+    if (master.spawn_fd >= 0)
+        close(master.spawn_fd);
+    return rc < 0 ? rc : JOBQ_ROLE_MASTER;
 }

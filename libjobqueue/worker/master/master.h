@@ -61,7 +61,6 @@ static inline jobq__slot *jobq__master_slot(const jobq__master *master, uint32_t
 void jobq__master_wake_dispatcher(const jobq__master *master);
 /* Raises the shutdown level and wakes the dispatcher. */
 void jobq__master_stop(jobq__master *master, uint32_t level, uint32_t reason);
-bool jobq__master_has_children(const jobq__master *master);
 
 /* reap.c */
 void jobq__master_reap(jobq__master *master);

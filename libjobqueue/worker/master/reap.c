@@ -28,18 +28,6 @@ static void describe_status(int status, char *out, size_t size)
 
 /* ---- children -------------------------------------------------------------------------------- */
 
-static void describe_death(jobq__master *master, const jobq__slot *slot, int status)
-{
-    char cause[128];
-    const size_t n = atomic_load(&slot->fatal_n);
-
-    describe_status(status, cause, sizeof(cause));
-    if (n && n <= JOBQ__FATAL_SIZE)
-        jobq__str_one_line(master->last_death, sizeof(master->last_death), slot->fatal, n);
-    else
-        snprintf(master->last_death, sizeof(master->last_death), "%s", cause);
-}
-
 static bool has_started_child(const jobq__master *master)
 {
     for (uint32_t i = 0; i < master->control_block->slot_count; i++)
@@ -110,7 +98,12 @@ static void record_early_exit(jobq__master *master)
 static void classify_exit(jobq__master *master, const jobq__child_process *process,
                           const jobq__slot *slot, int status)
 {
-    describe_death(master, slot, status);
+    const size_t n = atomic_load(&slot->fatal_n);
+
+    if (n && n <= JOBQ__FATAL_SIZE)
+        jobq__str_one_line(master->last_death, sizeof(master->last_death), slot->fatal, n);
+    else
+        describe_status(status, master->last_death, sizeof(master->last_death));
     if (!atomic_load(&slot->started) && !process->killed)
         jobq__master_record_failed_start(master);
     else if (died_early_without_cause(master, process, slot))

@@ -126,19 +126,6 @@ static void requeue_paused_jobs(jobq__scheduler *scheduler)
     }
 }
 
-static void record_pauses(jobq__scheduler *scheduler, const jobq_pause *pauses)
-{
-    for (size_t i = 0; i < scheduler->worker->queue_count; i++)
-        scheduler->control->until_ms[i] =
-            jobq__pause_until(pauses, scheduler->queues[i], scheduler->settings->force);
-}
-
-static void report_pause(jobq__scheduler *scheduler, bool paused, jobq_slice queue)
-{
-    jobq__logger_paused(scheduler->logger, paused, queue);
-    jobq__event_queue_add(scheduler, paused ? "queue.paused" : "queue.resumed", queue, NULL, 0);
-}
-
 /* Applies pauses that have begun (or ended, if `paused` is false). Returns true if there were
  * any. */
 static bool update_paused_queues(jobq__scheduler *scheduler, bool paused)
@@ -152,8 +139,11 @@ static bool update_paused_queues(jobq__scheduler *scheduler, bool paused)
             continue;
         scheduler->control->paused[i] = paused;
         changed = true;
-        if (!scheduler->control->silent)
-            report_pause(scheduler, paused, scheduler->queues[i]);
+        if (scheduler->control->silent)
+            continue;
+        jobq__logger_paused(scheduler->logger, paused, scheduler->queues[i]);
+        jobq__event_queue_add(scheduler, paused ? "queue.paused" : "queue.resumed",
+                              scheduler->queues[i], NULL, 0);
     }
     return changed;
 }
@@ -328,7 +318,9 @@ int jobq__control_read(jobq__scheduler *scheduler)
     control->pauses_version = params.control_version;
     control->woken = false;
     compare_generation(scheduler, params.generation);
-    record_pauses(scheduler, params.pauses);
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++)
+        control->until_ms[i] =
+            jobq__pause_until(params.pauses, scheduler->queues[i], scheduler->settings->force);
     apply_pauses(scheduler);
     rc = control->seen_version == control->cancels_version ? 0 : read_cancellations(scheduler);
     return rc < 0 ? jobq__outage_record_failure(scheduler, rc) : 0;

@@ -55,20 +55,6 @@ bool jobq__message_is_large(const jobq__inflight *inflight)
     return inflight->record->body.n > JOBQ__JOB_RING / 4;
 }
 
-static bool overflow_is_free(const jobq__child_state *child)
-{
-    return atomic_load(&child->slot->overflow_used) == 0;
-}
-
-static void put_in_overflow(jobq__scheduler *scheduler, jobq__child_state *child,
-                            const jobq_slice *body)
-{
-    size_t i = (size_t)(child - scheduler->children);
-
-    memcpy(jobq__slot_body_buffer(&scheduler->worker->shared, i), body->p, body->n);
-    atomic_store(&child->slot->overflow_used, (int64_t)body->n);
-}
-
 static size_t size_of(const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
@@ -87,7 +73,7 @@ bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
     jobq__job_message *message;
     char *p;
 
-    if (large && !overflow_is_free(child))
+    if (large && atomic_load(&child->slot->overflow_used) != 0)
         return false;
     message = jobq__ring_reserve(&child->slot->jobs, jobq__slot_base(child->slot), n);
     if (!message)
@@ -96,9 +82,11 @@ bool jobq__message_write(jobq__scheduler *scheduler, jobq__child_state *child,
     message->body_in_overflow = large;
     p = jobq__message_put_strings((char *)(message + 1), message, inflight);
     if (large)
-        put_in_overflow(scheduler, child, &record->body);
-    else
-        put(p, record->body.p, record->body.n);
+        p = jobq__slot_body_buffer(&scheduler->worker->shared,
+                                   (size_t)(child - scheduler->children));
+    put(p, record->body.p, record->body.n);
+    if (large)
+        atomic_store(&child->slot->overflow_used, (int64_t)record->body.n);
     atomic_store_explicit(&child->slot->states[inflight->delivery->number % JOBQ__SLOT_CAPACITY],
                           jobq__packed_state(inflight->delivery->number, JOBQ__ASSIGNED),
                           memory_order_release);

@@ -22,16 +22,6 @@ enum {
 
 /* ---- the queues ------------------------------------------------------------------------------ */
 
-static bool create_hook_queue_name(jobq_slice *hook_queue, jobq_slice queue)
-{
-    char *p = jobq__alloc(queue.n + 1);
-
-    if (!p)
-        return false;
-    *hook_queue = jobq__failure_hook_queue(p, queue);
-    return true;
-}
-
 int jobq__hooks_init(jobq__scheduler *scheduler)
 {
     const size_t n = scheduler->worker->queue_count;
@@ -40,9 +30,13 @@ int jobq__hooks_init(jobq__scheduler *scheduler)
     scheduler->hooks->watched = jobq__zalloc(2 * (n + 1) * sizeof(*scheduler->hooks->watched));
     if (!scheduler->hooks->queues || !scheduler->hooks->watched)
         return jobq__error_nomem();
-    for (size_t i = 0; i < n; i++)
-        if (!create_hook_queue_name(&scheduler->hooks->queues[i], scheduler->queues[i]))
+    for (size_t i = 0; i < n; i++) {
+        char *name = jobq__alloc(scheduler->queues[i].n + 1);
+
+        if (!name)
             return jobq__error_nomem();
+        scheduler->hooks->queues[i] = jobq__failure_hook_queue(name, scheduler->queues[i]);
+    }
     return 0;
 }
 
@@ -95,16 +89,13 @@ void jobq__hooks_record_death(jobq__scheduler *scheduler, const jobq__inflight *
 
 void jobq__hooks_set_policy(jobq__policy *policy)
 {
-    const jobq__policy hook = {
-        .tries = TRIES,
-        .tries_given = true,
-        .unresolved = policy->unresolved,
-        .timeout_ms = policy->timeout_ms,
-        .timeout_grace_ms = policy->timeout_grace_ms,
-        .unknown_handler_timeout_ms = policy->unknown_handler_timeout_ms,
-        .backoff = {.count = 2, .list_ms = {FIRST_RETRY_MS, SECOND_RETRY_MS}}};
-
-    *policy = hook;
+    *policy = (jobq__policy){.tries = TRIES,
+                             .tries_given = true,
+                             .unresolved = policy->unresolved,
+                             .timeout_ms = policy->timeout_ms,
+                             .timeout_grace_ms = policy->timeout_grace_ms,
+                             .unknown_handler_timeout_ms = policy->unknown_handler_timeout_ms,
+                             .backoff = {.count = 2, .list_ms = {FIRST_RETRY_MS, SECOND_RETRY_MS}}};
 }
 
 /* ---- polling --------------------------------------------------------------------------------- */
