@@ -5,7 +5,6 @@
  * written as {"$map": [[key, value], ...]}.
  */
 #include <math.h>
-#include <string.h>
 
 #include "payload/json_text.h"
 #include "payload/reader.h"

@@ -6,7 +6,6 @@
 #include <jobqueue/payload.h>
 
 #include <msgpack.h>
-#include <string.h>
 
 #include "payload/writer.h"
 #include "util/alloc.h"

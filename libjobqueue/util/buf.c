@@ -5,7 +5,6 @@
 #include "util/buf.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "util/alloc.h"

@@ -6,7 +6,6 @@
 #include "util/error.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "util/str.h"

@@ -7,7 +7,6 @@
 #include <string.h>
 #include <sys/random.h>
 
-#include "util/clock.h"
 #include "util/fork.h"
 
 static _Thread_local struct {

@@ -8,7 +8,6 @@
 #include "console/format/print.h"
 #include "console/help/generate.h"
 #include "console/options.h"
-#include "util/str.h"
 
 /* ---- config ---------------------------------------------------------------------------------- */
 

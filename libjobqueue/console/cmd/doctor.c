@@ -2,7 +2,6 @@
  *
  * The doctor command: prints one line per finding of the health checks.
  */
-#include <string.h>
 
 #include "console/commands.h"
 #include "console/format/json.h"

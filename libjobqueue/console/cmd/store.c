@@ -2,7 +2,6 @@
  *
  * The migrate and ping commands.
  */
-#include <jobqueue/control.h>
 
 #include "console/commands.h"
 #include "console/format/json.h"

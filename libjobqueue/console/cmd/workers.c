@@ -2,7 +2,6 @@
  *
  * The workers command: lists the workers whose lease has not expired.
  */
-#include <string.h>
 
 #include "console/cmd/pauses.h"
 #include "console/commands.h"

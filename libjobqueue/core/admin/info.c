@@ -4,7 +4,6 @@
  * does not hide the other fields.
  */
 #include <stdio.h>
-#include <string.h>
 
 #include "core/admin/list.h"
 #include "core/job/job_error.h"

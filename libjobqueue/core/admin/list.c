@@ -4,8 +4,6 @@
  */
 #include "core/admin/list.h"
 
-#include <string.h>
-
 #include "core/job/failure_hook.h"
 #include "core/job/job_error.h"
 #include "driver/common.h"

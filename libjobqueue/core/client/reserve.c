@@ -9,7 +9,6 @@
 
 #include "core/admin/prune.h"
 #include "core/client/reservation.h"
-#include "core/config/conf_table.h"
 #include "core/pauses.h"
 #include "util/alloc.h"
 #include "util/clock.h"

@@ -10,7 +10,6 @@
 #include "core/job/retry.h"
 #include "driver/driver.h"
 #include "driver/queue_tag.h"
-#include "util/str.h"
 
 enum { BODY_MAX = 4096 };
 

@@ -5,7 +5,6 @@
  */
 #include "driver/memory/memory.h"
 #include "util/clock.h"
-#include "util/error.h"
 #include "util/fd.h"
 
 static bool has_ready(const mem_store *store, const jobq_wait *w)

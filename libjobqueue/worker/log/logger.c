@@ -6,7 +6,6 @@
 #include "worker/log/logger.h"
 
 #include <stdarg.h>
-#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
