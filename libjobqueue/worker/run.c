@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Convenience functions on top of the step API: the complete loop for C handlers, and the start of
- * a single inline job.
+ * Convenience functions on top of jobq_worker_start, _next and _finish: the complete loop for C
+ * handlers, and the start of a single job in the calling process (run_next in the bindings).
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,9 +24,9 @@ static struct {
     bool finishing; /* a child is running the exit handlers that its jobs registered */
 } current;
 
-/* Settles a job whose handler called exit(). This runs before the exit handlers inherited from the
- * master, and ends a child without running them. In a process forked by the handler, settling fails
- * and the exit continues normally. */
+/* Records the outcome of a job whose handler called exit(). This runs before the exit handlers
+ * inherited from the master (the parent process), and ends a child without running them. In a
+ * process forked by the handler, settling fails and the exit continues normally. */
 static void settle_on_exit(int status, void *payload)
 {
     jobq_job *job = current.job;
@@ -44,7 +44,7 @@ static void settle_on_exit(int status, void *payload)
     if (jobq_job_settle(job, jobq_job_resolve_outcome(job, JOBQ_OUTCOME_EXITED), -1) < 0)
         return;
     jobq_worker_finish(current.worker);
-    if (status == 0) { /* inline: a supervisor would take 0 for an orderly stop */
+    if (status == 0) { /* no pool: a service manager would take 0 for an orderly stop */
         fflush(NULL);
         _exit(JOBQ_EXIT_INTERRUPTED);
     }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The public worker API: configuration, the choice of pool or inline mode, and the step API, which
- * delegates to child/child.c or inline/inline.c.
+ * The public worker API: configuration, the choice between a pool of processes and inline mode
+ * (handlers run in the calling process), and the step API (jobq_worker_next), which delegates to
+ * child/child.c or inline/inline.c.
  */
 #include "worker/worker.h"
 
@@ -36,8 +37,8 @@ static int check_scope(const jobq_conf *conf, int scope, const char *operation)
     return 0;
 }
 
-/* Records the number of restart requests, so that any later request stops this worker. If the store
- * is unreachable, the number is read when the run begins. */
+/* Records the generation (the store's number of restart requests), so that any later request stops
+ * this worker. If the store is unreachable, the number is read when the run begins. */
 static void read_generation(jobq_worker *worker)
 {
     jobq_control params = {.action = JOBQ_CONTROL_READ, .out = &worker->queue->batch};
@@ -49,14 +50,15 @@ static void read_generation(jobq_worker *worker)
         return;
     }
     jobq__batch_reset(params.out);
-    worker->generation =
-        jobq__store_control(worker->queue->store, &params) < 0 ? -1 : params.generation;
+    worker->generation = jobq__store_control(worker->queue->store, &params) < 0
+                             ? JOBQ__GENERATION_UNKNOWN
+                             : params.generation;
     jobq__error_clear();
 }
 
 void jobq_worker_set_generation(jobq_worker *worker, int64_t generation)
 {
-    worker->generation = generation < 0 ? -1 : generation;
+    worker->generation = generation < 0 ? JOBQ__GENERATION_UNKNOWN : generation;
 }
 
 int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **worker_out)
@@ -265,7 +267,7 @@ static int set_run_conf(jobq_worker *worker, const jobq_conf *overrides)
     return 0;
 }
 
-/* An in-process store requires inline mode. */
+/* A store that other processes cannot see (the memory driver) requires inline mode. */
 static int choose_mode(jobq_worker *worker)
 {
     jobq__settings *settings = &worker->run_conf->s;

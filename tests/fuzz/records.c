@@ -73,7 +73,7 @@ static void check_entry(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
     jobq__history_entry_write(out, &first);
     require(jobq__history_entry_read(bytes_of(out), arena, &second));
     require(first.started_at_ms == second.started_at_ms && first.ended_at_ms == second.ended_at_ms);
-    require(first.shared == second.shared);
+    require(first.had_concurrent_jobs == second.had_concurrent_jobs);
     jobq__history_entry_write(out, &second);
     require(jobq__history_entry_read(bytes_of(out), arena, &third));
     require_equal(second.worker, third.worker);

@@ -285,7 +285,7 @@ bool jobq_info_attempt_shared(const jobq_info *info, size_t i)
 
     return i < info->record->history_count &&
            jobq__history_entry_read(info->record->history[i], &mutable_info->arena, &entry) &&
-           entry.shared;
+           entry.had_concurrent_jobs;
 }
 
 bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *started_at_ms,

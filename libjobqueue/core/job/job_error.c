@@ -100,14 +100,14 @@ jobq_slice jobq__job_error_bytes(const jobq__buf *out)
 void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
 {
     jobq__buf_reset(out);
-    jobq__buf_addc(out, entry->shared ? '\x97' : '\x96');
+    jobq__buf_addc(out, entry->had_concurrent_jobs ? '\x97' : '\x96');
     put_int(out, entry->started_at_ms);
     put_int(out, entry->ended_at_ms);
     put_string(out, entry->worker, WORKER_MAX);
     put_string(out, entry->outcome, OUTCOME_MAX);
     put_string(out, entry->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
     put_string(out, entry->message, JOBQ__HISTORY_MESSAGE_MAX);
-    if (entry->shared)
+    if (entry->had_concurrent_jobs)
         jobq__buf_addc(out, '\xc3');
     if (out->failed)
         jobq__buf_reset(out);
@@ -208,12 +208,12 @@ bool jobq__history_entry_read(jobq_slice bytes, jobq__arena *arena, jobq__histor
 {
     jobq_slice strings[4];
     int64_t times[2];
-    bool shared = false;
+    bool had_concurrent_jobs = false;
 
     memset(out, 0, sizeof(*out));
-    if (!read_record(bytes, arena, times, 2, strings, 4, &shared))
+    if (!read_record(bytes, arena, times, 2, strings, 4, &had_concurrent_jobs))
         return false;
-    *out = (jobq__history_entry){times[0],   times[1],   strings[0], strings[1],
-                                 strings[2], strings[3], shared};
+    *out = (jobq__history_entry){times[0],   times[1],   strings[0],         strings[1],
+                                 strings[2], strings[3], had_concurrent_jobs};
     return true;
 }

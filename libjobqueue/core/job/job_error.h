@@ -33,7 +33,7 @@ typedef struct {
 typedef struct {
     int64_t started_at_ms, ended_at_ms;
     jobq_slice worker, outcome, class_name, message;
-    bool shared;
+    bool had_concurrent_jobs;
 } jobq__history_entry;
 
 bool jobq__job_error_is_empty(const jobq__job_error *error);

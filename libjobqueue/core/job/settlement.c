@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides whether a fetched job may start, and builds the settlement that ends a delivery.
+ * Decides whether a fetched job may start, and builds the settlement: the store write that ends a
+ * delivery. It combines the outcome (how the attempt ended) with the disposition (what the retry
+ * policy decided: complete, retry, requeue or mark dead).
  */
 #include "core/job/settlement.h"
 
@@ -62,7 +64,7 @@ static void encode_history(const jobq__ended_delivery *ended, int reason,
                                  .worker = ended->worker,
                                  .class_name = error->class_name,
                                  .message = error->message,
-                                 .shared = ended->shared};
+                                 .had_concurrent_jobs = ended->had_concurrent_jobs};
 
     entry.outcome = jobq__slice_text(jobq_outcome_display_name(ended->outcome));
     if (reason == JOBQ__REASON_CANCELLED && !ended->started)

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * The start check and the settlement builder, which pool workers, inline workers and manual
- * reservations share. The retry policy itself is in retry.c.
+ * Checks whether a fetched job may start, and builds the store write that ends a delivery (one
+ * reservation of a job). Workers and jobq_queue_reserve both use it.
+ *
+ * The outcome says how the attempt ended, for example "timed out". From it, the retry policy
+ * (retry.c) derives the disposition, for example "retry in 10 s". The settlement is the write that
+ * applies the disposition and stores the result, the error and the history entry.
  */
 #ifndef JOBQ_CORE_JOB_SETTLEMENT_H
 #define JOBQ_CORE_JOB_SETTLEMENT_H
@@ -33,8 +37,8 @@ typedef struct {
     int64_t started_at_ms, ended_at_ms, now_ms;
     jobq_slice error, result, progress; /* encoded; each may be empty */
     bool started;                       /* the job was passed to the application */
-    bool shared;                        /* other jobs were running in the process that crashed */
-    bool failure_hook;                  /* insert a failure-hook job if this job becomes dead */
+    bool had_concurrent_jobs;           /* other jobs were running in the process that crashed */
+    bool failure_hook;                  /* if the job becomes dead, queue its `failed` callback */
     bool class_only; /* store the error's class, but not its message or stack trace */
 } jobq__ended_delivery;
 
@@ -42,7 +46,7 @@ typedef struct {
  * `ended` and `arena`; `scratch` is overwritten. Details are omitted if memory runs out. */
 void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__disposition *disposition,
                             jobq__arena *arena, jobq__buf *scratch, jobq_settlement *out);
-/* Returns a settlement that requeues a reserved job without charging an attempt. */
+/* Returns a settlement that requeues a reserved job without using a try. */
 jobq_settlement jobq__settlement_requeue(const jobq_record *record);
 /* Encodes `message` as the reason why a job has no result. The slice points into `out`. */
 jobq_slice jobq__result_error_encode(jobq__buf *out, const char *message);

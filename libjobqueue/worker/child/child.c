@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Life cycle of a child process: startup, the step API, recycling and exit. The step API returns
- * each job to the caller, so no library frame is on the stack while a handler runs. Processes
- * forked by a handler must not touch the child's slot.
+ * Life cycle of a child (a process that runs handlers): startup, the step API (jobq_worker_next),
+ * recycling and exit. The step API returns each job to the caller, so no library frame is on the
+ * stack while a handler runs.
+ *
+ * The master process forks and supervises the child. The dispatcher process sends it jobs through a
+ * ring buffer in the child's slot (its area of shared memory, see ipc/shm.h). Processes forked by a
+ * handler must not touch that slot.
  */
 #include "worker/child/child.h"
 
@@ -27,7 +31,7 @@
 #include "worker/common/signals.h"
 #include "worker/common/spawn.h"
 
-enum { IDLE_POLL_MS = 1000, FULL_POLL_MS = 20, OOM_SCORE_INCREASE = 200 };
+enum { IDLE_SLEEP_MS = 1000, BUFFER_FULL_SLEEP_MS = 20, OOM_SCORE_INCREASE = 200 };
 
 /* ---- waking other processes ------------------------------------------------------------------ */
 
@@ -51,7 +55,7 @@ bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen)
     if (atomic_load(&worker->shared.control_block->settled))
         return false;
     jobq__child_wake_dispatcher(worker);
-    jobq__slot_sleep(worker->child->slot, seen, FULL_POLL_MS);
+    jobq__slot_sleep(worker->child->slot, seen, BUFFER_FULL_SLEEP_MS);
     if (getppid() != worker->master_pid)
         _exit(1);
     return true;
@@ -92,14 +96,16 @@ void jobq__child_retire(jobq_worker *worker, const char *text, size_t n)
 
 /* ---- recycling ------------------------------------------------------------------------------- */
 
-/* Lets the master fork the replacement before this child exits. */
+/* Announces that this child will be recycled soon, so that the master forks its replacement
+ * early. */
 static void set_recycle_due(const jobq_worker *worker)
 {
     if (!atomic_exchange(&worker->child->slot->recycle_due, 1))
         jobq__child_wake_master(worker);
 }
 
-/* Returns the private memory in MB if it exceeds the limit, otherwise 0. */
+/* Returns the private memory in MB if it exceeds the limit, otherwise 0. Requests a replacement at
+ * 95% of the limit. */
 static int64_t measure_memory(const jobq_worker *worker)
 {
     struct jobq__child *child = worker->child;
@@ -203,7 +209,8 @@ static void skip_message(const jobq_worker *worker)
         jobq__child_wake_dispatcher(worker);
 }
 
-/* Returns 0 if a job may start, JOBQ_STEP_EVENT to emit `looping` first, or -1 after a veto. */
+/* Returns 0 if a job may start, JOBQ_STEP_EVENT to emit `looping` first, or -1 if a `looping`
+ * listener has vetoed new jobs. */
 static int emit_looping_before_job(jobq_worker *worker, jobq_event **event_out)
 {
     if (!worker->loop.wants_looping)
@@ -269,14 +276,15 @@ static int next_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
     }
 }
 
-/* Requests a wakeup through the pipe. Returns true if one has arrived in the meantime. */
+/* Asks to be woken through the slot's pipe. Returns true if a wakeup has arrived since slot->wakeup
+ * had the value `seen`. */
 static bool wait_by_fd(jobq_worker *worker, uint32_t seen)
 {
     jobq__slot *slot = worker->child->slot;
 
-    worker->loop.looping_emitted = false; /* as in sleep_idle */
+    worker->loop.looping_emitted = false; /* emit `looping` again after the wait */
     if (worker->child->running == 0 && getppid() != worker->master_pid)
-        _exit(1); /* see sleep_idle */
+        _exit(1); /* the master has died */
     atomic_store(&slot->sleeping, JOBQ__ASLEEP_ON_FD);
     worker->child->polled = true;
     if (atomic_load(&slot->wakeup) == seen)
@@ -313,7 +321,7 @@ static void sleep_idle(jobq_worker *worker, uint32_t seen)
     jobq__slot_sleep(worker->child->slot, seen,
                      jobq__loop_wait_ms(worker,
                                         worker->loop.wants_looping ? jobq__clock_mono_ms() : 0,
-                                        IDLE_POLL_MS));
+                                        IDLE_SLEEP_MS));
     /* The kernel clears PR_SET_PDEATHSIG when a handler changes the user id, so check the parent
      * after each sleep that timed out. */
     if (atomic_load(&worker->child->slot->wakeup) == seen && getppid() != worker->master_pid)
@@ -426,15 +434,16 @@ _Noreturn void jobq__child_finish(jobq_worker *worker)
 
 /* ---- right after the fork -------------------------------------------------------------------- */
 
+/* Makes the kernel's OOM killer prefer this child to the master and the dispatcher. */
 static void raise_oom_score(void)
 {
     int fd = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC), score;
     char text[16] = "";
     ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof(text) - 1);
-    int64_t now = 0;
+    int64_t old_score = 0;
 
-    if (n > 0 && jobq__str_int(text, strcspn(text, "\n"), &now)) {
-        score = now + OOM_SCORE_INCREASE > 1000 ? 1000 : (int)now + OOM_SCORE_INCREASE;
+    if (n > 0 && jobq__str_int(text, strcspn(text, "\n"), &old_score)) {
+        score = old_score + OOM_SCORE_INCREASE > 1000 ? 1000 : (int)old_score + OOM_SCORE_INCREASE;
         n = snprintf(text, sizeof(text), "%d", score);
         (void)(pwrite(fd, text, (size_t)n, 0) < 0); /* best effort */
     }

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Private state of a child process, shared by the files in this directory.
+ * Private state of a child (a process that runs handlers), used by the files in this directory. Its
+ * slot is the shared memory through which it talks to the dispatcher process, which fetches the
+ * jobs, and to the master process, which supervises it (see ipc/shm.h).
  */
 #ifndef JOBQ_WORKER_CHILD_CHILD_H
 #define JOBQ_WORKER_CHILD_CHILD_H
@@ -8,12 +10,12 @@
 #include "worker/common/event.h"
 #include "worker/common/memory.h"
 
-/* One concurrency slot. The first uses worker->job. Async jobs copy their header and body into
- * `payload`, so that the ring can advance while they run. */
+/* The state of one running job. The first entry uses worker->job. Async jobs copy their header and
+ * body into `payload`, so that the ring can advance while they run. */
 typedef struct {
     uint64_t number; /* delivery number; 0 = free */
     int64_t started_us;
-    uint64_t tag; /* see subprocess.h */
+    uint64_t tag; /* identifies the processes that the job starts (common/subprocess.h) */
     jobq_job *job;
     jobq__buf payload;
     bool uses_connection;
@@ -24,7 +26,8 @@ typedef struct {
     uint64_t bits[JOBQ__FD_SET_SIZE / 64];
 } jobq__fd_set;
 
-/* The store connection for the fenced statements of running jobs (store_access.c). */
+/* The store connection for fenced statements, which run only while the job is still reserved
+ * (store_access.c). */
 typedef struct {
     bool opened_by_library; /* rather than by the application */
     bool broken;    /* a handler closed the store's file, so this process cannot reopen it */
@@ -39,6 +42,7 @@ typedef struct {
 
 struct jobq__child {
     jobq__slot *slot;
+    /* The slot's buffer for bodies that are too large for the job ring. */
     char *overflow;
     uint64_t cursor;               /* ring position after the current message */
     jobq__child_attempt *attempts; /* slot->concurrency entries */
@@ -48,7 +52,8 @@ struct jobq__child {
     jobq__fd_identity wakeup_id;
     bool has_message, message_has_overflow, message_is_event;
     bool polled; /* the last step was JOBQ_STEP_WAIT */
-    int64_t started_ms, armed_us;
+    int64_t started_ms;
+    int64_t armed_us; /* when the signal handler was last reinstalled */
     jobq__memory_gauge memory;
     jobq__buf job_error, result_data;
     jobq__child_connection connection;
@@ -65,13 +70,14 @@ int jobq__child_join(jobq_worker *worker);
 int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_event **event_out);
 int jobq__child_fd(const jobq_worker *worker);
 _Noreturn void jobq__child_finish(jobq_worker *worker);
+/* Asks for this child to be replaced. If it dies during a job, `text` becomes that job's error. */
 void jobq__child_retire(jobq_worker *worker, const char *text, size_t n);
 
 /* child.c, for this directory */
 void jobq__child_wake_dispatcher(const jobq_worker *worker);
 void jobq__child_wake_master(const jobq_worker *worker);
-/* Sleeps briefly while a buffer is full. `seen` is the value of slot->wakeup from before the
- * buffer was checked. Returns false if the worker has abandoned its results. */
+/* Sleeps briefly while a buffer is full. `seen` is the value of slot->wakeup from before the buffer
+ * was checked. Returns false if the worker is exiting and will store no more results. */
 bool jobq__child_wait_for_dispatcher(const jobq_worker *worker, uint32_t seen);
 /* Asks for this child to be replaced after its running jobs. The first reason is logged. Unlike
  * jobq__child_retire, this never records the reason as the cause of a crash. */

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts the jobs from a child's job ring, implements the operations on a running job, and writes
- * its result to the result ring.
+ * Starts the jobs from a child's job ring, implements the operations on a running job, and settles
+ * it (reports its outcome) through the result ring.
+ *
+ * Both rings are in the child's slot, the memory that it shares with the dispatcher and the master
+ * (ipc/shm.h). A job is identified there by its delivery number. A "run entry" tells the master
+ * about a running job, so that the master can enforce its timeout.
  */
 #include <string.h>
 
@@ -25,7 +29,7 @@ static int check_process(const jobq_job *job)
     return 0;
 }
 
-static bool is_hook(const jobq_job *job)
+static bool is_failure_hook(const jobq_job *job)
 {
     return jobq__queue_is_internal(job->queue);
 }
@@ -40,7 +44,7 @@ static jobq__child_attempt *attempt_of(const jobq_job *job)
     return &child_of(job)->attempts[job->concurrency_slot];
 }
 
-static uint64_t number_of(const jobq_job *job)
+static uint64_t delivery_number(const jobq_job *job)
 {
     return attempt_of(job)->number;
 }
@@ -136,7 +140,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     jobq_worker *worker = job->owner;
     struct jobq__child *child = worker->child;
     jobq__slot *slot = child->slot;
-    const uint64_t number = number_of(job);
+    const uint64_t number = delivery_number(job);
     const int64_t now_us = jobq__clock_mono_us();
     jobq__result_message result = {.delivery = number,
                                    .outcome = jobq__worker_adjust_outcome(worker, job, outcome),
@@ -154,7 +158,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     result.has_done_statement = atomic_load(&run_of(job)->has_done_statement) == number;
     if (jobq__outcome_was_started(outcome)) {
         result.ran_us = now_us - attempt_of(job)->started_us;
-        if (!is_hook(job))
+        if (!is_failure_hook(job))
             atomic_fetch_add(&slot->jobs_run, 1);
     }
     result.after_exit = retire_if_unsafe(worker, job, outcome);
@@ -181,19 +185,20 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
         return;
     atomic_store(&run->recorded_outcome, outcome);
     atomic_store(&run->recorded_delay_ms, delay_ms);
-    atomic_store(&run->recorded, number_of(job));
+    atomic_store(&run->recorded, delivery_number(job));
 }
 
+/* Whether the job's lease was lost. */
 static bool is_job_lost(const jobq_job *job)
 {
-    const uint64_t number = number_of(job);
+    const uint64_t number = delivery_number(job);
 
     return number && jobq__slot_is_marked(child_of(job)->slot, number, JOBQ__MARK_LOST);
 }
 
 static bool is_job_cancelled(const jobq_job *job)
 {
-    const uint64_t number = number_of(job);
+    const uint64_t number = delivery_number(job);
 
     return number && jobq__slot_is_marked(child_of(job)->slot, number, JOBQ__MARK_CANCELLED);
 }
@@ -221,11 +226,12 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
     return jobq__child_acquire_store(job, access);
 }
 
-/* The dispatcher must know of a done statement before the application can execute it. */
+/* A done statement completes the job in the application's own transaction. The dispatcher must know
+ * that one was requested before the application can execute it. */
 static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     if (for_done && access->result == 0)
-        atomic_store(&run_of(job)->has_done_statement, number_of(job));
+        atomic_store(&run_of(job)->has_done_statement, delivery_number(job));
     jobq__child_release_store(job);
 }
 
@@ -239,7 +245,7 @@ static bool is_job_stopping(const jobq_job *job)
 static int receive_interrupt(jobq_job *job)
 {
     jobq__run *run = run_of(job);
-    const uint64_t number = number_of(job);
+    const uint64_t number = delivery_number(job);
 
     if (!number || jobq__worker_is_forked(job->owner) || atomic_load(&run->number) != number ||
         atomic_load(&run->interrupt_sent) != number ||
@@ -253,7 +259,7 @@ static int receive_interrupt(jobq_job *job)
 static int get_interruption(const jobq_job *job)
 {
     const jobq__run *run = run_of(job);
-    const uint64_t number = number_of(job);
+    const uint64_t number = delivery_number(job);
 
     return number && atomic_load(&run->interrupt_sent) == number
                ? (int)atomic_load(&run->interrupt_kind)
@@ -298,7 +304,7 @@ enum { REARM_INTERVAL_US = 5000, BACKLOG_BYTES = 1024 };
 
 /* Reinstalling the signal handler takes two system calls, so it is rate-limited while the ring has
  * a backlog. */
-static void rearm(struct jobq__child *child, int64_t now_us)
+static void reinstall_signal_handler(struct jobq__child *child, int64_t now_us)
 {
     if (now_us - child->armed_us < REARM_INTERVAL_US &&
         atomic_load(&child->slot->jobs.head) - child->cursor > BACKLOG_BYTES)
@@ -360,7 +366,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     atomic_store(&run->started_ms, now_ms);
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
     atomic_store(&run->grace_ms, message->policy.timeout_grace_ms);
-    rearm(child, now_us);
+    reinstall_signal_handler(child, now_us);
     tag_subprocesses(child, &child->attempts[i]);
     jobq__child_check_recycle_due(worker);
     if (!fill_attempt(worker, message, i, now_ms)) /* may release `message` */
@@ -369,7 +375,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     if (timeout_ms)
         jobq__child_wake_master(worker);
     *job_out = child->attempts[i].job;
-    return is_hook(*job_out) ? jobq__hook_open(worker) : JOBQ_STEP_JOB;
+    return is_failure_hook(*job_out) ? jobq__hook_open(worker) : JOBQ_STEP_JOB;
 }
 
 int jobq__child_open_event(jobq_worker *worker, const jobq__job_message *message,

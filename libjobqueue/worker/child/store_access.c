@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Progress reports, results and fenced statements of jobs that run in a child.
+ * Progress reports, results and fenced statements of jobs that run in a child process. Progress and
+ * results go to the dispatcher process through shared memory (the child's slot). A fenced statement
+ * is application SQL or Lua that the store executes only while the job is still reserved.
  *
  * The connection for statements is opened on first use and closed when the job ends, so that idle
  * children occupy no server connections. Handlers may close any descriptor, so the connection's
@@ -116,15 +118,15 @@ static void record_fd(jobq__child_connection *connection, int fd)
 static void record_fds(jobq__child_connection *connection)
 {
     const jobq__child_connection old = *connection;
-    jobq__fd_set now;
+    jobq__fd_set open_fds;
 
-    list_fds(&now);
+    list_fds(&open_fds);
     connection->count = 0;
     for (size_t i = 0; i < old.count; i++)
-        if (contains_fd(&now, old.fds[i].fd))
+        if (contains_fd(&open_fds, old.fds[i].fd))
             record_fd(connection, old.fds[i].fd);
     for (int fd = 3; fd < JOBQ__FD_SET_SIZE; fd++)
-        if (contains_fd(&now, fd) && !contains_fd(&old.before, fd))
+        if (contains_fd(&open_fds, fd) && !contains_fd(&old.before, fd))
             record_fd(connection, fd);
 }
 

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Detaches a child from the connections that it inherited. See connections.h.
+ * Detaches a forked child from the application's inherited connections, because two processes on
+ * one connection would receive each other's replies. connections.h lists the sockets that stay
+ * open.
  */
 #include "worker/common/connections.h"
 
@@ -137,7 +139,8 @@ typedef struct {
     jobq__buf *addresses;
 } scan_context;
 
-/* The number stays in use. Otherwise the client would write to the next file that is opened. */
+/* Replaces the socket instead of closing it. Otherwise the application's client would write to the
+ * next file that gets this descriptor number. */
 static int detach_one(void *payload, int fd)
 {
     const scan_context *context = payload;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decodes job and event messages from the scheduler.
+ * Decodes the job and event messages that the scheduler encodes for the process that runs handlers.
+ * ipc/shm.h defines the format.
  */
 #include "worker/common/decode.h"
 

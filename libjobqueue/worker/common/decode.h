@@ -7,8 +7,8 @@
 
 #include "worker/common/event.h"
 
-/* `overflow` is the slot's buffer for large bodies. The header and body are copied into `copy`; if
- * that is NULL, they point into the message. Returns false if memory runs out. */
+/* `overflow` is the child's shared-memory buffer for large bodies. The header and body are copied
+ * into `copy`; if that is NULL, they point into the message. Returns false if memory runs out. */
 bool jobq__decode_job(const jobq__job_message *message, const char *overflow, jobq__buf *copy,
                       jobq_job *job);
 /* Also decodes the event's job, if it has one, into `job`. Returns JOBQ_STEP_EVENT, JOBQ_ENOMEM,

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Event accessors, and the encoding of event fields for the job ring. Each field is a type byte, a
- * NUL-terminated key, a NUL-terminated string and a native double.
+ * Event accessors, and the encoding of event fields for their transfer to a child process. Each
+ * field is a type byte, a NUL-terminated key, a NUL-terminated string and a native double.
  */
 #include "worker/common/event.h"
 

@@ -19,9 +19,10 @@ struct jobq_event {
     } data[8];
     size_t data_count;
 };
+/* Encodes the fields of a job's event. `disposition` is what the retry policy decided. */
 void jobq__event_write(jobq__buf *out, const jobq__delivery *delivery, jobq_outcome outcome,
                        const jobq__disposition *disposition, int64_t duration_ms,
-                       const jobq__job_error *job_error); /* data part only */
+                       const jobq__job_error *job_error);
 /* An event field. Its value is `number` if `text` is NULL. */
 typedef struct {
     const char *key, *text;

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Looks up handlers, and reads or sets their options.
+ *
+ * A handler is either registered by name and version, or supplied on demand by the application's
+ * resolver callback. "Resolved options" are the options of such a handler.
  */
 #include "worker/common/handlers.h"
 

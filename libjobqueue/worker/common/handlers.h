@@ -9,7 +9,8 @@
 
 /* Returns the handler's index, or -1. */
 int jobq__worker_find_handler(const jobq_worker *worker, jobq_slice name, int32_t version);
-/* Likewise, but a job from a failure-hook queue matches any version of the name. */
+/* Likewise, but a failure-hook job (which runs a dead job's `failed` callback) matches any version
+ * of the name. */
 int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
                                int32_t version);
 const jobq_conf *jobq__worker_handler_conf(const jobq_worker *worker, int index); /* NULL for -1 */
@@ -20,8 +21,8 @@ uint32_t jobq__worker_max_concurrency(const jobq_worker *worker);
 /* Turns a failure into JOBQ_OUTCOME_NOT_RETRYABLE if its class is listed in dont_retry. */
 jobq_outcome jobq__worker_adjust_outcome(const jobq_worker *worker, const jobq_job *job,
                                          jobq_outcome outcome);
-/* Whether the job's interruption makes this process unfit for further jobs. The tags are those of
- * the processes that the job may have started. */
+/* Whether the job's interruption makes this process unfit for further jobs. The tag range
+ * identifies the processes that the job may have started (subprocess.h). */
 bool jobq__worker_needs_restart(const jobq_job *job, uint64_t first_tag, uint64_t last_tag);
 /* Append "NAME@VERSION\n" per handler, or "QUEUE\n" per queue, for the worker's record. */
 void jobq__worker_list_handlers(const jobq_worker *worker, jobq__buf *out);

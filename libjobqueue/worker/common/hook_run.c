@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Loads the dead job for a failure hook that is about to run, in a child or inline.
+ * Loads the dead job whose failure hook (the handler's `failed` callback) is about to run. The hook
+ * is itself queued as a job, and is the worker's current job here.
  */
 #include "worker/common/hook_run.h"
 
@@ -12,7 +13,7 @@
 
 enum { RETRY_MS = 1000, MAX_POSTPONEMENTS = 20 /* while the store is unreachable */ };
 
-/* Releases the hook without charging an attempt, up to MAX_POSTPONEMENTS times. */
+/* Releases the hook without using one of its tries, up to MAX_POSTPONEMENTS times. */
 static int postpone(jobq_job *job)
 {
     const char *message = jobq_error_message(jobq_error_last());

@@ -11,9 +11,9 @@
 typedef struct {
     bool wants_looping, wants_idle; /* the event has a listener */
     bool looping_emitted;           /* `looping` was emitted since the last job or sleep */
-    bool vetoed;
+    bool vetoed;       /* a `looping` listener has called jobq_worker_veto: start no job */
     bool idle_emitted; /* since the last job */
-    int64_t at_ms;
+    int64_t at_ms;     /* when the next periodic `looping` event is due */
 } jobq__loop;
 
 void jobq__loop_listen(jobq_worker *worker, const char *event);

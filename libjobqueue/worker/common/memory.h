@@ -7,14 +7,14 @@
 
 #include <stdint.h>
 
-/* The last measurement and the cheap indicators read with it. Zero-initialise. */
+/* The last measurement and the resident size and page faults at that time. Zero-initialise. */
 typedef struct {
     int64_t measured_us, private_kb, resident_kb, page_faults;
     int64_t checked_us, checked_faults; /* at the last check, which may not have measured */
 } jobq__memory_gauge;
 
 /* Returns the private memory of this process in KB, or 0 if the system does not report it. Pages
- * still shared with the master do not count.
+ * still shared with the parent process do not count.
  *
  * Cheap enough to call after every job: a measurement is reused for up to 250 ms while the process
  * cannot have grown past `limit_kb`. Calls within 0.1 ms of the last check make no system call. */

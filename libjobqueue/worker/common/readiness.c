@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Readiness: the flag behind jobq_worker_ready, and the ready_file that exists while it is set. The
- * dispatcher or the inline loop updates both. The master clears them if the dispatcher dies.
+ * process that fetches jobs (the dispatcher, or a worker without children) updates both. The
+ * supervising master process clears them if the dispatcher dies.
  */
 #include "worker/common/readiness.h"
 
@@ -15,7 +16,7 @@
 #include "util/error.h"
 #include "worker/common/worker_state.h"
 
-/* An inline handler may change the working directory. */
+/* Makes the path absolute, because a handler in this process may change the working directory. */
 static char *absolute(const char *path)
 {
     char directory[4096];

@@ -34,7 +34,7 @@ static void send_state(const jobq__notifier *notifier, const char *state)
     close(fd);
 }
 
-static int64_t number_of(const char *name)
+static int64_t env_number(const char *name)
 {
     const char *text = getenv(name);
     int64_t number = 0;
@@ -45,7 +45,7 @@ static int64_t number_of(const char *name)
 /* Keep-alives are sent at half the watchdog interval, unless WATCHDOG_PID names another process. */
 void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms)
 {
-    const int64_t pid = number_of("WATCHDOG_PID");
+    const int64_t pid = env_number("WATCHDOG_PID");
 
     memset(notifier, 0, sizeof(*notifier));
     notifier->socket = getenv("NOTIFY_SOCKET");
@@ -53,7 +53,7 @@ void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms)
         notifier->socket = NULL;
     if (!notifier->socket || (pid && pid != getpid()))
         return;
-    notifier->watchdog_ms = number_of("WATCHDOG_USEC") / 2000;
+    notifier->watchdog_ms = env_number("WATCHDOG_USEC") / 2000;
     notifier->alive_at_ms = now_ms + notifier->watchdog_ms;
 }
 

@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Signal handling. Each signal is written as a byte to a self-pipe, which the master or the inline
- * loop reads. Different signals that are pending together arrive in no particular order.
+ * Signal handling. Each signal is written as a byte to a self-pipe, which is read by the master
+ * (the process that supervises a pool of children) or by an inline worker (one that runs handlers
+ * in its own process). Different signals that are pending together arrive in no particular order.
  *
- * Children install no-op handlers, because a supervisor may signal every process of the service.
- * Unlike SIG_IGN, these handlers are reset by exec. In a process forked by a job they perform the
- * default action.
+ * Children install no-op handlers, because a service manager may signal every process of the
+ * service. Unlike SIG_IGN, these handlers are reset by exec. In a process forked by a job they
+ * perform the default action.
  */
 #include "worker/common/signals.h"
 
@@ -38,8 +39,8 @@ static struct {
     int mode; /* 0 = nothing installed */
     int pipe[2];
     pid_t owner;
-    struct sigaction old[WATCHED], old_urgent;
-    bool has_urgent;
+    struct sigaction old[WATCHED], old_sigurg; /* SIGURG interrupts a running job */
+    bool has_sigurg;
     sigset_t old_mask;
 } installed = {.pipe = {-1, -1}};
 
@@ -106,7 +107,7 @@ static void set_handler(int number, void (*handler)(int), int flags, struct siga
     sigaction(number, &sa, old);
 }
 
-static bool is_ours(size_t i)
+static bool is_handled_in_mode(size_t i)
 {
     return watched[i].modes & installed.mode;
 }
@@ -124,7 +125,7 @@ int jobq__signals_install(bool pool)
     installed.owner = getpid();
     sigemptyset(&unblock);
     for (size_t i = 0; i < WATCHED; i++) {
-        if (!is_ours(i))
+        if (!is_handled_in_mode(i))
             continue;
         set_handler(watched[i].number, watched[i].number == SIGPIPE ? SIG_IGN : queue_signal,
                     SA_RESTART, &installed.old[i]);
@@ -138,12 +139,12 @@ int jobq__signals_install(bool pool)
 
 void jobq__signals_inline(void (*interrupt)(void *payload), void *payload)
 {
-    if (!installed.mode || installed.has_urgent)
+    if (!installed.mode || installed.has_sigurg)
         return;
     interrupt_hook = interrupt;
     interrupt_payload = payload;
-    set_handler(SIGURG, on_interrupt, 0, &installed.old_urgent);
-    installed.has_urgent = true;
+    set_handler(SIGURG, on_interrupt, 0, &installed.old_sigurg);
+    installed.has_sigurg = true;
 }
 
 static void close_pipe(void)
@@ -159,11 +160,11 @@ void jobq__signals_restore(void)
     if (!installed.mode || installed.owner != getpid())
         return;
     for (size_t i = 0; i < WATCHED; i++)
-        if (is_ours(i))
+        if (is_handled_in_mode(i))
             sigaction(watched[i].number, &installed.old[i], NULL);
-    if (installed.has_urgent)
-        sigaction(SIGURG, &installed.old_urgent, NULL);
-    installed.has_urgent = false;
+    if (installed.has_sigurg)
+        sigaction(SIGURG, &installed.old_sigurg, NULL);
+    installed.has_sigurg = false;
     interrupt_hook = NULL;
     pthread_sigmask(SIG_SETMASK, &installed.old_mask, NULL);
     installed.mode = 0;
@@ -174,7 +175,7 @@ void jobq__signals_restore(void)
 static void reset_after_fork(void (*handler)(int))
 {
     for (size_t i = 0; i < WATCHED; i++) {
-        if (!is_ours(i))
+        if (!is_handled_in_mode(i))
             continue;
         if (watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN)
             continue;
@@ -210,12 +211,12 @@ void jobq__signals_rearm(void)
     sigset_t unblock;
 
     sigemptyset(&unblock);
-    if (installed.mode == 0 || installed.has_urgent) {
+    if (installed.mode == 0 || installed.has_sigurg) {
         set_handler(SIGURG, on_interrupt, 0, NULL);
         sigaddset(&unblock, SIGURG);
     }
     for (size_t i = 0; i < WATCHED; i++) {
-        if (installed.mode != INLINE || !is_ours(i) || watched[i].number == SIGPIPE)
+        if (installed.mode != INLINE || !is_handled_in_mode(i) || watched[i].number == SIGPIPE)
             continue;
         if (watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN)
             continue;

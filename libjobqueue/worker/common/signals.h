@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Signal handling for every process of a worker.
+ * Signal handling for every process of a worker: the master (supervisor), the dispatcher (fetches
+ * jobs), the children (run handlers) and an inline worker (does all of this in one process).
  */
 #ifndef JOBQ_WORKER_COMMON_SIGNALS_H
 #define JOBQ_WORKER_COMMON_SIGNALS_H
@@ -13,7 +14,7 @@ void jobq__signals_restore(void);
 void jobq__signals_child(void (*interrupt)(void *payload), void *payload);
 /* Inline, after install: calls `interrupt` on SIGURG and on stop signals. */
 void jobq__signals_inline(void (*interrupt)(void *payload), void *payload);
-void jobq__signals_rearm(void);      /* before a job, in a child and inline */
+void jobq__signals_rearm(void);      /* reinstalls the handlers before a job */
 void jobq__signals_dispatcher(void); /* ignores the signals that the master handles */
 int jobq__signals_fd(void);          /* readable when a signal is pending */
 /* Returns the next pending signal, or 0. */

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts children by executing the command line again (see spawn.h). The memory file contains:
- *
- *     header (one page) | control block and slots | large bodies | large results
+ * The option preload=false: starts each child by executing the worker's command line again. The
+ * child maps the pool's shared memory (ipc/shm.h) from an inherited memory file. That file contains
+ * a one-page header, the control block with one slot per child, the buffers for large bodies, and
+ * those for large results.
  */
 #include "worker/common/spawn.h"
 
@@ -20,8 +21,9 @@
 #include "util/error.h"
 #include "util/process.h"
 
-/* Its value is the following numbers, separated by spaces. The pid distinguishes the child from
- * programs that the application starts while it loads, which inherit the variable. */
+/* The value of this environment variable is the following numbers, separated by spaces. The pid
+ * distinguishes the child from programs that the application starts while it loads, which inherit
+ * the variable. */
 static const char variable[] = "JOBQUEUE_CHILD";
 enum { FIELD_PID, FIELD_MEMORY_FD, FIELD_SLOT, FIELD_WAKE_READ_FD, FIELD_WAKE_WRITE_FD, FIELDS };
 

@@ -8,12 +8,14 @@
 
 #include "worker/common/worker_state.h"
 
-/* In the master, before the first fork: moves the memory that children use into a file, so that
- * they can map it again after exec. Returns the file's descriptor or an error code. */
+/* In the master (the supervising process), before the first fork: moves the memory that children
+ * use into a file, so that they can map it again after exec. Returns the file's descriptor or an
+ * error code. */
 int jobq__spawn_prepare(const jobq_worker *worker);
 /* In a forked child: executes the command line. Returns only on failure, with errno set. */
 void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot);
-/* In the new program: maps the pool's memory. Returns the child's slot or an error code. */
+/* In the new program: maps the pool's memory. Returns the index of the child's slot in it, or an
+ * error code. */
 int jobq__spawn_attach(jobq_worker *worker);
 
 #endif

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds and kills the processes that a job started. subprocess.h explains the method.
+ * Finds and kills the processes that a job started. They are recognized by a tag: a number in the
+ * unused resource limit RLIMIT_LOCKS, which every descendant inherits. subprocess.h explains why.
  */
 #include "worker/common/subprocess.h"
 

@@ -2,11 +2,11 @@
  *
  * Finds and kills the processes that a job started.
  *
- * Process groups and parent ids are not enough: an inline worker shares its group with the
- * application, and a subprocess can start a new session and outlive its parent. Cgroups need
- * privileges. The worker therefore stores a tag in its soft RLIMIT_LOCKS before each job. Linux has
- * not enforced that limit since 2.4.25, but every descendant inherits it across fork, exec and
- * setsid, and prlimit(2) can read it.
+ * Process groups and parent ids are not enough: a worker without children (processes=0) shares its
+ * group with the application, and a subprocess can start a new session and outlive its parent.
+ * Cgroups need privileges. The worker therefore stores a tag in its soft RLIMIT_LOCKS before each
+ * job. Linux has not enforced that limit since 2.4.25, but every descendant inherits it across
+ * fork, exec and setsid, and prlimit(2) can read it.
  *
  * Nothing is found on 32-bit systems, without /proc, or when the hard limit has been lowered.
  * Processes of other users are not found either.

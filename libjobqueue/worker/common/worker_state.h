@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * The process-local state of a worker. After a fork, each process has its own copy.
+ *
+ * A worker is either a pool (a supervising master, a dispatcher that fetches jobs, and children
+ * that run handlers) or inline (a single process). The resolver is the application's callback that
+ * supplies handlers for unregistered job names.
  */
 #ifndef JOBQ_WORKER_COMMON_WORKER_STATE_H
 #define JOBQ_WORKER_COMMON_WORKER_STATE_H
@@ -21,10 +25,11 @@ typedef struct {
     jobq_conf *conf; /* handler options */
 } jobq__handler;
 
-enum { JOBQ__SINK_OPTION, JOBQ__SINK_FD, JOBQ__SINK_LINE };
+/* A log destination that was set through the API. With NONE, the `output` option applies. */
+enum { JOBQ__SINK_NONE, JOBQ__SINK_FD, JOBQ__SINK_CALLBACK };
 
 typedef struct {
-    int kind, fd; /* SINK_OPTION uses the `output` option; fd is a duplicate */
+    int kind, fd; /* JOBQ__SINK_*; fd is a duplicate that the worker owns */
     jobq_line_function line;
     void *payload;
     void (*destroy)(void *payload);
@@ -49,16 +54,17 @@ struct jobq_worker {
     bool sink_overridden; /* run() was given an `output` option */
     char **queues;        /* being served */
     size_t queue_count;
-    jobq__shared shared; /* inline mode uses only the control block */
+    jobq__shared shared; /* shared memory; inline mode uses only its control block */
     int role;            /* JOBQ_ROLE_* once started, -1 before */
-    uint32_t slot;       /* child: its slot number */
+    uint32_t slot;       /* child: the index of its area in the shared memory */
     jobq_job job;        /* child and inline: the current job */
     int64_t started_mono_ms;
-    int64_t generation;                /* restart counter at creation; -1 = unknown */
-    int64_t fork_generation;           /* of the owning process */
+    /* The store's restart counter at creation, or JOBQ__GENERATION_UNKNOWN. */
+    int64_t generation;
+    int64_t fork_generation;           /* jobq__fork_generation() in the owning process */
     pid_t master_pid;                  /* pool mode only */
-    struct jobq__inline *inline_state; /* inline/inline.c */
-    struct jobq__child *child;         /* child/child.c */
+    struct jobq__inline *inline_state; /* set while an inline worker runs */
+    struct jobq__child *child;         /* set in a child process */
     char *ready_file;                  /* absolute, NULL = none */
     jobq__stdio_guard stdio;           /* child and inline */
     bool stdio_flushed; /* all C streams of the master were flushed at the last fork */

@@ -3,6 +3,10 @@
  * The dispatcher process makes the pool's store calls. In each round it reads the children's state,
  * executes the actions that scheduler/policy.c selects, and sleeps until it is woken. It runs no
  * application code and never forks.
+ *
+ * The master process forks and supervises the dispatcher. Each child process has a slot in shared
+ * memory, through which it receives jobs and returns results (ipc/shm.h). To settle a job is to
+ * record its outcome in the store.
  */
 #include "worker/dispatcher/dispatcher.h"
 
@@ -26,10 +30,10 @@
 #include "worker/scheduler/write_ahead.h"
 
 enum {
-    PARENT_MS = 200,         /* minimum interval between checks of the master */
-    PARENT_ASLEEP_MS = 1000, /* maximum interval when pidfd is unavailable */
-    ORPHAN_MS = 5000,        /* time allowed for settling after the master dies */
-    OLD_KERNEL_FDS = 4096    /* closed one by one where close_range is missing */
+    MASTER_CHECK_MIN_MS = 200,  /* minimum interval between checks of the master */
+    MASTER_CHECK_MAX_MS = 1000, /* maximum interval when pidfd is unavailable */
+    ORPHAN_TIMEOUT_MS = 5000,   /* time allowed for settling after the master dies */
+    OLD_KERNEL_FDS = 4096       /* closed one by one where close_range is missing */
 };
 
 typedef struct {
@@ -40,7 +44,7 @@ typedef struct {
     uint32_t stop_seen, paused_seen;
     /* Readable on a wakeup or when the master dies. -1 if unsupported. */
     int epoll_fd;
-    const int *relay; /* to the master, see jobq__dispatcher_main */
+    const int *log_pipes; /* carry the log to the master */
 } dispatcher_state;
 
 /* ---- startup --------------------------------------------------------------------------------- */
@@ -59,7 +63,7 @@ static int min_fd(int fd, int from, int best)
 }
 
 /* Returns the lowest descriptor >= `from` that the dispatcher needs, or -1. */
-static int next_needed_fd(const jobq_worker *worker, const int relay[4], int from)
+static int next_needed_fd(const jobq_worker *worker, const int log_pipes[JOBQ__PIPE_ENDS], int from)
 {
     const jobq__shared *shared = &worker->shared;
     int best = min_fd(shared->dispatcher_wakeup[0], from, -1);
@@ -67,20 +71,20 @@ static int next_needed_fd(const jobq_worker *worker, const int relay[4], int fro
     best = min_fd(shared->dispatcher_wakeup[1], from, best);
     best = min_fd(shared->master_wakeup[1], from, best);
     best = min_fd(worker->sink.kind == JOBQ__SINK_FD ? worker->sink.fd : -1, from, best);
-    for (int i = 0; i < 4; i++)
-        best = min_fd(relay[i], from, best);
+    for (int i = 0; i < JOBQ__PIPE_ENDS; i++)
+        best = min_fd(log_pipes[i], from, best);
     for (uint32_t i = 0; shared->slot_wakeups && i < shared->control_block->slot_count; i++)
         best = min_fd(shared->slot_wakeups[i][1], from, best);
     return best;
 }
 
 /* Closes inherited descriptors, so that the application's sockets and files are not kept open. */
-static void close_inherited_fds(const jobq_worker *worker, const int relay[4])
+static void close_inherited_fds(const jobq_worker *worker, const int log_pipes[JOBQ__PIPE_ENDS])
 {
     unsigned from = 3;
     int next;
 
-    while ((next = next_needed_fd(worker, relay, (int)from)) >= 0) {
+    while ((next = next_needed_fd(worker, log_pipes, (int)from)) >= 0) {
         close_range_of(from, (unsigned)next - 1);
         from = (unsigned)next + 1;
     }
@@ -103,18 +107,19 @@ static int init_children(jobq__scheduler *scheduler)
     return 0;
 }
 
-static jobq__scheduler *create_scheduler(jobq_worker *worker, bool restarted, const int relay[4])
+static jobq__scheduler *create_scheduler(jobq_worker *worker, bool restarted,
+                                         const int log_pipes[JOBQ__PIPE_ENDS])
 {
     jobq__scheduler *scheduler = NULL;
 
-    close_inherited_fds(worker, relay);
+    close_inherited_fds(worker, log_pipes);
     if (jobq__scheduler_new(worker, worker->shared.deliveries, worker->shared.delivery_count,
                             &scheduler) < 0 ||
         init_children(scheduler) < 0 || jobq__logger_new(worker, &scheduler->logger) < 0)
         _exit(1); /* out of memory; the master forks a new dispatcher */
-    jobq__logger_relay(scheduler->logger, relay);
+    jobq__logger_relay(scheduler->logger, log_pipes);
     scheduler->control->silent = restarted;
-    /* Promote due jobs before the first fetch. */
+    /* Make due delayed jobs ready before the first fetch. */
     scheduler->input.maintain_at_ms = scheduler->now_ms;
     if (restarted)
         jobq__results_recover(scheduler);
@@ -151,7 +156,7 @@ static void check_master(dispatcher_state *dispatcher)
         jobq__results_detect_deaths(scheduler);
         return;
     }
-    if (scheduler->now_ms - dispatcher->parent_seen_ms < PARENT_MS)
+    if (scheduler->now_ms - dispatcher->parent_seen_ms < MASTER_CHECK_MIN_MS)
         return;
     dispatcher->parent_seen_ms = scheduler->now_ms;
     if (getppid() == dispatcher->parent)
@@ -159,7 +164,7 @@ static void check_master(dispatcher_state *dispatcher)
     dispatcher->master_died = true;
     dispatcher->orphaned_ms = scheduler->now_ms;
     jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL, 0);
-    jobq__logger_unrelay(scheduler->logger, dispatcher->relay);
+    jobq__logger_unrelay(scheduler->logger, dispatcher->log_pipes);
     jobq__logger_error(scheduler->logger,
                        "the worker's main process died; settling finished jobs and exiting");
 }
@@ -167,7 +172,7 @@ static void check_master(dispatcher_state *dispatcher)
 static bool is_overdue(const dispatcher_state *dispatcher)
 {
     return dispatcher->master_died &&
-           dispatcher->scheduler->now_ms - dispatcher->orphaned_ms >= ORPHAN_MS;
+           dispatcher->scheduler->now_ms - dispatcher->orphaned_ms >= ORPHAN_TIMEOUT_MS;
 }
 
 /* ---- one round ------------------------------------------------------------------------------- */
@@ -177,7 +182,7 @@ static bool is_active(const jobq__policy_input *input)
     return input->stop == JOBQ__SHUTDOWN_NONE && !input->restart && !input->paused;
 }
 
-/* Failure hooks still run while all queues are paused. */
+/* Failure hooks (the `failed` callbacks of dead jobs) still run while all queues are paused. */
 static bool is_assigning(const jobq__policy_input *input)
 {
     return is_active(input) && (!input->all_paused || input->hooks_unfinished > 0);
@@ -275,8 +280,8 @@ static void sleep_until(dispatcher_state *dispatcher, const jobq__actions *actio
     jobq__scheduler *scheduler = dispatcher->scheduler;
     int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
     int fd = dispatcher->epoll_fd >= 0 && !dispatcher->master_died ? dispatcher->epoll_fd : wakeup;
-    int64_t wait_ms =
-        fd == wakeup && actions->wait_ms > PARENT_ASLEEP_MS ? PARENT_ASLEEP_MS : actions->wait_ms;
+    int64_t wait_ms = fd == wakeup && actions->wait_ms > MASTER_CHECK_MAX_MS ? MASTER_CHECK_MAX_MS
+                                                                             : actions->wait_ms;
 
     jobq__scheduler_extend_watchdog(scheduler, wait_ms);
     if (actions->wait_store)
@@ -339,11 +344,12 @@ static void finish(jobq__scheduler *scheduler)
     jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
 }
 
-_Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted, const int relay[4])
+_Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted,
+                                     const int log_pipes[JOBQ__PIPE_ENDS])
 {
-    dispatcher_state dispatcher = {.parent = worker->master_pid, .relay = relay};
+    dispatcher_state dispatcher = {.parent = worker->master_pid, .log_pipes = log_pipes};
 
-    dispatcher.scheduler = create_scheduler(worker, restarted, relay);
+    dispatcher.scheduler = create_scheduler(worker, restarted, log_pipes);
     dispatcher.parent_seen_ms = dispatcher.scheduler->now_ms;
     dispatcher.epoll_fd = create_wakeup_epoll(&worker->shared, dispatcher.parent);
     while (!run_round(&dispatcher))

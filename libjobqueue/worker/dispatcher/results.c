@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads results from the children and handles their deaths. See results.h.
+ * In the dispatcher (the process that makes the pool's store calls): reads job results from the
+ * children, handles their deaths, and takes over the jobs of a previous dispatcher.
+ *
+ * Each child has a slot in shared memory with a ring buffer of results (ipc/shm.h). A job is
+ * identified there by its delivery number, and is "unsettled" until the store has recorded its
+ * outcome.
  */
 #include "worker/dispatcher/results.h"
 
@@ -184,7 +189,8 @@ static void describe_death(const jobq__slot *slot, char *out, size_t size)
 }
 
 /* If the child was killed for one job's timeout, its other jobs count as stopped. */
-static jobq_outcome classify_death(const jobq__slot *slot, uint64_t number, bool shared)
+static jobq_outcome classify_death(const jobq__slot *slot, uint64_t number,
+                                   bool had_concurrent_jobs)
 {
     uint32_t kind = atomic_load(&slot->kill_kind);
 
@@ -194,7 +200,8 @@ static jobq_outcome classify_death(const jobq__slot *slot, uint64_t number, bool
         return atomic_load(&slot->killed) == number ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_STOPPED;
     /* A normal exit without a fatal error means that the handler called exit(). With concurrent
      * jobs the caller is unknown, so they all count as crashed. */
-    if (!shared && WIFEXITED(atomic_load(&slot->wait_status)) && atomic_load(&slot->fatal_n) == 0)
+    if (!had_concurrent_jobs && WIFEXITED(atomic_load(&slot->wait_status)) &&
+        atomic_load(&slot->fatal_n) == 0)
         return JOBQ_OUTCOME_EXITED;
     return JOBQ_OUTCOME_CRASHED;
 }
@@ -218,10 +225,10 @@ static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, jobq__inf
 }
 
 static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child,
-                            jobq__inflight *inflight, bool shared)
+                            jobq__inflight *inflight, bool had_concurrent_jobs)
 {
     const jobq__slot *slot = child->slot;
-    jobq_outcome outcome = classify_death(slot, inflight->delivery->number, shared);
+    jobq_outcome outcome = classify_death(slot, inflight->delivery->number, had_concurrent_jobs);
     const jobq__run *run = jobq__slot_find(slot, inflight->delivery->number);
     int64_t since = run ? atomic_load(&run->started_ms) : 0;
     char text[JOBQ__FATAL_SIZE + 64];
@@ -239,7 +246,7 @@ static void attribute_crash(jobq__scheduler *scheduler, jobq__child_state *child
         outcome != JOBQ_OUTCOME_RELEASED)
         jobq__inflight_set_error_message(inflight, text);
     inflight->has_done_statement = jobq__jobs_has_done_statement(scheduler, inflight);
-    inflight->shared = shared && outcome == JOBQ_OUTCOME_CRASHED;
+    inflight->had_concurrent_jobs = had_concurrent_jobs && outcome == JOBQ_OUTCOME_CRASHED;
     jobq__jobs_count_run(scheduler, inflight);
     jobq__jobs_end(scheduler, inflight, outcome);
     inflight->counted_in_child = true;
@@ -348,7 +355,7 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     scheduler->jobs->hooks += inflight->delivery->hook;
     scheduler->input.hooks_unfinished += inflight->delivery->hook;
     inflight->delay_ms = inflight->ran_us = -1;
-    inflight->maybe_settled = true; /* it may have been in the exchange that was interrupted */
+    inflight->maybe_settled = true; /* the previous dispatcher may have sent its outcome */
     if (state == JOBQ__DELIVERY_ASSIGNED) {
         restore_assignment(scheduler, inflight);
         return;

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads results from the children and handles their deaths. A dead child's results are read first.
- * The crash is then attributed to the jobs that were running, and unstarted jobs are reassigned.
- * Ring space is freed only after the results in it are stored.
+ * The part of the dispatcher (the process that makes a pool's store calls) that reads results from
+ * the children and handles their deaths. A dead child's results are read first. The crash is then
+ * attributed to the jobs that were running, and unstarted jobs are reassigned. Space in a child's
+ * result ring buffer is freed only after the results in it are stored.
  */
 #ifndef JOBQ_WORKER_DISPATCHER_RESULTS_H
 #define JOBQ_WORKER_DISPATCHER_RESULTS_H

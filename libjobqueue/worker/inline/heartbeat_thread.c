@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The thread that renews an inline worker's lease. See heartbeat_thread.h.
+ * A thread that renews the lease of an inline worker (one that runs handlers in its own process)
+ * while a job without a timeout blocks the worker's loop.
  */
 #include "worker/inline/heartbeat_thread.h"
 

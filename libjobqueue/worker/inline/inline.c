@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Inline mode (processes = 0, run_next) runs the scheduler and one job at a time in the calling
- * process. The lease is extended to cover each job's timeout. With no master to kill the process,
- * timeouts and hard stops can only interrupt the handler with a signal.
+ * process. The lease is extended to cover each job's timeout. With no supervising process to kill
+ * the process, timeouts and hard stops can only interrupt the handler with a signal.
+ *
+ * To settle a job is to record its outcome. A "hook" job runs the `failed` callback of a dead job.
  */
 #include "worker/inline/inline.h"
 
@@ -118,7 +120,7 @@ static void refresh_state(struct jobq__inline *state)
 }
 
 /* Waits without touching the queue handle, so that other threads may use it. */
-static void wait_unlocked(const struct jobq__inline *state, int64_t wait_ms)
+static void wait_without_handle(const struct jobq__inline *state, int64_t wait_ms)
 {
     const jobq_worker_hooks *hooks = &state->scheduler->worker->hooks;
 
@@ -138,7 +140,7 @@ static void wait_for_threads(const struct jobq__inline *state, int64_t wait_ms)
     jobq__scheduler_wait_store(scheduler, 0, -1);
     if (scheduler->input.woken || scheduler->control->woken)
         return;
-    wait_unlocked(state, wait_ms);
+    wait_without_handle(state, wait_ms);
     jobq__scheduler_wait_store(scheduler, 0, -1);
 }
 
@@ -155,7 +157,7 @@ static void wait_for_events(struct jobq__inline *state, const jobq__actions *act
         return;
     scheduler->worker->loop.looping_emitted = false; /* emit `looping` again after the sleep */
     if (!actions->wait_store)
-        wait_unlocked(state, wait_ms);
+        wait_without_handle(state, wait_ms);
     else if (jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_SHARED)
         jobq__scheduler_wait_store(scheduler, wait_ms, jobq__signals_fd());
     else
@@ -266,7 +268,7 @@ static int create_scheduler(jobq_worker *worker, bool single_job)
     if (rc == 0)
         state->scheduler->control->single_job = single_job;
     if (rc == 0 && !single_job) {
-        /* Promote due jobs before the first fetch. */
+        /* Make due delayed jobs ready before the first fetch. */
         state->scheduler->input.maintain_at_ms = state->scheduler->now_ms;
         rc = jobq__logger_new(worker, &state->scheduler->logger);
     }

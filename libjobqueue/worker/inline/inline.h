@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Private state of an inline worker, shared by inline.c and job.c.
+ * Private state of an inline worker (one that runs handlers in the calling process, without
+ * children), used by inline.c and job.c.
  */
 #ifndef JOBQ_WORKER_INLINE_INLINE_H
 #define JOBQ_WORKER_INLINE_INLINE_H
@@ -23,7 +24,7 @@ struct jobq__inline {
     jobq__delivery deliveries[JOBQ__INLINE_MAX_INFLIGHT];
     jobq__inflight *current; /* the running job, or NULL */
     int64_t started_us, deadline_ms, drain_at_ms;
-    uint64_t tag;                      /* of the current job, see subprocess.h */
+    uint64_t tag;                      /* marks the current job's subprocesses */
     jobq__heartbeat_thread *heartbeat; /* while a job without a timeout runs, otherwise NULL */
     int stop_signals;
     bool timeout_received, stop_received; /* the handler has received that interrupt */

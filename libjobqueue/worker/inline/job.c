@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Starts and settles an inline worker's current job, implements the operations on it, and
- * interrupts its handler on a timeout or shutdown.
+ * The current job of an inline worker (one that runs handlers in the calling process). This file
+ * starts the job, implements the operations on it, interrupts its handler on a timeout or shutdown,
+ * and settles it (passes its outcome to the scheduler).
  */
 #include <signal.h>
 #include <string.h>
@@ -21,14 +22,15 @@
 #include "worker/scheduler/progress.h"
 #include "worker/scheduler/resolve.h"
 
-enum { REPEAT_MS = 500 };
+enum { INTERRUPT_REPEAT_MS = 500 };
 
 /* ---- signals and the timer ------------------------------------------------------------------- */
 
+/* Schedules the interrupt signal for the monotonic time at_ms; 0 cancels it. */
 static void set_timer(struct jobq__inline *state, int64_t at_ms)
 {
     int64_t left = at_ms - jobq__clock_mono_ms();
-    struct itimerspec spec = {.it_interval = {.tv_nsec = REPEAT_MS * 1000000L}};
+    struct itimerspec spec = {.it_interval = {.tv_nsec = INTERRUPT_REPEAT_MS * 1000000L}};
 
     if (!state->has_timer)
         return;
@@ -117,7 +119,7 @@ void jobq__inline_stop(jobq_worker *worker)
     }
     jobq__signals_wake();
     if (state->scheduler->settings->drain_ms > 0)
-        set_timer(state, 1);
+        set_timer(state, 1); /* a time in the past: fires immediately */
 }
 
 /* ---- the current job ------------------------------------------------------------------------- */
@@ -157,7 +159,8 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
         stop_interrupted(state, JOBQ__STOP_EXITED);
 }
 
-/* Schedules the job again, now with the options that its resolver reported. */
+/* Schedules the job again, now with the options that the application's handler resolver
+ * reported. */
 static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__policy policy;
@@ -231,6 +234,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     return 0;
 }
 
+/* Whether the job's lease was lost. */
 static bool is_job_lost(const jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Shutdown requests, the exit code and the stop message.
+ * Records shutdown requests, the exit code and the stop reason in the control block, which is in
+ * memory that all processes of a worker share.
  */
 #include "worker/ipc/control_block.h"
 
@@ -12,15 +13,15 @@
 bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level, uint32_t reason,
                               int64_t number)
 {
-    uint32_t none = JOBQ__STOP_NONE, now = atomic_load(&control_block->stop);
+    uint32_t none = JOBQ__STOP_NONE, current = atomic_load(&control_block->stop);
 
     if (reason == JOBQ__STOP_SIGNAL)
         atomic_store(&control_block->stop_requested, 1);
     if (reason != JOBQ__STOP_NONE &&
         atomic_compare_exchange_strong(&control_block->stop_reason, &none, reason))
         atomic_store(&control_block->stop_number, number);
-    while (now < level)
-        if (atomic_compare_exchange_weak(&control_block->stop, &now, level))
+    while (current < level)
+        if (atomic_compare_exchange_weak(&control_block->stop, &current, level))
             return true;
     return false;
 }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The state that all processes of a worker share: shutdown, pause, readiness and counters. shm.h
- * describes the conventions.
+ * The state that all processes of a worker share: shutdown, pause, readiness and counters. There
+ * are no locks. The comments name the process that writes a field: the master (supervisor), the
+ * dispatcher (fetches and acknowledges jobs) or a child.
  */
 #ifndef JOBQ_WORKER_IPC_CONTROL_BLOCK_H
 #define JOBQ_WORKER_IPC_CONTROL_BLOCK_H
@@ -34,6 +35,9 @@ enum {
 #define JOBQ__STOP_ENUM(name, format) JOBQ__STOP_##name,
 enum { JOBQ__STOP_LIST(JOBQ__STOP_ENUM) JOBQ__STOPS };
 
+/* The generation is the store's count of restart requests. It is unknown until it has been read. */
+enum { JOBQ__GENERATION_UNKNOWN = -1 };
+
 typedef struct {
     /* master, signals, handlers (jobq_worker_stop): compare-and-swap upwards only */
     jobq__atomic_u32 stop; /* JOBQ__SHUTDOWN_* */
@@ -42,12 +46,12 @@ typedef struct {
     jobq__atomic_u32 stop_reason; /* JOBQ__STOP_* */
     jobq__atomic_i64 stop_number; /* the %lld of the reason */
     jobq__atomic_u32 paused;      /* master: set by SIGUSR2, cleared by SIGCONT */
-    jobq__atomic_i64 generation;  /* restart counter at startup; -1 = unknown */
+    jobq__atomic_i64 generation;  /* at startup; the worker exits when the store's is higher */
     /* dispatcher */
     jobq__atomic_u32 ready;      /* serving: connected, not draining, not paused */
     jobq__atomic_u32 registered; /* the worker has registered in the store */
     char stop_detail[384];       /* suffix for the stop message, written before stop_reason */
-    jobq__atomic_u32 settled;    /* all jobs are settled or abandoned; children may exit */
+    jobq__atomic_u32 settled;    /* all outcomes are stored or given up; children may exit */
     _Atomic int32_t exit_code;   /* the first non-zero code is kept */
     /* The dispatcher counts as hung after this monotonic time. It is extended before blocking
      * calls. */

@@ -6,12 +6,12 @@
  */
 #include "worker/ipc/ring.h"
 
-enum { HEAD = 8 };
+enum { HEADER_SIZE = 8 };
 #define WRAP UINT32_MAX /* too large for an enum */
 
-static uint64_t padded(size_t n)
+static uint64_t padded_size(size_t n)
 {
-    return HEAD + (((uint64_t)n + 7) & ~(uint64_t)7);
+    return HEADER_SIZE + (((uint64_t)n + 7) & ~(uint64_t)7);
 }
 
 static char *data_at(const jobq__ring *ring, char *base, uint64_t offset)
@@ -31,19 +31,19 @@ void *jobq__ring_reserve(jobq__ring *ring, char *base, size_t n)
 {
     const uint64_t head = atomic_load_explicit(&ring->head, memory_order_relaxed);
     const uint64_t tail = atomic_load_explicit(&ring->tail, memory_order_acquire);
-    const uint64_t skip = skip_for(ring, head, padded(n));
+    const uint64_t skip = skip_for(ring, head, padded_size(n));
 
-    if (n > ring->size || ring->size - (head - tail) < skip + padded(n))
+    if (n > ring->size || ring->size - (head - tail) < skip + padded_size(n))
         return NULL;
     if (skip)
         *(uint32_t *)(void *)data_at(ring, base, head) = WRAP;
     *(uint32_t *)(void *)data_at(ring, base, head + skip) = (uint32_t)n;
-    return data_at(ring, base, head + skip) + HEAD;
+    return data_at(ring, base, head + skip) + HEADER_SIZE;
 }
 
 void jobq__ring_publish(jobq__ring *ring, size_t n)
 {
-    uint64_t head = atomic_load_explicit(&ring->head, memory_order_relaxed), need = padded(n);
+    uint64_t head = atomic_load_explicit(&ring->head, memory_order_relaxed), need = padded_size(n);
 
     atomic_store_explicit(&ring->head, head + skip_for(ring, head, need) + need,
                           memory_order_release);
@@ -66,12 +66,12 @@ const void *jobq__ring_peek(const jobq__ring *ring, const char *base, uint64_t *
         n = *(const uint32_t *)(const void *)data;
     }
     /* A handler may have corrupted the ring. Treat an invalid length as the end. */
-    if (head - offset > ring->size || padded(n) > ring->size - position ||
-        padded(n) > head - offset)
+    if (head - offset > ring->size || padded_size(n) > ring->size - position ||
+        padded_size(n) > head - offset)
         return NULL;
-    *cursor = offset + padded(n);
+    *cursor = offset + padded_size(n);
     *n_out = n;
-    return data + position + HEAD;
+    return data + position + HEADER_SIZE;
 }
 
 void jobq__ring_release(jobq__ring *ring, uint64_t cursor)

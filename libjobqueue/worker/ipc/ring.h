@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * A lock-free ring buffer in shared memory.
+ * A lock-free ring buffer in shared memory, which carries jobs to a child process or results from
+ * it. Processes may map it at different addresses, so the ring holds no pointer: the functions take
+ * `base`, the start of the child's shared-memory area (its slot).
  */
 #ifndef JOBQ_WORKER_IPC_RING_H
 #define JOBQ_WORKER_IPC_RING_H
@@ -20,12 +22,13 @@ typedef _Atomic uint64_t jobq__atomic_u64;
  *   | len | bytes, padded to 8 | len | ... | WRAP |     data[offset % size]
  *   ^ tail (consumer)                      ^ head (producer)
  *
- * Storing head publishes a message, and storing tail frees it. The consumer can read ahead with its
- * own cursor, so a result stays in the ring until the store has confirmed it. */
+ * The producer publishes a message by advancing head, and the consumer frees it by advancing tail.
+ * The consumer can read ahead with its own cursor, so a result stays in the ring until it has been
+ * written to the database. */
 typedef struct {
     jobq__atomic_u64 head, tail;
-    uint32_t size;   /* bytes of data, a power of two */
-    uint32_t offset; /* of data, from the slot's start */
+    uint32_t size;   /* size of the data area in bytes, a power of two */
+    uint32_t offset; /* the data area starts at base + offset */
 } jobq__ring;
 
 /* Returns n contiguous bytes, or NULL if the ring is full. Publish with the same n. */

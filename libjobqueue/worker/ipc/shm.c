@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates the four shared mappings before the first fork: the control block with the slots, the
- * overflow buffers for bodies, those for results, and the delivery table. The overflow buffers
- * occupy only address space until they are used.
+ * Creates the four shared-memory mappings before the first fork: the control block with the slots
+ * (one area per child process), the overflow buffers for large bodies, those for large results, and
+ * the delivery table (one entry per reserved job). The overflow buffers occupy only address space
+ * until they are used.
  */
 #include "worker/ipc/shm.h"
 
@@ -98,7 +99,7 @@ static void clear_slots(const jobq__shared *shared)
 static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concurrency,
                        size_t max_body, size_t max_result)
 {
-    const uint32_t slots = 2 * processes;
+    const uint32_t slots = 2 * processes; /* a replacement starts before the old child exits */
     int rc;
 
     shared->concurrency = concurrency;
@@ -112,7 +113,7 @@ static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concur
     shared->control_block->processes = processes;
     shared->control_block->slot_count = slots;
     atomic_store(&shared->control_block->next_delivery, 1);
-    atomic_store(&shared->control_block->generation, -1);
+    atomic_store(&shared->control_block->generation, JOBQ__GENERATION_UNKNOWN);
     if ((rc = open_wakeup(shared->dispatcher_wakeup, &shared->dispatcher_wakeup_id)) < 0 ||
         (rc = open_wakeup(shared->master_wakeup, &shared->master_wakeup_id)) < 0)
         return rc;

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Shared memory of the master, the dispatcher and the children, mapped before the first fork. It
- * holds one control block, and a slot per child with a job ring and a result ring.
+ * Shared memory of the master (the supervisor), the dispatcher (which fetches and acknowledges
+ * jobs) and the children (which run handlers), mapped before the first fork. It holds one control
+ * block and one slot per child. A slot is the child's state plus a ring buffer for jobs and one for
+ * results. A delivery is one reservation of a job; slots refer to it by its number.
  *
  * There are no locks, so any process may be killed at any time. A process name in a field's comment
  * identifies the writer. Fields have one writer unless stated otherwise.
@@ -22,7 +24,7 @@ typedef struct {
     uint64_t delivery;
     jobq_counters counters;
     int64_t fence, enqueued_at_ms, deadline_base_ms, delivered_at_ms, delivered_mono_ms;
-    jobq_lease_token token; /* for the job's fenced statements */
+    jobq_lease_token token; /* proves to the store that the job is still reserved */
     jobq__policy policy;
     uint8_t priority;
     uint8_t body_in_overflow; /* the body is in the slot's overflow buffer */
@@ -43,7 +45,7 @@ typedef struct {
     /* Length of the encoded result, which follows the error or is in the overflow buffer. */
     uint32_t result_n;
     uint8_t result_in_overflow;
-    uint8_t has_done_statement; /* the application may have completed the job itself */
+    uint8_t has_done_statement; /* the application's transaction may have completed the job */
     uint8_t after_exit; /* store the result only when the child and its subprocesses are gone */
 } jobq__result_message;
 
@@ -52,13 +54,13 @@ typedef struct {
  *   FREE --fork--> STARTING --child is ready--> LIVE --reaped--> DEAD --jobs settled--> FREE */
 enum { JOBQ__SLOT_FREE, JOBQ__SLOT_STARTING, JOBQ__SLOT_LIVE, JOBQ__SLOT_DEAD };
 
-/* State of a delivery, stored as number << 2 | state in states[number % JOBQ__SLOT_CAPACITY].
- * The child (to RUNNING) and the dispatcher (to REVOKED) compete for an ASSIGNED job by
+/* State of a delivery, kept as number << 2 | state in states[number % JOBQ__SLOT_CAPACITY]. The
+ * child (to RUNNING) and the dispatcher (to REVOKED) compete for an ASSIGNED job by
  * compare-and-swap. The child sets ENDED after publishing the result. */
 enum { JOBQ__ASSIGNED, JOBQ__RUNNING, JOBQ__ENDED, JOBQ__REVOKED };
 enum { JOBQ__SLOT_CAPACITY = 2048 };
 
-/* Flags that the dispatcher sets on a running job, stored as number << 3 | flags in `marks`: the
+/* Flags that the dispatcher sets on a running job, kept as number << 3 | flags in `marks`: the
  * lease was lost, cancellation was requested, the master must interrupt the job. */
 enum { JOBQ__MARK_LOST = 1, JOBQ__MARK_CANCELLED = 2, JOBQ__MARK_FORCED = 4 };
 
@@ -67,9 +69,9 @@ enum { JOBQ__KILL_NONE, JOBQ__KILL_TIMEOUT, JOBQ__KILL_STOP };
 
 enum { JOBQ__FATAL_SIZE = 8192 };
 
-/* One running job. The child writes it and the master reads it. */
+/* A "run entry": one running job. The child writes it and the master reads it. */
 typedef struct {
-    jobq__atomic_u64 number; /* 0 = none; stored last */
+    jobq__atomic_u64 number; /* delivery number, 0 = none; written last */
     jobq__atomic_i64 started_ms, deadline_ms /* monotonic, 0 = none */, grace_ms;
     jobq__atomic_u64 interrupt_received; /* the delivery whose handler received the interrupt */
     jobq__atomic_i64 interrupt_received_ms;
@@ -77,7 +79,8 @@ typedef struct {
     jobq__atomic_u32 interrupt_kind; /* JOBQ_INTERRUPT_* */
     jobq__atomic_u64 interrupt_sent;
     jobq__atomic_i64 interrupt_sent_ms;
-    jobq__atomic_u64 has_done_statement; /* child: the delivery that requested a done statement */
+    /* Child: the delivery that called jobq_job_done_statement. */
+    jobq__atomic_u64 has_done_statement;
     /* An outcome recorded before the handler returns. The child writes `recorded` last. */
     jobq__atomic_u32 recorded_outcome;
     jobq__atomic_i64 recorded_delay_ms;
@@ -122,7 +125,7 @@ typedef struct {
     /* The master writes these two before it kills the child. */
     jobq__atomic_u32 kill_kind;
     jobq__atomic_u64 killed;  /* the delivery that caused the kill */
-    jobq__atomic_u32 fatal_n; /* child: length of the message below, stored last */
+    jobq__atomic_u32 fatal_n; /* child: length of the message below, written last */
     char fatal[JOBQ__FATAL_SIZE];
     char retire_reason[160]; /* the child writes it before `retiring`; the master logs it */
     jobq__atomic_u64 states[JOBQ__SLOT_CAPACITY];
@@ -135,7 +138,8 @@ typedef struct {
     jobq__atomic_u64 large_result_owner;
     jobq__atomic_u32 progress_updates; /* child: incremented with each progress report */
     jobq__atomic_i64 jobs_run;         /* child: handlers it ran */
-    jobq__policy resolved_policy;      /* the child writes it before it returns an unresolved job */
+    /* Child: the options of a handler that the resolver found (scheduler/resolve.h). */
+    jobq__policy resolved_policy;
     jobq__ring jobs, results;
 } jobq__slot;
 
@@ -155,11 +159,12 @@ enum {
     JOBQ__DELIVERY_ASSIGNED /* in a slot */
 };
 
-/* What must be stored before a job starts: the start itself, the release of its unique key. */
+/* What must be written to the store before a job starts: the start itself, the release of its
+ * unique key. */
 enum { JOBQ__WRITE_AHEAD_START = 1, JOBQ__WRITE_AHEAD_KEY = 2 };
 
 typedef struct {
-    jobq__atomic_u32 state; /* stored last when filled */
+    jobq__atomic_u32 state; /* JOBQ__DELIVERY_*; written after the other fields */
     uint32_t slot;          /* valid when ASSIGNED */
     uint64_t number;
     jobq_lease_token token;
@@ -167,7 +172,7 @@ typedef struct {
     jobq__policy policy;
     int64_t fence, enqueued_at_ms, deadline_base_ms, delivered_at_ms, delivered_mono_ms;
     int32_t version, handler; /* index of the registered handler, or -1 */
-    uint8_t priority, hook;   /* hook: this is a failure-hook job */
+    uint8_t priority, hook;   /* hook: the job runs a dead job's `failed` callback */
     uint8_t write_ahead;      /* JOBQ__WRITE_AHEAD_* */
     uint16_t concurrency;     /* the handler's limit per child */
     uint16_t queue_n, name_n;

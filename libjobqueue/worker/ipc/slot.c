@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Operations on a child's slot (see shm.h): delivery states, wakeups and progress reports.
+ * Operations on a slot, the shared memory through which one child process receives jobs and reports
+ * on them (see shm.h): job states, wakeups and progress reports. `number` identifies a delivery
+ * (one reservation of a job). A "run entry" describes one running job.
  */
 #include <linux/futex.h>
 #include <stddef.h>
@@ -174,9 +176,10 @@ void jobq__slot_release_result(jobq__slot *slot, char *out)
     atomic_store(&slot->large_result_owner, 0);
 }
 
-/* Seqlock write. `| 1` tolerates an odd sequence left by a dead child. The fence orders the odd
- * sequence before the data, and the final store orders the data before the even sequence. A reader
- * that copied partly written data therefore sees a changed sequence and discards the copy. */
+/* Seqlock write. `| 1` tolerates an odd sequence left by a dead child. The memory barrier orders
+ * the odd sequence before the data, and the final atomic write orders the data before the even
+ * sequence. A reader that copied partly written data therefore sees a changed sequence and discards
+ * the copy. */
 void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, const void *p,
                                size_t n)
 {

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Forwards the output of the children and the dispatcher (see capture.h). When an output is
- * congested, the master stops reading the pipes that feed it. If it stays stalled, their lines are
- * dropped and counted.
+ * Runs in the master (the supervising process) and forwards the output of the children and of the
+ * dispatcher, which logs the job results. When an output is congested, the master stops reading the
+ * pipes that feed it. If its reader makes no progress, their lines are dropped and counted.
  *
  * A job's output should precede the log line about its result. The dispatcher's output is therefore
  * deferred until everything that was in the children's pipes at that time is forwarded.
@@ -17,16 +17,19 @@
 #include "util/clock.h"
 #include "worker/log/streams.h"
 
-enum { FINISH_MS = 5000, FINISH_POLL_MS = 100 };
+/* capture->polls holds the caller's descriptors, then the streams, then the outputs. */
+enum { CALLER_FDS = 2 };
+
+enum { FINISH_TIMEOUT_MS = 5000, FINISH_POLL_MS = 100 };
 
 /* ---- forwarding ------------------------------------------------------------------------------ */
 
 static jobq__output *target_of(const jobq__capture *capture, const jobq__stream *stream)
 {
     if (stream->err)
-        return capture->logger->err_to;
+        return capture->logger->err_writer;
     return stream->slot == JOBQ__CAPTURE_DISPATCHER ? &capture->logger->out
-                                                    : capture->logger->children_to;
+                                                    : capture->logger->children_writer;
 }
 
 typedef struct {
@@ -63,6 +66,8 @@ void jobq__stream_end_line(jobq__capture *capture, jobq__stream *stream)
     jobq__lines_end(&stream->lines, forward_lines, &context);
 }
 
+/* Returns the lowest delivery number among the child's running jobs, or 0. The numbers increase
+ * from job to job. */
 static uint64_t oldest_running(const jobq__capture *capture, const jobq__stream *stream)
 {
     return stream->exited || stream->slot < 0
@@ -208,25 +213,25 @@ static void forward_deferred(jobq__capture *capture, int64_t now_ms)
 
 static bool is_readable(const jobq__capture *capture, size_t i)
 {
-    return capture->polls[2 + i].fd >= 0 && capture->polls[2 + i].revents;
+    return capture->polls[CALLER_FDS + i].fd >= 0 && capture->polls[CALLER_FDS + i].revents;
 }
 
 static void watch_output(jobq__capture *capture, const jobq__output *out, size_t i)
 {
-    capture->polls[2 + capture->count + i] =
+    capture->polls[CALLER_FDS + capture->count + i] =
         (struct pollfd){.fd = jobq__output_is_pending(out) ? out->fd : -1, .events = POLLOUT};
 }
 
-/* Fills c->polls and returns the poll timeout. */
+/* Fills capture->polls and returns the poll timeout. */
 static int64_t prepare(jobq__capture *capture, const int fds[2], int64_t now_ms, int64_t wait_ms)
 {
-    for (size_t i = 0; i < 2; i++)
+    for (size_t i = 0; i < CALLER_FDS; i++)
         capture->polls[i] = (struct pollfd){.fd = fds[i], .events = POLLIN};
     for (size_t i = 0; i < capture->count; i++) {
         jobq__stream *stream = &capture->streams[i];
         const int64_t left_ms = read_delay_ms(capture, stream, now_ms);
 
-        capture->polls[2 + i] = (struct pollfd){
+        capture->polls[CALLER_FDS + i] = (struct pollfd){
             .fd = left_ms || stream->deferred.n ? -1 : stream->fd, .events = POLLIN};
         stream->running = oldest_running(capture, stream);
         if (left_ms && left_ms < wait_ms)
@@ -246,7 +251,7 @@ static bool read_streams(jobq__capture *capture, bool from_dispatcher)
         jobq__stream *stream = &capture->streams[i];
 
         if ((stream->slot == JOBQ__CAPTURE_DISPATCHER) != from_dispatcher ||
-            capture->polls[2 + i].fd < 0)
+            capture->polls[CALLER_FDS + i].fd < 0)
             continue;
         if (is_readable(capture, i))
             received = read_stream(capture, stream) || received;
@@ -263,7 +268,7 @@ static bool poll_streams(jobq__capture *capture, const int fds[2], int64_t wait_
     bool received;
 
     wait_ms = prepare(capture, fds, now_ms, wait_ms);
-    if (poll(capture->polls, 2 + capture->count + JOBQ__OUTPUTS, (int)wait_ms) < 0)
+    if (poll(capture->polls, CALLER_FDS + capture->count + JOBQ__OUTPUTS, (int)wait_ms) < 0)
         return false;
     received = read_streams(capture, true);
     if (received)
@@ -290,7 +295,7 @@ void jobq__capture_wait(jobq__capture *capture, const int fds[2], int64_t until_
 void jobq__capture_finish(jobq__capture *capture)
 {
     static const int none[2] = {-1, -1};
-    const int64_t end_ms = jobq__clock_mono_ms() + FINISH_MS;
+    const int64_t end_ms = jobq__clock_mono_ms() + FINISH_TIMEOUT_MS;
     bool received = true;
 
     measure_backlog(capture);

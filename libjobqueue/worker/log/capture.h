@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Output capture. Each child and the dispatcher send their output and errors to the master through
- * two pipes. The master writes only complete lines, so that output from different processes is
- * never mixed within a line.
+ * Output capture. Each child and the dispatcher (which logs the job results) send their stdout and
+ * stderr to the master (the supervising process) through two pipes. The master writes only complete
+ * lines, so that output from different processes is never mixed within a line.
  */
 #ifndef JOBQ_WORKER_LOG_CAPTURE_H
 #define JOBQ_WORKER_LOG_CAPTURE_H
@@ -13,7 +13,7 @@ typedef struct jobq__capture jobq__capture;
 
 /* The read and write ends of the stdout pipe, then of the stderr pipe. All -1 if there are none. */
 typedef struct {
-    int ends[4];
+    int ends[JOBQ__PIPE_ENDS];
 } jobq__pipes;
 
 int jobq__capture_new(const jobq__shared *shared, jobq__logger *logger,
@@ -22,7 +22,8 @@ void jobq__capture_free(jobq__capture *capture);
 
 /* Creates pipes before a fork. On failure, which is logged once, the process writes directly. */
 void jobq__capture_open(jobq__capture *capture, jobq__pipes *pipes);
-/* In the master after the fork: registers the read ends. Pass pid < 0 if the fork failed. */
+/* In the master after the fork: registers the read ends. Pass pid < 0 if the fork failed. `slot` is
+ * the child's index, or JOBQ__CAPTURE_DISPATCHER. */
 void jobq__capture_register(jobq__capture *capture, const jobq__pipes *pipes, pid_t pid,
                             int64_t slot);
 enum { JOBQ__CAPTURE_DISPATCHER = -1 /* used as a slot number */ };

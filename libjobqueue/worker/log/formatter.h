@@ -11,7 +11,8 @@
 
 enum { JOBQ__LOG_AUTO, JOBQ__LOG_JOBS, JOBQ__LOG_SUMMARY, JOBQ__LOG_JSON, JOBQ__LOG_QUIET };
 
-/* A finished attempt and the status of its settlement. */
+/* A finished attempt. `disposition` is what the retry policy decided. `status` is 0 if the store
+ * recorded that, and otherwise the error code. */
 typedef struct {
     const char *verb, *event; /* labels for text and JSON output */
     const jobq__delivery *delivery;
@@ -39,11 +40,12 @@ struct jobq__logger {
     const jobq_worker *worker;
     int mode;
     const jobq__log_formatter *formatter;
-    /* The worker's log, stderr, and the children's stdout. If two are the same file, err_to and
-     * children_to point to a single writer. */
+    /* The worker's log, stderr, and the children's stdout. Write the last two through err_writer
+     * and children_writer, which point to an earlier output if that is the same file. */
     jobq__output out, err, children;
-    jobq__output *err_to, *children_to;
-    /* In the dispatcher, `out` and `err` are pipes to the master. These are used if it dies. */
+    jobq__output *err_writer, *children_writer;
+    /* In the dispatcher process, `out` and `err` are pipes to the master process (`relayed`). These
+     * are the original outputs, which are used again if the master dies. */
     jobq__output direct_out, direct_err;
     bool relayed;
     jobq__buf line; /* the message being formatted; empty between messages */
@@ -53,7 +55,7 @@ struct jobq__logger {
     /* The current one-second window: its start, the jobs that did not fail, and how many of those
      * were summarized instead of logged. */
     int64_t window_ms, window_jobs, summarized, summarized_released;
-    bool busy;
+    bool busy; /* the previous window had too many jobs to log each one */
 };
 
 /* text.c */

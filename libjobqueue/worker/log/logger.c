@@ -2,6 +2,9 @@
  *
  * The worker's log: a line per job, a summary per second at high rates, or JSON (see
  * doc/operations/logging.md). output.c does the buffering and writing.
+ *
+ * In a pool, the dispatcher process logs the jobs and relays its lines through pipes to the master
+ * process, which writes them to the destination.
  */
 #include "worker/log/logger.h"
 
@@ -33,7 +36,7 @@ static int find_mode(const char *output)
 static void use_sink(jobq__logger *logger, const jobq__sink *sink)
 {
     logger->mode = JOBQ__LOG_JOBS;
-    if (sink->kind == JOBQ__SINK_LINE)
+    if (sink->kind == JOBQ__SINK_CALLBACK)
         jobq__output_init_line(&logger->out, sink->line, sink->payload);
     else
         jobq__output_init(&logger->out, sink->fd);
@@ -55,7 +58,7 @@ static int open_out(jobq__logger *logger)
     return jobq__output_open(&logger->out, output);
 }
 
-static bool is_same(const jobq__output *a, const jobq__output *b)
+static bool is_same_file(const jobq__output *a, const jobq__output *b)
 {
     return a->identity.inode && a->identity.inode == b->identity.inode &&
            a->identity.device == b->identity.device && !a->path && !b->path && !a->line && !b->line;
@@ -64,11 +67,11 @@ static bool is_same(const jobq__output *a, const jobq__output *b)
 /* Outputs to the same file share a writer, so that long lines are not interleaved. */
 static void join_outputs(jobq__logger *logger)
 {
-    logger->children_to =
-        is_same(&logger->children, &logger->out) ? &logger->out : &logger->children;
-    logger->err_to = is_same(&logger->err, &logger->out)        ? &logger->out
-                     : is_same(&logger->err, &logger->children) ? logger->children_to
-                                                                : &logger->err;
+    logger->children_writer =
+        is_same_file(&logger->children, &logger->out) ? &logger->out : &logger->children;
+    logger->err_writer = is_same_file(&logger->err, &logger->out)        ? &logger->out
+                         : is_same_file(&logger->err, &logger->children) ? logger->children_writer
+                                                                         : &logger->err;
 }
 
 int jobq__logger_new(const jobq_worker *worker, jobq__logger **out)
@@ -118,16 +121,17 @@ static void relay_one(jobq__output *out, jobq__output *direct, int fd)
     out->format_payload = direct->format_payload;
 }
 
-void jobq__logger_relay(jobq__logger *logger, const int relay[4])
+void jobq__logger_relay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS])
 {
-    /* The dispatcher cannot run application code: only the master calls an output function. */
+    /* A log callback is application code, which only the master may run. The dispatcher uses stdout
+     * instead if it has no pipes or the master dies. */
     if (logger && logger->out.line)
         jobq__output_init(&logger->out, STDOUT_FILENO);
-    if (!logger || relay[1] < 0)
+    if (!logger || log_pipes[JOBQ__STDOUT_WRITE] < 0)
         return;
-    relay_one(&logger->out, &logger->direct_out, relay[1]);
-    relay_one(&logger->err, &logger->direct_err, relay[3]);
-    logger->err_to = &logger->err;
+    relay_one(&logger->out, &logger->direct_out, log_pipes[JOBQ__STDOUT_WRITE]);
+    relay_one(&logger->err, &logger->direct_err, log_pipes[JOBQ__STDERR_WRITE]);
+    logger->err_writer = &logger->err;
     logger->relayed = true;
 }
 
@@ -147,13 +151,13 @@ static void unrelay_one(jobq__output *out, const jobq__output *direct, int fd)
     jobq__buf_free(&relayed.pending);
 }
 
-void jobq__logger_unrelay(jobq__logger *logger, const int relay[4])
+void jobq__logger_unrelay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS])
 {
     if (!logger || !logger->relayed)
         return;
     logger->relayed = false;
-    unrelay_one(&logger->out, &logger->direct_out, relay[0]);
-    unrelay_one(&logger->err, &logger->direct_err, relay[2]);
+    unrelay_one(&logger->out, &logger->direct_out, log_pipes[JOBQ__STDOUT_READ]);
+    unrelay_one(&logger->err, &logger->direct_err, log_pipes[JOBQ__STDERR_READ]);
     join_outputs(logger);
 }
 
@@ -184,14 +188,18 @@ static const label outcomes[JOBQ_OUTCOMES] = {
 
 static const label cancelled = {"Cancelled", "cancelled", true};
 static const label lease_lost = {"Lease lost", "lease_lost", true};
-static const label unknown = {"Outcome unknown", "outcome_unknown", true};
-static const label lost = {"Result lost", "result_lost", true};
+static const label outcome_unknown = {"Outcome unknown", "outcome_unknown", true};
+static const label result_lost = {"Result lost", "result_lost", true};
 
+/* `status` is 0 if the store recorded the outcome, and otherwise the error code. `disposition` is
+ * what the retry policy decided. */
 static const label *label_of(jobq_outcome outcome, const jobq__disposition *disposition, int status)
 {
     if (status == 0)
         return disposition->reason == JOBQ__REASON_CANCELLED ? &cancelled : &outcomes[outcome];
-    return status == JOBQ_ELEASE ? &lease_lost : status == JOBQ_EUNKNOWN ? &unknown : &lost;
+    return status == JOBQ_ELEASE     ? &lease_lost
+           : status == JOBQ_EUNKNOWN ? &outcome_unknown
+                                     : &result_lost;
 }
 
 static bool is_enabled(const jobq__logger *logger)
@@ -307,14 +315,15 @@ static void log_unknown_queue(void *payload, const char *message)
 
     jobq__buf_adds(&logger->line, "note: ");
     jobq__text_append_sanitized(&logger->line, message, strlen(message), JOBQ__LOG_MESSAGE_MAX);
-    write_line(logger, logger->err_to);
+    write_line(logger, logger->err_writer);
 }
 
 void jobq__logger_check_queues(jobq__logger *logger)
 {
     if (!is_enabled(logger) || !logger->worker->run_conf->check_queue_names)
         return;
-    if (logger->worker->generation < 0) /* the store was unreachable: do not wait for it again */
+    /* The store was unreachable when the worker was created. Do not wait for it again. */
+    if (logger->worker->generation == JOBQ__GENERATION_UNKNOWN)
         return;
     jobq__queue_warn_unknown(logger->worker->queue, (const char *const *)logger->worker->queues,
                              logger->worker->queue_count, log_unknown_queue, logger);
@@ -345,7 +354,7 @@ static void log_to_stderr(jobq__logger *logger, const char *prefix,
     format_message(&logger->line, fmt, ap);
     jobq__text_error(&logger->line, job_error);
     jobq__text_trace(&logger->line, job_error);
-    write_line_now(logger, logger->err_to);
+    write_line_now(logger, logger->err_writer);
 }
 
 void jobq__logger_error(jobq__logger *logger, const char *fmt, ...)

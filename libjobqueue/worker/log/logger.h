@@ -8,6 +8,15 @@
 #include "worker/common/worker_state.h"
 
 typedef struct jobq__logger jobq__logger;
+
+/* Indexes into the descriptors of the two pipes that carry a process's output to the master. */
+enum {
+    JOBQ__STDOUT_READ,
+    JOBQ__STDOUT_WRITE,
+    JOBQ__STDERR_READ,
+    JOBQ__STDERR_WRITE,
+    JOBQ__PIPE_ENDS
+};
 int jobq__logger_new(const jobq_worker *worker, jobq__logger **out);
 void jobq__logger_free(jobq__logger *logger);
 void jobq__logger_tick(jobq__logger *logger, int64_t mono_ms); /* summary lines, buffered output */
@@ -15,14 +24,16 @@ void jobq__logger_starting(jobq__logger *logger);              /* "Worker ID wat
 void jobq__logger_processing(jobq__logger *logger, const jobq__delivery *delivery);
 /* Warns about queues from the command line that the store does not list. Connects to the store. */
 void jobq__logger_check_queues(jobq__logger *logger);
-/* Logs a settled attempt. duration_ms is -1 if it never ran, `job_error` may be NULL, and `status`
- * is the settlement's result code. */
+/* Logs a finished attempt. `disposition` is what the retry policy decided, and `status` is 0 if the
+ * store recorded it or else an error code. duration_ms is -1 if the handler never ran, and
+ * `job_error` may be NULL. */
 void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jobq_outcome outcome,
                         const jobq__disposition *disposition, int64_t duration_ms,
                         const jobq__job_error *job_error, int status);
-/* In the dispatcher: routes the log through the master, or stops doing so after the master died. */
-void jobq__logger_relay(jobq__logger *logger, const int relay[4]);
-void jobq__logger_unrelay(jobq__logger *logger, const int relay[4]);
+/* In the dispatcher process: routes the log through the master process, or stops doing so after the
+ * master died. */
+void jobq__logger_relay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS]);
+void jobq__logger_unrelay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS]);
 /* Logs that a queue was paused or resumed. */
 void jobq__logger_paused(jobq__logger *logger, bool paused, jobq_slice queue);
 /* stderr: "error: ..." */

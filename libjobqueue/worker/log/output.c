@@ -2,6 +2,9 @@
  *
  * A non-blocking line writer. O_NONBLOCK cannot be set, because the open file description is shared
  * with other processes. Instead the writer polls and then writes at most PIPE_BUF bytes.
+ *
+ * Lines that do not fit into the buffer are dropped. Once there is space again, a "drop report"
+ * line states their number.
  */
 #include "worker/log/output.h"
 
@@ -23,9 +26,9 @@
 enum {
     PENDING_MAX = 256 * 1024,
     FORWARD_MAX = PENDING_MAX / 2, /* leaves space for the worker's own lines */
-    MAX_STALL_MS = 1000,           /* how long a stalled reader may block children */
-    POLL_MS = 1000,
-    LAST_WAIT_MS = 200
+    MAX_STALL_MS = 1000,           /* how long a reader that makes no progress may block children */
+    ROTATION_CHECK_MS = 1000,
+    CLOSE_WAIT_MS = 200
 };
 
 static void identify_file(jobq__output *out)
@@ -76,7 +79,7 @@ static void reopen(jobq__output *out, int64_t mono_ms)
     struct stat st;
     int fd;
 
-    if (!out->path || mono_ms - out->checked_ms < POLL_MS)
+    if (!out->path || mono_ms - out->checked_ms < ROTATION_CHECK_MS)
         return;
     out->checked_ms = mono_ms;
     if (stat(out->path, &st) == 0 && (uint64_t)st.st_ino == out->identity.inode &&
@@ -93,7 +96,7 @@ static void reopen(jobq__output *out, int64_t mono_ms)
 /* write() that consumes the SIGPIPE it raises. A SIGPIPE that was already pending is preserved. */
 static ssize_t write_quietly(int fd, const char *p, size_t n)
 {
-    static const struct timespec now;
+    static const struct timespec zero_timeout;
     sigset_t pipe_set, before, pending;
     ssize_t written;
     int saved;
@@ -105,7 +108,7 @@ static ssize_t write_quietly(int fd, const char *p, size_t n)
     written = write(fd, p, n);
     saved = errno;
     if (written < 0 && saved == EPIPE && !sigismember(&pending, SIGPIPE))
-        while (sigtimedwait(&pipe_set, NULL, &now) < 0 && errno == EINTR)
+        while (sigtimedwait(&pipe_set, NULL, &zero_timeout) < 0 && errno == EINTR)
             ;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     errno = saved;
@@ -138,15 +141,16 @@ static int64_t count_lines(const char *p, size_t n)
     return lines;
 }
 
-/* A buffered drop report is replaced by its count and is not counted as a line itself. */
+/* Discards the buffer and counts its lines as dropped. If it holds a drop report, the number in
+ * that report is counted instead of the report's own line. */
 static void drop_all(jobq__output *out)
 {
     out->dropped += count_lines(out->pending.p + out->written, pending_bytes(out));
-    if (out->reported_drops > 0)
-        out->dropped += out->reported_drops - 1;
+    if (out->drops_in_report > 0)
+        out->dropped += out->drops_in_report - 1;
     out->dropped -= out->newline_queued;
     out->is_truncated = out->is_truncated || out->is_midline;
-    out->reported_drops = 0;
+    out->drops_in_report = 0;
     out->newline_queued = false;
     out->written = 0;
     jobq__buf_reset(&out->pending);
@@ -159,8 +163,8 @@ static void record_write(jobq__output *out, size_t n)
     out->is_midline = out->pending.p[out->written - 1] != '\n';
     if (out->newline_queued)
         out->is_truncated = out->newline_queued = false;
-    if (out->reported_drops > 0 && out->written >= out->report_end)
-        out->reported_drops = 0;
+    if (out->drops_in_report > 0 && out->written >= out->report_end)
+        out->drops_in_report = 0;
     if (pending_bytes(out) == 0) {
         out->written = 0;
         jobq__buf_reset(&out->pending);
@@ -173,7 +177,7 @@ static void compact_buffer(jobq__output *out)
         return;
     out->pending.n -= out->written;
     memmove(out->pending.p, out->pending.p + out->written, out->pending.n);
-    out->report_end -= out->reported_drops > 0 ? out->written : 0;
+    out->report_end -= out->drops_in_report > 0 ? out->written : 0;
     out->written = 0;
 }
 
@@ -184,7 +188,7 @@ static void flush_to_callback(jobq__output *out)
     const char *p = lines.p, *end;
 
     memset(&out->pending, 0, sizeof(out->pending));
-    out->reported_drops = 0;
+    out->drops_in_report = 0;
     for (size_t pending_bytes = lines.n; pending_bytes && (end = memchr(p, '\n', pending_bytes));
          p = end + 1) {
         out->line(out->payload, p, (size_t)(end - p));
@@ -224,7 +228,7 @@ static void end_truncated_line(jobq__output *out)
 
 static void report_drops(jobq__output *out)
 {
-    if (out->dropped == 0 || out->reported_drops > 0 || pending_bytes(out) > PENDING_MAX / 2)
+    if (out->dropped == 0 || out->drops_in_report > 0 || pending_bytes(out) > PENDING_MAX / 2)
         return;
     if (out->format_dropped)
         out->format_dropped(out->format_payload, &out->pending, out->dropped);
@@ -233,7 +237,7 @@ static void report_drops(jobq__output *out)
                        jobq__plural(out->dropped));
     if (out->pending.failed)
         return;
-    out->reported_drops = out->dropped;
+    out->drops_in_report = out->dropped;
     out->report_end = out->pending.n;
     out->dropped = 0;
 }
@@ -309,7 +313,7 @@ void jobq__output_close(jobq__output *out)
     if (out->line)
         flush_to_callback(out);
     else
-        write_pending(out, LAST_WAIT_MS);
+        write_pending(out, CLOSE_WAIT_MS);
     jobq__buf_free(&out->pending);
     out->written = 0;
     if (out->path)

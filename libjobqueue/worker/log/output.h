@@ -20,16 +20,16 @@ typedef struct jobq__output {
     jobq__fd_identity identity;
     int fd;
     bool is_file; /* a regular file, so writes may exceed PIPE_BUF */
-    /* If set, receives the lines instead of `fd`. */
+    /* If set, this callback receives the lines instead of `fd`. */
     jobq_line_function line;
     void *payload;
-    int64_t dropped;        /* dropped lines not yet reported */
-    int64_t reported_drops; /* the count in a buffered drop report; 0 = no report */
-    size_t report_end;      /* offset of that report's end in `pending` */
-    bool is_midline;        /* the last write did not end with a newline */
-    bool is_truncated;      /* the rest of that line was dropped */
-    bool newline_queued;    /* `pending` starts with the missing newline */
-    int64_t checked_ms;     /* last check for log rotation */
+    int64_t dropped;         /* dropped lines not yet reported */
+    int64_t drops_in_report; /* the N of an unwritten "N lines dropped" report, or 0 */
+    size_t report_end;       /* offset of that report's end in `pending` */
+    bool is_midline;         /* the last write did not end with a newline */
+    bool is_truncated;       /* the rest of that line was dropped */
+    bool newline_queued;     /* `pending` starts with the missing newline */
+    int64_t checked_ms;      /* last check for log rotation */
     /* Formats the drop report, including its newline. NULL selects "N lines dropped". */
     void (*format_dropped)(void *payload, jobq__buf *line, int64_t dropped);
     void *format_payload;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Log destinations that the `output` option cannot express: a descriptor or a callback.
+ * A sink is a log destination that the application sets through the API instead of the `output`
+ * option: a descriptor or a callback.
  */
 #include "worker/log/sink.h"
 
@@ -12,9 +13,11 @@
 #include "util/error.h"
 #include "worker/common/worker_state.h"
 
-static int check_idle(const jobq_worker *worker)
+static int check_not_running(const jobq_worker *worker)
 {
-    if (worker->role != JOBQ_ROLE_CHILD && !worker->inline_state)
+    const bool runs_handlers = worker->role == JOBQ_ROLE_CHILD || worker->inline_state != NULL;
+
+    if (!runs_handlers)
         return 0;
     return jobq__error_set(JOBQ_EINVAL, "output cannot be changed while the worker runs");
 }
@@ -32,7 +35,7 @@ void jobq__sink_clear(jobq_worker *worker)
 
 bool jobq__sink_is_active(const jobq_worker *worker)
 {
-    return worker->sink.kind != JOBQ__SINK_OPTION && !worker->sink_overridden;
+    return worker->sink.kind != JOBQ__SINK_NONE && !worker->sink_overridden;
 }
 
 /* Duplicates the descriptor above the standard streams, so that the caller may close the
@@ -60,7 +63,7 @@ int jobq_worker_set_output_fd(jobq_worker *worker, int fd)
     int rc, copy = -1;
 
     jobq__error_clear();
-    if ((rc = check_idle(worker)) < 0 || (fd >= 0 && (rc = copy_fd(fd, &copy)) < 0))
+    if ((rc = check_not_running(worker)) < 0 || (fd >= 0 && (rc = copy_fd(fd, &copy)) < 0))
         return rc;
     jobq__sink_clear(worker);
     if (fd >= 0)
@@ -74,7 +77,7 @@ int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line, vo
     int rc;
 
     jobq__error_clear();
-    rc = check_idle(worker);
+    rc = check_not_running(worker);
     if (rc == 0 && !line)
         rc = jobq__error_set_subject(JOBQ_EINVAL, "output", 6,
                                      "output: the line callback must not be NULL");
@@ -84,6 +87,6 @@ int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line, vo
         return rc;
     }
     jobq__sink_clear(worker);
-    worker->sink = (jobq__sink){JOBQ__SINK_LINE, -1, line, payload, destroy};
+    worker->sink = (jobq__sink){JOBQ__SINK_CALLBACK, -1, line, payload, destroy};
     return 0;
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens and closes the pipes for output capture. See capture.h.
+ * Opens and closes the pipes through which the master (the supervising process) captures the stdout
+ * and stderr of the processes that it forks. capture.c reads them.
  */
 #include "worker/log/streams.h"
 
@@ -74,7 +75,7 @@ void jobq__capture_free(jobq__capture *capture)
 
 static void close_pipes(const jobq__pipes *pipes)
 {
-    for (int i = 0; i < 4; i++)
+    for (int i = 0; i < JOBQ__PIPE_ENDS; i++)
         if (pipes->ends[i] >= 0)
             close(pipes->ends[i]);
 }
@@ -95,7 +96,8 @@ void jobq__capture_open(jobq__capture *capture, jobq__pipes *pipes)
     int saved_errno;
 
     *pipes = (jobq__pipes){{-1, -1, -1, -1}};
-    if (open_pipe(pipes->ends) == 0 && open_pipe(pipes->ends + 2) == 0)
+    if (open_pipe(&pipes->ends[JOBQ__STDOUT_READ]) == 0 &&
+        open_pipe(&pipes->ends[JOBQ__STDERR_READ]) == 0)
         return;
     saved_errno = errno;
     close_pipes(pipes);
@@ -143,23 +145,23 @@ static void register_pipe(jobq__capture *capture, int fd, pid_t pid, int64_t slo
 void jobq__capture_register(jobq__capture *capture, const jobq__pipes *pipes, pid_t pid,
                             int64_t slot)
 {
-    if (pid < 0 || pipes->ends[0] < 0) {
+    if (pid < 0 || pipes->ends[JOBQ__STDOUT_READ] < 0) {
         close_pipes(pipes);
         return;
     }
-    close(pipes->ends[1]);
-    close(pipes->ends[3]);
-    register_pipe(capture, pipes->ends[0], pid, slot, false);
-    register_pipe(capture, pipes->ends[2], pid, slot, true);
+    close(pipes->ends[JOBQ__STDOUT_WRITE]);
+    close(pipes->ends[JOBQ__STDERR_WRITE]);
+    register_pipe(capture, pipes->ends[JOBQ__STDOUT_READ], pid, slot, false);
+    register_pipe(capture, pipes->ends[JOBQ__STDERR_READ], pid, slot, true);
 }
 
 void jobq__capture_redirect(jobq__capture *capture, const jobq__pipes *pipes)
 {
     jobq__streams_close_all(capture);
-    if (pipes->ends[0] < 0)
+    if (pipes->ends[JOBQ__STDOUT_READ] < 0)
         return;
-    dup2(pipes->ends[1], STDOUT_FILENO);
-    dup2(pipes->ends[3], STDERR_FILENO);
+    dup2(pipes->ends[JOBQ__STDOUT_WRITE], STDOUT_FILENO);
+    dup2(pipes->ends[JOBQ__STDERR_WRITE], STDERR_FILENO);
     close_pipes(pipes);
 }
 

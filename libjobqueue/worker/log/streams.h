@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The table of captured pipes. streams.c opens and closes them, and capture.c reads them.
+ * The table of pipes through which the master process captures the output of its children and of
+ * the dispatcher (which logs the job results). streams.c opens and closes them, and capture.c reads
+ * them.
  */
 #ifndef JOBQ_WORKER_LOG_STREAMS_H
 #define JOBQ_WORKER_LOG_STREAMS_H
@@ -16,12 +18,13 @@ enum { JOBQ__CHUNK = 64 * 1024, JOBQ__OUTPUTS = 3 };
 typedef struct {
     int fd; /* -1 = unused entry */
     pid_t pid;
-    int64_t slot; /* a child's slot, or JOBQ__CAPTURE_DISPATCHER */
-    bool err, exited;
+    int64_t slot;                   /* a child's index, or JOBQ__CAPTURE_DISPATCHER */
+    bool err;                       /* the pipe is stderr, not stdout */
+    bool exited;                    /* the process has exited */
     uint64_t age;                   /* creation order */
-    uint64_t running;               /* the child's oldest running delivery before the main poll */
+    uint64_t running;               /* number of the oldest running job before the main poll */
     uint64_t running_at_child_poll; /* the same, before poll_children() */
-    uint64_t newest;                /* the last delivery that may have written the partial line */
+    uint64_t newest;                /* the last job that may have written the partial line */
     size_t backlog;                 /* bytes to forward before the dispatcher's deferred output */
     jobq__lines lines;
     jobq__buf deferred; /* dispatcher output waiting for the children's backlog */

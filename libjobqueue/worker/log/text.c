@@ -69,7 +69,7 @@ static void begin_line(jobq__logger *logger, const char *verb, const jobq__deliv
 
 /* ---- outcomes -------------------------------------------------------------------------------- */
 
-/* Describes a settlement that the store did not confirm. */
+/* Describes an outcome that the store did not confirm. */
 static void add_status(jobq__buf *line, jobq_outcome outcome, int status)
 {
     const char *detail = status == JOBQ_ELEASE ? "was rejected: the worker no longer owns the job"

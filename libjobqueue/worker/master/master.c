@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The master's main loop. It forks the dispatcher and the children, then handles signals, enforces
- * timeouts and replaces dead processes. It returns when all jobs are settled and every process has
- * been reaped.
+ * The main loop of the master, the process that supervises a pool. It forks the dispatcher (which
+ * makes the store calls) and the children (which run handlers), then handles signals, enforces
+ * timeouts and replaces dead processes. Each child occupies one slot of the shared memory. The loop
+ * returns when all job outcomes are stored (`settled`) and every process has been reaped.
  */
 #include "worker/master/master.h"
 
@@ -28,14 +29,14 @@
 #include "worker/master/preflight.h"
 
 enum {
-    FIRST_WATCHDOG_MS = 10000,
-    SUSPENDED_MS = 3000,
-    RESUME_GRACE_MS = 10000,
+    FIRST_WATCHDOG_MS = 10000, /* time for a new dispatcher to show that it is alive */
+    SUSPENDED_MS = 3000,       /* a longer gap between rounds means that the master was suspended */
+    RESUME_GRACE_MS = 10000,   /* how long the watchdog is off after that */
     BODY_MAX = 64 << 20,
     RESULT_OVERHEAD = 4096
 };
 
-/* ---- shared helpers -------------------------------------------------------------------------- */
+/* ---- common helpers -------------------------------------------------------------------------- */
 
 void jobq__master_wake_dispatcher(const jobq__master *master)
 {

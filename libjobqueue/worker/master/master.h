@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Private state of the master process. The master has no store connection and runs no handlers.
+ * Private state of the master, the process that supervises a pool. It has no store connection and
+ * runs no handlers: the dispatcher process and the children do that. Each child occupies one slot
+ * of the shared memory (ipc/shm.h).
  */
 #ifndef JOBQ_WORKER_MASTER_MASTER_H
 #define JOBQ_WORKER_MASTER_MASTER_H
@@ -49,6 +51,7 @@ typedef struct {
 /* Runs the pool. Returns JOBQ_ROLE_CHILD in a new child, and JOBQ_ROLE_MASTER after shutdown. */
 int jobq__master_run(jobq_worker *worker, int *code_out);
 
+/* Makes the next round start no later than at_ms. */
 static inline void jobq__master_wake_by(jobq__master *master, int64_t at_ms)
 {
     if (at_ms < master->wake_ms)
@@ -74,7 +77,8 @@ void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard);
 /* supervise.c */
 void jobq__master_handle_signals(jobq__master *master);
 void jobq__master_enforce_limits(jobq__master *master); /* timeouts, drain and recycle_time */
-/* Asks the children to exit once all jobs are settled, and kills those that take too long. */
+/* Asks the children to exit once all job outcomes are stored, and kills those that take too
+ * long. */
 void jobq__master_supervise_exit(jobq__master *master);
 void jobq__master_kill_child(jobq__master *master, uint32_t i);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks that the process can be forked safely. The checks pass if /proc is not mounted.
+ * Checks that the application's process can be forked safely, which open database connections and
+ * running threads can prevent. The checks pass if /proc is not mounted.
  */
 #include "worker/master/preflight.h"
 
@@ -48,8 +49,8 @@ static int is_same_file(void *payload, int fd)
            !jobq__lock_fd_is_idle(fd);
 }
 
-/* No option disables this check: the dispatcher is always forked, and it would inherit the lock
- * state of the application's connection. */
+/* No option disables this check: the dispatcher (the process that uses the store) is always forked,
+ * and it would inherit the lock state of the application's connection. */
 static int check_store_file(const char *file)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reaps children and the dispatcher, and delays restarts after repeated failures. It waits for
- * specific pids, so that the application can still reap its own subprocesses.
+ * In the master (the supervising process): reaps the children and the dispatcher (which makes the
+ * store calls), and delays restarts after repeated failures. It waits for specific pids, so that
+ * the application can still reap its own subprocesses.
+ *
+ * A child's slot is the shared memory in which it reports its state.
  */
 #include <errno.h>
 #include <signal.h>
@@ -15,7 +18,7 @@
 #include "worker/common/subprocess.h"
 #include "worker/master/master.h"
 
-enum { BACKOFF_FIRST_MS = 50, BACKOFF_MAX_MS = 5000, DEATHS_ALLOWED = 5, EARLY_EXIT_MS = 1000 };
+enum { BACKOFF_FIRST_MS = 50, BACKOFF_MAX_MS = 5000, MAX_FAILED_STARTS = 5, EARLY_EXIT_MS = 1000 };
 
 static void describe_status(int status, char *out, size_t size)
 {
@@ -50,7 +53,7 @@ void jobq__master_record_failed_start(jobq__master *master)
     back_off(master);
     if (master->failed_starts == 0)
         jobq__logger_error(master->logger, "a child failed at startup: %s", master->last_death);
-    if (++master->failed_starts < DEATHS_ALLOWED || has_started_child(master) ||
+    if (++master->failed_starts < MAX_FAILED_STARTS || has_started_child(master) ||
         atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)
         return;
     jobq__logger_error(master->logger, "children keep failing at startup: %s", master->last_death);
@@ -72,7 +75,8 @@ static void kill_subprocesses(const jobq__slot *slot, const siginfo_t *info)
         jobq__subprocess_kill(atomic_load(&slot->first_tag), atomic_load(&slot->last_tag));
 }
 
-/* Such deaths are likely to repeat, and would cause a tight fork loop without a backoff. */
+/* Whether the child died unexpectedly before its first job. Such deaths are likely to repeat, and
+ * would cause a tight fork loop without a backoff. */
 static bool died_early_without_cause(const jobq__master *master, const jobq__child_process *process,
                                      const jobq__slot *slot)
 {
@@ -168,7 +172,7 @@ static void replace_dispatcher(jobq__master *master, int status)
 
     describe_status(status, cause, sizeof(cause));
     master->dispatcher_failures = made_progress ? 0 : master->dispatcher_failures + 1;
-    if (master->dispatcher_failures >= DEATHS_ALLOWED) {
+    if (master->dispatcher_failures >= MAX_FAILED_STARTS) {
         give_up(master, cause);
         return;
     }
@@ -193,7 +197,8 @@ static void reap_dispatcher(jobq__master *master)
         replace_dispatcher(master, status);
 }
 
-/* The watchdog is skipped after the master was suspended, as the dispatcher probably was too. */
+/* Kills a dispatcher that has missed its watchdog deadline. The check is skipped after the master
+ * was suspended, as the dispatcher probably was too. */
 void jobq__master_check_dispatcher(jobq__master *master)
 {
     if (!master->dispatcher || master->dispatcher_killed ||

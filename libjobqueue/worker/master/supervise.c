@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Supervision by the master: reacts to signals, escalates a shutdown after the `drain` timeout, and
- * makes the children exit.
+ * Supervision by the master, the parent process of a pool: reacts to signals, escalates a shutdown
+ * after the `drain` timeout, and makes the children exit.
+ *
+ * Each child has a slot in shared memory, with a "run entry" for each running job (ipc/shm.h). The
+ * dispatcher process sets `settled` once it has stored all job outcomes.
  */
 #include <errno.h>
 #include <signal.h>
@@ -10,7 +13,7 @@
 #include "worker/common/signals.h"
 #include "worker/master/master.h"
 
-enum { EXIT_MIN_MS = 1000, DISPATCHER_EXIT_MS = 5000, AGE_LEAD_MS = 1000 };
+enum { MIN_EXIT_TIMEOUT_MS = 1000, DISPATCHER_EXIT_TIMEOUT_MS = 5000, RECYCLE_LEAD_MS = 1000 };
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
@@ -164,7 +167,7 @@ void jobq__master_kill_child(jobq__master *master, uint32_t i)
 static void check_age(jobq__master *master, uint32_t i)
 {
     const int64_t max_ms = master->worker->run_conf->s.recycle_time_ms;
-    const int64_t lead_ms = max_ms / 4 < AGE_LEAD_MS ? max_ms / 4 : AGE_LEAD_MS;
+    const int64_t lead_ms = max_ms / 4 < RECYCLE_LEAD_MS ? max_ms / 4 : RECYCLE_LEAD_MS;
     const int64_t at_ms = master->children[i].forked_ms + max_ms - lead_ms;
 
     if (!max_ms || atomic_load(&jobq__master_slot(master, i)->recycle_due))
@@ -215,7 +218,7 @@ static int64_t exit_timeout_ms(const jobq__master *master)
     const int64_t grace_ms = master->worker->run_conf->s.timeout_grace_ms;
     const bool hard = atomic_load(&master->control_block->stop) == JOBQ__SHUTDOWN_HARD;
 
-    return grace_ms < EXIT_MIN_MS || hard ? EXIT_MIN_MS : grace_ms;
+    return grace_ms < MIN_EXIT_TIMEOUT_MS || hard ? MIN_EXIT_TIMEOUT_MS : grace_ms;
 }
 
 static void request_exit(const jobq__master *master)
@@ -228,7 +231,8 @@ static void request_exit(const jobq__master *master)
     }
 }
 
-/* Exit handlers and threads of the application can block, and the child occupies a slot. */
+/* Kills a child that takes too long to exit. The application's exit handlers and threads can block,
+ * and the child's slot is needed for a replacement. */
 static void limit_exit_time(jobq__master *master, uint32_t i)
 {
     int64_t since_ms = atomic_load(&jobq__master_slot(master, i)->exiting_since_ms);
@@ -261,7 +265,7 @@ void jobq__master_supervise_exit(jobq__master *master)
     }
     jobq__master_wake_by(master, master->now_ms + JOBQ__TICK_MS);
     if (master->dispatcher && !master->dispatcher_killed &&
-        master->now_ms >= master->exit_requested_ms + DISPATCHER_EXIT_MS) {
+        master->now_ms >= master->exit_requested_ms + DISPATCHER_EXIT_TIMEOUT_MS) {
         master->dispatcher_killed = true;
         kill(master->dispatcher, SIGKILL);
     }

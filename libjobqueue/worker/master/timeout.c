@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Enforces job timeouts in pool mode. (inline/job.c does so in inline mode.)
+ * In the master (the supervising process): enforces the timeouts of the children's jobs. A child
+ * describes each running job in a "run entry" of its shared-memory slot. inline/job.c enforces
+ * timeouts in a worker without children.
  *
  * A timeout, hard shutdown or forced cancellation first interrupts the job with SIGURG. The child
- * is killed if the handler does not receive the interrupt within min(1 s, grace), or is still
- * running a full grace period after receiving it.
+ * is killed if the handler does not receive the interrupt within min(1 s, timeout_grace), or is
+ * still running timeout_grace after receiving it.
  */
 #include "worker/master/timeout.h"
 
@@ -33,7 +35,7 @@ void jobq__timeout_read(const jobq__slot *slot, const jobq__run *run, jobq__time
         out->running = 0;
 }
 
-static int64_t earlier(int64_t a, int64_t b)
+static int64_t min_ms(int64_t a, int64_t b)
 {
     return a < b ? a : b;
 }
@@ -46,7 +48,7 @@ static void decide_first_interrupt(const jobq__timeout_input *input, int64_t now
     if (overdue || hard) {
         out->action = JOBQ__TIMEOUT_INTERRUPT;
         out->kind = overdue ? JOBQ_INTERRUPT_TIMEOUT : JOBQ_INTERRUPT_STOP;
-        out->next_ms = now_ms + earlier(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
+        out->next_ms = now_ms + min_ms(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
     } else if (input->deadline_ms) {
         out->next_ms = input->deadline_ms;
     }
@@ -65,9 +67,9 @@ void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool
         decide_first_interrupt(input, now_ms, hard || input->cancelled, out);
         return;
     }
-    kill_at_ms =
-        received ? input->interrupt_received_ms + input->grace_ms
-                 : input->interrupt_sent_ms + earlier(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
+    kill_at_ms = received
+                     ? input->interrupt_received_ms + input->grace_ms
+                     : input->interrupt_sent_ms + min_ms(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
     if (now_ms >= kill_at_ms) {
         out->action = JOBQ__TIMEOUT_KILL;
         out->kind =

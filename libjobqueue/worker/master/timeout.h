@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when the master interrupts or kills a running job. The decision is a pure function of a
- * snapshot of the child's slot.
+ * Decides when the master (the supervising process) interrupts or kills a running job. The decision
+ * is a pure function of a snapshot of the child's shared memory (its slot). A job is identified by
+ * its delivery number, and grace_ms is the option timeout_grace.
  */
 #ifndef JOBQ_WORKER_MASTER_TIMEOUT_H
 #define JOBQ_WORKER_MASTER_TIMEOUT_H
@@ -35,7 +36,7 @@ typedef struct {
     int64_t next_ms; /* next check; INT64_MAX = none */
 } jobq__timeout_decision;
 
-/* Takes a snapshot of a run entry. `running` is 0 if the entry has no running job. */
+/* Takes a snapshot of `run`, the slot's entry for one job. `running` is 0 if it is unused. */
 void jobq__timeout_read(const jobq__slot *slot, const jobq__run *run, jobq__timeout_input *out);
 /* `hard` means that a hard shutdown is in progress. */
 void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool hard,

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Turns fetched records into in-flight jobs, and ends those that must not start.
+ *
+ * A "hook" job runs the `failed` callback of a dead job. A job's policy (its effective options) is
+ * "unresolved" until the application's resolver callback has supplied its handler (resolve.h).
  */
 #include "worker/scheduler/accept.h"
 
@@ -60,7 +63,7 @@ static jobq_outcome missing_handler_outcome(const jobq__scheduler *scheduler,
     return JOBQ_OUTCOME_UNKNOWN_NAME;
 }
 
-/* A job written by a newer library is snoozed without a time limit, until a newer worker takes
+/* A job written by a newer library is postponed without a time limit, until a newer worker takes
  * it. */
 static void snooze_newer_format(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
@@ -92,7 +95,8 @@ static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
 }
 
 /* The resolver's handler may allow more attempts than the worker does. The worker's crash limit
- * still applies to a rescued job, because the resolver itself may be what kills the worker. */
+ * still applies to a job rescued from a dead worker, because the resolver itself may be what kills
+ * the worker. */
 static bool awaits_handler_limits(const jobq__inflight *inflight, int reason)
 {
     const jobq__policy *policy = &inflight->delivery->policy;
@@ -126,7 +130,7 @@ static void count_received(jobq__scheduler *scheduler, const jobq__delivery *del
     atomic_store_explicit(&scheduler->control_block->counters[JOBQ__COUNT_LAST_AGE],
                           delivery->delivered_at_ms - delivery->enqueued_at_ms,
                           memory_order_relaxed);
-    if (delivery->fence == 1) /* count only the first delivery */
+    if (delivery->fence == 1) /* the fence is 1 on the job's first delivery */
         jobq__metrics_count_push(scheduler->metrics,
                                  jobq__slice(delivery->queue, delivery->queue_n),
                                  delivery->enqueued_at_ms, delivery->delivered_at_ms);
@@ -148,7 +152,7 @@ static void apply_policy(jobq__scheduler *scheduler, jobq__inflight *inflight,
     if (delivery->hook)
         jobq__hooks_set_policy(&delivery->policy);
     delivery->write_ahead =
-        policy->unresolved ? 0 : jobq__write_ahead_needs(scheduler, delivery, record->was_rescued);
+        policy->unresolved ? 0 : jobq__write_ahead_flags(scheduler, delivery, record->was_rescued);
     decide_start(scheduler, inflight, header_error);
 }
 

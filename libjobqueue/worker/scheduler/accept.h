@@ -11,8 +11,8 @@
 /* Returns NULL if no entry is free, which the fetch size normally prevents. */
 jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *record,
                                  jobq__fetch_batch *fetch);
-/* Caches the policy that the resolver reported (see resolve.h), and applies it to the prefetched
- * jobs with the same name. */
+/* Caches the policy of a handler that the application's resolver callback supplied (see resolve.h),
+ * and applies it to the prefetched jobs with the same name. */
 void jobq__accept_resolved(jobq__scheduler *scheduler, const jobq__delivery *delivery,
                            const jobq__policy *policy);
 

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Assigns jobs to children, revokes them and enforces the prefetch timeout. See assign.h.
+ * In the dispatcher process: assigns reserved jobs to children, revokes jobs that have not started,
+ * and returns prefetched jobs that have waited too long.
+ *
+ * An exclusive job runs alone in its child; async jobs run concurrently. A concurrency slot is the
+ * capacity to run one job, whereas child->slot is the child's shared memory. A write-ahead is a
+ * store write that must precede a job's start (write_ahead.h).
  */
 #include "worker/scheduler/assign.h"
 
@@ -41,8 +46,8 @@ static bool send_to_child(jobq__scheduler *scheduler, jobq__child_state *child,
         return false;
     delivery->number = next_number(scheduler, child);
     delivery->slot = (uint32_t)(child - scheduler->children);
-    /* Update the table before the ring, so that a replacement dispatcher finds every assigned
-     * job. */
+    /* Update the shared-memory delivery table before the ring, so that a replacement dispatcher
+     * finds every assigned job. */
     atomic_store(&delivery->state, JOBQ__DELIVERY_ASSIGNED);
     if (!jobq__message_write(scheduler, child, inflight)) {
         atomic_store(&delivery->state, JOBQ__DELIVERY_PREFETCHED);
@@ -88,8 +93,8 @@ static bool end_if_undeliverable(jobq__scheduler *scheduler, jobq__inflight *inf
     return true;
 }
 
-/* Sends the job to a child, or keeps a slot for it until the write-ahead of this job and of the
- * jobs before it is stored. Returns false if no child accepts the job. */
+/* Sends the job to a child, or keeps a concurrency slot for it until the write-ahead of this job
+ * and of the jobs before it is stored. Returns false if no child accepts the job. */
 static bool assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__child_state *child;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The dispatcher's view of one child process.
+ * What the dispatcher (the process that fetches a pool's jobs) knows about one child process. A
+ * concurrency slot is the child's capacity to run one job.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_CHILDREN_H
 #define JOBQ_WORKER_SCHEDULER_CHILDREN_H
@@ -8,9 +9,9 @@
 #include "worker/scheduler/inflight.h"
 
 typedef struct jobq__child_state {
-    jobq__slot *slot;
+    jobq__slot *slot;                               /* the child's shared memory */
     jobq__inflight_list assigned;                   /* in assignment order */
-    jobq__inflight *by_number[JOBQ__SLOT_CAPACITY]; /* by number % JOBQ__SLOT_CAPACITY */
+    jobq__inflight *by_number[JOBQ__SLOT_CAPACITY]; /* delivery number % JOBQ__SLOT_CAPACITY */
     uint64_t cursor;                                /* read position in the result ring */
     uint32_t progress_updates;                      /* last value seen of the slot's counter */
     size_t unsettled;                               /* results read but not yet stored */
@@ -24,7 +25,8 @@ typedef struct jobq__child_state {
     bool vetoed;             /* a `looping` listener has vetoed new jobs */
     bool open;               /* may be assigned jobs */
     bool standby;            /* waits for the child that it replaces to exit */
-    /* Slots kept in this round for jobs that await a write-ahead, and their concurrency. */
+    /* Concurrency slots kept in this round for jobs whose start must first be written to the store
+     * (write_ahead.h), and the concurrency of those jobs. */
     size_t planned, planned_concurrency;
     bool full;         /* its ring or overflow buffer filled up in this round */
     bool needs_wakeup; /* was sent a job in this round */

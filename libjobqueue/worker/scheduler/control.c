@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies pause, restart and cancel requests. See control.h.
+ * Applies pause, restart and cancel requests. Each request changes the store's control version, a
+ * number that comes back with every lease renewal and every exchange (the call that acknowledges
+ * and fetches jobs). The requests themselves are read only when that number changes.
  */
 #include "worker/scheduler/control.h"
 
@@ -16,9 +18,9 @@
 #include "worker/scheduler/outage.h"
 
 enum {
-    POLL_MS = 500,              /* polling interval when no other call returns the version */
+    VERSION_POLL_MS = 500,      /* polling interval when no other call returns the version */
     MIN_READ_INTERVAL_MS = 100, /* minimum interval between reads of changes */
-    HANDLER_POLL_MS = 800       /* minimum polling interval inside an inline handler */
+    HANDLER_POLL_MS = 800       /* minimum polling interval while a handler blocks the loop */
 };
 
 /* ---- setup ----------------------------------------------------------------------------------- */
@@ -71,7 +73,7 @@ void jobq__control_record_version(jobq__scheduler *scheduler, int64_t version)
     scheduler->control->seen_ms = scheduler->now_ms;
 }
 
-/* Returns when to read the changes, or 0 if there are none. */
+/* Returns when to read the changes: a monotonic time, 1 for immediately, or 0 if there are none. */
 static int64_t next_read_ms(const jobq__scheduler *scheduler)
 {
     const jobq__control *control = scheduler->control;
@@ -94,7 +96,7 @@ void jobq__control_update_input(jobq__scheduler *scheduler)
 {
     scheduler->input.control_changed_at_ms = next_read_ms(scheduler);
     scheduler->input.control_at_ms =
-        scheduler->control->seen_ms ? scheduler->control->seen_ms + POLL_MS : 0;
+        scheduler->control->seen_ms ? scheduler->control->seen_ms + VERSION_POLL_MS : 0;
 }
 
 /* ---- pauses ---------------------------------------------------------------------------------- */
@@ -185,7 +187,8 @@ void jobq__control_tick(jobq__scheduler *scheduler)
 }
 
 /* Appends `head` and the paused (or unpaused) queues, and returns their number. The stop message
- * lists them because stop_when_empty treats paused and vetoed queues as empty. */
+ * lists them because stop_when_empty treats paused queues, and those vetoed by a `looping`
+ * listener, as empty. */
 static size_t list_queues(const jobq__scheduler *scheduler, jobq__buf *text, const char *head,
                           bool paused)
 {
@@ -218,13 +221,13 @@ void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, 
 
 /* ---- restart --------------------------------------------------------------------------------- */
 
-/* A lower counter means that the store was replaced or emptied. Adopt it, so that the next restart
- * request is noticed. */
+/* The generation counts restart requests. A lower value means that the store was replaced or
+ * emptied. Adopt it, so that the next restart request is noticed. */
 static void compare_generation(jobq__scheduler *scheduler, int64_t generation)
 {
     const int64_t known = atomic_load(&scheduler->control_block->generation);
 
-    if (known < 0 || generation < known)
+    if (known == JOBQ__GENERATION_UNKNOWN || generation < known)
         atomic_store(&scheduler->control_block->generation, generation);
     else if (generation > known && !scheduler->control->single_job)
         scheduler->input.restart = true;
@@ -232,7 +235,8 @@ static void compare_generation(jobq__scheduler *scheduler, int64_t generation)
 
 /* ---- cancellation ---------------------------------------------------------------------------- */
 
-/* Ends the job if it can still be revoked. Otherwise marks it for its handler and the master. */
+/* Ends the job if it can still be revoked. Otherwise marks it for its handler and for the master
+ * process, which enforces a hard cancellation. */
 static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const uint64_t number = inflight->delivery->number;
@@ -240,7 +244,7 @@ static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight
         scheduler->children ? scheduler->children[inflight->delivery->slot].slot : NULL;
 
     if (!slot)
-        return; /* inline handlers read inflight->cancel */
+        return; /* without children, the handler reads inflight->cancel */
     if (jobq__slot_revoke(slot, number)) {
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_STOPPED);
         return;

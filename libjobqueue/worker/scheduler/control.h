@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Applies pause, restart and cancel requests. Each request changes the store's control version,
- * which comes back with every exchange and renewal. The worker reads the requests themselves only
- * when that version changes.
+ * Applies pause, restart and cancel requests. Each request changes the store's control version, a
+ * number that comes back with every lease renewal and every exchange (the call that acknowledges
+ * and fetches jobs). The worker reads the requests themselves only when that version changes.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_CONTROL_H
 #define JOBQ_WORKER_SCHEDULER_CONTROL_H
@@ -32,11 +32,12 @@ bool jobq__control_is_due(const jobq__scheduler *scheduler);
 void jobq__control_update_input(jobq__scheduler *scheduler);
 void jobq__control_tick(jobq__scheduler *scheduler); /* ends expired pauses */
 int jobq__control_read(jobq__scheduler *scheduler);  /* reads and applies requests */
-/* Inline: polls for cancellation while a handler runs. Rate-limited. */
+/* In a worker without children: polls for cancellation while a handler runs. Rate-limited. */
 void jobq__control_poll_cancellations(jobq__scheduler *scheduler);
 /* Ends cancelled jobs that have not started, and notifies the handlers of running ones. */
 void jobq__control_apply_cancellations(jobq__scheduler *scheduler, const jobq_batch *reserved);
-/* Formats the paused and vetoed queues as a suffix for the stop message. */
+/* Formats the queues that are paused, or vetoed by a `looping` listener, as a suffix for the stop
+ * message. */
 void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, size_t size);
 
 #endif

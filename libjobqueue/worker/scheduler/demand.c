@@ -1,6 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Computes how many jobs each child, and the whole worker, can accept.
+ *
+ * A "slot" in these comments is a child's capacity to run one job; child->slot is its shared
+ * memory. An exclusive job runs alone in its child, and async jobs run concurrently. A write-ahead
+ * is a store write that must precede a job's start (write_ahead.h).
  */
 #include "worker/scheduler/demand.h"
 
@@ -70,7 +74,8 @@ bool jobq__demand_accepts(const jobq__scheduler *scheduler, const jobq__child_st
         return false;
     if (load < child_concurrency)
         return load < concurrency;
-    /* An unresolved job comes back unstarted, so a job queued behind it would overtake it. */
+    /* A job whose handler is not resolved yet (resolve.h) comes back unstarted, so a job queued
+     * behind it would overtake it. */
     if (inflight->delivery->policy.unresolved ||
         (child->assigned.last && child->assigned.last->delivery->policy.unresolved))
         return false;
@@ -96,7 +101,7 @@ static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflig
     }
 }
 
-/* Updates running_ms and the running list from the child's run entries. */
+/* Updates running_ms, and the list of running jobs for the heartbeat, from shared memory. */
 static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const uint32_t used = atomic_load_explicit(&child->slot->used, memory_order_acquire);
@@ -207,14 +212,14 @@ static size_t slots_to_fill(const jobq__child_state *child)
 static void compute_demand(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
-    int64_t credit = scheduler->demand->prefetch_count;
+    int64_t prefetch_left = scheduler->demand->prefetch_count;
     bool any_fast = false;
 
     input->demand = input->idle_children = 0;
     for (size_t i = 0; i < scheduler->child_count; i++) {
         const jobq__child_state *child = &scheduler->children[i];
 
-        credit -= (int64_t)jobq__demand_queued(child);
+        prefetch_left -= (int64_t)jobq__demand_queued(child);
         if (!is_available(scheduler, child) ||
             (child->assigned.count > 0 && scheduler->now_ms < scheduler->demand->yield_until_ms))
             continue;
@@ -222,12 +227,12 @@ static void compute_demand(jobq__scheduler *scheduler)
         input->idle_children += slots_to_fill(child) > 0;
         any_fast |= !jobq__demand_is_slow(scheduler, child);
     }
-    /* Recorded starts take one exchange each: fetch in batches instead of with every exchange. */
+    /* Each write-ahead takes a store call. Fetch in batches instead of with every such call. */
     if (scheduler->write_ahead->pending > 0 &&
-        (int64_t)scheduler->jobs->prefetched.count > input->demand + credit / 2)
+        (int64_t)scheduler->jobs->prefetched.count > input->demand + prefetch_left / 2)
         return;
-    if (any_fast && credit > 0 && scheduler->demand->prefetched_bytes < JOBQ__PREFETCH_BYTES)
-        input->demand += credit;
+    if (any_fast && prefetch_left > 0 && scheduler->demand->prefetched_bytes < JOBQ__PREFETCH_BYTES)
+        input->demand += prefetch_left;
 }
 
 /* Whether listeners have vetoed new jobs in every active child. */

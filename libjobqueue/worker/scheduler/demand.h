@@ -2,6 +2,8 @@
  *
  * Reads the state of the children and computes how many jobs each of them, and the worker as a
  * whole, can accept.
+ *
+ * A slot is a child's capacity to run one job. An exclusive job must run alone in its child.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_DEMAND_H
 #define JOBQ_WORKER_SCHEDULER_DEMAND_H
@@ -21,7 +23,8 @@ typedef struct jobq__demand {
 
 /* The child's concurrency: 1, or the async_concurrency of the jobs it currently has. */
 size_t jobq__demand_concurrency(const jobq__child_state *child);
-/* The number of assigned jobs, plus the slots that are kept for pending write-aheads. */
+/* The number of assigned jobs, plus the slots that are kept for jobs whose start is being written
+ * to the store (write_ahead.h). */
 size_t jobq__demand_load(const jobq__child_state *child);
 /* The number of assigned jobs beyond the child's concurrency. */
 size_t jobq__demand_queued(const jobq__child_state *child);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes jobs for a child's ring.
+ * Encodes jobs for the shared-memory ring buffer of a child process (ipc/shm.h). A large body goes
+ * into the child's separate overflow buffer.
  */
 #include "worker/scheduler/encode.h"
 

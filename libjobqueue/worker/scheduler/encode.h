@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes jobs for a child's ring (see ipc/shm.h). Large bodies go into the overflow buffer.
+ * Encodes jobs for the shared-memory ring buffer of a child process (ipc/shm.h). A large body goes
+ * into the child's separate overflow buffer.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_ENCODE_H
 #define JOBQ_WORKER_SCHEDULER_ENCODE_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queues events and delivers them to listeners in the children.
+ * Queues events and delivers them to listeners in the child processes, through the ring buffers
+ * that also carry jobs.
  */
 #include "worker/scheduler/event_queue.h"
 

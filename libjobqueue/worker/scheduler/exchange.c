@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Settles ended jobs and fetches new ones in one store call.
+ * The exchange: one store call that settles ended jobs (acknowledges, retries or buries them) and
+ * fetches new ones. It also carries "interim" settlements such as progress (progress.h), and starts
+ * that must be recorded in advance (write_ahead.h). Hook queues hold the jobs that run the `failed`
+ * callbacks of dead jobs.
  */
 #include "worker/scheduler/exchange.h"
 
@@ -74,7 +77,8 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
         const jobq__inflight *inflight = jobq__accept_job(scheduler, record, fetch);
 
         scheduler->reconcile->needed |= !inflight;
-        /* More rescued jobs may follow, and prefetched ones would overtake them. */
+        /* More jobs rescued from a dead worker may follow, and prefetched ones would overtake
+         * them. */
         if (record->was_rescued)
             jobq__prefetch_reset(&scheduler->prefetch);
     }
@@ -149,7 +153,8 @@ static bool reveals_overdue_jobs(const jobq__scheduler *scheduler, const jobq_ex
            jobq__exchange_is_overdue(exchange);
 }
 
-/* The promoted jobs may outrank the fetched ones, so the fetched ones go back. */
+/* Makes the due delayed jobs ready. They may have priority over the fetched jobs, so those are
+ * requeued. */
 static void promote_before_starting(jobq__scheduler *scheduler)
 {
     if (jobq__maintenance_run(scheduler) > 0)

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Polls for failure-hook jobs, retries them and logs their failures. See failure_hooks.h.
+ * Polls for failure-hook jobs, retries them and logs their failures. Such a job runs the `failed`
+ * callback of a dead job, and is inserted into an internal queue by the settlement (the store
+ * write) that marks the job dead. A delayed retry becomes ready when maintenance "promotes" it.
  */
 #include "worker/scheduler/failure_hooks.h"
 
@@ -151,7 +153,7 @@ static bool will_need_hook(jobq__scheduler *scheduler, jobq__inflight *inflight)
     return jobq__hooks_is_needed(scheduler, inflight);
 }
 
-/* Covers jobs that count as run but are not settled until their child exits. */
+/* Whether a finished job that is settled only after its child exits will insert a hook. */
 static bool expects_hook_after_exit(jobq__scheduler *scheduler)
 {
     for (size_t i = 0; scheduler->jobs->ran > 0 && i < scheduler->child_count; i++)

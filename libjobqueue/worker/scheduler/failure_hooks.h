@@ -1,11 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Schedules failure hooks. When a job dies, a hook job is inserted atomically into an internal
- * queue. It is reserved and run like other jobs, but is excluded from statistics and never becomes
- * a dead job. It is logged and discarded after three tries, or if no worker has a handler in time.
+ * Schedules failure hooks (the `failed` callbacks of handlers). When a job dies, a hook job is
+ * inserted atomically into an internal queue. It is reserved and run like other jobs, but is
+ * excluded from statistics and never becomes a dead job. It is logged and discarded after three
+ * tries, or if no worker has a handler in time.
  *
  * The hook queues are polled after a job dies in this worker, after a wakeup that finds no job, at
- * each renewal, and when a hook's retry is due.
+ * each lease renewal, and when a hook's retry is due.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_FAILURE_HOOKS_H
 #define JOBQ_WORKER_SCHEDULER_FAILURE_HOOKS_H
@@ -18,8 +19,8 @@ typedef struct jobq__hooks {
     jobq_slice *watched; /* see jobq__hooks_watch */
     bool polled;         /* the hook queues have been polled at least once */
     bool retry_pending;  /* a hook awaits a retry */
-    /* When the last retry is due, when to poll again, and when to stop waiting for the retry's
-     * promotion. 0 = unset. */
+    /* When the last retry is due, when to poll again, and when to stop waiting for maintenance to
+     * make the retry ready. 0 = unset. */
     int64_t retry_due_ms, poll_again_ms, give_up_ms;
 } jobq__hooks;
 
@@ -27,7 +28,7 @@ int jobq__hooks_init(jobq__scheduler *scheduler);
 void jobq__hooks_free(jobq__scheduler *scheduler);
 /* Replaces the dead job's retry policy with the one for hooks. */
 void jobq__hooks_set_policy(jobq__policy *policy);
-/* Schedules a poll if the settlement inserted a hook job. */
+/* Schedules a poll if marking the job dead inserted a hook job. */
 void jobq__hooks_record_death(jobq__scheduler *scheduler, const jobq__inflight *inflight);
 void jobq__hooks_recover(jobq__scheduler *scheduler);
 /* Records the result of a fetch from the hook queues. */
@@ -40,7 +41,7 @@ void jobq__hooks_complete(jobq__scheduler *scheduler, const jobq__inflight *infl
 /* Returns `served` followed by the hook queues, and updates `count`. */
 const jobq_slice *jobq__hooks_watch(jobq__scheduler *scheduler, const jobq_slice *served,
                                     size_t *count);
-/* Whether the job's settlement must insert a hook job. */
+/* Whether a hook job must be inserted together with the job's outcome. */
 bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__inflight *inflight);
 
 #endif

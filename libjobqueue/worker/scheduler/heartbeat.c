@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Registers the worker and renews its lease. See heartbeat.h.
+ * Registers the worker in the store and renews its lease (its time-limited claim to its jobs). Each
+ * renewal also lists the running jobs, which count as crashed if the lease expires.
  */
 #include "worker/scheduler/heartbeat.h"
 
@@ -48,7 +49,8 @@ static jobq_slice slice_of(const jobq__buf *buf)
     return jobq__slice(buf->p ? buf->p : "", buf->n);
 }
 
-/* The worker's lease expired and its jobs were rescued, so all of its tokens are invalid. */
+/* The worker's lease expired and its jobs were requeued for other workers, so it can no longer
+ * acknowledge any of them. */
 static void lose_all(jobq__scheduler *scheduler)
 {
     jobq__logger_error(scheduler->logger,

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The heartbeat registers the worker in the store, renews its lease three times per lease period,
- * and reports its running jobs. While an inline handler runs, inline/heartbeat_thread.c takes over.
+ * and reports its running jobs. While a handler without a timeout runs in the worker's own process
+ * (an inline worker), inline/heartbeat_thread.c takes over.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_HEARTBEAT_H
 #define JOBQ_WORKER_SCHEDULER_HEARTBEAT_H

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Lists of in-flight jobs, and the error and result of one job. See inflight.h.
+ * Lists of in-flight jobs (those that this worker has reserved and not yet acknowledged), and the
+ * error and result of one such job.
  */
 #include "worker/scheduler/inflight.h"
 

@@ -5,7 +5,8 @@
  *   fetch --> PREFETCHED --assign--> ASSIGNED --result or crash--> ENDED --settled--> FREE
  *
  * A prefetched job is reserved but has not been sent to a child. Revoking an unstarted job returns
- * it to PREFETCHED. A job that is requeued, expired or snoozed goes from there directly to ENDED.
+ * it to PREFETCHED. A job that is requeued, expired or without a handler goes from there directly
+ * to ENDED. A job is settled when the store has recorded its outcome.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_INFLIGHT_H
 #define JOBQ_WORKER_SCHEDULER_INFLIGHT_H
@@ -29,8 +30,8 @@ enum {
 
 typedef struct jobq__inflight {
     struct jobq__inflight *next, *prev;
-    jobq__delivery *delivery;
-    /* NULL if the job was inherited from a previous dispatcher. */
+    jobq__delivery *delivery; /* the part that is in shared memory and survives a crash */
+    /* NULL if the job was inherited from a crashed dispatcher (the process that fetches jobs). */
     const jobq_record *record;
     jobq__fetch_batch *fetch;
     /* outcome of the attempt */
@@ -43,24 +44,24 @@ typedef struct jobq__inflight {
     bool result_in_overflow;
     /* The latest progress report. The buffer is reused between jobs. */
     jobq__buf progress;
-    bool progress_dirty, progress_unsaved; /* unsaved: still dirty when the job ended */
-    jobq__disposition disposition;
-    int status; /* result code of the settlement */
+    bool progress_dirty, progress_unsaved; /* not stored yet; still not stored when the job ended */
+    jobq__disposition disposition;         /* what the retry policy decided */
+    int status;                            /* result code of the settlement */
     uint8_t phase;
-    bool decided;        /* `disposition` is final */
-    bool maybe_settled;  /* sent in an exchange that may have been executed */
-    bool shared;         /* other jobs were running in the crashed child */
-    bool awaits_exit;    /* finished, but settled only after its child exits */
-    uint8_t cancel;      /* JOBQ_CANCEL_* */
-    bool omit_details;   /* the store rejected the error or result; settle without them */
-    bool lost;           /* its lease is lost */
-    bool marked_running; /* in the worker's running list (see write_ahead.h) */
+    bool decided;             /* `disposition` is final */
+    bool maybe_settled;       /* sent in a store call that may have been executed */
+    bool had_concurrent_jobs; /* other jobs were running in the crashed child */
+    bool awaits_exit;         /* finished, but settled only after its child exits */
+    uint8_t cancel;           /* JOBQ_CANCEL_* */
+    bool omit_details;        /* the store rejected the error or result; settle without them */
+    bool lost;                /* its lease is lost */
+    bool marked_running;      /* reported to the store as running (see write_ahead.h) */
     bool start_logged;
     bool ran;                /* its handler ran: counts for max_jobs */
     bool counted_in_child;   /* included in the child's `unsettled` */
     bool has_done_statement; /* the application may complete the job in its own transaction */
-    bool has_free_slot; /* a concurrency slot is kept for the job until its write-ahead is stored */
-    bool key_wanted;    /* the next exchange must free the unique key */
+    bool has_free_slot;      /* a child keeps room for the job until its start is stored */
+    bool key_wanted;         /* the next store call must release the unique key */
     bool key_freed;
 } jobq__inflight;
 

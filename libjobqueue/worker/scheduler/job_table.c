@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Allocates in-flight jobs and moves them between their phases.
+ * Allocates in-flight jobs (reserved, but not yet acknowledged) and moves them between the phases
+ * that inflight.h describes. A job's `delivery` is the part of it that is in shared memory, so that
+ * it survives a crash of the dispatcher process. A child's `slot` is that child's shared memory.
+ * "Hook" jobs run the `failed` callbacks of dead jobs.
  */
 #include "worker/scheduler/job_table.h"
 
@@ -57,7 +60,7 @@ jobq__inflight *jobq__jobs_find(jobq__scheduler *scheduler, jobq_lease_token tok
     return NULL;
 }
 
-/* Returns NULL in inline mode. */
+/* Returns NULL in a worker without children. */
 static jobq__child_state *child_of(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return scheduler->children ? &scheduler->children[inflight->delivery->slot] : NULL;

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The table of in-flight jobs, and the transitions between the phases that inflight.h describes.
+ * The table of in-flight jobs (reserved, but not yet settled, that is acknowledged), and the
+ * transitions between the phases that inflight.h describes.
+ *
+ * The running list names the jobs that the worker has reported to the store as running.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_JOB_TABLE_H
 #define JOBQ_WORKER_SCHEDULER_JOB_TABLE_H
@@ -14,12 +17,12 @@ typedef struct jobq__job_table {
     jobq__inflight_list unused, prefetched, ended; /* each child lists its assigned jobs */
     size_t assigned;                               /* jobs in phase ASSIGNED */
     int64_t ran;                                   /* jobs that ran and are not settled yet */
-    int64_t hooks;                                 /* failure-hook jobs, in any phase */
+    int64_t hooks;                                 /* jobs that run a `failed` callback */
     size_t progress_dirty_count;                   /* running jobs with unwritten progress */
     jobq__fetch_batch *free_batches;
     bool running_list_changed; /* since the last heartbeat */
-    /* The stored running list contains an unstarted job. Renew now, or a worker crash would be
-     * charged to it. */
+    /* The stored running list contains an unstarted job. Renew now, or the death of this worker
+     * would count as a crash of that job. */
     bool running_list_is_stale;
 } jobq__job_table;
 

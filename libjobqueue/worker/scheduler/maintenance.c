@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Schedules and runs the promotion of due jobs and the rescue of lost ones.
+ * Schedules and runs the store's maintenance, which makes due delayed jobs ready ("promotes" them)
+ * and requeues the jobs of workers whose lease has expired ("rescues" them).
  */
 #include "worker/scheduler/maintenance.h"
 
@@ -23,8 +24,9 @@ static void schedule(jobq__scheduler *scheduler, int64_t next_due_ms)
     scheduler->input.maintain_at_ms = at > latest ? latest : at < 1 ? 1 : at;
 }
 
-/* An exchange may report only on the queues it was asked for, and knows nothing of a deferred
- * rescue. In those cases it cannot postpone maintenance. */
+/* An exchange (the call that acknowledges and fetches jobs) reports when maintenance is due. That
+ * may cover only the queues it fetched from, and ignores a deferred rescue (core/rescue.h). In
+ * those cases it cannot postpone maintenance. */
 void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     const int64_t before_ms = scheduler->input.maintain_at_ms;

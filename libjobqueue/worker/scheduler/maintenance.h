@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Schedules and runs the store's maintenance, which promotes due jobs and rescues the jobs of dead
- * workers.
+ * Schedules and runs the store's maintenance, which makes due delayed jobs ready and requeues the
+ * jobs of dead workers.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_MAINTENANCE_H
 #define JOBQ_WORKER_SCHEDULER_MAINTENANCE_H
@@ -13,7 +13,8 @@ typedef struct jobq__maintenance {
 } jobq__maintenance;
 
 size_t jobq__maintenance_run(jobq__scheduler *scheduler); /* returns the number of jobs handled */
-/* Schedules the next run from the due time that an exchange reported. */
+/* Schedules the next run from the due time that an exchange (the call that fetches jobs)
+ * reported. */
 void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange);
 
 #endif

@@ -64,7 +64,7 @@ static void report_recovery(jobq__scheduler *scheduler)
 }
 
 /* The time spent in the failed call counts towards the backoff. The cap lets a worker with a short
- * lease renew it within the grace period that other workers allow after an outage. */
+ * lease renew it after an outage, before other workers take over its jobs (core/rescue.h). */
 static int64_t retry_delay_ms(const jobq__policy_input *input, int64_t call_ms)
 {
     int64_t delay_ms = jobq__outage_backoff_ms(input->reserve_failures, jobq__rng_unit());

@@ -2,14 +2,18 @@
  *
  * Selects the scheduler's next actions. This file reads no clock, makes no store calls and
  * allocates no memory.
+ *
+ * The main action is the exchange, one store call that settles (acknowledges) ended jobs and
+ * fetches new ones. "Control" means pause, restart and cancel requests. "Hooks" are jobs that run
+ * the `failed` callbacks of dead jobs. To rescue is to requeue the jobs of a dead worker.
  */
 #include "worker/scheduler/policy.h"
 
 #include "worker/ipc/control_block.h"
 
 enum {
-    POLL_MS = 50 /* while jobs are in flight */,
-    MAX_WAIT_MS = 10000,
+    MAX_ACTIVE_WAIT_MS = 50 /* while jobs are in flight */,
+    MAX_IDLE_WAIT_MS = 10000,
     BACKOFF_FIRST_MS = 1000,
     BACKOFF_MAX_MS = 2000,
     REQUEUE_TIMEOUT_MS = 5000 /* at shutdown in an outage, with no results to lose */,
@@ -193,7 +197,8 @@ static void decide_control(const jobq__policy_input *input, jobq__actions *out)
     out->control = changed || due;
 }
 
-/* Unstarted jobs are rescued when the lease expires, so they delay a shutdown only briefly. */
+/* Whether the worker may still hold jobs. Unstarted ones are rescued when the lease expires, so
+ * they delay a shutdown only briefly. */
 static bool has_reservations(const jobq__policy_input *input)
 {
     return input->prefetched > 0 || input->unsettled > 0 || input->in_doubt;
@@ -232,7 +237,7 @@ static void wake_by(int64_t *wait_ms, const jobq__policy_input *input, int64_t a
         *wait_ms = left > 0 ? left : 0;
 }
 
-static bool is_pending(const jobq__actions *out)
+static bool has_action(const jobq__actions *out)
 {
     return out->renew || out->control || out->maintain || out->exchange || out->flush_metrics ||
            out->give_up || out->finished || out->stop_reason;
@@ -286,7 +291,8 @@ static void wait_for_limits(const jobq__policy_input *input, int64_t *wait)
 
 static void decide_wait(const jobq__policy_input *input, jobq__actions *out)
 {
-    int64_t wait = input->jobs_assigned > 0 || input->prefetched > 0 ? POLL_MS : MAX_WAIT_MS;
+    int64_t wait =
+        input->jobs_assigned > 0 || input->prefetched > 0 ? MAX_ACTIVE_WAIT_MS : MAX_IDLE_WAIT_MS;
     bool requeuing = out->requeue && input->prefetched > 0; /* settled in the next round */
 
     out->wait_store = waits_on_store(input);
@@ -296,7 +302,7 @@ static void decide_wait(const jobq__policy_input *input, jobq__actions *out)
     wait_for_calls(input, &wait);
     wait_for_limits(input, &wait);
     wait_for_end(input, &wait);
-    out->wait_ms = is_pending(out) || requeuing ? 0 : wait;
+    out->wait_ms = has_action(out) || requeuing ? 0 : wait;
 }
 
 void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions *out)

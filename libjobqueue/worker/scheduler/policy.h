@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The scheduling policy: a pure function that selects the next actions of the dispatcher or the
- * inline loop from a snapshot of its state.
+ * The scheduling policy: a pure function that selects the next actions of the process that fetches
+ * jobs, from a snapshot of its state.
+ *
+ * An exchange is one store call that settles (acknowledges) ended jobs and reserves new ones. A
+ * control change is a pause, restart or cancel request.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_POLICY_H
 #define JOBQ_WORKER_SCHEDULER_POLICY_H
@@ -41,16 +44,17 @@ typedef struct {
     int64_t idle_since_ms;               /* when the children became empty during shutdown, or 0 */
     bool vetoed;                         /* listeners have vetoed new jobs in every child */
     bool events_pending;                 /* listeners have yet to be sent an event */
-    bool rescue_deferred; /* another worker's lease is in its grace period (core/rescue.h) */
+    bool rescue_deferred; /* another worker's expired lease may yet be renewed (core/rescue.h) */
     bool awaits_rescue;   /* that worker may hold jobs of our queues */
-    /* failure hooks, which do not count towards job limits */
+    /* failure hooks (jobs that run a dead job's `failed` callback), which do not count towards job
+     * limits */
     bool poll_hooks;          /* the hook queues may contain jobs */
     bool hooks_pending;       /* this worker inserted a hook that may not have run yet */
     bool hooks_expected;      /* an unsettled job will insert a hook */
     bool fetched_hooks;       /* the last exchange fetched from the hook queues */
     int64_t hooks_unfinished; /* hooks included in jobs_assigned and prefetched */
     int64_t hooks_at_ms;      /* when to poll for a retried hook, or 0 */
-    int64_t pending_starts;   /* jobs that start as soon as their write-ahead is stored */
+    int64_t pending_starts;   /* jobs that wait for a store write (write_ahead.h) */
     /* When to write progress and metrics; 0 = nothing to write. */
     int64_t progress_at_ms, metrics_at_ms;
     int64_t poll_at_ms; /* an additional time to check the children, or 0 */

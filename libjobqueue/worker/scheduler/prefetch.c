@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The prefetch allowance and timeout. prefetch.h describes the rule.
+ * How many jobs a worker may reserve in advance (as many as it finished in the last time window),
+ * and how long they may wait before they are returned to the store. prefetch.h explains the rule.
  */
 #include "worker/scheduler/prefetch.h"
 
@@ -17,7 +18,8 @@ static int64_t min(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* Uses the faster of the last two round trips, so that a single stall does not relax the bounds. */
+/* Uses the faster of the last two round trips, so that a single slow call does not relax the
+ * bounds. */
 static int64_t pipeline_ms(const jobq__prefetch *prefetch)
 {
     return 2 * min(prefetch->round_trips_ms[0], prefetch->round_trips_ms[1]);

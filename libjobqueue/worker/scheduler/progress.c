@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Stores progress reports and releases unique keys before a job starts. See progress.h.
+ * Interim settlements: changes to a reserved job that do not end it. One kind stores the job's
+ * progress, and the other releases a unique key before the job starts. They are sent with the next
+ * exchange (the store call that acknowledges and fetches jobs).
  */
 #include "worker/scheduler/progress.h"
 

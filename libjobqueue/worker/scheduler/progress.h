@@ -18,8 +18,8 @@ typedef struct jobq__progress {
 void jobq__progress_poll(jobq__scheduler *scheduler, jobq__child_state *child);
 void jobq__progress_record(jobq__scheduler *scheduler, jobq__inflight *inflight, const void *p,
                            size_t n);
-/* Inline: stores progress, at most once a second. Returns 0 or JOBQ_ELEASE; ignores other
- * errors. */
+/* In a worker without children: stores progress, at most once a second. Returns 0 or JOBQ_ELEASE;
+ * ignores other errors. */
 int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Appends interim settlements (progress, key release) after the first n. Returns the new count. */
 size_t jobq__progress_add_settlements(jobq__scheduler *scheduler, size_t n);

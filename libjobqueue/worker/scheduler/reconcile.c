@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Compares the in-flight jobs with the store's reservations after a lost reply. See reconcile.h.
+ * After a lost reply, compares the jobs that this worker knows of with those that the store has
+ * reserved for it. Unknown reservations are requeued. A job that is no longer reserved has lost its
+ * lease, or its settlement (acknowledgement) was executed after all.
  */
 #include "worker/scheduler/reconcile.h"
 
@@ -83,7 +85,8 @@ void jobq__reconcile_run(jobq__scheduler *scheduler)
     scheduler->reconcile->count_mismatches = 0;
 }
 
-/* Reconciles if the store's job count differs from the local one in two consecutive renewals. */
+/* Reconciles if the store's job count differs from the local one in two consecutive lease
+ * renewals. */
 void jobq__reconcile_compare_counts(jobq__scheduler *scheduler, int64_t reserved)
 {
     const size_t local = jobq__jobs_count(scheduler);
@@ -94,7 +97,7 @@ void jobq__reconcile_compare_counts(jobq__scheduler *scheduler, int64_t reserved
         scheduler->reconcile->needed = true;
 }
 
-/* The store may execute an exchange after it has timed out here, and after the reconciliation that
+/* The store may execute a fetch after it has timed out here, and after the reconciliation that
  * followed. The jobs it reserved must be found before the queues are considered empty. */
 void jobq__reconcile_request_if_idle(jobq__scheduler *scheduler)
 {

@@ -2,7 +2,7 @@
  *
  * Compares the in-flight jobs with the store's reservations after a call whose effect is unknown.
  * Reservations that never arrived are requeued. Jobs that are no longer reserved are treated as
- * lost, or as having an unknown outcome if their settlement may have been executed.
+ * lost, or as having an unknown outcome if their acknowledgement may have been executed.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_RECONCILE_H
 #define JOBQ_WORKER_SCHEDULER_RECONCILE_H

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reports settled jobs in the counters, the metrics, the log and events.
+ * Reports finished jobs in the counters, the metrics, the log and events, once the store has
+ * replied to their settlement (acknowledgement). A job's `disposition` is what the retry policy
+ * decided, and its `status` is 0 if the store recorded that. A snoozed job was postponed for lack
+ * of a handler.
  */
 #include "worker/scheduler/report.h"
 

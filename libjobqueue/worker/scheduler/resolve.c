@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Caches the options of handlers that come from the application's resolver. See resolve.h.
+ * Caches the options of handlers that come from the resolver, the application's callback for job
+ * names without a registered handler. resolve.h explains how the options are obtained.
  */
 #include "worker/scheduler/resolve.h"
 

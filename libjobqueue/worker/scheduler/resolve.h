@@ -1,11 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Options of handlers that come from the application's resolver.
+ * Options of handlers that come from the resolver, the application's callback for job names without
+ * a registered handler.
  *
  * The scheduler needs a handler's options before a job starts, for example to record a final
  * attempt, but only a child can call the resolver. So the first job of a name is delivered as
  * "unresolved" to an empty child. The child reports the options and returns the job unstarted. The
- * scheduler caches them and puts the job back at the front. An inline worker takes the same steps.
+ * scheduler caches them and puts the job back at the front. A worker without children takes the
+ * same steps.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_RESOLVE_H
 #define JOBQ_WORKER_SCHEDULER_RESOLVE_H

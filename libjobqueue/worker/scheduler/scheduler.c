@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Creates the scheduler's modules, gathers the policy's input and executes its actions.
+ * The scheduler tracks a worker's reserved jobs and makes its store calls. This file creates its
+ * modules, gathers the input for policy.c and executes the actions that the policy selects. The
+ * main action is the exchange, which settles (acknowledges) ended jobs and fetches new ones.
  */
 #include "worker/scheduler/scheduler.h"
 
@@ -28,9 +30,9 @@ enum { POLL_MIN_MS = 10 };
 
 /* ---- setup and teardown ---------------------------------------------------------------------- */
 
-/* The shared state and the state of each module, in one allocation. */
+/* The common state and the state of each module, in one allocation. */
 typedef struct {
-    jobq__scheduler shared;
+    jobq__scheduler common;
     jobq__control control;
     jobq__demand demand;
     jobq__event_queue events;
@@ -53,21 +55,21 @@ static jobq__scheduler *allocate(void)
 
     if (!all)
         return NULL;
-    all->shared.control = &all->control;
-    all->shared.demand = &all->demand;
-    all->shared.events = &all->events;
-    all->shared.heartbeat = &all->heartbeat;
-    all->shared.hooks = &all->hooks;
-    all->shared.jobs = &all->jobs;
-    all->shared.maintenance = &all->maintenance;
-    all->shared.outage = &all->outage;
-    all->shared.peers = &all->peers;
-    all->shared.progress = &all->progress;
-    all->shared.reconcile = &all->reconcile;
-    all->shared.resolved = &all->resolved;
-    all->shared.settlements = &all->settlements;
-    all->shared.write_ahead = &all->write_ahead;
-    return &all->shared;
+    all->common.control = &all->control;
+    all->common.demand = &all->demand;
+    all->common.events = &all->events;
+    all->common.heartbeat = &all->heartbeat;
+    all->common.hooks = &all->hooks;
+    all->common.jobs = &all->jobs;
+    all->common.maintenance = &all->maintenance;
+    all->common.outage = &all->outage;
+    all->common.peers = &all->peers;
+    all->common.progress = &all->progress;
+    all->common.reconcile = &all->reconcile;
+    all->common.resolved = &all->resolved;
+    all->common.settlements = &all->settlements;
+    all->common.write_ahead = &all->write_ahead;
+    return &all->common;
 }
 
 static void set_limits(jobq__scheduler *scheduler)
@@ -171,7 +173,7 @@ void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics)
 
 /* ---- policy input ---------------------------------------------------------------------------- */
 
-/* Paused and vetoed queues count as empty. */
+/* Paused queues, and queues vetoed by a `looping` listener, count as empty. */
 static bool is_idle(const jobq__policy_input *input)
 {
     const bool none_ready = input->vetoed || input->all_paused ||
@@ -251,7 +253,8 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
         jobq__outage_record_failure(scheduler, rc);
 }
 
-/* Every renewal but the first also triggers a poll of the failure-hook queues. */
+/* Every renewal but the first also triggers a poll of the queues that hold the `failed` callbacks
+ * of dead jobs. */
 static void renew(jobq__scheduler *scheduler)
 {
     const bool registered = scheduler->registered;

@@ -1,17 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * The scheduler tracks reserved jobs and makes the store calls for them. The dispatcher and the
- * inline loop both use it. In each round they update the policy's input, let policy.c select the
- * actions, and execute them.
+ * The scheduler tracks reserved jobs and makes the store calls for them. A pool's dispatcher
+ * process and an inline worker (one without children) both use it. In each round they update the
+ * policy's input, let policy.c select the actions, and execute them.
  *
  * The modules have no circular dependencies. Roughly from top to bottom:
  *
- *   exchange, heartbeat, maintenance, reconcile   store calls
- *   accept, assign, progress, settlement          from a fetched job to its settlement
- *   control, failure_hooks, outage, write_ahead   features with their own state
- *   demand, encode, event_queue, report, resolve  helpers for the above
- *   job_table, peers, inflight, children, state   data
- *   policy, prefetch                              pure functions
+ * exchange, heartbeat, maintenance, reconcile store calls accept, assign, progress, settlement from
+ * a fetched job to its acknowledgement control, failure_hooks, outage, write_ahead features with
+ * their own state demand, encode, event_queue, report, resolve helpers for the above job_table,
+ * peers, inflight, children, state data policy, prefetch pure functions
  */
 #ifndef JOBQ_WORKER_SCHEDULER_SCHEDULER_H
 #define JOBQ_WORKER_SCHEDULER_SCHEDULER_H
@@ -25,10 +23,12 @@ void jobq__scheduler_free(jobq__scheduler *scheduler);
 /* Updates the policy input that is common to inline and pool mode. */
 void jobq__scheduler_update_input(jobq__scheduler *scheduler);
 /* Executes the actions, except for waiting. The caller first revokes assigned jobs if
- * actions->requeue is set. The fetch includes at most `want_rescued` rescued jobs. */
+ * actions->requeue is set. The fetch includes at most `want_rescued` jobs that were rescued from a
+ * dead worker. */
 void jobq__scheduler_execute(jobq__scheduler *scheduler, const jobq__actions *actions,
                              int64_t want_rescued);
-/* Waits until the store reports a job or a control change, or wake_fd is readable. */
+/* Waits until the store reports a job or a pause, restart or cancel request, or wake_fd is
+ * readable. */
 void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, int wake_fd);
 /* Whether the worker is registered and its last store call succeeded. */
 bool jobq__scheduler_is_connected(const jobq__scheduler *scheduler);

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Builds the settlements of ended jobs and handles the store's replies.
+ * Builds the settlements of ended jobs and handles the store's replies. A settlement is the store
+ * write that completes, retries, requeues or buries a job, as decided by the retry policy (the
+ * "disposition"). Settlements are sent in an exchange, the store call that also fetches jobs.
  */
 #include "worker/scheduler/settlement.h"
 
@@ -68,7 +70,7 @@ static jobq__ended_delivery describe(const jobq__scheduler *scheduler,
         .progress = jobq__slice(inflight->progress.p,
                                 inflight->progress_unsaved ? inflight->progress.n : 0),
         .started = inflight->ran_us >= 0,
-        .shared = inflight->shared,
+        .had_concurrent_jobs = inflight->had_concurrent_jobs,
         .failure_hook = jobq__hooks_is_needed(scheduler, inflight),
         .class_only = scheduler->settings->errors == JOBQ__ERRORS_CLASS};
 }
@@ -100,8 +102,9 @@ static bool retry_without_details(jobq__scheduler *scheduler, jobq__inflight *in
     return true;
 }
 
-/* Whether the settlement was rejected because the application had already completed the job.
- * After a real lease loss the done statement fails, so the handler would not have succeeded. */
+/* Whether the settlement was rejected because the application had already completed the job in its
+ * own transaction (jobq_job_done_statement). After a real lease loss that statement fails, so the
+ * handler would not have succeeded. */
 static bool is_done_by_statement(const jobq__inflight *inflight)
 {
     return inflight->has_done_statement && inflight->status == JOBQ_ELEASE &&

@@ -2,6 +2,9 @@
  *
  * Builds the settlements of ended jobs, using core/job/settlement.h, and handles the store's
  * replies.
+ *
+ * A settlement is the store write that completes, retries, requeues or buries a job. An exchange is
+ * the store call that sends settlements and fetches new jobs.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_SETTLEMENT_H
 #define JOBQ_WORKER_SCHEDULER_SETTLEMENT_H

@@ -21,7 +21,7 @@ typedef struct {
     jobq_slice id;                      /* of the worker */
     jobq_slice *queues;                 /* including paused queues */
     bool registered;                    /* the worker has a record in the store */
-    struct jobq__child_state *children; /* one per slot; NULL in inline mode */
+    struct jobq__child_state *children; /* NULL if the worker runs handlers itself */
     size_t child_count;
     int64_t now_ms;                  /* monotonic, read once per round */
     int64_t store_ms, store_mono_ms; /* store time, and the monotonic time when it was read */
@@ -43,7 +43,7 @@ typedef struct {
     struct jobq__settlements *settlements;
     struct jobq__write_ahead *write_ahead;
 
-    /* Temporary memory. The arena is reset before each exchange. */
+    /* Temporary memory. The arena is reset before each batch of acknowledgements is built. */
     jobq__arena arena;
     jobq__buf buf;
     jobq_batch scratch;
@@ -56,8 +56,8 @@ typedef struct {
 /* Estimates the time on the store's clock. */
 int64_t jobq__scheduler_store_now(const jobq__scheduler *scheduler);
 void jobq__scheduler_set_clock(jobq__scheduler *scheduler, int64_t store_ms);
-/* Allows for one store call plus wait_ms. Call this before blocking, or the master treats the
- * dispatcher as hung. */
+/* Moves the watchdog deadline past one store call plus wait_ms. Call this before blocking, or the
+ * supervising master process kills this process as hung. */
 void jobq__scheduler_extend_watchdog(jobq__scheduler *scheduler, int64_t wait_ms);
 void jobq__scheduler_count(jobq__scheduler *scheduler, int counter, int64_t n); /* JOBQ__COUNT_* */
 /* Returns true at most once a minute for each topic and name. */

@@ -1,23 +1,25 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records the start of a final attempt in the store before the job runs. See write_ahead.h.
+ * Records the start of a final attempt in the store before the job runs, so that it cannot run
+ * twice if the whole worker dies. The job is added to the worker's running list by the next
+ * exchange (the store call that acknowledges and fetches jobs). write_ahead.h explains the rules.
  */
 #include "worker/scheduler/write_ahead.h"
 
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
 
-uint8_t jobq__write_ahead_needs(const jobq__scheduler *scheduler, const jobq__delivery *delivery,
+uint8_t jobq__write_ahead_flags(const jobq__scheduler *scheduler, const jobq__delivery *delivery,
                                 bool rescued)
 {
-    uint8_t needs = 0;
+    uint8_t flags = 0;
 
     if (rescued || scheduler->settings->record_starts ||
         jobq__retry_must_record_start(&delivery->policy, &delivery->counters))
-        needs |= JOBQ__WRITE_AHEAD_START;
+        flags |= JOBQ__WRITE_AHEAD_START;
     if (jobq__retry_frees_key(&delivery->policy, &delivery->counters))
-        needs |= JOBQ__WRITE_AHEAD_KEY;
-    return needs;
+        flags |= JOBQ__WRITE_AHEAD_KEY;
+    return flags;
 }
 
 static bool records_start(const jobq__inflight *inflight)

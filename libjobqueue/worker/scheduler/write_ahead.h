@@ -2,12 +2,15 @@
  *
  * Writes that must reach the store before a job starts.
  *
- * If a whole worker dies, the store charges a crash to the jobs in the worker's running list and
- * returns the others uncharged. A final attempt must therefore be in that list before it starts, or
- * it could run twice. It must not be listed earlier than necessary, or it could be marked dead
- * without having run. The scheduler requests the write only when a concurrency slot is free, and
- * the next exchange stores it together with the result of that slot's previous job. At most one job
- * per slot is then in doubt. Keys that are unique until the start are freed in the same step.
+ * The store keeps a list of each worker's running jobs. If the whole worker dies, that counts as a
+ * crash for the listed jobs, and its other jobs are requeued without using a try. A final attempt
+ * must therefore be in that list before it starts, or it could run twice. It must not be listed
+ * earlier than necessary, or it could be marked dead without having run.
+ *
+ * The scheduler requests the write only when a child has room for the job (a free concurrency
+ * slot). The next exchange (the store call that acknowledges and fetches jobs) stores it together
+ * with the result of that slot's previous job. At most one job per slot can then be listed without
+ * having run. Keys that are unique until the start are released in the same step.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_WRITE_AHEAD_H
 #define JOBQ_WORKER_SCHEDULER_WRITE_AHEAD_H
@@ -21,7 +24,7 @@ typedef struct jobq__write_ahead {
 } jobq__write_ahead;
 
 /* Returns the job's JOBQ__WRITE_AHEAD_* flags. `rescued`: its previous worker died. */
-uint8_t jobq__write_ahead_needs(const jobq__scheduler *scheduler, const jobq__delivery *delivery,
+uint8_t jobq__write_ahead_flags(const jobq__scheduler *scheduler, const jobq__delivery *delivery,
                                 bool rescued);
 /* Whether the job must be reserved again before it starts: the store has failed since the fetch, so
  * the reservation may have been lost and a final attempt could run twice. */
@@ -29,9 +32,9 @@ bool jobq__write_ahead_is_unsafe(const jobq__scheduler *scheduler, const jobq__i
 /* Call for a job that a child accepts. Returns true if it must wait for the next exchange. */
 bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *inflight);
 void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler);
-/* Fills `running` for a renewal and returns the number of entries. */
+/* Fills `running` for a lease renewal and returns the number of entries. */
 size_t jobq__write_ahead_list_running(jobq__scheduler *scheduler);
-/* Adds the requested starts to an exchange, which must settle all finished jobs. */
+/* Adds the requested starts to an exchange, which must acknowledge all finished jobs. */
 void jobq__write_ahead_attach(jobq__scheduler *scheduler, jobq_exchange *exchange);
 /* Applies the result of that exchange, whether or not it succeeded. */
 void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange *exchange);

@@ -54,11 +54,11 @@ static void errors_and_history_round_trip(void **state)
     assert_false(jobq__job_error_read((jobq_slice){0}, &arena, &out));
     for (size_t n = 0; n < buf.n; n++) /* every truncated prefix is rejected */
         assert_false(jobq__history_entry_read((jobq_slice){buf.p, n}, &arena, &decoded));
-    assert_false(decoded.shared);
-    entry.shared = true; /* other jobs were running in the process that crashed */
+    assert_false(decoded.had_concurrent_jobs);
+    entry.had_concurrent_jobs = true; /* other jobs were running in the process that crashed */
     jobq__history_entry_write(&buf, &entry);
     assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &decoded));
-    assert_true(decoded.shared);
+    assert_true(decoded.had_concurrent_jobs);
     assert_string_equal(decoded.outcome.p, "failed");
     for (size_t n = 0; n < buf.n; n++)
         assert_false(jobq__history_entry_read((jobq_slice){buf.p, n}, &arena, &decoded));

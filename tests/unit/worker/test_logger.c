@@ -47,7 +47,7 @@ static void set_up(fixture *f, const char *output)
     assert_int_equal(pipe2(f->pipe, O_CLOEXEC), 0);
     jobq__output_init(&f->logger->out, f->pipe[1]);
     jobq__output_init(&f->logger->err, f->pipe[1]);
-    f->logger->err_to = &f->logger->err;
+    f->logger->err_writer = &f->logger->err;
     strcpy(f->delivery.id, "id-1");
     strcpy(f->delivery.name, "invoice.send");
     f->delivery.name_n = (uint16_t)strlen(f->delivery.name);
