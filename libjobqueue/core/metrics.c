@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The metrics buffer. Counting a job normally takes one comparison and a few additions. Memory is
- * allocated only for a new queue or minute.
+ * Buffers metrics in cells, one per queue and minute, until they are written to the store. Counting
+ * a job normally takes one comparison and a few additions. Memory is allocated only for a new queue
+ * or minute.
  */
 #include "core/metrics.h"
 

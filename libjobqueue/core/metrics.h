@@ -18,7 +18,7 @@ typedef struct {
         last_outcome_cell; /* indexes of the cells last used for a push and an outcome */
     int64_t flush_at_ms;   /* time of the next flush; 0 if none is scheduled */
     int64_t
-        fork_generation; /* fork generation, so that a child does not flush its parent's counts */
+        fork_generation; /* detects a fork, so that a child does not flush its parent's counts */
     jobq__arena names;
 } jobq__metrics_buffer; /* zero-initialise */
 
@@ -26,8 +26,8 @@ typedef struct {
  * counted for internal queues, if memory runs out, or if 2048 cells are already waiting. */
 void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                               int64_t enqueued_at_ms, int64_t now_ms);
-/* Counts an outcome that the store has confirmed. `duration_us` is -1 if the handler never
- * started. */
+/* Counts an outcome that the store has confirmed. `disposition` is the retry policy's decision.
+ * `duration_us` is -1 if the handler never started. */
 void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t now_ms,
                                  jobq_outcome outcome, const jobq__disposition *disposition,
                                  int64_t duration_us);

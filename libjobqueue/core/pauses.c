@@ -1,12 +1,14 @@
 /* SPDX-License-Identifier: MIT
  *
- * Evaluates and caches queue pauses. See pauses.h.
+ * Evaluates queue pauses and caches them for jobq_queue_reserve. The cache is valid until the
+ * store's control version changes. That number comes back with each fetch and changes with every
+ * pause, resume, restart or cancel request.
  */
 #include "core/pauses.h"
 
 #include "util/clock.h"
 
-enum { POLL_MS = 500 /* used when no exchange reports the control version */ };
+enum { POLL_MS = 500 /* used when no fetch reports the control version */ };
 
 /* Returns the later of two expiry times, where 0 means "never". */
 static int64_t later_expiry(int64_t a, int64_t b)

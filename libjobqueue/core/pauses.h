@@ -19,8 +19,9 @@ static inline bool jobq__pause_is_active(int64_t until_ms, int64_t store_now_ms)
     return until_ms == 0 || (until_ms > 0 && until_ms > store_now_ms);
 }
 
-/* Reloads the cache if it is empty or if `control_version` from the last exchange has
- * changed. With -1, reloads it at most every 500 ms. Returns 0 or an error code. */
+/* Reloads the cache if it is empty or if `control_version` has changed. That number comes back with
+ * each fetch and changes with every pause or resume. With -1, reloads it at most every 500 ms.
+ * Returns 0 or an error code. */
 int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version);
 bool jobq__pauses_apply_to(const jobq_queue *queue, jobq_slice name);
 

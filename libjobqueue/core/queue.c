@@ -143,7 +143,8 @@ void jobq__queue_flush_metrics(jobq_queue *queue)
     }
 }
 
-/* Errors are ignored because the record expires anyway. */
+/* Deletes the spare worker record that jobq_queue_reserve keeps. Errors are ignored because the
+ * record expires anyway. */
 void jobq__queue_release_idle_lease(jobq_queue *queue)
 {
     struct jobq_error saved;

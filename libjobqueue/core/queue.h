@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internals of jobq_queue.
+ * Internals of jobq_queue, the application's handle to a store.
  */
 #ifndef JOBQ_CORE_QUEUE_H
 #define JOBQ_CORE_QUEUE_H
@@ -42,14 +42,14 @@ enum { JOBQ__QUEUE_SIZE = 129 };
 typedef struct {
     char id[JOBQ__WORKER_ID_SIZE]; /* "" = none */
     int64_t lease_ms, until_mono_ms;
-    int64_t fork_generation; /* fork generation of the process that created it */
+    int64_t fork_generation; /* jobq__fork_generation() in the process that created it */
 } jobq__idle_lease;
 
 /* The pause cache of jobq_queue_reserve (see pauses.h). */
 typedef struct {
     jobq_batch batch;
     const jobq_pause *first;
-    int64_t control_version; /* control version at the time of the read */
+    int64_t control_version; /* the store's counter of pause changes at the time of the read */
     bool known;
     int64_t read_mono_ms, store_ms; /* time of the read on the monotonic and store clocks */
 } jobq__pause_cache;
@@ -73,8 +73,8 @@ struct jobq_queue {
     jobq__pause_cache pauses;
     jobq__metrics_buffer metrics; /* metrics that have not been written yet */
     jobq__capacity_cache capacity_applied;
-    /* The id of a worker record that may have reserved a job in an exchange whose reply was lost,
-     * or "". */
+    /* The id of a worker record that may have reserved a job in a call whose reply was lost, or
+     * "". */
     char in_doubt_worker[JOBQ__WORKER_ID_SIZE];
     int64_t maintain_at_mono_ms; /* when jobq_queue_reserve next runs maintenance */
     jobq__rescue rescue;

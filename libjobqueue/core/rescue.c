@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The grace period before jobs are rescued. See rescue.h.
+ * Decides when the jobs of a worker whose lease has expired may be rescued (requeued). The lease
+ * may have expired only because the store was down. This process therefore waits until it has been
+ * in contact with the store for a grace period, in which a healthy worker renews its lease.
  */
 #include "core/rescue.h"
 
@@ -25,7 +27,8 @@ void jobq__rescue_record_failure(jobq__rescue *rescue, int64_t lease_ms)
     rescue->suspended_until_ms = jobq__clock_mono_ms() + lease_ms;
 }
 
-/* The record of a manual reservation lists no queues, so its job may belong to any of them. */
+/* The record of a jobq_queue_reserve caller lists no queues, so its job may belong to any of
+ * them. */
 static bool may_serve(const jobq_worker_record *worker, const jobq_slice *queues, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -52,7 +55,8 @@ int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t s
                        const jobq_slice *queues, size_t queue_count,
                        jobq__rescue_decision *decision)
 {
-    const int64_t contact_ms = rescue->last_contact_ms - rescue->contact_since_ms;
+    const int64_t contact_duration_ms = rescue->last_contact_ms - rescue->contact_since_ms;
+    /* A store that is private to this process (the memory driver) is never unavailable. */
     const bool can_have_outages = jobq__store_driver(store)->features & JOBQ_FEATURE_SHARED;
     jobq_batch workers = {0};
     int rc = 0;
@@ -60,16 +64,17 @@ int jobq__rescue_check(const jobq__rescue *rescue, jobq__store *store, int64_t s
     *decision = (jobq__rescue_decision){.own_lease_left_ms = INT64_MAX};
     if (jobq__clock_mono_ms() < rescue->suspended_until_ms)
         return 0;
-    if (can_have_outages && contact_ms < MAX_GRACE_MS)
+    if (can_have_outages && contact_duration_ms < MAX_GRACE_MS)
         rc = jobq__store_leases(store, &workers);
     for (const jobq_worker_record *w = workers.first_worker; rc == 0 && w; w = w->next) {
         const int64_t grace_ms = w->lease_ms < MAX_GRACE_MS ? w->lease_ms : MAX_GRACE_MS;
-        const int64_t grace_left_ms = grace_ms - contact_ms;
+        const int64_t grace_left_ms = grace_ms - contact_duration_ms;
         const int64_t lease_left_ms = w->lease_expires_at_ms - store_now_ms;
 
         if (w->reserved == 0)
             continue;
-        /* The margin covers a lease that expires between this check and the maintenance call. */
+        /* Treat a lease that ends within a tenth of the grace period as expired, because it may
+         * expire between this check and the maintenance call that rescues the jobs. */
         if (grace_left_ms > 0 && lease_left_ms <= grace_ms / 10)
             decision->deferred = true;
         if (lease_left_ms <= 0 && grace_left_ms > decision->wait_ms &&

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Decides when this process may rescue the jobs of a worker whose lease has expired.
+ * Decides when this process may rescue (requeue) the jobs of a worker whose lease has expired.
  *
  * An expired lease means either that the worker is dead or that the store was unavailable. A
  * process that has just connected cannot tell which. It therefore rescues jobs only after it has
@@ -28,8 +28,9 @@ typedef struct {
 typedef struct {
     bool allowed;  /* maintenance may rescue jobs now */
     bool deferred; /* a grace period is running: check again soon */
-    /* Remaining grace of the expired workers that may hold jobs of the caller's queues, or 0. A
-     * short-lived caller must wait for it, because its successor would start from zero again. */
+    /* Remaining grace period of the expired workers that may hold jobs of the caller's queues, or
+     * 0. A short-lived caller must wait for it, because the next such process would start from zero
+     * again. */
     int64_t wait_ms;
     /* Time until the first lease expires under which this process holds a job, or INT64_MAX. */
     int64_t own_lease_left_ms;

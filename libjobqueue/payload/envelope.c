@@ -1,21 +1,23 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes the job header. Its map has single-letter keys, and times are in ms:
+ * Encodes and decodes the job header (the envelope), which holds the push options and the context.
+ * Its map has single-letter keys, and times are in ms:
  *
  *   t  tries
  *   o  timeout
  *   b  backoff, as a list of delays
  *   e  exponential backoff, as [base, cap]
- *   r  retry deadline, as Unix time (R: relative to the job's base time)
- *   x  expiry, as Unix time (X: relative to the job's base time)
+ *   r  retry deadline, as Unix time (R: relative to the push or manual retry)
+ *   x  expiry, as Unix time (X: likewise relative)
  *   d  true to drop the job when it expires
  *   c  context, a map of strings
  *   k  true to keep the result
  *   s  true to release the unique key when the job first starts
  *   i  how long the id is deduplicated after the job finishes
  *
- * If the job has a unique key, i and k come first and have a fixed width. A store can then copy
- * them to a replacing job without parsing the header (see driver/retention_flags.h).
+ * If the job has a unique key, i and k (the "retention flags") come first and have a fixed width. A
+ * store can then copy them to a replacing job without parsing the header (see
+ * driver/retention_flags.h).
  */
 #include "payload/envelope.h"
 

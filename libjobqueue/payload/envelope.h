@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The job header holds the body's format, the push options and the context (see
+ * The job header (the envelope) holds the body's format, the push options and the context (see
  * doc/reference/payload.md):
  *
  *   byte 0  protocol version (1); jobs with a newer version are postponed, not marked dead

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * RFC 3339 and base64 encoding for the tagged JSON values "$time" and "$bytes".
+ * RFC 3339 and base64 encoding for {"$time": ...} and {"$bytes": ...}, which represent timestamps
+ * and binary data in JSON.
  */
 #include <string.h>
 

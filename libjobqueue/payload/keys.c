@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Duplicate key detection: linear search for small maps, and an open-addressing hash table with
- * SipHash-2-4 for large ones. Memory grows with the keys actually read, not with a declared count.
+ * Detects duplicate keys in the maps of a payload: linear search for small maps, and an
+ * open-addressing hash table with SipHash-2-4 for large ones. Memory grows with the keys actually
+ * read, not with a declared count.
  */
 #include "payload/keys.h"
 
@@ -75,7 +76,7 @@ static jobq__key make_key(const jobq_token *token, int base, size_t offset)
 
 static bool is_string(jobq__key key)
 {
-    return !(key.tag & 2);
+    return !(key.tag & 2); /* this bit is set in TAG_INT and TAG_UINT */
 }
 
 static const char *key_string(const jobq__keys *keys, jobq__key key)

@@ -1,14 +1,17 @@
 /* SPDX-License-Identifier: MIT
  *
- * Detects duplicate keys in a reader's open maps. An integer and its decimal string count as the
- * same key, as in PHP arrays. Small maps are searched linearly. Large maps use a randomly seeded
- * hash table to resist hash flooding. Keys are kept on a stack, with the innermost map's on top.
+ * Detects duplicate keys in the maps that a payload reader has entered and not yet left. An integer
+ * and its decimal string count as the same key, as in PHP arrays. Small maps are searched linearly.
+ * Large maps use a randomly seeded hash table to resist hash flooding. Keys are kept on a stack,
+ * with the innermost map's on top.
  */
 #ifndef JOBQ_PAYLOAD_KEYS_H
 #define JOBQ_PAYLOAD_KEYS_H
 
 #include <jobqueue/payload.h>
 
+/* The number of keys that fit without an allocation, and the largest map that is searched
+ * linearly. */
 enum { JOBQ__KEYS_INLINE = 32, JOBQ__KEYS_LINEAR = 16 };
 
 /* The buffer that holds a string key. Its offset in bases[base] is valid while the map is open. */

@@ -24,7 +24,7 @@ typedef struct {
 
 struct jobq_reader {
     const char *p;
-    size_t n, at;
+    size_t n, at; /* the input's length, and the offset of the next byte */
     int format, depth;
     bool begun; /* the root value has been started */
     int code;   /* first error, returned by all later calls */

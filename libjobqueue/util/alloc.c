@@ -7,12 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-static _Thread_local int64_t count, fail_at;
+static _Thread_local int64_t allocation_count, fail_at;
 static _Thread_local int fail_sticky;
 
 static int should_fail(void)
 {
-    count++;
+    allocation_count++;
     if (fail_at == 0)
         return 0;
     if (fail_at > 1) {
@@ -69,5 +69,5 @@ void jobq__alloc_fail_at(int64_t n, int sticky)
 
 int64_t jobq__alloc_count(void)
 {
-    return count;
+    return allocation_count;
 }

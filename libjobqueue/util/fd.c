@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Small descriptor helpers.
+ * File descriptor helpers: wakeup pipes, polling, identity checks and reading small files.
  */
 #include "util/fd.h"
 
@@ -79,10 +79,10 @@ bool jobq__fd_identify(int fd, jobq__fd_identity *out)
 
 bool jobq__fd_is(int fd, const jobq__fd_identity *identity)
 {
-    jobq__fd_identity now;
+    jobq__fd_identity current;
 
-    return jobq__fd_identify(fd, &now) && now.device == identity->device &&
-           now.inode == identity->inode;
+    return jobq__fd_identify(fd, &current) && current.device == identity->device &&
+           current.inode == identity->inode;
 }
 
 void jobq__read_file(const char *path, char *out, size_t size)

@@ -34,7 +34,8 @@ int jobq__fork_inspect(int (*inspect)(const void *payload), const void *payload)
 static int64_t generation;
 static pthread_once_t installed = PTHREAD_ONCE_INIT;
 
-/* The generation includes the pid, so it is unique among live processes. */
+/* The generation is a count of forks in the high bits and the pid in the low 31 bits, so it is
+ * unique among live processes. */
 static void advance_generation(void)
 {
     generation = (generation & ~(int64_t)0x7fffffff) + ((int64_t)1 << 31) + getpid();

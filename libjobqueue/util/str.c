@@ -238,9 +238,9 @@ static bool same_letter(char a, char b)
     return strncasecmp(&a, &b, 1) == 0;
 }
 
-/* Computes cell (i, j) of the distance matrix. `above` and `second` are rows i - 1 and i - 2. */
+/* Computes cell (i, j) of the distance matrix. `above` and `two_above` are rows i - 1 and i - 2. */
 static size_t min_edit_cost(const char *a, size_t i, const char *b, size_t j, const size_t *row,
-                            const size_t *above, const size_t *second)
+                            const size_t *above, const size_t *two_above)
 {
     const size_t change = same_letter(a[i - 1], b[j - 1]) ? 0 : i + j == 2 ? 2 : 1;
     size_t best = above[j - 1] + change;
@@ -248,7 +248,7 @@ static size_t min_edit_cost(const char *a, size_t i, const char *b, size_t j, co
     best = above[j] + 1 < best ? above[j] + 1 : best;
     best = row[j - 1] + 1 < best ? row[j - 1] + 1 : best;
     if (i > 1 && j > 1 && same_letter(a[i - 1], b[j - 2]) && same_letter(a[i - 2], b[j - 1]))
-        best = second[j - 2] + 1 < best ? second[j - 2] + 1 : best;
+        best = two_above[j - 2] + 1 < best ? two_above[j - 2] + 1 : best;
     return best;
 }
 
@@ -264,11 +264,11 @@ static size_t edit_distance(const char *a, const char *b)
     for (size_t j = 0; j <= nb; j++)
         rows[0][j] = j + (j > 0);
     for (size_t i = 1; i <= na; i++) {
-        size_t *row = rows[i % 3], *above = rows[(i + 2) % 3], *second = rows[(i + 1) % 3];
+        size_t *row = rows[i % 3], *above = rows[(i + 2) % 3], *two_above = rows[(i + 1) % 3];
 
         row[0] = i + 1;
         for (size_t j = 1; j <= nb; j++)
-            row[j] = min_edit_cost(a, i, b, j, row, above, second);
+            row[j] = min_edit_cost(a, i, b, j, row, above, two_above);
     }
     return rows[na % 3][nb];
 }

@@ -107,7 +107,8 @@ static int audit_queue(audit *a, jobq_slice queue)
     return rc;
 }
 
-/* Audits a queue and its internal failure-hook queue. Only the former's counts are reported. */
+/* Audits a queue and the internal queue that holds the `failed` callbacks of its dead jobs. Only
+ * the former's counts are reported. */
 static int audit_queue_and_hooks(audit *a, const char *name)
 {
     const int64_t before = a->problems;

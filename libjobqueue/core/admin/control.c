@@ -103,9 +103,9 @@ static int64_t get_retention_ms(jobq_queue *queue, const jobq_record *record)
     return jobq__retry_keep_cancelled_ms(&header, queue->conf->s.dead_retention_ms);
 }
 
-/* Loads the job to compute its retention and build its failure hook in the batch's arena. Neither
- * is updated if a push replaces the job before it is cancelled. Returns JOBQ_ENOTFOUND for an
- * unknown id or a hook job. */
+/* Loads the job to compute its retention and build its failure hook (the job that runs its `failed`
+ * callback) in the batch's arena. Neither is updated if a push replaces the job before it is
+ * cancelled. Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
 static int prepare_cancel(jobq_queue *queue, jobq_cancel_params *c)
 {
     const jobq_record *record = NULL;
@@ -118,7 +118,8 @@ static int prepare_cancel(jobq_queue *queue, jobq_cancel_params *c)
         return jobq__queue_count_error(queue, rc);
     if (jobq__queue_is_internal(record->queue))
         return JOBQ_ENOTFOUND;
-    dead_job.id = c->id = record->id; /* the caller's id may be an alias */
+    /* The caller's id may be that of a push that replaced this job. */
+    dead_job.id = c->id = record->id;
     dead_job.queue = record->queue;
     dead_job.name = record->name;
     dead_job.header = record->header;

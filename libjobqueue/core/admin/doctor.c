@@ -180,8 +180,8 @@ static void check_schema(doctor *d)
                    "the schema is up to date for libjobqueue %s", jobq_version());
 }
 
-/* A failed renewal must be retried within the remaining two thirds of the lease, on a connection
- * that also carries all other traffic. */
+/* A failed lease renewal must be retried within the remaining two thirds of the lease, on a
+ * connection that also carries all other traffic. */
 static void check_lease(doctor *d)
 {
     const int64_t timeout = d->queue->conf->s.read_timeout_ms;
@@ -226,8 +226,8 @@ static bool worker_has(const jobq_workers *workers, size_t i,
     return false;
 }
 
-/* Returns true if a live worker serves the queue. Manual reservations list no queues, so they count
- * only if this queue has reserved jobs. */
+/* Returns true if a live worker serves the queue. Callers of jobq_queue_reserve list no queues, so
+ * they count only if this queue has reserved jobs. */
 static bool is_served(const jobq_workers *workers, const char *queue, bool has_reserved)
 {
     for (size_t i = 0; i < jobq_workers_count(workers); i++)
@@ -250,7 +250,7 @@ static bool has_handler(const jobq_workers *workers, const char *queue, const jo
     return false;
 }
 
-/* Reports jobs that were snoozed for lack of a handler and that no live worker can run. They are
+/* Reports jobs that were postponed for lack of a handler and that no live worker can run. They are
  * delayed by at most a minute, so only the first page of delayed jobs is inspected. */
 static int check_handlers(doctor *d, const char *queue)
 {

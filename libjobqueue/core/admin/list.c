@@ -109,7 +109,8 @@ int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **inf
 
 /* ---- the dead job of a failure hook ---------------------------------------------------------- */
 
-/* Restores the state, reason and error that the job had when it became dead. */
+/* A failure hook is an internal job that runs a dead job's `failed` callback. The dead job may have
+ * been retried since, so this restores the state, reason and error that it died with. */
 static int restore_dead_state(jobq__page *p, jobq_record *record, const jobq__dead_job *dead_job)
 {
     const jobq__job_error job_error = {.class_name = dead_job->class_name,

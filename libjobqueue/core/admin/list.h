@@ -31,8 +31,9 @@ struct jobq_info {
     size_t option_count;
 };
 
-/* Loads the dead job that a failure hook refers to. If the job has since been retried or deleted,
- * the details of the failure come from the hook's body. */
+/* Loads the dead job that a failure hook (the internal job that runs its `failed` callback) refers
+ * to. If the job has since been retried or deleted, the details of the failure come from the hook's
+ * body. */
 int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq_info **info_out);
 
 /* Like jobq_queue_find, but searches only the queue `queue_name` unless that is absent. */

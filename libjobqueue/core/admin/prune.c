@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Deletes expired results, old dead jobs, and failure-hook jobs that no worker has run.
+ * Deletes expired results, old dead jobs, and failure-hook jobs (internal jobs that run a dead
+ * job's `failed` callback) that no worker has run.
  */
 #include "core/admin/prune.h"
 
@@ -90,7 +91,7 @@ static int prune_hooks(jobq__store *store, const char *name)
     return rc;
 }
 
-/* Does not rescue the jobs of expired workers: only consumers do that. */
+/* Runs the store's maintenance, but leaves it to consumers to requeue the jobs of dead workers. */
 static int purge_expired(jobq_queue *queue)
 {
     jobq_maintenance m;

@@ -21,7 +21,8 @@ typedef struct {
     size_t n;
     int64_t until_mono_ms;
     char queue_name[JOBQ__QUEUE_SIZE]; /* the job's queue once known, to narrow later lookups */
-    char resolved_id[129];             /* replaces `id`, which may be an alias */
+    /* Replaces `id`, which may name a push that replaced the job. */
+    char resolved_id[129];
     jobq_info **info_out;
 } wait_context;
 

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Sets queue capacities and reports full queues.
+ * Sets queue capacities (the maximum number of jobs in a queue) and reports full queues.
  */
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internals of jobq_message.
+ * Internals of jobq_message, a job to be pushed.
  */
 #ifndef JOBQ_CORE_CLIENT_MESSAGE_H
 #define JOBQ_CORE_CLIENT_MESSAGE_H
@@ -21,7 +21,7 @@ struct jobq_message {
     jobq__pair *context;
     size_t context_count, context_capacity, context_bytes;
     bool has_guard;
-    jobq_statement guard; /* points into guard_arena */
+    jobq_statement guard; /* the condition for the push; points into guard_arena */
     jobq__arena guard_arena;
     jobq_batch scratch; /* owns the output of jobq_queue_push_statement */
     jobq_statement statement;

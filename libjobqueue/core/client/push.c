@@ -26,7 +26,8 @@ static int record_result(jobq_queue *queue, jobq_message *m, int rc)
 
 /* ---- rejected messages ----------------------------------------------------------------------- */
 
-/* For on_duplicate=error. m->id has already been replaced by the id of the key's owner. */
+/* For on_duplicate=error. m->id has already been replaced by the id of the job that holds the
+ * unique key. */
 static int fail_duplicate_key(const jobq_message *m, const jobq_push *item)
 {
     return jobq__error_set_subject(JOBQ_EEXISTS, m->id, strlen(m->id),
@@ -189,8 +190,9 @@ static int send_items(jobq_queue *queue, size_t count)
     return rc;
 }
 
-/* One invalid item, such as a guard with bad SQL, fails the whole store call. The items are then
- * pushed individually, so that the valid ones are stored and the right message gets the error. */
+/* One invalid item, such as one whose guard (push condition) is bad SQL, fails the whole store
+ * call. The items are then pushed individually, so that the valid ones are stored and the right
+ * message gets the error. */
 static bool should_push_individually(int rc, size_t n)
 {
     return rc == JOBQ_EINVAL && n > 1;

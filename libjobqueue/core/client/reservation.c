@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The job operations of a manual reservation: renewing its lease, settling it and releasing its
- * worker record. reserve.c creates the reservation.
+ * The operations on a manual reservation (a job from jobq_queue_reserve): renewing its lease and
+ * settling it, which writes its outcome and the retry policy's decision (the "disposition") to the
+ * store. Each reservation has its own worker record in the store, which holds the lease. reserve.c
+ * creates the reservation.
  */
 #include "core/client/reservation.h"
 
@@ -161,7 +163,8 @@ static bool is_done_elsewhere(const jobq__reservation *res, int rc, int result)
     return res->done_elsewhere && rc == 0 && result == JOBQ_ELEASE;
 }
 
-/* Keeps the worker record as the handle's idle lease, replacing any previous one. */
+/* Keeps the worker record for the handle's next reservation (its "idle lease"), replacing any
+ * previous one. */
 static void release_worker_record(jobq__reservation *res)
 {
     jobq_queue *queue = res->queue;

@@ -1,6 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * A manual reservation: a job obtained from jobq_queue_reserve.
+ *
+ * Each reservation has its own worker record in the store, which holds the lease. A settlement is
+ * the store write that ends the attempt, and a disposition is the retry policy's decision for it.
  */
 #ifndef JOBQ_CORE_CLIENT_RESERVATION_H
 #define JOBQ_CORE_CLIENT_RESERVATION_H
@@ -15,7 +18,7 @@ typedef struct {
     jobq_queue *queue;
     char worker[JOBQ__WORKER_ID_SIZE]; /* empty until the job is delivered to the caller */
     int64_t lease_ms, until_mono_ms;
-    bool lost;
+    bool lost;              /* the lease was lost */
     uint8_t cancel;         /* pending cancel request (JOBQ_CANCEL_*) */
     int64_t polled_mono_ms; /* last check for a cancel request */
     bool reply_lost;        /* a settlement was sent, but its reply was lost */

@@ -1,8 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
  * jobq_queue_reserve, for callers that run their own loop. Each reservation has a separate worker
- * record, so that an expired lease affects only that job. An empty poll costs one exchange. A job
- * costs two more writes: one to mark it as running and one to settle it.
+ * record, so that an expired lease affects only that job. The handle keeps one spare record, the
+ * "idle lease", for the next call.
+ *
+ * An empty poll costs one exchange (the store call that fetches jobs). A job costs two more writes:
+ * one to mark it as running and one to settle (acknowledge) it.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -20,7 +23,7 @@ enum {
     LEASE_MAX_MS = 86400000,
     MAINTAIN_LIMIT = 1000,
     MAINTAIN_EVERY_MS = 1000,
-    MAX_CONTACT_GAP_MS = 2000, /* outages between calls go unnoticed */
+    MAX_CONTACT_GAP_MS = 2000, /* a longer gap between calls may have hidden an outage */
     QUEUES_MAX = 100000
 };
 
@@ -98,8 +101,9 @@ static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
 
 /* ---- maintenance ----------------------------------------------------------------------------- */
 
-/* Waits for the grace period of expired leases, because the caller may never call again. It does
- * not wait if that would endanger the lease of a job that this process holds, or after a signal. */
+/* Waits until the jobs of expired workers may be rescued (requeued; see core/rescue.h), because the
+ * caller may never call again. It does not wait if that would endanger the lease of a job that this
+ * process holds, or after a signal. */
 static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allowed)
 {
     jobq_queue *queue = ctx->queue;
@@ -180,7 +184,7 @@ static int fetch_job(reserve_context *ctx)
     if (!queue->batch.first)
         return 0;
     ctx->res->cancel = queue->batch.first->cancel;
-    if (queue->batch.first->fence == 1)
+    if (queue->batch.first->fence == 1) /* the job's first delivery */
         jobq__metrics_count_push(&queue->metrics, queue->batch.first->queue,
                                  queue->batch.first->enqueued_at_ms, exchange.now_ms);
     rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, exchange.now_ms);
@@ -343,7 +347,7 @@ static int fetch_deliverable_job(reserve_context *ctx)
         }
         if (rc <= 0)
             return rc;
-        if (ctx->overdue) /* the caller promotes the due jobs and tries again */
+        if (ctx->overdue) /* the caller makes the due delayed jobs ready and tries again */
             return requeue_job(ctx);
         if ((rc = is_paused_now(ctx)) != 0)
             rc = rc < 0 ? rc : requeue_job(ctx);

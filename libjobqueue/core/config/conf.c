@@ -2,6 +2,9 @@
  *
  * Option sets: name lookup, error messages, defaults and merging. conf_table.c defines the options,
  * and conf_parse.c parses their values.
+ *
+ * An option's scope is where it may be given (connection, worker, handler or push). A set's style
+ * is the spelling of its option names: max_time, maxTime or --max-time.
  */
 #include <pthread.h>
 #include <stdio.h>
@@ -71,7 +74,7 @@ static void to_snake(const char *name, char out[NAME_SIZE])
     out[used] = '\0';
 }
 
-static const jobq__option *find_row(const char *snake)
+static const jobq__option *find_by_snake_name(const char *snake)
 {
     for (size_t i = 0; i < jobq__option_count; i++)
         if (strcmp(jobq__options[i].name, snake) == 0)
@@ -216,7 +219,7 @@ static const jobq__option *find_option(jobq_conf *conf, const char *name)
     if (conf->style == JOBQ_STYLE_KEBAB && strncmp(bare_name, "--", 2) == 0)
         bare_name += 2;
     to_snake(name, snake);
-    o = find_row(snake);
+    o = find_by_snake_name(snake);
     if (o) {
         const char *expected =
             jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));

@@ -49,7 +49,7 @@ static int64_t to_ms(double seconds)
     return ms == 0 && seconds > 0 ? 1 : ms;
 }
 
-static int store_integer(const target *t, double value)
+static int set_integer(const target *t, double value)
 {
     if (!in_range(t->o, value) || value != floor(value))
         return JOBQ_EINVAL;
@@ -57,7 +57,7 @@ static int store_integer(const target *t, double value)
     return 0;
 }
 
-static int store_seconds(const target *t, double value)
+static int set_seconds(const target *t, double value)
 {
     if (!in_range(t->o, value))
         return JOBQ_EINVAL;
@@ -65,7 +65,7 @@ static int store_seconds(const target *t, double value)
     return 0;
 }
 
-static int store_double(const target *t, double value)
+static int set_double(const target *t, double value)
 {
     if (!in_range(t->o, value))
         return JOBQ_EINVAL;
@@ -73,7 +73,7 @@ static int store_double(const target *t, double value)
     return 0;
 }
 
-static int store_relative_deadline(const target *t, double value)
+static int set_relative_deadline(const target *t, double value)
 {
     if (!(value > 0 && value <= JOBQ__TEN_YEARS_S))
         return JOBQ_EINVAL;
@@ -82,7 +82,7 @@ static int store_relative_deadline(const target *t, double value)
 }
 
 /* 0 means "not set", so times up to the epoch are stored as 1 ms, which is also in the past. */
-static int store_unix_time(const target *t, double value)
+static int set_unix_time(const target *t, double value)
 {
     if (!(fabs(value) <= (double)max_timestamp))
         return JOBQ_EINVAL;
@@ -90,7 +90,7 @@ static int store_unix_time(const target *t, double value)
     return 0;
 }
 
-static int store_fixed_backoff(const target *t, double value)
+static int set_fixed_backoff(const target *t, double value)
 {
     if (!(value >= 0 && value <= JOBQ__TEN_YEARS_S))
         return JOBQ_EINVAL;
@@ -128,7 +128,7 @@ static int read_int(const target *t, const char *p, size_t n)
         *(int64_t *)t->field = -1;
         return 0;
     }
-    return jobq__str_int(p, n, &value) ? store_integer(t, (double)value) : JOBQ_EINVAL;
+    return jobq__str_int(p, n, &value) ? set_integer(t, (double)value) : JOBQ_EINVAL;
 }
 
 static int read_number(const target *t, const char *p, size_t n)
@@ -137,12 +137,12 @@ static int read_number(const target *t, const char *p, size_t n)
 
     if (!jobq__str_double(p, n, &value))
         return JOBQ_EINVAL;
-    return t->o->type == JOBQ__TYPE_SECONDS ? store_seconds(t, value) : store_double(t, value);
+    return t->o->type == JOBQ__TYPE_SECONDS ? set_seconds(t, value) : set_double(t, value);
 }
 
 /* Each string is prefixed with its capacity, so that setting an option again can reuse the arena's
  * memory. */
-static char *store_string(jobq__arena *strings, char *old, const char *p, size_t n)
+static char *copy_string(jobq__arena *strings, char *old, const char *p, size_t n)
 {
     enum { PREFIX_SIZE = 16 };
     size_t cap = 0;
@@ -170,7 +170,7 @@ static int read_string(const target *t, const char *p, size_t n)
 
     if (rc < 0)
         return rc;
-    text = store_string(t->strings, *(char **)t->field, p, n);
+    text = copy_string(t->strings, *(char **)t->field, p, n);
     if (!text)
         return jobq__error_nomem();
     *(char **)t->field = text;
@@ -315,7 +315,7 @@ static int read_deadline(const target *t, const char *p, size_t n)
     double seconds;
 
     if (jobq__str_double(p, n, &seconds))
-        return store_relative_deadline(t, seconds);
+        return set_relative_deadline(t, seconds);
     if (!parse_time(p, n, &ms))
         return JOBQ_EINVAL;
     *(jobq__deadline_option *)t->field = (jobq__deadline_option){true, false, ms <= 0 ? 1 : ms};
@@ -330,18 +330,18 @@ static const struct {
     size_t size;
 } types[JOBQ__TYPES] = {
     [JOBQ__TYPE_BOOL] = {read_bool, NULL, sizeof(bool)},
-    [JOBQ__TYPE_INT] = {read_int, store_integer, sizeof(int64_t)},
-    [JOBQ__TYPE_BYTES] = {read_int, store_integer, sizeof(int64_t)},
-    [JOBQ__TYPE_MEGABYTES] = {read_int, store_integer, sizeof(int64_t)},
-    [JOBQ__TYPE_SECONDS] = {read_number, store_seconds, sizeof(int64_t)},
-    [JOBQ__TYPE_NUMBER] = {read_number, store_double, sizeof(double)},
+    [JOBQ__TYPE_INT] = {read_int, set_integer, sizeof(int64_t)},
+    [JOBQ__TYPE_BYTES] = {read_int, set_integer, sizeof(int64_t)},
+    [JOBQ__TYPE_MEGABYTES] = {read_int, set_integer, sizeof(int64_t)},
+    [JOBQ__TYPE_SECONDS] = {read_number, set_seconds, sizeof(int64_t)},
+    [JOBQ__TYPE_NUMBER] = {read_number, set_double, sizeof(double)},
     [JOBQ__TYPE_TEXT] = {read_string, NULL, sizeof(char *)},
     [JOBQ__TYPE_KEYWORD] = {read_keyword, NULL, sizeof(char *)},
     [JOBQ__TYPE_ENUM] = {read_enum, NULL, sizeof(int)},
-    [JOBQ__TYPE_BACKOFF] = {read_backoff, store_fixed_backoff, sizeof(jobq__backoff)},
+    [JOBQ__TYPE_BACKOFF] = {read_backoff, set_fixed_backoff, sizeof(jobq__backoff)},
     [JOBQ__TYPE_NAMES] = {read_names, NULL, sizeof(jobq__names)},
-    [JOBQ__TYPE_DEADLINE] = {read_deadline, store_relative_deadline, sizeof(jobq__deadline_option)},
-    [JOBQ__TYPE_TIME] = {read_time, store_unix_time, sizeof(int64_t)},
+    [JOBQ__TYPE_DEADLINE] = {read_deadline, set_relative_deadline, sizeof(jobq__deadline_option)},
+    [JOBQ__TYPE_TIME] = {read_time, set_unix_time, sizeof(int64_t)},
 };
 
 int jobq__option_parse(const jobq__option *o, jobq__settings *s, jobq__arena *strings,
@@ -398,7 +398,7 @@ int jobq__option_copy(const jobq__option *o, jobq__settings *to, jobq__arena *st
         return copy_names(field, strings, source);
     if (o->type == JOBQ__TYPE_TEXT || o->type == JOBQ__TYPE_KEYWORD) {
         const char *text = *(char *const *)source;
-        char *copy = store_string(strings, *(char **)field, text, strlen(text));
+        char *copy = copy_string(strings, *(char **)field, text, strlen(text));
 
         if (!copy)
             return jobq__error_nomem();

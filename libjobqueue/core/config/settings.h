@@ -26,7 +26,7 @@ typedef struct {
     int64_t list_ms[JOBQ__BACKOFF_MAX]; /* list_ms[0] = base, list_ms[1] = cap when exponential */
 } jobq__backoff;
 
-/* A deadline, either absolute or relative to the job's base time. */
+/* A deadline, either absolute or relative to the job's push or manual retry. */
 typedef struct {
     bool set, relative;
     int64_t ms;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes failure-hook jobs. See failure_hook.h for the format.
+ * Encodes and decodes failure-hook jobs: internal jobs that are pushed when a job becomes dead, to
+ * run its handler's `failed` callback. failure_hook.h describes the format.
  */
 #include "core/job/failure_hook.h"
 

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Operations that a running handler can use: progress, results, fenced statements and the
- * fingerprint. The job's owner provides store access through jobq__job_ops.
+ * Operations that a running handler can use: progress, results, fenced statements (which the store
+ * executes only while the job is still reserved), the statement that completes the job in the
+ * application's own transaction, and the fingerprint (a hash of the job's content). The worker or
+ * reservation that owns the job provides store access through jobq__job_ops.
  */
 #include <stdio.h>
 #include <string.h>
@@ -23,7 +25,7 @@ static int check_reserved(const jobq_job *job)
 
 /* ---- progress -------------------------------------------------------------------------------- */
 
-static int store_note(jobq_job *job, const char *note, size_t n)
+static int set_note(jobq_job *job, const char *note, size_t n)
 {
     char sanitized[JOBQ__PROGRESS_NOTE_MAX + 1];
     const jobq_slice text = {note, n};
@@ -49,7 +51,7 @@ int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n)
         return rc;
     if (!job->ops->progress)
         return jobq__error_set(JOBQ_EUNSUPPORTED, "this job does not support progress reports");
-    if ((rc = store_note(job, note, n)) < 0)
+    if ((rc = set_note(job, note, n)) < 0)
         return rc;
     job->percent = percent;
     job->has_percent = job->has_progress_or_result = true;
@@ -64,7 +66,7 @@ bool jobq_job_is_kept(const jobq_job *job)
            !jobq__queue_is_internal(job->queue); /* failure hooks are never retained */
 }
 
-static int store_result(jobq_job *job, bool is_error, const void *p, size_t n)
+static int set_result(jobq_job *job, bool is_error, const void *p, size_t n)
 {
     jobq__buf_reset(&job->result);
     jobq__buf_add(&job->result, p, n);
@@ -93,7 +95,7 @@ int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n)
     if ((rc = jobq_payload_check(format, body, n)) < 0)
         return rc;
     job->result_format = format;
-    return store_result(job, false, body, n);
+    return set_result(job, false, body, n);
 }
 
 void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n)
@@ -102,8 +104,8 @@ void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n)
     const jobq_slice message = {text ? text : "", text ? n : 0};
 
     if (jobq_job_is_kept(job))
-        store_result(job, true, sanitized,
-                     jobq__job_error_sanitize(sanitized, JOBQ__RESULT_ERROR_MAX, message));
+        set_result(job, true, sanitized,
+                   jobq__job_error_sanitize(sanitized, JOBQ__RESULT_ERROR_MAX, message));
 }
 
 void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out)
@@ -178,8 +180,8 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
     return rc;
 }
 
-/* Builds the settlement that completes the job, including its progress and result. Allocates from
- * job->scratch. */
+/* Builds the settlement (store write) that completes the job, including its progress and result.
+ * Allocates from job->scratch. */
 static void build_done_settlement(jobq_job *job, jobq_settlement *s)
 {
     const jobq__attempt_end end = {.outcome = JOBQ_OUTCOME_DONE, .delay_ms = -1};

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Accessors and settlement of a reserved job. Operations that involve the store are delegated to
- * the job's owner through jobq__job_ops.
+ * Accessors of a reserved job, and its settlement: ending the attempt with an outcome. Operations
+ * that involve the store are delegated to the job's owner (a worker or a caller of
+ * jobq_queue_reserve) through jobq__job_ops.
  */
 #include "core/job/job.h"
 

@@ -1,7 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internals of jobq_job. The job's owner (a manual reservation, an inline worker or a pool's child)
- * implements jobq__job_ops. Jobs attached to events have no operations.
+ * Internals of jobq_job. The job's owner (jobq_queue_reserve, a worker without children, or a
+ * pool's child process) implements jobq__job_ops. Jobs attached to events have no operations.
+ *
+ * To settle a job is to end its attempt with an outcome; a settlement is the resulting store write.
  */
 #ifndef JOBQ_CORE_JOB_JOB_H
 #define JOBQ_CORE_JOB_JOB_H
@@ -28,13 +30,13 @@ typedef struct {
     bool (*is_lost)(const jobq_job *job);
     bool (*is_cancelled)(const jobq_job *job);
     bool (*is_stopping)(const jobq_job *job);
-    int (*interrupted)(jobq_job *job); /* JOBQ_INTERRUPT_* */
+    int (*interrupted)(jobq_job *job); /* consumes a pending JOBQ_INTERRUPT_* */
     /* JOBQ_INTERRUPT_* that the handler was sent, whether or not it has noticed; may be NULL. */
     int (*interruption)(const jobq_job *job);
     void (*free)(jobq_job *job);    /* NULL if the owner frees the job */
     int (*progress)(jobq_job *job); /* publishes the progress stored in the job */
-    /* Acquire and release store access for a fenced statement or, with `for_done`, a completion
-     * statement. The first returns 0 or an error code. The second may be NULL. */
+    /* Acquire and release store access for jobq_job_execute_fenced or, with `for_done`,
+     * jobq_job_done_statement. The first returns 0 or an error code. The second may be NULL. */
     int (*acquire_store)(jobq_job *job, jobq__job_store_access *r);
     void (*release_store)(jobq_job *job, jobq__job_store_access *r, bool for_done);
 } jobq__job_ops;
@@ -43,7 +45,7 @@ struct jobq_job {
     const jobq__job_ops *ops; /* NULL: cannot be settled (events) */
     void *owner;
     int64_t max_result; /* the connection's max_payload; 0 selects the default */
-    jobq__arena arena;  /* owns the strings below, unless they point into a ring */
+    jobq__arena arena;  /* owns the strings below that are not in shared memory */
     char id[JOBQ__ID_SIZE];
     jobq_slice queue, name, body, header_bytes; /* queue and name are NUL-terminated */
     jobq__header header;
@@ -58,7 +60,7 @@ struct jobq_job {
     int64_t delivered_at_ms;   /* delivery time on the store's clock */
     int64_t delivered_mono_ms; /* delivery time on the monotonic clock */
     int64_t started_mono_ms;   /* when the handler started, or 0 */
-    uint32_t concurrency_slot; /* concurrency slot within a child */
+    uint32_t concurrency_slot; /* index among the running jobs of a child */
     jobq__job_error job_error; /* set by jobq_job_set_error; uses the arena below */
     jobq__arena job_error_arena;
     /* Progress and result (handler_ops.c). */
@@ -92,7 +94,8 @@ void jobq__job_release_memory(jobq_job *job);
 /* Estimates the store's current time from the time elapsed since the delivery. */
 int64_t jobq__job_store_now(const jobq_job *job);
 
-/* Builds a settlement without error or history. It borrows the job's id and queue. */
+/* Builds a settlement from the retry policy's decision, without error or history. It borrows the
+ * job's id and queue. */
 void jobq__job_settlement(const jobq_job *job, const jobq__disposition *disposition,
                           jobq_settlement *out);
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Encodes and decodes progress and results. See result.h for the format.
+ * Encodes and decodes a job's progress and result as the MessagePack list [percent, note, format,
+ * result, error]. result.h describes the fields.
  */
 #include "core/job/result.h"
 

@@ -2,6 +2,10 @@
  *
  * The retry policy: effective options, limits, retention, and one decision function for each
  * outcome. The delay before a retry is computed in backoff.c.
+ *
+ * An outcome says how an attempt ended; the disposition is the decision that follows from it. To
+ * bury a job is to mark it dead, and to snooze it is to postpone it for lack of a handler. A stall
+ * is a delivery that ended because the worker's lease expired.
  */
 #include "core/job/retry.h"
 
@@ -163,8 +167,8 @@ int jobq__retry_may_start(const jobq__policy *policy, const jobq_counters *count
     }
     if (!started) /* retry_until does not apply to the first attempt */
         return JOBQ__START_RUN;
-    /* Limits are normally enforced when an attempt is settled. This check catches crashes that the
-     * store counted during a rescue, and limits that have been lowered since. */
+    /* Limits are normally enforced when an attempt ends. This check catches crashes that the store
+     * counted when it requeued a dead worker's jobs, and limits that have been lowered since. */
     if (counters->crashes && !is_past(policy->retry_until_at_ms, now_ms))
         last = JOBQ_OUTCOME_CRASHED;
     reason = reached_limit(policy, counters, last, now_ms);
@@ -310,8 +314,8 @@ static void decide_crash(decision *d)
     retry_or_bury(d, d->out->counters.failures + d->out->counters.crashes);
 }
 
-/* A lost lease is retried immediately without charging an attempt, until consecutive stalls add up
- * to a crash. */
+/* A lost lease is retried immediately without using a try, until consecutive stalls add up to a
+ * crash. */
 static void decide_stall(decision *d)
 {
     d->out->counters.stalls++;

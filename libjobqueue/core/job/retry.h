@@ -43,7 +43,7 @@ typedef struct {
     int64_t retry_until_at_ms, expires_at_ms; /* store clock, 0 = none */
     bool fail_on_timeout, drop_expired, tries_given;
     bool tracked, until_started; /* the options track and unique_scope=until_started */
-    bool unresolved; /* provisional: the resolver has yet to report the handler's options */
+    bool unresolved; /* provisional: the handler is not known yet (worker/scheduler/resolve.h) */
     jobq__backoff backoff;
     double jitter;
 } jobq__policy;
@@ -56,10 +56,11 @@ void jobq__policy_init(jobq__policy *policy, const jobq_conf *worker, const jobq
 void jobq__policy_apply_header(jobq__policy *policy, const jobq__header *header,
                                int64_t deadline_base_ms);
 
+/* A disposition: the policy's decision on what happens to the job next. */
 typedef struct {
     uint8_t op, reason; /* JOBQ_OP_*, JOBQ__REASON_* */
     int64_t delay_ms, keep_ms;
-    bool keep_tombstone;    /* keep only a tombstone, for deduplication */
+    bool keep_tombstone;    /* keep only the job's id, for deduplication */
     jobq_counters counters; /* the updated counters */
 } jobq__disposition;
 
@@ -89,10 +90,11 @@ bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counte
 
 /* Returns false for outcomes that are determined before the handler starts. */
 bool jobq__outcome_was_started(jobq_outcome outcome);
-/* Whether a delivery with this outcome and settlement adds an entry to the job's history. */
+/* Whether a delivery with this outcome and settlement (store write) adds an entry to the job's
+ * history. */
 bool jobq__history_is_recorded(jobq_outcome outcome, const jobq_settlement *settlement);
 
-/* A stall is a delivery that ended because the worker's lease expired. It is not charged as an
+/* A stall is a delivery that ended because the worker's lease expired. It does not count as an
  * attempt, but this many consecutive stalls count as one crash. */
 enum { JOBQ__STALLS_PER_CRASH = 10 };
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Statement validation and placeholder conversion. See statement.h.
+ * Validates and copies the SQL or Lua statements that applications supply, and converts the
+ * placeholders of generated SQL to the style of the application's database client.
  */
 #include "core/job/statement.h"
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Validates and copies user statements, and converts the placeholders of generated statements.
+ * Validates and copies the SQL or Lua statements that applications supply, and converts the
+ * placeholders of generated SQL to the style of the application's database client.
  */
 #ifndef JOBQ_CORE_JOB_STATEMENT_H
 #define JOBQ_CORE_JOB_STATEMENT_H

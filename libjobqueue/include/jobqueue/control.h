@@ -31,8 +31,8 @@ JOBQ_API int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n,
 /* Asks all existing workers to finish their running jobs and exit with code 0, so that a process
  * manager can restart them. Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_restart_workers(jobq_queue *queue);
-/* Returns the number of restarts requested so far, or an error code. A worker exits when this
- * number has increased since its creation. @since 0.1 */
+/* Returns the generation: the number of restarts requested so far, or an error code. A worker exits
+ * when this number has increased since its creation. @since 0.1 */
 JOBQ_API int64_t jobq_queue_generation(jobq_queue *queue);
 
 enum { JOBQ_CANCELLED = 0, JOBQ_CANCEL_PENDING = 1 };

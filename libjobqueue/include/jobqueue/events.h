@@ -28,7 +28,7 @@
 
 JOBQ_BEGIN_DECLS
 
-/* Columns: event name, process that emits the event. */
+/* Columns: event name, process that emits the event ("run" is the one that started the worker). */
 #define JOBQ_EVENT_LIST(X)                  \
     X("worker.starting", "run")             \
     X("worker.stopping", "run")             \
@@ -59,8 +59,8 @@ JOBQ_API const char *jobq_event_list(size_t i);
 JOBQ_API const char *jobq_event_nearest(const char *name);
 /* Returns the event's name (borrowed), such as "job.retrying". */
 JOBQ_API const char *jobq_event_name(const jobq_event *event);
-/* Returns the event's job, or NULL. The job includes its payload but cannot be settled. It is
- * borrowed until the worker's next step. */
+/* Returns the event's job, or NULL. The job includes its payload but is read-only. It is borrowed
+ * until the worker's next step. */
 JOBQ_API jobq_job *jobq_event_job(const jobq_event *event);
 /* Returns the queue of a job.* or queue.* event (borrowed), or NULL for other events. `n_out` (may
  * be NULL) receives its length. @since 0.1 */

@@ -39,7 +39,7 @@ typedef enum {
     JOBQ_INFO_CURSOR
 } jobq_info_text_field;
 typedef enum {
-    JOBQ_INFO_STATE, /* a jobq_state; see jobq_job_number for the counters */
+    JOBQ_INFO_STATE, /* a jobq_state; job.h explains the counters, STALLS and FENCE */
     JOBQ_INFO_VERSION,
     JOBQ_INFO_PRIORITY,
     JOBQ_INFO_ATTEMPT,
@@ -54,7 +54,7 @@ typedef enum {
     JOBQ_INFO_RESERVED_UNTIL_MS,
     JOBQ_INFO_DIED_AT_MS,
     JOBQ_INFO_KEPT_UNTIL_MS, /* when a done or dead job is deleted; 0 = never */
-    JOBQ_INFO_SNOOZED,       /* 1 if snoozed because a worker had no handler for it */
+    JOBQ_INFO_SNOOZED,       /* 1 if postponed because a worker had no handler for it */
     JOBQ_INFO_CANCEL         /* pending cancellation: 0 = none, 1 = requested, 2 = hard */
 } jobq_info_number_field;
 
@@ -185,8 +185,9 @@ JOBQ_API int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jo
 JOBQ_API int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, char *owner_out);
 
 /* Deletes finished jobs whose retention (keep_done) has expired, the dead jobs that match `filter`
- * (NULL: none), and pending failure hooks of deleted jobs. A dry run changes nothing. `progress` is
- * as in jobq_queue_resolve_dead. Returns the number of dead jobs. @since 0.1 */
+ * (NULL: none), and pending failure hooks (`failed` callbacks) of deleted jobs. A dry run changes
+ * nothing. `progress` is as in jobq_queue_resolve_dead. Returns the number of dead jobs. @since
+ * 0.1 */
 JOBQ_API int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
                                   int (*progress)(void *payload, int64_t done), void *payload);
 
@@ -256,7 +257,7 @@ typedef enum {
     JOBQ_WORKERS_STARTED_AT_MS,
     JOBQ_WORKERS_LEASE_EXPIRES_AT_MS, /* when the lease expires unless it is renewed */
     JOBQ_WORKERS_LEASE_MS,
-    JOBQ_WORKERS_RUNNING, /* jobs recorded as running, which are charged if the worker dies */
+    JOBQ_WORKERS_RUNNING, /* jobs recorded as running, which count as crashed if the worker dies */
     JOBQ_WORKERS_RESERVED /* reserved jobs, including running ones */
 } jobq_workers_number_field;
 

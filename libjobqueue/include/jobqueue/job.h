@@ -2,6 +2,10 @@
  *
  * A reserved job, obtained from a worker or from jobq_queue_reserve. Returned strings are borrowed
  * from the job.
+ *
+ * To settle a job is to end its attempt with an outcome (to acknowledge it). A worker is either a
+ * single process or a pool, in which children run the handlers and a dispatcher process makes the
+ * store calls. A snoozed job is postponed without using a try.
  */
 #ifndef JOBQUEUE_JOB_H
 #define JOBQUEUE_JOB_H
@@ -22,7 +26,7 @@ typedef struct jobq_job jobq_job;
     X(JOBQ_OUTCOME_TIMED_OUT, "timed_out")                 /* failure: the timeout expired */      \
     X(JOBQ_OUTCOME_CRASHED, "crashed")                     /* crash: the process died */           \
     X(JOBQ_OUTCOME_LEASE_LOST, "lease_lost")               /* stall: the worker's lease expired */ \
-    X(JOBQ_OUTCOME_RELEASED, "released")                   /* released; no attempt is charged */   \
+    X(JOBQ_OUTCOME_RELEASED, "released")                   /* released without using a try */      \
     X(JOBQ_OUTCOME_CLEANUP_FAILED, "cleanup_failed")       /* failure: a deferred cleanup threw */ \
     X(JOBQ_OUTCOME_STOPPED, "stopped")                     /* requeued because of a shutdown */    \
     X(JOBQ_OUTCOME_FAILED_BY_HANDLER, "failed_by_handler") /* dead: fail() was called */           \
@@ -132,7 +136,7 @@ JOBQ_API int jobq_job_set_result(jobq_job *job, int format, const void *body, si
 JOBQ_API void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n);
 
 /* Executes the statement in the store, atomically with a check that the job is still reserved under
- * this lease. An expired lease passes the check until the job has been rescued for another worker.
+ * this lease. An expired lease passes the check until the job has been requeued for another worker.
  * SQL stores use a transaction of their own and roll it back on failure; Redis does not roll a
  * script back. *value_out (may be NULL) is the first column of the first row, or else the number of
  * rows changed; its bytes are borrowed until the job's next call. A child opens its own connection.

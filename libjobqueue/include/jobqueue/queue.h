@@ -140,11 +140,11 @@ JOBQ_API int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int p
 /* Reserves one job for `lease_ms` (1000 to 86400000) and runs any maintenance that is due. `queues`
  * are tried in order; if `count` is 0, the default queue is used.
  *
- * Returns 1 if a job was reserved, 0 if none is ready, or an error code. The caller must settle
- * *job_out with jobq_job_settle and free it with jobq_job_free.
+ * Returns 1 if a job was reserved, 0 if none is ready, or an error code. The caller must
+ * acknowledge *job_out with jobq_job_settle and free it with jobq_job_free.
  *
- * If another worker's lease has expired, the call can block for up to ten seconds before it rescues
- * that worker's jobs, so that a healthy worker can renew its lease after an outage. */
+ * If another worker's lease has expired, the call can block for up to ten seconds before it
+ * requeues that worker's jobs, so that a healthy worker can renew its lease after an outage. */
 JOBQ_API int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, size_t count,
                                 int64_t lease_ms, jobq_job **job_out);
 

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * The worker, which runs as a pool (master, dispatcher and children) or inline in the calling
- * process. See doc/internals/architecture.md. A language binding runs its handlers in this loop:
+ * The worker, which runs inline (in the calling process) or as a pool. In a pool, the master
+ * process supervises, the dispatcher process makes the store calls, and children run the handlers.
+ * See doc/internals/architecture.md. A language binding runs its handlers in this loop:
  *
  *     role = jobq_worker_start(worker, queues, n, NULL, &code);
  *     if (role == JOBQ_ROLE_MASTER) return code;             // the pool has exited
@@ -11,6 +12,8 @@
  *         else { call the event's listeners }
  *     }
  *     return jobq_worker_finish(worker);                     // does not return in a child
+ *
+ * To settle a job is to report its outcome. A failure hook is a dead job's `failed` callback.
  */
 #ifndef JOBQUEUE_WORKER_H
 #define JOBQUEUE_WORKER_H
@@ -26,8 +29,9 @@ typedef struct jobq_worker jobq_worker;
 /* Creates a worker. Free *worker_out with jobq_worker_free. `queue` must outlive the worker. `conf`
  * has worker scope, may be NULL and is copied.
  *
- * Reads jobq_queue_generation to detect later restart requests. If the store is unavailable, the
- * generation is read when the worker starts. Returns 0 or an error code. @since 0.1 */
+ * Reads the generation (the store's count of restart requests) to detect later restart requests. If
+ * the store is unavailable, the generation is read when the worker starts. Returns 0 or an error
+ * code. @since 0.1 */
 JOBQ_API int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **worker_out);
 JOBQ_API void jobq_worker_free(jobq_worker *worker);
 
@@ -39,7 +43,8 @@ JOBQ_API void jobq_worker_set_generation(jobq_worker *worker, int64_t generation
  * copied. Returns JOBQ_EINVAL if the handler is already registered or the worker has started. */
 JOBQ_API int jobq_worker_handle(jobq_worker *worker, const char *name, size_t n, int version,
                                 const jobq_conf *conf);
-/* Declares that the binding has a resolver, and so also accepts jobs with no registered handler. */
+/* Declares that the binding has a resolver (a callback that finds handlers by job name), and so
+ * also accepts jobs with no registered handler. */
 JOBQ_API void jobq_worker_set_resolver(jobq_worker *worker, bool has_resolver);
 /* Declares that handlers from the resolver have options of their own. The caller must then call
  * jobq_worker_set_resolved_options each time the resolver finds a handler. Call this before the

@@ -10,6 +10,10 @@
  *
  * Input slices are borrowed for the duration of the call. Output is allocated in the caller's
  * batch. A slice is "absent" if its pointer is NULL.
+ *
+ * To settle a job is to record the outcome of its delivery. To rescue a job is to take it back from
+ * a worker whose lease has expired. A failure-hook job is an internal job that runs a dead job's
+ * `failed` callback.
  */
 #ifndef JOBQUEUE_SYS_DRIVER_H
 #define JOBQUEUE_SYS_DRIVER_H
@@ -74,9 +78,9 @@ enum {
     /* If the key's owner is waiting, it takes this push's name, version, priority, header, body and
      * due time, and its counters are reset. It keeps its id, enqueue time and history.
      *
-     * If the owner is reserved, the push creates or replaces the owner's single successor. A
-     * successor counts as delayed and cannot be reserved. It takes over the key atomically when the
-     * owner releases it, and then waits for its own due time.
+     * If the owner is reserved, the push creates or replaces the owner's single successor: a job
+     * that waits for the key. A successor counts as delayed and cannot be reserved. It takes over
+     * the key atomically when the owner releases it, and then waits for its own due time.
      *
      * The retention flags of both pushes are preserved (doc/internals/driver-contract.md). */
     JOBQ_DUPLICATE_REPLACE,
@@ -266,10 +270,10 @@ typedef struct {
     jobq_slice job;
 } jobq_wait;
 
-/* Promotes due delayed jobs, rescues jobs of expired workers and purges expired data. */
+/* Makes due delayed jobs ready, rescues jobs of expired workers and purges expired data. */
 typedef struct {
     size_t limit;             /* maximum number of jobs to process */
-    int64_t stalls_per_crash; /* this many consecutive stalls count as one crash */
+    int64_t stalls_per_crash; /* this many jobq_counters.stalls count as one crash */
     bool allow_rescue;        /* rescue jobs of expired workers; false just after an outage */
     /* Template of the history entry for a rescue that counts as a crash: `crash_entry_head`, the
      * length of the worker id as one byte, the id, `crash_entry_tail`. If the head is absent, no
