@@ -96,7 +96,7 @@ void expect_ids(const char *ids);    /* checks the ids in `got`, in order: "a b 
 jobq_maintenance maintain_all(void); /* also rescues the jobs of expired leases */
 /* Runs maintenance without rescuing jobs, that is, without making the jobs of expired leases ready
  * again. */
-jobq_maintenance maintain_without_workers(void);
+jobq_maintenance maintain_without_rescue(void);
 /* Rule C5, case B054: a reserved job is rescued after its worker's record was deleted manually.
  * `delete_records` deletes the record, and `make_scan_due` makes the next scan for orphaned jobs
  * due. */

@@ -160,7 +160,7 @@ jobq_maintenance maintain_all(void)
     return m;
 }
 
-jobq_maintenance maintain_without_workers(void)
+jobq_maintenance maintain_without_rescue(void)
 {
     jobq_maintenance m = {.limit = 1000};
 
@@ -183,7 +183,7 @@ void expect_ownerless_jobs_rescued(void (*delete_records)(void), void (*make_sca
     /* Both jobs are reserved (state mask 4) by a worker that has no record ("!"). */
     assert_string_equal(audit_orphans("q"), "a/4! b/4! ");
     make_scan_due();
-    assert_int_equal(maintain_without_workers().handled, 0);
+    assert_int_equal(maintain_without_rescue().handled, 0);
     make_scan_due();
     assert_int_equal(maintain_all().handled, 2);
     assert_string_equal(audit_orphans("q"), "");

@@ -2657,7 +2657,7 @@ static void make_traffic(int process)
             got.first = got.first->next;
         }
         if (k % 10 == 0)
-            maintain_without_workers();
+            maintain_without_rescue();
     }
 }
 

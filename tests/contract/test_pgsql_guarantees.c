@@ -1142,7 +1142,7 @@ static void test_n5_audit_finds_inconsistencies(void **state)
             item.priority = 9;
             item.delay_ms = i % 3 == 2;
             child_assert(push_item(&item) == 0);
-            maintain_without_workers();
+            maintain_without_rescue();
             if (reserve_jobs("v", "q", 1) == 1 && memcmp(got.first->id.p, "t", 1) == 0)
                 child_assert(settle_op("v", got.first, i % 2 ? JOBQ_OP_RETRY : JOBQ_OP_DONE) == 0);
         }
