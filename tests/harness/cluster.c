@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Forms a Redis Cluster from private servers and migrates slots with redis-cli (see cluster.h).
+ * Forms a Redis Cluster from private servers and migrates hash slots between its nodes with
+ * redis-cli (see cluster.h).
  */
 #include "harness/cluster.h"
 

@@ -38,6 +38,7 @@ bool jobq_test_comma_locale(void);
         while (!(condition))                                           \
             jobq_test_pause(wait_end, #condition, __FILE__, __LINE__); \
     } while (0)
+/* Used by wait_until(). jobq_test_pause() sleeps for 2 ms, or fails the test after the deadline. */
 int64_t jobq_test_deadline(int seconds);
 void jobq_test_pause(int64_t deadline, const char *condition, const char *file, int line);
 

@@ -41,7 +41,7 @@ typedef struct {
 } command;
 
 typedef struct {
-    int64_t forwarded[2];
+    int64_t forwarded[2]; /* bytes, indexed by proxy_direction */
     int connections, cuts;
 } counters;
 
@@ -55,9 +55,9 @@ struct proxy {
 /* Buffered data for one direction of a connection. */
 typedef struct {
     char bytes[CHUNK_SIZE];
-    size_t from, to; /* still to be written */
-    int64_t due_ms;
-    bool closed; /* this direction is closed */
+    size_t from, to; /* the range of `bytes` that is still to be written */
+    int64_t due_ms;  /* when the chunk may be forwarded */
+    bool closed;     /* this direction is closed */
 } flow;
 
 typedef struct {
@@ -72,10 +72,11 @@ static int target_port;
 static char target_socket[108];
 static counters counts;
 static bool frozen;
+/* The faults to inject, indexed by proxy_direction. */
 static int delay_ms[2];
 static bool discarding[2];
-static int64_t cut_after[2] = {-1, -1};
-static bool cut_half[2];
+static int64_t cut_after[2] = {-1, -1}; /* bytes until the cut, or -1 if none is scheduled */
+static bool cut_half[2];                /* the cut closes only this direction */
 
 static int64_t now_ms(void)
 {
@@ -321,6 +322,7 @@ static void serve_connection(connection *conn, const struct pollfd *fds)
 static void run_proxy(void)
 {
     for (;;) {
+        /* The control socket, the listener, and then the two sockets of each connection. */
         struct pollfd fds[2 + 2 * MAX_CONNECTIONS] = {
             {.fd = control, .events = POLLIN}, {.fd = frozen ? -1 : listener, .events = POLLIN}};
         const int64_t now = now_ms();

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Wraps the operations of the memory driver so that they fail on request (see scripted.h).
+ * Wraps the operations of the memory driver so that they fail on request (see scripted.h). An
+ * exchange is one store call that records the outcomes of finished jobs (settles them) and reserves
+ * new jobs.
  */
 #include "harness/scripted.h"
 
@@ -45,6 +47,7 @@ static fault next_fault(scripted_call call)
     return due;
 }
 
+/* Returns the real call's result, or replaces a success with an error to simulate a lost reply. */
 static int finish_call(const fault *injected, int rc)
 {
     return injected->timing == SCRIPTED_AFTER && rc == 0 ? inject_error(injected->code) : rc;
@@ -59,6 +62,7 @@ static int push(void *store, jobq_push *items, size_t n)
                : finish_call(&injected, real_driver->push(store, items, n));
 }
 
+/* Records only the first n outcomes of the exchange, and reserves nothing. */
 static int settle_some(void *store, jobq_exchange *x, size_t n)
 {
     jobq_exchange part = *x;

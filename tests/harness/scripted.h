@@ -3,6 +3,9 @@
  * Fault injection for the memory driver. A call can fail before it executes, or afterwards to
  * simulate a lost reply. Rules K2, C5, D6.
  *
+ * An exchange is one store call that records the outcomes of finished jobs (its settlements) and
+ * reserves new jobs.
+ *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
 #ifndef JOBQ_TESTS_HARNESS_SCRIPTED_H
@@ -41,7 +44,7 @@ void scripted_fail_again(scripted_call call, int after, scripted_timing timing, 
 void scripted_outage(int code);
 /* Returns the number of calls of that kind since scripted_install(). */
 int scripted_count(scripted_call call);
-/* Returns whether the last maintenance call was allowed to rescue jobs. */
+/* Returns whether the last maintenance call was allowed to recover the jobs of expired leases. */
 bool scripted_rescue_allowed(void);
 
 #endif

@@ -19,7 +19,7 @@ enum { MAX_SERVERS = 16, LINE_SIZE = 512 };
 struct server {
     char kind[16], directory[48], dsn[160], socket[120];
     int64_t shifted_ms;
-    pid_t owner; /* 0 if this entry is unused */
+    pid_t owner; /* the process that started the server, or 0 if this entry is unused */
 };
 
 static struct server servers[MAX_SERVERS];
@@ -202,7 +202,8 @@ void server_remove(server *s)
     s->owner = 0;
 }
 
-/* The file is overwritten in place because the server has it mapped. */
+/* The server reads its clock offset from the file "clock". The file is overwritten in place because
+ * the server has mapped it into memory. */
 void server_shift(server *s, int64_t ms)
 {
     char path[LINE_SIZE];

@@ -21,8 +21,8 @@ const char *server_dsn(const server *s);       /* "redis://127.0.0.1:23309" */
 const char *server_socket(const server *s);    /* path of its Unix socket */
 const char *server_directory(const server *s); /* contains its data and its log */
 int server_port(const server *s);
-/* Returns the DSN of the shared server from `./dev test`. If there is none, starts a private server
- * on the first call. */
+/* Returns the DSN of the server that `./dev test` starts for all test programs. If there is none,
+ * starts a private server on the first call. */
 const char *server_shared_dsn(const char *kind);
 
 void server_stop(server *s);    /* clean shutdown; keeps the data */

@@ -1,6 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs a table of tests on every store, in one process per store (see stores.h).
+ * Runs a table of tests on every kind of store (Redis, PostgreSQL, MariaDB and SQLite), in one
+ * process per store. Also creates empty stores for tests and runs the servers' command-line
+ * clients.
  */
 #include "harness/stores.h"
 

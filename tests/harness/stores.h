@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs tests on each server store that the library was built with. JOBQUEUE_TEST_STORES selects a
- * subset, such as "redis mariadb".
+ * Runs tests on each kind of store (the database that holds the queues) that the library was built
+ * with. Redis, PostgreSQL and MariaDB are the server stores. JOBQUEUE_TEST_STORES selects a subset,
+ * such as "redis mariadb".
  */
 #ifndef JOBQ_TESTS_STORES_H
 #define JOBQ_TESTS_STORES_H
@@ -15,8 +16,9 @@ typedef enum { STORE_REDIS, STORE_POSTGRES, STORE_MARIADB, STORE_KINDS } store_k
 enum { STORE_SQLITE = STORE_KINDS }; /* for stores_run_all only */
 
 const char *store_name(store_kind kind); /* the name to pass to server_start() */
-bool store_is_built(store_kind kind);    /* and selected by JOBQUEUE_TEST_STORES */
-/* Starts a server whose acknowledged writes survive server_kill(). */
+bool store_is_built(store_kind kind);    /* also false if JOBQUEUE_TEST_STORES excludes it */
+/* Starts a server whose acknowledged writes survive server_kill(). `clock` enables
+ * server_shift(). */
 server *store_start_durable(store_kind kind, bool clock);
 /* Runs a Redis command or SQL with the server's command-line client. Returns the output, valid
  * until the next call. */
