@@ -11,7 +11,8 @@
 
 typedef struct app_db app_db;
 
-/* Connects to the pool's DSN. Aborts on failure, because handlers cannot use assertions. */
+/* Connects to the database of a jobqueue DSN. Aborts on failure, because job handlers cannot use
+ * assertions. */
 app_db *app_db_open(const char *dsn);
 void app_db_close(app_db *db);
 void app_db_execute(app_db *db, const char *sql); /* without parameters; aborts when it fails */

@@ -2,6 +2,9 @@
  *
  * Concurrent client processes for the integration tests, and the consistency checks that they run
  * (see clients.h).
+ *
+ * The ledger is a text file in which the test handlers of pool.h record what they do. A worker's
+ * children run the handlers, and its dispatcher process talks to the store.
  */
 #include "integration/clients.h"
 
@@ -125,7 +128,7 @@ int client_push(pool *p, const char *name, int arg, const char *options, char *i
     return rc;
 }
 
-static bool is_alive(pool *p, const char *id, bool undelivered_only)
+static bool is_waiting_or_running(pool *p, const char *id, bool undelivered_only)
 {
     jobq_state state = JOBQ_STATES;
     bool undelivered = false;
@@ -165,13 +168,14 @@ static void collect_unique_jobs(pool *p, jobq_state state, live_jobs *live)
     jobq_list_free(list);
 }
 
-/* If a is alive both before and after b is, their lifetimes overlap. A retry of a dead job could
- * cause a false positive, so the check is repeated. */
+/* If job a is waiting or running both before and after job b is, their lifetimes overlap. A retry
+ * of a dead job could cause a false positive, so the check is repeated. */
 static bool lifetimes_overlap(pool *p, const char *a, const char *b, bool undelivered_only)
 {
     for (int i = 0; i < 3; i++)
-        if (!is_alive(p, a, undelivered_only) || !is_alive(p, b, undelivered_only) ||
-            !is_alive(p, a, undelivered_only))
+        if (!is_waiting_or_running(p, a, undelivered_only) ||
+            !is_waiting_or_running(p, b, undelivered_only) ||
+            !is_waiting_or_running(p, a, undelivered_only))
             return false;
     return true;
 }

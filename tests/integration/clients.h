@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * A group of client processes that push, modify and inspect jobs while a worker runs. They record
- * their results in the pool's ledger.
+ * their results in the ledger, the text file to which the test handlers also write (see pool.h).
+ *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers.
  */
 #ifndef JOBQ_TESTS_INTEGRATION_CLIENTS_H
 #define JOBQ_TESTS_INTEGRATION_CLIENTS_H
@@ -42,6 +45,6 @@ int64_t abort_on_error(int64_t rc);
 int count_unique_key_violations(pool *p, bool undelivered_only);
 /* Counts the distinct job ids (third column) in ledger lines with this prefix. */
 int count_ledger_job_ids(const pool *p, const char *prefix);
-int64_t count_audit_problems(pool *p); /* runs an audit and returns the number of problems */
+int64_t count_audit_problems(pool *p); /* counts the jobs that jobq_queue_audit() reports */
 
 #endif

@@ -3,6 +3,10 @@
  * The worker fixture of the integration tests (see pool.h). The handlers at the top run in the
  * children of the worker. The functions at the bottom run in the test process.
  *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers. The ledger is a text file in which the handlers
+ * record what they do. pool.h describes each handler.
+ *
  * Rule numbers refer to doc/reference/behaviour.md. Cases such as B052 are listed in
  * doc/internals/cases.md.
  */
@@ -482,7 +486,8 @@ static int do_cancel_release(jobq_job *job, int arg)
     return poll_cancellation(job, arg, JOBQ_OUTCOME_RELEASED);
 }
 
-/* Errors from the progress update and the statement are ignored: the store may be unavailable. */
+/* Reports progress, sometimes executes a statement in the store, and sets the job's id as its
+ * result. Errors from the first two steps are ignored, because the store may be unavailable. */
 static int do_set_result(jobq_job *job, int arg)
 {
     static const char sql[] = "SELECT 1", lua[] = "return 1";
@@ -574,7 +579,8 @@ static int handle(jobq_job *job, void *payload)
     return outcome;
 }
 
-/* The dead job's argument selects the behaviour of the failure hook. */
+/* The failure hook, which runs after a job has become dead. The dead job's argument selects its
+ * behaviour. */
 static int run_hook(jobq_job *job, const jobq_info *dead)
 {
     const char *key = "", *value = "", *id = jobq_info_text(dead, JOBQ_INFO_ID, NULL);
@@ -593,7 +599,7 @@ static int run_hook(jobq_job *job, const jobq_info *dead)
         return do_sleep(job, 60000);
     case POOL_HOOK_UNRESPONSIVE:
         return do_unresponsive(job, 60000);
-    case POOL_HOOK_CLOSES_FDS: /* all descriptors */
+    case POOL_HOOK_CLOSES_FDS:
         do_close_fds(job, 0);
         break;
     case POOL_HOOK_SLEEPS:
@@ -610,7 +616,7 @@ static int run_hook(jobq_job *job, const jobq_info *dead)
     return JOBQ_OUTCOME_DONE;
 }
 
-/* Simulates a slow listener for jobs named "exit". */
+/* Records the event in the ledger. For jobs named "exit", it then simulates a slow listener. */
 static void record_event(const char *name, const jobq_job *job)
 {
     pool_ledger_record("event", name, jobq_job_id(job));
@@ -618,7 +624,7 @@ static void record_event(const char *name, const jobq_job *job)
         pause_ms(60000);
 }
 
-/* Uses the step API, because jobq_worker_run() does not expose events. */
+/* Calls jobq_worker_next() in a loop, because jobq_worker_run() does not expose events. */
 static int run_with_events(jobq_worker *worker)
 {
     int code = 0, rc = jobq_worker_start(worker, NULL, 0, NULL, &code);
@@ -749,6 +755,8 @@ static void register_handlers(const pool *p)
     jobq_conf_free(conf);
 }
 
+/* Returns the worker's exit code, 99 if it cannot be created, or 100 minus a negative error
+ * code. */
 static int run_worker(const pool *p, const char *options)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);

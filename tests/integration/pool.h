@@ -2,6 +2,9 @@
  *
  * Test fixture that runs a worker in a separate process, with handlers that succeed or misbehave in
  * various ways. The handlers record what they do in the ledger, a text file outside the store.
+ *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers. Together they are called a pool.
  */
 #ifndef JOBQ_TESTS_INTEGRATION_POOL_H
 #define JOBQ_TESTS_INTEGRATION_POOL_H
@@ -26,7 +29,7 @@ typedef enum {
     POOL_DIE_WHEN_IDLE,     /* idle children kill themselves while the file LEDGER.die exists */
     POOL_IGNORE_SIGHUP,     /* as under nohup */
     POOL_RECORD_EVENTS,     /* job.crashed and job.retrying events are recorded in the ledger */
-    POOL_FAILURE_HOOKS,     /* failure hooks are run (see pool_push) */
+    POOL_FAILURE_HOOKS,     /* a hook runs for each job that becomes dead (see pool_push) */
     POOL_LOG_TO_LEDGER,     /* the worker writes its log to the ledger */
     POOL_PID1               /* the master is PID 1 of a namespace, and `pid` is its parent */
 } pool_mode;
@@ -78,14 +81,14 @@ int pool_tear_down(void **state);
  *   retry_after MS       fails with an explicit retry delay
  *   not_retryable        fails with an error that is not retryable
  *   call_fail            calls jobq_job_fail()
- *   cleanup_error        reports a failed cleanup
+ *   cleanup_error        reports that a cleanup callback failed after the handler
  *   mixed_outcomes       fails, crashes, releases, then succeeds; records "attempt K ID PID"
  *   fork MS              forks three processes that return from the handler, reaps them, sleeps
  *   close_fds            closes descriptors from 3 up and reuses their numbers
  *   subprocess MS        runs /bin/sleep, records "spawned" and waits for it
  *   leak_memory MB       allocates memory and never frees it
  *   check_body N         verifies its body of N bytes
- *   block_sigurg MS      ignores and blocks SIGURG, then sleeps
+ *   block_sigurg MS      ignores and blocks SIGURG (the signal for interrupts), then sleeps
  *   stop_worker MS       calls jobq_worker_stop(), then sleeps
  *   print_lines N        prints N lines "<ID i ID>" in fragments, every third also to stderr
  *   print_stdio          prints "line ID" and an unterminated "tail ID" through stdio
@@ -98,7 +101,7 @@ int pool_tear_down(void **state);
  *   cancel_ignore MS     sleeps, and records "noticed-cancel" when the job is cancelled
  *   cancel_fail MS       like cancel_ignore, but fails one second after the cancellation
  *   cancel_release MS    like cancel_fail, but releases the job
- *   set_result MS        reports progress, may execute a fenced statement, and returns its id
+ *   set_result MS        reports progress, may execute a statement in the store, and returns its id
  * Each handler records "begin NAME ID PID" and, on success, "end NAME ID PID".
  *
  * With POOL_FAILURE_HOOKS, the failure hook records "hook REASON ID PID" and, on success,
@@ -134,7 +137,8 @@ int pool_argument(const jobq_job *job);
 
 /* Starts the worker with these options ("processes=2 once=1") on queue "default". */
 void pool_start(pool *p, const char *options);
-/* Waits for the master and returns its exit code, or 1000 plus the signal that killed it. */
+/* Waits for the master and returns its exit code, or 1000 plus the signal that killed it. If the
+ * worker returned an error, the exit code is 100 minus that (negative) error code. */
 int pool_wait(pool *p, int seconds);
 int pool_run(pool *p, const char *options); /* pool_start(), then pool_wait() */
 void pool_signal(pool *p, int number);

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Concurrent jobs in one child (rules C5, D1, G1, H1, I1), on every store. The child uses the step
- * API the way an event loop would.
+ * Several jobs running concurrently in one child process (async_concurrency), on every store. The
+ * child calls jobq_worker_poll() the way an event loop would (rules C5, D1, G1, H1, I1).
+ *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers. The ledger is a text file in which the child
+ * records what it does. A crash is marked as "shared" if the process was also running other jobs.
  *
  * Ids such as G1 in test names and comments are rules in doc/reference/behaviour.md.
  */
@@ -19,7 +23,7 @@ enum { MAX_RUNNING = 300 };
 /* A running job. "sleep" obeys interrupts, "ignore_interrupt" ignores them, and
  * "cleanup_error" and "fail" fail. */
 typedef struct {
-    jobq_job *job; /* NULL if the slot is free */
+    jobq_job *job; /* NULL if this entry is unused */
     int64_t end_ms;
     bool interruptible;
     jobq_outcome outcome;
@@ -65,29 +69,29 @@ static void start_job(jobq_job *job)
     inject_fault(job);
 }
 
-static void finish_job(running_job *slot, jobq_outcome outcome)
+static void finish_job(running_job *entry, jobq_outcome outcome)
 {
-    jobq_job *job = slot->job;
+    jobq_job *job = entry->job;
 
     if (outcome == JOBQ_OUTCOME_DONE)
         pool_ledger_record("end", jobq_job_name(job, NULL), jobq_job_id(job));
     if (outcome == JOBQ_OUTCOME_TIMED_OUT)
         pool_ledger_record("timed-out", jobq_job_name(job, NULL), jobq_job_id(job));
-    slot->job = NULL;
+    entry->job = NULL;
     running_count--;
     jobq_job_settle(job, outcome, -1);
 }
 
-static void poll_job(running_job *slot)
+static void poll_job(running_job *entry)
 {
-    const int kind = slot->interruptible ? jobq_job_interrupted(slot->job) : JOBQ_INTERRUPT_NONE;
+    const int kind = entry->interruptible ? jobq_job_interrupted(entry->job) : JOBQ_INTERRUPT_NONE;
 
     if (kind == JOBQ_INTERRUPT_TIMEOUT)
-        finish_job(slot, JOBQ_OUTCOME_TIMED_OUT);
+        finish_job(entry, JOBQ_OUTCOME_TIMED_OUT);
     else if (kind == JOBQ_INTERRUPT_STOP)
-        finish_job(slot, JOBQ_OUTCOME_STOPPED);
-    else if (jobq__clock_mono_ms() >= slot->end_ms)
-        finish_job(slot, slot->outcome);
+        finish_job(entry, JOBQ_OUTCOME_STOPPED);
+    else if (jobq__clock_mono_ms() >= entry->end_ms)
+        finish_job(entry, entry->outcome);
 }
 
 static void poll_jobs(void)
@@ -164,7 +168,7 @@ static int64_t timed_run_ms(pool *p, const char *options)
     return jobq__clock_mono_ms() - start_ms;
 }
 
-/* 100 jobs of 0.5 s would take 50 s sequentially, but only 1 to 2 s with 50 slots. */
+/* 100 jobs of 0.5 s would take 50 s sequentially, but only 1 to 2 s when 50 run at once. */
 static void test_g1_fifty_jobs_run_concurrently(void **state)
 {
     pool *p = *state;
@@ -178,7 +182,8 @@ static void test_g1_fifty_jobs_run_concurrently(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY) + pool_stat(p, JOBQ_STAT_RESERVED), 0);
 }
 
-/* Final attempts also run concurrently, although each is recorded in the store before it starts. */
+/* Jobs on their last try also run concurrently, although each start is first recorded in the
+ * store. */
 static void test_g1_final_attempts_run_concurrently(void **state)
 {
     pool *p = *state;
@@ -258,7 +263,8 @@ static void test_c5_crash_is_shared(void **state)
     pool_stop(p, 30);
 }
 
-/* Rule D4 does not apply, because the _exit() call cannot be attributed to one job. */
+/* A handler's exit normally counts as a failure (rule D4). Here it counts as a shared crash,
+ * because the _exit() call cannot be attributed to one job. */
 static void test_c5_exit_is_shared(void **state)
 {
     pool *p = *state;

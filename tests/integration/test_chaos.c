@@ -11,6 +11,13 @@
  * JOBQUEUE_CHAOS_SECONDS (default 5) sets the duration, JOBQUEUE_CHAOS_WORKERS (default 4) the
  * number of workers and JOBQUEUE_TEST_SEED the random seed.
  *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers. Each worker has a ledger, a text file in which its
+ * handlers record the start and end of every job. A guard is a condition that the store checks
+ * atomically with a push. A fenced statement is SQL or Lua that the store executes only while the
+ * attempt still owns the job. A successor is a job that waits for a running job to release its
+ * unique key. A tracked job keeps its result after it ends.
+ *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -230,6 +237,8 @@ static jobq_message *make_unique_or_tracked(fixture *f, char id[40])
     return pool_message("set_result", random_below(f, 20), options);
 }
 
+/* rc is 0 if the job was stored, 1 if its unique key was in use, and 2 if it replaced a waiting job
+ * or became a successor. */
 static void count_push_result(fixture *f, int rc, const jobq_message *m, const char *id)
 {
     const bool kept_own_id = strcmp(jobq_message_id(m), id) == 0;
@@ -262,7 +271,8 @@ static void push_unique_or_tracked(fixture *f)
     jobq_message_free(m);
 }
 
-/* The capacity is usually large enough for plain jobs to be accepted as well. */
+/* Occasionally changes the queue's capacity. It is mostly unlimited (0) or large, so that enough
+ * jobs are accepted. */
 static void change_capacity(fixture *f)
 {
     static const int64_t values[] = {0, 0, 100000, 5};

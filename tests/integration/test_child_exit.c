@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * When a child of a C worker exits, it flushes stdio and runs the exit handlers that jobs
- * registered, but not those inherited from the master (rule K7).
+ * When a child (a forked process that runs handlers) of a C worker exits, it flushes stdio and runs
+ * the exit handlers that jobs registered, but not those inherited from the master, the process that
+ * started the worker (rule K7). All of them write to one text file, the ledger.
  *
  * Rule numbers refer to doc/reference/behaviour.md.
  */

@@ -2,6 +2,9 @@
  *
  * Clock skew between hosts: only the store's clock matters (rules B9, C10, C12, E3, N3).
  *
+ * The ledger is a text file in which the test handlers of pool.h record what they do. To rescue a
+ * job is to recover it from a worker whose lease has expired.
+ *
  * Rule numbers refer to doc/reference/behaviour.md. Cases such as B127 are listed in
  * doc/internals/cases.md.
  */
@@ -90,7 +93,7 @@ static void check_skewed_worker(pool *p)
     pool_push(p, "noop", 0, "expires=60");
     strcpy(retried, pool_push(p, "fail", 0, "retry_until=60 tries=2 backoff=0"));
     wait_until(pool_ledger_count(p, "end noop") == 1, 5); /* at once, and not expired */
-    /* retried before the deadline */
+    /* The job is retried, because its retry_until deadline has not passed. */
     wait_until(strncmp(pool_job_summary(p, retried), "dead failures=2", 15) == 0, 10);
     pushed_ms = jobq__clock_mono_ms();
     pool_push(p, "unresponsive", 1, "delay=1");

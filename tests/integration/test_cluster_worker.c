@@ -2,6 +2,9 @@
  *
  * A worker on Redis Cluster during slot migration and node failure (rules C5, D6, K2; case B143).
  *
+ * A slot is a Redis Cluster hash slot. The ledger is a text file in which the test handlers of
+ * pool.h record what they do.
+ *
  * Ids such as K2 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B143 are listed in doc/internals/cases.md.
  */
@@ -93,7 +96,7 @@ static void test_k2_jobs_survive_node_restart(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
 }
 
-/* Rule L1, L3: cancel, pause and restart reach the worker, whichever nodes hold their keys. */
+/* Rules L1, L3: cancel, pause and restart reach the worker, whichever nodes hold their keys. */
 static void test_l3_control_reaches_workers(void **state)
 {
     fixture *f = *state;

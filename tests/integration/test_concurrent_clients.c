@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue guarantees under concurrency and random kills, verified against the ledger on every store
- * (rules B4 to B6, N1, N5).
+ * Queue guarantees under concurrent clients and random kills, on every store (rules B4 to B6, N1,
+ * N5).
+ *
+ * Handlers and clients record what they do in the ledger, a text file that the tests then check.
+ * The kills hit the worker's children, which run the handlers, and its dispatcher, which talks to
+ * the store. To bury a job is to mark it as dead. To forget a dead job is to delete it.
  *
  * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
  */
@@ -56,7 +60,8 @@ static int choose_outcome(jobq_job *job)
     return JOBQ_OUTCOME_DONE;
 }
 
-/* Rule B6, until_started: the job must not hold its key during any attempt. */
+/* Pushes the next job of a chain with the same unique key. With unique_scope=until_started, the
+ * running job must not hold that key during any attempt (rule B6). */
 static int push_successor(const jobq_job *job)
 {
     const int remaining = pool_argument(job);
@@ -229,12 +234,12 @@ static void run_admin_operations(pool *p, int number)
     }
 }
 
-/* Rule N5: every job is always in exactly one state, and no two jobs share a key. If `number`
- * is positive, keys are compared only among undelivered jobs. */
-static void check_invariants(pool *p, int number)
+/* Rule N5: every job is always in exactly one state, and no two jobs share a unique key. With
+ * undelivered_only, keys are compared only among jobs that were never reserved. */
+static void check_invariants(pool *p, bool undelivered_only)
 {
     while (!clients_should_stop(p)) {
-        if (count_unique_key_violations(p, number > 0) > 0)
+        if (count_unique_key_violations(p, undelivered_only) > 0)
             pool_ledger_write(p, "duplicate key");
         if (count_audit_problems(p) > 0)
             pool_ledger_write(p, "audit problem");
@@ -250,7 +255,7 @@ static void run_chaos_process(pool *p, int number)
     else if (number == 2)
         run_admin_operations(p, number);
     else
-        check_invariants(p, 0);
+        check_invariants(p, false);
 }
 
 /* Checks that no unique key has leaked. */
@@ -288,6 +293,7 @@ static void test_b6_unique_under_kills(void **state)
 
 /* ---- debounce (rule B6) ---------------------------------------------------------------------- */
 
+/* Each push replaces the waiting job and restarts its delay, for at most max_wait seconds. */
 #define DEBOUNCED "unique=d on_duplicate=replace max_wait=0.2 backoff=0 tries=0 delay=0.01"
 
 static void replace_until_stopped(pool *p, int number)
@@ -350,8 +356,8 @@ static void push_idempotent(pool *p, int number)
     }
 }
 
-/* A repeated push takes effect once, even after its job has finished. A tracked push gets a result
- * even if its payload was replaced (rule N7). */
+/* A repeated push takes effect once, even after its job has finished. A push with track=1 gets a
+ * result even if its payload was replaced (rule N7). */
 static void test_b5_repeated_push_applies_once_under_kills(void **state)
 {
     pool *p = *state;
@@ -371,12 +377,14 @@ static void test_b5_repeated_push_applies_once_under_kills(void **state)
     assert_int_equal(count_ledger_job_ids(p, "accepted"), REPEATED);
     for (int i = 0; i < REPEATED; i++) {
         snprintf(text, sizeof(text), "done %d ", i);
+        /* No push ran twice. A debounced push (odd i) may have been replaced, unless it was the
+         * last. */
         assert_in_range(count_ledger_job_ids(p, text), i % 2 == 0 || i == REPEATED - 1, 1);
     }
     for (int i = 1; i < REPEATED; i += 4) {
         snprintf(text, sizeof(text), "r%d", i);
         assert_ok(jobq_queue_wait(p->queue, text, strlen(text), 0, &info));
-        assert_ok(jobq_info_check(info)); /* more than its id was kept */
+        assert_ok(jobq_info_check(info)); /* the whole job was retained, not only its id */
         jobq_info_free(info);
     }
     assert_int_equal(count_audit_problems(p), 0);
@@ -388,7 +396,8 @@ enum { CHAIN_LENGTH = 60 };
 
 static void check_undelivered_invariants(pool *p, int number)
 {
-    check_invariants(p, number + 1);
+    (void)number;
+    check_invariants(p, true);
 }
 
 /* The key is durably released before the handler starts. A retry does not take the key from its new
@@ -468,7 +477,7 @@ static void push_mixed_jobs(pool *p, int number)
     pool_push_many(p, "succeed", 1, NULL, SUCCEEDING_JOBS / 2);
 }
 
-/* Metrics match the ledger and are flushed periodically and at shutdown. They exclude hooks. */
+/* Metrics match the ledger. They are flushed periodically and at shutdown. */
 static void test_n1_metrics_match_ledger(void **state)
 {
     pool *p = *state;

@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * A worker in a container: running as PID 1 (case B085) and the OOM killer (case B056).
+ * A worker in a container: running as PID 1 (case B085), and under the kernel's out-of-memory (OOM)
+ * killer (case B056).
+ *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers. The ledger is a text file in which the test
+ * handlers of pool.h record what they do. To bury a job is to mark it as dead.
  *
  * Ids such as H1 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B085 are listed in doc/internals/cases.md.
@@ -23,7 +28,9 @@ static bool can_create_pid_namespace(void)
     return waitpid(pid, &status, 0) == pid && status == 0;
 }
 
-/* The master is the only child of the wrapper process outside the namespace. */
+/* Here p->pid is the wrapper process outside the namespace, and the master is its only child.
+ * pool_dispatcher() finds it, because it returns the child that shares the wrapper's process
+ * group. */
 static pid_t master_pid(pool *p)
 {
     return pool_dispatcher(p);

@@ -3,6 +3,10 @@
  * Controlling running workers through the store: pause, restart and cancel (rules L1 to L3, H2, G3,
  * G5).
  *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers. The ledger is a text file in which the test
+ * handlers of pool.h record what they do. To bury a job is to mark it as dead.
+ *
  * Ids such as L1 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -15,7 +19,8 @@ typedef struct {
     pool pool, other;
 } fixture;
 
-/* Time allowed for a notification to reach a worker. Without one, it takes at least ten seconds. */
+/* The time allowed for the store to notify a worker of a command. Without a notification, the
+ * worker would need at least ten seconds to notice it. */
 enum { NOTIFY_SECONDS = 5 };
 
 static int set_up(void **state)
@@ -238,7 +243,8 @@ static void test_l1_pause_expires_after_ttl(void **state)
     pool_stop(p, 30);
 }
 
-/* Checking for failure hooks at each heartbeat (rule F6) does not reset the idle time. */
+/* A paused worker still looks for pending failure hooks (callbacks for dead jobs, rule F6) at each
+ * heartbeat. That does not reset its idle time. */
 static void test_g3_idle_timeout_applies_while_paused(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
@@ -281,7 +287,7 @@ static void test_l1_force_ignores_only_global_pause(void **state)
     pool_stop(p, 30);
 }
 
-/* Rule G3: a paused queue counts as empty, and the last line names it. */
+/* Rule G3: a paused queue counts as empty, and the worker's last log line names it. */
 static void test_g3_paused_queue_counts_as_empty(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
@@ -424,7 +430,7 @@ static void test_l3_cancelled_job_may_still_succeed(void **state)
     pool_push(p, "cancel_ignore", 10000, NULL);
     pool_start(p, "processes=2");
     wait_until(pool_ledger_count(p, "begin cancel_ignore") == 2, 20);
-    /* wait out the heartbeat, so only a notification can deliver the cancellation */
+    /* Let the next heartbeat pass, so that only a notification can deliver the cancellation. */
     usleep(2500000);
     assert_int_equal(cancel_job(p, id, false), JOBQ_CANCEL_PENDING);
     wait_until(pool_ledger_count(p, "noticed-cancel") == 1, NOTIFY_SECONDS);

@@ -1,7 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Events raised outside the child that ran the job (rule M1). Each is delivered once to the next
- * idle child, even if the job crashed its process.
+ * Events that are raised outside the child (the worker process) that ran the job (rule M1). Each is
+ * delivered once to the next idle child, even if the job crashed its process.
+ *
+ * The "looping" event fires before each job. A listener can veto it to keep the child from starting
+ * jobs.
  *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
@@ -310,7 +313,8 @@ static bool has_no_reserved_jobs(fixture *f, int64_t *values)
     return values[JOBQ_STAT_RESERVED] == 0;
 }
 
-/* A veto requeues the child's unstarted jobs, and no job starts until it ends (rules H2, M1). */
+/* A veto requeues the child's unstarted jobs, and no job starts until the listener stops vetoing
+ * (rules H2, M1). */
 static void test_veto_stops_jobs_from_starting(void **state)
 {
     static const char *const events[] = {"looping", "idle", NULL};

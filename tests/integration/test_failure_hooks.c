@@ -4,6 +4,11 @@
  * handler for the job's name. It normally runs once, uses the job's timeout and is not counted as a
  * job.
  *
+ * A failure hook is the application's callback for a job that has failed permanently (is dead, or
+ * buried). A worker consists of a master (the supervisor process), a dispatcher (the process that
+ * talks to the store) and children that run the handlers. The ledger is a text file in which the
+ * test handlers of pool.h record what they do.
+ *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -122,7 +127,7 @@ static void test_hook_runs_for_cancelled_job(void **state)
     check_single_hook(p, "cancelled", id);
 }
 
-/* An idle worker wakes up to run the hook of a job that was reserved and failed manually. */
+/* An idle worker wakes up to run the hook of a job that a client reserved and then failed. */
 static void test_hook_runs_for_manually_failed_job(void **state)
 {
     pool *p = *state;
@@ -143,7 +148,8 @@ static void test_hook_runs_for_manually_failed_job(void **state)
     check_single_hook(p, "failed_by_handler", id);
 }
 
-/* The worker dies during the final attempt. The worker that rescues the job runs the hook. */
+/* The worker dies during the final attempt. The worker that recovers the job after the lease has
+ * expired runs the hook. */
 static void test_hook_runs_after_rescue(void **state)
 {
     pool *p = *state;
@@ -376,6 +382,7 @@ static void test_hook_runs_after_manual_retry(void **state)
     assert_int_equal(pool_ledger_count(p, "end noop"), 1);
 }
 
+/* The hook still runs if the dead job has been deleted in the meantime. */
 static void test_hook_runs_after_forget(void **state)
 {
     pool *p = *state;
@@ -438,7 +445,7 @@ static void test_worker_without_hooks_leaves_none_pending(void **state)
     assert_int_equal(pool_ledger_count(p, "hook"), 0);
 }
 
-/* An inline worker (G8) runs the hook after the job, without changing any counter. */
+/* A worker without children (rule G8) runs the hook after the job, without changing any counter. */
 static void test_inline_worker_runs_hook(void **state)
 {
     pool *p = *state;

@@ -1,7 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * A job's final attempt never starts twice, whichever processes are killed. When a whole worker
- * dies, at most one job per concurrency slot may be buried without having run (rule C5).
+ * A job's final attempt (its last allowed try) never starts twice, whichever processes are killed,
+ * because the start is recorded in the store first. When a whole worker dies, at most one job per
+ * child may be buried (marked as dead) without having run (rule C5).
+ *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers. The ledger is a text file in which the test
+ * handlers of pool.h record what they do.
  *
  * Ids such as C5 in test names and comments are rules in doc/reference/behaviour.md.
  */
@@ -60,7 +65,7 @@ static int64_t count_running_in_heartbeat(pool *p)
     return n;
 }
 
-/* Simulates a host failure: no process gets a chance to settle jobs. */
+/* Simulates a host failure: no process gets a chance to record the outcomes of its jobs. */
 static void kill_all(pool *p)
 {
     const pid_t dispatcher = pool_dispatcher(p);
@@ -140,8 +145,8 @@ static void test_c5_final_attempts_do_not_block_others(void **state)
 
 /* ---- crash attribution ----------------------------------------------------------------------- */
 
-/* When a child dies, only its running job is charged, not the prefetched jobs. */
-static void test_c5_child_crash_charges_only_running_job(void **state)
+/* When a child dies, only its running job counts as crashed, not the prefetched jobs. */
+static void test_c5_child_crash_counts_only_for_running_job(void **state)
 {
     pool *p = *state;
 
@@ -157,8 +162,8 @@ static void test_c5_child_crash_charges_only_running_job(void **state)
     assert_int_equal(summarize_dead(p->queue, NULL, "crash").crashed, 4);
 }
 
-/* When the whole worker dies, only the running jobs are charged. */
-static void test_c5_host_failure_charges_only_running_jobs(void **state)
+/* When the whole worker dies, only the running jobs count as crashed. */
+static void test_c5_host_failure_counts_only_for_running_jobs(void **state)
 {
     pool *p = *state;
     dead_summary dead;
@@ -236,8 +241,8 @@ int main(void)
         STORE_TEST(test_c5_slow_jobs_run_once),
         STORE_TEST(test_c5_max_crashes_makes_attempt_final),
         STORE_TEST(test_c5_final_attempts_do_not_block_others),
-        STORE_TEST(test_c5_child_crash_charges_only_running_job),
-        STORE_TEST(test_c5_host_failure_charges_only_running_jobs),
+        STORE_TEST(test_c5_child_crash_counts_only_for_running_job),
+        STORE_TEST(test_c5_host_failure_counts_only_for_running_jobs),
         STORE_TEST(test_c5_host_failure_buries_at_most_one_job_per_child),
         STORE_TEST(test_c5_final_attempt_never_starts_twice),
     };

@@ -1,7 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Inline workers on the memory store (rules D3, D4, E, F3, G3, G8, I1). Most tests advance the
- * clock instead of sleeping.
+ * Inline workers, which run handlers in the calling process without forking, on the memory store
+ * (rules D3, D4, E, F3, G3, G8, I1).
+ *
+ * Each test acts as the handler: it takes a job with next_job() and reports the outcome (settles
+ * the job). To bury a job is to mark it as dead. Most tests call jobq__clock_shift(wall_ms,
+ * monotonic_ms) instead of sleeping.
  *
  * Rule numbers refer to doc/reference/behaviour.md. Cases such as B140 are listed in
  * doc/internals/cases.md.
@@ -548,8 +552,9 @@ static void test_handler_polls_for_cancellation(void **state)
     assert_string_equal(job_reason(f, delayed), "cancelled");
 }
 
-/* Rule L2: a restart is detected against the generation read when the worker was created.
- * jobq_worker_start_one() ignores restarts. */
+/* Rule L2: each restart request increments a counter in the store, the generation. A worker stops
+ * when the generation is higher than when the worker was created. jobq_worker_start_one() ignores
+ * restarts. */
 static void test_restart_stops_worker(void **state)
 {
     fixture *f = *state;
@@ -579,7 +584,7 @@ static void test_restart_stops_worker(void **state)
     jobq_worker_stop(f->worker);
     assert_worker_stops(f, 0);
     assert_string_equal(jobq_worker_stop_reason(f->worker), "shutdown requested");
-    jobq_worker_set_generation(f->worker, 0); /* read before the application was loaded */
+    jobq_worker_set_generation(f->worker, 0); /* as if read before the restart request */
     start(f);
     assert_worker_stops(f, 0);
     assert_string_equal(jobq_worker_stop_reason(f->worker), "restart requested");

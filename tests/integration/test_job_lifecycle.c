@@ -3,6 +3,9 @@
  * End-to-end tests on every store: push a job, run a worker and check the job's stored state (rules
  * A7, A9, B2, C4, C5, D1, D3, D4, E1-E3, F2-F5, G1, I2, J1, N3).
  *
+ * The ledger is a text file in which the test handlers of pool.h record what they do. To bury a job
+ * is to mark it as dead.
+ *
  * Ids such as C4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -52,7 +55,7 @@ static const char *summarize_job(pool *p, const char *id)
 typedef struct {
     const char *rule;
     const char *name;
-    int arg;
+    int arg;                             /* the argument of the handler `name` (see pool.h) */
     const char *push, *handler, *worker; /* options, in order of precedence */
     int runs;                            /* expected number of handler calls */
     const char *summary;                 /* expected result of summarize_job() */
@@ -118,12 +121,12 @@ static const outcome_case cases[] = {
     {"F3", "noop", 0, "version=7", "", "unknown_handler_timeout=0", 0,
      "dead unsupported_version 0 0 0: unsupported_version"},
     {"F3", "unknown_job", 0, "", "", "", 0, "delayed - 0 0 0:"},
-    /* rule I2: fail_on_timeout */
+    /* rule I2: with fail_on_timeout, a job that times out is not retried */
     {"I2", "sleep", 60000, "tries=5 timeout=0.1", "", "fail_on_timeout=1", 1,
      "dead timed_out 1 0 0: timed_out"},
     {"I2", "sleep", 60000, "tries=2 timeout=0.1", "fail_on_timeout=0", "fail_on_timeout=1", 2,
      "dead timed_out 2 0 0: timed_out timed_out"},
-    /* rule G1: keep_done */
+    /* rule G1: keep_done retains a finished job for that many seconds */
     {"G1", "noop", 0, "", "", "keep_done=60", 1, "done - 0 0 0: done"},
     {"G1", "noop", 0, "", "keep_done=0", "keep_done=60", 1, "gone"},
 };

@@ -1,8 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * SIGKILL for each kind of process, and handlers that crash. Only the running job is charged with
- * the crash, and no other job is lost or repeated (rules C5, D4, D5, D7, H3; cases B052, B072,
- * B074).
+ * SIGKILL for each kind of worker process, and handlers that crash. Only the running job counts as
+ * crashed, and no other job is lost or repeated (rules C5, D4, D5, D7, H3; cases B052, B072, B074).
+ *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers. The ledger is a text file in which the test
+ * handlers of pool.h record what they do. To bury a job is to mark it as dead. To rescue a job is
+ * to recover it from a worker whose lease has expired.
  *
  * Rule numbers refer to doc/reference/behaviour.md. Cases such as B052 are listed in
  * doc/internals/cases.md.
@@ -13,7 +17,7 @@
 #include "util/clock.h"
 
 /* Rule C5: the running job counts as crashed. Prefetched jobs run elsewhere without penalty. */
-static void test_child_crash_charges_only_running_job(void **state)
+static void test_child_crash_counts_only_for_running_job(void **state)
 {
     pool *p = *state;
     char victim[129];
@@ -44,7 +48,7 @@ static void test_stop_when_empty_runs_requeued(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 0);
 }
 
-/* A killed idle child is replaced, and no job is charged with a crash (case B074). */
+/* A killed idle child is replaced, and no job counts as crashed (case B074). */
 static void test_killed_idle_child_is_replaced(void **state)
 {
     pool *p = *state;
@@ -210,7 +214,8 @@ static void test_crash_event_is_delivered_once(void **state)
     assert_int_equal(pool_ledger_count(p, "begin"), 2);
 }
 
-/* Rule C5: a poison job is eventually buried, even with unlimited tries. */
+/* Rule C5: a job that always crashes its process is eventually buried, even with unlimited
+ * tries. */
 static void test_poison_job_is_buried(void **state)
 {
     pool *p = *state;
@@ -272,7 +277,7 @@ static void test_handler_blocks_sigurg(void **state)
     assert_false(pool_output_contains(p, "was killed"));
 }
 
-/* Rule C5: jobs that a stalled child does not start are reassigned within 50 ms of detection. */
+/* Rule C5: jobs that a suspended child does not start are reassigned within 50 ms of detection. */
 static void test_jobs_of_suspended_child_are_reassigned(void **state)
 {
     pool *p = *state;
@@ -294,8 +299,8 @@ static void test_jobs_of_suspended_child_are_reassigned(void **state)
     assert_int_equal(pool_ledger_count(p, "begin noop"), 25);
 }
 
-/* Rules M1, C5, H1: a slow listener blocks no jobs, and delays shutdown only by the grace
- * period. */
+/* Rules M1, C5, H1: a slow event listener blocks no jobs, and delays shutdown only by
+ * timeout_grace. */
 static void test_slow_listener_blocks_no_jobs(void **state)
 {
     pool *p = *state;
@@ -314,7 +319,7 @@ static void test_slow_listener_blocks_no_jobs(void **state)
 int main(void)
 {
     static const store_test tests[] = {
-        STORE_TEST(test_child_crash_charges_only_running_job),
+        STORE_TEST(test_child_crash_counts_only_for_running_job),
         STORE_TEST(test_stop_when_empty_runs_requeued),
         STORE_TEST(test_killed_idle_child_is_replaced),
         STORE_TEST(test_killed_dispatcher_is_replaced),

@@ -3,6 +3,11 @@
  * A locked or broken SQLite store (rules K1, K2, D6, J1), and the scheduling of prefetched jobs
  * when a child is idle (C5) or the worker is paused (H2).
  *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers. The ledger is a text file in which the test
+ * handlers of pool.h record what they do. Some handlers wait until the test opens the gate, a flag
+ * in that file.
+ *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "integration/pool.h"
@@ -25,7 +30,7 @@ static void unlock_store(sqlite3 *db)
     sqlite3_close(db);
 }
 
-/* Rules D6, K1: jobs that finish while the store is locked are settled when it recovers. */
+/* Rules D6, K1: jobs that finish while the store is locked are acknowledged when it recovers. */
 static void test_results_survive_an_outage(void **state)
 {
     pool *p = *state;
@@ -70,7 +75,7 @@ static void test_heartbeats_do_not_reset_failures(void **state)
 }
 
 /* Rule K1: the worker exits with 1 after max_reserve_failures and logs the lost results. Their jobs
- * stay in the store until they are rescued. */
+ * stay in the store until another worker recovers them. */
 static void test_exits_after_max_failures(void **state)
 {
     pool *p = *state;
@@ -140,7 +145,7 @@ static void test_requeues_jobs_behind_long_job(void **state)
     assert_int_equal(pool_ledger_count(p, "begin noop") + (int)pool_stat(p, JOBQ_STAT_READY), 150);
 }
 
-/* Final attempts must be recorded in the store before they start. All of them still run. */
+/* The start of a job's last try must be recorded in the store first. All such jobs still run. */
 static void test_final_attempts_all_run(void **state)
 {
     pool *p = *state;
@@ -194,7 +199,7 @@ static void test_result_is_rejected_after_lease_loss(void **state)
     pool_push(p, "sleep", 4000, "backoff=0");
     pool_start(p, "processes=1 lease=1");
     wait_until(pool_ledger_count(p, "begin sleep") == 1, 10);
-    usleep(1500000); /* long enough to be listed as running */
+    usleep(1500000); /* long enough for a heartbeat to record the job as running */
     dispatcher = suspend_dispatcher(p);
     wait_until(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)) == 1, 15);
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_CRASHES), 1);

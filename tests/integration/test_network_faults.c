@@ -4,6 +4,10 @@
  * result must match the stored data, a partly read connection must not be reused, and the next call
  * must succeed (rules B5, K2).
  *
+ * The tests call the store layer directly, through a proxy that injects the faults. A cut closes
+ * the connection after a given number of bytes. An exchange is one store call that records the
+ * outcomes of finished jobs (settles them) and reserves new jobs.
+ *
  * Ids such as B5 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B045 are listed in doc/internals/cases.md.
  */
@@ -230,7 +234,7 @@ static void test_b5_cut_push_reports_accurately(void **state)
 static int exchange_numbered(fixture *f, int k)
 {
     static jobq_batch reserved, out;
-    char id[2][16], queue[2][16];
+    char id[2][16], queue[2][16]; /* 0: the job to complete, 1: the job to reserve */
     jobq_settlement s;
     jobq_slice q;
     int rc;
@@ -489,6 +493,8 @@ static void test_k2_every_operation_recovers_from_cut(void **state)
         before = proxy_bytes(f->proxy, TO_CLIENT);
         assert_ok(operations[op].run(f->proxied));
         length = proxy_bytes(f->proxy, TO_CLIENT) - before;
+        /* Cuts 0 to 3 hit the reply at each quarter of its length (3 is a half close). Cut 4 hits
+         * the request after one byte. */
         for (int k = 0; k < 5; k++) {
             const cut c = {.direction = k == 4 ? TO_SERVER : TO_CLIENT,
                            .half_close = k == 3,

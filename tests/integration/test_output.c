@@ -3,6 +3,11 @@
  * Handler output (rules D7, G4; case B149). Lines stay intact and in order, and survive a kill. An
  * unwritable destination neither fails handlers nor blocks the worker.
  *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers. The master collects the output of the other
+ * processes and writes it. The ledger is a text file in which the test handlers of pool.h record
+ * what they do.
+ *
  * Ids such as D7 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B149 are listed in doc/internals/cases.md.
  */
@@ -50,6 +55,7 @@ static bool starts_with(const char *line, const char *prefix)
     return strncmp(line, prefix, strlen(prefix)) == 0;
 }
 
+/* Returns whether this is an intact log line of the worker. "[20" is the start of a timestamp. */
 static bool is_worker_line(const char *line)
 {
     static const char *const prefixes[] = {"[20", "Worker ", "Stopping: ", "Ran "};

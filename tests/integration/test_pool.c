@@ -1,6 +1,11 @@
 /* SPDX-License-Identifier: MIT
  *
- * Basic pool behaviour: each job runs once, stop limits are exact, and children are recycled.
+ * Basic behaviour of a worker with a pool of child processes: each job runs once, stop limits are
+ * exact, and children are recycled (replaced when they reach a limit).
+ *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers. The ledger is a text file in which the test
+ * handlers of pool.h record what they do.
  *
  * Ids such as G7 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B083 are listed in doc/internals/cases.md.
@@ -190,7 +195,8 @@ static void test_memory_limit_replaces_child(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 0);
 }
 
-/* Rule A5: bodies arrive unchanged, through both the ring buffer and the overflow buffer. */
+/* Rule A5: job bodies reach the child unchanged. Small ones pass through a ring buffer in shared
+ * memory, and large ones through a separate overflow buffer. */
 static void test_bodies_arrive_unchanged(void **state)
 {
     static const int sizes[] = {3, 100, 65535, 65536, 65537, 70000, 300000, 1000000};
@@ -206,8 +212,8 @@ static void test_bodies_arrive_unchanged(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* A final attempt waits for an idle child. If it is requeued while waiting behind a long job, it
- * must be fetched again later. */
+/* A job on its last try is only given to an idle child. If it is requeued while waiting behind a
+ * long job, it must be fetched again later. */
 static void test_final_attempt_runs_after_long_job(void **state)
 {
     pool *p = *state;
@@ -220,7 +226,7 @@ static void test_final_attempt_runs_after_long_job(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
-/* Rule G7, J1: if every child dies at startup, the worker logs the reason and exits with 1. */
+/* Rules G7, J1: if every child dies at startup, the worker logs the reason and exits with 1. */
 static void test_exit_at_startup_stops_worker(void **state)
 {
     pool *p = *state;
@@ -350,7 +356,7 @@ static void count_destroy(void *payload)
     ++*(int *)payload;
 }
 
-/* Rule G4: the payload of an output function is destroyed exactly once. */
+/* Rule G4: the user data (payload) of an output callback is destroyed exactly once. */
 static void test_output_callback_payload_is_destroyed_once(void **state)
 {
     pool *p = *state;

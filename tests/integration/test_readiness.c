@@ -1,6 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
- * Readiness (rule G5): `ready_file` exists exactly while the worker is ready.
+ * Readiness probes (rule G5): the file named by the `ready_file` option exists exactly while the
+ * worker accepts jobs.
+ *
+ * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
+ * the store) and children that run the handlers. An inline worker (processes=0) runs handlers in
+ * its own process. The ledger is a text file in which the test handlers of pool.h record what they
+ * do.
  *
  * Rule numbers refer to doc/reference/behaviour.md.
  */

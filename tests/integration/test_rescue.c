@@ -1,8 +1,16 @@
 /* SPDX-License-Identifier: MIT
  *
- * Rule C5: the grace period before jobs are rescued, on every store. To a process that starts
- * afterwards, an outage looks exactly like a worker that was suspended for longer than its lease,
- * so these tests suspend the worker and leave the server alone.
+ * Rescue is the recovery of jobs from a worker (their owner) whose lease has expired. A process
+ * only rescues jobs after it has been in contact with the store for a grace period, so that healthy
+ * workers can renew their leases after an outage (rule C5).
+ *
+ * To a process that starts afterwards, an outage looks exactly like a worker that was suspended for
+ * longer than its lease, so these tests suspend the worker and leave the server alone.
+ *
+ * A pool worker runs handlers in child processes and talks to the store from its dispatcher
+ * process. An inline worker (processes=0) runs handlers in its own process. The ledger is a text
+ * file in which the test handlers of pool.h record what they do. Some handlers wait until the test
+ * opens the gate, a flag in that file.
  *
  * Rule numbers refer to doc/reference/behaviour.md.
  */

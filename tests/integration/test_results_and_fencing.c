@@ -3,6 +3,11 @@
  * Progress, results and waiting (rule N7), fenced statements and transactional completion under
  * kills and lost leases (rule O1), and idempotent pushes (rule B5), on every store.
  *
+ * A fenced statement is SQL or Lua that the store executes only while the attempt still owns the
+ * job. A worker consists of a master (the supervisor process), a dispatcher (the process that talks
+ * to the store) and children that run the handlers. The handlers record what they do in the ledger,
+ * a text file. Some wait until the test opens the gate, a flag in that file.
+ *
  * Ids such as N7 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/proxy.h"
@@ -236,7 +241,7 @@ static void start_worker(pool *p, const char *options)
 
 /* ---- results and waiting (rule N7) ----------------------------------------------------------- */
 
-/* Result sizes from tiny to larger than the ring buffer. */
+/* Result sizes from tiny to larger than the ring buffer between a child and the dispatcher. */
 static const int sizes[] = {12, 70000, 300000, 1000000};
 enum { SIZES = sizeof(sizes) / sizeof(sizes[0]) };
 
@@ -401,7 +406,7 @@ static void signal_all(pool *p, const pid_t *children, size_t n, pid_t dispatche
         kill(children[i], number);
 }
 
-/* A worker that was suspended past its lease can neither execute a statement nor settle the job.
+/* A worker that was suspended past its lease can neither execute a statement nor complete the job.
  * Only the new owner's statement takes effect. */
 static void test_o1_lost_lease_rejects_fenced_statement(void **state)
 {
@@ -499,7 +504,7 @@ static void test_o1_completion_is_atomic_under_kills(void **state)
     assert_false(pool_output_contains(p, "Lease lost"));
 }
 
-/* Rule G8: results and fenced statements also work in an inline worker. */
+/* Rule G8: results and fenced statements also work in a worker without children. */
 static void test_g8_inline_results_and_fenced_statements(void **state)
 {
     pool *p = *state;
@@ -556,7 +561,7 @@ static void store_progress_row_and_result(jobq_job *job, int number)
     free(result);
 }
 
-/* Starts all jobs before settling any. */
+/* Starts all jobs before completing any. */
 static int loop_concurrent(jobq_worker *worker)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_SNAKE);
@@ -567,6 +572,7 @@ static int loop_concurrent(jobq_worker *worker)
     jobq_conf_set(conf, "async_concurrency", "6", 1);
     rc = jobq_worker_handle(worker, "concurrent", 10, 1, conf);
     jobq_conf_free(conf);
+    /* In the master, jobq_worker_start() returns 0 after the worker has exited. */
     if (rc < 0 || (rc = jobq_worker_start(worker, NULL, 0, NULL, &code)) <= 0)
         return rc < 0 ? rc : code;
     while ((rc = jobq_worker_poll(worker, &job, &event)) > 0) {

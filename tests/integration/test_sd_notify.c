@@ -3,6 +3,9 @@
  * systemd notifications (rule G5): READY when the worker accepts jobs, WATCHDOG while it runs and
  * STOPPING at the first stop request. All must come from the main process.
  *
+ * A pool runs handlers in child processes. An inline worker (processes=0) runs handlers in its own
+ * process. The ledger is a text file in which the test handlers of pool.h record what they do.
+ *
  * Ids such as G5 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "integration/pool.h"
@@ -14,7 +17,7 @@
 typedef struct {
     pool pool;
     int fd;
-    char received[8192]; /* "READY=1|..." */
+    char received[8192]; /* all messages so far, each followed by "|" */
     pid_t main_pid;
 } fixture;
 
@@ -134,7 +137,7 @@ static void test_g5_inline_worker_notifies_ready_and_stopping(void **state)
     check_ready_then_stopping(f, "processes=0");
 }
 
-/* The worker pings twice per watchdog interval, even while a handler blocks or during a drain. */
+/* The worker pings twice per watchdog interval, even while a handler blocks or during shutdown. */
 static void test_g5_busy_worker_pings_watchdog(void **state)
 {
     fixture *f = *state;

@@ -3,6 +3,9 @@
  * Servers that are read-only, full, loading, locked, unreachable or speak the wrong protocol. The
  * tests use real servers where possible, and a scripted peer otherwise (rules J1, K2, K3, P2).
  *
+ * A scripted peer is a fake server that sends a fixed reply. An exchange is one store call that
+ * records the outcomes of finished jobs (settles them) and reserves new jobs.
+ *
  * Ids such as K2 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/harness.h"
@@ -114,6 +117,7 @@ static void check_retryable(int rc)
 
 /* ---- read-only, full, busy ------------------------------------------------------------------- */
 
+/* These tables are indexed by store_kind: Redis, PostgreSQL, MariaDB. */
 static const char *const make_read_only[STORE_KINDS] = {
     "REPLICAOF 127.0.0.1 1", "ALTER DATABASE jobqueue SET default_transaction_read_only = on",
     "SET GLOBAL read_only = 1"};
@@ -145,7 +149,7 @@ static void test_k2_read_only_server_is_an_outage(void **state)
     jobq__batch_free(&out);
 }
 
-/* Rule K3: reserved jobs can still be completed or buried when Redis is out of memory. */
+/* Rule K3: reserved jobs can still be completed or marked as dead when Redis is out of memory. */
 static void test_k3_jobs_settle_when_redis_is_full(void **state)
 {
     fixture *f = *state;
@@ -367,7 +371,7 @@ static void check_outage(int rc, const char *expected)
                  jobq_error_message(jobq_error_last()));
 }
 
-/* Rule K2: a real replica that has lost its master. */
+/* Rule K2: a real Redis replica that has lost its master node. */
 static void test_k2_redis_masterdown(void **state)
 {
     fixture *f = *state;
@@ -518,9 +522,9 @@ static int run_console(const char *command, const char *dsn, char *text, size_t 
 
 static const struct {
     store_kind kind;
-    const char *dsn; /* PORT is replaced with the server's port */
-    int code;
-    const char *expected;
+    const char *dsn;      /* PORT is replaced with the server's port */
+    int code;             /* exit code: 1 for an outage, 2 for a configuration error */
+    const char *expected; /* text that the output must contain */
 } bad_dsns[] = {
     {STORE_REDIS, "redis://joe:" SECRET "@127.0.0.1:1", 1, "127.0.0.1"},
     {STORE_REDIS, "redis://joe:" SECRET "@no-such-host.invalid", 1, "no-such-host.invalid"},

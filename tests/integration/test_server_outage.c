@@ -4,6 +4,11 @@
  * is lost, and that a job runs twice only if the worker logged a reason (rules C2, C5, D6, H2, J1,
  * K1, K2).
  *
+ * The ledger is a text file in which the test handlers of pool.h record what they do. Some handlers
+ * wait until the test opens the gate, a flag in that file. An exchange is one store call that
+ * records the outcomes of finished jobs (settles them) and reserves new jobs. To rescue a job is to
+ * recover it from a worker whose lease has expired.
+ *
  * Ids such as D6 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B104 are listed in doc/internals/cases.md.
  */
@@ -100,8 +105,8 @@ static void check_ledger(pool *p, const char *name, int jobs)
 
 /* ---- stopped --------------------------------------------------------------------------------- */
 
-/* Rules D6, K1, K2: jobs that finish during an outage are settled later with their original
- * tokens. */
+/* Rules D6, K1, K2: jobs that finish during an outage are acknowledged later, under their original
+ * reservations. */
 static void test_d6_results_survive_outage(void **state)
 {
     fixture *f = *state;
@@ -122,7 +127,7 @@ static void test_d6_results_survive_outage(void **state)
 
 static const pool *outage_pool;
 
-/* Waits for the gate to open, then sets a result that may exceed the ring buffer. */
+/* Waits for the gate to open, then sets a result of the size given by the job's argument. */
 static int handle_gated_result(jobq_job *job, void *payload)
 {
     const size_t n = (size_t)pool_argument(job);
@@ -452,7 +457,8 @@ static void test_c5_no_rescue_after_server_start(void **state)
     server_stop(f->server);
     server_shift(f->server, 90000);
     server_restart(f->server);
-    /* This worker outlasts its own grace period of ten seconds. */
+    /* A new worker waits ten seconds before it rescues jobs. This worker stays longer than that, so
+     * only the server's recent start protects the job. */
     pool_start(&other, "processes=1 stop_when_empty=1");
     assert_int_equal(pool_wait(&other, 40), 0);
     assert_int_equal(pool_ledger_count(&other, "begin noop"), 0);

@@ -2,6 +2,10 @@
  *
  * Enforcement of job timeouts (rules I1, I2; cases B050, B074, B078).
  *
+ * At its timeout, a handler is interrupted with SIGURG. If it is still running after the grace
+ * period (timeout_grace), its child process is killed. The ledger is a text file in which the test
+ * handlers of pool.h record what they do. To bury a job is to mark it as dead.
+ *
  * Rule numbers refer to doc/reference/behaviour.md. Cases such as B050 are listed in
  * doc/internals/cases.md.
  */
@@ -27,8 +31,8 @@ static void test_timeout_interrupts_handler(void **state)
     assert_false(pool_output_contains(p, "by signal"));
 }
 
-/* A handler that does not receive the interrupt within min(1 s, grace) is killed. Later jobs
- * run. */
+/* A handler that does not even check for the interrupt is killed after one second, or after the
+ * grace period if that is shorter. Later jobs run. */
 static void test_unresponsive_handler_is_killed(void **state)
 {
     pool *p = *state;

@@ -3,6 +3,9 @@
  * Guarded pushes (rule B7) and pushes in the application's transaction (rule B8), from concurrent
  * producers that are killed at random.
  *
+ * A guard is a condition that the store checks atomically with a push. The producers and the
+ * worker's handlers record what they do in the ledger, a text file.
+ *
  * Ids such as B7 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -56,7 +59,8 @@ static void push_guarded(pool *p, int number)
     jobq_message_free(m);
 }
 
-/* Sets the value that the guard reads. A fenced statement can do this on every store. */
+/* Sets the value that the guard reads. It executes the statement on behalf of a reserved job
+ * (fencing_job), because that works on every store. */
 static void set_guard_flag(jobq_job *fencing_job, bool open)
 {
     char text[64];
