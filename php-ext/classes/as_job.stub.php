@@ -7,7 +7,7 @@ namespace JobQueue;
 /**
  * Marks a class as a job. Its constructor parameters form the payload and are read from the
  * properties with the same names. The job is stored under $name; the class name is never stored.
- * $unique names the parameter whose value forms the unique key NAME:VALUE.
+ * $unique names the parameter whose value forms the unique (deduplication) key NAME:VALUE.
  *
  * queue, priority, delay, expires and version are fixed when the job is pushed. tries, timeout and
  * backoff are read when it runs.

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 4d3fdef17322a8e74b59d0709cf8f7ad8a9707ee */
+ * Stub hash: 699af9d573685584d7821f7c411d0a3680f64eb7 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_AsJob___construct, 0, 0, 1)
 	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)

@@ -10,7 +10,7 @@ interface ExceptionInterface extends \Throwable
 }
 
 /**
- * Implement this on an exception to make the job dead, without retries, when a handler throws it.
+ * Implement this on an exception to fail the job permanently, without retries, when a handler throws it.
  */
 interface NotRetryable
 {
@@ -27,7 +27,7 @@ class QueueException extends \RuntimeException implements ExceptionInterface
     public function isRetryable(): bool {}
 }
 
-/** The store could not be reached, failed, or did not respond in time. */
+/** The store (the database that holds the queues) could not be reached, failed, or did not respond in time. */
 final class StoreException extends QueueException
 {
 }
@@ -51,12 +51,12 @@ final class QueueFull extends QueueException
     public int $capacity = 0;
 }
 
-/** The guard condition of a push was not met, so the job was not stored. */
+/** The condition in the guard option of a push was not met, so the job was not stored. */
 final class GuardFailed extends QueueException
 {
 }
 
-/** The job that Queue::wait() waited for is dead. */
+/** The job that Queue::wait() waited for is dead: it failed permanently or was cancelled. */
 final class JobDead extends QueueException
 {
     public string $id = "";
@@ -88,7 +88,7 @@ final class NotFound extends QueueException
     public array $ids = [];
 }
 
-/** Thrown in a handler that exceeds its timeout. A child that keeps running is killed. */
+/** Thrown in a handler that exceeds its timeout. If the handler keeps running, its child process is killed. */
 final class JobTimeout extends QueueException
 {
 }
@@ -98,7 +98,7 @@ final class JobStop extends QueueException
 {
 }
 
-/** The last stored error of a dead job. It is passed to the failure hook and is never thrown. */
+/** The last stored error of a dead job. It is passed to the handler's `failed` callback and is never thrown. */
 final class RecordedException extends QueueException
 {
     /** The original exception class, or null if the process crashed or was killed. */

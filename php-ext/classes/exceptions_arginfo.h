@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 6c5bc805ce40b7987c21e32ac708f5e55ffa0e11 */
+ * Stub hash: 15f4a11bb2fb3a3c887ec0face200ba5ca25030e */
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_QueueException_isRetryable, 0, 0, _IS_BOOL, 0)
 ZEND_END_ARG_INFO()

@@ -11,6 +11,8 @@ namespace JobQueue;
  * Queue::reserve() they take effect immediately. Only one of them may be called; a second call
  * throws \LogicException.
  *
+ * A reservation is protected by a lease. If the lease expires, another worker may recover and run the job.
+ *
  * @strict-properties
  * @not-serializable
  * @since 0.1
@@ -33,9 +35,9 @@ final class Job
     public readonly int $releases;
     /** How often the job has been reserved. */
     public readonly int $deliveries;
-    /** Deliveries that ended with an expired lease but did not use up a try. */
+    /** Reservations whose lease expired before the job was recorded as running. They do not use up a try. */
     public readonly int $stalls;
-    /** Increases with each delivery of this job. Not comparable between jobs. */
+    /** A fencing token, which increases each time this job is reserved. Not comparable between jobs. */
     public readonly int $fence;
     /** The decoded payload. */
     public readonly mixed $payload;
@@ -53,7 +55,7 @@ final class Job
     /** Returns the job to the queue after $delay seconds without using up a try. */
     public function release(int|float $delay = 0): void {}
 
-    /** Marks the job as dead without retrying it, and stores $reason as its last error. */
+    /** Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error. */
     public function fail(string|\Throwable $reason): void {}
 
     /** Marks the job as done, even if the handler throws afterwards. */
@@ -69,9 +71,10 @@ final class Job
 
     /**
      * Sets a callback that runs when the handler is interrupted, before the exception is thrown and so before any catch or
-     * finally block. Its argument is true for a timeout and false for a hard cancel or the end of a drain. It has
-     * timeoutGrace seconds and may settle the job. In a pool it may also kill its own process to prevent unwinding; an
-     * unsettled job then counts as timed out or stopped, not as crashed.
+     * finally block. Its argument is true for a timeout and false for a hard cancel or a shutdown that cannot wait any
+     * longer. It has timeoutGrace seconds and may call release(), fail() or delete(). In a child process it may also kill
+     * that process, so that no catch or finally block runs. If it called none of those methods, the job then counts as
+     * timed out or stopped, not as crashed.
      *
      * @phpstan-param callable(bool): mixed $callback
      * @throws \LogicException outside a handler
@@ -79,8 +82,8 @@ final class Job
     public function onInterrupt(callable $callback): void {}
 
     /**
-     * Renews the lease of a job that runs inline or came from Queue::reserve(). A pool renews
-     * leases automatically, so there this method only checks the lease.
+     * Renews the lease of a job that came from Queue::reserve() or runs in a worker with processes: 0.
+     * A worker with child processes renews leases automatically, so there this method only checks the lease.
      *
      * @throws LeaseLost
      */
@@ -120,7 +123,7 @@ final class Job
 
     /**
      * Executes a statement in the store, atomically with a check that this attempt still owns the job. An expired lease is
-     * accepted until the job has been rescued or has timed out. SQL runs in its own transaction. On Redis the statement is
+     * accepted until the job has been recovered or has timed out. SQL runs in its own transaction. On Redis the statement is
      * a Lua script, which is not rolled back if it fails.
      *
      * @param array $statement [SQL or script, [parameter, ...]] with the store's own placeholders; a script reads ARGV
@@ -136,7 +139,7 @@ final class Job
      * return from the handler as usual.
      *
      * @param string $placeholders "?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)
-     * @param mixed $result stored if track or keepDone is set; the handler's return value is ignored
+     * @param mixed $result stored if the track or keepDone option is set; the handler's return value is ignored
      * @throws PayloadException the result cannot be stored
      * @return array
      * @phpstan-return array{string, list<int|float|string|null>}
@@ -146,7 +149,7 @@ final class Job
     /**
      * Completes a job obtained from Queue::reserve().
      *
-     * @param mixed $result stored if track or keepDone is set
+     * @param mixed $result stored if the track or keepDone option is set
      * @throws LeaseLost
      * @throws PayloadException the result cannot be stored; the job stays reserved
      */

@@ -29,11 +29,11 @@ final class JobInfo
     public readonly int $releases;
     /** How often the job has been reserved. */
     public readonly int $deliveries;
-    /** Deliveries that ended with an expired lease but did not use up a try. */
+    /** Reservations whose lease expired before the job was recorded as running. They do not use up a try. */
     public readonly int $stalls;
     /** 0 to 9; higher runs first within a queue. */
     public readonly int $priority;
-    /** The unique key. */
+    /** The deduplication key given to push(). */
     public readonly ?string $unique;
     /** The decoded payload, or null if $payloadError is set. */
     public readonly mixed $payload;
@@ -55,7 +55,7 @@ final class JobInfo
     public readonly ?\DateTimeImmutable $reservedUntil;
     /** The id of the worker that has reserved the job. */
     public readonly ?string $reservedBy;
-    /** When the job became dead. */
+    /** When the job became dead, that is, failed permanently or was cancelled. */
     public readonly ?\DateTimeImmutable $diedAt;
     /** Why the job is dead: attempts_exhausted, timed_out, crashed, cancelled, ... */
     public readonly ?string $reason;

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 3e7bab1639ac37bab23ed4aba602a519efa6ae3a */
+ * Stub hash: 0bef405cce2fb96574a86f31a4d25c163e686b80 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_JobInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -5,10 +5,12 @@
 namespace JobQueue;
 
 /**
- * A client for a job store. It connects on first use, and then creates or migrates the schema
- * unless the migrate option is false. A forked child can keep using the object and gets its own
- * connection. Any method that accesses the store can throw StoreException. Invalid arguments
- * throw \ValueError or \TypeError before anything is sent.
+ * A client for a job store, the database that holds the queues.
+ *
+ * It connects on first use, and then creates or migrates the schema unless the migrate option is
+ * false. A forked child can keep using the object and gets its own connection. Any method that
+ * accesses the store can throw StoreException. Invalid arguments throw \ValueError or \TypeError
+ * before anything is sent.
  *
  * The connection outlives the object and the request: the next Queue with the same DSN and options
  * in this process (under ZTS, this thread) reuses it. The option persistent: false turns this off.
@@ -51,7 +53,8 @@ final class Queue
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
      * @param mixed $options retryUntil, expires, onExpire (dead, drop), track, uniqueScope (until_done, until_started),
-     *     onDuplicate (keep, replace, error), maxWait, idempotent, idempotentFor, guard ([statement, [parameter, ...]])
+     *     onDuplicate (keep, replace, error), maxWait, idempotent, idempotentFor, guard ([statement, [parameter, ...]], a condition
+     *     that the store checks atomically with the push); see doc/reference/configuration.md
      * @throws PayloadException a value cannot be serialized; the exception's path locates it
      * @throws DuplicateJob the id, or with onDuplicate: "error" the unique key, is in use
      * @throws QueueFull the queue's capacity is reached
@@ -90,8 +93,9 @@ final class Queue
 
     /**
      * Reserves one job, or returns null if none is ready. Finish the job with done(), retry(), release() or fail(), and renew
-     * its lease with extend(). The call also promotes due jobs and rescues the jobs of dead workers. Before a rescue it can
-     * block for up to ten seconds, so that a healthy worker can renew its lease after an outage.
+     * its lease with extend(). The call also makes delayed jobs ready when they are due, and recovers the jobs of workers
+     * whose lease has expired. Before it recovers jobs, it can block for up to ten seconds, so that a healthy worker can
+     * renew its lease after an outage.
      *
      * @param array|string $queues in priority order, "high,default" or a list; defaults to the connection's queue
      * @phpstan-param list<string>|string $queues
@@ -135,8 +139,8 @@ final class Queue
     public function find(string $id): ?JobInfo {}
 
     /**
-     * Waits for a tracked job to finish and returns its result. Uses notifications if the store
-     * supports them.
+     * Waits for a job that was pushed with track: true to finish, and returns its result. Uses
+     * notifications if the store supports them.
      *
      * @param int|float $timeout seconds; 0 checks once without waiting
      * @throws JobDead the job is dead
@@ -157,7 +161,7 @@ final class Queue
     public function jobs(string $queue, State $state, int $limit = 50, ?string $after = null): array {}
 
     /**
-     * Returns a page of dead jobs, newest first.
+     * Returns a page of dead (permanently failed or cancelled) jobs, newest first.
      *
      * @param string|null $reason attempts_exhausted, timed_out, crashed, ...
      * @param int|float|null $olderThan minimum number of seconds since the job died

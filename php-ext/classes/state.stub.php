@@ -11,9 +11,9 @@ enum State: string
     case Ready = "ready";
     /** Waits for a delay or a retry backoff. */
     case Delayed = "delayed";
-    /** Is prefetched or running. */
+    /** Is claimed by a worker: running, or about to run. */
     case Reserved = "reserved";
-    /** Has succeeded, and is retained because of track or keepDone. */
+    /** Has succeeded, and is retained because of the track or keepDone option. */
     case Done = "done";
     /** Has failed permanently or was cancelled. */
     case Dead = "dead";

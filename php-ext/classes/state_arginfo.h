@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: c31518a85504d846d7863a32d1f6b04b0ce0c239 */
+ * Stub hash: 23d6a5c5062f3aa380b8ebd2f2a0bfb0c9898e10 */
 
 
 

@@ -5,7 +5,8 @@
 namespace JobQueue;
 
 /**
- * Runs handlers for the jobs of a queue, in forked children or inline (processes: 0). Command line only.
+ * Runs handlers for the jobs of a queue, in forked child processes or, with processes: 0, in this process.
+ * It requires the command-line version of PHP.
  *
  * @strict-properties
  * @not-serializable
@@ -79,7 +80,7 @@ final class Worker
      * Runs at most one job in this process, without output, and returns whether there was one.
      *
      * If the job times out or is stopped, its outcome is stored and a QueueException (errorCode "restart_required") is thrown, now
-     * and on every later call. The store's error is thrown when the store stays unavailable.
+     * and on every later call, because the process is no longer safe to use. The store's error is thrown when the store stays unavailable.
      *
      * @phpstan-param list<string>|string $queues
      */

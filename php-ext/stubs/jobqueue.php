@@ -7,7 +7,7 @@ namespace JobQueue;
 /**
  * Marks a class as a job. Its constructor parameters form the payload and are read from the
  * properties with the same names. The job is stored under $name; the class name is never stored.
- * $unique names the parameter whose value forms the unique key NAME:VALUE.
+ * $unique names the parameter whose value forms the unique (deduplication) key NAME:VALUE.
  *
  * queue, priority, delay, expires and version are fixed when the job is pushed. tries, timeout and
  * backoff are read when it runs.
@@ -109,7 +109,7 @@ interface ExceptionInterface extends \Throwable
 }
 
 /**
- * Implement this on an exception to make the job dead, without retries, when a handler throws it.
+ * Implement this on an exception to fail the job permanently, without retries, when a handler throws it.
  */
 interface NotRetryable
 {
@@ -126,7 +126,7 @@ class QueueException extends \RuntimeException implements ExceptionInterface
     public function isRetryable(): bool {}
 }
 
-/** The store could not be reached, failed, or did not respond in time. */
+/** The store (the database that holds the queues) could not be reached, failed, or did not respond in time. */
 final class StoreException extends QueueException
 {
 }
@@ -150,12 +150,12 @@ final class QueueFull extends QueueException
     public int $capacity = 0;
 }
 
-/** The guard condition of a push was not met, so the job was not stored. */
+/** The condition in the guard option of a push was not met, so the job was not stored. */
 final class GuardFailed extends QueueException
 {
 }
 
-/** The job that Queue::wait() waited for is dead. */
+/** The job that Queue::wait() waited for is dead: it failed permanently or was cancelled. */
 final class JobDead extends QueueException
 {
     public string $id = "";
@@ -187,7 +187,7 @@ final class NotFound extends QueueException
     public array $ids = [];
 }
 
-/** Thrown in a handler that exceeds its timeout. A child that keeps running is killed. */
+/** Thrown in a handler that exceeds its timeout. If the handler keeps running, its child process is killed. */
 final class JobTimeout extends QueueException
 {
 }
@@ -197,7 +197,7 @@ final class JobStop extends QueueException
 {
 }
 
-/** The last stored error of a dead job. It is passed to the failure hook and is never thrown. */
+/** The last stored error of a dead job. It is passed to the handler's `failed` callback and is never thrown. */
 final class RecordedException extends QueueException
 {
     /** The original exception class, or null if the process crashed or was killed. */
@@ -223,6 +223,8 @@ class RetryAfter extends QueueException
  * Queue::reserve() they take effect immediately. Only one of them may be called; a second call
  * throws \LogicException.
  *
+ * A reservation is protected by a lease. If the lease expires, another worker may recover and run the job.
+ *
  * @strict-properties
  * @not-serializable
  * @since 0.1
@@ -245,9 +247,9 @@ final class Job
     public readonly int $releases;
     /** How often the job has been reserved. */
     public readonly int $deliveries;
-    /** Deliveries that ended with an expired lease but did not use up a try. */
+    /** Reservations whose lease expired before the job was recorded as running. They do not use up a try. */
     public readonly int $stalls;
-    /** Increases with each delivery of this job. Not comparable between jobs. */
+    /** A fencing token, which increases each time this job is reserved. Not comparable between jobs. */
     public readonly int $fence;
     /** The decoded payload. */
     public readonly mixed $payload;
@@ -265,7 +267,7 @@ final class Job
     /** Returns the job to the queue after $delay seconds without using up a try. */
     public function release(int|float $delay = 0): void {}
 
-    /** Marks the job as dead without retrying it, and stores $reason as its last error. */
+    /** Marks the job as dead (permanently failed) without retrying it, and stores $reason as its last error. */
     public function fail(string|\Throwable $reason): void {}
 
     /** Marks the job as done, even if the handler throws afterwards. */
@@ -281,9 +283,10 @@ final class Job
 
     /**
      * Sets a callback that runs when the handler is interrupted, before the exception is thrown and so before any catch or
-     * finally block. Its argument is true for a timeout and false for a hard cancel or the end of a drain. It has
-     * timeoutGrace seconds and may settle the job. In a pool it may also kill its own process to prevent unwinding; an
-     * unsettled job then counts as timed out or stopped, not as crashed.
+     * finally block. Its argument is true for a timeout and false for a hard cancel or a shutdown that cannot wait any
+     * longer. It has timeoutGrace seconds and may call release(), fail() or delete(). In a child process it may also kill
+     * that process, so that no catch or finally block runs. If it called none of those methods, the job then counts as
+     * timed out or stopped, not as crashed.
      *
      * @phpstan-param callable(bool): mixed $callback
      * @throws \LogicException outside a handler
@@ -291,8 +294,8 @@ final class Job
     public function onInterrupt(callable $callback): void {}
 
     /**
-     * Renews the lease of a job that runs inline or came from Queue::reserve(). A pool renews
-     * leases automatically, so there this method only checks the lease.
+     * Renews the lease of a job that came from Queue::reserve() or runs in a worker with processes: 0.
+     * A worker with child processes renews leases automatically, so there this method only checks the lease.
      *
      * @throws LeaseLost
      */
@@ -332,7 +335,7 @@ final class Job
 
     /**
      * Executes a statement in the store, atomically with a check that this attempt still owns the job. An expired lease is
-     * accepted until the job has been rescued or has timed out. SQL runs in its own transaction. On Redis the statement is
+     * accepted until the job has been recovered or has timed out. SQL runs in its own transaction. On Redis the statement is
      * a Lua script, which is not rolled back if it fails.
      *
      * @param array $statement [SQL or script, [parameter, ...]] with the store's own placeholders; a script reads ARGV
@@ -348,7 +351,7 @@ final class Job
      * return from the handler as usual.
      *
      * @param string $placeholders "?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)
-     * @param mixed $result stored if track or keepDone is set; the handler's return value is ignored
+     * @param mixed $result stored if the track or keepDone option is set; the handler's return value is ignored
      * @throws PayloadException the result cannot be stored
      * @return array
      * @phpstan-return array{string, list<int|float|string|null>}
@@ -358,7 +361,7 @@ final class Job
     /**
      * Completes a job obtained from Queue::reserve().
      *
-     * @param mixed $result stored if track or keepDone is set
+     * @param mixed $result stored if the track or keepDone option is set
      * @throws LeaseLost
      * @throws PayloadException the result cannot be stored; the job stays reserved
      */
@@ -399,11 +402,11 @@ final class JobInfo
     public readonly int $releases;
     /** How often the job has been reserved. */
     public readonly int $deliveries;
-    /** Deliveries that ended with an expired lease but did not use up a try. */
+    /** Reservations whose lease expired before the job was recorded as running. They do not use up a try. */
     public readonly int $stalls;
     /** 0 to 9; higher runs first within a queue. */
     public readonly int $priority;
-    /** The unique key. */
+    /** The deduplication key given to push(). */
     public readonly ?string $unique;
     /** The decoded payload, or null if $payloadError is set. */
     public readonly mixed $payload;
@@ -425,7 +428,7 @@ final class JobInfo
     public readonly ?\DateTimeImmutable $reservedUntil;
     /** The id of the worker that has reserved the job. */
     public readonly ?string $reservedBy;
-    /** When the job became dead. */
+    /** When the job became dead, that is, failed permanently or was cancelled. */
     public readonly ?\DateTimeImmutable $diedAt;
     /** Why the job is dead: attempts_exhausted, timed_out, crashed, cancelled, ... */
     public readonly ?string $reason;
@@ -475,10 +478,12 @@ final class Next
 }
 
 /**
- * A client for a job store. It connects on first use, and then creates or migrates the schema
- * unless the migrate option is false. A forked child can keep using the object and gets its own
- * connection. Any method that accesses the store can throw StoreException. Invalid arguments
- * throw \ValueError or \TypeError before anything is sent.
+ * A client for a job store, the database that holds the queues.
+ *
+ * It connects on first use, and then creates or migrates the schema unless the migrate option is
+ * false. A forked child can keep using the object and gets its own connection. Any method that
+ * accesses the store can throw StoreException. Invalid arguments throw \ValueError or \TypeError
+ * before anything is sent.
  *
  * The connection outlives the object and the request: the next Queue with the same DSN and options
  * in this process (under ZTS, this thread) reuses it. The option persistent: false turns this off.
@@ -587,8 +592,9 @@ final class Queue
 
     /**
      * Reserves one job, or returns null if none is ready. Finish the job with done(), retry(), release() or fail(), and renew
-     * its lease with extend(). The call also promotes due jobs and rescues the jobs of dead workers. Before a rescue it can
-     * block for up to ten seconds, so that a healthy worker can renew its lease after an outage.
+     * its lease with extend(). The call also makes delayed jobs ready when they are due, and recovers the jobs of workers
+     * whose lease has expired. Before it recovers jobs, it can block for up to ten seconds, so that a healthy worker can
+     * renew its lease after an outage.
      *
      * @param array|string $queues in priority order, "high,default" or a list; defaults to the connection's queue
      * @phpstan-param list<string>|string $queues
@@ -632,8 +638,8 @@ final class Queue
     public function find(string $id): ?JobInfo {}
 
     /**
-     * Waits for a tracked job to finish and returns its result. Uses notifications if the store
-     * supports them.
+     * Waits for a job that was pushed with track: true to finish, and returns its result. Uses
+     * notifications if the store supports them.
      *
      * @param int|float $timeout seconds; 0 checks once without waiting
      * @throws JobDead the job is dead
@@ -654,7 +660,7 @@ final class Queue
     public function jobs(string $queue, State $state, int $limit = 50, ?string $after = null): array {}
 
     /**
-     * Returns a page of dead jobs, newest first.
+     * Returns a page of dead (permanently failed or cancelled) jobs, newest first.
      *
      * @param string|null $reason attempts_exhausted, timed_out, crashed, ...
      * @param int|float|null $olderThan minimum number of seconds since the job died
@@ -769,9 +775,9 @@ enum State: string
     case Ready = "ready";
     /** Waits for a delay or a retry backoff. */
     case Delayed = "delayed";
-    /** Is prefetched or running. */
+    /** Is claimed by a worker: running, or about to run. */
     case Reserved = "reserved";
-    /** Has succeeded, and is retained because of track or keepDone. */
+    /** Has succeeded, and is retained because of the track or keepDone option. */
     case Done = "done";
     /** Has failed permanently or was cancelled. */
     case Dead = "dead";
@@ -818,7 +824,8 @@ final class Stats implements \JsonSerializable
 }
 
 /**
- * Runs handlers for the jobs of a queue, in forked children or inline (processes: 0). Command line only.
+ * Runs handlers for the jobs of a queue, in forked child processes or, with processes: 0, in this process.
+ * It requires the command-line version of PHP.
  *
  * @strict-properties
  * @not-serializable
@@ -994,7 +1001,7 @@ final class Worker
      * Runs at most one job in this process, without output, and returns whether there was one.
      *
      * If the job times out or is stopped, its outcome is stored and a QueueException (errorCode "restart_required") is thrown, now
-     * and on every later call. The store's error is thrown when the store stays unavailable.
+     * and on every later call, because the process is no longer safe to use. The store's error is thrown when the store stays unavailable.
      *
      * @phpstan-param list<string>|string $queues
      */
