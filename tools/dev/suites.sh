@@ -4,14 +4,14 @@
 # shellcheck shell=bash
 
 # Listed roughly by duration, so that the longest files start first.
-DEFAULT_SUITES=(contract laravel integration python phpt interop examples docs cli unit fpm tools fuzz)
+DEFAULT_SUITES=(contract laravel phpt interop integration python examples docs cli unit fpm tools fuzz)
 SLOW_SUITES=(faults package)
 
 # These integration programs repeat network faults, kills and server restarts for minutes.
 FAULT_PROGRAMS='test_chaos|test_clock_skew|test_kill|test_locked_store|test_network_faults|test_server_outage'
 
 # Most tests wait for signals, leases or servers, so more files than processors can run at once.
-TEST_JOBS=${JOBQUEUE_TEST_JOBS:-$(($(nproc) * 3))}
+TEST_JOBS=${JOBQUEUE_TEST_JOBS:-$(($(nproc) * 4))}
 
 # source_list VARIABLE: prints a list from sources.am, one entry per line.
 source_list() { sed -n "/^$1 =/,/^\$/p" "$ROOT/sources.am" | sed '1d;s/\\$//' | xargs -rn 1; }
@@ -68,7 +68,7 @@ report_suite() {
             # A crash or a timeout fails the file without failing a test case.
             failed=$((failed > 0 ? failed : 1))
             echo "---- $file failed; its complete log is $log"
-            grep -avE '^(ok |PASS )' "$log" | tail -n 60 | cut -c 1-300
+            grep -avE '^(ok |PASS |SKIP)|# SKIP' "$log" | tail -n 60 | cut -c 1-300
         fi
         totals=($((totals[0] + passed)) $((totals[1] + failed)) $((totals[2] + skipped)))
     done
