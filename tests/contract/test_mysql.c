@@ -14,6 +14,10 @@
  * returns "ID/STATES " for each inconsistent job, where STATES is a bit mask, followed by "!" if
  * the job's worker has no record.
  *
+ * In raw SQL, state_or_worker is 0 (ready), 1 (rescued), 2 (delayed), 3 (done), 4 (dead), 5
+ * (successor) or, from 16 up, the worker that reserved the job. `ranking` is 9 minus the priority.
+ * `fence` increases with each delivery, and `nonce` identifies the current reservation.
+ *
  * Ids such as B3 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B102 are listed in doc/internals/cases.md.
  */
@@ -151,21 +155,21 @@ static int64_t global_status(const char *pattern)
 
 static const char *fresh_dsn(void)
 {
-    static int databases;
+    static int database_count;
     char sql[128];
 
     if (!mariadb)
-        mariadb = server_start("mariadb", true);
+        mariadb = server_start("mariadb", /* shiftable_clock */ true);
     if (shifted_ms) /* undo the previous test's clock shift */
         server_shift(mariadb, -shifted_ms);
     shifted_ms = 0;
-    if (databases) {
+    if (database_count) {
         kill_other_sessions(); /* a failed test may have left locks */
         snprintf(sql, sizeof(sql), "DROP DATABASE IF EXISTS %s", database);
         execute(sql);
         execute("DROP USER IF EXISTS limited_user@'%'");
     }
-    snprintf(database, sizeof(database), "jobs_%d", ++databases);
+    snprintf(database, sizeof(database), "jobs_%d", ++database_count);
     snprintf(sql, sizeof(sql), "CREATE DATABASE %s", database);
     execute(sql);
     snprintf(dsn, sizeof(dsn), "mysql://jobqueue@127.0.0.1:%d/%s?read_timeout=10",
@@ -314,7 +318,8 @@ static void test_unix_socket(void **state)
     snprintf(url, sizeof(url), "mariadb://jobqueue@/%s?socket=%s", database,
              server_socket(mariadb));
     other = contract_open(url);
-    assert_int_equal(update_dead_job(other, JOBQ_UPDATE_DEAD_DELETE, "a", true), JOBQ_ENOTFOUND);
+    assert_int_equal(update_dead_job(other, JOBQ_UPDATE_DEAD_DELETE, "a", /* dry_run */ true),
+                     JOBQ_ENOTFOUND);
     jobq__store_free(other);
 }
 
@@ -460,17 +465,17 @@ static void expect_reconnects_when_read_only(const char *user)
                        .want = 1,
                        .out = &got};
     jobq_push item = job_item("a", "q");
-    proxy *address = proxy_start(server_port(mariadb), NULL);
+    proxy *network = proxy_start(server_port(mariadb), NULL);
     char url[200];
 
-    snprintf(url, sizeof(url), "mysql://%s@127.0.0.1:%d/%s", user, proxy_port(address), database);
+    snprintf(url, sizeof(url), "mysql://%s@127.0.0.1:%d/%s", user, proxy_port(network), database);
     jobq__store_free(store);
     store = contract_open(url);
     for (int call = 0; call < 3; call++) {
         int connections, rc;
 
         begin_worker("w", 30000);
-        connections = proxy_connections(address);
+        connections = proxy_connections(network);
         execute("SET GLOBAL read_only=1");
         rc = call == 0   ? jobq__store_push(store, &item, 1)
              : call == 1 ? jobq__store_wait(store, &w)
@@ -478,12 +483,12 @@ static void expect_reconnects_when_read_only(const char *user)
         execute("SET GLOBAL read_only=0");
         assert_code(rc, JOBQ_EIO);
         assert_error_contains("read-only");
-        assert_int_equal(proxy_connections(address), connections + 1);
+        assert_int_equal(proxy_connections(network), connections + 1);
     }
     assert_null(find_job("a"));
     jobq__store_free(store);
     store = contract_open(dsn);
-    proxy_stop(address);
+    proxy_stop(network);
 }
 
 static void test_demoted_primary(void **state)
@@ -498,8 +503,8 @@ static void test_demoted_primary(void **state)
 static void test_tls_fails_closed(void **state)
 {
     static const char *const options[] = {"tls=on", "tls=on&verify=false", "verify=true"};
-    server *plain =
-        server_start_with("mariadb", false, is_mariadb() ? "--skip-ssl" : "--tls-version=");
+    server *plain = server_start_with("mariadb", /* shiftable_clock */ false,
+                                      is_mariadb() ? "--skip-ssl" : "--tls-version=");
     proxy *recorder = proxy_start(server_port(plain), NULL);
     char url[200];
     int64_t now_ms;
@@ -571,7 +576,7 @@ static void test_interrupted_migration_is_rerun(void **state)
 
 static int cancel_one(const char *id)
 {
-    jobq_cancel_params c = {.id = TEXT(id), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT(id), .reason = REASON_CANCELLED};
 
     assert_ok(jobq__store_cancel(store, &c));
     return c.result;
@@ -986,7 +991,7 @@ static void run_write_operations(void)
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DEAD);
     s.error = s.history = TEXT("text");
     assert_int_equal(settle_with("w", &s), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", /* dry_run */ false), 0);
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     s.keep_ms = 1000;
     assert_int_equal(settle_with("w", &s), 0);
@@ -1611,7 +1616,7 @@ static void test_b4_successor_respects_capacity(void **state)
     assert_null(find_job("second"));
     l.value = 2;
     assert_ok(jobq__store_capacity(other, &l));
-    assert_int_equal(push_item(&item), 2);
+    assert_int_equal(push_item(&item), ITEM_REPLACED);
     jobq__store_free(other);
 }
 
@@ -1815,12 +1820,12 @@ static void test_b6_successor_always_inherits_key(void **state)
         snprintf(second, sizeof(second), "second-%d", i);
         assert_int_equal(push_replacing(first, "1"), 0);
         reserve_one("w", "q", first);
-        assert_int_equal(push_replacing(second, "2"), 2);
-        assert_int_equal(push_replacing("third", "3"), 2);
+        assert_int_equal(push_replacing(second, "2"), ITEM_REPLACED);
+        assert_int_equal(push_replacing("third", "3"), ITEM_REPLACED);
         ends[i](got.first);
         check_job_states();
         assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_job WHERE state_or_worker=5"), 0);
-        assert_int_equal(push_replacing("fourth", "4"), 2);
+        assert_int_equal(push_replacing("fourth", "4"), ITEM_REPLACED);
         maintain_all();
         assert_memory_equal(reserve_one("w", "q", second)->body.p, "4", 1);
         end_done(got.first);
@@ -1858,7 +1863,7 @@ static void test_b6_debounce_race(void **state)
     enum { PROCESSES = 3 };
     pid_t pids[PROCESSES];
     char last[32] = "";
-    int running = PROCESSES, ran = 0, status;
+    int running_count = PROCESSES, ran = 0, status;
 
     (void)state;
     begin_worker("w", 60000);
@@ -1867,7 +1872,7 @@ static void test_b6_debounce_race(void **state)
         if (pids[i] == 0)
             debounce(i);
     }
-    for (bool more = true; running > 0 || more;) {
+    for (bool more = true; running_count > 0 || more;) {
         more = reserve_jobs("w", "q", 1) > 0;
         if (more) {
             snprintf(last, sizeof(last), "%.*s", (int)got.first->body.n,
@@ -1879,11 +1884,12 @@ static void test_b6_debounce_race(void **state)
             if (pids[i] && waitpid(pids[i], &status, WNOHANG) == pids[i]) {
                 assert_int_equal(status, 0);
                 pids[i] = 0;
-                running--;
+                running_count--;
                 more = true;
             }
     }
     assert_true(ran > 1);
+    /* The body is "PROCESS-NNN", and 119 is the last push of each process. */
     assert_string_equal(last + 2, "119");
     assert_int_equal(query_int("SELECT COUNT(*) FROM jobqueue_job WHERE state_or_worker<>4"), 0);
 }
@@ -1925,6 +1931,7 @@ static void test_b6_replacement_does_not_starve_job(void **state)
     for (int runs = 0; runs < 8; runs++) {
         int64_t late_ms;
 
+        /* The first condition is always true. It runs maintenance before each poll. */
         wait_until(maintain_all().handled + 1 > 0 && reserve_jobs("w", "q", 1) == 1, 30);
         late_ms = store_now() - got.first->deadline_base_ms - 200;
         if (late_ms > SOON_MS)
@@ -1947,7 +1954,7 @@ static void test_b6_orphaned_successor_is_promoted(void **state)
     begin_worker("w", 60000);
     assert_int_equal(push_replacing("first", "1"), 0);
     reserve_one("w", "q", "first");
-    assert_int_equal(push_replacing("second", "2"), 2);
+    assert_int_equal(push_replacing("second", "2"), ITEM_REPLACED);
     client = connect_client(database);
     run_sql(client, "DELETE FROM jobqueue_job WHERE id='first'");
     assert_string_equal(audit_orphans("q"), "second/0 ");
@@ -2005,10 +2012,11 @@ static void test_traffic_leaves_no_rows(void **state)
 /* rule N1: metrics are retained for one day. */
 static void test_n1_metrics_expire_after_a_day(void **state)
 {
-    const int64_t now = store_now() / 60000;
-    jobq_metrics_record recorded[] = {{.queue = TEXT("q"), .minute = now - 1441, .counts = {1}},
-                                      {.queue = TEXT("q"), .minute = now - 1439, .counts = {2}},
-                                      {.queue = TEXT("q"), .minute = now, .counts = {3}}};
+    const int64_t current_minute = store_now() / 60000;
+    jobq_metrics_record recorded[] = {
+        {.queue = TEXT("q"), .minute = current_minute - 1441, .counts = {1}},
+        {.queue = TEXT("q"), .minute = current_minute - 1439, .counts = {2}},
+        {.queue = TEXT("q"), .minute = current_minute, .counts = {3}}};
     jobq_read_metrics_params m = {.queue = TEXT("q"), .out = &statements};
 
     (void)state;
@@ -2026,7 +2034,7 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
 {
     enum { DEAD = 30 };
     jobq_maintenance m = {.limit = 8, .allow_rescue = true, .stalls_per_crash = 10};
-    jobq_cancel_params c = {.id = TEXT("waiting"), .reason = 11, .keep_ms = 20000};
+    jobq_cancel_params c = {.id = TEXT("waiting"), .reason = REASON_CANCELLED, .keep_ms = 20000};
     char id[16];
 
     (void)state;
@@ -2043,8 +2051,10 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
     push_job("waiting", "q");
     assert_ok(jobq__store_cancel(store, &c));
     assert_int_equal(find_job("waiting")->keep_until_ms, find_job("waiting")->died_at_ms + 20000);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "dead-00", false), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead-01", false), 0);
+    assert_int_equal(
+        update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "dead-00", /* dry_run */ false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead-01", /* dry_run */ false),
+                     0);
     {
         char sql[200];
 
@@ -2373,7 +2383,7 @@ static void push_in_a_transaction(const char *isolation)
     assert_null(find_job("c"));
     assert_int_equal(settle_op("w", reserve_one("w", "q", "d"), JOBQ_OP_DONE), 0);
     assert_int_equal(cancel_one("a"), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", /* dry_run */ false), 0);
 }
 
 /* Checks whether the push statement starts with SELECT (the function) or CALL (the procedure). */
@@ -2504,8 +2514,8 @@ static void push_under_old_snapshot(bool isolated)
 static void test_b8_old_snapshot(void **state)
 {
     (void)state;
-    push_under_old_snapshot(false);
-    push_under_old_snapshot(true);
+    push_under_old_snapshot(/* isolated */ false);
+    push_under_old_snapshot(/* isolated */ true);
 }
 
 /* rule B8: an uncommitted push is invisible and blocks no other client, even if it found its
@@ -2817,9 +2827,9 @@ static void test_n5_missing_tables(void **state)
     mysql_close(client);
 }
 
-static void append_finding(void *payload, const jobq_finding *f)
+static void append_finding(void *user_data, const jobq_finding *f)
 {
-    char *all = payload;
+    char *all = user_data;
     const size_t n = strlen(all);
 
     snprintf(all + n, 4000 - n, "%s: %s\n", f->check, f->text);
@@ -2897,8 +2907,8 @@ static void test_n5_missing_privileges(void **state)
  * transaction. Diagnostics report unsafe binlog settings. */
 static void test_n5_binary_log(void **state)
 {
-    server *logging =
-        server_start_with("mariadb", false, "--log-bin=log --server-id=1 --sync-binlog=0");
+    server *logging = server_start_with("mariadb", /* shiftable_clock */ false,
+                                        "--log-bin=log --server-id=1 --sync-binlog=0");
     jobq_push item = job_item("b", "q");
     jobq_settlement done;
     jobq_tx_params r = {.worker = TEXT("w"), .done = &done, .out = &statements};
@@ -3091,7 +3101,7 @@ static void expect_cheap_admin_operations(void)
         assert_reads_few_rows(assert_ok(jobq__store_list(store, &l)));
     }
     assert_reads_few_rows(audit_orphans("q"));
-    assert_reads_few_rows(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false));
+    assert_reads_few_rows(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", /* dry_run */ false));
     assert_reads_few_rows(assert_ok(jobq__store_clear(store, &clear)));
     jobq__batch_reset(&got);
     assert_reads_few_rows(assert_ok(jobq__store_queues(store, &got)));

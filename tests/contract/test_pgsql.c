@@ -437,7 +437,7 @@ static void test_required_privileges(void **state)
     jobq__store_free(store);
     store = other;
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DEAD), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "a", /* dry_run */ false), 0);
     maintain_all();
     execute("DROP OWNED BY worker");
 }
@@ -626,10 +626,10 @@ static void test_c6_locked_is_not_empty(void **state)
     client = connect_client();
     run_sql(client, "BEGIN");
     run_sql(client, "SELECT * FROM ready FOR UPDATE");
-    poll_locked_queue(store, true);
-    poll_locked_queue(store, false);
-    poll_locked_queue(pooled, true);
-    poll_locked_queue(pooled, false);
+    poll_locked_queue(store, /* want_skipped */ true);
+    poll_locked_queue(store, /* want_skipped */ false);
+    poll_locked_queue(pooled, /* want_skipped */ true);
+    poll_locked_queue(pooled, /* want_skipped */ false);
     run_sql(client, "ROLLBACK");
     PQfinish(client);
     jobq__store_free(pooled);
@@ -856,7 +856,7 @@ static void test_b1_push_with_generated_id(void **state)
     item.unique = TEXT("k");
     assert_int_equal(push_item(&item), 0);
     item.id = TEXT("other");
-    assert_int_equal(push_item(&item), 1);
+    assert_int_equal(push_item(&item), ITEM_CONFLICT);
     assert_string_equal(item.key_owner, "key");
     assert_int_equal(count_jobs("q").ready, 3);
     assert_int_equal(count_jobs("q").delayed, 1);
@@ -974,7 +974,7 @@ static void test_l1_idle_worker_is_notified(void **state)
 static void test_l3_cancel_race_and_failure_hook(void **state)
 {
     jobq_push hook = job_item("hook", "\x01q");
-    jobq_cancel_params c = {.id = TEXT("a"), .reason = 11, .failure_hook = &hook};
+    jobq_cancel_params c = {.id = TEXT("a"), .reason = REASON_CANCELLED, .failure_hook = &hook};
     PGconn *client;
     pid_t pid;
 

@@ -14,6 +14,9 @@
  * clock. The driver tracks the size of a queue with a capacity as the sum of its rows in the table
  * size_delta.
  *
+ * In raw SQL, `seq` is the primary key of a job, `rank` is 9 minus its priority, and state 0 means
+ * ready, delayed or reserved.
+ *
  * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "contract/guarantees.h"
@@ -83,7 +86,7 @@ static int push_with_fresh_id(const char *id, const char *queue)
 
 /* ---- capacity (rule B4) ---------------------------------------------------------------------- */
 
-enum { PUSHERS = 8, PUSHES = 60, LIMIT = 200 };
+enum { PUSHERS = 8, PUSHES = 60, CAPACITY = 200 };
 
 /* Pushes single jobs and batches. Returns the number of jobs stored. */
 static int push_many(int producer)
@@ -117,7 +120,7 @@ static void test_b4_capacity_with_concurrent_producers(void **state)
     int out[2], stored = 0, counted;
 
     (void)state;
-    set_capacity("q", LIMIT);
+    set_capacity("q", CAPACITY);
     assert_int_equal(pipe(out), 0);
     for (int producer = 0; producer < PUSHERS; producer++) {
         pids[producer] = fork();
@@ -135,9 +138,9 @@ static void test_b4_capacity_with_concurrent_producers(void **state)
         stored += n;
     }
     counted = (int)count_jobs("q").ready;
-    print_message("%d jobs stored with a capacity of %d\n", counted, LIMIT);
+    print_message("%d jobs stored with a capacity of %d\n", counted, CAPACITY);
     assert_int_equal(counted, stored);
-    assert_true(counted >= LIMIT && counted < LIMIT + 3 * PUSHERS);
+    assert_true(counted >= CAPACITY && counted < CAPACITY + 3 * PUSHERS);
     assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
     assert_true(query_int("SELECT count(*) FROM size_delta") < 200); /* deltas are compacted */
 }
@@ -177,7 +180,7 @@ static void finish_until(const char *worker, int64_t until_ms)
             s[x.settle_count++] = settlement(r, i % 7 == 0 ? JOBQ_OP_DEAD : JOBQ_OP_DONE);
         child_assert(jobq__store_exchange(store, &x) == 0);
         for (jobq_record *r = got.first; r && i % 7 == 0; r = r->next)
-            update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, to_string(r->id), false);
+            update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, to_string(r->id), /* dry_run */ false);
     }
     _exit(0);
 }
@@ -282,7 +285,7 @@ static void test_b4_capacity_survives_a_crash(void **state)
 /* Completing or deleting a job frees capacity. */
 static void test_b4_removed_jobs_free_capacity(void **state)
 {
-    jobq_cancel_params c = {.id = TEXT("b"), .reason = 11};
+    jobq_cancel_params c = {.id = TEXT("b"), .reason = REASON_CANCELLED};
     char id[16];
 
     (void)state;
@@ -296,7 +299,7 @@ static void test_b4_removed_jobs_free_capacity(void **state)
     assert_int_equal(push_with_fresh_id("b", "q"), 0);
     assert_ok(jobq__store_cancel(store, &c)); /* dead jobs still count */
     assert_int_equal(push_with_fresh_id("c", "q"), JOBQ_EFULL);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", /* dry_run */ false), 0);
     assert_int_equal(push_with_fresh_id("c", "q"), 0);
     assert_int_equal(push_with_fresh_id("d", "q"), JOBQ_EFULL);
 }
@@ -321,7 +324,7 @@ static void test_b4_cached_size_tracks_removals(void **state)
     assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
     settle_op("w", reserve_one("w", "q", "b"), JOBQ_OP_DEAD);
     assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "b", /* dry_run */ false), 0);
     assert_int_equal(push_with_fresh_id("d", "q"), 0);
     assert_ok(jobq__store_clear(store, &clearing));
     assert_int_equal(push_with_fresh_id("e", "q"), 0);
@@ -378,12 +381,12 @@ static void test_b7_guard_parameters_and_results(void **state)
             "TRUNCATE public.stock; "
             "INSERT INTO public.stock VALUES (5, 0.5, '2030-01-02', '\\x00ff')");
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-        const int used = i == 1 ? 5 : i == 0 || i == 2 ? 1 : 0;
+        const int param_count = i == 1 ? 5 : i == 0 || i == 2 ? 1 : 0;
         char id[16];
         int rc;
 
         snprintf(id, sizeof(id), "job-%zu", i);
-        rc = push_guarded(id, rows[i].sql, params, (size_t)used);
+        rc = push_guarded(id, rows[i].sql, params, (size_t)param_count);
         if (rc != rows[i].result)
             fail_msg("%s: %d %s", rows[i].sql, rc, jobq_error_message(jobq_error_last()));
     }
@@ -760,7 +763,7 @@ static void test_o1_done_in_a_transaction(void **state)
     s.keep_tombstone = true;
     s.stored_result = TEXT("job result");
     s.history = TEXT("entry");
-    assert_int_equal(push_successor("next", "a"), 2);
+    assert_int_equal(push_successor("next", "a"), ITEM_REPLACED);
     client = connect_client();
     jobq__batch_reset(&output);
     assert_ok(jobq__store_tx_statement(store, &r));
@@ -804,7 +807,7 @@ static void test_o1_done_under_an_old_snapshot(void **state)
     assert_ok(jobq__store_tx_statement(store, &r));
     client = connect_client();
     run_sql(client, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM job");
-    assert_int_equal(push_successor("next", "a"), 2);
+    assert_int_equal(push_successor("next", "a"), ITEM_REPLACED);
     assert_null(run_statement(client, &r.statement));
     assert_non_null(strstr(PQerrorMessage(client), "could not serialize"));
     run_sql(client, "ROLLBACK");
@@ -896,7 +899,7 @@ static void test_b6_successor_always_inherits_key(void **state)
         snprintf(first, sizeof(first), "first-%d", scenario);
         snprintf(second, sizeof(second), "second-%d", scenario);
         s = reserve_for_completion(first);
-        assert_int_equal(push_successor(second, first), 2);
+        assert_int_equal(push_successor(second, first), ITEM_REPLACED);
         s.op = scenario == DEAD           ? JOBQ_OP_DEAD
                : scenario == KEY_RELEASED ? JOBQ_OP_FREE_KEY
                                           : JOBQ_OP_DONE;
@@ -924,7 +927,7 @@ static void test_b6_successor_always_inherits_key(void **state)
             assert_int_equal(settle_with("w", &s), 0);
         }
         if (scenario == CANCELLED) {
-            jobq_cancel_params c = {.id = TEXT(first), .reason = 11};
+            jobq_cancel_params c = {.id = TEXT(first), .reason = REASON_CANCELLED};
 
             assert_ok(jobq__store_cancel(store, &c));
             assert_int_equal(c.result, 0);
@@ -938,11 +941,11 @@ static void test_b6_successor_always_inherits_key(void **state)
         maintain_all();
         again = job_item("again", "q");
         again.unique = TEXT(first);
-        assert_int_equal(push_item(&again), 1);
+        assert_int_equal(push_item(&again), ITEM_CONFLICT);
         assert_string_equal(again.key_owner, second);
         s.op = JOBQ_OP_DONE;
         assert_int_equal(settle_with("w", &s), scenario == KEY_RELEASED ? 0 : JOBQ_ELEASE);
-        assert_int_equal(push_item(&again), 1); /* the successor still owns the key */
+        assert_int_equal(push_item(&again), ITEM_CONFLICT); /* the successor still owns the key */
         assert_int_equal(settle_op("w", reserve_one("w", "q", second), JOBQ_OP_DONE), 0);
         assert_string_equal(audit_orphans("q"), "");
     }
@@ -1040,7 +1043,8 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
     assert_int_equal(settle_op("w", reserve_one("w", "q", "forever"), JOBQ_OP_DEAD), 0);
     assert_true(maintain_all().next_due_ms > store_now());
     shift(11000);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "d0", true), JOBQ_ELIMIT);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "d0", /* dry_run */ true),
+                     JOBQ_ELIMIT);
     for (int i = 0; i < 3; i++) {
         assert_ok(jobq__store_maintain(store, &m));
         assert_int_equal(m.handled, i < 2 ? 10 : 5);
@@ -1254,7 +1258,7 @@ static void test_n5_diagnose_settings(void **state)
     /* Test servers run with durability disabled. */
     assert_non_null(strstr(problems, "durability: fsync is off"));
     assert_non_null(strstr(problems, "durability: full_page_writes is off"));
-    postgres = server_start_with("postgres", false,
+    postgres = server_start_with("postgres", /* shiftable_clock */ false,
                                  "-c fsync=on -c full_page_writes=on -c synchronous_commit=on "
                                  "-c autovacuum=off -c idle_in_transaction_session_timeout=600000");
     snprintf(url, sizeof(url), "%s?schema=%s", server_dsn(postgres), schema);

@@ -4,7 +4,7 @@
  *
  * To settle a job is to record its outcome. `store` is the handle under test, and `got` holds the
  * jobs reserved last (contract.h). In raw SQL, job states are 0 (ready, delayed or reserved), 3
- * (done) and 4 (dead), and rank is 9 minus the priority.
+ * (done) and 4 (dead), and rank is 9 minus the priority. `fence` increases with each delivery.
  */
 #include "contract/guarantees.h"
 #include "contract/pgsql_fixture.h"
@@ -215,7 +215,7 @@ static void test_unreplicated_push_is_never_confirmed(void **state)
 
 static void test_frozen_host_in_the_host_option(void **state)
 {
-    server *frozen = server_start("postgres", false);
+    server *frozen = server_start("postgres", /* shiftable_clock */ false);
     char options[128];
 
     (void)state;
@@ -398,13 +398,13 @@ static void check_aged_store(bool analyze_while_small)
 static void test_aged_store_without_statistics(void **state)
 {
     (void)state;
-    check_aged_store(false);
+    check_aged_store(/* analyze_while_small */ false);
 }
 
 static void test_aged_store_with_stale_statistics(void **state)
 {
     (void)state;
-    check_aged_store(true);
+    check_aged_store(/* analyze_while_small */ true);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)

@@ -27,18 +27,18 @@ enum { NEVER_MS = 1000000000 }; /* a node timeout that no clock shift reaches */
 static cluster redis;
 static bool started;
 static char dsn[400];
-static int prefixes;
+static int prefix_count;
 static int64_t shifted_ms;
 
 static const char *fresh_dsn(void)
 {
     if (!started)
-        cluster_start(&redis, true, NEVER_MS, "");
+        cluster_start(&redis, /* shiftable_clock */ true, NEVER_MS, "");
     started = true;
     if (shifted_ms) /* undo the previous test's clock shift */
         cluster_shift(&redis, -shifted_ms);
     shifted_ms = 0;
-    snprintf(dsn, sizeof(dsn), "%s?read_timeout=20&prefix=test%d", redis.dsn, ++prefixes);
+    snprintf(dsn, sizeof(dsn), "%s?read_timeout=20&prefix=test%d", redis.dsn, ++prefix_count);
     return dsn;
 }
 
@@ -76,7 +76,7 @@ static int slot_of(const char *queue)
 {
     char key[64];
 
-    snprintf(key, sizeof(key), "{test%d:%s}", prefixes, queue);
+    snprintf(key, sizeof(key), "{test%d:%s}", prefix_count, queue);
     return cluster_slot(&redis, key);
 }
 
@@ -136,7 +136,8 @@ static void test_b143_queue_keys_share_a_slot(void **state)
         assert_int_equal(count_jobs(names[i]).delayed, 1);
         assert_ok(jobq__store_clear(store, &c));
         assert_int_equal(c.cleared, 3);
-        assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, ids[1], false), 0);
+        assert_int_equal(
+            update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, ids[1], /* dry_run */ false), 0);
         reserve_one("w", names[i], ids[1]);
     }
     jobq__store_free(store);
@@ -273,11 +274,11 @@ static void run_worker(void)
             _exit(2);
         }
         for (const jobq_record *r = got.first; r; r = r->next) {
-            int number = atoi((const char *)r->id.p + strlen("moved-"));
+            int job_index = atoi((const char *)r->id.p + strlen("moved-"));
 
-            if (seen[number] || settle_op("w", r, JOBQ_OP_DONE) != 0)
+            if (seen[job_index] || settle_op("w", r, JOBQ_OP_DONE) != 0)
                 _exit(3);
-            seen[number] = true;
+            seen[job_index] = true;
             done++;
         }
     }
@@ -375,33 +376,35 @@ static int push_result(const char *id, const char *queue)
  * recovers when the master restarts. */
 static void test_k2_lost_master(void **state)
 {
-    static cluster own;
+    static cluster dedicated;
     char other_dsn[300];
     jobq__store *first = store;
     int tries = 0;
     bool down = false;
 
     (void)state;
-    cluster_start(&own, false, 1000, "--appendonly yes --appendfsync always");
-    snprintf(other_dsn, sizeof(other_dsn), "%s?read_timeout=5&prefix=own", own.dsn);
+    cluster_start(&dedicated, /* shiftable_clock */ false, 1000,
+                  "--appendonly yes --appendfsync always");
+    snprintf(other_dsn, sizeof(other_dsn), "%s?read_timeout=5&prefix=own", dedicated.dsn);
     store = contract_open(other_dsn);
     push_job("a", "q");
     reserve_one("w", "q", "a");
-    size_t lost = cluster_owner(&own, cluster_slot(&own, "{own:q}"));
-    server_kill(own.nodes[lost]);
+    size_t killed_node = cluster_owner(&dedicated, cluster_slot(&dedicated, "{own:q}"));
+    server_kill(dedicated.nodes[killed_node]);
     assert_true(push_result("b", "q") < 0);
     while (!down && tries++ < 200) {
         assert_true(push_result("b", "q") < 0);
         assert_true(jobq_error_is_retryable(jobq_error_last()));
-        down = strstr(cluster_command(&own, (lost + 1) % CLUSTER_MASTERS, "cluster info"),
-                      "cluster_state:fail") != NULL;
+        down =
+            strstr(cluster_command(&dedicated, (killed_node + 1) % CLUSTER_MASTERS, "cluster info"),
+                   "cluster_state:fail") != NULL;
         poll(NULL, 0, 50);
     }
     assert_true(down);
     assert_true(push_result("c", "s1") < 0); /* regardless of the queue's node */
     assert_true(jobq_error_is_retryable(jobq_error_last()));
-    server_restart(own.nodes[lost]);
-    cluster_wait_healthy(&own);
+    server_restart(dedicated.nodes[killed_node]);
+    cluster_wait_healthy(&dedicated);
     tries = 0;
     while (push_result("b", "q") < 0 && tries++ < 100)
         poll(NULL, 0, 50);
@@ -409,7 +412,7 @@ static void test_k2_lost_master(void **state)
     reserve_one("w", "q", "b");
     jobq__store_free(store);
     store = first;
-    cluster_remove(&own);
+    cluster_remove(&dedicated);
 }
 
 /* ---- configuration errors -------------------------------------------------------------------- */
@@ -455,7 +458,7 @@ static void test_p2_tls(void **state)
     jobq_push item = job_item("a", "q");
     jobq__store *other;
     int64_t now_ms;
-    server *own;
+    server *dedicated;
 
     (void)state;
     while (port > 50000) /* the cluster bus uses port + 10000 */
@@ -466,9 +469,9 @@ static void test_p2_tls(void **state)
              "--cluster-enabled yes --tls-cluster yes --tls-port %d --tls-cert-file %s/cert.pem "
              "--tls-key-file %s/key.pem --tls-ca-cert-file %s/cert.pem --tls-auth-clients no",
              port, directory, directory, directory);
-    own = server_start_with("redis", false, text);
-    store_admin(own, STORE_REDIS, "cluster addslots $(seq 0 16383)");
-    while (!strstr(store_admin(own, STORE_REDIS, "cluster info"), "cluster_state:ok") &&
+    dedicated = server_start_with("redis", /* shiftable_clock */ false, text);
+    store_admin(dedicated, STORE_REDIS, "cluster addslots $(seq 0 16383)");
+    while (!strstr(store_admin(dedicated, STORE_REDIS, "cluster info"), "cluster_state:ok") &&
            tries++ < 200)
         poll(NULL, 0, 50);
     snprintf(text, sizeof(text), "rediss-cluster://localhost:%d?ca=%s/cert.pem", port, directory);
@@ -481,7 +484,7 @@ static void test_p2_tls(void **state)
     assert_code(jobq__store_now(other, &now_ms), JOBQ_ECONF);
     assert_error_contains("IP address mismatch");
     jobq__store_free(other);
-    server_remove(own);
+    server_remove(dedicated);
     snprintf(text, sizeof(text), "rm -r '%s'", directory);
     assert_int_equal(system(text), 0);
 }
@@ -498,10 +501,10 @@ static void test_b7_scripts_are_limited_to_the_slot(void **state)
     jobq_param params[1] = {{.type = JOBQ_PARAM_TEXT}};
     jobq_statement guard = {
         .text = TEXT("redis.call('SET', ARGV[1], 1) return 1"), .params = params, .param_count = 1};
-    char own[64];
+    char key_in_slot[64];
 
     (void)state;
-    snprintf(own, sizeof(own), "{test%d:q}mine", prefixes);
+    snprintf(key_in_slot, sizeof(key_in_slot), "{test%d:q}mine", prefix_count);
     item.guard = &guard;
     for (size_t i = 0; i < 5; i++) {
         params[0].bytes = TEXT(names[i]);
@@ -509,7 +512,7 @@ static void test_b7_scripts_are_limited_to_the_slot(void **state)
         assert_error_contains("slot");
         assert_null(find_job("a"));
     }
-    params[0].bytes = TEXT(own);
+    params[0].bytes = TEXT(key_in_slot);
     assert_int_equal(push_item(&item), 0);
     push_job("b", "q");
     assert_int_equal(reserve_jobs("w", "q", 2), 2);
@@ -547,21 +550,21 @@ static void test_n5_diagnose_server_settings(void **state)
 /* A worker continues if the lost node has neither its queue nor the store-wide keys. */
 static void test_k2_unrelated_master_is_not_needed(void **state)
 {
-    static cluster own;
+    static cluster dedicated;
     char text[300], other[16];
     jobq__store *first = store;
     jobq_push item;
     size_t owner, i = 0;
 
     (void)state;
-    cluster_start(&own, false, NEVER_MS, "");
+    cluster_start(&dedicated, /* shiftable_clock */ false, NEVER_MS, "");
     do {
         snprintf(other, sizeof(other), "s%zu", i++);
         snprintf(text, sizeof(text), "{jobqueue:%s}", other);
-        owner = cluster_owner(&own, cluster_slot(&own, text));
-    } while (owner == cluster_owner(&own, cluster_slot(&own, "{jobqueue}")) ||
-             owner == cluster_owner(&own, cluster_slot(&own, "{jobqueue:q}")));
-    store = contract_open(own.dsn);
+        owner = cluster_owner(&dedicated, cluster_slot(&dedicated, text));
+    } while (owner == cluster_owner(&dedicated, cluster_slot(&dedicated, "{jobqueue}")) ||
+             owner == cluster_owner(&dedicated, cluster_slot(&dedicated, "{jobqueue:q}")));
+    store = contract_open(dedicated.dsn);
     item = job_item("due", other);
     item.delay_ms = 1;
     assert_int_equal(push_item(&item), 0);
@@ -569,8 +572,8 @@ static void test_k2_unrelated_master_is_not_needed(void **state)
     push_job("running", other);
     reserve_one("v", other, "running");
     jobq__store_free(store);
-    server_kill(own.nodes[owner]);
-    store = contract_open(own.dsn);
+    server_kill(dedicated.nodes[owner]);
+    store = contract_open(dedicated.dsn);
     begin_worker("w", 30000);
     push_job("a", "q");
     assert_non_null(find_job("a"));
@@ -580,7 +583,7 @@ static void test_k2_unrelated_master_is_not_needed(void **state)
     assert_ok(jobq__store_workers(store, &got));
     jobq__store_free(store);
     store = first;
-    cluster_remove(&own);
+    cluster_remove(&dedicated);
 }
 
 static void test_wait_replicas_uses_the_queues_master(void **state)
@@ -591,7 +594,7 @@ static void test_wait_replicas_uses_the_queues_master(void **state)
 
     (void)state;
     snprintf(text, sizeof(text), "%s?prefix=test%d&wait_replicas=1&read_timeout=1", redis.dsn,
-             prefixes);
+             prefix_count);
     other = contract_open(text);
     for (size_t node = 0; node < CLUSTER_MASTERS; node++) {
         const char *queue = queue_on_other_node(~(1u << node));

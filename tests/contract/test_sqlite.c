@@ -42,11 +42,11 @@
 #include "util/fd.h"
 
 static char dsn[400], path[256];
-static int files;
+static int file_count;
 
 static const char *fresh_dsn(void)
 {
-    snprintf(path, sizeof(path), "%s/queue-%d.db", jobq_test_tmpdir(), ++files);
+    snprintf(path, sizeof(path), "%s/queue-%d.db", jobq_test_tmpdir(), ++file_count);
     snprintf(dsn, sizeof(dsn), "sqlite://%s?synchronous=normal&read_timeout=5", path);
     return dsn;
 }
@@ -77,7 +77,7 @@ static void check_job_states(void)
         "UNION ALL SELECT seq FROM jobqueue_rescued "
         "UNION ALL SELECT seq FROM jobqueue_delayed "
         "UNION ALL SELECT seq FROM jobqueue_reserved "
-        "UNION ALL SELECT seq FROM jobqueue_job WHERE state=0 AND key_state=2) "
+        "UNION ALL SELECT seq FROM jobqueue_job WHERE state=0 AND key_state=2) " /* successors */
         "SELECT abs((SELECT count(*) FROM entry) - (SELECT count(*) FROM live)) + "
         "(SELECT count(*) FROM entry WHERE seq NOT IN (SELECT seq FROM live)) + "
         "(SELECT count(*) - count(DISTINCT seq) FROM entry) + "
@@ -418,11 +418,11 @@ static void test_c5_grace_period_after_lock_wait(void **state)
 /* Estimates how many rows this machine can count in one second of CPU time. */
 static int rows_per_second(void)
 {
-    const clock_t start_ms = clock();
+    const clock_t start_ticks = clock();
 
     query_int("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n WHERE i<200000) "
               "SELECT count(*) FROM n");
-    return (int)(200000 * (double)CLOCKS_PER_SEC / (double)(clock() - start_ms + 1));
+    return (int)(200000 * (double)CLOCKS_PER_SEC / (double)(clock() - start_ticks + 1));
 }
 
 /* A writer that held the lock for a long time extends the leases before it commits. A slow trigger
@@ -596,7 +596,7 @@ static void reap(const pid_t *pids, size_t n)
 }
 
 /* Child process for case B099. It pushes, reserves and completes jobs with the inherited handle. */
-static void churn(int number, int64_t until_ms)
+static void churn(int round, int64_t until_ms)
 {
     char id[32], worker[16];
     jobq_slice q = TEXT("q");
@@ -612,7 +612,7 @@ static void churn(int number, int64_t until_ms)
                            .want = 1,
                            .out = &got};
 
-        snprintf(id, sizeof(id), "%d-%d-%d", (int)getpid(), number, i);
+        snprintf(id, sizeof(id), "%d-%d-%d", (int)getpid(), round, i);
         item = job_item(id, "q");
         jobq__batch_reset(&got);
         if (jobq__store_push(store, &item, 1) < 0 || jobq__store_exchange(store, &x) < 0)
@@ -762,8 +762,8 @@ static void test_c7_wakes_promptly(void **state)
     (void)state;
     push_job("warm", "q");
     settle_op("w", reserve_one("w", "q", "warm"), JOBQ_OP_DONE);
-    assert_true(median_latency_us(false) < 5000);
-    assert_true(median_latency_us(true) < 20000);
+    assert_true(median_latency_us(/* external */ false) < 5000);
+    assert_true(median_latency_us(/* external */ true) < 20000);
 }
 
 /* Simulates an unusually long delay between a write and the commit becoming visible. */
@@ -1033,7 +1033,7 @@ static void test_o1_done_removes_progress_and_key(void **state)
     s.stored_result = TEXT("half");
     assert_int_equal(settle_with("w", &s), 0);
     item.id = TEXT("b");
-    assert_int_equal(push_item(&item), 2);
+    assert_int_equal(push_item(&item), ITEM_REPLACED);
     s = settlement(got.first, JOBQ_OP_DONE);
     jobq__batch_reset(&statements);
     assert_ok(jobq__store_tx_statement(store, &r));
@@ -1398,9 +1398,9 @@ static void run_every_operation(void)
     item.delay_ms = 7200000;
     assert_ok(push_item(&item));
     item.id = TEXT("conflict");
-    assert_int_equal(push_item(&item), 1);
+    assert_int_equal(push_item(&item), ITEM_CONFLICT);
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
-    assert_int_equal(push_item(&item), 2);
+    assert_int_equal(push_item(&item), ITEM_REPLACED);
     execute(
         "INSERT INTO jobqueue_push VALUES('c', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, 0);"
         "INSERT INTO jobqueue_push VALUES('d', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, 1)");
@@ -1417,7 +1417,7 @@ static void run_every_operation(void)
     }
     assert_ok(jobq__store_list(store, &dead));
     assert_string_equal(audit_orphans("q"), "");
-    assert_ok(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", false));
+    assert_ok(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "b", /* dry_run */ false));
     assert_int_equal(count_jobs("q").reserved, 1);
     assert_ok(jobq__store_read_metrics(store, &metrics));
     pass_time(120000, 120000);
@@ -1449,25 +1449,25 @@ static void check_costs(bool analyze_before, bool analyze_after, int queues)
 static void test_cost_without_statistics(void **state)
 {
     (void)state;
-    check_costs(false, false, 1000);
+    check_costs(/* analyze_before */ false, /* analyze_after */ false, 1000);
 }
 
 static void test_cost_with_stale_statistics(void **state)
 {
     (void)state;
-    check_costs(true, false, 1000);
+    check_costs(/* analyze_before */ true, /* analyze_after */ false, 1000);
 }
 
 static void test_cost_with_fresh_statistics(void **state)
 {
     (void)state;
-    check_costs(false, true, 1000);
+    check_costs(/* analyze_before */ false, /* analyze_after */ true, 1000);
 }
 
 static void test_cost_with_one_large_queue(void **state)
 {
     (void)state;
-    check_costs(false, true, 1);
+    check_costs(/* analyze_before */ false, /* analyze_after */ true, 1);
 }
 
 /* ---- inconsistent rows ----------------------------------------------------------------------- */
@@ -1645,15 +1645,15 @@ static void test_n5_schema_is_compared(void **state)
     assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
 }
 
-static long fake_magic; /* 0 reports the real file system type */
+static long fake_fs_type; /* 0 reports the real file system type */
 
 /* Overrides libc's statfs so that tests can fake the file system type. */
 int statfs(const char *name, struct statfs *out)
 {
     long rc = syscall(SYS_statfs, name, out);
 
-    if (rc == 0 && fake_magic)
-        out->f_type = (__typeof__(out->f_type))fake_magic;
+    if (rc == 0 && fake_fs_type)
+        out->f_type = (__typeof__(out->f_type))fake_fs_type;
     return (int)rc;
 }
 
@@ -1666,14 +1666,14 @@ static void test_n5_network_file_system(void **state)
     (void)state;
     push_job("a", "q");
     jobq__store_disconnect(store);
-    fake_magic = 0x6969; /* NFS */
+    fake_fs_type = 0x6969; /* NFS */
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("network file system (NFS)");
     assert_contains(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "is on NFS");
-    fake_magic = 0x65735546; /* FUSE */
+    fake_fs_type = 0x65735546; /* FUSE */
     assert_contains(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "is on FUSE");
     assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");
-    fake_magic = 0;
+    fake_fs_type = 0;
     assert_int_equal(push_item(&item), 0);
 }
 
@@ -1693,9 +1693,9 @@ static void test_n5_settings(void **state)
     assert_contains(diagnose_findings(JOBQ_DIAGNOSE_NOTE), "(mode 0644)");
 }
 
-static void append_finding(void *payload, const jobq_finding *f)
+static void append_finding(void *user_data, const jobq_finding *f)
 {
-    char *all = payload;
+    char *all = user_data;
     const size_t n = strlen(all);
 
     snprintf(all + n, 4000 - n, "%s: %s -> %s\n", f->check, f->text, f->advice ? f->advice : "");

@@ -7,6 +7,9 @@
  * the store) and children that run the handlers. The ledger is a text file in which the child
  * records what it does. A crash is marked as "shared" if the process was also running other jobs.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Ids such as G1 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -79,7 +82,7 @@ static void finish_job(running_job *entry, jobq_outcome outcome)
         pool_ledger_record("timed-out", jobq_job_name(job, NULL), jobq_job_id(job));
     entry->job = NULL;
     running_count--;
-    jobq_job_settle(job, outcome, -1);
+    jobq_job_settle(job, outcome, /* delay_ms */ -1);
 }
 
 static void poll_job(running_job *entry)
@@ -429,7 +432,7 @@ static void test_l3_forced_cancel_affects_one_job(void **state)
     pool_push(p, "sleep", 3000, NULL);
     pool_start(p, "processes=1");
     wait_until(pool_ledger_count(p, "begin sleep") == 3, 20);
-    assert_int_equal(assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), true)),
+    assert_int_equal(assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ true)),
                      JOBQ_CANCEL_PENDING);
     wait_until(strncmp(pool_job_summary(p, id), "dead", 4) == 0, 20);
     wait_until(pool_ledger_count(p, "end sleep") == 2, 20);

@@ -38,15 +38,15 @@ enum { UNDISTURBED, KILL_CHILD, KILL_MASTER, SUSPEND, FAULT_KINDS };
 typedef struct {
     pool pool;
     int fault;
-    double lease;
-    pid_t suspended; /* stopped until resume_ms */
+    double lease_seconds;
+    pid_t suspended_pid; /* stopped until resume_ms; 0 if none */
     int64_t resume_ms;
 } chaos_worker;
 
 typedef struct {
     server *server;
     chaos_worker workers[MAX_WORKERS];
-    int count, pushed, fault_counts[FAULT_KINDS];
+    int worker_count, pushed, fault_counts[FAULT_KINDS];
     unsigned seed;
     pid_t affected[MAX_AFFECTED]; /* children affected by an injected fault */
     int affected_count;
@@ -66,7 +66,7 @@ static void start_worker(chaos_worker *worker)
     char options[160];
 
     snprintf(options, sizeof(options), "processes=2 lease=%g max_crashes=0 max_reserve_failures=0",
-             worker->lease);
+             worker->lease_seconds);
     pool_start(&worker->pool, options);
 }
 
@@ -80,22 +80,24 @@ static void open_fixture(fixture *f, const char *dsn)
     f->lua = strncmp(dsn, "redis", 5) == 0;
     setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
     f->seed = (unsigned)env_int("JOBQUEUE_TEST_SEED", (int)time(NULL));
-    f->count = env_int("JOBQUEUE_CHAOS_WORKERS", 4);
-    f->count = f->count > MAX_WORKERS ? MAX_WORKERS : f->count < 2 ? 2 : f->count;
-    print_message("seed %u (JOBQUEUE_TEST_SEED), %d workers\n", f->seed, f->count);
-    for (int i = 0; i < f->count; i++) {
+    f->worker_count = env_int("JOBQUEUE_CHAOS_WORKERS", 4);
+    f->worker_count = f->worker_count > MAX_WORKERS ? MAX_WORKERS
+                      : f->worker_count < 2         ? 2
+                                                    : f->worker_count;
+    print_message("seed %u (JOBQUEUE_TEST_SEED), %d workers\n", f->seed, f->worker_count);
+    for (int i = 0; i < f->worker_count; i++) {
         chaos_worker *worker = &f->workers[i];
 
         pool_open_at(&worker->pool, dsn, NULL);
         worker->fault = i % FAULT_KINDS;
-        worker->lease = worker->fault == UNDISTURBED ? 20 : 1 + i % 3;
+        worker->lease_seconds = worker->fault == UNDISTURBED ? 20 : 1 + i % 3;
         start_worker(worker);
     }
 }
 
 static void close_fixture(fixture *f)
 {
-    for (int i = 0; i < f->count; i++)
+    for (int i = 0; i < f->worker_count; i++)
         pool_close(&f->workers[i].pool);
     if (f->server)
         server_remove(f->server);
@@ -149,27 +151,27 @@ static void kill_master(fixture *f, chaos_worker *worker)
 
 static void suspend_process(fixture *f, chaos_worker *worker)
 {
-    if (worker->suspended)
+    if (worker->suspended_pid)
         return;
     mark_all_affected(f, worker);
-    worker->suspended = random_below(f, 2) ? pool_dispatcher(&worker->pool) : worker->pool.pid;
-    if (!worker->suspended)
+    worker->suspended_pid = random_below(f, 2) ? pool_dispatcher(&worker->pool) : worker->pool.pid;
+    if (!worker->suspended_pid)
         return;
-    kill(worker->suspended, SIGSTOP);
+    kill(worker->suspended_pid, SIGSTOP);
     worker->resume_ms =
-        jobq__clock_mono_ms() + (int64_t)(worker->lease * 1000) + random_below(f, 1500);
+        jobq__clock_mono_ms() + (int64_t)(worker->lease_seconds * 1000) + random_below(f, 1500);
 }
 
 static void resume_suspended(fixture *f, bool all)
 {
-    for (int i = 0; i < f->count; i++) {
+    for (int i = 0; i < f->worker_count; i++) {
         chaos_worker *worker = &f->workers[i];
 
-        if (!worker->suspended || (!all && jobq__clock_mono_ms() < worker->resume_ms))
+        if (!worker->suspended_pid || (!all && jobq__clock_mono_ms() < worker->resume_ms))
             continue;
         mark_all_affected(f, worker);
-        kill(worker->suspended, SIGCONT);
-        worker->suspended = 0;
+        kill(worker->suspended_pid, SIGCONT);
+        worker->suspended_pid = 0;
     }
 }
 
@@ -177,7 +179,7 @@ static void inject_fault(fixture *f)
 {
     static void (*const injectors[FAULT_KINDS])(fixture *, chaos_worker *) = {
         NULL, kill_child_or_dispatcher, kill_master, suspend_process};
-    chaos_worker *worker = &f->workers[random_below(f, f->count)];
+    chaos_worker *worker = &f->workers[random_below(f, f->worker_count)];
 
     if (!injectors[worker->fault])
         return;
@@ -275,13 +277,13 @@ static void push_unique_or_tracked(fixture *f)
  * jobs are accepted. */
 static void change_capacity(fixture *f)
 {
-    static const int64_t values[] = {0, 0, 100000, 5};
+    static const int64_t capacities[] = {0, 0, 100000, 5};
     int rc;
 
     if (random_below(f, 10))
         return;
-    rc =
-        jobq_queue_set_capacity(f->workers[0].pool.queue, "default", 7, values[random_below(f, 4)]);
+    rc = jobq_queue_set_capacity(f->workers[0].pool.queue, "default", 7,
+                                 capacities[random_below(f, 4)]);
     resume_suspended(f, rc == JOBQ_EBUSY);
     assert_true(rc == 0 || rc == JOBQ_EBUSY);
 }
@@ -291,15 +293,15 @@ static void run_with_faults(fixture *f, int seconds)
     const int64_t end_ms = jobq__clock_mono_ms() + seconds * 1000;
 
     while (jobq__clock_mono_ms() < end_ms) {
-        push_plain_jobs(f, 5 + random_below(f, 5 * f->count));
-        for (int i = 0; i < 3 + f->count; i++)
+        push_plain_jobs(f, 5 + random_below(f, 5 * f->worker_count));
+        for (int i = 0; i < 3 + f->worker_count; i++)
             push_unique_or_tracked(f);
         change_capacity(f);
         inject_fault(f);
-        resume_suspended(f, false);
+        resume_suspended(f, /* all */ false);
         usleep((useconds_t)(50000 + random_below(f, 150000)));
     }
-    resume_suspended(f, true);
+    resume_suspended(f, /* all */ true);
 }
 
 /* ---- leak checks ----------------------------------------------------------------------------- */
@@ -377,9 +379,9 @@ static void drain_and_check(fixture *f)
     check_results(f);
     assert_int_equal(count_audit_problems(p), 0);
     check_no_orphaned_redis_keys(f);
-    for (int i = 0; i < f->count; i++)
+    for (int i = 0; i < f->worker_count; i++)
         pool_signal(&f->workers[i].pool, SIGTERM);
-    for (int i = 0; i < f->count; i++)
+    for (int i = 0; i < f->worker_count; i++)
         assert_int_equal(pool_wait(&f->workers[i].pool, 30), 0);
 }
 
@@ -411,7 +413,7 @@ static ledger_entry *read_ledgers(const fixture *f, int *n_out)
     int n = 0;
 
     assert_non_null(all);
-    for (int i = 0; i < f->count; i++) {
+    for (int i = 0; i < f->worker_count; i++) {
         FILE *in = fopen(f->workers[i].pool.ledger, "r");
         char event_name[16], name[16];
         int pid;
@@ -439,8 +441,9 @@ static void print_duplicate_run(fixture *f, const ledger_entry *first, int n)
         char line[400];
 
         print_message("%s %s %d (lease %g s, fault kind %d)%s\n",
-                      first[i].started ? "begin" : "end", first[i].id, first[i].pid, worker->lease,
-                      worker->fault, first[i].affected ? ", affected by a fault" : "");
+                      first[i].started ? "begin" : "end", first[i].id, first[i].pid,
+                      worker->lease_seconds, worker->fault,
+                      first[i].affected ? ", affected by a fault" : "");
         snprintf(line, sizeof(line), "grep -a -e error: -e '%s' '%s' | tail -20 >&2", first[i].id,
                  worker->pool.output);
         if (system(line) != 0)
@@ -497,7 +500,7 @@ static fixture chaos;
 
 static int set_up(void **state)
 {
-    chaos.server = server_start(store_name(*(store_kind *)*state), false);
+    chaos.server = server_start(store_name(*(store_kind *)*state), /* shiftable_clock */ false);
     *state = &chaos;
     return 0;
 }

@@ -4,6 +4,9 @@
  * the exit handlers that jobs registered, but not those inherited from the master, the process that
  * started the worker (rule K7). All of them write to one text file, the ledger.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "integration/pool.h"
@@ -21,10 +24,10 @@ static void exit_handler_of_job(void)
     fputs("own exit handler\n", stream);
 }
 
-static int write_buffered(jobq_job *job, void *payload)
+static int write_buffered(jobq_job *job, void *user_data)
 {
     (void)job;
-    (void)payload;
+    (void)user_data;
     fputs("job\n", stream);
     return atexit(exit_handler_of_job) == 0 ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED;
 }
@@ -44,7 +47,7 @@ static void test_flushes_stdio_and_runs_own_handlers(void **state)
     assert_int_equal(jobq_conf_set(conf, "recycle_jobs", "1", 1), 0);
     assert_int_equal(jobq_conf_set(conf, "output", "quiet", 5), 0);
     assert_int_equal(jobq_worker_new(p->queue, conf, &worker), 0);
-    assert_int_equal(jobq_worker_handle(worker, "noop", 4, 1, NULL), 0);
+    assert_int_equal(jobq_worker_handle(worker, "noop", 4, /* version */ 1, NULL), 0);
     assert_int_equal(jobq_worker_run(worker, NULL, 0, write_buffered, NULL), 0);
     jobq_worker_free(worker);
     jobq_conf_free(conf);

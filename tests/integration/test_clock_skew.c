@@ -5,6 +5,11 @@
  * The ledger is a text file in which the test handlers of pool.h record what they do. To rescue a
  * job is to recover it from a worker whose lease has expired.
  *
+ * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
+ *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Rule numbers refer to doc/reference/behaviour.md. Cases such as B127 are listed in
  * doc/internals/cases.md.
  */
@@ -27,7 +32,7 @@ static int set_up(void **state)
 
     setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
     f.kind = *(store_kind *)*state;
-    f.server = server_start(store_name(f.kind), false);
+    f.server = server_start(store_name(f.kind), /* shiftable_clock */ false);
     pool_open_at(&f.ahead, server_dsn(f.server), NULL);
     pool_open_at(&f.behind, server_dsn(f.server), NULL);
     f.ahead.clock_skew_ms = HOUR_MS;

@@ -5,6 +5,9 @@
  * A slot is a Redis Cluster hash slot. The ledger is a text file in which the test handlers of
  * pool.h record what they do.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Ids such as K2 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B143 are listed in doc/internals/cases.md.
  */
@@ -29,7 +32,8 @@ static int set_up(void **state)
     char dsn[300];
 
     memset(&f, 0, sizeof(f));
-    cluster_start(&f.redis, false, 1000, "--appendonly yes --appendfsync always");
+    cluster_start(&f.redis, /* shiftable_clock */ false, 1000,
+                  "--appendonly yes --appendfsync always");
     snprintf(dsn, sizeof(dsn), "%s?read_timeout=10&connect_timeout=1&prefix=p", f.redis.dsn);
     f.slot = cluster_slot(&f.redis, "{p:default}");
     pool_open_at(&f.pool, dsn, NULL);
@@ -80,14 +84,14 @@ static void test_k2_jobs_survive_node_restart(void **state)
 {
     fixture *f = *state;
     pool *p = &f->pool;
-    server *owner = f->redis.nodes[cluster_owner(&f->redis, f->slot)];
+    server *node = f->redis.nodes[cluster_owner(&f->redis, f->slot)];
 
     pool_push_many(p, "sleep", 20, NULL, 200);
     pool_start(p, "processes=2 max_reserve_failures=0");
     wait_until(pool_ledger_count(p, "end sleep") > 20, 20);
-    server_kill(owner);
+    server_kill(node);
     wait_until(pool_output_contains(p, "error:"), 20);
-    server_restart(owner);
+    server_restart(node);
     wait_until(pool_ledger_count(p, "end sleep") >= 200, 60);
     pool_stop(p, 40);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 200);
@@ -106,9 +110,10 @@ static void test_l3_control_reaches_workers(void **state)
     pool_start(p, "processes=1");
     snprintf(id, sizeof(id), "%s", pool_push(p, "cancel_fail", 20000, NULL));
     wait_until(pool_ledger_count(p, "begin cancel_fail") == 1, 20);
-    assert_int_equal(jobq_queue_cancel(p->queue, id, strlen(id), false), JOBQ_CANCEL_PENDING);
+    assert_int_equal(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ false),
+                     JOBQ_CANCEL_PENDING);
     wait_until(pool_ledger_count(p, "noticed-cancel") == 1, 5);
-    assert_ok(jobq_queue_pause(p->queue, "default", 7, 0));
+    assert_ok(jobq_queue_pause(p->queue, "default", 7, /* ttl_ms */ 0));
     wait_until(pool_output_contains(p, "Paused"), 5);
     assert_ok(jobq_queue_restart_workers(p->queue));
     assert_int_equal(pool_wait(p, 40), 0);

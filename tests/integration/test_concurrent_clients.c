@@ -7,6 +7,11 @@
  * The kills hit the worker's children, which run the handlers, and its dispatcher, which talks to
  * the store. To bury a job is to mark it as dead. To forget a dead job is to delete it.
  *
+ * client_push() returns 0 (stored), 1 (duplicate), 2 (replaced a waiting job) or an error.
+ *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Ids such as B4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -80,16 +85,17 @@ static int push_successor(const jobq_job *job)
                                                                            : JOBQ_OUTCOME_DONE;
 }
 
-static int handle(jobq_job *job, void *payload)
+static int handle(jobq_job *job, void *user_data)
 {
     const bool pushes_successor = strcmp(jobq_job_name(job, NULL), "push_successor") == 0;
     const int fd = pushes_successor ? -1 : take_lock(job); /* these jobs may overlap */
     char value[16];
     int outcome;
 
-    (void)payload;
+    (void)user_data;
     snprintf(value, sizeof(value), "%d", pool_argument(job));
     pool_ledger_record("run", value, jobq_job_id(job));
+    /* The fence, a number that increases with each delivery, varies the run time. */
     usleep(2000 + 1000 * (useconds_t)(jobq_job_get(job, JOBQ_JOB_FENCE) % 5));
     outcome = pushes_successor ? push_successor(job) : choose_outcome(job);
     if (fd >= 0)
@@ -103,7 +109,7 @@ static int run_handlers(jobq_worker *worker)
     static const char *const names[] = {"random_outcome", "succeed", "debounced", "push_successor"};
 
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
-        if (jobq_worker_handle(worker, names[i], strlen(names[i]), 1, NULL) < 0)
+        if (jobq_worker_handle(worker, names[i], strlen(names[i]), /* version */ 1, NULL) < 0)
             return -1;
     return jobq_worker_run(worker, NULL, 0, handle, NULL);
 }
@@ -119,9 +125,9 @@ static void start_worker(pool *p, const char *options)
 
 enum { CAPACITY = 30, PUSHERS = 4 };
 
-static void push_until_stopped(pool *p, int number)
+static void push_until_stopped(pool *p, int client_index)
 {
-    (void)number;
+    (void)client_index;
     while (!clients_should_stop(p)) {
         const int rc = client_push(p, "succeed", 0, "backoff=0 tries=0", NULL);
 
@@ -162,7 +168,7 @@ static void test_b4_capacity_limits_concurrent_pushes(void **state)
         peak = current > peak ? current : peak;
         assert_true(i < 20000);
     }
-    kill_random_children(p, 11, 600, 100, true);
+    kill_random_children(p, 11, 600, 100, /* dispatcher */ true);
     clients_stop(p);
     clients_wait(&clients, 30);
     wait_until(count_all(p) == 0, 30);
@@ -175,11 +181,11 @@ static void test_b4_capacity_limits_concurrent_pushes(void **state)
 
 /* ---- unique keys (rule B6) ------------------------------------------------------------------- */
 
-enum { KEYS = 5, CHAOS_MS = 2500 }; /* k0 to k4 */
+enum { KEYS = 5, CHAOS_MS = 2500 }; /* the unique keys are k0 to k4 */
 
-static void push_unique(pool *p, int number)
+static void push_unique(pool *p, int client_index)
 {
-    unsigned seed = 100u + (unsigned)number;
+    unsigned seed = 100u + (unsigned)client_index;
     char options[96];
 
     while (!clients_should_stop(p)) {
@@ -200,15 +206,15 @@ static void cancel_one(pool *p, jobq_state state)
     assert_ok(jobq_queue_jobs(p->queue, "default", 7, state, 1, NULL, &list));
     if (jobq_list_count(list) > 0) {
         id = jobq_info_text(jobq_list_get(list, 0), JOBQ_INFO_ID, NULL);
-        jobq_queue_cancel(p->queue, id, strlen(id), false);
+        jobq_queue_cancel(p->queue, id, strlen(id), /* force */ false);
     }
     jobq_list_free(list);
 }
 
 /* Cancels, clears, forgets and retries jobs at random. */
-static void run_admin_operations(pool *p, int number)
+static void run_admin_operations(pool *p, int client_index)
 {
-    unsigned seed = 200u + (unsigned)number;
+    unsigned seed = 200u + (unsigned)client_index;
     int64_t skipped;
 
     while (!clients_should_stop(p)) {
@@ -223,12 +229,12 @@ static void run_admin_operations(pool *p, int number)
             assert_ok(jobq_queue_clear(p->queue, "default", 7, NULL, NULL));
             break;
         case 3:
-            assert_ok(
-                jobq_queue_resolve_dead(p->queue, JOBQ_DEAD_FORGET, NULL, false, NULL, NULL, NULL));
+            assert_ok(jobq_queue_resolve_dead(p->queue, JOBQ_DEAD_FORGET, NULL, /* dry_run */ false,
+                                              NULL, NULL, NULL));
             break;
         default:
-            assert_ok(jobq_queue_resolve_dead(p->queue, JOBQ_DEAD_RETRY, NULL, false, &skipped,
-                                              NULL, NULL));
+            assert_ok(jobq_queue_resolve_dead(p->queue, JOBQ_DEAD_RETRY, NULL, /* dry_run */ false,
+                                              &skipped, NULL, NULL));
         }
         usleep(5000 + rand_r(&seed) % 10000);
     }
@@ -248,14 +254,14 @@ static void check_invariants(pool *p, bool undelivered_only)
     }
 }
 
-static void run_chaos_process(pool *p, int number)
+static void run_chaos_process(pool *p, int client_index)
 {
-    if (number < 2)
-        push_unique(p, number);
-    else if (number == 2)
-        run_admin_operations(p, number);
+    if (client_index < 2)
+        push_unique(p, client_index);
+    else if (client_index == 2)
+        run_admin_operations(p, client_index);
     else
-        check_invariants(p, false);
+        check_invariants(p, /* undelivered_only */ false);
 }
 
 /* Checks that no unique key has leaked. */
@@ -275,7 +281,7 @@ static void test_b6_unique_under_kills(void **state)
 
     start_worker(p, "processes=3 max_crashes=4");
     clients_start(&clients, p, 4, run_chaos_process);
-    kill_random_children(p, 4711, CHAOS_MS, 150, true);
+    kill_random_children(p, 4711, CHAOS_MS, 150, /* dispatcher */ true);
     clients_stop(p);
     clients_wait(&clients, 30);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
@@ -296,10 +302,10 @@ static void test_b6_unique_under_kills(void **state)
 /* Each push replaces the waiting job and restarts its delay, for at most max_wait seconds. */
 #define DEBOUNCED "unique=d on_duplicate=replace max_wait=0.2 backoff=0 tries=0 delay=0.01"
 
-static void replace_until_stopped(pool *p, int number)
+static void replace_until_stopped(pool *p, int client_index)
 {
     for (int i = 1; !clients_should_stop(p); i++) {
-        abort_on_error(client_push(p, "debounced", number * 100000 + i, DEBOUNCED, NULL));
+        abort_on_error(client_push(p, "debounced", client_index * 100000 + i, DEBOUNCED, NULL));
         pool_ledger_write(p, "pushed");
         usleep(1000);
     }
@@ -320,7 +326,7 @@ static void test_b6_debounce_runs_last_payload(void **state)
         const int64_t current = pool_stat(p, JOBQ_STAT_BACKLOG);
 
         max_jobs = current > max_jobs ? current : max_jobs;
-        kill_random_children(p, (unsigned)end_ms, 1, 60, false);
+        kill_random_children(p, (unsigned)end_ms, 1, 60, /* dispatcher */ false);
     }
     clients_stop(p);
     clients_wait(&clients, 30);
@@ -338,15 +344,15 @@ static void test_b6_debounce_runs_last_payload(void **state)
 
 /* ---- idempotent pushes (rule B5) ------------------------------------------------------------- */
 
-enum { REPEATED = 200 };
+enum { IDEMPOTENT_JOBS = 200 };
 
 /* All clients make the same pushes concurrently. Every second push is debounced. */
-static void push_idempotent(pool *p, int number)
+static void push_idempotent(pool *p, int client_index)
 {
     char options[160], line[64];
 
-    (void)number;
-    for (int i = 0; i < REPEATED; i++) {
+    (void)client_index;
+    for (int i = 0; i < IDEMPOTENT_JOBS; i++) {
         snprintf(options, sizeof(options), "id=r%d idempotent=1 track=%d %s", i, i % 4 == 1,
                  i % 2 ? DEBOUNCED : "backoff=0 tries=0");
         snprintf(line, sizeof(line), "accepted %d r%d -", i, i);
@@ -367,21 +373,21 @@ static void test_b5_repeated_push_applies_once_under_kills(void **state)
 
     start_worker(p, "processes=2 max_crashes=0");
     clients_start(&clients, p, PUSHERS, push_idempotent);
-    kill_random_children(p, 5, 1000, 100, true);
+    kill_random_children(p, 5, 1000, 100, /* dispatcher */ true);
     clients_wait(&clients, 60);
     wait_until(pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
     pool_stop(p, 30);
     push_idempotent(p, 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
-    assert_int_equal(pool_ledger_count(p, "accepted"), REPEATED);
-    assert_int_equal(count_ledger_job_ids(p, "accepted"), REPEATED);
-    for (int i = 0; i < REPEATED; i++) {
+    assert_int_equal(pool_ledger_count(p, "accepted"), IDEMPOTENT_JOBS);
+    assert_int_equal(count_ledger_job_ids(p, "accepted"), IDEMPOTENT_JOBS);
+    for (int i = 0; i < IDEMPOTENT_JOBS; i++) {
         snprintf(text, sizeof(text), "done %d ", i);
         /* No push ran twice. A debounced push (odd i) may have been replaced, unless it was the
          * last. */
-        assert_in_range(count_ledger_job_ids(p, text), i % 2 == 0 || i == REPEATED - 1, 1);
+        assert_in_range(count_ledger_job_ids(p, text), i % 2 == 0 || i == IDEMPOTENT_JOBS - 1, 1);
     }
-    for (int i = 1; i < REPEATED; i += 4) {
+    for (int i = 1; i < IDEMPOTENT_JOBS; i += 4) {
         snprintf(text, sizeof(text), "r%d", i);
         assert_ok(jobq_queue_wait(p->queue, text, strlen(text), 0, &info));
         assert_ok(jobq_info_check(info)); /* the whole job was retained, not only its id */
@@ -394,10 +400,10 @@ static void test_b5_repeated_push_applies_once_under_kills(void **state)
 
 enum { CHAIN_LENGTH = 60 };
 
-static void check_undelivered_invariants(pool *p, int number)
+static void check_undelivered_invariants(pool *p, int client_index)
 {
-    (void)number;
-    check_invariants(p, true);
+    (void)client_index;
+    check_invariants(p, /* undelivered_only */ true);
 }
 
 /* The key is durably released before the handler starts. A retry does not take the key from its new
@@ -419,7 +425,7 @@ static void test_b6_key_is_released_before_start(void **state)
         const int stored = pool_ledger_count(p, "stored");
 
         assert_true(i < 600);
-        kill_random_children(p, 7 + (unsigned)i, 100, 50, false);
+        kill_random_children(p, 7 + (unsigned)i, 100, 50, /* dispatcher */ false);
         if (i % 4 == 3)
             pool_kill(pool_dispatcher(p));
         /* Wait for progress. Under load, no job might otherwise start between two kills. */
@@ -468,12 +474,12 @@ static int64_t total_runs(const jobq_metrics *sum)
 
 enum { RANDOM_JOBS = 60, SUCCEEDING_JOBS = 200, LATE_JOBS = 20 };
 
-static void push_mixed_jobs(pool *p, int number)
+static void push_mixed_jobs(pool *p, int client_index)
 {
-    (void)number;
+    (void)client_index;
     for (int i = 0; i < RANDOM_JOBS / 2; i++)
         abort_on_error(
-            client_push(p, "random_outcome", 1000 * number + i, "backoff=0 tries=4", NULL));
+            client_push(p, "random_outcome", 1000 * client_index + i, "backoff=0 tries=4", NULL));
     pool_push_many(p, "succeed", 1, NULL, SUCCEEDING_JOBS / 2);
 }
 
@@ -560,7 +566,7 @@ static void test_f4_connection_retention(void **state)
 
     pool_open_at(&other, store_option(p->dsn, "dead_retention=50"), NULL);
     client_push(p, "noop", 0, "delay=1000", cancelled);
-    assert_ok(jobq_queue_cancel(other.queue, cancelled, strlen(cancelled), false));
+    assert_ok(jobq_queue_cancel(other.queue, cancelled, strlen(cancelled), /* force */ false));
     check_retention(p->queue, cancelled, "cancelled", 50);
     client_push(p, "noop", 0, NULL, reserved);
     assert_int_equal(assert_ok(jobq_queue_reserve(other.queue, NULL, 0, 30000, &job)), 1);
@@ -602,7 +608,7 @@ static void test_f4_dead_jobs_are_deleted_while_paused(void **state)
     for (int i = 0; i < 3; i++)
         assert_int_equal(client_push(p, "fail", 0, "tries=1", NULL), 0);
     assert_int_equal(pool_run(p, "processes=1 dead_retention=1.5 stop_when_empty=1"), 0);
-    assert_ok(jobq_queue_pause(p->queue, "default", 7, 0));
+    assert_ok(jobq_queue_pause(p->queue, "default", 7, /* ttl_ms */ 0));
     pool_start(p, "processes=1 lease=120");
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 0, 30);
     pool_stop(p, 30);
@@ -625,8 +631,8 @@ static bool retry_near_deadline(pool *p, const char *id, int64_t after_ms)
     runs = pool_ledger_count(p, line);
     while ((requested_ms = jobq__clock_wall_ms()) < deadline_ms + after_ms)
         usleep(500);
-    if (abort_on_error(
-            jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, &id, 1, false, NULL)) == 0) {
+    if (abort_on_error(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, &id, 1,
+                                                   /* dry_run */ false, NULL)) == 0) {
         assert_true(jobq__clock_wall_ms() >= deadline_ms);
         return false;
     }
@@ -635,12 +641,12 @@ static bool retry_near_deadline(pool *p, const char *id, int64_t after_ms)
     return true;
 }
 
-static void retry_until_stopped(pool *p, int number)
+static void retry_until_stopped(pool *p, int client_index)
 {
     static const int64_t after_ms[] = {-300, -10, -3, -1, 2};
     char id[129];
 
-    for (int i = number; !clients_should_stop(p); i++) {
+    for (int i = client_index; !clients_should_stop(p); i++) {
         abort_on_error(client_push(p, "call_fail", 0, "backoff=0 tries=0", id));
         pool_ledger_write(p, retry_near_deadline(p, id, after_ms[i % 5]) ? "retried" : "too late");
     }
@@ -654,7 +660,7 @@ static void test_f4_retry_races_with_deletion(void **state)
 
     pool_start(p, "processes=2 dead_retention=0.3 max_crashes=0 sleep=0.05");
     clients_start(&clients, p, 6, retry_until_stopped);
-    kill_random_children(p, 4, 1500, 150, true);
+    kill_random_children(p, 4, 1500, 150, /* dispatcher */ true);
     wait_until(pool_ledger_count(p, "retried") >= 5 && pool_ledger_count(p, "too late") >= 5, 60);
     clients_stop(p);
     clients_wait(&clients, 60);

@@ -7,6 +7,9 @@
  * the store) and children that run the handlers. The ledger is a text file in which the test
  * handlers of pool.h record what they do. To bury a job is to mark it as dead.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Ids such as L1 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -38,7 +41,7 @@ static int set_up_server(void **state)
     static fixture f;
 
     memset(&f, 0, sizeof(f));
-    f.server = store_start_durable(*(store_kind *)*state, false);
+    f.server = store_start_durable(*(store_kind *)*state, /* shiftable_clock */ false);
     pool_open_at(&f.pool, store_option(server_dsn(f.server), "read_timeout=2&connect_timeout=2"),
                  NULL);
     *state = &f;
@@ -159,7 +162,7 @@ static void test_l1_pause_lets_running_jobs_finish(void **state)
     wait_until(pool_ledger_count(p, "begin sleep") == 2, 20);
     pool_push_many(p, "noop", 0, NULL, 9);
     strcpy(last, pool_push(p, "noop", 0, NULL));
-    pause_queue(p, "default", 0);
+    pause_queue(p, "default", /* ttl_ms */ 0);
     wait_until(pool_output_contains(p, "Paused: default"), NOTIFY_SECONDS);
     wait_until(pool_stat(p, JOBQ_STAT_READY) == 10, NOTIFY_SECONDS);
     assert_int_equal(pool_ledger_count(p, "end sleep"), 0);
@@ -184,7 +187,7 @@ static void test_l1_pause_requeues_prefetched(void **state)
     pool_push_many(p, "sleep", 8000, NULL, 5);
     pool_start(p, "processes=1 prefetch=20");
     wait_until(pool_ledger_count(p, "begin sleep") >= 1, 20);
-    pause_queue(p, NULL, 0);
+    pause_queue(p, NULL, /* ttl_ms */ 0);
     wait_until(pool_output_contains(p, "Paused: "), NOTIFY_SECONDS);
     wait_until(pool_stat(p, JOBQ_STAT_READY) >= 4, NOTIFY_SECONDS);
     started = pool_ledger_count(p, "begin sleep");
@@ -218,7 +221,7 @@ static void test_l1_other_queues_are_served_during_pause(void **state)
 
     p->queues[0] = "mail";
     p->queues[1] = "default";
-    pause_queue(p, "mail", 0);
+    pause_queue(p, "mail", /* ttl_ms */ 0);
     start_idle(p, "processes=1 sleep=30");
     wait_until(pool_output_contains(p, "Paused: mail"), NOTIFY_SECONDS);
     pool_push(p, "noop", 0, NULL);
@@ -234,7 +237,7 @@ static void test_l1_pause_expires_after_ttl(void **state)
 
     start_idle(p, "processes=1");
     start_ms = jobq__clock_mono_ms();
-    pause_queue(p, "default", 2500);
+    pause_queue(p, "default", /* ttl_ms */ 2500);
     wait_until(pool_output_contains(p, "Paused: default"), NOTIFY_SECONDS);
     pool_push(p, "noop", 0, NULL);
     wait_until(pool_ledger_count(p, "end noop") == 2, 2 + NOTIFY_SECONDS);
@@ -249,7 +252,7 @@ static void test_g3_idle_timeout_applies_while_paused(void **state)
 {
     pool *p = &((fixture *)*state)->pool;
 
-    pause_queue(p, NULL, 0);
+    pause_queue(p, NULL, /* ttl_ms */ 0);
     pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1 lease=3 stop_when_empty_for=3");
     assert_int_equal(pool_wait(p, 20), 0);
@@ -262,7 +265,7 @@ static void test_l1_force_ignores_only_global_pause(void **state)
     fixture *f = *state;
     pool *p = &f->pool;
 
-    pause_queue(p, NULL, 0);
+    pause_queue(p, NULL, /* ttl_ms */ 0);
     pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1");
     assert_false(starts_within(p, "begin noop", 1, 1500));
@@ -273,7 +276,7 @@ static void test_l1_force_ignores_only_global_pause(void **state)
     pool_start(&f->other, "processes=1 force=1");
     wait_until(pool_ledger_count(&f->other, "end noop") == 1, 20);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
-    pause_queue(p, "default", 0);
+    pause_queue(p, "default", /* ttl_ms */ 0);
     wait_until(pool_output_contains(&f->other, "Paused: default"), NOTIFY_SECONDS);
     pool_push(p, "noop", 0, NULL);
     assert_false(starts_within(&f->other, "begin noop", 2, 1000));
@@ -294,13 +297,13 @@ static void test_g3_paused_queue_counts_as_empty(void **state)
 
     p->queues[0] = "mail";
     p->queues[1] = "default";
-    pause_queue(p, "mail", 0);
+    pause_queue(p, "mail", /* ttl_ms */ 0);
     pool_push(p, "noop", 0, "queue=mail");
     pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger_count(p, "end noop"), 1);
     assert_true(pool_output_contains(p, "Stopping: the queues are empty (paused: mail)"));
-    pause_queue(p, NULL, 0);
+    pause_queue(p, NULL, /* ttl_ms */ 0);
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1"), 0);
     assert_true(pool_output_contains(p, "Stopping: the queues are empty (paused: mail, default)"));
     assert_int_equal(pool_run(p, "processes=0 once=1"), 0);
@@ -322,10 +325,10 @@ static void test_g5_not_ready_while_all_are_paused(void **state)
     p->queues[1] = "default";
     pool_start(p, options);
     wait_until(access(file, F_OK) == 0, 20);
-    pause_queue(p, "mail", 0);
+    pause_queue(p, "mail", /* ttl_ms */ 0);
     wait_until(pool_output_contains(p, "Paused: mail"), NOTIFY_SECONDS);
     assert_int_equal(access(file, F_OK), 0);
-    pause_queue(p, "default", 0);
+    pause_queue(p, "default", /* ttl_ms */ 0);
     wait_until(access(file, F_OK) != 0, NOTIFY_SECONDS);
     resume_queue(p, "mail");
     wait_until(access(file, F_OK) == 0, NOTIFY_SECONDS);
@@ -388,12 +391,13 @@ static void test_l3_cancel_waiting_job(void **state)
 
     strcpy(ready, pool_push(p, "noop", 0, NULL));
     strcpy(delayed, pool_push(p, "noop", 0, "delay=3600"));
-    assert_int_equal(cancel_job(p, ready, false), JOBQ_CANCELLED);
-    assert_int_equal(cancel_job(p, delayed, true), JOBQ_CANCELLED);
+    assert_int_equal(cancel_job(p, ready, /* force */ false), JOBQ_CANCELLED);
+    assert_int_equal(cancel_job(p, delayed, /* force */ true), JOBQ_CANCELLED);
     assert_string_equal(state_and_reason(p, ready), "dead cancelled");
     assert_string_equal(state_and_reason(p, delayed), "dead cancelled");
     assert_string_equal(last_outcome(p, ready), "stopped");
-    assert_code(jobq_queue_cancel(p->queue, ready, strlen(ready), false), JOBQ_ENOTFOUND);
+    assert_code(jobq_queue_cancel(p->queue, ready, strlen(ready), /* force */ false),
+                JOBQ_ENOTFOUND);
     pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     assert_int_equal(pool_ledger_count(p, "begin noop"), 1);
@@ -411,7 +415,7 @@ static void test_l3_cancelled_prefetched_job_never_starts(void **state)
     pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1 prefetch=20");
     wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 5 || pool_ledger_count(p, "end sleep"), 20);
-    cancel_job(p, id, false);
+    cancel_job(p, id, /* force */ false);
     wait_until(is_cancelled(p, id), NOTIFY_SECONDS);
     wait_until(pool_ledger_count(p, "end noop") == 3, 20);
     pool_stop(p, 30);
@@ -432,7 +436,7 @@ static void test_l3_cancelled_job_may_still_succeed(void **state)
     wait_until(pool_ledger_count(p, "begin cancel_ignore") == 2, 20);
     /* Let the next heartbeat pass, so that only a notification can deliver the cancellation. */
     usleep(2500000);
-    assert_int_equal(cancel_job(p, id, false), JOBQ_CANCEL_PENDING);
+    assert_int_equal(cancel_job(p, id, /* force */ false), JOBQ_CANCEL_PENDING);
     wait_until(pool_ledger_count(p, "noticed-cancel") == 1, NOTIFY_SECONDS);
     assert_int_equal(pool_ledger_count(p, "end cancel_ignore"), 0);
     wait_until(pool_ledger_count(p, "end cancel_ignore") == 2, 20);
@@ -452,8 +456,8 @@ static void test_l3_cancelled_job_is_not_retried(void **state)
     strcpy(releasing, pool_push(p, "cancel_release", 60000, NULL));
     pool_start(p, "processes=2 verbose=1");
     wait_until(pool_ledger_count(p, "begin") == 2, 20);
-    cancel_job(p, failing, false);
-    cancel_job(p, releasing, false);
+    cancel_job(p, failing, /* force */ false);
+    cancel_job(p, releasing, /* force */ false);
     wait_until(is_cancelled(p, failing), NOTIFY_SECONDS);
     wait_until(is_cancelled(p, releasing), NOTIFY_SECONDS);
     assert_string_equal(last_outcome(p, failing), "failed");
@@ -476,11 +480,11 @@ static void test_l3_forced_cancel_interrupts_handler(void **state)
     pool_push(p, "cancel_ignore", 8000, NULL);
     pool_start(p, "processes=4 timeout_grace=0.5");
     wait_until(pool_ledger_count(p, "begin") == 4, 20);
-    cancel_job(p, sleeping, true);
+    cancel_job(p, sleeping, /* force */ true);
     wait_until(is_cancelled(p, sleeping), NOTIFY_SECONDS);
-    assert_int_equal(cancel_job(p, unresponsive, true), JOBQ_CANCEL_PENDING);
-    assert_int_equal(cancel_job(p, ignoring, false), JOBQ_CANCEL_PENDING);
-    assert_int_equal(cancel_job(p, ignoring, true), JOBQ_CANCEL_PENDING);
+    assert_int_equal(cancel_job(p, unresponsive, /* force */ true), JOBQ_CANCEL_PENDING);
+    assert_int_equal(cancel_job(p, ignoring, /* force */ false), JOBQ_CANCEL_PENDING);
+    assert_int_equal(cancel_job(p, ignoring, /* force */ true), JOBQ_CANCEL_PENDING);
     wait_until(is_cancelled(p, unresponsive), NOTIFY_SECONDS);
     wait_until(is_cancelled(p, ignoring), NOTIFY_SECONDS);
     assert_string_equal(last_outcome(p, sleeping), "stopped");
@@ -501,7 +505,7 @@ static void test_l3_cancel_survives_dispatcher_crash(void **state)
     strcpy(id, pool_push(p, "cancel_fail", 60000, NULL));
     pool_start(p, "processes=1");
     wait_until(pool_ledger_count(p, "begin cancel_fail") == 1, 20);
-    cancel_job(p, id, false);
+    cancel_job(p, id, /* force */ false);
     wait_until(pool_ledger_count(p, "noticed-cancel") == 1, NOTIFY_SECONDS);
     wait_until(pool_kill(pool_dispatcher(p)), 10);
     wait_until(is_cancelled(p, id), 30);
@@ -519,9 +523,9 @@ static void test_l3_cancel_survives_worker_crash(void **state)
     pool_start(p, "processes=1 lease=2");
     wait_until(pool_ledger_count(p, "begin unresponsive") == 1, 20);
     pool_dispatcher(p);
-    assert_int_equal(cancel_job(p, id, false), JOBQ_CANCEL_PENDING);
-    kill(-p->pid, SIGKILL); /* master and dispatcher at once */
-    assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL);
+    assert_int_equal(cancel_job(p, id, /* force */ false), JOBQ_CANCEL_PENDING);
+    kill(-p->pid, SIGKILL);                             /* master and dispatcher at once */
+    assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
     pool_start(p, "processes=1 lease=2");
     wait_until(is_cancelled(p, id), 40);
     assert_int_equal(pool_ledger_count(p, "begin unresponsive"), 1);
@@ -539,7 +543,7 @@ static void test_l3_cancel_survives_outage(void **state)
     strcpy(id, pool_push(p, "slow_fail", 6000, NULL));
     pool_start(p, "processes=1 max_reserve_failures=0");
     wait_until(pool_ledger_count(p, "begin") == 1, 20);
-    cancel_job(p, id, false);
+    cancel_job(p, id, /* force */ false);
     usleep(1500000);
     server_stop(f->server);
     wait_until(pool_output_contains(p, "error: store call failed"), 40);

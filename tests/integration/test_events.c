@@ -84,13 +84,13 @@ static void run_job(const fixture *f, jobq_job *job)
     if (strcmp(jobq_job_name(job, NULL), "sleep") == 0) {
         usleep(20000);
         dprintf(f->fd, "sleep\n");
-        jobq_job_settle(job, JOBQ_OUTCOME_DONE, -1);
+        jobq_job_settle(job, JOBQ_OUTCOME_DONE, /* delay_ms */ -1);
         return;
     }
     if (strcmp(jobq_job_name(job, NULL), "crash") == 0)
         kill(getpid(), SIGKILL);
     jobq_job_set_error(job, "Boom", 4, "no route", 8, NULL, 0, NULL, 0);
-    jobq_job_settle(job, JOBQ_OUTCOME_FAILED, -1);
+    jobq_job_settle(job, JOBQ_OUTCOME_FAILED, /* delay_ms */ -1);
 }
 
 /* Records an event that has no job. Returns false for job events. */
@@ -140,9 +140,9 @@ static int run_worker(fixture *f, const char *processes)
     jobq_conf_set(conf, "sleep", "0.05", 4);
     jobq_conf_set(conf, "max_reserve_failures", "0", 1);
     jobq_worker_new(f->queue, conf, &worker);
-    jobq_worker_handle(worker, "fail", 4, 1, NULL);
-    jobq_worker_handle(worker, "crash", 5, 1, NULL);
-    jobq_worker_handle(worker, "sleep", 5, 1, NULL);
+    jobq_worker_handle(worker, "fail", 4, /* version */ 1, NULL);
+    jobq_worker_handle(worker, "crash", 5, /* version */ 1, NULL);
+    jobq_worker_handle(worker, "sleep", 5, /* version */ 1, NULL);
     for (const char *const *name = f->events; *name; name++)
         jobq_worker_listen(worker, *name);
     if (jobq_worker_start(worker, NULL, 0, NULL, &code) == JOBQ_ROLE_MASTER)
@@ -297,8 +297,8 @@ static void test_pause_and_resume_events(void **state)
     f->events = events;
     pid = start_worker(f, "2");
     wait_until(count_workers(f) > 0, 20);
-    assert_ok(jobq_queue_pause(f->queue, "other", 5, 0));
-    assert_ok(jobq_queue_pause(f->queue, "default", 7, 0));
+    assert_ok(jobq_queue_pause(f->queue, "other", 5, /* ttl_ms */ 0));
+    assert_ok(jobq_queue_pause(f->queue, "default", 7, /* ttl_ms */ 0));
     wait_until(count_lines(f, "queue.paused default") == 1, 20);
     assert_ok(jobq_queue_resume(f->queue, "default", 7));
     wait_until(count_lines(f, "queue.resumed default") == 1, 20);

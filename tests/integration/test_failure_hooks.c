@@ -9,6 +9,9 @@
  * talks to the store) and children that run the handlers. The ledger is a text file in which the
  * test handlers of pool.h record what they do.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -122,7 +125,8 @@ static void test_hook_runs_for_cancelled_job(void **state)
     pool *p = *state;
     const char *id = pool_push(p, "noop", 0, "delay=3600");
 
-    assert_int_equal(assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), false)), JOBQ_CANCELLED);
+    assert_int_equal(assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ false)),
+                     JOBQ_CANCELLED);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     check_single_hook(p, "cancelled", id);
 }
@@ -354,8 +358,8 @@ static void test_hook_runs_while_queue_is_paused(void **state)
 
     snprintf(id, sizeof(id), "%s", pool_push(p, "noop", 0, NULL));
     pool_push(p, "noop", 0, NULL);
-    assert_ok(jobq_queue_pause(p->queue, "default", 7, 0));
-    assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), false));
+    assert_ok(jobq_queue_pause(p->queue, "default", 7, /* ttl_ms */ 0));
+    assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ false));
     pool_start(p, "processes=1 lease=1");
     wait_until(pool_ledger_count(p, "hook-done") == 1, 20);
     pool_stop(p, 20);
@@ -375,8 +379,9 @@ static void test_hook_runs_after_manual_retry(void **state)
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
-    assert_int_equal(
-        assert_ok(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL)), 1);
+    assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1,
+                                                           /* dry_run */ false, NULL)),
+                     1);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     check_single_hook(p, "failed_by_handler", id);
     assert_int_equal(pool_ledger_count(p, "end noop"), 1);
@@ -394,8 +399,9 @@ static void test_hook_runs_after_forget(void **state)
     assert_int_equal(assert_ok(jobq_queue_reserve(p->queue, NULL, 0, 30000, &job)), 1);
     assert_ok(jobq_job_fail(job));
     jobq_job_free(job);
-    assert_int_equal(
-        assert_ok(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_FORGET, ids, 1, false, NULL)), 1);
+    assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_FORGET, ids, 1,
+                                                           /* dry_run */ false, NULL)),
+                     1);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
     check_single_hook(p, "failed_by_handler", id);
 }
@@ -436,7 +442,7 @@ static void test_worker_without_hooks_leaves_none_pending(void **state)
     pool *p = *state;
     const char *id = pool_push(p, "noop", 0, "delay=3600");
 
-    assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), false));
+    assert_ok(jobq_queue_cancel(p->queue, id, strlen(id), /* force */ false));
     pool_push(p, "fail", 0, "tries=1");
     p->mode = POOL_NORMAL;
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1"), 0);
@@ -458,8 +464,8 @@ static void test_inline_worker_runs_hook(void **state)
 
     assert_ok(jobq_conf_set(conf, "memory", "0", 1)); /* sanitizers exceed the default limit */
     assert_ok(jobq_worker_new(p->queue, conf, &worker));
-    assert_ok(jobq_worker_handle(worker, "fail", 4, 1, NULL));
-    jobq_worker_set_failure_hooks(worker, true);
+    assert_ok(jobq_worker_handle(worker, "fail", 4, /* version */ 1, NULL));
+    jobq_worker_set_failure_hooks(worker, /* runs_hooks */ true);
     assert_int_equal(assert_ok(jobq_worker_start_one(worker, NULL, 0)), JOBQ_ROLE_INLINE);
     while ((rc = jobq_worker_next(worker, &job, &event)) > 0) {
         runs += rc == JOBQ_STEP_JOB;
@@ -470,7 +476,8 @@ static void test_inline_worker_runs_hook(void **state)
                              JOBQ_DEAD);
             assert_string_equal(jobq_job_queue(job, NULL), "default");
         }
-        assert_ok(jobq_job_settle(job, hooks == 1 ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED, -1));
+        assert_ok(jobq_job_settle(job, hooks == 1 ? JOBQ_OUTCOME_DONE : JOBQ_OUTCOME_FAILED,
+                                  /* delay_ms */ -1));
     }
     assert_int_equal(rc, JOBQ_STEP_STOP);
     assert_null(jobq_worker_dead(worker));

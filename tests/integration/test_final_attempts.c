@@ -8,6 +8,9 @@
  * the store) and children that run the handlers. The ledger is a text file in which the test
  * handlers of pool.h record what they do.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Ids such as C5 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -78,7 +81,7 @@ static void kill_all(pool *p)
     for (size_t i = n; i-- > 0;)
         if (pids[i] > 0)
             kill(pids[i], SIGKILL);
-    assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL);
+    assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
     wait_until(pool_all_exited(p), 10);
 }
 

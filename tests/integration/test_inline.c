@@ -79,7 +79,7 @@ static const char *push(fixture *f, const char *name, const char *options)
 static void make_worker(fixture *f, const char *handler)
 {
     assert_ok(jobq_worker_new(f->queue, f->conf, &f->worker));
-    assert_ok(jobq_worker_handle(f->worker, handler, strlen(handler), 1, NULL));
+    assert_ok(jobq_worker_handle(f->worker, handler, strlen(handler), /* version */ 1, NULL));
 }
 
 static void start(fixture *f)
@@ -136,7 +136,7 @@ static const char *job_reason(fixture *f, const char *id)
     return reason;
 }
 
-static int64_t job_number(fixture *f, const char *id, jobq_info_number_field which)
+static int64_t job_field(fixture *f, const char *id, jobq_info_number_field which)
 {
     jobq_info *info = NULL;
     int64_t value;
@@ -209,7 +209,7 @@ static void test_drain_timeout_interrupts_job(void **state)
     assert_int_equal(worker_counter(f, "drain_expired"), 0);
     jobq__clock_shift(600, 600);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
-    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, /* delay_ms */ -1));
     assert_worker_stops(f, JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(worker_counter(f, "drain_expired"), 1);
     assert_int_equal(queue_stat(f, JOBQ_STAT_READY), 1);
@@ -231,7 +231,7 @@ static void test_drain_timeout_applies_to_stop_from_handler(void **state)
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE);
     jobq__clock_shift(600, 600);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
-    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, /* delay_ms */ -1));
     assert_worker_stops(f, JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(worker_counter(f, "drain_expired"), 1);
     assert_int_equal(queue_stat(f, JOBQ_STAT_READY), 1);
@@ -239,9 +239,9 @@ static void test_drain_timeout_applies_to_stop_from_handler(void **state)
 
 static volatile sig_atomic_t interrupts;
 
-static void count_interrupt(void *payload)
+static void count_interrupt(void *user_data)
 {
-    (void)payload;
+    (void)user_data;
     interrupts++;
 }
 
@@ -268,7 +268,7 @@ static void test_stop_from_handler_starts_drain_timer(void **state)
     jobq_worker_stop(f->worker);
     wait_until(interrupts > 0, 10);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
-    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, /* delay_ms */ -1));
     assert_worker_stops(f, JOBQ_EXIT_INTERRUPTED);
 }
 
@@ -286,7 +286,7 @@ static void test_final_failure_buries_job(void **state)
     job = next_job(f);
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_ATTEMPT), 1);
     jobq_job_set_error(job, "Boom", 4, "no\0pe", 5, "x.php:1", 7, NULL, 0);
-    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_FAILED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_FAILED, /* delay_ms */ -1));
     assert_code(jobq_job_done(job), JOBQ_EINVAL);
     assert_worker_stops(f, 0);
     assert_int_equal(queue_stat(f, JOBQ_STAT_DELAYED), 1);
@@ -294,7 +294,7 @@ static void test_final_failure_buries_job(void **state)
     start(f);
     job = next_job(f);
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_ATTEMPT), 2);
-    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_FAILED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_FAILED, /* delay_ms */ -1));
     assert_worker_stops(f, 0);
     assert_string_equal(job_reason(f, f->id), "attempts_exhausted");
 }
@@ -308,13 +308,13 @@ static void test_release_uses_no_try(void **state)
     set_option(f, "max_jobs", "3");
     make_worker(f, "a");
     start(f);
-    assert_ok(jobq_job_release(next_job(f), 0));
-    assert_ok(jobq_job_release(next_job(f), 0));
-    assert_ok(jobq_job_release(next_job(f), 5000));
+    assert_ok(jobq_job_release(next_job(f), /* delay_ms */ 0));
+    assert_ok(jobq_job_release(next_job(f), /* delay_ms */ 0));
+    assert_ok(jobq_job_release(next_job(f), /* delay_ms */ 5000));
     assert_worker_stops(f, 0);
     assert_int_equal(queue_stat(f, JOBQ_STAT_DELAYED), 1);
-    assert_int_equal(job_number(f, f->id, JOBQ_INFO_RELEASES), 3);
-    assert_int_equal(job_number(f, f->id, JOBQ_INFO_FAILURES), 0);
+    assert_int_equal(job_field(f, f->id, JOBQ_INFO_RELEASES), 3);
+    assert_int_equal(job_field(f, f->id, JOBQ_INFO_FAILURES), 0);
     assert_string_equal(jobq_worker_stop_reason(f->worker), "ran 3 jobs");
 }
 
@@ -353,7 +353,7 @@ static void test_unknown_job_is_postponed(void **state)
     assert_ok(jobq_job_done(next_job(f)));
     assert_worker_stops(f, 0);
     assert_int_equal(queue_stat(f, JOBQ_STAT_DELAYED), 1);
-    assert_int_equal(job_number(f, id, JOBQ_INFO_FAILURES), 0);
+    assert_int_equal(job_field(f, id, JOBQ_INFO_FAILURES), 0);
     jobq__clock_shift(61000, 61000);
     start(f);
     assert_worker_stops(f, 0);
@@ -370,7 +370,7 @@ static void test_fatal_error_is_recorded_as_crash(void **state)
     start(f);
     next_job(f);
     jobq_worker_fatal(f->worker, "Allowed memory size exhausted", 29);
-    assert_int_equal(job_number(f, f->id, JOBQ_INFO_CRASHES), 1);
+    assert_int_equal(job_field(f, f->id, JOBQ_INFO_CRASHES), 1);
     assert_int_equal(jobq_worker_finish(f->worker), 0);
 }
 
@@ -402,7 +402,7 @@ static void test_timeout_interrupts_handler(void **state)
     wait_until(interrupts > 0, 10);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_TIMEOUT);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE);
-    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_TIMED_OUT, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_TIMED_OUT, /* delay_ms */ -1));
     assert_worker_stops(f, JOBQ_EXIT_INTERRUPTED);
     assert_string_equal(job_reason(f, f->id), "timed_out");
 }
@@ -424,10 +424,10 @@ static void test_second_sigterm_interrupts_job(void **state)
     assert_true(jobq_job_is_stopping(job));
     raise(SIGTERM);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
-    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, /* delay_ms */ -1));
     assert_worker_stops(f, JOBQ_EXIT_INTERRUPTED);
     assert_int_equal(queue_stat(f, JOBQ_STAT_READY), 1);
-    assert_int_equal(job_number(f, f->id, JOBQ_INFO_FAILURES), 0);
+    assert_int_equal(job_field(f, f->id, JOBQ_INFO_FAILURES), 0);
     assert_string_equal(jobq_worker_stop_reason(f->worker), "shutdown requested");
 }
 
@@ -503,7 +503,7 @@ static void test_listener_receives_retrying_event(void **state)
     assert_ok(jobq_worker_listen(f->worker, "job.retrying"));
     assert_code(jobq_worker_listen(f->worker, "job.vanished"), JOBQ_EINVAL);
     start(f);
-    assert_ok(jobq_job_settle(next_job(f), JOBQ_OUTCOME_FAILED, -1));
+    assert_ok(jobq_job_settle(next_job(f), JOBQ_OUTCOME_FAILED, /* delay_ms */ -1));
     assert_int_equal(assert_ok(jobq_worker_next(f->worker, &job, &event)), JOBQ_STEP_EVENT);
     assert_string_equal(jobq_event_name(event), "job.retrying");
     assert_string_equal(jobq_job_id(jobq_event_job(event)), f->id);
@@ -531,21 +531,21 @@ static void test_handler_polls_for_cancellation(void **state)
     start(f);
     job = next_job(f);
     assert_false(jobq_job_is_cancelled(job));
-    assert_ok(jobq_queue_cancel(f->queue, cooperative, strlen(cooperative), false));
+    assert_ok(jobq_queue_cancel(f->queue, cooperative, strlen(cooperative), /* force */ false));
     jobq__clock_shift(1000, 1000);
     assert_true(jobq_job_is_cancelled(job));
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE);
-    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_FAILED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_FAILED, /* delay_ms */ -1));
     job = next_job(f);
     assert_string_equal(job_reason(f, cooperative), "cancelled");
-    assert_ok(jobq_queue_cancel(f->queue, forced, strlen(forced), true));
+    assert_ok(jobq_queue_cancel(f->queue, forced, strlen(forced), /* force */ true));
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE); /* not polled yet */
     jobq__clock_shift(1000, 1000);
     assert_ok(jobq_job_extend(job));
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_STOP);
     assert_int_equal(jobq_job_interrupted(job), JOBQ_INTERRUPT_NONE); /* reported only once */
-    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, -1));
-    assert_ok(jobq_queue_cancel(f->queue, delayed, strlen(delayed), false));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_STOPPED, /* delay_ms */ -1));
+    assert_ok(jobq_queue_cancel(f->queue, delayed, strlen(delayed), /* force */ false));
     jobq_worker_stop(f->worker);
     assert_worker_stops(f, JOBQ_EXIT_INTERRUPTED);
     assert_string_equal(job_reason(f, forced), "cancelled");
@@ -612,7 +612,7 @@ static void test_paused_queue_counts_as_empty(void **state)
 
     push(f, "a", "");
     set_option(f, "stop_when_empty", "1");
-    assert_ok(jobq_queue_pause(f->queue, NULL, 0, 5000));
+    assert_ok(jobq_queue_pause(f->queue, NULL, 0, /* ttl_ms */ 5000));
     make_worker(f, "a");
     start(f);
     assert_worker_stops(f, 0);
@@ -632,9 +632,9 @@ typedef struct {
     char text[512];
 } captured_output;
 
-static void capture_line(void *payload, const char *text, size_t n)
+static void capture_line(void *user_data, const char *text, size_t n)
 {
-    captured_output *captured = payload;
+    captured_output *captured = user_data;
 
     strncat(captured->text, text, n < 9 ? n : 9);
     strcat(captured->text, "\n");

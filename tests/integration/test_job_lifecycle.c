@@ -6,6 +6,9 @@
  * The ledger is a text file in which the test handlers of pool.h record what they do. To bury a job
  * is to mark it as dead.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Ids such as C4 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -16,7 +19,7 @@
 
 /* ---- job inspection -------------------------------------------------------------------------- */
 
-static int64_t job_number(pool *p, const char *id, jobq_info_number_field which)
+static int64_t job_field(pool *p, const char *id, jobq_info_number_field which)
 {
     jobq_info *info;
     int64_t n;
@@ -69,8 +72,8 @@ static const outcome_case cases[] = {
      "dead released_too_often 0 0 3: released released released"},
     {"C4", "mixed_outcomes", 0, "tries=3", "", "", 4, "gone"},
     /* rule C5: a job that keeps crashing is buried */
-    {"C5", "crash", 9, "tries=0", "", "", 3, "dead crashed 0 3 0: crashed crashed crashed"},
-    {"C5", "crash", 11, "tries=0", "max_crashes=1", "max_crashes=5", 1,
+    {"C5", "crash", SIGKILL, "tries=0", "", "", 3, "dead crashed 0 3 0: crashed crashed crashed"},
+    {"C5", "crash", SIGSEGV, "tries=0", "max_crashes=1", "max_crashes=5", 1,
      "dead crashed 0 1 0: crashed"},
     /* rule B2: push options override handler options, which override worker options */
     {"B2", "fail", 0, "tries=1", "tries=3", "tries=5", 1, "dead attempts_exhausted 1 0 0: failed"},
@@ -112,7 +115,7 @@ static const outcome_case cases[] = {
     {"E3", "noop", 0, "expires=0.001 on_expire=drop", "", "", 0, "gone"},
     {"E3", "fail", 0, "expires=300 tries=1", "", "", 1, "dead attempts_exhausted 1 0 0: failed"},
     /* rule F2: if several limits are reached, the last attempt determines the reason */
-    {"F2", "crash", 9, "tries=1", "", "max_crashes=1", 1, "dead crashed 0 1 0: crashed"},
+    {"F2", "crash", SIGKILL, "tries=1", "", "max_crashes=1", 1, "dead crashed 0 1 0: crashed"},
     {"F2", "unresponsive", 60000, "tries=1 timeout=0.1", "", "timeout_grace=0.1", 1,
      "dead timed_out 1 0 0: timed_out"},
     /* rule F3: with unknown_handler_timeout=0, an unknown job is buried immediately */
@@ -205,7 +208,7 @@ static void test_e2_retry_until_lifts_default_tries(void **state)
     wait_until(pool_stat(p, JOBQ_STAT_DEAD) == 1, 20);
     pool_stop(p, 20);
     assert_int_equal(strncmp(summarize_job(p, id), "dead deadline_passed ", 21), 0);
-    assert_true(job_number(p, id, JOBQ_INFO_FAILURES) > 3);
+    assert_true(job_field(p, id, JOBQ_INFO_FAILURES) > 3);
 }
 
 /* ---- stored job data ------------------------------------------------------------------------- */
@@ -222,12 +225,12 @@ static void test_f4_retry_dead_job(void **state)
 
     strcpy(id, pool_push(p, "fail", 0, "tries=12 backoff=0"));
     ids[0] = id;
-    enqueued_ms = job_number(p, id, JOBQ_INFO_ENQUEUED_AT_MS);
+    enqueued_ms = job_field(p, id, JOBQ_INFO_ENQUEUED_AT_MS);
     for (int round = 1; round <= 2; round++) {
         assert_int_equal(pool_run(p, "stop_when_empty=1"), 0);
         assert_int_equal(pool_ledger_count(p, "begin fail"), 12 * round);
-        assert_int_equal(job_number(p, id, JOBQ_INFO_FAILURES), 12);
-        assert_int_equal(job_number(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
+        assert_int_equal(job_field(p, id, JOBQ_INFO_FAILURES), 12);
+        assert_int_equal(job_field(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
         assert_ok(jobq_queue_find(p->queue, id, strlen(id), &info));
         assert_true(jobq_info_attempt(info, 9, NULL, NULL, NULL, NULL, NULL, NULL));
         assert_false(jobq_info_attempt(info, 10, NULL, NULL, NULL, NULL, NULL, NULL));
@@ -235,10 +238,11 @@ static void test_f4_retry_dead_job(void **state)
         assert_string_equal(class_name, "TestError");
         assert_string_equal(message, "it went wrong");
         jobq_info_free(info);
-        assert_int_equal(
-            jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL), 1);
+        assert_int_equal(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1,
+                                                     /* dry_run */ false, NULL),
+                         1);
         assert_int_equal(strncmp(summarize_job(p, id), "ready - 0 0 0:", 14), 0);
-        assert_int_equal(job_number(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
+        assert_int_equal(job_field(p, id, JOBQ_INFO_ENQUEUED_AT_MS), enqueued_ms);
     }
 }
 
@@ -293,12 +297,14 @@ static void test_a7_undecodable_job_is_buried(void **state)
         assert_memory_equal(body, "\xff\xfe", 2);
         assert_code(jobq_info_check(info), JOBQ_EPAYLOAD);
         jobq_info_free(info);
-        assert_int_equal(
-            jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL), 1);
+        assert_int_equal(jobq_queue_resolve_dead_ids(p->queue, JOBQ_DEAD_RETRY, ids, 1,
+                                                     /* dry_run */ false, NULL),
+                         1);
     }
 }
 
-/* Rule A9: a job written in a newer format waits for a newer worker instead of being buried. */
+/* Rule A9: a job written in a newer format waits for a newer worker instead of being buried. The
+ * first byte of the header is the protocol version. */
 static void test_a9_newer_format_waits(void **state)
 {
     pool *p = *state;
@@ -320,10 +326,10 @@ static void test_a9_newer_format_waits(void **state)
 
 /* ---- unknown job names ----------------------------------------------------------------------- */
 
-static void capture_finding(void *payload, const jobq_finding *finding)
+static void capture_finding(void *user_data, const jobq_finding *finding)
 {
     if (finding->severity == JOBQ_FINDING_PROBLEM && strcmp(finding->check, "handlers") == 0)
-        snprintf(payload, 256, "%s", finding->text);
+        snprintf(user_data, 256, "%s", finding->text);
 }
 
 /* Rule F3: unknown jobs are postponed for ten seconds without using a try, and logged only once. */
@@ -341,10 +347,10 @@ static void test_f3_unknown_is_postponed(void **state)
     assert_int_equal(pool_ledger_count(p, "end noop"), 1);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DELAYED), 3);
     assert_string_equal(summarize_job(p, id), "delayed - 0 0 0:");
-    assert_in_range(job_number(p, id, JOBQ_INFO_AVAILABLE_AT_MS) -
-                        job_number(p, id, JOBQ_INFO_ENQUEUED_AT_MS),
+    assert_in_range(job_field(p, id, JOBQ_INFO_AVAILABLE_AT_MS) -
+                        job_field(p, id, JOBQ_INFO_ENQUEUED_AT_MS),
                     10000, 30000);
-    assert_int_equal(job_number(p, id, JOBQ_INFO_SNOOZED), 1);
+    assert_int_equal(job_field(p, id, JOBQ_INFO_SNOOZED), 1);
     assert_ok(jobq_queue_doctor(p->queue, capture_finding, found)); /* rule N5 */
     assert_string_equal(found,
                         "queue \"default\" has 3 jobs for which no live worker has a handler; "

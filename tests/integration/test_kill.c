@@ -8,6 +8,9 @@
  * handlers of pool.h record what they do. To bury a job is to mark it as dead. To rescue a job is
  * to recover it from a worker whose lease has expired.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Rule numbers refer to doc/reference/behaviour.md. Cases such as B052 are listed in
  * doc/internals/cases.md.
  */
@@ -131,7 +134,7 @@ static void test_jobs_are_rescued_after_master_is_killed(void **state)
     assert_int_equal(n, 2);
     pool_dispatcher(p);
     pool_signal(p, SIGKILL);
-    assert_int_equal(pool_wait(p, 10), 1000 + SIGKILL);
+    assert_int_equal(pool_wait(p, 10), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
     wait_until(pool_all_exited(p), 10);
     pool_start(p, "processes=4 lease=1");
     wait_until(pool_ledger_count(p, "end noop") == 10, 30);

@@ -47,7 +47,7 @@ static int set_up(void **state)
     const char *dsn;
 
     f.kind = *(store_kind *)*state;
-    f.server = server_start(store_name(f.kind), false);
+    f.server = server_start(store_name(f.kind), /* shiftable_clock */ false);
     f.proxy = proxy_start(server_port(f.server), NULL);
     f.direct = open_store(server_dsn(f.server));
     dsn = proxy_dsn(f.proxy, server_dsn(f.server), server_port(f.server));
@@ -173,7 +173,7 @@ static void measure_traffic(fixture *f, int (*operation)(fixture *, int), int64_
 {
     int64_t before[2];
 
-    assert_ok(operation(f, 900)); /* prepares statements and loads scripts */
+    assert_ok(operation(f, 900)); /* warm-up; 900 and 901 exceed every cut number */
     for (int direction = 0; direction < 2; direction++)
         before[direction] = proxy_bytes(f->proxy, (proxy_direction)direction);
     assert_ok(operation(f, 901));
@@ -318,11 +318,11 @@ static void test_k2_cut_exchange_loses_no_job(void **state)
     usleep(100000);
     requeue_all(f, "w");
     for (int k = 0; k < CUTS; k++) {
-        int done;
+        int state_after;
 
         snprintf(id, sizeof(id), "done-%d", k);
-        done = job_state(f, id);
-        assert_true(done == NO_JOB || done == JOBQ_READY);
+        state_after = job_state(f, id);
+        assert_true(state_after == NO_JOB || state_after == JOBQ_READY);
         snprintf(id, sizeof(id), "next-%d", k);
         assert_int_equal(job_state(f, id), JOBQ_READY);
     }

@@ -8,6 +8,9 @@
  * processes and writes it. The ledger is a text file in which the test handlers of pool.h record
  * what they do.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Ids such as D7 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B149 are listed in doc/internals/cases.md.
  */
@@ -346,7 +349,7 @@ static void test_output_survives_master_crash(void **state)
     pool_start(p, "processes=2");
     wait_until(pool_ledger_count(p, "begin") == 2 && pool_dispatcher(p), 20);
     pool_signal(p, SIGKILL);
-    assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL);
+    assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
     wait_until(pool_all_exited(p), 20);
     assert_true(pool_output_contains(p, "error: the worker's main process died"));
     assert_true(pool_output_contains(p, "Crashed: sleep"));
@@ -666,9 +669,9 @@ static void test_d7_detached_process_holds_pipe(void **state)
 
 /* ---- line splitting -------------------------------------------------------------------------- */
 
-static void append(void *payload, const char *lines, size_t n)
+static void append(void *user_data, const char *lines, size_t n)
 {
-    jobq__buf *b = payload;
+    jobq__buf *b = user_data;
 
     assert_true(n > 0 && lines[n - 1] == '\n');
     jobq__buf_add(b, lines, n);

@@ -7,6 +7,9 @@
  * the store) and children that run the handlers. The ledger is a text file in which the test
  * handlers of pool.h record what they do.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Ids such as G7 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B083 are listed in doc/internals/cases.md.
  */
@@ -310,6 +313,7 @@ static void test_open_sqlite_file_prevents_fork(void **state)
     pool *p = *state;
     int fd = open(p->db, O_RDWR);
 
+    /* The fixture reports a negative error code as the exit code 100 minus that code. */
     assert_int_equal(pool_run(p, "once=1"), 100 - JOBQ_EUNSUPPORTED);
     assert_true(pool_output_contains(p, "open elsewhere"));
     close(fd);
@@ -346,18 +350,18 @@ static void test_all_processes_log_to_output_descriptor(void **state)
     assert_false(pool_output_contains(p, "Processed") || pool_output_contains(p, "Ran "));
 }
 
-static void discard_line(void *payload, const char *text, size_t n)
+static void discard_line(void *user_data, const char *text, size_t n)
 {
-    (void)payload, (void)text, (void)n;
+    (void)user_data, (void)text, (void)n;
 }
 
-static void count_destroy(void *payload)
+static void count_destroy(void *user_data)
 {
-    ++*(int *)payload;
+    ++*(int *)user_data;
 }
 
-/* Rule G4: the user data (payload) of an output callback is destroyed exactly once. */
-static void test_output_callback_payload_is_destroyed_once(void **state)
+/* Rule G4: the user data of an output callback is destroyed exactly once. */
+static void test_output_callback_user_data_is_destroyed_once(void **state)
 {
     pool *p = *state;
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
@@ -369,7 +373,7 @@ static void test_output_callback_payload_is_destroyed_once(void **state)
     assert_ok(jobq_worker_set_output_line(worker, discard_line, &destroyed, count_destroy));
     assert_int_equal(destroyed, 0);
     assert_code(jobq_worker_set_output_line(worker, NULL, &destroyed, count_destroy), JOBQ_EINVAL);
-    assert_int_equal(destroyed, 1); /* the rejected call destroyed its payload */
+    assert_int_equal(destroyed, 1); /* the rejected call destroyed its user data */
     assert_int_equal(pipe(fds), 0);
     assert_code(jobq_worker_set_output_fd(worker, fds[0]), JOBQ_EINVAL);
     assert_error_contains("not open for writing");
@@ -410,8 +414,8 @@ int main(void)
                                         pool_tear_down),
         cmocka_unit_test_setup_teardown(test_all_processes_log_to_output_descriptor, pool_set_up,
                                         pool_tear_down),
-        cmocka_unit_test_setup_teardown(test_output_callback_payload_is_destroyed_once, pool_set_up,
-                                        pool_tear_down),
+        cmocka_unit_test_setup_teardown(test_output_callback_user_data_is_destroyed_once,
+                                        pool_set_up, pool_tear_down),
         cmocka_unit_test_setup_teardown(test_exit_at_startup_stops_worker, pool_set_up,
                                         pool_tear_down),
         cmocka_unit_test_setup_teardown(test_retire_at_startup_stops_worker, pool_set_up,

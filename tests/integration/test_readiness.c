@@ -8,6 +8,9 @@
  * its own process. The ledger is a text file in which the test handlers of pool.h record what they
  * do.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -133,7 +136,7 @@ static void test_file_is_removed_after_master_crash(void **state)
     wait_until(ready_file_exists(), 10);
     kill(p->pid, SIGKILL);
     wait_until(!ready_file_exists(), 20);
-    assert_int_equal(pool_wait(p, 30), 1000 + SIGKILL);
+    assert_int_equal(pool_wait(p, 30), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
 }
 
 static void test_invalid_path_is_rejected(void **state)

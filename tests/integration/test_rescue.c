@@ -12,6 +12,9 @@
  * file in which the test handlers of pool.h record what they do. Some handlers wait until the test
  * opens the gate, a flag in that file.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "harness/stores.h"

@@ -200,12 +200,12 @@ static const struct {
 };
 enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 
-static int handle(jobq_job *job, void *payload)
+static int handle(jobq_job *job, void *user_data)
 {
     const char *name = jobq_job_name(job, NULL);
     int outcome = JOBQ_OUTCOME_FAILED;
 
-    (void)payload;
+    (void)user_data;
     pool_ledger_record("begin", name, jobq_job_id(job));
     for (size_t i = 0; i < HANDLERS; i++)
         if (strcmp(handlers[i].name, name) == 0)
@@ -214,9 +214,9 @@ static int handle(jobq_job *job, void *payload)
     return outcome;
 }
 
-static void record_idle(void *payload)
+static void record_idle(void *user_data)
 {
-    (void)payload;
+    (void)user_data;
     pool_ledger_record("idle", "child", "-");
 }
 
@@ -225,7 +225,8 @@ static int run_handlers(jobq_worker *worker)
     const jobq_worker_hooks hooks = {.size = sizeof(hooks), .idle_enter = record_idle};
 
     for (size_t i = 0; i < HANDLERS; i++)
-        if (jobq_worker_handle(worker, handlers[i].name, strlen(handlers[i].name), 1, NULL) < 0)
+        if (jobq_worker_handle(worker, handlers[i].name, strlen(handlers[i].name), /* version */ 1,
+                               NULL) < 0)
             return -1;
     if (jobq_worker_set_hooks(worker, &hooks) < 0)
         return -1;
@@ -245,20 +246,20 @@ static void start_worker(pool *p, const char *options)
 static const int sizes[] = {12, 70000, 300000, 1000000};
 enum { SIZES = sizeof(sizes) / sizeof(sizes[0]) };
 
-static void wait_for_results(pool *p, int number)
+static void wait_for_results(pool *p, int client_index)
 {
     for (int i = 0; i < SIZES; i++) {
         const char *result_error = NULL, *body;
-        char id[32], *expected = make_result(sizes[(i + number) % SIZES]);
+        char id[32], *expected = make_result(sizes[(i + client_index) % SIZES]);
         jobq_info *info;
         int format;
         size_t n;
 
-        snprintf(id, sizeof(id), "tracked-%d", (i + number) % SIZES);
+        snprintf(id, sizeof(id), "tracked-%d", (i + client_index) % SIZES);
         assert_ok(jobq_queue_wait(p->queue, id, strlen(id), 60000, &info));
         body = jobq_info_result(info, &n, &format, &result_error);
         assert_non_null(body);
-        assert_int_equal(n, sizes[(i + number) % SIZES]);
+        assert_int_equal(n, sizes[(i + client_index) % SIZES]);
         assert_int_equal(format, JOBQ_FORMAT_JSON);
         assert_memory_equal(body, expected, n);
         free(expected);
@@ -337,7 +338,7 @@ static void test_n7_wait_without_result(void **state)
 static void test_n7_result_survives_child_crash(void **state)
 {
     pool *p = *state;
-    int idle;
+    int idle_count;
     pid_t child, dispatcher;
     const char *body;
     jobq_info *info;
@@ -349,9 +350,10 @@ static void test_n7_result_survives_child_crash(void **state)
     child = pool_ledger_pid(p, "begin report_progress");
     dispatcher = pool_dispatcher(p);
     assert_int_equal(kill(dispatcher, SIGSTOP), 0);
-    idle = pool_ledger_count(p, "idle");
+    idle_count = pool_ledger_count(p, "idle");
     pool_open_gate(p);
-    wait_until(pool_ledger_count(p, "idle") > idle, 20); /* the child has submitted its result */
+    wait_until(pool_ledger_count(p, "idle") > idle_count,
+               20); /* the child has submitted its result */
     assert_int_equal(kill(child, SIGKILL), 0);
     assert_int_equal(kill(dispatcher, SIGKILL), 0);
     assert_ok(jobq_queue_wait(p->queue, "orphan", 6, 30000, &info));
@@ -398,12 +400,13 @@ static void create_job_writes_table(const pool *p)
     app_db_close(db);
 }
 
-static void signal_all(pool *p, const pid_t *children, size_t n, pid_t dispatcher, int number)
+static void signal_all(pool *p, const pid_t *children, size_t n, pid_t dispatcher,
+                       int signal_number)
 {
-    kill(p->pid, number);
-    kill(dispatcher, number);
+    kill(p->pid, signal_number);
+    kill(dispatcher, signal_number);
     for (size_t i = 0; i < n; i++)
-        kill(children[i], number);
+        kill(children[i], signal_number);
 }
 
 /* A worker that was suspended past its lease can neither execute a statement nor complete the job.
@@ -492,7 +495,7 @@ static void test_o1_completion_is_atomic_under_kills(void **state)
     for (int i = 0; i < TX_JOBS; i++)
         assert_int_equal(client_push(p, "complete_in_tx", i, "backoff=0 tries=0", NULL), 0);
     for (int i = 0; pool_stat(p, JOBQ_STAT_BACKLOG) > 0; i++) {
-        kill_random_children(p, (unsigned)i, 80, 80, false);
+        kill_random_children(p, (unsigned)i, 80, 80, /* dispatcher */ false);
         assert_true(i < 500);
     }
     pool_stop(p, 30);
@@ -551,12 +554,12 @@ static void test_o1_work_after_commit_keeps_lease(void **state)
 
 enum { CONCURRENT_JOBS = 6, RESULT_SIZE = 150000 };
 
-static void store_progress_row_and_result(jobq_job *job, int number)
+static void store_progress_row_and_result(jobq_job *job, int job_index)
 {
-    char *result = make_result(RESULT_SIZE + number);
+    char *result = make_result(RESULT_SIZE + job_index);
 
-    if (jobq_job_progress(job, number, NULL, 0) < 0 || insert_fenced(job) != 0 ||
-        jobq_job_set_result(job, JOBQ_FORMAT_JSON, result, (size_t)(RESULT_SIZE + number)) < 0)
+    if (jobq_job_progress(job, job_index, NULL, 0) < 0 || insert_fenced(job) != 0 ||
+        jobq_job_set_result(job, JOBQ_FORMAT_JSON, result, (size_t)(RESULT_SIZE + job_index)) < 0)
         pool_ledger_record("error", jobq_error_message(jobq_error_last()), jobq_job_id(job));
     free(result);
 }
@@ -570,7 +573,7 @@ static int loop_concurrent(jobq_worker *worker)
     jobq_event *event;
 
     jobq_conf_set(conf, "async_concurrency", "6", 1);
-    rc = jobq_worker_handle(worker, "concurrent", 10, 1, conf);
+    rc = jobq_worker_handle(worker, "concurrent", 10, /* version */ 1, conf);
     jobq_conf_free(conf);
     /* In the master, jobq_worker_start() returns 0 after the worker has exited. */
     if (rc < 0 || (rc = jobq_worker_start(worker, NULL, 0, NULL, &code)) <= 0)
@@ -583,7 +586,7 @@ static int loop_concurrent(jobq_worker *worker)
         store_progress_row_and_result(job, pool_argument(job));
         running[n++] = job;
         for (int i = 0; n == CONCURRENT_JOBS && i < CONCURRENT_JOBS; i++)
-            jobq_job_settle(running[i], JOBQ_OUTCOME_DONE, -1);
+            jobq_job_settle(running[i], JOBQ_OUTCOME_DONE, /* delay_ms */ -1);
         n = n == CONCURRENT_JOBS ? 0 : n;
     }
     return jobq_worker_finish(worker);
@@ -625,11 +628,11 @@ static void test_n7_concurrent_results(void **state)
 enum { PUSHES = 60, CUTS = 12 };
 
 /* Repeats each push until it succeeds, and then once more. */
-static void push_until_confirmed(pool *p, int number)
+static void push_until_confirmed(pool *p, int client_index)
 {
     char options[64], expected[32], id[129];
 
-    for (int i = number; i < PUSHES; i += 2) {
+    for (int i = client_index; i < PUSHES; i += 2) {
         snprintf(expected, sizeof(expected), "push-%d", i);
         snprintf(options, sizeof(options), "id=%s idempotent=true", expected);
         for (int tries = 0; client_push(p, "succeed", i, options, id) < 0; tries++)

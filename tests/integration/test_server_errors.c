@@ -47,7 +47,7 @@ static int set_up(void **state)
     static fixture f;
 
     f.kind = *(store_kind *)*state;
-    f.server = server_start(store_name(f.kind), false);
+    f.server = server_start(store_name(f.kind), /* shiftable_clock */ false);
     f.store = open_store(store_option(server_dsn(f.server), "read_timeout=20"));
     assert_ok(jobq__store_schema(f.store)); /* can take over a second on a busy machine */
     jobq__store_free(f.store);
@@ -403,8 +403,9 @@ static pid_t restart_in_background(server *s)
 /* Rule K2: a real server replies LOADING at startup. key-load-delay simulates a slow disk. */
 static void test_k2_redis_loading(void **state)
 {
-    server *slow = server_start_with(
-        "redis", false, "--key-load-delay 5000 --loading-process-events-interval-bytes 1024");
+    server *slow =
+        server_start_with("redis", /* shiftable_clock */ false,
+                          "--key-load-delay 5000 --loading-process-events-interval-bytes 1024");
     jobq__store *store =
         open_store(store_option(server_dsn(slow), "read_timeout=5&connect_timeout=1"));
     const int64_t deadline_ms = jobq__clock_mono_ms() + 30000;
@@ -502,7 +503,7 @@ static void test_malformed_replies_fail_safely(void **state)
 #define SECRET "S3cretPw"
 
 /* Runs `jobqueue COMMAND --dsn=DSN`, captures stdout and stderr, and returns the exit code. */
-static int run_console(const char *command, const char *dsn, char *text, size_t size)
+static int run_cli(const char *command, const char *dsn, char *text, size_t size)
 {
     const char *program = getenv("JOBQUEUE_BIN");
     char line[1024];
@@ -567,7 +568,7 @@ static int count_lines(const char *text, const char *prefix)
 static void check_dsn(const char *command, const char *dsn, int code, const char *expected)
 {
     char text[8192];
-    const int got = run_console(command, dsn, text, sizeof(text));
+    const int got = run_cli(command, dsn, text, sizeof(text));
 
     if (got != code || !strstr(text, expected) || strstr(text, SECRET) ||
         count_lines(text, "error: ") != 1)

@@ -9,6 +9,9 @@
  * records the outcomes of finished jobs (settles them) and reserves new jobs. To rescue a job is to
  * recover it from a worker whose lease has expired.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Ids such as D6 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B104 are listed in doc/internals/cases.md.
  */
@@ -37,7 +40,7 @@ static int set_up(void **state)
 
     setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
     f.kind = *(store_kind *)*state;
-    f.server = store_start_durable(f.kind, true);
+    f.server = store_start_durable(f.kind, /* shiftable_clock */ true);
     f.proxy = proxy_start(server_port(f.server), NULL);
     dsn = proxy_dsn(f.proxy, server_dsn(f.server), server_port(f.server));
     pool_open_at(&f.pool, server_dsn(f.server), store_option(dsn, SHORT_TIMEOUTS));
@@ -128,13 +131,13 @@ static void test_d6_results_survive_outage(void **state)
 static const pool *outage_pool;
 
 /* Waits for the gate to open, then sets a result of the size given by the job's argument. */
-static int handle_gated_result(jobq_job *job, void *payload)
+static int handle_gated_result(jobq_job *job, void *user_data)
 {
     const size_t n = (size_t)pool_argument(job);
     char *body = malloc(n);
     int rc;
 
-    (void)payload;
+    (void)user_data;
     memset(body, 'r', n);
     body[0] = body[n - 1] = '"';
     pool_ledger_record("begin", "gated_result", jobq_job_id(job));
@@ -148,7 +151,7 @@ static int handle_gated_result(jobq_job *job, void *payload)
 
 static int run_gated_result_worker(jobq_worker *worker)
 {
-    const int rc = jobq_worker_handle(worker, "gated_result", 12, 1, NULL);
+    const int rc = jobq_worker_handle(worker, "gated_result", 12, /* version */ 1, NULL);
 
     return rc < 0 ? rc : jobq_worker_run(worker, NULL, 0, handle_gated_result, NULL);
 }
@@ -362,7 +365,7 @@ static void test_k2_jobs_survive_dropped_replies(void **state)
 /* Closes all client connections from the server side. On Redis, also flushes the script cache. */
 static void kill_connections(const fixture *f)
 {
-    char text[64], *rest, *id;
+    char text[64], *session_ids, *id;
 
     switch (f->kind) {
     case STORE_REDIS:
@@ -376,14 +379,14 @@ static void kill_connections(const fixture *f)
                     "WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()");
         break;
     default:
-        rest = strdup(store_admin(f->server, f->kind,
-                                  "SELECT id FROM information_schema.processlist "
-                                  "WHERE user = 'jobqueue' AND id <> connection_id()"));
-        for (char *list = rest; (id = strtok_r(list, "\n", &list));) {
+        session_ids = strdup(store_admin(f->server, f->kind,
+                                         "SELECT id FROM information_schema.processlist "
+                                         "WHERE user = 'jobqueue' AND id <> connection_id()"));
+        for (char *list = session_ids; (id = strtok_r(list, "\n", &list));) {
             snprintf(text, sizeof(text), "KILL SOFT %s", id);
             store_admin_try(f->server, f->kind, text); /* the session may have ended already */
         }
-        free(rest);
+        free(session_ids);
     }
 }
 
@@ -420,7 +423,8 @@ static void test_k2_idle_worker_reconnects(void **state)
 
 /* ---- leases ---------------------------------------------------------------------------------- */
 
-/* Rule C2, case B104: heartbeats that stall for less than a lease lose no job to another worker. */
+/* Rule C2, case B104: heartbeats that are delayed for less than a lease lose no job to another
+ * worker. */
 static void test_c2_short_freeze_keeps_lease(void **state)
 {
     fixture *f = *state;

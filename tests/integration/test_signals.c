@@ -6,6 +6,9 @@
  * the store) and children that run the handlers. The ledger is a text file in which the test
  * handlers of pool.h record what they do.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Ids such as H2 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B083 are listed in doc/internals/cases.md.
  */
@@ -219,9 +222,9 @@ static void test_ignored_sighup_stays_ignored(void **state)
 
 static int last_signal;
 
-static void record_signal(int number)
+static void record_signal(int signal_number)
 {
-    last_signal = number;
+    last_signal = signal_number;
 }
 
 /* Rule H3: the previous signal handlers and mask are restored. */
@@ -235,8 +238,8 @@ static void test_signal_handlers_are_restored(void **state)
     sigemptyset(&mask);
     sigaddset(&mask, SIGUSR1);
     sigprocmask(SIG_SETMASK, &mask, NULL);
-    assert_ok(jobq__signals_install(true));
-    assert_code(jobq__signals_install(true), JOBQ_EINVAL);
+    assert_ok(jobq__signals_install(/* pool */ true));
+    assert_code(jobq__signals_install(/* pool */ true), JOBQ_EINVAL);
     raise(SIGTERM);
     raise(SIGUSR1);
     raise(SIGTERM);
@@ -263,7 +266,7 @@ static void test_forked_process_has_default_signals(void **state)
     int status;
 
     (void)state;
-    assert_ok(jobq__signals_install(false));
+    assert_ok(jobq__signals_install(/* pool */ false));
     if ((pid = fork()) == 0) {
         raise(SIGTERM);
         _exit(0);

@@ -6,6 +6,9 @@
  * A guard is a condition that the store checks atomically with a push. The producers and the
  * worker's handlers record what they do in the ledger, a text file.
  *
+ * pool_push(p, handler, argument, options) pushes a job, and pool_push_many() also takes a count.
+ * The last argument of wait_until(), pool_wait() and pool_stop() is a timeout in seconds.
+ *
  * Ids such as B7 in test names and comments are rules in doc/reference/behaviour.md.
  */
 #include "harness/stores.h"
@@ -36,7 +39,7 @@ static void wait_for_more(const pool *p, const char *prefix, int n)
 
 /* ---- guards (rule B7) ------------------------------------------------------------------------ */
 
-static void push_guarded(pool *p, int number)
+static void push_guarded(pool *p, int client_index)
 {
     static const char *const is_open[] = {
         [STORE_REDIS] = "return redis.call('GET', KEYS[1] .. ':gate') == '1'",
@@ -45,7 +48,7 @@ static void push_guarded(pool *p, int number)
         [STORE_SQLITE] = "SELECT is_open FROM gate",
     };
     const jobq_statement guard = make_statement(is_open[store_under_test()]);
-    jobq_message *m = pool_message("noop", number, NULL);
+    jobq_message *m = pool_message("noop", client_index, NULL);
 
     abort_on_error(jobq_message_set_guard(m, &guard));
     while (!clients_should_stop(p)) {
@@ -89,10 +92,10 @@ static void test_b7_guard_and_push_are_atomic(void **state)
         execute(p, "CREATE TABLE gate AS SELECT 0 AS is_open");
     clients_start(&clients, p, PRODUCERS, push_guarded);
     for (int i = 0; i < ROUNDS; i++) {
-        set_guard_flag(fencing_job, true);
+        set_guard_flag(fencing_job, /* open */ true);
         wait_for_more(p, "accepted", 2 * PRODUCERS);
         clients_kill_one(&clients, &seed);
-        set_guard_flag(fencing_job, false);
+        set_guard_flag(fencing_job, /* open */ false);
         stored = pool_stat(p, JOBQ_STAT_READY);
         wait_for_more(p, "rejected", 2 * PRODUCERS);
         assert_int_equal(pool_stat(p, JOBQ_STAT_READY), stored);
@@ -126,11 +129,11 @@ static void place_order(pool *p, app_db *db, bool commit)
     jobq_message_free(m);
 }
 
-static void place_orders_until_stopped(pool *p, int number)
+static void place_orders_until_stopped(pool *p, int client_index)
 {
     app_db *db = app_db_open(p->dsn);
 
-    for (int i = number; !clients_should_stop(p); i++) {
+    for (int i = client_index; !clients_should_stop(p); i++) {
         place_order(p, db, i % 3 != 0);
         usleep(10000);
     }
@@ -169,7 +172,7 @@ static void test_b8_push_commits_with_transaction(void **state)
     for (int i = 0; i < ROUNDS; i++) {
         wait_for_more(p, "end noop", PRODUCERS);
         clients_kill_one(&clients, &seed);
-        kill_random_children(p, seed, 1, 50, false);
+        kill_random_children(p, seed, 1, 50, /* dispatcher */ false);
     }
     clients_stop(p);
     clients_wait(&clients, 30);

@@ -109,80 +109,86 @@ static void resolves_dead_jobs_by_id(void **state)
     {
         const char *const ids[] = {id, "unknown", ""};
 
-        assert_int_equal(
-            assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 3, true, results)),
-            1);
+        assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 3,
+                                                               /* dry_run */ true, results)),
+                         1);
         assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1); /* a dry run changes nothing */
-        assert_int_equal(
-            assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 3, false, results)),
-            1);
+        assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 3,
+                                                               /* dry_run */ false, results)),
+                         1);
         assert_int_equal(results[0], 0);
         assert_int_equal(results[1], JOBQ_ENOTFOUND);
         assert_int_equal(results[2], JOBQ_ENOTFOUND);
-        assert_int_equal(
-            assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 1, false, results)),
-            0); /* the job is no longer dead */
+        assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 1,
+                                                               /* dry_run */ false, results)),
+                         0); /* the job is no longer dead */
         job = reserve(queue);
         assert_string_equal(jobq_job_id(job), id);
         assert_int_equal(jobq_job_get(job, JOBQ_JOB_FAILURES), 0); /* counters were reset */
-        assert_int_equal(
-            assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, 1, false, NULL)),
-            0); /* a running job is not deleted */
+        assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, 1,
+                                                               /* dry_run */ false, NULL)),
+                         0); /* a running job is not deleted */
         assert_ok(jobq_job_fail(job));
         jobq_job_free(job);
-        assert_int_equal(
-            assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, 1, false, NULL)),
-            1);
+        assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, 1,
+                                                               /* dry_run */ false, NULL)),
+                         1);
     }
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 0);
-    assert_code(jobq_queue_resolve_dead_ids(queue, 7, NULL, 0, false, NULL), JOBQ_EINVAL);
+    assert_code(jobq_queue_resolve_dead_ids(queue, 7, NULL, 0, /* dry_run */ false, NULL),
+                JOBQ_EINVAL);
 }
 
 /* Rule F4: a repeated id is processed once, even if it appears in different batches. */
 static void resolves_repeated_id_once(void **state)
 {
-    enum { N = 1203 };
-    static const char *ids[N];
-    static char unknown[N][16];
-    static int results[N];
+    enum { JOBS = 1203 };
+    static const char *ids[JOBS];
+    static char unknown[JOBS][16];
+    static int results[JOBS];
     jobq_queue *queue = *state;
     char id[129];
 
     create_dead_job(queue, "a", id);
-    for (int i = 0; i < N; i++) {
+    for (int i = 0; i < JOBS; i++) {
         snprintf(unknown[i], sizeof(unknown[i]), "u%d", i % 600);
         ids[i] = i % 401 == 0 ? id : unknown[i]; /* indexes 0, 401, 802 */
         results[i] = 7;
     }
-    assert_int_equal(
-        assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, N, true, results)), 1);
-    assert_int_equal(
-        assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, N, false, results)), 1);
-    for (int i = 0; i < N; i++) {
+    assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, JOBS,
+                                                           /* dry_run */ true, results)),
+                     1);
+    assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_FORGET, ids, JOBS,
+                                                           /* dry_run */ false, results)),
+                     1);
+    for (int i = 0; i < JOBS; i++) {
+        /* Only the first occurrence of an unknown id reports an error. The dead job takes indexes 0
+         * and 401, so "u0" and "u401" first occur 600 entries later. */
         bool first = i == 0 || (i % 401 != 0 && i < 600) || i == 600 || i == 600 + 401;
 
         assert_int_equal(results[i], i != 0 && first ? JOBQ_ENOTFOUND : 0);
     }
-    assert_int_equal(
-        assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, N, false, NULL)), 0);
+    assert_int_equal(assert_ok(jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, JOBS,
+                                                           /* dry_run */ false, NULL)),
+                     0);
 }
 
-static int abort_after_first_page(void *payload, int64_t done)
+static int abort_after_first_page(void *user_data, int64_t done)
 {
-    (void)payload;
+    (void)user_data;
     return done > 0;
 }
 
 /* Covers several pages, a job whose unique key is in use again, and resuming an aborted run. */
 static void resolves_dead_jobs_by_filter(void **state)
 {
-    enum { N = 620 };
+    enum { JOBS = 620 };
     jobq_queue *queue = *state;
     jobq_filter filter = {.size = sizeof(filter), .queue = "q"};
     int64_t skipped = -1;
     jobq_job *job;
 
-    for (int i = 0; i < N; i++)
+    for (int i = 0; i < JOBS; i++)
         push(queue, "n", NULL, NULL, NULL);
     push(queue, "n", "unique", "k", NULL);
     while ((job = reserve(queue)) != NULL) {
@@ -190,23 +196,23 @@ static void resolves_dead_jobs_by_filter(void **state)
         jobq_job_free(job);
     }
     push(queue, "n", "unique", "k", NULL);
-    assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, true,
-                                                       &skipped, NULL, NULL)),
-                     N);
+    assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter,
+                                                       /* dry_run */ true, &skipped, NULL, NULL)),
+                     JOBS);
     assert_int_equal(skipped, 1);
-    assert_code(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, false, NULL,
+    assert_code(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, /* dry_run */ false, NULL,
                                         abort_after_first_page, NULL),
                 JOBQ_ECALLBACK);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD),
-                     N + 1 - 499); /* one page of 500, minus the job with the key conflict */
-    assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter, false,
-                                                       &skipped, NULL, NULL)),
-                     N - 499);
+                     JOBS + 1 - 499); /* one page of 500, minus the job with the key conflict */
+    assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_RETRY, &filter,
+                                                       /* dry_run */ false, &skipped, NULL, NULL)),
+                     JOBS - 499);
     assert_int_equal(skipped, 1);
-    assert_int_equal(stat(queue, JOBQ_STAT_READY), N + 1);
-    assert_int_equal(
-        assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_FORGET, NULL, false, NULL, NULL, NULL)),
-        1);
+    assert_int_equal(stat(queue, JOBQ_STAT_READY), JOBS + 1);
+    assert_int_equal(assert_ok(jobq_queue_resolve_dead(queue, JOBQ_DEAD_FORGET, NULL,
+                                                       /* dry_run */ false, NULL, NULL, NULL)),
+                     1);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 0);
 }
 

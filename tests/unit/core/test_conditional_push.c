@@ -7,6 +7,8 @@
  * A guard is a condition that the store checks atomically with a push. jobq_queue_push() returns 0
  * if the job was stored, 1 if it was a duplicate, and 2 if it replaced a waiting job.
  *
+ * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
+ *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
@@ -208,7 +210,7 @@ static void releases_key_when_job_starts(void **state)
     job = reserve(queue);
     assert_string_equal(jobq_job_id(job), id);
     assert_int_equal(assert_ok(jobq_queue_push(queue, other)), 0); /* while it runs */
-    assert_ok(jobq_job_retry(job, 0));
+    assert_ok(jobq_job_retry(job, /* delay_ms */ 0));
     jobq_job_free(job);
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 1);
     job = reserve(queue);
@@ -233,7 +235,7 @@ static void keeps_key_until_job_is_done(void **state)
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0);
     job = reserve(queue);
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 1);
-    assert_ok(jobq_job_retry(job, 0));
+    assert_ok(jobq_job_retry(job, /* delay_ms */ 0));
     jobq_job_free(job);
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 1);
     complete_next_job(queue);
@@ -312,7 +314,7 @@ static void deduplicates_idempotent_push(void **state)
     assert_true(jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS) > 0);
     jobq_info_free(info);
     advance_clock(61000);
-    assert_ok(jobq_queue_prune(queue, NULL, false, NULL, NULL));
+    assert_ok(jobq_queue_prune(queue, NULL, /* dry_run */ false, NULL, NULL));
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0); /* the id has expired */
     advance_clock(-61000);
     jobq_message_free(m);

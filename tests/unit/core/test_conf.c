@@ -42,6 +42,7 @@ static const struct {
     {P, "priority", "9", FIELD(priority), 9},
     {P, "version", "2147483647", FIELD(version), 2147483647},
     {P, "at", "@0.5", FIELD(at_ms), 500},
+    /* Times up to the Unix epoch become 1 ms, because 0 means that the option is not set. */
     {P, "at", "@-7", FIELD(at_ms), 1},
     {P, "at", "1970-01-01T00:00:00Z", FIELD(at_ms), 1},
     {P, "at", "2026-11-30T10:00:00Z", FIELD(at_ms), 1796032800000},
@@ -50,6 +51,7 @@ static const struct {
     {P, "at", "2024-02-29T23:59:59.999Z", FIELD(at_ms), 1709251199999},
     {W, "processes", "1024", FIELD(processes), 1024},
     {W, "lease", "1", FIELD(lease_ms), 1000},
+    /* "auto" is stored as -1. */
     {W, "prefetch", "auto", FIELD(prefetch), -1},
     {W, "prefetch", "0", FIELD(prefetch), 0},
     {W, "memory", "256", FIELD(memory_mb), 256},
@@ -151,7 +153,7 @@ static void parses_name_lists_and_times(void **state)
     assert_ok(jobq_conf_set_double(push, "expires", 0.75));
     assert_int_equal(push->s.expires.ms, 750);
     assert_ok(jobq_conf_set(push, "on_expire", "drop", 4));
-    assert_int_equal(push->s.on_expire, 1);
+    assert_int_equal(push->s.on_expire, 1); /* the index in "dead", "drop" */
     jobq_conf_free(conf);
     jobq_conf_free(push);
 }
@@ -177,7 +179,7 @@ static const struct {
     {P, "timeout", "10s", "seconds"},
     {P, "timeout", "1,5", "seconds"},
     {P, "timeout", "\x1b[31m", "got \" [31m\""}, /* control characters are replaced */
-    {P, "delay", "315619201", "315619200"},      /* rule B9 */
+    {P, "delay", "315619201", "315619200"},      /* rule B9: at most ten years */
     {P, "priority", "10", "from 0 to 9"},
     {P, "priority", "-1", "from 0 to 9"},
     {P, "version", "0", "from 1"},
@@ -265,7 +267,8 @@ static const struct {
     {W, JOBQ_STYLE_CAMEL, "max_time", "did you mean \"maxTime\"?"},
     {W, JOBQ_STYLE_KEBAB, "--max-tmie", "did you mean \"--max-time\"?"},
     {W, JOBQ_STYLE_SNAKE, "maxTime", "did you mean \"max_time\"?"},
-    {H, JOBQ_STYLE_CAMEL, "faild", "did you mean \"failed\"?"}, /* an option of the extensions */
+    /* The PHP and Python bindings parse "failed" and "context", but the core suggests them too. */
+    {H, JOBQ_STYLE_CAMEL, "faild", "did you mean \"failed\"?"},
     {P, JOBQ_STYLE_SNAKE, "contxt", "did you mean \"context\"?"},
     {W, JOBQ_STYLE_SNAKE, "zzzzzzzzzz", "unknown option \"zzzzzzzzzz\""},
     {W, JOBQ_STYLE_SNAKE, "", "unknown option \"\""},
@@ -322,7 +325,7 @@ static void accepts_each_naming_style(void **state)
 static void merges_only_explicit_options(void **state)
 {
     jobq_conf *a = jobq_conf_new(W, JOBQ_STYLE_SNAKE), *b = jobq_conf_new(W, JOBQ_STYLE_KEBAB),
-              *p = jobq_conf_new(P, 0);
+              *p = jobq_conf_new(P, JOBQ_STYLE_SNAKE);
 
     (void)state;
     assert_ok(jobq_conf_set_int(a, "tries", 7));
@@ -332,7 +335,7 @@ static void merges_only_explicit_options(void **state)
     assert_ok(jobq_conf_set(b, "name", "another one", 11));
     assert_ok(jobq_conf_set(b, "dont-retry", "X,Y", 3));
     assert_ok(jobq_conf_merge(a, b));
-    jobq_conf_free(b); /* a has copies */
+    jobq_conf_free(b); /* the merge copied the strings */
     assert_int_equal(a->s.tries, 7);
     assert_int_equal(a->s.timeout_ms, 60000);
     assert_string_equal(a->s.name, "another one");
@@ -356,6 +359,7 @@ static void option_table_is_consistent(void **state)
     (void)state;
     for (; jobq_conf_describe(n, &name, &type, &range, &default_value, &scopes, &description);
          n++) {
+        /* scopes & -scopes is the lowest bit, so this picks the first scope of the option. */
         jobq_conf *conf = jobq_conf_new(scopes & -scopes, JOBQ_STYLE_SNAKE);
 
         assert_true(scopes > 0 && scopes < 16);
@@ -388,7 +392,7 @@ static void has_documented_defaults(void **state)
     assert_int_equal(s.max_reserve_failures, 0);
     assert_int_equal(s.max_crashes, 3);
     assert_int_equal(s.unknown_handler_timeout_ms, 3600000);
-    assert_int_equal(s.prefetch, -1);
+    assert_int_equal(s.prefetch, -1); /* auto */
     assert_int_equal(s.max_payload, 1048576);
     assert_int_equal(s.version, 1);
     assert_true(s.migrate);

@@ -53,7 +53,7 @@ static void settle_next(jobq_queue *queue, jobq_outcome outcome)
     jobq_job *job = reserve(queue);
 
     assert_non_null(job);
-    assert_ok(jobq_job_settle(job, outcome, 0));
+    assert_ok(jobq_job_settle(job, outcome, /* delay_ms */ 0));
     jobq_job_free(job);
 }
 
@@ -95,7 +95,7 @@ static jobq_job *start_one(jobq_queue *queue, jobq_worker **worker_out)
     jobq_job *job;
 
     assert_ok(jobq_worker_new(queue, NULL, worker_out));
-    assert_ok(jobq_worker_handle(*worker_out, "n", 1, 1, NULL));
+    assert_ok(jobq_worker_handle(*worker_out, "n", 1, /* version */ 1, NULL));
     assert_int_equal(assert_ok(jobq_worker_start_one(*worker_out, names, 1)), JOBQ_ROLE_INLINE);
     assert_int_equal(assert_ok(jobq_worker_next(*worker_out, &job, &event)), JOBQ_STEP_JOB);
     return job;
@@ -118,7 +118,7 @@ static void worker_counts_include_queue(void **state)
     jobq_worker *worker;
 
     push(queue, "n", NULL, NULL, NULL);
-    assert_ok(jobq_job_retry(start_one(queue, &worker), 0));
+    assert_ok(jobq_job_retry(start_one(queue, &worker), /* delay_ms */ 0));
     finish_one(worker);
     assert_counters(worker_counter, worker, "pushed=1 received=1 failed=1 retried=1 ");
     assert_int_equal(jobq_worker_jobs_run(worker), 1);
@@ -135,7 +135,7 @@ static void expect_pushed_at(jobq_queue *queue, int64_t pushed_at, int64_t age_m
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS), pushed_at);
     assert_true(jobq_job_get(job, JOBQ_JOB_AGE_MS) >= age_ms);
     assert_true(jobq_job_get(job, JOBQ_JOB_AGE_MS) < age_ms + 30000);
-    assert_ok(jobq_job_settle(job, outcome, 0));
+    assert_ok(jobq_job_settle(job, outcome, /* delay_ms */ 0));
     jobq_job_free(job);
     jobq__clock_shift(60000, 60000);
 }
@@ -159,9 +159,9 @@ static void preserves_enqueue_time(void **state)
     expect_pushed_at(queue, pushed_at, 60000, JOBQ_OUTCOME_RELEASED);
     expect_pushed_at(queue, pushed_at, 120000, JOBQ_OUTCOME_FAILED_BY_HANDLER);
     ids[0] = id;
-    assert_int_equal(
-        assert_ok((int)jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 1, false, NULL)),
-        1);
+    assert_int_equal(assert_ok((int)jobq_queue_resolve_dead_ids(queue, JOBQ_DEAD_RETRY, ids, 1,
+                                                                /* dry_run */ false, NULL)),
+                     1);
     expect_pushed_at(queue, pushed_at, 180000, JOBQ_OUTCOME_DONE);
 }
 
@@ -203,7 +203,7 @@ static void extends_manual_reservation(void **state)
     for (int i = 0; i < 4; i++)
         expect_extended(queue, job, 15000);
     assert_null(reserve(queue));
-    assert_ok(jobq_job_release(job, 0));
+    assert_ok(jobq_job_release(job, /* delay_ms */ 0));
     jobq_job_free(job);
     job = reserve(queue);
     assert_string_equal(jobq_job_id(job), id);

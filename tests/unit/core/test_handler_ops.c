@@ -214,6 +214,7 @@ static void validates_stored_result_encoding(void **state)
     jobq__stored_result out;
 
     (void)state;
+    /* invalid[2] contains a NUL, so strlen() cannot measure it. */
     for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++)
         assert_false(jobq__stored_result_read(
             (jobq_slice){invalid[i], i == 2 ? 5 : strlen(invalid[i])}, &arena, &out));
@@ -275,8 +276,8 @@ static void executes_fenced_statements(void **state)
     assert_int_equal(value.type, JOBQ_PARAM_TEXT);
     assert_memory_equal(value.bytes.p, "paid", 4);
     assert_true(jobq_job_execute_fenced(job, &invalid, NULL) < 0);
-    assert_ok(jobq_job_execute_fenced(job, &insert, NULL)); /* still usable after an error */
-    ((jobq__reservation *)(void *)job)->job.token.word[2] += 2;
+    assert_ok(jobq_job_execute_fenced(job, &insert, NULL));     /* still usable after an error */
+    ((jobq__reservation *)(void *)job)->job.token.word[2] += 2; /* invalidate the token */
     assert_code(jobq_job_execute_fenced(job, &insert, NULL), JOBQ_ELEASE);
     assert_true(jobq_job_is_lost(job));
     assert_int_equal(query_int(queue, "SELECT count(*) FROM ledger"), 2);
@@ -409,7 +410,7 @@ static void equal_jobs_share_a_fingerprint(void **state)
     push(queue, "mail", "tries", "9", NULL);
     job = reserve(queue);
     strcpy(first, jobq_job_fingerprint(job));
-    /* sha256 of "mail" 00 "1" 00 07 */
+    /* SHA-256 of the name "mail", NUL, the version "1", NUL and the payload (the byte 7). */
     assert_string_equal(first, "803a0422219d220a0badea933a954cd139fdbeaba4d21d7795e0c984f2054d23");
     jobq_job_free(job);
     job = reserve(queue);
@@ -499,9 +500,9 @@ static void wait_sees_completion_by_another_process(void **state)
     assert_int_equal(status, 0);
 }
 
-static void ignore_signal(int number)
+static void ignore_signal(int signal_number)
 {
-    (void)number;
+    (void)signal_number;
 }
 
 static void signal_interrupts_wait(void **state)

@@ -2,6 +2,8 @@
  *
  * Tests generated ids: format, ordering within a process and uniqueness after a fork.
  *
+ * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
+ *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include "core/job/id.h"
@@ -55,8 +57,8 @@ static void job_ids_increase(void **state)
 
 static void ids_differ_after_fork(void **state)
 {
-    enum { N = 200 };
-    char own_ids[N][JOBQ__UUID_SIZE], child_ids[N][JOBQ__UUID_SIZE],
+    enum { IDS = 200 };
+    char own_ids[IDS][JOBQ__UUID_SIZE], child_ids[IDS][JOBQ__UUID_SIZE],
         worker[2][JOBQ__WORKER_ID_SIZE];
     int fds[2], status;
     pid_t pid;
@@ -65,7 +67,7 @@ static void ids_differ_after_fork(void **state)
     jobq__id_new_job(own_ids[0]);
     assert_int_equal(pipe(fds), 0);
     pid = fork();
-    for (int i = 0; i < N; i++)
+    for (int i = 0; i < IDS; i++)
         jobq__id_new_job(own_ids[i]);
     jobq__id_new_worker(worker[0]);
     if (pid == 0) {
@@ -84,8 +86,8 @@ static void ids_differ_after_fork(void **state)
     assert_int_equal(read(fds[0], worker[1], JOBQ__WORKER_ID_SIZE), JOBQ__WORKER_ID_SIZE);
     close(fds[0]);
     assert_int_equal(waitpid(pid, &status, 0), pid);
-    for (int i = 0; i < N; i++)
-        for (int k = 0; k < N; k++)
+    for (int i = 0; i < IDS; i++)
+        for (int k = 0; k < IDS; k++)
             assert_string_not_equal(own_ids[i], child_ids[k]);
     assert_string_not_equal(worker[0], worker[1]);
 }

@@ -162,13 +162,13 @@ static void survives_allocation_failure(void **state)
     jobq__arena arena = {0};
 
     (void)state;
-    jobq__alloc_fail_at(1, 1);
+    jobq__alloc_fail_at(1, /* sticky */ 1);
     jobq__job_error_write(&buf, &in);
     jobq__alloc_fail_at(0, 0);
     assert_true(jobq__job_error_read(jobq__job_error_bytes(&buf), &arena, &out));
     assert_non_null(strstr(out.message.p, "could not be stored"));
     jobq__buf_free(&buf);
-    jobq__alloc_fail_at(1, 1);
+    jobq__alloc_fail_at(1, /* sticky */ 1);
     jobq__history_entry_write(&buf, &entry);
     jobq__alloc_fail_at(0, 0);
     assert_int_equal(buf.n, 0);
@@ -189,7 +189,7 @@ static void job_stores_sanitized_error(void **state)
     assert_null(job.job_error.where.p);
     jobq__job_release_memory(&job);
     memset(&job, 0, sizeof(job));
-    jobq__alloc_fail_at(1, 1);
+    jobq__alloc_fail_at(1, /* sticky */ 1);
     jobq_job_set_error(&job, NULL, 0, huge, 1 << 20, NULL, 0, NULL, 0);
     jobq__alloc_fail_at(0, 0);
     assert_memory_equal(job.job_error.message.p, "the error ", 10);

@@ -6,6 +6,8 @@
  * The audit scans all jobs and checks that each is in exactly one state. The doctor checks the
  * store's configuration, its queues and its workers.
  *
+ * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
+ *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
@@ -117,9 +119,9 @@ typedef struct {
     int problems;
 } report;
 
-static void record_finding(void *payload, const jobq_finding *finding)
+static void record_finding(void *user_data, const jobq_finding *finding)
 {
-    report *r = payload;
+    report *r = user_data;
     size_t used = strlen(r->text);
 
     assert_string_equal(finding->check, "audit");
@@ -128,9 +130,9 @@ static void record_finding(void *payload, const jobq_finding *finding)
     snprintf(r->text + used, sizeof(r->text) - used, "%s\n", finding->text);
 }
 
-static int abort_audit(void *payload, int64_t scanned)
+static int abort_audit(void *user_data, int64_t scanned)
 {
-    (void)payload;
+    (void)user_data;
     return scanned >= 0;
 }
 
@@ -183,11 +185,11 @@ static void audit_reports_orphaned_jobs(void **state)
 
 /* ---- doctor ---------------------------------------------------------------------------------- */
 
-static void record_capacity_finding(void *payload, const jobq_finding *finding)
+static void record_capacity_finding(void *user_data, const jobq_finding *finding)
 {
     if (strcmp(finding->check, "capacity") == 0) {
         assert_int_equal(finding->severity, JOBQ_FINDING_NOTE);
-        record_finding(payload,
+        record_finding(user_data,
                        &(jobq_finding){finding->severity, "audit", finding->text, finding->advice});
     }
 }
@@ -219,8 +221,8 @@ static void invalid_id_is_not_found(void **state)
 {
     jobq_info *info;
 
-    assert_code(jobq_queue_cancel(*state, "no such id", 10, false), JOBQ_ENOTFOUND);
-    assert_code(jobq_queue_cancel(*state, NULL, 0, false), JOBQ_ENOTFOUND);
+    assert_code(jobq_queue_cancel(*state, "no such id", 10, /* force */ false), JOBQ_ENOTFOUND);
+    assert_code(jobq_queue_cancel(*state, NULL, 0, /* force */ false), JOBQ_ENOTFOUND);
     assert_code(jobq_queue_find(*state, "no such id", 10, &info), JOBQ_ENOTFOUND);
 }
 

@@ -19,7 +19,8 @@ typedef struct {
 
 static int64_t make_conf(fixture *f)
 {
-    jobq_conf *a = jobq_conf_new(JOBQ_SCOPE_WORKER, 0), *b = jobq_conf_new(JOBQ_SCOPE_WORKER, 0);
+    jobq_conf *a = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE),
+              *b = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
     int rc = a && b ? 0 : JOBQ_ENOMEM;
 
     (void)f;
@@ -33,7 +34,7 @@ static int64_t make_conf(fixture *f)
 
 static int64_t make_queue(fixture *f)
 {
-    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, 0);
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     jobq_queue *queue = NULL;
     int rc = conf ? jobq_conf_set(conf, "queue", "mail", 4) : JOBQ_ENOMEM;
 
@@ -84,16 +85,17 @@ static int64_t reserve_and_fail(fixture *f)
 
     if (rc == 1) {
         jobq_job_set_error(job, "C", 1, "m", 1, NULL, 0, NULL, 0);
-        rc = jobq_job_retry(job, 0);
+        rc = jobq_job_retry(job, /* delay_ms */ 0);
         if (rc < 0) {
             jobq__alloc_fail_at(0, 0);
-            jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, -1);
+            jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, /* delay_ms */ -1);
         }
     }
     jobq_job_free(job);
     return rc;
 }
 
+/* A guard is a condition that the store checks atomically with a push. */
 static int64_t push_guarded(fixture *f)
 {
     const jobq_param params[] = {{.type = JOBQ_PARAM_TEXT, .bytes = {"x", 1}}};
@@ -114,7 +116,7 @@ static int64_t push_guarded(fixture *f)
 
 static int64_t push_with_capacity(fixture *f)
 {
-    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, 0);
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     jobq_queue *queue = NULL;
     fixture limited = {0};
     int64_t rc = conf ? jobq_conf_set(conf, "capacity", "5", 1) : JOBQ_ENOMEM;
@@ -153,16 +155,16 @@ static int64_t run_tracked_job(fixture *f)
     jobq_info_free(info);
     if (rc < 0 && job) {
         jobq__alloc_fail_at(0, 0);
-        jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, -1);
+        jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, /* delay_ms */ -1);
     }
     jobq_job_free(job);
     jobq_message_free(m);
     return rc;
 }
 
-static void ignore_finding(void *payload, const jobq_finding *finding)
+static void ignore_finding(void *user_data, const jobq_finding *finding)
 {
-    (void)payload;
+    (void)user_data;
     (void)finding;
 }
 
@@ -201,7 +203,8 @@ static int64_t inspect_jobs(fixture *f)
 
 static int64_t retry_dead_jobs(fixture *f)
 {
-    return jobq_queue_resolve_dead(f->queue, JOBQ_DEAD_RETRY, NULL, true, NULL, NULL, NULL);
+    return jobq_queue_resolve_dead(f->queue, JOBQ_DEAD_RETRY, NULL, /* dry_run */ true, NULL, NULL,
+                                   NULL);
 }
 
 static const struct {

@@ -224,10 +224,11 @@ static void deduplicates_by_unique_key(void **state)
     jobq_job *job;
 
     push(queue, "n", "unique", "order 7", first);
-    assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 1); /* rule B6: waiting */
+    assert_int_equal(assert_ok(jobq_queue_push(queue, m)),
+                     1); /* rule B6: duplicate of a waiting job */
     assert_string_equal(jobq_message_id(m), first);
     job = reserve(queue);
-    assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 1); /* running */
+    assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 1); /* duplicate of a running job */
     assert_ok(jobq_job_done(job));
     jobq_job_free(job);
     assert_int_equal(assert_ok(jobq_queue_push(queue, m)), 0); /* completion freed the key */
@@ -238,26 +239,26 @@ static void deduplicates_by_unique_key(void **state)
 /* Covers rule B3: messages are validated individually, and the valid ones are stored together. */
 static void pushes_many(void **state)
 {
-    enum { N = 1200 };
+    enum { JOBS = 1200 };
     jobq_queue *queue = *state;
-    jobq_message **m = calloc(N, sizeof(*m));
+    jobq_message **m = calloc(JOBS, sizeof(*m));
 
-    for (int i = 0; i < N; i++)
+    for (int i = 0; i < JOBS; i++)
         m[i] = message("n", NULL, NULL);
     jobq_message_reset(m[3]); /* no name */
     assert_ok(jobq_conf_set(jobq_message_options(m[5]), "id", "same", 4));
     assert_ok(jobq_conf_set(jobq_message_options(m[600]), "id", "same", 4));
     assert_ok(jobq_conf_set(jobq_message_options(m[7]), "unique", "k", 1));
     assert_ok(jobq_conf_set(jobq_message_options(m[8]), "unique", "k", 1));
-    assert_int_equal(assert_ok(jobq_queue_push_many(queue, m, N)), N - 3);
+    assert_int_equal(assert_ok(jobq_queue_push_many(queue, m, JOBS)), JOBS - 3);
     assert_int_equal(jobq_message_result(m[3]), JOBQ_EINVAL);
     assert_int_equal(jobq_message_result(m[600]), JOBQ_EEXISTS);
     assert_int_equal(jobq_error_code(jobq_message_error(m[600])), JOBQ_EEXISTS);
     assert_int_equal(jobq_message_result(m[8]), 1);
     assert_string_equal(jobq_message_id(m[8]), jobq_message_id(m[7]));
-    assert_int_equal(stat(queue, JOBQ_STAT_READY), N - 3);
+    assert_int_equal(stat(queue, JOBQ_STAT_READY), JOBS - 3);
     assert_int_equal(assert_ok(jobq_queue_push_many(queue, NULL, 0)), 0);
-    for (int i = 0; i < N; i++)
+    for (int i = 0; i < JOBS; i++)
         jobq_message_free(m[i]);
     free(m);
 }
@@ -302,7 +303,7 @@ static int push_with_lost_reply(void *store, jobq_push *items, size_t n)
     (void)store;
     (void)items;
     (void)n;
-    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "fake", 7, "the reply was lost");
+    return jobq__error_set_driver(JOBQ_EUNKNOWN, /* flags */ 0, "fake", 7, "the reply was lost");
 }
 
 /* Covers rule B5 and case B052: when the reply is lost, the error contains the job id. */
@@ -334,7 +335,7 @@ static void reports_ids_after_lost_reply(void **state)
 
 static void validates_connection_options(void **state)
 {
-    jobq_conf *w = jobq_conf_new(JOBQ_SCOPE_WORKER, 0);
+    jobq_conf *w = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
     jobq_queue *queue = NULL;
 
     (void)state;

@@ -7,6 +7,8 @@
  * settle a job is to record its outcome. A failure-hook job is an internal job that runs the
  * `failed` callback of a dead job. Those of queue "q" are kept in the hidden queue "\1q".
  *
+ * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
+ *
  * Rule numbers refer to doc/reference/behaviour.md.
  */
 #include <jobqueue/jobqueue.h>
@@ -64,7 +66,7 @@ static void fails_until_dead(void **state)
         assert_non_null(job);
         assert_int_equal(jobq_job_get(job, JOBQ_JOB_ATTEMPT), i);
         jobq_job_set_error(job, "Oops", 4, "no\0good", 7, "a.php:7", 7, NULL, 0);
-        assert_ok(jobq_job_retry(job, -1));
+        assert_ok(jobq_job_retry(job, /* delay_ms */ -1));
         jobq_job_free(job);
     }
     assert_null(reserve(queue));
@@ -99,14 +101,14 @@ static void releases_and_delays(void **state)
 
     push(queue, "n", NULL, NULL, id);
     job = reserve(queue);
-    assert_code(jobq_job_release(job, -2), JOBQ_EINVAL);
-    assert_code(jobq_job_settle(job, (jobq_outcome)99, 0), JOBQ_EINVAL);
-    assert_ok(jobq_job_release(job, 0));
+    assert_code(jobq_job_release(job, /* delay_ms */ -2), JOBQ_EINVAL);
+    assert_code(jobq_job_settle(job, (jobq_outcome)99, /* delay_ms */ 0), JOBQ_EINVAL);
+    assert_ok(jobq_job_release(job, /* delay_ms */ 0));
     jobq_job_free(job);
     job = reserve(queue);
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_RELEASES), 1);
     assert_int_equal(jobq_job_get(job, JOBQ_JOB_ATTEMPT), 1);
-    assert_ok(jobq_job_retry(job, 3600000));
+    assert_ok(jobq_job_retry(job, /* delay_ms */ 3600000));
     jobq_job_free(job);
     assert_ok(jobq_queue_find(queue, id, strlen(id), &info));
     assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DELAYED);
@@ -220,7 +222,9 @@ static void rejects_operations_after_lease_loss(void **state)
     }
     unsetenv("JOBQUEUE_TEST_SHORT_LEASE");
     assert_string_equal(jobq_job_id(again), jobq_job_id(job));
-    assert_int_equal(jobq_job_get(again, JOBQ_JOB_CRASHES), 1); /* G8: it counted as running */
+    assert_int_equal(jobq_job_get(again, JOBQ_JOB_CRASHES),
+                     1); /* rule G8: manual reservations count as running */
+    /* The fence (fencing token) increases with each delivery. */
     assert_true(jobq_job_get(again, JOBQ_JOB_FENCE) > jobq_job_get(job, JOBQ_JOB_FENCE));
     assert_code(jobq_job_extend(job), JOBQ_ELEASE);
     assert_true(jobq_job_is_cancelled(job));
@@ -304,12 +308,12 @@ static void cancels_reserved_jobs(void **state)
     job = reserve(queue);
     snprintf(id, sizeof(id), "%s", jobq_job_id(job));
     assert_false(jobq_job_is_cancelled(job));
-    assert_int_equal(assert_ok(jobq_queue_cancel(queue, id, strlen(id), false)),
+    assert_int_equal(assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* force */ false)),
                      JOBQ_CANCEL_PENDING);
     jobq__clock_shift(900, 900); /* cancellation is polled about once a second */
     assert_true(jobq_job_is_cancelled(job));
     assert_false(jobq_job_is_lost(job));
-    assert_ok(jobq_job_release(job, 60000));
+    assert_ok(jobq_job_release(job, /* delay_ms */ 60000));
     jobq_job_free(job);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1);
     assert_int_equal(stat(queue, JOBQ_STAT_BACKLOG), 0);
@@ -317,8 +321,9 @@ static void cancels_reserved_jobs(void **state)
     push(queue, "n", NULL, NULL, NULL);
     job = reserve(queue);
     snprintf(id, sizeof(id), "%s", jobq_job_id(job));
-    assert_ok(jobq_queue_cancel(queue, id, strlen(id), true));
-    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, -1)); /* without polling */
+    assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* force */ true));
+    assert_ok(
+        jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, /* delay_ms */ -1)); /* without polling */
     jobq_job_free(job);
     assert_null(reserve(queue));
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 2);
@@ -336,12 +341,13 @@ static void failure_hooks_are_hidden(void **state)
     char id[129];
 
     push(queue, "n", NULL, NULL, id);
-    assert_int_equal(assert_ok(jobq_queue_cancel(queue, id, strlen(id), false)), JOBQ_CANCELLED);
+    assert_int_equal(assert_ok(jobq_queue_cancel(queue, id, strlen(id), /* force */ false)),
+                     JOBQ_CANCELLED);
     assert_ok(jobq__store_list(queue->store, &l));
     assert_int_equal(hooks.count, 1);
     hook = hooks.first->id;
     assert_code(jobq_queue_find(queue, hook.p, hook.n, &info), JOBQ_ENOTFOUND);
-    assert_code(jobq_queue_cancel(queue, hook.p, hook.n, true), JOBQ_ENOTFOUND);
+    assert_code(jobq_queue_cancel(queue, hook.p, hook.n, /* force */ true), JOBQ_ENOTFOUND);
     assert_error_contains("no waiting or running job has the id");
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1);
     jobq__batch_free(&hooks);
@@ -377,16 +383,17 @@ static void skips_paused_queues(void **state)
     jobq_job *job = NULL;
 
     push(queue, "n", NULL, NULL, NULL);
-    assert_ok(jobq_queue_pause(queue, "q", 1, 0));
+    assert_ok(jobq_queue_pause(queue, "q", 1, /* ttl_ms */ 0));
     assert_null(reserve(queue));
     assert_ok(jobq_queue_resume(queue, "q", 1));
     jobq__clock_shift(600, 600); /* polled about twice a second while all queues are paused */
     job = reserve(queue);
     assert_non_null(job);
-    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, -1));
+    assert_ok(jobq_job_settle(job, JOBQ_OUTCOME_UNSTARTED, /* delay_ms */ -1));
     jobq_job_free(job);
     assert_int_equal(assert_ok(jobq_queue_reserve(queue, both, 1, 1000, &job)), 0);
-    assert_ok(jobq_queue_pause(queue, NULL, 0, 5000)); /* detected in the next fetch reply */
+    assert_ok(
+        jobq_queue_pause(queue, NULL, 0, /* ttl_ms */ 5000)); /* detected in the next fetch reply */
     assert_null(reserve(queue));
     assert_int_equal(stat(queue, JOBQ_STAT_READY), 1);
     assert_int_equal(stat(queue, JOBQ_STAT_RESERVED), 0);
@@ -406,7 +413,7 @@ static void detects_resume_among_several_queues(void **state)
     jobq_job *job = NULL;
 
     push(queue, "n", NULL, NULL, NULL);
-    assert_ok(jobq_queue_pause(queue, "q", 1, 0));
+    assert_ok(jobq_queue_pause(queue, "q", 1, /* ttl_ms */ 0));
     assert_int_equal(assert_ok(jobq_queue_reserve(queue, both, 2, 1000, &job)), 0);
     assert_ok(jobq_queue_resume(queue, "q", 1));
     assert_int_equal(assert_ok(jobq_queue_reserve(queue, both, 2, 1000, &job)), 1);

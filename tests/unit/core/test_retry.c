@@ -399,7 +399,7 @@ static jobq__policy policy_of(const limits *l)
 {
     jobq__policy p;
 
-    jobq__policy_init(&p, NULL, NULL, NULL, 0);
+    jobq__policy_init(&p, NULL, NULL, NULL, /* deadline_base_ms */ 0);
     p.jitter = 0;
     p.unknown_handler_timeout_ms = 600000;
     p.tries = l->tries;
@@ -423,7 +423,7 @@ static void decides_disposition(void **state)
             .handler_exists_elsewhere = cases[i].handler_exists_elsewhere};
         jobq__disposition disposition;
 
-        jobq__retry_decide(&policy, &cases[i].before, &end, NOW, 0.999, &disposition);
+        jobq__retry_decide(&policy, &cases[i].before, &end, NOW, /* random */ 0.999, &disposition);
         if (disposition.op != cases[i].op || disposition.reason != cases[i].reason ||
             disposition.delay_ms != cases[i].delay_ms ||
             memcmp(&disposition.counters, &cases[i].after, sizeof(disposition.counters)) != 0)
@@ -447,7 +447,7 @@ static void keeps_done_jobs(void **state)
     jobq__disposition disposition;
 
     (void)state;
-    jobq__retry_decide(&policy, &c, &end, NOW, 0, &disposition);
+    jobq__retry_decide(&policy, &c, &end, NOW, /* random */ 0, &disposition);
     assert_int_equal(disposition.keep_ms, 7000);
 }
 
@@ -462,18 +462,18 @@ static void adds_jitter_upward(void **state)
 
     (void)state;
     policy.jitter = 0.1;
-    jobq__retry_decide(&policy, &c, &end, NOW, 0, &disposition);
+    jobq__retry_decide(&policy, &c, &end, NOW, /* random */ 0, &disposition);
     assert_int_equal(disposition.delay_ms, 10000);
-    jobq__retry_decide(&policy, &c, &end, NOW, 0.5, &disposition);
+    jobq__retry_decide(&policy, &c, &end, NOW, /* random */ 0.5, &disposition);
     assert_int_equal(disposition.delay_ms, 10500);
     end.delay_ms = 4000; /* an explicit delay gets no jitter */
-    jobq__retry_decide(&policy, &c, &end, NOW, 0.5, &disposition);
+    jobq__retry_decide(&policy, &c, &end, NOW, /* random */ 0.5, &disposition);
     assert_int_equal(disposition.delay_ms, 4000);
 
     policy.unknown_handler_timeout_ms = -1;
     c = (jobq_counters){.snoozes = 1000000, .snoozed_since_ms = 1};
     end = (jobq__attempt_end){.outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION, .delay_ms = -1};
-    jobq__retry_decide(&policy, &c, &end, INT64_MAX / 2, 0.5, &disposition);
+    jobq__retry_decide(&policy, &c, &end, INT64_MAX / 2, /* random */ 0.5, &disposition);
     assert_int_equal(disposition.op, JOBQ_OP_RETRY);
     assert_int_equal(disposition.delay_ms, 60000);
 }
@@ -610,7 +610,8 @@ static void records_start_of_final_attempts(void **state)
  * Setting retry_until without tries removes the default attempt limit. */
 static void push_wins_over_handler_over_worker(void **state)
 {
-    jobq_conf *w = jobq_conf_new(JOBQ_SCOPE_WORKER, 0), *h = jobq_conf_new(JOBQ_SCOPE_HANDLER, 0);
+    jobq_conf *w = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE),
+              *h = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_SNAKE);
     jobq__header header = {.has_tries = true,
                            .tries = 9,
                            .has_timeout = true,
@@ -625,21 +626,21 @@ static void push_wins_over_handler_over_worker(void **state)
     jobq__policy p;
 
     (void)state;
-    jobq__policy_init(&p, w, h, NULL, 0);
+    jobq__policy_init(&p, w, h, NULL, /* deadline_base_ms */ 0);
     assert_int_equal(p.tries, 3);
     assert_ok(jobq_conf_set_int(w, "tries", 5));
     assert_ok(jobq_conf_set_int(w, "max_crashes", 8));
-    jobq__policy_init(&p, w, h, NULL, 0);
+    jobq__policy_init(&p, w, h, NULL, /* deadline_base_ms */ 0);
     assert_int_equal(p.tries, 5);
     assert_ok(jobq_conf_set_int(h, "tries", 7));
     assert_ok(jobq_conf_set_bool(h, "fail_on_timeout", true));
     assert_ok(jobq_conf_set_double(h, "jitter", 0.5));
-    jobq__policy_init(&p, w, h, NULL, 0);
+    jobq__policy_init(&p, w, h, NULL, /* deadline_base_ms */ 0);
     assert_int_equal(p.tries, 7);
     assert_int_equal(p.max_crashes, 8);
     assert_true(p.fail_on_timeout);
     assert_true(p.jitter == 0.5);
-    jobq__policy_init(&p, w, h, &header, 1000);
+    jobq__policy_init(&p, w, h, &header, /* deadline_base_ms */ 1000);
     assert_int_equal(p.tries, 9);
     assert_int_equal(p.timeout_ms, 5);
     assert_int_equal(p.expires_at_ms, 1050);
@@ -647,10 +648,11 @@ static void push_wins_over_handler_over_worker(void **state)
     assert_int_equal(jobq__backoff_ms(&p.backoff, 3), 77);
 
     header = (jobq__header){.has_retry_until = true, .retry_until_ms = 123456};
-    jobq__policy_init(&p, NULL, NULL, &header, 1000);
+    jobq__policy_init(&p, NULL, NULL, &header, /* deadline_base_ms */ 1000);
     assert_int_equal(p.tries, 0);
     assert_int_equal(p.retry_until_at_ms, 123456);
-    jobq__policy_init(&p, w, NULL, &header, 1000); /* both given: both apply (B062) */
+    jobq__policy_init(&p, w, NULL, &header,
+                      /* deadline_base_ms */ 1000); /* both given: both apply (B062) */
     assert_int_equal(p.tries, 5);
     jobq_conf_free(w);
     jobq_conf_free(h);
@@ -674,13 +676,13 @@ static void marks_cancelled_jobs_dead(void **state)
     jobq__disposition disposition;
 
     (void)state;
-    jobq__policy_init(&policy, NULL, NULL, NULL, 0);
+    jobq__policy_init(&policy, NULL, NULL, NULL, /* deadline_base_ms */ 0);
     for (int outcome = 0; outcome < JOBQ_OUTCOMES; outcome++) {
         const jobq__attempt_end end = {
             .outcome = (jobq_outcome)outcome, .delay_ms = -1, .cancelled = true};
         const jobq_counters before = {.failures = 1};
 
-        jobq__retry_decide(&policy, &before, &end, NOW, 0, &disposition);
+        jobq__retry_decide(&policy, &before, &end, NOW, /* random */ 0, &disposition);
         assert_int_equal(disposition.op,
                          outcome == JOBQ_OUTCOME_DONE ? JOBQ_OP_DONE : JOBQ_OP_DEAD);
         assert_int_equal(disposition.reason,
@@ -725,7 +727,7 @@ static void computes_retention(void **state)
 {
     (void)state;
     for (size_t i = 0; i < sizeof(retention_cases) / sizeof(retention_cases[0]); i++) {
-        jobq_conf *worker = jobq_conf_new(JOBQ_SCOPE_WORKER, 0);
+        jobq_conf *worker = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
         const jobq__header header = {.track = retention_cases[i].track,
                                      .idempotent_for_ms = retention_cases[i].dedup_ms};
         const jobq_counters counters = {0};
@@ -736,21 +738,21 @@ static void computes_retention(void **state)
         print_message("# %s\n", retention_cases[i].name);
         worker->s.keep_done_ms = retention_cases[i].keep_done;
         worker->s.dead_retention_ms = retention_cases[i].retention;
-        jobq__policy_init(&p, worker, NULL, &header, 0);
-        jobq__retry_decide(&p, &counters, &end, NOW, 0, &disposition);
+        jobq__policy_init(&p, worker, NULL, &header, /* deadline_base_ms */ 0);
+        jobq__retry_decide(&p, &counters, &end, NOW, /* random */ 0, &disposition);
         assert_int_equal(disposition.keep_ms, retention_cases[i].done_ms);
         assert_int_equal(disposition.keep_tombstone, retention_cases[i].tombstone);
         end.outcome = JOBQ_OUTCOME_NOT_RETRYABLE;
-        jobq__retry_decide(&p, &counters, &end, NOW, 0, &disposition);
+        jobq__retry_decide(&p, &counters, &end, NOW, /* random */ 0, &disposition);
         assert_int_equal(disposition.keep_ms, retention_cases[i].dead_ms);
         assert_false(disposition.keep_tombstone);
         end.outcome = JOBQ_OUTCOME_STOPPED;
         end.cancelled = true;
-        jobq__retry_decide(&p, &counters, &end, NOW, 0, &disposition);
+        jobq__retry_decide(&p, &counters, &end, NOW, /* random */ 0, &disposition);
         assert_int_equal(disposition.keep_ms, retention_cases[i].dead_ms);
         end.cancelled = false;
         end.outcome = JOBQ_OUTCOME_FAILED;
-        jobq__retry_decide(&p, &counters, &end, NOW, 0, &disposition);
+        jobq__retry_decide(&p, &counters, &end, NOW, /* random */ 0, &disposition);
         assert_int_equal(disposition.keep_ms, 0);
         jobq__retry_reject(&p, &counters, JOBQ__START_DEAD, JOBQ__REASON_EXPIRED, &disposition);
         assert_int_equal(disposition.op, JOBQ_OP_DEAD);

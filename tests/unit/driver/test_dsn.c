@@ -209,7 +209,7 @@ static bool has_driver(const char *name)
 static void test_p2_rejects_invalid_server_dsns(void **state)
 {
     static const struct {
-        const char *driver, *dsn, *expected_error;
+        const char *driver, *dsn, *expected_error; /* skipped unless `driver` is built */
     } rows[] = {
         {"memory", "sentinel://:hunter2@h", "\"redis-sentinel\""},
         {"memory", "mysql+ssl://h/d", "unknown store"},

@@ -73,7 +73,7 @@ static int fake_exchange(void *store, jobq_exchange *x)
         return jobq__error_set_driver(JOBQ_EIO, JOBQ__RETRYABLE, "fake", 5, "fake: unavailable");
     for (size_t i = 0; i < x->settle_count; i++)
         if ((x->settle[i].error.n == 3 && memcmp(x->settle[i].error.p, "bad", 3) == 0) ||
-            x->settle[i].id.n == 5)
+            x->settle[i].id.n == strlen("worst"))
             return jobq__error_set(JOBQ_EINVAL, "fake: rejected");
     for (size_t i = 0; i < x->settle_count; i++)
         x->settle[i].result = x->settle[i].token.word[0] == 9 ? JOBQ_ELEASE : 0;
@@ -278,7 +278,7 @@ static void test_push_is_split(void **state)
     assert_int_equal(calls.pushes, 3);
     assert_int_equal(calls.sizes[0], 4);
     assert_int_equal(calls.sizes[2], 2);
-    calls.outage_at = 5; /* the second of the next three */
+    calls.outage_at = 5; /* the second batch of the next push */
     assert_code(jobq__store_push(&store, items, 10), JOBQ_EIO);
     for (int i = 0; i < 10; i++)
         assert_int_equal(items[i].result, i < BATCH ? 0 : JOBQ_EIO);
@@ -301,7 +301,7 @@ static void test_exchange_is_split(void **state)
 {
     jobq_slice queue = jobq__slice("q", 1);
     jobq_settlement s[10] = {0};
-    jobq_exchange x = exchange_of(s, 10, &queue, 100);
+    jobq_exchange x = exchange_of(s, 10, &queue, /* want */ 100);
 
     (void)state;
     s[9].token.word[0] = 9;
@@ -321,7 +321,7 @@ static void test_rejected_value_does_not_block_batch(void **state)
                             {.error = jobq__slice("bad", 3)},
                             {.id = jobq__slice("worst", 5)},
                             {.token = {{9, 0, 0}}}};
-    jobq_exchange x = exchange_of(s, 4, &queue, 3);
+    jobq_exchange x = exchange_of(s, 4, &queue, /* want */ 3);
 
     (void)state;
     assert_ok(jobq__store_exchange(&store, &x));
@@ -345,8 +345,10 @@ static void test_outage_during_individual_retries(void **state)
 
     (void)state;
     for (int outage_at = 1; outage_at <= 6; outage_at++) {
-        jobq_exchange x = exchange_of(s, 4, NULL, 0);
-        const int confirmed[] = {0, 0, 1, 2, 2, 3}; /* before the outage; the third is sent twice */
+        jobq_exchange x = exchange_of(s, 4, NULL, /* want */ 0);
+        /* The number of settlements confirmed before each outage. The first call is the whole
+         * batch, and the third settlement is sent twice. */
+        const int confirmed[] = {0, 0, 1, 2, 2, 3};
 
         memset(&calls, 0, sizeof(calls));
         calls.outage_at = outage_at;
@@ -362,7 +364,7 @@ static void test_outage_during_individual_retries(void **state)
 static void test_outage_is_reported(void **state)
 {
     jobq_settlement s[2] = {{.error = jobq__slice("bad", 3)}, {.op = JOBQ_OP_DONE}};
-    jobq_exchange x = exchange_of(s, 2, NULL, 0);
+    jobq_exchange x = exchange_of(s, 2, NULL, /* want */ 0);
 
     (void)state;
     calls.outage_at = 2;
@@ -403,7 +405,7 @@ static void test_rejects_invalid_driver_tables(void **state)
 
 static void test_rejects_invalid_arguments(void **state)
 {
-    jobq_exchange x = exchange_of(NULL, 0, NULL, 0);
+    jobq_exchange x = exchange_of(NULL, 0, NULL, /* want */ 0);
     jobq_list_params l = {.limit = 0};
     jobq_renewal r = {.worker = jobq__slice("w", 1)};
 

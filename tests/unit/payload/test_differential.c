@@ -23,7 +23,7 @@
 #include "harness/harness.h"
 #include "util/str.h"
 
-enum { ROUNDS = 60000, VALUES = 40 };
+enum { ROUNDS = 60000, MAX_VALUES = 40 };
 
 static uint64_t random_state;
 
@@ -334,10 +334,10 @@ static void test_differential(void **state)
     size_t n, budget;
 
     (void)state;
-    random_state = body_seed() | 1;
+    random_state = body_seed() | 1; /* xorshift needs a non-zero seed */
     for (int round = 0; round < ROUNDS; round++) {
         jobq_writer_reset(w);
-        budget = 1 + random_below(VALUES);
+        budget = 1 + random_below(MAX_VALUES);
         random_value(w, &budget, 0);
         assert_ok(jobq_writer_finish(w, &p, &n));
         jobq__buf_reset(&body);

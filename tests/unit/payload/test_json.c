@@ -308,7 +308,7 @@ static void test_converts_to_and_from_json(void **state)
 /* Doubles survive a round trip through JSON in any locale. */
 static void test_doubles_round_trip(void **state)
 {
-    uint64_t x = body_seed() | 1, bits;
+    uint64_t x = body_seed() | 1, bits; /* xorshift needs a non-zero seed */
     const bool comma = jobq_test_comma_locale();
     jobq_writer *w = jobq_writer_new(64);
     unsigned char body[9] = {0xcb};

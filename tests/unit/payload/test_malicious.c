@@ -115,7 +115,7 @@ static void test_nested_declared_lengths_are_bounded(void **state)
     jobq__buf_free(&body);
 }
 
-enum { MANY = 500000 };
+enum { KEY_COUNT = 500000 };
 
 /* A map of 500,000 keys is checked in linear time, whatever the keys. */
 static void test_many_keys(void **state)
@@ -127,11 +127,11 @@ static void test_many_keys(void **state)
     size_t n;
 
     (void)state;
-    for (int text = 0; text < 2; text++) {
+    for (int string_keys = 0; string_keys < 2; string_keys++) {
         jobq_writer_reset(w);
-        assert_ok(jobq_writer_map(w, MANY));
-        for (int i = 0; i < MANY; i++) {
-            if (text)
+        assert_ok(jobq_writer_map(w, KEY_COUNT));
+        for (int i = 0; i < KEY_COUNT; i++) {
+            if (string_keys)
                 assert_ok(jobq_writer_str(w, key, (size_t)snprintf(key, sizeof(key), "k%d", i)));
             else
                 assert_ok(jobq_writer_int(w, (int64_t)i << 20)); /* equal low bits */
@@ -167,8 +167,8 @@ static void test_json(void **state)
     assert_bounded(JOBQ_FORMAT_JSON, &body, 0);
     jobq__buf_reset(&body);
     jobq__buf_adds(&body, "{");
-    for (int i = 0; i < MANY; i++)
-        jobq__buf_addf(&body, "\"\\u0061%d\":0%s", i, i + 1 < MANY ? "," : "}");
+    for (int i = 0; i < KEY_COUNT; i++)
+        jobq__buf_addf(&body, "\"\\u0061%d\":0%s", i, i + 1 < KEY_COUNT ? "," : "}");
     assert_bounded(JOBQ_FORMAT_JSON, &body, 0);
     jobq__buf_reset(&body);
     jobq__buf_adds(&body, "0.");
@@ -192,8 +192,8 @@ static void test_reuse_shrinks(void **state)
 
     (void)state;
     jobq__buf_adds(&body, "{");
-    for (int i = 0; i < MANY; i++)
-        jobq__buf_addf(&body, "\"\\u0061%d\":0%s", i, i + 1 < MANY ? "," : "}");
+    for (int i = 0; i < KEY_COUNT; i++)
+        jobq__buf_addf(&body, "\"\\u0061%d\":0%s", i, i + 1 < KEY_COUNT ? "," : "}");
     jobq_reader_open(r, JOBQ_FORMAT_JSON, body.p, body.n);
     while (jobq_reader_next(r, &t) > 0)
         ;

@@ -97,7 +97,7 @@ static int do_check(void)
 static int do_to_json(void)
 {
     char *text = NULL;
-    size_t n = 7;
+    size_t n = 7; /* a failed call must not change it */
     int rc = jobq_payload_to_json(JOBQ_FORMAT_MSGPACK, large_body.p, large_body.n, &text, &n);
 
     assert_true(rc == 0 ? text != NULL : text == NULL && n == 7);

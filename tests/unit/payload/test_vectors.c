@@ -70,6 +70,7 @@ static void check_double(vectors *v, const char *text)
     uint64_t bits;
     jobq_token t;
 
+    /* Anything but NaN, Infinity and -Infinity is given as its bits in hex. */
     if (!strchr("NI-", text[0])) {
         bits = strtoull(text, NULL, 16);
         memcpy(&expected, &bits, 8);
@@ -293,7 +294,7 @@ static void extract_value(jobq__buf *out, const char *p, size_t n)
 /* Extracts and checks the entry that starts at `name`. Returns the end of its value. */
 static const char *check_entry(vectors *v, char *name)
 {
-    char *hex = strstr(name, "\n\"hex\": \"") + 9, *value, *end;
+    char *hex = strstr(name, "\n\"hex\": \"") + strlen("\n\"hex\": \""), *value, *end;
     bool valid;
 
     jobq__buf_reset(&v->bytes);

@@ -32,7 +32,7 @@ static void buffer_grows_and_reports_failure(void **state)
     assert_int_equal(b.n, 3890);
     assert_memory_equal(b.p + b.n - 4, "999,", 4);
     jobq__buf_free(&b);
-    jobq__alloc_fail_at(1, 0);
+    jobq__alloc_fail_at(1, /* sticky */ 0);
     jobq__buf_adds(&b, "x");
     assert_true(b.failed);
     jobq__buf_adds(&b, "y"); /* the failure flag stays set */
@@ -66,7 +66,7 @@ static void arenas_keep_one_chunk(void **state)
         assert_int_equal(jobq__alloc_count(), before);
     }
     jobq__arena_free(&a);
-    jobq__alloc_fail_at(1, 1);
+    jobq__alloc_fail_at(1, /* sticky */ 1);
     assert_null(jobq__arena_alloc(&a, 1));
     assert_null(jobq__alloc(1));
     jobq__alloc_fail_at(0, 0);

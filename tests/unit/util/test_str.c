@@ -136,8 +136,8 @@ static void reads_numbers(void **state)
     /* Parsing must not depend on the locale. A decimal-comma locale is tested if one is
      * installed. */
     (void)state;
-    for (size_t k = 0; k < 2; k++) {
-        if (k == 1 && !jobq_test_comma_locale())
+    for (size_t comma_locale = 0; comma_locale < 2; comma_locale++) {
+        if (comma_locale == 1 && !jobq_test_comma_locale())
             continue;
         for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
             int64_t integer = 0;
@@ -150,8 +150,8 @@ static void reads_numbers(void **state)
                 is_double != numbers[i].is_double ||
                 (is_double && (number < numbers[i].number || number > numbers[i].number)))
                 fail_msg("\"%s\" in %s: %d %lld, %d %g", numbers[i].text,
-                         k ? "a locale with a comma" : "C", is_int, (long long)integer, is_double,
-                         number);
+                         comma_locale ? "a locale with a comma" : "C", is_int, (long long)integer,
+                         is_double, number);
         }
     }
     setlocale(LC_ALL, "C");
@@ -186,8 +186,8 @@ static void writes_doubles(void **state)
     jobq__buf line = {0};
 
     (void)state;
-    for (int k = 0; k < 2; k++) {
-        if (k == 1 && !jobq_test_comma_locale())
+    for (int comma_locale = 0; comma_locale < 2; comma_locale++) {
+        if (comma_locale == 1 && !jobq_test_comma_locale())
             continue;
         for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
             jobq__str_put_double(text, rows[i].digits, rows[i].value);
@@ -201,9 +201,9 @@ static void writes_doubles(void **state)
         assert_string_equal(jobq_error_message(jobq_error_last()), "a wait of 0.25 s");
         jobq__error_clear();
         jobq__buf_addf(&line, "%.1f", 2.5);
-        assert_string_equal(jobq__buf_text(&line), k ? "2.52.5" : "2.5");
+        assert_string_equal(jobq__buf_text(&line), comma_locale ? "2.52.5" : "2.5");
         snprintf(localized, sizeof(localized), "%.1f", 0.5);
-        assert_string_equal(localized, k ? "0,5" : "0.5");
+        assert_string_equal(localized, comma_locale ? "0,5" : "0.5");
     }
     assert_true(jobq__str_to_double("0.25 and more") > 0.2);
     assert_true(isinf(jobq__str_to_double("-Infinity")));
@@ -213,12 +213,12 @@ static void writes_doubles(void **state)
     setlocale(LC_ALL, "C");
 }
 
-static const char *candidate(void *payload, size_t i)
+static const char *candidate(void *user_data, size_t i)
 {
     static const char *const candidates[] = {"max_time", "max_jobs", "timeout",
                                              "tries",    "top",      NULL};
 
-    (void)payload;
+    (void)user_data;
     return candidates[i];
 }
 

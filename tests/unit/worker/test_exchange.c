@@ -56,9 +56,10 @@ static int set_up(void **state)
     assert_ok(jobq_queue_new("memory:", NULL, &f->queue));
     scripted_install(f->queue);
     assert_ok(jobq_worker_new(f->queue, NULL, &f->worker));
-    assert_ok(jobq_worker_handle(f->worker, "a", 1, 1, NULL));
+    assert_ok(jobq_worker_handle(f->worker, "a", 1, /* version */ 1, NULL));
     assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL));
-    assert_ok(jobq__shared_new(&f->worker->shared, 0, 1, 0, 0));
+    assert_ok(jobq__shared_new(&f->worker->shared, /* processes */ 0, /* concurrency */ 1,
+                               /* max_body */ 0, /* max_result */ 0));
     strcpy(f->worker->shared.control_block->worker_id, jobq_worker_id(f->worker));
     f->deliveries = jobq__zalloc(DELIVERIES * sizeof(*f->deliveries));
     assert_ok(jobq__scheduler_new(f->worker, f->deliveries, DELIVERIES, &f->scheduler));
@@ -135,7 +136,7 @@ static void call_store(fixture *f, int64_t want)
 static void push_and_fetch(fixture *f, int n)
 {
     push(f, n);
-    assert_ok(jobq__exchange_run(f->scheduler, n, 0));
+    assert_ok(jobq__exchange_run(f->scheduler, n, /* want_rescued */ 0));
     assert_int_equal(f->scheduler->jobs->prefetched.count, n);
 }
 
@@ -166,13 +167,13 @@ static void test_k2_fetch_executed_after_reconciliation(void **state)
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
-    call_store(f, 2);
+    call_store(f, /* want */ 2);
     skip_backoff(f);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_ok(jobq__store_exchange(f->queue->store, &late));
-    call_store(f, 2);
+    call_store(f, /* want */ 2);
     assert_true(f->scheduler->input.woken);
-    call_store(f, 2);
+    call_store(f, /* want */ 2);
     assert_job_counts(f, 2, 0, 0, 2);
 }
 
@@ -186,13 +187,14 @@ static void test_k2_reconciles_after_lost_reply(void **state)
     push(f, 3);
     finish_prefetched(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 2, /* want_rescued */ 0),
+                     JOBQ_EUNKNOWN);
     assert_true(f->scheduler->reconcile->needed);
     assert_job_counts(f, 0, 2, 1, 2);
-    call_store(f, 0); /* still backing off */
+    call_store(f, /* want */ 0); /* still backing off */
     assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 0);
     skip_backoff(f);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 1);
     assert_job_counts(f, 0, 0, 3, 0);
     assert_false(f->scheduler->reconcile->needed);
@@ -210,11 +212,13 @@ static void test_k2_lost_fetch_keeps_attempts_and_order(void **state)
 
     push(f, 3);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 2, /* want_rescued */ 0),
+                     JOBQ_EUNKNOWN);
     skip_backoff(f);
-    call_store(f, 3);
+    call_store(f, /* want */ 3);
     assert_job_counts(f, 3, 0, 0, 3);
     for (const jobq__inflight *job = f->scheduler->jobs->prefetched.first; job; job = job->next) {
+        /* A stall is a delivery whose lease expired before the job was recorded as running. */
         assert_int_equal(job->delivery->counters.failures + job->delivery->counters.crashes +
                              job->delivery->counters.stalls + job->delivery->counters.releases,
                          0);
@@ -228,16 +232,16 @@ static void test_k2_resends_unapplied_settlements(void **state)
 {
     fixture *f = *state;
 
-    for (int code = 0; code < 2; code++) {
+    for (int round = 0; round < 2; round++) {
         push_and_fetch(f, 2);
         finish_prefetched(f, 2);
-        scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, code ? JOBQ_EIO : JOBQ_EUNKNOWN);
-        assert_true(jobq__exchange_run(f->scheduler, 0, 0) < 0);
+        scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, round ? JOBQ_EIO : JOBQ_EUNKNOWN);
+        assert_true(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0) < 0);
         assert_job_counts(f, 0, 2, 0, 2);
         skip_backoff(f);
-        call_store(f, 0);
+        call_store(f, /* want */ 0);
         assert_job_counts(f, 0, 0, 0, 0);
-        assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2 * (code + 1));
+        assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2 * (round + 1));
     }
 }
 
@@ -249,10 +253,11 @@ static void test_k2_completes_partially_applied_batch(void **state)
     push_and_fetch(f, 4);
     finish_prefetched(f, 4);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_HALFWAY, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
+                     JOBQ_EUNKNOWN);
     assert_job_counts(f, 0, 4, 0, 3);
     skip_backoff(f);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 0, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 3);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 0);
@@ -271,13 +276,14 @@ static void test_k2_late_settlement_is_not_a_lost_lease(void **state)
     finish_prefetched(f, 1);
     jobq__settlement_prepare(f->scheduler, f->scheduler->jobs->ended.first, &late);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
+                     JOBQ_EUNKNOWN);
     skip_backoff(f);
     jobq__reconcile_run(f->scheduler);
     assert_job_counts(f, 0, 1, 0, 1);
     exchange.settle_count = 1;
     assert_ok(jobq__store_exchange(f->queue->store, &exchange)); /* the delayed request arrives */
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 0, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 0);
@@ -290,10 +296,11 @@ static void test_k2_requeues_jobs_of_timed_out_fetch(void **state)
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 2, 0), JOBQ_ETIMEOUT);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 2, /* want_rescued */ 0),
+                     JOBQ_ETIMEOUT);
     assert_job_counts(f, 0, 0, 0, 2);
     skip_backoff(f);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 2, 0);
 }
 
@@ -304,17 +311,18 @@ static void test_k2_retries_failed_reconciliation(void **state)
 
     push(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 2, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 2, /* want_rescued */ 0),
+                     JOBQ_EUNKNOWN);
     scripted_fail(SCRIPTED_LIST_RESERVED, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     skip_backoff(f);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 0, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
     skip_backoff(f);
-    call_store(f, 0); /* requeues the jobs, but the reply is lost */
+    call_store(f, /* want */ 0); /* requeues the jobs, but the reply is lost */
     assert_true(f->scheduler->reconcile->needed);
     skip_backoff(f);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 2, 0);
     assert_false(f->scheduler->reconcile->needed);
 }
@@ -326,12 +334,13 @@ static void test_k2_reconciles_in_batches(void **state)
 
     push(f, 5);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 5, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 5, /* want_rescued */ 0),
+                     JOBQ_EUNKNOWN);
     f->scheduler->settlements->max = 2;
     skip_backoff(f);
     for (int i = 0; i < 3; i++) {
         assert_true(f->scheduler->reconcile->needed);
-        call_store(f, 0);
+        call_store(f, /* want */ 0);
     }
     assert_false(f->scheduler->reconcile->needed);
     assert_job_counts(f, 0, 0, 5, 0);
@@ -346,9 +355,10 @@ static void test_k2_keeps_prefetched_jobs(void **state)
     push(f, 1);
     finish_prefetched(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 1, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0),
+                     JOBQ_EUNKNOWN);
     skip_backoff(f);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_job_counts(f, 2, 0, 1, 2);
 }
 
@@ -363,7 +373,8 @@ static void test_d6_confirms_settlements_before_failed_fetch(void **state)
     push(f, 1);
     finish_prefetched(f, 2);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_SETTLED, JOBQ_ECONNECT);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 1, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0),
+                     JOBQ_ECONNECT);
     assert_job_counts(f, 0, 0, 1, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
     assert_false(f->scheduler->reconcile->needed);
@@ -379,11 +390,12 @@ static void test_c3_rejected_batch_then_busy_store(void **state)
     finish_prefetched(f, 4);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_REJECTED, 0);
     scripted_fail_again(SCRIPTED_EXCHANGE, 3, SCRIPTED_BEFORE, JOBQ_EBUSY);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EBUSY);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
+                     JOBQ_EBUSY);
     assert_job_counts(f, 0, 2, 0, 2);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
     skip_backoff(f);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 0, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 4);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 0);
@@ -399,7 +411,8 @@ static void test_c5_failure_suspends_rescue(void **state)
     jobq__maintenance_run(f->scheduler);
     assert_true(scripted_rescue_allowed());
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 1, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0),
+                     JOBQ_ECONNECT);
     jobq__clock_shift(LEASE_MS - 1000, LEASE_MS - 1000);
     f->scheduler->now_ms = jobq__clock_mono_ms();
     assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
@@ -433,7 +446,7 @@ static void test_c5_any_failed_call_suspends_rescue(void **state)
         scripted_fail(kind, 1, SCRIPTED_BEFORE, JOBQ_EIO);
         switch (kind) {
         case SCRIPTED_EXCHANGE:
-            jobq__exchange_run(f->scheduler, 1, 0);
+            jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0);
             break;
         case SCRIPTED_RENEW:
             jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL);
@@ -442,7 +455,7 @@ static void test_c5_any_failed_call_suspends_rescue(void **state)
             jobq__reconcile_run(f->scheduler);
             break;
         case SCRIPTED_WAIT:
-            jobq__scheduler_wait_store(f->scheduler, 0, -1);
+            jobq__scheduler_wait_store(f->scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
             break;
         default:
             jobq__maintenance_run(f->scheduler);
@@ -450,7 +463,7 @@ static void test_c5_any_failed_call_suspends_rescue(void **state)
         assert_int_equal(f->scheduler->input.reserve_failures, 1);
         jobq__maintenance_run(f->scheduler);
         assert_false(scripted_rescue_allowed());
-        assert_ok(jobq__exchange_run(f->scheduler, 1, 0));
+        assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0));
         assert_int_equal(f->scheduler->input.reserve_failures, 0);
         jobq__clock_shift(LEASE_MS + 1, LEASE_MS + 1);
         f->scheduler->now_ms = jobq__clock_mono_ms();
@@ -468,13 +481,14 @@ static void test_c5_late_renewal_keeps_jobs(void **state)
     push_and_fetch(f, 3);
     finish_prefetched(f, 1);
     scripted_outage(JOBQ_ECONNECT);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_ECONNECT);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
+                     JOBQ_ECONNECT);
     jobq__clock_shift(3 * LEASE_MS, 3 * LEASE_MS);
     f->scheduler->now_ms = jobq__clock_mono_ms();
     assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ECONNECT);
     scripted_outage(0);
     skip_backoff(f);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_job_counts(f, 2, 0, 0, 2);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 1);
 }
@@ -497,7 +511,7 @@ static void test_c5_drops_jobs_rescued_by_a_peer(void **state)
     f->scheduler->now_ms = jobq__clock_mono_ms();
     assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ELEASE);
     assert_job_counts(f, 0, 1, 3, 0);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 3, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 1);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 0);
@@ -514,7 +528,7 @@ static void test_k2_lost_renewal_reply_is_harmless(void **state)
     skip_backoff(f);
     assert_int_equal(f->scheduler->input.reserve_failures, 0);
     finish_prefetched(f, 2);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 0, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
 }
@@ -537,10 +551,10 @@ static void test_k2_count_mismatch_triggers_reconciliation(void **state)
     jobq__batch_free(&lost);
     assert_job_counts(f, 0, 0, 0, 1);
     assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 0);
     assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_int_equal(scripted_count(SCRIPTED_LIST_RESERVED), 1);
     assert_job_counts(f, 0, 0, 1, 0);
 }
@@ -553,7 +567,7 @@ static void test_c9_interrupted_wait(void **state)
     fixture *f = *state;
 
     scripted_fail(SCRIPTED_WAIT, 1, SCRIPTED_BEFORE, JOBQ_EINTR);
-    jobq__scheduler_wait_store(f->scheduler, 0, -1);
+    jobq__scheduler_wait_store(f->scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
     assert_int_equal(f->scheduler->input.reserve_failures, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_STORE_FAILURES), 0);
 }
@@ -566,7 +580,7 @@ static void test_k1_retries_indefinitely_by_default(void **state)
 
     scripted_outage(JOBQ_ECONNECT);
     for (int i = 1; i <= 40; i++) {
-        jobq__exchange_run(f->scheduler, 1, 0);
+        jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0);
         assert_in_range(f->scheduler->input.retry_at_ms - f->scheduler->now_ms, 500, 2000);
         assert_true(jobq__outage_is_backing_off(f->scheduler));
     }
@@ -585,7 +599,8 @@ static void test_k1_abandons_results(void **state)
     push_and_fetch(f, 3);
     finish_prefetched(f, 1);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
+                     JOBQ_EUNKNOWN);
     finish_prefetched(f, 2);
     scripted_outage(JOBQ_ECONNECT);
     jobq__settlement_abandon_all(f->scheduler);
@@ -616,7 +631,7 @@ static jobq__inflight *fetch_unique_job(fixture *f)
     assert_ok(jobq_conf_set(options, "unique_scope", "until_started", 13));
     assert_ok(jobq_queue_push(f->queue, message));
     jobq_message_free(message);
-    assert_ok(jobq__exchange_run(f->scheduler, 1, 0));
+    assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0));
     assert_non_null(f->scheduler->jobs->prefetched.first);
     return f->scheduler->jobs->prefetched.first;
 }
@@ -640,7 +655,7 @@ static void test_b6_retries_key_release_after_outage(void **state)
     assert_true(jobq__exchange_free_key(f->scheduler, inflight)); /* no store call */
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), 4);
     finish_prefetched(f, 1);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 0, 0);
 }
 
@@ -686,7 +701,7 @@ static void test_o1_rejected_settlement_with_done_statement(void **state)
         lose_lease(); /* makes the store reject the settlement */
         inflight->lost = cases[i].lost;
         jobq__jobs_end(f->scheduler, inflight, cases[i].outcome);
-        call_store(f, 0);
+        call_store(f, /* want */ 0);
         assert_int_equal(f->scheduler->jobs->ended.count, 0);
         done += cases[i].done;
         rejected += cases[i].rejected;
@@ -707,7 +722,7 @@ static void test_n1_metrics_are_stored_once(void **state)
 
     push_and_fetch(f, 3);
     finish_prefetched(f, 3);
-    call_store(f, 0);
+    call_store(f, /* want */ 0);
     assert_true(jobq__metrics_next_flush(f->scheduler->metrics, f->scheduler->now_ms) > 0);
     scripted_fail(SCRIPTED_ADD_METRICS, 1, SCRIPTED_BEFORE, JOBQ_ECONNECT);
     assert_int_equal(jobq__metrics_buffer_flush(f->scheduler->metrics, f->scheduler->store),

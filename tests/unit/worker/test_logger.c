@@ -3,6 +3,8 @@
  * Tests the logger: text lines (rule G4), JSON output, summaries above 100 jobs per second, and
  * writing to a full or broken pipe (cases B118, B149).
  *
+ * jobq__clock_shift(wall_ms, monotonic_ms) moves the two clocks of this process.
+ *
  * Rule numbers refer to doc/reference/behaviour.md. Cases such as B118 are listed in
  * doc/internals/cases.md.
  */
@@ -21,6 +23,8 @@
 #include "worker/common/event.h"
 #include "worker/log/formatter.h"
 
+/* A logger that writes to a pipe. `delivery` is the job being logged, and `control_block` is the
+ * state that the processes of a worker share. */
 typedef struct {
     jobq_worker worker;
     jobq__control_block control_block;
@@ -153,6 +157,7 @@ static const line_case lines[] = {
      "Failed: invoice.send id-1 attempt 1/3, retrying in 0 s: a [31mb c\n"},
 };
 
+/* Most tests log lines[0], a job that succeeded. */
 static void log_case(fixture *f, const line_case *c)
 {
     jobq__job_error job_error = {.message = jobq__slice_text(c->message)};
@@ -207,7 +212,7 @@ static void logs_start_stop_and_errors(void **state)
     set_up(&f, "auto");
     assert_ok(jobq_conf_set(f.worker.run_conf, "processes", "2", 1));
     jobq__logger_starting(f.logger);
-    jobq__logger_stopping(f.logger, "shutdown requested", 12, 0);
+    jobq__logger_stopping(f.logger, "shutdown requested", 12, /* exit_code */ 0);
     jobq__logger_error(f.logger, "could not %s", "do\nit");
     assert_string_equal(
         read_all(&f),
@@ -228,7 +233,8 @@ static void json_output_is_escaped(void **state)
     set_up(&f, "json");
     strcpy(f.delivery.name, name);
     f.delivery.name_n = sizeof(name) - 1;
-    jobq__logger_ended(f.logger, &f.delivery, JOBQ_OUTCOME_FAILED, &retry, 7, &job_error, 0);
+    jobq__logger_ended(f.logger, &f.delivery, JOBQ_OUTCOME_FAILED, &retry, /* duration_ms */ 7,
+                       &job_error, /* status */ 0);
     assert_non_null(
         strstr(read_all(&f), "\"name\":\"a\\\"\\\\\\u001b\\u000a\\u009b\xef\xbf\xbd\xc3\xa9\""));
     assert_non_null(strstr(
@@ -254,16 +260,17 @@ static void logs_pause_resume_and_cancel(void **state)
 
     (void)state;
     set_up(&f, "auto");
-    jobq__logger_paused(f.logger, true, jobq__slice_text("ma\til"));
+    jobq__logger_paused(f.logger, /* paused */ true, jobq__slice_text("ma\til"));
     assert_string_equal(without_timestamp(&f), "Paused: ma il\n");
     tear_down(&f);
     set_up(&f, "summary");
-    jobq__logger_paused(f.logger, false, jobq__slice_text("mail"));
+    jobq__logger_paused(f.logger, /* paused */ false, jobq__slice_text("mail"));
     assert_string_equal(without_timestamp(&f), "Resumed: mail\n");
     tear_down(&f);
     set_up(&f, "json");
-    jobq__logger_paused(f.logger, true, jobq__slice_text("ma\"il"));
-    jobq__logger_ended(f.logger, &f.delivery, JOBQ_OUTCOME_STOPPED, &dead, -1, NULL, 0);
+    jobq__logger_paused(f.logger, /* paused */ true, jobq__slice_text("ma\"il"));
+    jobq__logger_ended(f.logger, &f.delivery, JOBQ_OUTCOME_STOPPED, &dead, /* duration_ms */ -1,
+                       NULL, /* status */ 0);
     assert_non_null(strstr(
         read_all(&f), "\"event\":\"paused\",\"worker\":\"host:1:abc\",\"queue\":\"ma\\\"il\"}\n"));
     assert_non_null(strstr(f.text, "\"event\":\"cancelled\""));
@@ -281,7 +288,7 @@ static void quiet_mode_logs_nothing(void **state)
     jobq__logger_processing(f.logger, &f.delivery);
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
         log_case(&f, &lines[i]);
-    jobq__logger_stopping(f.logger, "x", 1, 0);
+    jobq__logger_stopping(f.logger, "x", 1, /* exit_code */ 0);
     assert_string_equal(read_all(&f), "");
     tear_down(&f);
 }

@@ -5,9 +5,11 @@
  *
  * An exchange is one store call that settles finished jobs (records their outcomes) and reserves
  * new ones. `want` is the number to reserve, and `demand` is the number that the child processes
- * could accept. Hooks are internal jobs that run the `failed` callback of a dead job. Control
- * changes are pauses, restarts and cancellations. A veto is an event listener's refusal to start
- * jobs. worker/scheduler/policy.h describes every field.
+ * could accept. "Hooks" are failure-hook jobs: internal jobs that run the `failed` callback of a
+ * dead job. Control changes are pauses, restarts and cancellations. A veto is an event listener's
+ * refusal to start jobs. worker/scheduler/policy.h describes every field.
+ *
+ * Maintenance makes delayed jobs ready when they are due, and recovers the jobs of dead workers.
  *
  * Rule numbers refer to doc/reference/behaviour.md. Cases such as B151 are listed in
  * doc/internals/cases.md.
@@ -439,11 +441,11 @@ static void test_actions(void **state)
 static void test_outage_backoff(void **state)
 {
     (void)state;
-    assert_int_equal(jobq__outage_backoff_ms(1, 0), 1000);
-    assert_int_equal(jobq__outage_backoff_ms(1, 1), 500);
-    assert_int_equal(jobq__outage_backoff_ms(2, 0), 2000);
-    assert_int_equal(jobq__outage_backoff_ms(INT64_MAX, 0), 2000);
-    assert_int_equal(jobq__outage_backoff_ms(INT64_MAX, 1), 1000);
+    assert_int_equal(jobq__outage_backoff_ms(1, /* random */ 0), 1000);
+    assert_int_equal(jobq__outage_backoff_ms(1, /* random */ 1), 500);
+    assert_int_equal(jobq__outage_backoff_ms(2, /* random */ 0), 2000);
+    assert_int_equal(jobq__outage_backoff_ms(INT64_MAX, /* random */ 0), 2000);
+    assert_int_equal(jobq__outage_backoff_ms(INT64_MAX, /* random */ 1), 1000);
 }
 
 int main(void)

@@ -21,11 +21,11 @@
 
 #include "worker/ipc/ring.h"
 
-enum { SIZE = 16384, MESSAGES = 1000000, READ_AHEAD = 7 };
+enum { RING_SIZE = 16384, MESSAGES = 1000000, READ_AHEAD = 7 };
 
 typedef struct {
     jobq__ring ring;
-    char data[SIZE];
+    char data[RING_SIZE];
 } shared_ring;
 
 static shared_ring *create_ring(void)
@@ -34,7 +34,7 @@ static shared_ring *create_ring(void)
         mmap(NULL, sizeof(*shared), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
     assert_ptr_not_equal(shared, MAP_FAILED);
-    shared->ring.size = SIZE;
+    shared->ring.size = RING_SIZE;
     shared->ring.offset = offsetof(shared_ring, data);
     return shared;
 }
@@ -53,7 +53,7 @@ static size_t next_length(uint64_t *state)
 {
     const uint64_t x = next_random(state);
 
-    return x % 64 == 0 ? (x >> 8) % (SIZE / 2 - 16) : (x >> 8) % 96;
+    return x % 64 == 0 ? (x >> 8) % (RING_SIZE / 2 - 16) : (x >> 8) % 96;
 }
 
 static void fill(unsigned char *p, size_t n, uint64_t i)
@@ -65,11 +65,11 @@ static void fill(unsigned char *p, size_t n, uint64_t i)
 
 static bool is_intact(const unsigned char *p, size_t n, uint64_t i)
 {
-    const unsigned char mark = (unsigned char)(i & 0xff);
+    const unsigned char filler = (unsigned char)(i & 0xff);
 
     if (n >= sizeof(i) && memcmp(p, &i, sizeof(i)) != 0)
         return false;
-    return n <= sizeof(i) || (p[n - 1] == mark && p[n / 2 < sizeof(i) ? n - 1 : n / 2] == mark);
+    return n <= sizeof(i) || (p[n - 1] == filler && p[n / 2 < sizeof(i) ? n - 1 : n / 2] == filler);
 }
 
 static void produce(shared_ring *shared)
@@ -138,17 +138,18 @@ static void test_full_and_empty(void **state)
     (void)state;
     assert_true(jobq__ring_is_empty(&shared->ring));
     assert_null(jobq__ring_peek(&shared->ring, (char *)shared, &cursor, &n));
+    /* With its 8-byte length prefix, each message takes 64 bytes. */
     while (jobq__ring_reserve(&shared->ring, (char *)shared, 56)) {
         jobq__ring_publish(&shared->ring, 56);
         published++;
     }
-    assert_int_equal(published, SIZE / 64);
+    assert_int_equal(published, RING_SIZE / 64);
     assert_non_null(jobq__ring_peek(&shared->ring, (char *)shared, &cursor, &n));
     assert_int_equal(n, 56);
     assert_null(jobq__ring_reserve(&shared->ring, (char *)shared, 56)); /* peeking frees no space */
     jobq__ring_release(&shared->ring, cursor);
     assert_non_null(jobq__ring_reserve(&shared->ring, (char *)shared, 56));
-    assert_null(jobq__ring_reserve(&shared->ring, (char *)shared, SIZE * 2));
+    assert_null(jobq__ring_reserve(&shared->ring, (char *)shared, RING_SIZE * 2));
     munmap(shared, sizeof(*shared));
 }
 
@@ -161,12 +162,13 @@ static void test_unpublished(void **state)
 
     (void)state;
     for (int i = 0; i < 3; i++) {
-        assert_non_null(jobq__ring_reserve(&shared->ring, (char *)shared, SIZE / 4));
-        jobq__ring_publish(&shared->ring, SIZE / 4);
+        assert_non_null(jobq__ring_reserve(&shared->ring, (char *)shared, RING_SIZE / 4));
+        jobq__ring_publish(&shared->ring, RING_SIZE / 4);
         assert_non_null(jobq__ring_peek(&shared->ring, (char *)shared, &cursor, &n));
         jobq__ring_release(&shared->ring, cursor);
     }
-    assert_non_null(jobq__ring_reserve(&shared->ring, (char *)shared, SIZE / 2 - 16)); /* wraps */
+    assert_non_null(
+        jobq__ring_reserve(&shared->ring, (char *)shared, RING_SIZE / 2 - 16)); /* wraps */
     assert_null(jobq__ring_peek(&shared->ring, (char *)shared, &cursor, &n));
     fill(jobq__ring_reserve(&shared->ring, (char *)shared, 20), 20, 5);
     jobq__ring_publish(&shared->ring, 20);
@@ -185,18 +187,18 @@ static void test_corrupted_ring(void **state)
     (void)state;
     assert_non_null(jobq__ring_reserve(&shared->ring, (char *)shared, 100));
     jobq__ring_publish(&shared->ring, 100);
-    for (uint32_t length = 0; length < 3; length++) {
-        const uint32_t bad_lengths[] = {101 * 8, SIZE + 1, UINT32_MAX - 1};
+    for (uint32_t i = 0; i < 3; i++) {
+        const uint32_t bad_lengths[] = {101 * 8, RING_SIZE + 1, UINT32_MAX - 1};
 
-        memcpy(shared->data, &bad_lengths[length], sizeof(bad_lengths[length]));
+        memcpy(shared->data, &bad_lengths[i], sizeof(bad_lengths[i]));
         assert_null(jobq__ring_peek(&shared->ring, (char *)shared, &cursor, &n));
         assert_int_equal(cursor, 0);
     }
     cursor = 4096; /* a head before the tail */
-    memset(shared->data, 0, SIZE);
+    memset(shared->data, 0, RING_SIZE);
     atomic_store(&shared->ring.head, 8);
     assert_null(jobq__ring_peek(&shared->ring, (char *)shared, &cursor, &n));
-    atomic_store(&shared->ring.head, 8 + 4096 + (uint64_t)2 * SIZE); /* more than fits */
+    atomic_store(&shared->ring.head, 8 + 4096 + (uint64_t)2 * RING_SIZE); /* more than fits */
     assert_null(jobq__ring_peek(&shared->ring, (char *)shared, &cursor, &n));
     munmap(shared, sizeof(*shared));
 }

@@ -47,11 +47,12 @@ static void add_handler(fixture *f, const char *name, const char *option, const 
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_HANDLER, JOBQ_STYLE_SNAKE);
 
     assert_ok(jobq_conf_set(conf, option, value, strlen(value)));
-    assert_ok(jobq_worker_handle(f->worker, name, strlen(name), 1, conf));
+    assert_ok(jobq_worker_handle(f->worker, name, strlen(name), /* version */ 1, conf));
     jobq_conf_free(conf);
 }
 
-/* Sets up the child states as the dispatcher does, with all children alive and idle. */
+/* Sets up the child states as the dispatcher (the process that talks to the store) does, with all
+ * children alive and idle. */
 static void create_children(fixture *f)
 {
     jobq__scheduler *scheduler = f->scheduler;
@@ -80,7 +81,8 @@ static void open_scheduler(fixture *f, const char *concurrency)
     assert_ok(jobq__worker_prepare(f->worker, queues, 1, NULL));
     f->worker->run_conf->s.processes = CHILDREN; /* bypasses the memory store's check */
     assert_ok(jobq__shared_new(&f->worker->shared, CHILDREN,
-                               jobq__worker_max_concurrency(f->worker), (size_t)1 << 20, 0));
+                               jobq__worker_max_concurrency(f->worker), (size_t)1 << 20,
+                               /* max_result */ 0));
     strcpy(f->worker->shared.control_block->worker_id, jobq_worker_id(f->worker));
     assert_ok(jobq__scheduler_new(f->worker, f->worker->shared.deliveries,
                                   f->worker->shared.delivery_count, &f->scheduler));
@@ -196,7 +198,7 @@ static void finish_job(fixture *f, jobq__inflight *inflight)
 
 static void settle(fixture *f)
 {
-    assert_ok(jobq__exchange_run(f->scheduler, 0, 0));
+    assert_ok(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0));
 }
 
 /* ---- crash accounting ------------------------------------------------------------------------ */
@@ -245,6 +247,7 @@ static void assert_rescue_counts(fixture *f, int crashed, int others)
 
 /* ---- write-ahead starts ---------------------------------------------------------------------- */
 
+/* Fetches jobs that have one try, records the first starts in the store and assigns those jobs. */
 static void start_final_attempts(fixture *f, int count)
 {
     record_short_jobs(f, 100);
@@ -262,7 +265,7 @@ static void test_c5_lists_one_job_per_slot(void **state)
 
     start_final_attempts(f, 20);
     assert_int_equal(f->scheduler->jobs->assigned, CHILDREN);
-    assert_rescue_counts(f, CHILDREN, 18);
+    assert_rescue_counts(f, CHILDREN, /* others */ 18);
 }
 
 static void test_c5_one_exchange_settles_and_starts(void **state)
@@ -281,7 +284,7 @@ static void test_c5_one_exchange_settles_and_starts(void **state)
     assert_int_equal(f->scheduler->jobs->assigned, CHILDREN);
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), exchanges + 1);
     assert_int_equal(scripted_count(SCRIPTED_RENEW), renewals);
-    assert_rescue_counts(f, CHILDREN, 16);
+    assert_rescue_counts(f, CHILDREN, /* others */ 16);
 }
 
 static void test_c5_finished_job_stays_listed_until_settled(void **state)
@@ -292,7 +295,7 @@ static void test_c5_finished_job_stays_listed_until_settled(void **state)
     finish_job(f, start_job(f, 0));
     assign(f);
     assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
-    assert_rescue_counts(f, CHILDREN, 18);
+    assert_rescue_counts(f, CHILDREN, /* others */ 18);
 }
 
 static void test_c5_revoked_job_leaves_running_list(void **state)
@@ -301,9 +304,10 @@ static void test_c5_revoked_job_leaves_running_list(void **state)
 
     start_final_attempts(f, 2);
     start_job(f, 0);
+    /* An event listener in child 1 refuses to start jobs, so the dispatcher takes its job back. */
     atomic_store(&f->scheduler->children[1].slot->vetoed, 1);
     assign(f);
-    assert_rescue_counts(f, 1, 1);
+    assert_rescue_counts(f, /* crashed */ 1, /* others */ 1);
 }
 
 static void test_c5_no_start_after_a_lost_reply(void **state)
@@ -314,10 +318,11 @@ static void test_c5_no_start_after_a_lost_reply(void **state)
     fetch_jobs(f, 2);
     assign(f);
     scripted_fail(SCRIPTED_EXCHANGE, 1, SCRIPTED_AFTER, JOBQ_EUNKNOWN);
-    assert_int_equal(jobq__exchange_run(f->scheduler, 0, 0), JOBQ_EUNKNOWN);
+    assert_int_equal(jobq__exchange_run(f->scheduler, /* want */ 0, /* want_rescued */ 0),
+                     JOBQ_EUNKNOWN);
     assign(f);
     assert_int_equal(f->scheduler->jobs->assigned, 0);
-    assert_rescue_counts(f, 0, 2);
+    assert_rescue_counts(f, /* crashed */ 0, /* others */ 2);
 }
 
 static void test_c5_no_start_after_a_rescue(void **state)
@@ -327,7 +332,7 @@ static void test_c5_no_start_after_a_rescue(void **state)
     push(f, "one_try", 2, 0, NULL);
     fetch_jobs(f, 2);
     assign(f);
-    assert_rescue_counts(f, 0, 2);
+    assert_rescue_counts(f, /* crashed */ 0, /* others */ 2);
     settle(f);
     assert_int_equal(f->scheduler->jobs->prefetched.count, 0);
     assert_int_equal(f->scheduler->jobs->assigned, 0);
@@ -342,7 +347,7 @@ static void test_c5_record_starts_covers_every_attempt(void **state)
     fetch_jobs(f, 5);
     assign(f);
     settle(f);
-    assert_rescue_counts(f, CHILDREN, 3);
+    assert_rescue_counts(f, CHILDREN, /* others */ 3);
 }
 
 static void test_c5_lists_one_job_per_async_slot(void **state)
@@ -359,7 +364,7 @@ static void test_c5_lists_one_job_per_async_slot(void **state)
     settle(f);
     assign(f);
     assert_int_equal(f->scheduler->jobs->assigned, 8);
-    assert_rescue_counts(f, 8, 12);
+    assert_rescue_counts(f, /* crashed */ 8, /* others */ 12);
 }
 
 static void test_b6_key_is_freed_only_for_a_free_slot(void **state)
@@ -379,7 +384,7 @@ static void test_b6_key_is_freed_only_for_a_free_slot(void **state)
     settle(f);
     assign(f);
     assert_int_equal(assigned_count(f, 0), 1);
-    assert_rescue_counts(f, 0, 2);
+    assert_rescue_counts(f, /* crashed */ 0, /* others */ 2);
 }
 
 /* ---- order ----------------------------------------------------------------------------------- */
@@ -467,7 +472,8 @@ static void test_c13_large_payloads_stop_prefetching(void **state)
     push(f, "plain", 60, LARGE_BODY, NULL);
     for (assign(f); f->scheduler->input.demand > (int64_t)f->scheduler->jobs->prefetched.count;
          assign(f)) {
-        assert_ok(jobq__exchange_run(f->scheduler, f->scheduler->input.demand, 0));
+        assert_ok(
+            jobq__exchange_run(f->scheduler, f->scheduler->input.demand, /* want_rescued */ 0));
         assert_in_range(f->scheduler->jobs->prefetched.count * LARGE_BODY, 1,
                         2 * JOBQ__PREFETCH_BYTES + LARGE_BODY);
     }
@@ -510,13 +516,13 @@ static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
     assert_ok(jobq__store_exchange(f->queue->store, &fetch));
     jobq__batch_free(&batch);
     f->scheduler->input.stop_when_empty = true;
-    assert_ok(jobq__exchange_run(f->scheduler, 1, 1));
+    assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 1));
     assert_int_equal(f->scheduler->input.confirm_empty_at_ms, f->scheduler->now_ms + 240);
     advance_clock(240);
     assign(f);
     jobq__scheduler_update_input(f->scheduler);
     assert_true(f->scheduler->input.woken);
-    assert_ok(jobq__exchange_run(f->scheduler, 1, 1));
+    assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 1));
     assert_int_equal(f->scheduler->input.confirm_empty_at_ms, 0);
 }
 

@@ -6,8 +6,8 @@
  *
  * A slot is the shared memory between the dispatcher (the worker process that talks to the store)
  * and one child process. A delivery is one job assigned to that child. The dispatcher can revoke it
- * until the child starts it. The control block is the memory that all of a worker's processes
- * share.
+ * until the child starts it. A delivery is identified by its sequence number. The control block is
+ * the memory that all of a worker's processes share.
  *
  * Rule numbers refer to doc/reference/behaviour.md. Cases such as B074 are listed in
  * doc/internals/cases.md.
@@ -47,9 +47,9 @@ typedef struct {
     delivery_log *child_log;
     unsigned char *outcome;
     uint64_t next, oldest; /* assigned: oldest <= number < next */
-    uint64_t cursor;
+    uint64_t cursor;       /* read position in the ring buffer of results */
     pid_t child;
-    int64_t kills, revoked, crashed, unstarted, results, wrong;
+    int64_t kills, revoked, crashed, unstarted, results, wrong; /* counters */
     int64_t kill_at; /* result count that triggers the next kill */
     unsigned seed;
 } race_state;
@@ -103,7 +103,7 @@ static void set_outcome(race_state *race, uint64_t number, unsigned char outcome
     ++*count;
 }
 
-static void drain(race_state *race)
+static void read_results(race_state *race)
 {
     uint64_t number;
     size_t n;
@@ -152,7 +152,7 @@ static void classify_after_crash(race_state *race)
 {
     int64_t crashed = 0;
 
-    drain(race);
+    read_results(race);
     for (uint64_t number = race->oldest; number < race->next; number++) {
         if (race->outcome[number])
             continue;
@@ -203,7 +203,7 @@ static int64_t count_wrong_outcomes(const race_state *race)
     return wrong;
 }
 
-static void *map(size_t n)
+static void *map_shared(size_t n)
 {
     void *p = mmap(NULL, n, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 
@@ -217,15 +217,16 @@ static void test_race_and_kills(void **state)
     const int64_t end_ms = jobq__clock_mono_ms() + (getenv("JOBQUEUE_TEST_SLOW") ? 550000 : 120000);
 
     (void)state;
-    assert_ok(jobq__shared_new(&race.shared, 1, 1, 0, 0));
+    assert_ok(jobq__shared_new(&race.shared, /* processes */ 1, /* concurrency */ 1,
+                               /* max_body */ 0, /* max_result */ 0));
     race.slot = jobq__slot_at(&race.shared, 0);
-    race.child_log = map(sizeof(delivery_log));
+    race.child_log = map_shared(sizeof(delivery_log));
     race.outcome = calloc(1, DELIVERIES + 1);
     start_child(&race);
     while (race.oldest <= DELIVERIES && jobq__clock_mono_ms() < end_ms) {
         assign_jobs(&race);
         revoke_some(&race);
-        drain(&race);
+        read_results(&race);
         if (race.results >= race.kill_at) {
             kill_child(&race);
             start_child(&race);
@@ -247,7 +248,7 @@ static void test_race_and_kills(void **state)
 
 static void test_delivery_states(void **state)
 {
-    jobq__slot *slot = map(sizeof(*slot));
+    jobq__slot *slot = map_shared(sizeof(*slot));
 
     (void)state;
     jobq__slot_clear(slot);
@@ -275,7 +276,7 @@ static void test_delivery_states(void **state)
 /* A wakeup is never missed, whether it is sent before or during the sleep. */
 static void test_wakeup_is_never_missed(void **state)
 {
-    jobq__slot *slot = map(sizeof(*slot));
+    jobq__slot *slot = map_shared(sizeof(*slot));
     const int64_t start_ms = jobq__clock_mono_ms();
     uint32_t seen = atomic_load(&slot->wakeup);
     pid_t waker;
@@ -300,15 +301,17 @@ static void test_wakeup_is_never_missed(void **state)
 /* The stop level can only increase, and the first reason is kept. */
 static void test_stop_level_only_increases(void **state)
 {
-    jobq__control_block *control_block = map(sizeof(*control_block));
+    jobq__control_block *control_block = map_shared(sizeof(*control_block));
 
     (void)state;
-    assert_true(
-        jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_MAX_JOBS, 12));
-    assert_false(
-        jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_SIGNAL, 0));
-    assert_true(jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL, 0));
-    assert_false(jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_NONE, 0));
+    assert_true(jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_MAX_JOBS,
+                                         /* stop_number */ 12));
+    assert_false(jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_SIGNAL,
+                                          /* stop_number */ 0));
+    assert_true(jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL,
+                                         /* stop_number */ 0));
+    assert_false(jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_NONE,
+                                          /* stop_number */ 0));
     assert_int_equal(atomic_load(&control_block->stop), JOBQ__SHUTDOWN_HARD);
     assert_int_equal(atomic_load(&control_block->stop_reason), JOBQ__STOP_MAX_JOBS);
     assert_int_equal(atomic_load(&control_block->stop_number), 12);
@@ -328,7 +331,8 @@ static void test_child_maps_only_its_own_slot(void **state)
     jobq__shared shared, before;
 
     (void)state;
-    assert_ok(jobq__shared_new(&shared, 2, 1, 100000, 100000));
+    assert_ok(jobq__shared_new(&shared, /* processes */ 2, /* concurrency */ 1,
+                               /* max_body */ 100000, /* max_result */ 100000));
     before = shared;
     assert_int_equal(shared.control_block->slot_count, 4);
     for (uint32_t i = 0; i < 4; i++)
@@ -343,7 +347,8 @@ static void test_child_maps_only_its_own_slot(void **state)
     }
     assert_int_equal(shared.control_block->processes, 2);
     jobq__shared_free(&shared);
-    assert_ok(jobq__shared_new(&shared, 0, 1, 0, 0)); /* no children: control block only */
+    assert_ok(jobq__shared_new(&shared, /* processes */ 0, /* concurrency */ 1, /* max_body */ 0,
+                               /* max_result */ 0)); /* no children: control block only */
     assert_null(shared.deliveries);
     jobq__shared_free(&shared);
 }
@@ -360,7 +365,7 @@ static void write_progress_forever(jobq__slot *slot)
     }
 }
 
-static int64_t read_for(jobq__slot *slot, int64_t ms)
+static int64_t count_progress_reads(jobq__slot *slot, int64_t ms)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + ms;
     char bytes[JOBQ__PROGRESS_SIZE];
@@ -387,14 +392,15 @@ static void test_progress_reads_are_never_torn(void **state)
     int64_t complete = 0;
 
     (void)state;
-    assert_ok(jobq__shared_new(&shared, 1, 3, 0, 5000));
+    assert_ok(jobq__shared_new(&shared, /* processes */ 1, /* concurrency */ 3, /* max_body */ 0,
+                               /* max_result */ 5000));
     slot = jobq__slot_at(&shared, 0);
     for (int i = 0; i < 20; i++) {
         const pid_t pid = fork();
 
         if (pid == 0)
             write_progress_forever(slot);
-        complete += read_for(slot, 20);
+        complete += count_progress_reads(slot, 20);
         assert_int_equal(kill(pid, SIGKILL), 0);
         assert_int_equal(waitpid(pid, NULL, 0), pid);
     }

@@ -54,14 +54,14 @@ static void test_registers_handlers(void **state)
     fixture *f = *state;
     jobq_conf *push_conf = jobq_conf_new(JOBQ_SCOPE_PUSH, JOBQ_STYLE_SNAKE);
 
-    assert_ok(jobq_worker_handle(f->worker, "a", 1, 1, NULL));
-    assert_ok(jobq_worker_handle(f->worker, "a", 1, 2, NULL));
-    assert_ok(jobq_worker_handle(f->worker, "ab", 2, 1, NULL));
-    assert_code(jobq_worker_handle(f->worker, "a", 1, 2, NULL), JOBQ_EINVAL);
+    assert_ok(jobq_worker_handle(f->worker, "a", 1, /* version */ 1, NULL));
+    assert_ok(jobq_worker_handle(f->worker, "a", 1, /* version */ 2, NULL));
+    assert_ok(jobq_worker_handle(f->worker, "ab", 2, /* version */ 1, NULL));
+    assert_code(jobq_worker_handle(f->worker, "a", 1, /* version */ 2, NULL), JOBQ_EINVAL);
     assert_error_contains("a handler for \"a\" version 2 is already registered");
-    assert_code(jobq_worker_handle(f->worker, "b", 1, 0, NULL), JOBQ_EINVAL);
-    assert_code(jobq_worker_handle(f->worker, "", 0, 1, NULL), JOBQ_EINVAL);
-    assert_code(jobq_worker_handle(f->worker, "b", 1, 1, push_conf), JOBQ_EINVAL);
+    assert_code(jobq_worker_handle(f->worker, "b", 1, /* version */ 0, NULL), JOBQ_EINVAL);
+    assert_code(jobq_worker_handle(f->worker, "", 0, /* version */ 1, NULL), JOBQ_EINVAL);
+    assert_code(jobq_worker_handle(f->worker, "b", 1, /* version */ 1, push_conf), JOBQ_EINVAL);
     assert_int_equal(jobq__worker_find_handler(f->worker, jobq__slice("a", 1), 2), 1);
     assert_int_equal(jobq__worker_find_handler(f->worker, jobq__slice("ab", 2), 1), 2);
     assert_int_equal(jobq__worker_find_handler(f->worker, jobq__slice("ab", 2), 2), -1);
@@ -75,7 +75,7 @@ static void test_lists_handlers_and_queues(void **state)
     const char *const queues[] = {"high", "default", "high"};
     jobq__buf buf = {0};
 
-    assert_ok(jobq_worker_handle(f->worker, "mail.send", 9, 3, NULL));
+    assert_ok(jobq_worker_handle(f->worker, "mail.send", 9, /* version */ 3, NULL));
     assert_ok(jobq__worker_prepare(f->worker, queues, 3, NULL));
     jobq__worker_list_handlers(f->worker, &buf);
     jobq__worker_list_queues(f->worker, &buf);
@@ -131,8 +131,8 @@ static void test_dont_retry(void **state)
     jobq_worker *worker;
 
     assert_ok(jobq_worker_new(f->queue, worker_conf, &worker));
-    assert_ok(jobq_worker_handle(worker, "own", 3, 1, handler_conf));
-    assert_ok(jobq_worker_handle(worker, "plain", 5, 1, NULL));
+    assert_ok(jobq_worker_handle(worker, "own", 3, /* version */ 1, handler_conf));
+    assert_ok(jobq_worker_handle(worker, "plain", 5, /* version */ 1, NULL));
     assert_string_equal(jobq_worker_dont_retry(worker, &job, 0), "H");
     assert_null(jobq_worker_dont_retry(worker, &job, 1));
     job.name = jobq__slice("plain", 5);
@@ -233,7 +233,7 @@ static void test_stop_messages(void **state)
 static void test_wakeups_do_not_fill_signal_pipe(void **state)
 {
     (void)state;
-    assert_ok(jobq__signals_install(false));
+    assert_ok(jobq__signals_install(/* pool */ false));
     for (int round = 0; round < 2; round++) {
         for (int i = 0; i < 70000; i++)
             jobq__signals_wake();
