@@ -17,11 +17,11 @@
 static jobq__arena arena;
 static char options[512];
 
-static int record_option(void *payload, const char *name, const char *value, size_t n)
+static int record_option(void *user_data, const char *name, const char *value, size_t n)
 {
     size_t used = strlen(options);
 
-    (void)payload;
+    (void)user_data;
     snprintf(options + used, sizeof(options) - used, "%s=%.*s;", name, (int)n, value);
     return 0;
 }
