@@ -13,9 +13,10 @@
  * (SECTIONS in audit.lua). The position is a stream entry id or a SCAN cursor. */
 static bool is_cursor(jobq_slice cursor)
 {
+    static const char sections[] = "9876543210rdoxin";
     const char *p = cursor.p;
 
-    if (cursor.n < 2 || !memchr("9876543210rdoxin", p[0], 16) || p[1] != '.')
+    if (cursor.n < 2 || !memchr(sections, p[0], strlen(sections)) || p[1] != '.')
         return false;
     for (size_t i = 2; i < cursor.n; i++)
         if ((p[i] < '0' || p[i] > '9') && p[i] != '-')
@@ -30,7 +31,8 @@ static int read_orphan(rds_iter *iter, jobq_audit *audit, jobq_orphan_record ***
     const bool ownerless = jobq__redis_next_int(iter) != 0;
 
     id = jobq_batch_copy(audit->out, id.p, id.n);
-    return id.p ? jobq__orphan_add(audit, tail, id, 0, states, ownerless) : jobq__error_nomem();
+    return id.p ? jobq__orphan_add(audit, tail, id, /* seq */ 0, states, ownerless)
+                : jobq__error_nomem();
 }
 
 /* The reply is the next cursor, the number of consistent jobs in each of the five states, and the
@@ -71,7 +73,7 @@ int jobq__redis_audit(void *handle, jobq_audit *audit)
     rc = jobq__redis_begin_operation(store);
     if (rc < 0)
         return rc;
-    jobq__redis_begin_script(store, RDS_SCRIPT_AUDIT, &audit->queue, 1, 2);
+    jobq__redis_begin_script(store, RDS_SCRIPT_AUDIT, &audit->queue, 1, /* argc */ 2);
     jobq__redis_add_int(&store->conn, limit ? (int64_t)limit : 1);
     jobq__redis_add_slice(&store->conn, audit->after);
     rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);

@@ -14,7 +14,7 @@ int jobq__redis_capacity(void *handle, jobq_capacity_params *params)
         return rc;
     if (!params->read)
         jobq__redis_register(store, params->queue, jobq__slice(NULL, 0));
-    jobq__redis_begin_script(store, RDS_SCRIPT_CAPACITY, &params->queue, 1, 2);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CAPACITY, &params->queue, 1, /* argc */ 2);
     jobq__redis_add_int(&store->conn, params->value);
     jobq__redis_add_string(&store->conn, params->read           ? "read"
                                          : params->only_if_none ? "set_if_absent"

@@ -41,7 +41,7 @@ static int read_database(const jobq_driver_config *config, int *database_out)
 {
     bool is_unix = strcmp(config->scheme, "redis+unix") == 0;
     jobq_slice value = jobq__slice_text(dsn_option(config, "db"));
-    int64_t number = 0;
+    int64_t database = 0;
 
     if (is_unix && config->path.n == 0)
         return jobq__redis_config_error(
@@ -53,12 +53,13 @@ static int read_database(const jobq_driver_config *config, int *database_out)
     } else if (!is_unix && config->path.n) {
         value = config->path;
     }
-    if (value.n && (!jobq__str_int(value.p, value.n, &number) || number < 0 || number > 1000000))
+    if (value.n &&
+        (!jobq__str_int(value.p, value.n, &database) || database < 0 || database > 1000000))
         return jobq__redis_config_error(
             "the database is not a number (allowed: redis://host:6379/0)");
-    if (is_cluster(config) && number != 0)
+    if (is_cluster(config) && database != 0)
         return jobq__redis_config_error("a Redis Cluster supports only database 0");
-    *database_out = (int)number;
+    *database_out = (int)database;
     return 0;
 }
 
@@ -199,15 +200,16 @@ static size_t add_handshake(rds_store *store, rds_conn *conn, bool check_server)
 /* Adds the user or the database number to the error message. */
 static int handshake_error(rds_store *store, const rds_reply *reply, bool is_login)
 {
-    const jobq_slice user = store->config->user;
+    const jobq_slice user =
+        store->config->user.n ? store->config->user : jobq__slice_text("default");
     struct jobq_error cause;
 
     jobq__redis_reply_error(store, reply);
     jobq__error_save(&cause);
     if (is_login)
         return jobq__error_set_driver(cause.code, cause.flags, "redis", cause.native,
-                                      "%s (user \"%.*s\")", cause.message, user.n ? (int)user.n : 7,
-                                      user.n ? (const char *)user.p : "default");
+                                      "%s (user \"%.*s\")", cause.message, (int)user.n,
+                                      (const char *)user.p);
     return jobq__error_set_driver(cause.code, cause.flags, "redis", cause.native,
                                   "%s (database %d)", cause.message, store->database);
 }
@@ -281,7 +283,8 @@ int jobq__redis_connect_to(rds_store *store, rds_conn *conn, bool check_server,
     jobq__redis_reset_pipeline(conn);
     if (rc < 0)
         jobq__redis_close_conn(conn);
-    store->connection_count += check_server && rc == 0;
+    if (check_server && rc == 0) /* only command connections check the server */
+        store->connection_count++;
     return rc < 0 ? as_connect_error(rc) : 0;
 }
 
@@ -336,5 +339,6 @@ int jobq__redis_ensure_connected(rds_store *store)
     rc = store->sentinel ? follow_sentinels(store, deadline_ms) : 0;
     if (rc < 0 || store->conn.fd >= 0)
         return rc;
-    return jobq__redis_connect(store, &store->conn, true, jobq__slice(NULL, 0), deadline_ms);
+    return jobq__redis_connect(store, &store->conn, /* check_server */ true, jobq__slice(NULL, 0),
+                               deadline_ms);
 }

@@ -29,7 +29,7 @@ enum { CANCEL_REQUESTED = 4 }; /* an action of control.lua, in addition to JOBQ_
 
 static void add_control_script(rds_store *store, int action, jobq_slice queue, int64_t ttl_ms)
 {
-    jobq__redis_begin_script(store, RDS_SCRIPT_CONTROL, NULL, 0, 3);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CONTROL, NULL, 0, /* argc */ 3);
     jobq__redis_add_int(&store->conn, action);
     jobq__redis_add_slice(&store->conn, queue);
     jobq__redis_add_int(&store->conn, ttl_ms);
@@ -79,19 +79,20 @@ static bool in_same_hash_slot(jobq_slice hook_queue, jobq_slice queue)
 static void add_cancel_script(const rds_visit *visit)
 {
     const jobq_cancel_params *params = visit->context;
-    const bool with_hook =
+    const bool with_failure_hook =
         params->failure_hook && (!visit->store->cluster ||
                                  in_same_hash_slot(params->failure_hook->queue, visit->queues[0]));
     rds_conn *conn = &visit->store->conn;
 
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_CANCEL, 5 + (with_hook ? RDS_ITEM_ARGS : 0));
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_CANCEL,
+                                   5 + (with_failure_hook ? RDS_ITEM_ARGS : 0));
     jobq__redis_add_slice(conn, params->id);
     jobq__redis_add_int(conn, params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
     jobq__redis_add_int(conn, params->reason);
     jobq__redis_add_slice(conn, params->history);
     jobq__redis_add_int(conn, params->keep_ms > 0 ? params->keep_ms : 0);
-    if (with_hook)
-        jobq__redis_add_item(visit->store, params->failure_hook, false);
+    if (with_failure_hook)
+        jobq__redis_add_item(visit->store, params->failure_hook, /* may_replace */ false);
 }
 
 /* At most one of the candidate queues has the job. */
@@ -108,7 +109,7 @@ static int read_cancel(const rds_visit *visit, const rds_reply *reply)
 /* Increments the control version so that the job's worker notices the cancel request. */
 static int notify_worker(rds_store *store)
 {
-    add_control_script(store, CANCEL_REQUESTED, jobq__slice(NULL, 0), 0);
+    add_control_script(store, CANCEL_REQUESTED, jobq__slice(NULL, 0), /* ttl_ms */ 0);
     return jobq__redis_flush(store, NULL, RDS_NOT_IDEMPOTENT);
 }
 
@@ -150,7 +151,7 @@ int jobq__redis_clear_queue(void *handle, jobq_clear_params *params)
 
     if (rc < 0)
         return rc;
-    jobq__redis_begin_script(store, RDS_SCRIPT_CLEAR, &params->queue, 1, 1);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CLEAR, &params->queue, 1, /* argc */ 1);
     jobq__redis_add_int(&store->conn,
                         (int64_t)(params->limit < RDS_BATCH ? params->limit : RDS_BATCH));
     rc = jobq__redis_call_array(store, &iter, RDS_NOT_IDEMPOTENT);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Checks for `jobqueue doctor`: the configuration of each Redis master, the account's privileges
- * and the sentinels.
+ * Checks for `jobqueue doctor`: the configuration of each primary server (master), the account's
+ * privileges and the sentinels.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -10,7 +10,8 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { MAX_MASTERS = 64, REPLY_COUNT = 4, MEMORY_WARNING_PERCENT = 90 };
+enum { MAX_MASTERS = 64, MEMORY_WARNING_PERCENT = 90 };
+enum { INFO_REPLY, APPENDFSYNC_REPLY, MIN_REPLICAS_REPLY, CLUSTER_REPLY, REPLY_COUNT };
 
 typedef struct {
     rds_store *store;
@@ -177,27 +178,29 @@ static int query_and_check(server_check *server, rds_conn *conn)
     rc = jobq__redis_transact(conn, conn->commands, replies, deadline);
     if (rc < 0)
         return rc;
-    if (!replies[0] || replies[0]->type != RDS_STRING)
+    if (!replies[INFO_REPLY] || replies[INFO_REPLY]->type != RDS_STRING)
         return REPORT(server, NOTE, "version", "grant +info to the account",
                       "this account cannot read the server's configuration");
-    server->info = replies[0]->p;
-    server->appendfsync = config_value(replies[1]);
-    server->min_replicas = config_value(replies[2]);
+    server->info = replies[INFO_REPLY]->p;
+    server->appendfsync = config_value(replies[APPENDFSYNC_REPLY]);
+    server->min_replicas = config_value(replies[MIN_REPLICAS_REPLY]);
     rc = check_all(server);
-    return rc || !server->in_cluster ? rc : check_slots(server, replies[3]);
+    return rc || !server->in_cluster ? rc : check_slots(server, replies[CLUSTER_REPLY]);
 }
 
 static int check_server(server_check *server, const rds_address *address)
 {
     const int64_t deadline = jobq__redis_connect_deadline(server->store);
-    const jobq_slice none = {0};
+    const jobq_slice no_key = {0};
     rds_conn conn = {.fd = -1};
     int rc;
 
     if (address)
         server->address = *address;
-    rc = address ? jobq__redis_connect_to(server->store, &conn, false, address, deadline)
-                 : jobq__redis_connect(server->store, &conn, false, none, deadline);
+    rc = address ? jobq__redis_connect_to(server->store, &conn, /* check_server */ false, address,
+                                          deadline)
+                 : jobq__redis_connect(server->store, &conn, /* check_server */ false, no_key,
+                                       deadline);
     rc = rc ? rc : query_and_check(server, &conn);
     jobq__redis_free_conn(&conn);
     if (rc == 0 || rc == JOBQ_ENOMEM || !address)
@@ -225,7 +228,7 @@ static int check_masters(server_check *server)
 static int check_schema(server_check *server)
 {
     int64_t version = 0;
-    int rc = jobq__redis_query_version(server->store, false, &version);
+    int rc = jobq__redis_query_version(server->store, /* create */ false, &version);
 
     if (rc < 0)
         return rc;
@@ -254,7 +257,7 @@ static int check_privileges(server_check *server)
     rds_reply *reply;
     int rc;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_CHECK_PRIVILEGES, NULL, 0, 0);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CHECK_PRIVILEGES, NULL, 0, /* argc */ 0);
     rc = jobq__redis_round_trip(store, &reply, 1, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;

@@ -14,8 +14,6 @@
  */
 #include "driver/redis/exchange.h"
 
-#include <string.h>
-
 #include "util/error.h"
 
 enum { MIN_DIRECT_BATCH = 2, ASSUMED_BODY_SIZE = 4096 };
@@ -34,7 +32,7 @@ static uint32_t hash_queues(const jobq_exchange *x)
 /* Passes the worker's current lease, which also applies in a queue that it has not used before. */
 static void add_lease(rds_store *store, const jobq_exchange *x)
 {
-    const rds_worker *worker = jobq__redis_local_worker(store, x->worker, true);
+    const rds_worker *worker = jobq__redis_local_worker(store, x->worker, /* create */ true);
 
     jobq__redis_add_slice(&store->conn, x->worker);
     jobq__redis_add_int(&store->conn, x->lease_ms);
@@ -54,12 +52,13 @@ static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_di
                                                 : 0;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_RESERVE, x->queues + fetch->range_start, range_size,
-                             11);
+                             /* argc */ 11);
     add_lease(store, x);
     jobq__redis_add_int(conn, (int64_t)want);
     jobq__redis_add_int(conn, (int64_t)(x->want_rescued - fetch->rescued_count));
     jobq__redis_add_int(conn, (int64_t)bytes);
     jobq__redis_add_int(conn, store->started_at_ms);
+    /* The queue of the direct read, as an index into the script's KEYS, which start at 1. */
     jobq__redis_add_int(
         conn, read_directly ? (int64_t)(store->direct.queue - fetch->range_start) + 1 : 0);
     jobq__redis_add_int(conn, store->direct.priority);
@@ -159,7 +158,7 @@ static int reserve_from_lower_streams(rds_fetch *fetch)
 
     if (rc < 0)
         return rc;
-    add_reserve_script(fetch, fetch->x->want - fetch->count, false);
+    add_reserve_script(fetch, fetch->x->want - fetch->count, /* read_directly */ false);
     rc = jobq__redis_round_trip(fetch->store, &reply, 1, RDS_IDEMPOTENT);
     return rc ? rc : jobq__redis_read_reserved(fetch, reply);
 }
@@ -183,7 +182,6 @@ static int read_queue_range(rds_fetch *fetch, rds_reply **replies, bool read_dir
     return rc;
 }
 
-/* Continues with the remaining queues until the batch is full. */
 static int reserve_from_later_queues(rds_fetch *fetch)
 {
     rds_reply *replies[2];
@@ -200,7 +198,7 @@ static int reserve_from_later_queues(rds_fetch *fetch)
         add_reserve_script(fetch, fetch->x->want - fetch->count, read_directly);
         if (read_directly)
             add_direct_read(fetch);
-        rc = jobq__redis_round_trip(fetch->store, replies, 1 + read_directly, RDS_IDEMPOTENT);
+        rc = jobq__redis_round_trip(fetch->store, replies, read_directly ? 2 : 1, RDS_IDEMPOTENT);
         rc = rc ? rc : read_queue_range(fetch, replies, read_directly);
     }
     if (fetch->range_end < fetch->x->queue_count)
@@ -246,7 +244,7 @@ static int read_first_replies(rds_fetch *fetch, rds_reply **replies, bool read_d
     fetch->store->control_version = jobq__redis_to_int(replies[0]);
     if (fetch->x->queue_count > 0)
         return finish_fetch(fetch, replies + 1, read_directly);
-    jobq__redis_record_due(fetch, jobq__redis_next_time(&iter), 0);
+    jobq__redis_record_due(fetch, jobq__redis_next_time(&iter), /* due_ms */ 0);
     return 0;
 }
 
@@ -274,7 +272,8 @@ static int exchange(rds_fetch *fetch, size_t settle_scripts, rds_settle_batch *b
 
     fetch->priorities = RDS_NEW_ARRAY(fetch->store, jobq_slice, x->queue_count);
     add_first_reads(fetch, read_directly);
-    commands = scripts + 2 + read_directly + jobq__redis_end_idle(fetch->store);
+    commands = scripts + (read_directly ? 3 : 2); /* see add_first_reads() */
+    commands += jobq__redis_end_idle(fetch->store);
     replies = RDS_NEW_ARRAY(fetch->store, rds_reply *, commands);
     if (!replies || !fetch->priorities)
         return jobq__error_nomem();
@@ -314,22 +313,23 @@ static int prepare(rds_fetch *fetch)
 
 /* ---- the worker's lease ---------------------------------------------------------------------- */
 
-/* Records a new lease or a new queue of the worker. A worker whose lease had expired gets a new one
- * in all its queues, so that it is alive in all of them or in none. */
+/* Records a new lease or a new queue of the worker. An expired lease is restarted in all of the
+ * worker's queues, so that the worker is alive in every queue or in none. */
 static int record_lease(rds_fetch *fetch)
 {
     rds_store *store = fetch->store;
     const jobq_exchange *x = fetch->x;
-    rds_worker *worker = jobq__redis_local_worker(store, x->worker, true);
+    rds_worker *worker = jobq__redis_local_worker(store, x->worker, /* create */ true);
     const rds_names *queues = &store->local.queues;
     int rc;
 
     if (!worker)
         return jobq__error_nomem();
-    if (!fetch->lease_started && !fetch->joined_queue && worker->tracked == queues->count)
+    if (!fetch->lease_started && !fetch->joined_queue && worker->recorded_queues == queues->count)
         return 0;
     for (size_t i = 0; fetch->lease_started && worker->until_ms > 0 && i < queues->count; i++) {
-        jobq__redis_begin_script(store, RDS_SCRIPT_RESTART_LEASE, &queues->names[i], 1, 2);
+        jobq__redis_begin_script(store, RDS_SCRIPT_RESTART_LEASE, &queues->names[i], 1,
+                                 /* argc */ 2);
         jobq__redis_add_slice(&store->conn, x->worker);
         jobq__redis_add_int(&store->conn, x->lease_ms);
     }
@@ -341,7 +341,7 @@ static int record_lease(rds_fetch *fetch)
                              worker->until_ms > fetch->now_ms ? worker->until_ms - fetch->now_ms
                                                               : x->lease_ms);
     rc = jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
-    worker->tracked = rc == 0 ? queues->count : 0;
+    worker->recorded_queues = rc == 0 ? queues->count : 0;
     return rc;
 }
 

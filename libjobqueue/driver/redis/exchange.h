@@ -16,10 +16,11 @@ typedef struct {
     uint32_t queues_hash;
     jobq_record *first, *last; /* the batch before this call, to restore it on failure */
     size_t count_before;
-    size_t count, rescued_count; /* jobs reserved so far */
-    size_t bytes;                /* total size of their bodies */
-    jobq_slice *priorities;      /* the priorities in use in each queue, as digits */
-    size_t surplus_count;        /* entries read beyond the requested amount */
+    size_t count;           /* jobs reserved so far */
+    size_t rescued_count;   /* those among them that came from an expired lease */
+    size_t bytes;           /* total size of their bodies */
+    jobq_slice *priorities; /* the priorities in use in each queue, as digits */
+    size_t surplus_count;   /* entries read beyond the requested amount */
     rds_token *surplus;
     uint8_t last_priority; /* with last_queue: the stream of the last reserved job */
     size_t last_queue;
@@ -56,7 +57,6 @@ void jobq__redis_record_due(rds_fetch *fetch, int64_t now_ms, int64_t due_ms);
 /* Read the replies of reserve.lua and of the direct read. */
 int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply);
 int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply);
-/* Requeues the entries that were read beyond the requested amount. */
 void jobq__redis_requeue_surplus(rds_fetch *fetch);
 /* After a failure, requeues all reserved jobs and restores the batch. */
 void jobq__redis_requeue_all(rds_fetch *fetch);

@@ -9,7 +9,7 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { JOB_PREFIX_SIZE = 14, METADATA_SIZE = 97, RESCUE_COUNTERS_SIZE = 16 };
+enum { JOB_FORMAT = 1, JOB_PREFIX_SIZE = 14, METADATA_SIZE = 97, RESCUE_COUNTERS_SIZE = 16 };
 
 /* ---- little-endian integers ------------------------------------------------------------------ */
 
@@ -36,7 +36,7 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
     int flags = (item->fresh_id ? 0 : RDS_CUSTOM_ID) | (item->unique.p ? RDS_UNIQUE : 0) |
                 (item->header.p ? RDS_HEADER : 0) | (item->body.p ? RDS_BODY : 0);
 
-    jobq__buf_addc(out, 1); /* format version */
+    jobq__buf_addc(out, JOB_FORMAT);
     jobq__buf_addc(out, (char)flags);
     jobq__redis_write_le(out, item->id.n, 1);
     jobq__redis_write_le(out, item->name.n, 1);
@@ -90,11 +90,12 @@ static bool read_malformed(const rds_stored_job *stored, bool keys_only, jobq_ba
 
     if (n >= (int)sizeof(id)) /* cannot happen with a valid entry id */
         n = sizeof(id) - 1;
-    if (!record->id.p && !copy_field(out, &record->id, id, (size_t)n, true))
+    if (!record->id.p && !copy_field(out, &record->id, id, (size_t)n, /* present */ true))
         return false;
     record->version = 1;
-    return copy_field(out, &record->name, "malformed", 9, true) &&
-           (keys_only || copy_field(out, &record->body, stored->job.p, stored->job.n, true));
+    return copy_field(out, &record->name, "malformed", strlen("malformed"), /* present */ true) &&
+           (keys_only ||
+            copy_field(out, &record->body, stored->job.p, stored->job.n, /* present */ true));
 }
 
 static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
@@ -104,7 +105,7 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
     const char *p = stored->job.p;
     size_t n = stored->job.n, id_size, name_size, key_size, header_size;
 
-    if (n < JOB_PREFIX_SIZE || prefix[0] != 1)
+    if (n < JOB_PREFIX_SIZE || prefix[0] != JOB_FORMAT)
         return read_malformed(stored, keys_only, out, record);
     id_size = prefix[2];
     name_size = prefix[3];
@@ -117,8 +118,8 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
     record->version = (int32_t)jobq__redis_read_le(p + 6, 4);
     p += JOB_PREFIX_SIZE;
     n -= JOB_PREFIX_SIZE + id_size + name_size + key_size + header_size;
-    if (!copy_field(out, &record->id, p, id_size, true) ||
-        !copy_field(out, &record->name, p + id_size, name_size, true) ||
+    if (!copy_field(out, &record->id, p, id_size, /* present */ true) ||
+        !copy_field(out, &record->name, p + id_size, name_size, /* present */ true) ||
         !copy_field(out, &record->unique, p + id_size + name_size, key_size, *flags & RDS_UNIQUE))
         return false;
     p += id_size + name_size + key_size;
@@ -142,17 +143,17 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
 
     if (stored->meta.n != METADATA_SIZE) {
         jobq__redis_parse_entry_id(stored->entry, &entry);
-        record->counters.deliveries = record->fence = stored->count;
+        record->counters.deliveries = record->fence = stored->deliveries;
         record->enqueued_at_ms = record->deadline_base_ms = record->available_at_ms =
             (int64_t)entry.ms;
         return;
     }
-    record->cancel = meta[0] >> 1;
+    record->cancel = meta[0] >> 1; /* the flag byte holds the cancel request above bit 0 */
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
         *fields[i] = (int64_t)jobq__redis_read_le(meta + 1 + 8 * i, 8);
     record->counters.deliveries =
-        (int64_t)((uint64_t)record->counters.deliveries + (uint64_t)stored->count);
-    record->fence = (int64_t)((uint64_t)record->fence + (uint64_t)stored->count);
+        (int64_t)((uint64_t)record->counters.deliveries + (uint64_t)stored->deliveries);
+    record->fence = (int64_t)((uint64_t)record->fence + (uint64_t)stored->deliveries);
 }
 
 int jobq__redis_read_job(const rds_stored_job *stored, bool keys_only, jobq_batch *out,
@@ -192,12 +193,14 @@ void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry)
 /* ---- tokens ---------------------------------------------------------------------------------- */
 
 /* The entry id, delivery count and queue identify the delivery. The flags and the priority save a
- * lookup when its outcome is recorded. */
+ * lookup when its outcome is recorded. From high to low bits, the three words are: priority (8),
+ * flags (8), entry time (48); entry sequence number (64); deliveries (32), queue hash (32). */
 jobq_lease_token jobq__redis_token(const rds_token *parts)
 {
     jobq_lease_token token = {{(parts->entry.ms & 0xffffffffffffu) | (uint64_t)parts->flags << 48 |
                                    (uint64_t)parts->priority << 56,
-                               parts->entry.seq, (uint64_t)parts->count << 32 | parts->queue}};
+                               parts->entry.seq,
+                               (uint64_t)parts->deliveries << 32 | parts->queue_hash}};
 
     return token;
 }
@@ -205,8 +208,8 @@ jobq_lease_token jobq__redis_token(const rds_token *parts)
 rds_token jobq__redis_token_parts(jobq_lease_token token)
 {
     rds_token parts = {.entry = {token.word[0] & 0xffffffffffffu, token.word[1]},
-                       .count = (uint32_t)(token.word[2] >> 32),
-                       .queue = (uint32_t)token.word[2],
+                       .deliveries = (uint32_t)(token.word[2] >> 32),
+                       .queue_hash = (uint32_t)token.word[2],
                        .priority = (uint8_t)(token.word[0] >> 56),
                        .flags = (uint8_t)(token.word[0] >> 48)};
 
@@ -215,6 +218,6 @@ rds_token jobq__redis_token_parts(jobq_lease_token token)
 
 bool jobq__redis_is_token_of(const rds_token *token, jobq_slice queue)
 {
-    return token->priority < RDS_PRIORITIES && token->count > 0 &&
-           token->queue == jobq__redis_queue_hash(queue);
+    return token->priority < RDS_PRIORITIES && token->deliveries > 0 &&
+           token->queue_hash == jobq__redis_queue_hash(queue);
 }

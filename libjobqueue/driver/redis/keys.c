@@ -11,11 +11,11 @@
 
 static void add_encoded(jobq__buf *out, jobq_slice name)
 {
-    static const char hex[] = "0123456789ABCDEF";
+    static const char hex[] = "0123456789ABCDEF", reserved[] = "%{}:";
     const unsigned char *p = name.p;
 
     for (size_t i = 0; i < name.n; i++) {
-        if (!memchr("%{}:", p[i], 4)) {
+        if (!memchr(reserved, p[i], strlen(reserved))) {
             jobq__buf_addc(out, (char)p[i]);
             continue;
         }
@@ -50,11 +50,12 @@ jobq__buf *jobq__redis_prefix_key(rds_store *store, const char *suffix)
 jobq__buf *jobq__redis_queue_key(rds_store *store, jobq_slice queue, const char *suffix)
 {
     const bool internal = jobq__queue_is_internal(queue);
+    const size_t skip = internal ? 1 : 0; /* the byte that marks the name of an internal queue */
     jobq__buf *key = jobq__redis_scratch(store);
 
-    jobq__buf_add(key, store->base.p, store->base.n - 1);
+    jobq__buf_add(key, store->base.p, store->base.n - 1); /* "{prefix" without "}" */
     jobq__buf_addc(key, ':');
-    add_encoded(key, jobq__slice((const char *)queue.p + internal, queue.n - internal));
+    add_encoded(key, jobq__slice((const char *)queue.p + skip, queue.n - skip));
     jobq__buf_adds(key, internal ? "}:hooks" : "}");
     jobq__buf_adds(key, suffix);
     return key;
@@ -67,6 +68,8 @@ void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t prio
     jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, queue, suffix));
 }
 
+/* A worker's name in a stream's consumer group is "w" followed by its id. The prefix keeps it
+ * distinct from the consumers "requeued" and "rescued" (see scripts/includes/streams.lua). */
 void jobq__redis_add_consumer(rds_store *store, jobq_slice worker)
 {
     jobq__buf *name = jobq__redis_scratch(store);

@@ -20,10 +20,10 @@ static void format_tokens(rds_store *store, const jobq_lease_token *tokens, size
     for (size_t i = 0; i < count; i++) {
         rds_token token = jobq__redis_token_parts(tokens[i]);
 
-        if (token.queue == hash)
+        if (token.queue_hash == hash)
             jobq__buf_addf(&store->scratch, "%d:%llu-%llu:%u ", token.priority,
                            (unsigned long long)token.entry.ms, (unsigned long long)token.entry.seq,
-                           token.count);
+                           token.deliveries);
     }
 }
 
@@ -38,10 +38,10 @@ size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *x, bool *c
         const size_t before = covered;
 
         for (size_t i = 0; i < x->running_count; i++)
-            covered += jobq__redis_token_parts(x->running[i]).queue == hash;
+            covered += jobq__redis_token_parts(x->running[i]).queue_hash == hash;
         if (covered == before)
             continue;
-        jobq__redis_begin_script(store, RDS_SCRIPT_SET_RUNNING, &queue, 1, 2);
+        jobq__redis_begin_script(store, RDS_SCRIPT_SET_RUNNING, &queue, 1, /* argc */ 2);
         jobq__redis_add_slice(&store->conn, x->worker);
         jobq__buf_reset(&store->scratch);
         format_tokens(store, x->running, x->running_count, queue);
@@ -123,7 +123,7 @@ static void add_renew_script(const rds_visit *visit)
     const renewal_state *state = visit->context;
     const jobq_renewal *renewal = state->renewal;
 
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_RENEW, 3);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_RENEW, /* argc */ 3);
     jobq__redis_add_slice(&visit->store->conn, renewal->worker);
     jobq__redis_add_int(&visit->store->conn, renewal->lease_ms);
     jobq__buf_reset(&visit->store->scratch);
@@ -164,14 +164,14 @@ int jobq__redis_renew(void *handle, jobq_renewal *renewal)
                                         .read_earlier = read_registration_replies,
                                         .idempotency = RDS_IDEMPOTENT};
     rds_store *store = handle;
-    rds_worker *worker = jobq__redis_local_worker(store, renewal->worker, true);
+    rds_worker *worker = jobq__redis_local_worker(store, renewal->worker, /* create */ true);
     renewal_state state = {.renewal = renewal};
     const rds_names *queues = &store->local.queues;
     int rc = jobq__redis_begin_operation(store);
 
     if (!worker)
         return jobq__error_nomem();
-    if (rc == 0 && !worker->complete)
+    if (rc == 0 && !worker->knows_all_queues)
         rc = load_worker_queues(store, renewal->worker);
     if (rc < 0)
         return rc;
@@ -180,8 +180,8 @@ int jobq__redis_renew(void *handle, jobq_renewal *renewal)
     rc = jobq__redis_visit_queues(store, &visitor, queues, &state);
     if (rc < 0)
         return rc;
-    worker->complete = true;
-    worker->tracked = queues->count;
+    worker->knows_all_queues = true;
+    worker->recorded_queues = queues->count;
     worker->lease_ms = renewal->lease_ms;
     worker->until_ms = renewal->now_ms + renewal->lease_ms;
     return state.expired ? jobq__error_lease_expired("redis", renewal->worker) : 0;
@@ -199,7 +199,7 @@ static void add_deregister_script(const rds_visit *visit)
 {
     const worker_query *query = visit->context;
 
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_DEREGISTER, 2);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_DEREGISTER, /* argc */ 2);
     jobq__redis_add_slice(&visit->store->conn, query->worker);
     jobq__redis_add_int(&visit->store->conn, query->dry_run);
 }
@@ -232,7 +232,7 @@ int jobq__redis_deregister(void *handle, jobq_slice worker)
                                         .idempotency = RDS_IDEMPOTENT};
     rds_store *store = handle;
     worker_query query = {.worker = worker, .dry_run = true};
-    rds_worker *local = jobq__redis_local_worker(store, worker, false);
+    rds_worker *local = jobq__redis_local_worker(store, worker, /* create */ false);
     const rds_names *queues = &store->local.queues;
     int rc = jobq__redis_begin_operation(store);
 
@@ -254,19 +254,19 @@ int jobq__redis_deregister(void *handle, jobq_slice worker)
 static int read_reserved_job(rds_iter *iter, jobq_slice queue, jobq_batch *out)
 {
     jobq_record *record = jobq_batch_add(out);
-    rds_token token = {.queue = jobq__redis_queue_hash(queue)};
+    rds_token token = {.queue_hash = jobq__redis_queue_hash(queue)};
     jobq_slice entry, id;
 
     token.priority = (uint8_t)jobq__redis_next_int(iter);
     entry = jobq__redis_next_string(iter);
-    token.count = (uint32_t)jobq__redis_next_int(iter);
+    token.deliveries = (uint32_t)jobq__redis_next_int(iter);
     id = jobq__redis_next_string(iter);
     token.flags = (uint8_t)(jobq__redis_next_int(iter) & RDS_JOB_FLAGS);
     token.flags |= jobq__redis_next_int(iter) ? RDS_HAS_METADATA : 0;
     token.flags |= jobq__redis_next_int(iter) ? RDS_RESCUED : 0;
     if (!record)
         return jobq__error_nomem();
-    record->fence = jobq__redis_next_int(iter);
+    record->fence = jobq__redis_next_int(iter); /* a delivery count that is never reset */
     record->cancel = (uint8_t)jobq__redis_next_int(iter);
     jobq__redis_parse_entry_id(entry, &token.entry);
     record->token = jobq__redis_token(&token);
@@ -281,7 +281,7 @@ static void add_list_reserved_script(const rds_visit *visit)
 {
     const worker_query *query = visit->context;
 
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST_RESERVED, 1);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST_RESERVED, /* argc */ 1);
     jobq__redis_add_slice(&visit->store->conn, query->worker);
 }
 

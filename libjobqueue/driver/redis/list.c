@@ -10,7 +10,7 @@
 
 /* ---- decoding a job -------------------------------------------------------------------------- */
 
-/* Each entry is prefixed with its length. */
+/* Each entry is prefixed with its 4-byte length. */
 static int read_history(jobq_slice packed, jobq_batch *out, jobq_record *record)
 {
     const unsigned char *p = packed.p;
@@ -63,7 +63,7 @@ static int read_job_info(const rds_reply *reply, bool keys_only, jobq_batch *out
     id = jobq__redis_next_string(&iter);
     stored.priority = (uint8_t)jobq__redis_next_int(&iter);
     stored.entry = jobq__redis_next_string(&iter);
-    stored.count = jobq__redis_next_int(&iter);
+    stored.deliveries = jobq__redis_next_int(&iter);
     worker = jobq__redis_next_string(&iter);
     lease_expires_at = jobq__redis_next_int(&iter);
     stored.meta = jobq__redis_next_string(&iter);
@@ -105,7 +105,7 @@ static void add_find_script(const rds_visit *visit)
 {
     const find_state *state = visit->context;
 
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND, 2);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND, /* argc */ 2);
     jobq__redis_add_slice(&visit->store->conn, visit->queues[0]);
     jobq__redis_add_slice(&visit->store->conn, state->id);
 }
@@ -118,7 +118,7 @@ static int read_find(const rds_visit *visit, const rds_reply *reply)
     if (reply->count == 0 || state->found)
         return 0;
     state->found = true;
-    return read_job_info(reply->item[0], false, state->out, &cursor);
+    return read_job_info(reply->item[0], /* keys_only */ false, state->out, &cursor);
 }
 
 int jobq__redis_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out)
@@ -139,11 +139,11 @@ int jobq__redis_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *
 /* ---- lists ----------------------------------------------------------------------------------- */
 
 /* A cursor is "number.number.string", or "number.string" for dead jobs. */
-static bool is_cursor(jobq_slice string, int numbers)
+static bool is_cursor(jobq_slice string, int number_count)
 {
     const char *p = string.p, *end = p + string.n;
 
-    for (int i = 0; i < numbers; i++) {
+    for (int i = 0; i < number_count; i++) {
         const char *start = p;
 
         while (p < end && *p >= '0' && *p <= '9')
@@ -161,8 +161,8 @@ typedef struct {
     jobq_slice after;                /* cursor to continue from */
     const rds_reply **pages;         /* replies of the current round trip */
     size_t *positions, count, limit; /* position in each page; number of pages; page size */
-    bool more;                       /* a further job was seen */
-    bool ended;                      /* false if a script stopped at its scan limit */
+    bool more;                       /* a job beyond the requested limit was seen */
+    bool scan_complete;              /* false if a script stopped at its scan limit */
 } page_state;
 
 static void add_dead_script(rds_store *store, const page_state *state, const jobq_slice *queues,
@@ -191,7 +191,7 @@ static void add_page_script(const rds_visit *visit)
         add_dead_script(visit->store, state, visit->queues, visit->count);
         return;
     }
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST, 5);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST, /* argc */ 5);
     jobq__redis_add_slice(conn, visit->queues[0]);
     jobq__redis_add_int(conn, state->params->state);
     jobq__redis_add_int(conn, (int64_t)state->limit);
@@ -258,13 +258,13 @@ static int read_pages(rds_store *store, page_state *state)
 {
     int rc = 0, page;
 
-    state->ended = true;
-    while (rc == 0 && state->ended && !state->more && (page = first_page(state)) >= 0) {
+    state->scan_complete = true;
+    while (rc == 0 && state->scan_complete && !state->more && (page = first_page(state)) >= 0) {
         const rds_reply *item = state->pages[page]->item[state->positions[page]++];
         jobq_slice cursor = {0};
 
         if (item->type == RDS_STRING) { /* the script reached its scan limit */
-            state->ended = false;
+            state->scan_complete = false;
             rc =
                 jobq__redis_copy_slice(&store->arena, jobq__slice(item->p, item->n), &state->after);
         } else if (state->returned == state->params->limit) {
@@ -297,7 +297,7 @@ static int list(rds_store *store, jobq_list_params *params, const rds_names *que
     state.positions = RDS_NEW_ARRAY(store, size_t, queues->count);
     if (!state.pages || !state.positions)
         return jobq__error_nomem();
-    while (rc == 0 && !state.ended && !state.more) {
+    while (rc == 0 && !state.scan_complete && !state.more) {
         state.count = 0;
         /* One extra job shows whether another page follows. */
         state.limit = params->limit - state.returned + 1;

@@ -19,7 +19,6 @@
 
 enum { JOBS_PER_STEP = 1000, REPAIR_INTERVAL_MS = 60000, RESTORED_LEASE_MS = 30000 };
 
-/* The maintenance that one queue needs. */
 typedef struct {
     jobq_slice queue;
     bool due;
@@ -30,7 +29,7 @@ typedef struct {
     jobq_maintenance *params;
     due_queue *queues; /* in the store's arena */
     size_t count;
-    int64_t due_ms; /* milliseconds until more work is due; -1 = none */
+    int64_t due_in_ms; /* time until more work is due; -1 = none */
     bool clock_read;
     int64_t *next_ms; /* for each visited queue: when it is due next, 0 = never */
     size_t visited;
@@ -40,7 +39,7 @@ static void add_due_script(const rds_visit *visit)
 {
     const due_work *due = visit->context;
 
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND_DUE_WORK, 3);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_FIND_DUE_WORK, /* argc */ 3);
     jobq__redis_add_int(&visit->store->conn, (int64_t)visit->count);
     jobq__redis_add_int(&visit->store->conn, due->params->allow_rescue);
     jobq__redis_add_int(&visit->store->conn, visit->store->started_at_ms);
@@ -53,8 +52,8 @@ static void record_due_time(due_work *due, int64_t now_ms, int64_t next_ms)
     if (!due->clock_read)
         due->params->now_ms = now_ms;
     due->clock_read = true;
-    if (next_ms > 0 && (due->due_ms < 0 || remaining < due->due_ms))
-        due->due_ms = remaining;
+    if (next_ms > 0 && (due->due_in_ms < 0 || remaining < due->due_in_ms))
+        due->due_in_ms = remaining;
 }
 
 static int read_due(const rds_visit *visit, const rds_reply *reply)
@@ -64,6 +63,7 @@ static int read_due(const rds_visit *visit, const rds_reply *reply)
     int64_t now_ms;
     int rc = 0;
 
+    /* Two times, then three values per queue (see find_due_work.lua). */
     if (reply->count != 2 + 3 * visit->count)
         return jobq__redis_protocol_error(visit->store);
     now_ms = jobq__redis_next_int(&iter);
@@ -90,7 +90,7 @@ static int find_due_work(rds_store *store, const rds_names *queues, due_work *du
                                         .idempotency = RDS_IDEMPOTENT};
 
     due->count = due->visited = 0;
-    due->due_ms = -1;
+    due->due_in_ms = -1;
     due->clock_read = false;
     due->queues = RDS_NEW_ARRAY(store, due_queue, queues->count);
     due->next_ms = RDS_NEW_ARRAY(store, int64_t, queues->count);
@@ -106,7 +106,6 @@ static size_t step_limit(const jobq_maintenance *params)
     return remaining < JOBS_PER_STEP ? remaining : JOBS_PER_STEP;
 }
 
-/* Executes the pipelined script and counts the jobs that it handled. */
 static int run_step(rds_store *store, jobq_maintenance *params, size_t *done)
 {
     rds_reply *reply;
@@ -121,12 +120,12 @@ static int run_step(rds_store *store, jobq_maintenance *params, size_t *done)
 
 static int promote(rds_store *store, jobq_maintenance *params, jobq_slice queue)
 {
-    size_t done = 1, requested = 1;
+    size_t done = 0, requested = 0;
     int rc = 0;
 
     while (rc == 0 && done >= requested && params->handled < params->limit) {
         requested = step_limit(params);
-        jobq__redis_begin_script(store, RDS_SCRIPT_PROMOTE, &queue, 1, 1);
+        jobq__redis_begin_script(store, RDS_SCRIPT_PROMOTE, &queue, 1, /* argc */ 1);
         jobq__redis_add_int(&store->conn, (int64_t)requested);
         rc = run_step(store, params, &done);
     }
@@ -149,12 +148,12 @@ static void add_crash_history(rds_store *store, const jobq_maintenance *params, 
 static int rescue_jobs(rds_store *store, jobq_maintenance *params, jobq_slice queue,
                        jobq_slice worker)
 {
-    size_t done = 1, requested = 1;
+    size_t done = 0, requested = 0;
     int rc = 0;
 
     while (rc == 0 && done >= requested && params->handled < params->limit) {
         requested = step_limit(params);
-        jobq__redis_begin_script(store, RDS_SCRIPT_RESCUE, &queue, 1, 5);
+        jobq__redis_begin_script(store, RDS_SCRIPT_RESCUE, &queue, 1, /* argc */ 5);
         jobq__redis_add_slice(&store->conn, worker);
         jobq__redis_add_int(&store->conn, (int64_t)requested);
         jobq__redis_add_int(&store->conn, params->stalls_per_crash);
@@ -187,9 +186,9 @@ static int maintain_queues(rds_store *store, const rds_names *queues, due_work *
         rc = run_due_work(store, params, due);
         rc = rc ? rc : find_due_work(store, queues, due);
     }
-    if (rc == 0 && due->due_ms >= 0)
+    if (rc == 0 && due->due_in_ms >= 0)
         params->next_due_ms =
-            jobq__redis_earliest(params->next_due_ms, params->now_ms + due->due_ms);
+            jobq__redis_earliest(params->next_due_ms, params->now_ms + due->due_in_ms);
     return rc;
 }
 
@@ -199,7 +198,7 @@ static int maintain_queues(rds_store *store, const rds_names *queues, due_work *
 static int repair(rds_store *store, const rds_names *queues)
 {
     for (size_t i = 0; i < queues->count; i++) {
-        jobq__redis_begin_script(store, RDS_SCRIPT_REPAIR, &queues->names[i], 1, 1);
+        jobq__redis_begin_script(store, RDS_SCRIPT_REPAIR, &queues->names[i], 1, /* argc */ 1);
         jobq__redis_add_int(&store->conn, RESTORED_LEASE_MS);
     }
     return jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
@@ -228,18 +227,18 @@ static int maintain_own_queues(rds_store *store, jobq_maintenance *params)
 
 /* ---- the store-wide schedules ---------------------------------------------------------------- */
 
-enum { QUEUES, DUE, ACTIVE_QUEUES, ROUTES, SCHEDULES }; /* as in claim_maintenance.lua */
+enum { QUEUES, DUE, ACTIVE_QUEUES, ROUTES, SCHEDULE_COUNT }; /* as in claim_maintenance.lua */
 enum { MEMBERS_PER_CALL = 100, MINUTE_MS = 60000, HOUR_MS = 60 * MINUTE_MS };
 
 typedef struct {
     int64_t now_ms;
     int64_t claimed_until_ms; /* the score that claim_maintenance.lua gave to the members */
-    rds_names members[SCHEDULES];
+    rds_names members[SCHEDULE_COUNT];
 } claimed_members;
 
 static void delete_if_unused(rds_store *store, jobq_slice queue)
 {
-    jobq__redis_begin_script(store, RDS_SCRIPT_DELETE_UNUSED_QUEUE, &queue, 1, 0);
+    jobq__redis_begin_script(store, RDS_SCRIPT_DELETE_UNUSED_QUEUE, &queue, 1, /* argc */ 0);
 }
 
 static void check_workers(rds_store *store, jobq_slice queue)
@@ -254,7 +253,7 @@ static void check_route(rds_store *store, jobq_slice route)
     const jobq_slice queue = jobq__slice(route.p, strcspn(route.p, "\n"));
     const size_t id_at = queue.n < route.n ? queue.n + 1 : route.n;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_HAS_JOB, &queue, 1, 1);
+    jobq__redis_begin_script(store, RDS_SCRIPT_HAS_JOB, &queue, 1, /* argc */ 1);
     jobq__redis_add_arg(&store->conn, (const char *)route.p + id_at, route.n - id_at);
 }
 
@@ -263,7 +262,7 @@ static const struct {
     /* Pipelines a command that returns 0 if the member can be removed. */
     void (*check)(rds_store *store, jobq_slice member);
     int interval_ms;
-} schedules[SCHEDULES] = {
+} schedules[SCHEDULE_COUNT] = {
     [QUEUES] = {":queues", delete_if_unused, HOUR_MS},
     [DUE] = {":due", NULL, 0},
     [ACTIVE_QUEUES] = {":active_queues", check_workers, MINUTE_MS},
@@ -276,18 +275,18 @@ static int claim_maintenance(rds_store *store, jobq_maintenance *params, claimed
     rds_iter iter;
     int rc;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_CLAIM_MAINTENANCE, NULL, 0, 1);
+    jobq__redis_begin_script(store, RDS_SCRIPT_CLAIM_MAINTENANCE, NULL, 0, /* argc */ 1);
     jobq__redis_add_int(&store->conn, MEMBERS_PER_CALL);
     rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
-    if (reply->count != 3 + SCHEDULES)
+    if (reply->count != 3 + SCHEDULE_COUNT) /* three times, then one list per schedule */
         return jobq__redis_protocol_error(store);
     iter = (rds_iter){reply, 0};
     params->now_ms = claimed->now_ms = jobq__redis_next_int(&iter);
     claimed->claimed_until_ms = jobq__redis_next_int(&iter);
     params->next_due_ms = jobq__redis_earliest(params->next_due_ms, jobq__redis_next_int(&iter));
-    for (size_t i = 0; i < SCHEDULES && rc == 0; i++) {
+    for (size_t i = 0; i < SCHEDULE_COUNT && rc == 0; i++) {
         rc = jobq__redis_copy_names(store, reply->item[3 + i], &claimed->members[i]);
         params->more |= claimed->members[i].count == MEMBERS_PER_CALL;
     }
@@ -342,10 +341,10 @@ int jobq__redis_maintain(void *handle, jobq_maintenance *params)
     rc = rc ? rc : claim_maintenance(store, params, &claimed);
     if (rc < 0)
         return rc;
-    for (int i = 0; i < SCHEDULES && rc == 0; i++)
+    for (int i = 0; i < SCHEDULE_COUNT && rc == 0; i++)
         rc = process_schedule(store, params, &claimed, i);
-    /* The Cluster node of another queue may be down. That must not stop this worker; the members
-     * are claimed again in a minute. */
+    /* The Cluster node of another queue may be down. This worker must continue anyway. The
+     * unfinished members of the schedule are claimed again in a minute. */
     if (rc < 0 && store->cluster && jobq_error_is_retryable(jobq_error_last())) {
         jobq__error_clear();
         params->more = false;

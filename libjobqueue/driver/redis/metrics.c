@@ -2,8 +2,6 @@
  *
  * Writes and reads per-minute metrics. Each minute is a hash of numbered counters.
  */
-#include <string.h>
-
 #include "driver/output.h"
 #include "driver/redis/redis.h"
 #include "util/error.h"
@@ -75,7 +73,7 @@ int jobq__redis_read_metrics(void *handle, jobq_read_metrics_params *params)
     params->records = NULL;
     if (rc < 0)
         return rc;
-    jobq__redis_begin_script(store, RDS_SCRIPT_READ_METRICS, &params->queue, 1, 1);
+    jobq__redis_begin_script(store, RDS_SCRIPT_READ_METRICS, &params->queue, 1, /* argc */ 1);
     jobq__redis_add_int(&store->conn, params->from_minute);
     rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
     if (rc < 0)

@@ -58,7 +58,8 @@ static int register_items(rds_store *store, jobq_push *items, size_t n)
         if (is_in_other_queue(&routes, i, items)) {
             const jobq_slice id = ids[routes.id_index[i]];
 
-            jobq__redis_begin_script(store, RDS_SCRIPT_HAS_JOB, &routes.queues.names[i], 1, 1);
+            jobq__redis_begin_script(store, RDS_SCRIPT_HAS_JOB, &routes.queues.names[i], 1,
+                                     /* argc */ 1);
             jobq__redis_add_slice(&store->conn, id);
         }
     rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
@@ -100,12 +101,13 @@ typedef struct {
     size_t count;
 } push_group;
 
-/* The reply lists the items that were not simply inserted. */
+/* The reply lists the items that were not simply inserted: position, result, job id. */
 static int read_push_reply(rds_store *store, const rds_reply *reply, const push_group *group)
 {
-    /* Indexed by the results of push_checked.lua. 1 means a unique key conflict, and 2 that a job
-     * was replaced. */
-    static const int results[] = {0, 1, 2, JOBQ_EEXISTS, JOBQ_EFULL, JOBQ_EGUARD};
+    enum { STORED, KEY_CONFLICT, REPLACED }; /* jobq_push.result, unless it is an error */
+    /* Indexed by the results of push_checked.lua. */
+    static const int results[] = {STORED,       KEY_CONFLICT, REPLACED,
+                                  JOBQ_EEXISTS, JOBQ_EFULL,   JOBQ_EGUARD};
 
     if (reply->type == RDS_ERROR)
         return jobq__redis_reply_error(store, reply);
@@ -118,7 +120,8 @@ static int read_push_reply(rds_store *store, const rds_reply *reply, const push_
         jobq_slice key_owner = jobq__redis_next_string(&iter);
         jobq_push *item = position < group->count ? group->items[position] : NULL;
 
-        if (!item || key_owner.n >= sizeof(item->key_owner) || result > 5)
+        if (!item || key_owner.n >= sizeof(item->key_owner) ||
+            result >= sizeof(results) / sizeof(results[0]))
             return jobq__redis_protocol_error(store);
         item->result = results[result];
         memcpy(item->key_owner, key_owner.p, key_owner.n);
@@ -176,7 +179,7 @@ static void add_groups(rds_store *store, const push_group *groups, size_t count,
 static int push_checked(rds_store *store, jobq_push *items, size_t n, bool registered)
 {
     push_group *groups = RDS_NEW_ARRAY(store, push_group, n);
-    rds_reply **replies = RDS_NEW_ARRAY(store, rds_reply *, 2 * n);
+    rds_reply **replies = RDS_NEW_ARRAY(store, rds_reply *, 2 * n); /* two scripts per group */
     jobq_push **sorted = RDS_NEW_ARRAY(store, jobq_push *, n);
     size_t count, stored_groups = 0;
     int rc, first_error = 0;
@@ -258,7 +261,7 @@ static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
 
     for (size_t i = 0; i < n && rc == 0; i += step) {
         rc = register_items(store, &items[i], step);
-        rc = rc ? rc : push_checked(store, &items[i], step, true);
+        rc = rc ? rc : push_checked(store, &items[i], step, /* registered */ true);
         if (rc < 0 && i > 0)
             rc = jobq__redis_unknown_outcome(PARTLY_STORED);
     }
@@ -279,11 +282,12 @@ static int wait_for_replicas(rds_store *store, const jobq_push *items, size_t n)
             continue;
         jobq__redis_begin_command(conn, "PSETEX", 3);
         jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, items[i].queue, ":noop"));
-        jobq__redis_add_string(conn, "1000");
+        jobq__redis_add_string(conn, "1000"); /* lifetime in milliseconds */
         jobq__redis_add_string(conn, "");
         jobq__redis_begin_command(conn, "WAIT", 2);
         jobq__redis_add_int(conn, store->wait_replicas);
-        jobq__redis_add_int(conn, store->config->read_timeout_ms / 2 + 1);
+        jobq__redis_add_int(conn,
+                            store->config->read_timeout_ms / 2 + 1); /* 0 would wait forever */
         rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
         if (rc == 0 && store->connection_count != connection_count)
             rc = jobq__error_set(
@@ -308,10 +312,10 @@ int jobq__redis_push(void *handle, jobq_push *items, size_t n)
     rc = NOT_STORED;
     if (need_no_routes(items, n))
         rc = need_no_checks(items, n) ? push_plain(store, items, n)
-                                      : push_checked(store, items, n, false);
+                                      : push_checked(store, items, n, /* registered */ false);
     if (rc == NOT_STORED)
-        rc =
-            store->cluster ? push_on_cluster(store, items, n) : push_checked(store, items, n, true);
+        rc = store->cluster ? push_on_cluster(store, items, n)
+                            : push_checked(store, items, n, /* registered */ true);
     if (rc == 0 && store->wait_replicas > 0)
         return wait_for_replicas(store, items, n);
     return rc == NOT_STORED ? jobq__redis_protocol_error(store) : rc;

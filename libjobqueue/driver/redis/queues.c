@@ -3,8 +3,6 @@
  * Reads queue names, and runs a script on many queues in one round trip. On a Cluster each queue
  * needs its own script call.
  */
-#include <string.h>
-
 #include "driver/redis/redis.h"
 #include "util/error.h"
 

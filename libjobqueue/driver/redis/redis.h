@@ -54,15 +54,15 @@ typedef struct {
     char *id;
     size_t id_length;
     int64_t lease_ms, until_ms; /* from the last renewal, in server time; 0 = none */
-    bool complete;              /* this handle knows every queue in which it may have jobs */
-    size_t tracked;             /* how many of the handle's queues track_worker.lua has recorded */
+    bool knows_all_queues;      /* the handle knows every queue in which the worker has jobs */
+    size_t recorded_queues;     /* how many of the handle's queues track_worker.lua stored */
 } rds_worker;
 
 /* The workers that use a handle, and the queues from which they have reserved jobs. */
 enum { RDS_LOCAL_WORKERS = 8 };
 typedef struct {
     rds_worker workers[RDS_LOCAL_WORKERS]; /* a further worker replaces the oldest */
-    size_t added;
+    size_t added;                          /* workers added so far */
     rds_names queues;
     jobq__arena arena; /* holds the queue names */
 } rds_local_workers;
@@ -84,7 +84,7 @@ typedef struct {
 typedef struct {
     rds_conn conn;
     bool read_pending;         /* an XREAD is outstanding */
-    uint32_t queue;            /* hash of the queue being read */
+    uint32_t queue_hash;       /* of the queue being read */
     uint32_t connection_count; /* the store's value when this connection was opened */
     int64_t until_ms;          /* monotonic deadline for the reply */
 } rds_finished_reader;
@@ -311,7 +311,7 @@ void jobq__redis_add_entry_id(rds_conn *conn, rds_entry_id entry);
 /* The contents of a lease token. */
 typedef struct {
     rds_entry_id entry;
-    uint32_t count, queue; /* delivery count of the entry; hash of the queue name */
+    uint32_t deliveries, queue_hash;
     uint8_t priority, flags;
 } rds_token;
 jobq_lease_token jobq__redis_token(const rds_token *parts);
@@ -326,7 +326,7 @@ typedef struct {
     jobq_slice rescue_counters; /* counters that a rescue has updated; otherwise empty */
     jobq_slice entry;           /* entry id; empty unless the job is in a stream */
     uint8_t priority;
-    int64_t count;          /* deliveries of this stream entry, as counted by Redis */
+    int64_t deliveries;     /* of this stream entry, as counted by Redis */
     uint8_t cancel_request; /* JOBQ_CANCEL_* requested while the job was reserved */
 } rds_stored_job;
 /* Decodes a job into `record` and its token flags into *flags_out. Returns 0 or JOBQ_ENOMEM. */

@@ -43,8 +43,8 @@ size_t jobq__redis_direct_read_count(const rds_fetch *fetch)
 static int accept_entry(rds_fetch *fetch, size_t queue, const rds_stored_job *stored)
 {
     jobq_exchange *x = fetch->x;
-    rds_token token = {.count = (uint32_t)stored->count,
-                       .queue = jobq__redis_queue_hash(x->queues[queue]),
+    rds_token token = {.deliveries = (uint32_t)stored->deliveries,
+                       .queue_hash = jobq__redis_queue_hash(x->queues[queue]),
                        .priority = stored->priority};
     jobq_record *record;
     int rc;
@@ -58,7 +58,7 @@ static int accept_entry(rds_fetch *fetch, size_t queue, const rds_stored_job *st
     record = jobq_batch_add(x->out);
     if (!record)
         return jobq__error_nomem();
-    rc = jobq__redis_read_job(stored, false, x->out, record, &token.flags);
+    rc = jobq__redis_read_job(stored, /* keys_only */ false, x->out, record, &token.flags);
     if (rc < 0)
         return rc;
     record->queue = jobq_batch_copy(x->out, x->queues[queue].p, x->queues[queue].n);
@@ -104,7 +104,7 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
 
         stored.priority = (uint8_t)jobq__redis_next_int(&iter);
         stored.entry = jobq__redis_next_string(&iter);
-        stored.count = jobq__redis_next_int(&iter);
+        stored.deliveries = jobq__redis_next_int(&iter);
         stored.job = jobq__redis_next_string(&iter);
         stored.meta = jobq__redis_next_string(&iter);
         stored.rescue_counters = jobq__redis_next_string(&iter);
@@ -137,7 +137,7 @@ static void read_fields(const rds_reply *fields, rds_stored_job *stored)
 
 static int read_entry(rds_fetch *fetch, const rds_reply *entry)
 {
-    rds_stored_job stored = {.priority = fetch->store->direct.priority, .count = 1};
+    rds_stored_job stored = {.priority = fetch->store->direct.priority, .deliveries = 1};
 
     if (entry->count != 2)
         return jobq__redis_protocol_error(fetch->store);
@@ -173,7 +173,8 @@ int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply)
 
 /* ---- requeuing the surplus ------------------------------------------------------------------- */
 
-/* Also restores the delivery count, which is safe because the token was never exposed. */
+/* Passes the entry to the consumer "requeued", or "rescued" if it came from an expired lease. The
+ * delivery is not counted, which is safe because no worker has seen its lease token. */
 static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *token)
 {
     rds_conn *conn = &store->conn;
@@ -182,10 +183,10 @@ static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *tok
     jobq__redis_add_stream_key(store, queue, token->priority);
     jobq__redis_add_string(conn, "workers");
     jobq__redis_add_string(conn, token->flags & RDS_RESCUED ? "rescued" : "requeued");
-    jobq__redis_add_string(conn, "0");
+    jobq__redis_add_string(conn, "0"); /* minimum idle time */
     jobq__redis_add_entry_id(conn, token->entry);
     jobq__redis_add_string(conn, "RETRYCOUNT");
-    jobq__redis_add_int(conn, token->count - 1);
+    jobq__redis_add_int(conn, token->deliveries - 1);
     jobq__redis_add_string(conn, "JUSTID");
 }
 
@@ -225,7 +226,7 @@ void jobq__redis_requeue_all(rds_fetch *fetch)
          record = record->next) {
         rds_token token = jobq__redis_token_parts(record->token);
 
-        if (token.count && jobq__redis_is_connected(fetch->store)) {
+        if (token.deliveries && jobq__redis_is_connected(fetch->store)) {
             add_requeue(fetch->store, record->queue, &token);
             n++;
         }

@@ -63,6 +63,6 @@ void jobq__redis_register(rds_store *store, jobq_slice queue, jobq_slice id)
 
 void jobq__redis_schedule_maintenance(rds_store *store, jobq_slice queue)
 {
-    jobq__redis_begin_script(store, RDS_SCRIPT_SCHEDULE_MAINTENANCE, NULL, 0, 1);
+    jobq__redis_begin_script(store, RDS_SCRIPT_SCHEDULE_MAINTENANCE, NULL, 0, /* argc */ 1);
     jobq__redis_add_slice(&store->conn, queue);
 }

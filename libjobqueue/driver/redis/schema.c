@@ -26,7 +26,7 @@ int jobq__redis_query_version(rds_store *store, bool create, int64_t *version_ou
     int rc;
 
     if (create) {
-        jobq__redis_begin_script(store, RDS_SCRIPT_SCHEMA, NULL, 0, 1);
+        jobq__redis_begin_script(store, RDS_SCRIPT_SCHEMA, NULL, 0, /* argc */ 1);
         jobq__redis_add_int(&store->conn, RDS_SCHEMA);
     } else {
         jobq__redis_add_get(store, ":schema");
@@ -58,9 +58,9 @@ static int verify_schema(rds_store *store, bool create)
     int rc = jobq__redis_ensure_connected(store);
 
     if (rc == 0 && store->cluster) /* on a single server the handshake reads the version */
-        rc = jobq__redis_query_version(store, false, &store->schema_version);
+        rc = jobq__redis_query_version(store, /* create */ false, &store->schema_version);
     if (rc == 0 && create && store->schema_version == 0)
-        rc = jobq__redis_query_version(store, true, &store->schema_version);
+        rc = jobq__redis_query_version(store, /* create */ true, &store->schema_version);
     rc = rc ? rc : check_version(store->schema_version);
     store->schema_checked = rc == 0;
     if (rc < 0)
@@ -70,12 +70,12 @@ static int verify_schema(rds_store *store, bool create)
 
 int jobq__redis_schema(void *handle)
 {
-    return verify_schema(handle, true);
+    return verify_schema(handle, /* create */ true);
 }
 
 int jobq__redis_begin_operation(rds_store *store)
 {
-    int rc = store->schema_checked ? 0 : verify_schema(store, false);
+    int rc = store->schema_checked ? 0 : verify_schema(store, /* create */ false);
 
     return rc ? rc : jobq__redis_ensure_connected(store);
 }

@@ -6,11 +6,9 @@
  */
 #include "driver/redis/exchange.h"
 
-#include <string.h>
-
 #include "util/error.h"
 
-enum { NO_GROUP = -1, REASONS = 256 /* number of possible reason codes */ };
+enum { NO_GROUP = -1, REASON_COUNT = 256 };
 #define MAX_RETENTION_MS ((int64_t)1 << 44)
 
 /* Operation codes; settle.lua describes them. */
@@ -21,7 +19,7 @@ enum {
     RETAIN = 'K',
     RETAIN_TOMBSTONE = 'L',
     RETRY = 'B',
-    BURY = 'X',
+    MARK_DEAD = 'X',
     REQUEUE = 'G',
     REQUEUE_RESCUED = 'T',
     RELEASE_KEY = 'U',
@@ -34,16 +32,16 @@ typedef struct {
     uint32_t hash;
     uint8_t priority;
     rds_entry_id low, high;
-    size_t count, hook_count;
+    size_t count, failure_hook_count;
 } settle_group;
 
 struct rds_settle_batch {
     settle_group *groups;
     size_t group_count;
-    int *group_of;  /* group index of each settlement */
-    size_t *order;  /* settlements in the order they were sent */
-    size_t *starts; /* offset of each script's settlements in `order` */
-    size_t scripts, sent;
+    int *group_of;        /* group index of each settlement */
+    size_t *order;        /* settlements in the order they were sent */
+    size_t *starts;       /* offset of each script's settlements in `order` */
+    size_t scripts, sent; /* numbers of pipelined scripts and settlements */
 };
 
 static bool entry_precedes(rds_entry_id a, rds_entry_id b)
@@ -54,11 +52,12 @@ static bool entry_precedes(rds_entry_id a, rds_entry_id b)
 static settle_group *find_group(rds_settle_batch *batch, jobq_slice queue, const rds_token *token)
 {
     for (size_t i = batch->group_count; i-- > 0;)
-        if (batch->groups[i].hash == token->queue && batch->groups[i].priority == token->priority &&
+        if (batch->groups[i].hash == token->queue_hash &&
+            batch->groups[i].priority == token->priority &&
             jobq__slice_equal(batch->groups[i].queue, queue))
             return &batch->groups[i];
     batch->groups[batch->group_count] = (settle_group){.queue = queue,
-                                                       .hash = token->queue,
+                                                       .hash = token->queue_hash,
                                                        .priority = token->priority,
                                                        .low = token->entry,
                                                        .high = token->entry};
@@ -83,7 +82,7 @@ static void assign_group(rds_settle_batch *batch, jobq_settlement *settlement, s
     if (entry_precedes(group->high, token.entry))
         group->high = token.entry;
     group->count++;
-    group->hook_count += settlement->failure_hook != NULL;
+    group->failure_hook_count += settlement->failure_hook != NULL;
     batch->group_of[i] = (int)(group - batch->groups);
 }
 
@@ -96,13 +95,13 @@ static void write_optional(jobq__buf *out, jobq_slice value)
     jobq__buf_add(out, value.p, value.n);
 }
 
-/* Writes the job's new counters, error and history entry. The meaning of `number` depends on the
+/* Writes the job's new counters, error and history entry. The meaning of `operand` depends on the
  * operation: a delay, a retention period, or a reason and a retention period combined. */
-static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int64_t number)
+static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int64_t operand)
 {
     const jobq_counters *counters = &settlement->counters;
     const int64_t values[] = {
-        number,           counters->failures,   counters->crashes, counters->releases,
+        operand,          counters->failures,   counters->crashes, counters->releases,
         counters->stalls, counters->exceptions, counters->snoozes, counters->snoozed_since_ms};
 
     for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
@@ -133,7 +132,6 @@ static int64_t retention_ms(const jobq_settlement *settlement)
                                                     : MAX_RETENTION_MS;
 }
 
-/* Encodes the operation for settle.lua. */
 static void write_op(jobq__buf *out, const jobq_settlement *settlement, uint8_t flags)
 {
     const bool has_details = settlement->error.p || settlement->history.p;
@@ -155,7 +153,7 @@ static void write_op(jobq__buf *out, const jobq_settlement *settlement, uint8_t 
     case JOBQ_OP_REQUEUE:
         jobq__buf_addc(out, flags & RDS_RESCUED ? REQUEUE_RESCUED : REQUEUE);
         if (has_details)
-            write_changes(out, settlement, 0);
+            write_changes(out, settlement, /* operand */ 0);
         break;
     case JOBQ_OP_FREE_KEY:
         jobq__buf_addc(out, RELEASE_KEY);
@@ -165,8 +163,9 @@ static void write_op(jobq__buf *out, const jobq_settlement *settlement, uint8_t 
         jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
         break;
     default:
-        jobq__buf_addc(out, BURY);
-        write_changes(out, settlement, settlement->reason + REASONS * retention_ms(settlement));
+        jobq__buf_addc(out, MARK_DEAD);
+        write_changes(out, settlement,
+                      settlement->reason + REASON_COUNT * retention_ms(settlement));
         if (settlement->stored_result.p)
             write_optional(out, settlement->stored_result);
     }
@@ -177,7 +176,7 @@ static void add_settlement(rds_store *store, const jobq_settlement *settlement)
     rds_token token = jobq__redis_token_parts(settlement->token);
 
     jobq__redis_add_entry_id(&store->conn, token.entry);
-    jobq__redis_add_int(&store->conn, token.count);
+    jobq__redis_add_int(&store->conn, token.deliveries);
     write_op(jobq__redis_scratch(store), settlement, token.flags);
     jobq__redis_add_buf(&store->conn, &store->scratch);
 }
@@ -209,7 +208,7 @@ static void add_failure_hooks(rds_store *store, const jobq_exchange *x,
         if (!hook)
             continue;
         jobq__redis_add_int(&store->conn, (int64_t)(i - start));
-        jobq__redis_add_item(store, hook, false);
+        jobq__redis_add_item(store, hook, /* may_replace */ false);
     }
 }
 
@@ -222,15 +221,15 @@ static bool same_queue(const settle_group *a, const settle_group *b)
 static void add_script(rds_store *store, const jobq_exchange *x, rds_settle_batch *batch,
                        size_t first)
 {
-    size_t argc = 3, groups = 0;
+    size_t argc = 3, groups = 0; /* settle.lua lists the arguments */
 
     for (size_t i = 0; i < first; i++)
         if (same_queue(&batch->groups[i], &batch->groups[first]))
             return;
     for (size_t i = first; i < batch->group_count; i++)
         if (same_queue(&batch->groups[i], &batch->groups[first])) {
-            argc +=
-                4 + 3 * batch->groups[i].count + batch->groups[i].hook_count * (1 + RDS_ITEM_ARGS);
+            argc += 4 + 3 * batch->groups[i].count +
+                    batch->groups[i].failure_hook_count * (1 + RDS_ITEM_ARGS);
             groups++;
         }
     batch->starts[batch->scripts++] = batch->sent;

@@ -16,7 +16,7 @@ int jobq__redis_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
 
     if (rc < 0)
         return rc;
-    jobq__redis_begin_script(store, RDS_SCRIPT_COUNTS, &queue, 1, 0);
+    jobq__redis_begin_script(store, RDS_SCRIPT_COUNTS, &queue, 1, /* argc */ 0);
     rc = jobq__redis_call_array(store, &iter, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;

@@ -18,7 +18,7 @@ static void add_param(rds_conn *conn, const jobq_param *param)
         jobq__redis_add_int(conn, param->integer);
         break;
     case JOBQ_PARAM_DOUBLE:
-        jobq__str_put_double(number, 17, param->real);
+        jobq__str_put_double(number, /* significant digits */ 17, param->real);
         jobq__redis_add_string(conn, number);
         break;
     case JOBQ_PARAM_TEXT:
@@ -50,7 +50,7 @@ void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, siz
     jobq__redis_add_int(conn, registered);
     jobq__redis_add_int(conn, (int64_t)n);
     for (size_t i = 0; i < n; i++)
-        jobq__redis_add_item(store, items[i], true);
+        jobq__redis_add_item(store, items[i], /* may_replace */ true);
     for (size_t i = 0; i < n; i++) {
         const jobq_statement *guard = items[i]->guard;
 
@@ -75,7 +75,7 @@ static void add_fenced_script(rds_store *store, const jobq_fenced_params *params
     jobq__redis_add_consumer(store, params->worker);
     jobq__redis_add_int(conn, token->priority);
     jobq__redis_add_entry_id(conn, token->entry);
-    jobq__redis_add_int(conn, token->count);
+    jobq__redis_add_int(conn, token->deliveries);
 
     jobq__redis_add_slice(conn, params->statement.text);
     add_params(store, &params->statement);
@@ -91,7 +91,7 @@ static int read_fenced_result(const rds_reply *reply, jobq_fenced_params *params
     if (params->result)
         return 0;
     type = jobq__redis_next_string(&iter);
-    switch (type.n ? *(const char *)type.p : 'n') {
+    switch (type.n ? *(const char *)type.p : 'n') { /* integer, double, string or nil */
     case 'i':
         params->value =
             (jobq_param){.type = JOBQ_PARAM_INT, .integer = jobq__redis_next_int(&iter)};

@@ -13,8 +13,6 @@
  */
 #include <inttypes.h>
 #include <poll.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "driver/redis/redis.h"
 #include "util/alloc.h"
@@ -25,7 +23,7 @@
 enum {
     POLL_MS = 2000,
     UNSUBSCRIBED_POLL_MS = 100, /* for an account that may not subscribe */
-    MAX_SUBSCRIPTIONS = 32,     /* further masters reach the handle over the Cluster bus */
+    MAX_SUBSCRIPTIONS = 32,     /* the Cluster forwards messages from any further masters */
 };
 
 typedef struct {
@@ -93,7 +91,8 @@ static int open_subscription(rds_store *store, subscription *sub, int64_t deadli
     rds_waiter *waiter = store->waiter;
     const jobq__buf *channels[] = {&waiter->channel, &waiter->control_channel};
     rds_reply *replies[2];
-    int rc = jobq__redis_connect_to(store, &sub->conn, false, &sub->address, deadline_ms);
+    int rc = jobq__redis_connect_to(store, &sub->conn, /* check_server */ false, &sub->address,
+                                    deadline_ms);
 
     if (rc < 0)
         return rc;
@@ -209,7 +208,7 @@ static size_t add_scripts(rds_store *store, rds_script_id script)
     size_t scripts = 0;
 
     for (size_t i = 0; i < waiter->queues.count; i += step, scripts++) {
-        jobq__redis_begin_script(store, script, &waiter->queues.names[i], step, 2);
+        jobq__redis_begin_script(store, script, &waiter->queues.names[i], step, /* argc */ 2);
         jobq__redis_add_int(&store->conn, (int64_t)step);
         jobq__redis_add_buf(&store->conn, &waiter->channel);
     }

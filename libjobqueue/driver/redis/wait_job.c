@@ -13,12 +13,13 @@
 #include "util/clock.h"
 #include "util/error.h"
 
+#define FOREVER_MS ((int64_t)1 << 40)
 enum {
     BLOCK_MS = 10000,
-    LATE_MS = 1000,                /* a reply this late means that the connection is dead */
-    WAITER_FLAG_MS = 3 * BLOCK_MS, /* lifetime of :has_waiters */
-    CONTROL_MS = 800, /* interval for checking for pause, restart and cancel requests */
-    POLL_MS = 100,    /* delay between polls when the stream cannot be read */
+    REPLY_MARGIN_MS = 1000, /* no reply this long after BLOCK_MS: the connection is dead */
+    WAITER_FLAG_TTL_MS = 3 * BLOCK_MS, /* lifetime of :has_waiters */
+    CONTROL_CHECK_MS = 800,            /* interval of checks for pause, restart and cancel */
+    POLL_MS = 100,                     /* delay between polls when the stream cannot be read */
     EVENTS_PER_READ = 100,
     ENTRY_ID_SIZE = 48,
     LOCATION_SIZE = 64
@@ -46,9 +47,9 @@ static int poll_job_status(rds_store *store, awaited_job *awaited)
     if (rc < 0)
         return rc;
     jobq__redis_add_get(store, ":control");
-    jobq__redis_begin_script(store, RDS_SCRIPT_JOB_STATUS, &awaited->queue, 1, 2);
+    jobq__redis_begin_script(store, RDS_SCRIPT_JOB_STATUS, &awaited->queue, 1, /* argc */ 2);
     jobq__redis_add_slice(&store->conn, awaited->params->job);
-    jobq__redis_add_int(&store->conn, WAITER_FLAG_MS);
+    jobq__redis_add_int(&store->conn, WAITER_FLAG_TTL_MS);
     rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     if (rc < 0)
         return rc;
@@ -74,7 +75,7 @@ static int connect_reader(rds_store *store, const awaited_job *awaited, rds_fini
 {
     if (reader->conn.fd >= 0 &&
         (reader->connection_count != store->connection_count ||
-         (store->cluster && reader->queue != jobq__redis_queue_hash(awaited->queue)) ||
+         (store->cluster && reader->queue_hash != jobq__redis_queue_hash(awaited->queue)) ||
          jobq__redis_is_stale(&reader->conn)))
         close_reader(reader);
     if (reader->conn.fd >= 0)
@@ -82,7 +83,7 @@ static int connect_reader(rds_store *store, const awaited_job *awaited, rds_fini
     if (jobq__redis_queue_key(store, awaited->queue, ":finished")->failed)
         return jobq__error_nomem();
     reader->connection_count = store->connection_count;
-    return jobq__redis_connect(store, &reader->conn, false,
+    return jobq__redis_connect(store, &reader->conn, /* check_server */ false,
                                jobq__slice(store->scratch.p, store->scratch.n), deadline_ms);
 }
 
@@ -104,8 +105,8 @@ static int send_xread(rds_store *store, const awaited_job *awaited, rds_finished
     jobq__redis_add_string(conn, awaited->last_event_id);
     rc = jobq__redis_send(conn, deadline);
     reader->read_pending = rc == 0;
-    reader->queue = jobq__redis_queue_hash(awaited->queue);
-    reader->until_ms = jobq__clock_mono_ms() + BLOCK_MS + LATE_MS;
+    reader->queue_hash = jobq__redis_queue_hash(awaited->queue);
+    reader->until_ms = jobq__clock_mono_ms() + BLOCK_MS + REPLY_MARGIN_MS;
     return rc;
 }
 
@@ -122,7 +123,7 @@ static void reuse_pending_read(const rds_store *store, const awaited_job *awaite
     rc = jobq__redis_try_receive(&reader->conn, &reply);
     jobq__arena_reset(&reader->conn.arena);
     reader->read_pending = rc == 0;
-    if (rc < 0 || (rc == 0 && (reader->queue != jobq__redis_queue_hash(awaited->queue) ||
+    if (rc < 0 || (rc == 0 && (reader->queue_hash != jobq__redis_queue_hash(awaited->queue) ||
                                reader->connection_count != store->connection_count)))
         close_reader(reader);
     if (rc < 0)
@@ -168,7 +169,8 @@ static int64_t next_deadline(const awaited_job *awaited, const rds_finished_read
     const int64_t now = jobq__clock_mono_ms();
     int64_t end = reader->until_ms < end_ms ? reader->until_ms : end_ms;
 
-    return awaited->params->control_version && now + CONTROL_MS < end ? now + CONTROL_MS : end;
+    return awaited->params->control_version && now + CONTROL_CHECK_MS < end ? now + CONTROL_CHECK_MS
+                                                                            : end;
 }
 
 /* Sleeps until a reply (JOBQ_WAIT_JOBS), a wake-up or the deadline. */
@@ -256,8 +258,7 @@ static int sleep_poll_interval(const jobq_wait *params, int64_t end_ms)
 int jobq__redis_wait_for_job(rds_store *store, const jobq_wait *params)
 {
     const int64_t start = jobq__clock_mono_ms();
-    const int64_t end =
-        params->timeout_ms < 0 ? start + ((int64_t)1 << 40) : start + params->timeout_ms;
+    const int64_t end = params->timeout_ms < 0 ? start + FOREVER_MS : start + params->timeout_ms;
     rds_finished_reader *reader = &store->finished_reader;
     awaited_job awaited = {.params = params};
     int rc = JOBQ_WAIT_JOBS;

@@ -62,7 +62,7 @@ static int read_worker(rds_store *store, worker_list *list, const rds_reply *rep
 
 static void add_list_leases_script(const rds_visit *visit)
 {
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST_LEASES, 0);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST_LEASES, /* argc */ 0);
 }
 
 static int read_workers(const rds_visit *visit, const rds_reply *reply)
@@ -93,8 +93,8 @@ static int output_workers(worker_list *list)
 }
 
 /* Merges the leases of all queues that have workers. Workers call this before they recover the jobs
- * of expired leases, so an unreachable Cluster node must not make it fail. In that case it reads
- * only the queues that this handle reserves from. */
+ * of expired leases, so an unreachable Cluster node must not make it fail. If a node is down, only
+ * the queues that this handle reserves from are read. */
 static int read_queue_workers(rds_store *store, worker_list *list)
 {
     static const rds_visitor visitor = {
@@ -123,7 +123,7 @@ int jobq__redis_workers(void *handle, jobq_batch *out)
 
     if (rc < 0)
         return rc;
-    jobq__redis_begin_script(store, RDS_SCRIPT_LIST_WORKERS, NULL, 0, 0);
+    jobq__redis_begin_script(store, RDS_SCRIPT_LIST_WORKERS, NULL, 0, /* argc */ 0);
     rc = jobq__redis_call(store, &reply, RDS_IDEMPOTENT);
     rc = rc ? rc : read_workers(&(rds_visit){.store = store, .context = &list}, reply);
     rc = rc ? rc : read_queue_workers(store, &list);

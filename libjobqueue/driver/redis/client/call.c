@@ -15,7 +15,7 @@ void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_sli
                               size_t n, size_t argc)
 {
     rds_conn *conn = &store->conn;
-    const size_t key_count = (n ? n : 1) + (store->cluster != NULL);
+    const size_t key_count = (n ? n : 1) + (store->cluster ? 1 : 0);
 
     jobq__redis_begin_command(conn, "EVALSHA", 2 + key_count + argc);
     jobq__redis_add_string(conn, jobq__redis_script_hash(&store->script_hashes, id));

@@ -19,7 +19,7 @@ enum { NODE_TIMEOUT_MS = 1000, RETRY_DELAY_MS = 20, IMMEDIATE_RETRIES = 5, NO_OW
 typedef struct {
     rds_address address;
     rds_conn conn;
-    bool master;        /* owns at least one slot */
+    bool is_master;     /* owns at least one slot */
     bool needs_scripts; /* load the scripts before the next command */
     size_t reply_count; /* expected in this round trip */
     rds_reply **replies;
@@ -34,7 +34,7 @@ struct rds_cluster {
 };
 
 typedef struct {
-    size_t command;
+    size_t command;           /* index in the pipeline */
     cluster_node *ask_target; /* target of an ASK redirect; NULL = the slot's owner */
     cluster_node *sent_to;
     size_t reply_index; /* index into that node's replies */
@@ -78,7 +78,8 @@ static int connect_node(rds_store *store, cluster_node *node, int64_t deadline_m
         jobq__redis_close_conn(&node->conn);
     if (node->conn.fd >= 0)
         return 0;
-    return jobq__redis_connect_to(store, &node->conn, true, &node->address, deadline_ms);
+    return jobq__redis_connect_to(store, &node->conn, /* check_server */ true, &node->address,
+                                  deadline_ms);
 }
 
 /* Adds the hosts of the DSN as the first nodes. They need not be masters. */
@@ -90,7 +91,7 @@ int jobq__redis_cluster_open(rds_store *store)
     store->cluster = jobq__zalloc(sizeof(*store->cluster));
     if (!store->cluster)
         return jobq__error_nomem();
-    memset(store->cluster->owner, 0xff, sizeof(store->cluster->owner));
+    memset(store->cluster->owner, 0xff, sizeof(store->cluster->owner)); /* all NO_OWNER */
     do {
         if (!*hosts || !jobq__redis_next_host(store->config, &hosts, RDS_DEFAULT_PORT, &address))
             return jobq__redis_config_error("the DSN has no valid list of hosts "
@@ -152,7 +153,7 @@ static int read_range(rds_cluster *cluster, const cluster_node *queried, const r
     node = find_or_add_node(cluster, &address);
     if (!node)
         return jobq__error_nomem();
-    node->master = true;
+    node->is_master = true;
     for (int64_t slot = first; slot <= last; slot++)
         cluster->owner[slot] = (uint16_t)node_index(cluster, node);
     return 0;
@@ -165,9 +166,9 @@ static int read_table(rds_store *store, const cluster_node *queried, const rds_r
 
     if (reply->type == RDS_ERROR)
         return jobq__redis_reply_error(store, reply);
-    memset(cluster->owner, 0xff, sizeof(cluster->owner));
+    memset(cluster->owner, 0xff, sizeof(cluster->owner)); /* all NO_OWNER */
     for (size_t i = 0; i < cluster->count; i++)
-        cluster->nodes[i]->master = false;
+        cluster->nodes[i]->is_master = false;
     for (size_t i = 0; i < reply->count && rc == 0; i++)
         rc = read_range(cluster, queried, reply->item[i]);
     if (rc == JOBQ_EPROTO)
@@ -226,7 +227,7 @@ size_t jobq__redis_cluster_masters(const rds_store *store, rds_address *out, siz
     size_t n = 0;
 
     for (size_t i = 0; i < cluster->count && n < max; i++)
-        if (cluster->nodes[i]->master)
+        if (cluster->nodes[i]->is_master)
             out[n++] = cluster->nodes[i]->address;
     return n;
 }
@@ -276,14 +277,14 @@ static bool is_error(const rds_reply *reply, const char *prefix)
 static cluster_node *read_redirect(rds_cluster *cluster, const cluster_node *sender,
                                    const rds_reply *reply, long *slot_out)
 {
-    const char *number = strchr(reply->p, ' ');
-    const char *target = number ? strchr(number + 1, ' ') : NULL;
+    const char *slot_text = strchr(reply->p, ' ');
+    const char *target = slot_text ? strchr(slot_text + 1, ' ') : NULL;
     const char *colon = target ? strrchr(target, ':') : NULL;
     rds_address address = sender->address;
 
     if (!colon)
         return NULL;
-    *slot_out = strtol(number, NULL, 10);
+    *slot_out = strtol(slot_text, NULL, 10);
     address.port = (int)strtol(colon + 1, NULL, 10);
     target++;
     if (colon > target && (size_t)(colon - target) < sizeof(address.host)) {

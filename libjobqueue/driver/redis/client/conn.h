@@ -81,15 +81,13 @@ void jobq__redis_add_int(rds_conn *conn, int64_t n);
 /* Writes n in decimal so that it ends at `end`, and returns its start. */
 char *jobq__redis_format_backwards(char *end, uint64_t n);
 
-/* Sends the pipelined commands. */
 int jobq__redis_send(rds_conn *conn, int64_t deadline_ms);
 /* Reads n replies. Signals do not interrupt it. */
 int jobq__redis_receive(rds_conn *conn, size_t n, rds_reply **replies, int64_t deadline_ms);
-/* Does both. */
+/* Sends the pipeline, then reads n replies. */
 int jobq__redis_transact(rds_conn *conn, size_t n, rds_reply **replies, int64_t deadline_ms);
 /* Reads one reply without blocking. Returns 1, 0 if none has arrived, or an error. */
 int jobq__redis_try_receive(rds_conn *conn, rds_reply **reply_out);
-/* Empties the pipeline. */
 void jobq__redis_reset_pipeline(rds_conn *conn);
 
 /* ---- TLS (tls.c) ----------------------------------------------------------------------------- */

@@ -84,7 +84,7 @@ static size_t length_without_location(const char *message)
     static const char pattern[] = " script: ";
 
     for (const char *p = strstr(message, pattern); p; p = strstr(p + 1, pattern))
-        if (strspn(p + sizeof(pattern) - 1, "0123456789abcdef") == 40)
+        if (strspn(p + sizeof(pattern) - 1, "0123456789abcdef") == 40) /* a SHA-1 hash */
             return (size_t)(p - message);
     return strlen(message);
 }

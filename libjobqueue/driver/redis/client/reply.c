@@ -3,7 +3,6 @@
  * Parses replies with the hiredis reader, allocating the values in the connection's arena.
  */
 #include <hiredis/hiredis.h>
-#include <string.h>
 
 #include "driver/redis/redis.h"
 

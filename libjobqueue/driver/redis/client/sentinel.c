@@ -30,7 +30,7 @@ struct rds_sentinels {
     jobq_slice master_name;
     rds_address addresses[MAX_SENTINELS];
     rds_conn conns[MAX_SENTINELS]; /* subscribed to failover events */
-    size_t count, first;           /* `first` had the newest view, and is queried first */
+    size_t count, newest;          /* `newest` had the newest view, and is queried first */
     int64_t checked_ms;            /* monotonic clock */
 };
 
@@ -113,11 +113,11 @@ static const char *field_value(const rds_reply *reply, const char *name)
 /* Queries one sentinel and leaves its connection subscribed. */
 static int query_one(rds_sentinels *sentinels, size_t index, master_view *out, int64_t deadline_ms)
 {
-    enum { EVENTS = 3 };
-    static const char *const events[EVENTS] = {"+try-failover", "+promoted-slave",
-                                               "+switch-master"};
+    enum { EVENT_COUNT = 3 };
+    static const char *const events[EVENT_COUNT] = {"+try-failover", "+promoted-slave",
+                                                    "+switch-master"};
     rds_conn *conn = &sentinels->conns[index];
-    rds_reply *replies[2 + EVENTS];
+    rds_reply *replies[2 + EVENT_COUNT];
     int rc =
         jobq__redis_open_conn(sentinels->config, &sentinels->addresses[index], conn, deadline_ms);
 
@@ -126,11 +126,11 @@ static int query_one(rds_sentinels *sentinels, size_t index, master_view *out, i
     jobq__arena_reset(&conn->arena);
     add_command(sentinels, conn, "SENTINEL MASTER");
     add_command(sentinels, conn, "SENTINEL GET-MASTER-ADDR-BY-NAME");
-    for (size_t i = 0; i < EVENTS; i++) {
+    for (size_t i = 0; i < EVENT_COUNT; i++) {
         jobq__redis_begin_command(conn, "SUBSCRIBE", 1);
         jobq__redis_add_string(conn, events[i]);
     }
-    rc = jobq__redis_transact(conn, 2 + EVENTS, replies, deadline_ms);
+    rc = jobq__redis_transact(conn, 2 + EVENT_COUNT, replies, deadline_ms);
     rc = rc ? rc : read_address(replies[1], sentinels->master_name, &out->master);
     if (rc != 0) {
         jobq__redis_close_conn(conn);
@@ -145,7 +145,7 @@ static int query_one(rds_sentinels *sentinels, size_t index, master_view *out, i
 
 static int query_all(rds_sentinels *sentinels, master_view *newest, int64_t deadline_ms)
 {
-    const size_t first = sentinels->first;
+    const size_t first = sentinels->newest;
     bool has_reply = false;
     int rc = JOBQ_ECONNECT;
 
@@ -161,7 +161,7 @@ static int query_all(rds_sentinels *sentinels, master_view *newest, int64_t dead
         if (!has_reply || view.epoch > newest->epoch ||
             (view.epoch == newest->epoch && view.promoting)) {
             *newest = view;
-            sentinels->first = index;
+            sentinels->newest = index;
         }
         has_reply = true;
     }
@@ -213,7 +213,7 @@ int jobq__redis_find_master(rds_sentinels *sentinels, rds_address *out, int64_t 
 bool jobq__redis_master_needs_check(rds_sentinels *sentinels)
 {
     return jobq__clock_mono_ms() - sentinels->checked_ms >= RECHECK_MS ||
-           wait_for_event(sentinels, 0);
+           wait_for_event(sentinels, /* deadline_ms */ 0);
 }
 
 /* The first reply decides. The other sentinels are queried only to count the unreachable ones. */

@@ -88,7 +88,7 @@ static int check_version_and_mode(const char *info, bool cluster)
 int jobq__redis_check_server(rds_store *store, const rds_reply *info, const rds_reply *time)
 {
     rds_iter iter = {time, 0};
-    int64_t seconds, uptime, micros;
+    int64_t now_s, uptime_s, now_us;
     int rc;
 
     if (info->type != RDS_STRING)
@@ -98,10 +98,10 @@ int jobq__redis_check_server(rds_store *store, const rds_reply *info, const rds_
     rc = check_version_and_mode(info->p, store->cluster != NULL);
     if (rc < 0)
         return rc;
-    uptime = info_int(info->p, "uptime_in_seconds");
-    micros = info_int(info->p, "server_time_usec");
-    seconds = micros ? micros / 1000000 : jobq__redis_next_int(&iter); /* sampled with uptime */
-    if (!store->cluster || store->started_at_ms < (seconds - uptime) * 1000)
-        store->started_at_ms = (seconds - uptime) * 1000; /* on a Cluster, the latest start */
+    uptime_s = info_int(info->p, "uptime_in_seconds");
+    now_us = info_int(info->p, "server_time_usec");
+    now_s = now_us ? now_us / 1000000 : jobq__redis_next_int(&iter); /* sampled with uptime */
+    if (!store->cluster || store->started_at_ms < (now_s - uptime_s) * 1000)
+        store->started_at_ms = (now_s - uptime_s) * 1000; /* on a Cluster, the latest start */
     return 0;
 }

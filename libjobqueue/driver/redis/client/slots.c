@@ -43,7 +43,7 @@ jobq_slice jobq__redis_key_of(const char *command, size_t n)
 
         for (p++; p < end && *p >= '0' && *p <= '9'; p++)
             length = length * 10 + (size_t)(*p - '0');
-        p += 2;
+        p += strlen("\r\n");
         if (p >= end || (size_t)(end - p) < length)
             break;
         if (length > 0 && *p == '{')

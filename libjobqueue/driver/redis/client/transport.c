@@ -3,7 +3,6 @@
  * Pipelined commands over a non-blocking TCP or Unix socket, with deadlines and optional TLS.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -20,6 +19,7 @@
 #include "util/error.h"
 
 enum { READ_CHUNK = 65536, KEEPALIVE_IDLE_S = 30, KEEPALIVE_INTERVAL_S = 10, KEEPALIVE_PROBES = 3 };
+enum { MAX_POLL_MS = 3600000 };
 
 static int io_error(int code, int error, const char *operation)
 {
@@ -34,9 +34,9 @@ static int wait_fd(int fd, short events, int64_t deadline_ms)
         struct pollfd p = {.fd = fd, .events = events};
         int64_t remaining_ms = deadline_ms - jobq__clock_mono_ms();
         int n = poll(&p, 1,
-                     remaining_ms < 0         ? 0
-                     : remaining_ms > 3600000 ? 3600000
-                                              : (int)remaining_ms);
+                     remaining_ms < 0             ? 0
+                     : remaining_ms > MAX_POLL_MS ? MAX_POLL_MS
+                                                  : (int)remaining_ms);
 
         if (n > 0)
             return 1;
@@ -214,7 +214,7 @@ void jobq__redis_begin_command(rds_conn *conn, const char *words, size_t argc)
     }
     conn->starts[conn->commands++] = conn->out.n;
     for (const char *p = words; p; p = strchr(p + 1, ' '))
-        argc++;
+        argc++; /* once per word */
     add_length_line(&conn->out, '*', argc);
     for (size_t n; *words; words += n + (words[n] == ' ')) {
         n = strcspn(words, " ");

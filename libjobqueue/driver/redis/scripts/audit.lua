@@ -20,7 +20,7 @@
 --- @include "includes/streams"
 
 local SECTIONS = '9876543210rdoxin' -- must match audit.c
-local MAX_BYTES, PAGE_SIZE = 16777216, 50
+local MAX_BYTES, PAGE_SIZE, NO_STATE = 16777216, 50, 0
 local queue, remaining, bytes_read = KEYS[1], tonumber(ARGV[1]), 0
 local counts, inconsistent = {0, 0, 0, 0, 0}, {}
 local seen_ids, has_lease_record = {}, {}
@@ -71,7 +71,7 @@ end
 
 local function check_entry(priority, entry_id, fields, consumer, last_delivered)
     local job = decode_entry(fields)
-    local id, state = identify(job, priority, entry_id), entry_state(consumer)
+    local id, state = id_and_key(job, priority, entry_id), entry_state(consumer)
     local state_bit, record = 2 ^ state, read_record(queue, id)
     local location = call('HGET', queue .. ':ids', id)
     local duplicate_bit = location and location ~= priority .. ':' .. entry_id and
@@ -85,9 +85,9 @@ local function check_entry(priority, entry_id, fields, consumer, last_delivered)
     elseif seen_ids[id] then
         report(id, state_bit)
     elseif state == STATE_RESERVED and not is_known_worker(worker_of(consumer)) then
-        report(id, state_bit, true)
+        report(id, state_bit, true) -- ownerless
     elseif not consumer and not entry_precedes(last_delivered, entry_id) then
-        report(id, 0) -- already read but not pending, so it would never be delivered
+        report(id, NO_STATE) -- already read but not pending, so it would never be delivered
     else
         count_consistent(state)
     end
@@ -122,7 +122,7 @@ local function check_record(id, encoded)
     bytes_read = bytes_read + #encoded
     if record.state == STATE_DELAYED and record.time == IS_SUCCESSOR and
         call('HGET', queue .. ':successor', unique_key_of(record.job) or '') ~= id then
-        report(id, 0) -- it would never receive its unique key
+        report(id, NO_STATE) -- it would never receive its unique key
     elseif mask == 2 ^ record.state and not record.is_corrupt then
         count_consistent(record.state)
     else
@@ -144,8 +144,8 @@ local function check_location(id, location)
     if not id:find('^malformed%-') then
         local priority, entry_id = split_location(location)
         local job = read_entry(queue .. ':p' .. priority, entry_id)
-        if not job or identify(job, priority, entry_id) ~= id then
-            report(id, 0)
+        if not job or id_and_key(job, priority, entry_id) ~= id then
+            report(id, NO_STATE)
         end
     end
 end
@@ -153,7 +153,7 @@ end
 local function check_successor(unique_key, id)
     if call('HEXISTS', queue .. ':unique', unique_key) == 0 or
         call('HEXISTS', queue .. ':jobs', id) == 0 then
-        report(id, 0)
+        report(id, NO_STATE)
     end
 end
 

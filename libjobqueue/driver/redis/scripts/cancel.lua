@@ -34,8 +34,7 @@ if not location then
     return NOT_FOUND
 end
 
--- Stores the job as dead.
-local function bury(priority, meta, job)
+local function mark_dead(priority, meta, job)
     if history_entry ~= '' then
         meta.has_detail = true
         append_history(queue, id, history_entry)
@@ -58,7 +57,7 @@ if location == IN_RECORDS then
         return NOT_FOUND
     end
     call('ZREM', queue .. ':delayed', id)
-    return bury(record.priority, decode_meta(record.meta), record.job)
+    return mark_dead(record.priority, decode_meta(record.meta), record.job)
 end
 
 local priority, entry_id = split_location(location)
@@ -79,12 +78,12 @@ end
 -- The job is ready. It may have progress and counters from a delivery whose lease expired.
 local meta = decode_meta(encoded_meta, entry_id, delivery_count)
 local rescue_counters = call('HGET', queue .. ':rescued', location)
-local progress = call('HGET', queue .. ':delivery', PROGRESS_FIELD .. location)
+local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
 delete_entry(queue, location)
 if progress then
-    call('HSET', queue .. ':detail', RESULT_FIELD .. id, progress)
+    call('HSET', queue .. ':detail', RESULT_PREFIX .. id, progress)
 end
 if rescue_counters then
     merge_rescue_counters(meta, rescue_counters)
 end
-return bury(priority, meta, job)
+return mark_dead(priority, meta, job)

@@ -54,7 +54,7 @@ local function clear_stream(priority)
         local location = priority .. ':' .. entry_id
         delete_entry(queue, location)
         if job then
-            finish_deletion(location, identify(job, priority, entry_id), job)
+            finish_deletion(location, id_and_key(job, priority, entry_id), job)
         end
     end
 

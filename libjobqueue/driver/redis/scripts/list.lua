@@ -8,7 +8,7 @@
 --   ARGV[2]  state: 0 ready, 1 delayed, 2 reserved, 3 done
 --   ARGV[3]  page size
 --   ARGV[4]  1 to omit bodies and details
---   ARGV[5]  cursor "rank.section.position" of the previous job, or '' to start
+--   ARGV[5]  cursor of the previous job, "rank.section.position" (see below), or '' to start
 --
 -- Returns a list of job descriptions (includes/job_info.lua).
 
@@ -24,7 +24,7 @@
 -- were delivered before, jobs that were never delivered, and delayed jobs that are due. Other
 -- states use only rank 0 and section 0.
 local SECTION_RETURNED, SECTION_NEW, SECTION_DUE = 0, 1, 2
-local SCAN_SIZE = 500
+local SCAN_SIZE, RESERVED, NOT_RESERVED = 500, true, false
 local queue, state, limit, now = KEYS[1], tonumber(ARGV[2]), tonumber(ARGV[3]), current_time()
 local source = {queue = queue, name = ARGV[1], keys_only = ARGV[4] == '1', now = now}
 local after_rank, after_section, after_position = ARGV[5]:match('^(%d+)%.(%d+)%.(.*)$')
@@ -60,7 +60,7 @@ local function pending_entries(priority, from, reserved)
                     return {
                         priority = priority, entry_id = entry_id, consumer = consumer,
                         count = count, job = job, meta = encoded_meta,
-                        id = identify(job, priority, entry_id),
+                        id = id_and_key(job, priority, entry_id),
                     }
                 end
             end
@@ -75,7 +75,7 @@ end
 
 -- Lists jobs that a worker has returned to the queue, or whose lease has expired.
 local function list_returned(rank, priority, after)
-    local next_entry = pending_entries(priority, after and '(' .. after or '-', false)
+    local next_entry = pending_entries(priority, after and '(' .. after or '-', NOT_RESERVED)
     while #infos < limit do
         local entry = next_entry()
         if not entry then
@@ -164,7 +164,7 @@ local function list_reserved()
     end
 
     for i, priority in ipairs(priorities(queue)) do
-        streams[i] = {next_entry = pending_entries(priority, after_entry_id or '-', true)}
+        streams[i] = {next_entry = pending_entries(priority, after_entry_id or '-', RESERVED)}
         advance(streams[i])
     end
     while #infos < limit do

@@ -25,7 +25,7 @@ local job_name, reason, min_age = ARGV[1], tonumber(ARGV[2]), tonumber(ARGV[3])
 local limit, keys_only, now = tonumber(ARGV[4]), ARGV[5] == '1', current_time()
 local after_time, after_id = ARGV[6]:match('^(%d+)%.(.*)$')
 local newest_allowed = min_age > 0 and now - min_age or NEVER
-local max_time = math.min(tonumber(after_time or now + 1000), newest_allowed)
+local max_time = math.min(tonumber(after_time or now + 1000), newest_allowed) -- now, with a margin
 
 -- Sets source.id and source.died_at to the queue's next dead job. The id is nil after the last.
 local function advance(source)

@@ -27,7 +27,7 @@ for _, priority in ipairs(priorities(queue)) do
             local location = priority .. ':' .. entry_id
             encoded_meta = redelivery_meta(queue, priority, entry_id, job, encoded_meta)
             append_all(reply, {
-                priority, entry_id, count, identify(job, priority, entry_id),
+                priority, entry_id, count, id_and_key(job, priority, entry_id),
                 field_ends(job) and flags_of(job) or 0, encoded_meta == '' and 0 or 1,
                 call('HEXISTS', queue .. ':rescued', location),
                 decode_meta(encoded_meta, entry_id, count).fence,

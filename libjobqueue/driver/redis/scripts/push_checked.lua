@@ -79,7 +79,8 @@ end
 local WINDOW_OFFSET, TRACKED_OFFSET = 3, 13
 local function find_retention_flags(job)
     local _, _, key_end, header_end = field_ends(job)
-    local start = key_end and key_end + 4
+    local start = key_end and key_end + 4 -- byte 3 of the header, counted from 0
+    -- The three bytes are the MessagePack key "i" and the type code of a 64-bit integer.
     return start and start + TRACKED_OFFSET <= header_end and
         job:sub(start, start + WINDOW_OFFSET - 1) == '\161i\211' and start
 end
@@ -163,7 +164,7 @@ local function replace(item, owner)
     local due_at = capped_due_time(item, now, meta.enqueued_at)
     local job = with_id(inherit_retention_flags(old_job, item.job), id)
     reset_attempts(meta, now, due_at)
-    call('HDEL', queue .. ':detail', RESULT_FIELD .. id)
+    call('HDEL', queue .. ':detail', RESULT_PREFIX .. id)
     store_tombstone(item, id, meta.enqueued_at, due_at)
     if successor_record then
         store_successor(queue, id, item.priority, encode_meta(meta), job)

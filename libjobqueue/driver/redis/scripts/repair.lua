@@ -68,7 +68,7 @@ local function restore_unique_keys()
     local successors = call('HRANDFIELD', queue .. ':successor', SCAN_SIZE, 'WITHVALUES')
     for i = 1, #successors, 2 do
         local unique_key = successors[i]
-        if call('HSETNX', queue .. ':unique', unique_key, '') == 1 then
+        if call('HSETNX', queue .. ':unique', unique_key, '') == 1 then -- a placeholder owner
             release_unique_key(queue, unique_key, '')
         end
     end

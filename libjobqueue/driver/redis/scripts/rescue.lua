@@ -54,7 +54,7 @@ local function rescue_job(priority, entry_id, delivery_count)
         (stalls_per_crash > 0 and stalls >= stalls_per_crash) then
         crashes, stalls = crashes + 1, 0
         if history_entry ~= '' then
-            append_history(queue, identify(job, priority, entry_id), history_entry)
+            append_history(queue, id_and_key(job, priority, entry_id), history_entry)
         end
     end
     call('XCLAIM', stream, GROUP, RESCUED, 0, entry_id, 'JUSTID')
@@ -65,7 +65,7 @@ allow_writes_at_maxmemory(queue)
 local streams, handled, has_more = {}, 0, false
 for _, priority in ipairs(priorities(queue)) do
     local stream, remaining = queue .. ':p' .. priority, limit - handled
-    local pending = pending_of(stream, consumer, remaining + 1)
+    local pending = pending_of(stream, consumer, remaining + 1) -- one extra shows if more remain
     for i = 1, math.min(#pending, remaining) do
         local entry_id, _, _, delivery_count = unpack(pending[i])
         rescue_job(priority, entry_id, delivery_count)

@@ -128,7 +128,7 @@ local function reserve_returned(index, priority)
 end
 
 -- XREADGROUP cannot limit bytes, so a byte limit is approached in small steps.
-local function read_size(index)
+local function read_size(index) -- the number of entries to read next
     if max_bytes == 0 then
         return jobs_left
     end

@@ -16,10 +16,10 @@
 --
 -- Returns the time, the next due time, and the indexes of the settlements whose lease is lost.
 --
--- An operation is one of the letters below, followed by its data. "Changes" are an 8-byte `number`,
--- the job's seven counters (includes/metadata.lua), and up to three strings: error, history entry
--- and result. Each string is preceded by its 4-byte length, which is -1 if it is absent. settle.c
--- writes this format.
+-- An operation is one of the letters below, followed by its data. "Changes" are an 8-byte
+-- `operand`, the job's seven counters (includes/metadata.lua), and up to three strings: error,
+-- history entry and result. Each string is preceded by its 4-byte length, which is -1 if it is
+-- absent. settle.c writes this format.
 
 --- @include "includes/base"
 --- @include "includes/delete_job"
@@ -38,15 +38,15 @@
 local DELETE_PLAIN = 'D' -- id: done, and the job has only a stream entry and an index entry
 local DELETE_WITH_DETAIL = 'F' -- id: done, and it may also have a route and details
 local DELETE_WITH_KEY = 'E' -- done, and it may also have a unique key or rescue counters
-local RETAIN = 'K' -- changes: done, and retained for `number` milliseconds
+local RETAIN = 'K' -- changes: done, and retained for `operand` milliseconds
 local RETAIN_TOMBSTONE = 'L' -- changes: the same, without the body
-local RETRY = 'B' -- changes: ready again after `number` milliseconds
-local BURY = 'X' -- changes: dead; `number` is the reason + 256 * the retention
+local RETRY = 'B' -- changes: ready again after `operand` milliseconds
+local MARK_DEAD = 'X' -- changes: dead; `operand` is the reason + 256 * the retention
 local REQUEUE = 'G' -- optional changes: ready again, without using an attempt
 local REQUEUE_RESCUED = 'T' -- optional changes: the same, for a job that had been rescued
 local RELEASE_KEY = 'U' -- still reserved, but no longer owns its unique key
 local PROGRESS = 'P' -- progress: still reserved
-local NUMBER_START, COUNTERS_START, STRINGS_START = 2, 10, 66 -- positions in an operation
+local OPERAND_START, COUNTERS_START, STRINGS_START = 2, 10, 66 -- positions in an operation
 
 local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
 local stream_count, arg = tonumber(ARGV[3]), 4
@@ -99,7 +99,7 @@ for _ = 1, stream_count do
                 is_valid = job ~= nil
             end
             if job then
-                id, unique_key = identify(job, priority, entry_id)
+                id, unique_key = id_and_key(job, priority, entry_id)
             end
             settlements[#settlements + 1] = is_valid and {
                 op = op, data = data, priority = priority, entry_id = entry_id,
@@ -118,7 +118,7 @@ for _ = 1, stream_count do
                 entry_ids[#entry_ids + 1] = entry_id
                 if has_delivery_data then
                     local location = priority .. ':' .. entry_id
-                    append_all(stale_delivery_data, {location, PROGRESS_FIELD .. location})
+                    append_all(stale_delivery_data, {location, PROGRESS_PREFIX .. location})
                     finished[#finished + 1] = must_notify and op ~= RETRY and {location, id} or nil
                 end
             end
@@ -171,11 +171,11 @@ local retained = {ids = {}, records = {}, expiries = {}, first_expiry = NEVER}
 -- Stores the error, history entry and result of an operation. Returns true if there were any.
 local function store_details(id, data)
     local position, has_stored = STRINGS_START, false
-    for _, field in ipairs({ERROR_FIELD, HISTORY_FIELD, RESULT_FIELD}) do
+    for _, field in ipairs({ERROR_PREFIX, HISTORY_PREFIX, RESULT_PREFIX}) do
         local length = position <= #data and struct.unpack('<i4', data, position) or -1
         if length >= 0 then
             local value = data:sub(position + 4, position + 3 + length)
-            if field == HISTORY_FIELD then
+            if field == HISTORY_PREFIX then
                 append_history(queue, id, value)
             else
                 call('HSET', queue .. ':detail', field .. id, value)
@@ -197,9 +197,9 @@ local function finish_delivery(settlement)
         merge_rescue_counters(meta, rescue_counters)
     end
     local progress = has_delivery_data and
-        call('HGET', queue .. ':delivery', PROGRESS_FIELD .. location)
+        call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
     if progress then
-        call('HSET', queue .. ':detail', RESULT_FIELD .. settlement.id, progress)
+        call('HSET', queue .. ':detail', RESULT_PREFIX .. settlement.id, progress)
     end
     if store_details(settlement.id, settlement.data) or progress then
         meta.has_detail = true
@@ -229,7 +229,7 @@ local function retry(settlement, meta, delay_ms)
         meta.available_at)
 end
 
-local function bury(settlement, meta, reason, retention_ms)
+local function mark_dead(settlement, meta, reason, retention_ms)
     release_unique_key(queue, settlement.unique_key, settlement.id)
     store_dead(queue, settlement.id, settlement.priority, encode_meta(meta), settlement.job, reason,
         now, retention_ms)
@@ -246,22 +246,23 @@ for _, settlement in ipairs(remaining) do
         release_unique_key(queue, settlement.unique_key, id)
     elseif op == PROGRESS then
         allow_writes_at_maxmemory(queue)
-        call('HSET', queue .. ':delivery', PROGRESS_FIELD .. settlement.location, data:sub(2))
+        call('HSET', queue .. ':delivery', PROGRESS_PREFIX .. settlement.location, data:sub(2))
     elseif op == DELETE_WITH_KEY then
         call('HDEL', queue .. ':rescued', settlement.location)
         release_unique_key(queue, settlement.unique_key, id)
         delete_job_data(queue, id)
     else
-        local meta, number = finish_delivery(settlement), struct.unpack('<i8', data, NUMBER_START)
-        if op == RETRY or op == BURY then
+        local meta = finish_delivery(settlement)
+        local operand = struct.unpack('<i8', data, OPERAND_START)
+        if op == RETRY or op == MARK_DEAD then
             meta.counters = data:sub(COUNTERS_START, STRINGS_START - 1)
         end
         if op == RETRY then
-            retry(settlement, meta, number)
-        elseif op == BURY then
-            bury(settlement, meta, number % 256, math.floor(number / 256))
+            retry(settlement, meta, operand)
+        elseif op == MARK_DEAD then
+            mark_dead(settlement, meta, operand % 256, math.floor(operand / 256))
         else
-            retain(settlement, meta, number)
+            retain(settlement, meta, operand)
         end
     end
 end
@@ -281,12 +282,12 @@ end
 for _, location_and_id in ipairs(finished) do
     notify_finished(queue, unpack(location_and_id))
 end
-for hook_arg = arg, #ARGV, 1 + ITEM_ARGS do
-    if not is_rejected[tonumber(ARGV[hook_arg])] then
-        store_failure_hook(hook_arg + 1)
+for hook_job_arg = arg, #ARGV, 1 + ITEM_ARGS do
+    if not is_rejected[tonumber(ARGV[hook_job_arg])] then
+        store_failure_hook(hook_job_arg + 1)
     end
 end
 if wants_next_due then
-    reply[2] = next_due_time(1, 1)
+    reply[2] = next_due_time(1, 1) -- for KEYS[1] only
 end
 return reply

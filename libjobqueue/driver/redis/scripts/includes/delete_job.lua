@@ -48,10 +48,9 @@ local function delete_entry(queue, location)
     call('XACK', queue .. ':p' .. priority, GROUP, entry_id)
     call('XDEL', queue .. ':p' .. priority, entry_id)
     call('HDEL', queue .. ':rescued', location)
-    call('HDEL', queue .. ':delivery', location, PROGRESS_FIELD .. location)
+    call('HDEL', queue .. ':delivery', location, PROGRESS_PREFIX .. location)
 end
 
--- Deletes the record of a done or dead job.
 local function delete_finished_record(queue, id)
     call('ZREM', queue .. ':expiry', id)
     call('ZREM', queue .. ':dead', id)

@@ -24,8 +24,8 @@ local function field_ends(job)
     end
 end
 
--- Returns a job's id and its unique key (or nil). A malformed job is named after its stream entry.
-local function identify(job, priority, entry_id)
+-- Returns a job's id and its unique key (or nil). A malformed job's id is built from its position.
+local function id_and_key(job, priority, entry_id)
     local id_end, name_end, key_end = field_ends(job)
     if not id_end then
         return 'malformed-' .. priority .. '-' .. entry_id
@@ -35,7 +35,7 @@ local function identify(job, priority, entry_id)
 end
 
 local function unique_key_of(job)
-    local _, unique_key = identify(job, '', '')
+    local _, unique_key = id_and_key(job, '', '')
     return unique_key
 end
 
@@ -45,7 +45,7 @@ end
 
 -- Whether the application chose the id. Only such ids can collide with an existing job.
 local function has_custom_id(job)
-    return flags_of(job) % 2 == FLAG_CUSTOM_ID
+    return flags_of(job) % 2 == FLAG_CUSTOM_ID -- the lowest bit
 end
 
 local function body_size(job)
@@ -58,5 +58,6 @@ local function without_body(job)
     if not header_end then
         return job
     end
+    -- FLAG_BODY is the highest flag, so the remainder clears it.
     return job:sub(1, 1) .. string.char(flags_of(job) % FLAG_BODY) .. job:sub(3, header_end)
 end

@@ -48,10 +48,10 @@ end
 -- Describes a stream entry. It counts as reserved only while its worker's lease is valid.
 local function entry_info(source, cursor, priority, entry_id, consumer, count, job, encoded_meta)
     local queue, location = source.queue, priority .. ':' .. entry_id
-    local id = identify(job, priority, entry_id)
+    local id = id_and_key(job, priority, entry_id)
     local last_error, history, result = read_details(source, id)
     local progress = not source.keys_only and
-        call('HGET', queue .. ':delivery', PROGRESS_FIELD .. location)
+        call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
     local worker = worker_of(consumer)
     local expires_at = worker and lease_expiry(queue, worker) or 0
     local is_reserved = expires_at > source.now

@@ -35,6 +35,7 @@ local function next_due_time(first, last, server_started_at, own_worker)
         local queue = KEYS[i]
         earliest = math.min(earliest, lowest_score(queue .. ':delayed') or NEVER,
             lowest_score(queue .. ':expiry') or NEVER)
+        -- Read the first two leases, because one may belong to `own_worker`.
         local workers = server_started_at and call('ZRANGE', queue .. ':workers', 0, 1)
         local other = workers and (workers[1] ~= own_worker and workers[1] or workers[2])
         if other then

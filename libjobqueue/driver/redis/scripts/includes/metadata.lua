@@ -57,7 +57,7 @@ end
 -- new crash and stall counts are stored in :rescued, and are merged into the metadata when the job
 -- leaves the stream.
 local function merge_rescue_counters(meta, rescue_counters)
-    local old = meta.counters
+    local old = meta.counters -- 8 bytes each: crashes are bytes 9-16, and stalls 25-32
     meta.counters = old:sub(1, 8) .. rescue_counters:sub(1, 8) .. old:sub(17, 24) ..
         rescue_counters:sub(9) .. old:sub(33)
     meta.has_detail = true

@@ -4,7 +4,7 @@
 
 --- @include "includes/base"
 
-local has_no_idle_workers = {}
+local has_no_idle_workers = {} -- by queue
 
 -- Wakes the most recently idle worker of a queue, skipping those that have disconnected. The
 -- message is 'ready' (reserve now) or 'poll' (run poll.lua again).

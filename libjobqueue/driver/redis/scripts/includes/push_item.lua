@@ -27,7 +27,7 @@ local function read_item(first_arg)
         queue = queue, priority = priority:sub(1, 1), id = id, job = job,
         due_at = tonumber(due_at), delay = tonumber(delay),
         unique_key = unique_key ~= '' and unique_key,
-        max_wait = #priority > 1 and tonumber(priority:sub(3)),
+        max_wait = #priority > 1 and tonumber(priority:sub(3)), -- as in "5r60000"
     }
 end
 

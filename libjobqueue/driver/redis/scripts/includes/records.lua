@@ -28,7 +28,7 @@ end
 -- A corrupt record is decoded as a delayed job that consists of the whole record. It is then
 -- delivered as a malformed job, and cannot abort a script.
 local function decode_record(encoded)
-    if #encoded < RECORD_PREFIX_SIZE or encoded:byte(META_SIZE + 1) > 9 then
+    if #encoded < RECORD_PREFIX_SIZE or encoded:byte(META_SIZE + 1) > 9 then -- invalid priority
         return {
             meta = encode_meta(new_meta(0, 0)), priority = 0, state = STATE_DELAYED, reason = 0,
             time = 0, job = encoded, is_corrupt = true,

@@ -35,7 +35,7 @@ local function queue_tag(name)
 end
 
 local function id_tag(id)
-    return #id == 36 and id:sub(25, 28)
+    return #id == 36 and id:sub(25, 28) -- positions as in driver/queue_tag.h
 end
 
 -- Adds a queue name to, or removes it from, a field of :tags or :routes. A field holds one name

@@ -3,10 +3,10 @@
 -- Reads the streams :p0 to :p9, which hold a queue's ready and reserved jobs by priority. An entry
 -- has the field j (the job) and, unless the job is new, the field m (its metadata).
 --
--- Each stream has one consumer group. A reserved job is a pending entry of the consumer "w" plus
--- the worker id. Jobs that a worker has returned (requeued) or that were recovered from an expired
--- lease (rescued) are ready, but stay pending for two special consumers so that they keep their
--- position.
+-- Each stream has one consumer group. A reserved job is a pending entry of the consumer named
+-- 'w' .. worker id. Jobs that a worker has returned (requeued) or that were recovered from an
+-- expired lease (rescued) are ready, but stay pending for two special consumers so that they keep
+-- their position.
 
 --- @include "includes/base"
 --- @include "includes/metadata"
