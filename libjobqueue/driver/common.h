@@ -11,7 +11,7 @@
 
 enum {
     JOBQ__HISTORY_MAX = 10, /* history entries retained per job */
-    JOBQ__TOP_PRIORITY = 9  /* rank = this - priority, so the highest priority sorts first */
+    JOBQ__TOP_PRIORITY = 9  /* listings sort by this minus the priority: highest first */
 };
 
 /* Each sets the error record and returns its code; `driver` is the driver's name. */

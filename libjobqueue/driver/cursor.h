@@ -13,7 +13,7 @@
 #include "util/str.h"
 
 typedef struct {
-    bool set;
+    bool set; /* false: start at the first job */
     int64_t part[3];
 } jobq__cursor;
 

@@ -42,7 +42,7 @@ bool jobq__store_is_open(const jobq__store *store); /* by this process */
 void jobq__store_abandon(jobq__store *store);
 const jobq_driver *jobq__store_driver(const jobq__store *store);
 const char *jobq__store_masked_dsn(const jobq__store *store); /* password masked */
-const char *jobq__store_connection(const jobq__store *store); /* its name, "default" */
+const char *jobq__store_connection(const jobq__store *store); /* its name, such as "default" */
 /* Returns the absolute path of the store's file, or NULL if it has none. */
 const char *jobq__store_file(const jobq__store *store);
 
@@ -51,8 +51,8 @@ int jobq__store_schema(jobq__store *store);
 /* On failure, the affected items have the error code as their result. Earlier chunks stay
  * stored. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n);
-/* If an exchange fails, settlements that are not known to be committed have this result. x->settled
- * is true if no settlement has it. */
+/* After a failed exchange, JOBQ__UNCONFIRMED is the result of each settlement that is not known to
+ * be committed. x->settled is true if there is no such settlement. */
 enum { JOBQ__UNCONFIRMED = 1 };
 int jobq__store_exchange(jobq__store *store, jobq_exchange *x);
 int jobq__store_renew(jobq__store *store, jobq_renewal *r);
@@ -91,8 +91,8 @@ int jobq__driver_check(const jobq_driver *driver); /* validates the operation ta
 /* Parses a DSN into `config`, allocating in `arena`, and calls `option` with the name and decoded
  * value of each query parameter. */
 int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *config,
-                    int (*option)(void *payload, const char *name, const char *value, size_t n),
-                    void *payload);
+                    int (*option)(void *user_data, const char *name, const char *value, size_t n),
+                    void *user_data);
 /* The DSN with its password replaced by "***", NUL-terminated in the arena. */
 const char *jobq__dsn_mask(const char *dsn, jobq__arena *arena);
 
@@ -120,7 +120,7 @@ static inline bool jobq__token_equal(jobq_lease_token a, jobq_lease_token b)
 }
 
 /* Whether the exchange reports maintenance that is at least 100 ms late. A delayed job that should
- * be ready by now may then outrank the jobs that the exchange reserved. */
+ * be ready by now may then precede the jobs that the exchange reserved. */
 static inline bool jobq__exchange_is_overdue(const jobq_exchange *x)
 {
     return x->next_due_ms > 0 && x->now_ms - x->next_due_ms >= 100;

@@ -48,7 +48,7 @@ static bool decode(jobq__arena *arena, const char *p, size_t n, jobq_slice *out)
         }
         high = n - i > 2 ? jobq__hex_digit(p[i + 1]) : -1;
         low = high >= 0 ? jobq__hex_digit(p[i + 2]) : -1;
-        if (low < 0 || (high == 0 && low == 0))
+        if (low < 0 || (high == 0 && low == 0)) /* invalid, or %00 */
             return false;
         text[used++] = (char)(high * 16 + low);
         i += 2;
@@ -161,7 +161,7 @@ static int decode_parts(const dsn_parts *parts, const char *scheme, jobq__arena 
     return 0;
 }
 
-typedef int (*option_fn)(void *payload, const char *name, const char *value, size_t n);
+typedef int (*option_fn)(void *user_data, const char *name, const char *value, size_t n);
 
 static int read_option(const char *p, size_t n, const char *scheme, jobq__arena *arena,
                        jobq__dsn_options *options)
@@ -184,7 +184,7 @@ static int read_option(const char *p, size_t n, const char *scheme, jobq__arena 
 }
 
 static int read_query(const char *query, jobq_driver_config *config, jobq__arena *arena,
-                      option_fn option, void *payload)
+                      option_fn option, void *user_data)
 {
     jobq__dsn_options options = {.count = 0};
     int rc = 0;
@@ -198,7 +198,7 @@ static int read_query(const char *query, jobq_driver_config *config, jobq__arena
     }
     rc = rc ? rc : jobq__dsn_translate(config, &options);
     for (size_t i = 0; rc == 0 && option && i < options.count; i++)
-        rc = option(payload, options.items[i].name, options.items[i].value,
+        rc = option(user_data, options.items[i].name, options.items[i].value,
                     strlen(options.items[i].value));
     return rc;
 }
@@ -224,8 +224,8 @@ static const char *copy_scheme(const char *dsn, size_t n, jobq__arena *arena)
 }
 
 int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *config,
-                    int (*option)(void *payload, const char *name, const char *value, size_t n),
-                    void *payload)
+                    int (*option)(void *user_data, const char *name, const char *value, size_t n),
+                    void *user_data)
 {
     size_t scheme_n = jobq__dsn_scheme_length(dsn);
     jobq_driver_config parsed;
@@ -245,7 +245,7 @@ int jobq__dsn_parse(const char *dsn, jobq__arena *arena, jobq_driver_config *con
     rc = split_port(&parts, &parsed.port)
              ? decode_parts(&parts, parsed.scheme, arena, &parsed)
              : dsn_error(parsed.scheme, "has an invalid port (allowed: 1 to 65535)");
-    rc = rc ? rc : read_query(parts.query, &parsed, arena, option, payload);
+    rc = rc ? rc : read_query(parts.query, &parsed, arena, option, user_data);
     if (rc < 0 && parts.host && parts.query && strchr(parts.query, '@'))
         return misplaced_at_error(parsed.scheme);
     if (rc == 0)

@@ -33,20 +33,20 @@ static bool is_secret_name(const char *p, size_t n)
  * a value can be quoted, so it extends to the end. */
 static void mark_parameters(const char *dsn, bool *is_secret)
 {
-    for (size_t i = 0, name = 0; dsn[i]; i++) {
-        if (dsn[i] == '=' && is_secret_name(dsn + name, i - name)) {
-            const bool in_query = name > 0 && strchr("?&", dsn[name - 1]);
+    for (size_t i = 0, name_at = 0; dsn[i]; i++) {
+        if (dsn[i] == '=' && is_secret_name(dsn + name_at, i - name_at)) {
+            const bool in_query = name_at > 0 && strchr("?&", dsn[name_at - 1]);
 
-            if (in_query || !strstr(dsn, "://") || (name > 0 && dsn[name - 1] == ';'))
+            if (in_query || !strstr(dsn, "://") || (name_at > 0 && dsn[name_at - 1] == ';'))
                 memset(is_secret + i + 1, true, strcspn(dsn + i + 1, in_query ? "&" : ""));
         }
         if (strchr("?&;=", dsn[i]))
-            name = i + 1;
+            name_at = i + 1;
     }
 }
 
-/* Returns the '@' that ends the credentials, or NULL. That is the last one, unless it is in the
- * value of a user or password parameter that follows a path. */
+/* Returns the '@' that ends the credentials, or NULL. This is the last '@' in the DSN. If the DSN
+ * has a path, an '@' in the query parameter user or password does not count. */
 static const char *find_credentials_end(const char *start)
 {
     const size_t before_query = strcspn(start, "?");
@@ -87,7 +87,7 @@ const char *jobq__dsn_mask(const char *dsn, jobq__arena *arena)
 {
     const size_t n = strlen(dsn);
     bool *is_secret = jobq__arena_alloc(arena, n + 1);
-    char *masked = jobq__arena_alloc(arena, 3 * n + 1), *out = masked;
+    char *masked = jobq__arena_alloc(arena, strlen("***") * n + 1), *out = masked;
 
     if (!is_secret || !masked)
         return "***";

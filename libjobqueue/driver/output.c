@@ -1,8 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Helpers with which drivers build their results: inconsistent jobs found by an audit (orphans),
- * per-minute metrics, and statements for the application's own transaction. output.h documents each
- * function.
+ * per-minute metrics, and statements for the application's own transaction.
  */
 #include "driver/output.h"
 
@@ -52,13 +51,13 @@ jobq_metrics_record *jobq__metrics_record_add(jobq_read_metrics_params *m,
     return entry;
 }
 
-void jobq__metrics_record_set(jobq_metrics_record *minute, int64_t slot, int64_t n)
+void jobq__metrics_record_set(jobq_metrics_record *minute, int64_t metric_id, int64_t n)
 {
-    if (slot >= 0 && slot < JOBQ_METRIC_COUNTERS)
-        minute->counts[slot] = n;
-    else if (slot >= JOBQ__METRIC_BUCKETS_OFFSET &&
-             slot < JOBQ__METRIC_BUCKETS_OFFSET + JOBQ_METRIC_BUCKETS)
-        minute->run_ms[slot - JOBQ__METRIC_BUCKETS_OFFSET] = n;
+    if (metric_id >= 0 && metric_id < JOBQ_METRIC_COUNTERS)
+        minute->counts[metric_id] = n;
+    else if (metric_id >= JOBQ__METRIC_BUCKETS_OFFSET &&
+             metric_id < JOBQ__METRIC_BUCKETS_OFFSET + JOBQ_METRIC_BUCKETS)
+        minute->run_ms[metric_id - JOBQ__METRIC_BUCKETS_OFFSET] = n;
 }
 
 jobq_param jobq__tx_conflict_id(const jobq_push *item)

@@ -11,7 +11,8 @@
 
 /* Appends an orphan at *link and advances the link. `id` must already be in the batch. Its pointer
  * is NULL for an index entry without a job, which is then named by its sequence number `seq`, as in
- * "#17". */
+ * "#17". `states` has one bit per state in which the job was found. `ownerless` means that the job
+ * is reserved but has no worker. */
 int jobq__orphan_add(jobq_audit *a, jobq_orphan_record ***link, jobq_slice id, int64_t seq,
                      unsigned states, bool ownerless);
 
@@ -19,10 +20,10 @@ int jobq__orphan_add(jobq_audit *a, jobq_orphan_record ***link, jobq_slice id, i
  * error set. */
 jobq_metrics_record *jobq__metrics_record_add(jobq_read_metrics_params *m,
                                               jobq_metrics_record ***link, int64_t minute);
-/* For stores that identify each metric value by a number, its slot: counters start at 0 and
- * histogram buckets at this offset. Other slots belong to later versions and are ignored. */
+/* For stores that identify each metric value by a number, `metric_id`: counters start at 0 and
+ * histogram buckets at this offset. Other ids belong to later versions and are ignored. */
 enum { JOBQ__METRIC_BUCKETS_OFFSET = 16 };
-void jobq__metrics_record_set(jobq_metrics_record *minute, int64_t slot, int64_t n);
+void jobq__metrics_record_set(jobq_metrics_record *minute, int64_t metric_id, int64_t n);
 
 /* Returns the push's id if its statement must report a key conflict with another job as
  * "duplicate", and otherwise a NULL parameter. */

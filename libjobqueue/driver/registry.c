@@ -42,7 +42,7 @@ static const jobq_driver *const drivers[] = {
 #endif
     &jobq__memory_driver,
 };
-enum { DRIVERS = sizeof(drivers) / sizeof(drivers[0]) };
+enum { DRIVER_COUNT = sizeof(drivers) / sizeof(drivers[0]) };
 
 /* Why a driver was not built. Only builds that use configure record the reason. */
 enum { UNSPECIFIED, NOT_FOUND, DISABLED };
@@ -69,21 +69,21 @@ static const struct {
     {"postgresql", "postgresql postgres", "libpq (Debian: libpq-dev)", REASON(4)},
     {"mysql", "mysql mariadb", "libmariadb (Debian: libmariadb-dev)", REASON(8)},
 };
-enum { OPTIONAL_DRIVERS = sizeof(optional_drivers) / sizeof(optional_drivers[0]) };
+enum { OPTIONAL_DRIVER_COUNT = sizeof(optional_drivers) / sizeof(optional_drivers[0]) };
 
 const char *jobq_driver_name(size_t i)
 {
-    return i < DRIVERS ? drivers[i]->name : NULL;
+    return i < DRIVER_COUNT ? drivers[i]->name : NULL;
 }
 
-static const char *next_scheme(void *payload, size_t i)
+static const char *scheme_at(void *user_data, size_t i)
 {
     static const char *const all[] = {
         "sqlite",         "memory",          "redis",         "rediss",         "redis+unix",
         "redis-sentinel", "rediss-sentinel", "redis-cluster", "rediss-cluster", "postgresql",
         "postgres",       "mysql",           "mariadb"};
 
-    (void)payload;
+    (void)user_data;
     return i < sizeof(all) / sizeof(all[0]) ? all[i] : NULL;
 }
 
@@ -91,35 +91,35 @@ void jobq__driver_list(char *out, size_t size)
 {
     size_t used = 0;
 
-    for (size_t i = 0; i < DRIVERS && used < size; i++)
+    for (size_t i = 0; i < DRIVER_COUNT && used < size; i++)
         used += (size_t)snprintf(out + used, size - used, "%s%s", i ? ", " : "", drivers[i]->name);
 }
 
 static int unknown_scheme_error(const char *scheme, size_t n)
 {
-    char name[64], built[256];
+    char name[64], driver_names[256];
     const char *suggestion;
 
-    jobq__driver_list(built, sizeof(built));
-    for (size_t i = 0; i < OPTIONAL_DRIVERS; i++)
+    jobq__driver_list(driver_names, sizeof(driver_names));
+    for (size_t i = 0; i < OPTIONAL_DRIVER_COUNT; i++)
         if (jobq__str_list_contains(optional_drivers[i].schemes, scheme, n))
             return jobq__error_config(
                 "the %s driver is not part of this build: %s%s (built in: %s)",
                 optional_drivers[i].name, reasons[optional_drivers[i].reason],
-                optional_drivers[i].dependency, built);
+                optional_drivers[i].dependency, driver_names);
     snprintf(name, sizeof(name), "%.*s", (int)(n < 60 ? n : 60), scheme);
-    suggestion = strcmp(name, "sentinel") == 0 ? "redis-sentinel"
-                                               : jobq__str_nearest(name, next_scheme, NULL);
+    suggestion =
+        strcmp(name, "sentinel") == 0 ? "redis-sentinel" : jobq__str_nearest(name, scheme_at, NULL);
     if (suggestion)
         return jobq__error_config(
             "unknown store \"%s\" in the DSN, did you mean \"%s\"? (built in: %s)", name,
-            suggestion, built);
-    return jobq__error_config("unknown store \"%s\" in the DSN (built in: %s)", name, built);
+            suggestion, driver_names);
+    return jobq__error_config("unknown store \"%s\" in the DSN (built in: %s)", name, driver_names);
 }
 
 const jobq_driver *jobq__driver_find(const char *scheme, size_t n)
 {
-    for (size_t i = 0; i < DRIVERS; i++)
+    for (size_t i = 0; i < DRIVER_COUNT; i++)
         if (jobq__str_list_contains(drivers[i]->schemes, scheme, n))
             return jobq__driver_check(drivers[i]) == 0 ? drivers[i] : NULL;
     unknown_scheme_error(scheme, n);
@@ -130,11 +130,11 @@ const jobq_driver *jobq__driver_find(const char *scheme, size_t n)
  * `now`, and those that the driver's features imply. */
 static bool has_required_operations(const jobq_driver *d)
 {
-    static const char none[sizeof(d->now)];
+    static const char null_pointer[sizeof(d->now)];
     const char *end = (const char *)(&d->now + 1);
 
     for (const char *p = (const char *)&d->open; p < end; p += sizeof(d->now))
-        if (memcmp(p, none, sizeof(d->now)) == 0)
+        if (memcmp(p, null_pointer, sizeof(d->now)) == 0)
             return false;
     return (d->execute_fenced || !(d->features & JOBQ_FEATURE_USER_STATEMENT)) &&
            (d->tx_statement || !(d->features & JOBQ_FEATURE_TX_STATEMENT));

@@ -15,7 +15,7 @@
 #include "util/str.h"
 
 #define DEFAULT_DSN "sqlite:jobqueue.db"
-#define VARIABLE "JOBQUEUE_DSN"
+#define DSN_VARIABLE "JOBQUEUE_DSN"
 
 enum { CONNECTION_NAME_MAX = 64 };
 
@@ -29,7 +29,7 @@ static bool is_connection_name(const char *s)
 /* Resolves a connection name to the DSN in $JOBQUEUE_DSN_<NAME>. */
 static int resolve_connection_name(const char *name, const char **dsn_out)
 {
-    char variable[sizeof(VARIABLE "_") + CONNECTION_NAME_MAX] = VARIABLE "_";
+    char variable[sizeof(DSN_VARIABLE "_") + CONNECTION_NAME_MAX] = DSN_VARIABLE "_";
     size_t used = strlen(variable);
     const char *value;
 
@@ -45,9 +45,9 @@ static int resolve_connection_name(const char *name, const char **dsn_out)
     return 0;
 }
 
-static int resolve(jobq__store *store, const char *dsn, const char **dsn_out)
+static int resolve_dsn(jobq__store *store, const char *dsn, const char **dsn_out)
 {
-    const char *value = getenv(VARIABLE);
+    const char *value = getenv(DSN_VARIABLE);
 
     store->connection = "default";
     if (!dsn)
@@ -89,9 +89,9 @@ static int add_client_option(struct query *query, const char *name, const char *
 }
 
 /* Enumerates the library's option names, followed by those of the client library. */
-static const char *next_option(void *payload, size_t i)
+static const char *option_at(void *user_data, size_t i)
 {
-    const struct query *query = payload;
+    const struct query *query = user_data;
     const char *const *client_name = query->store->driver->client_options, *name;
     size_t library_count = 0;
 
@@ -106,7 +106,7 @@ static const char *next_option(void *payload, size_t i)
 /* Driver-specific options, with their offsets in the settings and in the driver config. */
 static const struct {
     const char *name;
-    size_t setting, config;
+    size_t setting_offset, config_offset;
 } driver_options[] = {
     {"synchronous", offsetof(jobq__settings, synchronous),
      offsetof(jobq_driver_config, synchronous)},
@@ -120,23 +120,23 @@ static const struct {
     {"listen", offsetof(jobq__settings, listen), 0},
     {"connect_timeout", offsetof(jobq__settings, connect_timeout_ms), 0},
 };
-enum { DRIVER_OPTIONS = sizeof(driver_options) / sizeof(driver_options[0]) };
+enum { DRIVER_OPTION_COUNT = sizeof(driver_options) / sizeof(driver_options[0]) };
 
 static bool supports_option(const jobq_driver *driver, const char *name)
 {
-    for (size_t i = 0; i < DRIVER_OPTIONS; i++)
+    for (size_t i = 0; i < DRIVER_OPTION_COUNT; i++)
         if (strcmp(driver_options[i].name, name) == 0)
             return jobq__str_list_contains(driver->options, name, strlen(name));
     return true;
 }
 
-/* Like next_option, but skips options that this driver does not support. */
-static const char *next_allowed(void *payload, size_t i)
+/* Like option_at, but skips options that this driver does not support. */
+static const char *supported_option_at(void *user_data, size_t i)
 {
-    const struct query *query = payload;
+    const struct query *query = user_data;
     const char *name;
 
-    for (size_t k = 0; (name = next_option(payload, k)) != NULL; k++)
+    for (size_t k = 0; (name = option_at(user_data, k)) != NULL; k++)
         if (supports_option(query->store->driver, name) && i-- == 0)
             return name;
     return NULL;
@@ -144,11 +144,11 @@ static const char *next_allowed(void *payload, size_t i)
 
 static int unknown_option_error(struct query *query, const char *name)
 {
-    const char *suggestion = jobq__str_nearest(name, next_option, query);
+    const char *suggestion = jobq__str_nearest(name, option_at, query);
     char allowed[700];
 
     if (!suggestion) {
-        jobq__str_list(allowed, sizeof(allowed), next_allowed, query);
+        jobq__str_list(allowed, sizeof(allowed), supported_option_at, query);
         return jobq__error_set_subject(JOBQ_ECONF, name, strlen(name),
                                        "unknown option \"%.64s\" (allowed: %s)", name, allowed);
     }
@@ -158,9 +158,9 @@ static int unknown_option_error(struct query *query, const char *name)
 }
 
 /* The library's option takes precedence if the client library uses the same name. */
-static int apply_option(void *payload, const char *name, const char *value, size_t n)
+static int apply_option(void *user_data, const char *name, const char *value, size_t n)
 {
-    struct query *query = payload;
+    struct query *query = user_data;
     const jobq_driver *driver = query->store->driver;
 
     if (jobq_conf_check(query->conf, name) == 0)
@@ -193,8 +193,8 @@ static int read_dsn(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_c
 /* Rejects options that the driver does not support, rather than ignoring them. */
 static int check_options(const jobq_driver *driver, const jobq_conf *conf)
 {
-    for (size_t i = 0; i < DRIVER_OPTIONS; i++)
-        if (jobq__conf_is_set_at(conf, driver_options[i].setting) &&
+    for (size_t i = 0; i < DRIVER_OPTION_COUNT; i++)
+        if (jobq__conf_is_set_at(conf, driver_options[i].setting_offset) &&
             !supports_option(driver, driver_options[i].name))
             return jobq__error_config(
                 "the %s driver has no option \"%s\" (driver-specific options: %s)", driver->name,
@@ -216,11 +216,12 @@ static int read_conf(jobq__store *store, const jobq_conf *conf)
     config->listen = s->listen;
     config->read_timeout_ms = s->read_timeout_ms;
     config->connect_timeout_ms = s->connect_timeout_ms;
-    for (size_t i = 0; i < DRIVER_OPTIONS; i++) {
-        const char *const *from = (const void *)((const char *)s + driver_options[i].setting);
-        const char **to = (void *)((char *)config + driver_options[i].config);
+    for (size_t i = 0; i < DRIVER_OPTION_COUNT; i++) {
+        const char *const *from =
+            (const void *)((const char *)s + driver_options[i].setting_offset);
+        const char **to = (void *)((char *)config + driver_options[i].config_offset);
 
-        if (driver_options[i].config == 0)
+        if (driver_options[i].config_offset == 0)
             continue;
         *to = copy_string(store, *from);
         if (*from && !*to)
@@ -260,7 +261,7 @@ static int resolve_file(jobq__store *store)
     if (!getcwd(cwd, sizeof(cwd)))
         return file_dsn_error(driver, "cannot determine the working directory");
     n = strlen(cwd);
-    full = jobq__arena_alloc(&store->arena, n + config->path.n + 2);
+    full = jobq__arena_alloc(&store->arena, n + sizeof("/") + config->path.n);
     if (full) {
         memcpy(full, cwd, n);
         full[n] = '/';
@@ -284,10 +285,10 @@ static int check_has_authority(const jobq__store *store)
                               config->scheme);
 }
 
-static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_conf *query)
+static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf, jobq_conf *merged)
 {
     const char *resolved_dsn = NULL;
-    int rc = resolve(store, dsn, &resolved_dsn);
+    int rc = resolve_dsn(store, dsn, &resolved_dsn);
 
     if (rc < 0)
         return rc;
@@ -296,14 +297,14 @@ static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf, jobq
     if (!store->dsn)
         return jobq__error_nomem();
     /* Check the scheme before the options, so that a missing driver is reported first. */
-    rc = jobq__dsn_parse(resolved_dsn, &store->arena, &store->config, NULL, NULL);
+    rc = jobq__dsn_parse(resolved_dsn, &store->arena, &store->config, /* option */ NULL, NULL);
     if (rc < 0)
         return rc;
     store->driver = jobq__driver_find(store->config.scheme, strlen(store->config.scheme));
     if (!store->driver)
         return jobq__error_code();
     rc = check_has_authority(store);
-    rc = rc ? rc : read_dsn(store, resolved_dsn, conf, query);
+    rc = rc ? rc : read_dsn(store, resolved_dsn, conf, merged);
     rc = rc ? rc : read_conf(store, conf);
     return rc < 0 ? rc : resolve_file(store);
 }
@@ -311,13 +312,13 @@ static int init_store(jobq__store *store, const char *dsn, jobq_conf *conf, jobq
 int jobq__store_new(const char *dsn, jobq_conf *conf, jobq__store **store_out)
 {
     jobq__store *store = jobq__zalloc(sizeof(*store));
-    jobq_conf *query = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
+    jobq_conf *merged = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
     jobq_conf *defaults = conf ? NULL : jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_SNAKE);
-    int rc = store && query && (conf || defaults)
-                 ? init_store(store, dsn, conf ? conf : defaults, query)
+    int rc = store && merged && (conf || defaults)
+                 ? init_store(store, dsn, conf ? conf : defaults, merged)
                  : jobq__error_nomem();
 
-    jobq_conf_free(query);
+    jobq_conf_free(merged);
     jobq_conf_free(defaults);
     if (rc < 0) {
         jobq__store_free(store);

@@ -22,12 +22,12 @@
 #include "util/str.h"
 
 enum {
-    ID_MAX = 128,
-    QUEUE_MAX = 128,
+    ID_MAX_BYTES = 128,
+    QUEUE_MAX_BYTES = 128,
     NAME_MAX_BYTES = 255,
-    UNIQUE_MAX = 1024,
-    STATEMENT_MAX = 65536,
-    AUDIT_MAX = 1000,
+    UNIQUE_MAX_BYTES = 1024,
+    STATEMENT_MAX_BYTES = 65536,
+    AUDIT_MAX_JOBS = 1000,
     PRIORITY_MAX = 9
 };
 
@@ -166,18 +166,20 @@ static int check_feature(const jobq_driver *driver, bool used, unsigned feature,
                            name);
 }
 
+/* An internal queue's name has a one-byte prefix. */
 static int check_queue(jobq_slice queue)
 {
-    return check_length("queue", queue, 1, QUEUE_MAX + (jobq__queue_is_internal(queue) ? 1 : 0));
+    return check_length("queue", queue, 1,
+                        QUEUE_MAX_BYTES + (jobq__queue_is_internal(queue) ? 1 : 0));
 }
 
 static int check_push(const jobq_driver *driver, const jobq_push *item)
 {
-    int rc = check_length("id", item->id, 1, ID_MAX);
+    int rc = check_length("id", item->id, 1, ID_MAX_BYTES);
 
     rc = rc ? rc : check_queue(item->queue);
     rc = rc ? rc : check_length("name", item->name, 1, NAME_MAX_BYTES);
-    rc = rc ? rc : check_length("unique", item->unique, item->unique.p ? 1 : 0, UNIQUE_MAX);
+    rc = rc ? rc : check_length("unique", item->unique, item->unique.p ? 1 : 0, UNIQUE_MAX_BYTES);
     rc = rc ? rc : check_feature(driver, item->unique.p, JOBQ_FEATURE_UNIQUE, "unique keys");
     rc = rc ? rc : check_feature(driver, item->guard, JOBQ_FEATURE_USER_STATEMENT, "guards");
     rc = rc ? rc : check_feature(driver, item->priority, JOBQ_FEATURE_PRIORITY, "priorities");
@@ -217,8 +219,7 @@ static int push_batches(jobq__store *store, jobq_push *items, size_t n)
 }
 
 /* A single push on a recently used cached connection skips the validation to save a round trip.
- * Instead it is repeated on a new connection after errors that guarantee that nothing was
- * stored. */
+ * Instead it is repeated on a new connection if the error shows that nothing was stored. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 {
     const int64_t idle_since_ms = store->cache.idle_since_ms;
@@ -272,13 +273,13 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
 static int settle_single(jobq__store *store, jobq_exchange *x, jobq_settlement *settlement)
 {
     jobq_settlement stripped = *settlement;
-    int rc = exchange_part(store, x, settlement, 1, 0);
+    int rc = exchange_part(store, x, settlement, 1, /* want */ 0);
 
     if (rc != JOBQ_EINVAL)
         return rc;
     memset(&stripped.error, 0, sizeof(stripped.error));
     memset(&stripped.history, 0, sizeof(stripped.history));
-    rc = exchange_part(store, x, &stripped, 1, 0);
+    rc = exchange_part(store, x, &stripped, 1, /* want */ 0);
     settlement->result = rc == JOBQ_EINVAL ? JOBQ_EINVAL : stripped.result;
     return rc == JOBQ_EINVAL ? 0 : rc;
 }
@@ -301,7 +302,7 @@ static int settle_part(jobq__store *store, jobq_exchange *x, jobq_settlement *se
 
 static int check_lease(jobq_slice worker, int64_t lease_ms)
 {
-    const int rc = check_length("worker", worker, 1, ID_MAX);
+    const int rc = check_length("worker", worker, 1, ID_MAX_BYTES);
 
     if (rc < 0 || lease_ms > 0)
         return rc;
@@ -329,7 +330,7 @@ int jobq__store_exchange(jobq__store *store, jobq_exchange *x)
     if (rc == 0)
         rc = ensure_ready(store);
     for (; rc == 0 && x->settle_count - done > max; done += max)
-        rc = settle_part(store, x, x->settle + done, max, 0);
+        rc = settle_part(store, x, x->settle + done, max, /* want */ 0);
     left = x->settle_count - done;
     want = x->queue_count == 0 || left >= max ? 0 : x->want < max - left ? x->want : max - left;
     if (rc == 0)
@@ -464,28 +465,28 @@ int jobq__store_update_dead(jobq__store *store, jobq_update_dead_params *m)
 
 int jobq__store_control(jobq__store *store, jobq_control *c)
 {
-    int rc = c->queue.p ? check_length("queue", c->queue, 1, QUEUE_MAX) : 0;
+    int rc = c->queue.p ? check_length("queue", c->queue, 1, QUEUE_MAX_BYTES) : 0;
 
     return rc ? rc : CALL_DRIVER(store, control, c);
 }
 
 int jobq__store_cancel(jobq__store *store, jobq_cancel_params *c)
 {
-    int rc = check_length("id", c->id, 1, ID_MAX);
+    int rc = check_length("id", c->id, 1, ID_MAX_BYTES);
 
     return rc ? rc : CALL_DRIVER(store, cancel, c);
 }
 
 int jobq__store_clear(jobq__store *store, jobq_clear_params *c)
 {
-    int rc = check_length("queue", c->queue, 1, QUEUE_MAX);
+    int rc = check_length("queue", c->queue, 1, QUEUE_MAX_BYTES);
 
     return rc ? rc : CALL_DRIVER(store, clear, c);
 }
 
 int jobq__store_capacity(jobq__store *store, jobq_capacity_params *l)
 {
-    int rc = check_length("queue", l->queue, 1, QUEUE_MAX);
+    int rc = check_length("queue", l->queue, 1, QUEUE_MAX_BYTES);
 
     if (rc == 0 && l->value < 0)
         rc = jobq__error_set(JOBQ_EINVAL, "capacity %lld is out of range (allowed: 0 and above)",
@@ -500,7 +501,7 @@ int jobq__store_add_metrics(jobq__store *store, const jobq_metrics_record *recor
 
 int jobq__store_read_metrics(jobq__store *store, jobq_read_metrics_params *m)
 {
-    int rc = check_length("queue", m->queue, 1, QUEUE_MAX);
+    int rc = check_length("queue", m->queue, 1, QUEUE_MAX_BYTES);
 
     return rc ? rc : CALL_DRIVER(store, read_metrics, m);
 }
@@ -509,9 +510,9 @@ int jobq__store_audit(jobq__store *store, jobq_audit *a)
 {
     int rc = check_queue(a->queue);
 
-    if (rc == 0 && (a->limit < 1 || a->limit > AUDIT_MAX))
+    if (rc == 0 && (a->limit < 1 || a->limit > AUDIT_MAX_JOBS))
         rc = jobq__error_set(JOBQ_EINVAL, "audit limit %zu is out of range (allowed: 1 to %d)",
-                             a->limit, AUDIT_MAX);
+                             a->limit, AUDIT_MAX_JOBS);
     return rc ? rc : CALL_DRIVER(store, audit, a);
 }
 
@@ -522,12 +523,14 @@ int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e)
     return rc ? rc : store->driver->diagnose(store->handle, e);
 }
 
+/* Executes the application's statement only if the worker still owns its job. */
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e)
 {
-    int rc = check_length("execute_fenced", e->statement.text, 1, STATEMENT_MAX);
+    int rc = check_length("execute_fenced", e->statement.text, 1, STATEMENT_MAX_BYTES);
 
     if (rc == 0)
-        rc = check_feature(store->driver, true, JOBQ_FEATURE_USER_STATEMENT, "fenced statements");
+        rc = check_feature(store->driver, /* used */ true, JOBQ_FEATURE_USER_STATEMENT,
+                           "fenced statements");
     return rc ? rc : CALL_DRIVER(store, execute_fenced, e);
 }
 
@@ -536,8 +539,8 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r)
     int rc = r->push ? check_push(store->driver, r->push) : 0;
 
     if (rc == 0)
-        rc =
-            check_feature(store->driver, true, JOBQ_FEATURE_TX_STATEMENT, "transaction statements");
+        rc = check_feature(store->driver, /* used */ true, JOBQ_FEATURE_TX_STATEMENT,
+                           "transaction statements");
     return rc ? rc : CALL_DRIVER(store, tx_statement, r);
 }
 

@@ -14,9 +14,9 @@
  * waits for its unique key) stays delayed. */
 static uint8_t reported_state(const mem_job *job, int64_t now_ms)
 {
-    if (job->state == MEM_DELAYED && !job->successor && job->available_at_ms <= now_ms)
+    if (job->state == MEM_DELAYED && !job->is_successor && job->available_at_ms <= now_ms)
         return MEM_READY;
-    if (job->state == MEM_RESERVED && jobq__memory_expired(job->worker))
+    if (job->state == MEM_RESERVED && jobq__memory_lease_expired(job->worker))
         return MEM_READY;
     return job->state;
 }
@@ -61,7 +61,7 @@ int jobq__memory_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch 
 
     if (!job || (queue.p && !jobq__slice_equal(job->queue, queue)))
         return jobq__error_job_not_found(id);
-    return copy_job(job, out, false, jobq__clock_wall_ms());
+    return copy_job(job, out, /* keys_only */ false, jobq__clock_wall_ms());
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */
@@ -98,7 +98,7 @@ static const mem_job *next_job(const mem_store *store, const jobq_list_params *l
                                jobq__cursor *cursor, int64_t now_ms)
 {
     const mem_job *best = NULL;
-    jobq__cursor at = {0};
+    jobq__cursor best_key = {0};
 
     for (const mem_job *job = store->first; job; job = job->next) {
         int64_t part[3];
@@ -107,14 +107,14 @@ static const mem_job *next_job(const mem_store *store, const jobq_list_params *l
             continue;
         get_sort_key(job, l->state, part);
         if ((cursor->set && jobq__cursor_compare(part, cursor) <= 0) ||
-            (best && jobq__cursor_compare(part, &at) > 0))
+            (best && jobq__cursor_compare(part, &best_key) > 0))
             continue;
         best = job;
-        memcpy(at.part, part, sizeof(part));
-        at.set = true;
+        memcpy(best_key.part, part, sizeof(part));
+        best_key.set = true;
     }
     if (best)
-        *cursor = at;
+        *cursor = best_key;
     return best;
 }
 
@@ -145,7 +145,7 @@ int jobq__memory_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
 {
     const mem_store *store = handle;
     jobq_counts counts = {.now_ms = jobq__clock_wall_ms()};
-    int64_t *const by_state[] = {&counts.ready, &counts.delayed, &counts.reserved, NULL,
+    int64_t *const by_state[] = {&counts.ready, &counts.delayed, &counts.reserved, /* done */ NULL,
                                  &counts.dead};
 
     for (const mem_queue *q = store->queues; q; q = q->next)
@@ -204,7 +204,7 @@ static void retry_job(mem_job *job)
     memset(&job->counters, 0, sizeof(job->counters));
     job->deadline_base_ms = job->available_at_ms = jobq__clock_wall_ms();
     job->died_at_ms = job->keep_until_ms = 0;
-    job->key_free = false;
+    job->key_released = false;
     job->reason = 0;
     job->state = MEM_READY;
 }

@@ -115,7 +115,7 @@ static int mark_cancelled(mem_store *store, mem_job *job, const jobq_cancel_para
         !jobq__memory_add_failure_hook(store, c->failure_hook))
         return jobq__error_nomem();
     jobq__memory_release_key(store, job);
-    job->successor = false;
+    job->is_successor = false;
     job->state = MEM_DEAD;
     job->reason = c->reason;
     job->died_at_ms = jobq__clock_wall_ms();

@@ -17,7 +17,8 @@ static int check_job(jobq_audit *a, const mem_job *job, jobq_orphan_record ***li
         return 0;
     }
     id = jobq_batch_copy(a->out, job->id.p, job->id.n);
-    return id.p ? jobq__orphan_add(a, link, id, 0, 1u << job->state, true) : jobq__error_nomem();
+    return id.p ? jobq__orphan_add(a, link, id, /* seq */ 0, 1u << job->state, /* ownerless */ true)
+                : jobq__error_nomem();
 }
 
 int jobq__memory_audit(void *handle, jobq_audit *a)

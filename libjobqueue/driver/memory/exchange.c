@@ -132,22 +132,22 @@ static bool reserve_job(mem_store *store, mem_job *job, const jobq_exchange *x)
         return false;
     job->state = MEM_RESERVED;
     job->worker = worker;
-    job->fence++;
+    job->fence++; /* a delivery count that is never reset */
     job->counters.deliveries++;
     job->nonce = ++store->last_nonce;
-    return jobq__memory_add_delivery(job, x->out, false);
+    return jobq__memory_add_delivery(job, x->out, /* keys_only */ false);
 }
 
 static int reserve_from(mem_store *store, const jobq_exchange *x, jobq_slice queue, size_t *count,
-                        size_t *rescued, size_t *bytes)
+                        size_t *rescued_count, size_t *bytes)
 {
     while (*count < x->want && (*count == 0 || x->want_bytes == 0 || *bytes < x->want_bytes)) {
-        mem_job *job = find_next_job(store, queue, *rescued < x->want_rescued);
+        mem_job *job = find_next_job(store, queue, *rescued_count < x->want_rescued);
 
         if (!job)
             return 0;
         *count += 1;
-        *rescued += job->was_rescued;
+        *rescued_count += job->was_rescued;
         *bytes += job->body.n;
         if (!reserve_job(store, job, x))
             return jobq__error_nomem();
@@ -155,8 +155,8 @@ static int reserve_from(mem_store *store, const jobq_exchange *x, jobq_slice que
     return 0;
 }
 
-/* Reverts reservations after an allocation failure. Each reservation gets the next nonce, so those
- * to revert have a nonce above `nonce`. */
+/* Reverts reservations after an allocation failure. Reservations are numbered by their nonce, so
+ * the new ones are those above `nonce`. */
 static void undo_reservations(mem_store *store, uint64_t nonce)
 {
     for (mem_job *job = store->first; job; job = job->next)
@@ -169,12 +169,12 @@ static void undo_reservations(mem_store *store, uint64_t nonce)
 
 static int reserve(mem_store *store, jobq_exchange *x)
 {
-    size_t count = 0, rescued = 0, bytes = 0;
+    size_t count = 0, rescued_count = 0, bytes = 0;
     uint64_t nonce = store->last_nonce;
     int rc = 0;
 
     for (size_t i = 0; i < x->queue_count && rc == 0; i++)
-        rc = reserve_from(store, x, x->queues[i], &count, &rescued, &bytes);
+        rc = reserve_from(store, x, x->queues[i], &count, &rescued_count, &bytes);
     if (rc < 0)
         undo_reservations(store, nonce);
     return rc;
@@ -193,13 +193,14 @@ int jobq__memory_exchange(void *handle, jobq_exchange *x)
     if (rc < 0)
         return rc;
     x->settled = true;
-    x->running_stored = x->running_count > 0 && worker && !worker->rescued;
+    x->running_stored = x->running_count > 0 && worker && !worker->lost_jobs;
     if (x->running_stored && !jobq__memory_set_running(worker, x->running, x->running_count))
         return jobq__error_nomem();
     if (x->want > 0 && x->queue_count > 0)
         rc = reserve(store, x);
     x->now_ms = now_ms;
     x->control_version = store->control_version;
-    x->next_due_ms = jobq__memory_next_due(store, true, jobq__memory_worker(store, x->worker));
+    x->next_due_ms = jobq__memory_next_due(store, /* with_workers */ true,
+                                           jobq__memory_worker(store, x->worker));
     return rc;
 }

@@ -11,7 +11,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 
-bool jobq__memory_expired(const mem_worker *worker)
+bool jobq__memory_lease_expired(const mem_worker *worker)
 {
     return worker->lease_expires_at_boot_ms <= jobq__clock_boot_ms();
 }
@@ -73,7 +73,7 @@ mem_worker *jobq__memory_ensure_worker(mem_store *store, jobq_slice id, int64_t 
 {
     mem_worker *worker = jobq__memory_worker(store, id);
 
-    if (worker && !jobq__memory_expired(worker))
+    if (worker && !jobq__memory_lease_expired(worker))
         return worker;
     if (!worker)
         worker = add_worker(store, id);
@@ -112,21 +112,21 @@ int jobq__memory_renew(void *handle, jobq_renewal *r)
 {
     mem_store *store = handle;
     mem_worker *worker = jobq__memory_worker(store, r->worker);
-    bool rescued;
+    bool lost_jobs;
 
     if (!worker)
         worker = add_worker(store, r->worker);
     if (!worker || !update_description(worker, r) ||
         !jobq__memory_set_running(worker, r->running, r->running_count))
         return jobq__error_nomem();
-    rescued = worker->rescued;
-    worker->rescued = false;
+    lost_jobs = worker->lost_jobs;
+    worker->lost_jobs = false;
     worker->lease_ms = r->lease_ms;
     worker->lease_expires_at_boot_ms = jobq__clock_boot_ms() + r->lease_ms;
     r->now_ms = jobq__clock_wall_ms();
     r->reserved = count_reserved(store, worker);
     r->control_version = store->control_version;
-    if (rescued)
+    if (lost_jobs)
         return jobq__error_lease_expired("memory", r->worker);
     return 0;
 }
@@ -148,7 +148,7 @@ int jobq__memory_list_reserved(void *handle, jobq_slice id, jobq_batch *out)
 
     for (const mem_job *job = store->first; job && worker; job = job->next)
         if (job->state == MEM_RESERVED && job->worker == worker &&
-            !jobq__memory_add_delivery(job, out, true))
+            !jobq__memory_add_delivery(job, out, /* keys_only */ true))
             return jobq__error_nomem();
     return 0;
 }
@@ -161,7 +161,7 @@ int jobq__memory_workers(void *handle, jobq_batch *out)
     for (const mem_worker *worker = store->workers; worker; worker = worker->next) {
         jobq_worker_record *r;
 
-        if (jobq__memory_expired(worker) && count_reserved(store, worker) == 0)
+        if (jobq__memory_lease_expired(worker) && count_reserved(store, worker) == 0)
             continue;
         r = jobq_batch_add_worker(out);
         if (!r)
@@ -183,12 +183,14 @@ int jobq__memory_workers(void *handle, jobq_batch *out)
 
 /* ---- maintenance ----------------------------------------------------------------------------- */
 
+enum { MINUTE_MS = 60000, METRICS_RETENTION_MINUTES = 24 * 60 };
+
 static mem_job *first_due(const mem_store *store, int64_t now_ms)
 {
     mem_job *best = NULL;
 
     for (mem_job *job = store->first; job; job = job->next)
-        if (job->state == MEM_DELAYED && !job->successor && job->available_at_ms <= now_ms &&
+        if (job->state == MEM_DELAYED && !job->is_successor && job->available_at_ms <= now_ms &&
             (!best || job->available_at_ms < best->available_at_ms))
             best = job;
     return best;
@@ -218,8 +220,9 @@ static void add_crash_entry(mem_job *job, const jobq_maintenance *m)
     jobq__buf_free(&entry);
 }
 
-/* A job that the worker had reported as running counts as a crash. Any other job counts as a stall,
- * which uses up no attempt. However, `stalls_per_crash` consecutive stalls count as one crash. */
+/* A job that the worker had reported as running counts as a crash. Any other job counts as a stall
+ * (lost before it started), which uses no attempt. `stalls_per_crash` stalls in a row count as one
+ * crash. */
 static void rescue_job(mem_job *job, const jobq_maintenance *m)
 {
     mem_worker *worker = job->worker;
@@ -235,7 +238,7 @@ static void rescue_job(mem_job *job, const jobq_maintenance *m)
     job->state = MEM_READY;
     job->was_rescued = true;
     job->worker = NULL;
-    worker->rescued = true;
+    worker->lost_jobs = true;
 }
 
 static void rescue_expired(mem_store *store, jobq_maintenance *m)
@@ -243,18 +246,18 @@ static void rescue_expired(mem_store *store, jobq_maintenance *m)
     mem_worker *next;
 
     for (mem_job *job = store->first; job && m->handled < m->limit; job = job->next)
-        if (job->state == MEM_RESERVED && jobq__memory_expired(job->worker)) {
+        if (job->state == MEM_RESERVED && jobq__memory_lease_expired(job->worker)) {
             rescue_job(job, m);
             m->handled++;
         }
     for (mem_worker *worker = store->workers; worker; worker = next) {
         next = worker->next;
-        if (jobq__memory_expired(worker) && !worker->rescued && count_reserved(store, worker) == 0)
+        if (jobq__memory_lease_expired(worker) && !worker->lost_jobs &&
+            count_reserved(store, worker) == 0)
             remove_worker(store, worker);
     }
 }
 
-/* Deletes done and dead jobs whose retention has expired. */
 static void purge_expired(mem_store *store, jobq_maintenance *m)
 {
     mem_job *next;
@@ -279,13 +282,13 @@ int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const m
     int64_t due = 0, wall_minus_boot = jobq__clock_wall_ms() - jobq__clock_boot_ms();
 
     for (const mem_job *job = store->first; job; job = job->next) {
-        if (job->state == MEM_DELAYED && !job->successor)
+        if (job->state == MEM_DELAYED && !job->is_successor)
             keep_earliest(&due, job->available_at_ms);
         if (job->state >= MEM_DONE && job->keep_until_ms > 0)
             keep_earliest(&due, job->keep_until_ms);
     }
     for (const mem_worker *worker = store->workers; worker && with_workers; worker = worker->next)
-        if (worker != except && !worker->rescued)
+        if (worker != except && !worker->lost_jobs)
             keep_earliest(&due, worker->lease_expires_at_boot_ms + wall_minus_boot);
     return due;
 }
@@ -304,7 +307,7 @@ int jobq__memory_maintain(void *handle, jobq_maintenance *m)
     if (m->allow_rescue)
         rescue_expired(store, m);
     purge_expired(store, m);
-    jobq__memory_purge_metrics(store, m->now_ms / 60000 - INT64_C(24) * 60);
+    jobq__memory_purge_metrics(store, m->now_ms / MINUTE_MS - METRICS_RETENTION_MINUTES);
     m->more = m->handled >= m->limit;
     m->next_due_ms = jobq__memory_next_due(store, m->allow_rescue, NULL);
     return 0;

@@ -14,33 +14,34 @@
 #include "driver/common.h"
 
 enum { MEM_READY, MEM_DELAYED, MEM_RESERVED, MEM_DONE, MEM_DEAD }; /* as jobq_record.state */
-enum { MEM_BUCKETS = 4096 };
+enum { MEM_BUCKET_COUNT = 4096 };
 
 typedef struct mem_worker {
     struct mem_worker *next;
     jobq_slice id, host, queues, handlers;
     int64_t pid, processes, started_at_ms, lease_ms;
     int64_t lease_expires_at_boot_ms; /* on the boot clock, so wall-clock jumps do not affect it */
-    bool rescued;                     /* the lease expired and jobs were rescued */
+    bool lost_jobs;                   /* the lease expired and jobs were rescued */
     jobq_lease_token *running;        /* the jobs that the worker has started */
     size_t running_count;
 } mem_worker;
 
 typedef struct mem_job {
     struct mem_job *next, *prev; /* in push order */
-    struct mem_job *same_bucket;
+    struct mem_job *next_in_bucket;
     int64_t seq;
     jobq_slice id, queue, name, header, body, unique, error, stored_result;
     jobq_slice history[JOBQ__HISTORY_MAX];
     size_t history_count;
     jobq_counters counters;
-    int64_t fence, enqueued_at_ms, deadline_base_ms, available_at_ms, died_at_ms, keep_until_ms;
+    int64_t fence; /* counts deliveries and is never reset */
+    int64_t enqueued_at_ms, deadline_base_ms, available_at_ms, died_at_ms, keep_until_ms;
     int32_t version;
     uint8_t priority, state, reason;
     uint8_t cancel; /* pending JOBQ_CANCEL_* request */
     bool was_rescued;
-    bool key_free;      /* the job has released its unique key */
-    bool successor;     /* delayed until the key's owner releases it */
+    bool key_released;  /* the job no longer owns its unique key */
+    bool is_successor;  /* delayed until the key's owner releases it */
     mem_worker *worker; /* set while reserved */
     uint64_t nonce;     /* identifies the delivery */
 } mem_job;
@@ -48,8 +49,8 @@ typedef struct mem_job {
 typedef struct mem_queue {
     struct mem_queue *next;
     jobq_slice name;
-    int64_t capacity; /* 0 = no limit */
-    bool limited;     /* a capacity was set, even if to 0 */
+    int64_t capacity;  /* 0 = no limit */
+    bool capacity_set; /* even if it was set to 0 */
 } mem_queue;
 
 typedef struct mem_pause {
@@ -66,7 +67,7 @@ typedef struct mem_minute {
 
 typedef struct {
     mem_job *first, *last;
-    mem_job *buckets[MEM_BUCKETS];
+    mem_job *buckets[MEM_BUCKET_COUNT];
     mem_worker *workers;
     mem_queue *queues;
     mem_pause *pauses;
@@ -107,7 +108,7 @@ int jobq__memory_list_reserved(void *handle, jobq_slice worker, jobq_batch *out)
 int jobq__memory_workers(void *handle, jobq_batch *out);
 int jobq__memory_maintain(void *handle, jobq_maintenance *m);
 int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *except);
-bool jobq__memory_expired(const mem_worker *worker);
+bool jobq__memory_lease_expired(const mem_worker *worker);
 mem_worker *jobq__memory_worker(const mem_store *store, jobq_slice id);
 /* Creates the worker's record, or renews it if it has expired. Returns NULL if out of memory. */
 mem_worker *jobq__memory_ensure_worker(mem_store *store, jobq_slice id, int64_t lease_ms);

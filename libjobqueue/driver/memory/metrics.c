@@ -13,9 +13,9 @@ int jobq__memory_capacity(void *handle, jobq_capacity_params *l)
 
     if (!queue)
         return jobq__error_nomem();
-    if (!l->read && !(l->only_if_none && queue->limited)) {
+    if (!l->read && !(l->only_if_none && queue->capacity_set)) {
         queue->capacity = l->value;
-        queue->limited = true;
+        queue->capacity_set = true;
     }
     l->capacity = queue->capacity;
     return 0;

@@ -21,7 +21,7 @@ static size_t bucket_of(jobq_slice id)
 
     for (size_t i = 0; i < id.n; i++)
         hash = (hash ^ ((const unsigned char *)id.p)[i]) * 16777619u;
-    return hash % MEM_BUCKETS;
+    return hash % MEM_BUCKET_COUNT;
 }
 
 mem_job *jobq__memory_by_id(const mem_store *store, jobq_slice id)
@@ -29,16 +29,16 @@ mem_job *jobq__memory_by_id(const mem_store *store, jobq_slice id)
     mem_job *job = store->buckets[bucket_of(id)];
 
     while (job && !jobq__slice_equal(job->id, id))
-        job = job->same_bucket;
+        job = job->next_in_bucket;
     return job;
 }
 
 static mem_job *find_by_key(const mem_store *store, jobq_slice queue, jobq_slice unique,
-                            bool successor)
+                            bool is_successor)
 {
     for (mem_job *job = store->first; job && unique.p; job = job->next)
-        if (job->unique.p && job->state <= MEM_RESERVED && !job->key_free &&
-            job->successor == successor && jobq__slice_equal(job->unique, unique) &&
+        if (job->unique.p && job->state <= MEM_RESERVED && !job->key_released &&
+            job->is_successor == is_successor && jobq__slice_equal(job->unique, unique) &&
             jobq__slice_equal(job->queue, queue))
             return job;
     return NULL;
@@ -46,16 +46,18 @@ static mem_job *find_by_key(const mem_store *store, jobq_slice queue, jobq_slice
 
 mem_job *jobq__memory_key_owner(const mem_store *store, jobq_slice queue, jobq_slice unique)
 {
-    return find_by_key(store, queue, unique, false);
+    return find_by_key(store, queue, unique, /* is_successor */ false);
 }
 
 void jobq__memory_release_key(mem_store *store, mem_job *job)
 {
-    mem_job *successor = job->successor ? NULL : find_by_key(store, job->queue, job->unique, true);
+    mem_job *successor = job->is_successor
+                             ? NULL
+                             : find_by_key(store, job->queue, job->unique, /* is_successor */ true);
 
-    job->key_free = true;
+    job->key_released = true;
     if (successor)
-        successor->successor = false; /* it stays delayed until its own due time */
+        successor->is_successor = false; /* it stays delayed until its own due time */
 }
 
 static void free_job(mem_job *job)
@@ -74,9 +76,10 @@ void jobq__memory_remove(mem_store *store, mem_job *job)
 {
     if (job->state <= MEM_RESERVED)
         jobq__memory_release_key(store, job);
-    for (mem_job **link = &store->buckets[bucket_of(job->id)]; *link; link = &(*link)->same_bucket)
+    for (mem_job **link = &store->buckets[bucket_of(job->id)]; *link;
+         link = &(*link)->next_in_bucket)
         if (*link == job) {
-            *link = job->same_bucket;
+            *link = job->next_in_bucket;
             break;
         }
     if (job->prev)
@@ -140,7 +143,7 @@ static void link_job(mem_store *store, mem_job *job)
     size_t bucket = bucket_of(job->id);
 
     job->seq = ++store->last_seq;
-    job->same_bucket = store->buckets[bucket];
+    job->next_in_bucket = store->buckets[bucket];
     store->buckets[bucket] = job;
     job->prev = store->last;
     if (store->last)
@@ -159,7 +162,7 @@ static bool is_full(mem_store *store, const mem_queue *queue)
     return queue->capacity > 0 && count >= queue->capacity;
 }
 
-static int insert_job(mem_store *store, jobq_push *item, int64_t now_ms, bool successor)
+static int insert_job(mem_store *store, jobq_push *item, int64_t now_ms, bool is_successor)
 {
     const mem_queue *queue = jobq__memory_queue(store, item->queue);
     mem_job *job;
@@ -171,11 +174,11 @@ static int insert_job(mem_store *store, jobq_push *item, int64_t now_ms, bool su
     job = queue ? make_job(item, now_ms) : NULL;
     if (!job)
         return jobq__error_nomem();
-    job->successor = successor;
-    if (successor)
+    job->is_successor = is_successor;
+    if (is_successor)
         job->state = MEM_DELAYED;
     link_job(store, job);
-    item->result = successor ? PUSH_REPLACED : PUSH_STORED;
+    item->result = is_successor ? PUSH_REPLACED : PUSH_STORED;
     return 0;
 }
 
@@ -231,16 +234,15 @@ static int replace_job(mem_store *store, mem_job *job, jobq_push *item, int64_t 
     jobq__memory_drop(&job->stored_result);
     job->deadline_base_ms = now_ms;
     job->available_at_ms = due_ms;
-    job->state = job->successor || due_ms > now_ms ? MEM_DELAYED : MEM_READY;
+    job->state = job->is_successor || due_ms > now_ms ? MEM_DELAYED : MEM_READY;
     memcpy(item->key_owner, job->id.p, job->id.n + 1);
     item->result = PUSH_REPLACED;
     return add_alias(store, job, item);
 }
 
-/* Handles a push whose unique key is owned by another job. */
 static int resolve_key_conflict(mem_store *store, mem_job *owner, jobq_push *item, int64_t now_ms)
 {
-    mem_job *successor = find_by_key(store, item->queue, item->unique, true);
+    mem_job *successor = find_by_key(store, item->queue, item->unique, /* is_successor */ true);
     int rc;
 
     if (item->on_duplicate != JOBQ_DUPLICATE_REPLACE) {
@@ -250,7 +252,7 @@ static int resolve_key_conflict(mem_store *store, mem_job *owner, jobq_push *ite
     }
     if (successor || owner->state != MEM_RESERVED)
         return replace_job(store, successor ? successor : owner, item, now_ms);
-    rc = insert_job(store, item, now_ms, true);
+    rc = insert_job(store, item, now_ms, /* is_successor */ true);
     if (rc == 0 && item->result == PUSH_REPLACED) {
         memcpy(item->key_owner, item->id.p, item->id.n);
         item->key_owner[item->id.n] = '\0';
@@ -268,7 +270,7 @@ static int push_one(mem_store *store, jobq_push *item, int64_t now_ms)
     }
     owner = jobq__memory_key_owner(store, item->queue, item->unique);
     return owner ? resolve_key_conflict(store, owner, item, now_ms)
-                 : insert_job(store, item, now_ms, false);
+                 : insert_job(store, item, now_ms, /* is_successor */ false);
 }
 
 /* Deletes an expired job with this id, so that reuse of the id does not depend on maintenance. */

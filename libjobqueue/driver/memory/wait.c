@@ -27,7 +27,9 @@ int jobq__memory_wait(void *handle, const jobq_wait *w)
 {
     mem_store *store = handle;
     /* A caller that waits for one job ignores other due jobs. */
-    int64_t due_ms = w->queue_count || !w->job.p ? jobq__memory_next_due(store, false, NULL) : 0;
+    int64_t due_ms = w->queue_count || !w->job.p
+                         ? jobq__memory_next_due(store, /* with_workers */ false, NULL)
+                         : 0;
     int64_t remaining_ms = due_ms - jobq__clock_wall_ms();
     bool due_first = due_ms > 0 && (w->timeout_ms < 0 || remaining_ms <= w->timeout_ms);
     int rc;
