@@ -27,5 +27,5 @@ static int audit_page(mysql_store *store, void *params)
 
 int jobq__mysql_audit(void *handle, jobq_audit *params)
 {
-    return jobq__mysql_run_operation(handle, 0, audit_page, params);
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, audit_page, params);
 }

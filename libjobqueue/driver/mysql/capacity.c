@@ -95,7 +95,7 @@ int jobq__mysql_capacity(void *handle, jobq_capacity_params *params)
 
     params->capacity = -1;
     if (params->read || params->only_if_none)
-        rc = jobq__mysql_run_operation(handle, 0, read_capacity, params);
+        rc = jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, read_capacity, params);
     if (rc == 0 && !params->read && params->capacity < 0)
         rc = jobq__mysql_run_operation(handle, MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN,
                                        write_capacity, params);

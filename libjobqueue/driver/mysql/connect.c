@@ -38,7 +38,7 @@ void jobq__mysql_disconnect(mysql_store *store)
 /* A third of read_timeout, so that there is time to retry after a lock wait has timed out. */
 int jobq__mysql_lock_timeout_s(const mysql_store *store)
 {
-    const int64_t seconds = store->config->read_timeout_ms / 3000;
+    const int64_t seconds = store->config->read_timeout_ms / 3 / 1000;
 
     return seconds < 1 ? 1 : seconds > 3600 ? 3600 : (int)seconds;
 }

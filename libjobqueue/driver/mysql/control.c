@@ -35,8 +35,9 @@ int jobq__mysql_control(void *handle, jobq_control *control)
 {
     const bool writes = control->action != JOBQ_CONTROL_READ;
 
-    return jobq__mysql_run_operation(handle, writes ? MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN : 0,
-                                     apply_control, control);
+    return jobq__mysql_run_operation(
+        handle, writes ? MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN : MYSQL_AUTOCOMMIT, apply_control,
+        control);
 }
 
 /* ---- cancel ---------------------------------------------------------------------------------- */
@@ -84,7 +85,7 @@ static int cancel(mysql_store *store, void *context)
     rc = jobq__mysql_run(store, SQL_RESERVED_JOB_REQUEST_CANCEL,
                          ARGS(int_arg(job->integer(job, JOB_SEQ)),
                               int_arg(params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT)));
-    return rc ? rc : increment_control_version(store, false);
+    return rc ? rc : increment_control_version(store, /* is_restart */ false);
 }
 
 int jobq__mysql_cancel(void *handle, jobq_cancel_params *params)
@@ -127,7 +128,8 @@ static int clear(mysql_store *store, void *context)
     int rc = 0;
 
     call->count = call->key_count = 0;
-    for (size_t i = 0; i < 4 && call->count < call->limit && rc == 0; i++)
+    for (size_t i = 0;
+         i < sizeof(states) / sizeof(states[0]) && call->count < call->limit && rc == 0; i++)
         rc = lock_waiting_jobs(store, call, states[i]);
     if (rc == 0 && call->count)
         rc = jobq__mysql_run(store, SQL_JOBS_DELETE, ARGS(int_list_arg(call->seqs, call->count)));

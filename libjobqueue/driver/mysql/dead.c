@@ -7,7 +7,6 @@
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/control.sql.inc"
 
-/* Sets *result_out to the job's entry in params->results. */
 static int update_dead_job(mysql_store *store, const jobq_update_dead_params *params, jobq_slice id,
                            int *result_out)
 {
@@ -54,7 +53,7 @@ static int update_dead_jobs(mysql_store *store, void *context)
 
 int jobq__mysql_update_dead(void *handle, jobq_update_dead_params *params)
 {
-    const int flags = params->dry_run ? 0 : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN;
+    const int flags = params->dry_run ? MYSQL_AUTOCOMMIT : MYSQL_TRANSACTION | MYSQL_REPORT_UNKNOWN;
 
     return jobq__mysql_run_operation(handle, flags, update_dead_jobs, params);
 }

@@ -51,7 +51,8 @@ static int read_settings(mysql_store *store, server_settings *s)
         rc = jobq__mysql_select_row(with_new_deadline(store), SQL_SERVER_VARIABLE,
                                     ARGS(bytes_arg(jobq__slice_text(variables[i].name))), &row);
         if (rc > 0)
-            jobq__mysql_read_string(row, 1, variables[i].value, sizeof(setting));
+            jobq__mysql_read_string(row, /* the Value column */ 1, variables[i].value,
+                                    sizeof(setting));
     }
     return rc < 0 ? rc : 0;
 }
@@ -63,7 +64,7 @@ static bool is_on(const char *value)
 
 static int check_durability(const server_settings *s, jobq_diagnose_params *report)
 {
-    const bool survives_crash = strcmp(s->flush_log, "2") == 0;
+    const bool survives_crash = strcmp(s->flush_log, "2") == 0; /* written, but not synced */
 
     if (strcmp(s->flush_log, "1") != 0 && strcmp(s->flush_log, "3") != 0)
         return jobq__add_finding(report, survives_crash ? NOTE : PROBLEM, "durability",

@@ -8,32 +8,11 @@
  */
 #include "driver/mysql/exchange.h"
 
-/* The end of an output batch at some point in time. */
-typedef struct {
-    jobq_record *last;
-    size_t count;
-} batch_mark;
-
 typedef struct {
     jobq_exchange *x;
-    batch_mark start; /* the end of x->out before this exchange */
-    bool one_by_one;  /* settle each job separately, because a multi-row statement missed one */
+    jobq__sql_batch_end start; /* the end of x->out before this exchange */
+    bool one_by_one;           /* a multi-row statement missed a job, so settle each separately */
 } exchange_call;
-
-static batch_mark mark_batch(const jobq_batch *out)
-{
-    return out ? (batch_mark){out->last, out->count} : (batch_mark){NULL, 0};
-}
-
-/* Removes the jobs that a failed transaction added to the batch. */
-static void truncate_batch(jobq_batch *out, batch_mark mark)
-{
-    if (!out)
-        return;
-    out->last = mark.last;
-    out->count = mark.count;
-    *(mark.last ? &mark.last->next : &out->first) = NULL;
-}
 
 static bool wants_jobs(const jobq_exchange *x)
 {
@@ -42,7 +21,7 @@ static bool wants_jobs(const jobq_exchange *x)
 
 static bool has_reserved_jobs(const exchange_call *call)
 {
-    return mark_batch(call->x->out).count > call->start.count;
+    return jobq__sql_end_of_batch(call->x->out).count > call->start.count;
 }
 
 static int settle_and_reserve(mysql_store *store, const exchange_call *call, mysql_status *status)
@@ -90,7 +69,7 @@ static int run_slow_path(mysql_store *store, exchange_call *call, mysql_status *
 static void reserve_more(mysql_store *store, const exchange_call *call, mysql_status *status)
 {
     jobq_exchange more = *call->x;
-    const batch_mark before = mark_batch(more.out);
+    const jobq__sql_batch_end before = jobq__sql_end_of_batch(more.out);
     const jobq_record *job = call->start.last ? call->start.last->next : more.out->first;
     struct jobq_error saved;
     int rc;
@@ -111,7 +90,7 @@ static void reserve_more(mysql_store *store, const exchange_call *call, mysql_st
     }
     jobq__mysql_roll_back(store);
     store->should_retry = false;
-    truncate_batch(more.out, before);
+    jobq__sql_truncate_batch(more.out, before);
     jobq__error_restore(&saved);
 }
 
@@ -121,7 +100,7 @@ static int run_fast_path(mysql_store *store, exchange_call *call, mysql_status *
 
     if (rc > 0) {
         call->one_by_one = rc == SQL_FAST_PATH_MISMATCH;
-        truncate_batch(call->x->out, call->start);
+        jobq__sql_truncate_batch(call->x->out, call->start);
         return run_slow_path(store, call, status);
     }
     if (rc == 0 && store->reserved_count >= FAST_PATH_MAX_JOBS &&
@@ -177,7 +156,7 @@ static int exchange(mysql_store *store, void *context)
     mysql_status status = {0};
     int rc;
 
-    truncate_batch(x->out, call->start);
+    jobq__sql_truncate_batch(x->out, call->start);
     if (!call->one_by_one && jobq__mysql_can_use_fast_path(store, x))
         rc = run_fast_path(store, call, &status);
     else
@@ -186,7 +165,7 @@ static int exchange(mysql_store *store, void *context)
         rc = check_skipped_locked(store, call, &status);
     if (rc == 0)
         report_status(x, &status);
-    store->should_retry &= !x->settled;
+    store->should_retry &= !x->settled; /* the outcomes must not be stored twice */
     return rc;
 }
 
@@ -194,16 +173,16 @@ int jobq__mysql_exchange(void *handle, jobq_exchange *x)
 {
     const int flags = MYSQL_NEEDS_SERVER_START | (x->settle_count ? MYSQL_REPORT_UNKNOWN : 0);
     mysql_store *store = handle;
-    exchange_call call = {.x = x, .start = mark_batch(x->out)};
+    exchange_call call = {.x = x, .start = jobq__sql_end_of_batch(x->out)};
     int rc;
 
     x->settled = false;
     rc = jobq__mysql_run_operation(store, flags, exchange, &call);
     x->settled |= rc == 0;
     if (rc < 0)
-        truncate_batch(x->out, call.start);
+        jobq__sql_truncate_batch(x->out, call.start);
     if (rc < 0 || x->settle_count || has_reserved_jobs(&call))
         store->poll_interval_ms = 0;
-    jobq__mysql_record_exchange(store, x, rc, store->poll_interval_ms == 0);
+    jobq__mysql_record_exchange(store, x, rc, /* active */ store->poll_interval_ms == 0);
     return rc;
 }

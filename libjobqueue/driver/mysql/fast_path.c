@@ -49,7 +49,6 @@ static int send_statement(mysql_store *store, const reservation *r, size_t max_j
     return jobq__mysql_first_result(store, &call, rows_out);
 }
 
-/* Reads the result set of one queue. */
 static int read_jobs(jobq__sql_rows *rows, reservation *r)
 {
     /* Two extra columns: whether the job fits within x->want_bytes, and the index of its queue. */
@@ -66,7 +65,8 @@ static int read_jobs(jobq__sql_rows *rows, reservation *r)
         }
         if (!queue.p)
             queue = jobq_batch_copy(r->x->out, name.p, name.n);
-        rc = queue.p ? jobq__mysql_add_reserved_job(r, rows, queue, false) : jobq__error_nomem();
+        rc = queue.p ? jobq__mysql_add_reserved_job(r, rows, queue, /* was_rescued */ false)
+                     : jobq__error_nomem();
     }
     return rc;
 }

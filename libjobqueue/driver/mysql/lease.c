@@ -79,7 +79,7 @@ static int renew(mysql_store *store, void *context)
 int jobq__mysql_renew(void *handle, jobq_renewal *renewal)
 {
     renew_call call = {.renewal = renewal};
-    const int rc = jobq__mysql_run_operation(handle, 0, renew, &call);
+    const int rc = jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, renew, &call);
 
     return rc == 0 && call.was_rescued ? jobq__error_lease_expired("mysql", renewal->worker) : rc;
 }

@@ -236,7 +236,7 @@ int jobq__mysql_maintain(void *handle, jobq_maintenance *m)
      * the repair is repeated. */
     jobq__mysql_repair_successors(store);
     if (m->allow_rescue)
-        jobq__mysql_run_operation(store, 0, rescue_ownerless_jobs, m);
+        jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, rescue_ownerless_jobs, m);
     jobq__error_clear();
     store->last_repair_us = jobq__clock_mono_us();
     return 0;

@@ -83,7 +83,8 @@ int jobq__mysql_add_metrics(void *handle, const jobq_metrics_record *records, si
 {
     const bool fits_one_statement =
         count * (JOBQ_METRIC_COUNTERS + JOBQ_METRIC_BUCKETS) <= ROWS_PER_STATEMENT;
-    const int flags = MYSQL_REPORT_UNKNOWN | (fits_one_statement ? 0 : MYSQL_TRANSACTION);
+    const int flags =
+        MYSQL_REPORT_UNKNOWN | (fits_one_statement ? MYSQL_AUTOCOMMIT : MYSQL_TRANSACTION);
     metrics_writer *writer = jobq__alloc(sizeof(*writer) + count * sizeof(jobq_metrics_record *));
     int64_t latest = 0;
     int rc;
@@ -119,5 +120,5 @@ static int read_metrics(mysql_store *store, void *context)
 
 int jobq__mysql_read_metrics(void *handle, jobq_read_metrics_params *params)
 {
-    return jobq__mysql_run_operation(handle, 0, read_metrics, params);
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, read_metrics, params);
 }

@@ -18,7 +18,7 @@
 #include "util/buf.h"
 #include "util/error.h"
 
-enum { MYSQL_MAX_BATCH = 1024, MYSQL_SCAN_STARTS = 4 };
+enum { MYSQL_MAX_BATCH = 1024, MYSQL_SCAN_START_COUNT = 4 };
 
 typedef struct {
     size_t length;
@@ -58,7 +58,7 @@ struct mysql_store {
         int64_t server_id, server_start_ms;
     } abandoned; /* a dropped connection whose statement may still be executing */
 
-    /* The current try of an operation (see jobq__mysql_run_operation). */
+    /* The current attempt of an operation (see jobq__mysql_run_operation). */
     int64_t deadline_us;
     jobq_batch scratch;  /* temporary memory, freed when the attempt ends */
     size_t matched_rows; /* by the last write */
@@ -74,7 +74,7 @@ struct mysql_store {
     /* Reserving and polling. */
     size_t reserved_count; /* by the last exchange */
     bool contended;        /* the last exchange reserved nothing, but jobs were ready or due */
-    mysql_scan_start scan_starts[MYSQL_SCAN_STARTS];
+    mysql_scan_start scan_starts[MYSQL_SCAN_START_COUNT];
     size_t next_scan_start;
     int64_t poll_interval_ms; /* grows while idle */
     int64_t last_active_us;   /* when an exchange last settled or reserved a job */
@@ -89,7 +89,7 @@ struct mysql_store {
         int64_t version;      /* the capacity version when the cache was loaded */
         int64_t validated_us; /* when a push last validated the cache */
     } capacity_cache;
-    int64_t last_repair_us;      /* when maintenance last checked for orphaned jobs */
+    int64_t last_repair_us;      /* when maintenance last looked for jobs without an owner */
     int64_t last_cleanup_minute; /* the minute in which old metrics were last deleted */
 };
 
@@ -122,6 +122,7 @@ void jobq__mysql_disconnect(mysql_store *store);
 int jobq__mysql_lock_timeout_s(const mysql_store *store);
 
 enum {
+    MYSQL_AUTOCOMMIT = 0,        /* no flags */
     MYSQL_ANY_SCHEMA = 1,        /* the tables may be absent or of another version */
     MYSQL_TRANSACTION = 2,       /* wrap the work in a transaction */
     MYSQL_REPORT_UNKNOWN = 4,    /* report a lost reply to a write as JOBQ_EUNKNOWN */
@@ -166,10 +167,8 @@ int jobq__mysql_create_routines(mysql_store *store); /* as far as the user's pri
 
 /* ---- push.c, unique.c, capacity.c, user_statement.c ------------------------------------------ */
 
-/* The values of jobq_push.result that are not errors. */
-enum { PUSH_STORED, PUSH_CONFLICT, PUSH_REPLACED };
 /* Fills in the parameters of the insert_* queries. */
-enum { MYSQL_JOB_ARGS = 11 };
+enum { MYSQL_JOB_ARG_COUNT = 11 };
 void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql_arg *args);
 /* Handles a failed INSERT. If it failed because the cached capacities were stale, reloads them and
  * marks the operation for a retry. Returns the error. */

@@ -140,6 +140,6 @@ static int run_single_query(mysql_store *store, void *context)
 int jobq__mysql_run_query_operation(mysql_store *store, const char *sql, const mysql_arg *args,
                                     int (*read)(jobq__sql_rows *, jobq_batch *), jobq_batch *out)
 {
-    return jobq__mysql_run_operation(store, 0, run_single_query,
+    return jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, run_single_query,
                                      &(single_query){sql, args, read, out});
 }

@@ -18,6 +18,7 @@
 enum {
     MAX_ROWS_WITHOUT_BULK = 256,
     MAX_STATEMENT_BYTES = 4 << 20,
+    MAX_HEADROOM_BYTES = 256 << 10,
     ROW_OVERHEAD_BYTES = 512,
     MAX_CONFLICT_ATTEMPTS = 5,
     VALIDATE_EVERY_US = 10000
@@ -41,7 +42,7 @@ static int64_t job_bytes(const jobq_push *item)
 /* Leaves headroom below max_allowed_packet for the error and history that a job may get later. */
 int64_t jobq__mysql_max_job_bytes(int64_t max_packet)
 {
-    return max_packet - (max_packet / 4 < 262144 ? max_packet / 4 : 262144);
+    return max_packet - (max_packet / 4 < MAX_HEADROOM_BYTES ? max_packet / 4 : MAX_HEADROOM_BYTES);
 }
 
 static mysql_quota *find_quota(const push_batch *batch, jobq_slice queue)
@@ -66,8 +67,8 @@ static bool needs_single_push(const push_batch *batch, size_t index)
            (quota && quota->remaining < (int64_t)(batch->count - index));
 }
 
-/* The number of items in the INSERT that starts at `first`. Without bulk execution it is a power of
- * four, to limit the number of prepared statements. */
+/* The number of items in the INSERT that starts at `first`. Without bulk execution it is rounded
+ * down to a power of four, to limit the number of prepared statements. */
 static size_t chunk_size(const mysql_store *store, const push_batch *batch, size_t first)
 {
     const size_t max_rows = store->supports_bulk ? MYSQL_MAX_BATCH : MAX_ROWS_WITHOUT_BULK;
@@ -94,7 +95,7 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
                 bytes_arg(item->unique), bytes_arg(item->header), bytes_arg(item->body),
                 int_arg(item->at_ms), int_arg(item->delay_ms > 0 ? item->delay_ms : 0),
                 int_arg(store->capacity_cache.version)),
-           MYSQL_JOB_ARGS * sizeof(*args));
+           MYSQL_JOB_ARG_COUNT * sizeof(*args));
 }
 
 int jobq__mysql_handle_insert_error(mysql_store *store, int error)
@@ -122,19 +123,19 @@ static int insert(mysql_store *store, jobq_push *items, size_t count)
     const int64_t now_us = jobq__clock_mono_us();
     const bool validate =
         count > 1 || now_us - store->capacity_cache.validated_us > VALIDATE_EVERY_US;
-    mysql_arg single_row[MYSQL_JOB_ARGS];
+    mysql_arg single_row[MYSQL_JOB_ARG_COUNT];
     mysql_arg *args = count == 1 ? single_row : jobq__alloc(count * sizeof(single_row));
     mysql_call call = {.sql = validate ? SQL_INSERT_READY_VALIDATED : SQL_INSERT_READY,
                        .args = args,
                        .repeat = count,
-                       .row_size = MYSQL_JOB_ARGS,
+                       .row_size = MYSQL_JOB_ARG_COUNT,
                        .bulk = store->supports_bulk};
     int rc;
 
     if (!args)
         return jobq__error_nomem();
     for (size_t i = 0; i < count; i++) {
-        jobq__mysql_job_args(store, &items[i], args + i * MYSQL_JOB_ARGS);
+        jobq__mysql_job_args(store, &items[i], args + i * MYSQL_JOB_ARG_COUNT);
         if (items[i].at_ms > 0 || items[i].delay_ms > 0)
             call.sql = validate ? SQL_INSERT_SCHEDULED_VALIDATED : SQL_INSERT_SCHEDULED;
     }
@@ -149,7 +150,7 @@ static int insert(mysql_store *store, jobq_push *items, size_t count)
     if (validate)
         store->capacity_cache.validated_us = now_us;
     for (size_t i = 0; i < count; i++)
-        items[i].result = PUSH_STORED;
+        items[i].result = JOBQ__SQL_PUSH_STORED;
     return 0;
 }
 
@@ -181,7 +182,7 @@ static int find_conflict(mysql_store *store, jobq_push *item)
                                 ARGS(bytes_arg(item->queue), bytes_arg(item->unique)), &row);
     if (rc > 0) {
         jobq__mysql_read_string(row, 0, item->key_owner, sizeof(item->key_owner));
-        item->result = PUSH_CONFLICT;
+        item->result = JOBQ__SQL_PUSH_CONFLICT;
     }
     return rc;
 }
@@ -236,7 +237,7 @@ static int push_replacing(mysql_store *store, jobq_push *item, bool has_capacity
 }
 
 /* A duplicate id takes precedence over a failed guard, and a unique key conflict over a full
- * queue. Any result that is not negative means that the item has its result. */
+ * queue. Unless an error is returned, item->result is set. */
 static int push_with_checks(mysql_store *store, const push_batch *batch, jobq_push *item)
 {
     const mysql_quota *quota = find_quota(batch, item->queue);
@@ -266,10 +267,10 @@ static void count_against_quota(const push_batch *batch, const jobq_push *item)
 {
     mysql_quota *quota = find_quota(batch, item->queue);
 
-    if (quota && (item->result == PUSH_STORED ||
-                  (item->result == PUSH_REPLACED &&
+    if (quota && (item->result == JOBQ__SQL_PUSH_STORED ||
+                  (item->result == JOBQ__SQL_PUSH_REPLACED &&
                    jobq__slice_equal(item->id, jobq__slice_text(item->key_owner))))) {
-        quota->remaining -= quota->remaining < INT64_MAX;
+        quota->remaining -= quota->remaining < INT64_MAX; /* INT64_MAX means unlimited */
         quota->added++;
     }
 }
@@ -339,7 +340,7 @@ static int push(mysql_store *store, void *context)
     for (size_t i = 0; i < batch->count && rc == 0; i++) {
         jobq_push *item = &batch->items[i];
 
-        item->result = PUSH_STORED;
+        item->result = JOBQ__SQL_PUSH_STORED;
         has_guard |= item->guard != NULL;
         if (item->guard && !item->fresh_id)
             rc = jobq__mysql_check_duplicate_id(store, item);
@@ -363,7 +364,7 @@ int jobq__mysql_push_failure_hook(mysql_store *store, const jobq_push *hook)
     item = *hook;
     rc = store_batch(store, &(push_batch){.items = &item, .count = 1});
     if (rc == 0)
-        jobq__error_clear(); /* a duplicate hook is not an error */
+        jobq__error_clear(); /* a duplicate failure-hook job is not an error */
     return rc;
 }
 

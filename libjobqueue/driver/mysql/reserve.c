@@ -10,8 +10,8 @@
  * starts from the beginning periodically, and whenever this connection may have put a job before
  * that position.
  *
- * `seq` is a job's primary key, and `ranking` is 9 minus its priority. A random nonce identifies
- * each reservation.
+ * `seq` is a job's primary key, and `ranking` or `rank` is 9 minus its priority. A random nonce
+ * identifies each reservation.
  */
 #include "driver/mysql/exchange.h"
 #include "util/clock.h"
@@ -34,6 +34,7 @@ typedef struct {
 
 /* ---- reading a job --------------------------------------------------------------------------- */
 
+/* The base is positive and has 62 bits, so adding a seq to it cannot overflow. */
 reservation jobq__mysql_new_reservation(jobq_exchange *x, mysql_status *status)
 {
     return (reservation){
@@ -74,15 +75,14 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
 
 /* ---- scanning a queue ------------------------------------------------------------------------ */
 
-/* Returns the queue's entry in a small cache, replacing the oldest entry if necessary. */
 static mysql_scan_start *get_scan_start(mysql_store *store, jobq_slice queue)
 {
     mysql_scan_start *start;
 
-    for (start = store->scan_starts; start < store->scan_starts + MYSQL_SCAN_STARTS; start++)
+    for (start = store->scan_starts; start < store->scan_starts + MYSQL_SCAN_START_COUNT; start++)
         if (jobq__slice_equal(jobq__slice(start->queue.name, start->queue.length), queue))
             return start;
-    start = &store->scan_starts[store->next_scan_start++ % MYSQL_SCAN_STARTS];
+    start = &store->scan_starts[store->next_scan_start++ % MYSQL_SCAN_START_COUNT];
     memset(start, 0, sizeof(*start));
     start->queue.length = queue.n < sizeof(start->queue.name) ? queue.n : sizeof(start->queue.name);
     memcpy(start->queue.name, queue.p, start->queue.length);
@@ -97,7 +97,6 @@ static int open_scan(mysql_store *store, job_scan *scan, const char *sql, const 
     return rc < 0 ? rc : 0;
 }
 
-/* Scans from the scan start if it is valid, and falls back to the beginning of the queue. */
 static int open_ready_scan(mysql_store *store, job_scan *scan, mysql_scan_start *start,
                            jobq_slice queue, reservation *r)
 {
@@ -188,7 +187,6 @@ static int choose_from_queue(mysql_store *store, reservation *r, chosen_jobs *ch
 
 /* ---- reserving the chosen jobs --------------------------------------------------------------- */
 
-/* Fetches the bodies of the first BODIES_PER_QUERY of the jobs. */
 static int fetch_bodies(mysql_store *store, jobq_record **jobs, size_t count, jobq_batch *out)
 {
     enum { SEQ, BODY };
@@ -207,7 +205,6 @@ static int fetch_bodies(mysql_store *store, jobq_record **jobs, size_t count, jo
     return rc;
 }
 
-/* Marks the locked jobs as reserved, using a range if their seqs are consecutive. */
 static int mark_reserved(mysql_store *store, const reservation *r, const int64_t *seqs)
 {
     int rc = jobq__mysql_ensure_worker(store, r->x->worker, r->x->lease_ms, r->status);

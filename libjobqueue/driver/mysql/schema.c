@@ -223,7 +223,8 @@ static int migrate_locked(mysql_store *store)
 
 static int migrate(mysql_store *store, void *unused)
 {
-    const mysql_arg timeout_s = int_arg(store->config->read_timeout_ms / 2000 + 1);
+    const mysql_arg timeout_s =
+        int_arg(store->config->read_timeout_ms / 2 / 1000 + 1 /* never 0 */);
     struct jobq_error saved;
     int64_t locked = 0;
     int rc = store->schema_version < 0 ? jobq__mysql_read_server_info(store) : 0;

@@ -35,7 +35,7 @@ static int read_clock(mysql_store *store, void *now_ms_out)
 
 int jobq__mysql_now(void *handle, int64_t *now_ms_out)
 {
-    return jobq__mysql_run_operation(handle, 0, read_clock, now_ms_out);
+    return jobq__mysql_run_operation(handle, MYSQL_AUTOCOMMIT, read_clock, now_ms_out);
 }
 
 int jobq__mysql_load_server_start(mysql_store *store)
@@ -47,7 +47,7 @@ int jobq__mysql_load_server_start(mysql_store *store)
     if (store->server_start_ms)
         return 0;
     rc = jobq__mysql_select_row(store, SQL_SERVER_UPTIME, NULL, &row);
-    uptime_s = rc > 0 ? row->integer(row, 1) : 0;
+    uptime_s = rc > 0 ? row->integer(row, /* the Value column */ 1) : 0;
     rc = rc < 0 ? rc : read_clock(store, &now_ms);
     if (rc < 0)
         return rc;
@@ -58,8 +58,6 @@ int jobq__mysql_load_server_start(mysql_store *store)
     store->server_start_ms = now_ms - uptime_s * 1000;
     return 0;
 }
-
-/* ---- abandoned sessions ---------------------------------------------------------------------- */
 
 enum { START_TOLERANCE_MS = 3000, KILL_TIMEOUT_US = 1000000, KILL_POLL_NS = 5000000 };
 

@@ -88,7 +88,6 @@ static int complete_ranges(mysql_store *store, const settle_batch *batch)
     return 0;
 }
 
-/* Stores the plain settlements whose operation is `op`. */
 static int settle_in_bulk(mysql_store *store, settle_batch *batch, int op)
 {
     int rc;
@@ -203,9 +202,9 @@ static int settle_one(mysql_store *store, const settle_batch *batch, jobq_settle
     return rc ? rc : jobq__mysql_push_failure_hook(store, s->failure_hook);
 }
 
-/* Applies all settlements, or only those that are not plain. In the latter case a rejected token
- * may mean that the batch settles one delivery twice. The first settlement must win, so
- * SETTLE_MISMATCH requests a rerun in order. */
+/* Applies all settlements, or without `all` only those that settle_in_bulk() skipped. If one of
+ * those is rejected, the bulk statement may have applied a later settlement of the same job first.
+ * The earlier settlement must win, so SETTLE_MISMATCH requests a rerun in order. */
 static int settle_one_by_one(mysql_store *store, settle_batch *batch, bool all, int64_t *next_due)
 {
     bool any_rejected = false, any_in_bulk = false;
@@ -226,7 +225,8 @@ static int settle_one_by_one(mysql_store *store, settle_batch *batch, bool all, 
 
 int jobq__mysql_settle(mysql_store *store, jobq_exchange *x, mysql_status *status, bool one_by_one)
 {
-    settle_batch batch = {.x = x, .worker = status->worker ? status->worker : -1};
+    settle_batch batch = {.x = x,
+                          .worker = status->worker ? status->worker : -1 /* matches no job */};
     int rc = 0;
 
     if (x->settle_count == 0)

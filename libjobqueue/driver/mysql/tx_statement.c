@@ -101,8 +101,9 @@ static int build_done(const mysql_store *store, jobq_tx_params *params)
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params)
 {
     mysql_store *store = handle;
-    const int rc =
-        store->has_routines ? 0 : jobq__mysql_run_operation(store, 0, find_routines, NULL);
+    const int rc = store->has_routines
+                       ? 0
+                       : jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, find_routines, NULL);
 
     if (rc < 0)
         return rc;

@@ -13,7 +13,7 @@
 #include "driver/retention_flags.h"
 #include "util/rng.h"
 
-enum { MAX_LOOKUPS = 8, MAX_YIELD_MS = 20 };
+enum { MAX_LOOKUPS = 8, MAX_YIELD_MS = 20, YIELD_DIVISOR = 8 };
 
 typedef struct {
     int64_t seq; /* 0 = no such job */
@@ -53,8 +53,9 @@ static int request_retry(mysql_store *store)
  * replacing it grows with the time that the job has been ready. */
 static void yield_to_workers(const mysql_store *store, const keyed_job *job)
 {
-    const int64_t max_ms =
-        job->ready_for_ms / 8 < MAX_YIELD_MS ? job->ready_for_ms / 8 : MAX_YIELD_MS;
+    const int64_t max_ms = job->ready_for_ms / YIELD_DIVISOR < MAX_YIELD_MS
+                               ? job->ready_for_ms / YIELD_DIVISOR
+                               : MAX_YIELD_MS;
 
     if (max_ms > 1 && !store->in_transaction)
         nanosleep(&(struct timespec){0, (long)(jobq__rng_unit() * (double)max_ms * 1e6)}, NULL);
@@ -91,14 +92,14 @@ static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, 
     if (rc < 0)
         return rc == JOBQ_EEXISTS ? request_retry(store) : rc;
     memcpy(item->key_owner, job->id, sizeof(item->key_owner));
-    item->result = PUSH_REPLACED;
+    item->result = JOBQ__SQL_PUSH_REPLACED;
     return 1;
 }
 
 /* Returns 1 if the item has its result, 0 to repeat the lookup, or an error. */
 static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq, bool has_capacity)
 {
-    mysql_arg args[MYSQL_JOB_ARGS + 1] = {[MYSQL_JOB_ARGS] = {.type = ARG_END}};
+    mysql_arg args[MYSQL_JOB_ARG_COUNT + 1] = {[MYSQL_JOB_ARG_COUNT] = {.type = ARG_END}};
     const mysql_arg *owner = ARGS(int_arg(owner_seq));
     int64_t state = 0;
     int rc;
@@ -122,7 +123,7 @@ static int add_successor(mysql_store *store, jobq_push *item, int64_t owner_seq,
         return rc;
     memcpy(item->key_owner, item->id.p, item->id.n);
     item->key_owner[item->id.n] = '\0';
-    item->result = PUSH_REPLACED;
+    item->result = JOBQ__SQL_PUSH_REPLACED;
     return 1;
 }
 
@@ -161,7 +162,7 @@ int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, i
 }
 
 /* JOBQ_EEXISTS means that a new job has taken the key in the meantime. */
-static int pass_orphaned_keys(mysql_store *store, void *unused)
+static int pass_ownerless_keys(mysql_store *store, void *unused)
 {
     enum { QUEUE, KEY };
     jobq__sql_rows *rows;
@@ -181,6 +182,6 @@ static int pass_orphaned_keys(mysql_store *store, void *unused)
 
 void jobq__mysql_repair_successors(mysql_store *store)
 {
-    jobq__mysql_run_operation(store, 0, pass_orphaned_keys, NULL);
+    jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, pass_ownerless_keys, NULL);
     jobq__error_clear();
 }

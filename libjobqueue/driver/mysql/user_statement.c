@@ -14,10 +14,12 @@
 #include "driver/mysql/sql/queries/lease.sql.inc"
 #include "util/str.h"
 
+enum { BINARY_CHARSET = 63, SAFE_INT64_DIGITS = 18 };
+
 /* ---- validation ------------------------------------------------------------------------------ */
 
-/* Returns the end of the comment at p, or NULL if there is none. Executable comments are not
- * skipped. */
+/* Returns the end of the comment at p, or NULL if there is none. Executable comments, which start
+ * with ! or M!, are not skipped. */
 static const char *skip_comment(const char *p, const char *end)
 {
     const char *stop = NULL;
@@ -171,13 +173,13 @@ static int type_of(const MYSQL_FIELD *field, bool *is_decimal)
         return JOBQ_PARAM_TEXT;
     case MYSQL_TYPE_BIT:
         return JOBQ_PARAM_BYTES;
-    default: /* 63 is the binary character set, which temporal types also use */
-        return field->charsetnr == 63 && (field->type >= MYSQL_TYPE_TINY_BLOB) ? JOBQ_PARAM_BYTES
-                                                                               : JOBQ_PARAM_TEXT;
+    default: /* temporal types also use the binary character set */
+        return field->charsetnr == BINARY_CHARSET && (field->type >= MYSQL_TYPE_TINY_BLOB)
+                   ? JOBQ_PARAM_BYTES
+                   : JOBQ_PARAM_TEXT;
     }
 }
 
-/* Only the first column is read. */
 static int bind_first_column(mysql_store *store, user_statement *query, MYSQL_BIND *out)
 {
     const MYSQL_FIELD *field = mariadb_stmt_fetch_fields(query->stmt);
@@ -222,7 +224,7 @@ static void convert_decimal(jobq_param *value)
     char *end;
     long long parsed = strtoll(digits, &end, 10);
 
-    if (zero || (end == digits + value->bytes.n && value->bytes.n <= 18))
+    if (zero || (end == digits + value->bytes.n && value->bytes.n <= SAFE_INT64_DIGITS))
         *value = (jobq_param){.type = JOBQ_PARAM_INT, .integer = zero ? 0 : parsed};
 }
 
@@ -289,13 +291,13 @@ static int run_statement(mysql_store *store, const jobq_statement *s, const char
                          jobq_batch *out, jobq_param *value, int64_t *changed)
 {
     user_statement query = {.kind = kind};
-    int rc = execute(store, &query, s), more;
+    int rc = execute(store, &query, s), discard_rc;
 
     if (rc == 0) {
         *changed = (int64_t)mysql_stmt_affected_rows(query.stmt);
         rc = read_first_row(store, &query, out, value);
-        more = rc < 0 ? 0 : discard_results(store, &query);
-        rc = more < 0 ? more : rc;
+        discard_rc = rc < 0 ? 0 : discard_results(store, &query);
+        rc = discard_rc < 0 ? discard_rc : rc;
     }
     if (!query.stmt)
         return rc;

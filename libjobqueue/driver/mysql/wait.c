@@ -53,8 +53,8 @@ static int poll_once(mysql_store *store, void *context)
 
 /* ---- reusing the result of the last exchange ------------------------------------------------- */
 
-/* An FNV-1a hash of the names. Internal queues are left out, because skipping their first poll is
- * harmless. */
+/* An FNV-1a hash of the names. The value 256 separates them. Internal queues (for `failed`
+ * callbacks) are left out, because skipping their first poll is harmless. */
 static uint64_t hash_queues(const jobq_slice *queues, size_t count)
 {
     uint64_t hash = UINT64_C(14695981039346656037);
@@ -84,7 +84,6 @@ void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int
     store->found_empty.control_version = x->control_version;
 }
 
-/* Whether an exchange has just found the same queues empty. */
 static bool is_known_empty(const mysql_store *store, const jobq_wait *w)
 {
     const int64_t age_us = jobq__clock_mono_us() - store->found_empty.at_us;
@@ -139,7 +138,8 @@ int jobq__mysql_wait(void *handle, const jobq_wait *w)
 
     for (bool skip_poll = contended || known_empty;; skip_poll = known_empty = false) {
         poll_state state = {.w = w, .due_in_ms = known_empty ? store->found_empty.due_in_ms : -1};
-        int rc = skip_poll ? 0 : jobq__mysql_run_operation(store, 0, poll_once, &state);
+        int rc =
+            skip_poll ? 0 : jobq__mysql_run_operation(store, MYSQL_AUTOCOMMIT, poll_once, &state);
 
         if (rc < 0)
             return rc;

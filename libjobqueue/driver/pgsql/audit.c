@@ -19,7 +19,7 @@ static int scan_phase(void *store, jobq__sql_audit *audit)
     jobq__pgsql_add_int(&args, audit->after.rank);
     jobq__pgsql_add_int(&args, audit->after.time);
     jobq__pgsql_add_int(&args, audit->after.seq);
-    rc = jobq__pgsql_run(store, SQL_AUDIT, &args, PG_REPEATABLE, &rows.res);
+    rc = jobq__pgsql_run(store, SQL_AUDIT, &args, PG_SAFE_TO_RETRY, &rows.res);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_audit(&rows.base, audit));
 }
 

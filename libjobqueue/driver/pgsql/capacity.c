@@ -11,7 +11,7 @@ int jobq__pgsql_capacity(void *store, jobq_capacity_params *params)
 
     jobq__pgsql_add_text(&args, params->queue);
     if (params->read)
-        return jobq__pgsql_call_integers(store, SQL_GET_CAPACITY, &args, PG_REPEATABLE,
+        return jobq__pgsql_call_integers(store, SQL_GET_CAPACITY, &args, PG_SAFE_TO_RETRY,
                                          &params->capacity, 1);
     jobq__pgsql_add_int(&args, params->value);
     jobq__pgsql_add_bool(&args, params->only_if_none);

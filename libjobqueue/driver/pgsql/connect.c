@@ -14,7 +14,7 @@
 #include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "util/clock.h"
 
-enum { TERMINATE_TIMEOUT_US = 500000, TERMINATE_POLL_NS = 5000000 };
+enum { TERMINATE_TIMEOUT_US = 500000, TERMINATE_POLL_NS = 5000000, MAX_IDLE_READS = 4 };
 
 void jobq__pgsql_restart_deadline(pgsql_store *store)
 {
@@ -44,7 +44,7 @@ static int init_session(pgsql_store *store)
 
     jobq__pgsql_add_int(&args, store->config->listen ? PQbackendPID(store->conn) : 0);
     store->pooled = true; /* assumed until the result arrives */
-    rc = jobq__pgsql_run_integers(store, SQL_INIT_SESSION, &args, PG_REPEATABLE, row, COLUMNS);
+    rc = jobq__pgsql_run_integers(store, SQL_INIT_SESSION, &args, PG_SAFE_TO_RETRY, row, COLUMNS);
     if (rc < 0)
         return rc;
     store->pid = row[PID] == PQbackendPID(store->conn) ? row[PID] : 0;
@@ -66,7 +66,7 @@ static int terminate_lost_backend(pgsql_store *store)
 
         jobq__pgsql_add_int(&args, store->lost_pid);
         jobq__pgsql_add_int(&args, store->lost_backend_start_us);
-        rc = jobq__pgsql_run_integers(store, SQL_TERMINATE_BACKEND, &args, PG_REPEATABLE,
+        rc = jobq__pgsql_run_integers(store, SQL_TERMINATE_BACKEND, &args, PG_SAFE_TO_RETRY,
                                       &is_running, 1);
         if (rc < 0 && store->broken)
             return rc;
@@ -79,27 +79,27 @@ static int terminate_lost_backend(pgsql_store *store)
     return 0;
 }
 
-static int configure(pgsql_store *store, bool for_schema)
+static int configure(pgsql_store *store, bool may_create)
 {
     int rc;
 
     if (PQsetnonblocking(store->conn, 1) != 0)
-        return jobq__pgsql_connection_error(store, false);
+        return jobq__pgsql_connection_error(store, /* in_doubt */ false);
     rc = init_session(store);
     if (rc == 0 && store->lost_pid)
         rc = terminate_lost_backend(store);
     if (rc < 0)
         return rc;
-    return jobq__pgsql_check_schema(store, store->config->migrate || for_schema);
+    return jobq__pgsql_check_schema(store, store->config->migrate || may_create);
 }
 
-static int connect_store(pgsql_store *store, bool for_schema)
+static int connect_store(pgsql_store *store, bool may_create)
 {
     int rc = jobq__pgsql_dial(store);
 
     jobq__pgsql_restart_deadline(store);
     if (rc == 0)
-        rc = configure(store, for_schema);
+        rc = configure(store, may_create);
     store->broken |= rc < 0;
     return rc < 0 ? jobq__pgsql_leave(store, rc) : 0;
 }
@@ -109,7 +109,7 @@ static bool is_connection_closed(pgsql_store *store)
 {
     struct pollfd fd = {.fd = PQsocket(store->conn), .events = POLLIN};
 
-    for (int i = 0; i < 4 && poll(&fd, 1, 0) > 0; i++) {
+    for (int i = 0; i < MAX_IDLE_READS && poll(&fd, 1, 0) > 0; i++) {
         if (!PQconsumeInput(store->conn))
             return true;
         PQisBusy(store->conn); /* parses the input and passes a shutdown notice to on_notice */
@@ -117,13 +117,13 @@ static bool is_connection_closed(pgsql_store *store)
     return store->broken || PQstatus(store->conn) == CONNECTION_BAD;
 }
 
-/* `for_schema` is set for an explicit migration, which may create the tables. */
-static int enter(pgsql_store *store, bool for_schema)
+/* `may_create` is set for an explicit migration, which may create the tables. */
+static int enter(pgsql_store *store, bool may_create)
 {
     if (store->conn && is_connection_closed(store))
         jobq__pgsql_disconnect(store);
     if (!store->conn) {
-        int rc = connect_store(store, for_schema);
+        int rc = connect_store(store, may_create);
 
         if (rc < 0)
             return rc;
@@ -134,7 +134,7 @@ static int enter(pgsql_store *store, bool for_schema)
 
 int jobq__pgsql_enter(pgsql_store *store)
 {
-    return enter(store, false);
+    return enter(store, /* may_create */ false);
 }
 
 int jobq__pgsql_leave(pgsql_store *store, int rc)
@@ -152,12 +152,12 @@ int jobq__pgsql_leave(pgsql_store *store, int rc)
 int jobq__pgsql_schema(void *handle)
 {
     pgsql_store *store = handle;
-    int rc = enter(store, true);
+    int rc = enter(store, /* may_create */ true);
 
     if (rc < 0)
         return rc;
     if (store->config->migrate) /* automatic migration only compares versions */
-        rc = jobq__pgsql_check_schema(store, true);
+        rc = jobq__pgsql_check_schema(store, /* may_migrate */ true);
     else
         rc = jobq__pgsql_migrate(store);
     return jobq__pgsql_leave(store, rc);

@@ -10,7 +10,7 @@
 #include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "driver/pgsql/sql/queries/diagnose.sql.inc"
 
-enum { LONG_TRANSACTION_SECONDS = 600, MANY_DEAD_ROWS = 1000000 };
+enum { LONG_TRANSACTION_SECONDS = 600, MANY_DEAD_TUPLES = 1000000, MAX_NOTIFY_QUEUE_PERCENT = 50 };
 
 /* ---- the server ------------------------------------------------------------------------------ */
 
@@ -27,7 +27,7 @@ enum {
     SESSIONS,
     NOTIFICATION_QUEUE_PERCENT,
     OLDEST_TRANSACTION_SECONDS,
-    DEAD_ROWS
+    DEAD_TUPLES
 };
 
 static bool is_off(const PGresult *status, int column)
@@ -67,7 +67,7 @@ static int check_durability(const PGresult *status, jobq_diagnose_params *report
 
 static int check_vacuum(const PGresult *status, jobq_diagnose_params *report)
 {
-    const long long dead_rows = jobq__pgsql_integer(status, 0, DEAD_ROWS);
+    const long long dead_tuples = jobq__pgsql_integer(status, 0, DEAD_TUPLES);
     const long long open_seconds = jobq__pgsql_integer(status, 0, OLDEST_TRANSACTION_SECONDS);
     int rc;
 
@@ -76,14 +76,14 @@ static int check_vacuum(const PGresult *status, jobq_diagnose_params *report)
             report, JOBQ_DIAGNOSE_PROBLEM, "vacuum",
             "set autovacuum = on: every finished job leaves dead rows that only vacuum removes",
             "autovacuum is off");
-    else if (dead_rows >= MANY_DEAD_ROWS)
+    else if (dead_tuples >= MANY_DEAD_TUPLES)
         rc = jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "vacuum",
                                "check whether a long transaction, a replication slot or a prepared "
                                "transaction blocks vacuum",
-                               "one of the queue's tables has %lld dead rows", dead_rows);
+                               "one of the queue's tables has %lld dead rows", dead_tuples);
     else
         rc = jobq__add_finding(report, JOBQ_DIAGNOSE_OK, "vacuum", NULL,
-                               "autovacuum is on, %lld dead rows", dead_rows);
+                               "autovacuum is on, %lld dead rows", dead_tuples);
     if (rc == 0 && open_seconds >= LONG_TRANSACTION_SECONDS)
         rc = jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "transactions",
                                "find it in pg_stat_activity (xact_start) and end it: it blocks "
@@ -109,13 +109,13 @@ static int check_sessions(const pgsql_store *store, const PGresult *status,
     else
         rc = jobq__add_finding(report, JOBQ_DIAGNOSE_OK, "listen", NULL,
                                "pushes wake idle workers with NOTIFY");
-    if (rc == 0 && queue_percent >= 50)
+    if (rc == 0 && queue_percent >= MAX_NOTIFY_QUEUE_PERCENT)
         rc = jobq__add_finding(
             report, JOBQ_DIAGNOSE_PROBLEM, "listen",
             "end the session that has executed LISTEN and keeps a transaction open",
             "the server's notification queue is %lld %% full, so pushes no longer wake workers",
             queue_percent);
-    if (rc == 0 && sessions * 10 >= max_sessions * 9)
+    if (rc == 0 && sessions * 10 >= max_sessions * 9) /* 90% */
         rc = jobq__add_finding(report, JOBQ_DIAGNOSE_NOTE, "sessions",
                                "raise max_connections, or use a connection pooler",
                                "%lld of %lld sessions are in use", sessions, max_sessions);
@@ -145,7 +145,7 @@ static int check_timeouts(const pgsql_store *store, const PGresult *status,
 static int check_server(pgsql_store *store, jobq_diagnose_params *report)
 {
     PGresult *status;
-    int rc = jobq__pgsql_run(store, SQL_GET_SERVER_STATUS, NULL, PG_REPEATABLE, &status);
+    int rc = jobq__pgsql_run(store, SQL_GET_SERVER_STATUS, NULL, PG_SAFE_TO_RETRY, &status);
 
     if (rc < 0)
         return rc;
@@ -187,7 +187,7 @@ static int check_tables(pgsql_store *store, jobq_diagnose_params *report)
 {
     bool complete = true, has_privileges = true;
     PGresult *res = NULL;
-    int rc = jobq__pgsql_run(store, SQL_CHECK_INDEXES, NULL, PG_REPEATABLE, &res);
+    int rc = jobq__pgsql_run(store, SQL_CHECK_INDEXES, NULL, PG_SAFE_TO_RETRY, &res);
 
     for (int row = 0; rc == 0 && row < PQntuples(res); row++) {
         has_privileges &= jobq__pgsql_integer(res, row, HAS_PRIVILEGES);

@@ -14,6 +14,7 @@
  * notify it (wait.c). */
 enum { LISTENER_LINGER_US = 1000000 };
 
+/* The first row of the result holds a summary, an array of integers. The reserved jobs follow. */
 static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchange,
                        size_t queue_count, int64_t nonce)
 {
@@ -33,7 +34,8 @@ static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchang
     rc = jobq__pgsql_read_reserved(store, res, &summary, exchange, queue_count, nonce);
     if (rc < 0)
         return rc;
-    jobq__pgsql_record_exchange(store, exchange, (size_t)PQntuples(res) - 1, next_delayed_ms);
+    jobq__pgsql_record_exchange(store, exchange, (size_t)PQntuples(res) - 1 /* the summary row */,
+                                next_delayed_ms);
     return jobq__pgsql_read_settled(&summary, exchange);
 }
 
@@ -41,7 +43,7 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
 {
     const size_t queue_count = exchange->want > 0 ? exchange->queue_count : 0;
     /* The worker must present this random number to acknowledge the jobs that it reserves now. */
-    const int64_t nonce = (int64_t)(jobq__rng_u64() >> 2);
+    const int64_t nonce = (int64_t)(jobq__rng_u64() >> 2 /* 62 bits */);
     const bool is_listener = store->listener_expires_us != 0;
     const bool deregister =
         is_listener && jobq__clock_mono_us() - store->wait_ended_us > LISTENER_LINGER_US;
@@ -65,7 +67,7 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     jobq__pgsql_add_wakeups(store, &args, exchange->queues, queue_count);
     jobq__pgsql_add_running(&args, exchange->running, exchange->running_count);
     rc = jobq__pgsql_run(store, SQL_EXCHANGE, &args,
-                         exchange->settle_count > 0 ? PG_REPORT_UNKNOWN : PG_REPEATABLE, &res);
+                         exchange->settle_count > 0 ? PG_REPORT_UNKNOWN : PG_SAFE_TO_RETRY, &res);
     if (rc < 0)
         return rc;
     exchange->settled = true;
@@ -98,7 +100,7 @@ int jobq__pgsql_exchange(void *store, jobq_exchange *exchange)
         pgsql_params args = {0};
 
         jobq__pgsql_add_text_array(&args, exchange->queues, exchange->queue_count);
-        rc = jobq__pgsql_run_integers(store, SQL_REPAIR_ENTRIES, &args, PG_REPEATABLE, NULL, 0);
+        rc = jobq__pgsql_run_integers(store, SQL_REPAIR_ENTRIES, &args, PG_SAFE_TO_RETRY, NULL, 0);
         rc = rc ? rc : try_exchange(store, exchange);
     }
     if (rc < 0)

@@ -32,7 +32,7 @@ int jobq__pgsql_renew(void *store, jobq_renewal *renewal)
     jobq__pgsql_add_text(&args, renewal->queues);
     jobq__pgsql_add_text(&args, renewal->handlers);
     jobq__pgsql_add_int(&args, renewal->processes);
-    rc = jobq__pgsql_call_integers(store, SQL_RENEW, &args, PG_REPEATABLE, row, COLUMNS);
+    rc = jobq__pgsql_call_integers(store, SQL_RENEW, &args, PG_SAFE_TO_RETRY, row, COLUMNS);
     if (rc < 0)
         return rc;
     renewal->now_ms = row[NOW];
@@ -49,7 +49,7 @@ int jobq__pgsql_deregister(void *handle, jobq_slice worker)
 
     jobq__pgsql_add_text(&args, worker);
     jobq__pgsql_add_int(&args, store->listener_key);
-    rc = jobq__pgsql_call_integers(store, SQL_DEREGISTER, &args, PG_REPEATABLE, NULL, 0);
+    rc = jobq__pgsql_call_integers(store, SQL_DEREGISTER, &args, PG_SAFE_TO_RETRY, NULL, 0);
     if (rc == 0)
         store->listener_expires_us = 0;
     return rc;
@@ -62,14 +62,14 @@ int jobq__pgsql_list_reserved(void *store, jobq_slice worker, jobq_batch *out)
     int rc;
 
     jobq__pgsql_add_text(&args, worker);
-    rc = jobq__pgsql_call(store, SQL_LIST_RESERVATIONS, &args, PG_REPEATABLE, &rows);
+    rc = jobq__pgsql_call(store, SQL_LIST_RESERVATIONS, &args, PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_reserved_jobs(&rows.base, out));
 }
 
 int jobq__pgsql_workers(void *store, jobq_batch *out)
 {
     pgsql_rows rows;
-    const int rc = jobq__pgsql_call(store, SQL_LIST_WORKERS, NULL, PG_REPEATABLE, &rows);
+    const int rc = jobq__pgsql_call(store, SQL_LIST_WORKERS, NULL, PG_SAFE_TO_RETRY, &rows);
 
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_workers(&rows.base, out));
 }

@@ -13,7 +13,7 @@ int jobq__pgsql_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *o
 
     jobq__pgsql_add_text(&args, id);
     jobq__pgsql_add_text(&args, queue);
-    rc = jobq__pgsql_call(store, SQL_FIND_JOB, &args, PG_REPEATABLE, &rows);
+    rc = jobq__pgsql_call(store, SQL_FIND_JOB, &args, PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_job(&rows.base, id, out));
 }
 
@@ -28,7 +28,7 @@ int jobq__pgsql_list(void *store, jobq_list_params *params)
         return rc;
     jobq__pgsql_add_int(&args, params->state);
     jobq__pgsql_add_text(&args, params->queue);
-    jobq__pgsql_add_int(&args, (int64_t)params->limit + 1);
+    jobq__pgsql_add_int(&args, (int64_t)params->limit + 1 /* reveals a next page */);
     jobq__pgsql_add_int(&args, after.rank);
     jobq__pgsql_add_int(&args, after.time);
     jobq__pgsql_add_int(&args, after.seq);
@@ -36,6 +36,6 @@ int jobq__pgsql_list(void *store, jobq_list_params *params)
     jobq__pgsql_add_int(&args, params->reason);
     jobq__pgsql_add_int(&args, params->older_than_ms);
     jobq__pgsql_add_bool(&args, params->keys_only);
-    rc = jobq__pgsql_call(store, SQL_LIST_JOBS, &args, PG_REPEATABLE, &rows);
+    rc = jobq__pgsql_call(store, SQL_LIST_JOBS, &args, PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_page(&rows.base, params));
 }

@@ -9,22 +9,24 @@
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "util/clock.h"
 
-enum { ORPHAN_CHECK_INTERVAL_US = 5000000 };
+enum { OWNERLESS_CHECK_INTERVAL_US = 5000000 };
 
 /* Rescues reserved jobs whose worker record is missing, at most once per interval. */
-static int rescue_orphans(pgsql_store *store, jobq_maintenance *params)
+static int rescue_ownerless_jobs(pgsql_store *store, jobq_maintenance *params)
 {
     const int64_t now_us = jobq__clock_mono_us();
     pgsql_params args = {0};
     int64_t rescued = 0;
     int rc;
 
-    if (store->orphan_check_us && now_us - store->orphan_check_us < ORPHAN_CHECK_INTERVAL_US)
+    if (store->ownerless_check_us &&
+        now_us - store->ownerless_check_us < OWNERLESS_CHECK_INTERVAL_US)
         return 0;
-    store->orphan_check_us = now_us;
+    store->ownerless_check_us = now_us;
     jobq__pgsql_add_int(&args, (int64_t)params->limit);
     jobq__pgsql_add_int(&args, params->now_ms);
-    rc = jobq__pgsql_run_integers(store, SQL_RESCUE_ORPHANS, &args, PG_REPEATABLE, &rescued, 1);
+    rc = jobq__pgsql_run_integers(store, SQL_RESCUE_OWNERLESS_JOBS, &args, PG_SAFE_TO_RETRY,
+                                  &rescued, 1);
     params->handled += (size_t)rescued;
     return rc;
 }
@@ -43,7 +45,7 @@ static int maintain(pgsql_store *store, jobq_maintenance *params)
     jobq__pgsql_add_bytes(&args, params->crash_entry_head);
     jobq__pgsql_add_bytes(&args, params->crash_entry_tail);
     jobq__pgsql_add_int(&args, due_mark);
-    rc = jobq__pgsql_run_integers(store, SQL_MAINTAIN, &args, PG_REPEATABLE, row, COLUMNS);
+    rc = jobq__pgsql_run_integers(store, SQL_MAINTAIN, &args, PG_SAFE_TO_RETRY, row, COLUMNS);
     if (rc < 0)
         return rc;
     params->now_ms = row[NOW];
@@ -51,7 +53,7 @@ static int maintain(pgsql_store *store, jobq_maintenance *params)
     params->next_due_ms = row[NEXT_DUE];
     params->more = params->handled >= params->limit;
     jobq__pgsql_advance_due_mark(store, due_mark, row[ELAPSED_US], !params->more, row[NOW]);
-    return params->allow_rescue && !params->more ? rescue_orphans(store, params) : 0;
+    return params->allow_rescue && !params->more ? rescue_ownerless_jobs(store, params) : 0;
 }
 
 int jobq__pgsql_maintain(void *store, jobq_maintenance *params)

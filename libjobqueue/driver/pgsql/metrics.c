@@ -56,6 +56,6 @@ int jobq__pgsql_read_metrics(void *store, jobq_read_metrics_params *params)
 
     jobq__pgsql_add_text(&args, params->queue);
     jobq__pgsql_add_int(&args, params->from_minute);
-    rc = jobq__pgsql_call(store, SQL_GET_METRICS, &args, PG_REPEATABLE, &rows);
+    rc = jobq__pgsql_call(store, SQL_GET_METRICS, &args, PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, read_records(rows.res, params));
 }

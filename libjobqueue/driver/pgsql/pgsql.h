@@ -125,17 +125,17 @@ typedef struct pgsql_store {
     int64_t registered_us;
     int64_t wait_ended_us;
     /* wait.c: when the last exchange found its queues empty, a hash of their names, and when their
-     * next delayed job is due. They count as empty until a notification arrives. */
+     * next delayed job is due. The queues count as empty until a notification arrives. */
     int64_t empty_us; /* 0 = not known */
     int64_t empty_hash, empty_due_us;
     int64_t control_version;              /* the last one seen */
     bool check_found_job;                 /* the last wait ended because a check found a job */
     bool fetch_missed;                    /* the exchange after that wait reserved nothing */
-    int64_t miss_backoff_ms;              /* backoff state for that case */
+    int64_t locked_backoff_ms;            /* grows while fetch_missed stays set */
     pgsql_wakeup wakeups[PG_MAX_WAKEUPS]; /* received and not yet acknowledged */
     size_t wakeup_count;
 
-    int64_t orphan_check_us; /* when maintenance last checked for orphaned reservations */
+    int64_t ownerless_check_us; /* when maintenance last looked for jobs of deleted workers */
 } pgsql_store;
 
 extern const jobq_driver jobq__pgsql_driver;
@@ -212,7 +212,7 @@ int jobq__pgsql_free_rows(pgsql_rows *rows, int rc); /* frees the result and ret
 
 /* How a lost reply is reported. */
 typedef enum {
-    PG_REPEATABLE,    /* as a retryable error, because repeating the statement is harmless */
+    PG_SAFE_TO_RETRY, /* as a retryable error, because repeating the statement is harmless */
     PG_REPORT_UNKNOWN /* as JOBQ_EUNKNOWN, because the write may have been committed */
 } pgsql_lost_reply;
 
@@ -302,9 +302,10 @@ void jobq__pgsql_add_wakeups(pgsql_store *store, pgsql_params *args, const jobq_
 /* Adds the parameters epochs, may_rescan, marks_at and marks_seq. */
 void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
                            size_t count);
-/* Returns NULL if the name is too long. */
+/* Finds or creates a queue's marks. Returns NULL if the name is too long. */
 pgsql_marks *jobq__pgsql_get_marks(pgsql_store *store, jobq_slice queue);
-/* Records a scan's epoch. `cost_us` is the duration of a full scan, or -1 for a partial one. */
+/* Records a scan's epoch, a counter whose change invalidates the marks. `cost_us` is the duration
+ * of a full scan, or -1 for a partial one. */
 void jobq__pgsql_record_scan(pgsql_marks *marks, int64_t epoch, int64_t cost_us);
 void jobq__pgsql_advance_mark(pgsql_marks *marks, int rank, int64_t available_at, int64_t seq,
                               int64_t now_ms);

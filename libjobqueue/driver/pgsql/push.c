@@ -116,37 +116,38 @@ static void add_compact_field(pgsql_params *args, Oid type, const jobq_push *ite
     add_field(args, type, items, differs ? count : 1, offset);
 }
 
-/* Each array has a single element if all items have the same value. */
+/* A rank is 9 minus the priority. Each array has a single element if all items have the same
+ * value. */
 static void add_versions_and_ranks(pgsql_params *args, const jobq_push *items, size_t count)
 {
-    size_t versions = 1, ranks = 1;
+    size_t version_count = 1, rank_count = 1;
 
     for (size_t i = 1; i < count; i++) {
-        versions = items[i].version != items[0].version ? count : versions;
-        ranks = items[i].priority != items[0].priority ? count : ranks;
+        version_count = items[i].version != items[0].version ? count : version_count;
+        rank_count = items[i].priority != items[0].priority ? count : rank_count;
     }
-    jobq__pgsql_add_array(args, PG_INT4, versions);
-    for (size_t i = 0; i < versions; i++)
+    jobq__pgsql_add_array(args, PG_INT4, version_count);
+    for (size_t i = 0; i < version_count; i++)
         jobq__pgsql_append_int(args, items[i].version);
-    jobq__pgsql_add_array(args, PG_INT2, ranks);
-    for (size_t i = 0; i < ranks; i++)
+    jobq__pgsql_add_array(args, PG_INT2, rank_count);
+    for (size_t i = 0; i < rank_count; i++)
         jobq__pgsql_append_int(args, JOBQ__TOP_PRIORITY - items[i].priority);
 }
 
 /* Each array is empty if no item uses it. */
 static void add_delays_and_times(pgsql_params *args, const jobq_push *items, size_t count)
 {
-    size_t delays = 0, times = 0;
+    size_t delay_count = 0, time_count = 0;
 
     for (size_t i = 0; i < count; i++) {
-        delays = items[i].delay_ms > 0 ? count : delays;
-        times = items[i].at_ms > 0 ? count : times;
+        delay_count = items[i].delay_ms > 0 ? count : delay_count;
+        time_count = items[i].at_ms > 0 ? count : time_count;
     }
-    jobq__pgsql_add_array(args, PG_INT8, delays);
-    for (size_t i = 0; i < delays; i++)
+    jobq__pgsql_add_array(args, PG_INT8, delay_count);
+    for (size_t i = 0; i < delay_count; i++)
         jobq__pgsql_append_int(args, items[i].delay_ms > 0 ? items[i].delay_ms : 0);
-    jobq__pgsql_add_array(args, PG_INT8, times);
-    for (size_t i = 0; i < times; i++)
+    jobq__pgsql_add_array(args, PG_INT8, time_count);
+    for (size_t i = 0; i < time_count; i++)
         jobq__pgsql_append_int(args, items[i].at_ms > 0 ? items[i].at_ms : 0);
 }
 
@@ -189,7 +190,7 @@ static int push_batch(pgsql_store *store, jobq_push *items, size_t count)
     for (size_t i = 0; i < count; i++)
         items[i].result = JOBQ__SQL_PUSH_STORED;
     for (int row = 0; row < PQntuples(res); row++) {
-        const int64_t index = jobq__pgsql_integer(res, row, COLUMN_ITEM) - 1;
+        const int64_t index = jobq__pgsql_integer(res, row, COLUMN_ITEM) - 1; /* was 1-based */
 
         if (index >= 0 && index < (int64_t)count)
             read_item_result(res, row, &items[index]);

@@ -97,10 +97,10 @@ int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *su
     pgsql_rows rows = jobq__pgsql_rows(res);
     int rc = 0;
 
-    rows.row = 1;
+    rows.row = 1; /* skip the summary */
     exchange->exhausted = queue_count > 0 && is_exhausted(res, exchange);
     for (size_t i = 0; i < queue_count && rc == 0; i++) {
-        const int64_t epoch = jobq__pgsql_array_int(summary); /* -1: the queue was not scanned */
+        const int64_t epoch = jobq__pgsql_array_int(summary); /* scan_start.c; -1: not scanned */
         const int64_t full_scan_cost_us = jobq__pgsql_array_int(summary); /* -1: a partial scan */
         pgsql_marks *marks = NULL;
         int last_rank = -1;

@@ -3,13 +3,15 @@
  * Low-water marks: the positions at which scans of the `ready` and `delayed` indexes start. A
  * deleted entry stays in the index until vacuum removes it, which any old snapshot prevents. To
  * avoid scanning these dead entries, a reservation starts after the last job that it took, per
- * queue and rank (9 minus the priority).
+ * queue and rank (9 minus the priority). A mark is a pair of available_at and seq (the primary
+ * key); -1 is the beginning.
  *
  * A transaction that inserts an entry below the marks (a job that returns to its old position, or a
  * delayed job that becomes ready late) increments a counter, the queue's scan epoch, which
- * invalidates them. A push that is slow to commit does not. To find such jobs, the marks stay
- * LAG_MS behind the clock, and a full scan runs every RESCAN_US and whenever a partial scan finds
- * too few jobs. Full scans use at most 1/RESCAN_COST_FACTOR of the time.
+ * invalidates the marks. A push that is slow to commit can also land below the marks, but leaves
+ * the epoch unchanged. To find its jobs, the marks stay LAG_MS behind the clock, and a full scan
+ * runs every RESCAN_US and whenever a partial scan finds too few jobs. Full scans use at most
+ * 1/RESCAN_COST_FACTOR of the time.
  */
 #include <string.h>
 
@@ -58,13 +60,13 @@ static bool must_rescan(const pgsql_marks *marks, int64_t now_us)
 }
 
 static void add_positions(pgsql_params *args, const pgsql_marks *queue_marks, size_t count,
-                          bool seqs)
+                          bool send_seqs)
 {
     jobq__pgsql_add_array(args, PG_INT8, count * PG_RANKS);
     for (size_t i = 0; i < count; i++)
         for (int rank = 0; rank < PG_RANKS; rank++)
-            jobq__pgsql_append_int(args, seqs ? queue_marks[i].seq[rank]
-                                              : queue_marks[i].available_at[rank]);
+            jobq__pgsql_append_int(args, send_seqs ? queue_marks[i].seq[rank]
+                                                   : queue_marks[i].available_at[rank]);
 }
 
 void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_slice *queues,
@@ -87,8 +89,8 @@ void jobq__pgsql_add_marks(pgsql_store *store, pgsql_params *args, const jobq_sl
     jobq__pgsql_add_array(args, PG_INT2, count);
     for (size_t i = 0; i < count; i++)
         jobq__pgsql_append_int(args, may_rescan(&queue_marks[i], now_us));
-    add_positions(args, queue_marks, count, false);
-    add_positions(args, queue_marks, count, true);
+    add_positions(args, queue_marks, count, /* send_seqs */ false);
+    add_positions(args, queue_marks, count, /* send_seqs */ true);
 }
 
 void jobq__pgsql_record_scan(pgsql_marks *marks, int64_t epoch, int64_t cost_us)

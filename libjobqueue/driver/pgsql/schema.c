@@ -55,7 +55,7 @@ static int read_state(pgsql_store *store, schema_state *state)
     enum { VERSION, SCHEMA_EXISTS, HAS_PRE_RELEASE_TABLES, COLUMNS };
     int64_t row[COLUMNS];
     const int rc =
-        jobq__pgsql_run_integers(store, SQL_GET_SCHEMA_STATE, NULL, PG_REPEATABLE, row, COLUMNS);
+        jobq__pgsql_run_integers(store, SQL_GET_SCHEMA_STATE, NULL, PG_SAFE_TO_RETRY, row, COLUMNS);
 
     if (rc < 0)
         return rc;
@@ -73,7 +73,6 @@ static int read_state(pgsql_store *store, schema_state *state)
     return 0;
 }
 
-/* Returns the name in the next function definition, or NULL. */
 static const char *next_function(const char *sql)
 {
     static const char keyword[] = "FUNCTION @.";
@@ -98,7 +97,7 @@ int jobq__pgsql_list_missing_routines(pgsql_store *store, PGresult **res_out)
     pgsql_params args = {0};
 
     add_function_names(&args);
-    return jobq__pgsql_run(store, SQL_LIST_MISSING_ROUTINES, &args, PG_REPEATABLE, res_out);
+    return jobq__pgsql_run(store, SQL_LIST_MISSING_ROUTINES, &args, PG_SAFE_TO_RETRY, res_out);
 }
 
 static int upgrade(pgsql_store *store, int version)
@@ -108,7 +107,7 @@ static int upgrade(pgsql_store *store, int version)
 
     store->deadline_us += version > 0 ? (int64_t)UPGRADE_TIMEOUT_MS * 1000 : 0;
     add_function_names(&args);
-    rc = jobq__pgsql_run_integers(store, SQL_SAVE_GRANTEES, &args, PG_REPEATABLE, NULL, 0);
+    rc = jobq__pgsql_run_integers(store, SQL_SAVE_GRANTEES, &args, PG_SAFE_TO_RETRY, NULL, 0);
     rc = rc ? rc : jobq__pgsql_command(store, SQL_LIMIT_LOCK_WAIT);
     for (int i = version; i < SCHEMA_VERSION && rc == 0; i++)
         rc = jobq__pgsql_command(store, migrations[i]);
@@ -138,7 +137,7 @@ int jobq__pgsql_migrate(pgsql_store *store)
 
     if (rc == 0) {
         jobq__pgsql_add_int(&args, (int64_t)lock_key);
-        rc = jobq__pgsql_run_integers(store, SQL_LOCK_MIGRATION, &args, PG_REPEATABLE, NULL, 0);
+        rc = jobq__pgsql_run_integers(store, SQL_LOCK_MIGRATION, &args, PG_SAFE_TO_RETRY, NULL, 0);
     }
     rc = rc ? rc : migrate_locked(store);
     rc = rc ? rc : jobq__pgsql_command(store, SQL_COMMIT);

@@ -45,7 +45,7 @@ void jobq__pgsql_add_failure_hook(pgsql_params *args, const jobq_push *hook)
         return;
     }
     jobq__pgsql_add_array(args, PG_INT8, HOOK_NUMBERS);
-    append_hook_numbers(args, 1, hook);
+    append_hook_numbers(args, /* position */ 1, hook);
     jobq__pgsql_add_array(args, PG_BYTEA, HOOK_STRINGS);
     append_hook_strings(args, hook);
 }
@@ -83,7 +83,6 @@ static bool is_short(const settlement_list *list, size_t index)
     return list->short_count > 0 && only_deletes(&list->items[index]);
 }
 
-/* Adds an array, or NULL if it would be empty. */
 static void add_array_or_null(pgsql_params *args, Oid element_type, size_t count)
 {
     if (count > 0)
@@ -171,7 +170,6 @@ void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchan
 
 /* ---- decoding results ------------------------------------------------------------------------ */
 
-/* A settlement that the server has applied. */
 typedef struct {
     int64_t seq, nonce;
     bool matched;
@@ -203,7 +201,7 @@ static bool match_token(jobq_lease_token token, accepted_token *accepted, size_t
 
 int jobq__pgsql_read_settled(pgsql_array *summary, jobq_exchange *exchange)
 {
-    const size_t count = summary->count / 2;
+    const size_t count = summary->count / 2; /* the rest is all seqs, then all nonces */
     accepted_token *accepted = jobq__alloc(count ? count * sizeof(*accepted) : 1);
 
     if (!accepted)

@@ -12,19 +12,19 @@ int jobq__pgsql_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
     int rc;
 
     jobq__pgsql_add_text(&args, queue);
-    rc = jobq__pgsql_call(store, SQL_COUNT_JOBS, &args, PG_REPEATABLE, &rows);
+    rc = jobq__pgsql_call(store, SQL_COUNT_JOBS, &args, PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_counts(&rows.base, counts_out));
 }
 
 int jobq__pgsql_queues(void *store, jobq_batch *out)
 {
     pgsql_rows rows;
-    const int rc = jobq__pgsql_call(store, SQL_LIST_QUEUES, NULL, PG_REPEATABLE, &rows);
+    const int rc = jobq__pgsql_call(store, SQL_LIST_QUEUES, NULL, PG_SAFE_TO_RETRY, &rows);
 
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_queue_names(&rows.base, out));
 }
 
 int jobq__pgsql_now(void *store, int64_t *now_ms_out)
 {
-    return jobq__pgsql_call_integers(store, SQL_NOW, NULL, PG_REPEATABLE, now_ms_out, 1);
+    return jobq__pgsql_call_integers(store, SQL_NOW, NULL, PG_SAFE_TO_RETRY, now_ms_out, 1);
 }

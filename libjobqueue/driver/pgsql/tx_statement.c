@@ -15,7 +15,7 @@ static jobq_param encode_hex(jobq_batch *out, jobq_slice bytes, bool *out_of_mem
 {
     static const char digits[] = "0123456789abcdef";
     const unsigned char *from = bytes.p;
-    char *to = bytes.p ? jobq_batch_alloc(out, bytes.n * 2 + 3) : NULL;
+    char *to = bytes.p ? jobq_batch_alloc(out, bytes.n * 2 + sizeof("\\x")) : NULL;
 
     *out_of_memory |= bytes.p && !to;
     if (!to)

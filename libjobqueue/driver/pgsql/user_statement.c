@@ -71,7 +71,7 @@ static int encode_value(encoded_statement *encoded, int index, const jobq_param 
         return 0;
     case JOBQ_PARAM_DOUBLE:
         args->types[index] = PG_FLOAT8;
-        jobq__str_put_double(encoded->numbers[index], 17, value->real);
+        jobq__str_put_double(encoded->numbers[index], /* digits */ 17, value->real);
         return 0;
     case JOBQ_PARAM_TEXT:
     case JOBQ_PARAM_BYTES:
@@ -103,7 +103,6 @@ static int encode_statement(encoded_statement *encoded, const jobq_statement *st
 
 /* ---- execution ------------------------------------------------------------------------------- */
 
-/* Checks that the statement succeeded and did not end the transaction. */
 static int check_result(pgsql_store *store, const encoded_statement *encoded, const PGresult *res)
 {
     switch (PQresultStatus(res)) {
@@ -121,7 +120,7 @@ static int check_result(pgsql_store *store, const encoded_statement *encoded, co
         return jobq__sql_statement_error("postgresql", encoded->kind,
                                          "must not use COPY to or from the client");
     default:
-        return jobq__pgsql_user_sql_error(store, res, encoded->kind, false);
+        return jobq__pgsql_user_sql_error(store, res, encoded->kind, /* in_doubt */ false);
     }
 }
 
@@ -194,7 +193,7 @@ static int push_one(pgsql_store *store, jobq_push *item)
     if (rc != 0)
         return rc < 0 ? rc : jobq__pgsql_push_checked(store, item);
     jobq__pgsql_add_text(&args, item->id);
-    rc = jobq__pgsql_run_integers(store, SQL_ID_EXISTS, &args, PG_REPEATABLE, &id_exists, 1);
+    rc = jobq__pgsql_run_integers(store, SQL_ID_EXISTS, &args, PG_SAFE_TO_RETRY, &id_exists, 1);
     item->result = id_exists ? JOBQ_EEXISTS : JOBQ_EGUARD;
     return rc;
 }
@@ -296,7 +295,8 @@ static int run_fenced(pgsql_store *store, jobq_fenced_params *params)
     jobq__pgsql_add_text(&args, params->worker);
     jobq__pgsql_add_int(&args, jobq__sql_token_seq(params->token));
     jobq__pgsql_add_int(&args, jobq__sql_token_nonce(params->token));
-    rc = jobq__pgsql_run_integers(store, SQL_LOCK_RESERVATION, &args, PG_REPEATABLE, &has_lease, 1);
+    rc = jobq__pgsql_run_integers(store, SQL_LOCK_RESERVATION, &args, PG_SAFE_TO_RETRY, &has_lease,
+                                  1);
     params->result = has_lease ? 0 : JOBQ_ELEASE;
     if (has_lease) {
         rc = execute_statement(store, JOBQ__SQL_FENCED, &params->statement, &res);

@@ -9,7 +9,8 @@
  * has been busy for a second.
  *
  * A client that waits for the end of one job registers under JOB_PREFIX and the job's id.
- * Behind a pooler there are no notifications, and the worker polls at growing intervals.
+ * Behind a pooler there are no notifications, and the worker polls at growing intervals. Marks are
+ * the positions at which index scans start (scan_start.c).
  */
 #include <poll.h>
 #include <string.h>
@@ -19,8 +20,8 @@
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "util/clock.h"
 
-/* An awaited job is also polled, because it can finish without a notification. */
-enum { JOB_PREFIX = 2, JOB_CHECK_US = 1000000 };
+enum { JOB_PREFIX = '\x02' };    /* no queue name starts with this byte */
+enum { JOB_CHECK_US = 1000000 }; /* an awaited job can finish without a notification */
 enum {
     REGISTRATION_TTL_MS = 60000,      /* lifetime of a registration */
     RENEW_MARGIN_US = 35000000,       /* renew it when less than this remains */
@@ -35,13 +36,13 @@ enum { RECHECKS = sizeof(recheck_us) / sizeof(recheck_us[0]) };
 
 typedef struct {
     const jobq_wait *params;
-    int64_t hash;     /* of the queues */
-    int64_t end_us;   /* INT64_MAX = none */
-    int64_t due_us;   /* when the next delayed job is due */
-    int64_t check_us; /* time of the next scheduled check */
-    int recheck;      /* index into recheck_us; RECHECKS when finished */
-    int64_t poll_ms;  /* polling backoff state */
-    char job[131];    /* JOB_PREFIX and the awaited job's id, "" = none */
+    int64_t hash;          /* of the queues */
+    int64_t end_us;        /* INT64_MAX = none */
+    int64_t due_us;        /* when the next delayed job is due */
+    int64_t next_check_us; /* time of the next scheduled check */
+    int recheck_index;     /* index into recheck_us; RECHECKS when finished */
+    int64_t poll_ms;       /* polling backoff state */
+    char job[131];         /* JOB_PREFIX and the awaited job's id, "" = none */
 } wait_state;
 
 /* Converts a due time on the server's clock to the monotonic clock. INT64_MAX means never. */
@@ -74,14 +75,15 @@ void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *exchan
                                  int64_t next_delayed_ms)
 {
     if (reserved > 0)
-        store->miss_backoff_ms = 0;
+        store->locked_backoff_ms = 0;
     store->fetch_missed = store->check_found_job && reserved == 0;
     store->check_found_job = false;
     store->empty_us = 0;
     if (!exchange->exhausted || store->listener_expires_us == 0)
         return;
     store->empty_us = jobq__clock_mono_us();
-    store->empty_hash = hash_queues(exchange->queues, exchange->queue_count, false);
+    store->empty_hash =
+        hash_queues(exchange->queues, exchange->queue_count, /* include_internal */ false);
     store->empty_due_us = to_monotonic_us(next_delayed_ms, exchange->now_ms);
 }
 
@@ -119,7 +121,7 @@ static int check_job(pgsql_store *store, const wait_state *state)
     if (!state->job[0])
         return 0;
     jobq__pgsql_add_text(&args, state->params->job);
-    rc = jobq__pgsql_run_integers(store, SQL_HAS_ENDED, &args, PG_REPEATABLE, &has_ended, 1);
+    rc = jobq__pgsql_run_integers(store, SQL_HAS_ENDED, &args, PG_SAFE_TO_RETRY, &has_ended, 1);
     return has_ended ? JOBQ_WAIT_JOBS : rc;
 }
 
@@ -153,7 +155,7 @@ static int check_store(pgsql_store *store, wait_state *state)
     jobq__pgsql_add_optional_int(&args, registering, store->listener_key);
     jobq__pgsql_add_int(&args, REGISTRATION_TTL_MS);
     jobq__pgsql_add_int(&args, due_mark);
-    rc = jobq__pgsql_run_integers(store, SQL_POLL, &args, PG_REPEATABLE, row, POLL_COLUMNS);
+    rc = jobq__pgsql_run_integers(store, SQL_POLL, &args, PG_SAFE_TO_RETRY, row, POLL_COLUMNS);
     if (rc < 0)
         return rc;
     if (registering)
@@ -161,7 +163,8 @@ static int check_store(pgsql_store *store, wait_state *state)
 
     due_ms = state->params->queue_count > 0 ? row[POLL_NEXT_DELAYED] : 0;
     state->due_us = to_monotonic_us(due_ms, row[POLL_NOW]);
-    jobq__pgsql_advance_due_mark(store, due_mark, row[POLL_ELAPSED_US], false, row[POLL_NOW]);
+    jobq__pgsql_advance_due_mark(store, due_mark, row[POLL_ELAPSED_US], /* all_handled */ false,
+                                 row[POLL_NOW]);
     store->control_version = row[POLL_CONTROL_VERSION];
     if (row[POLL_READY] || (due_ms > 0 && due_ms <= row[POLL_NOW]))
         return JOBQ_WAIT_JOBS;
@@ -179,10 +182,10 @@ int jobq__pgsql_is_any_ready(pgsql_store *store, const jobq_slice *queues, size_
 
     jobq__pgsql_add_text_array(&args, queues, count);
     jobq__pgsql_add_marks(store, &args, NULL, 0);
-    jobq__pgsql_add_null(&args, PG_INT8);
-    jobq__pgsql_add_int(&args, 0);
-    jobq__pgsql_add_int(&args, 0);
-    rc = jobq__pgsql_run_integers(store, SQL_POLL, &args, PG_REPEATABLE, row, POLL_COLUMNS);
+    jobq__pgsql_add_null(&args, PG_INT8); /* listener_key */
+    jobq__pgsql_add_int(&args, 0);        /* listener_ttl */
+    jobq__pgsql_add_int(&args, 0);        /* due_mark */
+    rc = jobq__pgsql_run_integers(store, SQL_POLL, &args, PG_SAFE_TO_RETRY, row, POLL_COLUMNS);
     if (rc == 0)
         *ready_out = row[POLL_READY];
     return rc;
@@ -215,7 +218,7 @@ typedef struct {
     bool ready, due_earlier, control_changed;
 } notifications;
 
-/* Processes the notifications received so far. */
+/* A payload's first character is its type. A wakeup asks one chosen worker to fetch (wakeup.c). */
 static notifications drain_notifications(pgsql_store *store, const wait_state *state)
 {
     notifications seen = {false, false, false};
@@ -252,16 +255,17 @@ static void schedule_check(const pgsql_store *store, wait_state *state)
 {
     int64_t now_us = jobq__clock_mono_us();
 
-    while (state->recheck < RECHECKS && store->registered_us + recheck_us[state->recheck] <= now_us)
-        state->recheck++;
+    while (state->recheck_index < RECHECKS &&
+           store->registered_us + recheck_us[state->recheck_index] <= now_us)
+        state->recheck_index++;
     if (!store->listening) {
-        state->check_us =
+        state->next_check_us =
             now_us +
             jobq__poll_backoff(&state->poll_ms, max_poll_interval_ms(state->params)) * 1000;
-    } else if (state->recheck < RECHECKS) {
-        state->check_us = store->registered_us + recheck_us[state->recheck++];
+    } else if (state->recheck_index < RECHECKS) {
+        state->next_check_us = store->registered_us + recheck_us[state->recheck_index++];
     } else {
-        state->check_us = now_us + (state->job[0] ? JOB_CHECK_US : MAX_CHECK_INTERVAL_US);
+        state->next_check_us = now_us + (state->job[0] ? JOB_CHECK_US : MAX_CHECK_INTERVAL_US);
     }
 }
 
@@ -271,7 +275,7 @@ enum { FD_WAKE, FD_SERVER, FD_COUNT };
 static int poll_once(const pgsql_store *store, const wait_state *state, struct pollfd fds[FD_COUNT])
 {
     int64_t now_us = jobq__clock_mono_us(), wakeup_us = jobq__pgsql_wakeup_next_us(store);
-    int64_t until = state->check_us < state->due_us ? state->check_us : state->due_us;
+    int64_t until = state->next_check_us < state->due_us ? state->next_check_us : state->due_us;
 
     until = state->end_us < until ? state->end_us : until;
     until = wakeup_us < until ? wakeup_us : until;
@@ -298,7 +302,7 @@ static int sleep_once(pgsql_store *store, const wait_state *state)
         return SLEEP_WOKEN;
     if (fds[FD_SERVER].revents) {
         if (!PQconsumeInput(store->conn) || PQstatus(store->conn) == CONNECTION_BAD)
-            return jobq__pgsql_connection_error(store, false);
+            return jobq__pgsql_connection_error(store, /* in_doubt */ false);
         seen = drain_notifications(store, state);
     }
     now_us = jobq__clock_mono_us();
@@ -307,7 +311,7 @@ static int sleep_once(pgsql_store *store, const wait_state *state)
         return SLEEP_JOBS;
     if (seen.control_changed && state->params->control_version)
         return SLEEP_CONTROL;
-    if (seen.due_earlier || now_us >= state->check_us)
+    if (seen.due_earlier || now_us >= state->next_check_us)
         return SLEEP_CHECK;
     return now_us >= state->end_us ? SLEEP_TIMEOUT : SLEEP_AGAIN;
 }
@@ -320,8 +324,8 @@ static bool can_skip_first_check(pgsql_store *store, wait_state *state)
 
     if (state->job[0] || must_register(store, state) || !store->listening || store->empty_us == 0 ||
         has_control_changed(store, state->params) ||
-        store->empty_hash !=
-            hash_queues(state->params->queues, state->params->queue_count, false) ||
+        store->empty_hash != hash_queues(state->params->queues, state->params->queue_count,
+                                         /* include_internal */ false) ||
         now_us - store->registered_us < 2 * recheck_us[RECHECKS - 1] ||
         now_us - store->empty_us > EMPTY_VALID_US || now_us >= store->empty_due_us)
         return false;
@@ -335,7 +339,7 @@ static const int wait_results[] = {[SLEEP_WOKEN] = JOBQ_WAIT_WOKEN,
                                    [SLEEP_CONTROL] = JOBQ_WAIT_CONTROL};
 
 /* If the previous check also found a job but the exchange reserved nothing, another transaction has
- * locked it. Back off in that case, to avoid a busy loop. */
+ * locked that job. Back off in that case, to avoid a busy loop. */
 static int report_ready(pgsql_store *store, wait_state *state)
 {
     int rc = SLEEP_JOBS;
@@ -347,8 +351,9 @@ static int report_ready(pgsql_store *store, wait_state *state)
         store->wakeup_count = 0;
         state->due_us =
             jobq__clock_mono_us() +
-            jobq__poll_backoff(&store->miss_backoff_ms, max_poll_interval_ms(state->params)) * 1000;
-        state->check_us = INT64_MAX;
+            jobq__poll_backoff(&store->locked_backoff_ms, max_poll_interval_ms(state->params)) *
+                1000;
+        state->next_check_us = INT64_MAX;
         do
             rc = sleep_once(store, state);
         while (rc == SLEEP_AGAIN || rc == SLEEP_CHECK);
@@ -395,7 +400,7 @@ int jobq__pgsql_wait(void *handle, const jobq_wait *params)
     if (rc < 0)
         return rc;
     set_awaited_job(&state);
-    state.hash = hash_queues(params->queues, params->queue_count, true) ^
+    state.hash = hash_queues(params->queues, params->queue_count, /* include_internal */ true) ^
                  (int64_t)jobq__pgsql_hash(0, jobq__slice_text(state.job));
     if (params->timeout_ms >= 0)
         state.end_us = jobq__clock_mono_us() +

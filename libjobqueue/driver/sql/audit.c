@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Pages through an audit, which checks that each job of a queue is in exactly one state, and
- * collects the inconsistent jobs (orphans). Each phase of the audit reads one table. The SQL
+ * collects the inconsistent jobs, which are called orphans. One kind of orphan is an ownerless job:
+ * it is reserved by a worker that has no record. Each phase of the audit reads one table. The SQL
  * drivers share this code and supply the queries.
  */
 #include <string.h>
@@ -11,9 +12,11 @@
 #include "driver/sql/sql.h"
 #include "util/error.h"
 
-/* A cursor has only three parts, so the phase and the rank share the first one: phase * PHASE_STEP
- * + rank + 1. */
+/* A page ends at a phase and a sort key: rank (9 minus the job's priority), time and seq (the job's
+ * primary key). A cursor holds only three numbers, so the first is phase * PHASE_STEP + rank + 1.
+ * Adding 1 keeps the initial rank of -1 from making it negative. */
 enum { PHASE_STEP = 100 };
+enum { JOBS_PHASE = 0 }; /* reads the jobs themselves; later phases read their index tables */
 
 static const jobq__sql_sort_key phase_start = {-1, -1, -1};
 
@@ -24,20 +27,20 @@ int jobq__sql_read_audit(jobq__sql_rows *rows, jobq__sql_audit *audit)
     int rc;
 
     while ((rc = rows->next(rows)) > 0) {
-        const unsigned states = (unsigned)rows->integer(rows, STATE_MASK);
+        const unsigned state_mask = (unsigned)rows->integer(rows, STATE_MASK);
         jobq_slice id = {0};
 
         audit->remaining--;
         audit->after = (jobq__sql_sort_key){rows->integer(rows, RANK), rows->integer(rows, TIME),
                                             rows->integer(rows, SEQ)};
         if (rows->integer(rows, IS_VALID)) {
-            for (int state = 0; state <= JOBQ__SQL_DEAD && audit->phase == 0; state++)
-                params->seen[state] += states >> state & 1;
+            for (int state = 0; state <= JOBQ__SQL_DEAD && audit->phase == JOBS_PHASE; state++)
+                params->seen[state] += (state_mask >> state) & 1;
             continue;
         }
         if (!rows->copy(rows, ID, params->out, &id))
             return jobq__error_nomem();
-        rc = jobq__orphan_add(params, &audit->next_orphan, id, audit->after.seq, states,
+        rc = jobq__orphan_add(params, &audit->next_orphan, id, audit->after.seq, state_mask,
                               rows->integer(rows, IS_OWNERLESS));
         if (rc < 0)
             break;
@@ -71,7 +74,7 @@ static int write_cursor(const jobq__sql_audit *audit)
 int jobq__sql_audit_page(jobq_audit *params, int phase_count,
                          int (*scan)(void *store, jobq__sql_audit *audit), void *store)
 {
-    jobq__sql_audit audit = {params, 0, phase_start, params->limit, &params->orphans};
+    jobq__sql_audit audit = {params, JOBS_PHASE, phase_start, params->limit, &params->orphans};
     int rc = read_cursor(&audit, phase_count);
 
     params->orphans = NULL;

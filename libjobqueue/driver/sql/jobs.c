@@ -2,13 +2,13 @@
  *
  * Converts result rows to job records, and pages through job listings. The SQL drivers share this
  * code and supply the queries; sql.h documents each function. A job's rank is 9 minus its priority,
- * and its fence is a number that grows with each delivery.
+ * its seq is its primary key, and its fence is a number that grows with each delivery. A nonce is a
+ * random number that identifies one reservation.
  */
 #include "driver/cursor.h"
 #include "driver/sql/sql.h"
 #include "util/error.h"
 
-/* The columns of a job in a lookup or listing. */
 enum {
     JOB_QUEUE,
     JOB_STATE,
@@ -46,7 +46,6 @@ void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_
         *fields[i] = rows->integer(rows, first_column + i);
 }
 
-/* Appends the job in the current row to the batch. */
 static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
 {
     jobq_record *job = jobq_batch_add(out);
@@ -85,7 +84,7 @@ int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out)
 
 int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out)
 {
-    const int64_t lowest = INT64_C(-4000000000000000000);
+    const int64_t lowest = INT64_C(-4000000000000000000); /* can be negated without overflow */
     jobq__cursor cursor;
     const int rc = jobq__cursor_read(list->after, &cursor);
 

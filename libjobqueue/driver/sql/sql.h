@@ -70,7 +70,8 @@ void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_
  * reserved_by, reserved_until, cancel, header, body, error, history, result, keep_until. */
 int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out);
 
-/* Listings and audits are paged by this key, in ascending order. Unused parts are 0. */
+/* Listings and audits are paged by this key, in ascending order. `rank` is 9 minus the job's
+ * priority, and `seq` is its primary key. Unused parts are 0. */
 typedef struct {
     int64_t rank, time, seq;
 } jobq__sql_sort_key;
@@ -113,7 +114,7 @@ int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control);
 
 /* Each queue and minute has one numbered slot per counter and histogram bucket (see
  * driver/output.h). Returns the value of a slot, or 0 if the slot is not in use. */
-enum { JOBQ__SQL_METRIC_SLOTS = 16 + JOBQ_METRIC_BUCKETS };
+enum { JOBQ__SQL_METRIC_SLOTS = 16 /* slots for counters */ + JOBQ_METRIC_BUCKETS };
 int64_t jobq__sql_metric_slot(const jobq_metrics_record *metrics, int slot);
 /* The rows must be sorted by minute. Columns: minute, slot, value. Does not set params->now_ms. */
 int jobq__sql_read_metrics(jobq__sql_rows *rows, jobq_read_metrics_params *params);
@@ -127,7 +128,7 @@ typedef struct {
     int phase;
     jobq__sql_sort_key after; /* the last row checked; all parts are -1 at the start of a phase */
     size_t remaining;         /* the number of rows that still fit into this page */
-    jobq_orphan_record **next_orphan;
+    jobq_orphan_record **next_orphan; /* where to append the next inconsistent job */
 } jobq__sql_audit;
 
 /* Audits one page. `scan` must select up to audit->remaining rows of the current phase that follow

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Converts result rows to queue names, job counts, worker records, pauses and metrics. The SQL
- * drivers share this code and supply the queries; sql.h documents each function. A metric slot is
- * the number under which a counter or histogram bucket is stored.
+ * drivers share this code and supply the queries; sql.h documents each function. The control
+ * version counts pauses, restarts and cancel requests; the generation counts only restarts. A
+ * metric slot is the number under which a counter or histogram bucket is stored.
  */
 #include "driver/output.h"
 #include "driver/sql/sql.h"

@@ -16,7 +16,7 @@ static int scan_phase(void *store, jobq__sql_audit *audit)
 {
     sqlite_rows rows;
     int64_t queue;
-    const int rc = jobq__sqlite_queue_id(store, audit->params->queue, false, &queue);
+    const int rc = jobq__sqlite_queue_id(store, audit->params->queue, /* create */ false, &queue);
 
     if (rc < 0 || queue == 0)
         return rc;
@@ -41,7 +41,7 @@ int jobq__sqlite_audit(void *store, jobq_audit *params)
 static int repair_queue(sqlite_store *store, jobq_slice name)
 {
     int64_t queue;
-    int rc = jobq__sqlite_queue_id(store, name, false, &queue);
+    int rc = jobq__sqlite_queue_id(store, name, /* create */ false, &queue);
 
     if (rc < 0 || queue == 0)
         return rc;

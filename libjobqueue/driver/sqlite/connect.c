@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens and closes connections. A connection is never open across a fork, because the
- * child would inherit SQLite's in-memory lock state without the locks.
+ * Opens and closes connections. A connection is never open across a fork, because the child process
+ * would inherit SQLite's in-memory lock state without the locks.
  */
 #include <pthread.h>
 #include <string.h>
@@ -61,7 +61,7 @@ static void before_fork(void)
     pthread_mutex_lock(&stores_lock);
     __atomic_store_n(&forking, true, __ATOMIC_RELAXED);
     for (sqlite_store *store = stores; store; store = store->next) {
-        claim(store, true);
+        claim(store, /* for_fork */ true);
         if (store->db)
             sqlite3_db_config(store->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
         close_database(store);
@@ -98,7 +98,7 @@ void jobq__sqlite_register(sqlite_store *store)
 
 void jobq__sqlite_unregister(sqlite_store *store)
 {
-    claim(store, false);
+    claim(store, /* for_fork */ false);
     disconnect(store);
     release(store);
     pthread_mutex_lock(&stores_lock);
@@ -111,9 +111,9 @@ void jobq__sqlite_unregister(sqlite_store *store)
 /* ---- the connection -------------------------------------------------------------------------- */
 
 /* The busy handler. It sleeps for a random 0.3 to 1.2 ms, later up to 5 ms, until the deadline. */
-static int wait_for_lock(void *payload, int attempts)
+static int wait_for_lock(void *user_data, int attempts)
 {
-    const sqlite_store *store = payload;
+    const sqlite_store *store = user_data;
     int64_t now_us = jobq__clock_mono_us(), delay_us;
     struct timespec delay = {0, 0};
 
@@ -158,16 +158,16 @@ static int enable_wal(sqlite_store *store)
 
 /* Replaces SQLite's automatic checkpoint. Pushes and reservations use a higher threshold, so the
  * cost normally falls on the transactions in which a worker acknowledges jobs. */
-static int checkpoint(void *payload, sqlite3 *db, const char *name, int frames)
+static int checkpoint(void *user_data, sqlite3 *db, const char *name, int frames)
 {
-    const sqlite_store *store = payload;
+    const sqlite_store *store = user_data;
 
     if (frames >= (store->defer_checkpoint ? 2 * CHECKPOINT_FRAMES : CHECKPOINT_FRAMES))
         sqlite3_wal_checkpoint_v2(db, name, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
     return SQLITE_OK; /* the commit succeeded; a failed checkpoint is retried later */
 }
 
-static int configure(sqlite_store *store, bool for_schema)
+static int configure(sqlite_store *store, bool may_create)
 {
     int rc;
 
@@ -185,7 +185,7 @@ static int configure(sqlite_store *store, bool for_schema)
         rc = jobq__sqlite_record_inode(store);
     if (rc < 0)
         return rc;
-    return store->migrate || for_schema ? jobq__sqlite_migrate(store)
+    return store->migrate || may_create ? jobq__sqlite_migrate(store)
                                         : jobq__sqlite_check_schema(store);
 }
 
@@ -204,9 +204,9 @@ static int setup_locked_error(const sqlite_store *store)
         store->path);
 }
 
-static int connect_store(sqlite_store *store, bool for_schema)
+static int connect_store(sqlite_store *store, bool may_create)
 {
-    int rc = jobq__sqlite_check_file(store, store->migrate || for_schema);
+    int rc = jobq__sqlite_check_file(store, store->migrate || may_create);
 
     if (rc < 0)
         return rc;
@@ -215,7 +215,7 @@ static int connect_store(sqlite_store *store, bool for_schema)
                         jobq__sqlite_vfs()))
         rc = jobq__sqlite_error(store, "opening");
     else
-        rc = configure(store, for_schema);
+        rc = configure(store, may_create);
     if (rc == JOBQ_EBUSY)
         rc = setup_locked_error(store);
     if (rc < 0)
@@ -223,17 +223,17 @@ static int connect_store(sqlite_store *store, bool for_schema)
     return rc;
 }
 
-/* `for_schema` is set for an explicit migration, which may create the file and the tables. */
-static int enter(sqlite_store *store, bool for_schema)
+/* `may_create` is set for an explicit migration, which may create the file and the tables. */
+static int enter(sqlite_store *store, bool may_create)
 {
     int rc = 0;
 
-    claim(store, false);
+    claim(store, /* for_fork */ false);
     store->deadline_us = jobq__clock_mono_us() + store->timeout_ms * 1000;
     if (!store->db)
-        rc = connect_store(store, for_schema);
+        rc = connect_store(store, may_create);
     else if (!jobq__sqlite_is_same_file(store)) /* writes would succeed and then be lost */
-        rc = jobq__sqlite_file_replaced_error(store, 0);
+        rc = jobq__sqlite_file_replaced_error(store, SQLITE_OK);
     if (rc < 0)
         return jobq__sqlite_leave(store, rc);
     jobq__sqlite_discard_statistics(store);
@@ -242,7 +242,7 @@ static int enter(sqlite_store *store, bool for_schema)
 
 int jobq__sqlite_enter(sqlite_store *store)
 {
-    return enter(store, false);
+    return enter(store, /* may_create */ false);
 }
 
 int jobq__sqlite_leave(sqlite_store *store, int rc)
@@ -266,17 +266,17 @@ void jobq__sqlite_sleep_begin(sqlite_store *store)
 
 int jobq__sqlite_sleep_end(sqlite_store *store)
 {
-    claim(store, false);
+    claim(store, /* for_fork */ false);
     store->sleeping = false;
     if (store->db)
         return 0;
     store->deadline_us = jobq__clock_mono_us() + store->timeout_ms * 1000;
-    return connect_store(store, false);
+    return connect_store(store, /* may_create */ false);
 }
 
 int jobq__sqlite_schema(void *store)
 {
-    const int rc = enter(store, true);
+    const int rc = enter(store, /* may_create */ true);
 
     return rc < 0 ? rc : jobq__sqlite_leave(store, jobq__sqlite_migrate(store));
 }
@@ -302,7 +302,7 @@ bool jobq__sqlite_can_persist(void *handle)
     sqlite_store *store = handle;
     char count[16] = "";
 
-    claim(store, false);
+    claim(store, /* for_fork */ false);
     if (store->db)
         jobq__sqlite_select_once(store, SQL_COUNT_APPLICATION_TABLES, count, sizeof(count));
     release(store);

@@ -7,8 +7,6 @@
 #include "driver/sqlite/sql/queries/control.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* ---- pausing and restarting ------------------------------------------------------------------ */
-
 int jobq__sqlite_control_version(sqlite_store *store, int64_t *version_out)
 {
     return jobq__sqlite_select_integer(store, SQL_GET_CONTROL_VERSION, NO_ARGS, version_out);
@@ -44,10 +42,9 @@ int jobq__sqlite_control(void *store, jobq_control *control)
     if (read_only)
         return jobq__sqlite_leave(store, read_control(store, control));
     rc = apply_control(store, control);
-    return jobq__sqlite_leave_transaction(store, rc ? rc : read_control(store, control), true);
+    return jobq__sqlite_leave_transaction(store, rc ? rc : read_control(store, control),
+                                          /* notify */ true);
 }
-
-/* ---- cancelling ------------------------------------------------------------------------------ */
 
 static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params, int64_t seq)
 {
@@ -85,15 +82,14 @@ int jobq__sqlite_cancel(void *store, jobq_cancel_params *params)
 {
     const int rc = jobq__sqlite_enter_transaction(store);
 
-    return rc < 0 ? rc : jobq__sqlite_leave_transaction(store, cancel(store, params), true);
+    return rc < 0 ? rc
+                  : jobq__sqlite_leave_transaction(store, cancel(store, params), /* notify */ true);
 }
-
-/* ---- clearing -------------------------------------------------------------------------------- */
 
 static int clear(sqlite_store *store, jobq_clear_params *params)
 {
     int64_t queue, seq;
-    int rc = jobq__sqlite_queue_id(store, params->queue, false, &queue);
+    int rc = jobq__sqlite_queue_id(store, params->queue, /* create */ false, &queue);
 
     params->cleared = 0;
     params->more = false;
@@ -114,5 +110,6 @@ int jobq__sqlite_clear(void *store, jobq_clear_params *params)
 {
     const int rc = jobq__sqlite_enter_transaction(store);
 
-    return rc < 0 ? rc : jobq__sqlite_leave_transaction(store, clear(store, params), false);
+    return rc < 0 ? rc
+                  : jobq__sqlite_leave_transaction(store, clear(store, params), /* notify */ false);
 }

@@ -15,6 +15,7 @@
 
 enum {
     MIN_FREE_MB = 64,
+    MIN_FREE_PERCENT = 2,
     WAL_LARGE_MB = 64, /* equals journal_size_limit; a larger WAL means blocked checkpoints */
     FREELIST_LARGE_MB = 64,
     INTEGRITY_CHECK_US = 2000000, /* time limit of the integrity check */
@@ -39,13 +40,14 @@ static int check_file_system(const sqlite_store *store, jobq_diagnose_params *re
 
 static int check_free_space(const sqlite_store *store, jobq_diagnose_params *report)
 {
-    struct statvfs vfs;
+    struct statvfs fs;
     uint64_t free_mb;
 
-    if (statvfs(store->directory, &vfs) != 0)
+    if (statvfs(store->directory, &fs) != 0)
         return 0;
-    free_mb = (uint64_t)vfs.f_bavail * vfs.f_frsize >> 20;
-    if (free_mb < MIN_FREE_MB || (vfs.f_blocks && vfs.f_bavail * 50 < vfs.f_blocks))
+    free_mb = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
+    if (free_mb < MIN_FREE_MB ||
+        (fs.f_blocks && fs.f_bavail * (100 / MIN_FREE_PERCENT) < fs.f_blocks))
         return jobq__add_finding(report, JOBQ_DIAGNOSE_PROBLEM, "space",
                                  "free disk space: jobs cannot be pushed or settled on a full disk",
                                  "%" PRIu64 " MB are free on the disk of %s", free_mb, store->path);
@@ -73,7 +75,6 @@ static int check_owner(const char *path, const struct stat *database, jobq_diagn
     return 0;
 }
 
-/* Reports the failed access check described by errno. */
 static int report_unwritable(const sqlite_store *store, jobq_diagnose_params *report)
 {
     const bool read_only_mount = errno == EROFS;
@@ -176,7 +177,6 @@ static int check_pages(sqlite_store *store, jobq_diagnose_params *report)
 
 /* ---- the schema ------------------------------------------------------------------------------ */
 
-/* Returns advice on recreating the object, including its SQL if that fits. */
 static const char *format_repair_advice(jobq_diagnose_params *report, const char *type,
                                         const char *name, const char *sql, bool missing)
 {

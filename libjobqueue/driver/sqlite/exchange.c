@@ -15,7 +15,7 @@ static int settle_and_reserve(sqlite_store *store, jobq_exchange *exchange, bool
     rc = rc ? rc : jobq__sqlite_store_running(store, &worker, exchange);
     rc = rc ? rc : jobq__sqlite_reserve(store, exchange, &worker);
     if (rc == 0)
-        rc = jobq__sqlite_next_due(store, true, worker.key, exchange->now_ms,
+        rc = jobq__sqlite_next_due(store, /* include_leases */ true, worker.key, exchange->now_ms,
                                    &exchange->next_due_ms);
     return rc ? rc : jobq__sqlite_control_version(store, &exchange->control_version);
 }
@@ -35,7 +35,8 @@ static int needs_write_lock(sqlite_store *store, jobq_exchange *exchange)
     rc = rc ? rc : jobq__sqlite_find_worker(store, exchange->worker, &worker);
     if (rc != 0)
         return rc;
-    return jobq__sqlite_next_due(store, true, worker.key, exchange->now_ms, &exchange->next_due_ms);
+    return jobq__sqlite_next_due(store, /* include_leases */ true, worker.key, exchange->now_ms,
+                                 &exchange->next_due_ms);
 }
 
 static int try_exchange(sqlite_store *store, jobq_exchange *exchange, bool *notify)
@@ -45,8 +46,9 @@ static int try_exchange(sqlite_store *store, jobq_exchange *exchange, bool *noti
 
     if (rc <= 0)
         return rc;
-    rc = jobq__exchange_must_persist(exchange) ? jobq__sqlite_begin(store)
-                                               : jobq__sqlite_begin_low_latency(store, false);
+    rc = jobq__exchange_must_persist(exchange)
+             ? jobq__sqlite_begin(store)
+             : jobq__sqlite_begin_low_latency(store, /* sync */ false);
     if (rc == 0)
         rc = jobq__sqlite_finish(store, settle_and_reserve(store, exchange, notify));
     if (rc < 0)

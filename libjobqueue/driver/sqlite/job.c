@@ -12,8 +12,6 @@
 _Static_assert(SQL_HISTORY_MAX == JOBQ__HISTORY_MAX && SQL_TOP_PRIORITY == JOBQ__TOP_PRIORITY,
                "sql/queries/common.sql repeats these constants");
 
-/* ---- queue ids ------------------------------------------------------------------------------- */
-
 static void cache_queue_id(sqlite_store *store, jobq_slice name, int64_t id)
 {
     sqlite_queue *queue = &store->queues[store->queue_count % CACHED_QUEUES];
@@ -52,9 +50,6 @@ int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int
     return rc;
 }
 
-/* ---- jobs ------------------------------------------------------------------------------------ */
-
-/* Executes a NULL-terminated list of statements whose only parameter is the job's seq. */
 static int execute_all(sqlite_store *store, const char *const *statements, int64_t seq)
 {
     int rc = 0;

@@ -83,7 +83,7 @@ int jobq__sqlite_renew(void *store, jobq_renewal *renewal)
 
     if (rc < 0)
         return rc;
-    rc = jobq__sqlite_leave_transaction(store, renew(store, renewal, &worker), false);
+    rc = jobq__sqlite_leave_transaction(store, renew(store, renewal, &worker), /* notify */ false);
     renewal->now_ms = jobq__clock_wall_ms();
     return rc == 0 && worker.rescued ? jobq__error_lease_expired("sqlite", renewal->worker) : rc;
 }
@@ -95,7 +95,7 @@ int jobq__sqlite_deregister(void *store, jobq_slice worker)
     if (rc < 0)
         return rc;
     rc = jobq__sqlite_execute(store, SQL_DEREGISTER_WORKER, ARGS(STRING(worker)));
-    return jobq__sqlite_leave_transaction(store, rc, false);
+    return jobq__sqlite_leave_transaction(store, rc, /* notify */ false);
 }
 
 int jobq__sqlite_list_reserved(void *store, jobq_slice worker, jobq_batch *out)

@@ -40,15 +40,15 @@ static int list_jobs(sqlite_store *store, jobq_list_params *params)
     int rc = jobq__sql_begin_page(params, &after);
 
     if (rc == 0 && params->queue.p)
-        rc = jobq__sqlite_queue_id(store, params->queue, false, &queue);
+        rc = jobq__sqlite_queue_id(store, params->queue, /* create */ false, &queue);
     if (rc < 0 || (params->queue.p && queue == 0))
         return rc;
-    rows = jobq__sqlite_query(store, list_query(params),
-                              ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__clock_wall_ms()),
-                                   INTEGER(params->keys_only), INTEGER(queue),
-                                   INTEGER((int64_t)params->limit + 1), INTEGER(after.rank),
-                                   INTEGER(after.time), INTEGER(after.seq), STRING(params->name),
-                                   INTEGER(params->reason), INTEGER(params->older_than_ms)));
+    rows = jobq__sqlite_query(
+        store, list_query(params),
+        ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__clock_wall_ms()), INTEGER(params->keys_only),
+             INTEGER(queue), INTEGER((int64_t)params->limit + 1 /* reveals a next page */),
+             INTEGER(after.rank), INTEGER(after.time), INTEGER(after.seq), STRING(params->name),
+             INTEGER(params->reason), INTEGER(params->older_than_ms)));
     return jobq__sqlite_end_query(&rows, jobq__sql_read_page(&rows.base, params));
 }
 

@@ -47,7 +47,7 @@ static int purge_expired_jobs(sqlite_store *store, jobq_maintenance *params)
 
 typedef struct {
     int64_t key;
-    jobq_lease_token *running;
+    jobq_lease_token *running; /* the jobs that it had started */
     size_t running_count;
     jobq__buf crash_entry; /* history entry for a rescue that counts as a crash; empty = none */
 } expired_worker;
@@ -93,6 +93,8 @@ static bool was_running(const expired_worker *worker, int64_t seq, int64_t nonce
     return false;
 }
 
+/* Counts a crash if the job was running, and otherwise a stall, which uses up no attempt. However,
+ * stalls_per_crash consecutive stalls count as one crash. */
 static int rescue_job(sqlite_store *store, jobq_maintenance *params, int64_t seq, bool running,
                       jobq_slice crash_entry)
 {
@@ -110,8 +112,8 @@ static int rescue_job(sqlite_store *store, jobq_maintenance *params, int64_t seq
     return rc ? rc : jobq__sqlite_schedule(store, seq, ENTRY_RESCUED);
 }
 
-/* Rescues a worker's jobs. Its record is deleted if it had none, and is otherwise marked as
- * rescued, so that the worker learns of the loss if it returns. */
+/* Rescues a worker's jobs. The record of a worker without jobs is deleted. Any other record is
+ * marked as rescued, so that the worker learns of the loss if it returns. */
 static int rescue_worker_jobs(sqlite_store *store, jobq_maintenance *params,
                               const expired_worker *worker)
 {
@@ -150,12 +152,12 @@ static int rescue_expired_workers(sqlite_store *store, jobq_maintenance *params)
                                 ARGS(BOOT_AND_UPTIME(store), INTEGER(RESCUED_WORKER_RETENTION_MS)));
 }
 
-/* ---- cleanup: old metrics, unused queues and orphaned reservations --------------------------- */
+/* ---- cleanup: old metrics, unused queues and ownerless jobs ---------------------------------- */
 
-/* Returns 1 if a reservation's worker has no record. */
-static int find_orphan(sqlite_store *store, int64_t *seq_out)
+/* Returns 1 if a job is ownerless, that is, reserved by a worker that has no record. */
+static int find_ownerless_job(sqlite_store *store, int64_t *seq_out)
 {
-    return jobq__sqlite_select(store, SQL_FIRST_ORPHANED_RESERVATION, NO_ARGS, seq_out, 1);
+    return jobq__sqlite_select(store, SQL_FIRST_OWNERLESS_RESERVATION, NO_ARGS, seq_out, 1);
 }
 
 static int64_t first_retained_minute(int64_t now_ms)
@@ -176,7 +178,7 @@ static int is_cleanup_due(sqlite_store *store, int64_t now_ms)
     rc =
         jobq__sqlite_select(store, SQL_IS_CLEANUP_DUE,
                             ARGS(INTEGER(now_ms), INTEGER(first_retained_minute(now_ms))), NULL, 0);
-    return rc ? rc : find_orphan(store, &seq);
+    return rc ? rc : find_ownerless_job(store, &seq);
 }
 
 static int clean_up(sqlite_store *store, jobq_maintenance *params)
@@ -200,8 +202,8 @@ static int clean_up(sqlite_store *store, jobq_maintenance *params)
         store->cleanup_checked_us = 0;
     rc = jobq__sqlite_execute(store, SQL_DELETE_UNUSED_QUEUES, NO_ARGS);
     while (rc == 0 && params->allow_rescue && params->handled < params->limit &&
-           (rc = find_orphan(store, &seq)) > 0)
-        rc = rescue_job(store, params, seq, false, jobq__slice(NULL, 0));
+           (rc = find_ownerless_job(store, &seq)) > 0)
+        rc = rescue_job(store, params, seq, /* running */ false, jobq__slice(NULL, 0));
     return rc;
 }
 
@@ -234,9 +236,10 @@ int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t exce
  * after a long wait for the write lock (slow_lock.c). */
 static int set_next_due(sqlite_store *store, jobq_maintenance *params)
 {
-    const int64_t suspended_ms = params->allow_rescue ? jobq__sqlite_rescue_grace_ms(store) : 0;
-    const int rc = jobq__sqlite_next_due(store, params->allow_rescue && suspended_ms == 0, 0,
-                                         params->now_ms, &params->next_due_ms);
+    const int64_t suspended_ms = params->allow_rescue ? jobq__sqlite_rescue_suspended_ms(store) : 0;
+    const int rc =
+        jobq__sqlite_next_due(store, params->allow_rescue && suspended_ms == 0,
+                              /* except_worker */ 0, params->now_ms, &params->next_due_ms);
 
     if (rc == 0 && suspended_ms)
         params->next_due_ms = earlier_of(params->next_due_ms, params->now_ms + suspended_ms);
@@ -249,7 +252,7 @@ static int run_maintenance(sqlite_store *store, jobq_maintenance *params, bool c
 
     if (rc == 0 && cleanup)
         rc = clean_up(store, params);
-    if (rc == 0 && params->allow_rescue && jobq__sqlite_rescue_grace_ms(store) == 0)
+    if (rc == 0 && params->allow_rescue && jobq__sqlite_rescue_suspended_ms(store) == 0)
         rc = rescue_expired_workers(store, params);
     rc = rc ? rc : purge_expired_jobs(store, params);
     params->more |= params->handled >= params->limit;
@@ -270,7 +273,7 @@ int jobq__sqlite_maintain(void *store, jobq_maintenance *params)
     if (rc < 0 || (!cleanup && (params->next_due_ms == 0 || params->next_due_ms > params->now_ms)))
         return jobq__sqlite_leave(store, rc);
     /* No fsync is needed: if this commit is lost, the next maintenance repeats the work. */
-    rc = jobq__sqlite_begin_low_latency(store, false);
+    rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
     rc = rc ? rc : run_maintenance(store, params, cleanup);
     return jobq__sqlite_leave_transaction(store, rc, params->handled > 0);
 }

@@ -9,7 +9,7 @@
 static int add_record(sqlite_store *store, const jobq_metrics_record *record)
 {
     int64_t queue;
-    int rc = jobq__sqlite_queue_id(store, record->queue, true, &queue);
+    int rc = jobq__sqlite_queue_id(store, record->queue, /* create */ true, &queue);
 
     for (int slot = 0; slot < JOBQ__SQL_METRIC_SLOTS && rc == 0; slot++) {
         const int64_t value = jobq__sql_metric_slot(record, slot);
@@ -28,10 +28,11 @@ int jobq__sqlite_add_metrics(void *store, const jobq_metrics_record *records, si
 
     if (rc < 0)
         return rc;
-    rc = jobq__sqlite_begin_low_latency(store, false); /* metrics are not worth an fsync */
+    rc = jobq__sqlite_begin_low_latency(store,
+                                        /* sync */ false); /* metrics are not worth an fsync */
     for (size_t i = 0; i < count && rc == 0; i++)
         rc = add_record(store, &records[i]);
-    return jobq__sqlite_leave_transaction(store, rc, false);
+    return jobq__sqlite_leave_transaction(store, rc, /* notify */ false);
 }
 
 int jobq__sqlite_read_metrics(void *store, jobq_read_metrics_params *params)
@@ -42,7 +43,7 @@ int jobq__sqlite_read_metrics(void *store, jobq_read_metrics_params *params)
     if (rc < 0)
         return rc;
     params->now_ms = jobq__clock_wall_ms();
-    rc = jobq__sqlite_queue_id(store, params->queue, false, &queue);
+    rc = jobq__sqlite_queue_id(store, params->queue, /* create */ false, &queue);
     if (rc == 0) {
         sqlite_rows rows = jobq__sqlite_query(store, SQL_GET_METRICS,
                                               ARGS(INTEGER(queue), INTEGER(params->from_minute)));

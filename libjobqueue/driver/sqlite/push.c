@@ -65,7 +65,7 @@ static int resolve_conflict(sqlite_store *store, jobq_push *item, int64_t queue,
 /* Consecutively inserted jobs whose pending index entries can be written by one statement. */
 typedef struct {
     int64_t queue, due_ms, first_seq, last_seq; /* first_seq = 0: none */
-    int rank;
+    int rank;                                   /* 9 minus the priority */
     bool delayed;
 } entry_range;
 
@@ -186,7 +186,7 @@ static int push_one(sqlite_store *store, jobq_push *item, int64_t now_ms, entry_
 
     if (rc <= 0)
         return rc;
-    rc = jobq__sqlite_queue_id(store, item->queue, true, &queue);
+    rc = jobq__sqlite_queue_id(store, item->queue, /* create */ true, &queue);
     rc = rc < 0 ? rc : try_insert(store, item, queue, now_ms, pending);
     return rc == ID_FREED ? try_insert(store, item, queue, now_ms, pending) : rc;
 }
@@ -219,7 +219,7 @@ int jobq__sqlite_push(void *store, jobq_push *items, size_t count)
     if (rc < 0)
         return rc;
     now_ms = jobq__clock_wall_ms();
-    rc = jobq__sqlite_begin_low_latency(store, true);
+    rc = jobq__sqlite_begin_low_latency(store, /* sync */ true);
     rc = rc ? rc : push_all(store, items, count, now_ms);
-    return jobq__sqlite_leave_transaction(store, rc, true);
+    return jobq__sqlite_leave_transaction(store, rc, /* notify */ true);
 }

@@ -24,7 +24,6 @@ enum {
     COLUMN_BODY
 };
 
-/* A scan of jobqueue_ready or jobqueue_rescued. */
 typedef struct {
     bool is_rescued;
     sqlite_rows rows;
@@ -87,7 +86,6 @@ static int64_t read_counter(const jobq__sql_rows *rows, int column)
     return value < 0 ? 0 : value > SQL_MAX_COUNTER ? SQL_MAX_COUNTER : value;
 }
 
-/* Adds the scan's current job to the exchange's output, and advances the scan. */
 static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
 {
     sqlite3_stmt *stmt = scan->rows.stmt;
@@ -125,7 +123,6 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
     return advance_scan(scan);
 }
 
-/* Moves the entries of the jobs that the scan took to jobqueue_reserved. */
 static int move_entries(reservation *state, const index_scan *scan, int64_t queue)
 {
     sqlite_store *store = state->store;
@@ -154,7 +151,7 @@ static int reserve_from_queue(reservation *state, jobq_slice name)
     const size_t rescued_limit = state->exchange->want_rescued - state->rescued_count;
     index_scan ready = {.is_rescued = false}, rescued = {.is_rescued = true};
     int64_t queue;
-    int rc = jobq__sqlite_queue_id(state->store, name, false, &queue);
+    int rc = jobq__sqlite_queue_id(state->store, name, /* create */ false, &queue);
 
     if (rc < 0 || queue == 0)
         return rc;
@@ -177,7 +174,8 @@ static int reserve_from_queue(reservation *state, jobq_slice name)
 
 int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_worker *worker)
 {
-    reservation state = {store, exchange, worker, .nonce = (int64_t)(jobq__rng_u64() >> 2)};
+    reservation state = {store, exchange, worker,
+                         .nonce = (int64_t)(jobq__rng_u64() >> 2 /* 62 bits */)};
     int rc = 0;
 
     for (size_t i = 0; i < exchange->queue_count && rc == 0 && wants_more(&state); i++)

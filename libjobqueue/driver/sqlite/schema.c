@@ -17,7 +17,6 @@ static const char version_1[] =
 static const char *const migrations[] = {version_1};
 enum { SCHEMA_VERSION = sizeof(migrations) / sizeof(migrations[0]) };
 
-/* Returns the query's non-negative integer result, or an error. */
 static int query_integer(sqlite_store *store, const char *sql)
 {
     char value[24] = "0";
@@ -81,8 +80,6 @@ int jobq__sqlite_check_schema(sqlite_store *store)
     return jobq__error_schema_version("sqlite", store->path, version, SCHEMA_VERSION);
 }
 
-/* ---- planner statistics ---------------------------------------------------------------------- */
-
 enum { STATISTICS_INTERVAL_US = 5000000, STATISTICS_LOCK_TIMEOUT_US = 50000 };
 
 /* Deletes the planner statistics of the queue's tables. The tables grow from empty to millions of
@@ -95,9 +92,9 @@ void jobq__sqlite_discard_statistics(sqlite_store *store)
     const int64_t now_us = jobq__clock_mono_us(), deadline_us = store->deadline_us;
     int cookie, code = SQLITE_OK;
 
-    if (store->schema_cookie && now_us < store->statistics_check_us)
+    if (store->schema_cookie && now_us < store->next_statistics_check_us)
         return;
-    store->statistics_check_us = now_us + STATISTICS_INTERVAL_US;
+    store->next_statistics_check_us = now_us + STATISTICS_INTERVAL_US;
     cookie = query_integer(store, SQL_GET_SCHEMA_COOKIE);
     if (cookie != store->schema_cookie && query_integer(store, SQL_HAS_STATISTICS_TABLE) > 0) {
         store->deadline_us = now_us + STATISTICS_LOCK_TIMEOUT_US;

@@ -19,7 +19,6 @@ static bool adds_detail(const jobq_settlement *settlement)
     return settlement->error.p || settlement->history.p || settlement->stored_result.p;
 }
 
-/* Does nothing if the value is absent. */
 static int store_detail(sqlite_store *store, const char *sql, int64_t seq, jobq_slice value)
 {
     return value.p ? jobq__sqlite_execute(store, sql, ARGS(INTEGER(seq), BLOB(value))) : 0;

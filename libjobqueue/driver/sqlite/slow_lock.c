@@ -9,14 +9,14 @@
 #include "driver/sqlite/sql/queries/lease.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* Rescues are suspended for GRACE_US after a delay, so that waiting workers can get the lock. This
- * happens at most once per GRACE_INTERVAL_US, so jobs are still rescued on a permanently slow
- * disk. */
+/* Rescues are suspended for SUSPEND_US after a delay, so that waiting workers can get the lock.
+ * This happens at most once per SUSPEND_INTERVAL_US, so jobs are still rescued on a permanently
+ * slow disk. */
 enum {
     SLOW_LOCK_US = 50000,   /* shorter waits are normal contention */
     RENEWALS_PER_LEASE = 3, /* a delay shorter than the renewal interval is harmless */
-    GRACE_US = 200000,
-    GRACE_INTERVAL_US = 1000000
+    SUSPEND_US = 200000,
+    SUSPEND_INTERVAL_US = 1000000
 };
 
 static int extend_leases(sqlite_store *store, int64_t locked_us)
@@ -44,8 +44,8 @@ int jobq__sqlite_check_lock_wait(sqlite_store *store, int64_t requested_us)
     store->lock_requested_us = 0;
     if (waited_us < SLOW_LOCK_US)
         return 0;
-    if (store->grace_started_us == 0 || now_us >= store->grace_started_us + GRACE_INTERVAL_US)
-        store->grace_started_us = now_us;
+    if (store->suspended_at_us == 0 || now_us >= store->suspended_at_us + SUSPEND_INTERVAL_US)
+        store->suspended_at_us = now_us;
     return extend_leases(store, waited_us);
 }
 
@@ -56,9 +56,9 @@ int jobq__sqlite_check_lock_duration(sqlite_store *store)
     return locked_us < SLOW_LOCK_US ? 0 : extend_leases(store, locked_us);
 }
 
-int64_t jobq__sqlite_rescue_grace_ms(const sqlite_store *store)
+int64_t jobq__sqlite_rescue_suspended_ms(const sqlite_store *store)
 {
-    const int64_t remaining_us = store->grace_started_us + GRACE_US - jobq__clock_mono_us();
+    const int64_t remaining_us = store->suspended_at_us + SUSPEND_US - jobq__clock_mono_us();
 
-    return store->grace_started_us && remaining_us > 0 ? remaining_us / 1000 + 1 : 0;
+    return store->suspended_at_us && remaining_us > 0 ? remaining_us / 1000 + 1 : 0;
 }

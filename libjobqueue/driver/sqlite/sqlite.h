@@ -36,7 +36,7 @@ typedef struct {
 typedef struct sqlite_store {
     struct sqlite_store *next, **link; /* list of open stores, for forks */
     char *path, *wal_path, *shm_path, *directory;
-    bool migrate, full_sync;
+    bool migrate, full_sync; /* from the DSN */
     int64_t timeout_ms;
     char boot_id[37];
 
@@ -44,28 +44,28 @@ typedef struct sqlite_store {
     dev_t device;
     ino_t inode;
     sqlite_statement statements[STATEMENT_SLOTS]; /* a hash table, keyed by the SQL's address */
-    bool is_sync_full;                            /* the current value of PRAGMA synchronous */
+    bool current_full_sync;                       /* the current value of PRAGMA synchronous */
     int notify_fd, change_fd;                     /* inotify, -1 = none */
 
     /* The current call. */
-    int busy;            /* atomic: a call is in progress */
-    bool sleeping;       /* it is polling the inotify descriptors; a fork must not close them */
-    bool broken;         /* drop the connection when it ends */
+    int busy;      /* atomic: a call is in progress */
+    bool sleeping; /* the call is polling the inotify descriptors; a fork must not close them */
+    bool broken;   /* drop the connection when the call ends */
     int64_t deadline_us; /* monotonic */
 
     /* The current transaction. Queue ids are not cached longer, because unused queues are
      * deleted. */
-    bool defer_checkpoint;   /* it is latency-sensitive, so avoid a checkpoint after it */
+    bool defer_checkpoint;   /* avoid a WAL checkpoint after the commit, to keep latency low */
     int64_t unlimited_queue; /* a queue that is known to have no capacity limit; 0 = none */
     sqlite_queue queues[CACHED_QUEUES];
     size_t queue_count;
 
     /* Monotonic times; 0 = never. */
-    int64_t lock_requested_us;   /* when the first of several timed-out waits for the lock began */
-    int64_t lock_acquired_us;    /* when the current transaction got the write lock */
-    int64_t grace_started_us;    /* when rescues were last suspended (slow_lock.c) */
-    int64_t cleanup_checked_us;  /* when maintenance last checked for old metrics and queues */
-    int64_t statistics_check_us; /* when to check for planner statistics again */
+    int64_t lock_requested_us;  /* when the first of several timed-out waits for the lock began */
+    int64_t lock_acquired_us;   /* when the current transaction got the write lock */
+    int64_t suspended_at_us;    /* when rescues were last suspended (slow_lock.c) */
+    int64_t cleanup_checked_us; /* when maintenance last checked for old metrics and queues */
+    int64_t next_statistics_check_us; /* when to check for planner statistics again */
     int schema_cookie; /* PRAGMA schema_version at the last such check; 0 = never, -1 = it failed */
 } sqlite_store;
 
@@ -180,7 +180,7 @@ void jobq__sqlite_record_lock_timeout(sqlite_store *store, int64_t requested_us)
 int jobq__sqlite_check_lock_wait(sqlite_store *store, int64_t requested_us); /* after BEGIN */
 int jobq__sqlite_check_lock_duration(sqlite_store *store);                   /* before COMMIT */
 /* Returns how much longer rescues are suspended, so that blocked workers can renew. */
-int64_t jobq__sqlite_rescue_grace_ms(const sqlite_store *store);
+int64_t jobq__sqlite_rescue_suspended_ms(const sqlite_store *store);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
 
@@ -202,7 +202,7 @@ int jobq__sqlite_unschedule(sqlite_store *store, int64_t seq);
 int jobq__sqlite_add_history(sqlite_store *store, int64_t seq,
                              jobq_slice entry); /* may be absent */
 int jobq__sqlite_release_key(sqlite_store *store, int64_t seq);
-int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq); /* it must have no entry */
+int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq); /* unschedule the job first */
 
 /* ---- parts of one operation that another one calls ------------------------------------------- */
 
@@ -217,14 +217,14 @@ int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, in
                          int64_t now_ms);
 /* capacity.c. Takes one unit of the queue's capacity. Returns 1, or 0 if the queue is full. */
 int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue);
-/* user_statement.c. Runs the query that is the condition of a push. Returns 1 for true, 0 for
- * false. */
+/* user_statement.c. Runs the query that is the condition of a push. Returns 1 if it is true. */
 int jobq__sqlite_evaluate_guard(sqlite_store *store, const jobq_statement *guard);
 
 /* lease.c */
 typedef struct {
-    int64_t key; /* 0: the worker has no record */
-    bool alive, rescued;
+    int64_t key;  /* 0: the worker has no record */
+    bool alive;   /* its lease is valid */
+    bool rescued; /* its jobs were rescued since its last renewal */
 } sqlite_worker;
 int jobq__sqlite_find_worker(sqlite_store *store, jobq_slice id, sqlite_worker *out);
 /* Creates the worker's record, or restarts an expired lease. A reservation needs a live record. */
@@ -247,8 +247,7 @@ int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t exce
 /* audit.c. Deletes inconsistent ready and rescued entries in a transaction of its own. */
 int jobq__sqlite_repair_entries(sqlite_store *store, const jobq_slice *queues, size_t count);
 
-/* wait.c. Returns 1 if a queue has a ready job. *due_out is the next delayed job's due time, or
- * 0. */
+/* wait.c. Returns 1 if a queue has a ready job. *due_out is the next due time; 0 = none. */
 int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count, int64_t *due_out,
                       int64_t *control_version_out);
 void jobq__sqlite_notify(const sqlite_store *store); /* wakes idle workers; call after the commit */

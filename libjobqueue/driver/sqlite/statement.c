@@ -7,7 +7,6 @@
 #include "driver/sqlite/sql/queries/list.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-/* Returns the cached statement, or NULL with the error set. */
 static sqlite3_stmt *prepare(sqlite_store *store, const char *sql)
 {
     size_t index = (uintptr_t)sql % STATEMENT_SLOTS;

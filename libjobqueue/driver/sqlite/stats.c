@@ -12,7 +12,7 @@ int jobq__sqlite_counts(void *store, jobq_slice queue, jobq_counts *counts_out)
 
     if (rc < 0)
         return rc;
-    rc = jobq__sqlite_queue_id(store, queue, false, &queue_id);
+    rc = jobq__sqlite_queue_id(store, queue, /* create */ false, &queue_id);
     if (rc == 0) {
         sqlite_rows rows = jobq__sqlite_query(
             store, SQL_COUNT_JOBS,

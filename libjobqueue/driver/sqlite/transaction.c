@@ -9,7 +9,7 @@ int jobq__sqlite_set_sync(sqlite_store *store, bool full)
 {
     if (sqlite3_exec(store->db, full ? SQL_SET_FULL_SYNC : SQL_SET_NORMAL_SYNC, NULL, NULL, NULL))
         return jobq__sqlite_error(store, "setting synchronous");
-    store->is_sync_full = full;
+    store->current_full_sync = full;
     return 0;
 }
 
@@ -27,7 +27,8 @@ static void roll_back(sqlite_store *store)
 
 static int take_lock(sqlite_store *store, bool full_sync, bool defer_checkpoint)
 {
-    const int rc = full_sync == store->is_sync_full ? 0 : jobq__sqlite_set_sync(store, full_sync);
+    const int rc =
+        full_sync == store->current_full_sync ? 0 : jobq__sqlite_set_sync(store, full_sync);
 
     store->defer_checkpoint = defer_checkpoint;
     store->lock_acquired_us = 0;
@@ -53,19 +54,19 @@ static int begin(sqlite_store *store, bool full_sync, bool defer_checkpoint)
 
 int jobq__sqlite_begin_schema(sqlite_store *store)
 {
-    return take_lock(store, store->full_sync, false);
+    return take_lock(store, store->full_sync, /* defer_checkpoint */ false);
 }
 
 int jobq__sqlite_begin(sqlite_store *store)
 {
-    return begin(store, store->full_sync, false);
+    return begin(store, store->full_sync, /* defer_checkpoint */ false);
 }
 
 /* A commit without sync can be lost in a power failure. The WAL is sequential, so the next synced
  * commit makes it durable too. */
 int jobq__sqlite_begin_low_latency(sqlite_store *store, bool sync)
 {
-    return begin(store, sync && store->full_sync, true);
+    return begin(store, sync && store->full_sync, /* defer_checkpoint */ true);
 }
 
 int jobq__sqlite_finish(sqlite_store *store, int rc)

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Pushes that replace a job with the same unique key. If the key's owner is waiting, it is
- * overwritten. A reserved owner cannot be, so the push creates or overwrites its successor: a job
- * that waits for the key. A trigger passes the key on when the owner releases it.
+ * overwritten. A reserved owner cannot be overwritten, so the push creates or overwrites its
+ * successor: a job that waits for the key. A trigger passes the key on when the owner releases it.
  */
 #include <stdio.h>
 
@@ -51,7 +51,8 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
                  INTEGER(JOBQ__TOP_PRIORITY - item->priority), BLOB(item->header), BLOB(item->body),
                  INTEGER(due_ms), INTEGER(now_ms)));
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_RESULT, ARGS(INTEGER(job->seq)));
-    /* The job keeps its old id. An alias under the new id lets a repeated push find it. */
+    /* The job keeps its old id. An alias (a done job with the new id) lets a repeated push find
+     * it. */
     if (rc == 0 && deduplicate_ms > 0)
         rc = jobq__sqlite_execute(
             store, SQL_INSERT_ALIAS,

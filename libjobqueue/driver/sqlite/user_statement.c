@@ -82,16 +82,16 @@ static int bind_values(sqlite3_stmt *stmt, const jobq_statement *statement, cons
     for (int position = 1; position <= count; position++) {
         const char *name = sqlite3_bind_parameter_name(stmt, position);
         char *end = NULL;
-        long number = position;
+        long value_number = position;
 
         if (name && name[0] != '?')
-            number = name[0] == '$' ? strtol(name + 1, &end, 10) : 0;
-        if (number < 1 || number > count || (end && *end))
+            value_number = name[0] == '$' ? strtol(name + 1, &end, 10) : 0;
+        if (value_number < 1 || value_number > count || (end && *end))
             return jobq__sql_statement_error(
                 "sqlite", kind,
                 "has an invalid placeholder \"%s\" for its %d value%s (allowed: ? or $1, $2, ...)",
                 name, count, jobq__plural(count));
-        jobq__sqlite_bind(stmt, position, &statement->params[number - 1]);
+        jobq__sqlite_bind(stmt, position, &statement->params[value_number - 1]);
     }
     return 0;
 }
@@ -209,5 +209,5 @@ int jobq__sqlite_execute_fenced(void *store, jobq_fenced_params *params)
     params->result = rc > 0 ? 0 : JOBQ_ELEASE;
     if (rc > 0)
         rc = run_fenced_statement(store, params);
-    return jobq__sqlite_leave_transaction(store, rc, false);
+    return jobq__sqlite_leave_transaction(store, rc, /* notify */ false);
 }

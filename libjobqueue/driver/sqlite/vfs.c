@@ -190,10 +190,10 @@ static int file_unlock(sqlite3_file *base, int level)
 static int file_check_reserved(sqlite3_file *base, int *reserved_out)
 {
     const database_file *file = file_of(base);
-    const int other = jobq__lock_fd_test(file->fd, RESERVED_BYTE, 1);
+    const int other_lock = jobq__lock_fd_test(file->fd, RESERVED_BYTE, 1);
 
-    *reserved_out = file->lock_level >= SQLITE_LOCK_RESERVED || other != F_UNLCK;
-    return other < 0 ? SQLITE_IOERR_CHECKRESERVEDLOCK : SQLITE_OK;
+    *reserved_out = file->lock_level >= SQLITE_LOCK_RESERVED || other_lock != F_UNLCK;
+    return other_lock < 0 ? SQLITE_IOERR_CHECKRESERVEDLOCK : SQLITE_OK;
 }
 
 /* ---- the -shm file --------------------------------------------------------------------------- */
@@ -244,13 +244,13 @@ static int shm_open_file(database_file *file)
 /* Marks the -shm file as in use. The first user empties it, because its content may be stale. */
 static int shm_attach(const database_file *file)
 {
-    const int other = jobq__lock_fd_test(file->shm_fd, SHM_IN_USE_BYTE, 1);
+    const int other_lock = jobq__lock_fd_test(file->shm_fd, SHM_IN_USE_BYTE, 1);
 
-    if (other < 0)
+    if (other_lock < 0)
         return SQLITE_IOERR_LOCK;
-    if (other == F_WRLCK)
+    if (other_lock == F_WRLCK)
         return SQLITE_BUSY; /* another connection is emptying it; SQLite retries */
-    if (other == F_UNLCK) {
+    if (other_lock == F_UNLCK) {
         const int code = file->shm_read_only ? SQLITE_READONLY_CANTINIT
                                              : set_lock(file->shm_fd, F_WRLCK, SHM_IN_USE_BYTE, 1);
 
@@ -332,7 +332,7 @@ static void shm_barrier(sqlite3_file *base)
 
 static int file_close(sqlite3_file *base)
 {
-    shm_close(base, false);
+    shm_close(base, /* delete_file */ false);
     jobq__lock_fd_release(file_of(base)->fd);
     return SQLITE_OK;
 }
@@ -391,7 +391,7 @@ static void register_vfs(void)
     vfs.xOpen = vfs_open;
     if (vfs.szOsFile < (int)sizeof(database_file))
         vfs.szOsFile = sizeof(database_file);
-    sqlite3_vfs_register(&vfs, false);
+    sqlite3_vfs_register(&vfs, /* make_default */ false);
 }
 
 /* libsqlite3 may stay loaded after this library is unloaded. */

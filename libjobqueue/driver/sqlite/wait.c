@@ -28,7 +28,9 @@ enum {
     MAX_WAIT_MS = 1000000000 /* keeps the conversion to microseconds from overflowing */
 };
 
-/* The times after a WAL write at which the queues are checked. */
+enum { FEW_EMPTY_CHECKS = 8, MANY_EMPTY_CHECKS = 12, VERY_MANY_EMPTY_CHECKS = 40 };
+
+/* Rechecks: the times after a WAL write at which the queues are checked. */
 static const int64_t recheck_us[] = {200, 500, 1000, 2000, 5000, 10000};
 enum { RECHECKS = sizeof(recheck_us) / sizeof(recheck_us[0]) };
 /* Afterwards the interval doubles up to this maximum, until RECHECK_PERIOD_US have passed. */
@@ -143,12 +145,12 @@ enum { FD_WAKE, FD_NOTIFY, FD_CHANGE, FD_COUNT };
 
 typedef struct {
     const jobq_wait *params;
-    int64_t end_us;   /* INT64_MAX = none */
-    int64_t due_us;   /* when the next delayed job is due */
-    int64_t check_us; /* time of the next scheduled check */
+    int64_t end_us;        /* INT64_MAX = none */
+    int64_t due_us;        /* when the next delayed job is due */
+    int64_t next_check_us; /* time of the next scheduled check */
     int64_t last_check_us;
     int64_t changed_us; /* time of the WAL write that started the rechecks, 0 = none */
-    int recheck;        /* index into recheck_us; RECHECKS when finished */
+    int recheck_index;  /* index into recheck_us; RECHECKS when finished */
     bool rechecking;    /* a recheck is pending, so change_fd is not polled */
     int empty_checks;   /* consecutive empty checks in quick succession */
     int64_t poll_ms;    /* polling backoff state */
@@ -184,7 +186,9 @@ static int check_store(sqlite_store *store, wait_state *state)
 /* The minimum interval between checks. It grows with empty checks to keep CPU use below 1%. */
 static int64_t min_interval_us(const wait_state *state)
 {
-    return state->empty_checks <= 8 ? 0 : state->empty_checks <= 40 ? 1000 : 5000;
+    return state->empty_checks <= FEW_EMPTY_CHECKS         ? 0
+           : state->empty_checks <= VERY_MANY_EMPTY_CHECKS ? 1000
+                                                           : 5000;
 }
 
 /* The interval after the times in recheck_us have passed. A slow commit causes no further event
@@ -205,16 +209,16 @@ static void schedule_check(const sqlite_store *store, wait_state *state)
     int64_t now_us = jobq__clock_mono_us();
 
     if (store->notify_fd < 0) {
-        state->check_us =
+        state->next_check_us =
             now_us + jobq__poll_backoff(&state->poll_ms, state->params->poll_ms) * 1000;
         return;
     }
-    state->rechecking = state->recheck < RECHECKS;
+    state->rechecking = state->recheck_index < RECHECKS;
     if (state->rechecking) {
-        state->check_us = state->changed_us + recheck_us[state->recheck++];
+        state->next_check_us = state->changed_us + recheck_us[state->recheck_index++];
         return;
     }
-    state->check_us = now_us + late_interval_us(state, now_us);
+    state->next_check_us = now_us + late_interval_us(state, now_us);
 }
 
 /* Ignores notify_fd until the minimum interval since the last check has passed. */
@@ -222,7 +226,7 @@ static int poll_once(const sqlite_store *store, const wait_state *state,
                      struct pollfd fds[FD_COUNT])
 {
     int64_t now_us = jobq__clock_mono_us();
-    int64_t until = state->check_us < state->due_us ? state->check_us : state->due_us;
+    int64_t until = state->next_check_us < state->due_us ? state->next_check_us : state->due_us;
     int64_t allowed_us = state->last_check_us + min_interval_us(state);
     bool notify_masked = now_us < allowed_us;
 
@@ -243,17 +247,16 @@ static int rewatch(sqlite_store *store)
         watch(store);
         return 0;
     }
-    return jobq__sqlite_file_replaced_error(store, 0);
+    return jobq__sqlite_file_replaced_error(store, SQLITE_OK);
 }
 
 /* After many empty checks the writes are probably for other queues, so only one recheck runs. */
 static void start_rechecks(wait_state *state)
 {
     state->changed_us = jobq__clock_mono_us();
-    state->recheck = state->empty_checks > 12 ? RECHECKS - 1 : 0;
+    state->recheck_index = state->empty_checks > MANY_EMPTY_CHECKS ? RECHECKS - 1 : 0;
 }
 
-/* Reads the inotify events and sets *check_now if the queues should be checked. */
 static int read_events(sqlite_store *store, wait_state *state, const struct pollfd fds[FD_COUNT],
                        bool *check_now)
 {
@@ -272,12 +275,11 @@ static int read_events(sqlite_store *store, wait_state *state, const struct poll
         start_rechecks(state);
         schedule_check(store, state);
     }
-    if (now_us >= state->check_us)
+    if (now_us >= state->next_check_us)
         *check_now = true;
     return 0;
 }
 
-/* Results of sleep_once. */
 enum { SLEEP_AGAIN, SLEEP_CHECK, SLEEP_WOKEN, SLEEP_TIMEOUT, SLEEP_JOB_DUE };
 
 static int sleep_once(sqlite_store *store, wait_state *state)
@@ -285,14 +287,14 @@ static int sleep_once(sqlite_store *store, wait_state *state)
     struct pollfd fds[FD_COUNT];
     bool check_now = false;
     int64_t now_us;
-    int polled, rc;
+    int poll_error, rc;
 
     jobq__sqlite_sleep_begin(store);
-    polled = poll_once(store, state, fds) < 0 ? jobq__error_wait_failed("sqlite") : 0;
+    poll_error = poll_once(store, state, fds) < 0 ? jobq__error_wait_failed("sqlite") : 0;
     if ((rc = jobq__sqlite_sleep_end(store)) < 0)
         return rc;
-    if (polled < 0)
-        return polled;
+    if (poll_error < 0)
+        return poll_error;
     if (fds[FD_WAKE].revents)
         return SLEEP_WOKEN;
     rc = read_events(store, state, fds, &check_now);
@@ -325,7 +327,7 @@ static int wait_loop(sqlite_store *store, wait_state *state)
             return rc < 0 ? rc : wait_results[rc];
         /* This is the last recheck. Discard old events, so that only a new write restarts the
          * series. */
-        if (state->rechecking && state->recheck == RECHECKS &&
+        if (state->rechecking && state->recheck_index == RECHECKS &&
             drain_events(store, store->change_fd).replaced)
             rc = rewatch(store);
         if (rc < 0)
@@ -337,7 +339,7 @@ int jobq__sqlite_wait(void *handle, const jobq_wait *params)
 {
     sqlite_store *store = handle;
     wait_state state = {
-        .params = params, .end_us = INT64_MAX, .due_us = INT64_MAX, .recheck = RECHECKS};
+        .params = params, .end_us = INT64_MAX, .due_us = INT64_MAX, .recheck_index = RECHECKS};
     file_events seen;
     int rc = jobq__sqlite_enter(store);
 

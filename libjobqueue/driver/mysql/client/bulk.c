@@ -17,7 +17,6 @@ bool jobq__mysql_supports_bulk(MYSQL *db)
            (capabilities & (unsigned long)(MARIADB_CLIENT_STMT_BULK_OPERATIONS >> 32)) != 0;
 }
 
-/* One element of a parameter's array. */
 typedef union {
     const void *bytes;
     int64_t integer;
@@ -25,15 +24,16 @@ typedef union {
 
 int jobq__mysql_bind_bulk(mysql_statement *s, const mysql_call *call)
 {
-    const unsigned int rows = (unsigned int)call->repeat;
-    const size_t cells = s->param_count * rows;
+    const unsigned int row_count = (unsigned int)call->repeat;
+    const size_t cells = s->param_count * row_count;
     bulk_value *value;
     unsigned long *length;
     char *indicator;
 
     /* One buffer holds three arrays: the values, their lengths and their NULL indicators. */
     jobq__buf_reset(&s->bulk_arrays);
-    if (!jobq__buf_reserve(&s->bulk_arrays, cells * (sizeof(*value) + sizeof(*length) + 1)))
+    if (!jobq__buf_reserve(&s->bulk_arrays,
+                           cells * (sizeof(*value) + sizeof(*length) + sizeof(*indicator))))
         return jobq__error_nomem();
     value = (void *)s->bulk_arrays.p;
     length = (void *)(value + cells);
@@ -47,7 +47,7 @@ int jobq__mysql_bind_bulk(mysql_statement *s, const mysql_call *call)
         bind->buffer = value;
         bind->length = length;
         bind->u.indicator = indicator;
-        for (size_t row = 0; row < rows; row++) {
+        for (size_t row = 0; row < row_count; row++) {
             const mysql_arg *arg = first + row * call->row_size;
 
             *value++ = is_int ? (bulk_value){.integer = arg->integer} : (bulk_value){arg->data};
@@ -55,5 +55,5 @@ int jobq__mysql_bind_bulk(mysql_statement *s, const mysql_call *call)
             *indicator++ = is_int || arg->data ? STMT_INDICATOR_NONE : STMT_INDICATOR_NULL;
         }
     }
-    return mysql_stmt_attr_set(s->stmt, STMT_ATTR_ARRAY_SIZE, &rows) ? jobq__error_nomem() : 0;
+    return mysql_stmt_attr_set(s->stmt, STMT_ATTR_ARRAY_SIZE, &row_count) ? jobq__error_nomem() : 0;
 }

@@ -47,9 +47,9 @@ enum {
     MYSQL_ROUTINE_EXISTS = 1304,
     MYSQL_FUNCTION_NEEDS_SUPER = 1419
 };
-bool jobq__mysql_last_error_is(int number);
+bool jobq__mysql_last_error_is(int mysql_code);
 /* These convert a MySQL error to a library error and update the connection's flags. */
-int jobq__mysql_fail(mysql_store *store, unsigned int number, const char *message);
+int jobq__mysql_fail(mysql_store *store, unsigned int mysql_code, const char *message);
 int jobq__mysql_fail_statement(mysql_store *store, MYSQL_STMT *stmt);
 int jobq__mysql_fail_read_only(mysql_store *store);
 /* Reports the failure of an application's statement as JOBQ_EINVAL, unless it is a server or

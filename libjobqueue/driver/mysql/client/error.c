@@ -12,10 +12,11 @@ enum {
     DEMOTED = 8     /* the server accepts no writes; its address may lead to a new primary by now */
 };
 
+enum { FIRST_SERVER_ERROR = 1000, FIRST_CLIENT_ERROR = 2000, LAST_CLIENT_ERROR = 2999 };
 enum { TLS_ERROR = 2026 };
 
 typedef struct {
-    unsigned int number;
+    unsigned int mysql_code;
     int code, effects;
     const char *hint; /* appended to the server's message; may be NULL */
 } error_mapping;
@@ -101,11 +102,10 @@ static const error_mapping error_map[] = {
     {2008, JOBQ_ENOMEM, BROKEN, NULL}, /* out of memory in the client */
 };
 
-/* Returns NULL for an unknown number. */
-static const error_mapping *find_mapping(unsigned int number)
+static const error_mapping *find_mapping(unsigned int mysql_code)
 {
     for (size_t i = 0; i < sizeof(error_map) / sizeof(error_map[0]); i++)
-        if (error_map[i].number == number)
+        if (error_map[i].mysql_code == mysql_code)
             return &error_map[i];
     return NULL;
 }
@@ -122,9 +122,9 @@ static bool is_permanent_tls_error(const char *message)
            strstr(message, "No such file") || strstr(message, "does not support");
 }
 
-static int unknown_outcome_error(unsigned int number, const char *cause)
+static int unknown_outcome_error(unsigned int mysql_code, const char *cause)
 {
-    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "mysql", number,
+    return jobq__error_set_driver(JOBQ_EUNKNOWN, 0, "mysql", mysql_code,
                                   "mysql: no reply from the server (%s); the write may or may not "
                                   "have been committed",
                                   cause);
@@ -174,9 +174,9 @@ static bool apply_effects(mysql_store *store, int effects)
     return (effects & REPLY_LOST) && store->in_doubt;
 }
 
-int jobq__mysql_fail(mysql_store *store, unsigned int number, const char *message)
+int jobq__mysql_fail(mysql_store *store, unsigned int mysql_code, const char *message)
 {
-    const error_mapping *known = find_mapping(number);
+    const error_mapping *known = find_mapping(mysql_code);
     error_mapping m = known ? *known : (error_mapping){.code = JOBQ_EIO};
     const bool may_be_committed = apply_effects(store, m.effects);
     int flags;
@@ -184,12 +184,12 @@ int jobq__mysql_fail(mysql_store *store, unsigned int number, const char *messag
     if (store->timed_out)
         return timeout_error(store);
     if (may_be_committed && store->report_unknown)
-        return unknown_outcome_error(number, message);
-    if (number == TLS_ERROR && is_permanent_tls_error(message))
+        return unknown_outcome_error(mysql_code, message);
+    if (mysql_code == TLS_ERROR && is_permanent_tls_error(message))
         m.code = JOBQ_ECONF;
     flags = m.code == JOBQ_ECONF ? JOBQ__FATAL : is_temporary(m.code) ? JOBQ__RETRYABLE : 0;
-    return jobq__error_set_driver(m.code, flags, "mysql", number, "mysql: %s%s%s (%u)", message,
-                                  m.hint ? ": " : "", m.hint ? m.hint : "", number);
+    return jobq__error_set_driver(m.code, flags, "mysql", mysql_code, "mysql: %s%s%s (%u)", message,
+                                  m.hint ? ": " : "", m.hint ? m.hint : "", mysql_code);
 }
 
 int jobq__mysql_fail_statement(mysql_store *store, MYSQL_STMT *stmt)
@@ -202,20 +202,22 @@ int jobq__mysql_fail_read_only(mysql_store *store)
     return jobq__mysql_fail(store, MYSQL_READ_ONLY, "the server is read-only");
 }
 
-bool jobq__mysql_last_error_is(int number)
+bool jobq__mysql_last_error_is(int mysql_code)
 {
-    return jobq_error_native(jobq_error_last()) == number;
+    return jobq_error_native(jobq_error_last()) == mysql_code;
 }
 
 int jobq__mysql_user_statement_error(mysql_store *store, const char *kind, MYSQL_STMT *stmt)
 {
-    const unsigned int number = mysql_stmt_errno(stmt);
-    const error_mapping *known = find_mapping(number);
-    const bool from_client_library = number < 1000 || (number >= 2000 && number < 3000);
+    const unsigned int mysql_code = mysql_stmt_errno(stmt);
+    const error_mapping *known = find_mapping(mysql_code);
+    const bool from_client_library =
+        mysql_code < FIRST_SERVER_ERROR ||
+        (mysql_code >= FIRST_CLIENT_ERROR && mysql_code <= LAST_CLIENT_ERROR);
 
     if (store->timed_out || from_client_library || (known && is_temporary(known->code)))
         return jobq__error_code();
     store->broken = false;
-    return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", number, "mysql: the %s failed: %s", kind,
-                                  mysql_stmt_error(stmt));
+    return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", mysql_code, "mysql: the %s failed: %s",
+                                  kind, mysql_stmt_error(stmt));
 }

@@ -32,7 +32,7 @@ static int parse_boolean(const char *value, bool *value_out)
 
     for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
         if (strcasecmp(value, values[i]) == 0) {
-            *value_out = i % 2 == 1;
+            *value_out = i % 2 == 1; /* false and true alternate in `values` */
             return 0;
         }
     return config_error("the option tls must be on or off");

@@ -56,7 +56,7 @@ static void expand_argument(expansion *e, size_t arg, int copy)
     }
 }
 
-/* Converts ?1, ?2, ... to the plain placeholders that the server understands. */
+/* Converts ?1, ?2, ... to plain placeholders, repeats [sections], and copies 'strings' as is. */
 static void expand(expansion *e, const char *p, const char *end, int copy)
 {
     for (char *next; p < end; p = next) {
@@ -124,7 +124,7 @@ static int prepare(mysql_store *store, mysql_statement *s, const mysql_call *cal
     expansion e = {.call = call, .statement = s};
     int rc;
 
-    expand(&e, call->sql, call->sql + strlen(call->sql), -1);
+    expand(&e, call->sql, call->sql + strlen(call->sql), /* copy */ -1);
     s->placeholders = (void *)e.placeholders.p;
     s->param_count = e.placeholders.n / sizeof(*s->placeholders);
     s->param_binds = jobq__zalloc((s->param_count + 1) * sizeof(*s->param_binds));
@@ -137,7 +137,6 @@ static int prepare(mysql_store *store, mysql_statement *s, const mysql_call *cal
     return rc ? rc : jobq__mysql_bind_columns(s);
 }
 
-/* Returns NULL after an error. */
 static mysql_statement *find_or_prepare(mysql_store *store, const mysql_call *call)
 {
     const size_t length = padded_list_length(call), repeat = call->bulk ? 1 : call->repeat;

@@ -13,6 +13,8 @@
 #include "driver/mysql/mysql.h"
 #include "util/clock.h"
 
+enum { MAX_POLL_US = 60000000 };
+
 static int poll_events(int status)
 {
     return (status & MYSQL_WAIT_READ ? POLLIN : 0) | (status & MYSQL_WAIT_WRITE ? POLLOUT : 0) |
@@ -33,7 +35,8 @@ static int wait_for_socket(mysql_store *store, MYSQL *db, int status)
             return MYSQL_WAIT_TIMEOUT;
         }
         n = poll(&fd, 1,
-                 (int)((remaining_us < INT64_C(60000000) ? remaining_us : 60000000) / 1000) + 1);
+                 (int)((remaining_us < MAX_POLL_US ? remaining_us : MAX_POLL_US) / 1000) +
+                     1 /* round up */);
         if (n > 0)
             return (fd.revents & (POLLIN | POLLERR | POLLHUP) ? status & MYSQL_WAIT_READ : 0) |
                    (fd.revents & (POLLOUT | POLLERR | POLLHUP) ? status & MYSQL_WAIT_WRITE : 0) |
@@ -55,7 +58,7 @@ bool jobq__mysql_is_connection_usable(const mysql_store *store)
 static bool greeting_lacks_tls(mysql_store *store, MYSQL *db)
 {
     /* Layout: packet header, protocol, version string, session id, salt, filler, capabilities. */
-    enum { HEADER = 4, PROTOCOL_10 = 10, AFTER_VERSION = 1 + 4 + 8 + 1 };
+    enum { HEADER_BYTES = 4, PROTOCOL_10 = 10, BYTES_AFTER_VERSION = 1 + 4 + 8 + 1 };
     struct pollfd fd = {.fd = mysql_get_socket(db), .events = POLLIN};
     unsigned char greeting[256] = {0};
     size_t offset;
@@ -65,8 +68,9 @@ static bool greeting_lacks_tls(mysql_store *store, MYSQL *db)
     if (poll(&fd, 1, 0) != 1 || fd.revents != POLLIN)
         return false; /* recv() would clear the socket's pending error */
     n = recv(fd.fd, greeting, sizeof(greeting) - 1, MSG_PEEK | MSG_DONTWAIT);
-    offset = HEADER + 1 + strlen((const char *)greeting + HEADER + 1) + AFTER_VERSION;
-    return n >= (ssize_t)offset + 2 && greeting[HEADER] == PROTOCOL_10 &&
+    offset =
+        HEADER_BYTES + 1 + strlen((const char *)greeting + HEADER_BYTES + 1) + BYTES_AFTER_VERSION;
+    return n >= (ssize_t)offset + 2 && greeting[HEADER_BYTES] == PROTOCOL_10 &&
            !((greeting[offset] | greeting[offset + 1] << 8) & CLIENT_SSL);
 }
 

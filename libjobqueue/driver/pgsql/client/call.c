@@ -15,6 +15,7 @@
 #include "util/rng.h"
 
 enum { MAX_ATTEMPTS = 10, TRY_AGAIN = 1, TEXT_FORMAT = 0, BINARY_FORMAT = 1 };
+enum { BACKOFF_STEP_NS = 2000000 };
 
 /* ---- waiting for the socket ------------------------------------------------------------------ */
 
@@ -122,9 +123,9 @@ static int read_results(pgsql_store *store, PGresult **res_out)
 
 /* Reports a reply that never arrived. Records the backend, so that the next connection can
  * terminate it. A write that was sent is in doubt: it may have been committed. */
-static int handle_lost_reply(pgsql_store *store, int rc, bool write)
+static int handle_lost_reply(pgsql_store *store, int rc, bool is_write)
 {
-    bool in_doubt = write && store->sent;
+    bool in_doubt = is_write && store->sent;
 
     store->host_index++; /* try this host last */
     if (store->pid) {
@@ -151,7 +152,6 @@ static int set_values(pgsql_params *args)
     return 0;
 }
 
-/* Returns the cache entry of a query, or NULL with the error set. */
 static pgsql_statement *find_statement(pgsql_store *store, const char *sql)
 {
     pgsql_statement *statement = store->statements;
@@ -172,9 +172,9 @@ static int expect_success(pgsql_store *store)
     int rc = read_results(store, &res);
 
     if (rc < 0)
-        return handle_lost_reply(store, rc, false);
+        return handle_lost_reply(store, rc, /* is_write */ false);
     if (!is_success(res))
-        rc = jobq__pgsql_server_error(store, res, false);
+        rc = jobq__pgsql_server_error(store, res, /* in_doubt */ false);
     PQclear(res);
     return rc;
 }
@@ -188,7 +188,7 @@ static int send_statement(pgsql_store *store, pgsql_statement *statement, const 
     snprintf(name, sizeof(name), "jobqueue_%d", (int)(statement - store->statements));
     if (statement->used && !statement->prepared && !store->pooled) {
         if (!PQsendPrepare(store->conn, name, statement->expanded, args->count, args->types))
-            return jobq__pgsql_connection_error(store, false);
+            return jobq__pgsql_connection_error(store, /* in_doubt */ false);
         rc = expect_success(store);
         if (rc < 0)
             return rc;
@@ -202,31 +202,32 @@ static int send_statement(pgsql_store *store, pgsql_statement *statement, const 
     else
         queued = PQsendQueryParams(store->conn, statement->expanded, args->count, args->types,
                                    args->values, args->lengths, args->formats, BINARY_FORMAT);
-    return queued ? 0 : jobq__pgsql_connection_error(store, false);
+    return queued ? 0 : jobq__pgsql_connection_error(store, /* in_doubt */ false);
 }
 
 /* Returns TRY_AGAIN after a transient error, if `may_retry` is set. */
-static int read_statement_result(pgsql_store *store, bool write, bool may_retry, PGresult **res_out)
+static int read_statement_result(pgsql_store *store, bool is_write, bool may_retry,
+                                 PGresult **res_out)
 {
     PGresult *res = NULL;
     int rc = read_results(store, &res);
 
     if (rc < 0)
-        return handle_lost_reply(store, rc, write);
+        return handle_lost_reply(store, rc, is_write);
     if (is_success(res)) {
         *res_out = res;
         return 0;
     }
     rc = may_retry && jobq__pgsql_is_transient(res)
              ? TRY_AGAIN
-             : jobq__pgsql_server_error(store, res, write && store->sent);
+             : jobq__pgsql_server_error(store, res, is_write && store->sent);
     PQclear(res);
     return rc;
 }
 
 static void back_off(int attempt)
 {
-    struct timespec delay = {0, (long)(jobq__rng_unit() * 2e6 * (attempt + 1))};
+    struct timespec delay = {0, (long)(jobq__rng_unit() * BACKOFF_STEP_NS * (attempt + 1))};
 
     nanosleep(&delay, NULL);
 }
@@ -235,7 +236,7 @@ int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
                     pgsql_lost_reply lost_reply, PGresult **res_out)
 {
     /* In a transaction, an error aborts everything, and a write is in doubt only at the commit. */
-    const bool write = lost_reply == PG_REPORT_UNKNOWN && !store->in_transaction;
+    const bool is_write = lost_reply == PG_REPORT_UNKNOWN && !store->in_transaction;
     pgsql_statement *statement = find_statement(store, sql);
     pgsql_params none = {0};
     int rc;
@@ -247,7 +248,7 @@ int jobq__pgsql_run(pgsql_store *store, const char *sql, pgsql_params *args,
                                jobq__clock_mono_us() < store->deadline_us;
 
         rc = send_statement(store, statement, args);
-        rc = rc ? rc : read_statement_result(store, write, may_retry, res_out);
+        rc = rc ? rc : read_statement_result(store, is_write, may_retry, res_out);
         if (rc != TRY_AGAIN)
             break;
         back_off(attempt);
@@ -306,7 +307,8 @@ int jobq__pgsql_command(pgsql_store *store, const char *sql)
         return jobq__error_code();
     queued = PQsendQuery(store->conn, expanded);
     jobq__free(expanded);
-    return queued ? expect_success(store) : jobq__pgsql_connection_error(store, false);
+    return queued ? expect_success(store)
+                  : jobq__pgsql_connection_error(store, /* in_doubt */ false);
 }
 
 /* ---- explicit transactions ------------------------------------------------------------------- */
@@ -329,10 +331,10 @@ static int commit(pgsql_store *store)
     /* Behind a connection pooler other clients use the same session, so its settings must not be
      * reset. */
     if (!PQsendQuery(store->conn, store->pooled ? SQL_COMMIT : SQL_COMMIT_USER_SQL))
-        return jobq__pgsql_connection_error(store, false);
+        return jobq__pgsql_connection_error(store, /* in_doubt */ false);
     rc = read_results(store, &res);
     if (rc < 0)
-        return handle_lost_reply(store, rc, true);
+        return handle_lost_reply(store, rc, /* is_write */ true);
     if (!is_success(res))
         rc = jobq__pgsql_user_sql_error(store, res, "transaction", store->sent);
     PQclear(res);
@@ -361,7 +363,7 @@ int jobq__pgsql_run_user_sql(pgsql_store *store, const char *sql, const pgsql_us
     store->sent = false;
     if (!PQsendQueryParams(store->conn, sql, args->count, args->types, args->values, args->lengths,
                            args->formats, TEXT_FORMAT))
-        return jobq__pgsql_connection_error(store, false);
+        return jobq__pgsql_connection_error(store, /* in_doubt */ false);
     rc = read_results(store, res_out);
-    return rc < 0 ? handle_lost_reply(store, rc, false) : 0;
+    return rc < 0 ? handle_lost_reply(store, rc, /* is_write */ false) : 0;
 }

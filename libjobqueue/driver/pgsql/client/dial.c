@@ -148,7 +148,6 @@ typedef struct {
     char host[HOST_MAX], port[8];
 } endpoint;
 
-/* The `host` option overrides the hosts in the URL. */
 static const char *host_list(const jobq_driver_config *config)
 {
     const char *option = find_option(config, "host");
@@ -215,15 +214,15 @@ static void get_endpoint(const jobq_driver_config *config, size_t index, endpoin
 /* ---- connecting ------------------------------------------------------------------------------ */
 
 /* The server reports its shutdown, and an unreplicated commit, as mere warnings. */
-static void on_notice(void *payload, const PGresult *notice)
+static void on_notice(void *user_data, const PGresult *notice)
 {
     const char *state = PQresultErrorField(notice, PG_DIAG_SQLSTATE);
     const char *source = PQresultErrorField(notice, PG_DIAG_SOURCE_FUNCTION);
-    pgsql_store *store = payload;
+    pgsql_store *store = user_data;
 
     /* This warning has no SQLSTATE of its own, and its text is translated. */
     store->unreplicated |= source && strcmp(source, "SyncRepWaitForLSN") == 0;
-    store->broken |= state && strncmp(state, "57P", 3) == 0;
+    store->broken |= state && strncmp(state, "57P", 3) == 0; /* the session is being ended */
 }
 
 static int await_connection(PGconn *conn, int64_t deadline_us)
@@ -250,7 +249,7 @@ static int dial_endpoint(pgsql_store *store, const endpoint *address, bool multi
     int rc;
 
     add_all_options(&list, store->config, address->host, address->port, multiple_hosts);
-    conn = PQconnectStartParams(list.names, list.values, 0);
+    conn = PQconnectStartParams(list.names, list.values, /* expand_dbname */ 0);
     if (!conn)
         return jobq__error_nomem();
     PQsetErrorVerbosity(conn, PQERRORS_VERBOSE);

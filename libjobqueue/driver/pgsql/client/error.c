@@ -76,7 +76,8 @@ bool jobq__pgsql_state_is(const PGresult *res, const char *state)
 
 bool jobq__pgsql_is_transient(const PGresult *res)
 {
-    return jobq__pgsql_state_is(res, "40001") || jobq__pgsql_state_is(res, "40P01");
+    return jobq__pgsql_state_is(res, "40001" /* serialization failure */) ||
+           jobq__pgsql_state_is(res, "40P01" /* deadlock */);
 }
 
 int jobq__pgsql_server_error(pgsql_store *store, const PGresult *res, bool in_doubt)
@@ -94,7 +95,8 @@ int jobq__pgsql_server_error(pgsql_store *store, const PGresult *res, bool in_do
                                   message ? message : "no message", state);
 }
 
-/* Returns whether the SQLSTATE indicates a server problem rather than an invalid statement. */
+/* Returns whether the SQLSTATE indicates a server problem rather than an invalid statement. Class
+ * 58 is a system error and XX an internal one; error_map describes the others. */
 static bool is_server_problem(const char *state)
 {
     static const char *const classes[] = {"08", "40", "53", "55P03", "57", "25006", "58", "XX"};
@@ -166,7 +168,7 @@ static const char *find_state(const char *message, char state[6])
         if (strspn(p, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == 5 && p[5] == ':') {
             memcpy(state, p, 5);
             state[5] = '\0';
-            return p + 7;
+            return p + strlen("28P01: ");
         }
     }
     return NULL;

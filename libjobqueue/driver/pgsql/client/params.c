@@ -9,7 +9,7 @@
 uint64_t jobq__pgsql_hash(uint64_t hash, jobq_slice bytes)
 {
     for (size_t i = 0; i < bytes.n; i++)
-        hash = (hash ^ ((const unsigned char *)bytes.p)[i]) * UINT64_C(1099511628211);
+        hash = (hash ^ ((const unsigned char *)bytes.p)[i]) * UINT64_C(1099511628211); /* FNV-1a */
     return hash;
 }
 
@@ -78,8 +78,6 @@ void jobq__pgsql_add_bytes(pgsql_params *args, jobq_slice value)
 {
     add_slice(args, PG_BYTEA, value);
 }
-
-/* ---- arrays ---------------------------------------------------------------------------------- */
 
 static Oid array_type(Oid element_type)
 {

@@ -7,7 +7,6 @@
 /* Five 32-bit fields precede the elements of a one-dimensional array. The fourth is their count. */
 enum { ARRAY_HEADER_SIZE = 20, ARRAY_COUNT_OFFSET = 12 };
 
-/* Decodes a signed big-endian integer, or a boolean. */
 static int64_t decode_integer(const unsigned char *bytes, size_t size)
 {
     uint64_t value = size > 1 && (bytes[0] & 0x80) ? UINT64_MAX : 0;
@@ -31,8 +30,6 @@ bool jobq__pgsql_copy(const PGresult *res, int row, int column, jobq_batch *out,
     *to = jobq_batch_copy(out, PQgetvalue(res, row, column), (size_t)PQgetlength(res, row, column));
     return to->p != NULL;
 }
-
-/* ---- arrays ---------------------------------------------------------------------------------- */
 
 pgsql_array jobq__pgsql_array(const PGresult *res, int row, int column)
 {
@@ -70,8 +67,6 @@ int64_t jobq__pgsql_array_int(pgsql_array *array)
 
     return next_element(array, &element) ? decode_integer(element.p, element.n) : 0;
 }
-
-/* ---- the methods of jobq__sql_rows ----------------------------------------------------------- */
 
 static int rows_next(jobq__sql_rows *base)
 {

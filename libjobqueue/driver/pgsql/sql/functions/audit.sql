@@ -61,8 +61,8 @@ BEGIN
     END CASE;
 END $$;
 
--- Checks one page. `state_mask` has a bit for each state of the job. An orphan is a reserved job
--- whose worker has no record.
+-- Checks one page. `state_mask` has a bit for each state of the job. `is_orphan` is set for an
+-- ownerless job: a reserved job whose worker has no record.
 CREATE OR REPLACE FUNCTION @.audit(
     phase bigint, queue_name text, max_rows bigint,
     after_rank bigint, after_time bigint, after_seq bigint

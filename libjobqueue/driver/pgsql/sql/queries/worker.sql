@@ -50,6 +50,6 @@ SELECT @.has_ended(:id);
 -- params: max_jobs, max_stalls, may_rescue, entry_head, entry_tail, due_mark
 SELECT * FROM @.maintain(:max_jobs, :max_stalls, :may_rescue, :entry_head, :entry_tail, :due_mark);
 
--- name: rescue_orphans
+-- name: rescue_ownerless_jobs
 -- params: max_jobs, now
 SELECT @.rescue_orphans(:max_jobs, :now);

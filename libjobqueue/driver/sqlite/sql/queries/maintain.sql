@@ -40,7 +40,7 @@ LIMIT 1;
 -- params: worker
 SELECT seq, nonce FROM jobqueue_reserved WHERE worker = :worker ORDER BY queue, seq LIMIT 1;
 
--- name: first_orphaned_reservation
+-- name: first_ownerless_reservation
 -- A reservation whose worker row was deleted has no lease that could expire. The recursion visits
 -- each distinct worker once instead of every reservation.
 WITH RECURSIVE owner (key) AS (
