@@ -73,9 +73,9 @@ static int classify_exit(jobq_job *job, const exec_program *program, const progr
     return fail_with_status(job, result, JOBQ_OUTCOME_FAILED);
 }
 
-static int run_job(jobq_job *job, void *payload)
+static int run_job(jobq_job *job, void *user_data)
 {
-    const exec_program *program = payload;
+    const exec_program *program = user_data;
     program_result result;
     char **env, *json;
     size_t n, body_n;
@@ -132,14 +132,14 @@ static int find_program(exec_program *program, const char *source)
     return EXIT_USAGE;
 }
 
-int exec_work(void *payload, const char *source, const char *dsn, const char *const *queues,
+int exec_work(void *user_data, const char *source, const char *dsn, const char *const *queues,
               size_t count, const jobq_conf *overrides)
 {
     exec_program program = {0};
     jobq_queue *queue;
     int rc = find_program(&program, source);
 
-    (void)payload;
+    (void)user_data;
     if (rc == 0) {
         jobq_console_loaded(program.path, strlen(program.path));
         rc = jobq_queue_new(dsn, NULL, &queue);

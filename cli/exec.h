@@ -10,7 +10,7 @@
 #include <sys/types.h>
 
 /* The console's `work` callback. Returns the exit code, or a negative library error code. */
-int exec_work(void *payload, const char *source, const char *dsn, const char *const *queues,
+int exec_work(void *user_data, const char *source, const char *dsn, const char *const *queues,
               size_t count, const jobq_conf *overrides);
 
 /* ---- split_args.c ---------------------------------------------------------------------------- */
@@ -48,6 +48,6 @@ void program_run(jobq_job *job, const char *path, char *const *args, char *const
  * returns -1. */
 int program_child(int argc, char **argv);
 /* The worker's interrupt hook, which wakes program_run. Async-signal-safe. */
-void program_interrupt(void *payload);
+void program_interrupt(void *user_data);
 
 #endif

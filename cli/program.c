@@ -29,11 +29,11 @@ static volatile sig_atomic_t wakeup_write_fd = -1;
 static int wakeup_read_fd = -1;
 static pid_t wakeup_owner;
 
-void program_interrupt(void *payload)
+void program_interrupt(void *user_data)
 {
     int saved = errno;
 
-    (void)payload;
+    (void)user_data;
     if (wakeup_write_fd >= 0 && write(wakeup_write_fd, "!", 1) < 0)
         errno = saved; /* a full pipe means that a wakeup is pending */
     errno = saved;

@@ -501,7 +501,7 @@ void php_jobq_reload_report_exception(void);
 /* ---- worker/process.c ------------------------------------------------------------------------ */
 
 /* The library's prepare_pool hook: names an open PDO, mysqli or pgsql connection. */
-void php_jobq_process_find_connection(void *payload, char *client, size_t size);
+void php_jobq_process_find_connection(void *user_data, char *client, size_t size);
 /* In a forked child: leaves the master's shutdown functions, destructors and logs to the master. */
 void php_jobq_process_disown_inherited(void);
 /* Whether a PDO or pgsql connection is in a transaction. mysqli and SQLite3 do not expose this. */

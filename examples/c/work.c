@@ -30,11 +30,11 @@ static int64_t invoice_of(jobq_job *job)
     return number;
 }
 
-static int send_invoice(jobq_job *job, void *payload)
+static int send_invoice(jobq_job *job, void *user_data)
 {
     int64_t number = invoice_of(job);
 
-    (void)payload;
+    (void)user_data;
     if (number < 0) {
         static const char message[] = "the payload names no invoice";
         jobq_job_set_error(job, NULL, 0, message, sizeof(message) - 1, NULL, 0, NULL, 0);

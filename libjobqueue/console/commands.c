@@ -307,9 +307,9 @@ const jobq__command *jobq__command_find(const char *name)
 }
 
 /* Enumerates candidates for spelling suggestions: command names, then aliases. */
-static const char *candidate_at(void *payload, size_t i)
+static const char *candidate_at(void *user_data, size_t i)
 {
-    (void)payload;
+    (void)user_data;
     if (i < COMMANDS)
         return commands[i].name;
     i -= COMMANDS;

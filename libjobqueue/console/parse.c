@@ -13,9 +13,9 @@
 
 /* ---- errors for unknown and misplaced options ------------------------------------------------ */
 
-static const char *next_candidate(void *payload, size_t i)
+static const char *next_candidate(void *user_data, size_t i)
 {
-    const jobq__arg_list *list = payload;
+    const jobq__arg_list *list = user_data;
 
     return i < list->count ? list->items[i] : NULL;
 }

@@ -187,15 +187,15 @@ const char *jobq_queue_default(const jobq_queue *queue)
     return queue->conf->s.queue ? queue->conf->s.queue : "default";
 }
 
-static const char *name_at(void *payload, size_t i)
+static const char *name_at(void *user_data, size_t i)
 {
-    const jobq__names *list = payload;
+    const jobq__names *list = user_data;
 
     return i < list->count ? list->names[i] : NULL;
 }
 
 void jobq__queue_warn_unknown(jobq_queue *queue, const char *const *names, size_t count,
-                              void (*warn)(void *payload, const char *message), void *payload)
+                              void (*warn)(void *user_data, const char *message), void *user_data)
 {
     jobq__names known = {0};
 
@@ -219,7 +219,7 @@ void jobq__queue_warn_unknown(jobq_queue *queue, const char *const *names, size_
             jobq__format(message, sizeof(message),
                          "queue \"%s\" was not found in the store; it is unused or misspelled",
                          names[i]);
-        warn(payload, message);
+        warn(user_data, message);
     }
     jobq_names_free(known.names, known.count);
 }

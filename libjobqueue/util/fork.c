@@ -19,14 +19,14 @@ void jobq__fork_register(void (*suspend)(void), void (*resume)(void))
     pthread_atfork(suspend, resume, resume);
 }
 
-int jobq__fork_inspect(int (*inspect)(const void *payload), const void *payload)
+int jobq__fork_inspect(int (*inspect)(const void *user_data), const void *user_data)
 {
     int rc;
 
     if (!atomic_load(&registered))
-        return inspect(payload);
+        return inspect(user_data);
     suspend_library();
-    rc = inspect(payload);
+    rc = inspect(user_data);
     resume_library();
     return rc;
 }

@@ -17,7 +17,7 @@
 #include "util/alloc.h"
 #include "util/fd.h"
 
-static int each_entry(const char *path, jobq__process_visitor visit, void *payload)
+static int each_entry(const char *path, jobq__process_visitor visit, void *user_data)
 {
     DIR *directory = opendir(path);
     const struct dirent *entry;
@@ -27,25 +27,25 @@ static int each_entry(const char *path, jobq__process_visitor visit, void *paylo
         return 0;
     while (rc == 0 && (entry = readdir(directory)))
         if (entry->d_name[0] != '.')
-            rc = visit(payload, (int)strtol(entry->d_name, NULL, 10));
+            rc = visit(user_data, (int)strtol(entry->d_name, NULL, 10));
     closedir(directory);
     return rc;
 }
 
-int jobq__process_each_fd(jobq__process_visitor visit, void *payload)
+int jobq__process_each_fd(jobq__process_visitor visit, void *user_data)
 {
-    return each_entry("/proc/self/fd", visit, payload);
+    return each_entry("/proc/self/fd", visit, user_data);
 }
 
-int jobq__process_each_thread(jobq__process_visitor visit, void *payload)
+int jobq__process_each_thread(jobq__process_visitor visit, void *user_data)
 {
-    return each_entry("/proc/self/task", visit, payload);
+    return each_entry("/proc/self/task", visit, user_data);
 }
 
-static int count_entry(void *payload, int number)
+static int count_entry(void *user_data, int number)
 {
     (void)number;
-    ++*(int *)payload;
+    ++*(int *)user_data;
     return 0;
 }
 
@@ -68,13 +68,13 @@ char jobq__process_state(int id)
     return name_end && name_end[1] ? name_end[2] : '\0';
 }
 
-static int reopen_if_read_only(void *payload, int fd)
+static int reopen_if_read_only(void *user_data, int fd)
 {
     struct stat st;
     char path[64];
     int copy;
 
-    (void)payload;
+    (void)user_data;
     if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDONLY)
         return 0;
     snprintf(path, sizeof(path), "/proc/self/fd/%d", fd);

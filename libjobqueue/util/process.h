@@ -8,10 +8,10 @@
 #include <stddef.h>
 
 /* Called with a descriptor or a thread id. A result other than 0 ends the iteration. */
-typedef int (*jobq__process_visitor)(void *payload, int number);
+typedef int (*jobq__process_visitor)(void *user_data, int number);
 /* Both return the visitor's last result, and visit nothing if /proc is not mounted. */
-int jobq__process_each_fd(jobq__process_visitor visit, void *payload);
-int jobq__process_each_thread(jobq__process_visitor visit, void *payload);
+int jobq__process_each_fd(jobq__process_visitor visit, void *user_data);
+int jobq__process_each_thread(jobq__process_visitor visit, void *user_data);
 int jobq__process_thread_count(void);
 /* The state letter of any process or thread, such as R or Z, or 0 if it does not exist. */
 char jobq__process_state(int id);

@@ -285,14 +285,14 @@ static bool matches_prefix(const char *name, const char *candidate)
            (strchr("_-.:", name[m]) || (name[m] >= 'A' && name[m] <= 'Z'));
 }
 
-const char *jobq__str_nearest(const char *name, const char *(*next)(void *payload, size_t i),
-                              void *payload)
+const char *jobq__str_nearest(const char *name, const char *(*next)(void *user_data, size_t i),
+                              void *user_data)
 {
     const char *best = NULL, *prefix_match = NULL, *candidate;
     const size_t n = strlen(name);
     size_t best_distance = (n < 3 ? 3 : n) / 3 + 1, matches = 0; /* up to n / 3 edits */
 
-    for (size_t i = 0; (candidate = next(payload, i)) != NULL; i++) {
+    for (size_t i = 0; (candidate = next(user_data, i)) != NULL; i++) {
         size_t d = edit_distance(name, candidate);
 
         if (d < best_distance) {
@@ -307,14 +307,14 @@ const char *jobq__str_nearest(const char *name, const char *(*next)(void *payloa
     return matches == 1 ? prefix_match : best; /* ignore ambiguous prefixes such as "max" */
 }
 
-void jobq__str_list(char *out, size_t size, const char *(*next)(void *payload, size_t i),
-                    void *payload)
+void jobq__str_list(char *out, size_t size, const char *(*next)(void *user_data, size_t i),
+                    void *user_data)
 {
     const char *name;
     size_t used = 0;
 
     out[0] = '\0';
-    for (size_t i = 0; (name = next(payload, i)) != NULL; i++) {
+    for (size_t i = 0; (name = next(user_data, i)) != NULL; i++) {
         const size_t n = strlen(name) + (used ? 2 : 0);
 
         if (used + n >= size)

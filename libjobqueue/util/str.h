@@ -43,10 +43,10 @@ const char *jobq__plural(int64_t n);
 /* Suggests a candidate for a misspelled name, ignoring case. A unique prefix match is preferred,
  * then the closest candidate that differs in at most a third of the letters. Returns NULL if there
  * is none. `next` returns the i-th candidate, or NULL past the end. */
-const char *jobq__str_nearest(const char *name, const char *(*next)(void *payload, size_t i),
-                              void *payload);
+const char *jobq__str_nearest(const char *name, const char *(*next)(void *user_data, size_t i),
+                              void *user_data);
 /* Joins the candidates as "a, b, c", stopping at the first that does not fit. */
-void jobq__str_list(char *out, size_t size, const char *(*next)(void *payload, size_t i),
-                    void *payload);
+void jobq__str_list(char *out, size_t size, const char *(*next)(void *user_data, size_t i),
+                    void *user_data);
 
 #endif

@@ -27,13 +27,13 @@ static struct {
 /* Records the outcome of a job whose handler called exit(). This runs before the exit handlers
  * inherited from the master (the parent process), and ends a child without running them. In a
  * process forked by the handler, settling fails and the exit continues normally. */
-static void settle_on_exit(int status, void *payload)
+static void settle_on_exit(int status, void *user_data)
 {
     jobq_job *job = current.job;
     char text[64];
     int n = snprintf(text, sizeof(text), "the handler called exit(%d)", status);
 
-    (void)payload;
+    (void)user_data;
     if (current.finishing)
         jobq_worker_finish(current.worker);
     if (!job || job->settled)
@@ -58,7 +58,6 @@ static void register_exit_handler(jobq_worker *worker)
         current.registered = on_exit(settle_on_exit, NULL) == 0;
 }
 
-/* Uses the thread's last error as the job's error. */
 static jobq_outcome record_failure(jobq_job *job, int rc)
 {
     struct jobq_error err;
@@ -89,13 +88,13 @@ static void flush_output(void)
         fflush(stdout);
 }
 
-static void run_job(jobq_job *job, jobq_handler handler, void *payload)
+static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
 {
     jobq_outcome outcome;
 
     jobq__error_clear();
     current.job = job;
-    outcome = jobq_job_resolve_outcome(job, outcome_of_return(job, handler(job, payload)));
+    outcome = jobq_job_resolve_outcome(job, outcome_of_return(job, handler(job, user_data)));
     current.job = NULL;
     flush_output();
     if (!job->settled)
@@ -115,7 +114,7 @@ static void run_exit_handlers(jobq_worker *worker)
 }
 
 int jobq_worker_run(jobq_worker *worker, const char *const *queues, size_t count,
-                    jobq_handler handler, void *payload)
+                    jobq_handler handler, void *user_data)
 {
     int code = 0, rc = jobq_worker_start(worker, queues, count, NULL, &code);
     jobq_event *event;
@@ -126,7 +125,7 @@ int jobq_worker_run(jobq_worker *worker, const char *const *queues, size_t count
     register_exit_handler(worker);
     while ((rc = jobq_worker_next(worker, &job, &event)) > 0)
         if (rc == JOBQ_STEP_JOB)
-            run_job(job, handler, payload);
+            run_job(job, handler, user_data);
     run_exit_handlers(worker);
     code = jobq_worker_finish(worker);
     return rc < 0 && code == 0 ? 1 : code;
@@ -143,9 +142,9 @@ int jobq_worker_start_one(jobq_worker *worker, const char *const *queues, size_t
     worker->run_conf->s.once = true;
     if (!jobq__conf_is_set(worker->run_conf, max_reserve_failures))
         worker->run_conf->s.max_reserve_failures = RUN_NEXT_MAX_FAILURES;
-    if ((rc = jobq__signals_install(false)) < 0)
+    if ((rc = jobq__signals_install(/* pool */ false)) < 0)
         return rc;
-    if ((rc = jobq__inline_begin(worker, true)) < 0)
+    if ((rc = jobq__inline_begin(worker, /* single_job */ true)) < 0)
         jobq__signals_restore();
     return rc;
 }

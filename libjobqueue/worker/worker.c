@@ -294,7 +294,6 @@ static void renew_identity(jobq_worker *worker)
     jobq__id_new_worker(worker->id);
 }
 
-/* Accumulates the counters of the previous run. */
 static void accumulate_counters(jobq_worker *worker)
 {
     const jobq__control_block *control_block = worker->shared.control_block;
@@ -345,7 +344,8 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
     if (pool && jobq_worker_is_spawned())
         rc = jobq__child_join(worker);
     else
-        rc = pool ? jobq__master_run(worker, code_out) : jobq__inline_begin(worker, false);
+        rc = pool ? jobq__master_run(worker, code_out)
+                  : jobq__inline_begin(worker, /* single_job */ false);
     if (rc == JOBQ_ROLE_MASTER)
         worker->role = JOBQ_ROLE_MASTER;
     if (rc < 0 || rc == JOBQ_ROLE_MASTER)
@@ -369,12 +369,12 @@ static int next_step(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
 
 int jobq_worker_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
-    return next_step(worker, true, job_out, event_out);
+    return next_step(worker, /* wait */ true, job_out, event_out);
 }
 
 int jobq_worker_poll(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out)
 {
-    return next_step(worker, false, job_out, event_out);
+    return next_step(worker, /* wait */ false, job_out, event_out);
 }
 
 int jobq_worker_fd(const jobq_worker *worker)

@@ -148,10 +148,10 @@ static int run_worker(zval *object, const char *const *queues, size_t count,
     return php_jobq_run(worker, queues, count, overrides, &output);
 }
 
-static int work(void *payload, const char *source, const char *dsn, const char *const *queues,
+static int work(void *user_data, const char *source, const char *dsn, const char *const *queues,
                 size_t count, const jobq_conf *overrides)
 {
-    zval *given_worker = payload, loaded_worker;
+    zval *given_worker = user_data, loaded_worker;
     store_snapshot snapshot;
     if (given_worker) {
         if (dsn) { /* for queues that handlers create */
@@ -230,7 +230,7 @@ ZEND_METHOD(JobQueue_Console, run)
     const jobq_console console = {
         .size = sizeof(console),
         .program = program_name(argc, argv),
-        .payload = given_worker,
+        .user_data = given_worker,
         .source_option = given_worker ? NULL : "bootstrap",
         .source_help = given_worker ? NULL : "FILE: a PHP file that returns a JobQueue\\Worker",
         .ready_worker = worker ? worker->worker : NULL,

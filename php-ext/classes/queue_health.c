@@ -32,9 +32,9 @@ typedef struct {
 } findings;
 
 /* A fatal error is deferred until the library returns, because longjmp must not cross it. */
-static void add_finding(void *payload, const jobq_finding *finding)
+static void add_finding(void *user_data, const jobq_finding *finding)
 {
-    findings *f = payload;
+    findings *f = user_data;
     if (f->bailed_out) {
         return;
     }

@@ -16,9 +16,9 @@ static void add_camel_case(HashTable *array, const char *name, zval *value)
     }
 }
 
-static void add_field(void *payload, const jobq_field *field)
+static void add_field(void *user_data, const jobq_field *field)
 {
-    php_jobq_record *record = payload;
+    php_jobq_record *record = user_data;
     HashTable *parent = record->arrays[record->depth];
     zval value;
     ZVAL_NULL(&value);

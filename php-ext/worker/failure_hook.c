@@ -147,7 +147,7 @@ static void build(hook *h)
 static void find_hook(hook *h)
 {
     php_jobq_attempt *a = &h->attempt;
-    int index = jobq_worker_find(a->worker->worker, a->job);
+    int index = jobq_worker_handler_index(a->worker->worker, a->job);
     zval *object = object_of(&a->spec);
     if (index >= 0 && (uint32_t)index < a->worker->handler_count &&
         Z_TYPE(a->worker->handlers[index].failed) != IS_UNDEF) {
@@ -199,7 +199,7 @@ static void run(hook *h)
 
 php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job)
 {
-    hook h = {.dead = jobq_worker_dead(worker->worker)};
+    hook h = {.dead = jobq_worker_dead_job(worker->worker)};
     php_jobq_attempt_begin(&h.attempt, worker, job);
     run(&h);
     php_jobq_attempt_resolve(&h.attempt);

@@ -77,7 +77,7 @@ static zend_result use_resolved(php_jobq_attempt *a)
     jobq_worker *worker = a->worker->worker;
     zend_class_entry *ce = class_of(&a->spec);
     const php_jobq_as_job *entry = php_jobq_is_job_class(ce) ? php_jobq_as_job_of(ce) : NULL;
-    const bool is_failure_hook = jobq_worker_dead(worker) != NULL;
+    const bool is_failure_hook = jobq_worker_dead_job(worker) != NULL;
     if (entry && !is_failure_hook &&
         php_jobq_as_job_version(entry) != jobq_job_get(a->job, JOBQ_JOB_VERSION)) {
         a->outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION;
@@ -103,7 +103,7 @@ static zend_result use_resolved(php_jobq_attempt *a)
 zend_result php_jobq_handler_find(php_jobq_attempt *a)
 {
     php_jobq_worker *worker = a->worker;
-    int index = jobq_worker_find(worker->worker, a->job);
+    int index = jobq_worker_handler_index(worker->worker, a->job);
     if (index >= 0 && (uint32_t)index < worker->handler_count) {
         ZVAL_COPY(&a->spec, &worker->handlers[index].callable);
         a->as_job = worker->handlers[index].as_job;

@@ -91,9 +91,9 @@ static void call_output(void *argument)
 
 /* An exception or exit() in the callable does not stop the worker. A fatal error does, but only
  * after the library has returned, because longjmp must not cross library frames. */
-static void deliver_line(void *payload, const char *data, size_t n)
+static void deliver_line(void *user_data, const char *data, size_t n)
 {
-    php_jobq_worker *worker = payload;
+    php_jobq_worker *worker = user_data;
     if (worker->muted) {
         return;
     }

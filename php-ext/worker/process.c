@@ -97,11 +97,11 @@ static bool has_open_instance(const char *class_name, const char *probe)
     return false;
 }
 
-void php_jobq_process_find_connection(void *payload, char *client, size_t size)
+void php_jobq_process_find_connection(void *user_data, char *client, size_t size)
 {
     zend_object *object;
     char driver[32];
-    (void)payload;
+    (void)user_data;
     for (uint32_t handle = 0; (object = next_instance(loaded_class("pdo"), &handle));) {
         get_pdo_driver(object, driver, sizeof(driver));
         if (driver[0] && strcmp(driver, "sqlite") != 0) { /* the library finds SQLite files */

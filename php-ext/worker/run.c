@@ -19,10 +19,10 @@
 /* ---- fork and signal hooks ------------------------------------------------------------------- */
 
 /* Reseeds PHP's random number generators, so that children do not repeat each other's numbers. */
-static void after_fork_child(void *payload)
+static void after_fork_child(void *user_data)
 {
     uint32_t seed;
-    (void)payload;
+    (void)user_data;
 #if PHP_VERSION_ID < 80400
     RANDOM_G(combined_lcg_seeded) = false;
 #endif
@@ -32,16 +32,16 @@ static void after_fork_child(void *payload)
 }
 
 /* Runs in a signal handler. The pointer is passed in to avoid a thread-local lookup here. */
-static void interrupt(void *payload)
+static void interrupt(void *user_data)
 {
-    zend_atomic_bool_store_ex((zend_atomic_bool *)payload, true);
+    zend_atomic_bool_store_ex((zend_atomic_bool *)user_data, true);
 }
 
 zend_result php_jobq_install_hooks(jobq_worker *worker)
 {
     const jobq_worker_hooks hooks = {
         .size = sizeof(hooks),
-        .payload = &EG(vm_interrupt),
+        .user_data = &EG(vm_interrupt),
         .prepare_pool = php_jobq_process_find_connection,
         .after_fork_child = after_fork_child,
         .interrupt = interrupt,
@@ -249,11 +249,11 @@ static void run_child(php_jobq_worker *worker)
 
 /* PHP's exit() is caught by the protected call. The C function exit() is called only by an
  * extension or by Zend when the system is out of memory, so it is reported as a crash. */
-static void handle_native_exit(int status, void *payload)
+static void handle_native_exit(int status, void *user_data)
 {
     const php_jobq_attempt *a = JQG(attempt);
     char message[160];
-    (void)payload;
+    (void)user_data;
     if (!a || a->settled) {
         return;
     }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """Rules I2, I4 and I5: what happens to a job and to its process after an interruption.
 
-An interruption is a timeout, a hard cancellation or a forced stop. An inline worker (processes=0)
+An interruption is a timeout, a hard cancellation or a hard stop. An inline worker (processes=0)
 runs jobs in the calling process. In a pool, the master process forks and supervises the children,
 which run the jobs. Exit code 13 means that the worker stopped because a job was interrupted. The
 `program` fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name)

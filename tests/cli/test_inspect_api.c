@@ -82,9 +82,9 @@ typedef struct {
     size_t matches;
 } finding_counter;
 
-static void count_matching_finding(void *payload, const jobq_finding *f)
+static void count_matching_finding(void *user_data, const jobq_finding *f)
 {
-    finding_counter *w = payload;
+    finding_counter *w = user_data;
 
     assert_true(f->check && f->text && *f->text);
     assert_true((f->severity == JOBQ_FINDING_OK) == (f->advice == NULL));

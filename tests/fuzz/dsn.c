@@ -9,9 +9,9 @@
 
 #include "fuzz.h"
 
-static int consume_option(void *payload, const char *name, const char *value, size_t n)
+static int consume_option(void *user_data, const char *name, const char *value, size_t n)
 {
-    size_t *checksum = payload;
+    size_t *checksum = user_data;
 
     *checksum += strlen(name) + n + (n ? (unsigned char)value[n - 1] : 0u);
     return 0;

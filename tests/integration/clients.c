@@ -201,9 +201,9 @@ int count_unique_key_violations(pool *p, bool undelivered_only)
     return pairs;
 }
 
-static void print_finding(void *payload, const jobq_finding *finding)
+static void print_finding(void *user_data, const jobq_finding *finding)
 {
-    (void)payload;
+    (void)user_data;
     if (finding->severity == JOBQ_FINDING_PROBLEM)
         print_message("audit: %s\n", finding->text);
 }

@@ -564,12 +564,12 @@ static const struct {
 };
 enum { HANDLERS = sizeof(handlers) / sizeof(handlers[0]) };
 
-static int handle(jobq_job *job, void *payload)
+static int handle(jobq_job *job, void *user_data)
 {
     const char *name = jobq_job_name(job, NULL);
     int outcome = JOBQ_OUTCOME_UNKNOWN_NAME;
 
-    (void)payload;
+    (void)user_data;
     pool_ledger_record("begin", name, jobq_job_id(job));
     for (size_t i = 0; i < HANDLERS; i++)
         if (strcmp(handlers[i].name, name) == 0)
@@ -637,7 +637,7 @@ static int run_with_events(jobq_worker *worker)
         if (rc == JOBQ_STEP_JOB)
             jobq_job_settle(job, (jobq_outcome)handle(job, NULL), -1);
         else if (rc == JOBQ_STEP_HOOK)
-            jobq_job_settle(job, (jobq_outcome)run_hook(job, jobq_worker_dead(worker)), -1);
+            jobq_job_settle(job, (jobq_outcome)run_hook(job, jobq_worker_dead_job(worker)), -1);
         else if ((job = jobq_event_job(event)))
             record_event(jobq_event_name(event), job);
     }
@@ -659,32 +659,32 @@ static void set_options(jobq_conf *conf, const char *options)
     }
 }
 
-static void exit_at_start(void *payload)
+static void exit_at_start(void *user_data)
 {
-    (void)payload;
+    (void)user_data;
     _exit(7);
 }
 
-static void allocate_at_start(void *payload)
+static void allocate_at_start(void *user_data)
 {
-    (void)payload;
+    (void)user_data;
     do_leak_memory(NULL, 40);
 }
 
-static void retire_at_start(void *payload)
+static void retire_at_start(void *user_data)
 {
     static const char text[] = "a listener failed";
 
-    (void)payload;
+    (void)user_data;
     jobq_worker_retire(running_worker, text, sizeof(text) - 1);
 }
 
 /* Kills the child as soon as it is idle, if the marker file exists. */
-static void die_when_idle(void *payload)
+static void die_when_idle(void *user_data)
 {
     char path[300];
 
-    (void)payload;
+    (void)user_data;
     snprintf(path, sizeof(path), "%s.die", ledger_path);
     if (access(path, F_OK) != 0)
         return;
@@ -692,14 +692,14 @@ static void die_when_idle(void *payload)
     raise(SIGKILL);
 }
 
-static void sleep_at_start(void *payload)
+static void sleep_at_start(void *user_data)
 {
-    (void)payload;
+    (void)user_data;
     pause_ms(700);
     pool_ledger_record("started", "child", "-");
 }
 
-typedef void (*child_hook)(void *payload);
+typedef void (*child_hook)(void *user_data);
 
 /* Returns the hook that each new child runs in the pool's mode, or NULL. */
 static child_hook startup_hook(const pool *p)

@@ -421,7 +421,7 @@ static void test_new_dispatcher_adopts_running_jobs(void **state)
     pool_stop(p, 30);
 }
 
-/* Rule L3: a forced cancellation does not affect the other jobs in the child. */
+/* Rule L3: a hard cancellation does not affect the other jobs in the child. */
 static void test_l3_forced_cancel_affects_one_job(void **state)
 {
     pool *p = *state;

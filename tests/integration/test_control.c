@@ -468,7 +468,7 @@ static void test_l3_cancelled_job_is_not_retried(void **state)
     pool_stop(p, 30);
 }
 
-/* A forced cancellation interrupts the handler, and kills it if necessary. Other jobs continue. */
+/* A hard cancellation interrupts the handler, and kills it if necessary. Other jobs continue. */
 static void test_l3_forced_cancel_interrupts_handler(void **state)
 {
     pool *p = &((fixture *)*state)->pool;

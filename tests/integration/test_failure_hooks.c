@@ -471,8 +471,9 @@ static void test_inline_worker_runs_hook(void **state)
         runs += rc == JOBQ_STEP_JOB;
         hooks += rc == JOBQ_STEP_HOOK;
         if (rc == JOBQ_STEP_HOOK) {
-            assert_string_equal(jobq_info_text(jobq_worker_dead(worker), JOBQ_INFO_ID, NULL), id);
-            assert_int_equal(jobq_info_number(jobq_worker_dead(worker), JOBQ_INFO_STATE),
+            assert_string_equal(jobq_info_text(jobq_worker_dead_job(worker), JOBQ_INFO_ID, NULL),
+                                id);
+            assert_int_equal(jobq_info_number(jobq_worker_dead_job(worker), JOBQ_INFO_STATE),
                              JOBQ_DEAD);
             assert_string_equal(jobq_job_queue(job, NULL), "default");
         }
@@ -480,7 +481,7 @@ static void test_inline_worker_runs_hook(void **state)
                                   /* delay_ms */ -1));
     }
     assert_int_equal(rc, JOBQ_STEP_STOP);
-    assert_null(jobq_worker_dead(worker));
+    assert_null(jobq_worker_dead_job(worker));
     code = jobq_worker_finish(worker);
     assert_int_equal(code, 0);
     assert_int_equal(runs, 1);

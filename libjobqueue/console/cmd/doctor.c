@@ -13,9 +13,9 @@ typedef struct {
     jobq__progress progress;
 } doctor_report;
 
-static void print_finding_json(void *payload, const jobq_finding *f)
+static void print_finding_json(void *user_data, const jobq_finding *f)
 {
-    doctor_report *r = payload;
+    doctor_report *r = user_data;
 
     jobq__json_open(&r->json, NULL, '{');
     jobq_finding_fields(f, JOBQ__JSON_FIELDS(&r->json));
@@ -23,9 +23,9 @@ static void print_finding_json(void *payload, const jobq_finding *f)
 }
 
 /* Prints the severity, the check's name, the finding and any advice. */
-static void print_finding(void *payload, const jobq_finding *f)
+static void print_finding(void *user_data, const jobq_finding *f)
 {
-    doctor_report *r = payload;
+    doctor_report *r = user_data;
     jobq__cli *cli = r->cli;
     bool color = cli->terminal.color_out && f->severity == JOBQ_FINDING_PROBLEM;
 
@@ -41,9 +41,9 @@ static void print_finding(void *payload, const jobq_finding *f)
     fflush(stdout); /* the next check may take long */
 }
 
-static int show_audit_progress(void *payload, int64_t checked)
+static int show_audit_progress(void *user_data, int64_t checked)
 {
-    doctor_report *r = payload;
+    doctor_report *r = user_data;
 
     return jobq__progress_show(&r->progress, checked);
 }

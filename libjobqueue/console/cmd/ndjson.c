@@ -275,9 +275,9 @@ static const struct {
                {"guard", read_guard}, {"raw", read_raw},         {"format", read_format}};
 enum { MEMBERS = sizeof(members) / sizeof(members[0]) };
 
-static const char *next_name(void *payload, size_t i)
+static const char *next_name(void *user_data, size_t i)
 {
-    (void)payload;
+    (void)user_data;
     return i < MEMBERS ? members[i].name : NULL;
 }
 

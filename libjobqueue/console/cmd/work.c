@@ -93,7 +93,7 @@ int jobq__cmd_work(jobq__cli *cli)
         return jobq__reload_run(cli);
     cli->conf->check_queue_names = parsed->queues.count > 0;
     fflush(stdout);
-    code = binding->work(binding->payload, parsed->source, dsn, parsed->queues.items,
+    code = binding->work(binding->user_data, parsed->source, dsn, parsed->queues.items,
                          parsed->queues.count, cli->conf);
     if (code == JOBQ_ECALLBACK)
         return JOBQ__EXIT_FAILED; /* the binding reports its own error */

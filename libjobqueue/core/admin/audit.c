@@ -15,9 +15,9 @@ enum { PAGE = 500, STATES_SIZE = 64 };
 
 typedef struct {
     jobq_queue *queue;
-    void (*found)(void *payload, const jobq_finding *finding);
-    int (*progress)(void *payload, int64_t scanned);
-    void *payload;
+    void (*found)(void *user_data, const jobq_finding *finding);
+    int (*progress)(void *user_data, int64_t scanned);
+    void *user_data;
     int64_t scanned, problems;
     int64_t seen[JOBQ_STATES]; /* counts for the current queue */
 } audit;
@@ -28,7 +28,7 @@ static void report_finding(audit *a, jobq_finding_severity severity, const char 
     const jobq_finding finding = {severity, "audit", text, advice};
 
     a->problems += severity == JOBQ_FINDING_PROBLEM;
-    a->found(a->payload, &finding);
+    a->found(a->user_data, &finding);
 }
 
 /* ---- inconsistent jobs ----------------------------------------------------------------------- */
@@ -98,7 +98,7 @@ static int audit_queue(audit *a, jobq_slice queue)
             a->scanned++;
             report_inconsistency(a, o);
         }
-        rc = rc < 0 ? rc : jobq__report_progress(a->progress, a->payload, a->scanned);
+        rc = rc < 0 ? rc : jobq__report_progress(a->progress, a->user_data, a->scanned);
         jobq__batch_free(&previous);
         previous = batch;
         after = page.next;
@@ -132,10 +132,10 @@ static int audit_queue_and_hooks(audit *a, const char *name)
 }
 
 int64_t jobq_queue_audit(jobq_queue *queue,
-                         void (*found)(void *payload, const jobq_finding *finding),
-                         int (*progress)(void *payload, int64_t scanned), void *payload)
+                         void (*found)(void *user_data, const jobq_finding *finding),
+                         int (*progress)(void *user_data, int64_t scanned), void *user_data)
 {
-    audit a = {.queue = queue, .found = found, .progress = progress, .payload = payload};
+    audit a = {.queue = queue, .found = found, .progress = progress, .user_data = user_data};
     char **names;
     size_t count;
     int rc;

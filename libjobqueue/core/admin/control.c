@@ -165,7 +165,7 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
 /* ---- clear ----------------------------------------------------------------------------------- */
 
 int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
-                         int (*progress)(void *payload, int64_t done), void *payload)
+                         int (*progress)(void *user_data, int64_t done), void *user_data)
 {
     jobq_clear_params c = {.queue = jobq__slice(name, n), .limit = CLEAR_PAGE, .more = true};
     int64_t done = 0;
@@ -176,7 +176,7 @@ int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
     while (rc == 0 && c.more) {
         rc = jobq__queue_count_error(queue, jobq__store_clear(queue->store, &c));
         done += rc == 0 ? (int64_t)c.cleared : 0;
-        rc = rc < 0 ? rc : jobq__report_progress(progress, payload, done);
+        rc = rc < 0 ? rc : jobq__report_progress(progress, user_data, done);
     }
     return rc < 0 ? rc : done;
 }

@@ -71,8 +71,8 @@ typedef struct {
     jobq_queue *queue;
     int action;
     bool dry_run;
-    int (*progress)(void *payload, int64_t done);
-    void *payload;
+    int (*progress)(void *user_data, int64_t done);
+    void *user_data;
     int64_t done, skipped;
     char conflict[JOBQ__ID_SIZE]; /* the first job whose unique key was in use */
 } bulk_action;
@@ -216,18 +216,18 @@ static int apply_to_page(void *context, const jobq_batch *batch)
         if (results[i] == JOBQ_EEXISTS && !bulk->conflict[0] && ids[i].n < sizeof(bulk->conflict))
             memcpy(bulk->conflict, ids[i].p, ids[i].n);
     }
-    return rc < 0 ? rc : jobq__report_progress(bulk->progress, bulk->payload, bulk->done);
+    return rc < 0 ? rc : jobq__report_progress(bulk->progress, bulk->user_data, bulk->done);
 }
 
 int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter *filter,
                                 bool dry_run, int64_t *skipped_out,
-                                int (*progress)(void *payload, int64_t done), void *payload)
+                                int (*progress)(void *user_data, int64_t done), void *user_data)
 {
     bulk_action bulk = {.queue = queue,
                         .action = action,
                         .dry_run = dry_run,
                         .progress = progress,
-                        .payload = payload};
+                        .user_data = user_data};
     jobq_list_params listing;
     int rc;
 

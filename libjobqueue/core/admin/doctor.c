@@ -25,8 +25,8 @@ enum {
 
 typedef struct {
     jobq_queue *queue;
-    void (*found)(void *payload, const jobq_finding *finding);
-    void *payload;
+    void (*found)(void *user_data, const jobq_finding *finding);
+    void *user_data;
     int problems;
     int64_t slowest_us, skew_ms, uncertainty_ms;
     bool schema_broken; /* the driver reported missing schema objects */
@@ -48,7 +48,7 @@ static void report_finding(doctor *d, jobq_finding_severity severity, const char
     jobq__vformat(text, sizeof(text), fmt, args);
     va_end(args);
     d->problems += severity == JOBQ_FINDING_PROBLEM;
-    d->found(d->payload, &finding);
+    d->found(d->user_data, &finding);
 }
 
 /* Advice about a server or its log does not apply to a file-based store. */
@@ -375,10 +375,10 @@ static int run_driver_checks(doctor *d)
 
 /* ---- entry point ----------------------------------------------------------------------------- */
 
-int jobq_queue_doctor(jobq_queue *queue, void (*found)(void *payload, const jobq_finding *finding),
-                      void *payload)
+int jobq_queue_doctor(jobq_queue *queue,
+                      void (*found)(void *user_data, const jobq_finding *finding), void *user_data)
 {
-    doctor d = {.queue = queue, .found = found, .payload = payload};
+    doctor d = {.queue = queue, .found = found, .user_data = user_data};
     struct jobq_error connection_error;
     char drivers[256];
     int rc;

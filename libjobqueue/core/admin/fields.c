@@ -7,7 +7,7 @@
 
 #include "util/str.h"
 
-#define EMIT(v, ...) (v)->visit((v)->payload, &(jobq_field){__VA_ARGS__})
+#define EMIT(v, ...) (v)->visit((v)->user_data, &(jobq_field){__VA_ARGS__})
 
 /* ---- single fields --------------------------------------------------------------------------- */
 

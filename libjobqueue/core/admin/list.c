@@ -257,9 +257,10 @@ int jobq__list_each_page(jobq__store *store, jobq_list_params params,
     return rc;
 }
 
-int jobq__report_progress(int (*progress)(void *payload, int64_t done), void *payload, int64_t done)
+int jobq__report_progress(int (*progress)(void *user_data, int64_t done), void *user_data,
+                          int64_t done)
 {
-    if (!progress || progress(payload, done) == 0)
+    if (!progress || progress(user_data, done) == 0)
         return 0;
     return jobq__error_set(JOBQ_ECALLBACK, "stopped after %lld job%s", (long long)done,
                            jobq__plural(done));

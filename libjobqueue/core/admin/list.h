@@ -47,7 +47,7 @@ int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list
 int jobq__list_each_page(jobq__store *store, jobq_list_params params,
                          int (*visit)(void *context, const jobq_batch *page), void *context);
 /* Calls the application's progress callback, if any. Returns JOBQ_ECALLBACK if it aborts. */
-int jobq__report_progress(int (*progress)(void *payload, int64_t done), void *payload,
+int jobq__report_progress(int (*progress)(void *user_data, int64_t done), void *user_data,
                           int64_t done);
 
 #endif

@@ -105,7 +105,7 @@ static int purge_expired(jobq_queue *queue)
 }
 
 int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
-                         int (*progress)(void *payload, int64_t done), void *payload)
+                         int (*progress)(void *user_data, int64_t done), void *user_data)
 {
     int64_t pruned;
     int rc;
@@ -114,7 +114,7 @@ int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_
     pruned = dry_run ? 0 : purge_expired(queue);
     if (pruned == 0 && filter)
         pruned = jobq_queue_resolve_dead(queue, JOBQ_DEAD_FORGET, filter, dry_run, NULL, progress,
-                                         payload);
+                                         user_data);
     if (pruned < 0 || dry_run)
         return pruned;
     rc = jobq__queue_count_error(queue, prune_hooks(queue->store, filter ? filter->queue : NULL));

@@ -95,9 +95,9 @@ bool jobq__conf_is_option(const char *snake)
     return find_any_case(snake) != NULL;
 }
 
-const char *jobq__conf_next_name(void *payload, size_t i)
+const char *jobq__conf_next_name(void *user_data, size_t i)
 {
-    const jobq_conf *conf = payload;
+    const jobq_conf *conf = user_data;
 
     for (size_t k = 0; k < jobq__option_count; k++)
         if ((jobq__options[k].scopes & conf->scope) && i-- == 0)
@@ -131,9 +131,9 @@ struct name_iterator {
     char last[NAME_SIZE];
 };
 
-static const char *next_styled_name(void *payload, size_t i)
+static const char *next_styled_name(void *user_data, size_t i)
 {
-    struct name_iterator *s = payload;
+    struct name_iterator *s = user_data;
     const char *name = jobq__conf_next_name(s->conf, i);
 
     return name ? jobq__conf_format_name(s->conf, name, s->last, sizeof(s->last)) : NULL;
@@ -161,9 +161,9 @@ static const struct {
 } binding_options[] = {
     {JOBQ_SCOPE_HANDLER, "failed"}, {JOBQ_SCOPE_PUSH, "context"}, {JOBQ_SCOPE_PUSH, "guard"}};
 
-static const char *next_binding_option(void *payload, size_t i)
+static const char *next_binding_option(void *user_data, size_t i)
 {
-    const jobq_conf *conf = payload;
+    const jobq_conf *conf = user_data;
 
     for (size_t k = 0; k < sizeof(binding_options) / sizeof(binding_options[0]); k++)
         if (conf->scope == binding_options[k].scope && i-- == 0)

@@ -6,7 +6,7 @@
  * (suffix _ms) are in milliseconds. Timestamps (suffix _at_ms) are milliseconds since the Unix
  * epoch on the store's clock, and 0 means that the timestamp is not set.
  *
- * A "borrowed" pointer remains owned by the library and must not be freed. A `payload` argument
+ * A "borrowed" pointer remains owned by the library and must not be freed. A `user_data` argument
  * next to a callback is passed to that callback unchanged.
  *
  * Pointer arguments must not be NULL unless the function says so. Parameters with the suffix _out

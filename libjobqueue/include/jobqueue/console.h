@@ -14,7 +14,7 @@ JOBQ_BEGIN_DECLS
 typedef struct {
     size_t size;
     const char *program; /* program name in usage messages, such as "jobqueue" */
-    void *payload;
+    void *user_data;
     /* `source_option` names the option from which `work` loads the application ("bootstrap",
      * "exec"). `source_help` is its help text, which may start with a placeholder ("FILE: a PHP
      * file ...").
@@ -27,7 +27,7 @@ typedef struct {
      * `source_option`, and `overrides` contains the worker options from the command line. `source`
      * and `dsn` may be NULL, and `count` may be 0. Returns the exit code, or a negative error code
      * described by jobq_error_last. */
-    int (*work)(void *payload, const char *source, const char *dsn, const char *const *queues,
+    int (*work)(void *user_data, const char *source, const char *dsn, const char *const *queues,
                 size_t count, const jobq_conf *overrides);
     /* An extra line for the `version` command, such as "php 8.2.33". May be NULL. */
     const char *runtime;

@@ -51,7 +51,7 @@ JOBQ_API int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool
  * `progress` is as in jobq_queue_resolve_dead. Returns the number of deleted jobs or an error code.
  * @since 0.1 */
 JOBQ_API int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
-                                  int (*progress)(void *payload, int64_t done), void *payload);
+                                  int (*progress)(void *user_data, int64_t done), void *user_data);
 
 JOBQ_END_DECLS
 #endif

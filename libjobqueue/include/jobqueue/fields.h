@@ -43,8 +43,8 @@ typedef struct {
 /* Receives the fields in order. The record itself is not enclosed in a JOBQ_FIELD_MAP, so that the
  * caller can add fields of its own. */
 typedef struct {
-    void (*visit)(void *payload, const jobq_field *field);
-    void *payload;
+    void (*visit)(void *user_data, const jobq_field *field);
+    void *user_data;
 } jobq_field_visitor;
 
 /* Visits a job's fields. `state` is the state's name. The payload, result and context are user

@@ -175,8 +175,8 @@ JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids,
  * JOBQ_ECALLBACK. */
 JOBQ_API int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter *filter,
                                          bool dry_run, int64_t *skipped_out,
-                                         int (*progress)(void *payload, int64_t done),
-                                         void *payload);
+                                         int (*progress)(void *user_data, int64_t done),
+                                         void *user_data);
 
 /* Finds the job that currently owns the unique key of the dead job `id`, and writes its id to
  * `owner_out` (129 bytes). Writes "" if no owner is among the first 100,000 jobs of the queue. Use
@@ -186,10 +186,10 @@ JOBQ_API int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, c
 
 /* Deletes finished jobs whose retention (keep_done) has expired, the dead jobs that match `filter`
  * (NULL: none), and pending failure hooks (`failed` callbacks) of deleted jobs. A dry run changes
- * nothing. `progress` is as in jobq_queue_resolve_dead. Returns the number of dead jobs. @since
- * 0.1 */
+ * nothing. `progress` is as in jobq_queue_resolve_dead. Returns the number of dead jobs.
+ * @since 0.1 */
 JOBQ_API int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_run,
-                                  int (*progress)(void *payload, int64_t done), void *payload);
+                                  int (*progress)(void *user_data, int64_t done), void *user_data);
 
 /* ---- statistics ------------------------------------------------------------------------------ */
 
@@ -301,16 +301,17 @@ typedef struct {
  * Returns the number of problems. If the store is unusable, reports that as a finding and returns
  * the error code. @since 0.1 */
 JOBQ_API int jobq_queue_doctor(jobq_queue *queue,
-                               void (*found)(void *payload, const jobq_finding *finding),
-                               void *payload);
+                               void (*found)(void *user_data, const jobq_finding *finding),
+                               void *user_data);
 
 /* Checks the consistency of all jobs, page by page. It is safe to run on a live store. Calls
  * `found` with each queue's counts, and for each job that is in several states, in no state, or
  * reserved by an unknown worker. `progress` is as in jobq_queue_resolve_dead. Returns the number of
  * problems or an error code. @since 0.1 */
 JOBQ_API int64_t jobq_queue_audit(jobq_queue *queue,
-                                  void (*found)(void *payload, const jobq_finding *finding),
-                                  int (*progress)(void *payload, int64_t scanned), void *payload);
+                                  void (*found)(void *user_data, const jobq_finding *finding),
+                                  int (*progress)(void *user_data, int64_t scanned),
+                                  void *user_data);
 
 JOBQ_END_DECLS
 #endif

@@ -25,7 +25,7 @@ typedef struct jobq_job jobq_job;
     X(JOBQ_OUTCOME_EXITED, "exited")                       /* failure: the handler called exit */  \
     X(JOBQ_OUTCOME_TIMED_OUT, "timed_out")                 /* failure: the timeout expired */      \
     X(JOBQ_OUTCOME_CRASHED, "crashed")                     /* crash: the process died */           \
-    X(JOBQ_OUTCOME_LEASE_LOST, "lease_lost")               /* stall: the worker's lease expired */ \
+    X(JOBQ_OUTCOME_LEASE_LOST, "lease_lost")               /* the worker's lease expired */        \
     X(JOBQ_OUTCOME_RELEASED, "released")                   /* released without using a try */      \
     X(JOBQ_OUTCOME_CLEANUP_FAILED, "cleanup_failed")       /* failure: a deferred cleanup threw */ \
     X(JOBQ_OUTCOME_STOPPED, "stopped")                     /* requeued because of a shutdown */    \
@@ -160,7 +160,7 @@ JOBQ_API int jobq_job_done_statement(jobq_job *job, int placeholders,
 JOBQ_API const char *jobq_job_fingerprint(jobq_job *job);
 
 /* Interruptions. The worker interrupts a handler with a signal after a timeout (TIMEOUT), or after
- * a forced cancellation or a hard stop (STOP). jobq_job_interrupted returns the reason once, and
+ * a hard cancellation or a hard stop (STOP). jobq_job_interrupted returns the reason once, and
  * NONE otherwise; a binding turns it into an exception. It is safe to call at any time.
  *
  * An interrupted handler may leave a transaction or a lock behind. Once its job is settled, the

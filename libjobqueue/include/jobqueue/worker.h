@@ -61,7 +61,7 @@ JOBQ_API int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_jo
                                               const jobq_conf *conf);
 /* Returns the index of the job's handler in registration order, or -1 if it has none. For a failure
  * hook, a handler with the same name and another version also matches. */
-JOBQ_API int jobq_worker_find(const jobq_worker *worker, const jobq_job *job);
+JOBQ_API int jobq_worker_handler_index(const jobq_worker *worker, const jobq_job *job);
 /* jobq_worker_dont_retry returns the i-th class name of the job's effective `dont_retry` option, or
  * NULL if `i` is out of range. The library compares names exactly, so the binding must check for
  * subclasses. jobq_worker_maps_as_objects reports the handler's `maps` option. */
@@ -82,21 +82,20 @@ JOBQ_API void jobq_worker_veto(jobq_worker *worker);
 /* A binding's callbacks for forks, interruptions and waits. Any of them may be NULL. */
 typedef struct {
     size_t size; /* sizeof(jobq_worker_hooks) */
-    void *payload;
-    void (*before_fork)(void *payload); /* in the master: flush buffers */
-    void (*after_fork_parent)(void *payload);
-    void (*after_fork_child)(void *payload); /* in a child, not in the dispatcher */
+    void *user_data;
+    void (*before_fork)(void *user_data); /* in the master: flush buffers */
+    void (*after_fork_parent)(void *user_data);
+    void (*after_fork_child)(void *user_data); /* in a child, not in the dispatcher */
     /* Called from a signal handler. It must be async-signal-safe and should only set a flag. */
-    void (*interrupt)(void *payload);
+    void (*interrupt)(void *user_data);
     /* Called around waits that do not use the queue handle, so that the binding can release and
      * reacquire its lock. On the memory store, this covers all waits of an idle inline worker. */
-    void (*idle_enter)(void *payload);
-    void (*idle_leave)(void *payload);
+    void (*idle_enter)(void *user_data);
+    void (*idle_leave)(void *user_data);
     /* Called once in the master before the first fork. If the application has a database connection
      * open whose client does not reconnect, write the client's name ("PDO pgsql") to `client`, a
-     * buffer of `size` bytes. The start then fails, unless preload or check_connections is
-     * false. */
-    void (*prepare_pool)(void *payload, char *client, size_t size);
+     * buffer of `size` bytes. The start then fails if preload and check_connections are on. */
+    void (*prepare_pool)(void *user_data, char *client, size_t size);
 } jobq_worker_hooks;
 /* Installs a copy of the callbacks. Returns 0 or JOBQ_EINVAL. */
 JOBQ_API int jobq_worker_set_hooks(jobq_worker *worker, const jobq_worker_hooks *hooks);
@@ -110,13 +109,13 @@ JOBQ_API int jobq_worker_set_output_fd(jobq_worker *worker, int fd);
 /* Receives one borrowed log line without a newline or terminating NUL. It is called from
  * jobq_worker_start, _next, _finish, _fatal and _free. It may stop the worker but must not
  * longjmp. */
-typedef void (*jobq_line_function)(void *payload, const char *text, size_t n);
+typedef void (*jobq_line_function)(void *user_data, const char *text, size_t n);
 /* Sends the worker's lines to a function. In a pool the master calls it, so it must return quickly
  * (timeouts are not enforced meanwhile) and must not leave connections open for children to
- * inherit. `destroy` (may be NULL) is called once with the payload: when another output is set,
+ * inherit. `destroy` (may be NULL) is called once with `user_data`: when another output is set,
  * when the worker is freed, or immediately if this call fails. @since 0.1 */
 JOBQ_API int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line,
-                                         void *payload, void (*destroy)(void *payload));
+                                         void *user_data, void (*destroy)(void *user_data));
 
 enum { JOBQ_ROLE_MASTER = 0, JOBQ_ROLE_CHILD = 1, JOBQ_ROLE_INLINE = 2 };
 enum {
@@ -144,8 +143,8 @@ JOBQ_API int jobq_worker_next(jobq_worker *worker, jobq_job **job_out, jobq_even
 /* The non-blocking variant of jobq_worker_next.
  *
  * In a child it returns as many unsettled jobs as the handler option async_concurrency allows.
- * Settle them from this thread, in any order. Hooks and jobs of other handlers are delivered only
- * when all are settled. After JOBQ_STEP_STOP, settle the remaining jobs and call
+ * Settle them from this thread, in any order. Failure hooks and jobs of other handlers are
+ * delivered only when all are settled. After JOBQ_STEP_STOP, settle the remaining jobs and call
  * jobq_worker_finish.
  *
  * An inline worker blocks as in jobq_worker_next and returns one job at a time. @since 0.1 */
@@ -160,7 +159,7 @@ JOBQ_API int jobq_worker_fd(const jobq_worker *worker);
  *
  * The step's jobq_job represents the hook itself and is settled like any job. It has the dead job's
  * name, queue and timeout, gets three tries, and is excluded from statistics. @since 0.1 */
-JOBQ_API const jobq_info *jobq_worker_dead(const jobq_worker *worker);
+JOBQ_API const jobq_info *jobq_worker_dead_job(const jobq_worker *worker);
 /* The exit code of a worker that stopped a running job, and of an inline worker after a timeout. */
 enum { JOBQ_EXIT_INTERRUPTED = 13 };
 /* Whether a job was interrupted in this process, which must then run no more application code than
@@ -224,9 +223,9 @@ JOBQ_API int64_t jobq_worker_jobs_run(const jobq_worker *worker);
  *
  * Returns the exit code, or an error code if the worker could not start. Does not return in a
  * child. */
-typedef int (*jobq_handler)(jobq_job *job, void *payload);
+typedef int (*jobq_handler)(jobq_job *job, void *user_data);
 JOBQ_API int jobq_worker_run(jobq_worker *worker, const char *const *queues, size_t count,
-                             jobq_handler handler, void *payload);
+                             jobq_handler handler, void *user_data);
 
 /* Masks the passwords of DSNs in the command line that `ps` shows. This overwrites the strings of
  * main's argv, so copy them first. preload=false and --reload still execute the original command

@@ -96,8 +96,7 @@ void jobq__child_retire(jobq_worker *worker, const char *text, size_t n)
 
 /* ---- recycling ------------------------------------------------------------------------------- */
 
-/* Announces that this child will be recycled soon, so that the master forks its replacement
- * early. */
+/* Announces that this child will be recycled soon, so the master forks its replacement early. */
 static void set_recycle_due(const jobq_worker *worker)
 {
     if (!atomic_exchange(&worker->child->slot->recycle_due, 1))
@@ -120,7 +119,6 @@ static int64_t measure_memory(const jobq_worker *worker)
     return kb > limit_mb * 1024 ? (kb + 1023) / 1024 : 0;
 }
 
-/* Retires the child and returns true once it has reached recycle_time. */
 static bool retire_if_old(const jobq_worker *worker, int64_t now_ms)
 {
     const int64_t limit_ms = worker->run_conf->s.recycle_time_ms;
@@ -317,7 +315,7 @@ static void sleep_idle(jobq_worker *worker, uint32_t seen)
 
     worker->loop.looping_emitted = false; /* emit `looping` again after the sleep */
     if (hooks->idle_enter)
-        hooks->idle_enter(hooks->payload);
+        hooks->idle_enter(hooks->user_data);
     jobq__slot_sleep(worker->child->slot, seen,
                      jobq__loop_wait_ms(worker,
                                         worker->loop.wants_looping ? jobq__clock_mono_ms() : 0,
@@ -327,7 +325,7 @@ static void sleep_idle(jobq_worker *worker, uint32_t seen)
     if (atomic_load(&worker->child->slot->wakeup) == seen && getppid() != worker->master_pid)
         _exit(1);
     if (hooks->idle_leave)
-        hooks->idle_leave(hooks->payload);
+        hooks->idle_leave(hooks->user_data);
 }
 
 /* Checks that the previous step is complete and releases its resources. */
@@ -365,12 +363,12 @@ int jobq__child_next(jobq_worker *worker, bool wait, jobq_job **job_out, jobq_ev
         seen = atomic_load(&slot->wakeup);
         if (atomic_load(&slot->retiring))
             return JOBQ_STEP_STOP;
-        if ((rc = next_loop_event(worker, false, event_out)) != 0 ||
+        if ((rc = next_loop_event(worker, /* idle */ false, event_out)) != 0 ||
             (rc = next_message(worker, job_out, event_out)) != 0)
             return rc;
         if (should_exit(worker))
             return JOBQ_STEP_STOP;
-        if (child->running == 0 && (rc = next_loop_event(worker, true, event_out)) != 0)
+        if (child->running == 0 && (rc = next_loop_event(worker, /* idle */ true, event_out)) != 0)
             return rc;
         if (retire_if_old(worker, jobq__clock_mono_ms()))
             return JOBQ_STEP_STOP;
@@ -511,7 +509,7 @@ static void initialize(jobq_worker *worker, uint32_t slot)
     atomic_store(&child->slot->used, 1);
     if (worker->shared.slot_wakeups)
         jobq__fd_identify(worker->shared.slot_wakeups[slot][0], &child->wakeup_id);
-    jobq__signals_child(worker->hooks.interrupt, worker->hooks.payload);
+    jobq__signals_child(worker->hooks.interrupt, worker->hooks.user_data);
 }
 
 int jobq__child_join(jobq_worker *worker)
@@ -540,5 +538,5 @@ void jobq__child_begin(jobq_worker *worker, uint32_t slot, int spawn_fd)
         _exit(1);
     }
     if (worker->hooks.after_fork_child)
-        worker->hooks.after_fork_child(worker->hooks.payload);
+        worker->hooks.after_fork_child(worker->hooks.user_data);
 }

@@ -13,7 +13,7 @@
 /* The state of one running job. The first entry uses worker->job. Async jobs copy their header and
  * body into `payload`, so that the ring can advance while they run. */
 typedef struct {
-    uint64_t number; /* delivery number; 0 = free */
+    uint64_t delivery_number; /* identifies one reservation of a job; 0 = free */
     int64_t started_us;
     uint64_t tag; /* identifies the processes that the job starts (common/subprocess.h) */
     jobq_job *job;

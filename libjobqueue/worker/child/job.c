@@ -5,7 +5,8 @@
  *
  * Both rings are in the child's slot, the memory that it shares with the dispatcher and the master
  * (ipc/shm.h). A job is identified there by its delivery number. A "run entry" tells the master
- * about a running job, so that the master can enforce its timeout.
+ * about a running job, so that the master can enforce its timeout. A mark is a flag that the
+ * dispatcher sets on a running job.
  */
 #include <string.h>
 
@@ -44,9 +45,9 @@ static jobq__child_attempt *attempt_of(const jobq_job *job)
     return &child_of(job)->attempts[job->concurrency_slot];
 }
 
-static uint64_t delivery_number(const jobq_job *job)
+static uint64_t delivery_of(const jobq_job *job)
 {
-    return attempt_of(job)->number;
+    return attempt_of(job)->delivery_number;
 }
 
 static jobq__run *run_of(const jobq_job *job)
@@ -68,7 +69,7 @@ static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_mess
 {
     uint32_t i = 0;
 
-    while (child->attempts[i].number)
+    while (child->attempts[i].delivery_number)
         i++;
     if (i >= atomic_load_explicit(&child->slot->used, memory_order_relaxed))
         atomic_store(&child->slot->used, i + 1);
@@ -79,7 +80,7 @@ static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_mess
 
 static void release_attempt(struct jobq__child *child, jobq__child_attempt *attempt)
 {
-    attempt->number = 0;
+    attempt->delivery_number = 0;
     child->running--;
     if (attempt->payload.n > PAYLOAD_RETAINED_MAX) /* bounds memory use at high concurrency */
         jobq__buf_free(&attempt->payload);
@@ -140,9 +141,9 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     jobq_worker *worker = job->owner;
     struct jobq__child *child = worker->child;
     jobq__slot *slot = child->slot;
-    const uint64_t number = delivery_number(job);
+    const uint64_t delivery_number = delivery_of(job);
     const int64_t now_us = jobq__clock_mono_us();
-    jobq__result_message result = {.delivery = number,
+    jobq__result_message result = {.delivery = delivery_number,
                                    .outcome = jobq__worker_adjust_outcome(worker, job, outcome),
                                    .delay_ms = delay_ms,
                                    .ran_us = -1,
@@ -150,12 +151,13 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 
     if (check_process(job) < 0)
         return JOBQ_EFORKED;
-    if (!number)
+    if (!delivery_number)
         return jobq__error_set(JOBQ_EINVAL, "job %s is already settled", job->id);
-    atomic_store(&run_of(job)->number, 0);
+    atomic_store(&run_of(job)->delivery_number, 0);
     if (attempt_of(job)->uses_connection)
         jobq__child_release_connection(worker, attempt_of(job));
-    result.has_done_statement = atomic_load(&run_of(job)->has_done_statement) == number;
+    result.has_done_statement =
+        atomic_load(&run_of(job)->done_statement_delivery) == delivery_number;
     if (jobq__outcome_was_started(outcome)) {
         result.ran_us = now_us - attempt_of(job)->started_us;
         if (!is_failure_hook(job))
@@ -171,7 +173,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     if (job->has_progress_or_result && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
         jobq__child_encode_result(worker, job, &result);
     write_result(worker, &result);
-    jobq__slot_end(slot, number);
+    jobq__slot_end(slot, delivery_number);
     release_attempt(child, attempt_of(job));
     jobq__child_wake_dispatcher(worker);
     return 0;
@@ -185,22 +187,23 @@ static void record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms
         return;
     atomic_store(&run->recorded_outcome, outcome);
     atomic_store(&run->recorded_delay_ms, delay_ms);
-    atomic_store(&run->recorded, delivery_number(job));
+    atomic_store(&run->recorded_delivery, delivery_of(job));
 }
 
-/* Whether the job's lease was lost. */
-static bool is_job_lost(const jobq_job *job)
+static bool is_lease_lost(const jobq_job *job)
 {
-    const uint64_t number = delivery_number(job);
+    const uint64_t delivery_number = delivery_of(job);
 
-    return number && jobq__slot_is_marked(child_of(job)->slot, number, JOBQ__MARK_LOST);
+    return delivery_number &&
+           jobq__slot_is_marked(child_of(job)->slot, delivery_number, JOBQ__MARK_LOST);
 }
 
 static bool is_job_cancelled(const jobq_job *job)
 {
-    const uint64_t number = delivery_number(job);
+    const uint64_t delivery_number = delivery_of(job);
 
-    return number && jobq__slot_is_marked(child_of(job)->slot, number, JOBQ__MARK_CANCELLED);
+    return delivery_number &&
+           jobq__slot_is_marked(child_of(job)->slot, delivery_number, JOBQ__MARK_CANCELLED);
 }
 
 /* The dispatcher renews the lease, so this only checks that it has not been lost. */
@@ -208,7 +211,7 @@ static int extend_job(jobq_job *job)
 {
     if (check_process(job) < 0)
         return JOBQ_EFORKED;
-    return is_job_lost(job) ? jobq__job_lease_lost_error(job) : 0;
+    return is_lease_lost(job) ? jobq__job_lease_lost_error(job) : 0;
 }
 
 static int report_progress(jobq_job *job)
@@ -231,7 +234,7 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
 static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     if (for_done && access->result == 0)
-        atomic_store(&run_of(job)->has_done_statement, delivery_number(job));
+        atomic_store(&run_of(job)->done_statement_delivery, delivery_of(job));
     jobq__child_release_store(job);
 }
 
@@ -245,23 +248,24 @@ static bool is_job_stopping(const jobq_job *job)
 static int receive_interrupt(jobq_job *job)
 {
     jobq__run *run = run_of(job);
-    const uint64_t number = delivery_number(job);
+    const uint64_t delivery_number = delivery_of(job);
 
-    if (!number || jobq__worker_is_forked(job->owner) || atomic_load(&run->number) != number ||
-        atomic_load(&run->interrupt_sent) != number ||
-        atomic_load(&run->interrupt_received) == number)
+    if (!delivery_number || jobq__worker_is_forked(job->owner) ||
+        atomic_load(&run->delivery_number) != delivery_number ||
+        atomic_load(&run->interrupt_sent_to) != delivery_number ||
+        atomic_load(&run->interrupt_received_by) == delivery_number)
         return JOBQ_INTERRUPT_NONE;
     atomic_store(&run->interrupt_received_ms, jobq__clock_mono_ms());
-    atomic_store(&run->interrupt_received, number);
+    atomic_store(&run->interrupt_received_by, delivery_number);
     return (int)atomic_load(&run->interrupt_kind);
 }
 
 static int get_interruption(const jobq_job *job)
 {
     const jobq__run *run = run_of(job);
-    const uint64_t number = delivery_number(job);
+    const uint64_t delivery_number = delivery_of(job);
 
-    return number && atomic_load(&run->interrupt_sent) == number
+    return delivery_number && atomic_load(&run->interrupt_sent_to) == delivery_number
                ? (int)atomic_load(&run->interrupt_kind)
                : JOBQ_INTERRUPT_NONE;
 }
@@ -270,7 +274,7 @@ static const jobq__job_ops job_ops = {
     .settle = settle_job,
     .record_outcome = record_outcome,
     .extend = extend_job,
-    .is_lost = is_job_lost,
+    .is_lost = is_lease_lost,
     .is_cancelled = is_job_cancelled,
     .is_stopping = is_job_stopping,
     .interrupted = receive_interrupt,
@@ -357,11 +361,11 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     jobq__run *run = jobq__slot_run(child->slot, i);
     const int64_t now_us = jobq__clock_mono_us(), now_ms = now_us / 1000;
     const int64_t timeout_ms = message->policy.timeout_ms;
-    const uint64_t number = message->delivery;
+    const uint64_t delivery_number = message->delivery;
 
     if (!message->policy.unresolved)
         jobq__loop_job_started(worker);
-    child->attempts[i].number = number;
+    child->attempts[i].delivery_number = delivery_number;
     child->attempts[i].started_us = now_us;
     atomic_store(&run->started_ms, now_ms);
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
@@ -371,7 +375,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     jobq__child_check_recycle_due(worker);
     if (!fill_attempt(worker, message, i, now_ms)) /* may release `message` */
         return fail_out_of_memory(worker);
-    atomic_store(&run->number, number);
+    atomic_store(&run->delivery_number, delivery_number);
     if (timeout_ms)
         jobq__child_wake_master(worker);
     *job_out = child->attempts[i].job;

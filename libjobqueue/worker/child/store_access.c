@@ -25,10 +25,10 @@ int jobq__child_progress(jobq_job *job)
     const jobq_worker *worker = job->owner;
     struct jobq__child *child = worker->child;
 
-    jobq__job_encode_result(job, false, &child->result_data);
+    jobq__job_encode_result(job, /* with_result */ false, &child->result_data);
     if (child->result_data.n > 0 && child->result_data.n <= JOBQ__PROGRESS_SIZE)
         jobq__slot_write_progress(child->slot, job->concurrency_slot,
-                                  child->attempts[job->concurrency_slot].number,
+                                  child->attempts[job->concurrency_slot].delivery_number,
                                   child->result_data.p, child->result_data.n);
     return 0;
 }
@@ -50,7 +50,7 @@ static bool wait_for_result_buffer(const jobq_worker *worker)
     }
 }
 
-static bool write_large_result(const jobq_worker *worker, uint64_t number,
+static bool write_large_result(const jobq_worker *worker, uint64_t delivery_number,
                                const jobq__buf *result_data)
 {
     const jobq__shared *shared = &worker->shared;
@@ -60,7 +60,7 @@ static bool write_large_result(const jobq_worker *worker, uint64_t number,
         return false;
     atomic_store(&slot->large_result_n, (int64_t)result_data->n);
     memcpy(jobq__slot_result_buffer(shared, worker->slot), result_data->p, result_data->n);
-    atomic_store(&slot->large_result_owner, number);
+    atomic_store(&slot->large_result_owner, delivery_number);
     return true;
 }
 
@@ -69,7 +69,7 @@ void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
 {
     struct jobq__child *child = worker->child;
 
-    jobq__job_encode_result(job, true, &child->result_data);
+    jobq__job_encode_result(job, /* with_result */ true, &child->result_data);
     result->result_n = (uint32_t)child->result_data.n;
     if (child->result_data.n <= JOBQ__RESULT_RING / 4)
         return;
@@ -169,8 +169,7 @@ int jobq__child_acquire_store(jobq_job *job, jobq__job_store_access *access)
     struct jobq__child *child = worker->child;
     jobq__child_connection *connection = &child->connection;
 
-    if (connection->opened_by_library &&
-        !is_open(worker)) /* the application has closed its handle */
+    if (connection->opened_by_library && !is_open(worker)) /* closed by the application */
         clear_fds(connection);
     if (connection->opened_by_library && !is_intact(connection))
         abandon(worker);

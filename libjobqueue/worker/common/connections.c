@@ -141,9 +141,9 @@ typedef struct {
 
 /* Replaces the socket instead of closing it. Otherwise the application's client would write to the
  * next file that gets this descriptor number. */
-static int detach_one(void *payload, int fd)
+static int detach_one(void *user_data, int fd)
 {
-    const scan_context *context = payload;
+    const scan_context *context = user_data;
     connection_info info;
     int replacement;
 
@@ -168,9 +168,9 @@ void jobq__connections_detach(const jobq_worker *worker)
     jobq__process_each_fd(detach_one, &(scan_context){.worker = worker});
 }
 
-static int mark_one(void *payload, int fd)
+static int mark_one(void *user_data, int fd)
 {
-    const scan_context *context = payload;
+    const scan_context *context = user_data;
     connection_info info;
 
     if (is_exclusive(context->worker, fd, &info))
@@ -183,9 +183,9 @@ void jobq__connections_close_on_exec(const jobq_worker *worker)
     jobq__process_each_fd(mark_one, &(scan_context){.worker = worker});
 }
 
-static int list_one(void *payload, int fd)
+static int list_one(void *user_data, int fd)
 {
-    const scan_context *context = payload;
+    const scan_context *context = user_data;
     connection_info info;
 
     if (is_exclusive(context->worker, fd, &info) && !has_received_nothing(fd) &&

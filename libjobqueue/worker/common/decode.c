@@ -9,7 +9,6 @@
 
 #include "core/job/failure_hook.h"
 
-/* Consumes the next n bytes of a message. */
 static jobq_slice next_string(const char **p, size_t n)
 {
     jobq_slice string = {*p, n};

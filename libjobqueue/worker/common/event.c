@@ -20,9 +20,9 @@ const char *jobq_event_list(size_t i)
     return i < sizeof(names) / sizeof(names[0]) ? names[i] : NULL;
 }
 
-static const char *next_name(void *payload, size_t i)
+static const char *next_name(void *user_data, size_t i)
 {
-    (void)payload;
+    (void)user_data;
     return jobq_event_list(i);
 }
 
@@ -80,7 +80,7 @@ static void add_number(jobq__buf *out, const char *key, double number)
 {
     char text[40];
 
-    jobq__str_put_double(text, 15, number);
+    jobq__str_put_double(text, /* digits */ 15, number);
     add_field(out, FIELD_NUMBER, key, text, number);
 }
 
@@ -156,7 +156,6 @@ static bool read_field(jobq_event *event, const char **p, const char *end)
     return true;
 }
 
-/* Copies the name and data into the event's arena. */
 bool jobq__event_read(jobq_event *event, const char *name, size_t name_n, const void *data,
                       size_t data_n)
 {

@@ -62,14 +62,14 @@ uint32_t jobq__worker_max_concurrency(const jobq_worker *worker)
     return max;
 }
 
-int jobq_worker_find(const jobq_worker *worker, const jobq_job *job)
+int jobq_worker_handler_index(const jobq_worker *worker, const jobq_job *job)
 {
     return jobq__worker_match_handler(worker, job->queue, job->name, job->version);
 }
 
 static const jobq_conf *conf_for(const jobq_worker *worker, const jobq_job *job)
 {
-    const int index = jobq_worker_find(worker, job);
+    const int index = jobq_worker_handler_index(worker, job);
 
     if (index >= 0)
         return worker->handlers[index].conf;

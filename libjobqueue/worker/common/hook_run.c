@@ -23,7 +23,7 @@ static int postpone(jobq_job *job)
     if (may_postpone)
         jobq_job_settle(job, JOBQ_OUTCOME_RELEASED, RETRY_MS);
     else
-        jobq_job_settle(job, JOBQ_OUTCOME_FAILED, -1);
+        jobq_job_settle(job, JOBQ_OUTCOME_FAILED, /* delay_ms */ -1);
     return 0;
 }
 
@@ -63,7 +63,7 @@ void jobq__hook_close(jobq_worker *worker)
     worker->dead = NULL;
 }
 
-const jobq_info *jobq_worker_dead(const jobq_worker *worker)
+const jobq_info *jobq_worker_dead_job(const jobq_worker *worker)
 {
     return worker->dead;
 }

@@ -53,7 +53,7 @@ void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms)
         notifier->socket = NULL;
     if (!notifier->socket || (pid && pid != getpid()))
         return;
-    notifier->watchdog_ms = env_number("WATCHDOG_USEC") / 2000;
+    notifier->watchdog_ms = env_number("WATCHDOG_USEC") / 1000 / 2;
     notifier->alive_at_ms = now_ms + notifier->watchdog_ms;
 }
 

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Readiness, watchdog and shutdown notifications for systemd (Type=notify). The main process sends
- * them, because systemd ignores other senders by default.
+ * Readiness, watchdog and shutdown notifications for systemd (Type=notify). The process that
+ * started the worker sends them, because systemd ignores other senders by default.
  */
 #ifndef JOBQ_WORKER_COMMON_SD_NOTIFY_H
 #define JOBQ_WORKER_COMMON_SD_NOTIFY_H

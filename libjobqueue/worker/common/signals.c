@@ -22,9 +22,8 @@
 
 enum { INLINE = 1, POOL = 2 };
 
-/* The signals that a worker handles in each mode. */
 static const struct {
-    int number, modes;
+    int signal_number, modes;
     bool keep_ignored; /* preserve an inherited SIG_IGN, as set by nohup */
 } watched[] = {
     {SIGTERM, INLINE | POOL, false}, {SIGINT, INLINE | POOL, false},
@@ -45,66 +44,66 @@ static struct {
 } installed = {.pipe = {-1, -1}};
 
 /* Set while a wakeup byte is in the pipe, so that repeated wakeups cannot fill it. */
-static atomic_bool woken;
+static atomic_bool wakeup_pending;
 
-static void (*interrupt_hook)(void *payload);
-static void *interrupt_payload;
+static void (*interrupt_hook)(void *user_data);
+static void *interrupt_user_data;
 
 /* Performs the signal's default action, in a process forked by a job. */
-static void run_default_action(int number)
+static void run_default_action(int signal_number)
 {
     struct sigaction sa = {.sa_handler = SIG_DFL};
     sigset_t one;
 
     sigemptyset(&one);
-    sigaddset(&one, number);
-    sigaction(number, &sa, NULL);
-    raise(number);
+    sigaddset(&one, signal_number);
+    sigaction(signal_number, &sa, NULL);
+    raise(signal_number);
     pthread_sigmask(SIG_UNBLOCK, &one, NULL);
 }
 
-static void queue_signal(int number)
+static void queue_signal(int signal_number)
 {
     const int saved = errno;
-    const char byte = (char)number;
+    const char byte = (char)signal_number;
     ssize_t n = 0;
 
     if (getpid() != installed.owner)
-        run_default_action(number);
+        run_default_action(signal_number);
     else
         n = write(installed.pipe[1], &byte, 1);
     (void)n; /* the signal is dropped if the pipe is full */
     if (interrupt_hook && installed.mode == INLINE)
         /* a hard stop must interrupt the running job */
-        interrupt_hook(interrupt_payload);
+        interrupt_hook(interrupt_user_data);
     errno = saved;
 }
 
-static void ignore_signal(int number)
+static void ignore_signal(int signal_number)
 {
     const int saved = errno;
 
     if (getpid() != installed.owner)
-        run_default_action(number);
+        run_default_action(signal_number);
     errno = saved;
 }
 
-static void on_interrupt(int number)
+static void on_interrupt(int signal_number)
 {
     const int saved = errno;
 
-    (void)number;
+    (void)signal_number;
     if (interrupt_hook)
-        interrupt_hook(interrupt_payload);
+        interrupt_hook(interrupt_user_data);
     errno = saved;
 }
 
-static void set_handler(int number, void (*handler)(int), int flags, struct sigaction *old)
+static void set_handler(int signal_number, void (*handler)(int), int flags, struct sigaction *old)
 {
     struct sigaction sa = {.sa_handler = handler, .sa_flags = flags};
 
     sigemptyset(&sa.sa_mask);
-    sigaction(number, &sa, old);
+    sigaction(signal_number, &sa, old);
 }
 
 static bool is_handled_in_mode(size_t i)
@@ -121,28 +120,29 @@ int jobq__signals_install(bool pool)
     if (jobq__fd_pipe(installed.pipe) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create the signal pipe: %s", strerror(errno));
     installed.mode = pool ? POOL : INLINE;
-    atomic_store(&woken, false);
+    atomic_store(&wakeup_pending, false);
     installed.owner = getpid();
     sigemptyset(&unblock);
     for (size_t i = 0; i < WATCHED; i++) {
         if (!is_handled_in_mode(i))
             continue;
-        set_handler(watched[i].number, watched[i].number == SIGPIPE ? SIG_IGN : queue_signal,
-                    SA_RESTART, &installed.old[i]);
+        set_handler(watched[i].signal_number,
+                    watched[i].signal_number == SIGPIPE ? SIG_IGN : queue_signal, SA_RESTART,
+                    &installed.old[i]);
         if (watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN)
-            sigaction(watched[i].number, &installed.old[i], NULL);
-        sigaddset(&unblock, watched[i].number);
+            sigaction(watched[i].signal_number, &installed.old[i], NULL);
+        sigaddset(&unblock, watched[i].signal_number);
     }
     pthread_sigmask(SIG_UNBLOCK, &unblock, &installed.old_mask);
     return 0;
 }
 
-void jobq__signals_inline(void (*interrupt)(void *payload), void *payload)
+void jobq__signals_inline(void (*interrupt)(void *user_data), void *user_data)
 {
     if (!installed.mode || installed.has_sigurg)
         return;
     interrupt_hook = interrupt;
-    interrupt_payload = payload;
+    interrupt_user_data = user_data;
     set_handler(SIGURG, on_interrupt, 0, &installed.old_sigurg);
     installed.has_sigurg = true;
 }
@@ -161,7 +161,7 @@ void jobq__signals_restore(void)
         return;
     for (size_t i = 0; i < WATCHED; i++)
         if (is_handled_in_mode(i))
-            sigaction(watched[i].number, &installed.old[i], NULL);
+            sigaction(watched[i].signal_number, &installed.old[i], NULL);
     if (installed.has_sigurg)
         sigaction(SIGURG, &installed.old_sigurg, NULL);
     installed.has_sigurg = false;
@@ -179,10 +179,10 @@ static void reset_after_fork(void (*handler)(int))
             continue;
         if (watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN)
             continue;
-        if (watched[i].number == SIGCHLD)
+        if (watched[i].signal_number == SIGCHLD)
             sigaction(SIGCHLD, &installed.old[i], NULL);
-        else if (watched[i].number != SIGPIPE)
-            set_handler(watched[i].number, handler, SA_RESTART, NULL);
+        else if (watched[i].signal_number != SIGPIPE)
+            set_handler(watched[i].signal_number, handler, SA_RESTART, NULL);
         else if (handler != SIG_IGN)
             sigaction(SIGPIPE, &installed.old[i], NULL);
     }
@@ -190,14 +190,14 @@ static void reset_after_fork(void (*handler)(int))
     installed.mode = 0;
 }
 
-void jobq__signals_child(void (*interrupt)(void *payload), void *payload)
+void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data)
 {
     sigset_t mask;
 
     installed.owner = getpid();
     reset_after_fork(ignore_signal);
     interrupt_hook = interrupt;
-    interrupt_payload = payload;
+    interrupt_user_data = user_data;
     /* No SA_RESTART, because the signal must interrupt blocking calls. */
     set_handler(SIGURG, on_interrupt, 0, NULL);
     /* A signal blocked by the worker's parent would stay blocked in every subprocess of a job. */
@@ -216,12 +216,13 @@ void jobq__signals_rearm(void)
         sigaddset(&unblock, SIGURG);
     }
     for (size_t i = 0; i < WATCHED; i++) {
-        if (installed.mode != INLINE || !is_handled_in_mode(i) || watched[i].number == SIGPIPE)
+        if (installed.mode != INLINE || !is_handled_in_mode(i) ||
+            watched[i].signal_number == SIGPIPE)
             continue;
         if (watched[i].keep_ignored && installed.old[i].sa_handler == SIG_IGN)
             continue;
-        set_handler(watched[i].number, queue_signal, SA_RESTART, NULL);
-        sigaddset(&unblock, watched[i].number);
+        set_handler(watched[i].signal_number, queue_signal, SA_RESTART, NULL);
+        sigaddset(&unblock, watched[i].signal_number);
     }
     pthread_sigmask(SIG_UNBLOCK, &unblock, NULL);
 }
@@ -244,12 +245,14 @@ int jobq__signals_next(void)
     while (installed.pipe[0] >= 0 && read(installed.pipe[0], &byte, 1) == 1)
         if (byte)
             return byte;
-    atomic_store(&woken, false); /* the caller checks its state next, so no wakeup is lost */
+    atomic_store(&wakeup_pending,
+                 false); /* the caller checks its state next, so no wakeup is lost */
     return 0;
 }
 
 void jobq__signals_wake(void)
 {
-    if (installed.mode == INLINE && installed.owner == getpid() && !atomic_exchange(&woken, true))
+    if (installed.mode == INLINE && installed.owner == getpid() &&
+        !atomic_exchange(&wakeup_pending, true))
         jobq__fd_wake(installed.pipe[1]);
 }

@@ -11,9 +11,9 @@
 int jobq__signals_install(bool pool); /* remembers the old handlers */
 void jobq__signals_restore(void);
 /* In a child: installs no-op handlers, and calls `interrupt` on SIGURG. */
-void jobq__signals_child(void (*interrupt)(void *payload), void *payload);
+void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data);
 /* Inline, after install: calls `interrupt` on SIGURG and on stop signals. */
-void jobq__signals_inline(void (*interrupt)(void *payload), void *payload);
+void jobq__signals_inline(void (*interrupt)(void *user_data), void *user_data);
 void jobq__signals_rearm(void);      /* reinstalls the handlers before a job */
 void jobq__signals_dispatcher(void); /* ignores the signals that the master handles */
 int jobq__signals_fd(void);          /* readable when a signal is pending */

@@ -31,8 +31,8 @@ enum { JOBQ__SINK_NONE, JOBQ__SINK_FD, JOBQ__SINK_CALLBACK };
 typedef struct {
     int kind, fd; /* JOBQ__SINK_*; fd is a duplicate that the worker owns */
     jobq_line_function line;
-    void *payload;
-    void (*destroy)(void *payload);
+    void *user_data;
+    void (*destroy)(void *user_data);
 } jobq__sink;
 
 struct jobq_worker {

@@ -4,9 +4,9 @@
  * executes the actions that scheduler/policy.c selects, and sleeps until it is woken. It runs no
  * application code and never forks.
  *
- * The master process forks and supervises the dispatcher. Each child process has a slot in shared
- * memory, through which it receives jobs and returns results (ipc/shm.h). To settle a job is to
- * record its outcome in the store.
+ * The master process forks the dispatcher, and kills it if it misses its watchdog deadline. Each
+ * child process has a slot in shared memory, through which it receives jobs and returns results
+ * (ipc/shm.h). To settle a job is to record its outcome in the store.
  */
 #include "worker/dispatcher/dispatcher.h"
 
@@ -193,7 +193,7 @@ static void refresh_state(dispatcher_state *dispatcher)
     jobq__scheduler *scheduler = dispatcher->scheduler;
 
     scheduler->now_ms = jobq__clock_mono_ms();
-    jobq__scheduler_extend_watchdog(scheduler, 0);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     check_master(dispatcher);
     jobq__results_read(scheduler);
     jobq__results_handle_deaths(scheduler);
@@ -332,7 +332,7 @@ static void finish(jobq__scheduler *scheduler)
     jobq__control_block *control_block = scheduler->control_block;
 
     jobq__event_queue_deliver(scheduler);
-    jobq__scheduler_deregister(scheduler, true);
+    jobq__scheduler_deregister(scheduler, /* flush_metrics */ true);
     jobq__store_disconnect(scheduler->store);
     jobq__logger_free(scheduler->logger); /* flushes the log */
     jobq__ready_set(scheduler->worker, false);

@@ -71,7 +71,7 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
         inflight->job_error = jobq__slice(message + 1, message->job_error_n);
     inflight->has_done_statement = message->has_done_statement;
     locate_result(scheduler, inflight, message, n);
-    if (ran && !inflight->delivery->hook) {
+    if (ran && !inflight->delivery->is_hook_job) {
         jobq__jobs_count_run(scheduler, inflight);
         jobq__prefetch_record_job(&scheduler->prefetch, scheduler->now_ms, message->ran_us / 1000);
     }
@@ -91,14 +91,14 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
 
 /* Entries of by_number are reused as soon as a result is read, so two recovered jobs may map to the
  * same entry after a dispatcher restart. */
-static jobq__inflight *find_inflight(const jobq__child_state *child, uint64_t number)
+static jobq__inflight *find_inflight(const jobq__child_state *child, uint64_t delivery_number)
 {
-    jobq__inflight *inflight = child->by_number[number % JOBQ__SLOT_CAPACITY];
+    jobq__inflight *inflight = child->by_number[delivery_number % JOBQ__SLOT_CAPACITY];
 
-    if (inflight && inflight->delivery->number == number)
+    if (inflight && inflight->delivery->number == delivery_number)
         return inflight;
-    for (inflight = child->assigned.first; inflight && inflight->delivery->number != number;
-         inflight = inflight->next)
+    for (inflight = child->assigned.first;
+         inflight && inflight->delivery->number != delivery_number; inflight = inflight->next)
         ;
     return inflight;
 }
@@ -189,7 +189,7 @@ static void describe_death(const jobq__slot *slot, char *out, size_t size)
 }
 
 /* If the child was killed for one job's timeout, its other jobs count as stopped. */
-static jobq_outcome classify_death(const jobq__slot *slot, uint64_t number,
+static jobq_outcome classify_death(const jobq__slot *slot, uint64_t delivery_number,
                                    bool had_concurrent_jobs)
 {
     uint32_t kind = atomic_load(&slot->kill_kind);
@@ -197,7 +197,8 @@ static jobq_outcome classify_death(const jobq__slot *slot, uint64_t number,
     if (kind == JOBQ__KILL_STOP)
         return JOBQ_OUTCOME_STOPPED;
     if (kind == JOBQ__KILL_TIMEOUT)
-        return atomic_load(&slot->killed) == number ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_STOPPED;
+        return atomic_load(&slot->killed_delivery) == delivery_number ? JOBQ_OUTCOME_TIMED_OUT
+                                                                      : JOBQ_OUTCOME_STOPPED;
     /* A normal exit without a fatal error means that the handler called exit(). With concurrent
      * jobs the caller is unknown, so they all count as crashed. */
     if (!had_concurrent_jobs && WIFEXITED(atomic_load(&slot->wait_status)) &&
@@ -212,12 +213,12 @@ static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, jobq__inf
                                            const jobq__run *run, jobq_outcome outcome,
                                            const char *cause)
 {
-    const uint64_t number = inflight->delivery->number;
+    const uint64_t delivery_number = inflight->delivery->number;
 
-    if (!run || atomic_load(&run->recorded) != number ||
+    if (!run || atomic_load(&run->recorded_delivery) != delivery_number ||
         atomic_load(&run->recorded_outcome) >= JOBQ_OUTCOMES)
         return outcome;
-    if (atomic_load(&run->interrupt_received) != number)
+    if (atomic_load(&run->interrupt_received_by) != delivery_number)
         jobq__logger_error(scheduler->logger, "a child died after settling job %s: %s",
                            inflight->delivery->id, cause);
     inflight->delay_ms = atomic_load(&run->recorded_delay_ms);
@@ -352,8 +353,8 @@ static void recover_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
     if (state == JOBQ__DELIVERY_NONE)
         return;
     jobq__inflight_list_remove(&scheduler->jobs->unused, inflight);
-    scheduler->jobs->hooks += inflight->delivery->hook;
-    scheduler->input.hooks_unfinished += inflight->delivery->hook;
+    scheduler->jobs->hooks += inflight->delivery->is_hook_job;
+    scheduler->input.hooks_unfinished += inflight->delivery->is_hook_job;
     inflight->delay_ms = inflight->ran_us = -1;
     inflight->maybe_settled = true; /* the previous dispatcher may have sent its outcome */
     if (state == JOBQ__DELIVERY_ASSIGNED) {

@@ -62,7 +62,7 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
         jobq__loop_job_started(worker);
     jobq__inline_start_job(worker, inflight);
     *job_out = &worker->job;
-    return inflight->delivery->hook ? jobq__hook_open(worker) : JOBQ_STEP_JOB;
+    return inflight->delivery->is_hook_job ? jobq__hook_open(worker) : JOBQ_STEP_JOB;
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
@@ -125,10 +125,10 @@ static void wait_without_handle(const struct jobq__inline *state, int64_t wait_m
     const jobq_worker_hooks *hooks = &state->scheduler->worker->hooks;
 
     if (hooks->idle_enter)
-        hooks->idle_enter(hooks->payload);
+        hooks->idle_enter(hooks->user_data);
     jobq__fd_wait(jobq__signals_fd(), wait_ms);
     if (hooks->idle_leave)
-        hooks->idle_leave(hooks->payload);
+        hooks->idle_leave(hooks->user_data);
 }
 
 /* An in-process store receives new jobs only from other threads. They need the handle while the
@@ -137,11 +137,11 @@ static void wait_for_threads(const struct jobq__inline *state, int64_t wait_ms)
 {
     jobq__scheduler *scheduler = state->scheduler;
 
-    jobq__scheduler_wait_store(scheduler, 0, -1);
-    if (scheduler->input.woken || scheduler->control->woken)
+    jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
+    if (scheduler->input.may_have_jobs || scheduler->control->change_reported)
         return;
     wait_without_handle(state, wait_ms);
-    jobq__scheduler_wait_store(scheduler, 0, -1);
+    jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
 }
 
 static void wait_for_events(struct jobq__inline *state, const jobq__actions *actions)
@@ -171,7 +171,7 @@ static bool run_round(struct jobq__inline *state)
 
     refresh_state(state);
     jobq__policy_decide_actions(&state->scheduler->input, &actions);
-    jobq__scheduler_execute(state->scheduler, &actions, 1);
+    jobq__scheduler_execute(state->scheduler, &actions, /* want_rescued */ 1);
     if (actions.finished)
         return true;
     if (state->scheduler->jobs->prefetched.count == 0 && !state->scheduler->events->first)
@@ -200,7 +200,7 @@ static int next_loop_event(jobq_worker *worker, jobq_event **event_out)
     if (rc == 0)
         rc = jobq__loop_on_timer(worker, &state->event, now_ms, event_out);
     if (rc == 0 && state->scheduler->jobs->prefetched.count == 0 && input->store_empty &&
-        !input->woken && input->stop == JOBQ__SHUTDOWN_NONE)
+        !input->may_have_jobs && input->stop == JOBQ__SHUTDOWN_NONE)
         rc = jobq__loop_idle(worker, &state->event, event_out);
     return rc;
 }
@@ -236,8 +236,8 @@ void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
     if (!state->current)
         return;
     jobq__inflight_set_error(state->current, &job_error);
-    jobq__inline_end_current(state, JOBQ_OUTCOME_CRASHED, -1);
-    jobq__exchange_run(state->scheduler, 0, 0);
+    jobq__inline_end_current(state, JOBQ_OUTCOME_CRASHED, /* delay_ms */ -1);
+    jobq__exchange_run(state->scheduler, /* want */ 0, /* want_rescued */ 0);
     jobq__logger_tick(state->scheduler->logger, state->scheduler->now_ms);
 }
 
@@ -255,7 +255,7 @@ static void create_timer(struct jobq__inline *state, const jobq_worker *worker)
     if (!worker->hooks.interrupt)
         return;
     event.sigev_notify_thread_id = (pid_t)syscall(SYS_gettid);
-    jobq__signals_inline(worker->hooks.interrupt, worker->hooks.payload);
+    jobq__signals_inline(worker->hooks.interrupt, worker->hooks.user_data);
     state->has_timer = timer_create(CLOCK_MONOTONIC, &event, &state->timer) == 0;
 }
 
@@ -294,7 +294,7 @@ static void free_inline(jobq_worker *worker)
 
 int jobq__inline_begin(jobq_worker *worker, bool single_job)
 {
-    int rc = jobq__shared_new(&worker->shared, 0, 1, 0, 0);
+    int rc = jobq__shared_new(&worker->shared, /* processes */ 0, /* concurrency */ 1, 0, 0);
 
     if (rc < 0)
         return rc;
@@ -324,7 +324,7 @@ int jobq__inline_begin(jobq_worker *worker, bool single_job)
 static void settle_remaining(struct jobq__inline *state)
 {
     if (state->current)
-        jobq__inline_end_current(state, JOBQ_OUTCOME_EXITED, -1);
+        jobq__inline_end_current(state, JOBQ_OUTCOME_EXITED, /* delay_ms */ -1);
     jobq__control_block_stop(state->scheduler->control_block, JOBQ__SHUTDOWN_DRAIN,
                              JOBQ__STOP_SIGNAL, 0);
     while (!run_round(state))
@@ -346,7 +346,7 @@ static int run_next_result(const jobq__scheduler *scheduler, int code)
 {
     if (scheduler->worker->interrupted)
         return jobq__inline_restart_error(scheduler->worker);
-    if (code == 0 || scheduler->input.reserve_failures == 0)
+    if (code == 0 || scheduler->input.store_failures == 0)
         return code;
     jobq__error_restore(&scheduler->outage->last_error);
     return scheduler->outage->last_error.code;

@@ -65,9 +65,10 @@ static void begin_drain(struct jobq__inline *state)
     }
 }
 
-static void request_stop(struct jobq__inline *state, int number)
+static void request_stop(struct jobq__inline *state, int signal_number)
 {
-    bool repeated = state->stop_signals++ > 0 && (number == SIGTERM || number == SIGINT);
+    bool repeated =
+        state->stop_signals++ > 0 && (signal_number == SIGTERM || signal_number == SIGINT);
 
     jobq__control_block_stop(state->scheduler->control_block,
                              repeated ? JOBQ__SHUTDOWN_HARD : JOBQ__SHUTDOWN_DRAIN,
@@ -93,15 +94,16 @@ static void log_status(const struct jobq__inline *state)
 
 void jobq__inline_handle_signals(struct jobq__inline *state)
 {
-    int number;
+    int signal_number;
 
-    while ((number = jobq__signals_next()) != 0) {
-        if (number == SIGUSR1)
+    while ((signal_number = jobq__signals_next()) != 0) {
+        if (signal_number == SIGUSR1)
             log_status(state);
-        else if (number == SIGUSR2 || number == SIGCONT)
-            atomic_store(&state->scheduler->control_block->paused, number == SIGUSR2);
-        else if (number == SIGTERM || number == SIGINT || number == SIGQUIT || number == SIGHUP)
-            request_stop(state, number);
+        else if (signal_number == SIGUSR2 || signal_number == SIGCONT)
+            atomic_store(&state->scheduler->control_block->paused, signal_number == SIGUSR2);
+        else if (signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT ||
+                 signal_number == SIGHUP)
+            request_stop(state, signal_number);
     }
     if (atomic_load(&state->scheduler->control_block->stop) != JOBQ__SHUTDOWN_NONE)
         begin_drain(state);
@@ -159,8 +161,7 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
         stop_interrupted(state, JOBQ__STOP_EXITED);
 }
 
-/* Schedules the job again, now with the options that the application's handler resolver
- * reported. */
+/* Schedules the job again, with the options that the application's handler resolver reported. */
 static void requeue_resolved(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__policy policy;
@@ -226,7 +227,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     if (!jobq__job_error_is_empty(&job->job_error))
         jobq__inflight_set_error(state->current, &job->job_error);
     if (job->has_progress_or_result && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {
-        jobq__job_encode_result(job, true, &state->result_data);
+        jobq__job_encode_result(job, /* with_result */ true, &state->result_data);
         jobq__inflight_set_result(state->current,
                                   jobq__slice(state->result_data.p, state->result_data.n));
     }
@@ -234,8 +235,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     return 0;
 }
 
-/* Whether the job's lease was lost. */
-static bool is_job_lost(const jobq_job *job)
+static bool is_lease_lost(const jobq_job *job)
 {
     struct jobq__inline *state = state_of(job);
 
@@ -250,10 +250,10 @@ static int extend_job(jobq_job *job)
 
     if (rc < 0)
         return rc;
-    if (!is_job_lost(job))
+    if (!is_lease_lost(job))
         rc = jobq__heartbeat_send(
             state->scheduler, jobq__inline_lease(state->scheduler, &job->policy), state->current);
-    if (is_job_lost(job))
+    if (is_lease_lost(job))
         return jobq__job_lease_lost_error(job);
     if (rc == 0)
         jobq__control_poll_cancellations(state->scheduler);
@@ -278,9 +278,9 @@ static int report_progress(jobq_job *job)
 
     if (rc < 0)
         return rc;
-    if (is_job_lost(job))
+    if (is_lease_lost(job))
         return jobq__job_lease_lost_error(job);
-    jobq__job_encode_result(job, false, &state->result_data);
+    jobq__job_encode_result(job, /* with_result */ false, &state->result_data);
     if (state->result_data.n > 0)
         jobq__progress_record(state->scheduler, state->current, state->result_data.p,
                               state->result_data.n);
@@ -335,7 +335,7 @@ static int receive_interrupt(jobq_job *job)
     if (!state || !state->current)
         return kind;
     jobq__inline_handle_signals(state);
-    is_job_cancelled(job);
+    is_job_cancelled(job); /* polls the store for a cancellation */
     if (!state->stop_received && is_stop_due(state, now_ms)) {
         state->stop_received = true;
         if (state->current->cancel != JOBQ_CANCEL_HARD &&
@@ -372,7 +372,7 @@ static int get_interruption(const jobq_job *job)
 static const jobq__job_ops job_ops = {
     .settle = settle_job,
     .extend = extend_job,
-    .is_lost = is_job_lost,
+    .is_lost = is_lease_lost,
     .is_cancelled = is_job_cancelled,
     .is_stopping = is_job_stopping,
     .interrupted = receive_interrupt,
@@ -417,7 +417,7 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
     atomic_store(&scheduler->control_block->registered, 1);
     jobq__ready_set(scheduler->worker, true); /* the handler may query readiness */
     jobq__notify_tick(&state->notifier, scheduler->control_block, state->started_us / 1000);
-    if (scheduler->settings->verbose && !inflight->delivery->hook &&
+    if (scheduler->settings->verbose && !inflight->delivery->is_hook_job &&
         !inflight->delivery->policy.unresolved)
         jobq__logger_processing(scheduler->logger, inflight->delivery);
     worker->job.ops = &job_ops;

@@ -10,7 +10,6 @@
 #include "core/queue.h"
 #include "worker/ipc/ring.h"
 
-/* Shutdown levels. */
 enum {
     JOBQ__SHUTDOWN_NONE,
     JOBQ__SHUTDOWN_DRAIN /* running jobs finish */,

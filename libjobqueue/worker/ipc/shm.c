@@ -171,7 +171,6 @@ void jobq__shared_free(jobq__shared *shared)
     memset(shared, 0, sizeof(*shared));
 }
 
-/* Unmaps all elements of an array but the i-th. */
 static void unmap_others(char *base, size_t size, uint32_t count, uint32_t i)
 {
     if (i > 0)

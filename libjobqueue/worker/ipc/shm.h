@@ -3,7 +3,8 @@
  * Shared memory of the master (the supervisor), the dispatcher (which fetches and acknowledges
  * jobs) and the children (which run handlers), mapped before the first fork. It holds one control
  * block and one slot per child. A slot is the child's state plus a ring buffer for jobs and one for
- * results. A delivery is one reservation of a job; slots refer to it by its number.
+ * results. A delivery is one reservation of a job; slots refer to it by its number. A job's
+ * fence is its fencing token, which increases with each delivery.
  *
  * There are no locks, so any process may be killed at any time. A process name in a field's comment
  * identifies the writer. Fields have one writer unless stated otherwise.
@@ -60,9 +61,9 @@ enum { JOBQ__SLOT_FREE, JOBQ__SLOT_STARTING, JOBQ__SLOT_LIVE, JOBQ__SLOT_DEAD };
 enum { JOBQ__ASSIGNED, JOBQ__RUNNING, JOBQ__ENDED, JOBQ__REVOKED };
 enum { JOBQ__SLOT_CAPACITY = 2048 };
 
-/* Flags that the dispatcher sets on a running job, kept as number << 3 | flags in `marks`: the
- * lease was lost, cancellation was requested, the master must interrupt the job. */
-enum { JOBQ__MARK_LOST = 1, JOBQ__MARK_CANCELLED = 2, JOBQ__MARK_FORCED = 4 };
+/* "Marks" are flags that the dispatcher sets on a running job, kept as number << 3 | flags: its
+ * lease was lost, it was cancelled, it was cancelled with `hard` and must be interrupted. */
+enum { JOBQ__MARK_LOST = 1, JOBQ__MARK_CANCELLED = 2, JOBQ__MARK_HARD_CANCEL = 4 };
 
 /* Why the master killed a child (kill_kind). */
 enum { JOBQ__KILL_NONE, JOBQ__KILL_TIMEOUT, JOBQ__KILL_STOP };
@@ -71,27 +72,27 @@ enum { JOBQ__FATAL_SIZE = 8192 };
 
 /* A "run entry": one running job. The child writes it and the master reads it. */
 typedef struct {
-    jobq__atomic_u64 number; /* delivery number, 0 = none; written last */
+    jobq__atomic_u64 delivery_number; /* 0 = none; written last */
     jobq__atomic_i64 started_ms, deadline_ms /* monotonic, 0 = none */, grace_ms;
-    jobq__atomic_u64 interrupt_received; /* the delivery whose handler received the interrupt */
+    jobq__atomic_u64 interrupt_received_by; /* the delivery whose handler received the interrupt */
     jobq__atomic_i64 interrupt_received_ms;
     /* The master writes the kind, then the delivery number, and then sends SIGURG. */
     jobq__atomic_u32 interrupt_kind; /* JOBQ_INTERRUPT_* */
-    jobq__atomic_u64 interrupt_sent;
+    jobq__atomic_u64 interrupt_sent_to;
     jobq__atomic_i64 interrupt_sent_ms;
     /* Child: the delivery that called jobq_job_done_statement. */
-    jobq__atomic_u64 has_done_statement;
-    /* An outcome recorded before the handler returns. The child writes `recorded` last. */
+    jobq__atomic_u64 done_statement_delivery;
+    /* An outcome recorded before the handler returns. The child writes recorded_delivery last. */
     jobq__atomic_u32 recorded_outcome;
     jobq__atomic_i64 recorded_delay_ms;
-    jobq__atomic_u64 recorded;
+    jobq__atomic_u64 recorded_delivery;
 } jobq__run;
 
 /* A running job's latest progress, written by the child and read by the dispatcher. This is a
  * seqlock: `sequence` is odd during a write, and the reader discards its copy if it changed. */
 enum { JOBQ__PROGRESS_SIZE = 1200 };
 typedef struct {
-    jobq__atomic_u64 sequence, number;
+    jobq__atomic_u64 sequence, delivery_number;
     jobq__atomic_u32 n;
     char bytes[JOBQ__PROGRESS_SIZE]; /* encoded like a result */
 } jobq__progress_report;
@@ -124,8 +125,8 @@ typedef struct {
     jobq__atomic_u64 first_tag, last_tag;
     /* The master writes these two before it kills the child. */
     jobq__atomic_u32 kill_kind;
-    jobq__atomic_u64 killed;  /* the delivery that caused the kill */
-    jobq__atomic_u32 fatal_n; /* child: length of the message below, written last */
+    jobq__atomic_u64 killed_delivery; /* the delivery that caused the kill */
+    jobq__atomic_u32 fatal_n;         /* child: length of the message below, written last */
     char fatal[JOBQ__FATAL_SIZE];
     char retire_reason[160]; /* the child writes it before `retiring`; the master logs it */
     jobq__atomic_u64 states[JOBQ__SLOT_CAPACITY];
@@ -171,10 +172,10 @@ typedef struct {
     jobq_counters counters;
     jobq__policy policy;
     int64_t fence, enqueued_at_ms, deadline_base_ms, delivered_at_ms, delivered_mono_ms;
-    int32_t version, handler; /* index of the registered handler, or -1 */
-    uint8_t priority, hook;   /* hook: the job runs a dead job's `failed` callback */
-    uint8_t write_ahead;      /* JOBQ__WRITE_AHEAD_* */
-    uint16_t concurrency;     /* the handler's limit per child */
+    int32_t version, handler;      /* index of the registered handler, or -1 */
+    uint8_t priority, is_hook_job; /* a hook job runs a dead job's `failed` callback */
+    uint8_t write_ahead;           /* JOBQ__WRITE_AHEAD_* */
+    uint16_t concurrency;          /* the handler's limit per child */
     uint16_t queue_n, name_n;
     char id[JOBQ__ID_SIZE], queue[131], name[256];
 } jobq__delivery;

@@ -2,7 +2,9 @@
  *
  * Operations on a slot, the shared memory through which one child process receives jobs and reports
  * on them (see shm.h): job states, wakeups and progress reports. `number` identifies a delivery
- * (one reservation of a job). A "run entry" describes one running job.
+ * (one reservation of a job). A "run entry" describes one running job. A mark is a flag that the
+ * dispatcher process sets on a job. Entries of `states` and `marks` hold `number` above 2 state
+ * bits or 3 flag bits.
  */
 #include <linux/futex.h>
 #include <stddef.h>
@@ -24,7 +26,7 @@ static void set_ring(jobq__ring *ring, uint32_t size, uint32_t offset)
 
 void jobq__slot_clear(jobq__slot *slot)
 {
-    const uint32_t start = (uint32_t)((sizeof(jobq__slot) + 63) & ~(size_t)63);
+    const uint32_t start = (uint32_t)((sizeof(jobq__slot) + 63) & ~(size_t)63); /* cache line */
     const size_t preserved = offsetof(jobq__slot, started);
 
     memset((char *)slot + preserved, 0, sizeof(*slot) - preserved);
@@ -58,7 +60,7 @@ static uint32_t used_runs(const jobq__slot *slot)
 jobq__run *jobq__slot_find(const jobq__slot *slot, uint64_t number)
 {
     for (uint32_t i = 0; i < used_runs(slot); i++)
-        if (atomic_load(&jobq__slot_run(slot, i)->number) == number)
+        if (atomic_load(&jobq__slot_run(slot, i)->delivery_number) == number)
             return jobq__slot_run(slot, i);
     return NULL;
 }
@@ -68,7 +70,7 @@ uint32_t jobq__slot_running(const jobq__slot *slot)
     uint32_t n = 0;
 
     for (uint32_t i = 0; i < used_runs(slot); i++)
-        n += atomic_load(&jobq__slot_run(slot, i)->number) != 0;
+        n += atomic_load(&jobq__slot_run(slot, i)->delivery_number) != 0;
     return n;
 }
 
@@ -77,7 +79,7 @@ uint64_t jobq__slot_oldest(const jobq__slot *slot)
     uint64_t oldest = 0;
 
     for (uint32_t i = 0; i < used_runs(slot); i++) {
-        const uint64_t number = atomic_load(&jobq__slot_run(slot, i)->number);
+        const uint64_t number = atomic_load(&jobq__slot_run(slot, i)->delivery_number);
 
         if (number && (!oldest || number < oldest))
             oldest = number;
@@ -188,7 +190,7 @@ void jobq__slot_write_progress(jobq__slot *slot, uint32_t i, uint64_t number, co
 
     atomic_store(&progress->sequence, sequence);
     atomic_thread_fence(memory_order_release);
-    atomic_store(&progress->number, number);
+    atomic_store(&progress->delivery_number, number);
     atomic_store(&progress->n, (uint32_t)n);
     memcpy(progress->bytes, p, n);
     atomic_store(&progress->sequence, sequence + 1);
@@ -203,7 +205,7 @@ size_t jobq__slot_read_progress(const jobq__slot *slot, uint32_t i, uint64_t *nu
 
     if (sequence % 2 || n > sizeof(progress->bytes))
         return 0;
-    *number_out = atomic_load(&progress->number);
+    *number_out = atomic_load(&progress->delivery_number);
     memcpy(out, progress->bytes, n);
     atomic_thread_fence(memory_order_acquire);
     return atomic_load(&progress->sequence) == sequence ? n : 0;

@@ -37,9 +37,9 @@ typedef struct {
     const jobq__stream *stream;
 } forward_context;
 
-static void forward_lines(void *payload, const char *lines, size_t n)
+static void forward_lines(void *user_data, const char *lines, size_t n)
 {
-    const forward_context *context = payload;
+    const forward_context *context = user_data;
     const char *end;
 
     if (context->stream->err || context->stream->slot == JOBQ__CAPTURE_DISPATCHER ||
@@ -76,13 +76,15 @@ static uint64_t oldest_running(const jobq__capture *capture, const jobq__stream 
 }
 
 /* Terminates a partial line once the child has exited or finished the job that printed it.
- * `running` must have been read before the pipe was found empty. */
-static void flush_partial_line(jobq__capture *capture, jobq__stream *stream, uint64_t running)
+ * `oldest_delivery` must have been read before the pipe was found empty. */
+static void flush_partial_line(jobq__capture *capture, jobq__stream *stream,
+                               uint64_t oldest_delivery)
 {
     if (stream->lines.partial.n == 0)
         return;
     if (stream->exited ||
-        (stream->slot >= 0 && (running == 0 || running > stream->newest) &&
+        (stream->slot >= 0 &&
+         (oldest_delivery == 0 || oldest_delivery > stream->partial_line_delivery) &&
          atomic_load(&jobq__slot_at(capture->shared, (uint32_t)stream->slot)->started)))
         jobq__stream_end_line(capture, stream);
 }
@@ -102,7 +104,7 @@ static void receive(jobq__capture *capture, jobq__stream *stream, size_t n)
     }
     stream->backlog -= n < stream->backlog ? n : stream->backlog;
     add_lines(capture, stream, capture->chunk, n);
-    stream->newest = oldest_running(capture, stream);
+    stream->partial_line_delivery = oldest_running(capture, stream);
 }
 
 /* Returns true if data was read. */
@@ -118,7 +120,7 @@ static bool read_stream(jobq__capture *capture, jobq__stream *stream)
         return false;
     stream->backlog = 0;
     if (n < 0 && errno == EAGAIN)
-        flush_partial_line(capture, stream, stream->running);
+        flush_partial_line(capture, stream, stream->oldest_delivery);
     else
         end_stream(capture, stream);
     return false;
@@ -134,7 +136,7 @@ static bool poll_children(jobq__capture *capture)
 
         capture->child_polls[i] =
             (struct pollfd){.fd = stream->slot < 0 ? -1 : stream->fd, .events = POLLIN};
-        stream->running_at_child_poll = oldest_running(capture, stream);
+        stream->oldest_at_child_poll = oldest_running(capture, stream);
     }
     return poll(capture->child_polls, capture->count, 0) >= 0;
 }
@@ -151,7 +153,7 @@ static void measure_backlog(jobq__capture *capture)
             continue;
         if (!(capture->child_polls[i].revents & POLLIN))
             flush_partial_line(capture, &capture->streams[i],
-                               capture->streams[i].running_at_child_poll);
+                               capture->streams[i].oldest_at_child_poll);
         else if (ioctl(capture->child_polls[i].fd, FIONREAD, &n) == 0)
             capture->streams[i].backlog = (size_t)n;
     }
@@ -169,7 +171,7 @@ static void flush_partial_lines(jobq__capture *capture)
     for (size_t i = 0; i < capture->count; i++)
         if (capture->child_polls[i].fd >= 0 && !(capture->child_polls[i].revents & POLLIN))
             flush_partial_line(capture, &capture->streams[i],
-                               capture->streams[i].running_at_child_poll);
+                               capture->streams[i].oldest_at_child_poll);
 }
 
 static bool has_backlog(const jobq__capture *capture)
@@ -233,7 +235,7 @@ static int64_t prepare(jobq__capture *capture, const int fds[2], int64_t now_ms,
 
         capture->polls[CALLER_FDS + i] = (struct pollfd){
             .fd = left_ms || stream->deferred.n ? -1 : stream->fd, .events = POLLIN};
-        stream->running = oldest_running(capture, stream);
+        stream->oldest_delivery = oldest_running(capture, stream);
         if (left_ms && left_ms < wait_ms)
             wait_ms = left_ms;
     }
@@ -256,7 +258,7 @@ static bool read_streams(jobq__capture *capture, bool from_dispatcher)
         if (is_readable(capture, i))
             received = read_stream(capture, stream) || received;
         else
-            flush_partial_line(capture, stream, stream->running);
+            flush_partial_line(capture, stream, stream->oldest_delivery);
     }
     return received;
 }
@@ -270,10 +272,10 @@ static bool poll_streams(jobq__capture *capture, const int fds[2], int64_t wait_
     wait_ms = prepare(capture, fds, now_ms, wait_ms);
     if (poll(capture->polls, CALLER_FDS + capture->count + JOBQ__OUTPUTS, (int)wait_ms) < 0)
         return false;
-    received = read_streams(capture, true);
+    received = read_streams(capture, /* from_dispatcher */ true);
     if (received)
         measure_backlog(capture);
-    received = read_streams(capture, false) || received;
+    received = read_streams(capture, /* from_dispatcher */ false) || received;
     now_ms = jobq__clock_mono_ms();
     forward_deferred(capture, now_ms);
     jobq__logger_flush(capture->logger, now_ms);

@@ -28,7 +28,7 @@ static void add_string(jobq__buf *buf, const char *p, size_t n, size_t limit)
         unsigned c = (unsigned char)*p;
 
         if (step == 0)
-            jobq__buf_adds(buf, "\xef\xbf\xbd");
+            jobq__buf_adds(buf, "\xef\xbf\xbd"); /* U+FFFD replaces invalid UTF-8 */
         else if (c == '"' || c == '\\')
             jobq__buf_addf(buf, "\\%c", (int)c);
         else if (c < 0x20 || c == 0x7f)

@@ -8,51 +8,51 @@
 
 /* When memory runs out, the line is split rather than lost. */
 static void emit_without_buffering(jobq__lines *lines, const char *p, size_t n,
-                                   jobq__lines_callback emit, void *payload)
+                                   jobq__lines_callback emit, void *user_data)
 {
     lines->partial.failed = false;
     if (lines->partial.n)
-        emit(payload, lines->partial.p, lines->partial.n);
+        emit(user_data, lines->partial.p, lines->partial.n);
     if (n)
-        emit(payload, p, n);
-    emit(payload, "\n", 1);
+        emit(user_data, p, n);
+    emit(user_data, "\n", 1);
     jobq__buf_reset(&lines->partial);
 }
 
 static void buffer_partial(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback emit,
-                           void *payload)
+                           void *user_data)
 {
     if (jobq__buf_reserve(&lines->partial, n + 1)) /* + 1 for the newline */
         jobq__buf_add(&lines->partial, p, n);
     else
-        emit_without_buffering(lines, p, n, emit, payload);
+        emit_without_buffering(lines, p, n, emit, user_data);
 }
 
-void jobq__lines_end(jobq__lines *lines, jobq__lines_callback emit, void *payload)
+void jobq__lines_end(jobq__lines *lines, jobq__lines_callback emit, void *user_data)
 {
     if (lines->partial.n == 0)
         return;
     jobq__buf_addc(&lines->partial, '\n');
-    emit(payload, lines->partial.p, lines->partial.n);
+    emit(user_data, lines->partial.p, lines->partial.n);
     jobq__buf_reset(&lines->partial);
 }
 
 /* Extends the partial line. Returns the number of bytes consumed. */
 static size_t continue_line(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback emit,
-                            void *payload)
+                            void *user_data)
 {
     const size_t remaining = JOBQ__LINE_MAX - lines->partial.n;
     const char *end = memchr(p, '\n', n > remaining ? remaining + 1 : n);
     size_t step = end ? (size_t)(end - p) : n > remaining ? remaining : n;
 
-    buffer_partial(lines, p, step, emit, payload);
+    buffer_partial(lines, p, step, emit, user_data);
     if (end || n > remaining)
-        jobq__lines_end(lines, emit, payload);
+        jobq__lines_end(lines, emit, user_data);
     return end ? step + 1 : step;
 }
 
 void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback emit,
-                     void *payload)
+                     void *user_data)
 {
     while (n > 0) {
         const char *last = lines->partial.n ? NULL : memrchr(p, '\n', n);
@@ -60,9 +60,9 @@ void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_ca
 
         if (last) {
             step = (size_t)(last - p) + 1;
-            emit(payload, p, step);
+            emit(user_data, p, step);
         } else {
-            step = continue_line(lines, p, n, emit, payload);
+            step = continue_line(lines, p, n, emit, user_data);
         }
         p += step;
         n -= step;

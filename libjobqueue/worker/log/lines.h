@@ -15,12 +15,12 @@ typedef struct {
 } jobq__lines; /* zero-initialise */
 
 /* Receives one or more complete lines, including their newlines. */
-typedef void (*jobq__lines_callback)(void *payload, const char *lines, size_t n);
+typedef void (*jobq__lines_callback)(void *user_data, const char *lines, size_t n);
 
 void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_callback emit,
-                     void *payload);
+                     void *user_data);
 /* Terminates and emits the buffered partial line, if any. */
-void jobq__lines_end(jobq__lines *lines, jobq__lines_callback emit, void *payload);
+void jobq__lines_end(jobq__lines *lines, jobq__lines_callback emit, void *user_data);
 void jobq__lines_free(jobq__lines *lines);
 
 #endif

@@ -37,7 +37,7 @@ static void use_sink(jobq__logger *logger, const jobq__sink *sink)
 {
     logger->mode = JOBQ__LOG_JOBS;
     if (sink->kind == JOBQ__SINK_CALLBACK)
-        jobq__output_init_line(&logger->out, sink->line, sink->payload);
+        jobq__output_init_line(&logger->out, sink->line, sink->user_data);
     else
         jobq__output_init(&logger->out, sink->fd);
 }
@@ -92,7 +92,7 @@ int jobq__logger_new(const jobq_worker *worker, jobq__logger **out)
         logger->mode == JOBQ__LOG_JSON ? &jobq__log_formatter_json : &jobq__log_formatter_text;
     if (logger->mode == JOBQ__LOG_JSON) {
         logger->out.format_dropped = jobq__json_dropped;
-        logger->out.format_payload = logger;
+        logger->out.format_user_data = logger;
     }
     join_outputs(logger);
     *out = logger;
@@ -118,7 +118,7 @@ static void relay_one(jobq__output *out, jobq__output *direct, int fd)
     *direct = *out;
     jobq__output_init(out, fd);
     out->format_dropped = direct->format_dropped;
-    out->format_payload = direct->format_payload;
+    out->format_user_data = direct->format_user_data;
 }
 
 void jobq__logger_relay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS])
@@ -207,7 +207,6 @@ static bool is_enabled(const jobq__logger *logger)
     return logger && logger->mode != JOBQ__LOG_QUIET;
 }
 
-/* Moves the formatted message to the output buffer. */
 static void write_line(jobq__logger *logger, jobq__output *out)
 {
     jobq__output_line(out, jobq__buf_text(&logger->line), logger->line.n);
@@ -309,9 +308,9 @@ void jobq__logger_free(jobq__logger *logger)
 
 /* ---- lines about the worker ------------------------------------------------------------------ */
 
-static void log_unknown_queue(void *payload, const char *message)
+static void log_unknown_queue(void *user_data, const char *message)
 {
-    jobq__logger *logger = payload;
+    jobq__logger *logger = user_data;
 
     jobq__buf_adds(&logger->line, "note: ");
     jobq__text_append_sanitized(&logger->line, message, strlen(message), JOBQ__LOG_MESSAGE_MAX);

@@ -34,7 +34,6 @@ void jobq__logger_ended(jobq__logger *logger, const jobq__delivery *delivery, jo
  * master died. */
 void jobq__logger_relay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS]);
 void jobq__logger_unrelay(jobq__logger *logger, const int log_pipes[JOBQ__PIPE_ENDS]);
-/* Logs that a queue was paused or resumed. */
 void jobq__logger_paused(jobq__logger *logger, bool paused, jobq_slice queue);
 /* stderr: "error: ..." */
 void jobq__logger_error(jobq__logger *logger, const char *fmt, ...) JOBQ_PRINTF(2, 3);

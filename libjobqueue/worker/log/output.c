@@ -50,11 +50,11 @@ void jobq__output_init(jobq__output *out, int fd)
     identify_file(out);
 }
 
-void jobq__output_init_line(jobq__output *out, jobq_line_function line, void *payload)
+void jobq__output_init_line(jobq__output *out, jobq_line_function line, void *user_data)
 {
     jobq__output_init(out, -1);
     out->line = line;
-    out->payload = payload;
+    out->user_data = user_data;
 }
 
 static int open_file(const char *path)
@@ -191,7 +191,7 @@ static void flush_to_callback(jobq__output *out)
     out->drops_in_report = 0;
     for (size_t pending_bytes = lines.n; pending_bytes && (end = memchr(p, '\n', pending_bytes));
          p = end + 1) {
-        out->line(out->payload, p, (size_t)(end - p));
+        out->line(out->user_data, p, (size_t)(end - p));
         pending_bytes -= (size_t)(end + 1 - p);
     }
     jobq__buf_free(&lines);
@@ -231,7 +231,7 @@ static void report_drops(jobq__output *out)
     if (out->dropped == 0 || out->drops_in_report > 0 || pending_bytes(out) > PENDING_MAX / 2)
         return;
     if (out->format_dropped)
-        out->format_dropped(out->format_payload, &out->pending, out->dropped);
+        out->format_dropped(out->format_user_data, &out->pending, out->dropped);
     else
         jobq__buf_addf(&out->pending, "%lld line%s dropped\n", (long long)out->dropped,
                        jobq__plural(out->dropped));

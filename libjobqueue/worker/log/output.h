@@ -22,7 +22,7 @@ typedef struct jobq__output {
     bool is_file; /* a regular file, so writes may exceed PIPE_BUF */
     /* If set, this callback receives the lines instead of `fd`. */
     jobq_line_function line;
-    void *payload;
+    void *user_data;
     int64_t dropped;         /* dropped lines not yet reported */
     int64_t drops_in_report; /* the N of an unwritten "N lines dropped" report, or 0 */
     size_t report_end;       /* offset of that report's end in `pending` */
@@ -31,12 +31,12 @@ typedef struct jobq__output {
     bool newline_queued;     /* `pending` starts with the missing newline */
     int64_t checked_ms;      /* last check for log rotation */
     /* Formats the drop report, including its newline. NULL selects "N lines dropped". */
-    void (*format_dropped)(void *payload, jobq__buf *line, int64_t dropped);
-    void *format_payload;
+    void (*format_dropped)(void *user_data, jobq__buf *line, int64_t dropped);
+    void *format_user_data;
 } jobq__output;
 
 void jobq__output_init(jobq__output *out, int fd);
-void jobq__output_init_line(jobq__output *out, jobq_line_function line, void *payload);
+void jobq__output_init_line(jobq__output *out, jobq_line_function line, void *user_data);
 int jobq__output_open(jobq__output *out, const char *path); /* path is borrowed */
 /* Appends one line and adds the newline. */
 void jobq__output_line(jobq__output *out, const char *text, size_t n);
@@ -44,7 +44,7 @@ void jobq__output_line(jobq__output *out, const char *text, size_t n);
  * check jobq__output_wait_ms first. */
 void jobq__output_forward(jobq__output *out, const char *lines, size_t n);
 /* Returns how long to wait for buffer space before passing more lines. Returns 0 if there is space
- * or the reader has stalled for too long. */
+ * or the reader has read nothing for too long. */
 int64_t jobq__output_wait_ms(const jobq__output *out, int64_t mono_ms);
 bool jobq__output_is_pending(const jobq__output *out);
 /* Returns true if more than half of the buffer is in use and the reader accepts no more now. */

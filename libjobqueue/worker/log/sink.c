@@ -30,7 +30,7 @@ void jobq__sink_clear(jobq_worker *worker)
     if (old.kind == JOBQ__SINK_FD)
         close(old.fd);
     if (old.destroy)
-        old.destroy(old.payload);
+        old.destroy(old.user_data);
 }
 
 bool jobq__sink_is_active(const jobq_worker *worker)
@@ -38,8 +38,7 @@ bool jobq__sink_is_active(const jobq_worker *worker)
     return worker->sink.kind != JOBQ__SINK_NONE && !worker->sink_overridden;
 }
 
-/* Duplicates the descriptor above the standard streams, so that the caller may close the
- * original. */
+/* Duplicates the descriptor above the standard streams, so the caller may close the original. */
 static int copy_fd(int fd, int *copy_out)
 {
     const int flags = fcntl(fd, F_GETFL);
@@ -71,8 +70,8 @@ int jobq_worker_set_output_fd(jobq_worker *worker, int fd)
     return 0;
 }
 
-int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line, void *payload,
-                                void (*destroy)(void *payload))
+int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line, void *user_data,
+                                void (*destroy)(void *user_data))
 {
     int rc;
 
@@ -83,10 +82,10 @@ int jobq_worker_set_output_line(jobq_worker *worker, jobq_line_function line, vo
                                      "output: the line callback must not be NULL");
     if (rc < 0) {
         if (destroy)
-            destroy(payload);
+            destroy(user_data);
         return rc;
     }
     jobq__sink_clear(worker);
-    worker->sink = (jobq__sink){JOBQ__SINK_CALLBACK, -1, line, payload, destroy};
+    worker->sink = (jobq__sink){JOBQ__SINK_CALLBACK, -1, line, user_data, destroy};
     return 0;
 }

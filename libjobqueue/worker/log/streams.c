@@ -151,8 +151,8 @@ void jobq__capture_register(jobq__capture *capture, const jobq__pipes *pipes, pi
     }
     close(pipes->ends[JOBQ__STDOUT_WRITE]);
     close(pipes->ends[JOBQ__STDERR_WRITE]);
-    register_pipe(capture, pipes->ends[JOBQ__STDOUT_READ], pid, slot, false);
-    register_pipe(capture, pipes->ends[JOBQ__STDERR_READ], pid, slot, true);
+    register_pipe(capture, pipes->ends[JOBQ__STDOUT_READ], pid, slot, /* err */ false);
+    register_pipe(capture, pipes->ends[JOBQ__STDERR_READ], pid, slot, /* err */ true);
 }
 
 void jobq__capture_redirect(jobq__capture *capture, const jobq__pipes *pipes)

@@ -22,9 +22,9 @@ typedef struct {
     bool err;                       /* the pipe is stderr, not stdout */
     bool exited;                    /* the process has exited */
     uint64_t age;                   /* creation order */
-    uint64_t running;               /* number of the oldest running job before the main poll */
-    uint64_t running_at_child_poll; /* the same, before poll_children() */
-    uint64_t newest;                /* the last job that may have written the partial line */
+    uint64_t oldest_delivery;       /* identifies the oldest running job before the main poll */
+    uint64_t oldest_at_child_poll;  /* the same, before poll_children() */
+    uint64_t partial_line_delivery; /* the last job that may have written the partial line */
     size_t backlog;                 /* bytes to forward before the dispatcher's deferred output */
     jobq__lines lines;
     jobq__buf deferred; /* dispatcher output waiting for the children's backlog */

@@ -3,7 +3,8 @@
  * The main loop of the master, the process that supervises a pool. It forks the dispatcher (which
  * makes the store calls) and the children (which run handlers), then handles signals, enforces
  * timeouts and replaces dead processes. Each child occupies one slot of the shared memory. The loop
- * returns when all job outcomes are stored (`settled`) and every process has been reaped.
+ * returns when all job outcomes are stored (`settled`) and every process has been reaped. The
+ * watchdog is a deadline that the dispatcher must keep extending, or it is killed as hung.
  */
 #include "worker/master/master.h"
 
@@ -70,7 +71,7 @@ static pid_t fork_blocked(jobq_worker *worker)
     int saved;
 
     if (hooks->before_fork) {
-        hooks->before_fork(hooks->payload);
+        hooks->before_fork(hooks->user_data);
         jobq__preflight_wait_for_threads();
     }
     fflush(stdout);
@@ -84,7 +85,7 @@ static pid_t fork_blocked(jobq_worker *worker)
     if (pid != 0) {
         pthread_sigmask(SIG_SETMASK, &before, NULL);
         if (hooks->after_fork_parent)
-            hooks->after_fork_parent(hooks->payload);
+            hooks->after_fork_parent(hooks->user_data);
     }
     errno = saved;
     return pid;
@@ -163,7 +164,6 @@ static int fork_child(jobq__master *master, uint32_t i)
     return JOBQ_ROLE_MASTER;
 }
 
-/* Counts the children that are not killed, retiring or due for recycling. */
 static uint32_t count_active_children(const jobq__master *master)
 {
     uint32_t n = 0;

@@ -41,11 +41,10 @@ typedef struct {
     pid_t dispatcher;
     bool dispatcher_killed;
     int64_t dispatcher_forked_ms, dispatcher_at_ms; /* dispatcher_at_ms: when to restart it */
-    int64_t first_watchdog_ms;                      /* the watchdog deadline set at the fork */
+    int64_t first_watchdog_ms; /* it counts as hung if it has not reported by then */
     /* consecutive deaths before the first watchdog update */
     int dispatcher_failures;
-    int64_t
-        watchdog_resumes_ms; /* after the master was suspended, the watchdog is off until then */
+    int64_t watchdog_resumes_ms; /* no watchdog until then, as the master was suspended */
 } jobq__master;
 
 /* Runs the pool. Returns JOBQ_ROLE_CHILD in a new child, and JOBQ_ROLE_MASTER after shutdown. */
@@ -71,14 +70,13 @@ void jobq__master_reap(jobq__master *master);
 void jobq__master_record_failed_start(jobq__master *master);
 void jobq__master_check_dispatcher(jobq__master *master); /* kills it if it hangs */
 
-/* timeout.c: interrupts or kills the overdue jobs of child i, or all of its jobs if `hard`. */
-void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard);
+/* timeout.c: interrupts or kills the overdue jobs of child i, or all of its jobs if `hard_stop`. */
+void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_stop);
 
 /* supervise.c */
 void jobq__master_handle_signals(jobq__master *master);
 void jobq__master_enforce_limits(jobq__master *master); /* timeouts, drain and recycle_time */
-/* Asks the children to exit once all job outcomes are stored, and kills those that take too
- * long. */
+/* Asks the children to exit once all job outcomes are stored, and kills the slow ones. */
 void jobq__master_supervise_exit(jobq__master *master);
 void jobq__master_kill_child(jobq__master *master, uint32_t i);
 

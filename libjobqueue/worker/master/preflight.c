@@ -40,9 +40,9 @@ static int fail_open_connection(const jobq_worker *worker, const char *client, c
         jobq__conf_format_name(worker->run_conf, "preload", option, sizeof(option)));
 }
 
-static int is_same_file(void *payload, int fd)
+static int is_same_file(void *user_data, int fd)
 {
-    const struct stat *wanted = payload;
+    const struct stat *wanted = user_data;
     struct stat st;
 
     return fstat(fd, &st) == 0 && st.st_dev == wanted->st_dev && st.st_ino == wanted->st_ino &&
@@ -71,22 +71,22 @@ static int check_store_file(const char *file)
 }
 
 /* Returns `fd` if it is a SQLite database that is open for writing, otherwise 0. */
-static int match_sqlite_file(void *payload, int fd)
+static int match_sqlite_file(void *user_data, int fd)
 {
     static const char magic[] = "SQLite format 3";
     char header[sizeof(magic)];
     struct stat st;
 
-    (void)payload;
+    (void)user_data;
     if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode) || (fcntl(fd, F_GETFL) & O_ACCMODE) != O_RDWR ||
         pread(fd, header, sizeof(header), 0) != (ssize_t)sizeof(header))
         return 0;
     return memcmp(header, magic, sizeof(magic)) == 0 && !jobq__lock_fd_is_idle(fd) ? fd : 0;
 }
 
-static int check_sqlite_files(const void *payload)
+static int check_sqlite_files(const void *user_data)
 {
-    const jobq_worker *worker = payload;
+    const jobq_worker *worker = user_data;
     const jobq__settings *settings = &worker->run_conf->s;
     const int rc = check_store_file(jobq__store_file(worker->queue->store));
     char link[64], path[PATH_MAX] = "";
@@ -139,7 +139,7 @@ int jobq__preflight_check(const jobq_worker *worker)
     int rc;
 
     if (worker->hooks.prepare_pool)
-        worker->hooks.prepare_pool(worker->hooks.payload, client, sizeof(client));
+        worker->hooks.prepare_pool(worker->hooks.user_data, client, sizeof(client));
     if (settings->preload && settings->check_connections && (rc = check_subprocesses(worker)) < 0)
         return rc;
     if (!client[0] || !settings->preload || !settings->check_connections)
@@ -153,11 +153,11 @@ int jobq__preflight_check(const jobq_worker *worker)
 
 /* ---- threads --------------------------------------------------------------------------------- */
 
-static int is_other_running_thread(void *payload, int thread)
+static int is_other_running_thread(void *user_data, int thread)
 {
     const char state = thread == syscall(SYS_gettid) ? '\0' : jobq__process_state(thread);
 
-    (void)payload;
+    (void)user_data;
     return state == 'R' || state == 'D';
 }
 

@@ -142,7 +142,6 @@ static void reap_child(jobq__master *master, uint32_t i)
     jobq__master_wake_dispatcher(master);
 }
 
-/* A successful startup resets the failure count and the backoff. */
 static void record_successful_start(jobq__master *master, uint32_t i)
 {
     if (master->children[i].seen_started || !atomic_load(&jobq__master_slot(master, i)->started))
@@ -197,8 +196,8 @@ static void reap_dispatcher(jobq__master *master)
         replace_dispatcher(master, status);
 }
 
-/* Kills a dispatcher that has missed its watchdog deadline. The check is skipped after the master
- * was suspended, as the dispatcher probably was too. */
+/* Kills a dispatcher that has hung: it did not extend its watchdog deadline in time. The check is
+ * skipped after the master was suspended, as the dispatcher probably was too. */
 void jobq__master_check_dispatcher(jobq__master *master)
 {
     if (!master->dispatcher || master->dispatcher_killed ||

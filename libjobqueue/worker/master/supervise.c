@@ -27,9 +27,10 @@ static uint32_t count_running(const jobq__master *master)
 }
 
 /* The first stop request drains; a second TERM or INT ends running handlers. */
-static void request_stop(jobq__master *master, int number)
+static void request_stop(jobq__master *master, int signal_number)
 {
-    const bool repeated = master->stop_signals++ > 0 && (number == SIGTERM || number == SIGINT);
+    const bool repeated =
+        master->stop_signals++ > 0 && (signal_number == SIGTERM || signal_number == SIGINT);
 
     jobq__master_stop(master, repeated ? JOBQ__SHUTDOWN_HARD : JOBQ__SHUTDOWN_DRAIN,
                       JOBQ__STOP_SIGNAL);
@@ -49,13 +50,13 @@ static void set_paused(jobq__master *master, bool paused)
 }
 
 static const jobq__delivery *find_delivery(const jobq__master *master, uint32_t slot,
-                                           uint64_t number)
+                                           uint64_t delivery_number)
 {
     for (size_t i = 0; i < master->shared->delivery_count; i++) {
         const jobq__delivery *delivery = &master->shared->deliveries[i];
 
         if (atomic_load(&delivery->state) == JOBQ__DELIVERY_ASSIGNED && delivery->slot == slot &&
-            delivery->number == number)
+            delivery->number == delivery_number)
             return delivery;
     }
     return NULL;
@@ -63,8 +64,9 @@ static const jobq__delivery *find_delivery(const jobq__master *master, uint32_t 
 
 static bool log_run(const jobq__master *master, uint32_t i, const jobq__run *run)
 {
-    const uint64_t number = atomic_load(&run->number);
-    const jobq__delivery *delivery = number ? find_delivery(master, i, number) : NULL;
+    const uint64_t delivery_number = atomic_load(&run->delivery_number);
+    const jobq__delivery *delivery =
+        delivery_number ? find_delivery(master, i, delivery_number) : NULL;
     const long long ran = (long long)atomic_load(&jobq__master_slot(master, i)->jobs_run);
     char limit[48] = "no timeout";
 
@@ -124,30 +126,31 @@ static void log_status(const jobq__master *master)
             log_child(master, i);
 }
 
-static void forward_signal(const jobq__master *master, int number)
+static void forward_signal(const jobq__master *master, int signal_number)
 {
-    if (number != SIGTERM && number != SIGINT && number != SIGQUIT && number != SIGUSR2 &&
-        number != SIGCONT)
+    if (signal_number != SIGTERM && signal_number != SIGINT && signal_number != SIGQUIT &&
+        signal_number != SIGUSR2 && signal_number != SIGCONT)
         return;
     for (uint32_t i = 0; i < master->control_block->slot_count; i++)
         if (master->children[i].pid)
-            kill(master->children[i].pid, number);
+            kill(master->children[i].pid, signal_number);
 }
 
 /* SIGCHLD only wakes the loop. */
 void jobq__master_handle_signals(jobq__master *master)
 {
-    int number;
+    int signal_number;
 
-    while ((number = jobq__signals_next()) != 0) {
-        if (number == SIGUSR1)
+    while ((signal_number = jobq__signals_next()) != 0) {
+        if (signal_number == SIGUSR1)
             log_status(master);
-        else if (number == SIGUSR2 || number == SIGCONT)
-            set_paused(master, number == SIGUSR2);
-        else if (number == SIGTERM || number == SIGINT || number == SIGQUIT || number == SIGHUP)
-            request_stop(master, number);
+        else if (signal_number == SIGUSR2 || signal_number == SIGCONT)
+            set_paused(master, signal_number == SIGUSR2);
+        else if (signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT ||
+                 signal_number == SIGHUP)
+            request_stop(master, signal_number);
         if (master->worker->run_conf->s.forward_signals)
-            forward_signal(master, number);
+            forward_signal(master, signal_number);
     }
 }
 
@@ -199,14 +202,14 @@ static void check_drain_timeout(jobq__master *master)
 
 void jobq__master_enforce_limits(jobq__master *master)
 {
-    bool hard;
+    bool hard_stop;
 
     check_drain_timeout(master);
-    hard = atomic_load(&master->control_block->stop) == JOBQ__SHUTDOWN_HARD;
+    hard_stop = atomic_load(&master->control_block->stop) == JOBQ__SHUTDOWN_HARD;
     for (uint32_t i = 0; i < master->control_block->slot_count; i++) {
         if (!master->children[i].pid)
             continue;
-        jobq__master_enforce_timeouts(master, i, hard);
+        jobq__master_enforce_timeouts(master, i, hard_stop);
         check_age(master, i);
     }
 }
@@ -216,9 +219,9 @@ void jobq__master_enforce_limits(jobq__master *master)
 static int64_t exit_timeout_ms(const jobq__master *master)
 {
     const int64_t grace_ms = master->worker->run_conf->s.timeout_grace_ms;
-    const bool hard = atomic_load(&master->control_block->stop) == JOBQ__SHUTDOWN_HARD;
+    const bool hard_stop = atomic_load(&master->control_block->stop) == JOBQ__SHUTDOWN_HARD;
 
-    return grace_ms < MIN_EXIT_TIMEOUT_MS || hard ? MIN_EXIT_TIMEOUT_MS : grace_ms;
+    return grace_ms < MIN_EXIT_TIMEOUT_MS || hard_stop ? MIN_EXIT_TIMEOUT_MS : grace_ms;
 }
 
 static void request_exit(const jobq__master *master)

@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
  * In the master (the supervising process): enforces the timeouts of the children's jobs. A child
- * describes each running job in a "run entry" of its shared-memory slot. inline/job.c enforces
- * timeouts in a worker without children.
+ * describes each running job in a "run entry" of its shared-memory slot, under a delivery number
+ * (one reservation of a job). In a worker without children, see set_timer() in inline/job.c.
  *
- * A timeout, hard shutdown or forced cancellation first interrupts the job with SIGURG. The child
- * is killed if the handler does not receive the interrupt within min(1 s, timeout_grace), or is
- * still running timeout_grace after receiving it.
+ * A job is interrupted with SIGURG after its timeout, in a hard stop (a shutdown that does not wait
+ * for jobs), or after a cancellation with the option `hard`, for which the slot has a flag (mark).
+ * The child is killed if the handler does not receive the interrupt within min(1 s, timeout_grace),
+ * or is still running timeout_grace after receiving it.
  */
 #include "worker/master/timeout.h"
 
@@ -16,23 +17,24 @@
 
 void jobq__timeout_read(const jobq__slot *slot, const jobq__run *run, jobq__timeout_input *out)
 {
-    const uint64_t number = atomic_load(&run->number);
+    const uint64_t delivery_number = atomic_load(&run->delivery_number);
 
     *out = (jobq__timeout_input){
-        .running = number,
+        .running_delivery = delivery_number,
         .deadline_ms = atomic_load(&run->deadline_ms),
         .grace_ms = atomic_load(&run->grace_ms),
-        .interrupt_sent = atomic_load(&run->interrupt_sent),
+        .interrupt_sent_to = atomic_load(&run->interrupt_sent_to),
         .interrupt_kind = atomic_load(&run->interrupt_kind),
         .interrupt_sent_ms = atomic_load(&run->interrupt_sent_ms),
-        .interrupt_received = atomic_load(&run->interrupt_received),
+        .interrupt_received_by = atomic_load(&run->interrupt_received_by),
         .interrupt_received_ms = atomic_load(&run->interrupt_received_ms),
-        .cancelled = number && jobq__slot_is_marked(slot, number, JOBQ__MARK_FORCED),
+        .hard_cancelled =
+            delivery_number && jobq__slot_is_marked(slot, delivery_number, JOBQ__MARK_HARD_CANCEL),
     };
     /* If the job has ended meanwhile, the fields may belong to the next job. */
-    if (jobq__slot_delivery_state(slot, number) != JOBQ__RUNNING ||
-        atomic_load(&run->number) != number)
-        out->running = 0;
+    if (jobq__slot_delivery_state(slot, delivery_number) != JOBQ__RUNNING ||
+        atomic_load(&run->delivery_number) != delivery_number)
+        out->running_delivery = 0;
 }
 
 static int64_t min_ms(int64_t a, int64_t b)
@@ -40,12 +42,12 @@ static int64_t min_ms(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-static void decide_first_interrupt(const jobq__timeout_input *input, int64_t now_ms, bool hard,
+static void decide_first_interrupt(const jobq__timeout_input *input, int64_t now_ms, bool must_stop,
                                    jobq__timeout_decision *out)
 {
     const bool overdue = input->deadline_ms && now_ms >= input->deadline_ms;
 
-    if (overdue || hard) {
+    if (overdue || must_stop) {
         out->action = JOBQ__TIMEOUT_INTERRUPT;
         out->kind = overdue ? JOBQ_INTERRUPT_TIMEOUT : JOBQ_INTERRUPT_STOP;
         out->next_ms = now_ms + min_ms(JOBQ__INTERRUPT_LIMIT_MS, input->grace_ms);
@@ -54,17 +56,18 @@ static void decide_first_interrupt(const jobq__timeout_input *input, int64_t now
     }
 }
 
-void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool hard,
+void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool hard_stop,
                           jobq__timeout_decision *out)
 {
-    const bool received = input->running && input->interrupt_received == input->running;
+    const bool received =
+        input->running_delivery && input->interrupt_received_by == input->running_delivery;
     int64_t kill_at_ms;
 
     *out = (jobq__timeout_decision){.action = JOBQ__TIMEOUT_WAIT, .next_ms = INT64_MAX};
-    if (!input->running)
+    if (!input->running_delivery)
         return;
-    if (input->interrupt_sent != input->running) {
-        decide_first_interrupt(input, now_ms, hard || input->cancelled, out);
+    if (input->interrupt_sent_to != input->running_delivery) {
+        decide_first_interrupt(input, now_ms, hard_stop || input->hard_cancelled, out);
         return;
     }
     kill_at_ms = received
@@ -87,7 +90,7 @@ static void interrupt_child(const jobq__master *master, uint32_t i, jobq__run *r
 {
     atomic_store(&run->interrupt_kind, kind);
     atomic_store(&run->interrupt_sent_ms, master->now_ms);
-    atomic_store(&run->interrupt_sent, input->running);
+    atomic_store(&run->interrupt_sent_to, input->running_delivery);
     kill(master->children[i].pid, SIGURG);
 }
 
@@ -100,27 +103,27 @@ static void kill_overdue(jobq__master *master, uint32_t i, const jobq__run *run,
     if (master->children[i].killed)
         return;
     atomic_store(&slot->kill_kind, kind);
-    atomic_store(&slot->killed, input->running);
-    if (atomic_load(&run->number) == input->running &&
-        jobq__slot_delivery_state(slot, input->running) == JOBQ__RUNNING) {
+    atomic_store(&slot->killed_delivery, input->running_delivery);
+    if (atomic_load(&run->delivery_number) == input->running_delivery &&
+        jobq__slot_delivery_state(slot, input->running_delivery) == JOBQ__RUNNING) {
         jobq__master_kill_child(master, i);
     } else {
-        atomic_store(&slot->killed, 0);
+        atomic_store(&slot->killed_delivery, 0);
         atomic_store(&slot->kill_kind, JOBQ__KILL_NONE);
     }
 }
 
-static void enforce_timeout(jobq__master *master, uint32_t i, jobq__run *run, bool hard)
+static void enforce_timeout(jobq__master *master, uint32_t i, jobq__run *run, bool hard_stop)
 {
     jobq__timeout_input input;
     jobq__timeout_decision decision;
 
     jobq__timeout_read(jobq__master_slot(master, i), run, &input);
-    jobq__timeout_decide(&input, master->now_ms, hard, &decision);
+    jobq__timeout_decide(&input, master->now_ms, hard_stop, &decision);
     jobq__master_wake_by(master, decision.next_ms);
     switch (decision.action) {
     case JOBQ__TIMEOUT_INTERRUPT:
-        if (hard && decision.kind == JOBQ_INTERRUPT_STOP)
+        if (hard_stop && decision.kind == JOBQ_INTERRUPT_STOP)
             jobq__control_block_set_exit_code(master->control_block, JOBQ_EXIT_INTERRUPTED);
         interrupt_child(master, i, run, &input, decision.kind);
         break;
@@ -136,11 +139,11 @@ static void enforce_timeout(jobq__master *master, uint32_t i, jobq__run *run, bo
 }
 
 /* Killing the child for one job also ends its concurrent jobs. */
-void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard)
+void jobq__master_enforce_timeouts(jobq__master *master, uint32_t i, bool hard_stop)
 {
     jobq__slot *slot = jobq__master_slot(master, i);
     const uint32_t used = atomic_load(&slot->used);
 
     for (uint32_t k = 0; k < used && k < slot->concurrency; k++)
-        enforce_timeout(master, i, jobq__slot_run(slot, k), hard);
+        enforce_timeout(master, i, jobq__slot_run(slot, k), hard_stop);
 }

@@ -13,14 +13,14 @@
 enum { JOBQ__INTERRUPT_LIMIT_MS = 1000 };
 
 typedef struct {
-    uint64_t running; /* number of the running delivery; 0 = none */
+    uint64_t running_delivery; /* 0 = none */
     int64_t deadline_ms, grace_ms;
-    uint64_t interrupt_sent; /* the delivery that was last sent an interrupt */
-    uint32_t interrupt_kind; /* JOBQ_INTERRUPT_* */
+    uint64_t interrupt_sent_to; /* the delivery that was last sent an interrupt */
+    uint32_t interrupt_kind;    /* JOBQ_INTERRUPT_* */
     int64_t interrupt_sent_ms;
-    uint64_t interrupt_received; /* the delivery that last received one */
+    uint64_t interrupt_received_by; /* the delivery that last received one */
     int64_t interrupt_received_ms;
-    bool cancelled; /* forced cancellation was requested */
+    bool hard_cancelled; /* the job was cancelled with the option `hard` */
 } jobq__timeout_input;
 
 enum {
@@ -36,10 +36,10 @@ typedef struct {
     int64_t next_ms; /* next check; INT64_MAX = none */
 } jobq__timeout_decision;
 
-/* Takes a snapshot of `run`, the slot's entry for one job. `running` is 0 if it is unused. */
+/* Takes a snapshot of `run`, the slot's entry for one job. running_delivery is 0 if unused. */
 void jobq__timeout_read(const jobq__slot *slot, const jobq__run *run, jobq__timeout_input *out);
-/* `hard` means that a hard shutdown is in progress. */
-void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool hard,
+/* `hard_stop` means that the worker is shutting down without waiting for running jobs. */
+void jobq__timeout_decide(const jobq__timeout_input *input, int64_t now_ms, bool hard_stop,
                           jobq__timeout_decision *out);
 
 #endif

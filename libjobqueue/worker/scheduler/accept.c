@@ -38,7 +38,7 @@ static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
     delivery->enqueued_at_ms = record->enqueued_at_ms;
     delivery->deadline_base_ms = record->deadline_base_ms;
     delivery->version = record->version;
-    delivery->hook = jobq__queue_is_internal(record->queue);
+    delivery->is_hook_job = jobq__queue_is_internal(record->queue);
     delivery->priority = record->priority;
     delivery->delivered_at_ms = jobq__scheduler_store_now(scheduler);
     delivery->delivered_mono_ms = scheduler->now_ms;
@@ -118,13 +118,13 @@ static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, i
         reject_job(scheduler, inflight, &rejection);
     else if (delivery->handler < 0 && !scheduler->worker->has_resolver)
         jobq__jobs_end(scheduler, inflight, missing_handler_outcome(scheduler, delivery));
-    else if (delivery->hook && !scheduler->worker->runs_hooks)
+    else if (delivery->is_hook_job && !scheduler->worker->runs_hooks)
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE);
 }
 
 static void count_received(jobq__scheduler *scheduler, const jobq__delivery *delivery)
 {
-    if (delivery->hook)
+    if (delivery->is_hook_job)
         return;
     jobq__scheduler_count(scheduler, JOBQ__COUNT_RECEIVED, 1);
     atomic_store_explicit(&scheduler->control_block->counters[JOBQ__COUNT_LAST_AGE],
@@ -136,7 +136,6 @@ static void count_received(jobq__scheduler *scheduler, const jobq__delivery *del
                                  delivery->enqueued_at_ms, delivery->delivered_at_ms);
 }
 
-/* Combines the handler's policy with the job's own options. */
 static void apply_policy(jobq__scheduler *scheduler, jobq__inflight *inflight,
                          const jobq__policy *policy)
 {
@@ -149,7 +148,7 @@ static void apply_policy(jobq__scheduler *scheduler, jobq__inflight *inflight,
     delivery->policy = *policy;
     jobq__policy_apply_header(&delivery->policy, header_error ? NULL : &header,
                               record->deadline_base_ms);
-    if (delivery->hook)
+    if (delivery->is_hook_job)
         jobq__hooks_set_policy(&delivery->policy);
     delivery->write_ahead =
         policy->unresolved ? 0 : jobq__write_ahead_flags(scheduler, delivery, record->was_rescued);
@@ -176,7 +175,7 @@ jobq__inflight *jobq__accept_job(jobq__scheduler *scheduler, const jobq_record *
     delivery->handler =
         jobq__worker_match_handler(scheduler->worker, record->queue, record->name, record->version);
     conf = jobq__worker_handler_conf(scheduler->worker, delivery->handler);
-    delivery->concurrency = delivery->hook ? 1 : jobq__handler_concurrency(conf);
+    delivery->concurrency = delivery->is_hook_job ? 1 : jobq__handler_concurrency(conf);
     resolved = conf ? NULL : jobq__resolve_lookup(scheduler, delivery->name);
     jobq__policy_init(&policy, scheduler->worker->run_conf, conf, NULL, 0);
     policy.unresolved =

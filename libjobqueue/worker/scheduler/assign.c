@@ -60,7 +60,6 @@ static bool send_to_child(jobq__scheduler *scheduler, jobq__child_state *child,
     return true;
 }
 
-/* The least loaded child that accepts the job, or NULL. */
 static jobq__child_state *choose_child(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     jobq__child_state *best = NULL;
@@ -178,7 +177,7 @@ void jobq__assign_clear_stale(jobq__scheduler *scheduler, jobq__child_state *chi
                  value = atomic_load(&child->slot->states[number % JOBQ__SLOT_CAPACITY]);
 
         next = inflight->next;
-        if (value >> 2 != number || (value & 3) == JOBQ__REVOKED)
+        if (value >> 2 != number || (value & 3) == JOBQ__REVOKED) /* see jobq__packed_state */
             jobq__jobs_unassign(scheduler, inflight);
     }
 }

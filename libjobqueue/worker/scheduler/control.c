@@ -36,8 +36,7 @@ static void update_served_queues(jobq__scheduler *scheduler)
             control->served_queues[control->served_count++] = scheduler->queues[i];
     scheduler->input.all_paused = control->served_count == 0 && scheduler->worker->queue_count > 0;
     if (scheduler->input.all_paused && served)
-        scheduler->input.maintain_at_ms =
-            scheduler->now_ms; /* no exchange will report the due time */
+        scheduler->input.maintain_at_ms = scheduler->now_ms; /* no exchange will report it */
 }
 
 int jobq__control_init(jobq__scheduler *scheduler)
@@ -78,7 +77,7 @@ static int64_t next_read_ms(const jobq__scheduler *scheduler)
 {
     const jobq__control *control = scheduler->control;
 
-    if (control->woken || control->pauses_version < 0)
+    if (control->change_reported || control->pauses_version < 0)
         return 1;
     return control->seen_version != control->pauses_version
                ? control->changed_ms + MIN_READ_INTERVAL_MS
@@ -128,8 +127,7 @@ static void requeue_paused_jobs(jobq__scheduler *scheduler)
     }
 }
 
-/* Applies pauses that have begun (or ended, if `paused` is false). Returns true if there were
- * any. */
+/* Applies pauses that have begun (or ended, if `paused` is false). Returns whether any did. */
 static bool update_paused_queues(jobq__scheduler *scheduler, bool paused)
 {
     const int64_t store_now_ms = jobq__scheduler_store_now(scheduler);
@@ -167,15 +165,15 @@ static int64_t next_pause_end_ms(const jobq__scheduler *scheduler)
 
 static void apply_pauses(jobq__scheduler *scheduler)
 {
-    const bool ended = update_paused_queues(scheduler, false),
-               begun = update_paused_queues(scheduler, true);
+    const bool ended = update_paused_queues(scheduler, /* paused */ false),
+               begun = update_paused_queues(scheduler, /* paused */ true);
 
     scheduler->control->silent = false;
     scheduler->input.pause_end_ms = next_pause_end_ms(scheduler);
     if (!ended && !begun)
         return;
     update_served_queues(scheduler);
-    scheduler->input.woken = true; /* store_empty referred to a different set of queues */
+    scheduler->input.may_have_jobs = true; /* store_empty referred to a different set of queues */
     if (begun)
         requeue_paused_jobs(scheduler);
 }
@@ -235,8 +233,8 @@ static void compare_generation(jobq__scheduler *scheduler, int64_t generation)
 
 /* ---- cancellation ---------------------------------------------------------------------------- */
 
-/* Ends the job if it can still be revoked. Otherwise marks it for its handler and for the master
- * process, which enforces a hard cancellation. */
+/* Ends the job if it can still be revoked. Otherwise flags it in shared memory for its handler and
+ * for the master process, which enforces a hard cancellation. */
 static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     const uint64_t number = inflight->delivery->number;
@@ -252,7 +250,7 @@ static void cancel_assigned(jobq__scheduler *scheduler, jobq__inflight *inflight
     jobq__slot_mark(slot, number, JOBQ__MARK_CANCELLED);
     if (inflight->cancel != JOBQ_CANCEL_HARD)
         return;
-    jobq__slot_mark(slot, number, JOBQ__MARK_FORCED);
+    jobq__slot_mark(slot, number, JOBQ__MARK_HARD_CANCEL);
     jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
 }
 
@@ -286,7 +284,7 @@ static int read_cancellations(jobq__scheduler *scheduler)
 
     jobq__batch_reset(&control->batch);
     if (jobq__jobs_count(scheduler) > 0) {
-        jobq__scheduler_extend_watchdog(scheduler, 0);
+        jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
         rc = jobq__store_list_reserved(scheduler->store, scheduler->id, &control->batch);
     }
     if (rc < 0)
@@ -302,7 +300,7 @@ static int read_control(jobq__scheduler *scheduler, jobq_control *params)
 {
     *params = (jobq_control){.action = JOBQ_CONTROL_READ, .out = &scheduler->control->batch};
     jobq__batch_reset(params->out);
-    jobq__scheduler_extend_watchdog(scheduler, 0);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     return jobq__store_control(scheduler->store, params);
 }
 
@@ -320,7 +318,7 @@ int jobq__control_read(jobq__scheduler *scheduler)
     if (control->pauses_version >= 0 && control->pauses_version != params.control_version)
         control->changed_ms = scheduler->now_ms;
     control->pauses_version = params.control_version;
-    control->woken = false;
+    control->change_reported = false;
     compare_generation(scheduler, params.generation);
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
         control->until_ms[i] =

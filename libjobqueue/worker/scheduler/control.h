@@ -14,7 +14,7 @@ typedef struct jobq__control {
      * read. -1 = none yet. */
     int64_t seen_version, pauses_version, cancels_version;
     int64_t seen_ms, changed_ms; /* when a version was last received, and last changed */
-    bool woken;                  /* a wait on the store reported a change */
+    bool change_reported;        /* a wait on the store reported a change */
     bool silent;                 /* the previous dispatcher already logged the current pauses */
     bool single_job;             /* run_next, which ignores restart requests */
     /* Per queue: the end of its pause on the store's clock; 0 = until resumed. */

@@ -95,7 +95,8 @@ static void track_running_job(jobq__scheduler *scheduler, jobq__inflight *inflig
         inflight->marked_running = scheduler->jobs->running_list_changed = true;
     if (ran_ms >= REPORT_RUNNING_MS)
         jobq__jobs_detach_record(scheduler, inflight);
-    if (scheduler->settings->verbose && !inflight->start_logged && !inflight->delivery->hook) {
+    if (scheduler->settings->verbose && !inflight->start_logged &&
+        !inflight->delivery->is_hook_job) {
         inflight->start_logged = true;
         jobq__logger_processing(scheduler->logger, inflight->delivery);
     }
@@ -109,7 +110,7 @@ static void scan_running_jobs(jobq__scheduler *scheduler, jobq__child_state *chi
 
     for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++) {
         const jobq__run *run = jobq__slot_run(child->slot, i);
-        const uint64_t number = atomic_load_explicit(&run->number, memory_order_acquire);
+        const uint64_t number = atomic_load_explicit(&run->delivery_number, memory_order_acquire);
         jobq__inflight *inflight = number ? child->by_number[number % JOBQ__SLOT_CAPACITY] : NULL;
         int64_t ran_ms;
 
@@ -167,20 +168,21 @@ static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
  * with jobs have priority, followed by those that are due for recycling. */
 static void set_standbys(jobq__scheduler *scheduler)
 {
+    enum { BUSY, RECYCLE_DUE, OTHER };
     size_t remaining = (size_t)scheduler->settings->processes, open = 0;
 
     for (size_t i = 0; i < scheduler->child_count; i++)
         open += scheduler->children[i].open;
     if (open <= remaining)
         return;
-    for (int rank = 0; rank < 3; rank++)
+    for (int group = BUSY; group <= OTHER; group++)
         for (size_t i = 0; i < scheduler->child_count; i++) {
             jobq__child_state *child = &scheduler->children[i];
-            const int child_rank = child->assigned.count > 0                ? 0
-                                   : atomic_load(&child->slot->recycle_due) ? 1
-                                                                            : 2;
+            const int child_group = child->assigned.count > 0                ? BUSY
+                                    : atomic_load(&child->slot->recycle_due) ? RECYCLE_DUE
+                                                                             : OTHER;
 
-            if (!child->open || child_rank != rank)
+            if (!child->open || child_group != group)
                 continue;
             child->standby = remaining == 0;
             child->open = !child->standby;
@@ -235,7 +237,6 @@ static void compute_demand(jobq__scheduler *scheduler)
         input->demand += prefetch_left;
 }
 
-/* Whether listeners have vetoed new jobs in every active child. */
 static bool is_vetoed(const jobq__scheduler *scheduler)
 {
     size_t vetoed = 0, others = 0;

@@ -118,7 +118,7 @@ static int run_exchange(jobq__scheduler *scheduler, jobq_exchange *exchange)
     const int64_t start_ms = jobq__clock_mono_ms();
     int rc;
 
-    jobq__scheduler_extend_watchdog(scheduler, 0);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_exchange(scheduler->store, exchange);
     if (rc == 0)
         jobq__prefetch_record_round_trip(&scheduler->prefetch, jobq__clock_mono_ms() - start_ms);
@@ -187,13 +187,12 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
     if (exchange.want > 0 && scheduler->input.fetched_hooks) {
         jobq__hooks_record_poll(scheduler, &exchange, fetched);
     } else if (exchange.want > 0) {
-        /* Poll the hook queues after the first empty fetch, and after a wakeup that found no
-         * job. */
+        /* Poll the hook queues after the first empty fetch, and after a wakeup without jobs. */
         scheduler->input.poll_hooks |=
-            fetched == 0 && (scheduler->input.woken || !scheduler->hooks->polled);
+            fetched == 0 && (scheduler->input.may_have_jobs || !scheduler->hooks->polled);
         scheduler->input.store_empty = fetched == 0 || exchange.exhausted;
         scheduler->input.skipped_locked = exchange.skipped_locked;
-        scheduler->input.woken = false;
+        scheduler->input.may_have_jobs = false;
         jobq__peers_record_fetch(scheduler, fetched, jobq__jobs_count(scheduler) == 0);
         jobq__reconcile_request_if_idle(scheduler);
     }
@@ -212,7 +211,7 @@ bool jobq__exchange_free_key(jobq__scheduler *scheduler, jobq__inflight *infligh
         return true;
     inflight->key_wanted = true;
     scheduler->write_ahead->pending = 1;
-    jobq__exchange_run(scheduler, 0, 0);
+    jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0);
     jobq__write_ahead_clear_requests(scheduler);
     return inflight->phase == JOBQ__INFLIGHT_PREFETCHED && inflight->key_freed;
 }

@@ -72,7 +72,7 @@ static bool has_handler(const jobq__scheduler *scheduler, const jobq__delivery *
 /* No hook is needed if this worker has the job's handler and runs no hooks. */
 bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
-    return !inflight->delivery->hook && inflight->disposition.op == JOBQ_OP_DEAD &&
+    return !inflight->delivery->is_hook_job && inflight->disposition.op == JOBQ_OP_DEAD &&
            (scheduler->worker->runs_hooks || !has_handler(scheduler, inflight->delivery));
 }
 
@@ -121,11 +121,11 @@ void jobq__hooks_recover(jobq__scheduler *scheduler)
 }
 
 /* An expected retry was not found. Keep polling for a while if the store has jobs to promote. */
-static void handle_empty_poll(jobq__scheduler *scheduler, bool due)
+static void handle_empty_poll(jobq__scheduler *scheduler, bool promotion_due)
 {
-    if (due && scheduler->hooks->give_up_ms == 0)
+    if (promotion_due && scheduler->hooks->give_up_ms == 0)
         scheduler->hooks->give_up_ms = scheduler->now_ms + PROMOTION_MAX_MS;
-    if (due && scheduler->now_ms < scheduler->hooks->give_up_ms)
+    if (promotion_due && scheduler->now_ms < scheduler->hooks->give_up_ms)
         scheduler->hooks->poll_again_ms = scheduler->now_ms + POLL_AGAIN_MS;
     else
         scheduler->hooks->retry_pending = false;
@@ -134,19 +134,19 @@ static void handle_empty_poll(jobq__scheduler *scheduler, bool due)
 void jobq__hooks_record_poll(jobq__scheduler *scheduler, const jobq_exchange *exchange,
                              size_t fetched)
 {
-    const bool due = exchange->next_due_ms && exchange->next_due_ms <= exchange->now_ms;
+    const bool promotion_due = exchange->next_due_ms && exchange->next_due_ms <= exchange->now_ms;
 
     scheduler->hooks->polled = true;
     scheduler->input.poll_hooks = fetched >= exchange->want; /* there may be more */
     if (exchange->skipped_locked)
         scheduler->hooks->poll_again_ms = scheduler->now_ms + POLL_AGAIN_MS;
     else if (scheduler->hooks->retry_pending && scheduler->hooks->retry_due_ms == 0)
-        handle_empty_poll(scheduler, due);
+        handle_empty_poll(scheduler, promotion_due);
 }
 
 static bool will_need_hook(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    if (inflight->delivery->hook || inflight->outcome == JOBQ_OUTCOME_DONE ||
+    if (inflight->delivery->is_hook_job || inflight->outcome == JOBQ_OUTCOME_DONE ||
         jobq__inflight_is_snoozed(inflight))
         return false;
     jobq__jobs_decide(scheduler, inflight);
@@ -169,7 +169,7 @@ static bool expects_hook(jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;
 
-    if ((!input->once && !input->max_jobs) || input->reserve_failures > 0)
+    if ((!input->once && !input->max_jobs) || input->store_failures > 0)
         return false;
     for (jobq__inflight *inflight = scheduler->jobs->ended.first; inflight;
          inflight = inflight->next)
@@ -205,7 +205,7 @@ void jobq__hooks_update_input(jobq__scheduler *scheduler)
 
 void jobq__hooks_adjust_disposition(jobq__inflight *inflight)
 {
-    if (!inflight->delivery->hook || inflight->disposition.op != JOBQ_OP_DEAD)
+    if (!inflight->delivery->is_hook_job || inflight->disposition.op != JOBQ_OP_DEAD)
         return;
     inflight->disposition.op = JOBQ_OP_DONE; /* `reason` still marks it as abandoned */
     inflight->disposition.keep_ms = 0;
@@ -214,7 +214,6 @@ void jobq__hooks_adjust_disposition(jobq__inflight *inflight)
 
 /* ---- logging --------------------------------------------------------------------------------- */
 
-/* Returns the dead job's id, or a placeholder for the log message. */
 static const char *dead_id(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     jobq__dead_job death = {0};
@@ -225,7 +224,6 @@ static const char *dead_id(jobq__scheduler *scheduler, const jobq__inflight *inf
     return "(unknown id)";
 }
 
-/* Returns the hook's recorded error, or the name of its outcome if it has none. */
 static jobq__job_error hook_error(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     jobq__job_error error = jobq__inflight_error(inflight, &scheduler->arena);

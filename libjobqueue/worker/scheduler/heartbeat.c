@@ -64,7 +64,7 @@ static void lose_all(jobq__scheduler *scheduler)
 static int fail_renewal(jobq__scheduler *scheduler, int rc)
 {
     const bool renewals_only =
-        scheduler->input.reserve_failures == 0 || scheduler->outage->renewals_only;
+        scheduler->input.store_failures == 0 || scheduler->outage->renewals_only;
 
     jobq__outage_record_failure(scheduler, rc);
     scheduler->outage->renewals_only = renewals_only;
@@ -75,7 +75,7 @@ static int fail_renewal(jobq__scheduler *scheduler, int rc)
 /* A successful renewal does not end an outage in which other calls have failed. */
 static void succeed_renewal(jobq__scheduler *scheduler, int64_t store_ms)
 {
-    if (scheduler->input.reserve_failures == 0 || scheduler->outage->renewals_only) {
+    if (scheduler->input.store_failures == 0 || scheduler->outage->renewals_only) {
         jobq__outage_record_success(scheduler, store_ms);
         return;
     }
@@ -99,7 +99,7 @@ int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
     renewal.handlers = slice_of(&scheduler->heartbeat->handlers);
     renewal.pid = scheduler->children ? scheduler->worker->master_pid : getpid();
     renewal.processes = scheduler->settings->processes;
-    jobq__scheduler_extend_watchdog(scheduler, 0);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_renew(scheduler->store, &renewal);
     if (rc < 0 && rc != JOBQ_ELEASE)
         return fail_renewal(scheduler, rc);

@@ -90,9 +90,9 @@ jobq__inflight *jobq__jobs_allocate(jobq__scheduler *scheduler)
 void jobq__jobs_add(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->phase = JOBQ__INFLIGHT_PREFETCHED;
-    scheduler->jobs->hooks += inflight->delivery->hook;
-    scheduler->input.hooks_unfinished += inflight->delivery->hook;
-    if (inflight->delivery->hook) /* hooks are rare and run first */
+    scheduler->jobs->hooks += inflight->delivery->is_hook_job;
+    scheduler->input.hooks_unfinished += inflight->delivery->is_hook_job;
+    if (inflight->delivery->is_hook_job) /* hooks are rare and run first */
         jobq__inflight_list_prepend(&scheduler->jobs->prefetched, inflight);
     else
         jobq__inflight_list_append(&scheduler->jobs->prefetched, inflight);
@@ -139,7 +139,6 @@ void jobq__jobs_revoke(jobq__scheduler *scheduler, jobq__inflight *inflight)
         jobq__jobs_unassign(scheduler, inflight);
 }
 
-/* Removes the job from the list for its phase. */
 static void unlink_inflight(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED)
@@ -153,8 +152,8 @@ static void unlink_inflight(jobq__scheduler *scheduler, jobq__inflight *inflight
         inflight->progress_unsaved = true;
         scheduler->jobs->progress_dirty_count--;
     }
-    if (inflight->delivery->hook && (inflight->phase == JOBQ__INFLIGHT_PREFETCHED ||
-                                     inflight->phase == JOBQ__INFLIGHT_ASSIGNED))
+    if (inflight->delivery->is_hook_job && (inflight->phase == JOBQ__INFLIGHT_PREFETCHED ||
+                                            inflight->phase == JOBQ__INFLIGHT_ASSIGNED))
         scheduler->input.hooks_unfinished--;
     if (inflight->phase == JOBQ__INFLIGHT_ENDED && inflight->counted_in_child)
         scheduler->children[inflight->delivery->slot].unsettled--;
@@ -181,7 +180,7 @@ void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
     jobq__child_state *child = child_of(scheduler, inflight);
 
     inflight->lost = true;
-    scheduler->input.poll_hooks |= inflight->delivery->hook; /* it may be ready again */
+    scheduler->input.poll_hooks |= inflight->delivery->is_hook_job; /* it may be ready again */
     if (inflight->phase == JOBQ__INFLIGHT_PREFETCHED) {
         jobq__jobs_drop(scheduler, inflight);
     } else if (inflight->phase == JOBQ__INFLIGHT_ASSIGNED && child) {
@@ -206,7 +205,7 @@ static void release_result_buffer(const jobq__scheduler *scheduler, const jobq__
 void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     unlink_inflight(scheduler, inflight);
-    scheduler->jobs->hooks -= inflight->delivery->hook;
+    scheduler->jobs->hooks -= inflight->delivery->is_hook_job;
     if (inflight->marked_running)
         scheduler->jobs->running_list_changed = true;
     if (inflight->ran) {
@@ -231,7 +230,7 @@ void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
  * unsettled results again and would otherwise count them twice. */
 void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    if (inflight->delivery->hook)
+    if (inflight->delivery->is_hook_job)
         return;
     inflight->ran = true;
     scheduler->jobs->ran++;
@@ -267,7 +266,8 @@ bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler, const jobq_
     const uint32_t used = slot ? atomic_load_explicit(&slot->used, memory_order_acquire) : 0;
 
     for (uint32_t i = 0; i < used && i < scheduler->worker->shared.concurrency; i++)
-        if (atomic_load(&jobq__slot_run(slot, i)->has_done_statement) == inflight->delivery->number)
+        if (atomic_load(&jobq__slot_run(slot, i)->done_statement_delivery) ==
+            inflight->delivery->number)
             return true;
     return inflight->has_done_statement;
 }

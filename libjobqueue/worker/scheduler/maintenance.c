@@ -2,6 +2,10 @@
  *
  * Schedules and runs the store's maintenance, which makes due delayed jobs ready ("promotes" them)
  * and requeues the jobs of workers whose lease has expired ("rescues" them).
+ *
+ * A rescue is deferred while the other worker may still renew its lease (core/rescue.h). Results go
+ * into scheduler->input, from which policy.c selects the next actions. The watchdog is extended
+ * before each store call, so that the supervising process does not kill this one as hung.
  */
 #include "worker/scheduler/maintenance.h"
 
@@ -10,8 +14,7 @@
 
 enum { MAINTAIN_LIMIT = 1000, MAINTAIN_AGAIN_MS = 200 /* after a run that did nothing */ };
 
-/* Schedules maintenance. It runs at least once per lease, because another worker may start and die
- * while this one sleeps. */
+/* Runs at least once per lease, because another worker may start and die while this one sleeps. */
 static void schedule(jobq__scheduler *scheduler, int64_t next_due_ms)
 {
     int64_t latest = scheduler->now_ms + scheduler->input.lease_ms;
@@ -21,12 +24,12 @@ static void schedule(jobq__scheduler *scheduler, int64_t next_due_ms)
 
     if (at < scheduler->maintenance->not_before_ms)
         at = scheduler->maintenance->not_before_ms;
-    scheduler->input.maintain_at_ms = at > latest ? latest : at < 1 ? 1 : at;
+    scheduler->input.maintain_at_ms = at > latest ? latest : at < 1 ? 1 : at; /* 0 = unset */
 }
 
-/* An exchange (the call that acknowledges and fetches jobs) reports when maintenance is due. That
- * may cover only the queues it fetched from, and ignores a deferred rescue (core/rescue.h). In
- * those cases it cannot postpone maintenance. */
+/* An exchange (the call that acknowledges and fetches jobs) reports when maintenance is due. The
+ * report is incomplete if the exchange did not fetch from the ordinary queues or if a rescue is
+ * deferred. An incomplete report may bring maintenance forward, but must not postpone it. */
 void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     const int64_t before_ms = scheduler->input.maintain_at_ms;
@@ -46,7 +49,7 @@ static int check_rescue(jobq__scheduler *scheduler, bool *allowed)
     int64_t store_ms;
     int rc;
 
-    jobq__scheduler_extend_watchdog(scheduler, 0);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_now(scheduler->store, &store_ms);
     if (rc < 0)
         return rc;
@@ -54,13 +57,15 @@ static int check_rescue(jobq__scheduler *scheduler, bool *allowed)
     rc = jobq__rescue_check(&scheduler->worker->queue->rescue, scheduler->store, store_ms,
                             scheduler->queues, scheduler->worker->queue_count, &decision);
     scheduler->input.rescue_deferred = decision.deferred;
-    scheduler->input.awaits_rescue = decision.wait_ms > 0;
+    scheduler->input.rescue_delays_exit = decision.wait_ms > 0;
     *allowed = decision.allowed;
     return rc;
 }
 
 size_t jobq__maintenance_run(jobq__scheduler *scheduler)
 {
+    /* A stall is a rescue of a job not recorded as running; stalls_per_crash in a row count as one
+     * crash. The driver writes a crash's history entry as head + the dead worker's id + tail. */
     jobq__crash_entry crash_entry = {0};
     jobq_maintenance params = {.limit = MAINTAIN_LIMIT, .stalls_per_crash = JOBQ__STALLS_PER_CRASH};
     int rc = check_rescue(scheduler, &params.allow_rescue);
@@ -68,7 +73,7 @@ size_t jobq__maintenance_run(jobq__scheduler *scheduler)
     jobq__crash_entry_init(&crash_entry, jobq__scheduler_store_now(scheduler));
     params.crash_entry_head = jobq__slice(crash_entry.head, sizeof(crash_entry.head));
     params.crash_entry_tail = jobq__slice(crash_entry.tail, crash_entry.tail_n);
-    jobq__scheduler_extend_watchdog(scheduler, 0);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = rc ? rc : jobq__store_maintain(scheduler->store, &params);
     if (rc < 0) {
         jobq__outage_record_failure(scheduler, rc);
@@ -76,9 +81,9 @@ size_t jobq__maintenance_run(jobq__scheduler *scheduler)
     }
     jobq__scheduler_set_clock(scheduler, params.now_ms);
     if (params.handled > 0) {
-        scheduler->input.woken = true;
-        scheduler->input.poll_hooks |=
-            scheduler->hooks->retry_pending; /* a hook may have been promoted */
+        scheduler->input.may_have_jobs = true;
+        /* The retry of a failure-hook job (a `failed` callback) may have been promoted. */
+        scheduler->input.poll_hooks |= scheduler->hooks->retry_pending;
     }
     scheduler->maintenance->not_before_ms =
         params.handled > 0 ? 0 : scheduler->now_ms + MAINTAIN_AGAIN_MS;

@@ -13,8 +13,7 @@ typedef struct jobq__maintenance {
 } jobq__maintenance;
 
 size_t jobq__maintenance_run(jobq__scheduler *scheduler); /* returns the number of jobs handled */
-/* Schedules the next run from the due time that an exchange (the call that fetches jobs)
- * reported. */
+/* Schedules the next run from the due time reported by an exchange (a call that fetches jobs). */
 void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange);
 
 #endif

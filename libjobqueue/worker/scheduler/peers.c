@@ -14,7 +14,7 @@ static void refresh_peers(jobq__scheduler *scheduler)
         scheduler->now_ms - scheduler->peers->read_at_ms < PEERS_CACHE_MS)
         return;
     jobq__batch_reset(&scheduler->peers->records);
-    jobq__scheduler_extend_watchdog(scheduler, 0);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     if (jobq__store_workers(scheduler->store, &scheduler->peers->records) < 0)
         jobq__batch_reset(&scheduler->peers->records);
     scheduler->peers->read_at_ms = scheduler->now_ms;

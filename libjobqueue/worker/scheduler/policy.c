@@ -27,7 +27,7 @@ static bool is_stopping(const jobq__policy_input *input)
 
 static bool is_backing_off(const jobq__policy_input *input)
 {
-    return input->reserve_failures > 0 && input->now_ms < input->retry_at_ms;
+    return input->store_failures > 0 && input->now_ms < input->retry_at_ms;
 }
 
 /* An at_ms of 0 means not scheduled. */
@@ -45,18 +45,18 @@ static bool has_no_jobs(const jobq__policy_input *input)
 static bool is_empty(const jobq__policy_input *input)
 {
     const bool none_ready =
-        input->vetoed ||
-        (!input->poll_hooks && (input->all_paused || (input->store_empty && !input->woken)));
+        input->vetoed || (!input->poll_hooks &&
+                          (input->all_paused || (input->store_empty && !input->may_have_jobs)));
 
     return none_ready && input->control_changed_at_ms == 0 && !input->paused &&
-           input->reserve_failures == 0 && has_no_jobs(input) &&
+           input->store_failures == 0 && has_no_jobs(input) &&
            !is_due(input, input->maintain_at_ms);
 }
 
 /* Job limits wait for the failure hooks and events of this worker's jobs, except in an outage. */
 static bool waits_for_hooks(const jobq__policy_input *input)
 {
-    return input->reserve_failures == 0 &&
+    return input->store_failures == 0 &&
            (input->hooks_pending || input->hooks_expected || input->events_pending);
 }
 
@@ -87,8 +87,7 @@ static bool ran_out_of_jobs(const jobq__policy_input *input)
 
 static bool over_max_failures(const jobq__policy_input *input)
 {
-    return input->max_reserve_failures > 0 &&
-           input->reserve_failures >= input->max_reserve_failures;
+    return input->max_reserve_failures > 0 && input->store_failures >= input->max_reserve_failures;
 }
 
 /* The conditions are tested in order of precedence. */
@@ -96,7 +95,7 @@ static void decide_limits(const jobq__policy_input *input, jobq__actions *out)
 {
     /* A worker waits for a pending rescue. Otherwise a series of short-lived workers would never
      * rescue a dead worker's jobs. */
-    if (is_stopping(input) || (input->awaits_rescue && !input->restart))
+    if (is_stopping(input) || (input->rescue_delays_exit && !input->restart))
         return;
     if (input->restart) {
         out->stop_reason = JOBQ__STOP_RESTART;
@@ -112,7 +111,7 @@ static void decide_limits(const jobq__policy_input *input, jobq__actions *out)
         out->stop_reason = JOBQ__STOP_ONCE;
     } else if (over_max_failures(input)) {
         out->stop_reason = JOBQ__STOP_STORE_FAILURES;
-        out->stop_number = input->reserve_failures;
+        out->stop_number = input->store_failures;
         out->exit_code = 1;
     }
 }
@@ -157,10 +156,10 @@ static int64_t hooks_to_fetch(const jobq__policy_input *input)
 static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
 {
     int64_t want = jobs_to_fetch(input), hooks = hooks_to_fetch(input);
-    bool fetch = want > 0 && (!input->store_empty || input->woken);
+    bool fetch = want > 0 && (!input->store_empty || input->may_have_jobs);
     bool settle = input->unsettled > 0;
     /* Only an exchange ends an outage, so a busy or paused worker sends an empty one. */
-    bool probe = input->reserve_failures > 0 && !is_stopping(input);
+    bool probe = input->store_failures > 0 && !is_stopping(input);
 
     if (is_backing_off(input))
         return;
@@ -175,7 +174,7 @@ static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
  * spin, because a rescued job would be reported as ready but is fetched only for an idle child. */
 static bool waits_on_store(const jobq__policy_input *input)
 {
-    return input->store_empty && !input->woken && input->reserve_failures == 0 &&
+    return input->store_empty && !input->may_have_jobs && input->store_failures == 0 &&
            input->unsettled == 0 && input->idle_children > 0 && jobs_to_fetch(input) > 0;
 }
 
@@ -213,7 +212,7 @@ static bool may_abandon_results(const jobq__policy_input *input)
 /* Decides whether a stopping worker can exit. Results are retried for at least one more lease. */
 static void decide_end(const jobq__policy_input *input, jobq__actions *out)
 {
-    bool outage = input->reserve_failures > 0;
+    bool outage = input->store_failures > 0;
     int64_t idle_ms = input->idle_since_ms > 0 ? input->now_ms - input->idle_since_ms : 0;
 
     if (!is_stopping(input) || input->jobs_assigned > 0)
@@ -243,7 +242,6 @@ static bool has_action(const jobq__actions *out)
            out->give_up || out->finished || out->stop_reason;
 }
 
-/* Limits the wait to the next scheduled store call. */
 static void wait_for_calls(const jobq__policy_input *input, int64_t *wait)
 {
     if (is_backing_off(input))
@@ -269,7 +267,7 @@ static void wait_for_end(const jobq__policy_input *input, int64_t *wait)
 {
     if (input->results > 0 && !may_abandon_results(input))
         return;
-    if (is_stopping(input) && input->reserve_failures > 0 && input->idle_since_ms > 0)
+    if (is_stopping(input) && input->store_failures > 0 && input->idle_since_ms > 0)
         wake_by(wait, input,
                 input->idle_since_ms + (input->results > 0 ? input->lease_ms : REQUEUE_TIMEOUT_MS));
 }
@@ -281,7 +279,7 @@ static void wait_for_limits(const jobq__policy_input *input, int64_t *wait)
         return;
     wake_by(wait, input, input->pause_end_ms);
     wake_by(wait, input, input->confirm_empty_at_ms);
-    if (input->awaits_rescue)
+    if (input->rescue_delays_exit)
         return;
     if (input->max_time_ms > 0)
         wake_by(wait, input, input->started_ms + input->max_time_ms);

@@ -36,16 +36,16 @@ typedef struct {
     bool skipped_locked;         /* the last fetch skipped locked jobs */
     int64_t confirm_empty_at_ms; /* stop_when_empty fetches once more at this time; 0 = no */
     int64_t empty_since_ms;      /* start of the idle period, or 0 */
-    int64_t reserve_failures, retry_at_ms; /* consecutive failures; end of the backoff */
+    int64_t store_failures, retry_at_ms; /* consecutive failed calls; end of the backoff */
     bool in_doubt;  /* the store may have reservations that this worker does not know */
     bool renewable; /* renewals succeed despite the outage */
     int64_t renew_at_ms, maintain_at_ms; /* maintain_at_ms is 0 if unknown */
-    bool woken;                          /* new jobs may be available */
+    bool may_have_jobs;                  /* jobs may have become ready since the last fetch */
     int64_t idle_since_ms;               /* when the children became empty during shutdown, or 0 */
     bool vetoed;                         /* listeners have vetoed new jobs in every child */
     bool events_pending;                 /* listeners have yet to be sent an event */
-    bool rescue_deferred; /* another worker's expired lease may yet be renewed (core/rescue.h) */
-    bool awaits_rescue;   /* that worker may hold jobs of our queues */
+    bool rescue_deferred;    /* another worker's expired lease may yet be renewed (core/rescue.h) */
+    bool rescue_delays_exit; /* that worker may hold jobs of our queues, so stop limits wait */
     /* failure hooks (jobs that run a dead job's `failed` callback), which do not count towards job
      * limits */
     bool poll_hooks;          /* the hook queues may contain jobs */
@@ -68,12 +68,12 @@ typedef struct {
     bool hooks;           /* reserve from the hook queues instead */
     bool requeue;         /* return all unstarted jobs to the store */
     uint32_t stop_reason; /* JOBQ__STOP_*; 0 = continue */
-    int64_t stop_number;
-    bool give_up;    /* the outage outlasted the lease: discard unsettled results */
-    bool finished;   /* exit the loop */
-    int exit_code;   /* with finished or stop_reason */
-    bool wait_store; /* wait on the store as well as the wakeup pipe */
-    int64_t wait_ms; /* maximum wait; 0 = do not wait */
+    int64_t stop_number;  /* the count or duration that the stop message shows */
+    bool give_up;         /* the outage outlasted the lease: discard unsettled results */
+    bool finished;        /* exit the loop */
+    int exit_code;        /* with finished or stop_reason */
+    bool wait_store;      /* wait on the store as well as the wakeup pipe */
+    int64_t wait_ms;      /* maximum wait; 0 = do not wait */
 } jobq__actions;
 
 void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions *out);

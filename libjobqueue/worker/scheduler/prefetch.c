@@ -2,6 +2,7 @@
  *
  * How many jobs a worker may reserve in advance (as many as it finished in the last time window),
  * and how long they may wait before they are returned to the store. prefetch.h explains the rule.
+ * demand.c turns this allowance into the size of a fetch, and assign.c enforces the timeout.
  */
 #include "worker/scheduler/prefetch.h"
 

@@ -159,5 +159,3 @@ void jobq__progress_update_input(jobq__scheduler *scheduler)
                             : next_ms > 0                              ? next_ms
                                                                        : 1;
 }
-
-/* ---- metrics --------------------------------------------------------------------------------- */

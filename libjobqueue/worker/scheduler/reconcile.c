@@ -36,11 +36,11 @@ static int requeue_orphans(jobq__scheduler *scheduler)
     }
     if (exchange.settle_count == 0)
         return 0;
-    jobq__scheduler_extend_watchdog(scheduler, 0);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_exchange(scheduler->store, &exchange);
     if (rc < 0)
         return jobq__outage_record_failure(scheduler, rc);
-    scheduler->input.woken = scheduler->input.poll_hooks = true;
+    scheduler->input.may_have_jobs = scheduler->input.poll_hooks = true;
     jobq__scheduler_count(scheduler, JOBQ__COUNT_REQUEUED, (int64_t)exchange.settle_count);
     return exchange.settle_count == scheduler->settlements->max;
 }
@@ -70,7 +70,7 @@ void jobq__reconcile_run(jobq__scheduler *scheduler)
     int rc;
 
     jobq__batch_reset(&scheduler->scratch);
-    jobq__scheduler_extend_watchdog(scheduler, 0);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_list_reserved(scheduler->store, scheduler->id, &scheduler->scratch);
     if (rc < 0) {
         jobq__outage_record_failure(scheduler, rc);
@@ -85,8 +85,7 @@ void jobq__reconcile_run(jobq__scheduler *scheduler)
     scheduler->reconcile->count_mismatches = 0;
 }
 
-/* Reconciles if the store's job count differs from the local one in two consecutive lease
- * renewals. */
+/* Reconciles if the store's job count differs from the local one in two consecutive renewals. */
 void jobq__reconcile_compare_counts(jobq__scheduler *scheduler, int64_t reserved)
 {
     const size_t local = jobq__jobs_count(scheduler);
@@ -104,5 +103,5 @@ void jobq__reconcile_request_if_idle(jobq__scheduler *scheduler)
     if (!scheduler->reconcile->when_idle || jobq__jobs_count(scheduler) > 0)
         return;
     scheduler->reconcile->when_idle = false;
-    scheduler->reconcile->needed = scheduler->input.woken = true;
+    scheduler->reconcile->needed = scheduler->input.may_have_jobs = true;
 }

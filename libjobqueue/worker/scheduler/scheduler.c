@@ -159,7 +159,7 @@ void jobq__scheduler_free(jobq__scheduler *scheduler)
 
 bool jobq__scheduler_is_connected(const jobq__scheduler *scheduler)
 {
-    return scheduler->registered && scheduler->input.reserve_failures == 0;
+    return scheduler->registered && scheduler->input.store_failures == 0;
 }
 
 void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics)
@@ -177,7 +177,7 @@ void jobq__scheduler_deregister(jobq__scheduler *scheduler, bool flush_metrics)
 static bool is_idle(const jobq__policy_input *input)
 {
     const bool none_ready = input->vetoed || input->all_paused ||
-                            (input->store_empty && !input->skipped_locked && !input->woken);
+                            (input->store_empty && !input->skipped_locked && !input->may_have_jobs);
 
     return none_ready && input->jobs_assigned == 0 && input->prefetched == 0 &&
            input->unsettled == 0;
@@ -200,7 +200,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     input->now_ms = scheduler->now_ms;
     if (input->confirm_empty_at_ms > 0 && input->now_ms >= input->confirm_empty_at_ms) {
         input->confirm_empty_at_ms = 0;
-        input->woken = true;
+        input->may_have_jobs = true;
     }
     jobq__hooks_update_input(scheduler);
     input->stop = atomic_load(&scheduler->control_block->stop);
@@ -216,7 +216,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     input->pending_starts = (int64_t)scheduler->write_ahead->pending;
     input->metrics_at_ms = jobq__metrics_next_flush(scheduler->metrics, scheduler->now_ms);
     input->unsettled = (int64_t)scheduler->jobs->ended.count;
-    input->results = input->reserve_failures > 0 ? count_results(scheduler) : input->unsettled;
+    input->results = input->store_failures > 0 ? count_results(scheduler) : input->unsettled;
     if (!is_idle(input))
         input->empty_since_ms = 0;
     else if (input->empty_since_ms == 0)
@@ -246,20 +246,19 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
     jobq__scheduler_extend_watchdog(scheduler, timeout_ms);
     rc = jobq__store_wait(scheduler->store, &params);
     if (rc == JOBQ_WAIT_JOBS)
-        scheduler->input.woken = true;
+        scheduler->input.may_have_jobs = true;
     else if (rc == JOBQ_WAIT_CONTROL)
-        scheduler->control->woken = true;
+        scheduler->control->change_reported = true;
     else if (rc < 0 && rc != JOBQ_EINTR)
         jobq__outage_record_failure(scheduler, rc);
 }
 
-/* Every renewal but the first also triggers a poll of the queues that hold the `failed` callbacks
- * of dead jobs. */
+/* Every renewal but the first also triggers a poll for hook jobs (`failed` callbacks). */
 static void renew(jobq__scheduler *scheduler)
 {
     const bool registered = scheduler->registered;
 
-    if (jobq__heartbeat_send(scheduler, scheduler->settings->lease_ms, NULL) == 0)
+    if (jobq__heartbeat_send(scheduler, scheduler->settings->lease_ms, /* current */ NULL) == 0)
         scheduler->input.poll_hooks |= registered;
 }
 

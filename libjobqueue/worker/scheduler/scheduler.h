@@ -6,10 +6,12 @@
  *
  * The modules have no circular dependencies. Roughly from top to bottom:
  *
- * exchange, heartbeat, maintenance, reconcile store calls accept, assign, progress, settlement from
- * a fetched job to its acknowledgement control, failure_hooks, outage, write_ahead features with
- * their own state demand, encode, event_queue, report, resolve helpers for the above job_table,
- * peers, inflight, children, state data policy, prefetch pure functions
+ * - store calls: exchange, heartbeat, maintenance, reconcile
+ * - from a fetched job to its acknowledgement: accept, assign, progress, settlement
+ * - features with their own state: control, failure_hooks, outage, write_ahead
+ * - helpers for the above: demand, encode, event_queue, report, resolve
+ * - data: job_table, peers, inflight, children, state
+ * - pure functions: policy, prefetch
  */
 #ifndef JOBQ_WORKER_SCHEDULER_SCHEDULER_H
 #define JOBQ_WORKER_SCHEDULER_SCHEDULER_H

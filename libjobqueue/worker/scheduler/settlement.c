@@ -85,7 +85,7 @@ void jobq__settlement_prepare(jobq__scheduler *scheduler, jobq__inflight *inflig
     set_missing_handler_error(inflight);
     ended = describe(scheduler, inflight);
     jobq__settlement_build(&ended, &inflight->disposition, &scheduler->arena, &scheduler->buf, out);
-    if (inflight->omit_details || (inflight->delivery->hook && out->op == JOBQ_OP_DONE))
+    if (inflight->omit_details || (inflight->delivery->is_hook_job && out->op == JOBQ_OP_DONE))
         out->history = out->error = jobq__slice(NULL, 0);
 }
 
@@ -112,8 +112,7 @@ static bool is_done_by_statement(const jobq__inflight *inflight)
             (!inflight->lost && !inflight->maybe_settled));
 }
 
-/* The application completed the job in its own transaction, which overrides the handler's
- * outcome. */
+/* A job completed in the application's own transaction is done, whatever the handler's outcome. */
 static void mark_done(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->outcome != JOBQ_OUTCOME_DONE)
@@ -137,7 +136,7 @@ void jobq__settlement_complete(jobq__scheduler *scheduler, jobq__inflight *infli
         mark_done(scheduler, inflight);
     if (inflight->status == JOBQ_ELEASE && inflight->maybe_settled)
         inflight->status = JOBQ_EUNKNOWN;
-    if (inflight->delivery->hook) {
+    if (inflight->delivery->is_hook_job) {
         jobq__hooks_complete(scheduler, inflight);
     } else {
         jobq__report_settlement(scheduler, inflight);

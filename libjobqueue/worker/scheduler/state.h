@@ -25,7 +25,7 @@ typedef struct {
     size_t child_count;
     int64_t now_ms;                  /* monotonic, read once per round */
     int64_t store_ms, store_mono_ms; /* store time, and the monotonic time when it was read */
-    jobq__policy_input input;        /* each module updates its own fields */
+    jobq__policy_input input;        /* for policy.c; each module updates its own fields */
     jobq__prefetch prefetch;
 
     struct jobq__control *control;

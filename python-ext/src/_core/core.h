@@ -55,7 +55,7 @@ typedef struct {
     PyTypeObject *queue_type, *worker_type, *job_type;
     core_queue *queues;  /* list of all Queue objects */
     jobq_reader *reader; /* reused for decoding */
-    /* State for interrupting a job after a timeout or a forced stop (worker/interrupt.c). */
+    /* State for interrupting a job after a timeout or a hard stop (worker/interrupt.c). */
     jobq_job *job;            /* the job that can be interrupted, or NULL */
     core_queue *job_queue;    /* with processes=0, the Queue to lock to check `job`; borrowed */
     unsigned protected_depth; /* nesting of core_worker_call(), where interrupts may raise */

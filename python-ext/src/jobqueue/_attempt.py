@@ -4,7 +4,7 @@
     find handler -> job.processing -> middleware, handler -> outcome event -> cleanups -> settle
 
 To settle is to record the outcome in the store. Application code runs through core.call(), which
-returns (ok, result or exception). An interrupt (a timeout or a forced stop) is raised only inside
+returns (ok, result or exception). An interrupt (a timeout or a hard stop) is raised only inside
 such a call. Attempt._handle_result turns the result of a call into the job's outcome.
 """
 from __future__ import annotations

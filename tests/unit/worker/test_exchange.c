@@ -172,7 +172,7 @@ static void test_k2_fetch_executed_after_reconciliation(void **state)
     call_store(f, /* want */ 0);
     assert_ok(jobq__store_exchange(f->queue->store, &late));
     call_store(f, /* want */ 2);
-    assert_true(f->scheduler->input.woken);
+    assert_true(f->scheduler->input.may_have_jobs);
     call_store(f, /* want */ 2);
     assert_job_counts(f, 2, 0, 0, 2);
 }
@@ -460,11 +460,11 @@ static void test_c5_any_failed_call_suspends_rescue(void **state)
         default:
             jobq__maintenance_run(f->scheduler);
         }
-        assert_int_equal(f->scheduler->input.reserve_failures, 1);
+        assert_int_equal(f->scheduler->input.store_failures, 1);
         jobq__maintenance_run(f->scheduler);
         assert_false(scripted_rescue_allowed());
         assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 0));
-        assert_int_equal(f->scheduler->input.reserve_failures, 0);
+        assert_int_equal(f->scheduler->input.store_failures, 0);
         jobq__clock_shift(LEASE_MS + 1, LEASE_MS + 1);
         f->scheduler->now_ms = jobq__clock_mono_ms();
         assert_ok(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL));
@@ -526,7 +526,7 @@ static void test_k2_lost_renewal_reply_is_harmless(void **state)
     scripted_fail(SCRIPTED_RENEW, 1, SCRIPTED_AFTER, JOBQ_ETIMEOUT);
     assert_int_equal(jobq__heartbeat_send(f->scheduler, LEASE_MS, NULL), JOBQ_ETIMEOUT);
     skip_backoff(f);
-    assert_int_equal(f->scheduler->input.reserve_failures, 0);
+    assert_int_equal(f->scheduler->input.store_failures, 0);
     finish_prefetched(f, 2);
     call_store(f, /* want */ 0);
     assert_job_counts(f, 0, 0, 0, 0);
@@ -568,7 +568,7 @@ static void test_c9_interrupted_wait(void **state)
 
     scripted_fail(SCRIPTED_WAIT, 1, SCRIPTED_BEFORE, JOBQ_EINTR);
     jobq__scheduler_wait_store(f->scheduler, /* timeout_ms */ 0, /* wake_fd */ -1);
-    assert_int_equal(f->scheduler->input.reserve_failures, 0);
+    assert_int_equal(f->scheduler->input.store_failures, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_STORE_FAILURES), 0);
 }
 

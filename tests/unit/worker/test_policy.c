@@ -48,7 +48,7 @@ typedef struct {
     }
 
 CHANGE(unchanged, (void)input)
-CHANGE(woken, input->woken = true)
+CHANGE(woken, input->may_have_jobs = true)
 CHANGE(store_not_empty, input->store_empty = false)
 CHANGE(prefetch, input->store_empty = false; input->demand = 200; input->prefetched = 50)
 CHANGE(full, input->store_empty = false; input->demand = 0; input->idle_children = 0;
@@ -72,7 +72,7 @@ CHANGE(max_prefetched, input->max_jobs = 10; input->jobs_run = 7; input->jobs_as
 CHANGE(max_reached, input->max_jobs = 10; input->jobs_run = 10)
 CHANGE(time_up, input->max_time_ms = 9000)
 CHANGE(time_near, input->max_time_ms = 9040)
-CHANGE(time_up_in_outage, input->max_time_ms = 9000; input->reserve_failures = 2;
+CHANGE(time_up_in_outage, input->max_time_ms = 9000; input->store_failures = 2;
        input->retry_at_ms = NOW + 3000)
 CHANGE(both_limits, input->max_time_ms = 9000; input->max_jobs = 3; input->jobs_run = 3)
 CHANGE(empty, input->stop_when_empty = true)
@@ -82,7 +82,7 @@ CHANGE(empty_but_unsettled, input->stop_when_empty = true; input->unsettled = 1)
 CHANGE(empty_but_due, input->stop_when_empty = true; input->maintain_at_ms = NOW)
 CHANGE(empty_but_not_fetched, input->stop_when_empty = true; input->store_empty = false)
 CHANGE(empty_but_locked, input->stop_when_empty = true; input->skipped_locked = true)
-CHANGE(empty_in_outage, input->stop_when_empty = true; input->reserve_failures = 1;
+CHANGE(empty_in_outage, input->stop_when_empty = true; input->store_failures = 1;
        input->retry_at_ms = NOW + 500)
 CHANGE(empty_for_not_yet, input->stop_when_empty_for_ms = 3000; input->empty_since_ms = NOW - 2900)
 CHANGE(empty_for_both, input->stop_when_empty = true; input->stop_when_empty_for_ms = 3000;
@@ -113,7 +113,7 @@ CHANGE(control_changed_and_empty, input->control_changed_at_ms = 1; input->stop_
 CHANGE(pause_ends, input->all_paused = true; input->pause_end_ms = NOW + 30)
 CHANGE(control_changed, input->control_changed_at_ms = 1)
 CHANGE(control_changed_again, input->control_changed_at_ms = NOW + 60)
-CHANGE(control_changed_in_outage, input->control_changed_at_ms = 1; input->reserve_failures = 1;
+CHANGE(control_changed_in_outage, input->control_changed_at_ms = 1; input->store_failures = 1;
        input->retry_at_ms = NOW + 700)
 CHANGE(busy_poll_due, input->jobs_assigned = 2; input->demand = input->idle_children = 0;
        input->control_at_ms = NOW - 1)
@@ -129,35 +129,36 @@ CHANGE(drained, input->stop = JOBQ__SHUTDOWN_DRAIN; input->unsettled = 1;
 CHANGE(restart, input->restart = true; input->max_jobs = 1; input->jobs_run = 1;
        input->jobs_assigned = 1)
 
-CHANGE(outage, input->reserve_failures = 1; input->retry_at_ms = NOW + 700;
+CHANGE(outage, input->store_failures = 1; input->retry_at_ms = NOW + 700;
        input->store_empty = false)
-CHANGE(outage_results, input->reserve_failures = 1; input->retry_at_ms = NOW + 700;
+CHANGE(outage_results, input->store_failures = 1; input->retry_at_ms = NOW + 700;
        input->unsettled = input->results = 2)
-CHANGE(outage_retry, input->reserve_failures = 1; input->retry_at_ms = NOW;
+CHANGE(outage_retry, input->store_failures = 1; input->retry_at_ms = NOW;
        input->store_empty = false)
-CHANGE(outage_lease, input->reserve_failures = 1; input->retry_at_ms = NOW + 700;
+CHANGE(outage_lease, input->store_failures = 1; input->retry_at_ms = NOW + 700;
        input->renew_at_ms = NOW - 1)
-CHANGE(outage_renewable, input->reserve_failures = 1; input->retry_at_ms = NOW + 700;
+CHANGE(outage_renewable, input->store_failures = 1; input->retry_at_ms = NOW + 700;
        input->renew_at_ms = NOW - 1; input->renewable = true)
-CHANGE(outage_renewable_soon, input->reserve_failures = 1; input->retry_at_ms = NOW + 700;
+CHANGE(outage_renewable_soon, input->store_failures = 1; input->retry_at_ms = NOW + 700;
        input->renew_at_ms = NOW + 300; input->renewable = true)
-CHANGE(outage_over, input->reserve_failures = 1; input->retry_at_ms = NOW - 700;
-       input->jobs_assigned = 2; input->demand = input->idle_children = 0; input->woken = true)
-CHANGE(outage_five_failures, input->reserve_failures = 5; input->retry_at_ms = NOW + 700)
-CHANGE(outage_no_failure_limit, input->reserve_failures = 500; input->max_reserve_failures = 0;
+CHANGE(outage_over, input->store_failures = 1; input->retry_at_ms = NOW - 700;
+       input->jobs_assigned = 2; input->demand = input->idle_children = 0;
+       input->may_have_jobs = true)
+CHANGE(outage_five_failures, input->store_failures = 5; input->retry_at_ms = NOW + 700)
+CHANGE(outage_no_failure_limit, input->store_failures = 500; input->max_reserve_failures = 0;
        input->retry_at_ms = NOW + 700)
-CHANGE(stopped_in_outage, input->stop = JOBQ__SHUTDOWN_DRAIN; input->reserve_failures = 5;
+CHANGE(stopped_in_outage, input->stop = JOBQ__SHUTDOWN_DRAIN; input->store_failures = 5;
        input->retry_at_ms = NOW + 700; input->idle_since_ms = NOW)
-CHANGE(stopped_with_requeue, input->stop = JOBQ__SHUTDOWN_DRAIN; input->reserve_failures = 1;
+CHANGE(stopped_with_requeue, input->stop = JOBQ__SHUTDOWN_DRAIN; input->store_failures = 1;
        input->retry_at_ms = NOW + 700; input->idle_since_ms = NOW - 100; input->unsettled = 1)
-CHANGE(stopped_long_wait, input->stop = JOBQ__SHUTDOWN_DRAIN; input->reserve_failures = 3;
+CHANGE(stopped_long_wait, input->stop = JOBQ__SHUTDOWN_DRAIN; input->store_failures = 3;
        input->retry_at_ms = NOW + 30000; input->idle_since_ms = NOW - 1000; input->in_doubt = true)
-CHANGE(stopped_idle, input->stop = JOBQ__SHUTDOWN_DRAIN; input->reserve_failures = 1;
+CHANGE(stopped_idle, input->stop = JOBQ__SHUTDOWN_DRAIN; input->store_failures = 1;
        input->retry_at_ms = NOW + 700; input->idle_since_ms = NOW)
-CHANGE(stopped_results, input->stop = JOBQ__SHUTDOWN_DRAIN; input->reserve_failures = 5;
+CHANGE(stopped_results, input->stop = JOBQ__SHUTDOWN_DRAIN; input->store_failures = 5;
        input->retry_at_ms = NOW + 700; input->unsettled = input->results = 2;
        input->idle_since_ms = 1)
-CHANGE(stopped_lost, input->stop = JOBQ__SHUTDOWN_DRAIN; input->reserve_failures = 9;
+CHANGE(stopped_lost, input->stop = JOBQ__SHUTDOWN_DRAIN; input->store_failures = 9;
        input->retry_at_ms = NOW + 700; input->unsettled = input->results = 2;
        input->idle_since_ms = 1000; input->lease_ms = 9000)
 CHANGE(limit_in_outage, stopped_lost(input); input->max_reserve_failures = 0)
@@ -183,7 +184,7 @@ CHANGE(hooks_with_last_job, input->max_jobs = 3; input->jobs_run = 2;
        input->jobs_assigned = input->hooks_unfinished = 1; input->idle_children = input->demand = 1;
        input->store_empty = false)
 CHANGE(hooks_pending_in_outage, input->once = input->hooks_pending = true; input->jobs_run = 1;
-       input->reserve_failures = 1; input->retry_at_ms = NOW + 700)
+       input->store_failures = 1; input->retry_at_ms = NOW + 700)
 CHANGE(vetoed, input->vetoed = true; input->demand = input->idle_children = 0;
        input->store_empty = false)
 CHANGE(vetoed_empty, input->vetoed = input->stop_when_empty = true;
@@ -192,7 +193,7 @@ CHANGE(vetoed_empty, input->vetoed = input->stop_when_empty = true;
 CHANGE(key_release, input->pending_starts = 1; input->prefetched = 1;
        input->demand = input->idle_children = 1)
 CHANGE(key_release_in_outage, input->pending_starts = 1; input->prefetched = 1;
-       input->reserve_failures = 1; input->retry_at_ms = NOW + 30)
+       input->store_failures = 1; input->retry_at_ms = NOW + 30)
 CHANGE(progress_due, input->progress_at_ms = NOW - 5; input->jobs_assigned = 2;
        input->demand = input->idle_children = 0)
 CHANGE(progress_due_soon, input->progress_at_ms = NOW + 20; input->jobs_assigned = 2;
@@ -203,7 +204,7 @@ CHANGE(progress_due_draining, input->stop = JOBQ__SHUTDOWN_DRAIN; input->progres
        input->jobs_assigned = 1)
 CHANGE(metrics_due, input->metrics_at_ms = NOW)
 CHANGE(metrics_due_soon, input->metrics_at_ms = NOW + 600)
-CHANGE(metrics_due_in_outage, input->metrics_at_ms = NOW; input->reserve_failures = 1;
+CHANGE(metrics_due_in_outage, input->metrics_at_ms = NOW; input->store_failures = 1;
        input->retry_at_ms = NOW + 700)
 
 static const policy_case cases[] = {

@@ -181,7 +181,7 @@ static jobq__inflight *start_job(fixture *f, int child)
     assert_true(jobq__slot_begin(child_state->slot, inflight->delivery->number));
     atomic_store(&child_state->slot->used, 1);
     atomic_store(&child_state->slot->run.started_ms, jobq__clock_mono_ms());
-    atomic_store(&child_state->slot->run.number, inflight->delivery->number);
+    atomic_store(&child_state->slot->run.delivery_number, inflight->delivery->number);
     return inflight;
 }
 
@@ -190,7 +190,7 @@ static void finish_job(fixture *f, jobq__inflight *inflight)
 {
     jobq__slot *slot = f->scheduler->children[inflight->delivery->slot].slot;
 
-    atomic_store(&slot->run.number, 0);
+    atomic_store(&slot->run.delivery_number, 0);
     jobq__slot_end(slot, inflight->delivery->number);
     jobq__jobs_count_run(f->scheduler, inflight);
     jobq__jobs_end(f->scheduler, inflight, JOBQ_OUTCOME_DONE);
@@ -521,7 +521,7 @@ static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
     advance_clock(240);
     assign(f);
     jobq__scheduler_update_input(f->scheduler);
-    assert_true(f->scheduler->input.woken);
+    assert_true(f->scheduler->input.may_have_jobs);
     assert_ok(jobq__exchange_run(f->scheduler, /* want */ 1, /* want_rescued */ 1));
     assert_int_equal(f->scheduler->input.confirm_empty_at_ms, 0);
 }

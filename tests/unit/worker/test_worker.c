@@ -139,7 +139,7 @@ static void test_dont_retry(void **state)
     assert_string_equal(jobq_worker_dont_retry(worker, &job, 0), "W");
     job.name = jobq__slice("unknown", 7);
     assert_string_equal(jobq_worker_dont_retry(worker, &job, 0), "W");
-    assert_int_equal(jobq_worker_find(worker, &job), -1);
+    assert_int_equal(jobq_worker_handler_index(worker, &job), -1);
     assert_false(jobq_worker_maps_as_objects(worker, &job));
     jobq_worker_free(worker);
     jobq_conf_free(worker_conf);

@@ -231,7 +231,7 @@ typedef struct {
     const jobq_lease_token *running;
     size_t running_count;
     /* Describes the worker. If `host` is absent, the stored description is kept. Each entry in
-     * `queues` and `handlers` (the handlers, as "name@version") ends with a newline. */
+     * `queues` and `handlers` (as "name@version") ends with a newline. */
     jobq_slice host, queues, handlers;
     int64_t pid, processes;
     /* Output: */
@@ -273,7 +273,7 @@ typedef struct {
 /* Makes due delayed jobs ready, rescues jobs of expired workers and purges expired data. */
 typedef struct {
     size_t limit;             /* maximum number of jobs to process */
-    int64_t stalls_per_crash; /* this many jobq_counters.stalls count as one crash */
+    int64_t stalls_per_crash; /* this many rescues in a row before a start count as one crash */
     bool allow_rescue;        /* rescue jobs of expired workers; false just after an outage */
     /* Template of the history entry for a rescue that counts as a crash: `crash_entry_head`, the
      * length of the worker id as one byte, the id, `crash_entry_tail`. If the head is absent, no

@@ -36,10 +36,10 @@ static int call_work(const console_call *call, const char *source, const char *d
     return PyErr_Occurred() ? -1 : code;
 }
 
-static int work(void *payload, const char *source, const char *dsn, const char *const *queues,
+static int work(void *user_data, const char *source, const char *dsn, const char *const *queues,
                 size_t count, const jobq_conf *overrides)
 {
-    console_call *call = payload;
+    console_call *call = user_data;
     PyEval_RestoreThread(call->saved_thread);
     int rc = 0;
     /* The library has applied the command line's DSN to the worker's own connection. Apply it to
@@ -90,7 +90,7 @@ PyObject *core_console(PyObject *module, PyObject *args)
     core_state *state = core_state_of(module);
     PyObject *list, *worker;
     console_call call = {.state = state};
-    jobq_console console = {.size = sizeof(console), .payload = &call, .work = work};
+    jobq_console console = {.size = sizeof(console), .user_data = &call, .work = work};
     int argc = 0, code;
     if (!PyArg_ParseTuple(args, "O!OOs:console", &PyList_Type, &list, &worker, &call.work,
                           &console.runtime) ||

@@ -31,9 +31,9 @@ typedef struct {
 } finding_list;
 
 /* Called without the GIL. */
-static void add_finding(void *payload, const jobq_finding *finding)
+static void add_finding(void *user_data, const jobq_finding *finding)
 {
-    finding_list *findings = payload;
+    finding_list *findings = user_data;
     PyGILState_STATE gil = PyGILState_Ensure();
     if (findings->list) {
         core_record record;

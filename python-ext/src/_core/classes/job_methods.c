@@ -3,7 +3,7 @@
  * The methods of Job and their docstrings.
  *
  * To settle a job is to record its outcome in the store (acknowledge, retry or fail it). The handle
- * is the library connection of the job's Queue. An interrupt is a timeout or a forced stop.
+ * is the library connection of the job's Queue. An interrupt is a timeout or a hard stop.
  */
 #include "classes/worker.h"
 #include "codec/codec.h"

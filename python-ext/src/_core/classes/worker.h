@@ -2,7 +2,7 @@
  *
  * The native part of jobqueue.Worker. jobqueue/worker.py asks it for one step (a job to run or an
  * event to fire) at a time. In a pool, the master process supervises the children, which run the
- * jobs. An interrupt is a timeout or a forced stop of a running job.
+ * jobs. An interrupt is a timeout or a hard stop of a running job.
  */
 #ifndef JOBQUEUE_PYTHON_WORKER_H
 #define JOBQUEUE_PYTHON_WORKER_H

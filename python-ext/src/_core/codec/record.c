@@ -28,9 +28,9 @@ static PyObject *make_value(core_state *state, const jobq_field *field)
     }
 }
 
-static void add_field(void *payload, const jobq_field *field)
+static void add_field(void *user_data, const jobq_field *field)
 {
-    core_record *record = payload;
+    core_record *record = user_data;
     if (!record->dict) {
         return;
     }

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Runs application code so that a timeout or a forced stop can interrupt it. Such a call, made
+ * Runs application code so that a timeout or a hard stop can interrupt it. Such a call, made
  * through core_worker_call(), is a protected call.
  *
  * The library's signal handler marks SIGURG as pending in the interpreter. The interpreter then

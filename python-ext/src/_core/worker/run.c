@@ -27,9 +27,9 @@ static void mark_started(core_worker *self)
 
 /* Runs before the first fork. Writes to `client` the name of a database client that is still
  * connected, if any. */
-static void prepare_pool(void *payload, char *client, size_t size)
+static void prepare_pool(void *user_data, char *client, size_t size)
 {
-    core_worker *self = payload;
+    core_worker *self = user_data;
     PyEval_RestoreThread(self->saved_thread);
     PyObject *module = PyImport_ImportModule("jobqueue._process");
     PyObject *result = module ? PyObject_CallMethod(module, "prepare_pool", NULL) : NULL;
@@ -46,47 +46,47 @@ static void prepare_pool(void *payload, char *client, size_t size)
 
 /* In the master, jobq_worker_start() returns only when the pool ends, so the first fork marks the
  * end of startup. */
-static void before_fork(void *payload)
+static void before_fork(void *user_data)
 {
-    core_worker *self = payload;
+    core_worker *self = user_data;
     PyEval_RestoreThread(self->saved_thread);
     mark_started(self);
     PyOS_BeforeFork();
 }
 
-static void after_fork_parent(void *payload)
+static void after_fork_parent(void *user_data)
 {
-    core_worker *self = payload;
+    core_worker *self = user_data;
     PyOS_AfterFork_Parent();
     self->saved_thread = PyEval_SaveThread();
 }
 
-static void after_fork_child(void *payload)
+static void after_fork_child(void *user_data)
 {
-    core_worker *self = payload;
+    core_worker *self = user_data;
     PyOS_AfterFork_Child();
     self->saved_thread = NULL; /* the child keeps the GIL */
 }
 
 /* Runs in a signal handler. The interpreter later handles SIGURG in the main thread. */
-static void interrupt(void *payload)
+static void interrupt(void *user_data)
 {
-    (void)payload;
+    (void)user_data;
     PyErr_SetInterruptEx(SIGURG);
 }
 
 /* Only an inline worker holds the Queue's lock during a step. It releases the lock while idle. */
-static void idle_enter(void *payload)
+static void idle_enter(void *user_data)
 {
-    core_worker *self = payload;
+    core_worker *self = user_data;
     if (!self->in_pool) {
         core_queue_unlock_idle(self->queue, self->worker);
     }
 }
 
-static void idle_leave(void *payload)
+static void idle_leave(void *user_data)
 {
-    core_worker *self = payload;
+    core_worker *self = user_data;
     if (!self->in_pool) {
         core_queue_relock(self->queue);
     }
@@ -106,7 +106,7 @@ bool core_worker_install_hooks(core_worker *self)
 {
     const jobq_worker_hooks hooks = {
         .size = sizeof(hooks),
-        .payload = self,
+        .user_data = self,
         .prepare_pool = prepare_pool,
         .before_fork = before_fork,
         .after_fork_parent = after_fork_parent,
@@ -121,9 +121,9 @@ bool core_worker_install_hooks(core_worker *self)
 /* ---- output ---------------------------------------------------------------------------------- */
 
 /* Called by the library without the GIL. */
-static void deliver_line(void *payload, const char *string, size_t n)
+static void deliver_line(void *user_data, const char *string, size_t n)
 {
-    core_worker *self = payload;
+    core_worker *self = user_data;
     PyGILState_STATE gil = PyGILState_Ensure();
     PyObject *line = core_str(string, n);
     PyObject *unused = line ? PyObject_CallFunctionObjArgs(self->output, line, NULL) : NULL;
@@ -278,15 +278,15 @@ static PyObject *make_job_step(core_worker *self, jobq_job *job)
         return NULL;
     }
     set_current_job(self, object, job);
-    return Py_BuildValue("(iNiN)", JOBQ_STEP_JOB, object, jobq_worker_find(self->worker, job),
-                         decode_error);
+    return Py_BuildValue("(iNiN)", JOBQ_STEP_JOB, object,
+                         jobq_worker_handler_index(self->worker, job), decode_error);
 }
 
 /* A failure hook runs as an internal job of its own. Returns (STEP_HOOK, that Job, handler index or
  * -1, the dead job's JobInfo). */
 static PyObject *make_hook_step(core_worker *self, jobq_job *job)
 {
-    const jobq_info *dead = jobq_worker_dead(self->worker);
+    const jobq_info *dead = jobq_worker_dead_job(self->worker);
     PyObject *info = dead ? core_info_make(self->state, dead) : Py_NewRef(Py_None);
     PyObject *object =
         info ? core_job_make(self->queue, job, CORE_JOB_HANDLER, Py_NewRef(Py_None)) : NULL;
@@ -295,8 +295,8 @@ static PyObject *make_hook_step(core_worker *self, jobq_job *job)
         return NULL;
     }
     set_current_job(self, object, job);
-    return Py_BuildValue("(iNiN)", JOBQ_STEP_HOOK, object, jobq_worker_find(self->worker, job),
-                         info);
+    return Py_BuildValue("(iNiN)", JOBQ_STEP_HOOK, object,
+                         jobq_worker_handler_index(self->worker, job), info);
 }
 
 /* Invalidates the Job of the previous step. */
