@@ -16,6 +16,8 @@ typedef struct {
     jobq_job_number field;
 } job_variable;
 
+/* STALLS counts consecutive deliveries lost to an expired lease. FENCE is a fencing token, which
+ * increases with every delivery. */
 static const job_variable numbers[] = {
     {"VERSION", JOBQ_JOB_VERSION},       {"PRIORITY", JOBQ_JOB_PRIORITY},
     {"ATTEMPT", JOBQ_JOB_ATTEMPT},       {"FAILURES", JOBQ_JOB_FAILURES},
@@ -25,9 +27,9 @@ static const job_variable numbers[] = {
 static const job_variable times[] = {{"TIMEOUT", JOBQ_JOB_TIMEOUT_MS},
                                      {"ENQUEUED_AT", JOBQ_JOB_ENQUEUED_AT_MS}};
 enum {
-    NUMBERS = sizeof(numbers) / sizeof(numbers[0]),
-    TIMES = sizeof(times) / sizeof(times[0]),
-    STRINGS = 4 /* ID, NAME, QUEUE and CONTEXT */
+    NUMBER_COUNT = sizeof(numbers) / sizeof(numbers[0]),
+    TIME_COUNT = sizeof(times) / sizeof(times[0]),
+    STRING_COUNT = 4 /* ID, NAME, QUEUE and CONTEXT */
 };
 
 /* Returns "JOBQUEUE_name=value", or NULL if out of memory. */
@@ -38,21 +40,21 @@ static char *format_variable(const char *name, const char *value, size_t n)
     return asprintf(&entry, "JOBQUEUE_%s=%.*s", name, (int)n, value) < 0 ? NULL : entry;
 }
 
-static char *format_number(const job_variable *f, int64_t value, int64_t unit)
+static char *format_number(const job_variable *variable, int64_t value, int64_t divisor)
 {
     char string[48];
-    int n = unit == 1 ? snprintf(string, sizeof(string), "%lld", (long long)value)
-                      : snprintf(string, sizeof(string), "%lld.%03lld", (long long)(value / unit),
-                                 (long long)(value % unit));
+    int n = divisor == 1 ? snprintf(string, sizeof(string), "%lld", (long long)value)
+                         : snprintf(string, sizeof(string), "%lld.%03lld",
+                                    (long long)(value / divisor), (long long)(value % divisor));
 
-    return format_variable(f->name, string, (size_t)n);
+    return format_variable(variable->name, string, (size_t)n);
 }
 
 /* Encodes the job's context (key-value pairs attached by the push) as a JSON object, using the
  * payload writer for escaping. */
 static char *format_context(const jobq_job *job)
 {
-    jobq_writer *w = jobq_writer_new(1 << 20);
+    jobq_writer *w = jobq_writer_new(/* max bytes */ 1 << 20);
     const char *key, *value;
     size_t key_n, value_n, count = 0, n;
     const void *body;
@@ -97,16 +99,18 @@ static size_t add_job_variables(char **env, const jobq_job *job)
     string = jobq_job_queue(job, &n);
     env[count++] = format_variable("QUEUE", string, n);
     env[count++] = format_context(job);
-    for (size_t i = 0; i < NUMBERS; i++)
-        env[count++] = format_number(&numbers[i], jobq_job_get(job, numbers[i].field), 1);
-    for (size_t i = 0; i < TIMES; i++)
-        env[count++] = format_number(&times[i], jobq_job_get(job, times[i].field), 1000);
+    for (size_t i = 0; i < NUMBER_COUNT; i++)
+        env[count++] =
+            format_number(&numbers[i], jobq_job_get(job, numbers[i].field), /* divisor */ 1);
+    for (size_t i = 0; i < TIME_COUNT; i++)
+        env[count++] =
+            format_number(&times[i], jobq_job_get(job, times[i].field), /* ms to s */ 1000);
     return count;
 }
 
 void job_env_free(char **env)
 {
-    for (size_t i = 0; env && i < STRINGS + NUMBERS + TIMES; i++)
+    for (size_t i = 0; env && i < STRING_COUNT + NUMBER_COUNT + TIME_COUNT; i++)
         free(env[i]);
     free(env);
 }
@@ -119,7 +123,7 @@ char **job_env_new(const jobq_job *job)
 
     while (environ && environ[inherited])
         inherited++;
-    env = calloc(STRINGS + NUMBERS + TIMES + inherited + 1, sizeof(*env));
+    env = calloc(STRING_COUNT + NUMBER_COUNT + TIME_COUNT + inherited + 1, sizeof(*env));
     if (!env)
         return NULL;
     count = add_job_variables(env, job);

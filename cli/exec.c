@@ -94,7 +94,8 @@ static int run_job(jobq_job *job, void *user_data)
     }
     jobq_text_free(json);
     return env ? classify_exit(job, program, &result)
-               : fail_with(job, JOBQ_OUTCOME_FAILED, "StartError", "out of memory", 13);
+               : fail_with(job, JOBQ_OUTCOME_FAILED, "StartError", "out of memory",
+                           strlen("out of memory"));
 }
 
 static int run_worker(jobq_queue *queue, exec_program *program, const char *const *queues,
@@ -115,14 +116,14 @@ static int run_worker(jobq_queue *queue, exec_program *program, const char *cons
 }
 
 /* Resolves the program at startup, so that a wrong path does not fail every job. */
-static int find_program(exec_program *program, const char *source)
+static int find_program(exec_program *program, const char *command_line)
 {
     const char *error;
     int rc;
 
-    program->args = split_args(source, &error);
+    program->args = split_args(command_line, &error);
     if (!program->args) {
-        fprintf(stderr, "error: --exec: \"%s\" %s\n", source, error);
+        fprintf(stderr, "error: --exec: \"%s\" %s\n", command_line, error);
         return EXIT_USAGE;
     }
     rc = program_find(program->args[0], program->path, sizeof(program->path));
@@ -132,12 +133,12 @@ static int find_program(exec_program *program, const char *source)
     return EXIT_USAGE;
 }
 
-int exec_work(void *user_data, const char *source, const char *dsn, const char *const *queues,
+int exec_work(void *user_data, const char *command_line, const char *dsn, const char *const *queues,
               size_t count, const jobq_conf *overrides)
 {
     exec_program program = {0};
     jobq_queue *queue;
-    int rc = find_program(&program, source);
+    int rc = find_program(&program, command_line);
 
     (void)user_data;
     if (rc == 0) {

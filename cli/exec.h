@@ -9,8 +9,8 @@
 #include <jobqueue/worker.h>
 #include <sys/types.h>
 
-/* The console's `work` callback. Returns the exit code, or a negative library error code. */
-int exec_work(void *user_data, const char *source, const char *dsn, const char *const *queues,
+/* Implements the `work` command. Returns the exit code, or a negative library error code. */
+int exec_work(void *user_data, const char *command_line, const char *dsn, const char *const *queues,
               size_t count, const jobq_conf *overrides);
 
 /* ---- split_args.c ---------------------------------------------------------------------------- */
@@ -46,7 +46,7 @@ void program_run(jobq_job *job, const char *path, char *const *args, char *const
 /* Call at the start of main. If this process is the --exec-child wrapper (which makes the program
  * die with its worker), executes the job's program, or returns an exit code on failure. Otherwise
  * returns -1. */
-int program_child(int argc, char **argv);
+int program_run_wrapper(int argc, char **argv);
 /* The worker's interrupt hook, which wakes program_run. Async-signal-safe. */
 void program_interrupt(void *user_data);
 

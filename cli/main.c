@@ -19,7 +19,7 @@ int main(int argc, char **argv)
                        "the payload as JSON on standard input",
         .work = exec_work,
     };
-    int code = program_child(argc, argv);
+    int code = program_run_wrapper(argc, argv);
 
     if (code >= 0)
         return code;

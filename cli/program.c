@@ -39,7 +39,7 @@ void program_interrupt(void *user_data)
     errno = saved;
 }
 
-/* The pipe is created after the fork, so that each worker child has its own. */
+/* The pipe is created after the fork, so that each process of the worker has its own. */
 static void open_wakeup_pipe(void)
 {
     int fds[2];
@@ -120,7 +120,6 @@ static int create_input_file(const char *p, size_t n)
     return fd;
 }
 
-/* Resets the signal mask and all signal dispositions for the program. */
 static int set_signals(posix_spawnattr_t *attr)
 {
     sigset_t none, all;
@@ -135,9 +134,10 @@ static int set_signals(posix_spawnattr_t *attr)
 static const char self_exe[] = "/proc/self/exe";
 static const char wrapper_option[] = "--exec-child";
 
-/* This wrapper sets the parent-death signal, which persists across execv. Without it, the program
- * would outlive a killed worker and run concurrently with the job's retry. */
-int program_child(int argc, char **argv)
+/* Runs as "jobqueue --exec-child PARENT_PID PATH ARG...". This wrapper sets the parent-death
+ * signal, which persists across execv. Without it, the program would outlive a killed worker and
+ * run concurrently with the job's retry. */
+int program_run_wrapper(int argc, char **argv)
 {
     if (argc < 5 || strcmp(argv[1], wrapper_option) != 0)
         return -1;
@@ -146,10 +146,9 @@ int program_child(int argc, char **argv)
         raise(SIGKILL);
     execv(argv[3], argv + 4);
     fprintf(stderr, "could not start %s: %s\n", argv[3], strerror(errno));
-    return 127;
+    return 127; /* as in a shell */
 }
 
-/* Builds "jobqueue --exec-child PARENT PATH ARG...". The caller frees the array. */
 static char **build_wrapper_args(const char *path, char *const *args, char *parent, size_t size)
 {
     enum { WRAPPER_ARGS = 4 };
@@ -230,7 +229,6 @@ static void save_last_line(program_result *result, const char *p, size_t n)
     memcpy(result->last_line, p, result->last_line_n);
 }
 
-/* Forwards complete lines and buffers the remainder. */
 static void forward_lines(error_stream *s, size_t added, program_result *result)
 {
     size_t begin = 0;
@@ -250,7 +248,6 @@ static void forward_lines(error_stream *s, size_t added, program_result *result)
     memmove(s->pending, s->pending + begin, s->n);
 }
 
-/* Reads the available output without blocking. */
 static void read_stderr(error_stream *s, program_result *result)
 {
     while (s->fd >= 0) {

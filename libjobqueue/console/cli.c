@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Opens the store for a command, and builds argument lists.
+ * Opens the store for a command, and builds argument lists. `cli->binding` describes the host
+ * program that embeds this command line (jobqueue, PHP or Python).
  */
 #include "console/cli.h"
 
@@ -31,7 +32,7 @@ static bool store_is_missing(jobq__cli *cli)
 static int handle_missing_store(jobq__cli *cli)
 {
     const char *dsn = jobq_queue_dsn(cli->queue);
-    const bool reported = cli->store_missing;
+    const bool already_reported = cli->store_missing;
 
     cli->store_missing = cli->if_missing != JOBQ__IF_MISSING_CREATE && store_is_missing(cli);
     if (!cli->store_missing)
@@ -42,9 +43,9 @@ static int handle_missing_store(jobq__cli *cli)
         cli->store_missing = false;
         return 0;
     }
-    if (cli->if_missing == JOBQ__IF_MISSING_FAIL)
+    if (cli->if_missing == JOBQ__IF_MISSING_FAIL) /* treated as a wrong --dsn */
         return jobq__cli_usage(cli, "there is no store at %s", dsn);
-    if (!reported)
+    if (!already_reported)
         jobq__cli_notice(
             cli, "there is no store at %s; create it with \"%s migrate\" or by pushing a job", dsn,
             cli->program);
@@ -60,7 +61,7 @@ int jobq__cli_open(jobq__cli *cli)
     if (cli->owns_queue)
         jobq_queue_free(cli->queue);
     cli->owns_queue = false;
-    /* An application that has already created its worker also determines the store. */
+    /* If the host program passed in a worker that it had already created, use its store. */
     if (cli->binding.ready_worker) {
         cli->queue = cli->binding.ready_worker->queue;
     } else if (jobq_queue_new(cli->parsed.dsn, NULL, &cli->queue) < 0) {
@@ -80,7 +81,7 @@ int jobq__arg_list_add(jobq__cli *cli, jobq__arg_list *list, const char *item)
     if ((n & (n - 1)) == 0) { /* the array is full at each power of two */
         grown = jobq__arena_alloc(&cli->arena, (n ? 2 * n : 1) * sizeof(*grown));
         if (!grown)
-            return jobq__cli_usage(cli, "out of memory");
+            return jobq__cli_out_of_memory(cli);
         if (n)
             memcpy(grown, list->items, n * sizeof(*grown));
         list->items = grown;
@@ -99,7 +100,7 @@ int jobq__arg_list_split(jobq__cli *cli, jobq__arg_list *list, const char *strin
 
         if (n == 0)
             return jobq__cli_usage(cli, "%s: \"%s\" contains an empty name", origin, string);
-        code = item ? jobq__arg_list_add(cli, list, item) : jobq__cli_usage(cli, "out of memory");
+        code = item ? jobq__arg_list_add(cli, list, item) : jobq__cli_out_of_memory(cli);
         p += n;
         if (code || *p == '\0')
             return code;

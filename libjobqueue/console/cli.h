@@ -32,8 +32,8 @@ typedef struct {
     size_t count;
 } jobq__arg_list;
 
-/* The console's own options, named as on the command line. `args` are the positional arguments, and
- * `source` is the value of --exec, --bootstrap or --app. */
+/* The options from options.c, named as on the command line. `args` are the positional arguments,
+ * and `source` is the value of --exec, --bootstrap or --app. */
 typedef struct {
     const char *dsn, *queue, *name, *reason, *after, *source, *completion, *guard;
     jobq__arg_list queues, contexts, guard_params, args;

@@ -282,11 +282,11 @@ static const jobq__command commands[] = {
     },
 };
 
-enum { COMMANDS = sizeof(commands) / sizeof(commands[0]) };
+enum { COMMAND_COUNT = sizeof(commands) / sizeof(commands[0]) };
 
 const jobq__command *jobq__command_at(size_t i)
 {
-    return i < COMMANDS ? &commands[i] : NULL;
+    return i < COMMAND_COUNT ? &commands[i] : NULL;
 }
 
 static const char *without_prefix(const char *name)
@@ -296,7 +296,7 @@ static const char *without_prefix(const char *name)
 
 const jobq__command *jobq__command_find(const char *name)
 {
-    for (const jobq__command *c = commands; c < commands + COMMANDS; c++) {
+    for (const jobq__command *c = commands; c < commands + COMMAND_COUNT; c++) {
         if (strcmp(c->name, without_prefix(name)) == 0)
             return c;
         for (const char *const *alias = c->aliases; *alias; alias++)
@@ -310,10 +310,10 @@ const jobq__command *jobq__command_find(const char *name)
 static const char *candidate_at(void *user_data, size_t i)
 {
     (void)user_data;
-    if (i < COMMANDS)
+    if (i < COMMAND_COUNT)
         return commands[i].name;
-    i -= COMMANDS;
-    for (const jobq__command *c = commands; c < commands + COMMANDS; c++)
+    i -= COMMAND_COUNT;
+    for (const jobq__command *c = commands; c < commands + COMMAND_COUNT; c++)
         for (const char *const *alias = c->aliases; *alias; alias++)
             if (i-- == 0)
                 return *alias;

@@ -66,7 +66,7 @@ int jobq_console_main(const jobq_console *console, int argc, char *const *argv)
     cli.program_file = argc > 0 ? argv[0] : NULL;
     cli.parsed.limit = 50;
     cli.parsed.older_than_ms = cli.parsed.max_age_ms = cli.parsed.wait_ms = -1;
-    jobq__terminal_detect(&cli.terminal, false);
+    jobq__terminal_detect(&cli.terminal, /* no_color */ false);
     code = jobq__cli_parse(&cli, argc, argv);
     if (code == 0) {
         jobq__terminal_detect(&cli.terminal, cli.parsed.no_color);

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Command-line options. jobq__option_view combines the console options defined here with the
- * library options from core/. The parser, spelling suggestions and help all use that view.
+ * Command-line options. jobq__option_view combines the console (command-line only) options defined
+ * here with the library options from core/. The parser, spelling suggestions and help all use that
+ * view.
  */
 #include "console/options.h"
 
@@ -209,7 +210,6 @@ static const cli_option hidden_options[] = {
 
 /* ---- lookup ---------------------------------------------------------------------------------- */
 
-/* Copies a name, replacing underscores and spaces with dashes. */
 static void copy_dashed(char *out, size_t size, const char *name)
 {
     snprintf(out, size, "%s", name);
@@ -248,7 +248,6 @@ static void view_source(const jobq_console *binding, jobq__option_view *out)
     out->description = description;
 }
 
-/* Derives the value placeholder for help text from a library option's type. */
 static void type_placeholder(const char *type, char *out, size_t size)
 {
     static const struct {
@@ -319,7 +318,9 @@ bool jobq__option_find(const jobq__cli *cli, const jobq__command *command, const
     for (size_t i = 0; jobq__option_at(&cli->binding, command, i, out); i++)
         if (strcmp(out->name, name) == 0)
             return true;
-    for (size_t i = 0; i < 2 && command && (command->options & JOBQ__OPTS_GENERATE); i++)
+    for (size_t i = 0; i < sizeof(hidden_options) / sizeof(hidden_options[0]) && command &&
+                       (command->options & JOBQ__OPTS_GENERATE);
+         i++)
         if (strcmp(name, hidden_options[i].name) == 0) {
             view_option(&hidden_options[i], out);
             return true;

@@ -7,8 +7,8 @@
 
 #include "console/commands.h"
 
-/* Describes a console option (defined in options.c) or a library option (defined in the table that
- * DSNs and the language bindings also use). */
+/* Describes a console option (command line only, defined in options.c) or a library option (defined
+ * in the table that DSNs and the language bindings also use). */
 typedef struct {
     char name[48];        /* kebab-case, without the leading dashes */
     char placeholder[24]; /* "SECONDS"; "[=SECONDS]" if optional; "" for a flag */

@@ -164,7 +164,7 @@ static int parse_command(jobq__cli *cli, const char *arg)
                                cli->program);
     }
     if (cli->command->scope && !(cli->conf = jobq_conf_new(cli->command->scope, JOBQ_STYLE_KEBAB)))
-        return jobq__cli_usage(cli, "out of memory");
+        return jobq__cli_out_of_memory(cli);
     return 0;
 }
 

@@ -68,8 +68,7 @@ static void reset_after_fork(jobq__metrics_buffer *buffer)
     buffer->flush_at_ms = 0;
 }
 
-/* Finds or adds a cell, trying index *last first. Returns NULL if the event is not to be
- * counted. */
+/* Finds or adds a cell, trying index *last first. NULL means that the event is not counted. */
 static jobq_metrics_record *find_cell(jobq__metrics_buffer *buffer, size_t *last, jobq_slice queue,
                                       int64_t at_ms)
 {
@@ -117,7 +116,8 @@ static const uint8_t kinds[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_NOT_RETRYABLE] = IS_FAILURE,
 };
 
-static size_t bucket_of(int64_t duration_us)
+/* Bucket i ends at 2^i ms. */
+static size_t histogram_bucket(int64_t duration_us)
 {
     size_t i = 0;
 
@@ -145,7 +145,7 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue,
     cell->counts[JOBQ_METRIC_RETRIED] +=
         (kind & (IS_FAILURE | IS_CRASH)) && disposition->op == JOBQ_OP_RETRY;
     if (duration_us >= 0)
-        cell->run_ms[bucket_of(duration_us)]++;
+        cell->run_ms[histogram_bucket(duration_us)]++;
 }
 
 /* ---- flushing -------------------------------------------------------------------------------- */

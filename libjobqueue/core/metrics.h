@@ -14,11 +14,9 @@
 typedef struct {
     jobq_metrics_record *cells; /* one per queue and minute; `names` owns the queue names */
     size_t count, capacity;
-    size_t last_push_cell,
-        last_outcome_cell; /* indexes of the cells last used for a push and an outcome */
-    int64_t flush_at_ms;   /* time of the next flush; 0 if none is scheduled */
-    int64_t
-        fork_generation; /* detects a fork, so that a child does not flush its parent's counts */
+    size_t last_push_cell, last_outcome_cell; /* indexes of the cells used last */
+    int64_t flush_at_ms;                      /* time of the next flush; 0 if none is scheduled */
+    int64_t fork_generation; /* keeps a forked child from flushing its parent's counts */
     jobq__arena names;
 } jobq__metrics_buffer; /* zero-initialise */
 

@@ -16,12 +16,12 @@ static int64_t later_expiry(int64_t a, int64_t b)
     return a == 0 || b == 0 ? 0 : a > b ? a : b;
 }
 
-int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool force)
+int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool ignore_global)
 {
     int64_t until_ms = JOBQ__NOT_PAUSED;
 
     for (const jobq_pause *pause = pauses; pause; pause = pause->next)
-        if (pause->queue.p ? jobq__slice_equal(pause->queue, queue) : !force)
+        if (pause->queue.p ? jobq__slice_equal(pause->queue, queue) : !ignore_global)
             until_ms = later_expiry(until_ms, pause->until_ms);
     return until_ms;
 }
@@ -39,7 +39,7 @@ int jobq__pauses_refresh(jobq_queue *queue, int64_t control_version)
     pauses->known = false;
     pauses->first = NULL;
     jobq__batch_reset(c.out);
-    rc = jobq__queue_count_error(queue, jobq__store_control(queue->store, &c));
+    rc = jobq__count_if_failed(queue, jobq__store_control(queue->store, &c));
     if (rc < 0)
         return rc;
     *pauses = (jobq__pause_cache){.batch = pauses->batch,
@@ -57,5 +57,6 @@ bool jobq__pauses_apply_to(const jobq_queue *queue, jobq_slice name)
     const int64_t store_now = pauses->store_ms + jobq__clock_mono_ms() - pauses->read_mono_ms;
 
     return pauses->first &&
-           jobq__pause_is_active(jobq__pause_until(pauses->first, name, false), store_now);
+           jobq__pause_is_active(jobq__pause_until(pauses->first, name, /* ignore_global */ false),
+                                 store_now);
 }

@@ -11,8 +11,8 @@
 enum { JOBQ__NOT_PAUSED = -1 };
 
 /* Returns the store time at which the queue's pause ends, 0 if it is indefinite, or
- * JOBQ__NOT_PAUSED. `force` ignores the global pause. */
-int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool force);
+ * JOBQ__NOT_PAUSED. `ignore_global` leaves out the pause of all queues. */
+int64_t jobq__pause_until(const jobq_pause *pauses, jobq_slice queue, bool ignore_global);
 /* `until_ms` is a result of jobq__pause_until. */
 static inline bool jobq__pause_is_active(int64_t until_ms, int64_t store_now_ms)
 {

@@ -226,7 +226,7 @@ void jobq__queue_warn_unknown(jobq_queue *queue, const char *const *names, size_
 
 /* ---- counters -------------------------------------------------------------------------------- */
 
-int jobq__queue_count_error(jobq_queue *queue, int rc)
+int jobq__count_if_failed(jobq_queue *queue, int rc)
 {
     if (jobq__queue_error_is_ambiguous(rc) || rc == JOBQ_ECONNECT || rc == JOBQ_EBUSY)
         queue->counters[JOBQ__COUNT_STORE_FAILURES]++;
@@ -252,7 +252,7 @@ int64_t jobq_queue_counter(const jobq_queue *queue, size_t i, const char **name_
 int jobq_queue_migrate(jobq_queue *queue)
 {
     jobq__error_clear();
-    return jobq__queue_count_error(queue, jobq__store_schema(queue->store));
+    return jobq__count_if_failed(queue, jobq__store_schema(queue->store));
 }
 
 int64_t jobq_queue_ping(jobq_queue *queue)
@@ -266,5 +266,5 @@ int64_t jobq_queue_ping(jobq_queue *queue)
     if (rc == 0)
         rc = jobq__store_now(queue->store, &now_ms);
     elapsed_us = jobq__clock_mono_us() - started;
-    return rc < 0 ? jobq__queue_count_error(queue, rc) : elapsed_us;
+    return rc < 0 ? jobq__count_if_failed(queue, rc) : elapsed_us;
 }

@@ -63,18 +63,17 @@ typedef struct {
 struct jobq_queue {
     jobq__store *store;
     jobq_conf *conf; /* scope connection */
-    /* The options before those in the DSN were merged in; NULL if the caller gave a DSN. */
+    /* The caller's own options, for jobq_queue_select. NULL if the caller gave a DSN. */
     jobq_conf *base_conf;
     int64_t counters[JOBQ__COUNTERS];
-    jobq_batch batch;
+    jobq_batch batch; /* reusable memory for the records that a store call returns */
     jobq_push *items; /* reusable buffer for jobq_queue_push_many */
     size_t item_capacity;
     jobq__idle_lease idle_lease;
     jobq__pause_cache pauses;
     jobq__metrics_buffer metrics; /* metrics that have not been written yet */
     jobq__capacity_cache capacity_applied;
-    /* The id of a worker record that may have reserved a job in a call whose reply was lost, or
-     * "". */
+    /* The worker record that may have reserved a job in a call whose reply was lost, or "". */
     char in_doubt_worker[JOBQ__WORKER_ID_SIZE];
     int64_t maintain_at_mono_ms; /* when jobq_queue_reserve next runs maintenance */
     jobq__rescue rescue;
@@ -97,6 +96,6 @@ void jobq__queue_warn_unknown(jobq_queue *queue, const char *const *names, size_
 bool jobq__queue_error_is_ambiguous(int rc);
 
 /* Updates the failure counters for the return code of a store call, and returns `rc`. */
-int jobq__queue_count_error(jobq_queue *queue, int rc);
+int jobq__count_if_failed(jobq_queue *queue, int rc);
 
 #endif

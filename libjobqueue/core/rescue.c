@@ -27,8 +27,7 @@ void jobq__rescue_record_failure(jobq__rescue *rescue, int64_t lease_ms)
     rescue->suspended_until_ms = jobq__clock_mono_ms() + lease_ms;
 }
 
-/* The record of a jobq_queue_reserve caller lists no queues, so its job may belong to any of
- * them. */
+/* The record of a jobq_queue_reserve caller lists no queues, so its job may be in any queue. */
 static bool may_serve(const jobq_worker_record *worker, const jobq_slice *queues, size_t count)
 {
     for (size_t i = 0; i < count; i++)

@@ -29,8 +29,8 @@ typedef struct {
     bool allowed;  /* maintenance may rescue jobs now */
     bool deferred; /* a grace period is running: check again soon */
     /* Remaining grace period of the expired workers that may hold jobs of the caller's queues, or
-     * 0. A short-lived caller must wait for it, because the next such process would start from zero
-     * again. */
+     * 0. A short-lived process must wait this long before it exits. Otherwise each new process
+     * would restart the grace period, and the jobs would never be rescued. */
     int64_t wait_ms;
     /* Time until the first lease expires under which this process holds a job, or INT64_MAX. */
     int64_t own_lease_left_ms;

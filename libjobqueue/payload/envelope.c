@@ -27,7 +27,7 @@
 #include "payload/reader.h"
 #include "util/error.h"
 
-enum { PREFIX_SIZE = 2 /* version and format */ };
+enum { PREFIX_SIZE = 2 /* the version, and the body's format: 'm' (MessagePack) or 'j' (JSON) */ };
 
 typedef enum {
     F_TRIES,
@@ -40,7 +40,7 @@ typedef enum {
     F_EXPIRES_IN,
     F_DROP,
     F_TRACK,
-    F_STARTED,
+    F_UNTIL_STARTED,
     F_IDEMPOTENT,
     F_CONTEXT,
     F_COUNT
@@ -56,7 +56,6 @@ static int append(void *data, const char *p, size_t n)
     return 0;
 }
 
-/* Returns a bit mask of the fields to encode. */
 static unsigned present_fields(const jobq__header *h)
 {
     const bool backoff = h->has_backoff && (h->backoff_exponential || h->backoff_count > 0);
@@ -66,7 +65,7 @@ static unsigned present_fields(const jobq__header *h)
     present |= (unsigned)h->has_retry_until << (h->retry_until_relative ? F_RETRY_IN : F_RETRY_AT);
     present |= (unsigned)h->has_expires << (h->expires_relative ? F_EXPIRES_IN : F_EXPIRES_AT);
     present |= (unsigned)h->drop_expired << F_DROP | (unsigned)h->track << F_TRACK;
-    present |= (unsigned)h->until_started << F_STARTED;
+    present |= (unsigned)h->until_started << F_UNTIL_STARTED;
     present |= (unsigned)(h->idempotent_for_ms > 0) << F_IDEMPOTENT;
     return present | (unsigned)(h->context_count > 0) << F_CONTEXT;
 }
@@ -96,10 +95,11 @@ static void put_context(msgpack_packer *packer, const jobq__header *h)
 
 static size_t backoff_entries(const jobq__header *h)
 {
-    return h->backoff_count < JOBQ__ENVELOPE_BACKOFF ? h->backoff_count : JOBQ__ENVELOPE_BACKOFF;
+    return h->backoff_count < JOBQ__ENVELOPE_BACKOFF_MAX ? h->backoff_count
+                                                         : JOBQ__ENVELOPE_BACKOFF_MAX;
 }
 
-static const char letters[F_COUNT + 1] = "toberRxXdksic";
+static const char letters[F_COUNT + 1] = "toberRxXdksic"; /* indexed by `field` */
 
 static void put_key(msgpack_packer *packer, field f)
 {
@@ -120,7 +120,7 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
         put_numbers(packer, h->backoff_ms, backoff_entries(h));
         break;
     case F_EXPONENTIAL:
-        put_numbers(packer, h->backoff_ms, 2);
+        put_numbers(packer, h->backoff_ms, 2 /* base and cap */);
         break;
     case F_RETRY_AT:
     case F_RETRY_IN:
@@ -132,7 +132,7 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
         break;
     case F_DROP:
     case F_TRACK:
-    case F_STARTED:
+    case F_UNTIL_STARTED:
         msgpack_pack_true(packer);
         break;
     case F_IDEMPOTENT:
@@ -238,7 +238,7 @@ static int read_numbers(header_reader *in, const jobq_token *list, size_t max, c
 
 static int read_backoff(header_reader *in, const jobq_token *t)
 {
-    int n = read_numbers(in, t, JOBQ__ENVELOPE_BACKOFF,
+    int n = read_numbers(in, t, JOBQ__ENVELOPE_BACKOFF_MAX,
                          "\"b\" (backoff) must be a list of 1 to 16 numbers of ms >= 0");
 
     if (n < 0)
@@ -378,7 +378,7 @@ static int read_field(header_reader *in, field f, const jobq_token *t)
         return read_flag(t, &in->h.drop_expired, "\"d\" (drop when expired) must be true or false");
     case F_TRACK:
         return read_flag(t, &in->h.track, "\"k\" (track) must be true or false");
-    case F_STARTED:
+    case F_UNTIL_STARTED:
         return read_flag(t, &in->h.until_started,
                          "\"s\" (key until started) must be true or false");
     case F_IDEMPOTENT:

@@ -18,7 +18,7 @@
 
 #include "util/buf.h"
 
-enum { JOBQ__ENVELOPE_VERSION = 1, JOBQ__CONTEXT_MAX = 8192, JOBQ__ENVELOPE_BACKOFF = 16 };
+enum { JOBQ__ENVELOPE_VERSION = 1, JOBQ__CONTEXT_MAX = 8192, JOBQ__ENVELOPE_BACKOFF_MAX = 16 };
 
 typedef struct {
     jobq_slice key, value;
@@ -34,7 +34,7 @@ typedef struct {
     uint8_t backoff_count;
     int64_t tries, timeout_ms, retry_until_ms, expires_ms;
     int64_t idempotent_for_ms; /* deduplication window, or 0 */
-    int64_t backoff_ms[JOBQ__ENVELOPE_BACKOFF];
+    int64_t backoff_ms[JOBQ__ENVELOPE_BACKOFF_MAX];
     const jobq__pair *context;
     size_t context_count;
 } jobq__header;

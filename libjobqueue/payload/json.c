@@ -15,13 +15,13 @@ enum { PLAIN = 0, AS_PAIRS = 1 };
 
 typedef struct {
     uint64_t left; /* remaining values, including map keys */
-    size_t map;    /* index into `marks` */
+    size_t map;    /* index into `map_styles` */
     bool list, pairs, begun;
 } json_frame;
 
 typedef struct {
     jobq__buf out;
-    jobq__buf marks; /* one byte per map in order of opening: PLAIN or AS_PAIRS */
+    jobq__buf map_styles; /* one byte per map in order of opening: PLAIN or AS_PAIRS */
     size_t next_map;
     int depth;
     json_frame frames[JOBQ_MAX_DEPTH];
@@ -42,13 +42,12 @@ static void push_frame(json_printer *j, const jobq_token *t)
                       .left = t->kind == JOBQ_LIST ? t->as.count : (uint64_t)t->as.count * 2};
     if (!f->list) {
         f->map = j->next_map++;
-        f->pairs = f->map < j->marks.n && j->marks.p[f->map] == AS_PAIRS;
+        f->pairs = f->map < j->map_styles.n && j->map_styles.p[f->map] == AS_PAIRS;
     }
 }
 
 /* ---- first pass: find the maps that need "$map" ---------------------------------------------- */
 
-/* Whether this key keeps its map from being written as an object. */
 static bool needs_pairs(const json_frame *f, const jobq_token *key)
 {
     bool only_key = f->left == 2 && !f->begun;
@@ -57,18 +56,18 @@ static bool needs_pairs(const json_frame *f, const jobq_token *key)
            (only_key && jobq__json_tag(key->as.text.p, key->as.text.n) != JOBQ__JSON_TAG_NONE);
 }
 
-static void mark_token(json_printer *j, const jobq_token *t)
+static void classify_token(json_printer *j, const jobq_token *t)
 {
     json_frame *f = top_frame(j);
 
     if (f) {
-        if (t->key && f->map < j->marks.n && needs_pairs(f, t))
-            j->marks.p[f->map] = AS_PAIRS;
+        if (t->key && f->map < j->map_styles.n && needs_pairs(f, t))
+            j->map_styles.p[f->map] = AS_PAIRS;
         f->left--;
         f->begun = true;
     }
     if (t->kind == JOBQ_MAP)
-        jobq__buf_addc(&j->marks, PLAIN);
+        jobq__buf_addc(&j->map_styles, PLAIN);
     if (t->kind == JOBQ_MAP || t->kind == JOBQ_LIST)
         push_frame(j, t);
 }
@@ -191,8 +190,8 @@ int jobq_payload_to_json(int format, const void *p, size_t n, char **text_out, s
 
     jobq__error_clear();
     jobq__reader_init(&r);
-    rc = each_token(&r, format, p, n, &j, mark_token);
-    if (rc == 0 && j.marks.failed)
+    rc = each_token(&r, format, p, n, &j, classify_token);
+    if (rc == 0 && j.map_styles.failed)
         rc = jobq__error_nomem();
     if (rc == 0)
         rc = each_token(&r, format, p, n, &j, print_token);
@@ -201,7 +200,7 @@ int jobq_payload_to_json(int format, const void *p, size_t n, char **text_out, s
     if (rc == 0 && j.out.failed)
         rc = jobq__error_nomem();
     jobq__reader_fini(&r);
-    jobq__buf_free(&j.marks);
+    jobq__buf_free(&j.map_styles);
     if (rc < 0) {
         jobq__buf_free(&j.out);
         return rc;

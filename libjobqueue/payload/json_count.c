@@ -68,7 +68,6 @@ static int count_comma(jobq_reader *r, bracket_frame *top, size_t at)
     return 0;
 }
 
-/* Consumes one character or string literal and advances *at. */
 static int count_one(jobq_reader *r, bracket_frame *stack, int *depth, size_t *at)
 {
     char c = r->p[*at];

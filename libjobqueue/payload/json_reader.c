@@ -126,7 +126,8 @@ static int parse_literal(jobq_reader *r, jobq_token *t)
 static int parse_number(jobq_reader *r, jobq_token *t)
 {
     bool is_integer, truncated;
-    size_t at = r->at, len = jobq__json_number(r->p + at, r->n - at, &is_integer, &truncated);
+    size_t at = r->at,
+           len = jobq__json_number_length(r->p + at, r->n - at, &is_integer, &truncated);
 
     if (len == 0)
         return truncated ? jobq__json_truncated(r, "incomplete number")
@@ -195,7 +196,6 @@ static int decode_double(jobq_reader *r, const json_string *text, jobq_token *t,
     return jobq__json_malformed(r, at, "\"$double\" needs \"NaN\", \"Infinity\" or \"-Infinity\"");
 }
 
-/* Parses the rest of a "$bytes", "$time" or "$double" object after its key. */
 static int parse_tagged_string(jobq_reader *r, jobq_token *t, int tag)
 {
     json_string text = {0};
@@ -365,7 +365,6 @@ static int finish(jobq_reader *r)
     return 0;
 }
 
-/* Reads the next key or value of the innermost container. */
 static int next_inside(jobq_reader *r, jobq__frame *f, jobq_token *t)
 {
     bool key = jobq__frame_wants_key(f);

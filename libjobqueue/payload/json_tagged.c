@@ -9,9 +9,11 @@
 
 /* ---- RFC 3339 (proleptic Gregorian calendar, UTC) -------------------------------------------- */
 
-enum { DAY = 86400, YEAR_DIGITS = 12 };
+enum { DAY_SECONDS = 86400, YEAR_DIGITS = 12 };
 
-/* Days since 1970-01-01, counting years from March so that leap days come last. */
+/* Days since 1970-01-01, counting years from March so that leap days come last. This and the next
+ * function are Howard Hinnant's days_from_civil and civil_from_days. An era is 400 years (146097
+ * days), and 719468 is the number of days from 0000-03-01 to 1970-01-01. */
 static int64_t date_to_days(int64_t year, int month, int day)
 {
     int64_t y = year - (month <= 2);
@@ -110,14 +112,14 @@ static int64_t scan_offset(scanner *s)
     return (hours * 60 + minutes) * (sign == '-' ? -60 : 60);
 }
 
-/* Computes days * DAY + rest without intermediate overflow. Returns false if out of range. */
+/* Computes days * DAY_SECONDS + rest without intermediate overflow. False if out of range. */
 static bool join_seconds(int64_t days, int64_t rest, int64_t *out)
 {
     if (days < 0) {
         days++;
-        rest -= DAY;
+        rest -= DAY_SECONDS;
     }
-    return !__builtin_mul_overflow(days, (int64_t)DAY, out) &&
+    return !__builtin_mul_overflow(days, (int64_t)DAY_SECONDS, out) &&
            !__builtin_add_overflow(*out, rest, out);
 }
 
@@ -152,8 +154,8 @@ bool jobq__rfc3339_parse(const char *p, size_t n, int64_t *seconds_out, uint32_t
 
 void jobq__rfc3339_add(jobq__buf *out, int64_t seconds, uint32_t nanoseconds)
 {
-    int64_t days = seconds / DAY - (seconds % DAY < 0),
-            rest = seconds % DAY + (seconds % DAY < 0 ? DAY : 0), year;
+    int64_t days = seconds / DAY_SECONDS - (seconds % DAY_SECONDS < 0),
+            rest = seconds % DAY_SECONDS + (seconds % DAY_SECONDS < 0 ? DAY_SECONDS : 0), year;
     int month, day;
 
     days_to_date(days, &year, &month, &day);

@@ -41,7 +41,7 @@ static size_t require_digits(const char *p, size_t n, bool *truncated)
     return len;
 }
 
-size_t jobq__json_number(const char *p, size_t n, bool *is_integer, bool *truncated)
+size_t jobq__json_number_length(const char *p, size_t n, bool *is_integer, bool *truncated)
 {
     size_t i = n > 0 && p[0] == '-', len;
 
@@ -96,7 +96,7 @@ bool jobq__json_integer(const char *p, size_t n, jobq_token *out)
 static int shortest_digits(double value, char text[32], size_t *n_out)
 {
     char printed[40], plain[48];
-    int precision = value < DBL_MIN ? 0 : 14;
+    int precision = value < DBL_MIN ? 0 : 14; /* start with 15 digits, except for subnormals */
     int exponent;
     size_t n;
 

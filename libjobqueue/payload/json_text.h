@@ -22,8 +22,8 @@ int jobq__json_tag(const char *key, size_t n);
 
 /* Returns the length of the JSON number at p, or 0 if it is invalid. *is_integer is set if it has
  * no fraction or exponent, and *truncated if the input ends prematurely. */
-size_t jobq__json_number(const char *p, size_t n, bool *is_integer, bool *truncated);
-/* Converts an integer accepted by jobq__json_number. Returns false outside -2^63 .. 2^64-1. */
+size_t jobq__json_number_length(const char *p, size_t n, bool *is_integer, bool *truncated);
+/* Converts a well-formed JSON integer. Returns false outside -2^63 .. 2^64-1. */
 bool jobq__json_integer(const char *p, size_t n, jobq_token *out);
 /* Appends the shortest representation that round-trips, always with a fraction or exponent. The
  * value must be finite. */

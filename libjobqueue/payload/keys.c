@@ -57,7 +57,7 @@ static bool parse_integer_key(const char *p, size_t n, jobq_token *out)
     bool is_integer, truncated;
 
     return n > 0 && (p[0] == '-' || (p[0] >= '0' && p[0] <= '9')) &&
-           jobq__json_number(p, n, &is_integer, &truncated) == n && is_integer &&
+           jobq__json_number_length(p, n, &is_integer, &truncated) == n && is_integer &&
            !(p[0] == '-' && p[1] == '0') && jobq__json_integer(p, n, out);
 }
 
@@ -76,12 +76,12 @@ static jobq__key make_key(const jobq_token *token, int base, size_t offset)
 
 static bool is_string(jobq__key key)
 {
-    return !(key.tag & 2); /* this bit is set in TAG_INT and TAG_UINT */
+    return !(key.tag & TAG_INT); /* this bit is also set in TAG_UINT */
 }
 
 static const char *key_string(const jobq__keys *keys, jobq__key key)
 {
-    return keys->bases[key.tag & 1] + key.value;
+    return keys->bases[key.tag & TAG_DECODED] + key.value;
 }
 
 static bool same_key(const jobq__keys *keys, jobq__key a, jobq__key b)
@@ -151,13 +151,13 @@ static uint64_t hash_key(const jobq__keys *keys, jobq__key key)
 /* ---- the index of a large map ---------------------------------------------------------------- */
 
 /* The slot that holds an equal key, or the free one where it belongs. */
-static uint32_t *find_slot(jobq__keys *keys, const jobq__key_mark *mark, jobq__key key)
+static uint32_t *find_slot(jobq__keys *keys, const jobq__map_keys *map, jobq__key key)
 {
-    size_t mask = mark->index_size - 1;
-    uint32_t *slots = keys->slots + mark->index_at;
+    size_t mask = map->index_size - 1;
+    uint32_t *slots = keys->slots + map->index_at;
     size_t i = hash_key(keys, key) & mask;
 
-    while (slots[i] && !same_key(keys, keys->keys[mark->first + slots[i] - 1], key))
+    while (slots[i] && !same_key(keys, keys->keys[map->first + slots[i] - 1], key))
         i = (i + 1) & mask;
     return &slots[i];
 }
@@ -179,21 +179,20 @@ static bool reserve_slots(jobq__keys *keys, size_t wanted)
     return true;
 }
 
-/* Rebuilds the innermost map's index at twice its size, or creates it. */
-static bool build_index(jobq__keys *keys, jobq__key_mark *mark)
+static bool build_index(jobq__keys *keys, jobq__map_keys *map)
 {
-    size_t size = mark->index_size ? mark->index_size * 2 : (size_t)4 * JOBQ__KEYS_LINEAR;
+    size_t size = map->index_size ? map->index_size * 2 : (size_t)4 * JOBQ__KEYS_LINEAR;
 
-    if (!reserve_slots(keys, mark->index_at + size))
+    if (!reserve_slots(keys, map->index_at + size))
         return false;
     if (!keys->seeded)
         jobq__rng_bytes(keys->seed, sizeof(keys->seed));
     keys->seeded = true;
-    mark->index_size = size;
-    keys->slot_count = mark->index_at + size;
-    memset(keys->slots + mark->index_at, 0, size * sizeof(uint32_t));
-    for (size_t i = mark->first; i < keys->count; i++)
-        *find_slot(keys, mark, keys->keys[i]) = (uint32_t)(i - mark->first + 1);
+    map->index_size = size;
+    keys->slot_count = map->index_at + size;
+    memset(keys->slots + map->index_at, 0, size * sizeof(uint32_t));
+    for (size_t i = map->first; i < keys->count; i++)
+        *find_slot(keys, map, keys->keys[i]) = (uint32_t)(i - map->first + 1);
     return true;
 }
 
@@ -214,35 +213,35 @@ static bool reserve_key(jobq__keys *keys)
     return true;
 }
 
-static bool find_linear(const jobq__keys *keys, const jobq__key_mark *mark, jobq__key key)
+static bool find_linear(const jobq__keys *keys, const jobq__map_keys *map, jobq__key key)
 {
-    for (size_t i = mark->first; i < keys->count; i++)
+    for (size_t i = map->first; i < keys->count; i++)
         if (same_key(keys, keys->keys[i], key))
             return true;
     return false;
 }
 
-void jobq__keys_begin(jobq__keys *keys, jobq__key_mark *mark)
+void jobq__keys_begin(jobq__keys *keys, jobq__map_keys *map)
 {
-    mark->first = keys->count;
-    mark->index_at = keys->slot_count;
-    mark->index_size = 0;
+    map->first = keys->count;
+    map->index_at = keys->slot_count;
+    map->index_size = 0;
 }
 
-int jobq__keys_add(jobq__keys *keys, jobq__key_mark *mark, const jobq_token *token, int base,
+int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *token, int base,
                    size_t offset)
 {
     jobq__key key = make_key(token, base, offset);
-    size_t n = keys->count - mark->first;
+    size_t n = keys->count - map->first;
     uint32_t *slot = NULL;
 
     if (!reserve_key(keys))
         return JOBQ_ENOMEM;
-    if (n >= JOBQ__KEYS_LINEAR && n * 2 >= mark->index_size && !build_index(keys, mark))
+    if (n >= JOBQ__KEYS_LINEAR && n * 2 >= map->index_size && !build_index(keys, map))
         return JOBQ_ENOMEM;
-    if (mark->index_size)
-        slot = find_slot(keys, mark, key);
-    if (slot ? *slot != 0 : find_linear(keys, mark, key))
+    if (map->index_size)
+        slot = find_slot(keys, map, key);
+    if (slot ? *slot != 0 : find_linear(keys, map, key))
         return 1;
     if (slot)
         *slot = (uint32_t)(n + 1);
@@ -250,8 +249,8 @@ int jobq__keys_add(jobq__keys *keys, jobq__key_mark *mark, const jobq_token *tok
     return 0;
 }
 
-void jobq__keys_end(jobq__keys *keys, const jobq__key_mark *mark)
+void jobq__keys_end(jobq__keys *keys, const jobq__map_keys *map)
 {
-    keys->count = mark->first;
-    keys->slot_count = mark->index_at;
+    keys->count = map->first;
+    keys->slot_count = map->index_at;
 }

@@ -27,7 +27,7 @@ typedef struct {
     size_t first;      /* its keys: keys[first] .. keys[count - 1] */
     size_t index_at;   /* its index: slots[index_at] .. + index_size */
     size_t index_size; /* 0 while linear search is used */
-} jobq__key_mark;
+} jobq__map_keys;
 
 typedef struct {
     jobq__key *keys; /* inline_keys or a heap array */
@@ -44,11 +44,11 @@ void jobq__keys_init(jobq__keys *keys); /* must not be moved afterwards */
 void jobq__keys_reset(jobq__keys *keys);
 void jobq__keys_free(jobq__keys *keys);
 
-void jobq__keys_begin(jobq__keys *keys, jobq__key_mark *mark);
+void jobq__keys_begin(jobq__keys *keys, jobq__map_keys *map);
 /* Adds a key to the innermost map. Returns 0, 1 for a duplicate, or JOBQ_ENOMEM without setting the
  * thread's error. */
-int jobq__keys_add(jobq__keys *keys, jobq__key_mark *mark, const jobq_token *key, int base,
+int jobq__keys_add(jobq__keys *keys, jobq__map_keys *map, const jobq_token *key, int base,
                    size_t offset);
-void jobq__keys_end(jobq__keys *keys, const jobq__key_mark *mark);
+void jobq__keys_end(jobq__keys *keys, const jobq__map_keys *map);
 
 #endif

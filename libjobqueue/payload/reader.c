@@ -355,7 +355,6 @@ static int parse_value(jobq_reader *r, jobq_token *t)
     return parse_typed(r, t, format_byte, at);
 }
 
-/* Validates the token if it is a map key, and opens it if it is a container. */
 static int accept_value(jobq_reader *r, jobq_token *t, bool container, size_t at)
 {
     jobq__frame *f = r->depth ? &r->frames[r->depth - 1] : NULL;
@@ -391,7 +390,7 @@ static int next_msgpack(jobq_reader *r, jobq_token *token)
                                               "unexpected bytes after the value");
     rc = parse_value(r, &t);
     if (rc >= 0)
-        rc = accept_value(r, &t, rc, at);
+        rc = accept_value(r, &t, /* container */ rc, at);
     if (rc < 0)
         return rc;
     r->begun = true;

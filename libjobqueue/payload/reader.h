@@ -16,7 +16,7 @@ enum { JOBQ__FRAME_LIST, JOBQ__FRAME_MAP, JOBQ__FRAME_PAIRS /* JSON: {"$map": [[
 /* One open container. */
 typedef struct {
     uint64_t left; /* remaining values and keys; in a map, even means a key is next */
-    jobq__key_mark keys;
+    jobq__map_keys keys;
     size_t decoded_keys; /* length of the reader's decoded_keys on entry */
     uint8_t kind;
     bool begun; /* JSON: a value has been read, so a separator comes first */

@@ -46,7 +46,6 @@ static int fail_size(jobq_writer *w)
     return save_error(w, jobq__error_set(JOBQ_ELIMIT, "payload: more than %zu bytes", w->max));
 }
 
-/* Called by the packer. */
 static int append(void *data, const char *p, size_t n)
 {
     jobq_writer *w = data;
@@ -158,7 +157,6 @@ int jobq_writer_double(jobq_writer *w, double value)
     return w->code;
 }
 
-/* Checked before a length or count is written. */
 static bool too_long(const jobq_writer *w, size_t n)
 {
     return n > UINT32_MAX || n > w->max - w->out.n;
@@ -212,14 +210,14 @@ static int begin_container(jobq_writer *w, size_t n, bool map)
 
 int jobq_writer_list(jobq_writer *w, size_t n)
 {
-    if (begin_container(w, n, false) == 0)
+    if (begin_container(w, n, /* map */ false) == 0)
         msgpack_pack_array(&w->packer, n);
     return w->code;
 }
 
 int jobq_writer_map(jobq_writer *w, size_t n)
 {
-    if (begin_container(w, n, true) == 0)
+    if (begin_container(w, n, /* map */ true) == 0)
         msgpack_pack_map(&w->packer, n);
     return w->code;
 }

@@ -30,7 +30,7 @@ typedef struct {
 
 void *jobq__arena_alloc(jobq__arena *a, size_t n); /* 16-byte aligned, zeroed; NULL: no memory */
 void *jobq__arena_copy(jobq__arena *a, const void *p, size_t n); /* appends a NUL */
-/* Like jobq__arena_copy. The slice is empty and absent if out of memory. */
+/* Like jobq__arena_copy. The slice's pointer is NULL if out of memory. */
 jobq_slice jobq__arena_slice(jobq__arena *a, const void *p, size_t n);
 void jobq__arena_reset(jobq__arena *a); /* keeps one chunk for reuse */
 void jobq__arena_free(jobq__arena *a);

@@ -17,10 +17,10 @@ enum {
 struct jobq_error {
     int code;
     int flags;
-    int64_t native;
+    int64_t native;     /* the store's own error code */
     const char *driver; /* static string */
     char message[1024];
-    char subject[512];
+    char subject[512]; /* the job id, queue or option that the error is about */
 };
 
 /* Each returns `code`, so that a caller can `return jobq__error_set(...)`. The message is made one

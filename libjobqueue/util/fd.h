@@ -9,8 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Creates a non-blocking, close-on-exec pipe with descriptors above 2. Returns 0, or -1 with errno
- * set. */
+/* Creates a non-blocking, close-on-exec pipe with descriptors above 2. Returns 0 or -1 (errno). */
 int jobq__fd_pipe(int fds_out[2]);
 /* Writes one byte to a wakeup pipe, ignoring errors. */
 void jobq__fd_wake(int fd);

@@ -98,7 +98,7 @@ int jobq__lock_fd_open(const char *path, int flags, mode_t mode)
 }
 
 /* Closes the descriptor if the file has no locks. The write lock prevents another thread from
- * taking one before close(). A read-only descriptor can only test. */
+ * taking one before close(). A read-only descriptor can only test. 0, 0 is the whole file. */
 static bool try_close(int fd, int access_mode)
 {
     if (access_mode == O_RDONLY ? jobq__lock_fd_test(fd, 0, 0) != F_UNLCK

@@ -42,9 +42,9 @@ int jobq__process_each_thread(jobq__process_visitor visit, void *user_data)
     return each_entry("/proc/self/task", visit, user_data);
 }
 
-static int count_entry(void *user_data, int number)
+static int count_entry(void *user_data, int id)
 {
-    (void)number;
+    (void)id;
     ++*(int *)user_data;
     return 0;
 }

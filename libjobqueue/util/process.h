@@ -8,7 +8,7 @@
 #include <stddef.h>
 
 /* Called with a descriptor or a thread id. A result other than 0 ends the iteration. */
-typedef int (*jobq__process_visitor)(void *user_data, int number);
+typedef int (*jobq__process_visitor)(void *user_data, int id);
 /* Both return the visitor's last result, and visit nothing if /proc is not mounted. */
 int jobq__process_each_fd(jobq__process_visitor visit, void *user_data);
 int jobq__process_each_thread(jobq__process_visitor visit, void *user_data);
@@ -24,8 +24,7 @@ void jobq__process_unshare_file_positions(void);
  * change both later. Free the NULL-terminated array with jobq__free. NULL if it is not known. */
 char **jobq__process_arguments(void);
 const char *jobq__process_initial_directory(void);
-/* The writable memory that `ps` shows: NUL-separated arguments. Its size is 0 if it is not
- * known. */
+/* The writable memory that `ps` shows: NUL-separated arguments. Its size is 0 if unknown. */
 char *jobq__process_title(size_t *size_out);
 /* The executable's path (stored in `path`), or "/proc/self/exe" if the file has been replaced. */
 const char *jobq__process_executable(char *path, size_t size);

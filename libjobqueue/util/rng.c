@@ -72,7 +72,7 @@ uint64_t jobq__rng_u64(void)
 
 double jobq__rng_unit(void)
 {
-    return (double)(jobq__rng_u64() >> 11) / 9007199254740992.0;
+    return (double)(jobq__rng_u64() >> 11) / 9007199254740992.0; /* 53 bits over 2^53 */
 }
 
 void jobq__rng_seed(uint64_t seed)

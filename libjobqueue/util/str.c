@@ -19,7 +19,6 @@ static bool is_continuation(unsigned char c)
     return (c & 0xc0) == 0x80;
 }
 
-/* Lowest and highest second byte a lead byte allows. */
 static void second_byte_range(unsigned char lead, unsigned char *low, unsigned char *high)
 {
     *low = lead == 0xe0 ? 0xa0 : lead == 0xf0 ? 0x90 : 0x80;
@@ -238,7 +237,8 @@ static bool same_letter(char a, char b)
     return strncasecmp(&a, &b, 1) == 0;
 }
 
-/* Computes cell (i, j) of the distance matrix. `above` and `two_above` are rows i - 1 and i - 2. */
+/* Computes cell (i, j) of the distance matrix. `above` and `two_above` are rows i - 1 and i - 2.
+ * i + j == 2 at the first letters, where a change costs 2. */
 static size_t min_edit_cost(const char *a, size_t i, const char *b, size_t j, const size_t *row,
                             const size_t *above, const size_t *two_above)
 {

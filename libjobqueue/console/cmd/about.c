@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The config, version and help commands, generated from the command and option tables.
+ * `cli->binding` describes the host program (jobqueue, PHP or Python).
  */
 #include <string.h>
 
@@ -19,7 +20,7 @@ static const struct {
               {JOBQ_SCOPE_WORKER, "worker"},
               {JOBQ_SCOPE_HANDLER, "handler"},
               {JOBQ_SCOPE_PUSH, "push"}};
-enum { SCOPES = sizeof(scopes) / sizeof(scopes[0]) };
+enum { SCOPE_COUNT = sizeof(scopes) / sizeof(scopes[0]) };
 
 typedef struct {
     const char *name, *type, *range, *default_value, *description;
@@ -45,7 +46,7 @@ static void print_config_json(void)
         jobq__json_string(&j, "range", option.range);
         jobq__json_string(&j, "default", option.default_value);
         jobq__json_open(&j, "scopes", '[');
-        for (size_t k = 0; k < SCOPES; k++)
+        for (size_t k = 0; k < SCOPE_COUNT; k++)
             if (option.scopes & scopes[k].scope)
                 jobq__json_string(&j, NULL, scopes[k].name);
         jobq__json_close(&j, ']');
@@ -60,7 +61,7 @@ static const char *format_scopes(jobq__cli *cli, int set)
 {
     const char *list = "";
 
-    for (size_t k = 0; k < SCOPES; k++)
+    for (size_t k = 0; k < SCOPE_COUNT; k++)
         if (set & scopes[k].scope)
             list = *list ? jobq__cli_format(cli, "%s, %s", list, scopes[k].name) : scopes[k].name;
     return list;
@@ -152,7 +153,7 @@ static void print_commands(jobq__cli *cli)
     printf("Usage: %s COMMAND [OPTION...] [ARGUMENT...]\n\nCommands:\n", cli->program);
     for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
         printf("  %-8s %-18s %s\n", c->name, c->arguments, c->summary);
-    print_options(cli, NULL, true);
+    print_options(cli, NULL, /* global */ true);
     printf("\nRun \"%s help COMMAND\" for details. Commands also accept a \"queue:\" prefix, as "
            "in queue:work.\n",
            cli->program);
@@ -166,8 +167,8 @@ static void print_command(jobq__cli *cli, const jobq__command *c)
         puts(c->details);
     for (size_t i = 0; c->aliases[i]; i++)
         printf("%s %s%s", i ? "," : "Aliases:", c->aliases[i], c->aliases[i + 1] ? "" : "\n");
-    print_options(cli, c, false);
-    print_options(cli, c, true);
+    print_options(cli, c, /* global */ false);
+    print_options(cli, c, /* global */ true);
     printf("\nExit codes: %s. All commands exit with 1 if the store is unreachable and 2 for "
            "invalid usage or configuration.\n",
            c->exit_codes ? c->exit_codes : "0 success");

@@ -85,7 +85,6 @@ static void print_pause(jobq__cli *cli, const char *queue, bool pause)
         printf("%s: %s\n", queue_label(cli, queue), pause ? "paused" : "resumed");
 }
 
-/* Warns if a resumed queue is still subject to the global pause. */
 static int warn_if_globally_paused(jobq__cli *cli, const char *queue)
 {
     const int paused = queue ? jobq_queue_is_paused(cli->queue, queue, strlen(queue), NULL) : 0;
@@ -127,12 +126,12 @@ static int change_pauses(jobq__cli *cli, bool pause)
 
 int jobq__cmd_pause(jobq__cli *cli)
 {
-    return change_pauses(cli, true);
+    return change_pauses(cli, /* pause */ true);
 }
 
 int jobq__cmd_resume(jobq__cli *cli)
 {
-    return change_pauses(cli, false);
+    return change_pauses(cli, /* pause */ false);
 }
 
 /* ---- restart --------------------------------------------------------------------------------- */

@@ -73,12 +73,13 @@ static int apply_to_ids(jobq__cli *cli, const dead_action *action, dead_totals *
     int *results = jobq__arena_alloc(&cli->arena, args->count * sizeof(*results));
 
     if (!results)
-        return jobq__cli_usage(cli, "out of memory");
+        return jobq__cli_out_of_memory(cli);
     totals->done = jobq_queue_resolve_dead_ids(cli->queue, action->operation, args->items,
                                                args->count, cli->parsed.dry_run, results);
     if (totals->done < 0)
         return jobq__cli_fail(cli);
     for (size_t i = 0; i < args->count; i++) {
+        /* JOBQ_EEXISTS means that the unique key is in use, JOBQ_ELIMIT that retention expired. */
         totals->unknown += results[i] == JOBQ_ENOTFOUND;
         totals->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
         totals->expired += results[i] == JOBQ_ELIMIT;

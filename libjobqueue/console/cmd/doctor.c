@@ -22,7 +22,6 @@ static void print_finding_json(void *user_data, const jobq_finding *f)
     jobq__json_close(&r->json, '}');
 }
 
-/* Prints the severity, the check's name, the finding and any advice. */
 static void print_finding(void *user_data, const jobq_finding *f)
 {
     doctor_report *r = user_data;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Read-only job inspection: the jobs, dead and show commands.
+ * The read-only commands "jobs", "dead" and "show". A table title that starts with '>' is aligned
+ * to the right.
  */
 #include <string.h>
 

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The monitor command: checks the backlog and the waiting time of queues against thresholds.
+ * The monitor command: checks the backlog (ready, delayed and reserved jobs) and the waiting time
+ * of queues against thresholds.
  */
 #include <string.h>
 
@@ -23,7 +24,7 @@ static int parse_check(jobq__cli *cli, const char *arg, queue_check *out)
          *colon = spec ? strrchr(spec, ':') : NULL;
 
     if (!spec)
-        return jobq__cli_usage(cli, "out of memory");
+        return jobq__cli_out_of_memory(cli);
     out->queue = spec;
     out->max = -1;
     if (!colon && cli->parsed.max_age_ms < 0)
@@ -109,7 +110,6 @@ static void print_check(jobq__cli *cli, const queue_check *check)
            jobq__terminal_style(color, JOBQ__STYLE_OFF));
 }
 
-/* Parses all arguments into an array allocated in the arena. Returns 0 or the exit code. */
 static int parse_checks(jobq__cli *cli, queue_check **checks_out, size_t *count_out)
 {
     jobq__arg_list specs = {0};
@@ -122,7 +122,7 @@ static int parse_checks(jobq__cli *cli, queue_check **checks_out, size_t *count_
     *count_out = specs.count;
     *checks_out = jobq__arena_alloc(&cli->arena, specs.count * sizeof(**checks_out));
     if (!*checks_out)
-        return jobq__cli_usage(cli, "out of memory");
+        return jobq__cli_out_of_memory(cli);
     for (size_t i = 0; i < specs.count && code == 0; i++)
         code = parse_check(cli, specs.items[i], &(*checks_out)[i]);
     return code;

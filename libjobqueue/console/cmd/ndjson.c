@@ -181,7 +181,7 @@ static int read_format(line_parser *parser, const jobq_token *source)
 /* Each key is copied, because reading its value invalidates the previous token. */
 static int read_context(line_parser *parser, const jobq_token *source)
 {
-    char key[8193];
+    char key[8192 + 1]; /* the size limit of a context, and a NUL */
     jobq_token token;
     size_t key_n = 0;
     int rc;
@@ -273,12 +273,12 @@ static const struct {
     int (*read)(line_parser *parser, const jobq_token *source);
 } members[] = {{"name", read_name},   {"payload", read_payload}, {"context", read_context},
                {"guard", read_guard}, {"raw", read_raw},         {"format", read_format}};
-enum { MEMBERS = sizeof(members) / sizeof(members[0]) };
+enum { MEMBER_COUNT = sizeof(members) / sizeof(members[0]) };
 
 static const char *next_name(void *user_data, size_t i)
 {
     (void)user_data;
-    return i < MEMBERS ? members[i].name : NULL;
+    return i < MEMBER_COUNT ? members[i].name : NULL;
 }
 
 /* An unknown option may be a misspelled member name, so those are suggested too. */
@@ -287,7 +287,7 @@ static int read_member(line_parser *parser, const char *name, const jobq_token *
     const char *nearest;
     int rc;
 
-    for (size_t i = 0; i < MEMBERS; i++)
+    for (size_t i = 0; i < MEMBER_COUNT; i++)
         if (strcmp(members[i].name, name) == 0)
             return members[i].read(parser, value);
     rc = read_option(parser, name, value);

@@ -9,16 +9,16 @@
 #include "driver/driver.h"
 
 typedef struct {
-    jobq_batch batch;
+    jobq_batch memory; /* owns the list */
     const jobq_pause *first;
 } jobq__pauses;
 
 /* Fetches the active pauses. Returns 0 or an error code. Free `out` in both cases. */
 int jobq__pauses_fetch(jobq__cli *cli, jobq__pauses *out);
 /* Whether the queue is paused, individually or by the global pause. */
-bool jobq__pauses_affect(const jobq__pauses *pauses, const char *queue);
-/* Whether the queue is paused individually. A NULL queue tests for the global pause. */
-bool jobq__pauses_contain(const jobq__pauses *pauses, const char *queue);
+bool jobq__pauses_is_paused(const jobq__pauses *pauses, const char *queue);
+/* Whether the queue has a pause of its own. A NULL queue tests for the global pause. */
+bool jobq__pauses_has_entry(const jobq__pauses *pauses, const char *queue);
 void jobq__pauses_free(jobq__pauses *pauses);
 
 #endif

@@ -69,7 +69,6 @@ static int build_message(jobq__cli *cli, jobq_message *m)
     return 0;
 }
 
-/* Explains a push that replaced a job or was skipped as a duplicate. */
 static const char *explain_result(const jobq__cli *cli, int result)
 {
     if (result == JOBQ__PUSH_REPLACED)
@@ -97,8 +96,6 @@ static void print_result(jobq__cli *cli, const jobq_message *m, int result)
         jobq__cli_notice(cli, "%s", explain_result(cli, result));
 }
 
-/* If the outcome of the push is unknown, also prints the id so that the user can check for the
- * job. */
 static int report_push_error(jobq__cli *cli, const jobq_message *m)
 {
     const jobq_error *err = jobq_error_last();
@@ -131,7 +128,7 @@ int jobq__cmd_push(jobq__cli *cli)
         return code;
     m = jobq_message_new();
     if (!m)
-        return jobq__cli_usage(cli, "out of memory");
+        return jobq__cli_out_of_memory(cli);
     rc = build_message(cli, m);
     if (rc == 0)
         rc = jobq_queue_push(cli->queue, m);

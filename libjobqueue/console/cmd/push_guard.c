@@ -44,7 +44,6 @@ static int copy_scalar(const jobq_token *token, jobq__arena *arena, jobq_param *
 
 /* ---- from the command line ------------------------------------------------------------------- */
 
-/* An argument that is not a JSON scalar is used as a literal string. */
 static int parse_param(jobq_reader *reader, const char *arg, jobq__arena *arena, jobq_param *out)
 {
     const size_t n = strlen(arg);

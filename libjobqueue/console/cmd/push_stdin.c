@@ -28,7 +28,7 @@ typedef struct {
     pending_job pending[JOBQ_PUSH_CHUNK];
     size_t count, bytes; /* waiting to be sent */
     int64_t line_number, pushed, replaced, duplicates, rejected;
-    int code; /* exit code after a fatal error */
+    int exit_code; /* set by a fatal error */
     jobq__json json;
     jobq__progress progress;
     jobq__buf partial_line;
@@ -75,7 +75,6 @@ static void report_rejected(bulk_push *bulk, int64_t line_number, const jobq_err
 
 /* ---- chunks ---------------------------------------------------------------------------------- */
 
-/* Keeps messages for reuse, except large ones, which would hold on to too much memory. */
 static void reset_chunk(bulk_push *bulk)
 {
     for (size_t i = 0; i < bulk->count; i++) {
@@ -94,7 +93,7 @@ static void fail_chunk(bulk_push *bulk)
     const pending_job *first = &bulk->pending[0], *last = &bulk->pending[bulk->count - 1];
 
     jobq__progress_end(&bulk->progress);
-    bulk->code = jobq__cli_exit_code(jobq_error_last());
+    bulk->exit_code = jobq__cli_exit_code(jobq_error_last());
     jobq__cli_error(bulk->cli, "lines %lld to %lld: %s", (long long)first->line_number,
                     (long long)last->line_number, jobq_error_message(jobq_error_last()));
 }
@@ -141,7 +140,7 @@ static void add_message(bulk_push *bulk, const char *p, size_t n)
     if (!job->message)
         job->message = jobq_message_new();
     if (!job->message) {
-        bulk->code = jobq__cli_usage(bulk->cli, "out of memory");
+        bulk->exit_code = jobq__cli_out_of_memory(bulk->cli);
         return;
     }
     job->line_number = bulk->line_number;
@@ -178,7 +177,7 @@ static void split_lines(bulk_push *bulk, const char *p, size_t n)
 {
     const char *end = p + n;
 
-    while (p < end && bulk->code == 0) {
+    while (p < end && bulk->exit_code == 0) {
         const char *newline = memchr(p, '\n', (size_t)(end - p));
         size_t part = (size_t)((newline ? newline : end) - p);
 
@@ -202,7 +201,7 @@ static void read_all(bulk_push *bulk)
 {
     ssize_t n = 0;
 
-    while (bulk->code == 0) {
+    while (bulk->exit_code == 0) {
         if (bulk->count && !input_available())
             send_chunk(bulk);
         n = read(STDIN_FILENO, bulk->input, sizeof(bulk->input));
@@ -212,13 +211,13 @@ static void read_all(bulk_push *bulk)
             break;
         split_lines(bulk, bulk->input, (size_t)n);
     }
-    if (n < 0 && bulk->code == 0) {
+    if (n < 0 && bulk->exit_code == 0) {
         jobq__cli_error(bulk->cli, "could not read standard input: %s", strerror(errno));
-        bulk->code = JOBQ__EXIT_FAILED;
+        bulk->exit_code = JOBQ__EXIT_FAILED;
     }
-    if (bulk->code == 0 && (bulk->partial_line.n || bulk->overlong))
+    if (bulk->exit_code == 0 && (bulk->partial_line.n || bulk->overlong))
         end_line(bulk); /* the last line had no newline */
-    if (bulk->code == 0)
+    if (bulk->exit_code == 0)
         send_chunk(bulk);
 }
 
@@ -240,10 +239,10 @@ static int print_summary(bulk_push *bulk)
     if (bulk->replaced && jobq__cli_prints_text(cli))
         jobq__cli_notice(cli, "%lld replaced a waiting job that has the same unique key",
                          (long long)bulk->replaced);
-    if (bulk->rejected || bulk->code)
+    if (bulk->rejected || bulk->exit_code)
         jobq__cli_error(cli, "%lld pushed, %lld rejected", (long long)bulk->pushed,
                         (long long)bulk->rejected);
-    return bulk->code ? bulk->code : bulk->rejected ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
+    return bulk->exit_code ? bulk->exit_code : bulk->rejected ? JOBQ__EXIT_FAILED : JOBQ__EXIT_OK;
 }
 
 static int validate_and_open(jobq__cli *cli)
@@ -268,13 +267,13 @@ static int validate_and_open(jobq__cli *cli)
 int jobq__cmd_push_stdin(jobq__cli *cli)
 {
     bulk_push *bulk;
-    int code = validate_and_open(cli);
+    int exit_code = validate_and_open(cli);
 
-    if (code)
-        return code;
+    if (exit_code)
+        return exit_code;
     bulk = jobq__arena_alloc(&cli->arena, sizeof(*bulk));
     if (!bulk)
-        return jobq__cli_usage(cli, "out of memory");
+        return jobq__cli_out_of_memory(cli);
     bulk->cli = cli;
     if (jobq__cli_prints_json(bulk->cli)) {
         bulk->json = jobq__json_begin(stdout);
@@ -285,9 +284,9 @@ int jobq__cmd_push_stdin(jobq__cli *cli)
         bulk->progress.enabled = false; /* the printed ids already show the progress */
     read_all(bulk);
     jobq__progress_end(&bulk->progress);
-    code = print_summary(bulk);
+    exit_code = print_summary(bulk);
     for (size_t i = 0; i < JOBQ_PUSH_CHUNK; i++)
         jobq_message_free(bulk->pending[i].message);
     jobq__buf_free(&bulk->partial_line);
-    return code;
+    return exit_code;
 }

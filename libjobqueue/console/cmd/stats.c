@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * The stats command. With --watch it redraws the terminal on each refresh. Without a terminal it
- * appends a table, or one line with --json.
+ * appends a table, or one line with --json. A '>' before a column title aligns it right.
  */
 #include <errno.h>
 #include <jobqueue/control.h>
@@ -25,7 +25,7 @@ typedef struct {
 
 static const jobq_stat columns[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_RESERVED,
                                     JOBQ_STAT_DEAD, JOBQ_STAT_BACKLOG};
-enum { COLUMNS = sizeof(columns) / sizeof(columns[0]) };
+enum { COLUMN_COUNT = sizeof(columns) / sizeof(columns[0]) };
 
 /* ---- snapshot -------------------------------------------------------------------------------- */
 
@@ -73,7 +73,6 @@ static const char *format_paused(jobq__cli *cli, const stats_row *row)
     return jobq__cli_format(cli, "until %s", jobq__cli_time(cli, row->paused_until_ms));
 }
 
-/* The CAPACITY column is only shown if at least one queue has a limit. */
 static bool any_capacity(const stats_row *rows, size_t n)
 {
     for (size_t i = 0; i < n; i++)
@@ -95,7 +94,7 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
                           ">OLDEST", "PAUSED", (char *)NULL);
     for (size_t i = 0; i < n; i++) {
         jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
-        for (size_t k = 0; k < COLUMNS; k++)
+        for (size_t k = 0; k < COLUMN_COUNT; k++)
             jobq__table_add_int(&t, rows[i].values[columns[k]]);
         if (limited)
             jobq__table_add(&t, jobq__cli_limit(cli, rows[i].values[JOBQ_STAT_CAPACITY]));
@@ -194,7 +193,7 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
     int code = 0;
 
     if (!rows)
-        return jobq__cli_usage(cli, "out of memory");
+        return jobq__cli_out_of_memory(cli);
     for (size_t i = 0; i < queues->count && code == 0; i++) {
         rows[i].queue = queues->items[i];
         code = fetch_row(cli, &rows[i]);
@@ -208,7 +207,6 @@ static int show_queues(jobq__cli *cli, const jobq__arg_list *queues)
     return code;
 }
 
-/* Shows the queues named on the command line, or all queues by default. */
 static int show_snapshot(jobq__cli *cli)
 {
     char **names;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The top command: an interactive terminal view of queues and workers.
+ * The top command: an interactive terminal view of queues and workers. A table title that starts
+ * with '>' is aligned to the right.
  */
 #include <errno.h>
 #include <jobqueue/control.h>
@@ -27,7 +28,7 @@ typedef struct {
     jobq__cli *cli;
     char **names; /* queues, sorted */
     size_t count, selected;
-    int signals, height;
+    int signal_fd, height;
     bool stop, confirming; /* `confirming` is set while the retry prompt is shown */
     char message[256];     /* status line */
 } top_view;
@@ -129,7 +130,7 @@ static bool draw_queues(top_view *t, const jobq__pauses *pauses, size_t rows)
             jobq__table_add_int(&table, values[stats[k]]);
         jobq__table_add(&table, jobq__cli_limit(t->cli, values[JOBQ_STAT_CAPACITY]));
         jobq__table_add(&table, jobq__cli_duration(t->cli, values[JOBQ_STAT_OLDEST_READY_AGE_MS]));
-        jobq__table_add(&table, jobq__pauses_affect(pauses, t->names[i]) ? "yes" : "no");
+        jobq__table_add(&table, jobq__pauses_is_paused(pauses, t->names[i]) ? "yes" : "no");
     }
     if (!ok)
         set_error_status(t);
@@ -165,7 +166,6 @@ static bool draw_workers(top_view *t, size_t rows)
     return true;
 }
 
-/* Queues use up to two thirds of the rows, and workers use the rest. */
 static void draw_tables(top_view *t)
 {
     const size_t available = (size_t)t->height - HEADER_ROWS - FRAME_ROWS,
@@ -212,11 +212,11 @@ static void toggle_pause(top_view *t, const char *queue)
     bool paused;
     int rc = jobq__pauses_fetch(t->cli, &pauses);
 
-    paused = rc == 0 && jobq__pauses_contain(&pauses, queue);
+    paused = rc == 0 && jobq__pauses_has_entry(&pauses, queue);
     jobq__pauses_free(&pauses);
     if (rc == 0)
         rc = paused ? jobq_queue_resume(t->cli->queue, queue, n)
-                    : jobq_queue_pause(t->cli->queue, queue, n, 0);
+                    : jobq_queue_pause(t->cli->queue, queue, n, /* no ttl */ 0);
     if (rc < 0)
         set_error_status(t);
     else
@@ -227,8 +227,8 @@ static void retry_dead(top_view *t, const char *queue)
 {
     const jobq_filter filter = {.size = sizeof(filter), .queue = queue};
     int64_t skipped = 0;
-    int64_t done = jobq_queue_resolve_dead(t->cli->queue, JOBQ_DEAD_RETRY, &filter, false, &skipped,
-                                           NULL, NULL);
+    int64_t done = jobq_queue_resolve_dead(t->cli->queue, JOBQ_DEAD_RETRY, &filter,
+                                           /* dry_run */ false, &skipped, NULL, NULL);
 
     if (done < 0)
         set_error_status(t);
@@ -281,7 +281,7 @@ static void handle_key(top_view *t, char key)
     }
 }
 
-/* Arrow keys arrive as three-byte escape sequences. */
+/* Up and down arrive as the escape sequences ESC [ A and ESC [ B, and act like k and j. */
 static void read_keys(top_view *t)
 {
     char keys[64];
@@ -313,12 +313,12 @@ static int open_signals(sigset_t *saved)
 
 static void wait_for_input(top_view *t, int64_t ms)
 {
-    struct pollfd fds[] = {{t->signals, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
+    struct pollfd fds[] = {{t->signal_fd, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
     struct signalfd_siginfo info;
 
     if (poll(fds, 2, (int)ms) < 0 && errno != EINTR)
         t->stop = true;
-    while (read(t->signals, &info, sizeof(info)) == sizeof(info))
+    while (read(t->signal_fd, &info, sizeof(info)) == sizeof(info))
         t->stop = t->stop || info.ssi_signo != SIGWINCH; /* a resize only redraws */
     if (fds[1].revents & POLLIN)
         read_keys(t);
@@ -353,12 +353,12 @@ int jobq__cmd_top(jobq__cli *cli)
         return code;
     if (jobq_queue_ping(cli->queue) < 0) /* fail early if the store is unreachable */
         return jobq__cli_fail(cli);
-    t.signals = open_signals(&mask);
+    t.signal_fd = open_signals(&mask);
     if (enter_raw_mode(&saved))
         run_loop(&t);
     restore_terminal(&saved);
-    if (t.signals >= 0)
-        close(t.signals);
+    if (t.signal_fd >= 0)
+        close(t.signal_fd);
     pthread_sigmask(SIG_SETMASK, &mask, NULL);
     jobq_names_free(t.names, t.count);
     return JOBQ__EXIT_OK;

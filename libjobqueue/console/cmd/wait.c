@@ -10,7 +10,6 @@
 
 #define FOREVER_MS (INT64_C(315619200) * 1000) /* ten years, the longest supported wait */
 
-/* Prints "null" if the job has no result. Returns the exit code. */
 static int print_result(jobq__cli *cli, const jobq_info *info)
 {
     const jobq__decoded result = jobq__job_result(cli, info);
@@ -21,14 +20,13 @@ static int print_result(jobq__cli *cli, const jobq_info *info)
     }
     if (!cli->parsed.quiet) {
         jobq__json_print_safe(stdout, result.json ? result.json : "null",
-                              result.json ? result.length : 4);
+                              result.json ? result.length : strlen("null"));
         putchar('\n');
     }
     jobq_text_free(result.json);
     return JOBQ__EXIT_OK;
 }
 
-/* Prints why the job is dead. Returns the exit code. */
 static int report_dead(jobq__cli *cli, const jobq_info *info)
 {
     const char *error = jobq__job_error_summary(cli, info);

@@ -28,8 +28,7 @@ static int select_connection(jobq__cli *cli, const char **dsn_out)
             return 0;
         if (jobq_queue_select(worker->queue, parsed->args.items[0]) < 0)
             return jobq__cli_fail(cli);
-        /* Restart requests that were made before now in the new store do not apply to this
-         * worker. */
+        /* Earlier restart requests in the new store do not apply to this worker. */
         jobq_worker_set_generation(worker, jobq_queue_generation(worker->queue));
     }
     *dsn_out = parsed->args.count ? parsed->args.items[0] : parsed->dsn;
@@ -59,7 +58,7 @@ static int check_source(const jobq__cli *cli)
 
     if (!cli->binding.source_option || has_worker != has_source)
         return 0;
-    jobq__option_at(&cli->binding, cli->command, 0, &source);
+    jobq__option_at(&cli->binding, cli->command, 0, &source); /* always listed first */
     if (has_worker)
         return jobq__cli_usage(
             cli, "--%s cannot be used because the application has already created its worker",

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The workers command: lists the workers whose lease has not expired.
+ * The workers command: lists the workers whose lease has not expired. A table title that starts
+ * with '>' is aligned to the right.
  */
 
 #include "console/cmd/pauses.h"
@@ -11,7 +12,6 @@
 
 typedef const char *(*item_getter)(const jobq_workers *workers, size_t i, size_t k);
 
-/* Lists the worker's queues that are paused. */
 static void put_paused(jobq__json *j, const jobq_workers *workers, size_t i,
                        const jobq__pauses *pauses)
 {
@@ -19,7 +19,7 @@ static void put_paused(jobq__json *j, const jobq_workers *workers, size_t i,
 
     jobq__json_open(j, "paused", '[');
     for (size_t k = 0; (queue = jobq_workers_queue(workers, i, k)) != NULL; k++)
-        if (jobq__pauses_affect(pauses, queue))
+        if (jobq__pauses_is_paused(pauses, queue))
             jobq__json_string(j, NULL, queue);
     jobq__json_close(j, ']');
 }
@@ -54,7 +54,7 @@ static const char *format_list(jobq__cli *cli, const jobq_workers *workers, size
 
     for (size_t k = 0; (item = get_item(workers, i, k)) != NULL; k++)
         jobq__buf_addf(&list, "%s%s%s", k ? ", " : "", jobq__cli_sanitize(cli, item),
-                       pauses && jobq__pauses_affect(pauses, item) ? " (paused)" : "");
+                       pauses && jobq__pauses_is_paused(pauses, item) ? " (paused)" : "");
     joined = jobq__cli_format(cli, "%s", list.n ? jobq__buf_text(&list) : "-");
     jobq__buf_free(&list);
     return joined;

@@ -100,7 +100,7 @@ static void put_options(jobq__json *j, const jobq_info *info)
     }
 }
 
-/* Returns the kind of cancellation requested, or NULL if there is none. */
+/* Returns "soft" (the handler is asked to stop), "hard" (it is interrupted), or NULL. */
 static const char *cancel_name(const jobq_info *info)
 {
     static const char *const names[] = {NULL, "soft", "hard"};
@@ -134,7 +134,8 @@ static void put_raw_body(jobq__cli *cli, jobq__json *j, const jobq_info *info)
     jobq__json_string(j, "format", format == JOBQ_FORMAT_JSON ? "json" : "msgpack");
     if (encoded.failed)
         jobq__cli_error(cli, "out of memory");
-    jobq__json_raw(j, "raw", encoded.failed ? "null" : encoded.p, encoded.failed ? 4 : encoded.n);
+    jobq__json_raw(j, "raw", encoded.failed ? "null" : encoded.p,
+                   encoded.failed ? strlen("null") : encoded.n);
     jobq__buf_free(&encoded);
 }
 
@@ -229,7 +230,6 @@ static void print_options_and_context(jobq__cli *cli, const jobq_info *info)
                                      jobq__cli_sanitize_n(cli, value, value_n)));
 }
 
-/* Prints a payload or result, and frees it. */
 static void print_decoded(jobq__cli *cli, const char *label, jobq__decoded value)
 {
     if (value.json) {

@@ -16,8 +16,7 @@ typedef struct {
 } jobq__decoded;
 
 jobq__decoded jobq__job_result(jobq__cli *cli, const jobq_info *info);
-/* Returns a string field that is sanitized (safe to print on a terminal), or "" if it is not
- * set. */
+/* Returns a string field, sanitized for printing on a terminal, or "" if it is not set. */
 const char *jobq__job_string(jobq__cli *cli, const jobq_info *info, jobq_info_text_field field);
 /* Returns the sanitized message of the last error, its class if the message is empty, or "". */
 const char *jobq__job_error_summary(jobq__cli *cli, const jobq_info *info);

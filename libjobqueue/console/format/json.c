@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * A streaming JSON writer. To keep the output safe on a terminal, it escapes all control
- * characters, including C1, and replaces invalid UTF-8 with U+FFFD.
+ * characters, including C1 (U+0080 to U+009F), and replaces invalid UTF-8 with U+FFFD.
  */
 #include "console/format/json.h"
 
@@ -53,7 +53,6 @@ static void put_string(FILE *out, const char *p, size_t n)
     fputc('"', out);
 }
 
-/* Writes the comma and key that precede a value. */
 static void begin_value(jobq__json *j, const char *key)
 {
     if (j->needs_comma[j->depth])
@@ -105,7 +104,7 @@ void jobq__json_real(jobq__json *j, const char *key, double value)
     char string[40];
 
     begin_value(j, key);
-    jobq__str_put_double(string, 15, isfinite(value) ? value : 0.0);
+    jobq__str_put_double(string, /* digits */ 15, isfinite(value) ? value : 0.0);
     fputs(string, j->out);
 }
 

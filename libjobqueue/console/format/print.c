@@ -68,7 +68,6 @@ void jobq__cli_notice(const jobq__cli *cli, const char *fmt, ...)
     va_end(args);
 }
 
-/* Invalid input or configuration gives exit code 2. Other failures give 1. */
 int jobq__cli_exit_code(const jobq_error *err)
 {
     static const int usage[] = {JOBQ_EINVAL, JOBQ_ECONF, JOBQ_EUNSUPPORTED, JOBQ_ELIMIT,

@@ -11,13 +11,15 @@
 #include "console/format/print.h"
 #include "util/str.h"
 
+enum { COLUMN_GAP = 2, MIN_LAST_WIDTH = 8 };
+#define UNLIMITED (SIZE_MAX / 2)
+
 /* Approximate ranges of double-width characters: East Asian wide forms and emoji. */
 static const struct {
     uint32_t first, last;
 } wide[] = {{0x1100, 0x115f}, {0x2e80, 0xa4cf}, {0xac00, 0xd7a3},   {0xf900, 0xfaff},
             {0xfe30, 0xfe6f}, {0xff00, 0xff60}, {0x1f300, 0x1faff}, {0x20000, 0x3fffd}};
 
-/* Returns the display width of a valid UTF-8 sequence. */
 static size_t char_width(const unsigned char *p, size_t length)
 {
     uint32_t c = length == 3 ? p[0] & 15u : p[0] & 7u;
@@ -54,7 +56,7 @@ void jobq__table_add(jobq__table *t, const char *cell)
 {
     size_t width;
 
-    fitting_length(cell, SIZE_MAX / 2, &width);
+    fitting_length(cell, UNLIMITED, &width);
     if (width > t->column[t->next_column].width)
         t->column[t->next_column].width = width;
     jobq__buf_add(&t->cells, cell, strlen(cell) + 1);
@@ -92,7 +94,7 @@ void jobq__table_begin(jobq__table *t, const jobq__cli *cli, ...)
 static void print_cell(const jobq__table *t, size_t column, const char *cell, size_t max_width)
 {
     bool last = column + 1 == t->columns;
-    size_t width, n = fitting_length(cell, last ? max_width : SIZE_MAX / 2, &width);
+    size_t width, n = fitting_length(cell, last ? max_width : UNLIMITED, &width);
     size_t pad = t->column[column].width > width ? t->column[column].width - width : 0;
 
     if (t->column[column].align_right)
@@ -103,14 +105,13 @@ static void print_cell(const jobq__table *t, size_t column, const char *cell, si
     fputs(last ? "\n" : "  ", stdout);
 }
 
-/* Returns the width left for the last column. It is unlimited if stdout is not a terminal. */
 static size_t last_column_width(const jobq__table *t)
 {
     size_t used = 0, width = (size_t)t->cli->terminal.width;
 
     for (size_t i = 0; i + 1 < t->columns; i++)
-        used += t->column[i].width + 2;
-    return width == 0 ? SIZE_MAX / 2 : width > used + 8 ? width - used : 8;
+        used += t->column[i].width + COLUMN_GAP;
+    return width == 0 ? UNLIMITED : width > used + MIN_LAST_WIDTH ? width - used : MIN_LAST_WIDTH;
 }
 
 void jobq__table_end(jobq__table *t)

@@ -47,10 +47,10 @@ const char *jobq__terminal_style(bool color, jobq__style style)
 
 int jobq__progress_show(void *progress, int64_t done)
 {
-    enum { BAR = 30, REDRAW_MS = 100 };
+    enum { BAR_WIDTH = 30, REDRAW_MS = 100 };
     jobq__progress *p = progress;
     int64_t now = jobq__clock_mono_ms();
-    char bar[BAR + 1];
+    char bar[BAR_WIDTH + 1];
     int filled;
 
     if (!p->enabled || (p->drawn && now - p->drawn_ms < REDRAW_MS))
@@ -60,10 +60,10 @@ int jobq__progress_show(void *progress, int64_t done)
     if (p->total <= 0) {
         fprintf(stderr, "\r\033[K%s %lld", p->label, (long long)done);
     } else {
-        filled = done >= p->total ? BAR : (int)(done * BAR / p->total);
-        memset(bar, '.', BAR);
+        filled = done >= p->total ? BAR_WIDTH : (int)(done * BAR_WIDTH / p->total);
+        memset(bar, '.', BAR_WIDTH);
         memset(bar, '#', (size_t)filled);
-        bar[BAR] = '\0';
+        bar[BAR_WIDTH] = '\0';
         fprintf(stderr, "\r\033[K%s [%s] %lld of %lld", p->label, bar, (long long)done,
                 (long long)p->total);
     }

@@ -193,7 +193,7 @@ static void print_command(jobq__cli *cli, const jobq__command *c)
     print_wrapped(jobq__cli_format(cli, "%c%s.", c->summary[0] - 'a' + 'A', c->summary + 1));
     if (c->details)
         print_wrapped(c->details);
-    print_options(cli, c, false);
+    print_options(cli, c, /* global */ false);
     puts(".Pp");
     print_wrapped(
         jobq__cli_format(cli, "Exit status: %s.", c->exit_codes ? c->exit_codes : "0 success"));
@@ -207,6 +207,6 @@ void jobq__man_print(jobq__cli *cli)
     for (size_t i = 0; (c = jobq__command_at(i)) != NULL; i++)
         print_command(cli, c);
     puts(".Ss Global options");
-    print_options(cli, NULL, true);
+    print_options(cli, NULL, /* global */ true);
     fputs(tail, stdout);
 }

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Spawns the child of `work --reload`, and lets that child report loaded files to its parent.
+ * `work --reload` runs the worker as a child process and restarts it when a source file changes.
+ * This file spawns that child, and lets it report the files it has loaded to its parent.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -46,7 +47,8 @@ bool jobq__reload_is_child(void)
     fd = strtol(value, &end, 10);
     parent = *end == ':' ? strtol(end + 1, &end, 10) : 0;
     unsetenv(reload_env);
-    if (*end != '\0' || fd < 3 || parent < 1 || !jobq__fd_identify((int)fd, &parent_fd_identity) ||
+    if (*end != '\0' || fd <= STDERR_FILENO || parent < 1 ||
+        !jobq__fd_identify((int)fd, &parent_fd_identity) ||
         fcntl((int)fd, F_SETFD, FD_CLOEXEC) != 0)
         return false;
     exit_with_parent(parent);

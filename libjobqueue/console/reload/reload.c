@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * The parent process of `work --reload`. It forwards signals to the child and watches the files
- * that the child reports. When one changes, it stops the child with SIGTERM and starts a new one.
- * If the child fails to load its code, the parent waits for the next change.
+ * The parent process of `work --reload`, which runs the worker as its child. It forwards signals to
+ * the child and watches the files that the child reports. When one changes, it stops the child with
+ * SIGTERM and starts a new one. If the child fails to load its code, the parent waits for the next
+ * change.
  */
 #include "console/reload/reload.h"
 
@@ -19,23 +20,24 @@
 #include "util/clock.h"
 
 enum { POLL_MS = 300, PATH_SIZE = 8192, SIGNAL_EXIT_BASE = 128 };
+enum { KEEP_RUNNING = -1 }; /* returned instead of an exit code for the parent */
 
 static const int stop_signals[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
 static const int forwarded_signals[] = {SIGUSR1, SIGUSR2, SIGCONT};
 enum {
-    STOP_SIGNALS = sizeof(stop_signals) / sizeof(stop_signals[0]),
-    FORWARDED_SIGNALS = sizeof(forwarded_signals) / sizeof(forwarded_signals[0])
+    STOP_SIGNAL_COUNT = sizeof(stop_signals) / sizeof(stop_signals[0]),
+    FORWARDED_SIGNAL_COUNT = sizeof(forwarded_signals) / sizeof(forwarded_signals[0])
 };
 
 typedef struct {
     jobq__cli *cli;
     jobq__watch_list files;
-    int signals, pipe_fd;     /* signalfd, and the pipe from the child (or -1) */
+    int signal_fd, pipe_fd;   /* the pipe comes from the child, and may be -1 */
     char received[PATH_SIZE]; /* partially received path */
     size_t received_n;
-    pid_t child;              /* 0 if no child is running */
+    pid_t child_pid;          /* 0 if no child is running */
     bool loaded;              /* the child has reported at least one loaded file */
-    bool first;               /* the child has not been restarted yet */
+    bool first_start;         /* the child has not been restarted yet */
     bool restarting, exiting; /* a file change or a signal is stopping the child */
     bool changed;             /* a file changed and may still be being written */
 } reloader;
@@ -77,10 +79,10 @@ static int start_child(reloader *r)
     r->changed = r->loaded = r->restarting = false;
     r->received_n = 0;
     fflush(NULL);
-    r->child = jobq__reload_spawn(fds[1]);
+    r->child_pid = jobq__reload_spawn(fds[1]);
     close(fds[1]);
-    if (r->child < 0) {
-        r->child = 0;
+    if (r->child_pid < 0) {
+        r->child_pid = 0;
         close(fds[0]);
         return report_spawn_error(r);
     }
@@ -127,14 +129,13 @@ static int decode_status(int status)
 /* Decides whether the parent exits with the child. It keeps waiting for a fix if the child failed
  * to load its code, crashed, or had a PHP fatal error. A configuration error is only final on the
  * first start. */
-static bool is_final(const reloader *r, int code)
+static bool should_exit_too(const reloader *r, int code)
 {
     if (code == JOBQ__EXIT_USAGE)
-        return r->first;
+        return r->first_start;
     return code == JOBQ__EXIT_OK || (r->loaded && code < SIGNAL_EXIT_BASE);
 }
 
-/* Returns the parent's exit code, or -1 to continue. */
 static int handle_child_exit(reloader *r, int status)
 {
     const int code = decode_status(status);
@@ -143,33 +144,34 @@ static int handle_child_exit(reloader *r, int status)
     if (r->pipe_fd >= 0)
         close(r->pipe_fd);
     r->pipe_fd = -1;
-    r->child = 0;
+    r->child_pid = 0;
     if (r->exiting)
         return code;
-    if (!r->restarting && is_final(r, code))
+    if (!r->restarting && should_exit_too(r, code))
         return code;
-    r->first = false;
+    r->first_start = false;
     if (r->restarting)
-        return start_child(r) ? JOBQ__EXIT_FAILED : -1;
+        return start_child(r) ? JOBQ__EXIT_FAILED : KEEP_RUNNING;
     jobq__cli_notice(
         r->cli, "the worker exited with code %d; waiting for a file change to restart it", code);
-    return -1;
+    return KEEP_RUNNING;
 }
 
 /* If SIGCHLD was inherited as ignored, the kernel discards the status and waitpid gives ECHILD. */
 static int reap_child(reloader *r)
 {
     int status = 0;
-    pid_t reaped = r->child ? waitpid(r->child, &status, WNOHANG) : 0;
+    pid_t reaped = r->child_pid ? waitpid(r->child_pid, &status, WNOHANG) : 0;
 
-    return reaped > 0 || (reaped < 0 && errno == ECHILD) ? handle_child_exit(r, status) : -1;
+    return reaped > 0 || (reaped < 0 && errno == ECHILD) ? handle_child_exit(r, status)
+                                                         : KEEP_RUNNING;
 }
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
 static bool is_stop_signal(int signal)
 {
-    for (size_t i = 0; i < STOP_SIGNALS; i++)
+    for (size_t i = 0; i < STOP_SIGNAL_COUNT; i++)
         if (stop_signals[i] == signal)
             return true;
     return false;
@@ -182,19 +184,18 @@ static void forward_signal(reloader *r, int signal)
     const bool first_stop = is_stop_signal(signal) && !r->exiting;
 
     r->exiting = r->exiting || is_stop_signal(signal);
-    if (r->child && !(first_stop && r->restarting))
-        kill(r->child, signal);
+    if (r->child_pid && !(first_stop && r->restarting))
+        kill(r->child_pid, signal);
 }
 
-/* Returns the parent's exit code, or -1 to continue. */
 static int handle_signals(reloader *r)
 {
     struct signalfd_siginfo info;
 
-    while (read(r->signals, &info, sizeof(info)) == sizeof(info))
+    while (read(r->signal_fd, &info, sizeof(info)) == sizeof(info))
         if (info.ssi_signo != SIGCHLD)
             forward_signal(r, (int)info.ssi_signo);
-    return r->exiting && !r->child ? JOBQ__EXIT_OK : reap_child(r);
+    return r->exiting && !r->child_pid ? JOBQ__EXIT_OK : reap_child(r);
 }
 
 static int open_signals(sigset_t *saved_mask)
@@ -203,9 +204,9 @@ static int open_signals(sigset_t *saved_mask)
 
     sigemptyset(&set);
     sigaddset(&set, SIGCHLD);
-    for (size_t i = 0; i < STOP_SIGNALS; i++)
+    for (size_t i = 0; i < STOP_SIGNAL_COUNT; i++)
         sigaddset(&set, stop_signals[i]);
-    for (size_t i = 0; i < FORWARDED_SIGNALS; i++)
+    for (size_t i = 0; i < FORWARDED_SIGNAL_COUNT; i++)
         sigaddset(&set, forwarded_signals[i]);
     pthread_sigmask(SIG_BLOCK, &set, saved_mask);
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
@@ -214,7 +215,7 @@ static int open_signals(sigset_t *saved_mask)
 /* ---- changes --------------------------------------------------------------------------------- */
 
 /* Restarts only after a poll finds no further changes, because editors and checkouts write in
- * several steps. Returns the parent's exit code, or -1 to continue. */
+ * several steps. */
 static int poll_changes(reloader *r)
 {
     const char *path = NULL;
@@ -222,27 +223,27 @@ static int poll_changes(reloader *r)
     if (jobq__watch_list_poll(&r->files, &path)) {
         if (!r->changed && !r->restarting && !r->exiting)
             jobq__cli_notice(r->cli, "%s has changed: %s", path,
-                             r->child ? "restarting the worker after its running jobs finish"
-                                      : "restarting the worker");
+                             r->child_pid ? "restarting the worker after its running jobs finish"
+                                          : "restarting the worker");
         r->changed = true;
-        return -1;
+        return KEEP_RUNNING;
     }
     if (!r->changed || r->restarting || r->exiting)
-        return -1;
-    if (!r->child)
-        return start_child(r) ? JOBQ__EXIT_FAILED : -1;
+        return KEEP_RUNNING;
+    if (!r->child_pid)
+        return start_child(r) ? JOBQ__EXIT_FAILED : KEEP_RUNNING;
     r->restarting = true;
-    kill(r->child, SIGTERM);
-    return -1;
+    kill(r->child_pid, SIGTERM);
+    return KEEP_RUNNING;
 }
 
 static int run_loop(reloader *r)
 {
     int64_t next_poll_ms = jobq__clock_mono_ms() + POLL_MS, remaining_ms;
-    int code = start_child(r) ? JOBQ__EXIT_FAILED : -1;
+    int code = start_child(r) ? JOBQ__EXIT_FAILED : KEEP_RUNNING;
 
     while (code < 0) {
-        struct pollfd fds[] = {{r->signals, POLLIN, 0}, {r->pipe_fd, POLLIN, 0}};
+        struct pollfd fds[] = {{r->signal_fd, POLLIN, 0}, {r->pipe_fd, POLLIN, 0}};
 
         remaining_ms = next_poll_ms - jobq__clock_mono_ms();
         if (poll(fds, 2, remaining_ms > 0 ? (int)remaining_ms : 0) < 0 && errno != EINTR)
@@ -259,7 +260,7 @@ static int run_loop(reloader *r)
 
 int jobq__reload_run(jobq__cli *cli)
 {
-    reloader r = {.cli = cli, .pipe_fd = -1, .first = true};
+    reloader r = {.cli = cli, .pipe_fd = -1, .first_start = true};
     const char *const entry_files[] = {cli->program_file, cli->parsed.source};
     sigset_t saved_mask;
     int code = JOBQ__EXIT_FAILED;
@@ -267,10 +268,10 @@ int jobq__reload_run(jobq__cli *cli)
     for (size_t i = 0; i < 2; i++)
         if (entry_files[i])
             jobq__watch_list_add(&r.files, entry_files[i], strlen(entry_files[i]));
-    r.signals = open_signals(&saved_mask);
-    if (r.signals >= 0) {
+    r.signal_fd = open_signals(&saved_mask);
+    if (r.signal_fd >= 0) {
         code = run_loop(&r);
-        close(r.signals);
+        close(r.signal_fd);
     }
     pthread_sigmask(SIG_SETMASK, &saved_mask, NULL);
     jobq__watch_list_free(&r.files);

@@ -11,7 +11,7 @@
 #include "core/job/failure_hook.h"
 #include "util/error.h"
 
-enum { PAGE = 500, STATES_SIZE = 64 };
+enum { PAGE_LIMIT = 500, STATES_SIZE = 64 };
 
 typedef struct {
     jobq_queue *queue;
@@ -87,9 +87,9 @@ static int audit_queue(audit *a, jobq_slice queue)
 
     do {
         jobq_batch batch = {0};
-        jobq_audit page = {.queue = queue, .limit = PAGE, .after = after, .out = &batch};
+        jobq_audit page = {.queue = queue, .limit = PAGE_LIMIT, .after = after, .out = &batch};
 
-        rc = jobq__queue_count_error(a->queue, jobq__store_audit(a->queue->store, &page));
+        rc = jobq__count_if_failed(a->queue, jobq__store_audit(a->queue->store, &page));
         for (int i = 0; rc == 0 && i < JOBQ_STATES; i++) {
             a->seen[i] += page.seen[i];
             a->scanned += page.seen[i];
@@ -107,9 +107,9 @@ static int audit_queue(audit *a, jobq_slice queue)
     return rc;
 }
 
-/* Audits a queue and the internal queue that holds the `failed` callbacks of its dead jobs. Only
- * the former's counts are reported. */
-static int audit_queue_and_hooks(audit *a, const char *name)
+/* Audits a queue and the internal queue that holds the `failed` callbacks of its dead jobs. The
+ * internal queue's counts are not reported. */
+static int audit_with_internal_queue(audit *a, const char *name)
 {
     const int64_t before = a->problems;
     char hook_queue[JOBQ__QUEUE_SIZE + 1], text[400];
@@ -147,7 +147,7 @@ int64_t jobq_queue_audit(jobq_queue *queue,
     if (rc < 0)
         return rc;
     for (size_t i = 0; i < count && rc == 0; i++)
-        rc = audit_queue_and_hooks(&a, names[i]);
+        rc = audit_with_internal_queue(&a, names[i]);
     jobq_names_free(names, count);
     if (rc < 0)
         return rc;

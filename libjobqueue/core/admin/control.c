@@ -27,7 +27,7 @@ static int send_control(jobq_queue *queue, jobq_control *c)
     c->out = &queue->batch;
     jobq__batch_reset(c->out);
     rc = c->queue.p ? jobq__check_queue(c->queue.p, c->queue.n) : 0;
-    return rc < 0 ? rc : jobq__queue_count_error(queue, jobq__store_control(queue->store, c));
+    return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_control(queue->store, c));
 }
 
 int jobq_queue_pause(jobq_queue *queue, const char *name, size_t n, int64_t ttl_ms)
@@ -59,7 +59,7 @@ int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n, int64_t 
     rc = send_control(queue, &c);
     if (rc < 0)
         return rc;
-    until_ms = jobq__pause_until(c.pauses, c.queue, false);
+    until_ms = jobq__pause_until(c.pauses, c.queue, /* ignore_global */ false);
     if (until_ms_out && until_ms >= 0)
         *until_ms_out = until_ms;
     return until_ms >= 0;
@@ -104,8 +104,8 @@ static int64_t get_retention_ms(jobq_queue *queue, const jobq_record *record)
 }
 
 /* Loads the job to compute its retention and build its failure hook (the job that runs its `failed`
- * callback) in the batch's arena. Neither is updated if a push replaces the job before it is
- * cancelled. Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
+ * callback) in the batch's arena. A push that replaces the job before it is cancelled does not
+ * update these two values. Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
 static int prepare_cancel(jobq_queue *queue, jobq_cancel_params *c)
 {
     const jobq_record *record = NULL;
@@ -115,10 +115,10 @@ static int prepare_cancel(jobq_queue *queue, jobq_cancel_params *c)
     jobq__batch_reset(&queue->batch);
     rc = jobq__store_resolve(queue->store, (jobq_slice){0}, c->id, &queue->batch, &record);
     if (rc < 0)
-        return jobq__queue_count_error(queue, rc);
+        return jobq__count_if_failed(queue, rc);
     if (jobq__queue_is_internal(record->queue))
         return JOBQ_ENOTFOUND;
-    /* The caller's id may be that of a push that replaced this job. */
+    /* The caller's id may be an alias, which a push with on_duplicate=replace has left behind. */
     dead_job.id = c->id = record->id;
     dead_job.queue = record->queue;
     dead_job.name = record->name;
@@ -153,13 +153,13 @@ int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard)
     write_history_entry(&entry);
     if (!entry.failed)
         c.history = jobq__slice(entry.p, entry.n);
-    rc = jobq__queue_count_error(queue, jobq__store_cancel(queue->store, &c));
+    rc = jobq__count_if_failed(queue, jobq__store_cancel(queue->store, &c));
     jobq__buf_free(&entry);
     if (rc < 0)
         return rc;
     if (c.result == JOBQ_ENOTFOUND)
         return fail_not_found(id, n);
-    return c.result == JOBQ_EEXISTS ? JOBQ_CANCEL_PENDING : JOBQ_CANCELLED;
+    return c.result == JOBQ_EEXISTS /* the job is running */ ? JOBQ_CANCEL_PENDING : JOBQ_CANCELLED;
 }
 
 /* ---- clear ----------------------------------------------------------------------------------- */
@@ -174,7 +174,7 @@ int64_t jobq_queue_clear(jobq_queue *queue, const char *name, size_t n,
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
     while (rc == 0 && c.more) {
-        rc = jobq__queue_count_error(queue, jobq__store_clear(queue->store, &c));
+        rc = jobq__count_if_failed(queue, jobq__store_clear(queue->store, &c));
         done += rc == 0 ? (int64_t)c.cleared : 0;
         rc = rc < 0 ? rc : jobq__report_progress(progress, user_data, done);
     }

@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PAGE = 500 };
+enum { PAGE_LIMIT = 500 };
 
 static int check_reason(const char *name, uint8_t *reason_out)
 {
@@ -74,7 +74,7 @@ typedef struct {
     int (*progress)(void *user_data, int64_t done);
     void *user_data;
     int64_t done, skipped;
-    char conflict[JOBQ__ID_SIZE]; /* the first job whose unique key was in use */
+    char conflict_id[JOBQ__ID_SIZE]; /* the first job whose unique key was in use */
 } bulk_action;
 
 int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter)
@@ -114,7 +114,6 @@ static int apply_to_ids(const bulk_action *bulk, const jobq_slice *ids, size_t n
     return jobq__store_update_dead(bulk->queue->store, &params);
 }
 
-/* An id and its index in the caller's list. */
 typedef struct {
     const char *id;
     size_t index;
@@ -152,16 +151,16 @@ static id_entry *mark_duplicates(const char *const *ids, size_t n)
     return list;
 }
 
-/* Processes one page of ids starting at *at, and advances *at. */
+/* Processes one page of ids starting at *position, and advances *position. */
 static int apply_to_next_ids(bulk_action *bulk, const id_entry *list, size_t n, size_t *position,
                              int *results)
 {
-    jobq_slice ids[PAGE];
-    int page_results[PAGE];
-    size_t indexes[PAGE], count = 0;
+    jobq_slice ids[PAGE_LIMIT];
+    int page_results[PAGE_LIMIT];
+    size_t indexes[PAGE_LIMIT], count = 0;
     int rc;
 
-    for (; *position < n && count < PAGE; ++*position) {
+    for (; *position < n && count < PAGE_LIMIT; ++*position) {
         if (!list[*position].duplicate) {
             indexes[count] = *position;
             ids[count++] = jobq__slice_text(list[*position].id);
@@ -169,7 +168,7 @@ static int apply_to_next_ids(bulk_action *bulk, const id_entry *list, size_t n, 
             results[*position] = 0;
         }
     }
-    rc = jobq__queue_count_error(bulk->queue, apply_to_ids(bulk, ids, count, page_results));
+    rc = jobq__count_if_failed(bulk->queue, apply_to_ids(bulk, ids, count, page_results));
     for (size_t i = 0; i < count && rc == 0; i++) {
         bulk->done += page_results[i] == 0;
         if (results)
@@ -201,20 +200,22 @@ int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, const char *c
 static int apply_to_page(void *context, const jobq_batch *batch)
 {
     bulk_action *bulk = context;
-    jobq_slice ids[PAGE];
-    int results[PAGE];
+    jobq_slice ids[PAGE_LIMIT];
+    int results[PAGE_LIMIT];
     size_t n = 0;
     int rc;
 
-    for (const jobq_record *r = batch->first; r && n < PAGE; r = r->next)
+    for (const jobq_record *r = batch->first; r && n < PAGE_LIMIT; r = r->next)
         ids[n++] = r->id;
     rc = apply_to_ids(bulk, ids, n, results);
     for (size_t i = 0; i < n && rc == 0; i++) {
         bulk->done += results[i] == 0;
-        /* JOBQ_ENOTFOUND is not counted: another client has already handled that job. */
+        /* A job is skipped if its unique key is in use (JOBQ_EEXISTS) or its retention has expired
+         * (JOBQ_ELIMIT). JOBQ_ENOTFOUND means that another client has already handled it. */
         bulk->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
-        if (results[i] == JOBQ_EEXISTS && !bulk->conflict[0] && ids[i].n < sizeof(bulk->conflict))
-            memcpy(bulk->conflict, ids[i].p, ids[i].n);
+        if (results[i] == JOBQ_EEXISTS && !bulk->conflict_id[0] &&
+            ids[i].n < sizeof(bulk->conflict_id))
+            memcpy(bulk->conflict_id, ids[i].p, ids[i].n);
     }
     return rc < 0 ? rc : jobq__report_progress(bulk->progress, bulk->user_data, bulk->done);
 }
@@ -233,15 +234,15 @@ int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter
 
     jobq__error_clear();
     rc = check_action(action);
-    rc = rc < 0 ? rc : build_listing(filter, PAGE, &listing);
+    rc = rc < 0 ? rc : build_listing(filter, PAGE_LIMIT, &listing);
     listing.keys_only = true;
     rc = rc < 0 ? rc : jobq__list_each_page(queue->store, listing, apply_to_page, &bulk);
     if (rc < 0)
-        return jobq__queue_count_error(queue, rc);
+        return jobq__count_if_failed(queue, rc);
     if (skipped_out)
         *skipped_out = bulk.skipped;
-    else if (bulk.conflict[0])
-        return jobq_queue_partial_error(queue, &(const char *){bulk.conflict}, 1,
+    else if (bulk.conflict_id[0])
+        return jobq_queue_partial_error(queue, &(const char *){bulk.conflict_id}, 1,
                                         &(int){JOBQ_EEXISTS});
     jobq__error_clear();
     return bulk.done;

@@ -14,7 +14,7 @@
 #include "util/str.h"
 
 enum {
-    PINGS = 5,
+    PING_COUNT = 5,
     SKEW_NOTE_MS = 1000,
     SKEW_PROBLEM_MS = 10000,
     DEFAULT_LEASE_MS = 30000,
@@ -112,7 +112,7 @@ static int measure_round_trips(doctor *d)
     int64_t best_us = INT64_MAX, started, elapsed_us, wall, now;
     int rc;
 
-    for (int i = 0; i < PINGS; i++) {
+    for (int i = 0; i < PING_COUNT; i++) {
         wall = jobq__clock_wall_ms();
         started = jobq__clock_mono_us();
         rc = jobq__store_now(d->queue->store, &now);
@@ -122,7 +122,7 @@ static int measure_round_trips(doctor *d)
         d->slowest_us = elapsed_us > d->slowest_us ? elapsed_us : d->slowest_us;
         if (elapsed_us < best_us) {
             best_us = elapsed_us;
-            d->uncertainty_ms = elapsed_us / 2000 + 1;
+            d->uncertainty_ms = elapsed_us / 2000 + 1; /* half the round trip, rounded up */
             d->skew_ms = now - wall - elapsed_us / 2000;
         }
     }
@@ -136,10 +136,10 @@ static int check_connection(doctor *d)
 
     rc = rc < 0 ? rc : measure_round_trips(d);
     if (rc < 0)
-        return report_error(d, "connection", jobq__queue_count_error(d->queue, rc));
+        return report_error(d, "connection", jobq__count_if_failed(d->queue, rc));
     report_finding(d, JOBQ_FINDING_OK, "connection", NULL,
                    "%s is reachable; the slowest of %d round trips took %.3f ms",
-                   jobq_queue_dsn(d->queue), PINGS, (double)d->slowest_us / 1000);
+                   jobq_queue_dsn(d->queue), PING_COUNT, (double)d->slowest_us / 1000);
     return 0;
 }
 
@@ -214,7 +214,6 @@ static void check_lease(doctor *d)
 
 /* ---- workers --------------------------------------------------------------------------------- */
 
-/* Searches the i-th worker's queues or handlers, depending on the accessor `get`. */
 static bool worker_has(const jobq_workers *workers, size_t i,
                        const char *(*get)(const jobq_workers *, size_t, size_t), const char *wanted)
 {
@@ -355,15 +354,14 @@ static bool is_schema_check(const char *check)
     return strcmp(check, "schema") == 0 || strcmp(check, "index") == 0;
 }
 
-/* This also runs after a failed connection, because the driver may be able to explain the
- * failure. */
+/* This also runs after a failed connection, because the driver may be able to explain it. */
 static int run_driver_checks(doctor *d)
 {
     jobq_batch batch = {0};
-    jobq_diagnose_params e = {.out = &batch};
-    int rc = jobq__store_diagnose(d->queue->store, &e);
+    jobq_diagnose_params params = {.out = &batch};
+    int rc = jobq__store_diagnose(d->queue->store, &params);
 
-    for (const jobq_finding_record *finding = e.findings; finding; finding = finding->next) {
+    for (const jobq_finding_record *finding = params.findings; finding; finding = finding->next) {
         report_finding(d, (jobq_finding_severity)finding->severity, finding->check, finding->advice,
                        "%s", finding->text);
         d->schema_broken |=

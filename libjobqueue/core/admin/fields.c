@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Defines the public field names, types and order of jobs, statistics, workers and findings.
+ * Defines the public field names, types and order of jobs, statistics, workers and findings (the
+ * results of health checks).
  */
 #include <jobqueue/fields.h>
 #include <string.h>
@@ -11,7 +12,6 @@
 
 /* ---- single fields --------------------------------------------------------------------------- */
 
-/* Emits a field without a value: null, or the start or end of a list or map. */
 static void emit_marker(const jobq_field_visitor *v, const char *name, jobq_field_type type)
 {
     EMIT(v, .name = name, .type = type);
@@ -32,7 +32,6 @@ static void emit_time(const jobq_field_visitor *v, const char *name, int64_t at_
     EMIT(v, .name = name, .type = at_ms > 0 ? JOBQ_FIELD_TIME : JOBQ_FIELD_NULL, .integer = at_ms);
 }
 
-/* A negative duration is emitted as null. */
 static void emit_seconds(const jobq_field_visitor *v, const char *name, int64_t ms)
 {
     EMIT(v, .name = name, .type = ms >= 0 ? JOBQ_FIELD_REAL : JOBQ_FIELD_NULL,
@@ -52,7 +51,6 @@ static void emit_string(const jobq_field_visitor *v, const char *name, const cha
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
 
-/* `fallback` is emitted if the field is not set. */
 static void emit_info_string(const jobq_field_visitor *v, const char *name, const jobq_info *info,
                              jobq_info_text_field field, const char *fallback)
 {
@@ -131,7 +129,7 @@ static void emit_history(const jobq_field_visitor *v, const jobq_info *info)
         emit_string(v, "class", class_name);
         emit_string(v, "message", message);
         if (jobq_info_attempt_shared(info, i))
-            emit_bool(v, "shared", true);
+            emit_bool(v, "shared", true); /* other jobs were running in the process that crashed */
         emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
     }
     emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
@@ -150,7 +148,7 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     emit_int(v, "failures", jobq_info_number(info, JOBQ_INFO_FAILURES));
     emit_int(v, "crashes", jobq_info_number(info, JOBQ_INFO_CRASHES));
     emit_int(v, "releases", jobq_info_number(info, JOBQ_INFO_RELEASES));
-    emit_int(v, "stalls", jobq_info_number(info, JOBQ_INFO_STALLS));
+    emit_int(v, "stalls", jobq_info_number(info, JOBQ_INFO_STALLS)); /* lost to expired leases */
     emit_info_string(v, "unique", info, JOBQ_INFO_UNIQUE, NULL);
     emit_options(v, info);
     /* Never null, because the bindings declare it as required. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Accessors of jobq_info. The header, error and history are decoded on demand, so a corrupt part
- * does not hide the other fields.
+ * Accessors of jobq_info, a snapshot of a stored job. The header, error and history are decoded on
+ * demand, so a corrupt part does not hide the other fields. jobqueue/inspect.h describes them.
  */
 #include <stdio.h>
 
@@ -53,8 +53,8 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_FAILURES] = r->counters.failures,
         [JOBQ_INFO_CRASHES] = r->counters.crashes,
         [JOBQ_INFO_RELEASES] = r->counters.releases,
-        [JOBQ_INFO_STALLS] = r->counters.stalls,
-        [JOBQ_INFO_FENCE] = r->fence,
+        [JOBQ_INFO_STALLS] = r->counters.stalls, /* deliveries lost to an expired lease */
+        [JOBQ_INFO_FENCE] = r->fence,            /* increases with every delivery */
         [JOBQ_INFO_ENQUEUED_AT_MS] = r->enqueued_at_ms,
         [JOBQ_INFO_AVAILABLE_AT_MS] = r->available_at_ms,
         [JOBQ_INFO_RESERVED_UNTIL_MS] = r->reserved_until_ms,
@@ -161,8 +161,8 @@ static void add_backoff_option(jobq_info *info, const jobq__header *h)
 
     if (h->backoff_exponential)
         used = (size_t)snprintf(out, OPTION_VALUE_SIZE, "exponential:");
-    for (int i = 0;
-         i < (h->backoff_exponential ? 2 : h->backoff_count) && used + 32 < OPTION_VALUE_SIZE;
+    for (int i = 0; i < (h->backoff_exponential ? 2 /* base and cap */ : h->backoff_count) &&
+                    used + 32 < OPTION_VALUE_SIZE;
          i++) {
         if (i)
             out[used++] = ',';

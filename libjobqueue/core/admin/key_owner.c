@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Explains why dead jobs could not be retried or deleted. Drivers cannot look up a job by its
- * unique key, so finding a key's owner takes a bounded scan of the queue.
+ * unique key, so finding the key's owner (the job that holds it) takes a bounded scan of the queue.
  */
 #include <stdarg.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
-enum { PAGE = 1000, MAX_PAGES = 100 };
+enum { PAGE_LIMIT = 1000, MAX_PAGES = 100 };
 
 typedef struct {
     jobq_slice unique;
@@ -46,20 +46,21 @@ int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, char *owne
         return rc == JOBQ_ENOTFOUND ? 0 : rc;
     search.unique = info->record->unique;
     for (size_t i = 0; rc == 0 && search.unique.p && i < sizeof(states); i++) {
-        const jobq_list_params listing = {
-            .queue = info->record->queue, .state = states[i], .limit = PAGE, .keys_only = true};
+        const jobq_list_params listing = {.queue = info->record->queue,
+                                          .state = states[i],
+                                          .limit = PAGE_LIMIT,
+                                          .keys_only = true};
 
         rc = jobq__list_each_page(queue->store, listing, search_page, &search);
     }
     jobq_info_free(info);
-    return rc < 0 ? jobq__queue_count_error(queue, rc) : 0;
+    return rc < 0 ? jobq__count_if_failed(queue, rc) : 0;
 }
 
 /* ---- partial failures ------------------------------------------------------------------------ */
 
 enum { MESSAGE_SIZE = 900 };
 
-/* The ids that failed with the same code. */
 typedef struct {
     const char *first; /* NULL if the group is empty */
     size_t more;
@@ -78,7 +79,6 @@ static failure_group group_by_code(const char *const *ids, size_t n, const int *
     return group;
 }
 
-/* Appends a clause to the message unless the group is empty. */
 static void append_clause(char *message, const failure_group *group, const char *fmt, ...)
 {
     size_t n = strlen(message);

@@ -90,7 +90,7 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
     if (!p)
         return JOBQ_ENOMEM;
     rc = jobq__store_resolve(queue->store, queue_name, jobq__slice(id, n), &p->batch, &record);
-    rc = jobq__queue_count_error(queue, rc);
+    rc = jobq__count_if_failed(queue, rc);
     if (rc == JOBQ_ENOTFOUND || (rc == 0 && jobq__queue_is_internal(record->queue)))
         rc = jobq__error_job_not_found(jobq__slice(id, n));
     if (rc == 0 && !(info = new_info(p, record)))
@@ -157,9 +157,9 @@ static int load_dead_job(jobq_queue *queue, jobq__page *p, const jobq_record *ho
     if (!jobq__failure_hook_read(hook->body, &p->batch.arena, &dead_job))
         return jobq__error_set(JOBQ_EPAYLOAD, "cannot decode failure hook \"%.*s\"",
                                (int)hook->id.n, (const char *)hook->id.p);
-    rc = jobq__queue_count_error(
-        queue, jobq__store_find(queue->store, jobq__failure_hook_source_queue(hook->queue),
-                                dead_job.id, &p->batch));
+    rc = jobq__count_if_failed(queue, jobq__store_find(queue->store,
+                                                       jobq__failure_hook_source_queue(hook->queue),
+                                                       dead_job.id, &p->batch));
     record = rc == 0 ? p->batch.first : NULL;
     if (rc < 0 && rc != JOBQ_ENOTFOUND)
         return rc;
@@ -221,7 +221,7 @@ int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list
     rc = list->page ? 0 : JOBQ_ENOMEM;
     if (rc == 0) {
         l.out = &list->page->batch;
-        rc = jobq__queue_count_error(queue, jobq__store_list(queue->store, &l));
+        rc = jobq__count_if_failed(queue, jobq__store_list(queue->store, &l));
     }
     if (rc == 0)
         rc = fill_list(list);

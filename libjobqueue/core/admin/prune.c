@@ -10,11 +10,11 @@
 #include "core/job/retry.h"
 #include "util/error.h"
 
-enum { PAGE = 500, EXPIRED_HOOKS_PER_CALL = 10, HOOK_RETENTION_MS = 24 * 3600 * 1000 };
+enum { PAGE_LIMIT = 500, EXPIRED_HOOKS_PER_CALL = 10, HOOK_RETENTION_MS = 24 * 3600 * 1000 };
 
-/* Stores delete only dead jobs by id, so the hook is cancelled first. If the second step fails,
- * maintenance deletes it. */
-static int delete_hook(jobq__store *store, jobq_slice id)
+/* Stores delete only dead jobs by id, so the failure-hook job is cancelled first. It is kept for 1
+ * ms, so that maintenance removes it if the deletion fails. */
+static int delete_hook_job(jobq__store *store, jobq_slice id)
 {
     int result;
     jobq_cancel_params cancel = {.id = id, .reason = JOBQ__REASON_CANCELLED, .keep_ms = 1};
@@ -25,7 +25,8 @@ static int delete_hook(jobq__store *store, jobq_slice id)
     return rc < 0 ? rc : jobq__store_update_dead(store, &deletion);
 }
 
-/* Builds the parameters that list the pending hooks of a queue. They point into `buffer`. */
+/* Builds the parameters that list the pending failure-hook jobs of a queue. The result points into
+ * `buffer`. */
 static jobq_list_params hook_listing(char buffer[JOBQ__QUEUE_SIZE], jobq_slice queue, size_t limit)
 {
     queue.n = queue.n < JOBQ__QUEUE_SIZE ? queue.n : JOBQ__QUEUE_SIZE - 1;
@@ -45,12 +46,12 @@ void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_m
     rc = jobq__store_list(queue->store, &listing);
     for (const jobq_record *hook = hooks.first; hook && rc == 0; hook = hook->next)
         if (hook->enqueued_at_ms < now_ms - HOOK_RETENTION_MS)
-            rc = delete_hook(queue->store, hook->id);
+            rc = delete_hook_job(queue->store, hook->id);
     jobq__batch_free(&hooks);
     jobq__error_clear();
 }
 
-/* A hook contains the error message, which should not outlive a deleted job. */
+/* A failure-hook job contains the error message, which should not outlive a deleted job. */
 static int delete_orphans_of_page(void *store, const jobq_batch *page)
 {
     int rc = 0;
@@ -63,7 +64,7 @@ static int delete_orphans_of_page(void *store, const jobq_batch *page)
             rc = jobq__store_find(store, jobq__failure_hook_source_queue(hook->queue), dead_job.id,
                                   &found);
         jobq__batch_free(&found);
-        rc = rc == JOBQ_ENOTFOUND ? delete_hook(store, hook->id) : rc;
+        rc = rc == JOBQ_ENOTFOUND ? delete_hook_job(store, hook->id) : rc;
     }
     return rc;
 }
@@ -72,12 +73,12 @@ static int delete_orphaned_hooks(jobq__store *store, jobq_slice name)
 {
     char buffer[JOBQ__QUEUE_SIZE];
 
-    return jobq__list_each_page(store, hook_listing(buffer, name, PAGE), delete_orphans_of_page,
-                                store);
+    return jobq__list_each_page(store, hook_listing(buffer, name, PAGE_LIMIT),
+                                delete_orphans_of_page, store);
 }
 
 /* `name` NULL means all queues. */
-static int prune_hooks(jobq__store *store, const char *name)
+static int prune_hook_jobs(jobq__store *store, const char *name)
 {
     jobq_batch queues = {0};
     int rc;
@@ -98,8 +99,8 @@ static int purge_expired(jobq_queue *queue)
     int rc;
 
     do {
-        m = (jobq_maintenance){.limit = PAGE};
-        rc = jobq__queue_count_error(queue, jobq__store_maintain(queue->store, &m));
+        m = (jobq_maintenance){.limit = PAGE_LIMIT};
+        rc = jobq__count_if_failed(queue, jobq__store_maintain(queue->store, &m));
     } while (rc == 0 && m.more && m.handled);
     return rc;
 }
@@ -117,7 +118,7 @@ int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, bool dry_
                                          user_data);
     if (pruned < 0 || dry_run)
         return pruned;
-    rc = jobq__queue_count_error(queue, prune_hooks(queue->store, filter ? filter->queue : NULL));
+    rc = jobq__count_if_failed(queue, prune_hook_jobs(queue->store, filter ? filter->queue : NULL));
     if (rc < 0)
         return rc;
     jobq__error_clear();

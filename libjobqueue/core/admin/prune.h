@@ -9,8 +9,7 @@
 #include "core/queue.h"
 
 /* Deletes up to ten failure-hook jobs of the named queue that have waited for a day.
- * jobq_queue_reserve cannot run hooks, so it calls this whenever it adds one. Errors are
- * ignored. */
+ * jobq_queue_reserve cannot run them, so it calls this whenever it adds one. Ignores errors. */
 void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_ms);
 
 #endif

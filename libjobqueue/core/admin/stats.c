@@ -18,8 +18,8 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
     jobq__error_clear();
     rc = jobq__check_queue(name, n);
     rc = rc < 0 ? rc
-                : jobq__queue_count_error(
-                      queue, jobq__store_counts(queue->store, jobq__slice(name, n), &c));
+                : jobq__count_if_failed(queue,
+                                        jobq__store_counts(queue->store, jobq__slice(name, n), &c));
     if (rc < 0)
         return rc;
     values_out[JOBQ_STAT_READY] = c.ready;
@@ -90,11 +90,11 @@ int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t mi
     if (rc == 0 && (minutes < 1 || minutes > MINUTES_MAX))
         rc = jobq__error_invalid("minutes", "minutes must be an integer from 1 to 1440, got %lld",
                                  (long long)minutes);
-    rc = rc < 0 ? rc : jobq__queue_count_error(queue, jobq__store_now(queue->store, &now_ms));
+    rc = rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_now(queue->store, &now_ms));
     if (rc < 0)
         return rc;
     m.from_minute = now_ms / MINUTE_MS - minutes + 1;
-    rc = jobq__queue_count_error(queue, jobq__store_read_metrics(queue->store, &m));
+    rc = jobq__count_if_failed(queue, jobq__store_read_metrics(queue->store, &m));
     rc = rc < 0 ? rc : copy_metrics(&m, list_out, count_out);
     jobq__batch_free(&batch);
     return rc;
@@ -132,7 +132,7 @@ int jobq_queue_names(jobq_queue *queue, char ***names_out, size_t *count_out)
     int rc;
 
     jobq__error_clear();
-    rc = jobq__queue_count_error(queue, jobq__store_queues(queue->store, &batch));
+    rc = jobq__count_if_failed(queue, jobq__store_queues(queue->store, &batch));
     if (rc == 0)
         rc = copy_names(&batch, names_out, count_out);
     jobq__batch_free(&batch);

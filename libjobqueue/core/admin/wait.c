@@ -21,8 +21,8 @@ typedef struct {
     size_t n;
     int64_t until_mono_ms;
     char queue_name[JOBQ__QUEUE_SIZE]; /* the job's queue once known, to narrow later lookups */
-    /* Replaces `id`, which may name a push that replaced the job. */
-    char resolved_id[129];
+    /* The job's real id. The caller's id may be an alias left by on_duplicate=replace. */
+    char resolved_id[JOBQ__ID_SIZE];
     jobq_info **info_out;
 } wait_context;
 
@@ -62,7 +62,7 @@ static int wait_for_change(const wait_context *w, int64_t left_ms)
                             .job = jobq__slice(w->id, w->n)};
     const int rc = jobq__store_wait(w->queue->store, &wait);
 
-    return rc == JOBQ_EINTR ? rc : jobq__queue_count_error(w->queue, rc);
+    return rc == JOBQ_EINTR ? rc : jobq__count_if_failed(w->queue, rc);
 }
 
 static int wait_for_job(wait_context *w)
@@ -87,10 +87,9 @@ static int fail_pending(const wait_context *w, int64_t timeout_ms)
     jobq__error_set_subject(JOBQ_EPENDING, w->id, w->n,
                             "job \"%.*s\" did not finish within %.10g s", (int)w->n, w->id,
                             (double)timeout_ms / 1000);
-    return jobq__error_mark_retryable(0);
+    return jobq__error_mark_retryable(/* native code */ 0);
 }
 
-/* The message includes the job's last error. */
 static int fail_dead(const wait_context *w)
 {
     const char *class_name = NULL, *message = NULL;

@@ -38,9 +38,11 @@ static int split_host(jobq_workers *w, worker_row *r, jobq_slice string)
     const size_t host_n = space ? (size_t)(space - (const char *)string.p) : string.n;
     int rc = copy_string(w, &r->host, jobq__slice(string.p, host_n));
 
-    if (!space || string.n < host_n + 3)
+    if (!space || string.n < host_n + strlen(" ()"))
         return rc;
-    return rc ? rc : copy_string(w, &r->label, jobq__slice(space + 2, string.n - host_n - 3));
+    return rc ? rc
+              : copy_string(w, &r->label,
+                            jobq__slice(space + strlen(" ("), string.n - host_n - strlen(" ()")));
 }
 
 /* Splits a copy of a newline-terminated list, such as "high\ndefault\n", into C strings. */
@@ -91,7 +93,7 @@ int jobq_queue_workers(jobq_queue *queue, jobq_workers **workers_out)
     w = jobq__zalloc(sizeof(*w));
     if (!w)
         return jobq__error_nomem();
-    rc = jobq__queue_count_error(queue, jobq__store_workers(queue->store, &w->batch));
+    rc = jobq__count_if_failed(queue, jobq__store_workers(queue->store, &w->batch));
     rc = rc < 0 ? rc : fill_rows(w);
     if (rc < 0) {
         jobq_workers_free(w);

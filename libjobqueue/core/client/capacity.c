@@ -11,7 +11,7 @@
 
 int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64_t capacity)
 {
-    jobq_capacity_params l = {.queue = jobq__slice(name, n), .value = capacity};
+    jobq_capacity_params params = {.queue = jobq__slice(name, n), .value = capacity};
     int rc;
 
     jobq__error_clear();
@@ -21,35 +21,36 @@ int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n, int64
                                  "capacity must be an integer from 0 (no limit) to "
                                  "1000000000000, got %lld",
                                  (long long)capacity);
-    return rc < 0 ? rc : jobq__queue_count_error(queue, jobq__store_capacity(queue->store, &l));
+    return rc < 0 ? rc : jobq__count_if_failed(queue, jobq__store_capacity(queue->store, &params));
 }
 
 /* ---- the connection option ------------------------------------------------------------------- */
 
-static bool is_applied(const jobq__capacity_cache *l, jobq_slice name)
+static bool is_applied(const jobq__capacity_cache *cache, jobq_slice name)
 {
-    for (size_t i = l->count; i > 0; i--)
-        if (jobq__slice_equal(jobq__slice_text(l->names[i - 1]), name))
+    for (size_t i = cache->count; i > 0; i--)
+        if (jobq__slice_equal(jobq__slice_text(cache->names[i - 1]), name))
             return true;
     return false;
 }
 
 /* The cache is cleared when it reaches its limit. Applying the option again is harmless. */
-static int mark_applied(jobq__capacity_cache *l, jobq_slice name)
+static int mark_applied(jobq__capacity_cache *cache, jobq_slice name)
 {
     enum { MAX_NAMES = 1024 };
     void *names;
 
-    if (l->count == MAX_NAMES)
-        l->count = 0;
-    if ((l->count & (l->count - 1)) == 0) { /* grow at each power of two */
-        names = jobq__realloc(l->names, (l->count ? l->count * 2 : 1) * sizeof(*l->names));
+    if (cache->count == MAX_NAMES)
+        cache->count = 0;
+    if ((cache->count & (cache->count - 1)) == 0) { /* grow at each power of two */
+        names = jobq__realloc(cache->names,
+                              (cache->count ? cache->count * 2 : 1) * sizeof(*cache->names));
         if (!names)
             return jobq__error_nomem();
-        l->names = names;
+        cache->names = names;
     }
-    memcpy(l->names[l->count], name.p, name.n);
-    l->names[l->count++][name.n] = '\0';
+    memcpy(cache->names[cache->count], name.p, name.n);
+    cache->names[cache->count++][name.n] = '\0';
     return 0;
 }
 
@@ -68,13 +69,13 @@ static int fail_unconfirmed(jobq_slice name)
 
 int jobq__capacity_apply(jobq_queue *queue, jobq_slice name)
 {
-    jobq_capacity_params l = {
+    jobq_capacity_params params = {
         .queue = name, .value = queue->conf->s.capacity, .only_if_none = true};
     int rc;
 
     if (is_applied(&queue->capacity_applied, name) || name.n >= JOBQ__QUEUE_SIZE)
         return 0;
-    rc = jobq__store_capacity(queue->store, &l);
+    rc = jobq__store_capacity(queue->store, &params);
     if (rc == JOBQ_EUNKNOWN)
         return fail_unconfirmed(name);
     return rc < 0 ? rc : mark_applied(&queue->capacity_applied, name);
@@ -84,12 +85,12 @@ int jobq__capacity_apply(jobq_queue *queue, jobq_slice name)
 
 int jobq__capacity_error(jobq_queue *queue, jobq_slice name, jobq__full_queue *cache)
 {
-    jobq_capacity_params l = {.queue = name, .read = true};
+    jobq_capacity_params params = {.queue = name, .read = true};
     char limit[48] = "";
 
     if (!cache->queue.p || !jobq__slice_equal(cache->queue, name))
-        *cache =
-            (jobq__full_queue){name, jobq__store_capacity(queue->store, &l) < 0 ? 0 : l.capacity};
+        *cache = (jobq__full_queue){
+            name, jobq__store_capacity(queue->store, &params) < 0 ? 0 : params.capacity};
     if (cache->capacity > 0)
         snprintf(limit, sizeof(limit), " (capacity %lld)", (long long)cache->capacity);
     jobq__error_set_subject(JOBQ_EFULL, name.p, name.n, "queue \"%.*s\" is full%s", (int)name.n,

@@ -220,7 +220,7 @@ const jobq_error *jobq_message_error(const jobq_message *m)
 
 static int get_body(jobq_message *m, const void **p, size_t *n, int *format)
 {
-    static const unsigned char nil[] = {0xc0};
+    static const unsigned char nil[] = {0xc0}; /* in MessagePack */
 
     *format = m->has_body ? m->format : JOBQ_FORMAT_MSGPACK;
     if (m->has_body) {
@@ -239,7 +239,7 @@ static int get_body(jobq_message *m, const void **p, size_t *n, int *format)
 static int check_body(int format, const void *p, size_t n, int64_t max)
 {
     if (n > (size_t)max)
-        return jobq__error_set_subject(JOBQ_EPAYLOAD, "payload", 7,
+        return jobq__error_set_subject(JOBQ_EPAYLOAD, "payload", strlen("payload"),
                                        "the payload has %zu byte%s, max_payload allows %lld", n,
                                        jobq__plural((int64_t)n), (long long)max);
     return jobq_payload_check(format, p, n);
@@ -256,7 +256,7 @@ static void fill_header(const jobq_message *m, int format, jobq__header *h)
     h->timeout_ms = o->s.timeout_ms;
     h->has_backoff = jobq__conf_is_set(o, backoff);
     h->backoff_exponential = o->s.backoff.exponential;
-    h->backoff_count = o->s.backoff.exponential ? 2 : o->s.backoff.count;
+    h->backoff_count = o->s.backoff.exponential ? 2 /* base and cap */ : o->s.backoff.count;
     memcpy(h->backoff_ms, o->s.backoff.list_ms, sizeof(h->backoff_ms));
     h->has_retry_until = jobq__conf_is_set(o, retry_until);
     h->retry_until_relative = o->s.retry_until.relative;
@@ -264,10 +264,10 @@ static void fill_header(const jobq_message *m, int format, jobq__header *h)
     h->has_expires = jobq__conf_is_set(o, expires);
     h->expires_relative = o->s.expires.relative;
     h->expires_ms = o->s.expires.ms;
-    h->drop_expired = o->s.on_expire == 1;
+    h->drop_expired = o->s.on_expire == JOBQ__ON_EXPIRE_DROP;
     h->track = o->s.track;
     h->replaceable = o->s.unique != NULL;
-    h->until_started = o->s.unique_scope == 1;
+    h->until_started = o->s.unique_scope == JOBQ__UNIQUE_UNTIL_STARTED;
     h->idempotent_for_ms = o->s.idempotent ? o->s.idempotent_for_ms : 0;
 }
 
@@ -281,7 +281,6 @@ static int check_due(const jobq_conf *o)
     return 0;
 }
 
-/* Returns true if an option is set that requires another option. */
 static bool has_dependent_options(const jobq_conf *o)
 {
     return o->s.idempotent || jobq__conf_is_set(o, idempotent_for_ms) ||
@@ -377,7 +376,7 @@ int jobq__message_prepare(jobq_message *m, const char *queue, int64_t max_payloa
     item->fresh_id = m->options->s.id == NULL;
     if (item->fresh_id) {
         jobq__id_new_job(m->id);
-        jobq__queue_tag(item->queue, m->id + JOBQ__TAG_OFFSET);
+        jobq__queue_tag(item->queue, m->id + JOBQ__TAG_OFFSET); /* embeds a hash of the queue */
     } else { /* the option parser has validated the length */
         memcpy(m->id, m->options->s.id, strlen(m->options->s.id) + 1);
     }

@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pushes messages. A push allocates no memory once the buffers of the handle and the message have
- * grown. Messages in a batch are validated individually and stored together.
+ * Pushes messages (new jobs). An item is the encoded form of a message that a driver receives. A
+ * push allocates no memory once the buffers of the handle and the message have grown. Messages in a
+ * batch are validated individually and stored together.
  */
 #include <string.h>
 
@@ -10,6 +11,8 @@
 #include "core/job/statement.h"
 #include "util/alloc.h"
 #include "util/str.h"
+
+enum { STORED = 0, DUPLICATE = 1 }; /* results of a push; 2 means that it replaced a job */
 
 /* Records the message's result and updates the counters. If rc < 0, the last error must be set. */
 static int record_result(jobq_queue *queue, jobq_message *m, int rc)
@@ -64,14 +67,14 @@ static int record_item_result(jobq_queue *queue, jobq_message *m, const jobq_pus
     const jobq__settings *s = &m->options->s;
 
     jobq__error_clear();
-    if (item->result == 0)
-        return record_result(queue, m, 0);
+    if (item->result == STORED)
+        return record_result(queue, m, STORED);
     if (item->result == JOBQ_EEXISTS && s->idempotent)
-        return record_result(queue, m, 1);
+        return record_result(queue, m, DUPLICATE);
     if (item->result < 0)
         return record_result(queue, m, fail_rejected(queue, m, item, full));
     memcpy(m->id, item->key_owner, sizeof(item->key_owner));
-    if (item->result == 1 && s->on_duplicate == JOBQ__ON_DUPLICATE_ERROR)
+    if (item->result == DUPLICATE && s->on_duplicate == JOBQ__ON_DUPLICATE_ERROR)
         return record_result(queue, m, fail_duplicate_key(m, item));
     return record_result(queue, m, item->result);
 }
@@ -102,7 +105,7 @@ static int push_item(jobq_queue *queue, jobq_message *m, jobq_push *item, jobq__
 {
     int rc = apply_capacity(queue, item);
 
-    rc = jobq__queue_count_error(queue, rc < 0 ? rc : jobq__store_push(queue->store, item, 1));
+    rc = jobq__count_if_failed(queue, rc < 0 ? rc : jobq__store_push(queue->store, item, 1));
     return rc < 0 ? record_failure(m, rc) : record_item_result(queue, m, item, full);
 }
 
@@ -134,7 +137,7 @@ int jobq_queue_push_statement(jobq_queue *queue, jobq_message *m, int placeholde
         return record_result(queue, m, rc);
     jobq__batch_reset(&m->scratch);
     params.out = &m->scratch;
-    rc = jobq__queue_count_error(queue, jobq__store_tx_statement(queue->store, &params));
+    rc = jobq__count_if_failed(queue, jobq__store_tx_statement(queue->store, &params));
     if (rc == 0)
         rc = jobq__statement_adapt(&m->scratch.arena, placeholders, &params.statement);
     if (rc < 0)
@@ -212,12 +215,12 @@ static int64_t record_batch_results(jobq_queue *queue, jobq_message *const *m, s
         if (m[i]->result < 0)
             continue;
         if (should_push_individually(rc, n) && item->result == rc) {
-            stored += push_item(queue, m[i], item, &full) == 0;
+            stored += push_item(queue, m[i], item, &full) == STORED;
         } else if (rc < 0 && item->result == rc) {
             jobq__error_restore(&failure);
             record_failure(m[i], rc);
         } else {
-            stored += record_item_result(queue, m[i], item, &full) == 0;
+            stored += record_item_result(queue, m[i], item, &full) == STORED;
         }
         item++;
     }
@@ -242,7 +245,7 @@ int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, size_t n)
     count = prepare_all(queue, m, n);
     jobq__error_clear();
     if (count)
-        rc = jobq__queue_count_error(queue, send_items(queue, count));
+        rc = jobq__count_if_failed(queue, send_items(queue, count));
     stored = record_batch_results(queue, m, n, rc);
     if (rc < 0 && !should_push_individually(rc, n))
         return rc;

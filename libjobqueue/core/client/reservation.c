@@ -22,15 +22,15 @@ static jobq__reservation *reservation_of(const jobq_job *job)
     return (jobq__reservation *)(void *)job;
 }
 
-int jobq__reservation_renew(jobq_queue *queue, const char *id, int64_t lease_ms,
-                            const jobq_lease_token *running)
+int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
+                            const jobq_lease_token *running_job)
 {
-    jobq_renewal renewal = {.worker = jobq__slice_text(id),
+    jobq_renewal renewal = {.worker = jobq__slice_text(worker),
                             .lease_ms = lease_ms,
-                            .running = running,
-                            .running_count = running != NULL};
+                            .running = running_job,
+                            .running_count = running_job != NULL};
 
-    return jobq__queue_count_error(queue, jobq__store_renew(queue->store, &renewal));
+    return jobq__count_if_failed(queue, jobq__store_renew(queue->store, &renewal));
 }
 
 int jobq__reservation_send(jobq__reservation *res, const char *worker, jobq_settlement *settlement)
@@ -44,7 +44,6 @@ int jobq__reservation_send(jobq__reservation *res, const char *worker, jobq_sett
     return jobq__store_exchange(res->queue->store, &exchange);
 }
 
-/* The handle's counter for each outcome. */
 static const int8_t counter_of[JOBQ_OUTCOMES] = {
     [JOBQ_OUTCOME_DONE] = JOBQ__COUNT_DONE,
     [JOBQ_OUTCOME_FAILED] = JOBQ__COUNT_FAILED,
@@ -105,7 +104,7 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
                                   .version = job->version,
                                   .outcome = outcome,
                                   .started_at_ms = job->delivered_at_ms,
-                                  .started = res->worker[0] != '\0',
+                                  .started = res->worker_id[0] != '\0',
                                   .failure_hook = true};
 
     ended.ended_at_ms = ended.now_ms = jobq__job_store_now(job);
@@ -114,7 +113,7 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
         ended.error = jobq__job_error_bytes(&res->error);
     }
     if (job->has_progress_or_result) {
-        jobq__job_encode_result(job, true, &res->result);
+        jobq__job_encode_result(job, /* with_result */ true, &res->result);
         ended.result = jobq__slice(res->result.p, res->result.n);
     }
     jobq__settlement_build(&ended, disposition, &job->arena, &res->scratch, out);
@@ -169,14 +168,14 @@ static void release_worker_record(jobq__reservation *res)
 {
     jobq_queue *queue = res->queue;
 
-    if (!res->worker[0])
+    if (!res->worker_id[0])
         return;
     jobq__queue_release_idle_lease(queue);
-    memcpy(queue->idle_lease.id, res->worker, sizeof(res->worker));
+    memcpy(queue->idle_lease.id, res->worker_id, sizeof(res->worker_id));
     queue->idle_lease.lease_ms = res->lease_ms;
     queue->idle_lease.until_mono_ms = res->until_mono_ms;
     queue->idle_lease.fork_generation = jobq__fork_generation();
-    res->worker[0] = '\0';
+    res->worker_id[0] = '\0';
 }
 
 static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
@@ -187,20 +186,20 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     int rc;
 
     jobq__reservation_decide(res, outcome, delay_ms, &disposition);
-    jobq__reservation_settlement(res, res->worker, outcome, &disposition, &settlement);
-    rc = jobq__reservation_send(res, res->worker, &settlement);
+    jobq__reservation_settlement(res, res->worker_id, outcome, &disposition, &settlement);
+    rc = jobq__reservation_send(res, res->worker_id, &settlement);
     if (rc == 0 && settlement.result == JOBQ_EINVAL && settlement.stored_result.p) {
         /* The store has rejected the result, for example because of its packet size limit. Settling
          * again without it keeps the completed job from running twice. */
         settlement.stored_result =
             jobq__result_error_encode(&res->result, JOBQ__RESULT_REJECTED_TEXT);
         settlement.result = 0;
-        rc = jobq__reservation_send(res, res->worker, &settlement);
+        rc = jobq__reservation_send(res, res->worker_id, &settlement);
     }
     rc = is_done_elsewhere(res, rc, settlement.result)
              ? 0
              : map_settle_error(res, rc, settlement.result);
-    jobq__queue_count_error(res->queue, rc);
+    jobq__count_if_failed(res->queue, rc);
     if (rc == 0) {
         if (settlement.result == JOBQ_ELEASE) { /* completed in the caller's transaction */
             outcome = JOBQ_OUTCOME_DONE;
@@ -225,7 +224,7 @@ static int extend_reservation(jobq_job *job)
 
     if (res->lost)
         return jobq__reservation_error(job, JOBQ_ELEASE);
-    rc = jobq__reservation_renew(res->queue, res->worker, res->lease_ms, &job->token);
+    rc = jobq__reservation_renew(res->queue, res->worker_id, res->lease_ms, &job->token);
     if (rc == 0)
         res->until_mono_ms = now + res->lease_ms;
     if (rc != JOBQ_ELEASE)
@@ -248,13 +247,14 @@ static void poll_cancellation(jobq__reservation *res)
     jobq_batch *batch = &res->queue->batch;
     const jobq_record *record;
 
-    if (res->lost || res->cancel || !res->worker[0] || now - res->polled_mono_ms < CANCEL_POLL_MS)
+    if (res->lost || res->cancel || !res->worker_id[0] ||
+        now - res->polled_mono_ms < CANCEL_POLL_MS)
         return;
     res->polled_mono_ms = now;
     jobq__batch_reset(batch);
-    if (jobq__queue_count_error(
-            res->queue,
-            jobq__store_list_reserved(res->queue->store, jobq__slice_text(res->worker), batch)) < 0)
+    if (jobq__count_if_failed(
+            res->queue, jobq__store_list_reserved(res->queue->store,
+                                                  jobq__slice_text(res->worker_id), batch)) < 0)
         return;
     for (record = batch->first; record; record = record->next)
         if (jobq__token_equal(record->token, res->job.token))
@@ -291,15 +291,15 @@ static int store_progress(jobq_job *job)
 
     if (res->lost)
         return jobq__reservation_error(job, JOBQ_ELEASE);
-    jobq__job_encode_result(job, false, &res->result);
+    jobq__job_encode_result(job, /* with_result */ false, &res->result);
     if (!res->result.n)
         return jobq__error_nomem();
     jobq__job_settlement(job, &disposition, &settlement);
     settlement.stored_result = jobq__slice(res->result.p, res->result.n);
-    rc = jobq__reservation_send(res, res->worker, &settlement);
+    rc = jobq__reservation_send(res, res->worker_id, &settlement);
     res->lost = rc == 0 && settlement.result == JOBQ_ELEASE;
     rc = rc < 0 ? rc : jobq__reservation_error(job, settlement.result);
-    return jobq__queue_count_error(res->queue, rc);
+    return jobq__count_if_failed(res->queue, rc);
 }
 
 static int acquire_store(jobq_job *job, jobq__job_store_access *access)
@@ -309,7 +309,7 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
     if (res->lost)
         return jobq__reservation_error(job, JOBQ_ELEASE);
     access->store = res->queue->store;
-    access->worker = jobq__slice_text(res->worker);
+    access->worker = jobq__slice_text(res->worker_id);
     return 0;
 }
 
@@ -317,7 +317,7 @@ static void release_store(jobq_job *job, jobq__job_store_access *access, bool fo
 {
     jobq__reservation *res = reservation_of(job);
 
-    jobq__queue_count_error(res->queue, access->result);
+    jobq__count_if_failed(res->queue, access->result);
     res->lost = res->lost || access->result == JOBQ_ELEASE;
     res->done_elsewhere = res->done_elsewhere || (for_done && access->result == 0);
 }

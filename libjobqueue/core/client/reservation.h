@@ -16,7 +16,7 @@
 typedef struct {
     jobq_job job;
     jobq_queue *queue;
-    char worker[JOBQ__WORKER_ID_SIZE]; /* empty until the job is delivered to the caller */
+    char worker_id[JOBQ__WORKER_ID_SIZE]; /* empty until the job is delivered to the caller */
     int64_t lease_ms, until_mono_ms;
     bool lost;              /* the lease was lost */
     uint8_t cancel;         /* pending cancel request (JOBQ_CANCEL_*) */
@@ -28,9 +28,9 @@ typedef struct {
 
 /* Returns NULL if out of memory. Free the reservation by passing its job to jobq_job_free. */
 jobq__reservation *jobq__reservation_new(jobq_queue *queue, int64_t lease_ms);
-/* Creates or renews a worker record. `running` (may be NULL) is the delivery to mark as running. */
+/* Creates or renews a worker record. `running_job` (may be NULL) is marked as running. */
 int jobq__reservation_renew(jobq_queue *queue, const char *worker, int64_t lease_ms,
-                            const jobq_lease_token *running);
+                            const jobq_lease_token *running_job);
 /* Applies the retry policy. `delay_ms` is the delay that the caller requested, or -1. */
 void jobq__reservation_decide(jobq__reservation *reservation, jobq_outcome outcome,
                               int64_t delay_ms, jobq__disposition *out);

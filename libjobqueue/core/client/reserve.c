@@ -34,7 +34,8 @@ typedef struct {
     size_t count;
     jobq_slice *active; /* the requested queues that are not paused */
     size_t active_count;
-    int64_t lease_ms, next_due_ms, now_ms, control_version;
+    int64_t lease_ms, next_due_ms, now_ms;
+    int64_t control_version;  /* a number in the store that changes with every pause or resume */
     bool maintained, overdue; /* whether maintenance ran in this call, or else is overdue */
 } reserve_context;
 
@@ -71,7 +72,6 @@ static void mark_lease_in_doubt(jobq_queue *queue)
     queue->idle_lease.id[0] = '\0';
 }
 
-/* Requeues the jobs of a record that mark_lease_in_doubt has set aside. */
 static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
 {
     jobq_settlement settlement[8];
@@ -91,7 +91,7 @@ static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
     if (rc == 0 && exchange.settle_count)
         rc = jobq__store_exchange(queue->store, &exchange);
     if (rc < 0)
-        return jobq__queue_count_error(queue, rc);
+        return jobq__count_if_failed(queue, rc);
     queue->counters[JOBQ__COUNT_REQUEUED] += (int64_t)exchange.settle_count;
     jobq__store_deregister(queue->store,
                            exchange.worker); /* best effort: the record expires anyway */
@@ -102,8 +102,8 @@ static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
 /* ---- maintenance ----------------------------------------------------------------------------- */
 
 /* Waits until the jobs of expired workers may be rescued (requeued; see core/rescue.h), because the
- * caller may never call again. It does not wait if that would endanger the lease of a job that this
- * process holds, or after a signal. */
+ * caller may never call again. It stops waiting after a signal, or if the lease of a job that this
+ * process holds could expire meanwhile. */
 static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allowed)
 {
     jobq_queue *queue = ctx->queue;
@@ -118,13 +118,13 @@ static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allow
                                     ctx->count, &decision);
         }
         if (rc != 0)
-            return jobq__queue_count_error(queue, rc);
+            return jobq__count_if_failed(queue, rc);
         *allowed = decision.allowed;
         if (decision.wait_ms == 0 || decision.wait_ms > decision.own_lease_left_ms / 2)
             return 0;
         /* This write fails on a read-only store, where the other worker cannot renew either. */
         rc = ensure_idle_lease(queue, ctx->lease_ms);
-        if (rc < 0 || jobq__fd_wait(-1, JOBQ__RESCUE_POLL_MS) < 0)
+        if (rc < 0 || jobq__fd_wait(/* only sleep */ -1, JOBQ__RESCUE_POLL_MS) < 0)
             return rc;
     }
 }
@@ -145,7 +145,7 @@ static int run_maintenance(reserve_context *ctx)
     now = jobq__clock_mono_ms();
     jobq__crash_entry_init(&crash_entry, store_now);
     params.crash_entry_tail = jobq__slice(crash_entry.tail, crash_entry.tail_n);
-    rc = jobq__queue_count_error(queue, jobq__store_maintain(queue->store, &params));
+    rc = jobq__count_if_failed(queue, jobq__store_maintain(queue->store, &params));
     if (rc < 0)
         return rc;
     if (params.next_due_ms && params.next_due_ms - params.now_ms < wait)
@@ -166,12 +166,12 @@ static int fetch_job(reserve_context *ctx)
                               .queue_count = ctx->active_count,
                               .want = 1,
                               .want_rescued = 1,
-                              .want_bytes = 1,
+                              .want_bytes = 1, /* the first job is returned whatever its size */
                               .out = &queue->batch};
     int rc;
 
     jobq__batch_reset(&queue->batch);
-    rc = jobq__queue_count_error(queue, jobq__store_exchange(queue->store, &exchange));
+    rc = jobq__count_if_failed(queue, jobq__store_exchange(queue->store, &exchange));
     ctx->next_due_ms = exchange.next_due_ms;
     ctx->now_ms = exchange.now_ms;
     ctx->control_version = exchange.control_version;
@@ -184,7 +184,7 @@ static int fetch_job(reserve_context *ctx)
     if (!queue->batch.first)
         return 0;
     ctx->res->cancel = queue->batch.first->cancel;
-    if (queue->batch.first->fence == 1) /* the job's first delivery */
+    if (queue->batch.first->fence == 1) /* the fence counts deliveries, so this is the first */
         jobq__metrics_count_push(&queue->metrics, queue->batch.first->queue,
                                  queue->batch.first->enqueued_at_ms, exchange.now_ms);
     rc = jobq__job_fill(&ctx->res->job, queue->batch.first, NULL, NULL, exchange.now_ms);
@@ -203,9 +203,9 @@ static int mark_running(reserve_context *ctx)
     int64_t now = jobq__clock_mono_ms();
     int rc;
 
-    memcpy(res->worker, ctx->queue->idle_lease.id, sizeof(res->worker));
+    memcpy(res->worker_id, ctx->queue->idle_lease.id, sizeof(res->worker_id));
     ctx->queue->idle_lease.id[0] = '\0';
-    rc = jobq__reservation_renew(ctx->queue, res->worker, res->lease_ms, &res->job.token);
+    rc = jobq__reservation_renew(ctx->queue, res->worker_id, res->lease_ms, &res->job.token);
     res->until_mono_ms = now + res->lease_ms;
     if (rc == JOBQ_ELEASE)
         return jobq__reservation_error(&res->job, rc);
@@ -230,7 +230,8 @@ static bool may_deliver(jobq__reservation *res, jobq__start_rejection *rejection
     if (rejection->result_error)
         jobq_job_set_result_error(job, rejection->result_error, strlen(rejection->result_error));
     if (!rejection->decided)
-        jobq__reservation_decide(res, rejection->outcome, -1, &rejection->disposition);
+        jobq__reservation_decide(res, rejection->outcome, /* no delay given */ -1,
+                                 &rejection->disposition);
     return false;
 }
 
@@ -238,7 +239,7 @@ static bool may_deliver(jobq__reservation *res, jobq__start_rejection *rejection
  * and may still be reserved. */
 static int send_settlement(reserve_context *ctx, jobq_settlement *settlement)
 {
-    const int rc = jobq__queue_count_error(
+    const int rc = jobq__count_if_failed(
         ctx->queue, jobq__reservation_send(ctx->res, ctx->queue->idle_lease.id, settlement));
 
     if (rc < 0)
@@ -299,7 +300,7 @@ static int choose_queues(reserve_context *ctx)
 
     exclude_paused(ctx);
     if (rc == 0 && ctx->active_count == 0) {
-        rc = jobq__pauses_refresh(ctx->queue, -1);
+        rc = jobq__pauses_refresh(ctx->queue, /* version unknown */ -1);
         exclude_paused(ctx);
     }
     return rc < 0 ? rc : ctx->active_count > 0;
@@ -329,7 +330,6 @@ static bool may_have_resumed(const reserve_context *ctx)
            ctx->control_version != ctx->queue->pauses.control_version;
 }
 
-/* Fetches jobs until one can be delivered or none is ready. */
 static int fetch_deliverable_job(reserve_context *ctx)
 {
     bool polled_again = false;
@@ -386,13 +386,12 @@ static int check_lease(int64_t lease_ms)
 
     if (lease_ms >= min_ms && lease_ms <= LEASE_MAX_MS)
         return 0;
-    return jobq__error_set_subject(JOBQ_EINVAL, "lease", 5,
+    return jobq__error_set_subject(JOBQ_EINVAL, "lease", strlen("lease"),
                                    "lease must be between 1 and 86400 seconds, got %lld ms",
                                    (long long)lease_ms);
 }
 
-/* Validates the queue names and allocates both queue arrays in one block, which the caller
- * frees. */
+/* Validates the names and allocates both queue arrays in one block, which the caller frees. */
 static int init_queue_list(reserve_context *ctx, const char *const *names, size_t count)
 {
     jobq_slice *slices = jobq__alloc(2 * (count ? count : 1) * sizeof(*slices));

@@ -125,7 +125,6 @@ static int fail_wrong_scope(const jobq_conf *conf, const jobq__option *o)
                                    scope_name(o->scopes), scope_name(conf->scope));
 }
 
-/* Iterates over option names in the conf's style. `last` stores the current name. */
 struct name_iterator {
     jobq_conf *conf;
     char last[NAME_SIZE];
@@ -224,7 +223,7 @@ static const jobq__option *find_option(jobq_conf *conf, const char *name)
         const char *expected =
             jobq__conf_format_name(conf, o->name, styled_name, sizeof(styled_name));
 
-        if (strcmp(bare_name, expected + (conf->style == JOBQ_STYLE_KEBAB ? 2 : 0)) != 0)
+        if (strcmp(bare_name, expected + (conf->style == JOBQ_STYLE_KEBAB ? strlen("--") : 0)) != 0)
             o = NULL;
     }
     if (!o)
@@ -301,7 +300,7 @@ static int set_number(jobq_conf *conf, const char *name, double value, const cha
         return jobq__error_code();
     if (o->type == JOBQ__TYPE_BOOL)
         return jobq_conf_set(conf, name, printable, strlen(printable));
-    return finish_set(conf, o, jobq__option_number(o, &conf->s, value), printable,
+    return finish_set(conf, o, jobq__option_set_number(o, &conf->s, value), printable,
                       strlen(printable));
 }
 
@@ -317,7 +316,7 @@ int jobq_conf_set_double(jobq_conf *conf, const char *name, double value)
 {
     char printable[40];
 
-    jobq__str_put_double(printable, 15, value);
+    jobq__str_put_double(printable, /* digits */ 15, value);
     return set_number(conf, name, value, printable);
 }
 
@@ -342,7 +341,7 @@ int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n
     if (!o)
         return jobq__error_code();
     if (o->type != JOBQ__TYPE_BACKOFF && o->type != JOBQ__TYPE_NAMES)
-        return fail_invalid_value(conf, o, "a list", 6);
+        return fail_invalid_value(conf, o, "a list", strlen("a list"));
     before = conf->s;
     if (!conf->is_set[o->offset] && o->type == JOBQ__TYPE_BACKOFF)
         conf->s.backoff = (jobq__backoff){0}; /* replace the default list */
@@ -360,7 +359,6 @@ static bool owns_strings(const jobq__option *o)
            o->type == JOBQ__TYPE_NAMES;
 }
 
-/* Parsed from the option table on first use. */
 static jobq__settings defaults;
 static pthread_once_t defaults_read = PTHREAD_ONCE_INIT;
 

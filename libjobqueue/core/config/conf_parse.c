@@ -77,7 +77,8 @@ static int set_relative_deadline(const target *t, double value)
 {
     if (!(value > 0 && value <= JOBQ__TEN_YEARS_S))
         return JOBQ_EINVAL;
-    *(jobq__deadline_option *)t->field = (jobq__deadline_option){true, true, to_ms(value)};
+    *(jobq__deadline_option *)t->field =
+        (jobq__deadline_option){.set = true, .relative = true, .ms = to_ms(value)};
     return 0;
 }
 
@@ -116,7 +117,7 @@ static int read_bool(const target *t, const char *p, size_t n)
 
     if (i < 0)
         return JOBQ_EINVAL;
-    *(bool *)t->field = i & 1;
+    *(bool *)t->field = i & 1; /* the keywords alternate between false and true */
     return 0;
 }
 
@@ -125,7 +126,7 @@ static int read_int(const target *t, const char *p, size_t n)
     int64_t value;
 
     if (t->o->keywords && find_keyword(t->o->keywords, p, n) == 0) {
-        *(int64_t *)t->field = -1;
+        *(int64_t *)t->field = -1; /* the keyword, such as "auto" */
         return 0;
     }
     return jobq__str_int(p, n, &value) ? set_integer(t, (double)value) : JOBQ_EINVAL;
@@ -318,7 +319,8 @@ static int read_deadline(const target *t, const char *p, size_t n)
         return set_relative_deadline(t, seconds);
     if (!parse_time(p, n, &ms))
         return JOBQ_EINVAL;
-    *(jobq__deadline_option *)t->field = (jobq__deadline_option){true, false, ms <= 0 ? 1 : ms};
+    *(jobq__deadline_option *)t->field =
+        (jobq__deadline_option){.set = true, .ms = ms <= 0 ? 1 : ms};
     return 0;
 }
 
@@ -326,7 +328,7 @@ static int read_deadline(const target *t, const char *p, size_t n)
 
 static const struct {
     int (*read)(const target *t, const char *p, size_t n);
-    int (*number)(const target *t, double value); /* NULL if numbers are not accepted */
+    int (*set_number)(const target *t, double value); /* NULL if numbers are not accepted */
     size_t size;
 } types[JOBQ__TYPES] = {
     [JOBQ__TYPE_BOOL] = {read_bool, NULL, sizeof(bool)},
@@ -352,11 +354,11 @@ int jobq__option_parse(const jobq__option *o, jobq__settings *s, jobq__arena *st
     return types[o->type].read(&t, p, n);
 }
 
-int jobq__option_number(const jobq__option *o, jobq__settings *s, double value)
+int jobq__option_set_number(const jobq__option *o, jobq__settings *s, double value)
 {
     target t = {o, field_of(o, s), NULL};
 
-    return types[o->type].number ? types[o->type].number(&t, value) : JOBQ_EINVAL;
+    return types[o->type].set_number ? types[o->type].set_number(&t, value) : JOBQ_EINVAL;
 }
 
 int jobq__option_append(const jobq__option *o, jobq__settings *s, jobq__arena *strings,

@@ -9,9 +9,11 @@
 
 #include "util/buf.h"
 
-/* Values of the options `errors` and `maps`, in the order of their names in conf_table.c. */
+/* Values of options that take a keyword, in the order of their names in conf_table.c. */
 enum { JOBQ__ERRORS_FULL, JOBQ__ERRORS_CLASS };
 enum { JOBQ__MAPS_ARRAY, JOBQ__MAPS_OBJECT };
+enum { JOBQ__ON_EXPIRE_DEAD, JOBQ__ON_EXPIRE_DROP };
+enum { JOBQ__UNIQUE_UNTIL_DONE, JOBQ__UNIQUE_UNTIL_STARTED };
 
 /* The maximum of any duration: ten years, including three leap days. */
 #define JOBQ__TEN_YEARS_S 315619200
@@ -69,8 +71,8 @@ typedef struct {
     int64_t delay_ms, at_ms, priority, version;
     char *id, *unique;
     jobq__deadline_option retry_until, expires;
-    int on_expire;    /* 0 dead, 1 drop */
-    int unique_scope; /* 0 until_done, 1 until_started */
+    int on_expire;    /* JOBQ__ON_EXPIRE_* */
+    int unique_scope; /* JOBQ__UNIQUE_* */
     int on_duplicate; /* JOBQ__ON_DUPLICATE_* */
     int64_t max_wait_ms, idempotent_for_ms;
     bool idempotent, track;
@@ -88,7 +90,7 @@ struct jobq_conf {
     size_t set_count;
     const struct jobq__option *cached_option; /* cached lookup of cached_name, or NULL */
     char cached_name[32];
-    bool check_queue_names; /* set by the console, where queue names are typed by hand */
+    bool check_queue_names; /* warn about queue names that were typed on the command line */
     jobq__arena strings;
     jobq__settings s; /* unset options have their default values */
 };

@@ -9,6 +9,7 @@
 #include "util/error.h"
 #include "util/str.h"
 
+/* In UTF-8, the control characters U+0080 to U+009F are 0xc2 followed by a byte below 0xa0. */
 static bool has_control(const char *p, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
@@ -43,6 +44,7 @@ int jobq__check_name(const char *p, size_t n)
                                  p, n);
 }
 
+/* The four spaces are ASCII, no-break, em and ideographic. */
 static bool has_space_at(const char *p, size_t n, bool end)
 {
     static const char *const spaces[] = {" ", "\xc2\xa0", "\xe2\x80\x83", "\xe3\x80\x80"};
@@ -58,8 +60,8 @@ static bool has_space_at(const char *p, size_t n, bool end)
 
 int jobq__check_queue(const char *p, size_t n)
 {
-    if (is_label(p, n, 128) && !memchr(p, ',', n) && !has_space_at(p, n, false) &&
-        !has_space_at(p, n, true))
+    if (is_label(p, n, 128) && !memchr(p, ',', n) && !has_space_at(p, n, /* end */ false) &&
+        !has_space_at(p, n, /* end */ true))
         return 0;
     return fail_validation("queue", JOBQ__QUEUE_FORMAT, p, n);
 }

@@ -31,10 +31,11 @@ static void put_body(jobq_writer *w, const jobq__dead_job *dead_job)
 {
     const jobq_slice reason = jobq__slice_text(jobq__reason_name(dead_job->reason));
 
-    jobq_writer_map(w, 3 + (dead_job->class_name.p != NULL) + (dead_job->message.p != NULL));
+    jobq_writer_map(w, 3 /* id, reason, died */ + (dead_job->class_name.p != NULL) +
+                           (dead_job->message.p != NULL));
     put_string(w, "id", dead_job->id, JOBQ__ID_SIZE);
     put_string(w, "reason", reason, JOBQ__ID_SIZE);
-    jobq_writer_str(w, "died", 4);
+    jobq_writer_str(w, "died", strlen("died"));
     jobq_writer_int(w, dead_job->died_at_ms);
     put_string(w, "class", dead_job->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
     put_string(w, "message", dead_job->message, JOBQ__FAILURE_HOOK_MESSAGE_MAX);
@@ -55,7 +56,7 @@ static jobq_slice build_body(jobq__arena *arena, const jobq__dead_job *dead_job)
     return body;
 }
 
-/* The hook inherits only the timeout from the dead job's header. */
+/* The failure-hook job inherits only the timeout from the dead job's header. */
 static jobq_slice build_header(jobq__arena *arena, jobq_slice from)
 {
     jobq__header dead = {0}, header = {.format = JOBQ_FORMAT_MSGPACK};

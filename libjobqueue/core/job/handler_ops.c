@@ -14,7 +14,7 @@
 #include "util/sha256.h"
 #include "util/str.h"
 
-enum { MAX_RESULT = 1048576 };
+enum { DEFAULT_MAX_RESULT_BYTES = 1048576 };
 
 static int check_reserved(const jobq_job *job)
 {
@@ -63,7 +63,7 @@ int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n)
 bool jobq_job_is_kept(const jobq_job *job)
 {
     return job && job->ops && job->policy.keep_done_ms > 0 &&
-           !jobq__queue_is_internal(job->queue); /* failure hooks are never retained */
+           !jobq__queue_is_internal(job->queue); /* jobs that run `failed` callbacks are not kept */
 }
 
 static int set_result(jobq_job *job, bool is_error, const void *p, size_t n)
@@ -78,7 +78,8 @@ static int set_result(jobq_job *job, bool is_error, const void *p, size_t n)
 
 int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n)
 {
-    const int64_t max_size = job && job->max_result > 0 ? job->max_result : MAX_RESULT;
+    const int64_t max_size =
+        job && job->max_result > 0 ? job->max_result : DEFAULT_MAX_RESULT_BYTES;
     int rc;
 
     jobq__error_clear();
@@ -89,13 +90,13 @@ int jobq_job_set_result(jobq_job *job, int format, const void *body, size_t n)
     if (!jobq_job_is_kept(job))
         return 0;
     if (n > (size_t)max_size)
-        return jobq__error_set_subject(JOBQ_ELIMIT, "result", 6,
+        return jobq__error_set_subject(JOBQ_ELIMIT, "result", strlen("result"),
                                        "the result has %zu byte%s, max_payload allows %lld", n,
                                        jobq__plural((int64_t)n), (long long)max_size);
     if ((rc = jobq_payload_check(format, body, n)) < 0)
         return rc;
     job->result_format = format;
-    return set_result(job, false, body, n);
+    return set_result(job, /* is_error */ false, body, n);
 }
 
 void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n)
@@ -104,7 +105,7 @@ void jobq_job_set_result_error(jobq_job *job, const char *text, size_t n)
     const jobq_slice message = {text ? text : "", text ? n : 0};
 
     if (jobq_job_is_kept(job))
-        set_result(job, true, sanitized,
+        set_result(job, /* is_error */ true, sanitized,
                    jobq__job_error_sanitize(sanitized, JOBQ__RESULT_ERROR_MAX, message));
 }
 
@@ -154,7 +155,7 @@ static int release_store(jobq_job *job, jobq__job_store_access *access, bool for
 int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq_param *value_out)
 {
     jobq__job_store_access access = {0};
-    jobq_fenced_params e;
+    jobq_fenced_params params;
     int rc;
 
     jobq__error_clear();
@@ -163,20 +164,20 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
     if ((rc = jobq__statement_check("execute_fenced", statement)) < 0 ||
         (rc = acquire_store(job, &access)) < 0)
         return rc;
-    e = (jobq_fenced_params){.worker = access.worker,
-                             .id = jobq__slice_text(job->id),
-                             .queue = job->queue,
-                             .token = job->token,
-                             .statement = *statement,
-                             .out = &job->scratch};
-    rc = jobq__store_execute_fenced(access.store, &e);
-    if (rc == 0 && e.result == JOBQ_ELEASE)
+    params = (jobq_fenced_params){.worker = access.worker,
+                                  .id = jobq__slice_text(job->id),
+                                  .queue = job->queue,
+                                  .token = job->token,
+                                  .statement = *statement,
+                                  .out = &job->scratch};
+    rc = jobq__store_execute_fenced(access.store, &params);
+    if (rc == 0 && params.result == JOBQ_ELEASE)
         rc = jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
                                      "the lease of job \"%s\" is lost; nothing was executed",
                                      job->id);
-    rc = release_store(job, &access, false, rc);
+    rc = release_store(job, &access, /* for_done */ false, rc);
     if (rc == 0 && value_out)
-        *value_out = e.value;
+        *value_out = params.value;
     return rc;
 }
 
@@ -188,18 +189,17 @@ static void build_done_settlement(jobq_job *job, jobq_settlement *s)
     jobq__disposition disposition;
     jobq__buf buf = {0};
 
-    jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job), 0,
+    jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job), /* random */ 0,
                        &disposition);
     jobq__job_settlement(job, &disposition, s);
     if (!job->has_progress_or_result || s->keep_ms <= 0 || s->keep_tombstone)
         return;
-    jobq__job_encode_result(job, true, &buf);
+    jobq__job_encode_result(job, /* with_result */ true, &buf);
     if (buf.n)
         s->stored_result = jobq_batch_copy(&job->scratch, buf.p, buf.n);
     jobq__buf_free(&buf);
 }
 
-/* Allocates the statement from job->scratch. */
 static int get_done_statement(jobq_job *job, int placeholders, const jobq_statement **statement_out)
 {
     jobq__job_store_access access = {0};
@@ -219,7 +219,8 @@ static int get_done_statement(jobq_job *job, int placeholders, const jobq_statem
         statement = jobq_batch_copy(&job->scratch, &params.statement, sizeof(*statement)).p;
     if (statement)
         *statement_out = statement;
-    return release_store(job, &access, true, rc < 0 || statement ? rc : jobq__error_nomem());
+    return release_store(job, &access, /* for_done */ true,
+                         rc < 0 || statement ? rc : jobq__error_nomem());
 }
 
 /* The result moves into the statement, so that it is not stored if the caller rolls back. */

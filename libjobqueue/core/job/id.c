@@ -3,7 +3,7 @@
  * A job id is a UUIDv7 with a 48-bit timestamp, a 26-bit counter (RFC 9562 section 6.2, method 1)
  * and 48 random bits. The counter is reseeded each millisecond and after a fork. The ids of one
  * thread increase even if the clock steps back. A push replaces 16 of the random bits with its
- * queue's tag (driver/queue_tag.h).
+ * queue's tag, a hash of the queue name (driver/queue_tag.h).
  */
 #include "core/job/id.h"
 
@@ -59,9 +59,9 @@ void jobq__id_new_job(char out[JOBQ__UUID_SIZE])
     low = last.counter & 0x3fff;
     for (int i = 0; i < 6; i++)
         b[i] = (unsigned char)(last.ms >> (40 - 8 * i));
-    b[6] = (unsigned char)(0x70 | high >> 8);
+    b[6] = (unsigned char)(0x70 | high >> 8); /* version 7 */
     b[7] = (unsigned char)high;
-    b[8] = (unsigned char)(0x80 | low >> 8);
+    b[8] = (unsigned char)(0x80 | low >> 8); /* the RFC variant */
     b[9] = (unsigned char)low;
     jobq__rng_bytes(b + 10, 6);
     put_hex(out, b, 4);

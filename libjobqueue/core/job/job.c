@@ -101,7 +101,7 @@ const char *jobq_job_name(const jobq_job *job, size_t *n_out)
 
 const char *jobq_job_queue(const jobq_job *job, size_t *n_out)
 {
-    /* Do not expose the internal queue name of a failure hook. */
+    /* A job that runs a `failed` callback is in an internal queue, whose name stays hidden. */
     return to_string(jobq__failure_hook_source_queue(job->queue), n_out);
 }
 
@@ -131,11 +131,11 @@ int64_t jobq_job_get(const jobq_job *job, jobq_job_number which)
     case JOBQ_JOB_RELEASES:
         return job->counters.releases;
     case JOBQ_JOB_STALLS:
-        return job->counters.stalls;
+        return job->counters.stalls; /* deliveries lost to an expired lease */
     case JOBQ_JOB_ATTEMPT:
         return job->counters.failures + job->counters.crashes + 1;
     case JOBQ_JOB_FENCE:
-        return job->fence;
+        return job->fence; /* increases with every delivery */
     case JOBQ_JOB_VERSION:
         return job->version;
     case JOBQ_JOB_PRIORITY:
@@ -175,7 +175,7 @@ static jobq_slice copy_sanitized(jobq_job *job, const char *p, size_t n, size_t 
 {
     static const char fallback[] = "the error could not be stored.";
     jobq_slice raw = {p, n};
-    size_t size = n < max / 4 ? n * 4 : max;
+    size_t size = n < max / 4 ? n * 4 : max; /* an escaped byte, \xNN, takes four */
     char *out;
 
     if (!p)
@@ -265,7 +265,7 @@ int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 
 int jobq_job_done(jobq_job *job)
 {
-    return jobq_job_settle(job, JOBQ_OUTCOME_DONE, -1);
+    return jobq_job_settle(job, JOBQ_OUTCOME_DONE, /* no delay */ -1);
 }
 
 int jobq_job_retry(jobq_job *job, int64_t delay_ms)
@@ -280,7 +280,7 @@ int jobq_job_release(jobq_job *job, int64_t delay_ms)
 
 int jobq_job_fail(jobq_job *job)
 {
-    return jobq_job_settle(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, -1);
+    return jobq_job_settle(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, /* no delay */ -1);
 }
 
 int jobq_job_extend(jobq_job *job)

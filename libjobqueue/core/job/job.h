@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Internals of jobq_job. The job's owner (jobq_queue_reserve, a worker without children, or a
- * pool's child process) implements jobq__job_ops. Jobs attached to events have no operations.
+ * Internals of jobq_job. The job's owner (jobq_queue_reserve, or the worker process that runs the
+ * job) implements jobq__job_ops. Jobs attached to events have no operations.
  *
  * To settle a job is to end its attempt with an outcome; a settlement is the resulting store write.
  */
@@ -52,7 +52,8 @@ struct jobq_job {
     int header_error; /* 0, JOBQ_EPAYLOAD, JOBQ_EUNSUPPORTED from reading the header */
     jobq_counters counters;
     jobq_lease_token token;
-    int64_t fence, enqueued_at_ms, deadline_base_ms;
+    int64_t fence;                            /* increases with every delivery */
+    int64_t enqueued_at_ms, deadline_base_ms; /* relative deadlines count from the latter */
     int32_t version;
     uint8_t priority;
     jobq__policy policy;
@@ -60,7 +61,7 @@ struct jobq_job {
     int64_t delivered_at_ms;   /* delivery time on the store's clock */
     int64_t delivered_mono_ms; /* delivery time on the monotonic clock */
     int64_t started_mono_ms;   /* when the handler started, or 0 */
-    uint32_t concurrency_slot; /* index among the running jobs of a child */
+    uint32_t concurrency_slot; /* index among the running jobs of this process */
     jobq__job_error job_error; /* set by jobq_job_set_error; uses the arena below */
     jobq__arena job_error_arena;
     /* Progress and result (handler_ops.c). */

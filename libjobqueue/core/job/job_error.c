@@ -11,7 +11,8 @@
 
 #include "util/str.h"
 
-enum { WORKER_MAX = 64, OUTCOME_MAX = 32, SUFFIX_MAX = 64 };
+enum { WORKER_MAX = 64, OUTCOME_MAX = 32, SUFFIX_MAX = 64 }; /* in bytes */
+enum { STR_32_HEADER = 5 };
 
 /* A pre-encoded error for use when memory runs out. */
 static const char fallback_error[] = "\x94\xc0\xbe" /* list of 4, nil, string of 30 bytes */
@@ -43,16 +44,17 @@ static void put_string(jobq__buf *out, jobq_slice text, size_t max)
     size_t at = out->n, n;
 
     if (!text.p) {
-        jobq__buf_addc(out, '\xc0');
+        jobq__buf_addc(out, '\xc0'); /* nil */
         return;
     }
-    if (!jobq__buf_reserve(out, (text.n < max / 4 ? text.n * 4 : max) + 6))
+    /* An escaped byte, \xNN, takes four bytes. The last byte is for the NUL. */
+    if (!jobq__buf_reserve(out, (text.n < max / 4 ? text.n * 4 : max) + STR_32_HEADER + 1))
         return;
-    n = jobq__job_error_sanitize(out->p + at + 5, max, text); /* writes at most what was reserved */
-    out->p[at] = '\xdb';                                      /* str 32 */
+    n = jobq__job_error_sanitize(out->p + at + STR_32_HEADER, max, text);
+    out->p[at] = '\xdb'; /* str 32 */
     for (int i = 0; i < 4; i++)
         out->p[at + 1 + (size_t)i] = (char)(n >> (24 - 8 * i));
-    out->n = at + 5 + n;
+    out->n = at + STR_32_HEADER + n;
 }
 
 static char *write_int64(char *at, int64_t ms)
@@ -79,7 +81,7 @@ bool jobq__job_error_is_empty(const jobq__job_error *error)
 void jobq__job_error_write(jobq__buf *out, const jobq__job_error *error)
 {
     jobq__buf_reset(out);
-    jobq__buf_addc(out, '\x94');
+    jobq__buf_addc(out, '\x94'); /* list of 4 */
     put_string(out, error->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
     put_string(out, error->message, JOBQ__JOB_ERROR_MESSAGE_MAX);
     put_string(out, error->where, JOBQ__JOB_ERROR_WHERE_MAX);
@@ -100,7 +102,7 @@ jobq_slice jobq__job_error_bytes(const jobq__buf *out)
 void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
 {
     jobq__buf_reset(out);
-    jobq__buf_addc(out, entry->had_concurrent_jobs ? '\x97' : '\x96');
+    jobq__buf_addc(out, entry->had_concurrent_jobs ? '\x97' : '\x96'); /* list of 7 or 6 */
     put_int(out, entry->started_at_ms);
     put_int(out, entry->ended_at_ms);
     put_string(out, entry->worker, WORKER_MAX);
@@ -108,7 +110,7 @@ void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
     put_string(out, entry->class_name, JOBQ__JOB_ERROR_CLASS_MAX);
     put_string(out, entry->message, JOBQ__HISTORY_MESSAGE_MAX);
     if (entry->had_concurrent_jobs)
-        jobq__buf_addc(out, '\xc3');
+        jobq__buf_addc(out, '\xc3'); /* true */
     if (out->failed)
         jobq__buf_reset(out);
 }

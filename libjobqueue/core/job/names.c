@@ -37,16 +37,16 @@ int jobq_state_parse(const char *name, jobq_state *state_out)
 #define ROW(value, constant, name) [value] = (name),
 static const char *const reasons[] = {[0] = "", JOBQ__REASON_LIST(ROW)};
 #undef ROW
-enum { REASONS = sizeof(reasons) / sizeof(reasons[0]) };
+enum { REASON_COUNT = sizeof(reasons) / sizeof(reasons[0]) };
 
 const char *jobq__reason_name(int reason)
 {
-    return reason > 0 && reason < REASONS ? reasons[reason] : "";
+    return reason > 0 && reason < REASON_COUNT ? reasons[reason] : "";
 }
 
 int jobq__reason_parse(const char *name)
 {
-    for (int i = 1; i < REASONS; i++)
+    for (int i = 1; i < REASON_COUNT; i++)
         if (strcmp(reasons[i], name) == 0)
             return i;
     return 0;

@@ -8,11 +8,12 @@
 #include <jobqueue/payload.h>
 #include <string.h>
 
-enum { FIELDS = 5, STR_32 = 0xdb, BIN_32 = 0xc6 };
+enum { FIELD_COUNT = 5 };
+enum { FIXARRAY = 0x90, NIL = 0xc0, BIN_32 = 0xc6, FLOAT_64 = 0xcb, STR_32 = 0xdb };
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void put_number(jobq__buf *out, uint64_t value, int bytes)
+static void put_big_endian(jobq__buf *out, uint64_t value, int bytes)
 {
     while (bytes-- > 0)
         jobq__buf_addc(out, (char)(value >> 8 * bytes));
@@ -21,11 +22,11 @@ static void put_number(jobq__buf *out, uint64_t value, int bytes)
 static void put_slice(jobq__buf *out, int type_byte, jobq_slice s)
 {
     if (!s.p || s.n > UINT32_MAX) {
-        jobq__buf_addc(out, '\xc0');
+        jobq__buf_addc(out, (char)NIL);
         return;
     }
     jobq__buf_addc(out, (char)type_byte);
-    put_number(out, s.n, 4);
+    put_big_endian(out, s.n, 4);
     jobq__buf_add(out, s.p, s.n);
 }
 
@@ -34,18 +35,18 @@ static void put_percent(jobq__buf *out, const jobq__stored_result *result)
     uint64_t bits;
 
     if (!result->has_percent) {
-        jobq__buf_addc(out, '\xc0');
+        jobq__buf_addc(out, (char)NIL);
         return;
     }
     memcpy(&bits, &result->percent, sizeof(bits));
-    jobq__buf_addc(out, '\xcb');
-    put_number(out, bits, 8);
+    jobq__buf_addc(out, (char)FLOAT_64);
+    put_big_endian(out, bits, 8);
 }
 
 void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result)
 {
     jobq__buf_reset(out);
-    jobq__buf_addc(out, (char)(0x90 | FIELDS));
+    jobq__buf_addc(out, (char)(FIXARRAY | FIELD_COUNT));
     put_percent(out, result);
     put_slice(out, STR_32, result->note);
     jobq__buf_addc(out, (char)result->format);
@@ -57,7 +58,6 @@ void jobq__stored_result_write(jobq__buf *out, const jobq__stored_result *result
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-/* Reads the next value, which must be nil or of the given kind. */
 static bool read_value(jobq_reader *r, jobq_kind kind, jobq_token *token)
 {
     return jobq_reader_next(r, token) == 1 && (token->kind == kind || token->kind == JOBQ_NIL);
@@ -80,7 +80,7 @@ static bool read_fields(jobq_reader *r, jobq__arena *arena, jobq__stored_result 
     jobq_token token;
     int rc;
 
-    if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_LIST || token.as.count < FIELDS)
+    if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_LIST || token.as.count < FIELD_COUNT)
         return false;
     if (!read_value(r, JOBQ_DOUBLE, &token))
         return false;

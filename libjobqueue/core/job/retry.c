@@ -141,10 +141,10 @@ static bool is_past(int64_t at_ms, int64_t now_ms)
 static int reached_limit(const jobq__policy *policy, const jobq_counters *c, jobq_outcome last,
                          int64_t now_ms)
 {
-    bool tries = reached(policy->tries, c->failures + c->crashes),
+    bool out_of_tries = reached(policy->tries, c->failures + c->crashes),
          past_deadline = is_past(policy->retry_until_at_ms, now_ms);
 
-    if (!tries && !past_deadline && !reached(policy->max_crashes, c->crashes) &&
+    if (!out_of_tries && !past_deadline && !reached(policy->max_crashes, c->crashes) &&
         !reached(policy->max_exceptions, c->exceptions))
         return JOBQ__REASON_NONE;
     if (last == JOBQ_OUTCOME_CRASHED || last == JOBQ_OUTCOME_LEASE_LOST)
@@ -205,7 +205,7 @@ int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_r
     jobq__policy policy = {.dead_retention_ms = dead_retention_ms};
     jobq__disposition disposition;
 
-    apply_push_options(&policy, header, 0);
+    apply_push_options(&policy, header, /* deadline_base_ms */ 0);
     set_dead(&policy, JOBQ__REASON_CANCELLED, &disposition);
     return disposition.keep_ms;
 }
@@ -260,7 +260,6 @@ static void schedule_retry(decision *d, int64_t delay_ms)
                                                        : JOBQ__TEN_YEARS_MS;
 }
 
-/* Resets the counts of consecutive stalls and snoozes. */
 static void reset_streaks(decision *d)
 {
     d->out->counters.stalls = 0;

@@ -14,9 +14,9 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
                        bool cancelled, int decode_error, jobq__start_rejection *out)
 {
     int reason = JOBQ__REASON_NONE;
-    const int how = jobq__retry_may_start(policy, counters, now_ms, &reason);
+    const int start = jobq__retry_may_start(policy, counters, now_ms, &reason);
 
-    if (!cancelled && decode_error == 0 && how == JOBQ__START_RUN)
+    if (!cancelled && decode_error == 0 && start == JOBQ__START_RUN)
         return true;
     *out = (jobq__start_rejection){.outcome = JOBQ_OUTCOME_UNSTARTED};
     if (cancelled) {
@@ -27,10 +27,10 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
         out->outcome = JOBQ_OUTCOME_UNDECODABLE;
         out->error = jobq_error_message(jobq_error_last());
     } else {
-        jobq__retry_reject(policy, counters, how, reason, &out->disposition);
+        jobq__retry_reject(policy, counters, start, reason, &out->disposition);
         out->decided = true;
         out->error = reason == JOBQ__REASON_CRASHED ? JOBQ__LOST_TEXT : NULL;
-        out->result_error = how == JOBQ__START_DROP ? JOBQ__DROPPED_TEXT : NULL;
+        out->result_error = start == JOBQ__START_DROP ? JOBQ__DROPPED_TEXT : NULL;
     }
     return false;
 }

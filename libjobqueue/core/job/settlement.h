@@ -18,9 +18,8 @@ typedef struct {
     jobq_outcome outcome;
     bool decided; /* `disposition` is set; otherwise pass `outcome` to jobq__retry_decide */
     jobq__disposition disposition;
-    const char *error; /* the job's error message, or NULL */
-    const char
-        *result_error; /* tells clients that wait for the result why there is none, or NULL */
+    const char *error;        /* the job's error message, or NULL */
+    const char *result_error; /* tells waiting clients why there is no result, or NULL */
 } jobq__start_rejection;
 
 /* Returns true if the job may start, and otherwise fills *out. `now_ms` is on the store's clock.

@@ -95,17 +95,16 @@ static size_t placeholder_length(const char *p, size_t n)
     return length;
 }
 
-static void put_placeholder(jobq__buf *out, int placeholders, size_t number)
+static void put_placeholder(jobq__buf *out, int placeholders, size_t position)
 {
     if (placeholders == JOBQ_PLACEHOLDER_QUESTION)
         jobq__buf_addc(out, '?');
     else if (placeholders == JOBQ_PLACEHOLDER_FORMAT)
         jobq__buf_adds(out, "%s");
     else
-        jobq__buf_addf(out, "$%zu", number);
+        jobq__buf_addf(out, "$%zu", position);
 }
 
-/* Copies SQL, doubling each % if the placeholder style is "%s". */
 static void put_text(jobq__buf *out, int placeholders, const char *p, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
@@ -118,18 +117,18 @@ static void put_text(jobq__buf *out, int placeholders, const char *p, size_t n)
 /* Returns the number of placeholders. */
 static size_t rewrite_placeholders(jobq__buf *out, int placeholders, const char *p, size_t n)
 {
-    size_t number = 0, length;
+    size_t count = 0, length;
 
     for (size_t i = 0; i < n; i += length) {
         length = placeholder_length(p + i, n - i);
         if (length) {
-            put_placeholder(out, placeholders, ++number);
+            put_placeholder(out, placeholders, ++count);
             continue;
         }
         length = literal_length(p + i, n - i);
         put_text(out, placeholders, p + i, length);
     }
-    return number;
+    return count;
 }
 
 int jobq__statement_adapt(jobq__arena *arena, int placeholders, jobq_statement *statement)

@@ -29,7 +29,7 @@ static void abandon_job(jobq_queue *queue, int64_t lease_ms)
 
     push(queue, "n", NULL, NULL, NULL);
     job = reserve(queue);
-    renewal.worker = jobq__slice_text(((jobq__reservation *)(void *)job)->worker);
+    renewal.worker = jobq__slice_text(((jobq__reservation *)(void *)job)->worker_id);
     assert_ok(jobq__store_renew(queue->store, &renewal));
     jobq_job_free(job);
 }
