@@ -147,7 +147,7 @@ static int kind_of(core_state *state, PyObject *value)
     if (PyList_Check(value) || PyTuple_Check(value) || PyExceptionClass_Check(value)) {
         return JOBQ_VALUE_LIST;
     }
-    if (PyObject_IsInstance(value, core_get(state, CORE_TIMEDELTA)) == 1) {
+    if (PyObject_IsInstance(value, core_imported(state, CORE_TIMEDELTA)) == 1) {
         return JOBQ_VALUE_NUMBER;
     }
     return core_is_datetime(state, value) ? JOBQ_VALUE_TIME : -1;

@@ -35,7 +35,7 @@ typedef enum {
     CORE_WAIT_TIMEOUT,
     CORE_JOB_TIMEOUT,
     CORE_JOB_STOP,
-    CORE_STATE,
+    CORE_JOB_STATE_ENUM,
     CORE_JOB_INFO,
     CORE_STATS,
     CORE_DESCRIBE_ERROR, /* exception -> (class, message, location, trace) */
@@ -50,6 +50,7 @@ typedef enum {
 
 typedef struct core_queue core_queue;
 
+/* The per-module state of the extension. */
 typedef struct {
     PyObject *imports[CORE_IMPORTS];
     PyTypeObject *queue_type, *worker_type, *job_type;
@@ -65,7 +66,7 @@ typedef struct {
 
 core_state *core_state_of(PyObject *module);
 core_state *core_state_of_type(PyTypeObject *type);
-#define core_get(state, which) ((state)->imports[which])
+#define core_imported(state, which) ((state)->imports[which])
 
 /* For method tables. */
 #define METHOD(function) ((PyCFunction)(void (*)(void))(function))

@@ -30,7 +30,7 @@ static PyObject *class_of(core_state *state, const jobq_error *err, const char *
     }
     if (code == JOBQ_ECONF) {
         /* An error from a driver (wrong password, newer schema) is not a usage error. */
-        return *jobq_error_driver(err) ? core_get(state, CORE_STORE_ERROR) : PyExc_ValueError;
+        return *jobq_error_driver(err) ? core_imported(state, CORE_STORE_ERROR) : PyExc_ValueError;
     }
     if (code == JOBQ_ENOMEM) {
         return PyExc_MemoryError;
@@ -38,10 +38,10 @@ static PyObject *class_of(core_state *state, const jobq_error *err, const char *
     for (size_t i = 0; i < sizeof(error_classes) / sizeof(error_classes[0]); i++) {
         if (error_classes[i].code == code) {
             *attribute_out = error_classes[i].attribute;
-            return core_get(state, error_classes[i].class);
+            return core_imported(state, error_classes[i].class);
         }
     }
-    return core_get(state, CORE_QUEUE_ERROR);
+    return core_imported(state, CORE_QUEUE_ERROR);
 }
 
 /* Steals the reference to `message`. */
@@ -120,7 +120,7 @@ PyObject *core_none_or_raise(core_state *state, int64_t rc)
 static PyObject *make_with_code(core_state *state, core_import class, const char *error_code,
                                 PyObject *message)
 {
-    PyObject *exception = make_exception(core_get(state, class), message);
+    PyObject *exception = make_exception(core_imported(state, class), message);
     if (exception &&
         !core_attribute_set(exception, "error_code", PyUnicode_FromString(error_code))) {
         Py_CLEAR(exception);

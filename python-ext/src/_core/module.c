@@ -28,7 +28,7 @@ static const struct {
     [CORE_WAIT_TIMEOUT] = {"jobqueue.errors", "WaitTimeout"},
     [CORE_JOB_TIMEOUT] = {"jobqueue.errors", "JobTimeout"},
     [CORE_JOB_STOP] = {"jobqueue.errors", "JobStop"},
-    [CORE_STATE] = {"jobqueue.records", "State"},
+    [CORE_JOB_STATE_ENUM] = {"jobqueue.records", "State"},
     [CORE_JOB_INFO] = {"jobqueue.records", "JobInfo"},
     [CORE_STATS] = {"jobqueue.records", "Stats"},
     [CORE_DESCRIBE_ERROR] = {"jobqueue._reporting", "describe_error"},

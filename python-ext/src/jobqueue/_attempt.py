@@ -38,27 +38,27 @@ async def _as_awaitable(value: Any) -> Any:
 class Attempt:
     """One attempt to run a job.
 
-    `index` is the position of the job's handler in the worker's list, or -1 if none is registered.
+    `handler_index` is a position in the worker's list of handlers, or -1 if the job has none.
     """
 
     def __init__(
-        self, worker: Worker, job: Job, index: int, decode_error: BaseException | None
+        self, worker: Worker, job: Job, handler_index: int, decode_error: BaseException | None
     ) -> None:
         self.worker = worker
         self.core = worker._core
         self.runner = worker._runner
         self.job = job
-        self.index = index
+        self.handler_index = handler_index
         self.decode_error = decode_error
         self.handler: Callback | None = None
         self.failure_hook: Callback | None = None
         self.outcome = _core.OUTCOME_DONE
         self.delay_ms = -1  # before the next attempt; -1 uses the backoff
         self.error: BaseException | None = None
-        self.explicit = False  # the outcome comes from release(), fail() or delete()
+        self.explicit_outcome = False  # set by release(), fail() or delete()
         self.exit_status: int | None = None  # the status passed to sys.exit()
         self.finished = False
-        self.continuations: tuple[Coroutine[Any, Any, Any], ...] = ()  # returned by call_next()
+        self.call_next_coroutines: tuple[Coroutine[Any, Any, Any], ...] = ()
 
     def run(self) -> None:
         """Runs the handler, listeners and cleanups, then settles the job."""
@@ -90,17 +90,17 @@ class Attempt:
 
     def _freeze_outcome(self) -> None:
         """Makes the outcome final. A handler that swallowed an interrupt has not succeeded."""
-        if self._interrupt()[0] and not self.explicit:
+        if self._interrupt()[0] and not self.explicit_outcome:
             self.outcome = self.job._resolve_outcome(self.outcome)
         self.job._freeze_outcome(self.outcome)
 
     def _apply_explicit_outcome(self) -> bool:
         """Applies release(), fail() or delete(), which override a later return or exception."""
-        explicit = self.job._outcome
-        if explicit is None:
+        explicit_outcome = self.job._outcome
+        if explicit_outcome is None:
             return False
-        self._set_outcome(*explicit)
-        self.explicit = True
+        self._set_outcome(*explicit_outcome)
+        self.explicit_outcome = True
         return True
 
     def _handle_result(self, ok: bool, value: Any) -> bool:
@@ -196,9 +196,9 @@ class Attempt:
     def _find_handler(self) -> bool:
         """Selects the handler. If there is none, sets the outcome and returns False."""
         worker = self.worker
-        if self.index >= 0:
-            self.handler = worker._handlers[self.index].function
-            self.failure_hook = worker._handlers[self.index].failed
+        if self.handler_index >= 0:
+            self.handler = worker._handlers[self.handler_index].function
+            self.failure_hook = worker._handlers[self.handler_index].failed
             return True
         if worker._resolver is not None:
             ok, handler = self.runner.call(worker._resolver, self.job.name)
@@ -245,7 +245,7 @@ class Attempt:
     def _run_handler(self) -> None:
         listeners = self.worker._listeners.get("job.processing", ())
         if listeners:
-            error = self.runner.fire(listeners, self._event("job.processing"), strict=True)
+            error = self.runner.fire(listeners, self._event("job.processing"), stop_on_error=True)
             if error is not None:
                 self._handle_result(False, error)
                 return
@@ -268,7 +268,7 @@ class Attempt:
 
     def _finish_handler(self, ok: bool, value: Any) -> None:
         """Records the return value or exception of the handler or the outermost middleware."""
-        if ok and self.continuations and not self._continuations_finished():
+        if ok and self.call_next_coroutines and not self._call_next_finished():
             ok, value = False, TypeError(
                 f'a middleware did not await call_next(), so the handler of "{self.job.name}" '
                 "did not finish"
@@ -276,8 +276,10 @@ class Attempt:
         if self._handle_result(ok, value) and not self._apply_explicit_outcome():
             self._store_result(value)
 
-    def _continuations_finished(self) -> bool:
-        return all(inspect.getcoroutinestate(c) == inspect.CORO_CLOSED for c in self.continuations)
+    def _call_next_finished(self) -> bool:
+        return all(
+            inspect.getcoroutinestate(c) == inspect.CORO_CLOSED for c in self.call_next_coroutines
+        )
 
     def _call_middleware(self, position: int, payload: Any) -> Any:
         """Calls the middleware at `position`, or the handler after the last middleware."""
@@ -298,8 +300,8 @@ class Attempt:
             check_result(result)
             return _as_awaitable(result) if is_loop_running() else result
         if is_loop_running():
-            self.continuations += (await_result(result),)
-            return self.continuations[-1]
+            self.call_next_coroutines += (await_result(result),)
+            return self.call_next_coroutines[-1]
         ok, value = self.runner.wait(result, contextvars.copy_context())
         try:
             if not ok:
@@ -317,7 +319,7 @@ class Attempt:
         """Returns the listeners and the event for the attempt's outcome."""
         name = _OUTCOME_EVENTS.get(self.outcome)
         data: dict[str, Any] = {}
-        if self.error is not None and not self.explicit:
+        if self.error is not None and not self.explicit_outcome:
             name = "job.exception"
             data = {"exception": self.error, "outcome": _core.outcome_name(self.outcome)}
         listeners = self.worker._listeners.get(name or "", ())
@@ -369,8 +371,8 @@ class FailureHookAttempt(Attempt):
     The hook runs as a separate internal job, which is tried up to three times.
     """
 
-    def __init__(self, worker: Worker, job: Job, index: int, info: JobInfo | None) -> None:
-        super().__init__(worker, job, index, None)
+    def __init__(self, worker: Worker, job: Job, handler_index: int, info: JobInfo | None) -> None:
+        super().__init__(worker, job, handler_index, None)
         self.info = info
 
     def _can_run(self) -> bool:

@@ -69,7 +69,9 @@ class ConcurrentAttempt(Attempt):
     async def _arun_handler(self) -> None:
         listeners = self.worker._listeners.get("job.processing", ())
         if listeners:
-            error = await self.runner.afire(listeners, self._event("job.processing"), strict=True)
+            error = await self.runner.afire(
+                listeners, self._event("job.processing"), stop_on_error=True
+            )
             if error is not None:
                 self._handle_result(False, error)
                 return

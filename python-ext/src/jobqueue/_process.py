@@ -71,7 +71,7 @@ def _multiprocessing_log_queues() -> set[Any]:
     """The multiprocessing queues that QueueHandlers write to. Each has a sender thread."""
     cls = _loaded("multiprocessing.queues", "Queue") or ()
     queues = (getattr(handler, "queue", None) for handler in _log_handlers())
-    return {records for records in queues if isinstance(records, cls)}
+    return {log_queue for log_queue in queues if isinstance(log_queue, cls)}
 
 
 def _sentry_client() -> Any:
@@ -208,11 +208,11 @@ def _reset_logging() -> None:
         elif isinstance(handler, handlers.SocketHandler) and handler.sock:
             handler.sock.close()  # otherwise the handler loses a record before it reconnects
             handler.sock = None
-    for records in _multiprocessing_log_queues():
-        records._after_fork()  # multiprocessing does this only in its own processes
-    running = [listener for listener in _log_listeners if listener._thread]
+    for log_queue in _multiprocessing_log_queues():
+        log_queue._after_fork()  # multiprocessing does this only in its own processes
+    active_listeners = [listener for listener in _log_listeners if listener._thread]
     _log_listeners.clear()
-    for listener in running:
+    for listener in active_listeners:
         # The master's listener serves other kinds of queue, such as multiprocessing's.
         if isinstance(listener.queue, (queue.Queue, queue.SimpleQueue)):
             _restart_log_listener(listener)
@@ -264,10 +264,10 @@ def enable_line_buffering() -> None:
 def restore_signals() -> None:
     """Undoes the child's signal setup, so that multiprocessing can terminate the new process."""
     signal.signal(signal.SIGURG, signal.SIG_DFL)
-    for number in (getattr(signal, name) for name in _MASTER_SIGNALS):
-        handler = signal.getsignal(number)
+    for signal_number in (getattr(signal, name) for name in _MASTER_SIGNALS):
+        handler = signal.getsignal(signal_number)
         if handler is not None:
-            signal.signal(number, handler)
+            signal.signal(signal_number, handler)
 
 
 def exit_fork(error: BaseException | None) -> NoReturn:
@@ -363,9 +363,9 @@ def _flush_and_finish(finish: Callable[[], Any]) -> None:
         _flush_logs()
         with _logging_errors("closing log handlers"):
             logging.shutdown()
-            for records in _multiprocessing_log_queues():
-                records.close()
-                records.join_thread()
+            for log_queue in _multiprocessing_log_queues():
+                log_queue.close()
+                log_queue.join_thread()
         flush_output()
         finish()
     finally:

@@ -135,15 +135,15 @@ class Runner:
             loop.close()
 
     def fire(
-        self, listeners: Sequence[Callback], event: Event, strict: bool = False
+        self, listeners: Sequence[Callback], event: Event, stop_on_error: bool = False
     ) -> BaseException | None:
         """Calls the listeners in order.
 
-        SystemExit, or any exception if `strict` is set, skips the remaining listeners and is
-        returned. Other exceptions are logged. A `looping` listener that returns False keeps jobs
-        from starting.
+        SystemExit, or any exception if `stop_on_error` is set, skips the remaining listeners and
+        is returned. Other exceptions are logged. A listener of the `looping` event that returns
+        False keeps jobs from starting.
         """
-        steps = self._each_listener(listeners, event, strict)
+        steps = self._each_listener(listeners, event, stop_on_error)
         try:
             listener = next(steps)
             while True:
@@ -171,10 +171,10 @@ class Runner:
             del pair
 
     async def afire(
-        self, listeners: Sequence[Callback], event: Event, strict: bool = False
+        self, listeners: Sequence[Callback], event: Event, stop_on_error: bool = False
     ) -> BaseException | None:
         """fire() for code that already runs on the event loop."""
-        steps = self._each_listener(listeners, event, strict)
+        steps = self._each_listener(listeners, event, stop_on_error)
         try:
             listener = next(steps)
             while True:
@@ -184,7 +184,7 @@ class Runner:
             return error
 
     def _each_listener(
-        self, listeners: Sequence[Callback], event: Event, strict: bool
+        self, listeners: Sequence[Callback], event: Event, stop_on_error: bool
     ) -> Generator[Callback, tuple[bool, Any], BaseException | None]:
         """Yields each listener to fire() or afire(), which calls it and sends back the result."""
         for listener in list(listeners):
@@ -192,7 +192,7 @@ class Runner:
             if ok:
                 if value is False and event.name == "looping":
                     self._core.veto()
-            elif strict or isinstance(value, SystemExit):
+            elif stop_on_error or isinstance(value, SystemExit):
                 error: BaseException = value
                 return error
             else:

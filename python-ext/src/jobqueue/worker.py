@@ -187,10 +187,10 @@ class Worker:
         """
         with _running_worker():
             self._stopped = False
-            self._core.start(queues, {}, True)
-            _, jobs, status = self._run_inline(single_job=True)
-        if status is not None:
-            sys.exit(status or _core.EXIT_INTERRUPTED)
+            self._core.start(queues, {}, True)  # no option overrides, a single job
+            _, jobs, exit_status = self._run_inline(single_job=True)
+        if exit_status is not None:
+            sys.exit(exit_status or _core.EXIT_INTERRUPTED)
         if self._core.stop_summary()[0] == "shutdown requested" and not self._stopped:
             raise KeyboardInterrupt
         return jobs > 0
@@ -201,24 +201,24 @@ class Worker:
                 "async_concurrency requires async middleware, because a synchronous middleware "
                 "would block the other jobs"
             )
-        status: int | None = None
+        exit_status: int | None = None
         with _running_worker():
             try:
                 self._apply_output(output)
                 if not self._core.is_spawned():
                     self._fire_or_exit("worker.starting")
                 _process.flush_output()
-                role, code = self._core.start(queues, overrides, False)
+                role, code = self._core.start(queues, overrides, False)  # not a single job
                 if role == _core.ROLE_CHILD:
                     self._run_child()
                 if role == _core.ROLE_INLINE:
-                    code, _, status = self._run_inline(single_job=False)
+                    code, _, exit_status = self._run_inline(single_job=False)
             finally:  # not reached in a child
                 self._core.set_output(None)
         reason, jobs = self._core.stop_summary()
         self._fire_or_exit("worker.stopping", {"reason": reason, "code": code, "jobs": jobs})
-        if status is not None:
-            sys.exit(status or _core.EXIT_INTERRUPTED)
+        if exit_status is not None:
+            sys.exit(exit_status or _core.EXIT_INTERRUPTED)
         return code
 
     def _has_concurrent_handlers(self) -> bool:
@@ -272,11 +272,11 @@ class Worker:
                 return jobs, attempt.exit_status
             del attempt
 
-    def _step_attempt(self, kind: int, job: Job, index: int, detail: Any) -> Attempt:
-        """Creates the attempt for a STEP_JOB or STEP_HOOK."""
+    def _step_attempt(self, kind: int, job: Job, handler_index: int, detail: Any) -> Attempt:
+        """`detail` is the decoding error of a STEP_JOB, or the dead JobInfo of a STEP_HOOK."""
         if kind == _core.STEP_HOOK:
-            return FailureHookAttempt(self, job, index, detail)
-        return Attempt(self, job, index, detail)
+            return FailureHookAttempt(self, job, handler_index, detail)
+        return Attempt(self, job, handler_index, detail)
 
     def _step_event(
         self, name: str, job: Job | None, queue: str | None, data: dict[str, Any]
@@ -312,23 +312,23 @@ class Worker:
     def _run_inline(self, single_job: bool) -> tuple[int, int, int | None]:
         """Returns (exit code, number of jobs run, status passed to sys.exit() or None)."""
         error: BaseException | None = None
-        jobs, status = 0, None
+        jobs, exit_status = 0, None
         self._save_directory()
         try:
             if not single_job or not self._started:
                 self._started = True
                 error = self._fire("child.started")
             if isinstance(error, SystemExit):
-                status = _process.exit_status(error)
+                exit_status = _process.exit_status(error)
             else:
-                jobs, status = self._loop()
+                jobs, exit_status = self._loop()
             if not single_job:
                 self._fire_child_stopping()
         finally:
             if not single_job:
                 self._runner.close()
             code = self._core.finish()
-        return code, jobs, status
+        return code, jobs, exit_status
 
     def _run_child(self) -> NoReturn:
         """Runs a child until it exits. It must never return into the stack of the master."""

@@ -15,7 +15,7 @@ typedef struct {
 } console_call;
 
 /* Requires the GIL. Returns the exit code, or -1 after raising. */
-static int call_work(const console_call *call, const char *source, const char *dsn,
+static int call_work(const console_call *call, const char *app_option, const char *dsn,
                      const char *const *queues, size_t count, const jobq_conf *overrides)
 {
     int code = -1;
@@ -24,9 +24,9 @@ static int call_work(const console_call *call, const char *source, const char *d
         core_list_add(&list, core_str_or_none(queues[i]));
     }
     PyObject *capsule = PyCapsule_New((void *)overrides, CORE_CONF_CAPSULE, NULL);
-    PyObject *result = list && capsule
-                           ? PyObject_CallFunction(call->work, "zzOO", source, dsn, list, capsule)
-                           : NULL;
+    PyObject *result =
+        list && capsule ? PyObject_CallFunction(call->work, "zzOO", app_option, dsn, list, capsule)
+                        : NULL;
     if (result) {
         code = (int)PyLong_AsLong(result);
     }
@@ -36,7 +36,7 @@ static int call_work(const console_call *call, const char *source, const char *d
     return PyErr_Occurred() ? -1 : code;
 }
 
-static int work(void *user_data, const char *source, const char *dsn, const char *const *queues,
+static int work(void *user_data, const char *app_option, const char *dsn, const char *const *queues,
                 size_t count, const jobq_conf *overrides)
 {
     console_call *call = user_data;
@@ -47,8 +47,9 @@ static int work(void *user_data, const char *source, const char *dsn, const char
     if (dsn && call->queue) {
         CORE_CALL(call->queue, rc, jobq_queue_select(call->queue->queue, dsn));
     }
-    const int code =
-        core_check(call->state, rc) ? call_work(call, source, dsn, queues, count, overrides) : -1;
+    const int code = core_check(call->state, rc)
+                         ? call_work(call, app_option, dsn, queues, count, overrides)
+                         : -1;
     call->saved_thread = PyEval_SaveThread();
     return code < 0 ? JOBQ_ECALLBACK : code;
 }

@@ -28,8 +28,6 @@ static bool read_filter(const filter_args *args, jobq_filter *filter)
            core_read_duration(args->older_than, "older_than", &filter->older_than_ms);
 }
 
-/* ---- listing --------------------------------------------------------------------------------- */
-
 /* Converts the result of a library call to a list of JobInfos, and frees it. */
 static PyObject *make_page(core_queue *self, int rc, jobq_list *list)
 {
@@ -81,8 +79,6 @@ PyObject *core_queue_dead(core_queue *self, PyObject *args, PyObject *kwargs)
     CORE_CALL(self, rc, jobq_queue_dead(self->queue, &filter, (size_t)limit.value, after.p, &list));
     return make_page(self, rc, list);
 }
-
-/* ---- retrying and deleting ------------------------------------------------------------------- */
 
 /* Raises if some ids could not be processed. The others have already been processed. */
 static void raise_partial_error(core_queue *self, const core_names *ids, const int *results)
@@ -145,7 +141,6 @@ static bool read_ids(core_names *ids, PyObject *value)
     return ok;
 }
 
-/* `action` is a JOBQ_DEAD_* constant. */
 static PyObject *apply_action(core_queue *self, int action, bool all_by_default, PyObject *args,
                               PyObject *kwargs)
 {
@@ -174,15 +169,15 @@ static PyObject *apply_action(core_queue *self, int action, bool all_by_default,
 
 PyObject *core_queue_retry(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    return apply_action(self, JOBQ_DEAD_RETRY, false, args, kwargs);
+    return apply_action(self, JOBQ_DEAD_RETRY, /* all_by_default */ false, args, kwargs);
 }
 
 PyObject *core_queue_forget(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    return apply_action(self, JOBQ_DEAD_FORGET, false, args, kwargs);
+    return apply_action(self, JOBQ_DEAD_FORGET, /* all_by_default */ false, args, kwargs);
 }
 
 PyObject *core_queue_flush(core_queue *self, PyObject *args, PyObject *kwargs)
 {
-    return apply_action(self, JOBQ_DEAD_FORGET, true, args, kwargs);
+    return apply_action(self, JOBQ_DEAD_FORGET, /* all_by_default */ true, args, kwargs);
 }

@@ -77,7 +77,7 @@ void core_job_detach(core_job *job)
     job->job = NULL;
 }
 
-bool core_job_check_attached(core_job *self)
+bool core_job_check_not_ended(core_job *self)
 {
     if (!self->job) {
         PyErr_Format(PyExc_RuntimeError, "the job has ended");

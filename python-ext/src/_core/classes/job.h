@@ -43,11 +43,9 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
 /* Invalidates the object after its job has ended. User code may still hold a reference. */
 void core_job_detach(core_job *job);
 /* Raises RuntimeError and returns false if the job has ended. */
-bool core_job_check_attached(core_job *self);
-/* The methods of Job, with their docstrings. */
+bool core_job_check_not_ended(core_job *self);
 extern PyMethodDef core_job_methods[];
 
-/* Creates a JobInfo. */
 PyObject *core_info_make(core_state *state, const jobq_info *info);
 
 #endif

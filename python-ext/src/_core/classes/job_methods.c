@@ -3,7 +3,8 @@
  * The methods of Job and their docstrings.
  *
  * To settle a job is to record its outcome in the store (acknowledge, retry or fail it). The handle
- * is the library connection of the job's Queue. An interrupt is a timeout or a hard stop.
+ * is the library connection of the job's Queue. An interrupt is a timeout or a hard stop. A delay
+ * of -1 means that none was given.
  */
 #include "classes/worker.h"
 #include "codec/codec.h"
@@ -14,7 +15,7 @@ static bool begin_call(core_job *self, bool lock)
     if (lock && !core_queue_lock(self->queue)) {
         return false;
     }
-    if (core_job_check_attached(self)) { /* it may have ended while we waited for the handle */
+    if (core_job_check_not_ended(self)) { /* it may have ended while we waited for the handle */
         return true;
     }
     if (lock) {
@@ -37,7 +38,7 @@ static bool begin_call(core_job *self, bool lock)
 /* Raises and returns false if the job has ended or is the read-only job of an event. */
 static bool require_writable(core_job *self, const char *method)
 {
-    if (!core_job_check_attached(self)) {
+    if (!core_job_check_not_ended(self)) {
         return false;
     }
     if (self->kind == CORE_JOB_EVENT) {
@@ -67,7 +68,7 @@ static bool set_result(core_job *self, PyObject *value)
  * The job is still done in that case, and readers of the result get the error. */
 static PyObject *job_set_result(core_job *self, PyObject *value)
 {
-    if (!core_job_check_attached(self)) {
+    if (!core_job_check_not_ended(self)) {
         return NULL;
     }
     if (set_result(self, value)) {
@@ -109,7 +110,7 @@ static PyObject *set_outcome(core_job *self, jobq_outcome outcome, int64_t delay
 {
     int rc = 0;
     if (self->kind == CORE_JOB_RESERVED) {
-        JOB_CALL(self, true, rc, jobq_job_settle(self->job, outcome, delay_ms));
+        JOB_CALL(self, /* always_lock */ true, rc, jobq_job_settle(self->job, outcome, delay_ms));
     } else {
         jobq_job_record_outcome(self->job, outcome, delay_ms);
     }
@@ -136,16 +137,15 @@ static PyObject *job_release(core_job *self, PyObject *args, PyObject *kwargs)
     return set_outcome(self, JOBQ_OUTCOME_RELEASED, ms);
 }
 
-/* Records an exception or a plain message as the job's error. */
 static bool record_error(core_job *self, PyObject *error)
 {
     enum { CLASS, MESSAGE, LOCATION, TRACE, PARTS };
     const char *p[PARTS];
     size_t n[PARTS];
-    PyObject *parts =
-        PyUnicode_Check(error)
-            ? Py_BuildValue("(sOss)", "", error, "", "")
-            : PyObject_CallFunctionObjArgs(core_get(self->state, CORE_DESCRIBE_ERROR), error, NULL);
+    PyObject *parts = PyUnicode_Check(error)
+                          ? Py_BuildValue("(sOss)", "", error, "", "")
+                          : PyObject_CallFunctionObjArgs(
+                                core_imported(self->state, CORE_DESCRIBE_ERROR), error, NULL);
     if (!parts) {
         return false;
     }
@@ -166,7 +166,7 @@ static bool record_error(core_job *self, PyObject *error)
 
 static PyObject *job_set_error(core_job *self, PyObject *error)
 {
-    if (!core_job_check_attached(self) || !record_error(self, error)) {
+    if (!core_job_check_not_ended(self) || !record_error(self, error)) {
         return NULL;
     }
     Py_RETURN_NONE;
@@ -239,7 +239,7 @@ static PyObject *job_retry(core_job *self, PyObject *args, PyObject *kwargs)
 
 /* ---- progress and statements ----------------------------------------------------------------- */
 
-/* Also fails for a job from Queue.reserve() that has been settled. */
+/* Like require_writable(), but also rejects a job from Queue.reserve() that has been settled. */
 static bool require_active(core_job *self, const char *method)
 {
     if (!require_writable(self, method)) {
@@ -276,7 +276,8 @@ static PyObject *job_progress(core_job *self, PyObject *args, PyObject *kwargs)
     if (PyErr_Occurred() || !require_active(self, "progress")) {
         return NULL;
     }
-    JOB_CALL(self, false, rc, jobq_job_progress(self->job, value, note, (size_t)n));
+    JOB_CALL(self, /* always_lock */ false, rc,
+             jobq_job_progress(self->job, value, note, (size_t)n));
     return core_none_or_raise(self->state, rc);
 }
 
@@ -290,7 +291,8 @@ static PyObject *job_execute_fenced(core_job *self, PyObject *value)
         return NULL;
     }
     self->used_store = true;
-    JOB_CALL(self, true, rc, jobq_job_execute_fenced(self->job, &statement.statement, &result));
+    JOB_CALL(self, /* always_lock */ true, rc,
+             jobq_job_execute_fenced(self->job, &statement.statement, &result));
     core_statement_free(&statement);
     return core_check(self->state, rc) ? core_param_make(&result) : NULL;
 }
@@ -310,13 +312,14 @@ static PyObject *job_done_statement(core_job *self, PyObject *args, PyObject *kw
         return NULL;
     }
     self->used_store = true;
-    JOB_CALL(self, true, rc, jobq_job_done_statement(self->job, placeholders, &statement));
+    JOB_CALL(self, /* always_lock */ true, rc,
+             jobq_job_done_statement(self->job, placeholders, &statement));
     return core_check(self->state, rc) ? core_statement_make(statement) : NULL;
 }
 
 static PyObject *job_fingerprint(core_job *self, PyObject *Py_UNUSED(args))
 {
-    if (!core_job_check_attached(self)) {
+    if (!core_job_check_not_ended(self)) {
         return NULL;
     }
     const char *digest = jobq_job_fingerprint(self->job);
@@ -327,7 +330,7 @@ static PyObject *job_fingerprint(core_job *self, PyObject *Py_UNUSED(args))
 
 static PyObject *job_defer(core_job *self, PyObject *callable)
 {
-    if (!core_job_check_attached(self)) {
+    if (!core_job_check_not_ended(self)) {
         return NULL;
     }
     if (self->kind != CORE_JOB_HANDLER) {
@@ -346,7 +349,7 @@ static PyObject *job_defer(core_job *self, PyObject *callable)
 static PyObject *job_extend(core_job *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
-    JOB_CALL(self, false, rc, jobq_job_extend(self->job));
+    JOB_CALL(self, /* always_lock */ false, rc, jobq_job_extend(self->job));
     return core_none_or_raise(self->state, rc);
 }
 
@@ -354,7 +357,7 @@ static PyObject *job_extend(core_job *self, PyObject *Py_UNUSED(args))
 static int poll_cancelled(core_job *self)
 {
     bool cancelled = false;
-    JOB_CALL(self, false, cancelled, jobq_job_is_cancelled(self->job));
+    JOB_CALL(self, /* always_lock */ false, cancelled, jobq_job_is_cancelled(self->job));
     return PyErr_Occurred() ? -1 : cancelled;
 }
 
@@ -366,7 +369,7 @@ static PyObject *job_is_cancelled(core_job *self, PyObject *Py_UNUSED(args))
 
 static PyObject *job_is_stopping(core_job *self, PyObject *Py_UNUSED(args))
 {
-    return core_job_check_attached(self) ? PyBool_FromLong(jobq_job_is_stopping(self->job)) : NULL;
+    return core_job_check_not_ended(self) ? PyBool_FromLong(jobq_job_is_stopping(self->job)) : NULL;
 }
 
 static PyObject *job_checkpoint(core_job *self, PyObject *Py_UNUSED(args))
@@ -391,14 +394,14 @@ static PyObject *job_checkpoint(core_job *self, PyObject *Py_UNUSED(args))
 
 static PyObject *job_age(core_job *self, PyObject *Py_UNUSED(args))
 {
-    return core_job_check_attached(self)
+    return core_job_check_not_ended(self)
                ? PyFloat_FromDouble((double)jobq_job_get(self->job, JOBQ_JOB_AGE_MS) / 1000.0)
                : NULL;
 }
 
 static PyObject *job_remaining(core_job *self, PyObject *Py_UNUSED(args))
 {
-    if (!core_job_check_attached(self)) {
+    if (!core_job_check_not_ended(self)) {
         return NULL;
     }
     const int64_t ms = jobq_job_get(self->job, JOBQ_JOB_REMAINING_MS);
@@ -414,7 +417,7 @@ static PyObject *job_remaining(core_job *self, PyObject *Py_UNUSED(args))
 static PyObject *job_resolve_outcome(core_job *self, PyObject *value)
 {
     const long outcome = PyLong_AsLong(value);
-    if (PyErr_Occurred() || !core_job_check_attached(self)) {
+    if (PyErr_Occurred() || !core_job_check_not_ended(self)) {
         return NULL;
     }
     return PyLong_FromLong(jobq_job_resolve_outcome(self->job, (jobq_outcome)outcome));

@@ -72,7 +72,7 @@ PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options)
         !(message = acquire_message(self))) {
         return NULL;
     }
-    if (core_message_fill(self->state, message, name, payload, options, true)) {
+    if (core_message_fill(self->state, message, name, payload, options, /* from_kwargs */ true)) {
         CORE_CALL(self, rc, jobq_queue_push(self->queue, message));
         /* A positive result means that the job already existed, so job.pushed is not fired. */
         if (core_check(self->state, rc) &&
@@ -113,7 +113,8 @@ PyObject *core_queue_push_statement(core_queue *self, PyObject *args, PyObject *
     if (split_paramstyle(options, &push_options, &style)) {
         const int placeholders = core_paramstyle(style, jobq_queue_driver(self->queue));
         message = placeholders < 0 ? NULL : acquire_message(self);
-        if (message && core_message_fill(self->state, message, name, payload, push_options, true)) {
+        if (message && core_message_fill(self->state, message, name, payload, push_options,
+                                         /* from_kwargs */ true)) {
             result = make_statement(self, message, placeholders);
         }
     }
@@ -136,9 +137,9 @@ typedef struct {
     core_queue *queue;
     PyObject *items; /* a list */
     chunk_entry *entries;
-    jobq_message **sent;            /* buffer for the messages that send_pending() pushes */
-    Py_ssize_t first, count, total; /* entries first..count-1 are filled but not yet sent */
-    size_t bytes;                   /* their payload size */
+    jobq_message **send_buffer;            /* the messages that send_pending() pushes */
+    Py_ssize_t first_unsent, count, total; /* `count` of `total` entries are filled */
+    size_t bytes;                          /* payload size of the unsent entries */
 } push_chunk;
 
 static bool fill_item(core_queue *self, jobq_message *message, PyObject *item)
@@ -149,7 +150,7 @@ static bool fill_item(core_queue *self, jobq_message *message, PyObject *item)
                           &name, &payload, &PyDict_Type, &options)) {
         return false;
     }
-    return core_message_fill(self->state, message, name, payload, options, false);
+    return core_message_fill(self->state, message, name, payload, options, /* from_kwargs */ false);
 }
 
 static bool add_item(push_chunk *chunk, PyObject *item)
@@ -179,23 +180,23 @@ static bool add_item(push_chunk *chunk, PyObject *item)
     return true;
 }
 
-/* Pushes the entries added since `first`. Raises only if the whole batch fails. */
+/* Pushes the entries added since `first_unsent`. Raises only if the whole batch fails. */
 static bool send_pending(push_chunk *chunk)
 {
     size_t n = 0;
     int rc = 0;
-    for (Py_ssize_t i = chunk->first; i < chunk->count; i++) {
+    for (Py_ssize_t i = chunk->first_unsent; i < chunk->count; i++) {
         if (chunk->entries[i].message) {
-            chunk->sent[n++] = chunk->entries[i].message;
+            chunk->send_buffer[n++] = chunk->entries[i].message;
         }
     }
-    chunk->first = chunk->count;
+    chunk->first_unsent = chunk->count;
     chunk->bytes = 0;
     if (n == 0) {
         return true;
     }
-    CORE_CALL(chunk->queue, rc, jobq_queue_push_many(chunk->queue->queue, chunk->sent, n));
-    if (rc == JOBQ_EINVAL && n == 1 && jobq_message_result(chunk->sent[0]) == rc) {
+    CORE_CALL(chunk->queue, rc, jobq_queue_push_many(chunk->queue->queue, chunk->send_buffer, n));
+    if (rc == JOBQ_EINVAL && n == 1 && jobq_message_result(chunk->send_buffer[0]) == rc) {
         return true; /* report the error as the item's result, as in a larger chunk */
     }
     return core_check(chunk->queue->state, rc);
@@ -249,7 +250,7 @@ static void free_chunk(push_chunk *chunk)
         Py_XDECREF(chunk->entries[i].error);
     }
     PyMem_Free(chunk->entries);
-    PyMem_Free(chunk->sent);
+    PyMem_Free(chunk->send_buffer);
 }
 
 /* _push_chunk(list of tuples): returns each job's id, or the exception that push() raises. */
@@ -260,9 +261,9 @@ PyObject *core_queue_push_chunk(core_queue *self, PyObject *items)
         return NULL;
     }
     chunk.entries = PyMem_Calloc((size_t)chunk.total + 1, sizeof(*chunk.entries));
-    chunk.sent = PyMem_Calloc((size_t)chunk.total + 1, sizeof(jobq_message *));
+    chunk.send_buffer = PyMem_Calloc((size_t)chunk.total + 1, sizeof(jobq_message *));
     PyObject *results = NULL;
-    if (!chunk.entries || !chunk.sent) {
+    if (!chunk.entries || !chunk.send_buffer) {
         PyErr_NoMemory();
     } else if (push_items(&chunk)) {
         results = results_of(&chunk);

@@ -21,10 +21,10 @@ bool core_queue_check_initialized(core_queue *self)
 }
 
 /* Creates a new lock. An inherited one may be held by a thread that did not survive the fork. */
-static bool renew_lock(core_queue *self)
+static bool recreate_lock(core_queue *self)
 {
     self->lock = PyThread_allocate_lock();
-    self->generation = core_fork_generation();
+    self->fork_generation = core_fork_generation();
     self->owner = 0;
     self->depth = 0;
     self->idle_worker = NULL;
@@ -43,7 +43,7 @@ static void set_lock_owner(core_queue *self)
 bool core_queue_lock(core_queue *self)
 {
     if (!core_queue_check_initialized(self) ||
-        (self->generation != core_fork_generation() && !renew_lock(self))) {
+        (self->fork_generation != core_fork_generation() && !recreate_lock(self))) {
         return false;
     }
     if (self->owner == PyThread_get_thread_ident()) {
@@ -61,8 +61,8 @@ bool core_queue_lock(core_queue *self)
 /* Does nothing in a child that was forked while the lock was held. */
 void core_queue_unlock(core_queue *self)
 {
-    if (self->generation != core_fork_generation() || self->owner != PyThread_get_thread_ident() ||
-        --self->depth > 0) {
+    if (self->fork_generation != core_fork_generation() ||
+        self->owner != PyThread_get_thread_ident() || --self->depth > 0) {
         return;
     }
     if (self->idle_worker) {
@@ -110,7 +110,7 @@ static PyObject *queue_new(PyTypeObject *type, PyObject *Py_UNUSED(args),
         return NULL;
     }
     self->state = core_state_of_type(type);
-    if (!self->state || !renew_lock(self)) {
+    if (!self->state || !recreate_lock(self)) {
         Py_DECREF(self);
         return NULL;
     }

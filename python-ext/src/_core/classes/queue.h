@@ -15,7 +15,7 @@ struct core_queue {
     core_queue *next, **link;    /* position in state->queues */
     jobq_message *message;       /* reused by the next push; NULL while in use */
     PyThread_type_lock lock;     /* library handles are not thread-safe */
-    uint64_t generation;         /* core_fork_generation() when the lock was created */
+    uint64_t fork_generation;    /* core_fork_generation() when the lock was created */
     _Atomic unsigned long owner; /* the thread that holds the lock, or 0 */
     unsigned depth;              /* recursion depth; a worker's log callback can re-enter */
     jobq_worker *idle_worker;    /* inline worker to wake after the handle is used, or NULL */

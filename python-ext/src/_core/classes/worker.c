@@ -134,8 +134,8 @@ static PyObject *worker_set_resolved_options(core_worker *self, PyObject *option
     return ok ? PyBool_FromLong(rc == 0) : NULL;
 }
 
-/* Sets the number of restarts that had been requested before the application was loaded. The
- * worker exits when the store's number is higher. */
+/* Sets the restart generation (the number of restarts requested so far) as it was before the
+ * application was loaded. The worker exits when the store's generation is higher. */
 static PyObject *worker_set_generation(core_worker *self, PyObject *generation)
 {
     const long long value = PyLong_AsLongLong(generation);
@@ -159,7 +159,7 @@ static PyObject *worker_dont_retry(core_worker *self, PyObject *args)
     const char *name;
     core_job *job;
     if (!PyArg_ParseTuple(args, "O!:dont_retry", self->state->job_type, &job) ||
-        !core_job_check_attached(job)) {
+        !core_job_check_not_ended(job)) {
         return NULL;
     }
     PyObject *names = PyList_New(0);
@@ -171,7 +171,7 @@ static PyObject *worker_dont_retry(core_worker *self, PyObject *args)
 
 /* ---- control and status ---------------------------------------------------------------------- */
 
-/* Keeps this child from running another job. If it dies, `reason` is added to the job's error. */
+/* Has this child replaced. If it dies before the job ends, the job's error includes `reason`. */
 static PyObject *worker_retire(core_worker *self, PyObject *reason)
 {
     Py_ssize_t n;

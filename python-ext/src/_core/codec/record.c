@@ -59,7 +59,7 @@ PyObject *core_record_to_object(core_record *record, core_import class)
 {
     PyObject *no_args = record->dict ? PyTuple_New(0) : NULL;
     PyObject *object =
-        no_args ? PyObject_Call(core_get(record->state, class), no_args, record->dict) : NULL;
+        no_args ? PyObject_Call(core_imported(record->state, class), no_args, record->dict) : NULL;
     Py_XDECREF(no_args);
     Py_CLEAR(record->dict);
     return object;

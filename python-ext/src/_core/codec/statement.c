@@ -7,8 +7,6 @@
  */
 #include "codec/codec.h"
 
-/* ---- from Python ----------------------------------------------------------------------------- */
-
 /* Strings and bytes are borrowed from `value`. `name` identifies the parameter in errors. */
 static bool read_param(jobq_param *param, PyObject *value, const char *name)
 {
@@ -99,8 +97,6 @@ void core_statement_free(core_statement *statement)
     Py_XDECREF(statement->values);
     memset(statement, 0, sizeof(*statement));
 }
-
-/* ---- to Python ------------------------------------------------------------------------------- */
 
 PyObject *core_param_make(const jobq_param *param)
 {

@@ -9,7 +9,7 @@
 
 bool core_is_datetime(core_state *state, PyObject *value)
 {
-    return PyObject_IsInstance(value, core_get(state, CORE_DATETIME)) == 1;
+    return PyObject_IsInstance(value, core_imported(state, CORE_DATETIME)) == 1;
 }
 
 static bool read_int_attribute(PyObject *object, const char *name, long long *out)
@@ -34,7 +34,7 @@ bool core_time_read(core_state *state, PyObject *value, int64_t *seconds_out,
         PyErr_SetString(PyExc_ValueError, "the datetime has no time zone");
         return false;
     }
-    PyObject *since_epoch = PyNumber_Subtract(value, core_get(state, CORE_EPOCH));
+    PyObject *since_epoch = PyNumber_Subtract(value, core_imported(state, CORE_EPOCH));
     const bool ok = since_epoch && read_int_attribute(since_epoch, "days", &days) &&
                     read_int_attribute(since_epoch, "seconds", &seconds) &&
                     read_int_attribute(since_epoch, "microseconds", &microseconds);
@@ -50,9 +50,10 @@ PyObject *core_time_make(core_state *state, int64_t seconds, uint32_t microsecon
 {
     const int64_t days = seconds / 86400 - (seconds % 86400 < 0);
     PyObject *since_epoch =
-        PyObject_CallFunction(core_get(state, CORE_TIMEDELTA), "LLI", (long long)days,
+        PyObject_CallFunction(core_imported(state, CORE_TIMEDELTA), "LLI", (long long)days,
                               (long long)(seconds - days * 86400), (unsigned)microseconds);
-    PyObject *time = since_epoch ? PyNumber_Add(core_get(state, CORE_EPOCH), since_epoch) : NULL;
+    PyObject *time =
+        since_epoch ? PyNumber_Add(core_imported(state, CORE_EPOCH), since_epoch) : NULL;
     Py_XDECREF(since_epoch);
     return time;
 }

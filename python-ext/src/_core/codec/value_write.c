@@ -95,7 +95,7 @@ static inline bool check(encoder *enc, int rc, const value_path *path)
     }
     const char *string = jobq_error_message(jobq_error_last());
     return reject_value(
-        enc, path, string + (strncmp(string, prefix, sizeof(prefix) - 1) == 0) * strlen(prefix));
+        enc, path, strncmp(string, prefix, strlen(prefix)) == 0 ? string + strlen(prefix) : string);
 }
 
 /* ---- scalars --------------------------------------------------------------------------------- */
@@ -135,12 +135,12 @@ static bool write_int(encoder *enc, PyObject *value, const value_path *path)
         return !PyErr_Occurred() && check(enc, jobq_writer_int(enc->writer, number), path);
     }
     if (overflow < 0) {
-        return reject_int(enc, path, true);
+        return reject_int(enc, path, /* negative */ true);
     }
     const unsigned long long large = PyLong_AsUnsignedLongLong(value);
     if (PyErr_Occurred()) {
         PyErr_Clear();
-        return reject_int(enc, path, false);
+        return reject_int(enc, path, /* negative */ false);
     }
     return check(enc, jobq_writer_uint(enc->writer, large), path);
 }
@@ -175,7 +175,7 @@ static bool write_enum(encoder *enc, PyObject *value, const value_path *path)
 
 static bool is_enum(const encoder *enc, PyObject *value)
 {
-    return PyObject_IsInstance(value, core_get(enc->state, CORE_ENUM)) == 1;
+    return PyObject_IsInstance(value, core_imported(enc->state, CORE_ENUM)) == 1;
 }
 
 /* ---- containers ------------------------------------------------------------------------------ */

@@ -52,13 +52,13 @@ PyObject *core_interrupt(PyObject *module, PyObject *Py_UNUSED(args))
 /* Returns the current SIGURG handler. The worker checks it before each job. */
 PyObject *core_interrupt_handler(PyObject *module, PyObject *Py_UNUSED(args))
 {
-    return PyObject_CallFunction(core_get(core_state_of(module), CORE_GETSIGNAL), "i", SIGURG);
+    return PyObject_CallFunction(core_imported(core_state_of(module), CORE_GETSIGNAL), "i", SIGURG);
 }
 
 /* Exits a process that the application forked, so that it cannot continue as a worker. */
 static PyObject *exit_forked_process(core_state *state, PyObject *exception)
 {
-    PyObject *unused = PyObject_CallFunctionObjArgs(core_get(state, CORE_EXIT_FORK),
+    PyObject *unused = PyObject_CallFunctionObjArgs(core_imported(state, CORE_EXIT_FORK),
                                                     exception ? exception : Py_None, NULL);
     Py_XDECREF(unused);
     _exit(1);
@@ -118,7 +118,7 @@ PyObject *core_worker_poll_interrupt(core_worker *self, PyObject *args)
 {
     core_job *job;
     if (!PyArg_ParseTuple(args, "O!:poll_interrupt", self->state->job_type, &job) ||
-        !core_job_check_attached(job)) {
+        !core_job_check_not_ended(job)) {
         return NULL;
     }
     const int kind = jobq_job_interrupted(job->job);

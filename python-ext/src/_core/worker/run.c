@@ -15,7 +15,7 @@
 
 /* ---- fork and signal hooks ------------------------------------------------------------------- */
 
-/* Lets other threads access the worker, and applies a stop() that arrived during startup. */
+/* Ends startup. Until now, a stop() from another thread could only set stop_requested. */
 static void mark_started(core_worker *self)
 {
     self->starting = false;
@@ -25,8 +25,8 @@ static void mark_started(core_worker *self)
     }
 }
 
-/* Runs before the first fork. Writes to `client` the name of a database client that is still
- * connected, if any. */
+/* Runs before the first fork. If the application has a database connection open, which children
+ * must not share, writes the name of its library (such as "psycopg") to `client`. */
 static void prepare_pool(void *user_data, char *client, size_t size)
 {
     core_worker *self = user_data;
@@ -284,7 +284,7 @@ static PyObject *make_job_step(core_worker *self, jobq_job *job)
 
 /* A failure hook runs as an internal job of its own. Returns (STEP_HOOK, that Job, handler index or
  * -1, the dead job's JobInfo). */
-static PyObject *make_hook_step(core_worker *self, jobq_job *job)
+static PyObject *make_failure_hook_step(core_worker *self, jobq_job *job)
 {
     const jobq_info *dead = jobq_worker_dead_job(self->worker);
     PyObject *info = dead ? core_info_make(self->state, dead) : Py_NewRef(Py_None);
@@ -328,7 +328,7 @@ static PyObject *next_step(core_worker *self,
     case JOBQ_STEP_JOB:
         return make_job_step(self, job);
     case JOBQ_STEP_HOOK:
-        return make_hook_step(self, job);
+        return make_failure_hook_step(self, job);
     default:
         return Py_BuildValue("(i)", step);
     }
@@ -364,7 +364,7 @@ PyObject *core_worker_settle(core_worker *self, PyObject *args)
     int outcome, rc = -1;
     long long delay_ms;
     if (!PyArg_ParseTuple(args, "O!iL:settle", self->state->job_type, &job, &outcome, &delay_ms) ||
-        !core_job_check_attached(job)) {
+        !core_job_check_not_ended(job)) {
         return NULL;
     }
     /* Settling a job that used the Queue's connection uses that connection again. Even a child must
