@@ -11,22 +11,22 @@ static const struct {
     zend_class_entry **ce;
     const char *subject; /* the property that receives jobq_error_subject() */
 } error_classes[] = {
-    {JOBQ_ECONNECT, &php_jobq_ce_store, NULL},
-    {JOBQ_EIO, &php_jobq_ce_store, NULL},
-    {JOBQ_ETIMEOUT, &php_jobq_ce_store, NULL},
-    {JOBQ_EBUSY, &php_jobq_ce_store, NULL},
-    {JOBQ_EPROTO, &php_jobq_ce_store, NULL},
-    {JOBQ_EINTR, &php_jobq_ce_store, NULL},
+    {JOBQ_ECONNECT, &php_jobq_ce_store_error, NULL},
+    {JOBQ_EIO, &php_jobq_ce_store_error, NULL},
+    {JOBQ_ETIMEOUT, &php_jobq_ce_store_error, NULL},
+    {JOBQ_EBUSY, &php_jobq_ce_store_error, NULL},
+    {JOBQ_EPROTO, &php_jobq_ce_store_error, NULL},
+    {JOBQ_EINTR, &php_jobq_ce_store_error, NULL},
     {JOBQ_EUNKNOWN, &php_jobq_ce_outcome_unknown, "id"},
-    {JOBQ_EEXISTS, &php_jobq_ce_duplicate, "id"},
+    {JOBQ_EEXISTS, &php_jobq_ce_duplicate_job, "id"},
     {JOBQ_ELEASE, &php_jobq_ce_lease_lost, NULL},
-    {JOBQ_EPAYLOAD, &php_jobq_ce_payload, "path"},
-    {JOBQ_ELIMIT, &php_jobq_ce_payload, "path"},
+    {JOBQ_EPAYLOAD, &php_jobq_ce_payload_error, "path"},
+    {JOBQ_ELIMIT, &php_jobq_ce_payload_error, "path"},
     {JOBQ_ENOTFOUND, &php_jobq_ce_not_found, NULL},
-    {JOBQ_EFULL, &php_jobq_ce_full, "queue"},
-    {JOBQ_EGUARD, &php_jobq_ce_guard, NULL},
-    {JOBQ_EDEAD, &php_jobq_ce_dead, "id"},
-    {JOBQ_EPENDING, &php_jobq_ce_wait, "id"},
+    {JOBQ_EFULL, &php_jobq_ce_queue_full, "queue"},
+    {JOBQ_EGUARD, &php_jobq_ce_guard_failed, NULL},
+    {JOBQ_EDEAD, &php_jobq_ce_job_dead, "id"},
+    {JOBQ_EPENDING, &php_jobq_ce_wait_timeout, "id"},
 };
 
 static zend_class_entry *class_of(const jobq_error *err, const char **subject_out)
@@ -38,7 +38,7 @@ static zend_class_entry *class_of(const jobq_error *err, const char **subject_ou
     }
     if (code == JOBQ_ECONF) {
         /* An error from a driver (wrong password, newer schema) is not a usage error. */
-        return *jobq_error_driver(err) ? php_jobq_ce_store : zend_ce_value_error;
+        return *jobq_error_driver(err) ? php_jobq_ce_store_error : zend_ce_value_error;
     }
     for (size_t i = 0; i < sizeof(error_classes) / sizeof(error_classes[0]); i++) {
         if (error_classes[i].code == code) {
@@ -56,7 +56,7 @@ static void make_exception(zval *out, zend_class_entry *ce, const char *message,
                                  ZEND_STRL("message"), message, n);
 }
 
-void php_jobq_error_code(zend_object *exception, const char *error_code)
+void php_jobq_set_error_code(zend_object *exception, const char *error_code)
 {
     if (instanceof_function(exception->ce, php_jobq_ce_queue_exception)) {
         zend_update_property_string(php_jobq_ce_queue_exception, exception, ZEND_STRL("errorCode"),
@@ -74,16 +74,16 @@ void php_jobq_error_make(zval *out, const jobq_error *err)
     if (ce == zend_ce_value_error) {
         return;
     }
-    php_jobq_error_code(Z_OBJ_P(out), jobq_error_name(jobq_error_code(err)));
+    php_jobq_set_error_code(Z_OBJ_P(out), jobq_error_name(jobq_error_code(err)));
     zend_update_property_bool(php_jobq_ce_queue_exception, Z_OBJ_P(out), ZEND_STRL("retryable"),
                               jobq_error_is_retryable(err));
     if (subject) {
-        const char *value = *jobq_error_subject(err) || ce != php_jobq_ce_payload
+        const char *value = *jobq_error_subject(err) || ce != php_jobq_ce_payload_error
                                 ? jobq_error_subject(err)
                                 : "payload";
         zend_update_property_string(ce, Z_OBJ_P(out), subject, strlen(subject), value);
     }
-    if (ce == php_jobq_ce_full) {
+    if (ce == php_jobq_ce_queue_full) {
         zend_update_property_long(ce, Z_OBJ_P(out), ZEND_STRL("capacity"),
                                   (zend_long)jobq_error_native(err));
     }
@@ -105,10 +105,10 @@ void php_jobq_throw_wait(int rc, const char *id, const jobq_info *info)
     php_jobq_error_make(&exception, NULL);
     if (rc == JOBQ_EDEAD && info) {
         const char *reason = jobq_info_text(info, JOBQ_INFO_REASON, NULL);
-        zend_update_property_string(php_jobq_ce_dead, Z_OBJ(exception), ZEND_STRL("reason"),
+        zend_update_property_string(php_jobq_ce_job_dead, Z_OBJ(exception), ZEND_STRL("reason"),
                                     reason ? reason : "");
-        php_jobq_job_info_make(&value, info, true);
-        zend_update_property(php_jobq_ce_dead, Z_OBJ(exception), ZEND_STRL("info"), &value);
+        php_jobq_job_info_make(&value, info, /* with_payload */ true);
+        zend_update_property(php_jobq_ce_job_dead, Z_OBJ(exception), ZEND_STRL("info"), &value);
         zval_ptr_dtor(&value);
     } else if (rc == JOBQ_ENOTFOUND) {
         array_init(&value);
@@ -140,7 +140,7 @@ static void throw_formatted(zend_class_entry *ce, const char *error_code, const 
     make_exception(&exception, ce, ZSTR_VAL(message), ZSTR_LEN(message));
     zend_string_release(message);
     if (error_code) {
-        php_jobq_error_code(Z_OBJ(exception), error_code);
+        php_jobq_set_error_code(Z_OBJ(exception), error_code);
     }
     zend_throw_exception_object(&exception);
 }
@@ -164,10 +164,10 @@ void php_jobq_throw_unsupported(const char *fmt, ...)
 
 void php_jobq_throw_payload(zend_string *path, const char *fmt, ...)
 {
-    THROW(php_jobq_ce_payload, jobq_error_name(JOBQ_EPAYLOAD));
+    THROW(php_jobq_ce_payload_error, jobq_error_name(JOBQ_EPAYLOAD));
     zval value;
     ZVAL_STR(&value, path);
-    zend_update_property(php_jobq_ce_payload, EG(exception), ZEND_STRL("path"), &value);
+    zend_update_property(php_jobq_ce_payload_error, EG(exception), ZEND_STRL("path"), &value);
 }
 
 void php_jobq_throw_not_found(zval *ids, const char *fmt, ...)
@@ -184,10 +184,11 @@ static void throw_with_code(zend_class_entry *ce, const char *error_code, const 
 void php_jobq_throw_interrupt(int kind, jobq_job *job)
 {
     if (kind == JOBQ_INTERRUPT_TIMEOUT) {
-        throw_with_code(php_jobq_ce_timeout, "timed_out", "the job exceeded its timeout of %H s",
+        throw_with_code(php_jobq_ce_job_timeout, "timed_out",
+                        "the job exceeded its timeout of %H s",
                         (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000.0);
     } else if (kind == JOBQ_INTERRUPT_STOP) {
-        throw_with_code(php_jobq_ce_stop, "stopped",
+        throw_with_code(php_jobq_ce_job_stop, "stopped",
                         jobq_job_is_cancelled(job)
                             ? "the job was cancelled"
                             : "the worker is stopping and cannot wait for the job");

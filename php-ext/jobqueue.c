@@ -111,7 +111,7 @@ static PHP_RINIT_FUNCTION(jobqueue)
 #endif
     JQG(attempt) = NULL;
     JQG(queues) = NULL;
-    JQG(running) = false;
+    JQG(worker_running) = false;
     return SUCCESS;
 }
 

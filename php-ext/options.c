@@ -276,7 +276,7 @@ size_t php_jobq_camel(const char *snake, char *out, size_t size)
     for (; *snake && n + 1 < size; snake++) {
         if (*snake == '_' && snake[1]) {
             snake++;
-            out[n++] = *snake >= 'a' && *snake <= 'z' ? (char)(*snake - 32) : *snake;
+            out[n++] = *snake >= 'a' && *snake <= 'z' ? (char)(*snake - 'a' + 'A') : *snake;
         } else {
             out[n++] = *snake;
         }
@@ -292,7 +292,7 @@ zend_string *php_jobq_snake(zend_string *camel)
         char c = ZSTR_VAL(camel)[i];
         if (c >= 'A' && c <= 'Z') {
             smart_str_appendc(&out, '_');
-            c = (char)(c + 32);
+            c = (char)(c - 'A' + 'a');
         }
         smart_str_appendc(&out, c);
     }

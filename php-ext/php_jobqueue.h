@@ -28,6 +28,8 @@ extern zend_module_entry jobqueue_module_entry;
 ZEND_TSRMLS_CACHE_EXTERN()
 #endif
 
+enum { PHP_JOBQ_NO_DELAY = -1 }; /* a delay_ms that the application did not specify */
+
 typedef struct php_jobq_attempt php_jobq_attempt;
 
 ZEND_BEGIN_MODULE_GLOBALS(jobqueue)
@@ -35,7 +37,7 @@ php_jobq_attempt *attempt; /* the running attempt, or NULL */
 jobq_reader *reader;       /* shared, because decoding is never re-entered */
 struct php_jobq_queue *queues;
 jobq_connection_cache *connections; /* persistent connections; outlives the request */
-bool running;                       /* only one worker may run per process */
+bool worker_running;                /* only one worker may run per process */
 HashTable *as_jobs;                 /* cache: class name -> parsed #[AsJob] */
 uint32_t files_reported;            /* included files already reported to `work --reload` */
 ZEND_END_MODULE_GLOBALS(jobqueue)
@@ -49,10 +51,11 @@ extern zend_class_entry *php_jobq_ce_queue, *php_jobq_ce_worker, *php_jobq_ce_ne
     *php_jobq_ce_console, *php_jobq_ce_bigint, *php_jobq_ce_bytes, *php_jobq_ce_as_job,
     *php_jobq_ce_state;
 extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
-    *php_jobq_ce_queue_exception, *php_jobq_ce_store, *php_jobq_ce_outcome_unknown,
-    *php_jobq_ce_duplicate, *php_jobq_ce_lease_lost, *php_jobq_ce_payload, *php_jobq_ce_not_found,
-    *php_jobq_ce_timeout, *php_jobq_ce_stop, *php_jobq_ce_retry_after, *php_jobq_ce_full,
-    *php_jobq_ce_guard, *php_jobq_ce_dead, *php_jobq_ce_wait;
+    *php_jobq_ce_queue_exception, *php_jobq_ce_store_error, *php_jobq_ce_outcome_unknown,
+    *php_jobq_ce_duplicate_job, *php_jobq_ce_lease_lost, *php_jobq_ce_payload_error,
+    *php_jobq_ce_not_found, *php_jobq_ce_job_timeout, *php_jobq_ce_job_stop,
+    *php_jobq_ce_retry_after, *php_jobq_ce_queue_full, *php_jobq_ce_guard_failed,
+    *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout;
 
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);
@@ -201,8 +204,7 @@ void php_jobq_throw_lease_lost(void);
 void php_jobq_error_take(zval *out);
 /* Throws the exception for an error code returned by jobq_queue_wait(). */
 void php_jobq_throw_wait(int rc, const char *id, const jobq_info *info);
-/* Sets the error code of a QueueException. */
-void php_jobq_error_code(zend_object *exception, const char *error_code);
+void php_jobq_set_error_code(zend_object *exception, const char *error_code);
 /* Reads a built-in property, such as ZEND_STR_MESSAGE, of any Throwable. Runs no user code. */
 zval *php_jobq_exception_property(zend_object *exception, zend_known_string_id name, zval *rv);
 zend_object *php_jobq_exception_previous(zend_object *exception); /* or NULL */
@@ -369,7 +371,6 @@ void php_jobq_fork_startup(void);
 /* Runs `body` under zend_try. A process forked inside `body` exits instead of returning. */
 php_jobq_call_status php_jobq_protected_call(void (*body)(void *argument), void *argument,
                                              int *status_out);
-/* Creates the callable [object, method]. */
 void php_jobq_method_callable(zval *out, zval *object, const char *method);
 /* Calls a callable. Surplus arguments are dropped for internal functions, which reject them. */
 zend_result php_jobq_call(zval *callable, uint32_t n, zval *arguments, zval *result);
@@ -394,11 +395,11 @@ static inline zval *php_jobq_listeners(zval *listeners, const char *name, size_t
     return Z_TYPE_P(listeners) == IS_ARRAY ? zend_hash_str_find(Z_ARRVAL_P(listeners), name, n)
                                            : NULL;
 }
-/* Calls an event's listeners in order. If `strict`, the first exception stops the calls and stays
- * pending. Otherwise exceptions are logged. */
+/* Calls an event's listeners in order. With stop_on_error, the first exception ends the calls and
+ * stays pending. Otherwise exceptions are logged. */
 php_jobq_call_status php_jobq_fire(zval *listeners, const char *name, zval *job, const char *queue,
-                                   size_t queue_n, const char *connection, zval *data, bool strict,
-                                   int *status_out);
+                                   size_t queue_n, const char *connection, zval *data,
+                                   bool stop_on_error, int *status_out);
 
 /* Calls the listeners of `looping`, and sets *vetoed_out if one returned false. */
 php_jobq_call_status php_jobq_fire_vetoable(zval *listeners, const char *name,
@@ -415,7 +416,7 @@ struct php_jobq_attempt {
     zval spec;    /* as registered or from the resolver: callable, object, or class name */
     zval handler; /* the callable built from `spec` */
     zend_class_entry *as_job;   /* build the handler's object from the payload */
-    int decoded;                /* return code of php_jobq_decode() */
+    int decode_rc;              /* return code of php_jobq_decode() */
     bool has_handler, mismatch; /* mismatch: the payload does not match the constructor */
     bool settled;
     int interrupt; /* the JOBQ_INTERRUPT_* that the attempt received */
@@ -487,7 +488,6 @@ int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t coun
                  const jobq_conf *overrides, zval *output);
 /* Returns 1 if a job ran, 0 if there was none, or -1 with an exception pending. */
 int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t count);
-/* Installs the library's fork and signal hooks. */
 zend_result php_jobq_install_hooks(jobq_worker *worker);
 /* Reports a fatal error to the library, then exits (in a child) or bails out. Does not return. */
 ZEND_COLD void php_jobq_fatal(php_jobq_worker *worker);

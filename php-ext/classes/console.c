@@ -20,7 +20,7 @@ ZEND_METHOD(JobQueue_Console, __construct)
 }
 
 /* Prints a usage error to stderr and returns its exit code. */
-static int usage(const char *fmt, const char *argument)
+static int usage_error(const char *fmt, const char *argument)
 {
     char line[MAXPATHLEN + 256];
     int n = snprintf(line, sizeof(line), fmt, argument);
@@ -56,17 +56,17 @@ static zend_result include_file(const char *path, zval *result)
 }
 
 /* Returns 0, a positive exit code, or -1 after throwing. */
-static int load_worker(const char *source, zval *out)
+static int load_worker(const char *bootstrap_file, zval *out)
 {
     char path[MAXPATHLEN];
-    if (!source) {
-        return usage("error: work needs %s, a file that returns a JobQueue\\Worker\n",
-                     "--bootstrap=FILE");
+    if (!bootstrap_file) {
+        return usage_error("error: work needs %s, a file that returns a JobQueue\\Worker\n",
+                           "--bootstrap=FILE");
     }
     zend_stat_t st;
-    if (!VCWD_REALPATH(source, path) || VCWD_ACCESS(path, R_OK) != 0 || VCWD_STAT(path, &st) != 0 ||
-        S_ISDIR(st.st_mode)) {
-        return usage("error: --bootstrap: cannot read the file \"%s\"\n", source);
+    if (!VCWD_REALPATH(bootstrap_file, path) || VCWD_ACCESS(path, R_OK) != 0 ||
+        VCWD_STAT(path, &st) != 0 || S_ISDIR(st.st_mode)) {
+        return usage_error("error: --bootstrap: cannot read the file \"%s\"\n", bootstrap_file);
     }
     zend_result included = include_file(path, out);
     php_jobq_reload_report();
@@ -76,8 +76,9 @@ static int load_worker(const char *source, zval *out)
     }
     if (Z_TYPE_P(out) != IS_OBJECT || Z_OBJCE_P(out) != php_jobq_ce_worker) {
         zval_ptr_dtor(out);
-        return usage("error: --bootstrap: the file \"%s\" does not return a JobQueue\\Worker\n",
-                     source);
+        return usage_error(
+            "error: --bootstrap: the file \"%s\" does not return a JobQueue\\Worker\n",
+            bootstrap_file);
     }
     return 0;
 }
@@ -128,7 +129,7 @@ static int check_same_store(php_jobq_worker *worker, const store_snapshot *snaps
     if (same && snapshot->generation >= 0) {
         jobq_worker_set_generation(worker->worker, snapshot->generation);
     } else if (!same && snapshot->requested_dsn) {
-        return usage(
+        return usage_error(
             "error: work CONNECTION: the worker from --bootstrap uses a different connection, %s\n",
             jobq_queue_dsn(queue));
     }
@@ -148,8 +149,8 @@ static int run_worker(zval *object, const char *const *queues, size_t count,
     return php_jobq_run(worker, queues, count, overrides, &output);
 }
 
-static int work(void *user_data, const char *source, const char *dsn, const char *const *queues,
-                size_t count, const jobq_conf *overrides)
+static int work(void *user_data, const char *bootstrap_file, const char *dsn,
+                const char *const *queues, size_t count, const jobq_conf *overrides)
 {
     zval *given_worker = user_data, loaded_worker;
     store_snapshot snapshot;
@@ -166,7 +167,7 @@ static int work(void *user_data, const char *source, const char *dsn, const char
     if (code < 0) {
         return code;
     }
-    code = load_worker(source, &loaded_worker);
+    code = load_worker(bootstrap_file, &loaded_worker);
     code = code ? code : run_worker(&loaded_worker, queues, count, overrides, &snapshot);
     zval_ptr_dtor(&loaded_worker);
     if (snapshot.masked_dsn) {

@@ -9,10 +9,11 @@
 #include "exceptions_arginfo.h"
 
 zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
-    *php_jobq_ce_queue_exception, *php_jobq_ce_store, *php_jobq_ce_outcome_unknown,
-    *php_jobq_ce_duplicate, *php_jobq_ce_lease_lost, *php_jobq_ce_payload, *php_jobq_ce_not_found,
-    *php_jobq_ce_timeout, *php_jobq_ce_stop, *php_jobq_ce_recorded, *php_jobq_ce_retry_after,
-    *php_jobq_ce_full, *php_jobq_ce_guard, *php_jobq_ce_dead, *php_jobq_ce_wait;
+    *php_jobq_ce_queue_exception, *php_jobq_ce_store_error, *php_jobq_ce_outcome_unknown,
+    *php_jobq_ce_duplicate_job, *php_jobq_ce_lease_lost, *php_jobq_ce_payload_error,
+    *php_jobq_ce_not_found, *php_jobq_ce_job_timeout, *php_jobq_ce_job_stop,
+    *php_jobq_ce_recorded_error, *php_jobq_ce_retry_after, *php_jobq_ce_queue_full,
+    *php_jobq_ce_guard_failed, *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout;
 
 ZEND_METHOD(JobQueue_QueueException, isRetryable)
 {
@@ -45,16 +46,16 @@ ZEND_METHOD(JobQueue_RetryAfter, __construct)
     if (previous) {
         zend_update_property_ex(zend_ce_exception, self, ZSTR_KNOWN(ZEND_STR_PREVIOUS), previous);
     }
-    php_jobq_error_code(self, "retry_after");
+    php_jobq_set_error_code(self, "retry_after");
 }
 
 /* Sets the property to null if `string` is NULL. */
 static void set_string(zend_object *self, const char *name, size_t n, const char *string)
 {
     if (string) {
-        zend_update_property_string(php_jobq_ce_recorded, self, name, n, string);
+        zend_update_property_string(php_jobq_ce_recorded_error, self, name, n, string);
     } else {
-        zend_update_property_null(php_jobq_ce_recorded, self, name, n);
+        zend_update_property_null(php_jobq_ce_recorded_error, self, name, n);
     }
 }
 
@@ -65,14 +66,14 @@ void php_jobq_recorded_make(zval *out, const jobq_info *info)
     if (!jobq_info_error(info, &class_name, &message, &location, &trace)) {
         return;
     }
-    object_init_ex(out, php_jobq_ce_recorded);
+    object_init_ex(out, php_jobq_ce_recorded_error);
     zend_object *self = Z_OBJ_P(out);
     zend_update_property_string(zend_ce_exception, self, ZEND_STRL("message"),
                                 message ? message : "");
     set_string(self, ZEND_STRL("className"), class_name);
     set_string(self, ZEND_STRL("location"), location);
     set_string(self, ZEND_STRL("recordedTrace"), trace);
-    php_jobq_error_code(self, "recorded");
+    php_jobq_set_error_code(self, "recorded");
 }
 
 void php_jobq_register_exceptions(void)
@@ -81,20 +82,21 @@ void php_jobq_register_exceptions(void)
     php_jobq_ce_not_retryable = register_class_JobQueue_NotRetryable();
     php_jobq_ce_queue_exception = register_class_JobQueue_QueueException(
         spl_ce_RuntimeException, php_jobq_ce_exception_interface);
-    php_jobq_ce_store =
-        register_class_JobQueue_StoreException(php_jobq_ce_queue_exception);
+    php_jobq_ce_store_error = register_class_JobQueue_StoreException(php_jobq_ce_queue_exception);
     php_jobq_ce_outcome_unknown =
         register_class_JobQueue_OutcomeUnknown(php_jobq_ce_queue_exception);
-    php_jobq_ce_duplicate = register_class_JobQueue_DuplicateJob(php_jobq_ce_queue_exception);
-    php_jobq_ce_full = register_class_JobQueue_QueueFull(php_jobq_ce_queue_exception);
-    php_jobq_ce_guard = register_class_JobQueue_GuardFailed(php_jobq_ce_queue_exception);
-    php_jobq_ce_dead = register_class_JobQueue_JobDead(php_jobq_ce_queue_exception);
-    php_jobq_ce_wait = register_class_JobQueue_WaitTimeout(php_jobq_ce_queue_exception);
+    php_jobq_ce_duplicate_job = register_class_JobQueue_DuplicateJob(php_jobq_ce_queue_exception);
+    php_jobq_ce_queue_full = register_class_JobQueue_QueueFull(php_jobq_ce_queue_exception);
+    php_jobq_ce_guard_failed = register_class_JobQueue_GuardFailed(php_jobq_ce_queue_exception);
+    php_jobq_ce_job_dead = register_class_JobQueue_JobDead(php_jobq_ce_queue_exception);
+    php_jobq_ce_wait_timeout = register_class_JobQueue_WaitTimeout(php_jobq_ce_queue_exception);
     php_jobq_ce_lease_lost = register_class_JobQueue_LeaseLost(php_jobq_ce_queue_exception);
-    php_jobq_ce_payload = register_class_JobQueue_PayloadException(php_jobq_ce_queue_exception);
+    php_jobq_ce_payload_error =
+        register_class_JobQueue_PayloadException(php_jobq_ce_queue_exception);
     php_jobq_ce_not_found = register_class_JobQueue_NotFound(php_jobq_ce_queue_exception);
-    php_jobq_ce_timeout = register_class_JobQueue_JobTimeout(php_jobq_ce_queue_exception);
-    php_jobq_ce_stop = register_class_JobQueue_JobStop(php_jobq_ce_queue_exception);
-    php_jobq_ce_recorded = register_class_JobQueue_RecordedException(php_jobq_ce_queue_exception);
+    php_jobq_ce_job_timeout = register_class_JobQueue_JobTimeout(php_jobq_ce_queue_exception);
+    php_jobq_ce_job_stop = register_class_JobQueue_JobStop(php_jobq_ce_queue_exception);
+    php_jobq_ce_recorded_error =
+        register_class_JobQueue_RecordedException(php_jobq_ce_queue_exception);
     php_jobq_ce_retry_after = register_class_JobQueue_RetryAfter(php_jobq_ce_queue_exception);
 }

@@ -2,7 +2,7 @@
  *
  * Job: passed to handlers and returned by Queue::reserve(). In a handler, release(), fail() and
  * delete() only record the outcome. After reserve() they settle the job (write its outcome to the
- * store) immediately. A delay_ms of -1 means that no delay was given.
+ * store) immediately.
  */
 #include "php_jobqueue.h"
 
@@ -11,7 +11,7 @@
 zend_class_entry *php_jobq_ce_job;
 static zend_object_handlers handlers;
 
-/* Property indexes, in the order of the stub. The integer properties must be contiguous. */
+/* Property indexes, in the order of the stub, which documents them. Integers are contiguous. */
 enum {
     P_ID,
     P_NAME,
@@ -102,7 +102,7 @@ void php_jobq_job_make(zval *out, jobq_job *job, int kind, zval *payload)
     php_jobq_job *self = php_jobq_job_from(object);
     self->job = job;
     self->kind = kind;
-    self->delay_ms = -1;
+    self->delay_ms = PHP_JOBQ_NO_DELAY;
     init_strings(object, job);
     for (uint32_t i = 0; i < sizeof(integer_fields) / sizeof(integer_fields[0]); i++) {
         ZVAL_LONG(&value, (zend_long)jobq_job_get(job, integer_fields[i]));
@@ -203,7 +203,7 @@ ZEND_METHOD(JobQueue_Job, fail)
     } else {
         php_jobq_record_error(job->job, NULL, ZSTR_VAL(reason), ZSTR_LEN(reason));
     }
-    set_outcome(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, -1);
+    set_outcome(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, PHP_JOBQ_NO_DELAY);
 }
 
 ZEND_METHOD(JobQueue_Job, delete)
@@ -211,7 +211,7 @@ ZEND_METHOD(JobQueue_Job, delete)
     ZEND_PARSE_PARAMETERS_NONE();
     php_jobq_job *job = require_undecided(ZEND_THIS, "delete");
     if (job) {
-        set_outcome(job, JOBQ_OUTCOME_DONE, -1);
+        set_outcome(job, JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY);
     }
 }
 
@@ -237,22 +237,22 @@ ZEND_METHOD(JobQueue_Job, done)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_reserved(ZEND_THIS, "done");
     if (job && (!result || php_jobq_result_set(job->job, result) == SUCCESS)) {
-        set_outcome(job, JOBQ_OUTCOME_DONE, -1);
+        set_outcome(job, JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY);
     }
 }
 
 ZEND_METHOD(JobQueue_Job, retry)
 {
     double delay = 0;
-    bool no_delay = true;
+    bool delay_is_null = true;
     zval *error = NULL;
-    int64_t ms = -1;
+    int64_t ms = PHP_JOBQ_NO_DELAY;
     ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
-        Z_PARAM_DOUBLE_OR_NULL(delay, no_delay)
+        Z_PARAM_DOUBLE_OR_NULL(delay, delay_is_null)
         Z_PARAM_OBJECT_OF_CLASS_OR_NULL(error, zend_ce_throwable)
     ZEND_PARSE_PARAMETERS_END();
-    if (!no_delay && php_jobq_seconds(delay, "delay", &ms) == FAILURE) {
+    if (!delay_is_null && php_jobq_seconds(delay, "delay", &ms) == FAILURE) {
         RETURN_THROWS();
     }
     php_jobq_job *job = require_reserved(ZEND_THIS, "retry");
@@ -262,7 +262,7 @@ ZEND_METHOD(JobQueue_Job, retry)
     if (error) {
         php_jobq_record_exception(job->job, Z_OBJ_P(error));
     }
-    set_outcome(job, JOBQ_OUTCOME_FAILED, no_delay ? -1 : ms);
+    set_outcome(job, JOBQ_OUTCOME_FAILED, ms);
 }
 
 /* ---- while it runs --------------------------------------------------------------------------- */
@@ -422,7 +422,8 @@ ZEND_METHOD(JobQueue_Job, executeFenced)
         Z_PARAM_ARRAY(array)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_job *job = require_active(ZEND_THIS, "executeFenced");
-    if (!job || php_jobq_statement_read("executeFenced", false, array, &statement) == FAILURE) {
+    if (!job || php_jobq_statement_read("executeFenced", /* allow_string */ false, array,
+                                        &statement) == FAILURE) {
         RETURN_THROWS();
     }
     int rc = jobq_job_execute_fenced(job->job, &statement.statement, &value);

@@ -19,7 +19,7 @@ static void add_body(zval *array, const char *key, const void *body, size_t n, i
 {
     zval value;
     ZVAL_NULL(&value);
-    if (body && php_jobq_decode(format, body, n, false, &value) < 0) {
+    if (body && php_jobq_decode(format, body, n, /* maps_as_objects */ false, &value) < 0) {
         ZVAL_NULL(&value);
         error = jobq_error_message(jobq_error_last());
     }

@@ -37,7 +37,7 @@ static void free_queue(zend_object *object)
     jobq_message_free(queue->message);
     jobq_conf_free(queue->extras);
     /* Nothing is cached while a worker runs: it forks, and its jobs may close descriptors. */
-    jobq_connection_cache_release(JQG(running) ? NULL : JQG(connections), queue->queue);
+    jobq_connection_cache_release(JQG(worker_running) ? NULL : JQG(connections), queue->queue);
     zval_ptr_dtor(&queue->listeners);
     zend_object_std_dtor(object);
 }
@@ -100,7 +100,7 @@ static zend_result decode_reserved(jobq_job *job, zval *payload)
     size_t n;
     int format;
     const void *body = jobq_job_body(job, &n, &format);
-    int rc = php_jobq_decode(format, body, n, false, payload);
+    int rc = php_jobq_decode(format, body, n, /* maps_as_objects */ false, payload);
     if (rc >= 0) {
         return SUCCESS;
     }
@@ -111,7 +111,7 @@ static zend_result decode_reserved(jobq_job *job, zval *payload)
     }
     /* Mark the job as dead with its payload intact. The caller then reserves the next job. */
     php_jobq_record_payload_error(job);
-    jobq_job_settle(job, JOBQ_OUTCOME_UNDECODABLE, -1);
+    jobq_job_settle(job, JOBQ_OUTCOME_UNDECODABLE, PHP_JOBQ_NO_DELAY);
     jobq_job_free(job);
     return FAILURE;
 }
@@ -241,7 +241,7 @@ ZEND_METHOD(JobQueue_Queue, queues)
     ZEND_PARSE_PARAMETERS_NONE();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
     if (queue) {
-        return_queues(queue, -1, return_value);
+        return_queues(queue, /* minutes */ -1, return_value);
     }
 }
 
@@ -273,7 +273,7 @@ ZEND_METHOD(JobQueue_Queue, find)
     }
     int rc = jobq_queue_find(queue->queue, ZSTR_VAL(id), ZSTR_LEN(id), &info);
     if (rc != JOBQ_ENOTFOUND && php_jobq_check(rc) == SUCCESS) {
-        php_jobq_job_info_make(return_value, info, true);
+        php_jobq_job_info_make(return_value, info, /* with_payload */ true);
         jobq_info_free(info);
     }
 }
@@ -322,7 +322,8 @@ static void return_result(const jobq_info *info, zval *return_value)
     if (result_error) {
         php_jobq_throw_payload(ZSTR_EMPTY_ALLOC(), "the result could not be stored: %s",
                                result_error);
-    } else if (body && php_jobq_decode(format, body, n, false, return_value) < 0) {
+    } else if (body &&
+               php_jobq_decode(format, body, n, /* maps_as_objects */ false, return_value) < 0) {
         php_jobq_throw_last();
     }
 }
@@ -394,7 +395,8 @@ ZEND_METHOD(JobQueue_Queue, on)
         Z_PARAM_FUNC(fci, fcc)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (!queue || php_jobq_listen(&queue->listeners, event, &fci.function_name, true) == FAILURE) {
+    if (!queue || php_jobq_listen(&queue->listeners, event, &fci.function_name,
+                                  /* producer */ true) == FAILURE) {
         RETURN_THROWS();
     }
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));

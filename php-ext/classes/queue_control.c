@@ -4,8 +4,6 @@
  */
 #include "php_jobqueue.h"
 
-/* ---- pause, resume, restart ------------------------------------------------------------------ */
-
 ZEND_METHOD(JobQueue_Queue, pause)
 {
     zend_string *name = NULL;
@@ -49,8 +47,6 @@ ZEND_METHOD(JobQueue_Queue, restartWorkers)
     php_jobq_check(jobq_queue_restart_workers(queue->queue));
 }
 
-/* ---- cancel, clear, prune -------------------------------------------------------------------- */
-
 ZEND_METHOD(JobQueue_Queue, cancel)
 {
     zend_string *id;
@@ -90,20 +86,21 @@ ZEND_METHOD(JobQueue_Queue, clear)
 /* Dead jobs are deleted by age only if olderThan is given. */
 ZEND_METHOD(JobQueue_Queue, prune)
 {
-    bool dry_run = false, no_age = true;
+    bool dry_run = false, older_than_is_null = true;
     double older_than = 0;
     jobq_filter filter = {.size = sizeof(filter)};
     ZEND_PARSE_PARAMETERS_START(0, 2)
         Z_PARAM_OPTIONAL
         PHP_JOBQ_PARAM_FLAG(dry_run)
-        Z_PARAM_DOUBLE_OR_NULL(older_than, no_age)
+        Z_PARAM_DOUBLE_OR_NULL(older_than, older_than_is_null)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
-    if (!queue ||
-        (!no_age && php_jobq_seconds(older_than, "olderThan", &filter.older_than_ms) == FAILURE)) {
+    if (!queue || (!older_than_is_null &&
+                   php_jobq_seconds(older_than, "olderThan", &filter.older_than_ms) == FAILURE)) {
         RETURN_THROWS();
     }
-    int64_t pruned = jobq_queue_prune(queue->queue, no_age ? NULL : &filter, dry_run, NULL, NULL);
+    int64_t pruned =
+        jobq_queue_prune(queue->queue, older_than_is_null ? NULL : &filter, dry_run, NULL, NULL);
     php_jobq_check(pruned);
     RETURN_LONG((zend_long)pruned);
 }

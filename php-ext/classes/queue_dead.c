@@ -4,8 +4,6 @@
  */
 #include "php_jobqueue.h"
 
-/* ---- lists ----------------------------------------------------------------------------------- */
-
 /* Returns and frees the list, or throws if `rc` is an error. */
 static void return_list(int rc, jobq_list *list, zval *return_value)
 {
@@ -15,7 +13,7 @@ static void return_list(int rc, jobq_list *list, zval *return_value)
     array_init(return_value);
     for (size_t i = 0; i < jobq_list_count(list); i++) {
         zval info;
-        php_jobq_job_info_make(&info, jobq_list_get(list, i), true);
+        php_jobq_job_info_make(&info, jobq_list_get(list, i), /* with_payload */ true);
         add_next_index_zval(return_value, &info);
     }
     jobq_list_free(list);
@@ -50,24 +48,24 @@ ZEND_METHOD(JobQueue_Queue, jobs)
     return_list(rc, list, return_value);
 }
 
-/* ---- filters --------------------------------------------------------------------------------- */
-
 typedef struct {
     char *queue, *name, *reason;
     double older_than;
-    bool no_age;
+    bool older_than_is_null;
 } filter_arguments;
 
 static zend_result make_filter(const filter_arguments *a, jobq_filter *out)
 {
     *out = (jobq_filter){
         .size = sizeof(*out), .queue = a->queue, .name = a->name, .reason = a->reason};
-    return a->no_age ? SUCCESS : php_jobq_seconds(a->older_than, "olderThan", &out->older_than_ms);
+    return a->older_than_is_null
+               ? SUCCESS
+               : php_jobq_seconds(a->older_than, "olderThan", &out->older_than_ms);
 }
 
 ZEND_METHOD(JobQueue_Queue, dead)
 {
-    filter_arguments a = {.no_age = true};
+    filter_arguments a = {.older_than_is_null = true};
     size_t queue_n, name_n, reason_n, after_n;
     zend_long limit = 50;
     char *after = NULL;
@@ -78,7 +76,7 @@ ZEND_METHOD(JobQueue_Queue, dead)
         Z_PARAM_PATH_OR_NULL(a.queue, queue_n)
         Z_PARAM_PATH_OR_NULL(a.name, name_n)
         Z_PARAM_PATH_OR_NULL(a.reason, reason_n)
-        Z_PARAM_DOUBLE_OR_NULL(a.older_than, a.no_age)
+        Z_PARAM_DOUBLE_OR_NULL(a.older_than, a.older_than_is_null)
         Z_PARAM_LONG(limit)
         Z_PARAM_PATH_OR_NULL(after, after_n)
     ZEND_PARSE_PARAMETERS_END();
@@ -89,8 +87,6 @@ ZEND_METHOD(JobQueue_Queue, dead)
     int rc = jobq_queue_dead(queue->queue, &filter, (size_t)limit, after, &list);
     return_list(rc, list, return_value);
 }
-
-/* ---- retry, forget --------------------------------------------------------------------------- */
 
 static zend_result read_ids(HashTable *list, const char **ids)
 {
@@ -156,7 +152,7 @@ static void apply_to_ids(php_jobq_queue *queue, int action, HashTable *list, boo
 
 static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all_by_default)
 {
-    filter_arguments a = {.no_age = true};
+    filter_arguments a = {.older_than_is_null = true};
     size_t queue_n, name_n, reason_n;
     HashTable *list = NULL;
     zend_string *single_id = NULL;
@@ -167,7 +163,7 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all
         Z_PARAM_PATH_OR_NULL(a.queue, queue_n)
         Z_PARAM_PATH_OR_NULL(a.name, name_n)
         Z_PARAM_PATH_OR_NULL(a.reason, reason_n)
-        Z_PARAM_DOUBLE_OR_NULL(a.older_than, a.no_age)
+        Z_PARAM_DOUBLE_OR_NULL(a.older_than, a.older_than_is_null)
         PHP_JOBQ_PARAM_FLAG(given_all)
         PHP_JOBQ_PARAM_FLAG(dry_run)
     ZEND_PARSE_PARAMETERS_END();
@@ -184,8 +180,8 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all
         list = Z_ARRVAL(single);
     }
     bool by_id = list != NULL;
-    bool filtered =
-        given_all || a.queue || a.name || a.reason || !a.no_age || (all_by_default && !by_id);
+    bool filtered = given_all || a.queue || a.name || a.reason || !a.older_than_is_null ||
+                    (all_by_default && !by_id);
     if (jobq_selection_check(by_id, by_id ? zend_hash_num_elements(list) : 0, filtered) < 0) {
         php_jobq_throw_last();
     } else if (by_id) {
@@ -200,16 +196,19 @@ static void apply_dead_action(INTERNAL_FUNCTION_PARAMETERS, int action, bool all
 
 ZEND_METHOD(JobQueue_Queue, retry)
 {
-    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_RETRY, false);
+    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_RETRY,
+                      /* all_by_default */ false);
 }
 
 ZEND_METHOD(JobQueue_Queue, forget)
 {
-    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_FORGET, false);
+    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_FORGET,
+                      /* all_by_default */ false);
 }
 
 /* Unlike forget(), selects all dead jobs by default. */
 ZEND_METHOD(JobQueue_Queue, flush)
 {
-    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_FORGET, true);
+    apply_dead_action(INTERNAL_FUNCTION_PARAM_PASSTHRU, JOBQ_DEAD_FORGET,
+                      /* all_by_default */ true);
 }

@@ -5,8 +5,6 @@
  */
 #include "php_jobqueue.h"
 
-/* ---- workers --------------------------------------------------------------------------------- */
-
 ZEND_METHOD(JobQueue_Queue, workers)
 {
     jobq_workers *workers = NULL;
@@ -23,8 +21,6 @@ ZEND_METHOD(JobQueue_Queue, workers)
     }
     jobq_workers_free(workers);
 }
-
-/* ---- doctor ---------------------------------------------------------------------------------- */
 
 typedef struct {
     zval *list;

@@ -69,9 +69,9 @@ void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *jo
     Z_TRY_ADDREF(name);
     add_assoc_zval(&data, "name", &name);
     int status = 0;
-    php_jobq_call_status call_status =
-        php_jobq_fire(&queue->listeners, "job.pushed", NULL, queue_name, strlen(queue_name),
-                      jobq_queue_connection(queue->queue), &data, false, &status);
+    php_jobq_call_status call_status = php_jobq_fire(
+        &queue->listeners, "job.pushed", NULL, queue_name, strlen(queue_name),
+        jobq_queue_connection(queue->queue), &data, /* stop_on_error */ false, &status);
     zval_ptr_dtor(&data);
     if (call_status == PHP_JOBQ_FATAL) {
         zend_bailout();
@@ -87,13 +87,13 @@ static const char *const option_names[] = {"queue",   "delay",  "at",    "priori
                                            "version", "unique", "tries", "timeout",  "backoff"};
 enum {
     FIRST_OPTION = 2,
-    OPTIONS = sizeof(option_names) / sizeof(option_names[0]),
-    CONTEXT = FIRST_OPTION + OPTIONS,
-    PARAMETERS
+    OPTION_COUNT = sizeof(option_names) / sizeof(option_names[0]),
+    CONTEXT_INDEX = FIRST_OPTION + OPTION_COUNT,
+    PARAMETER_COUNT
 };
 
 /* The stub's types, one letter each: s string, n number, i integer, d date, b backoff. */
-static const char types[OPTIONS + 1] = "sndisisinb";
+static const char types[OPTION_COUNT + 1] = "sndisisinb";
 
 static bool has_type(char type, const zval *value)
 {
@@ -126,7 +126,7 @@ static const char *type_name(char type)
  * undefined if omitted. */
 static zend_result set_options(jobq_conf *conf, zval *arguments, uint32_t count)
 {
-    for (uint32_t i = 0; i < OPTIONS && FIRST_OPTION + i < count; i++) {
+    for (uint32_t i = 0; i < OPTION_COUNT && FIRST_OPTION + i < count; i++) {
         zval *value = arguments + FIRST_OPTION + i;
         ZVAL_DEREF(value);
         if (Z_TYPE_P(value) == IS_NULL || Z_TYPE_P(value) == IS_UNDEF) {
@@ -146,13 +146,13 @@ static zend_result set_options(jobq_conf *conf, zval *arguments, uint32_t count)
 
 static zend_result set_context(jobq_message *m, zval *arguments, uint32_t count)
 {
-    if (count <= CONTEXT || Z_TYPE(arguments[CONTEXT]) == IS_UNDEF) {
+    if (count <= CONTEXT_INDEX || Z_TYPE(arguments[CONTEXT_INDEX]) == IS_UNDEF) {
         return SUCCESS;
     }
-    zval *context = arguments + CONTEXT;
+    zval *context = arguments + CONTEXT_INDEX;
     ZVAL_DEREF(context);
     if (Z_TYPE_P(context) != IS_ARRAY) {
-        zend_argument_type_error(CONTEXT + 1, "must be of type array, %s given",
+        zend_argument_type_error(CONTEXT_INDEX + 1, "must be of type array, %s given",
                                  zend_zval_type_name(context));
         return FAILURE;
     }
@@ -184,7 +184,7 @@ static zend_result set_guard(jobq_message *m, zval *value)
     if (Z_TYPE_P(value) == IS_NULL) {
         return SUCCESS;
     }
-    if (php_jobq_statement_read("guard", true, value, &guard) == FAILURE) {
+    if (php_jobq_statement_read("guard", /* allow_string */ true, value, &guard) == FAILURE) {
         return FAILURE;
     }
     int rc = jobq_message_set_guard(m, &guard.statement);
@@ -231,8 +231,8 @@ static zend_result set_extras(php_jobq_queue *queue, jobq_message *m, HashTable 
 static php_jobq_queue *parse_push_arguments(zend_execute_data *execute_data, HashTable *extra)
 {
     uint32_t count = ZEND_NUM_ARGS();
-    if (count < 1 || count > PARAMETERS) {
-        zend_wrong_parameters_count_error(1, PARAMETERS);
+    if (count < 1 || count > PARAMETER_COUNT) {
+        zend_wrong_parameters_count_error(1, PARAMETER_COUNT);
         return NULL;
     }
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
@@ -264,7 +264,7 @@ ZEND_METHOD(JobQueue_Queue, push)
     }
     const char *id = jobq_message_id(queue->message);
     RETVAL_STRINGL(id, strlen(id));
-    if (rc == 0) {
+    if (rc == 0) { /* positive if the job already existed */
         php_jobq_fire_pushed(queue, queue->message, ZEND_CALL_ARG(execute_data, 1));
     }
 }

@@ -10,13 +10,13 @@
 typedef struct {
     php_jobq_queue *queue;
     jobq_message **messages; /* allocated on demand and reused for each chunk */
-    uint32_t allocated, used;
+    uint32_t messages_allocated, message_count;
     zval names[JOBQ_PUSH_CHUNK]; /* name or job object of messages[i], for listeners */
     struct {
         uint32_t message; /* index into `messages`; valid if `error` is undefined */
         zval error;
     } items[JOBQ_PUSH_CHUNK];
-    uint32_t count;
+    uint32_t item_count;
     size_t bytes;
     zval *on_chunk; /* NULL: everything is gathered in `results` */
     zval results;
@@ -40,15 +40,15 @@ static void add_result(bulk *b, zval *list, uint32_t i)
 
 static void reset_chunk(bulk *b)
 {
-    for (uint32_t i = 0; i < b->count; i++) {
+    for (uint32_t i = 0; i < b->item_count; i++) {
         zval_ptr_dtor(&b->items[i].error);
         ZVAL_UNDEF(&b->items[i].error);
     }
-    for (uint32_t i = 0; i < b->used; i++) {
+    for (uint32_t i = 0; i < b->message_count; i++) {
         zval_ptr_dtor(&b->names[i]);
         ZVAL_UNDEF(&b->names[i]);
     }
-    b->count = b->used = 0;
+    b->item_count = b->message_count = 0;
     b->bytes = 0;
 }
 
@@ -57,13 +57,13 @@ static void report_results(bulk *b)
     zval chunk;
     zval *list = &b->results;
     if (b->on_chunk) {
-        array_init_size(&chunk, b->count);
+        array_init_size(&chunk, b->item_count);
         list = &chunk;
     }
-    for (uint32_t i = 0; i < b->count; i++) {
+    for (uint32_t i = 0; i < b->item_count; i++) {
         add_result(b, list, i);
     }
-    for (uint32_t i = 0; i < b->used && !EG(exception); i++) {
+    for (uint32_t i = 0; i < b->message_count && !EG(exception); i++) {
         if (jobq_message_result(b->messages[i]) == 0) {
             php_jobq_fire_pushed(b->queue, b->messages[i], &b->names[i]);
         }
@@ -79,11 +79,12 @@ static void report_results(bulk *b)
 
 static void flush(bulk *b)
 {
-    if (b->count == 0) {
+    if (b->item_count == 0) {
         return;
     }
-    int rc = b->used ? jobq_queue_push_many(b->queue->queue, b->messages, b->used) : 0;
-    if (rc == JOBQ_EINVAL && b->used == 1 && jobq_message_result(b->messages[0]) == rc) {
+    int rc =
+        b->message_count ? jobq_queue_push_many(b->queue->queue, b->messages, b->message_count) : 0;
+    if (rc == JOBQ_EINVAL && b->message_count == 1 && jobq_message_result(b->messages[0]) == rc) {
         rc = 0; /* report the error as the item's result, as in a larger chunk */
     }
     if (rc < 0) {
@@ -148,16 +149,16 @@ static bool is_job(zval *item)
 
 static jobq_message *next_message(bulk *b)
 {
-    if (b->used == b->allocated) {
+    if (b->message_count == b->messages_allocated) {
         jobq_message *m = jobq_message_new();
         if (!m) {
             php_jobq_throw_last();
             return NULL;
         }
-        b->messages[b->allocated++] = m;
+        b->messages[b->messages_allocated++] = m;
     }
-    jobq_message_reset(b->messages[b->used]);
-    return b->messages[b->used];
+    jobq_message_reset(b->messages[b->message_count]);
+    return b->messages[b->message_count];
 }
 
 static void add_item(bulk *b, zval *item)
@@ -173,18 +174,18 @@ static void add_item(bulk *b, zval *item)
         if (zend_is_unwind_exit(EG(exception))) {
             return;
         }
-        php_jobq_error_take(&b->items[b->count].error);
+        php_jobq_error_take(&b->items[b->item_count].error);
     } else {
         zval *name = Z_TYPE_P(item) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL_P(item), 0) : item;
-        ZVAL_COPY_DEREF(&b->names[b->used], name);
+        ZVAL_COPY_DEREF(&b->names[b->message_count], name);
         if (jobq_writer_finish(jobq_message_payload(m), &body, &n) < 0) {
             n = 1; /* no payload was written; nil takes one byte */
         }
-        b->items[b->count].message = b->used++;
+        b->items[b->item_count].message = b->message_count++;
     }
-    b->count++;
+    b->item_count++;
     b->bytes += n;
-    if (b->count == JOBQ_PUSH_CHUNK || b->bytes >= JOBQ_PUSH_CHUNK_BYTES) {
+    if (b->item_count == JOBQ_PUSH_CHUNK || b->bytes >= JOBQ_PUSH_CHUNK_BYTES) {
         flush(b);
     }
 }
@@ -231,7 +232,7 @@ static void finish(bulk *b, zval *out)
         }
     }
     reset_chunk(b);
-    for (uint32_t i = 0; i < b->allocated; i++) {
+    for (uint32_t i = 0; i < b->messages_allocated; i++) {
         jobq_message_free(b->messages[i]);
     }
     ZVAL_COPY_VALUE(out, &b->results);

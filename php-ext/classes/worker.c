@@ -354,7 +354,8 @@ ZEND_METHOD(JobQueue_Worker, on)
     ZEND_PARSE_PARAMETERS_END();
     php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
     if (!worker ||
-        php_jobq_listen(&worker->listeners, event, &fci.function_name, false) == FAILURE ||
+        php_jobq_listen(&worker->listeners, event, &fci.function_name, /* producer */ false) ==
+            FAILURE ||
         php_jobq_check(jobq_worker_listen(worker->worker, ZSTR_VAL(event))) == FAILURE) {
         RETURN_THROWS();
     }

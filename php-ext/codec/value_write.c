@@ -17,7 +17,7 @@ typedef struct path {
     const struct path *parent;
     zend_string *key; /* NULL if `index` applies */
     zend_long index;
-    unsigned depth; /* nesting depth */
+    unsigned depth;
 } path;
 
 static zend_result write_value(jobq_writer *w, zval *value, const path *location);
@@ -185,7 +185,8 @@ static zend_result write_map(jobq_writer *w, HashTable *table, const path *locat
     return SUCCESS;
 }
 
-static zend_result write_array(jobq_writer *w, HashTable *table, bool object, const path *location)
+static zend_result write_array(jobq_writer *w, HashTable *table, bool is_object,
+                               const path *location)
 {
     if (location->depth >= JOBQ_MAX_DEPTH) {
         return reject_value(location, "cannot serialize more than 64 levels of nesting");
@@ -194,8 +195,8 @@ static zend_result write_array(jobq_writer *w, HashTable *table, bool object, co
         return reject_value(location, "cannot serialize a recursive structure");
     }
     GC_TRY_PROTECT_RECURSION(table);
-    zend_result result = !object && zend_array_is_list(table) ? write_list(w, table, location)
-                                                              : write_map(w, table, location);
+    zend_result result = !is_object && zend_array_is_list(table) ? write_list(w, table, location)
+                                                                 : write_map(w, table, location);
     GC_TRY_UNPROTECT_RECURSION(table);
     return result;
 }
@@ -259,7 +260,8 @@ static zend_result write_std_class(jobq_writer *w, zend_object *object, const pa
         return reject_value(location, "cannot serialize a recursive structure");
     }
     GC_PROTECT_RECURSION(object);
-    zend_result result = write_array(w, zend_std_get_properties(object), true, location);
+    zend_result result =
+        write_array(w, zend_std_get_properties(object), /* is_object */ true, location);
     GC_UNPROTECT_RECURSION(object);
     return result;
 }
@@ -307,7 +309,7 @@ static zend_result write_value(jobq_writer *w, zval *value, const path *location
     case IS_STRING:
         return write_string(w, Z_STR_P(value), location);
     case IS_ARRAY:
-        return write_array(w, Z_ARRVAL_P(value), false, location);
+        return write_array(w, Z_ARRVAL_P(value), /* is_object */ false, location);
     case IS_OBJECT:
         return write_object(w, value, location);
     case IS_RESOURCE:

@@ -8,7 +8,7 @@
  * Each step that can run user code is a protected call, which catches exit() and fatal errors
  * (callback.c). php_jobq_attempt_apply_status() turns the result of such a call into the job's
  * outcome. Cleanups are the callbacks of Job::defer(). To settle the job is to report its outcome
- * to the store. A delay_ms of -1 means that no delay was given.
+ * to the store.
  */
 #include "php_jobqueue.h"
 
@@ -43,8 +43,8 @@ static bool is_not_retryable(php_jobq_attempt *a, zend_class_entry *thrown)
 /* Also searches the previous exceptions, because a library may have wrapped the timeout. */
 static bool is_timeout(zend_object *exception)
 {
-    for (int i = 0; exception && i < 16; i++) {
-        if (exception->ce == php_jobq_ce_timeout) {
+    for (int i = 0; exception && i < 16 /* chain limit */; i++) {
+        if (exception->ce == php_jobq_ce_job_timeout) {
             return true;
         }
         exception = php_jobq_exception_previous(exception);
@@ -58,23 +58,23 @@ static int64_t retry_after(zend_object *exception)
     zval *seconds =
         zend_read_property(php_jobq_ce_retry_after, exception, ZEND_STRL("seconds"), true, &rv);
     double value = zval_get_double(seconds);
-    return value >= 0 && value < 1e12 ? (int64_t)(value * 1000.0 + 0.5) : -1;
+    return value >= 0 && value < 1e12 ? (int64_t)(value * 1000.0 + 0.5) : PHP_JOBQ_NO_DELAY;
 }
 
 static void classify_exception(php_jobq_attempt *a, zend_object *exception)
 {
     if (a->mismatch) {
-        set_outcome(a, JOBQ_OUTCOME_UNDECODABLE, -1);
+        set_outcome(a, JOBQ_OUTCOME_UNDECODABLE, PHP_JOBQ_NO_DELAY);
     } else if (a->interrupt == JOBQ_INTERRUPT_TIMEOUT && is_timeout(exception)) {
-        set_outcome(a, JOBQ_OUTCOME_TIMED_OUT, -1);
-    } else if (a->interrupt == JOBQ_INTERRUPT_STOP && exception->ce == php_jobq_ce_stop) {
-        set_outcome(a, JOBQ_OUTCOME_STOPPED, -1);
+        set_outcome(a, JOBQ_OUTCOME_TIMED_OUT, PHP_JOBQ_NO_DELAY);
+    } else if (a->interrupt == JOBQ_INTERRUPT_STOP && exception->ce == php_jobq_ce_job_stop) {
+        set_outcome(a, JOBQ_OUTCOME_STOPPED, PHP_JOBQ_NO_DELAY);
     } else if (is_not_retryable(a, exception->ce)) {
-        set_outcome(a, JOBQ_OUTCOME_NOT_RETRYABLE, -1);
+        set_outcome(a, JOBQ_OUTCOME_NOT_RETRYABLE, PHP_JOBQ_NO_DELAY);
     } else if (instanceof_function(exception->ce, php_jobq_ce_retry_after)) {
         set_outcome(a, JOBQ_OUTCOME_FAILED, retry_after(exception));
     } else {
-        set_outcome(a, JOBQ_OUTCOME_FAILED, -1);
+        set_outcome(a, JOBQ_OUTCOME_FAILED, PHP_JOBQ_NO_DELAY);
     }
 }
 
@@ -123,7 +123,7 @@ static void handle_exit(php_jobq_attempt *a, int status)
     retire_after_exit(a, status, message);
     if (!apply_explicit_outcome(a)) {
         php_jobq_record_error(a->job, NULL, message, (size_t)n);
-        set_outcome(a, JOBQ_OUTCOME_EXITED, -1);
+        set_outcome(a, JOBQ_OUTCOME_EXITED, PHP_JOBQ_NO_DELAY);
     }
 }
 
@@ -156,50 +156,51 @@ bool php_jobq_attempt_call(php_jobq_attempt *a, void (*body)(void *argument), vo
 
 /* ---- steps ----------------------------------------------------------------------------------- */
 
-static void decode_body(void *argument)
+static void call_decoder(void *argument)
 {
     php_jobq_attempt *a = argument;
     size_t n;
     int format;
     const void *body = jobq_job_body(a->job, &n, &format);
-    a->decoded = php_jobq_decode(
+    a->decode_rc = php_jobq_decode(
         format, body, n, jobq_worker_maps_as_objects(a->worker->worker, a->job), &a->payload);
 }
 
 /* Decoding is protected because a large payload can exhaust the memory, which counts as a crash. */
 static bool decode(php_jobq_attempt *a)
 {
-    if (!php_jobq_attempt_call(a, decode_body, a)) {
+    if (!php_jobq_attempt_call(a, call_decoder, a)) {
         return false;
     }
-    if (a->decoded >= 0) {
+    if (a->decode_rc >= 0) {
         return true;
     }
     php_jobq_record_payload_error(a->job);
-    set_outcome(a, a->decoded == JOBQ_ENOMEM ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_UNDECODABLE, -1);
+    set_outcome(a, a->decode_rc == JOBQ_ENOMEM ? JOBQ_OUTCOME_FAILED : JOBQ_OUTCOME_UNDECODABLE,
+                PHP_JOBQ_NO_DELAY);
     return false;
 }
 
-static void find_body(void *argument)
+static void call_handler_find(void *argument)
 {
     php_jobq_handler_find(argument);
 }
 
 bool php_jobq_attempt_find_handler(php_jobq_attempt *a)
 {
-    return php_jobq_attempt_call(a, find_body, a) && a->has_handler;
+    return php_jobq_attempt_call(a, call_handler_find, a) && a->has_handler;
 }
 
-static php_jobq_call_status fire(php_jobq_attempt *a, const char *name, zval *data, bool strict,
-                                 int *status)
+static php_jobq_call_status fire(php_jobq_attempt *a, const char *name, zval *data,
+                                 bool stop_on_error, int *status)
 {
     size_t n;
     const char *queue = jobq_job_queue(a->job, &n);
     return php_jobq_fire(&a->worker->listeners, name, &a->object, queue, n,
-                         php_jobq_connection_name(a->worker), data, strict, status);
+                         php_jobq_connection_name(a->worker), data, stop_on_error, status);
 }
 
-static void handler_body(void *argument)
+static void call_handler(void *argument)
 {
     php_jobq_attempt *a = argument;
     if (php_jobq_handler_build(a) == SUCCESS) {
@@ -212,12 +213,13 @@ static void run_handler(php_jobq_attempt *a)
     int status = 0;
     php_jobq_job_make(&a->object, a->job, PHP_JOBQ_HANDLER, &a->payload);
     Z_TRY_ADDREF(a->payload); /* one for the object, one for the call */
-    php_jobq_call_status call_status = fire(a, "job.processing", NULL, true, &status);
+    php_jobq_call_status call_status =
+        fire(a, "job.processing", NULL, /* stop_on_error */ true, &status);
     if (!php_jobq_attempt_apply_status(a, call_status, status) ||
         a->interrupt != JOBQ_INTERRUPT_NONE) {
         return;
     }
-    if (php_jobq_attempt_call(a, handler_body, a)) {
+    if (php_jobq_attempt_call(a, call_handler, a)) {
         apply_explicit_outcome(a);
     }
 }
@@ -256,7 +258,7 @@ static void fire_outcome_event(php_jobq_attempt *a)
         add_assoc_double(&data, "delay", (double)MAX(a->delay_ms, 0) / 1000.0);
     }
     int status = 0;
-    php_jobq_call_status call_status = fire(a, name, &data, false, &status);
+    php_jobq_call_status call_status = fire(a, name, &data, /* stop_on_error */ false, &status);
     zval_ptr_dtor(&data);
     if (call_status == PHP_JOBQ_FATAL) {
         php_jobq_fatal(a->worker);
@@ -267,7 +269,7 @@ static void fire_outcome_event(php_jobq_attempt *a)
 
 /* ---- cleanups, freeing ----------------------------------------------------------------------- */
 
-static void cleanup_body(void *argument)
+static void call_cleanup(void *argument)
 {
     php_jobq_call(argument, 0, NULL, NULL);
 }
@@ -292,7 +294,7 @@ static void handle_cleanup_failure(php_jobq_attempt *a, php_jobq_call_status cal
     jobq_worker_retire(a->worker->worker, ZEND_STRL("a deferred cleanup failed"));
     if (a->outcome == JOBQ_OUTCOME_DONE || a->outcome == JOBQ_OUTCOME_RELEASED ||
         a->outcome == JOBQ_OUTCOME_FAILED) {
-        set_outcome(a, JOBQ_OUTCOME_CLEANUP_FAILED, -1);
+        set_outcome(a, JOBQ_OUTCOME_CLEANUP_FAILED, PHP_JOBQ_NO_DELAY);
     }
 }
 
@@ -309,7 +311,7 @@ static void run_cleanups(php_jobq_attempt *a)
         ZVAL_COPY(&cleanup, found);
         zend_hash_index_del(list, last);
         list->nNextFreeElement = (zend_long)last;
-        php_jobq_call_status call_status = php_jobq_protected_call(cleanup_body, &cleanup, &status);
+        php_jobq_call_status call_status = php_jobq_protected_call(call_cleanup, &cleanup, &status);
         if (call_status != PHP_JOBQ_RETURNED) {
             handle_cleanup_failure(a, call_status, status);
         }
@@ -318,7 +320,7 @@ static void run_cleanups(php_jobq_attempt *a)
 }
 
 /* Destructors and output callbacks are user code, too. */
-static void release_body(void *argument)
+static void destroy_values(void *argument)
 {
     php_jobq_attempt *a = argument;
     while (php_output_get_level() > a->output_level && php_output_end() == SUCCESS) {
@@ -332,10 +334,10 @@ static void release_body(void *argument)
     }
 }
 
-static void release_values(php_jobq_attempt *a)
+static void free_values(php_jobq_attempt *a)
 {
     int status = 0;
-    php_jobq_call_status call_status = php_jobq_protected_call(release_body, a, &status);
+    php_jobq_call_status call_status = php_jobq_protected_call(destroy_values, a, &status);
     if (call_status == PHP_JOBQ_FATAL) {
         php_jobq_fatal(a->worker);
     } else if (call_status == PHP_JOBQ_THREW) {
@@ -379,14 +381,14 @@ void php_jobq_attempt_begin(php_jobq_attempt *a, php_jobq_worker *worker, jobq_j
     *a = (php_jobq_attempt){.worker = worker, .job = job, .outer = JQG(attempt)};
     a->output_level = php_output_get_level();
     a->time_limit = EG(timeout_seconds);
-    set_outcome(a, JOBQ_OUTCOME_DONE, -1);
+    set_outcome(a, JOBQ_OUTCOME_DONE, PHP_JOBQ_NO_DELAY);
     JQG(attempt) = a;
 }
 
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *a)
 {
     const bool threw = Z_TYPE(a->exception) == IS_OBJECT && a->interrupt == JOBQ_INTERRUPT_NONE;
-    release_values(a);
+    free_values(a);
     if (threw && a->worker->child && php_jobq_process_in_transaction()) {
         jobq_worker_abandon_transaction(a->worker->worker);
     }
@@ -425,7 +427,7 @@ static void call_on_interrupt(php_jobq_attempt *a, bool timed_out)
     }
     if (!job->decided) {
         jobq_job_record_outcome(a->job, timed_out ? JOBQ_OUTCOME_TIMED_OUT : JOBQ_OUTCOME_STOPPED,
-                                -1);
+                                PHP_JOBQ_NO_DELAY);
     }
     ZVAL_COPY_VALUE(&callback, &job->on_interrupt);
     ZVAL_UNDEF(&job->on_interrupt);

@@ -87,7 +87,7 @@ static void call_listener(void *argument)
 }
 
 /* Takes ownership of `event`. Sets *vetoed_out (optional) if a listener returned false. */
-static php_jobq_call_status call_all(zval *found, zval *event, const char *name, bool strict,
+static php_jobq_call_status call_all(zval *found, zval *event, const char *name, bool stop_on_error,
                                      bool *vetoed_out, int *status_out)
 {
     zval list, *callable;
@@ -99,7 +99,7 @@ static php_jobq_call_status call_all(zval *found, zval *event, const char *name,
         if (vetoed_out && c.vetoed) {
             *vetoed_out = true;
         }
-        if (call_status == PHP_JOBQ_THREW && !strict) {
+        if (call_status == PHP_JOBQ_THREW && !stop_on_error) {
             zend_string *source = strpprintf(0, "a listener of %s", name);
             php_jobq_report_exception(ZSTR_VAL(source));
             zend_string_release(source);
@@ -121,15 +121,15 @@ static php_jobq_call_status call_all(zval *found, zval *event, const char *name,
 }
 
 php_jobq_call_status php_jobq_fire(zval *listeners, const char *name, zval *job, const char *queue,
-                                   size_t queue_n, const char *connection, zval *data, bool strict,
-                                   int *status_out)
+                                   size_t queue_n, const char *connection, zval *data,
+                                   bool stop_on_error, int *status_out)
 {
     zval *found = php_jobq_listeners(listeners, name, strlen(name)), event;
     if (!found) {
         return PHP_JOBQ_RETURNED;
     }
     php_jobq_event_make(&event, name, job, queue, queue_n, connection, data);
-    return call_all(found, &event, name, strict, NULL, status_out);
+    return call_all(found, &event, name, stop_on_error, NULL, status_out);
 }
 
 php_jobq_call_status php_jobq_fire_vetoable(zval *listeners, const char *name,
@@ -141,5 +141,5 @@ php_jobq_call_status php_jobq_fire_vetoable(zval *listeners, const char *name,
         return PHP_JOBQ_RETURNED;
     }
     php_jobq_event_make(&event, name, NULL, NULL, 0, connection, NULL);
-    return call_all(found, &event, name, false, vetoed_out, status_out);
+    return call_all(found, &event, name, /* stop_on_error */ false, vetoed_out, status_out);
 }

@@ -15,8 +15,6 @@ typedef struct {
     zval callable;
 } hook;
 
-/* ---- hook arguments -------------------------------------------------------------------------- */
-
 static void make_arguments(void *argument)
 {
     hook *h = argument;
@@ -36,8 +34,6 @@ static void release_arguments(void *argument)
     }
 }
 
-/* ---- log line and event ---------------------------------------------------------------------- */
-
 static void log_dead_job(const jobq_info *dead)
 {
     const char *message = NULL;
@@ -48,7 +44,7 @@ static void log_dead_job(const jobq_info *dead)
                     message && *message ? message : jobq_info_text(dead, JOBQ_INFO_REASON, NULL));
 }
 
-static bool fire(hook *h)
+static bool fire_job_failed(hook *h)
 {
     php_jobq_worker *worker = h->attempt.worker;
     size_t queue_n;
@@ -66,13 +62,12 @@ static bool fire(hook *h)
     add_assoc_zval(&data, "info", &h->info);
     Z_TRY_ADDREF(h->exception);
     add_assoc_zval(&data, "exception", &h->exception);
-    php_jobq_call_status call_status = php_jobq_fire(&worker->listeners, "job.failed", NULL, queue,
-                                                     queue_n, connection, &data, false, &status);
+    php_jobq_call_status call_status =
+        php_jobq_fire(&worker->listeners, "job.failed", NULL, queue, queue_n, connection, &data,
+                      /* stop_on_error */ false, &status);
     zval_ptr_dtor(&data);
     return php_jobq_attempt_apply_status(&h->attempt, call_status, status);
 }
-
-/* ---- the hook -------------------------------------------------------------------------------- */
 
 static bool has_failed_method(zend_class_entry *ce)
 {
@@ -117,7 +112,8 @@ static bool decode(hook *h)
     if (!a->as_job) {
         return true;
     }
-    if (jobq_info_check(h->dead) < 0 || php_jobq_decode(format, body, n, false, &a->payload) < 0) {
+    if (jobq_info_check(h->dead) < 0 ||
+        php_jobq_decode(format, body, n, /* maps_as_objects */ false, &a->payload) < 0) {
         php_jobq_report("jobqueue: cannot call %s::failed(): %s", ZSTR_VAL(a->as_job->name),
                         jobq_error_message(jobq_error_last()));
         return false;
@@ -159,7 +155,7 @@ static void find_hook(hook *h)
     }
 }
 
-static void run_body(void *argument)
+static void call_hook(void *argument)
 {
     hook *h = argument;
     zval arguments[2];
@@ -171,8 +167,6 @@ static void run_body(void *argument)
     ZVAL_COPY_VALUE(&arguments[1], &h->exception);
     php_jobq_call(&h->callable, 2, arguments, NULL);
 }
-
-/* ---- entry point ----------------------------------------------------------------------------- */
 
 /* Reports the dead job on the first try, and again after a crash, which may have prevented the
  * report. Crashes do not count as failures. */
@@ -190,11 +184,11 @@ static void run(hook *h)
     if (should_report(a->job)) {
         log_dead_job(h->dead);
     }
-    if (!php_jobq_attempt_call(a, make_arguments, h) || (should_report(a->job) && !fire(h)) ||
-        a->interrupt != JOBQ_INTERRUPT_NONE) {
+    if (!php_jobq_attempt_call(a, make_arguments, h) ||
+        (should_report(a->job) && !fire_job_failed(h)) || a->interrupt != JOBQ_INTERRUPT_NONE) {
         return;
     }
-    php_jobq_attempt_call(a, run_body, h);
+    php_jobq_attempt_call(a, call_hook, h);
 }
 
 php_jobq_call_status php_jobq_failure_hook_run(php_jobq_worker *worker, jobq_job *job)

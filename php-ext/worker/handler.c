@@ -36,12 +36,12 @@ static zend_result call_resolver(php_jobq_worker *worker, zend_string *id, zval 
         return php_jobq_call(&worker->resolver, 1, &name, out);
     }
     ZVAL_UNDEF(&has);
-    if (call_method(&worker->resolver, "has", 3, &name, &has) == FAILURE) {
+    if (call_method(&worker->resolver, ZEND_STRL("has"), &name, &has) == FAILURE) {
         return FAILURE;
     }
     bool known = zend_is_true(&has);
     zval_ptr_dtor(&has);
-    return known ? call_method(&worker->resolver, "get", 3, &name, out) : SUCCESS;
+    return known ? call_method(&worker->resolver, ZEND_STRL("get"), &name, out) : SUCCESS;
 }
 
 /* ---- finding --------------------------------------------------------------------------------- */
@@ -91,7 +91,7 @@ static zend_result use_resolved(php_jobq_attempt *a)
     int rc = jobq_worker_set_resolved_options(worker, a->job, conf);
     if (rc < 0) {
         php_jobq_throw_last();
-    } else if (rc > 0) {
+    } else if (rc > 0) { /* the options are new to the worker, which redelivers the job */
         a->outcome = JOBQ_OUTCOME_UNSTARTED;
     }
     jobq_conf_free(conf);
@@ -223,7 +223,7 @@ zend_result php_jobq_handler_build(php_jobq_attempt *a)
 static uint32_t handler_argument_count(const php_jobq_attempt *a)
 {
     if (!a->as_job) {
-        return 2;
+        return 2; /* the Job and the payload */
     }
     const zend_function *handle =
         zend_hash_str_find_ptr(&a->as_job->function_table, ZEND_STRL("handle"));

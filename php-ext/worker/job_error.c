@@ -18,10 +18,10 @@ static void append_frame_field(smart_str *out, HashTable *frame, zend_known_stri
 }
 
 /* "#0 /app/mail.php(12): Mailer->send()" */
-static void append_frame(smart_str *out, zend_long number, HashTable *frame)
+static void append_frame(smart_str *out, zend_long frame_number, HashTable *frame)
 {
     zval *line = zend_hash_find(frame, ZSTR_KNOWN(ZEND_STR_LINE));
-    smart_str_append_printf(out, "#" ZEND_LONG_FMT " ", number);
+    smart_str_append_printf(out, "#" ZEND_LONG_FMT " ", frame_number);
     if (zend_hash_exists(frame, ZSTR_KNOWN(ZEND_STR_FILE))) {
         append_frame_field(out, frame, ZEND_STR_FILE);
         smart_str_append_printf(
@@ -38,17 +38,17 @@ static void append_frame(smart_str *out, zend_long number, HashTable *frame)
 static void append_trace(smart_str *out, zend_object *exception)
 {
     zval rv, *frame;
-    zend_long number = 0;
+    zend_long frame_number = 0;
     zval *trace = php_jobq_exception_property(exception, ZEND_STR_TRACE, &rv);
     if (Z_TYPE_P(trace) == IS_ARRAY) {
         ZEND_HASH_FOREACH_VAL (Z_ARRVAL_P(trace), frame) {
             if (Z_TYPE_P(frame) == IS_ARRAY && smart_str_get_len(out) < TRACE_MAX) {
-                append_frame(out, number++, Z_ARRVAL_P(frame));
+                append_frame(out, frame_number++, Z_ARRVAL_P(frame));
             }
         }
         ZEND_HASH_FOREACH_END();
     }
-    smart_str_append_printf(out, "#" ZEND_LONG_FMT " {main}", number);
+    smart_str_append_printf(out, "#" ZEND_LONG_FMT " {main}", frame_number);
 }
 
 static void append_location(smart_str *out, zend_object *exception)

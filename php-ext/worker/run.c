@@ -79,7 +79,7 @@ static bool fire(php_jobq_worker *worker, const char *name, zval *data)
     int status = 0;
     php_jobq_call_status call_status =
         php_jobq_fire(&worker->listeners, name, NULL, NULL, 0, php_jobq_connection_name(worker),
-                      data, false, &status);
+                      data, /* stop_on_error */ false, &status);
     if (call_status == PHP_JOBQ_FATAL) {
         php_jobq_fatal(worker);
     }
@@ -141,7 +141,8 @@ static void event_job(jobq_job *job, zval *out)
     ZVAL_NULL(out);
     if (job) {
         const void *body = jobq_job_body(job, &n, &format);
-        php_jobq_decode(format, body, n, false, &payload); /* null if it cannot be decoded */
+        php_jobq_decode(format, body, n, /* maps_as_objects */ false,
+                        &payload); /* null if it cannot be decoded */
         php_jobq_job_make(out, job, PHP_JOBQ_EVENT, &payload);
     }
 }
@@ -185,9 +186,9 @@ static void deliver_event(php_jobq_worker *worker, jobq_event *event)
     queue = jobq_event_queue(event, &queue_n);
     event_data(event, &data);
     event_job(job, &object);
-    handle_listener_status(worker,
-                           php_jobq_fire(&worker->listeners, name, &object, queue, queue_n,
-                                         php_jobq_connection_name(worker), &data, false, &status));
+    handle_listener_status(worker, php_jobq_fire(&worker->listeners, name, &object, queue, queue_n,
+                                                 php_jobq_connection_name(worker), &data,
+                                                 /* stop_on_error */ false, &status));
     if (Z_TYPE(object) == IS_OBJECT) {
         php_jobq_job_detach(php_jobq_job_from(Z_OBJ(object)));
     }
@@ -339,7 +340,7 @@ static bool check_can_run(void)
             sapi_module.name);
         return false;
     }
-    if (JQG(running)) {
+    if (JQG(worker_running)) {
         php_jobq_throw_logic("a worker is already running in this process");
         return false;
     }
@@ -362,7 +363,7 @@ static int run_role(php_jobq_worker *worker, int role, int code)
         child_main(worker);
         return 0;
     case JOBQ_ROLE_INLINE:
-        return run_inline(worker, false, &jobs);
+        return run_inline(worker, /* single_job */ false, &jobs);
     case JOBQ_ROLE_MASTER:
         if (worker->output_fatal) { /* fatal error in the output callable */
             php_jobq_fatal(worker);
@@ -379,9 +380,9 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
                            const jobq_conf *overrides)
 {
     int code = 0, status = EG(exit_status);
-    JQG(running) = true;
+    JQG(worker_running) = true;
     if (!jobq_worker_is_spawned() && fire(worker, "worker.starting", NULL)) {
-        JQG(running) = false;
+        JQG(worker_running) = false;
         return rethrow_exit(EG(exit_status));
     }
     gc_collect_cycles(); /* closes connections that are no longer reachable */
@@ -389,7 +390,7 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
     jobq_mask_process_title();
     int role = jobq_worker_start(worker->worker, queues, count, overrides, &code);
     code = run_role(worker, role, code);
-    JQG(running) = false;
+    JQG(worker_running) = false;
     if (role >= 0 && !EG(exception)) {
         fire_stopping(worker, code);
         EG(exit_status) = status;
@@ -409,10 +410,10 @@ int php_jobq_run(php_jobq_worker *worker, const char *const *queues, size_t coun
             FAILURE) {
         return -1;
     }
-    const bool ignored = PG(ignore_user_abort);
+    const bool saved_ignore_abort = PG(ignore_user_abort);
     PG(ignore_user_abort) = true; /* or PHP aborts a handler whose output pipe is closed */
     int code = run_with_output(worker, queues, count, overrides);
-    PG(ignore_user_abort) = ignored;
+    PG(ignore_user_abort) = saved_ignore_abort;
     php_jobq_output_release(worker);
     return code;
 }
@@ -428,12 +429,12 @@ int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t
         php_jobq_throw_last();
         return -1;
     }
-    JQG(running) = true;
-    const bool ignored = PG(ignore_user_abort);
+    JQG(worker_running) = true;
+    const bool saved_ignore_abort = PG(ignore_user_abort);
     PG(ignore_user_abort) = true; /* or PHP aborts a handler whose output pipe is closed */
-    int code = run_inline(worker, true, &jobs);
-    PG(ignore_user_abort) = ignored;
-    JQG(running) = false;
+    int code = run_inline(worker, /* single_job */ true, &jobs);
+    PG(ignore_user_abort) = saved_ignore_abort;
+    JQG(worker_running) = false;
     if (code < 0) {
         return -1;
     }

@@ -101,9 +101,9 @@ trait InspectsJobs
     {
         $jobs = new Collection();
         foreach ($queues as $queue) {
-            for ($after = null; $page = $this->native->jobs($queue, $state, 1000, $after); $after = last($page)->cursor) {
+            for ($after = null; $page = $this->native->jobs($queue, $state, limit: 1000, after: $after); $after = last($page)->cursor) {
                 foreach ($page as $info) {
-                    if (str_starts_with($info->name, self::PREFIX)) {
+                    if (str_starts_with($info->name, self::PREFIX)) { // skips jobs that Laravel did not push
                         $attempts = $info->failures + $info->crashes + $info->releases + (int) ($state === State::Reserved);
                         $jobs->push(InspectedJob::fromPayload($info->payload, $attempts, $queue));
                     }

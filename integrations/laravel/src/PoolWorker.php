@@ -101,7 +101,7 @@ final class PoolWorker extends Worker
         }
     }
 
-    /** Laravel's timeout handler calls this last. No job is running, and nothing is killed, if an earlier attempt timed out. */
+    /** Laravel's timeout handler calls this last. It kills nothing when failedByEarlierTimeout() runs that handler. */
     public function kill($status = 0, $options = null, $reason = null, $connectionName = null, $queue = null)
     {
         if ($this->runningJob) {
@@ -258,7 +258,7 @@ final class PoolWorker extends Worker
             return false;
         }
         $previous = last($this->driver->native()->find($native->id)->history ?? []);
-        // A release adds no history entry, so later deliveries see the same timeout. The cache key makes sure it is reported once.
+        // A release adds no history entry, so later deliveries see the same timeout. The cache key prevents a second report.
         if (($previous['outcome'] ?? null) !== 'timed_out'
             || ! $this->cache->add("jobqueue:timeout:$native->id:$native->failures", true, self::TIMEOUT_MARKER_SECONDS)) {
             return false;

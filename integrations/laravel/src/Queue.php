@@ -55,7 +55,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function pushRaw($payload, $queue = null, array $options = [])
     {
-        return $this->native->push(...$this->message($payload, $queue, 0));
+        return $this->native->push(...$this->message($payload, $queue, delay: 0));
     }
 
     public function later($delay, $job, $data = '', $queue = null)
@@ -132,7 +132,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     private function items(array $immediate, mixed $queue): \Generator
     {
         foreach ($immediate as [, $payload]) {
-            ['job' => $name, 'payload' => $payload] = $message = $this->message($payload, $queue, 0);
+            ['job' => $name, 'payload' => $payload] = $message = $this->message($payload, $queue, delay: 0);
             unset($message['job'], $message['payload']);
             yield [$name, $payload] + array_filter($message, static fn ($value) => $value !== null);
         }
