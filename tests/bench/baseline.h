@@ -28,26 +28,33 @@
 #include <time.h>
 #include <unistd.h>
 
-/* BODY and ID are sizes in bytes; BODY matches the job that the jobqueue benchmarks push. BATCH is
- * the number of jobs per exchange, and BULK the number per bulk push. */
-enum { BODY = 64, ID = 36, BATCH = 100, BULK = 500, LATENCY_JOBS = 200, LATENCY_INTERVAL_MS = 20 };
+/* BODY_SIZE and ID_SIZE are in bytes; the body matches the job that the jobqueue benchmarks push.
+ * BATCH_SIZE is the number of jobs per exchange, and BULK_SIZE the number per bulk push. */
+enum {
+    BODY_SIZE = 64,
+    ID_SIZE = 36,
+    BATCH_SIZE = 100,
+    BULK_SIZE = 500,
+    LATENCY_JOBS = 200,
+    LATENCY_INTERVAL_MS = 20
+};
 
 typedef struct {
-    char id[ID + 1];
-    char body[BODY]; /* starts with the time of the push, in nanoseconds */
+    char id[ID_SIZE + 1];
+    char body[BODY_SIZE]; /* starts with the time of the push, in nanoseconds */
 } baseline_job;
 
 typedef struct {
     const char *name;
-    int singles, fresh; /* job counts of the phases `push` and `fresh` */
+    int single_push_count, reconnect_push_count; /* jobs in the phases `push` and `fresh` */
     void (*open)(const char *address);
     void (*reset)(void); /* empties the store */
     void (*push)(const baseline_job *job);
     void (*push_bulk)(const baseline_job *jobs, int n); /* atomic */
-    /* Acknowledges the last batch and reserves up to BATCH jobs. Returns their number. */
+    /* Acknowledges the last batch and reserves up to BATCH_SIZE jobs. Returns their number. */
     int (*exchange)(baseline_job *out);
-    void (*listen)(bool waiting);    /* prepares the consumer or the producer for notifications */
-    int (*await)(baseline_job *out); /* waits for jobs and reserves them */
+    void (*listen)(bool is_consumer); /* prepares the consumer or the producer for notifications */
+    int (*await)(baseline_job *out);  /* waits for jobs and reserves them */
     void (*close)(void);
 } baseline_store;
 
@@ -81,7 +88,7 @@ static inline void make_job(baseline_job *job)
         next = (uint64_t)getpid() << 28;
     snprintf(job->id, sizeof(job->id), "%08" PRIx64 "-0000-7000-8000-%012" PRIx64,
              (uint64_t)now >> 16 & 0xffffffff, next++ & 0xffffffffffff);
-    memset(job->body, 'x', BODY);
+    memset(job->body, 'x', BODY_SIZE);
     memcpy(job->body, &now, sizeof(now));
 }
 
@@ -104,36 +111,36 @@ static inline void phase_push(const char *address, int jobs)
     baseline->reset();
     push_singly(1);
     begin = seconds(CLOCK_MONOTONIC);
-    push_singly(baseline->singles);
-    printf("push %.1f\n", baseline->singles / (seconds(CLOCK_MONOTONIC) - begin));
+    push_singly(baseline->single_push_count);
+    printf("push %.1f\n", baseline->single_push_count / (seconds(CLOCK_MONOTONIC) - begin));
 }
 
 static inline void phase_push_many(const char *address, int jobs)
 {
-    static baseline_job chunk[BULK];
+    static baseline_job chunk[BULK_SIZE];
     double begin;
 
     (void)address;
     baseline->reset();
     begin = seconds(CLOCK_MONOTONIC);
-    for (int done = 0; done < jobs; done += BULK) {
-        for (int i = 0; i < BULK; i++)
+    for (int done = 0; done < jobs; done += BULK_SIZE) {
+        for (int i = 0; i < BULK_SIZE; i++)
             make_job(&chunk[i]);
-        baseline->push_bulk(chunk, BULK);
+        baseline->push_bulk(chunk, BULK_SIZE);
     }
     printf("push_many %.1f\n", jobs / (seconds(CLOCK_MONOTONIC) - begin));
 }
 
 static inline void phase_drain(const char *address, int jobs)
 {
-    static baseline_job out[BATCH];
+    static baseline_job out[BATCH_SIZE];
     double begin = seconds(CLOCK_MONOTONIC), cpu = seconds(CLOCK_PROCESS_CPUTIME_ID);
     int n, total = 0;
 
     (void)address;
     while ((n = baseline->exchange(out)) > 0) {
         for (int i = 0; i < n; i++)
-            if (out[i].body[BODY - 1] != 'x')
+            if (out[i].body[BODY_SIZE - 1] != 'x')
                 fail("drain", "a job's body was corrupted");
         total += n;
     }
@@ -148,12 +155,12 @@ static inline void phase_fresh(const char *address, int jobs)
     double begin = seconds(CLOCK_MONOTONIC);
 
     (void)jobs;
-    for (int i = 0; i < baseline->fresh; i++) {
+    for (int i = 0; i < baseline->reconnect_push_count; i++) {
         baseline->close();
         baseline->open(address);
         push_singly(1);
     }
-    printf("fresh %.1f\n", baseline->fresh / (seconds(CLOCK_MONOTONIC) - begin));
+    printf("fresh %.1f\n", baseline->reconnect_push_count / (seconds(CLOCK_MONOTONIC) - begin));
 }
 
 static inline int compare_numbers(const void *a, const void *b)
@@ -173,7 +180,7 @@ static inline void print_latency(double *latency, int n)
 /* The consumer of the latency phase. */
 static inline void consume_latency_jobs(const char *address)
 {
-    static baseline_job out[BATCH];
+    static baseline_job out[BATCH_SIZE];
     static double latency[LATENCY_JOBS];
     int count = 0;
 
@@ -231,9 +238,9 @@ static inline int run_baseline(const baseline_store *store, int argc, char **arg
     int jobs = argc > 3 ? atoi(argv[2]) : 0;
 
     baseline = store;
-    if (jobs < BULK || jobs % BULK != 0) {
+    if (jobs < BULK_SIZE || jobs % BULK_SIZE != 0) {
         fprintf(stderr, "usage: baseline_%s ADDRESS JOBS PHASE... (JOBS: a multiple of %d)\n",
-                store->name, BULK);
+                store->name, BULK_SIZE);
         return 2;
     }
     store->open(argv[1]);

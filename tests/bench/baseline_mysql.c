@@ -9,6 +9,7 @@
  * A baseline is a minimal hand-written queue against which the benchmarks compare jobqueue. An
  * exchange acknowledges (settles) one batch of jobs and reserves the next. The column `nonce`
  * identifies the reservation, `fence` counts a job's deliveries, and `rank` is its priority.
+ * All jobs use queue 1 and rank 9.
  */
 #include "baseline.h"
 
@@ -32,7 +33,7 @@ static const char *const schema[] = {
 
 static MYSQL *db;
 static MYSQL_STMT *push_stmt;
-static int64_t reserved[BATCH], last_seq;
+static int64_t reserved[BATCH_SIZE], last_seq;
 static int reserved_count;
 static uint64_t nonce = 1;
 
@@ -86,7 +87,7 @@ static void reset_mysql(void)
 static char *put_row(char *p, const baseline_job *job)
 {
     p += sprintf(p, "('%s', 1, 9, now(3), 'noop', '", job->id);
-    p += mysql_real_escape_string(db, p, job->body, BODY);
+    p += mysql_real_escape_string(db, p, job->body, BODY_SIZE);
     return p + sprintf(p, "')");
 }
 
@@ -109,7 +110,7 @@ static MYSQL_STMT *prepare_push(void)
 
 static void push(const baseline_job *job)
 {
-    static unsigned long id_length = ID, body_length = BODY;
+    static unsigned long id_length = ID_SIZE, body_length = BODY_SIZE;
     static const MYSQL *last_connection;
     static baseline_job bound;
     MYSQL_BIND bind[2] = {
@@ -132,7 +133,7 @@ static void push(const baseline_job *job)
 
 static void push_bulk(const baseline_job *jobs, int n)
 {
-    static char sql[512 * BULK];
+    static char sql[512 * BULK_SIZE];
     char *end = stpcpy(sql, INSERT_SQL);
 
     for (int i = 0; i < n; i++) {
@@ -170,8 +171,8 @@ static int read_rows(baseline_job *out)
         reserved[n] = strtoll(row[0], NULL, 10);
         if (reserved[n] > last_seq)
             last_seq = reserved[n];
-        memcpy(out[n].id, row[1], ID);
-        memcpy(out[n].body, row[3], BODY);
+        memcpy(out[n].id, row[1], ID_SIZE);
+        memcpy(out[n].body, row[3], BODY_SIZE);
         n++;
     }
     mysql_free_result(rows);
@@ -181,7 +182,7 @@ static int read_rows(baseline_job *out)
 /* The first round trip of an exchange. */
 static int settle_and_select(baseline_job *out)
 {
-    static char sql[BATCH * 24 + 512];
+    static char sql[BATCH_SIZE * 24 + 512];
     char *p = stpcpy(sql, "START TRANSACTION;");
     int settled = reserved_count;
 
@@ -189,12 +190,12 @@ static int settle_and_select(baseline_job *out)
         p = put_reserved(stpcpy(p, "DELETE FROM baseline_job WHERE seq IN ("));
         p += sprintf(p, " AND nonce = %" PRIu64 ";", nonce);
     }
-    p += sprintf(p, SELECT_SQL, last_seq, BATCH);
+    p += sprintf(p, SELECT_SQL, last_seq, BATCH_SIZE);
     run(sql, (size_t)(p - sql));
     next_result("settle");
     if (settled) {
         if (mysql_affected_rows(db) != (my_ulonglong)settled)
-            fail("settling", "a lease was lost");
+            fail("acknowledging", "a lease was lost");
         next_result("reserve");
     }
     return read_rows(out);
@@ -203,7 +204,7 @@ static int settle_and_select(baseline_job *out)
 /* The second round trip of an exchange. */
 static void mark_and_commit(void)
 {
-    static char sql[BATCH * 24 + 512];
+    static char sql[BATCH_SIZE * 24 + 512];
     char *p = sql;
 
     nonce++;
@@ -230,9 +231,9 @@ static int exchange(baseline_job *out)
 
 /* ---- latency --------------------------------------------------------------------------------- */
 
-static void listen_mysql(bool waiting)
+static void listen_mysql(bool is_consumer)
 {
-    (void)waiting;
+    (void)is_consumer;
 }
 
 static int await(baseline_job *out)
@@ -245,8 +246,8 @@ int main(int argc, char **argv)
 {
     static const baseline_store store = {
         .name = "mysql",
-        .singles = 2000,
-        .fresh = 200,
+        .single_push_count = 2000,
+        .reconnect_push_count = 200,
         .open = open_mysql,
         .reset = reset_mysql,
         .push = push,

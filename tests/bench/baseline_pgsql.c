@@ -9,6 +9,7 @@
  * A baseline is a minimal hand-written queue against which the benchmarks compare jobqueue. An
  * exchange acknowledges (settles) one batch of jobs and reserves the next. The column `nonce`
  * identifies the reservation, `fence` counts a job's deliveries, and `rank` is its priority.
+ * All jobs use queue 1 and rank 9.
  */
 #include "baseline.h"
 
@@ -23,7 +24,7 @@
     "INSERT INTO baseline_job(id, queue, rank, at, name, body) " \
     "SELECT i, 1, 9, now(), 'noop', b FROM unnest($1::text[], $2::bytea[]) AS j(i, b)"
 #define SETTLE_SQL "DELETE FROM baseline_job WHERE seq = ANY($1::bigint[]) AND nonce = $2::bigint"
-/* Selects ready jobs of one priority, in the order of their due time. */
+/* Selects ready jobs of one priority, in push order. */
 #define RESERVE_SQL                                                              \
     "UPDATE baseline_job SET nonce = $1::bigint, worker = 1, fence = fence + 1 " \
     "FROM (SELECT seq AS s FROM baseline_job WHERE queue = 1 AND rank = 9 "      \
@@ -44,10 +45,10 @@ static const char *const names[] = {"push", "bulk", "settle", "reserve", "notify
 
 static PGconn *db;
 static bool prepared[ST_COUNT], has_pushed;
-static int64_t reserved[BATCH], last_seq;
+static int64_t reserved[BATCH_SIZE], last_seq;
 static int reserved_count;
 static uint64_t nonce = 1;
-static bool notifies;
+static bool notify_on_push;
 
 /* ---- results --------------------------------------------------------------------------------- */
 
@@ -60,7 +61,7 @@ static PGresult *check(PGresult *result, const char *operation)
     return result;
 }
 
-static PGresult *piped_result(const char *operation)
+static PGresult *pipeline_result(const char *operation)
 {
     PGresult *result = check(PQgetResult(db), operation);
 
@@ -115,8 +116,8 @@ static void push_and_notify(const char *const *values, const int *lengths, const
     PQsendQueryPrepared(db, "push", 2, values, lengths, formats, 1);
     PQsendQueryPrepared(db, "notify", 0, NULL, NULL, NULL, 1);
     PQpipelineSync(db);
-    PQclear(piped_result("push"));
-    PQclear(piped_result("notify"));
+    PQclear(pipeline_result("push"));
+    PQclear(pipeline_result("notify"));
     PQclear(check(PQgetResult(db), "sync"));
     PQexitPipelineMode(db);
 }
@@ -125,15 +126,15 @@ static void push_and_notify(const char *const *values, const int *lengths, const
 static void push(const baseline_job *job)
 {
     const char *values[] = {job->id, job->body};
-    const int lengths[] = {ID, BODY}, formats[] = {1, 1};
+    const int lengths[] = {ID_SIZE, BODY_SIZE}, formats[] = {1, 1};
 
-    if (!notifies && !has_pushed) {
+    if (!notify_on_push && !has_pushed) {
         PQclear(check(PQexecParams(db, PUSH_SQL, 2, NULL, values, lengths, formats, 1), "push"));
         has_pushed = true;
         return;
     }
     prepare_once(ST_PUSH);
-    if (notifies)
+    if (notify_on_push)
         push_and_notify(values, lengths, formats);
     else
         PQclear(check(PQexecPrepared(db, "push", 2, values, lengths, formats, 1), "push"));
@@ -164,19 +165,20 @@ enum { OID_BYTEA = 17, OID_INT8 = 20, OID_TEXT = 25, ARRAY_HEAD = 20 };
 
 static void push_bulk(const baseline_job *jobs, int n)
 {
-    static char ids[ARRAY_HEAD + BULK * (4 + ID)], bodies[ARRAY_HEAD + BULK * (4 + BODY)];
+    static char ids[ARRAY_HEAD + BULK_SIZE * (4 + ID_SIZE)],
+        bodies[ARRAY_HEAD + BULK_SIZE * (4 + BODY_SIZE)];
     const char *values[] = {ids, bodies};
     char *i = put_array_head(ids, OID_TEXT, n), *b = put_array_head(bodies, OID_BYTEA, n);
     const int formats[] = {1, 1};
     int lengths[2];
 
     for (int k = 0; k < n; k++) {
-        i = put32(i, ID);
-        memcpy(i, jobs[k].id, ID);
-        i += ID;
-        b = put32(b, BODY);
-        memcpy(b, jobs[k].body, BODY);
-        b += BODY;
+        i = put32(i, ID_SIZE);
+        memcpy(i, jobs[k].id, ID_SIZE);
+        i += ID_SIZE;
+        b = put32(b, BODY_SIZE);
+        memcpy(b, jobs[k].body, BODY_SIZE);
+        b += BODY_SIZE;
     }
     lengths[0] = (int)(i - ids);
     lengths[1] = (int)(b - bodies);
@@ -196,7 +198,7 @@ static int64_t read64(const PGresult *rows, int row, int column)
 
 static void send_settle(void)
 {
-    char seqs[ARRAY_HEAD + BATCH * 12], nonce_param[8], *p;
+    char seqs[ARRAY_HEAD + BATCH_SIZE * 12], nonce_param[8], *p;
     const char *values[] = {seqs, nonce_param};
     const int formats[] = {1, 1};
     int lengths[] = {0, 8};
@@ -216,7 +218,7 @@ static void send_reserve(void)
     const int lengths[] = {8, 4, 8}, formats[] = {1, 1, 1};
 
     put64(nonce_param, nonce + 1);
-    put32(limit, BATCH);
+    put32(limit, BATCH_SIZE);
     put64(after_seq, (uint64_t)last_seq);
     PQsendQueryPrepared(db, "reserve", 3, values, lengths, formats, 1);
 }
@@ -229,8 +231,8 @@ static int read_rows(const PGresult *rows, baseline_job *out)
         reserved[i] = read64(rows, i, 0);
         if (reserved[i] > last_seq)
             last_seq = reserved[i];
-        memcpy(out[i].id, PQgetvalue(rows, i, 1), ID);
-        memcpy(out[i].body, PQgetvalue(rows, i, 3), BODY);
+        memcpy(out[i].id, PQgetvalue(rows, i, 1), ID_SIZE);
+        memcpy(out[i].body, PQgetvalue(rows, i, 3), BODY_SIZE);
     }
     nonce++;
     reserved_count = n;
@@ -250,12 +252,12 @@ static int exchange(baseline_job *out)
     send_reserve();
     PQpipelineSync(db);
     if (settled) {
-        result = piped_result("settle");
+        result = pipeline_result("settle");
         if (atoi(PQcmdTuples(result)) != settled)
-            fail("settling", "a lease was lost");
+            fail("acknowledging", "a lease was lost");
         PQclear(result);
     }
-    result = piped_result("reserve");
+    result = pipeline_result("reserve");
     n = read_rows(result, out);
     PQclear(result);
     PQclear(check(PQgetResult(db), "sync"));
@@ -265,13 +267,13 @@ static int exchange(baseline_job *out)
 
 /* ---- latency --------------------------------------------------------------------------------- */
 
-static void listen_pgsql(bool waiting)
+static void listen_pgsql(bool is_consumer)
 {
-    if (waiting)
+    if (is_consumer)
         PQclear(check(PQexec(db, "LISTEN baseline"), "listen"));
     else
         prepare_once(ST_NOTIFY);
-    notifies = !waiting;
+    notify_on_push = !is_consumer;
 }
 
 static int await(baseline_job *out)
@@ -290,8 +292,8 @@ int main(int argc, char **argv)
 {
     static const baseline_store store = {
         .name = "pgsql",
-        .singles = 2000,
-        .fresh = 200,
+        .single_push_count = 2000,
+        .reconnect_push_count = 200,
         .open = open_pgsql,
         .reset = reset_pgsql,
         .push = push,

@@ -13,8 +13,9 @@
 
 #include <hiredis/hiredis.h>
 
-#define STREAM "{baseline}:9"
+#define STREAM "{baseline}:9" /* the key of the only stream; its name has no effect */
 
+/* ARGV holds the consumer, then the entry ids in ascending order. p[i][4] is a delivery count. */
 static const char settle_script[] =
     "local from, to = ARGV[2], ARGV[#ARGV] "
     "local p = redis.call('XPENDING', KEYS[1], 'workers', from, to, #ARGV - 1, ARGV[1]) "
@@ -29,8 +30,8 @@ static const char settle_script[] =
 
 static redisContext *redis;
 static char script_sha[41];
-static char reserved[BATCH][48];
-static size_t reserved_length[BATCH];
+static char reserved[BATCH_SIZE][48];
+static size_t reserved_length[BATCH_SIZE];
 static int reserved_count;
 
 static redisReply *next_reply(void)
@@ -40,7 +41,7 @@ static redisReply *next_reply(void)
     if (redisGetReply(redis, &reply) != REDIS_OK)
         fail("reading", redis->errstr);
     if (((redisReply *)reply)->type == REDIS_REPLY_ERROR)
-        fail("answer", ((redisReply *)reply)->str);
+        fail("error reply", ((redisReply *)reply)->str);
     return reply;
 }
 
@@ -79,10 +80,11 @@ static void reset_redis(void)
     freeReplyObject(next_reply());
 }
 
+/* The fields of an entry are i (job id), n (name) and b (body). */
 static void append_add(const baseline_job *job)
 {
     const char *argv[] = {"XADD", STREAM, "*", "i", job->id, "n", "noop", "b", job->body};
-    const size_t length[] = {4, sizeof(STREAM) - 1, 1, 1, ID, 1, 4, 1, BODY};
+    const size_t length[] = {4, sizeof(STREAM) - 1, 1, 1, ID_SIZE, 1, 4, 1, BODY_SIZE};
 
     redisAppendCommandArgv(redis, 9, argv, length);
 }
@@ -101,7 +103,7 @@ static void push_bulk(const baseline_job *jobs, int n)
         freeReplyObject(next_reply());
 }
 
-/* [[stream, [[id, [field, value ...]] ...]]], or nil */
+/* Parses the reply of XREADGROUP: [[stream, [[id, [field, value ...]] ...]]], or nil */
 static int read_entries(const redisReply *reply, baseline_job *out)
 {
     const redisReply *entries;
@@ -115,8 +117,8 @@ static int read_entries(const redisReply *reply, baseline_job *out)
 
         reserved_length[i] = entry->element[0]->len;
         memcpy(reserved[i], entry->element[0]->str, reserved_length[i]);
-        memcpy(out[i].id, fields->element[1]->str, ID);
-        memcpy(out[i].body, fields->element[5]->str, BODY);
+        memcpy(out[i].id, fields->element[1]->str, ID_SIZE);
+        memcpy(out[i].body, fields->element[5]->str, BODY_SIZE);
     }
     reserved_count = (int)entries->elements;
     return reserved_count;
@@ -124,8 +126,8 @@ static int read_entries(const redisReply *reply, baseline_job *out)
 
 static void append_settle(void)
 {
-    const char *argv[BATCH + 5] = {"EVALSHA", script_sha, "1", STREAM, "baseline"};
-    size_t length[BATCH + 5] = {7, 40, 1, sizeof(STREAM) - 1, strlen("baseline")};
+    const char *argv[BATCH_SIZE + 5] = {"EVALSHA", script_sha, "1", STREAM, "baseline"};
+    size_t length[BATCH_SIZE + 5] = {7, 40, 1, sizeof(STREAM) - 1, strlen("baseline")};
 
     for (int i = 0; i < reserved_count; i++) {
         argv[5 + i] = reserved[i];
@@ -142,11 +144,11 @@ static int exchange(baseline_job *out)
     if (settled)
         append_settle();
     redisAppendCommand(redis, "XREADGROUP GROUP workers baseline COUNT %d STREAMS " STREAM " >",
-                       BATCH);
+                       BATCH_SIZE);
     if (settled) {
         reply = next_reply();
         if (reply->integer != settled)
-            fail("settling", "a lease was lost");
+            fail("acknowledging", "a lease was lost");
         freeReplyObject(reply);
     }
     reply = next_reply();
@@ -155,9 +157,9 @@ static int exchange(baseline_job *out)
     return n;
 }
 
-static void listen_redis(bool waiting)
+static void listen_redis(bool is_consumer)
 {
-    (void)waiting;
+    (void)is_consumer;
 }
 
 static int await(baseline_job *out)
@@ -177,8 +179,8 @@ int main(int argc, char **argv)
 {
     static const baseline_store store = {
         .name = "redis",
-        .singles = 20000,
-        .fresh = 2000,
+        .single_push_count = 20000,
+        .reconnect_push_count = 2000,
         .open = open_redis,
         .reset = reset_redis,
         .push = push,

@@ -8,6 +8,7 @@
  * A baseline is a minimal hand-written queue against which the benchmarks compare jobqueue. An
  * exchange acknowledges (settles) one batch of jobs and reserves the next. The column `fence`
  * counts a job's deliveries, and `rank` is its priority.
+ * All jobs use queue 1 and rank 9.
  */
 #include "baseline.h"
 
@@ -34,7 +35,7 @@ static sqlite3 *db;
 static sqlite3_stmt *prepared[ST_COUNT];
 static struct {
     int64_t seq, fence;
-} reserved[BATCH];
+} reserved[BATCH_SIZE];
 static int reserved_count;
 
 static void check(int rc, const char *operation)
@@ -88,9 +89,9 @@ static void push(const baseline_job *job)
 {
     sqlite3_stmt *stmt = use(ST_PUSH);
 
-    sqlite3_bind_text(stmt, 1, job->id, ID, SQLITE_STATIC);
+    sqlite3_bind_text(stmt, 1, job->id, ID_SIZE, SQLITE_STATIC);
     sqlite3_bind_int64(stmt, 2, nanoseconds(CLOCK_REALTIME) / 1000000);
-    sqlite3_bind_blob(stmt, 3, job->body, BODY, SQLITE_STATIC);
+    sqlite3_bind_blob(stmt, 3, job->body, BODY_SIZE, SQLITE_STATIC);
     run(ST_PUSH);
 }
 
@@ -109,7 +110,7 @@ static void settle_all(void)
         sqlite3_bind_int64(use(ST_SETTLE), 2, reserved[i].fence);
         run(ST_SETTLE);
         if (sqlite3_changes(db) != 1)
-            fail("settling", "a lease was lost");
+            fail("acknowledging", "a lease was lost");
     }
 }
 
@@ -118,12 +119,12 @@ static int reserve(baseline_job *out)
     sqlite3_stmt *stmt = use(ST_RESERVE);
     int n = 0, rc;
 
-    sqlite3_bind_int(stmt, 1, BATCH);
+    sqlite3_bind_int(stmt, 1, BATCH_SIZE);
     for (; (rc = sqlite3_step(stmt)) == SQLITE_ROW; n++) {
         reserved[n].seq = sqlite3_column_int64(stmt, 0);
         reserved[n].fence = sqlite3_column_int64(stmt, 1);
-        memcpy(out[n].id, sqlite3_column_text(stmt, 2), ID);
-        memcpy(out[n].body, sqlite3_column_blob(stmt, 4), BODY);
+        memcpy(out[n].id, sqlite3_column_text(stmt, 2), ID_SIZE);
+        memcpy(out[n].body, sqlite3_column_blob(stmt, 4), BODY_SIZE);
     }
     check(rc, "reserve");
     sqlite3_reset(stmt);
@@ -143,8 +144,8 @@ int main(int argc, char **argv)
 {
     static const baseline_store store = {
         .name = "sqlite",
-        .singles = 3000,
-        .fresh = 300,
+        .single_push_count = 3000,
+        .reconnect_push_count = 300,
         .open = open_sqlite,
         .reset = reset_sqlite,
         .push = push,

@@ -52,7 +52,7 @@ final class Subprocess
 
     public function stop(): void
     {
-        $this->signal(15);
+        $this->signal(15); /* SIGTERM */
         $this->await();
     }
 
@@ -83,13 +83,13 @@ final class Proc
     {
         $stat = (string) @file_get_contents("/proc/$pid/stat");
         $fields = explode(' ', substr($stat, (int) strrpos($stat, ')') + 2));
-        return array_sum(array_slice($fields, 11, 4)) / 100;
+        return array_sum(array_slice($fields, 11, 4)) / 100; /* utime, stime, cutime and cstime, in ticks */
     }
 
     /* CPU seconds of all exited descendants of this process. */
     public static function exitedCpu(): float
     {
-        $r = getrusage(1);
+        $r = getrusage(1); /* RUSAGE_CHILDREN */
         return $r['ru_utime.tv_sec'] + $r['ru_stime.tv_sec'] + ($r['ru_utime.tv_usec'] + $r['ru_stime.tv_usec']) / 1e6;
     }
 
@@ -185,15 +185,15 @@ abstract class Benchmark
 
     protected function start(string $function, mixed ...$arguments): Subprocess
     {
-        return new Subprocess($this->command($function, $arguments), false);
+        return new Subprocess($this->command($function, $arguments), interactive: false);
     }
 
     protected function startInteractive(string $function, mixed ...$arguments): Subprocess
     {
-        $running = new Subprocess($this->command($function, $arguments), true);
-        if ($running->line() !== 'open')
+        $subprocess = new Subprocess($this->command($function, $arguments), interactive: true);
+        if ($subprocess->line() !== 'open')
             throw new RuntimeException("$function did not start");
-        return $running;
+        return $subprocess;
     }
 
     /* Starts a worker and waits until all its processes are idle. */
@@ -202,7 +202,7 @@ abstract class Benchmark
         $this->call('push_paced', $dsn, 1, 0);
         $this->call('drain', $dsn, 1, 0, '/dev/null');
         $worker = $this->start('serve', $dsn, $this->ledger, $processes);
-        for ($end = microtime(true) + 10; count($worker->pids()) < $processes + 2 && microtime(true) < $end;)
+        for ($end = microtime(true) + 10; count($worker->pids()) < $processes + 2 /* master, dispatcher */ && microtime(true) < $end;)
             usleep(5_000);
         usleep(300_000);
         return $worker;
@@ -223,7 +223,7 @@ abstract class Benchmark
     protected function trace(string $file, array $pids, array $options = []): Subprocess
     {
         $each = array_merge(...array_map(fn ($pid) => ['-p', "$pid"], $pids));
-        $strace = new Subprocess(['strace', '-f', '-qq', '-yy', '-o', $file, ...$options, ...$each], false);
+        $strace = new Subprocess(['strace', '-f', '-qq', '-yy', '-o', $file, ...$options, ...$each], interactive: false);
         usleep(500_000);
         return $strace;
     }
@@ -248,17 +248,17 @@ abstract class Benchmark
         return $result;
     }
 
-    /* Drains the queue. Returns [jobs per second between the first and last start, CPU seconds of the worker]. */
-    protected function timeDrain(string $dsn, int $processes, int $max, int $expected, string $function = 'drain'): array
+    /* Drains the queue (maxJobs 0 is unlimited). Returns [jobs per second between the first and last start, CPU seconds of the worker]. */
+    protected function timeDrain(string $dsn, int $processes, int $maxJobs, int $minExpected, string $function = 'drain'): array
     {
         @unlink($this->ledger);
         $before = Proc::exitedCpu();
-        $this->call($function, $dsn, $processes, $max, $this->ledger);
+        $this->call($function, $dsn, $processes, $maxJobs, $this->ledger);
         $cpu = Proc::exitedCpu() - $before;
         $rows = array_map(fn ($line) => array_map('intval', explode(' ', $line)), $this->ledger());
         $count = array_sum(array_column($rows, 2));
-        if ($count < $expected)
-            throw new RuntimeException("$count of $expected jobs were run");
+        if ($count < $minExpected)
+            throw new RuntimeException("$count of $minExpected jobs were run");
         $span = max(array_column($rows, 1)) - min(array_column($rows, 0));
         return [($count - 1) / $span * 1e9, $cpu];
     }

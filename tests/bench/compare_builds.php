@@ -55,7 +55,7 @@ final class BuildComparison extends Benchmark
         $dsn = $this->fresh();
         $this->call('push_many', $dsn, $n);
         $before = $this->store->cpu();
-        [$rate, $cpu] = $this->timeDrain($dsn, 1, 0, $n + 1);
+        [$rate, $cpu] = $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $n + 1); /* push_many adds a warm-up job */
         $this->record("$name drain", $rate);
         $this->record("$name cost", $cpu / ($n / 10_000));
         if ($before !== null)

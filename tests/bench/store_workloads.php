@@ -27,10 +27,10 @@ final class StoreWorkloads extends Benchmark
         $jobs = $this->scaled(200_000);
         $this->store->setAutovacuum(false); /* it would analyze the tables of the baseline, too */
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
-            $this->record('unanalyzed_drain', $this->timeDrain($this->backlog($jobs), 1, 0, $jobs)[0]);
+            $this->record('unanalyzed_drain', $this->timeDrain($this->backlog($jobs), processes: 1, maxJobs: 0, minExpected: $jobs)[0]);
             $dsn = $this->backlog($jobs);
             $this->store->analyze();
-            [$rate] = $this->timeDrain($dsn, 1, 0, $jobs);
+            [$rate] = $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $jobs);
             $this->record('analyzed_drain', $rate);
             $this->record('against_graphile', $rate);
             $this->recordPeer('graphile', $jobs);
@@ -44,9 +44,9 @@ final class StoreWorkloads extends Benchmark
     {
         $jobs = $this->scaled(100_000);
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
-            $this->record('plain_drain', $this->timeDrain($this->backlog($jobs), 1, 0, $jobs)[0]);
-            $this->record('tracked_drain', $this->timeDrain($this->backlog($jobs, ['track' => true]), 1, 0, $jobs)[0]);
-            $this->record('kept_drain', $this->timeDrain($this->backlog($jobs), 1, 0, $jobs, 'drain_and_keep')[0]);
+            $this->record('plain_drain', $this->timeDrain($this->backlog($jobs), processes: 1, maxJobs: 0, minExpected: $jobs)[0]);
+            $this->record('tracked_drain', $this->timeDrain($this->backlog($jobs, ['track' => true]), processes: 1, maxJobs: 0, minExpected: $jobs)[0]);
+            $this->record('kept_drain', $this->timeDrain($this->backlog($jobs), processes: 1, maxJobs: 0, minExpected: $jobs, function: 'drain_and_keep')[0]);
             $this->recordPeer('bullmq', $jobs);
         }
     }

@@ -126,8 +126,8 @@ function fail_all(string $dsn): array
 function time_first_job(string $dsn, string $ledger): array
 {
     global $startedAt;
-    $worker = fn (Job $job) => file_put_contents($ledger, hrtime(true) - $startedAt . "\n");
-    return work($dsn, 1, $worker, fn () => null, ['maxJobs' => 1]);
+    $handler = fn (Job $job) => file_put_contents($ledger, hrtime(true) - $startedAt . "\n");
+    return work($dsn, 1, $handler, fn () => null, ['maxJobs' => 1]);
 }
 
 /* Runs until stopped, and records the time from push to start for each job. */

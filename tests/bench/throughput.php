@@ -7,6 +7,7 @@
  * A baseline is a minimal hand-written queue on the same store (baseline.h). To drain a queue is to
  * run all its jobs. The ledger is a file in which the workers record their measurements. A worker
  * consists of a master (supervisor), a dispatcher (store client) and children that run handlers.
+ * The subprocess push_many pushes one warm-up job first, so draining it runs $n + 1 jobs.
  */
 final class Throughput extends Benchmark
 {
@@ -54,15 +55,15 @@ final class Throughput extends Benchmark
     {
         $n = $this->scaled(100_000);
         $dsn = $this->fresh();
-        $filled = $this->call('push_many', $dsn, $n)['rate'];
+        $pushRate = $this->call('push_many', $dsn, $n)['rate'];
         $before = $this->store->cpu();
-        [$rate, $cpu] = $this->timeDrain($dsn, $processes, 0, $n + 1);
+        [$rate, $cpu] = $this->timeDrain($dsn, $processes, maxJobs: 0, minExpected: $n + 1);
         $this->record($name, $rate);
         if ($processes === 1)
             $this->record('cost', $cpu / ($n / 10_000));
         if ($processes === 1 && $before !== null)
             $this->record('store_cost', ($this->store->cpu() - $before) / ($n / 10_000));
-        return $filled;
+        return $pushRate;
     }
 
     private function python(): void
@@ -72,7 +73,7 @@ final class Throughput extends Benchmark
         $this->record('python_push', $this->call('python_push', $this->fresh(), $pushes)['rate']);
         $dsn = $this->fresh();
         $this->record('python_push_many', $this->call('python_push_many', $dsn, $n)['rate']);
-        $this->record('python_drain', $this->timeDrain($dsn, 1, 0, $n + 1, 'python_drain')[0]);
+        $this->record('python_drain', $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $n + 1, function: 'python_drain')[0]);
     }
 
     /* Repeats the rate measurements with Redis's append-only file enabled. */
@@ -86,7 +87,7 @@ final class Throughput extends Benchmark
             $this->record('aof_push', $this->call('push', $dsn, $this->scaled(20_000))['rate']);
             $dsn = $this->fresh();
             $this->record('aof_push_many', $this->call('push_many', $dsn, $this->scaled(100_000))['rate']);
-            $this->record('aof_drain', $this->timeDrain($dsn, 1, 0, $this->scaled(100_000))[0]);
+            $this->record('aof_drain', $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $this->scaled(100_000))[0]);
         }
         $this->store->appendOnly(false);
     }
@@ -104,7 +105,7 @@ final class Throughput extends Benchmark
             foreach (['depth_shallow' => $this->fresh('shallow')] + $queues as $name => $dsn) {
                 if ($name !== 'depth')
                     $this->call('push_many', $dsn, $count - 1);
-                $this->record($name, $this->timeDrain($dsn, 1, $count, $count)[0]);
+                $this->record($name, $this->timeDrain($dsn, processes: 1, maxJobs: $count, minExpected: $count)[0]);
             }
         array_map($this->store->drop(...), ['deep', 'delayed', 'dead', 'shallow']);
     }
@@ -118,12 +119,12 @@ final class Throughput extends Benchmark
         $rounds = $this->quick ? 4 : 8;
         for ($i = 1; $i <= $rounds; $i++) {
             $this->call('push_many', $dsn, $n);
-            $rate = $this->timeDrain($dsn, 1, 0, $n)[0];
+            $rate = $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $n)[0];
             if ($i <= $rounds - 3)
                 continue;
             $this->record('open_transaction', $rate);
             $this->call('push_many', $plain = $this->store->fresh('plain'), $n);
-            $this->record('open_drain', $this->timeDrain($plain, 1, 0, $n)[0]);
+            $this->record('open_drain', $this->timeDrain($plain, processes: 1, maxJobs: 0, minExpected: $n)[0]);
         }
         array_map(fclose(...), $pipes);
         proc_close($process);
@@ -196,7 +197,7 @@ final class Throughput extends Benchmark
         $this->record('due_stall', $pushes['longest']);
         $dsn = $this->fresh();
         $this->call('push_many', $dsn, $n);
-        $this->record('due_drain', $this->timeDrain($dsn, 1, 0, $n + 1)[0]);
+        $this->record('due_drain', $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $n + 1)[0]);
     }
 
     /* Time from killing a child until its replacement starts the next job. */
@@ -210,14 +211,14 @@ final class Throughput extends Benchmark
             $this->awaitLedgerLines($before + 50, 10);
             $rows = $this->ledger();
             [, , $pid] = explode(' ', end($rows));
-            $killed = hrtime(true);
-            if (!in_array((int) $pid, Proc::children($worker->pid), true) || !posix_kill((int) $pid, 9))
+            $killedAt = hrtime(true);
+            if (!in_array((int) $pid, Proc::children($worker->pid), true) || !posix_kill((int) $pid, 9 /* SIGKILL */))
                 throw new RuntimeException("cannot kill child $pid");
             $this->awaitLedgerLines(count($rows) + 5, 10);
             foreach (array_slice($this->ledger(), count($rows) - 1) as $line)
                 if (explode(' ', $line)[2] !== $pid)
                     break;
-            $this->record('killed_child', ((int) explode(' ', $line)[1] - $killed) / 1e6);
+            $this->record('killed_child', ((int) explode(' ', $line)[1] - $killedAt) / 1e6);
         }
         $worker->stop();
     }
@@ -256,7 +257,7 @@ final class Throughput extends Benchmark
         $before = $this->store->transactions($dsn);
         $strace = $before === null ? $this->traceStore() : null;
         $run();
-        $strace?->signal(2);
+        $strace?->signal(2 /* SIGINT */);
         $strace?->await();
         $commits = $before === null ? $this->syncs("$this->trace.store") : $this->store->transactions($dsn) - $before;
         $connection->closeInput();
@@ -282,9 +283,9 @@ final class Throughput extends Benchmark
         $strace = $this->trace($this->trace, $worker->pids());
         $this->call('push_paced', $dsn, $n, 10);
         usleep(100_000);
-        foreach (array_filter([$strace, $server]) as $running) {
-            $running->signal(2);
-            $running->await();
+        foreach (array_filter([$strace, $server]) as $tracer) {
+            $tracer->signal(2 /* SIGINT */);
+            $tracer->await();
         }
         $connection->closeInput();
         $worker->stop();
@@ -342,7 +343,7 @@ final class Throughput extends Benchmark
         $this->record('idle_cpu', (Proc::treeCpu($worker->pid) - $before) / $seconds * 100);
         if ($sqlite)
             $this->record('idle_store', ($this->store->transactions($dsn) - $transactions) / $seconds);
-        $strace?->signal(2);
+        $strace?->signal(2 /* SIGINT */);
         $strace?->await();
         if (!$sqlite)
             $this->record('idle_store', $this->calls()['trips'] / ($seconds + 0.5));

@@ -64,12 +64,12 @@ static void sleep_ms(int ms)
 
 /* ---- waiting --------------------------------------------------------------------------------- */
 
-enum { WAKES = 30 };
+enum { WAKE_COUNT = 30 };
 
 /* Pushes jobs 50 ms apart and writes the time at which each push returned to `fd`. */
 static void push_slowly(int fd)
 {
-    for (int i = 0; i < WAKES; i++) {
+    for (int i = 0; i < WAKE_COUNT; i++) {
         char id[32];
         jobq_push item;
         int64_t now_us;
@@ -95,7 +95,7 @@ static int compare_int64(const void *a, const void *b)
  * printed. */
 void test_c7_push_wakes_a_waiting_worker(void **state)
 {
-    int64_t latency_us[WAKES];
+    int64_t latency_us[WAKE_COUNT];
     jobq_slice q = TEXT("q");
     jobq_wait w = {
         .queues = &q, .queue_count = 1, .timeout_ms = 20000, .poll_ms = 200, .wake_fd = -1};
@@ -110,7 +110,7 @@ void test_c7_push_wakes_a_waiting_worker(void **state)
     pid = fork();
     if (pid == 0)
         push_slowly(fds[1]);
-    for (int i = 0; i < WAKES; i++) {
+    for (int i = 0; i < WAKE_COUNT; i++) {
         int64_t pushed_us, woken_us;
 
         assert_int_equal(jobq__store_wait(store, &w), JOBQ_WAIT_JOBS);
@@ -124,10 +124,10 @@ void test_c7_push_wakes_a_waiting_worker(void **state)
     expect_clean_exit(&pid, 1);
     close(fds[0]);
     close(fds[1]);
-    qsort(latency_us, WAKES, sizeof(latency_us[0]), compare_int64);
+    qsort(latency_us, WAKE_COUNT, sizeof(latency_us[0]), compare_int64);
     print_message("wake-up after a push: p50 %lld us, longest %lld us\n",
-                  (long long)latency_us[WAKES / 2], (long long)latency_us[WAKES - 1]);
-    assert_true(latency_us[WAKES / 2] < (contract_has(JOBQ_FEATURE_WAKE) ? 25000 : 250000));
+                  (long long)latency_us[WAKE_COUNT / 2], (long long)latency_us[WAKE_COUNT - 1]);
+    assert_true(latency_us[WAKE_COUNT / 2] < (contract_has(JOBQ_FEATURE_WAKE) ? 25000 : 250000));
 }
 
 /* ---- waiting for one job --------------------------------------------------------------------- */
@@ -307,9 +307,9 @@ void test_c7_idle_wait_uses_little_cpu(void **state)
     assert_true(busy_us < 150000);
 }
 
-static void ignore_signal(int number)
+static void ignore_signal(int signal_number)
 {
-    (void)number;
+    (void)signal_number;
 }
 
 /* Rule C9: a signal interrupts a wait, but no other store operation. */
@@ -365,19 +365,19 @@ void test_k4_fork(void **state)
     assert_int_equal(count_jobs("q").ready, 2);
 }
 
-enum { CHUNK = 50, CHUNKS = 30 };
+enum { CHUNK_SIZE = 50, CHUNK_COUNT = 30 };
 
 static void push_chunks(void)
 {
-    for (int i = 0; i < CHUNKS; i++) {
-        jobq_push items[CHUNK];
-        char ids[CHUNK][32];
+    for (int i = 0; i < CHUNK_COUNT; i++) {
+        jobq_push items[CHUNK_SIZE];
+        char ids[CHUNK_SIZE][32];
 
-        for (int k = 0; k < CHUNK; k++) {
+        for (int k = 0; k < CHUNK_SIZE; k++) {
             snprintf(ids[k], sizeof(ids[k]), "chunk-%d-%d", i, k);
             items[k] = job_item(ids[k], "q");
         }
-        child_assert(jobq__store_push(store, items, CHUNK) == 0);
+        child_assert(jobq__store_push(store, items, CHUNK_SIZE) == 0);
     }
     _exit(0);
 }
@@ -395,9 +395,9 @@ void test_b3_batch_is_atomic(void **state)
     if (pid == 0)
         push_chunks();
     while (waitpid(pid, &status, WNOHANG) == 0)
-        assert_int_equal(count_jobs("q").ready % CHUNK, 0);
+        assert_int_equal(count_jobs("q").ready % CHUNK_SIZE, 0);
     assert_int_equal(status, 0);
-    assert_int_equal(count_jobs("q").ready, CHUNK * CHUNKS);
+    assert_int_equal(count_jobs("q").ready, CHUNK_SIZE * CHUNK_COUNT);
 }
 
 /* Several processes that use an empty store at the same moment can all create its schema and
@@ -444,14 +444,14 @@ void test_schema_race(void **state)
 
 enum { PRODUCERS = 2, WORKERS = 4, JOBS_PER_PRODUCER = 300 };
 
-static void run_producer(int number)
+static void run_producer(int child_index)
 {
     for (int i = 0; i < JOBS_PER_PRODUCER; i += 10) {
         jobq_push items[10];
         char ids[10][32];
 
         for (int k = 0; k < 10; k++) {
-            snprintf(ids[k], sizeof(ids[k]), "%d-%d", number, i + k);
+            snprintf(ids[k], sizeof(ids[k]), "%d-%d", child_index, i + k);
             items[k] = job_item(ids[k], i % 20 ? "q" : "r");
             items[k].priority = (uint8_t)(k % 3);
         }
@@ -469,7 +469,7 @@ static size_t build_settlements(const jobq_batch *out, jobq_settlement *s, int d
     for (const jobq_record *r = out->first; r; r = r->next, n++) {
         char line[64];
         int length = snprintf(line, sizeof(line), "%.*s\n", (int)r->id.n, (const char *)r->id.p);
-        const bool requeue = r->counters.deliveries == 1 && line[length - 2] % 2;
+        const bool requeue = r->counters.deliveries == 1 && (line[length - 2] - '0') % 2;
 
         s[n] = settlement(r, requeue ? JOBQ_OP_REQUEUE : JOBQ_OP_DONE);
         if (!requeue)
@@ -479,7 +479,7 @@ static size_t build_settlements(const jobq_batch *out, jobq_settlement *s, int d
 }
 
 /* Processes jobs until the parent closes the other end of `stop_fd`. */
-static void run_worker(int number, int done_fd, int stop_fd)
+static void run_worker(int child_index, int done_fd, int stop_fd)
 {
     static jobq_batch out[2];
     jobq_settlement settle[8];
@@ -487,7 +487,7 @@ static void run_worker(int number, int done_fd, int stop_fd)
     char worker[16], byte;
     size_t reserved = 0;
 
-    snprintf(worker, sizeof(worker), "worker-%d", number);
+    snprintf(worker, sizeof(worker), "worker-%d", child_index);
     for (int current = 0; read(stop_fd, &byte, 1) < 0 || reserved; current = !current) {
         jobq_exchange x = {.worker = TEXT(worker),
                            .lease_ms = 60000,
@@ -495,7 +495,7 @@ static void run_worker(int number, int done_fd, int stop_fd)
                            .settle_count = reserved,
                            .queues = queues,
                            .queue_count = 2,
-                           .want = 1 + (size_t)number % 4,
+                           .want = 1 + (size_t)child_index % 4,
                            .want_rescued = 1,
                            .out = &out[current]};
 

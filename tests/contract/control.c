@@ -162,20 +162,21 @@ void test_l3_cancel_waiting_job(void **state)
     for (size_t i = 0; i < 3; i++) {
         const jobq_record *job;
 
-        assert_int_equal(cancel_job(ids[i], false), 0);
+        assert_int_equal(cancel_job(ids[i], /* hard */ false), 0);
         job = find_job(ids[i]);
         assert_int_equal(job->state, JOB_DEAD);
         assert_int_equal(job->reason, REASON_CANCELLED);
         assert_true(job->died_at_ms > 0);
         assert_memory_equal(job->history[job->history_count - 1].p, "entry", 5);
-        assert_int_equal(cancel_job(ids[i], true), JOBQ_ENOTFOUND);
+        assert_int_equal(cancel_job(ids[i], /* hard */ true), JOBQ_ENOTFOUND);
     }
     assert_int_equal(reserve_jobs("v", "q", 10), 0);
     assert_int_equal(count_jobs("q").dead, 3);
     assert_int_equal(count_jobs("q").delayed, 0);
     delayed.id = TEXT("again"); /* the key is free */
     assert_int_equal(push_item(&delayed), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "ready", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "ready", /* dry_run */ false),
+                     0);
     assert_int_equal(reserve_one("v", "q", "ready")->cancel, JOBQ_CANCEL_NONE);
 }
 
@@ -190,13 +191,15 @@ void test_f4_retention_of_cancelled_job(void **state)
     assert_int_equal(c.result, 0);
     assert_int_equal(find_job("waiting")->keep_until_ms - find_job("waiting")->died_at_ms, 5000);
     push_job("other", "q");
-    assert_int_equal(cancel_job("other", false), 0);
+    assert_int_equal(cancel_job("other", /* hard */ false), 0);
     assert_int_equal(find_job("other")->keep_until_ms, 0);
     pass_time(6000, 6000);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "waiting", false), JOBQ_ELIMIT);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "waiting", /* dry_run */ false),
+                     JOBQ_ELIMIT);
     maintain_all();
     assert_int_equal(count_jobs("q").dead, 1);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "other", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "other", /* dry_run */ false),
+                     0);
 }
 
 /* L3: cancelling a running job records a request, which the worker sees in its list of reserved
@@ -211,15 +214,15 @@ void test_l3_cancel_running_job(void **state)
     begin_worker("w", 30000);
     job = reserve_one("w", "q", "a");
     assert_int_equal(job->cancel, JOBQ_CANCEL_NONE);
-    assert_int_equal(cancel_job("a", true), JOBQ_EEXISTS);
-    assert_int_equal(cancel_job("a", false), JOBQ_EEXISTS);
+    assert_int_equal(cancel_job("a", /* hard */ true), JOBQ_EEXISTS);
+    assert_int_equal(cancel_job("a", /* hard */ false), JOBQ_EEXISTS);
     assert_ok(jobq__store_list_reserved(store, TEXT("w"), &reserved));
     assert_int_equal(reserved.first->cancel, JOBQ_CANCEL_HARD);
     jobq__batch_free(&reserved);
     assert_int_equal(find_job("a")->state, JOB_RESERVED);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     assert_null(find_job("a"));
-    assert_int_equal(cancel_job("a", false), JOBQ_ENOTFOUND);
+    assert_int_equal(cancel_job("a", /* hard */ false), JOBQ_ENOTFOUND);
 }
 
 /* A cancellation request survives a release, a requeue and a rescue. The retry delay is skipped. */
@@ -231,7 +234,7 @@ void test_l3_cancel_request_survives_redelivery(void **state)
     push_job("a", "q");
     begin_worker("w", 10000);
     reserve_one("w", "q", "a");
-    assert_int_equal(cancel_job("a", false), JOBQ_EEXISTS);
+    assert_int_equal(cancel_job("a", /* hard */ false), JOBQ_EEXISTS);
     s = settlement(got.first, JOBQ_OP_RETRY);
     s.delay_ms = 60000;
     assert_int_equal(settle_with("w", &s), 0);
@@ -244,7 +247,7 @@ void test_l3_cancel_request_survives_redelivery(void **state)
     s = settlement(got.first, JOBQ_OP_DEAD);
     s.reason = REASON_CANCELLED;
     assert_int_equal(settle_with("v", &s), 0);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "a", /* dry_run */ false), 0);
     assert_int_equal(reserve_one("v", "q", "a")->cancel, JOBQ_CANCEL_NONE);
 }
 

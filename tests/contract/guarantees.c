@@ -39,7 +39,7 @@ static int push_to(const char *id, const char *queue)
 void test_b4_capacity(void **state)
 {
     (void)state;
-    assert_int_equal(set_capacity("q", 3, false), 3);
+    assert_int_equal(set_capacity("q", 3, /* only_if_none */ false), 3);
     assert_int_equal(count_jobs("q").capacity, 3);
     begin_worker("w", 30000);
     push_job("dead", "q");
@@ -55,9 +55,10 @@ void test_b4_capacity(void **state)
     assert_int_equal(push_to("more", "q"), 0);
     assert_int_equal(push_to("even more", "q"), JOBQ_EFULL);
     /* A dead job can be retried in a full queue (rule F4). */
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "dead", /* dry_run */ false),
+                     0);
     assert_int_equal(push_to("even more", "q"), JOBQ_EFULL);
-    assert_int_equal(set_capacity("q", 0, false), 0);
+    assert_int_equal(set_capacity("q", 0, /* only_if_none */ false), 0);
     assert_int_equal(push_to("even more", "q"), 0);
 }
 
@@ -68,7 +69,7 @@ void test_b4_successor_needs_capacity(void **state)
     jobq_push item = job_item("first", "q");
 
     (void)state;
-    set_capacity("q", 2, false);
+    set_capacity("q", 2, /* only_if_none */ false);
     begin_worker("w", 30000);
     push_job("gone", "q");
     reserve_one("w", "q", "gone");
@@ -85,7 +86,7 @@ void test_b4_successor_needs_capacity(void **state)
     assert_int_equal(item.result, JOBQ_EEXISTS);
     item.id = TEXT("third");
     assert_int_equal(push_item(&item), ITEM_REPLACED); /* a replacement needs no capacity */
-    set_capacity("p", 2, false);
+    set_capacity("p", 2, /* only_if_none */ false);
     push_job("other", "p");
     item = job_item("reserved", "p");
     item.unique = TEXT("key");
@@ -106,7 +107,7 @@ void test_b4_capacity_of_a_batch(void **state)
     static const char *const ids[] = {"a", "b", "c", "d"};
 
     (void)state;
-    set_capacity("q", 2, false);
+    set_capacity("q", 2, /* only_if_none */ false);
     for (size_t i = 0; i < 4; i++)
         items[i] = job_item(ids[i], i == 1 ? "p" : "q");
     assert_ok(jobq__store_push(store, items, 4));
@@ -125,10 +126,10 @@ void test_b4_default_capacity(void **state)
     (void)state;
     assert_ok(jobq__store_capacity(store, &l));
     assert_int_equal(l.capacity, 0);
-    assert_int_equal(set_capacity("q", 5, true), 5);
-    assert_int_equal(set_capacity("q", 7, true), 5);
-    assert_int_equal(set_capacity("q", 0, false), 0);
-    assert_int_equal(set_capacity("q", 7, true), 0);
+    assert_int_equal(set_capacity("q", 5, /* only_if_none */ true), 5);
+    assert_int_equal(set_capacity("q", 7, /* only_if_none */ true), 5);
+    assert_int_equal(set_capacity("q", 0, /* only_if_none */ false), 0);
+    assert_int_equal(set_capacity("q", 7, /* only_if_none */ true), 0);
 }
 
 /* ---- unique keys ----------------------------------------------------------------------------- */
@@ -186,13 +187,14 @@ void test_b6_replace_rescued_job(void **state)
     begin_worker("w2", 30000);
     reserve_one("w2", "q", "first");
     assert_false(got.first->was_rescued);
-    assert_int_equal(got.first->counters.stalls, 0);
+    assert_int_equal(got.first->counters.stalls, 0); /* rescues that used no try */
     assert_int_equal(got.first->counters.crashes, 0);
     assert_int_equal(settle_op("w2", got.first, JOBQ_OP_DONE), 0);
 }
 
 /* Job headers (see doc/reference/payload.md). The first retains the id for 30 s and is tracked (its
- * result is kept). The second retains it for 20 s, is untracked and allows five tries. */
+ * result is kept). The second retains it for 20 s, is untracked and allows five tries. Each is a
+ * two-byte prefix and a MessagePack map of i (id retention), k (tracked) and t (tries). */
 #define RETENTION_FLAGS(ms) "\xa1i\xd3\0\0\0\0\0\0" ms "\xa1k"
 static const char tracked[] = "\1m\x82" RETENTION_FLAGS("\x75\x30") "\xc3";
 static const char with_tries[] = "\1j\x83" RETENTION_FLAGS("\x4e\x20") "\xc2\xa1t\5";
@@ -227,7 +229,7 @@ void test_b6_replace_keeps_retention_flags(void **state)
     assert_body("second", "first");
     found = find_job("second");
     assert_int_equal(found->state, JOB_DONE);
-    assert_int_equal(found->fence, 0);
+    assert_int_equal(found->fence, 0); /* the fence grows with each delivery */
     assert_int_equal(found->enqueued_at_ms, enqueued_at_ms);
     assert_int_equal(found->keep_until_ms, found->available_at_ms + 20000);
     assert_int_equal(push_with_header("second", with_tries, sizeof(with_tries)), JOBQ_EEXISTS);
@@ -385,11 +387,13 @@ void test_f4_retention(void **state)
     }
     assert_true(find_job("short")->keep_until_ms > store_now());
     pass_time(11000, 11000);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "short", false), JOBQ_ELIMIT);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", true), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "short", /* dry_run */ false),
+                     JOBQ_ELIMIT);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", /* dry_run */ true), 0);
     maintain_all();
     assert_null(find_job("short"));
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "long", /* dry_run */ false),
+                     0);
     pass_time(100000, 100000);
     maintain_all();
     assert_non_null(find_job("long")); /* retrying cleared its expiry */
@@ -474,6 +478,7 @@ static size_t read_metrics(const char *queue, int64_t from, jobq_read_metrics_pa
     return n;
 }
 
+/* `counts` is indexed by JOBQ_METRIC_*, and `run_ms` by histogram bucket. Additions accumulate. */
 void test_n1_metrics(void **state)
 {
     const int64_t now = store_now() / 60000;

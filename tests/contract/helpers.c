@@ -189,7 +189,7 @@ void expect_ownerless_jobs_rescued(void (*delete_records)(void), void (*make_sca
     assert_string_equal(audit_orphans("q"), "");
     assert_int_equal(settle_with("w", &s), JOBQ_ELEASE);
     assert_int_equal(reserve_jobs("v", "q", 9), 2);
-    assert_int_equal(got.first->counters.stalls, 1);
+    assert_int_equal(got.first->counters.stalls, 1); /* a rescue that used no try */
     assert_int_equal(settle_op("v", got.first->next, JOBQ_OP_DONE), 0);
     item.id = TEXT("c");
     assert_int_equal(push_item(&item), 0); /* its key is free */
@@ -261,13 +261,13 @@ void expect_reason_names(int64_t (*count_rows)(const char *where))
     }
 }
 
-/* rule N6: fixture for the tests of the SQL views. */
+/* Rule N6: stores a ready, a delayed, a reserved and a dead job for the tests of the SQL views. */
 void store_one_of_each(jobq_push *json)
 {
     jobq_push later = job_item("later", "mail");
     jobq_settlement s;
 
-    json->header = TEXT("\1j");
+    json->header = TEXT("\1j"); /* marks the body as JSON */
     later.delay_ms = 100000;
     push_item(json);
     push_item(&later);
@@ -275,6 +275,6 @@ void store_one_of_each(jobq_push *json)
     reserve_one("worker-1", "r", "held");
     push_job("dead", "d");
     s = settlement(reserve_one("w", "d", "dead"), JOBQ_OP_DEAD);
-    s.reason = 1;
+    s.reason = JOBQ__REASON_ATTEMPTS_EXHAUSTED;
     assert_int_equal(settle_with("w", &s), 0);
 }

@@ -112,7 +112,7 @@ void test_b3_large_batch_with_rejected_items(void **state)
 {
     jobq_push *items = calloc(BATCH_SIZE, sizeof(*items));
     item_strings *strings = calloc(BATCH_SIZE, sizeof(*strings));
-    size_t ready = 1, delayed = 0, later = 0;
+    size_t ready = 1, delayed = 0, still_delayed = 0;
 
     (void)state;
     push_conflicting_jobs();
@@ -127,7 +127,7 @@ void test_b3_large_batch_with_rejected_items(void **state)
             continue;
         expect_stored(&items[i], i);
         delayed += delay_of(i) > 0;
-        later += delay_of(i) == 900000;
+        still_delayed += delay_of(i) == 900000;
         ready += delay_of(i) == 0;
     }
     assert_int_equal(count_jobs("q").ready, ready);
@@ -137,7 +137,7 @@ void test_b3_large_batch_with_rejected_items(void **state)
         assert_true(r == got.first || memcmp(r->id.p, r->next->id.p, r->id.n) < 0);
     pass_time(700000, 0);
     maintain_all();
-    assert_int_equal(count_jobs("q").delayed, later);
+    assert_int_equal(count_jobs("q").delayed, still_delayed);
     free(items);
     free(strings);
 }
@@ -158,14 +158,14 @@ static int priority_of(size_t i)
 }
 
 /* Expects the queue's jobs in priority order, then in batch order. */
-static void expect_queue_order(const char *queue, size_t limit_count)
+static void expect_queue_order(const char *queue, size_t max_jobs)
 {
     const jobq_record *r = NULL;
     char id[24];
 
     for (int priority = 7; priority >= 2; priority -= 5)
         for (size_t i = 0, position = 0; i < BATCH_SIZE; i++) {
-            if (strcmp(queue_of(i), queue) != 0 || position++ >= limit_count ||
+            if (strcmp(queue_of(i), queue) != 0 || position++ >= max_jobs ||
                 priority_of(i) != priority)
                 continue;
             if (!r && reserve_jobs("w", queue, BATCH_SIZE))
@@ -184,7 +184,7 @@ static void push_to_several_queues(int64_t delay_ms)
     jobq_capacity_params limit = {.queue = TEXT("full"), .value = CAPACITY};
     jobq_push *items = calloc(BATCH_SIZE, sizeof(*items));
     item_strings *strings = calloc(BATCH_SIZE, sizeof(*strings));
-    size_t in_full = 0;
+    size_t pushed_to_full = 0;
 
     assert_ok(jobq__store_capacity(store, &limit));
     for (size_t i = 0; i < BATCH_SIZE; i++) {
@@ -195,7 +195,7 @@ static void push_to_several_queues(int64_t delay_ms)
     }
     assert_ok(jobq__store_push(store, items, BATCH_SIZE));
     for (size_t i = 0; i < BATCH_SIZE; i++) {
-        const bool full = strcmp(queue_of(i), "full") == 0 && in_full++ >= CAPACITY;
+        const bool full = strcmp(queue_of(i), "full") == 0 && pushed_to_full++ >= CAPACITY;
 
         assert_int_equal(items[i].result, full ? JOBQ_EFULL : 0);
     }

@@ -56,7 +56,7 @@ typedef struct {
     int64_t wall_ms, boot_ms; /* the model's own time */
     int64_t start_wall_ms, start_mono_us, shifted_ms;
     /* Counters that prove each path was exercised. */
-    int delivered, was_rescued, settled, stale, dead_updated;
+    int delivered, rescued, settled, stale, dead_updated;
     bool host_clock, due_order, separate_handles; /* features of the subject's driver */
 } model;
 
@@ -76,7 +76,8 @@ static const char *job_id(unsigned i)
     return ids[i];
 }
 
-static unsigned job_number(const jobq_record *r)
+/* Job ids are "j" followed by the job's index. */
+static unsigned job_index(const jobq_record *r)
 {
     return (unsigned)atoi((const char *)r->id.p + 1);
 }
@@ -169,7 +170,7 @@ static void record_reserve(model *m, unsigned i, unsigned w, const jobq_record *
     assert_true(e->expected_state == WAITING || (e->expected_state == RESERVED && r->was_rescued));
     assert_string_equal(queue_names[e->queue], r->queue.p);
     m->delivered++;
-    m->was_rescued += r->was_rescued;
+    m->rescued += r->was_rescued;
     e->expected_state = RESERVED;
     e->worker = (int)w;
     e->token = r->token;
@@ -202,7 +203,7 @@ static void check_entry(const entry *e, const jobq_record *r)
 {
     static const struct {
         expected_state expected_state;
-        int absent, states[2];
+        int may_be_absent, states[2];
     } rows[] = {{ABSENT, true, {-1, -1}},
                 {WAITING, false, {JOB_READY, JOB_DELAYED}},
                 {RESERVED, false, {JOB_RESERVED, JOB_READY}}, /* ready if its lease expired */
@@ -210,7 +211,7 @@ static void check_entry(const entry *e, const jobq_record *r)
                 {DEAD, false, {JOB_DEAD, JOB_DEAD}}};
 
     if (!r)
-        assert_true(rows[e->expected_state].absent);
+        assert_true(rows[e->expected_state].may_be_absent);
     else
         assert_true((int)r->state == rows[e->expected_state].states[0] ||
                     (int)r->state == rows[e->expected_state].states[1]);
@@ -292,11 +293,11 @@ static void compare_deliveries(model *m, const exchange_plan *plan, const jobq_b
     const jobq_record *a = actual->first, *b = expected->first;
 
     for (; a && b; a = a->next, b = b->next) {
-        const unsigned i = job_number(a);
+        const unsigned i = job_index(a);
 
         assert_string_equal(a->id.p, b->id.p);
         assert_memory_equal(&a->counters, &b->counters, sizeof(a->counters));
-        assert_int_equal(a->fence, b->fence);
+        assert_int_equal(a->fence, b->fence); /* the fence grows with each delivery */
         assert_int_equal(a->was_rescued, b->was_rescued);
         assert_int_equal(a->priority, b->priority);
         record_reserve(m, i, plan->worker, a);
@@ -401,7 +402,7 @@ static void op_advance_time(model *m)
 
 static void op_renew(model *m)
 {
-    const unsigned i = random_below(m, JOBS), list = random_below(m, 2),
+    const unsigned i = random_below(m, JOBS), running_count = random_below(m, 2),
                    w = random_below(m, WORKERS);
     int rc[2];
     int64_t reserved[2];
@@ -410,7 +411,7 @@ static void op_renew(model *m)
         jobq_renewal r = {.worker = TEXT(worker_id(w)),
                           .lease_ms = LEASE_MS,
                           .running = &m->tokens[s][i],
-                          .running_count = list};
+                          .running_count = running_count};
 
         rc[s] = jobq__store_renew(store_at_model_time(m, s, w), &r);
         reserved[s] = r.reserved;
@@ -440,7 +441,7 @@ static void op_list_reserved(model *m)
     assert_int_equal(out[0].count, out[1].count);
     for (const jobq_record *r = out[0].first; r;
          r = r->next) { /* its tokens are the current ones */
-        const entry *e = &m->ledger[job_number(r)];
+        const entry *e = &m->ledger[job_index(r)];
 
         assert_true(e->expected_state == RESERVED && e->worker == (int)w &&
                     same_token(&e->token, &r->token));
@@ -455,7 +456,8 @@ static void op_update_dead(model *m)
     int rc[2];
 
     for (int s = 0; s < 2; s++)
-        rc[s] = update_dead_job(store_at_model_time(m, s, 0), action, job_id(i), false);
+        rc[s] =
+            update_dead_job(store_at_model_time(m, s, 0), action, job_id(i), /* dry_run */ false);
     assert_int_equal(rc[0], rc[1]);
     assert_int_equal(rc[0] == JOBQ_ENOTFOUND, e->expected_state != DEAD);
     m->dead_updated += rc[0] == 0;
@@ -557,7 +559,7 @@ static void drain(model *m)
     maintain_both(m);
     assert_ok(jobq__store_exchange(store_at_model_time(m, 0, 0), &x));
     for (const jobq_record *r = out.first; r; r = r->next, seen++)
-        record_reserve(m, job_number(r), 0, r);
+        record_reserve(m, job_index(r), 0, r);
     assert_int_equal(seen, expected);
     jobq__batch_reset(&out);
 }
@@ -616,8 +618,8 @@ void test_model(void **state)
     compare_all(&m);
     drain(&m);
     print_message("%d deliveries (%d rescued), %d settled, %d stale tokens, %d dead updated\n",
-                  m.delivered, m.was_rescued, m.settled, m.stale, m.dead_updated);
-    assert_true(m.delivered > steps / 10 && m.was_rescued > 0 && m.settled > steps / 50 &&
+                  m.delivered, m.rescued, m.settled, m.stale, m.dead_updated);
+    assert_true(m.delivered > steps / 10 && m.rescued > 0 && m.settled > steps / 50 &&
                 m.stale > steps / 20 && m.dead_updated > 0);
     end(&m);
 }

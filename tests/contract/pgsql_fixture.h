@@ -17,18 +17,18 @@
 
 static server *postgres;
 static char dsn[400], schema[32];
-static int schemas;
+static int schema_count;
 static int64_t shifted_ms;
 
 /* Returns the DSN of a new schema. Starts the server on first use. */
 static inline const char *fresh_dsn(void)
 {
     if (!postgres)
-        postgres = server_start("postgres", true);
+        postgres = server_start("postgres", /* shiftable_clock */ true);
     if (shifted_ms) /* undo the previous test's clock shifts */
         server_shift(postgres, -shifted_ms);
     shifted_ms = 0;
-    snprintf(schema, sizeof(schema), "jobqueue_%d", ++schemas);
+    snprintf(schema, sizeof(schema), "jobqueue_%d", ++schema_count);
     snprintf(dsn, sizeof(dsn), "%s?read_timeout=20&schema=%s", server_dsn(postgres), schema);
     return dsn;
 }

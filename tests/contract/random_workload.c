@@ -165,7 +165,7 @@ static void choose_op(jobq_settlement *s)
     s->error = s->history = s->stored_result = (jobq_slice){0};
     s->keep_ms = s->delay_ms = 0;
     s->keep_tombstone = false;
-    s->reason = 1;
+    s->reason = 1; /* attempts_exhausted */
     if (s->op == JOBQ_OP_PROGRESS)
         s->stored_result = TEXT("half");
     else if (s->op != JOBQ_OP_FREE_KEY && random_below(2))
@@ -232,7 +232,7 @@ static void update_any_dead(void)
     const known_job *job = pick_job(DEAD);
     const int action = random_below(3) ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
 
-    if (!job || update_dead_job(store, action, job->id, false) != 0)
+    if (!job || update_dead_job(store, action, job->id, /* dry_run */ false) != 0)
         return;
     assert_int_equal(job->expected_state, DEAD);
     set_expected_state(job->id, action == JOBQ_UPDATE_DEAD_RETRY ? STORED : FINISHED);
@@ -286,7 +286,8 @@ static int delete_dead(void)
 
     assert_ok(jobq__store_list(store, &l));
     for (const jobq_record *r = page.first; r; r = r->next)
-        n += update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, (const char *)r->id.p, false) == 0;
+        n += update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, (const char *)r->id.p,
+                             /* dry_run */ false) == 0;
     jobq__batch_free(&page);
     return n;
 }

@@ -26,7 +26,7 @@
 #include "driver/queue_tag.h"
 #include "util/clock.h"
 
-enum { PRODUCERS = 6, CHUNK = 7 };
+enum { PRODUCERS = 6, CHUNK_SIZE = 7 };
 
 static jobq_batch output;
 
@@ -92,13 +92,13 @@ static void make_job_id(char *id, size_t size, int child_index, int n)
 /* Pushes one job or a batch, with options that vary by round. Returns the number stored. */
 static int64_t push_some(int child_index, int round)
 {
-    static char ids[CHUNK][40], key[40];
-    jobq_push items[CHUNK];
-    const int n = round % 3 == 0 ? CHUNK : 1;
+    static char ids[CHUNK_SIZE][40], key[40];
+    jobq_push items[CHUNK_SIZE];
+    const int n = round % 3 == 0 ? CHUNK_SIZE : 1;
     int64_t stored = 0;
 
     for (int i = 0; i < n; i++) {
-        make_job_id(ids[i], sizeof(ids[i]), child_index, round * CHUNK + i);
+        make_job_id(ids[i], sizeof(ids[i]), child_index, round * CHUNK_SIZE + i);
         items[i] = job_item(ids[i], "q");
         items[i].fresh_id = round % 4 != 1;
         items[i].delay_ms = round % 4 == 2 ? 3600000 : 0;
@@ -164,11 +164,11 @@ void test_b4_set_capacity_during_pushes(void **state)
     assert_int_equal(count_all_jobs("q"), backlog);
     assert_int_equal(stored, backlog);
     set_capacity(0);
-    assert_true(push_some(PRODUCERS, 0) == CHUNK);
-    set_capacity(backlog + CHUNK + 2);
+    assert_true(push_some(PRODUCERS, 0) == CHUNK_SIZE);
+    set_capacity(backlog + CHUNK_SIZE + 2);
     assert_true(push_some(PRODUCERS + 1, 1) == 1);
     assert_true(push_some(PRODUCERS + 1, 0) == 1);
-    assert_int_equal(count_all_jobs("q"), backlog + CHUNK + 2);
+    assert_int_equal(count_all_jobs("q"), backlog + CHUNK_SIZE + 2);
 }
 
 static int64_t wait_for_job(int child_index)
@@ -220,7 +220,7 @@ void test_b4_wakeups_with_a_capacity(void **state)
 
 /* ---- successors ------------------------------------------------------------------------------ */
 
-static char owner[16], successor[16];
+static char owner_id[16], successor_id[16];
 
 static int push_keyed(const char *id, int64_t delay_ms)
 {
@@ -257,7 +257,7 @@ static void release_owners_key(void)
 
 static void cancel_ready_owner(void)
 {
-    jobq_cancel_params c = {.id = TEXT(owner), .reason = REASON_CANCELLED};
+    jobq_cancel_params c = {.id = TEXT(owner_id), .reason = REASON_CANCELLED};
 
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_REQUEUE), 0);
     assert_ok(jobq__store_cancel(store, &c));
@@ -267,7 +267,7 @@ static void cancel_ready_owner(void)
 static void cancel_delayed_owner(void)
 {
     jobq_settlement s = settlement(got.first, JOBQ_OP_RETRY);
-    jobq_cancel_params c = {.id = TEXT(owner), .reason = REASON_CANCELLED};
+    jobq_cancel_params c = {.id = TEXT(owner_id), .reason = REASON_CANCELLED};
 
     s.delay_ms = 100000;
     assert_int_equal(settle_with("w", &s), 0);
@@ -279,8 +279,9 @@ static void rescue_and_bury_owner(void)
 {
     pass_time(31000, 31000);
     maintain_all();
-    assert_int_equal(find_job(successor)->state, JOB_DELAYED); /* the rescued owner keeps the key */
-    assert_int_equal(settle_op("v", reserve_one("v", "q", owner), JOBQ_OP_DEAD), 0);
+    assert_int_equal(find_job(successor_id)->state,
+                     JOB_DELAYED); /* the rescued owner keeps the key */
+    assert_int_equal(settle_op("v", reserve_one("v", "q", owner_id), JOBQ_OP_DEAD), 0);
 }
 
 /* Rule B6: however the key's owner finishes, its successor acquires the key and runs. */
@@ -295,18 +296,18 @@ void test_b6_successor_runs_after_any_outcome(void **state)
         jobq_push other = job_item("other", "q");
         jobq_settlement first;
 
-        snprintf(owner, sizeof(owner), "owner %zu", i);
-        snprintf(successor, sizeof(successor), "successor %zu", i);
+        snprintf(owner_id, sizeof(owner_id), "owner %zu", i);
+        snprintf(successor_id, sizeof(successor_id), "successor %zu", i);
         other.unique = TEXT("key");
         begin_worker("w", 30000);
-        assert_int_equal(push_keyed(owner, 0), 0);
-        first = settlement(reserve_one("w", "q", owner), JOBQ_OP_DONE);
-        assert_int_equal(push_keyed(successor, 0), ITEM_REPLACED);
+        assert_int_equal(push_keyed(owner_id, 0), 0);
+        first = settlement(reserve_one("w", "q", owner_id), JOBQ_OP_DONE);
+        assert_int_equal(push_keyed(successor_id, 0), ITEM_REPLACED);
         outcomes[i]();
         assert_int_equal(push_item(&other), ITEM_CONFLICT);
-        assert_string_equal(other.key_owner, successor);
-        assert_int_equal(find_job(successor)->state, JOB_READY);
-        assert_int_equal(settle_op("v", reserve_one("v", "q", successor), JOBQ_OP_DONE), 0);
+        assert_string_equal(other.key_owner, successor_id);
+        assert_int_equal(find_job(successor_id)->state, JOB_READY);
+        assert_int_equal(settle_op("v", reserve_one("v", "q", successor_id), JOBQ_OP_DONE), 0);
         assert_int_equal(push_item(&other), 0); /* the key is free */
         assert_int_equal(settle_op("v", reserve_one("v", "q", "other"), JOBQ_OP_DONE), 0);
         if (outcomes[i] == release_owners_key)
@@ -317,12 +318,12 @@ void test_b6_successor_runs_after_any_outcome(void **state)
         jobq_clear_params c = {.queue = TEXT("q"), .limit = 10};
         jobq_settlement s;
 
-        snprintf(owner, sizeof(owner), "next %d", delayed);
-        snprintf(successor, sizeof(successor), "waiting %d", delayed);
-        assert_int_equal(push_keyed(owner, 0), 0);
-        s = settlement(reserve_one("w", "q", owner), JOBQ_OP_RETRY);
+        snprintf(owner_id, sizeof(owner_id), "next %d", delayed);
+        snprintf(successor_id, sizeof(successor_id), "waiting %d", delayed);
+        assert_int_equal(push_keyed(owner_id, 0), 0);
+        s = settlement(reserve_one("w", "q", owner_id), JOBQ_OP_RETRY);
         s.delay_ms = delayed ? 100000 : 0;
-        assert_int_equal(push_keyed(successor, 0), ITEM_REPLACED);
+        assert_int_equal(push_keyed(successor_id, 0), ITEM_REPLACED);
         assert_int_equal(settle_with("w", &s), 0);
         assert_ok(jobq__store_clear(store, &c));
         assert_int_equal(c.cleared, 2);
@@ -414,7 +415,9 @@ void test_n7_any_outcome_wakes_the_waiter(void **state)
         assert_in_range(jobq__clock_mono_ms() - start, 250, 6000);
         assert_int_equal(result_of(other), 0);
         if (action == CANCEL)
-            assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, awaited_id, false), 0);
+            assert_int_equal(
+                update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, awaited_id, /* dry_run */ false),
+                0);
         assert_null(find_job(awaited_id));
     }
 }
@@ -656,12 +659,13 @@ void test_f4_expired_jobs_deleted_in_batches(void **state)
     }
     set_capacity(JOBS);
     assert_int_equal(push_item(&item), JOBQ_EFULL);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "j1", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "j1", /* dry_run */ false), 0);
     assert_int_equal(settle_op("w", reserve_one("w", "q", "j1"), JOBQ_OP_DEAD),
                      0); /* never expires */
     pass_time(11000, 11000);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "j2", true), JOBQ_ELIMIT);
-    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "j2", false), 0);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_RETRY, "j2", /* dry_run */ true),
+                     JOBQ_ELIMIT);
+    assert_int_equal(update_dead_job(store, JOBQ_UPDATE_DEAD_DELETE, "j2", /* dry_run */ false), 0);
     set_capacity(JOBS - 1);
     assert_int_equal(push_item(&item), JOBQ_EFULL);
     do {

@@ -59,7 +59,7 @@ static void form_cluster(const cluster *c)
         cluster_command(c, 0, "cluster meet 127.0.0.1 %d", server_port(c->nodes[i]));
 }
 
-void cluster_start(cluster *c, bool clock, int node_timeout_ms, const char *arguments)
+void cluster_start(cluster *c, bool shiftable_clock, int node_timeout_ms, const char *arguments)
 {
     char command_line[256];
     int length = snprintf(c->dsn, sizeof(c->dsn), "redis-cluster://");
@@ -67,7 +67,7 @@ void cluster_start(cluster *c, bool clock, int node_timeout_ms, const char *argu
     snprintf(command_line, sizeof(command_line),
              "--cluster-enabled yes --cluster-node-timeout %d %s", node_timeout_ms, arguments);
     for (size_t i = 0; i < CLUSTER_MASTERS; i++) {
-        c->nodes[i] = server_start_with("redis", clock, command_line);
+        c->nodes[i] = server_start_with("redis", shiftable_clock, command_line);
         length += snprintf(c->dsn + length, sizeof(c->dsn) - (size_t)length, "%s127.0.0.1:%d",
                            i ? "," : "", server_port(c->nodes[i]));
     }

@@ -15,9 +15,9 @@ typedef struct {
     char dsn[200]; /* "redis-cluster://127.0.0.1:23309,127.0.0.1:..." */
 } cluster;
 
-/* An unresponsive node counts as failed after `node_timeout_ms`. If `clock` is set (see
- * server_start), the timeout must exceed any clock shift. `arguments` is passed to each server. */
-void cluster_start(cluster *c, bool clock, int node_timeout_ms, const char *arguments);
+/* An unresponsive node counts as failed after `node_timeout_ms`. `shiftable_clock` enables
+ * cluster_shift(); the timeout must then exceed any shift. `arguments` is passed to each server. */
+void cluster_start(cluster *c, bool shiftable_clock, int node_timeout_ms, const char *arguments);
 void cluster_remove(cluster *c);
 void cluster_shift(cluster *c, int64_t ms); /* shifts the wall clock of every node */
 /* Waits until every node reports a healthy cluster. */

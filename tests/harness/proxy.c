@@ -62,7 +62,7 @@ typedef struct {
 
 typedef struct {
     int fd[2];      /* 0: server socket, 1: client socket; both are -1 if unused */
-    flow *flows[2]; /* TO_SERVER is read from fd[1] and written to fd[0] */
+    flow *flows[2]; /* by direction: read from fd[1 - direction], written to fd[direction] */
 } connection;
 
 static connection connections[MAX_CONNECTIONS];
@@ -181,7 +181,7 @@ static bool apply_faults(connection *conn, int direction, flow *f)
         f->closed = true;
         return true;
     }
-    close_connection(conn, false);
+    close_connection(conn, /* reset */ false);
     return false;
 }
 
@@ -211,7 +211,7 @@ static bool write_chunk(connection *conn, int direction)
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return true;
     if (n < 0) {
-        close_connection(conn, true);
+        close_connection(conn, /* reset */ true);
         return false;
     }
     f->from += (size_t)n;
@@ -222,7 +222,7 @@ static void close_all(void)
 {
     for (int i = 0; i < MAX_CONNECTIONS; i++)
         if (connections[i].fd[0] >= 0)
-            close_connection(&connections[i], true);
+            close_connection(&connections[i], /* reset */ true);
 }
 
 static void clear_faults(void)

@@ -38,7 +38,7 @@ static fault next_fault(scripted_call call)
 
     counts[call]++;
     if (outage_code)
-        return (fault){1, SCRIPTED_BEFORE, outage_code};
+        return (fault){.calls_left = 1, .timing = SCRIPTED_BEFORE, .code = outage_code};
     if (injected->calls_left > 0 && --injected->calls_left == 0) {
         due = *injected;
         *injected = second_faults[call];

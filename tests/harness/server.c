@@ -102,7 +102,7 @@ static void read_line(const server *s, const char *file, char *out, size_t size)
     fclose(in);
 }
 
-server *server_start_with(const char *kind, bool clock, const char *arguments)
+server *server_start_with(const char *kind, bool shiftable_clock, const char *arguments)
 {
     char buffer[LINE_SIZE];
     server *s = find_unused_entry();
@@ -113,7 +113,7 @@ server *server_start_with(const char *kind, bool clock, const char *arguments)
     if (!mkdtemp(s->directory))
         fail_msg("cannot create a directory for the server");
     snprintf(buffer, sizeof(buffer), "start %s '%s' --owner %d %s -- %s", kind, s->directory,
-             (int)getpid(), clock ? "--clock" : "", arguments);
+             (int)getpid(), shiftable_clock ? "--clock" : "", arguments);
     if (run_tool(s->dsn, sizeof(s->dsn), buffer) != 0)
         fail_msg("cannot start %s", kind);
     s->owner = getpid();
@@ -121,9 +121,9 @@ server *server_start_with(const char *kind, bool clock, const char *arguments)
     return s;
 }
 
-server *server_start(const char *kind, bool clock)
+server *server_start(const char *kind, bool shiftable_clock)
 {
-    return server_start_with(kind, clock, "");
+    return server_start_with(kind, shiftable_clock, "");
 }
 
 const char *server_dsn(const server *s)
@@ -164,7 +164,7 @@ const char *server_shared_dsn(const char *kind)
         if (dsn && dsn[0])
             return dsn;
         if (!private_servers[i])
-            private_servers[i] = server_start(kind, false);
+            private_servers[i] = server_start(kind, /* shiftable_clock */ false);
         return private_servers[i]->dsn;
     }
     fail_msg("unknown server kind \"%s\"", kind);
@@ -213,7 +213,7 @@ void server_shift(server *s, int64_t ms)
     snprintf(path, sizeof(path), "%s/clock", s->directory);
     fd = open(path, O_WRONLY | O_CLOEXEC);
     if (fd < 0 || pwrite(fd, &ns, sizeof(ns), 0) != sizeof(ns))
-        fail_msg("cannot shift the clock of %s: it was started with clock=false", s->kind);
+        fail_msg("cannot shift the clock of %s: shiftable_clock was false", s->kind);
     close(fd);
     s->shifted_ms += ms;
     usleep(2000); /* Valkey 9 can use a cached wall clock for a millisecond */

@@ -12,10 +12,10 @@
 
 typedef struct server server;
 
-/* Starts a "redis", "postgres" or "mariadb" server. `clock` enables server_shift(). */
-server *server_start(const char *kind, bool clock);
+/* Starts a "redis", "postgres" or "mariadb" server. `shiftable_clock` enables server_shift(). */
+server *server_start(const char *kind, bool shiftable_clock);
 /* Like server_start(), with extra command-line arguments such as "--maxmemory 3mb". */
-server *server_start_with(const char *kind, bool clock, const char *arguments);
+server *server_start_with(const char *kind, bool shiftable_clock, const char *arguments);
 
 const char *server_dsn(const server *s);       /* "redis://127.0.0.1:23309" */
 const char *server_socket(const server *s);    /* path of its Unix socket */

@@ -18,7 +18,7 @@ enum { MAX_TESTS = 64 };
 
 static const struct {
     const char *name, *scheme, *durable_arguments;
-} kinds[STORE_KINDS + 1] = {
+} kinds[ALL_STORE_KINDS] = {
     {"redis", "redis", "--appendonly yes --appendfsync always"},
     {"postgres", "postgresql", "-c fsync=on -c synchronous_commit=on"},
     {"mariadb", "mysql", "--innodb-flush-log-at-trx-commit=1"},
@@ -31,7 +31,7 @@ const char *store_name(store_kind kind)
     return kinds[kind].name;
 }
 
-bool store_is_built(store_kind kind)
+bool store_is_enabled(store_kind kind)
 {
     const char *selected = getenv("JOBQUEUE_TEST_STORES");
 
@@ -40,9 +40,9 @@ bool store_is_built(store_kind kind)
     return jobq__driver_find(kinds[kind].scheme, strlen(kinds[kind].scheme)) != NULL;
 }
 
-server *store_start_durable(store_kind kind, bool clock)
+server *store_start_durable(store_kind kind, bool shiftable_clock)
 {
-    return server_start_with(kinds[kind].name, clock, kinds[kind].durable_arguments);
+    return server_start_with(kinds[kind].name, shiftable_clock, kinds[kind].durable_arguments);
 }
 
 /* TLS is disabled because newer clients print warnings about it and reject the certificate when the
@@ -91,7 +91,7 @@ const char *store_admin(const server *s, store_kind kind, const char *command)
     return admin_output;
 }
 
-const char *store_option(const char *dsn, const char *options)
+const char *dsn_with_options(const char *dsn, const char *options)
 {
     static char buffers[4][768];
     static int next;
@@ -149,8 +149,8 @@ const char *store_fresh(void)
 
 /* ---- running --------------------------------------------------------------------------------- */
 
-static int run_on(store_kind kind, const char *group, const store_test *tests, size_t n,
-                  int (*set_up)(void **state), int (*tear_down)(void **state))
+static int run_on_store(store_kind kind, const char *group, const store_test *tests, size_t n,
+                        int (*set_up)(void **state), int (*tear_down)(void **state))
 {
     static char names[MAX_TESTS][128];
     struct CMUnitTest all[MAX_TESTS];
@@ -191,22 +191,22 @@ static int wait_and_print(pid_t pid, FILE *output)
 static int run_in_parallel(int kind_count, const char *group, const store_test *tests, size_t n,
                            int (*set_up)(void **state), int (*tear_down)(void **state))
 {
-    pid_t pids[STORE_KINDS + 1] = {0};
-    FILE *outputs[STORE_KINDS + 1];
+    pid_t pids[ALL_STORE_KINDS] = {0};
+    FILE *outputs[ALL_STORE_KINDS];
     int failed = 0;
 
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY"));
     for (int kind = 0; kind < kind_count; kind++) {
-        if (!store_is_built((store_kind)kind) || !(outputs[kind] = tmpfile()))
+        if (!store_is_enabled((store_kind)kind) || !(outputs[kind] = tmpfile()))
             continue;
         fflush(stdout);
         pids[kind] = fork();
         if (pids[kind] != 0)
             continue;
         under_test = kind;
-        dup2(fileno(outputs[kind]), 1);
-        dup2(fileno(outputs[kind]), 2);
-        exit(run_on((store_kind)kind, group, tests, n, set_up, tear_down));
+        dup2(fileno(outputs[kind]), STDOUT_FILENO);
+        dup2(fileno(outputs[kind]), STDERR_FILENO);
+        exit(run_on_store((store_kind)kind, group, tests, n, set_up, tear_down));
     }
     for (int kind = 0; kind < kind_count; kind++)
         if (pids[kind] > 0)
@@ -214,14 +214,14 @@ static int run_in_parallel(int kind_count, const char *group, const store_test *
     return failed;
 }
 
-int stores_run(const char *group, const store_test *tests, size_t n, int (*set_up)(void **state),
-               int (*tear_down)(void **state))
+int stores_run_on_servers(const char *group, const store_test *tests, size_t n,
+                          int (*set_up)(void **state), int (*tear_down)(void **state))
 {
-    return run_in_parallel(STORE_KINDS, group, tests, n, set_up, tear_down);
+    return run_in_parallel(SERVER_STORE_KINDS, group, tests, n, set_up, tear_down);
 }
 
-int stores_run_all(const char *group, const store_test *tests, size_t n,
-                   int (*set_up)(void **state), int (*tear_down)(void **state))
+int stores_run_on_all(const char *group, const store_test *tests, size_t n,
+                      int (*set_up)(void **state), int (*tear_down)(void **state))
 {
-    return run_in_parallel(STORE_KINDS + 1, group, tests, n, set_up, tear_down);
+    return run_in_parallel(ALL_STORE_KINDS, group, tests, n, set_up, tear_down);
 }

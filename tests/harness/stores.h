@@ -12,20 +12,20 @@
 
 #include <stdbool.h>
 
-typedef enum { STORE_REDIS, STORE_POSTGRES, STORE_MARIADB, STORE_KINDS } store_kind;
-enum { STORE_SQLITE = STORE_KINDS }; /* for stores_run_all only */
+typedef enum { STORE_REDIS, STORE_POSTGRES, STORE_MARIADB, SERVER_STORE_KINDS } store_kind;
+enum { STORE_SQLITE = SERVER_STORE_KINDS, ALL_STORE_KINDS }; /* SQLite has no server */
 
 const char *store_name(store_kind kind); /* the name to pass to server_start() */
-bool store_is_built(store_kind kind);    /* also false if JOBQUEUE_TEST_STORES excludes it */
-/* Starts a server whose acknowledged writes survive server_kill(). `clock` enables
+bool store_is_enabled(store_kind kind);  /* built, and not excluded by JOBQUEUE_TEST_STORES */
+/* Starts a server whose acknowledged writes survive server_kill(). `shiftable_clock` enables
  * server_shift(). */
-server *store_start_durable(store_kind kind, bool clock);
+server *store_start_durable(store_kind kind, bool shiftable_clock);
 /* Runs a Redis command or SQL with the server's command-line client. Returns the output, valid
  * until the next call. */
 const char *store_admin(const server *s, store_kind kind, const char *command);
 bool store_admin_try(const server *s, store_kind kind, const char *command); /* true on success */
 /* Returns `dsn` with "name=value&…" appended, in one of four rotating static buffers. */
-const char *store_option(const char *dsn, const char *options);
+const char *dsn_with_options(const char *dsn, const char *options);
 
 typedef struct {
     const char *name;
@@ -35,11 +35,11 @@ typedef struct {
 
 /* Runs the tests on all server stores in parallel, since they mostly wait. In `set_up`, *state
  * points to the store_kind. Returns the exit code. */
-int stores_run(const char *group, const store_test *tests, size_t n, int (*set_up)(void **state),
-               int (*tear_down)(void **state));
-/* Like stores_run(), but includes SQLite. Tests get their DSN from store_fresh(). */
-int stores_run_all(const char *group, const store_test *tests, size_t n,
-                   int (*set_up)(void **state), int (*tear_down)(void **state));
+int stores_run_on_servers(const char *group, const store_test *tests, size_t n,
+                          int (*set_up)(void **state), int (*tear_down)(void **state));
+/* Like stores_run_on_servers(), but includes SQLite. Tests get their DSN from store_fresh(). */
+int stores_run_on_all(const char *group, const store_test *tests, size_t n,
+                      int (*set_up)(void **state), int (*tear_down)(void **state));
 /* Returns the DSN of a new, empty store of the kind under test (SQLite by default), isolated by
  * file, prefix, schema or database. The string is valid until the next call. */
 const char *store_fresh(void);

@@ -17,6 +17,6 @@ app_db *app_db_open(const char *dsn);
 void app_db_close(app_db *db);
 void app_db_execute(app_db *db, const char *sql); /* without parameters; aborts when it fails */
 bool app_db_try_execute(app_db *db, const jobq_statement *statement); /* returns true on success */
-int64_t app_db_query_int(app_db *db, const char *sql); /* first column of the first row */
+int64_t app_db_query_int(app_db *db, const char *sql); /* for a query with one row and column */
 
 #endif

@@ -87,7 +87,7 @@ bool clients_should_stop(const pool *p)
 }
 
 int kill_random_children(pool *p, unsigned seed, int64_t duration_ms, int interval_ms,
-                         bool dispatcher)
+                         bool also_dispatcher)
 {
     const int64_t end_ms = jobq__clock_mono_ms() + duration_ms;
     int kills = 0;
@@ -95,12 +95,12 @@ int kill_random_children(pool *p, unsigned seed, int64_t duration_ms, int interv
     for (int i = 1; jobq__clock_mono_ms() < end_ms; i++) {
         pid_t children[16];
         const size_t n = pool_children(p, children, 16);
-        const pid_t pid = dispatcher && i % 5 == 0 ? pool_dispatcher(p)
-                          : n                      ? children[(size_t)rand_r(&seed) % n]
-                                                   : 0;
+        const pid_t pid = also_dispatcher && i % 5 == 0 ? pool_dispatcher(p)
+                          : n                           ? children[(size_t)rand_r(&seed) % n]
+                                                        : 0;
 
         if (pid > 0 && kill(pid, SIGKILL) == 0)
-            kills += !dispatcher || i % 5 != 0;
+            kills += !also_dispatcher || i % 5 != 0;
         usleep((useconds_t)interval_ms * 1000);
     }
     return kills;
@@ -155,7 +155,7 @@ static void collect_unique_jobs(pool *p, jobq_state state, live_jobs *live)
 {
     jobq_list *list;
 
-    assert_ok(jobq_queue_jobs(p->queue, "default", 7, state, 200, NULL, &list));
+    assert_ok(jobq_queue_jobs(p->queue, "default", strlen("default"), state, 200, NULL, &list));
     for (size_t i = 0; i < jobq_list_count(list) && live->count < 600; i++) {
         const jobq_info *info = jobq_list_get(list, i);
         const char *key = jobq_info_text(info, JOBQ_INFO_UNIQUE, NULL);

@@ -30,10 +30,10 @@ void clients_kill_one(client_group *group, unsigned *seed);
 void clients_stop(pool *p);
 bool clients_should_stop(const pool *p);
 
-/* Kills a random child of the worker every `interval_ms` for `duration_ms`. If `dispatcher` is set,
+/* Kills a random child of the worker every `interval_ms` for `duration_ms`. With also_dispatcher,
  * every fifth kill hits the dispatcher instead. Returns the number of children killed. */
 int kill_random_children(pool *p, unsigned seed, int64_t duration_ms, int interval_ms,
-                         bool dispatcher);
+                         bool also_dispatcher);
 
 /* Like pool_push(), but returns the result code. Copies the id to id_out (129 bytes, or NULL). */
 int client_push(pool *p, const char *name, int arg, const char *options, char *id_out);

@@ -28,8 +28,8 @@
 /* ---- handlers -------------------------------------------------------------------------------- */
 
 static const char *ledger_path, *pool_dsn = "";
-static const pool *running_pool;
-static jobq_worker *running_worker;
+static const pool *current_pool;
+static jobq_worker *current_worker;
 
 /* Opens the ledger for each line, so that handlers which close descriptors cannot break it. */
 void pool_ledger_record(const char *event, const char *name, const char *id)
@@ -115,7 +115,7 @@ static int do_wait_for_gate(jobq_job *job, int arg)
     int outcome = JOBQ_OUTCOME_DONE;
 
     (void)arg;
-    while (outcome == JOBQ_OUTCOME_DONE && !pool_gate_is_open(running_pool))
+    while (outcome == JOBQ_OUTCOME_DONE && !pool_gate_is_open(current_pool))
         outcome = do_sleep(job, 5);
     return outcome;
 }
@@ -318,7 +318,7 @@ static int do_check_body(jobq_job *job, int arg)
 static int do_stop_worker(jobq_job *job, int arg)
 {
     (void)job;
-    jobq_worker_stop(running_worker);
+    jobq_worker_stop(current_worker);
     pause_ms(arg);
     return JOBQ_OUTCOME_DONE;
 }
@@ -581,7 +581,7 @@ static int handle(jobq_job *job, void *user_data)
 
 /* The failure hook, which runs after a job has become dead. The dead job's argument selects its
  * behaviour. */
-static int run_hook(jobq_job *job, const jobq_info *dead)
+static int run_failure_hook(jobq_job *job, const jobq_info *dead)
 {
     const char *key = "", *value = "", *id = jobq_info_text(dead, JOBQ_INFO_ID, NULL);
     size_t key_n, value_n;
@@ -637,7 +637,8 @@ static int run_with_events(jobq_worker *worker)
         if (rc == JOBQ_STEP_JOB)
             jobq_job_settle(job, (jobq_outcome)handle(job, NULL), -1);
         else if (rc == JOBQ_STEP_HOOK)
-            jobq_job_settle(job, (jobq_outcome)run_hook(job, jobq_worker_dead_job(worker)), -1);
+            jobq_job_settle(job, (jobq_outcome)run_failure_hook(job, jobq_worker_dead_job(worker)),
+                            -1);
         else if ((job = jobq_event_job(event)))
             record_event(jobq_event_name(event), job);
     }
@@ -676,7 +677,7 @@ static void retire_at_start(void *user_data)
     static const char text[] = "a listener failed";
 
     (void)user_data;
-    jobq_worker_retire(running_worker, text, sizeof(text) - 1);
+    jobq_worker_retire(current_worker, text, sizeof(text) - 1);
 }
 
 /* Kills the child as soon as it is idle, if the marker file exists. */
@@ -735,7 +736,7 @@ static void log_to_ledger(const pool *p)
 {
     int fd = open(p->ledger, O_WRONLY | O_CREAT | O_APPEND, 0600);
 
-    if (jobq_worker_set_output_fd(running_worker, fd) < 0)
+    if (jobq_worker_set_output_fd(current_worker, fd) < 0)
         _exit(98);
     close(fd); /* the worker keeps a duplicate */
 }
@@ -747,7 +748,7 @@ static void register_handlers(const pool *p)
     set_options(conf, p->handler_options);
     for (size_t i = 0; i < HANDLERS; i++)
         if (!p->omitted_handler || strcmp(p->omitted_handler, handlers[i].name) != 0)
-            jobq_worker_handle(running_worker, handlers[i].name, strlen(handlers[i].name), 1,
+            jobq_worker_handle(current_worker, handlers[i].name, strlen(handlers[i].name), 1,
                                p->handler_with_defaults &&
                                        strcmp(p->handler_with_defaults, handlers[i].name) == 0
                                    ? NULL
@@ -772,34 +773,34 @@ static int run_worker(const pool *p, const char *options)
             ;
     set_options(conf, "output=jobs");
     set_options(conf, options);
-    running_pool = p;
+    current_pool = p;
     ledger_path = p->ledger;
     pool_dsn = p->dsn;
     jobq__clock_shift(p->clock_skew_ms, 0);
     if (p->worker_dsn[0] && jobq_queue_new(p->worker_dsn, NULL, &queue) < 0)
         return 99;
-    if (jobq_worker_new(queue, conf, &running_worker) < 0)
+    if (jobq_worker_new(queue, conf, &current_worker) < 0)
         return 99;
     register_handlers(p);
     if (p->mode == POOL_DIE_WHEN_IDLE)
         hooks.idle_enter = die_when_idle;
     if (hooks.after_fork_child || hooks.idle_enter)
-        jobq_worker_set_hooks(running_worker, &hooks);
+        jobq_worker_set_hooks(current_worker, &hooks);
     if (p->mode == POOL_LOG_TO_LEDGER)
         log_to_ledger(p);
     if (p->mode == POOL_IGNORE_SIGHUP)
         signal(SIGHUP, SIG_IGN);
     if (p->mode == POOL_FAILURE_HOOKS) {
-        jobq_worker_set_failure_hooks(running_worker, true);
-        code = run_with_events(running_worker);
+        jobq_worker_set_failure_hooks(current_worker, true);
+        code = run_with_events(current_worker);
     } else if (p->mode == POOL_RECORD_EVENTS) {
-        jobq_worker_listen(running_worker, "job.crashed");
-        jobq_worker_listen(running_worker, "job.retrying");
-        code = run_with_events(running_worker);
+        jobq_worker_listen(current_worker, "job.crashed");
+        jobq_worker_listen(current_worker, "job.retrying");
+        code = run_with_events(current_worker);
     } else if (p->loop) {
-        code = p->loop(running_worker);
+        code = p->loop(current_worker);
     } else {
-        code = jobq_worker_run(running_worker, queues, count, handle, NULL);
+        code = jobq_worker_run(current_worker, queues, count, handle, NULL);
     }
     if (code < 0)
         fprintf(stderr, "error: %s\n", jobq_error_message(jobq_error_last()));
@@ -819,7 +820,8 @@ void pool_open_at(pool *p, const char *dsn, const char *worker_dsn)
     snprintf(p->dsn, sizeof(p->dsn), "%s", dsn ? dsn : store_fresh());
     snprintf(p->worker_dsn, sizeof(p->worker_dsn), "%s", worker_dsn ? worker_dsn : "");
     if (!dsn && store_under_test() == STORE_SQLITE)
-        snprintf(p->db, sizeof(p->db), "%.*s", (int)strcspn(p->dsn + 7, "?"), p->dsn + 7);
+        snprintf(p->db, sizeof(p->db), "%.*s", (int)strcspn(p->dsn + strlen("sqlite:"), "?"),
+                 p->dsn + strlen("sqlite:"));
     assert_ok(jobq_queue_new(p->dsn, NULL, &p->queue));
     assert_ok(jobq_queue_migrate(p->queue));
 }
@@ -982,9 +984,9 @@ int pool_run(pool *p, const char *options)
     return pool_wait(p, 60);
 }
 
-void pool_signal(pool *p, int number)
+void pool_signal(pool *p, int signal_number)
 {
-    assert_int_equal(kill(p->pid, number), 0);
+    assert_int_equal(kill(p->pid, signal_number), 0);
 }
 
 void pool_stop(pool *p, int seconds)
@@ -1083,7 +1085,7 @@ int64_t pool_stat(pool *p, jobq_stat which)
 {
     int64_t values[JOBQ_STATS];
 
-    assert_ok(jobq_queue_stats(p->queue, "default", 7, values));
+    assert_ok(jobq_queue_stats(p->queue, "default", strlen("default"), values));
     return values[which];
 }
 
@@ -1159,12 +1161,12 @@ pid_t pool_dispatcher(pool *p)
 {
     pid_t pid = 0;
 
-    return find_processes(p, true, &pid, 1) ? pid : 0;
+    return find_processes(p, /* want_dispatcher */ true, &pid, 1) ? pid : 0;
 }
 
 size_t pool_children(pool *p, pid_t *out, size_t max)
 {
-    return find_processes(p, false, out, max);
+    return find_processes(p, /* want_dispatcher */ false, out, max);
 }
 
 bool pool_all_exited(const pool *p)

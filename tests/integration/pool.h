@@ -53,7 +53,7 @@ typedef struct {
     int stdout_fd, stderr_fd;
 } pool;
 
-/* Creates a store of the kind under test. Outside stores_run_all(), that is SQLite. */
+/* Creates a store of the kind under test. Outside stores_run_on_all(), that is SQLite. */
 void pool_open(pool *p);
 /* Opens an existing store, or a new one if dsn is NULL. The worker uses worker_dsn if given. */
 void pool_open_at(pool *p, const char *dsn, const char *worker_dsn);
@@ -141,7 +141,7 @@ void pool_start(pool *p, const char *options);
  * worker returned an error, the exit code is 100 minus that (negative) error code. */
 int pool_wait(pool *p, int seconds);
 int pool_run(pool *p, const char *options); /* pool_start(), then pool_wait() */
-void pool_signal(pool *p, int number);
+void pool_signal(pool *p, int signal_number);
 /* Sends SIGTERM and asserts that the worker exits with 0 within `seconds`. */
 void pool_stop(pool *p, int seconds);
 

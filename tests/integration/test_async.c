@@ -462,6 +462,6 @@ int main(void)
         STORE_TEST(test_l3_forced_cancel_affects_one_job),
     };
 
-    return stores_run_all("integration/async", tests, sizeof(tests) / sizeof(tests[0]), set_up,
-                          pool_tear_down);
+    return stores_run_on_all("integration/async", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+                             pool_tear_down);
 }

@@ -539,7 +539,7 @@ int main(void)
     static const store_test tests[] = {STORE_TEST(test_random_faults_lose_no_job)};
     const struct CMUnitTest sqlite_tests[] = {
         cmocka_unit_test_teardown(test_random_faults_lose_no_job_sqlite, tear_down_sqlite)};
-    const int failed = stores_run("integration/chaos", tests, 1, set_up, tear_down);
+    const int failed = stores_run_on_servers("integration/chaos", tests, 1, set_up, tear_down);
 
     return failed + cmocka_run_group_tests_name("integration/chaos", sqlite_tests, NULL, NULL);
 }

@@ -172,6 +172,6 @@ int main(void)
         STORE_TEST(test_producer_skew_does_not_affect_scheduling),
     };
 
-    return stores_run("integration/clock_skew", tests, sizeof(tests) / sizeof(tests[0]), set_up,
-                      tear_down);
+    return stores_run_on_servers("integration/clock_skew", tests, sizeof(tests) / sizeof(tests[0]),
+                                 set_up, tear_down);
 }

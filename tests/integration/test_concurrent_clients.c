@@ -564,7 +564,7 @@ static void test_f4_connection_retention(void **state)
     char cancelled[129], reserved[129], failed[129], overridden[129];
     jobq_job *job;
 
-    pool_open_at(&other, store_option(p->dsn, "dead_retention=50"), NULL);
+    pool_open_at(&other, dsn_with_options(p->dsn, "dead_retention=50"), NULL);
     client_push(p, "noop", 0, "delay=1000", cancelled);
     assert_ok(jobq_queue_cancel(other.queue, cancelled, strlen(cancelled), /* force */ false));
     check_retention(p->queue, cancelled, "cancelled", 50);
@@ -685,6 +685,7 @@ int main(void)
         STORE_TEST(test_f4_retry_races_with_deletion),
     };
 
-    return stores_run_all("integration/concurrent_clients", tests, sizeof(tests) / sizeof(tests[0]),
-                          pool_set_up_short_lease, pool_tear_down);
+    return stores_run_on_all("integration/concurrent_clients", tests,
+                             sizeof(tests) / sizeof(tests[0]), pool_set_up_short_lease,
+                             pool_tear_down);
 }

@@ -42,8 +42,8 @@ static int set_up_server(void **state)
 
     memset(&f, 0, sizeof(f));
     f.server = store_start_durable(*(store_kind *)*state, /* shiftable_clock */ false);
-    pool_open_at(&f.pool, store_option(server_dsn(f.server), "read_timeout=2&connect_timeout=2"),
-                 NULL);
+    pool_open_at(&f.pool,
+                 dsn_with_options(server_dsn(f.server), "read_timeout=2&connect_timeout=2"), NULL);
     *state = &f;
     return 0;
 }
@@ -576,8 +576,10 @@ int main(void)
         STORE_TEST(test_l3_cancel_survives_worker_crash),
     };
     static const store_test server_tests[] = {STORE_TEST(test_l3_cancel_survives_outage)};
-    const int failed = stores_run_all("integration/control", tests,
-                                      sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
+    const int failed = stores_run_on_all("integration/control", tests,
+                                         sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
 
-    return stores_run("integration/control", server_tests, 1, set_up_server, tear_down) || failed;
+    return stores_run_on_servers("integration/control", server_tests, 1, set_up_server,
+                                 tear_down) ||
+           failed;
 }

@@ -269,7 +269,7 @@ static void test_outage_and_recovery_events(void **state)
     pid_t pid;
 
     jobq_queue_free(f->queue);
-    assert_ok(jobq_queue_new(store_option(f->dsn, "read_timeout=0.5"), NULL, &f->queue));
+    assert_ok(jobq_queue_new(dsn_with_options(f->dsn, "read_timeout=0.5"), NULL, &f->queue));
     assert_ok(jobq_queue_migrate(f->queue));
     f->events = events;
     pid = start_worker(f, "1");
@@ -354,6 +354,6 @@ int main(void)
         STORE_TEST_EXCEPT(test_outage_and_recovery_events, SERVERS),
     };
 
-    return stores_run_all("integration/events", tests, sizeof(tests) / sizeof(tests[0]), set_up,
-                          tear_down);
+    return stores_run_on_all("integration/events", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+                             tear_down);
 }

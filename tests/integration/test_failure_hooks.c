@@ -531,5 +531,6 @@ int main(void)
         STORE_TEST(test_inline_worker_runs_hook),
     };
 
-    return stores_run_all("hooks", tests, sizeof(tests) / sizeof(tests[0]), set_up, pool_tear_down);
+    return stores_run_on_all("hooks", tests, sizeof(tests) / sizeof(tests[0]), set_up,
+                             pool_tear_down);
 }

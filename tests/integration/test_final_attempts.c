@@ -250,6 +250,6 @@ int main(void)
         STORE_TEST(test_c5_final_attempt_never_starts_twice),
     };
 
-    return stores_run_all("integration/final_attempts", tests, sizeof(tests) / sizeof(tests[0]),
-                          pool_set_up_short_lease, pool_tear_down);
+    return stores_run_on_all("integration/final_attempts", tests, sizeof(tests) / sizeof(tests[0]),
+                             pool_set_up_short_lease, pool_tear_down);
 }

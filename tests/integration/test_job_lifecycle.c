@@ -460,6 +460,6 @@ int main(void)
         STORE_TEST(test_g3_running_a_job_resets_idle_time),
     };
 
-    return stores_run_all("integration/job_lifecycle", tests, sizeof(tests) / sizeof(tests[0]),
-                          pool_set_up, pool_tear_down);
+    return stores_run_on_all("integration/job_lifecycle", tests, sizeof(tests) / sizeof(tests[0]),
+                             pool_set_up, pool_tear_down);
 }

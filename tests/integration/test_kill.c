@@ -343,8 +343,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_handler_blocks_sigurg, pool_set_up_short_lease,
                                         pool_tear_down),
     };
-    const int failed = stores_run_all("integration/kill", tests, sizeof(tests) / sizeof(tests[0]),
-                                      pool_set_up_short_lease, pool_tear_down);
+    const int failed =
+        stores_run_on_all("integration/kill", tests, sizeof(tests) / sizeof(tests[0]),
+                          pool_set_up_short_lease, pool_tear_down);
 
     return failed + cmocka_run_group_tests_name("integration/kill", store_independent, NULL, NULL);
 }

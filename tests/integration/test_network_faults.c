@@ -51,7 +51,7 @@ static int set_up(void **state)
     f.proxy = proxy_start(server_port(f.server), NULL);
     f.direct = open_store(server_dsn(f.server));
     dsn = proxy_dsn(f.proxy, server_dsn(f.server), server_port(f.server));
-    f.proxied = open_store(store_option(dsn, "read_timeout=0.5&connect_timeout=0.5"));
+    f.proxied = open_store(dsn_with_options(dsn, "read_timeout=0.5&connect_timeout=0.5"));
     assert_ok(jobq__store_schema(f.direct));
     assert_ok(jobq__store_schema(f.proxied));
     *state = &f;
@@ -690,6 +690,6 @@ int main(void)
         STORE_TEST(test_wait_returns_when_connection_closes),
     };
 
-    return stores_run("integration/network_faults", tests, sizeof(tests) / sizeof(tests[0]), set_up,
-                      tear_down);
+    return stores_run_on_servers("integration/network_faults", tests,
+                                 sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
 }

@@ -424,8 +424,8 @@ int main(void)
                                         pool_tear_down),
         cmocka_unit_test_setup_teardown(test_g7_crash_loop_backs_off, pool_set_up, pool_tear_down),
     };
-    const int failed = stores_run_all("integration/pool", tests, sizeof(tests) / sizeof(tests[0]),
-                                      pool_set_up, pool_tear_down);
+    const int failed = stores_run_on_all(
+        "integration/pool", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up, pool_tear_down);
 
     return failed + cmocka_run_group_tests_name("integration/pool", store_independent, NULL, NULL);
 }

@@ -165,6 +165,6 @@ int main(void)
         STORE_TEST(test_invalid_path_is_rejected),
     };
 
-    return stores_run_all("integration/readiness", tests, sizeof(tests) / sizeof(tests[0]), set_up,
-                          tear_down);
+    return stores_run_on_all("integration/readiness", tests, sizeof(tests) / sizeof(tests[0]),
+                             set_up, tear_down);
 }

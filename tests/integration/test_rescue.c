@@ -160,6 +160,6 @@ int main(void)
         STORE_TEST(test_once_rescues_on_a_busy_queue),
     };
 
-    return stores_run_all("integration/rescue", tests, sizeof(tests) / sizeof(tests[0]),
-                          pool_set_up, pool_tear_down);
+    return stores_run_on_all("integration/rescue", tests, sizeof(tests) / sizeof(tests[0]),
+                             pool_set_up, pool_tear_down);
 }

@@ -689,7 +689,7 @@ int main(void)
         STORE_TEST(test_b5_repeated_push_runs_once),
     };
 
-    return stores_run_all("integration/results_and_fencing", tests,
-                          sizeof(tests) / sizeof(tests[0]), pool_set_up_short_lease,
-                          pool_tear_down);
+    return stores_run_on_all("integration/results_and_fencing", tests,
+                             sizeof(tests) / sizeof(tests[0]), pool_set_up_short_lease,
+                             pool_tear_down);
 }

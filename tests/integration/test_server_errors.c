@@ -48,10 +48,11 @@ static int set_up(void **state)
 
     f.kind = *(store_kind *)*state;
     f.server = server_start(store_name(f.kind), /* shiftable_clock */ false);
-    f.store = open_store(store_option(server_dsn(f.server), "read_timeout=20"));
+    f.store = open_store(dsn_with_options(server_dsn(f.server), "read_timeout=20"));
     assert_ok(jobq__store_schema(f.store)); /* can take over a second on a busy machine */
     jobq__store_free(f.store);
-    f.store = open_store(store_option(server_dsn(f.server), "read_timeout=1&connect_timeout=1"));
+    f.store =
+        open_store(dsn_with_options(server_dsn(f.server), "read_timeout=1&connect_timeout=1"));
     *state = &f;
     return 0;
 }
@@ -118,10 +119,10 @@ static void check_retryable(int rc)
 /* ---- read-only, full, busy ------------------------------------------------------------------- */
 
 /* These tables are indexed by store_kind: Redis, PostgreSQL, MariaDB. */
-static const char *const make_read_only[STORE_KINDS] = {
+static const char *const make_read_only[SERVER_STORE_KINDS] = {
     "REPLICAOF 127.0.0.1 1", "ALTER DATABASE jobqueue SET default_transaction_read_only = on",
     "SET GLOBAL read_only = 1"};
-static const char *const make_writable[STORE_KINDS] = {
+static const char *const make_writable[SERVER_STORE_KINDS] = {
     "REPLICAOF NO ONE",
     "BEGIN READ WRITE; ALTER DATABASE jobqueue RESET default_transaction_read_only; COMMIT",
     "SET GLOBAL read_only = 0"};
@@ -189,7 +190,7 @@ static pid_t hold_lock(const fixture *f, const char *sql, int seconds)
     _exit(store_admin_try(f->server, f->kind, text) ? 0 : 1);
 }
 
-static const char *const lock_all[STORE_KINDS] = {
+static const char *const lock_all[SERVER_STORE_KINDS] = {
     NULL, "LOCK TABLE jobqueue.job IN ACCESS EXCLUSIVE MODE",
     "SELECT * FROM jobqueue_job FOR UPDATE"};
 
@@ -300,13 +301,14 @@ static void stop_peer(pid_t pid)
 
 static const char *peer_dsn(store_kind kind, int port)
 {
-    static const char *const dsn_parts[STORE_KINDS][2] = {{"redis://127.0.0.1", ""},
-                                                          {"postgresql://u@127.0.0.1", "/db"},
-                                                          {"mysql://u@127.0.0.1", "/db"}};
+    static const char *const dsn_parts[SERVER_STORE_KINDS][2] = {
+        {"redis://127.0.0.1", ""},
+        {"postgresql://u@127.0.0.1", "/db"},
+        {"mysql://u@127.0.0.1", "/db"}};
     static char text[128];
 
     snprintf(text, sizeof(text), "%s:%d%s", dsn_parts[kind][0], port, dsn_parts[kind][1]);
-    return store_option(text, "read_timeout=0.5&connect_timeout=0.5");
+    return dsn_with_options(text, "read_timeout=0.5&connect_timeout=0.5");
 }
 
 /* Pushes a job to a scripted peer and returns the error code. */
@@ -407,7 +409,7 @@ static void test_k2_redis_loading(void **state)
         server_start_with("redis", /* shiftable_clock */ false,
                           "--key-load-delay 5000 --loading-process-events-interval-bytes 1024");
     jobq__store *store =
-        open_store(store_option(server_dsn(slow), "read_timeout=5&connect_timeout=1"));
+        open_store(dsn_with_options(server_dsn(slow), "read_timeout=5&connect_timeout=1"));
     const int64_t deadline_ms = jobq__clock_mono_ms() + 30000;
     bool saw_loading = false;
     pid_t pid;
@@ -618,6 +620,6 @@ int main(void)
         STORE_TEST(test_j1_bad_dsn_prints_one_error),
     };
 
-    return stores_run("integration/server_errors", tests, sizeof(tests) / sizeof(tests[0]), set_up,
-                      tear_down);
+    return stores_run_on_servers("integration/server_errors", tests,
+                                 sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
 }

@@ -43,7 +43,7 @@ static int set_up(void **state)
     f.server = store_start_durable(f.kind, /* shiftable_clock */ true);
     f.proxy = proxy_start(server_port(f.server), NULL);
     dsn = proxy_dsn(f.proxy, server_dsn(f.server), server_port(f.server));
-    pool_open_at(&f.pool, server_dsn(f.server), store_option(dsn, SHORT_TIMEOUTS));
+    pool_open_at(&f.pool, server_dsn(f.server), dsn_with_options(dsn, SHORT_TIMEOUTS));
     *state = &f;
     return 0;
 }
@@ -513,6 +513,6 @@ int main(void)
         STORE_TEST(test_c5_disconnected_worker_loses_its_job),
     };
 
-    return stores_run("integration/server_outage", tests, sizeof(tests) / sizeof(tests[0]), set_up,
-                      tear_down);
+    return stores_run_on_servers("integration/server_outage", tests,
+                                 sizeof(tests) / sizeof(tests[0]), set_up, tear_down);
 }

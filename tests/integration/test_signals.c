@@ -296,8 +296,8 @@ int main(void)
         cmocka_unit_test(test_forked_process_has_default_signals),
     };
     const int failed =
-        stores_run_all("integration/signals", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,
-                       pool_tear_down);
+        stores_run_on_all("integration/signals", tests, sizeof(tests) / sizeof(tests[0]),
+                          pool_set_up, pool_tear_down);
 
     return failed +
            cmocka_run_group_tests_name("integration/signals", store_independent, NULL, NULL);

@@ -132,8 +132,8 @@ int main(void)
                                         pool_tear_down),
     };
     const int failed =
-        stores_run_all("integration/timeouts", tests, sizeof(tests) / sizeof(tests[0]), pool_set_up,
-                       pool_tear_down);
+        stores_run_on_all("integration/timeouts", tests, sizeof(tests) / sizeof(tests[0]),
+                          pool_set_up, pool_tear_down);
 
     return failed +
            cmocka_run_group_tests_name("integration/timeouts", store_independent, NULL, NULL);

@@ -190,6 +190,6 @@ int main(void)
         STORE_TEST_EXCEPT(test_b8_push_commits_with_transaction, 1u << STORE_REDIS),
     };
 
-    return stores_run_all("integration/transactional_push", tests, sizeof(tests) / sizeof(tests[0]),
-                          pool_set_up, pool_tear_down);
+    return stores_run_on_all("integration/transactional_push", tests,
+                             sizeof(tests) / sizeof(tests[0]), pool_set_up, pool_tear_down);
 }
