@@ -5,10 +5,13 @@
 
 # Listed roughly by duration, so that the longest files start first.
 DEFAULT_SUITES=(contract laravel phpt interop integration python examples docs cli unit fpm tools fuzz)
-SLOW_SUITES=(faults package)
+# The packaging tests compile the whole project several times. They run alone, and only on request.
+SUITES=("${DEFAULT_SUITES[@]}" package)
 
-# These integration programs repeat network faults, kills and server restarts for minutes.
-FAULT_PROGRAMS='test_chaos|test_clock_skew|test_kill|test_locked_store|test_network_faults|test_server_outage'
+# Plain `./dev test` omits these long fault and stress tests, and the Python tests that are marked `slow`.
+SLOW_PROGRAMS='test_chaos|test_clock_skew|test_kill|test_locked_store|test_network_faults|test_server_outage'
+SLOW_PROGRAMS+='|test_final_attempts|test_redis_cluster|test_slot'
+SPEED=all   # which tests of a suite to run: fast, slow or all
 
 # Most tests wait for signals, leases or servers, so more files than processors can run at once.
 TEST_JOBS=${JOBQUEUE_TEST_JOBS:-$(($(nproc) * 4))}
@@ -28,19 +31,27 @@ suite_files() (
     case $1 in
         unit) source_list UNIT_TESTS ;;
         contract) driver_lists TESTS && source_list CONTRACT_TESTS ;;
-        integration) source_list INTEGRATION_TESTS | grep -vE "/($FAULT_PROGRAMS)\$" ;;
+        integration) source_list INTEGRATION_TESTS ;;
         cli) source_list CLI_TESTS && ls tests/cli/*.bats ;;
         tools | fuzz | examples | package) ls tests/"$1"/*.bats ;;
         docs | interop | fpm) ls tests/"$1"/test_*.py ;;
         python) ls python-ext/tests/test_*.py ;;
         laravel) ls integrations/laravel/tests/test_*.py ;;
         phpt) for driver in $(built_drivers); do echo "phpt/${SERVER_OF[$driver]:-sqlite}.store"; done ;;
-        faults)
-            source_list INTEGRATION_TESTS | grep -E "/($FAULT_PROGRAMS)\$"
-            grep -rl --include='test_*.py' 'mark\.slow' python-ext/tests tests integrations
-            ;;
     esac
 )
+
+# selected_files SUITE: prints the suite's files that contain tests of the selected SPEED.
+selected_files() {
+    local file
+    for file in $(suite_files "$1"); do
+        if [[ $file =~ /($SLOW_PROGRAMS)$ ]]; then
+            [ "$SPEED" = fast ] || echo "$file"
+        elif [ "$SPEED" != slow ] || grep -qs 'mark\.slow' "$ROOT/$file"; then
+            echo "$file"
+        fi
+    done
+}
 
 # count_cases LOG: prints "passed failed skipped" from the output of cmocka or bats (TAP), pytest or run-tests.php.
 count_cases() {
@@ -61,7 +72,7 @@ count_cases() {
 # report_suite SUITE: prints the suite's totals and the logs of its failed files, and adds to PASSED, FAILED and SKIPPED.
 report_suite() {
     local file log passed failed skipped totals=(0 0 0)
-    for file in $(suite_files "$1"); do
+    for file in $(selected_files "$1"); do
         log=$BUILD/${file%.*}.log
         read -r passed failed skipped < <(count_cases "$log" || echo 0 0 0)
         if ! grep -qsx ':test-result: PASS' "${log%.log}.trs"; then
@@ -77,15 +88,16 @@ report_suite() {
     PASSED=$((PASSED + totals[0])) FAILED=$((FAILED + totals[1])) SKIPPED=$((SKIPPED + totals[2]))
 }
 
-# run_together JOBS PYTEST_MARKERS SUITE...: runs the files of the suites, JOBS at a time, and reports the results.
+# run_together JOBS SUITE...: runs the files of the suites, JOBS at a time, and reports the results.
 run_together() {
-    local jobs=$1 markers=$2 suite files
-    shift 2
+    local jobs=$1 suite files
+    local -A markers=([fast]='not slow' [slow]=slow [all]='')
+    shift
     [ $# -gt 0 ] || return 0
-    files=$(for suite; do suite_files "$suite"; done | xargs)
+    files=$(for suite; do selected_files "$suite"; done | xargs)
     note "running $*"
     # Automake's own summary counts files. The report below counts test cases, and checks each file's result.
-    (cd "$BUILD" && PYTEST_ADDOPTS="-m '$markers' ${PYTEST_ADDOPTS:-}" make -s -j"$jobs" check-TESTS TESTS="$files" 2>&1 8>&-) |
+    (cd "$BUILD" && PYTEST_ADDOPTS="-m '${markers[$SPEED]}' ${PYTEST_ADDOPTS:-}" make -s -j"$jobs" check-TESTS TESTS="$files" 2>&1 8>&-) |
         grep --line-buffered -vE '^(=====|# |Testsuite summary|See |make.*(Error|directory))' || true
     for suite; do report_suite "$suite"; done
 }
@@ -113,12 +125,12 @@ export_test_environment() {
 
 # run_suites [--all | --slow | --list | SUITE...]
 run_suites() {
-    local suite default=() start
+    local suite concurrent=() start
     case ${1:-} in
-        '') set -- "${DEFAULT_SUITES[@]}" ;;
-        --all) set -- "${DEFAULT_SUITES[@]}" "${SLOW_SUITES[@]}" ;;
-        --slow) set -- "${SLOW_SUITES[@]}" ;;
-        --list) printf '%s\n' "${DEFAULT_SUITES[@]}" "${SLOW_SUITES[@]}"; return ;;
+        '') SPEED=fast; set -- "${DEFAULT_SUITES[@]}" ;;
+        --slow) SPEED=slow; set -- "${SUITES[@]}" ;;
+        --all) set -- "${SUITES[@]}" ;;
+        --list) printf '%s\n' "${SUITES[@]}"; return ;;
     esac
     # Two runs in one build directory would overwrite each other's logs.
     mkdir -p "$BUILD"
@@ -130,11 +142,13 @@ run_suites() {
     start=$SECONDS PASSED=0 FAILED=0 SKIPPED=0
     servers_for_tests
     export_test_environment
-    for suite; do [[ " ${SLOW_SUITES[*]} " == *" $suite "* ]] || default+=("$suite"); done
-    run_together "$TEST_JOBS" 'not slow' "${default[@]}"
-    [[ " $* " != *' faults '* ]] || run_together "$TEST_JOBS" slow faults
-    # The packaging tests compile the whole project several times, which would disturb tests that depend on timing.
-    [[ " $* " != *' package '* ]] || run_together "$(nproc)" '' package
+    for suite; do
+        [ "$suite" != package ] || continue
+        # With --slow, omit the suites that have no slow tests.
+        [ "$SPEED" = slow ] && [ -z "$(selected_files "$suite")" ] || concurrent+=("$suite")
+    done
+    run_together "$TEST_JOBS" "${concurrent[@]}"
+    [[ " $* " != *' package '* ]] || SPEED=all run_together "$(nproc)" package
 
     note "the tests took $((SECONDS - start)) s"
     echo "$PASSED passed, $FAILED failed, $SKIPPED skipped"

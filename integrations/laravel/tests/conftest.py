@@ -29,3 +29,7 @@ def pool(make_app):
     """An application whose worker is jobqueue:work."""
     with make_app(POOL) as app:
         yield app
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "slow: omitted by plain ./dev test")
