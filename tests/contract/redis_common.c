@@ -492,7 +492,7 @@ void test_b7_guard_script(void **state)
                                          "error('no')",
                                          "return redis.call('INCR')",
                                          "(function() global = 1 end)()",
-                                         "return redis.pcall('NONSENSE')"};
+                                         "return redis.pcall('INVALID')"};
     jobq_push item;
 
     (void)state;

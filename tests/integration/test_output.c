@@ -351,7 +351,7 @@ static void test_output_survives_master_crash(void **state)
     pool_signal(p, SIGKILL);
     assert_int_equal(pool_wait(p, 20), 1000 + SIGKILL); /* 1000 + N: killed by signal N */
     wait_until(pool_all_exited(p), 20);
-    assert_true(pool_output_contains(p, "error: the worker's main process died"));
+    assert_true(pool_output_contains(p, "error: the worker's master process died"));
     assert_true(pool_output_contains(p, "Crashed: sleep"));
 }
 

@@ -166,7 +166,7 @@ static void check_master(dispatcher_state *dispatcher)
     jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL, 0);
     jobq__logger_unrelay(scheduler->logger, dispatcher->log_pipes);
     jobq__logger_error(scheduler->logger,
-                       "the worker's main process died; settling finished jobs and exiting");
+                       "the worker's master process died; settling finished jobs and exiting");
 }
 
 static bool is_overdue(const dispatcher_state *dispatcher)
