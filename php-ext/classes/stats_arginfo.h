@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: f324ff51ae4c96bfc3eedd9304672426a47487bd */
+ * Stub hash: c9693d7f386ba9237701928385b1cd06e0a248a6 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Stats___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -789,6 +789,9 @@ enum State: string
  * $oldestReadyAge is in seconds, or null if no job is ready. A $capacity of 0 means unlimited.
  * $perMinute lists the minutes with activity, oldest first. Its "runs" entry is a histogram of run
  * times: "upTo" is a bucket's upper bound in seconds, or null for the last bucket.
+ * "failed" counts failed attempts, whether or not they were retried. "retried" counts the retries
+ * scheduled after a failure or crash. "released" counts the jobs that their handler returned to the
+ * queue with release(). "crashed" counts the attempts whose process died.
  *
  * @strict-properties
  */

@@ -57,7 +57,9 @@ foreach (['rollBack', 'commit'] as $i => $end) {
     run_statement($pdo, $job->doneStatement());
     $pdo->$end();
     echo "$end ", $queue->find($job->id)?->state->value ?? 'gone', "\n";
-    $i || $job->release();
+    if ($end === 'rollBack') {
+        $job->release(); // still reserved; the next round needs it
+    }
 }
 
 // A tracked job's result is stored by the same statement (rule N7)

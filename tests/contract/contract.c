@@ -1446,7 +1446,7 @@ static const struct CMUnitTest common_tests[] = {
     CONTRACT_TEST(test_result_per_settlement),
     CONTRACT_TEST(test_c3_stale_token_in_a_large_batch),
     CONTRACT_TEST(test_c3_duplicate_settlement_in_a_batch),
-    CONTRACT_TEST(test_c5_exchange_stores_running_list),
+    CONTRACT_TEST(test_c5_only_started_jobs_count_as_crashed),
     CONTRACT_TEST(test_b048_late_failure),
     CONTRACT_TEST(test_f1_dead_keeps_everything),
     CONTRACT_TEST(test_done_job_is_retained),

@@ -69,7 +69,7 @@ void test_c1_large_delayed_batch_order(void **state);
 void test_b6_replacement_within_a_batch(void **state);
 void test_c3_stale_token_in_a_large_batch(void **state);
 void test_c3_duplicate_settlement_in_a_batch(void **state);
-void test_c5_exchange_stores_running_list(void **state);
+void test_c5_only_started_jobs_count_as_crashed(void **state);
 
 /* Converts a C string to a slice. */
 #define TEXT(s) jobq__slice((s), strlen(s))

@@ -441,7 +441,7 @@ static bool start_next(jobq_settlement *finished, const jobq_settlement *next)
 
 /* An exchange can store the list of running jobs. When the lease expires, only a listed job counts
  * as crashed. */
-void test_c5_exchange_stores_running_list(void **state)
+void test_c5_only_started_jobs_count_as_crashed(void **state)
 {
     static const char *const ids[] = {"done", "kept", "running", "prefetched"};
     jobq_settlement jobs[4];

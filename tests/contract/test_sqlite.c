@@ -388,8 +388,9 @@ static jobq_maintenance maintain_behind_lock(int ms, int64_t *duration_ms)
 
 enum { GRACE_MS = 200, GRACE_INTERVAL_MS = 1000 };
 
-/* After even a short lock wait, workers may have been blocked for longer. Maintenance then
- * postpones rescues for GRACE_MS, at most once per second. */
+/* If maintenance had to wait for the write lock, healthy workers may be waiting for it too, unable
+ * to renew their leases. Maintenance therefore does not rescue (take back) their jobs for GRACE_MS.
+ * It grants this at most once per GRACE_INTERVAL_MS, so a dead worker's jobs are still rescued. */
 static void test_c5_grace_period_after_lock_wait(void **state)
 {
     int64_t round_start_ms, duration_ms;
@@ -646,7 +647,7 @@ static void test_b099_fork_with_open_handle(void **state)
             if (pids[i] == 0) {
                 churn(round, jobq__clock_mono_ms() + 150 + 50 * i);
                 if (i == 1)
-                    exit(0); /* runs exit handlers; the parent owns the directory */
+                    exit(0); /* unlike _exit, runs exit handlers */
                 if (i == 2)
                     raise(SIGKILL);
                 _exit(0);
@@ -986,7 +987,8 @@ static void test_b8_replace_in_a_transaction(void **state)
     sqlite3_close(db);
 }
 
-/* rule N7: completing a job in a transaction retains its result and history. */
+/* rule N7: completing a job in a transaction retains its result and history. A tombstone is a
+ * done job that is kept without its body, so that its id stays in use. */
 static void test_o1_done_with_its_result(void **state)
 {
     jobq_settlement s;

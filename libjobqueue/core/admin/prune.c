@@ -12,8 +12,9 @@
 
 enum { PAGE_LIMIT = 500, EXPIRED_HOOKS_PER_CALL = 10, HOOK_RETENTION_MS = 24 * 3600 * 1000 };
 
-/* Stores delete only dead jobs by id, so the failure-hook job is cancelled first. It is kept for 1
- * ms, so that maintenance removes it if the deletion fails. */
+/* Stores delete only dead jobs by id, so the failure-hook job is cancelled first, which makes it
+ * dead. If the deletion then fails, maintenance purges the job once its retention has ended.
+ * keep_ms = 1 is the shortest retention, because 0 means forever. */
 static int delete_hook_job(jobq__store *store, jobq_slice id)
 {
     int result;

@@ -3,6 +3,7 @@
 -- Constants, fragments and queries that several parts of the driver use. embed-sql.sh describes the
 -- format of these files, and client/client.h describes list parameters and [repeated sections].
 -- Queries on jobqueue_job name their index, so that their plans do not depend on table statistics.
+-- `deadline_base` is the time from which relative deadlines, such as the expiry, count.
 
 -- The values of jobqueue_job.state_or_worker. From FIRST_WORKER up, the job is reserved, and the
 -- value is its worker's key. A rescued job is one that became ready again because its worker's

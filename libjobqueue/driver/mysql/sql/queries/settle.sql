@@ -4,6 +4,7 @@
 -- random number that identifies one reservation. A successor is a job that waits for a reserved job
 -- to release its unique key. A rescued job is one that became ready again because its worker's
 -- lease expired.
+-- `key_state` says whether a job owns its unique key or waits for it; NULL means neither.
 
 -- name: complete_list
 -- A nonce is unique to a delivery, so matching separate lists of seqs and nonces is safe. Jobs that

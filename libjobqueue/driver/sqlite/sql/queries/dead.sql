@@ -2,6 +2,7 @@
 --
 -- Retrying dead jobs. Names in braces are defined in common.sql. A dead job cannot be retried if
 -- its retention has ended or another job now owns its unique key.
+-- `deadline_base` is the time from which relative deadlines, such as the expiry, count.
 
 -- name: find_dead_job
 -- params: id, now

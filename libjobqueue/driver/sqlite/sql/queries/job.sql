@@ -4,6 +4,7 @@
 -- storing its details, and deleting it. Names in braces are defined here or in common.sql. A job's
 -- index entry is its row in jobqueue_ready, jobqueue_rescued or jobqueue_delayed. Its details are
 -- its error, history and result. `seq` is its primary key.
+-- `key_state` says whether it owns its unique key, has released it, or waits for it.
 
 -- name: find_queue
 -- params: name

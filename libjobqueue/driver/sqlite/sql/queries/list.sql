@@ -4,6 +4,7 @@
 -- before maintenance has moved it. Names in braces are defined here or in common.sql. `rank` is 9
 -- minus the priority, and `seq` is the job's primary key. :keys_only omits the payload, error,
 -- history and result. A successor is a job that waits for a reserved job to release its unique key.
+-- `deadline_base` is the time from which relative deadlines, such as the expiry, count.
 
 -- fragment: counter(column)
 -- Limits a corrupt counter, so that arithmetic on it cannot overflow.

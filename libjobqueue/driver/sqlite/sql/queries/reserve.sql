@@ -5,6 +5,7 @@
 -- inserted at build time. Rescued jobs were recovered from workers whose lease expired. `rank` is 9
 -- minus the priority, and `seq` is the job's primary key. :nonce is a random number that identifies
 -- the reservation.
+-- `deadline_base` is the time from which relative deadlines, such as the expiry, count.
 
 -- fragment: first_jobs(table)
 SELECT e.rank, e.available_at, e.seq, j.id, j.name, j.version, j.unique_key, j.cancel,
