@@ -2750,7 +2750,8 @@ static void test_n5_misconfigured(void **state)
         "SET GLOBAL innodb_flush_log_at_trx_commit=0",
         "SET GLOBAL lock_wait_timeout=1",
         "SET GLOBAL max_allowed_packet=1048576",
-        "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state, ADD KEY jobqueue_job_state(state_or_worker)",
+        "ALTER TABLE jobqueue_job DROP KEY jobqueue_job_state, ADD KEY "
+        "jobqueue_job_state(state_or_worker)",
         "ALTER TABLE jobqueue_worker DROP KEY jobqueue_worker_id",
         "ALTER TABLE jobqueue_metric ENGINE=MyISAM",
         "ALTER TABLE jobqueue_pause DEFAULT CHARSET=latin1"};

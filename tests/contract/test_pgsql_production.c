@@ -288,7 +288,8 @@ static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
 /* Fills other queues, whose names sort before and after "q". The job's `version` selects its state:
  * 0 ready, 1 delayed, 2 reserved, 3 done, 4 dead. */
 static const char add_unrelated_jobs[] =
-    "INSERT INTO job (queue, id, name, version, rank, enqueued_at, available_at, unique_key, state, "
+    "INSERT INTO job (queue, id, name, version, rank, enqueued_at, "
+    "available_at, unique_key, state, "
     "died_at, keep_until) SELECT chr(97 + i % 2 * 25) || i % 2501, i, 'n', s, 9, i, "
     "4000000000000 + i, int4send(i), CASE WHEN s > 2 THEN s ELSE 0 END, CASE s WHEN 4 THEN i END, "
     "CASE WHEN s > 2 THEN 4000000000000 + i END "

@@ -183,8 +183,8 @@ static void test_newer_schema(void **state)
     (void)state;
     push_job("a", "q");
     jobq__store_disconnect(store);
-    execute(
-        "DROP VIEW jobqueue_schema_version; CREATE VIEW jobqueue_schema_version AS SELECT 999 AS version");
+    execute("DROP VIEW jobqueue_schema_version; CREATE VIEW jobqueue_schema_version "
+            "AS SELECT 999 AS version");
     assert_code(jobq__store_push(store, &item, 1), JOBQ_ECONF);
     assert_error_contains("schema version 999 is newer than this library's");
     assert_true(jobq_error_is_fatal(jobq_error_last()));
@@ -686,7 +686,8 @@ static int64_t monotonic_us(void)
 
 /* A push by another program, which does not notify workers. */
 static const char external_push[] =
-    "INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, deadline_base, id, name) "
+    "INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, "
+    "deadline_base, id, name) "
     "SELECT id, 9, 1, 1, 1, 1, hex(randomblob(8)), 'n' FROM jobqueue_queue WHERE name='q';"
     "INSERT INTO jobqueue_ready "
     "SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq=last_insert_rowid()";
@@ -1362,7 +1363,8 @@ static void add_unrelated_data(int jobs, int queues)
     char *sql = sqlite3_mprintf(
         "BEGIN; CREATE TEMP TABLE n AS WITH RECURSIVE s(i) AS "
         " (SELECT 1 UNION ALL SELECT i+1 FROM s LIMIT %d) "
-        " SELECT i + ifnull((SELECT max(seq) FROM jobqueue_job), 0) AS seq, 1000 + i %% %d AS queue,"
+        " SELECT i + ifnull((SELECT max(seq) FROM jobqueue_job), 0) AS seq, "
+        "1000 + i %% %d AS queue,"
         " i %% 6 AS kind, (SELECT now + 3600000 FROM jobqueue_clock) AS later FROM s;"
         "INSERT OR IGNORE INTO jobqueue_queue(id, name, check_at) "
         " SELECT queue, 'old' || queue, later FROM n;"
@@ -1484,7 +1486,8 @@ static void test_c6_duplicate_entry_does_not_block(void **state)
         "WHERE id='a'",
         "INSERT INTO jobqueue_reserved SELECT seq, 4711, queue, 1 FROM jobqueue_job WHERE id='a'; "
         "INSERT INTO jobqueue_worker(key, id, lease_expires_at, lease, boot, started_at) "
-        "SELECT 4711, 'other', lease_expires_at, lease, boot, started_at FROM jobqueue_worker LIMIT 1"};
+        "SELECT 4711, 'other', lease_expires_at, lease, boot, started_at FROM "
+        "jobqueue_worker LIMIT 1"};
 
     (void)state;
     begin_worker("w", 3600000);

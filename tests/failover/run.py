@@ -61,7 +61,9 @@ def parse_arguments():
     names = [scenario.name for scenario in SCENARIOS]
     parser = argparse.ArgumentParser(prog="./dev failover", description=__doc__)
     parser.add_argument("names", nargs="*", metavar="SCENARIO", help=", ".join(names))
-    parser.add_argument("--write", action="store_true", help="update the table in doc/operations/failover.md")
+    parser.add_argument(
+        "--write", action="store_true", help="update the table in doc/operations/failover.md"
+    )
     arguments = parser.parse_args()
     for name in arguments.names:
         if name not in names:

@@ -37,7 +37,7 @@ bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters
 
 static jobq_slice copy_to_arena(jobq__arena *arena, const jobq__buf *buf)
 {
-    return buf->failed ? (jobq_slice){0} : jobq__arena_slice(arena, buf->p, buf->n);
+    return buf->failed ? jobq__slice(NULL, 0) : jobq__arena_slice(arena, buf->p, buf->n);
 }
 
 static const jobq_push *build_failure_hook(const jobq__ended_delivery *ended, int reason,

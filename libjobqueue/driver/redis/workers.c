@@ -21,10 +21,9 @@ static jobq_worker_record *find_or_add_row(rds_store *store, worker_list *list, 
 {
     jobq_worker_record **row = &list->rows;
 
-    while (*row && !jobq__slice_equal((*row)->id, id))
-        row = &(*row)->next;
-    if (*row)
-        return *row;
+    for (; *row; row = &(*row)->next)
+        if (jobq__slice_equal((*row)->id, id))
+            return *row;
     *row = RDS_NEW_ARRAY(store, jobq_worker_record, 1);
     if (*row)
         (*row)->id = copy_optional(list->out, id);

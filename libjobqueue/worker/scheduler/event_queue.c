@@ -25,7 +25,7 @@ static bool has_listener(const jobq_worker *worker, const char *event)
     return false;
 }
 
-/* Appends an event and returns its buffer. Returns NULL if it has no listener or the queue is full. */
+/* Appends an event and returns its buffer, or NULL if it has no listener or the queue is full. */
 static jobq__buf *append_event(jobq__scheduler *scheduler, const char *event)
 {
     jobq__event_queue *events = scheduler->events;

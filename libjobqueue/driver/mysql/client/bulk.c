@@ -50,7 +50,11 @@ int jobq__mysql_bind_bulk(mysql_statement *s, const mysql_call *call)
         for (size_t row = 0; row < row_count; row++) {
             const mysql_arg *arg = first + row * call->row_size;
 
-            *value++ = is_int ? (bulk_value){.integer = arg->integer} : (bulk_value){arg->data};
+            if (is_int)
+                value->integer = arg->integer;
+            else
+                value->bytes = arg->data;
+            value++;
             *length++ = arg->count;
             *indicator++ = is_int || arg->data ? STMT_INDICATOR_NONE : STMT_INDICATOR_NULL;
         }
