@@ -35,7 +35,10 @@ final class Job
     public readonly int $releases;
     /** How often the job has been reserved. */
     public readonly int $deliveries;
-    /** Reservations whose lease expired before the job was recorded as running. They do not use up a try. */
+    /**
+     * How many times in a row a worker reserved the job and lost its lease before telling the store that the
+     * job was running. A stall does not use up a try, but ten in a row count as one crash.
+     */
     public readonly int $stalls;
     /** A fencing token, which increases each time this job is reserved. Not comparable between jobs. */
     public readonly int $fence;
@@ -72,9 +75,12 @@ final class Job
     /**
      * Sets a callback that runs when the handler is interrupted, before the exception is thrown and so before any catch or
      * finally block. Its argument is true for a timeout and false for a hard cancel or a shutdown that cannot wait any
-     * longer. It has timeoutGrace seconds and may call release(), fail() or delete(). In a child process it may also kill
-     * that process, so that no catch or finally block runs. If it called none of those methods, the job then counts as
-     * timed out or stopped, not as crashed.
+     * longer. The callback must finish within the timeoutGrace option, and may call release(), fail() or delete() to
+     * choose the job's outcome.
+     *
+     * In a worker with child processes, the callback may kill its own process to keep catch and finally blocks from
+     * running. That does not count as a crash: the job keeps the outcome that the callback chose, or else counts as
+     * timed out or stopped.
      *
      * @phpstan-param callable(bool): mixed $callback
      * @throws \LogicException outside a handler

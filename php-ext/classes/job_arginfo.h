@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 748d9e60d8013c05d0f7c387fd64bbb867869ab1 */
+ * Stub hash: 4365d0e45208606d1b80aecfaabd2efa79270637 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

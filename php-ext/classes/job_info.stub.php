@@ -29,7 +29,10 @@ final class JobInfo
     public readonly int $releases;
     /** How often the job has been reserved. */
     public readonly int $deliveries;
-    /** Reservations whose lease expired before the job was recorded as running. They do not use up a try. */
+    /**
+     * How many times in a row a worker reserved the job and lost its lease before telling the store that the
+     * job was running. A stall does not use up a try, but ten in a row count as one crash.
+     */
     public readonly int $stalls;
     /** 0 to 9; higher runs first within a queue. */
     public readonly int $priority;

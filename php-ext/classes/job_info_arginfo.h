@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 0bef405cce2fb96574a86f31a4d25c163e686b80 */
+ * Stub hash: 220bf969d446cc5297f9f5d1c86625018d8caf5a */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_JobInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
