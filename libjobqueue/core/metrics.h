@@ -21,7 +21,8 @@ typedef struct {
 } jobq__metrics_buffer; /* zero-initialise */
 
 /* Counts a push when the job is first delivered. `now_ms` is on the store's clock. Nothing is
- * counted for internal queues, if memory runs out, or if 2048 cells are already waiting. */
+ * counted for the internal queues that hold `failed` callbacks, if memory runs out, or if 2048
+ * cells are already waiting. */
 void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                               int64_t enqueued_at_ms, int64_t now_ms);
 /* Counts an outcome that the store has confirmed. `disposition` is the retry policy's decision.

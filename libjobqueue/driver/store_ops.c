@@ -132,7 +132,7 @@ static int ensure_ready(jobq__store *store)
                              : (store)->driver->operation((store)->handle, __VA_ARGS__))
 
 /* Explicit migration. Clearing `migrate` tells the driver that this is not the automatic migration
- * at first use, so it also restores missing objects. */
+ * at first use, so the driver also recreates missing schema objects. */
 int jobq__store_schema(jobq__store *store)
 {
     const bool migrate = store->config.migrate;
@@ -389,7 +389,8 @@ int jobq__store_wait(jobq__store *store, const jobq_wait *w)
 {
     int rc = ensure_ready(store);
 
-    /* Waiting subscribes to notifications, which would pile up behind a cached connection. */
+    /* Clearing the key keeps this connection out of the cache. Waiting subscribes to notifications,
+     * which would pile up unread while the connection is cached. */
     store->cache.key = jobq__slice(NULL, 0);
     return rc ? rc : store->driver->wait(store->handle, w);
 }

@@ -104,8 +104,9 @@ static int64_t get_retention_ms(jobq_queue *queue, const jobq_record *record)
 }
 
 /* Loads the job to compute its retention and build its failure hook (the job that runs its `failed`
- * callback) in the batch's arena. A push that replaces the job before it is cancelled does not
- * update these two values. Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
+ * callback) in the batch's arena. If a push replaces the job between this read and the
+ * cancellation, both still reflect the old job. Returns JOBQ_ENOTFOUND for an unknown id or a hook
+ * job. */
 static int prepare_cancel(jobq_queue *queue, jobq_cancel_params *c)
 {
     const jobq_record *record = NULL;

@@ -180,8 +180,8 @@ static void check_schema(doctor *d)
                    "the schema is up to date for libjobqueue %s", jobq_version());
 }
 
-/* A failed lease renewal must be retried within the remaining two thirds of the lease, on a
- * connection that also carries all other traffic. */
+/* A worker renews its lease after a third of its length. A failed renewal must be retried within
+ * the remaining two thirds, on a connection that also carries all other traffic. */
 static void check_lease(doctor *d)
 {
     const int64_t timeout = d->queue->conf->s.read_timeout_ms;

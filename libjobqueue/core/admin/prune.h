@@ -9,7 +9,9 @@
 #include "core/queue.h"
 
 /* Deletes up to ten failure-hook jobs of the named queue that have waited for a day.
- * jobq_queue_reserve cannot run them, so it calls this whenever it adds one. Ignores errors. */
+ * Only workers run these jobs. They would pile up in an application that uses only
+ * jobq_queue_reserve, so this is called whenever a job reserved that way becomes dead. Ignores
+ * errors. */
 void jobq__prune_expired_hooks(jobq_queue *queue, jobq_slice name, int64_t now_ms);
 
 #endif

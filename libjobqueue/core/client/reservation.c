@@ -215,7 +215,8 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     return rc;
 }
 
-/* If the old worker record is gone, the renewal creates a new one that does not own the job. */
+/* If the worker record has expired and was deleted, the renewal creates a new record, which does
+ * not own the job. */
 static int extend_reservation(jobq_job *job)
 {
     jobq__reservation *res = reservation_of(job);

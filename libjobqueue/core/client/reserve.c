@@ -5,7 +5,8 @@
  * "idle lease", for the next call.
  *
  * An empty poll costs one exchange (the store call that fetches jobs). A job costs two more writes:
- * one to mark it as running and one to settle (acknowledge) it.
+ * one to mark it as running (so that an expired lease counts as a crash) and one to settle
+ * (acknowledge) it.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -101,9 +102,10 @@ static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
 
 /* ---- maintenance ----------------------------------------------------------------------------- */
 
-/* Waits until the jobs of expired workers may be rescued (requeued; see core/rescue.h), because the
- * caller may never call again. It stops waiting after a signal, or if the lease of a job that this
- * process holds could expire meanwhile. */
+/* Waits until the jobs of expired workers may be rescued (requeued; see core/rescue.h), because a
+ * short-lived caller may never call again. The wait gives a healthy worker time to renew its lease
+ * after an outage. It stops waiting after a signal, or if the lease of a job that this process
+ * holds could expire meanwhile. */
 static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allowed)
 {
     jobq_queue *queue = ctx->queue;
@@ -122,7 +124,8 @@ static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allow
         *allowed = decision.allowed;
         if (decision.wait_ms == 0 || decision.wait_ms > decision.own_lease_left_ms / 2)
             return 0;
-        /* This write fails on a read-only store, where the other worker cannot renew either. */
+        /* Tests that the store accepts writes. On a read-only store the expired worker cannot renew
+         * its lease, so its jobs must not be rescued. */
         rc = ensure_idle_lease(queue, ctx->lease_ms);
         if (rc < 0 || jobq__fd_wait(/* only sleep */ -1, JOBQ__RESCUE_POLL_MS) < 0)
             return rc;
@@ -247,8 +250,8 @@ static int send_settlement(reserve_context *ctx, jobq_settlement *settlement)
     return rc < 0 ? rc : 0;
 }
 
-/* Releases an until_started unique key before the job runs. Returns 1 if the job may proceed, 0 if
- * its lease was lost, or an error code. */
+/* Releases the job's unique key if it has unique_scope=until_started. Returns 1 if the job may
+ * proceed, 0 if its lease was lost, or an error code. */
 static int release_unique_key(reserve_context *ctx)
 {
     const jobq_job *job = &ctx->res->job;

@@ -184,10 +184,12 @@ static void set_done(const jobq__policy *policy, jobq__disposition *out)
 {
     out->op = JOBQ_OP_DONE;
     out->keep_ms = max_ms(policy->keep_done_ms, policy->dedup_ms);
+    /* A tombstone is a done job without a body, kept only to detect a repeated push of its id. */
     out->keep_tombstone = policy->keep_done_ms == 0 && out->keep_ms > 0;
 }
 
-/* A finite dead_retention is extended to cover the deduplication window and result tracking. */
+/* A finite dead_retention is extended so that the job is kept at least as long as its options
+ * idempotent_for and track require. */
 static void set_dead(const jobq__policy *policy, int reason, jobq__disposition *out)
 {
     out->op = JOBQ_OP_DEAD;

@@ -85,7 +85,8 @@ int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_r
  * shutdown is not counted, so the key may be released twice, which is harmless. */
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters);
 /* Whether the start must be stored before the handler runs: this is the final attempt, or a worker
- * has already died while holding the job. */
+ * has already died while holding the job. Only a stored start counts as a crash if the worker dies,
+ * so without it the job could exceed its limits. */
 bool jobq__retry_must_record_start(const jobq__policy *policy, const jobq_counters *counters);
 
 /* Returns false for outcomes that are determined before the handler starts. */

@@ -35,6 +35,7 @@ typedef struct mem_job {
     size_t history_count;
     jobq_counters counters;
     int64_t fence; /* counts deliveries and is never reset */
+    /* Relative deadlines count from deadline_base_ms: the push, manual retry or replacement. */
     int64_t enqueued_at_ms, deadline_base_ms, available_at_ms, died_at_ms, keep_until_ms;
     int32_t version;
     uint8_t priority, state, reason;
@@ -112,7 +113,7 @@ bool jobq__memory_lease_expired(const mem_worker *worker);
 mem_worker *jobq__memory_worker(const mem_store *store, jobq_slice id);
 /* Creates the worker's record, or renews it if it has expired. Returns NULL if out of memory. */
 mem_worker *jobq__memory_ensure_worker(mem_store *store, jobq_slice id, int64_t lease_ms);
-/* Replaces the worker's running list. Returns false if out of memory. */
+/* Replaces the list of jobs that the worker has started. Returns false if out of memory. */
 bool jobq__memory_set_running(mem_worker *worker, const jobq_lease_token *running, size_t count);
 /* admin.c */
 int jobq__memory_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *out);

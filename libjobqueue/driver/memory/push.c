@@ -193,8 +193,8 @@ static bool replace_header(mem_job *job, jobq_slice header)
     return true;
 }
 
-/* A replaced job keeps its old id. The id of the replacing push is stored as an alias, a done job
- * that points to it, so that a repeated push is detected. */
+/* A replaced job keeps its old id. So that a repeat of the replacing push is detected, that push's
+ * id is stored as an alias: a done job whose body is the replaced job's id. */
 static int add_alias(mem_store *store, const mem_job *job, const jobq_push *item)
 {
     const int64_t dedup_ms = jobq__retention_dedup_ms(item->header);

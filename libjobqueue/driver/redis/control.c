@@ -65,8 +65,8 @@ int jobq__redis_control(void *handle, jobq_control *params)
 /* ---- cancel ---------------------------------------------------------------------------------- */
 
 /* A failure hook is a job that is pushed when another job becomes dead. On a Cluster the script can
- * store it only in the same queue or in that queue's internal queue, whose name has a one-byte
- * prefix. */
+ * store it only in the cancelled job's hash slot. That slot holds the job's queue and the internal
+ * queue for its failure hooks, whose name is the same with a one-byte prefix. */
 static bool in_same_hash_slot(jobq_slice hook_queue, jobq_slice queue)
 {
     const char *name = hook_queue.p;

@@ -69,7 +69,8 @@ void jobq__redis_add_stream_key(rds_store *store, jobq_slice queue, uint8_t prio
 }
 
 /* A worker's name in a stream's consumer group is "w" followed by its id. The prefix keeps it
- * distinct from the consumers "requeued" and "rescued" (see scripts/includes/streams.lua). */
+ * distinct from the pseudo-consumers "requeued" and "rescued", which hold jobs that were delivered
+ * and are ready again (see scripts/includes/streams.lua). */
 void jobq__redis_add_consumer(rds_store *store, jobq_slice worker)
 {
     jobq__buf *name = jobq__redis_scratch(store);

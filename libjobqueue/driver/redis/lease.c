@@ -45,7 +45,8 @@ size_t jobq__redis_set_running(rds_store *store, const jobq_exchange *x, bool *c
         jobq__redis_add_slice(&store->conn, x->worker);
         jobq__buf_reset(&store->scratch);
         format_tokens(store, x->running, x->running_count, queue);
-        /* A pipeline is not atomic, so finished jobs stay listed in case their outcome is lost. */
+        /* Jobs whose outcome is sent in this pipeline stay listed. The pipeline is not atomic, so
+         * this script may succeed although storing the outcome fails. */
         for (size_t i = 0; i < x->settle_count; i++)
             if (x->settle[i].op != JOBQ_OP_REQUEUE)
                 format_tokens(store, &x->settle[i].token, 1, queue);

@@ -243,8 +243,8 @@ static int push_plain(rds_store *store, jobq_push *items, size_t n)
     return 0;
 }
 
-/* Separate Cluster nodes cannot detect that a batch contains an id twice, so such a batch is pushed
- * one job at a time. */
+/* Two jobs with the same id may go to different Cluster nodes, which cannot detect the duplicate,
+ * so such a batch is pushed one job at a time. */
 static bool has_duplicate_ids(const jobq_push *items, size_t n)
 {
     for (size_t i = 1; i < n; i++)

@@ -2,7 +2,8 @@
  *
  * Converts the stream entries that a worker has reserved to job records. They come from reserve.lua
  * or from the "direct read", a plain XREADGROUP in the same pipeline. The direct read can return
- * more entries than the worker wants; this surplus is requeued.
+ * more entries than the worker wants; this surplus is requeued. A worker has a separate lease in
+ * each queue, and may hold jobs only where it has one.
  */
 #include "driver/redis/exchange.h"
 
@@ -12,11 +13,11 @@
 
 /* Flags in the reply of reserve.lua. */
 enum {
-    HAS_DIRECT_LEASE = 1,
-    EXHAUSTED = 2,
-    LEASE_STARTED = 4,
-    AVOID_DIRECT_READ = 8,
-    JOINED_QUEUE = 16
+    HAS_DIRECT_LEASE = 1,  /* the worker has a lease in the queue of the direct read */
+    EXHAUSTED = 2,         /* no ready jobs remain */
+    LEASE_STARTED = 4,     /* the worker had no valid lease and was given one */
+    AVOID_DIRECT_READ = 8, /* the script saw large jobs, or reserved requeued or rescued ones */
+    JOINED_QUEUE = 16      /* the worker's existing lease was copied to a further queue */
 };
 
 bool jobq__redis_is_full(const rds_fetch *fetch)
@@ -27,7 +28,7 @@ bool jobq__redis_is_full(const rds_fetch *fetch)
            (fetch->count > 0 && x->want_bytes > 0 && fetch->bytes >= x->want_bytes);
 }
 
-/* COUNT cannot limit bytes, so it is estimated from the size of recent jobs. */
+/* XREADGROUP's COUNT limits entries, not bytes, so it is estimated from recent job sizes. */
 size_t jobq__redis_direct_read_count(const rds_fetch *fetch)
 {
     size_t mean = (size_t)fetch->store->direct.body_bytes;
@@ -94,7 +95,8 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
     now_ms = jobq__redis_next_int(&iter);
     jobq__redis_record_due(fetch, now_ms, jobq__redis_next_int(&iter));
     flags = jobq__redis_next_int(&iter);
-    fetch->has_lease = true; /* the script creates the lease for the jobs that it reserves */
+    /* The script has created a lease for each job that it returns, so these can be accepted. */
+    fetch->has_lease = true;
     fetch->exhausted = fetch->exhausted && flags & EXHAUSTED;
     for (size_t i = fetch->range_start; i < fetch->range_end; i++)
         fetch->priorities[i] = jobq__redis_next_string(&iter);
@@ -112,6 +114,7 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
         rc = queue < fetch->range_end ? accept_entry(fetch, queue, &stored)
                                       : jobq__redis_protocol_error(fetch->store);
     }
+    /* The direct read is parsed next. It creates no lease, so its entries depend on this flag. */
     fetch->has_lease = flags & HAS_DIRECT_LEASE;
     fetch->script_only = fetch->script_only || flags & AVOID_DIRECT_READ;
     fetch->lease_started = fetch->lease_started || flags & LEASE_STARTED;
@@ -119,7 +122,8 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
     return rc;
 }
 
-/* Extracts the fields j (job) and m (metadata). Without j, the first other field is the job. */
+/* Extracts the fields j (job) and m (metadata). If another program wrote an entry without j, its
+ * first other field is taken as the job. */
 static void read_fields(const rds_reply *fields, rds_stored_job *stored)
 {
     for (size_t i = 0; i + 1 < fields->count; i += 2) {
@@ -173,8 +177,10 @@ int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply)
 
 /* ---- requeuing the surplus ------------------------------------------------------------------- */
 
-/* Passes the entry to the consumer "requeued", or "rescued" if it came from an expired lease. The
- * delivery is not counted, which is safe because no worker has seen its lease token. */
+/* XREADGROUP delivers an entry only once. To make it ready again, XCLAIM moves it to a
+ * pseudo-consumer, a holding list that reserve.lua reads before new entries: "rescued" if the job
+ * was recovered from an expired lease, and otherwise "requeued". This delivery is not counted,
+ * which is safe because no worker has seen its lease token. */
 static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *token)
 {
     rds_conn *conn = &store->conn;

@@ -11,7 +11,9 @@
 enum { NO_GROUP = -1, REASON_COUNT = 256 };
 #define MAX_RETENTION_MS ((int64_t)1 << 44)
 
-/* Operation codes; settle.lua describes them. */
+/* Operation codes of settle.lua. A done job is deleted or retained; a tombstone is a retained job
+ * without its body, which only keeps the id in use. A rescued job was recovered from an expired
+ * lease. "Key" means the job's unique key, and "detail" its error, history and result. */
 enum {
     DELETE_PLAIN = 'D',
     DELETE_WITH_DETAIL = 'F',

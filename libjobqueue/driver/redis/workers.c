@@ -91,9 +91,9 @@ static int output_workers(worker_list *list)
     return 0;
 }
 
-/* Merges the leases of all queues that have workers. Workers call this before they recover the jobs
- * of expired leases, so an unreachable Cluster node must not make it fail. If a node is down, only
- * the queues that this handle reserves from are read. */
+/* Merges the leases of all queues that have workers. A worker needs this list before it can recover
+ * the jobs of expired leases, so one unreachable Cluster node must not make the call fail. If a
+ * node is down, only the queues that this handle reserves from are read. */
 static int read_queue_workers(rds_store *store, worker_list *list)
 {
     static const rds_visitor visitor = {

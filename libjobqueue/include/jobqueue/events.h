@@ -28,7 +28,8 @@
 
 JOBQ_BEGIN_DECLS
 
-/* Columns: event name, process that emits the event ("run" is the one that started the worker). */
+/* Columns: event name, process that emits the event ("run" is the one that started the worker, a
+ * "child" runs handlers, and "the hook" is the dead job's `failed` callback). */
 #define JOBQ_EVENT_LIST(X)                  \
     X("worker.starting", "run")             \
     X("worker.stopping", "run")             \

@@ -94,9 +94,10 @@ JOBQ_API int jobq_info_check(const jobq_info *info);
 /* Frees a snapshot. Snapshots do not depend on the queue handle and may outlive it. */
 JOBQ_API void jobq_info_free(jobq_info *info);
 
-/* Finds a job by id in any queue. Free *info_out with jobq_info_free. If an idempotent push
- * replaced another job, its id is an alias of that job for find, wait and cancel. Returns 0,
- * JOBQ_ENOTFOUND or a store error. @since 0.1 */
+/* Finds a job by id in any queue. Free *info_out with jobq_info_free. A job that is replaced
+ * (on_duplicate=replace) keeps its old id. If the replacing push was idempotent, that push's id
+ * also identifies the job in find, wait and cancel. Returns 0, JOBQ_ENOTFOUND or a store error.
+ * @since 0.1 */
 JOBQ_API int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out);
 
 /* Waits up to `timeout_ms` for the job `id` to finish. A timeout of 0 checks once. Returns a store

@@ -149,8 +149,9 @@ JOBQ_API int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statem
  * The statement fails if the lease is lost. `placeholders` is a JOBQ_PLACEHOLDER_*. *statement_out
  * is borrowed until the next call on the job.
  *
- * The job must still be settled afterwards; if the store rejects that, the job counts as done. A
- * result that was set earlier moves into the statement, so a rollback discards it.
+ * The job must still be settled afterwards. If the transaction has committed, the store finds the
+ * job no longer reserved, and the job counts as done. A result that was set earlier moves into the
+ * statement, so a rollback discards it.
  *
  * Returns 0, JOBQ_ELEASE if the handler was interrupted, or another error code. @since 0.1 */
 JOBQ_API int jobq_job_done_statement(jobq_job *job, int placeholders,
@@ -160,8 +161,9 @@ JOBQ_API int jobq_job_done_statement(jobq_job *job, int placeholders,
 JOBQ_API const char *jobq_job_fingerprint(jobq_job *job);
 
 /* Interruptions. The worker interrupts a handler with a signal after a timeout (TIMEOUT), or after
- * a hard cancellation or a hard stop (STOP). jobq_job_interrupted returns the reason once, and
- * NONE otherwise; a binding turns it into an exception. It is safe to call at any time.
+ * a hard cancellation or a hard stop (STOP). A hard stop follows a second TERM or INT, or the end
+ * of the `drain` period. jobq_job_interrupted returns the reason once, and NONE otherwise; a
+ * binding turns it into an exception. It is safe to call at any time.
  *
  * An interrupted handler may leave a transaction or a lock behind. Once its job is settled, the
  * worker therefore kills the job's subprocesses and jobq_worker_next delivers no further job in

@@ -3,8 +3,9 @@
  * Persistent connections, for hosts that create a new queue handle in every request.
  *
  * A cache holds up to 8 idle connections, keyed by DSN and options. A connection belongs either to
- * the cache or to one handle. It is not reused after 60 seconds in the cache, 5 minutes after it
- * was first cached, or in a forked child. A cache is not thread-safe: use one per thread.
+ * the cache or to one handle. It is not reused if it has been idle in the cache for 60 seconds, if
+ * it first entered the cache 5 minutes ago or more, or in a forked child. A cache is not
+ * thread-safe: use one per thread.
  */
 #ifndef JOBQUEUE_PERSISTENT_H
 #define JOBQUEUE_PERSISTENT_H

@@ -54,9 +54,9 @@ JOBQ_API void jobq_worker_expect_resolved_options(jobq_worker *worker);
  * conf has handler scope, may be NULL and is copied. It must be the same for every job of a name;
  * async_concurrency has no effect.
  *
- * Returns 0 if the handler may run. Returns 1 if the worker did not know the options yet: settle
- * the job as JOBQ_OUTCOME_UNSTARTED without running it, and it is delivered again in its original
- * order. Errors: JOBQ_EINVAL, JOBQ_ENOMEM. @since 0.1 */
+ * Returns 0 if the handler may run. Returns 1 if the worker scheduled the job before it knew these
+ * options: settle the job as JOBQ_OUTCOME_UNSTARTED without running it, and it is delivered again
+ * in its original order. Errors: JOBQ_EINVAL, JOBQ_ENOMEM. @since 0.1 */
 JOBQ_API int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
                                               const jobq_conf *conf);
 /* Returns the index of the job's handler in registration order, or -1 if it has none. For a failure
@@ -88,8 +88,9 @@ typedef struct {
     void (*after_fork_child)(void *user_data); /* in a child, not in the dispatcher */
     /* Called from a signal handler. It must be async-signal-safe and should only set a flag. */
     void (*interrupt)(void *user_data);
-    /* Called around waits that do not use the queue handle, so that the binding can release and
-     * reacquire its lock. On the memory store, this covers all waits of an idle inline worker. */
+    /* Called around waits that do not use the queue handle, so that the binding can let other
+     * threads run and use the handle. On the memory store, which receives jobs only through that
+     * handle, this covers all waits of an idle inline worker. */
     void (*idle_enter)(void *user_data);
     void (*idle_leave)(void *user_data);
     /* Called once in the master before the first fork. If the application has a database connection

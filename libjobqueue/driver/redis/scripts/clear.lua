@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes ready and delayed jobs, at most 16 MiB per call.
+-- Deletes ready and delayed jobs, at most 16 MiB per call. A ready job is a stream entry that was
+-- never read, or that is pending for the pseudo-consumer REQUEUED (returned by a worker) or RESCUED
+-- (recovered from an expired lease).
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  maximum number of jobs

@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Executes the application's Lua code, but only if the worker still owns the job. ARGV[1..4]
--- id_and_key the delivery of the job.
+-- identify the delivery of the job.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    the worker's name in the stream's consumer group

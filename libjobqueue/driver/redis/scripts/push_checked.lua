@@ -73,9 +73,9 @@ local function with_id(job, id)
 end
 
 -- The header of a job that may be replaced starts with two MessagePack fields of fixed size (see
--- doc/reference/payload.md): "i", the deduplication window, and "k", whether the job is tracked
--- (its result is kept). Returns the position of the first field, or nil. The offsets below are
--- relative to it.
+-- doc/reference/payload.md): "i", the deduplication window (how long a repeated push of the id is
+-- detected), and "k", whether the job is tracked (its result is kept). Returns the position of the
+-- first field, or nil. The offsets below are relative to it.
 local WINDOW_OFFSET, TRACKED_OFFSET = 3, 13
 local function find_retention_flags(job)
     local _, _, key_end, header_end = field_ends(job)
@@ -97,8 +97,8 @@ local function inherit_retention_flags(old_job, job)
         string.char(tracked) .. job:sub(start + TRACKED_OFFSET + 1)
 end
 
--- If a replacing push has a deduplication window, its own id must stay in use for that long. It is
--- stored as a done job whose body is the id of the replaced job.
+-- If a replacing push has a deduplication window, its own id must stay in use for that long. The id
+-- is stored as a "tombstone": a done job whose body is the id of the replaced job.
 local function store_tombstone(item, replaced_id, enqueued_at, due_at)
     local start = find_retention_flags(item.job)
     local window_ms = start and struct.unpack('>i8', item.job, start + WINDOW_OFFSET) or 0

@@ -57,6 +57,7 @@ local function rescue_job(priority, entry_id, delivery_count)
             append_history(queue, id_and_key(job, priority, entry_id), history_entry)
         end
     end
+    -- RESCUED is a pseudo-consumer that holds the entry until another worker reserves it.
     call('XCLAIM', stream, GROUP, RESCUED, 0, entry_id, 'JUSTID')
     call('HSET', queue .. ':rescued', location, struct.pack('<i8i8', crashes, stalls))
 end

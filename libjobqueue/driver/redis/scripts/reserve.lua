@@ -3,7 +3,8 @@
 -- Reserves jobs in order of queue and priority. The client may follow this script with a plain
 -- XREADGROUP on one stream (the "direct read", see exchange.c). The script then reserves only the
 -- jobs that must go first: those in earlier streams, and requeued and rescued jobs. A requeued job
--- was returned by a worker; a rescued job was recovered from an expired lease.
+-- was returned by a worker; a rescued job was recovered from an expired lease. Both wait as pending
+-- entries of a pseudo-consumer, REQUEUED or RESCUED.
 --
 --   KEYS[1..n]  "{prefix:queue}" for each queue, in order of precedence
 --   ARGV[1]     worker id
@@ -208,7 +209,8 @@ end
 
 reserve_until_direct_stream()
 
--- XREADGROUP creates the consumer. Without a lease, nothing else would delete it again.
+-- XREADGROUP creates the consumer. Consumers are deleted when their lease ends, so one without a
+-- lease must be deleted here.
 for _, empty in ipairs(empty_streams) do
     if not has_lease(empty.queue) and #pending_of(empty.stream, consumer, 1) == 0 then
         call('XGROUP', 'DELCONSUMER', empty.stream, GROUP, consumer)

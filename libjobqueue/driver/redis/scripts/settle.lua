@@ -39,7 +39,7 @@ local DELETE_PLAIN = 'D' -- id: done, and the job has only a stream entry and an
 local DELETE_WITH_DETAIL = 'F' -- id: done, and it may also have a route and details
 local DELETE_WITH_KEY = 'E' -- done, and it may also have a unique key or rescue counters
 local RETAIN = 'K' -- changes: done, and retained for `operand` milliseconds
-local RETAIN_TOMBSTONE = 'L' -- changes: the same, without the body
+local RETAIN_TOMBSTONE = 'L' -- changes: the same, without the body (only to keep the id in use)
 local RETRY = 'B' -- changes: ready again after `operand` milliseconds
 local MARK_DEAD = 'X' -- changes: dead; `operand` is the reason + 256 * the retention
 local REQUEUE = 'G' -- optional changes: ready again, without using an attempt
@@ -238,6 +238,7 @@ end
 for _, settlement in ipairs(remaining) do
     local op, data, id = settlement.op, settlement.data, settlement.id
     if op == REQUEUE or op == REQUEUE_RESCUED then
+        -- A pseudo-consumer holds the entry until a worker reserves it again.
         call('XCLAIM', queue .. ':p' .. settlement.priority, GROUP,
             op == REQUEUE and REQUEUED or RESCUED, 0, settlement.entry_id, 'JUSTID')
         store_details(id, data)

@@ -36,7 +36,9 @@ typedef struct {
     int64_t stalls;     /* consecutive deliveries lost to an expired lease before the job started */
     int64_t exceptions; /* failures caused by an exception (for max_exceptions) */
     int64_t snoozes;    /* times postponed because no handler was registered */
-    int64_t snoozed_since_ms; /* store time of the first snooze, 0 = none; may be negative */
+    /* Store time of the first snooze, 0 = none. While another worker has the handler, the core
+     * stores the negated elapsed time instead. */
+    int64_t snoozed_since_ms;
 } jobq_counters;
 
 /* A job as read from a store. `state` is a jobq_state. */
@@ -82,7 +84,8 @@ enum {
      * that waits for the key. A successor counts as delayed and cannot be reserved. It takes over
      * the key atomically when the owner releases it, and then waits for its own due time.
      *
-     * The retention flags of both pushes are preserved (doc/internals/driver-contract.md). */
+     * A replaced job keeps its deduplication window, and its result is retained if either push
+     * asked for that (driver/retention_flags.h). */
     JOBQ_DUPLICATE_REPLACE,
     JOBQ_DUPLICATE_ERROR /* like KEEP, but tx_statement reports "duplicate" instead of "conflict" */
 };
@@ -199,9 +202,9 @@ typedef struct {
     size_t want_bytes;        /* stop after this many body bytes, but reserve at least one job */
     jobq_batch *out;          /* receives the reserved jobs in execution order */
     bool want_skipped_locked; /* compute `skipped_locked` even if that costs another query */
-    /* If running_count > 0, replaces the worker's running list (see jobq_renewal) as durably as the
-     * settlements. A job that this exchange settles must not leave the stored list before its
-     * settlement is stored. The lease is not extended. */
+    /* If running_count > 0, replaces the worker's running list (the started jobs, which count as
+     * crashed if the lease expires) as durably as the settlements. A job that this exchange settles
+     * must not leave the stored list before its settlement is stored. The lease is not extended. */
     const jobq_lease_token *running;
     size_t running_count;
     /* Output: */

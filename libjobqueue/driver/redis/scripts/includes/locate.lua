@@ -15,7 +15,8 @@ local function locate(queue, id)
     if location then
         return location
     end
-    -- Entries written by other programs are not indexed, but their id contains their location.
+    -- A malformed entry written by another program is not in :ids. It is given the id
+    -- "malformed-PRIORITY-ENTRY_ID", which contains its location.
     local priority, entry_id = id:match('^malformed%-(%d)%-(%d+%-%d+)$')
     return priority and read_entry(queue .. ':p' .. priority, entry_id) and
         priority .. ':' .. entry_id

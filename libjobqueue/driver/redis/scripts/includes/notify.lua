@@ -19,7 +19,8 @@ local function wake_worker(queue, message)
     end
 end
 
--- Makes one idle worker set its timer to the queue's next due time.
+-- Only one idle worker, named in :timer, wakes up for the queue's next delayed job. Deleting that
+-- key makes the worker that polls next take over, with the current due time.
 local function reset_timer(queue)
     call('DEL', queue .. ':timer')
     wake_worker(queue, 'poll')

@@ -5,8 +5,9 @@
 --
 -- Each stream has one consumer group. A reserved job is a pending entry of the consumer named
 -- 'w' .. worker id. Jobs that a worker has returned (requeued) or that were recovered from an
--- expired lease (rescued) are ready, but stay pending for two special consumers so that they keep
--- their position.
+-- expired lease (rescued) are ready, but stay pending for the pseudo-consumers REQUEUED and
+-- RESCUED. These are holding lists, in which the jobs keep their position until a worker claims
+-- them.
 
 --- @include "includes/base"
 --- @include "includes/metadata"
