@@ -20,6 +20,7 @@
 #include <time.h>
 #include <unistd.h>
 
+/* Skips the test unless several processes can use the same store. */
 static void need_multi_process(void)
 {
     need_feature(JOBQ_FEATURE_SHARED, "access from other processes");

@@ -110,6 +110,7 @@ static void test_push_keeps_every_field(void **state)
     assert_int_equal(r->priority, 3);
     assert_int_equal(r->state, JOB_READY);
     assert_int_equal(r->fence, 0);
+    /* Relative deadlines count from deadline_base_ms: the push, or a later manual retry. */
     assert_int_equal(r->enqueued_at_ms, r->deadline_base_ms);
     assert_true(llabs(r->enqueued_at_ms - store_now()) < 60000);
 }
@@ -536,7 +537,8 @@ static void test_b9_delay(void **state)
     assert_int_equal(m.handled, 0);
     assert_true(m.next_due_ms > m.now_ms && m.next_due_ms <= at.at_ms);
     pass_time(40000, 0);
-    /* rule N1: a due job counts as ready even before it is promoted. */
+    /* rule N1: a due job counts as ready even before maintenance promotes it (moves it from the
+     * delayed jobs to the ready jobs). */
     assert_int_equal(find_job("at")->state, JOB_READY);
     assert_int_equal(count_jobs("q").ready, 1);
     assert_int_equal(count_jobs("q").delayed, 1);
@@ -912,6 +914,8 @@ static void test_c10_lease_duration_per_worker(void **state)
     assert_int_equal(find_job("b")->state, JOB_READY);
 }
 
+/* A stall is the rescue of a job that its worker had not reported as running. `stalls_per_crash`
+ * consecutive stalls count as one crash. */
 static void test_consecutive_stalls_are_a_crash(void **state)
 {
     jobq_maintenance m = {.limit = 100, .stalls_per_crash = 3, .allow_rescue = true};
@@ -966,7 +970,8 @@ static void test_no_rescue_during_grace_period(void **state)
     assert_int_equal(maintain_all().handled, 1);
 }
 
-/* Rescued jobs have a separate fetch limit and remain marked when they are requeued. */
+/* `want_rescued` limits how many of the `want` reserved jobs may be rescued jobs. A job still
+ * counts as rescued after it is requeued. */
 static void test_rescued_jobs_fetch_limit(void **state)
 {
     jobq_slice q = TEXT("q");

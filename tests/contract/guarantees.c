@@ -209,8 +209,9 @@ static int push_with_header(const char *id, const char *header, size_t size)
     return push_item(&item);
 }
 
-/* A replaced job keeps its id retention and stays tracked. The replacing push's id is retained as a
- * done job whose body is the replaced job's id. */
+/* Id retention is how long an id stays in use after its job ends. When "second" replaces "first",
+ * the job keeps the id retention and tracking of "first", and takes the tries of "second". The id
+ * "second" is stored as a done job whose body is "first", the id that it refers to. */
 void test_b6_replace_keeps_retention_flags(void **state)
 {
     static const char both[] = "\1j\x83" RETENTION_FLAGS("\x75\x30") "\xc3\xa1t\5";

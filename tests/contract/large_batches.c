@@ -425,7 +425,8 @@ void test_c3_duplicate_settlement_in_a_batch(void **state)
     free(s);
 }
 
-/* Settles `finished` (may be NULL) and lists `next` as running. Returns whether it was listed. */
+/* Settles `finished` (may be NULL) and reports `next` as running. Returns whether the store saved
+ * that report. */
 static bool start_next(jobq_settlement *finished, const jobq_settlement *next)
 {
     jobq_exchange x = {.worker = TEXT("w"),
@@ -439,8 +440,8 @@ static bool start_next(jobq_settlement *finished, const jobq_settlement *next)
     return x.running_stored;
 }
 
-/* An exchange can store the list of running jobs. When the lease expires, only a listed job counts
- * as crashed. */
+/* In an exchange, a worker can tell the store which of its reserved jobs are running. When the
+ * lease expires, only those jobs count as crashed. */
 void test_c5_only_started_jobs_count_as_crashed(void **state)
 {
     static const char *const ids[] = {"done", "kept", "running", "prefetched"};

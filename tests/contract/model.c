@@ -609,7 +609,9 @@ void test_model(void **state)
     for (int step = 0; step < steps; step++) {
         m.wall_ms += STEP_MS;
         m.boot_ms += STEP_MS;
-        if (!m.due_order) /* promoting first makes this driver deliver in due order */
+        /* Some drivers order retried jobs by when they reentered the queue, not by due time.
+         * Running maintenance before each step makes the two orders agree. */
+        if (!m.due_order)
             maintain_both(&m);
         operations[random_below(&m, sizeof(operations) / sizeof(operations[0]))](&m);
         if (step % 25 == 0)

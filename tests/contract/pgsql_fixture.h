@@ -104,8 +104,9 @@ static inline void execute(const char *sql)
     PQfinish(client);
 }
 
-/* Checks that every job that is neither done nor dead is in exactly one state table and that no
- * rows are orphaned. */
+/* Checks that every job that is neither done nor dead (state 0) is in exactly one of the tables
+ * ready, rescued, delayed and reserved, and that no row refers to a missing job or worker. `seq` is
+ * a job's primary key. */
 static inline void check_job_states(void)
 {
     static const char sql[] =

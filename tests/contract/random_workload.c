@@ -105,6 +105,7 @@ static void push_new(void)
         snprintf(job->id, sizeof(job->id), "own-%d", workload.count);
     workload.count++;
     item = job_item(job->id, queues[random_below(2)]);
+    /* fresh_id marks an id as newly generated, so the driver may skip the duplicate check. */
     item.fresh_id = strncmp(job->id, "own", 3) != 0;
     item.priority = contract_has(JOBQ_FEATURE_PRIORITY) ? priorities[random_below(5)] : 0;
     item.delay_ms = random_below(3) ? 0 : 20000;
@@ -176,6 +177,7 @@ static void choose_op(jobq_settlement *s)
         s->delay_ms = random_below(2) ? 30000 : 0;
     if ((s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD) && random_below(2))
         s->keep_ms = 60000;
+    /* A tombstone is a done job that is kept without its body, so that its id stays in use. */
     s->keep_tombstone = s->op == JOBQ_OP_DONE && s->keep_ms && random_below(2);
 }
 

@@ -100,6 +100,7 @@ static int64_t push_some(int child_index, int round)
     for (int i = 0; i < n; i++) {
         make_job_id(ids[i], sizeof(ids[i]), child_index, round * CHUNK_SIZE + i);
         items[i] = job_item(ids[i], "q");
+        /* fresh_id marks an id as newly generated, so the driver may skip the duplicate check. */
         items[i].fresh_id = round % 4 != 1;
         items[i].delay_ms = round % 4 == 2 ? 3600000 : 0;
     }
@@ -1048,7 +1049,7 @@ void test_c5_rescue_in_a_queue_used_later(void **state)
     pass_time(20000, 20000);
     assert_ok(jobq__store_renew(worker, &renewal));
     pass_time(15000, 15000);
-    assert_int_equal(maintain_all().handled, 0); /* finds no lease in "b" and unschedules it */
+    assert_int_equal(maintain_all().handled, 0); /* "b" has no reserved job yet */
     push_job("second", "b");
     assert_ok(jobq__store_exchange(worker, &x));
     jobq__store_free(worker);

@@ -18,6 +18,9 @@
  * (successor) or, from 16 up, the worker that reserved the job. `ranking` is 9 minus the priority.
  * `fence` increases with each delivery, and `nonce` identifies the current reservation.
  *
+ * `seq` is the job's primary key, and relative deadlines count from `deadline_base`. The table
+ * jobqueue_size_delta records the pushes to a queue with a capacity since it was last counted.
+ *
  * Ids such as B3 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B102 are listed in doc/internals/cases.md.
  */
@@ -209,7 +212,8 @@ static void connect_with_privileges(const char *privileges)
 /* Checks that the columns of every job row are consistent with its state. */
 static void check_job_states(void)
 {
-    /* sql/schema.sql of the driver explains the values of state_or_worker, key_state and due. */
+    /* key_state is 1 for the owner of a unique key and 2 for its successor. `due` is a timestamp,
+     * shifted into a separate range for done jobs and for dead jobs. */
     static const char sql[] =
         "SELECT COUNT(*) FROM jobqueue_job j "
         "LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker "
@@ -612,6 +616,7 @@ static void test_truncated_tables(void **state)
     assert_int_equal(count_jobs("q").reserved, 1);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     assert_ok(jobq__store_control(store, &restart));
+    /* The generation counts restart requests. */
     assert_int_equal(restart.generation, 1);
 }
 
@@ -691,7 +696,8 @@ static void test_n6_reasons_in_the_view(void **state)
     expect_reason_names(count_view_rows);
 }
 
-/* rules N6, F6: the view omits internal queues, even those with the longest possible name. */
+/* rules N6, F6: the view omits internal queues, even those with the longest possible name. An
+ * internal queue holds the failure callbacks of a queue, and its name starts with byte 1. */
 static void test_n6_view_omits_internal_queues(void **state)
 {
     char name[129 + 1] = {0};
@@ -2565,6 +2571,7 @@ static void test_o1_done_in_a_transaction(void **state)
     s = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     s.keep_ms = 60000;
     s.stored_result = TEXT("result");
+    /* A tombstone is a done job that is kept without its body. */
     s.keep_tombstone = true;
     s.history = TEXT("eleventh");
     r.out = &out;
@@ -2939,6 +2946,8 @@ static void test_n5_binary_log(void **state)
     mysql_close(application);
     assert_null(find_job("a"));
     assert_non_null(find_job("b"));
+    /* With binary logging, pushes use the stored function (SELECT) only if the format is ROW and a
+     * user with the SUPER privilege has created it. Otherwise they CALL the procedure. */
     run_sql(client, "SET GLOBAL binlog_format='ROW'");
     assert_push_verb("CALL");
     snprintf(url, sizeof(url), "mysql://jobqueue@127.0.0.1:%d/q?migrate=false",
@@ -2979,7 +2988,8 @@ static void test_b8_call_is_atomic(void **state)
     assert_null(find_job("bad"));
 }
 
-/* The tests above push through the function. These repeat them with the fallback procedure. */
+/* The transactional pushes above use the stored function jobqueue_push. The following tests drop
+ * it, so that the driver falls back to the stored procedure of the same name. */
 static void drop_push_function(void)
 {
     assert_push_verb("SELECT");

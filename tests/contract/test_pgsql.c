@@ -772,8 +772,8 @@ static void test_frozen_server_times_out(void **state)
 
 /* ---- concurrent transactions ----------------------------------------------------------------- */
 
-/* rule C1: a job requeued by another worker is delivered first, even if this worker has scanned
- * past it. */
+/* rule C1: a job requeued by another worker is delivered first, although this worker normally
+ * resumes its scan of the index after the last job that it reserved. */
 static void test_c1_requeued_by_another_worker(void **state)
 {
     jobq__store *original = store, *other = contract_open(dsn);
@@ -829,8 +829,8 @@ static void test_late_commit(void **state)
 
 /* ---- single pushes --------------------------------------------------------------------------- */
 
-/* rules B1, C1: the fast path for generated ids handles delays, priorities, ordering and duplicate
- * ids. */
+/* rules B1, C1: the fast path for ids that the library generated (fresh_id) handles delays,
+ * priorities, ordering and duplicate ids. */
 static void test_b1_push_with_generated_id(void **state)
 {
     jobq_push item = job_item("a", "q");
@@ -1012,8 +1012,8 @@ static void test_l3_cancel_race_and_failure_hook(void **state)
     reserve_one("v", "\x01q", "hook");
 }
 
-/* After an empty exchange, the next wait skips its initial poll, even if it includes internal
- * queues. */
+/* After an empty exchange, the next wait skips its initial poll. That holds even if the wait also
+ * covers "\x01q", the internal queue for failure hooks, which the exchange did not read. */
 static void test_wait_skips_poll_after_empty_exchange(void **state)
 {
     const jobq_slice queues[] = {TEXT("q"), TEXT("\x01q")};

@@ -760,6 +760,7 @@ static void test_o1_done_in_a_transaction(void **state)
     begin_worker("w", 30000);
     s = reserve_for_completion("a");
     s.keep_ms = 100000;
+    /* A tombstone is a done job that is kept without its body. */
     s.keep_tombstone = true;
     s.stored_result = TEXT("job result");
     s.history = TEXT("entry");
@@ -793,7 +794,8 @@ static void test_o1_done_in_a_transaction(void **state)
     execute("DROP TABLE public.work");
 }
 
-/* A snapshot that predates the successor causes a serialization failure instead of orphaning it. */
+/* If the transaction's snapshot is older than the successor, completing the job fails with a
+ * serialization error. Otherwise the successor would never receive the key. */
 static void test_o1_done_under_an_old_snapshot(void **state)
 {
     jobq_settlement s;
@@ -1057,7 +1059,8 @@ static void test_f4_expired_jobs_deleted_in_batches(void **state)
 
 /* ---- diagnostics (rule N5) ------------------------------------------------------------------- */
 
-/* rule C6: a manually inserted duplicate entry does not block the queue. */
+/* rule C6: a second row for the same job, inserted manually into `ready` or `rescued`, does not
+ * block the queue. */
 static void test_c6_duplicate_entry_does_not_block(void **state)
 {
     static const char *const duplicates[] = {

@@ -49,6 +49,7 @@ static void exercise_store(void)
     assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE), 0);
     maintain_all();
     assert_ok(jobq__store_control(store, &restart));
+    /* The generation counts restart requests. */
     assert_true(restart.generation > 0);
     jobq__batch_free(&out);
 }
@@ -249,8 +250,10 @@ static void expect_notification(PGconn *client, const char *start)
     PQfreemem(notification);
 }
 
-/* A push wakes one chosen idle worker, here a dead one with the key 7. Another worker must fetch
- * the job instead. The notification "w7 ..." is the wakeup, and "a7 ..." its acknowledgement. */
+/* A push wakes one chosen idle worker, here a dead one whose row in the table `listener` has the
+ * key 7. Another worker must fetch the job instead. The notification "w7 ..." is the wakeup, and
+ * "a7 ..." its acknowledgement. Marking the live worker as `busy` makes the push choose the dead
+ * one. */
 static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
 {
     PGconn *observer = connect_client();

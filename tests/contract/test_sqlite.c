@@ -13,6 +13,9 @@
  * result is 0 (stored), 1 (key conflict), 2 (replaced) or an error. In raw SQL, job states are 0
  * (ready, delayed or reserved), 3 (done) and 4 (dead), and rank is 9 minus the priority.
  *
+ * `seq` is the job's primary key, key_state 2 marks a successor, and relative deadlines count from
+ * `deadline_base`.
+ *
  * Ids such as N6 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B099 are listed in doc/internals/cases.md.
  */
@@ -357,7 +360,8 @@ static void test_c5_lock_held_beyond_a_lease(void **state)
     expect_ids("due b");
 }
 
-/* Leases are also extended when a push, rather than maintenance, waited for the lock. */
+/* A call that waited a long time for the write lock extends the workers' leases, because they could
+ * not renew them meanwhile. Here that call is a push rather than maintenance. */
 static void test_c5_push_waited_for_the_lock(void **state)
 {
     jobq_push item = job_item("c", "q");
@@ -1309,6 +1313,7 @@ static void test_truncated_and_dropped_tables(void **state)
     jobq__store_disconnect(store);
     reserve_one("w", "q", "b");
     assert_ok(jobq__store_control(store, &restart));
+    /* The generation counts restart requests. */
     assert_int_equal(restart.generation, 1);
 
     jobq__store_disconnect(store);
@@ -1476,7 +1481,8 @@ static void test_cost_with_one_large_queue(void **state)
 
 /* ---- inconsistent rows ----------------------------------------------------------------------- */
 
-/* rule C6: a manually inserted duplicate entry does not block the queue. */
+/* rule C6: a second row for the same job, inserted manually into one of the tables of ready,
+ * rescued or reserved jobs, does not block the queue. */
 static void test_c6_duplicate_entry_does_not_block(void **state)
 {
     static const char *const duplicates[] = {

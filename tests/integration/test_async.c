@@ -185,8 +185,8 @@ static void test_g1_fifty_jobs_run_concurrently(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY) + pool_stat(p, JOBQ_STAT_RESERVED), 0);
 }
 
-/* Jobs on their last try also run concurrently, although each start is first recorded in the
- * store. */
+/* Jobs on their last try also run concurrently, although each must wait until the store has
+ * recorded its start. That record prevents an extra try if the worker dies. */
 static void test_g1_final_attempts_run_concurrently(void **state)
 {
     pool *p = *state;

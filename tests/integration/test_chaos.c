@@ -352,7 +352,9 @@ static void check_results(fixture *f)
     }
 }
 
-/* Redis spreads a job over several keys, so check for orphaned entries. */
+/* Redis spreads a job over several keys. Once the queue is drained, the first four keys must be
+ * gone, and every field of `detail` (one letter and a job id) and of `ids` must belong to a job
+ * that is still stored in `jobs`. */
 static void check_no_orphaned_redis_keys(fixture *f)
 {
     static const char script[] =

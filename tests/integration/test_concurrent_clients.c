@@ -299,7 +299,8 @@ static void test_b6_unique_under_kills(void **state)
 
 /* ---- debounce (rule B6) ---------------------------------------------------------------------- */
 
-/* Each push replaces the waiting job and restarts its delay, for at most max_wait seconds. */
+/* Each push replaces the waiting job and restarts its delay, but the job is postponed by at most
+ * max_wait seconds after the first push. */
 #define DEBOUNCED "unique=d on_duplicate=replace max_wait=0.2 backoff=0 tries=0 delay=0.01"
 
 static void replace_until_stopped(pool *p, int client_index)

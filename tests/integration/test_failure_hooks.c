@@ -102,6 +102,7 @@ static void test_hook_runs_after_timeout_kill(void **state)
     check_hook_runs_for(*state, "unresponsive", 30000, "tries=1 timeout=0.2", "timed_out");
 }
 
+/* expires=@1 is a deadline in the past: one second after the Unix epoch. */
 static void test_hook_runs_for_expired_job(void **state)
 {
     check_hook_runs_for(*state, "noop", 0, "expires=@1", "expired");
@@ -299,7 +300,8 @@ static void test_once_waits_for_hook(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
 }
 
-/* Rule D1: the job is counted first, and only buried after its child has exited. */
+/* Rule D1: after a failed cleanup callback, the job counts towards `once` immediately, but is only
+ * buried after its child has exited. The worker must still wait for the hook. */
 static void test_once_waits_for_hook_after_failed_cleanup(void **state)
 {
     pool *p = *state;
@@ -406,8 +408,8 @@ static void test_hook_runs_after_forget(void **state)
     check_single_hook(p, "failed_by_handler", id);
 }
 
-/* The hook for an unknown name is postponed like a job, and discarded after
- * unknown_handler_timeout. */
+/* If the worker has no handler for the dead job's name, the hook is postponed like a job, and
+ * discarded after unknown_handler_timeout. */
 static void test_hook_for_unknown_name_is_discarded(void **state)
 {
     pool *p = *state;

@@ -280,7 +280,8 @@ static void test_handler_blocks_sigurg(void **state)
     assert_false(pool_output_contains(p, "was killed"));
 }
 
-/* Rule C5: jobs that a suspended child does not start are reassigned within 50 ms of detection. */
+/* Rule C5: jobs that were given to a suspended child, which cannot start them, are reassigned to
+ * another child. */
 static void test_jobs_of_suspended_child_are_reassigned(void **state)
 {
     pool *p = *state;

@@ -148,7 +148,8 @@ static void test_requeues_jobs_behind_long_job(void **state)
     assert_int_equal(pool_ledger_count(p, "begin noop") + (int)pool_stat(p, JOBQ_STAT_READY), 150);
 }
 
-/* The start of a job's last try must be recorded in the store first. All such jobs still run. */
+/* The start of a job's last try must be recorded in the store first, so that the try is not
+ * repeated if the worker dies. All such jobs still run. */
 static void test_final_attempts_all_run(void **state)
 {
     pool *p = *state;

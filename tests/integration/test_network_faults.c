@@ -263,6 +263,7 @@ static int exchange_numbered(fixture *f, int k)
         if (rc < 0)
             check_failure(rc);
         usleep(is_outage(rc) ? 20000 : 0);
+        /* After an error, x.settled tells whether the completion was committed anyway. */
         if (x.settled && rc < 0)
             assert_int_equal(job_state(f, id[0]), NO_JOB);
         else if (is_outage(rc))

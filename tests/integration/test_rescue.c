@@ -23,6 +23,9 @@
 #include <pthread.h>
 #include <sqlite3.h>
 
+/* The grace period is ten seconds, or the length of the expired lease if that is shorter. */
+
+/* What tries to rescue the owner's job: a second worker, or a call of jobq_queue_reserve(). */
 typedef enum { POOL_WORKER, INLINE_WORKER, RESERVE_CALL } second_worker_kind;
 
 static size_t count_live_workers(jobq_queue *queue)
@@ -127,6 +130,8 @@ static void test_one_reserve_call_rescues(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
 }
 
+/* Kills a worker, then runs another with `options`. Although that worker has a stop condition, it
+ * must wait for the grace period and rescue the job before it exits. */
 static void assert_rescued_by(pool *p, const char *options, int other_jobs)
 {
     expire_lease(p, "processes=1 lease=1", SIGKILL);

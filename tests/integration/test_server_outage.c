@@ -461,8 +461,8 @@ static void test_c5_no_rescue_after_server_start(void **state)
     server_stop(f->server);
     server_shift(f->server, 90000);
     server_restart(f->server);
-    /* A new worker waits ten seconds before it rescues jobs. This worker stays longer than that, so
-     * only the server's recent start protects the job. */
+    /* A new worker waits ten seconds before it rescues jobs, and does not exit meanwhile, even with
+     * stop_when_empty. After that, only the server's recent start protects the job. */
     pool_start(&other, "processes=1 stop_when_empty=1");
     assert_int_equal(pool_wait(&other, 40), 0);
     assert_int_equal(pool_ledger_count(&other, "begin noop"), 0);

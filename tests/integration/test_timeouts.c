@@ -67,7 +67,8 @@ static void test_killed_after_grace_period(void **state)
     assert_string_equal(pool_job_summary(p, id), "delayed failures=1 crashes=0 deliveries=1");
 }
 
-/* Rules I2, I4: a handler that ignores the timeout has timed out, and its child is replaced. */
+/* Rules I2, I4: if a handler ignores the interrupt and then returns normally, the attempt still
+ * counts as timed out, and its child is replaced. */
 static void test_late_return_counts_as_timeout(void **state)
 {
     pool *p = *state;
