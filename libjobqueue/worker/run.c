@@ -101,8 +101,9 @@ static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
         jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 0 : -1);
 }
 
-/* exit() runs the newest handlers first. In a forked child, settle_on_exit ends the process before
- * it reaches the master's. After an interruption none run: they could commit a SQLite transaction.
+/* Runs the exit handlers that a child's jobs registered. exit() calls the newest first, so
+ * settle_on_exit ends a forked child before the handlers inherited from the master are reached.
+ * After an interrupted job no exit handlers run, because they could commit its SQLite transaction.
  */
 static void run_exit_handlers(jobq_worker *worker)
 {

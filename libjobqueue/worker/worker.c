@@ -44,7 +44,8 @@ static void read_generation(jobq_worker *worker)
     jobq_control params = {.action = JOBQ_CONTROL_READ, .out = &worker->queue->batch};
     const char *file = jobq__store_file(worker->queue->store);
 
-    /* Do not create the default database: `work CONNECTION` may still select another store. */
+    /* The queue has no explicit DSN (base_conf is set), so `work CONNECTION` may still select
+     * another store. Do not create the default database file by reading from it. */
     if (worker->queue->base_conf && file && access(file, F_OK) != 0 && errno == ENOENT) {
         worker->generation = 0;
         return;

@@ -18,7 +18,8 @@ typedef struct {
 static void make_arguments(void *argument)
 {
     hook *h = argument;
-    /* On the last try, omit the payload, because decoding it may have caused the crashes. */
+    /* After repeated crashes of the hook, omit the payload, because decoding it may have caused the
+     * crashes. */
     php_jobq_job_info_make(&h->info, h->dead,
                            jobq_job_get(h->attempt.job, JOBQ_JOB_CRASHES) < MAX_PAYLOAD_CRASHES);
     php_jobq_recorded_make(&h->exception, h->dead);
@@ -87,8 +88,9 @@ static zval *object_of(zval *callable)
     return Z_TYPE_P(callable) == IS_OBJECT ? callable : NULL;
 }
 
-/* Instantiates a handler only if it may have a failed() method. That is unknown for a container's
- * service name, which need not be a class. */
+/* Instantiates a handler only if it may have a failed() method. a->spec is the handler as
+ * registered. If it names a container service rather than a class, the method cannot be looked up
+ * in advance, so the service is always instantiated. */
 static bool needs_building(const php_jobq_attempt *a)
 {
     if (a->as_job) {

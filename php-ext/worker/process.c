@@ -170,7 +170,8 @@ void php_jobq_process_disown_inherited(void)
             GC_ADD_FLAGS(object, IS_OBJ_DESTRUCTOR_CALLED);
         }
     }
-    /* Predis would fail one command before it reconnects. */
+    /* The library has closed the inherited sockets. Without this, Predis would fail one command
+     * before it reconnects. */
     call_on_instances("predis\\connection\\nodeconnectioninterface", "disconnect");
     /* In this order, because clearing a FingersCrossedHandler flushes the handler that it wraps. */
     call_on_instances("monolog\\handler\\bufferhandler", "clear");

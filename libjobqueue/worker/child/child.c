@@ -208,7 +208,7 @@ static void skip_message(const jobq_worker *worker)
 }
 
 /* Returns 0 if a job may start, JOBQ_STEP_EVENT to emit `looping` first, or -1 if a `looping`
- * listener has vetoed new jobs. */
+ * listener has vetoed new jobs. `looping` is the event that precedes each job. */
 static int emit_looping_before_job(jobq_worker *worker, jobq_event **event_out)
 {
     if (!worker->loop.wants_looping)
@@ -291,7 +291,8 @@ static bool wait_by_fd(jobq_worker *worker, uint32_t seen)
     return true;
 }
 
-/* Always drains the pipe, because a wakeup can be written after the state has changed. */
+/* Ends a wait that wait_by_fd began. The pipe is drained even if `sleeping` is already AWAKE,
+ * because the waking process resets that field before it writes to the pipe. */
 static void end_poll(const jobq_worker *worker)
 {
     const int fd = worker->child->polled ? jobq__child_fd(worker) : -1;
@@ -303,6 +304,7 @@ static void end_poll(const jobq_worker *worker)
         jobq__fd_drain(fd);
 }
 
+/* `settled` is set at shutdown, once all job outcomes have been stored or given up. */
 static bool should_exit(const jobq_worker *worker)
 {
     return atomic_load(&worker->child->slot->exit_requested) ||

@@ -64,7 +64,7 @@ bool jobq__child_can_start(const struct jobq__child *child, const jobq__job_mess
             child->running < child->slot->concurrency && child->running < message->concurrency);
 }
 
-/* Returns the first free entry, which is always 0 for an exclusive job. */
+/* Returns the first free entry, which is always 0 for an exclusive job (one that runs alone). */
 static uint32_t allocate_attempt(struct jobq__child *child, const jobq__job_message *message)
 {
     uint32_t i = 0;
@@ -86,7 +86,8 @@ static void release_attempt(struct jobq__child *child, jobq__child_attempt *atte
         jobq__buf_free(&attempt->payload);
 }
 
-/* The ring can stay full throughout a store outage. Returns NULL if the worker has given up. */
+/* The ring can stay full throughout a store outage. Returns NULL if the worker is exiting and will
+ * store no more results. */
 static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
 {
     jobq__slot *slot = worker->child->slot;
@@ -346,6 +347,8 @@ static bool fill_attempt(jobq_worker *worker, const jobq__job_message *message, 
     return true;
 }
 
+/* A tag is a number that the job's subprocesses inherit, so that they can be found and killed later
+ * (common/subprocess.h). */
 static void tag_subprocesses(struct jobq__child *child, jobq__child_attempt *attempt)
 {
     attempt->tag = child->last_tag = jobq__subprocess_tag(child->last_tag);

@@ -35,7 +35,8 @@ int jobq__child_progress(jobq_job *job)
 
 /* ---- results --------------------------------------------------------------------------------- */
 
-/* Waits until the previous large result is stored. Returns false if the worker has given up. */
+/* Waits until the previous large result is stored. Returns false if the worker is exiting and will
+ * store no more results. */
 static bool wait_for_result_buffer(const jobq_worker *worker)
 {
     jobq__slot *slot = worker->child->slot;

@@ -65,7 +65,8 @@ static bool contains(const char *list, const char *item)
     return false;
 }
 
-/* The kernel does not count the traffic of Unix sockets, so logs are recognized by their path. */
+/* Recognizes the system log by its path. has_received_nothing(), which identifies other log
+ * connections, works only for TCP sockets. */
 static bool is_system_log(const char *address)
 {
     const char *slash = strrchr(address, '/');

@@ -28,7 +28,8 @@ int jobq__worker_find_handler(const jobq_worker *worker, jobq_slice name, int32_
     return -1;
 }
 
-/* Failure hooks match any version, because the job may have died of an unsupported version. */
+/* A job from an internal queue is a failure hook, which runs a dead job's `failed` callback. It
+ * matches any version, because the dead job may have failed for having an unsupported version. */
 int jobq__worker_match_handler(const jobq_worker *worker, jobq_slice queue, jobq_slice name,
                                int32_t version)
 {
@@ -122,6 +123,8 @@ void jobq__worker_list_queues(const jobq_worker *worker, jobq__buf *out)
     }
 }
 
+/* An interrupted job leaves its process reusable only if the job stopped cleanly (`cooperative`)
+ * and no subprocess with a tag in the given range is still running (subprocess.h). */
 bool jobq__worker_needs_restart(const jobq_job *job, uint64_t first_tag, uint64_t last_tag)
 {
     return jobq__job_interruption(job) != JOBQ_INTERRUPT_NONE &&

@@ -208,6 +208,8 @@ static void refresh_state(dispatcher_state *dispatcher)
         jobq__demand_refresh(scheduler);
     }
     jobq__scheduler_update_input(scheduler);
+    /* A lease renewal also tells the store which jobs are running. Renew now if the stored list
+     * names a job that has not started, and after other changes at most once a second. */
     if (scheduler->jobs->running_list_is_stale ||
         (scheduler->jobs->running_list_changed &&
          scheduler->now_ms - scheduler->heartbeat->sent_ms >= 1000))
@@ -228,8 +230,8 @@ static void publish_state(const jobq__scheduler *scheduler)
                           memory_order_relaxed);
 }
 
-/* A job rescued from a dead worker may kill this worker too. Fetching one per idle child keeps the
- * other rescued jobs from being lost along with it again. */
+/* A job rescued from a dead worker may kill this worker too. The worker therefore fetches at most
+ * one such job per idle child, so that no other rescued jobs are waiting here if that happens. */
 static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 {
     int64_t count = scheduler->input.idle_children > 1 ? scheduler->input.idle_children : 1;
@@ -249,6 +251,8 @@ static bool needs_death_handling(const jobq__child_state *child)
            (child->assigned.count > 0 || child->unsettled == 0);
 }
 
+/* Whether the child's shared memory differs from what this round saw. A live child that is stuck,
+ * on standby or vetoed (scheduler/children.h) has `open` cleared, so those flags count too. */
 static bool availability_changed(const jobq__child_state *child)
 {
     const bool open = jobq__child_is_open(child);

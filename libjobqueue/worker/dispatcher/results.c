@@ -79,7 +79,8 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
         jobq__logger_processing(scheduler->logger, inflight->delivery);
     inflight->outcome =
         message->outcome < JOBQ_OUTCOMES ? (jobq_outcome)message->outcome : JOBQ_OUTCOME_FAILED;
-    /* A retry must not meet the locks, transactions or subprocesses of this attempt. */
+    /* If the child is exiting because of this job, the outcome is stored only after that exit. A
+     * retry could otherwise meet the locks, transactions or subprocesses of this attempt. */
     inflight->awaits_exit = message->after_exit;
     if (!inflight->awaits_exit)
         jobq__jobs_end(scheduler, inflight, inflight->outcome);
@@ -188,7 +189,8 @@ static void describe_death(const jobq__slot *slot, char *out, size_t size)
         snprintf(out, size, "the child process died while running the job");
 }
 
-/* If the child was killed for one job's timeout, its other jobs count as stopped. */
+/* If the child was killed for one job's timeout, its other jobs count as stopped, which does not
+ * use a try. */
 static jobq_outcome classify_death(const jobq__slot *slot, uint64_t delivery_number,
                                    bool had_concurrent_jobs)
 {

@@ -131,8 +131,8 @@ static void wait_without_handle(const struct jobq__inline *state, int64_t wait_m
         hooks->idle_leave(hooks->user_data);
 }
 
-/* An in-process store receives new jobs only from other threads. They need the handle while the
- * worker waits, and wake the worker afterwards. */
+/* An in-process store (the memory driver) receives new jobs only from other threads. They use the
+ * same queue handle, so the worker waits without it, and they wake the worker afterwards. */
 static void wait_for_threads(const struct jobq__inline *state, int64_t wait_ms)
 {
     jobq__scheduler *scheduler = state->scheduler;

@@ -133,8 +133,8 @@ int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy 
                : scheduler->settings->lease_ms;
 }
 
-/* Counts as a stop request, so that the worker does not wait forever for a store that the job's own
- * open transaction has locked. */
+/* Stops the worker after an interrupted job. Setting stop_requested allows the worker to give up on
+ * an unavailable store, which the job's own open transaction may have locked. */
 static void stop_interrupted(const struct jobq__inline *state, uint32_t reason)
 {
     jobq__control_block *control_block = state->scheduler->control_block;
@@ -301,6 +301,8 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
     return 0;
 }
 
+/* `for_done`: the handler requested a done statement, which is SQL that completes the job in the
+ * application's own transaction. */
 static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     struct jobq__inline *state = state_of(job);

@@ -24,6 +24,7 @@ typedef struct {
     /* Delivery number, increasing over the worker's lifetime. 0 for events. */
     uint64_t delivery;
     jobq_counters counters;
+    /* Relative deadlines count from deadline_base_ms: the push, manual retry or replacement. */
     int64_t fence, enqueued_at_ms, deadline_base_ms, delivered_at_ms, delivered_mono_ms;
     jobq_lease_token token; /* proves to the store that the job is still reserved */
     jobq__policy policy;
@@ -160,8 +161,8 @@ enum {
     JOBQ__DELIVERY_ASSIGNED /* in a slot */
 };
 
-/* What must be written to the store before a job starts: the start itself, the release of its
- * unique key. */
+/* What must be written to the store before a job starts (scheduler/write_ahead.h). START: the job
+ * is listed as running. KEY: its unique key is released. */
 enum { JOBQ__WRITE_AHEAD_START = 1, JOBQ__WRITE_AHEAD_KEY = 2 };
 
 typedef struct {

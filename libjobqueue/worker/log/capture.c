@@ -2,7 +2,8 @@
  *
  * Runs in the master (the supervising process) and forwards the output of the children and of the
  * dispatcher, which logs the job results. When an output is congested, the master stops reading the
- * pipes that feed it. If its reader makes no progress, their lines are dropped and counted.
+ * pipes that feed it. If the program that reads the output makes no progress for a second, the
+ * master reads those pipes again, and drops and counts their lines.
  *
  * A job's output should precede the log line about its result. The dispatcher's output is therefore
  * deferred until everything that was in the children's pipes at that time is forwarded.

@@ -211,7 +211,8 @@ static bool is_busy(const jobq__master *master)
     return false;
 }
 
-/* Polls every 50 ms while jobs run. Otherwise a child wakes the master when a timeout begins. */
+/* Polls every 50 ms while jobs run. Otherwise the master sleeps longer, and a child wakes it on
+ * starting a job that has a timeout. */
 static void wait_for_events(jobq__master *master)
 {
     const int fds[] = {jobq__signals_fd(), master->shared->master_wakeup[0]};
@@ -262,8 +263,9 @@ static int run_loop(jobq__master *master)
 /* ---- startup and shutdown -------------------------------------------------------------------- */
 
 /* The size of each slot's buffer for large bodies. Producers may use a higher max_payload than this
- * worker, so the buffer fits the store's largest body. It only occupies address space; where that
- * is limited (ulimit -v), the buffers together get an eighth, but each at least max_payload. */
+ * worker, so the buffer fits the store's largest body. An unused buffer occupies only address
+ * space. If that is limited (ulimit -v), all buffers together get an eighth of the limit, but each
+ * gets at least max_payload. */
 static size_t max_body(const jobq_worker *worker)
 {
     const size_t store_max = jobq__store_driver(worker->queue->store)->max_body;

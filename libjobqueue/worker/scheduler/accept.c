@@ -94,9 +94,9 @@ static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
     jobq__jobs_end(scheduler, inflight, rejection->outcome);
 }
 
-/* The resolver's handler may allow more attempts than the worker does. The worker's crash limit
- * still applies to a job rescued from a dead worker, because the resolver itself may be what kills
- * the worker. */
+/* Whether a rejection must wait until the handler is resolved, because that handler may allow more
+ * attempts than the worker's options do. The worker's crash limit still applies to a job rescued
+ * from a dead worker, because the resolver itself may be what kills the worker. */
 static bool awaits_handler_limits(const jobq__inflight *inflight, int reason)
 {
     const jobq__policy *policy = &inflight->delivery->policy;

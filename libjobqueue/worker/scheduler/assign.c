@@ -14,7 +14,8 @@
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/write_ahead.h"
 
-/* How long a child keeps draining for an exclusive job that has gone back to the store. */
+/* A "draining" child receives no new jobs, so that it becomes empty for an exclusive job. It keeps
+ * draining for this long after that job has gone back to the store. */
 enum { DRAIN_MS = 1000 };
 
 static void wake_at(jobq__scheduler *scheduler, int64_t at_ms)
@@ -219,8 +220,8 @@ static void revoke_from_blocked_children(jobq__scheduler *scheduler)
     }
 }
 
-/* Takes half of the longest backlog for an idle child. Jobs that finish within a clock tick are not
- * worth moving. */
+/* Takes half of the longest backlog for an idle child. Children whose running jobs began less than
+ * a millisecond ago are skipped, because such short jobs are not worth moving. */
 static void steal(jobq__scheduler *scheduler)
 {
     jobq__child_state *from = NULL;

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * In the dispatcher (the process that fetches a pool's jobs): assigns reserved jobs to children in
- * the order in which they were fetched, revokes jobs that are waiting in the wrong child, and
- * enforces the prefetch timeout (see prefetch.h).
+ * the order in which they were fetched, takes unstarted jobs back from a child that is slow or
+ * unavailable, and enforces the prefetch timeout (see prefetch.h).
  */
 #ifndef JOBQ_WORKER_SCHEDULER_ASSIGN_H
 #define JOBQ_WORKER_SCHEDULER_ASSIGN_H

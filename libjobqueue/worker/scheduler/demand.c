@@ -229,7 +229,8 @@ static void compute_demand(jobq__scheduler *scheduler)
         input->idle_children += slots_to_fill(child) > 0;
         any_fast |= !jobq__demand_is_slow(scheduler, child);
     }
-    /* Each write-ahead takes a store call. Fetch in batches instead of with every such call. */
+    /* Each write-ahead takes a store call that could also fetch. To keep fetches in batches,
+     * prefetch nothing more while over half of the remaining allowance is already here. */
     if (scheduler->write_ahead->pending > 0 &&
         (int64_t)scheduler->jobs->prefetched.count > input->demand + prefetch_left / 2)
         return;

@@ -28,7 +28,8 @@ size_t jobq__demand_concurrency(const jobq__child_state *child);
 size_t jobq__demand_load(const jobq__child_state *child);
 /* The number of assigned jobs beyond the child's concurrency. */
 size_t jobq__demand_queued(const jobq__child_state *child);
-/* Whether all of the child's slots have been busy for a whole prefetch window. */
+/* Whether all of the child's slots have been busy for a whole prefetch window (30 ms plus two store
+ * round trips; see prefetch.h). */
 bool jobq__demand_is_slow(const jobq__scheduler *scheduler, const jobq__child_state *child);
 bool jobq__demand_is_draining(const jobq__scheduler *scheduler, const jobq__child_state *child);
 void jobq__demand_refresh(jobq__scheduler *scheduler);    /* updates child states and demand */

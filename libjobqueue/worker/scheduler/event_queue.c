@@ -115,6 +115,8 @@ static jobq__child_state *choose_listener(jobq__scheduler *scheduler)
     return best;
 }
 
+/* A job that awaits_exit has finished, but its outcome is stored, and its events are queued, only
+ * after its child has exited. */
 static bool any_awaits_exit(const jobq__inflight_list *list)
 {
     for (const jobq__inflight *inflight = list->first; inflight; inflight = inflight->next)

@@ -23,7 +23,8 @@
 
 enum { SETTLE_BYTES = 4 << 20 /* result bytes per exchange; one job may exceed it */ };
 
-/* These errors guarantee that no settlement was applied. Other errors require reconciliation. */
+/* These errors guarantee that no settlement was applied. After other errors, the worker must
+ * compare its jobs with the store's reservations (reconcile.h). */
 static bool is_outcome_known(int rc)
 {
     return rc == JOBQ_EBUSY || rc == JOBQ_ETIMEOUT || rc == JOBQ_ECONNECT || rc == JOBQ_ECONF ||
@@ -87,6 +88,8 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
     return n;
 }
 
+/* Fetches up to `want` jobs, of which `want_rescued` may have been requeued after their worker
+ * died. input.fetched_hooks selects the hook queues instead of the ordinary ones. */
 static void prepare(jobq__scheduler *scheduler, jobq_exchange *exchange, int64_t want,
                     int64_t want_rescued)
 {

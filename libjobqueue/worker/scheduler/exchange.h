@@ -1,7 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * The exchange is the scheduler's main store call. In one round trip it settles (acknowledges)
- * ended jobs, stores progress and the starts of final attempts, and fetches new jobs.
+ * ended jobs, stores progress, records that a job's last allowed attempt is starting
+ * (write_ahead.h), and fetches new jobs.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_EXCHANGE_H
 #define JOBQ_WORKER_SCHEDULER_EXCHANGE_H

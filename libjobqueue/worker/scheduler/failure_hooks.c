@@ -69,7 +69,8 @@ static bool has_handler(const jobq__scheduler *scheduler, const jobq__delivery *
     return delivery->handler >= 0 || scheduler->worker->has_resolver;
 }
 
-/* No hook is needed if this worker has the job's handler and runs no hooks. */
+/* runs_hooks is false if the program that uses this worker does not run `failed` callbacks. A hook
+ * job is then inserted only if this worker has no handler for the dead job. */
 bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return !inflight->delivery->is_hook_job && inflight->disposition.op == JOBQ_OP_DEAD &&
@@ -203,6 +204,8 @@ void jobq__hooks_update_input(jobq__scheduler *scheduler)
         input->hooks_pending = false;
 }
 
+/* The disposition is what the retry policy decided. A hook that would become a dead job is
+ * completed instead, and the store keeps no record of it. */
 void jobq__hooks_adjust_disposition(jobq__inflight *inflight)
 {
     if (!inflight->delivery->is_hook_job || inflight->disposition.op != JOBQ_OP_DEAD)

@@ -66,6 +66,7 @@ jobq__job_error jobq__inflight_error(const jobq__inflight *inflight, jobq__arena
     return job_error;
 }
 
+/* A job is "snoozed" (postponed) when this worker has no handler for its name or version. */
 bool jobq__inflight_is_snoozed(const jobq__inflight *inflight)
 {
     return inflight->outcome == JOBQ_OUTCOME_UNKNOWN_NAME ||

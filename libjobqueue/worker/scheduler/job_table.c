@@ -253,12 +253,15 @@ void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight)
     inflight->decided = true;
 }
 
+/* marked_running means that the job is in the list of running jobs that the worker reports to the
+ * store. If it will not start after all, the next lease renewal must correct that list. */
 void jobq__jobs_unmark_running(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     scheduler->jobs->running_list_is_stale |= inflight->marked_running;
     inflight->marked_running = false;
 }
 
+/* A done statement is SQL that completes the job in the application's own transaction. */
 bool jobq__jobs_has_done_statement(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq__slot *slot =

@@ -64,8 +64,9 @@ static int check_rescue(jobq__scheduler *scheduler, bool *allowed)
 
 size_t jobq__maintenance_run(jobq__scheduler *scheduler)
 {
-    /* A stall is a rescue of a job not recorded as running; stalls_per_crash in a row count as one
-     * crash. The driver writes a crash's history entry as head + the dead worker's id + tail. */
+    /* A stall is the rescue of a job that its dead worker had reserved but not reported as running.
+     * stalls_per_crash consecutive stalls count as one crash. The driver writes a crash's history
+     * entry as head + the dead worker's id + tail. */
     jobq__crash_entry crash_entry = {0};
     jobq_maintenance params = {.limit = MAINTAIN_LIMIT, .stalls_per_crash = JOBQ__STALLS_PER_CRASH};
     int rc = check_rescue(scheduler, &params.allow_rescue);

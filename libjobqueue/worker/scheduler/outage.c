@@ -96,8 +96,10 @@ int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
     return rc;
 }
 
-/* A worker renews three times per lease, so half a lease without contact is an interruption. The
- * upper bound protects workers with the default lease from a worker with a much longer one. */
+/* A worker may requeue the jobs of an expired worker only after a period of uninterrupted contact
+ * with the store (core/rescue.h). It renews three times per lease, so a gap of half a lease
+ * restarts that period. The gap is capped, because a worker with a very long lease could otherwise
+ * miss an outage in which the shorter leases of healthy workers expired. */
 void jobq__outage_record_contact(jobq__scheduler *scheduler, int64_t store_ms)
 {
     int64_t max_gap_ms = scheduler->input.lease_ms / 2;

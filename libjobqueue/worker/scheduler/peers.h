@@ -10,7 +10,8 @@
 typedef struct jobq__peers {
     jobq_batch records; /* cached for a second */
     int64_t read_at_ms;
-    bool checked; /* for prefetched jobs, since this worker last fetched a job */
+    /* Since its last non-empty fetch, this worker has checked its peers for unstarted jobs. */
+    bool checked;
 } jobq__peers;
 
 /* Whether another worker on the job's queue has a handler for it. */

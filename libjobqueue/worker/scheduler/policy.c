@@ -53,7 +53,8 @@ static bool is_empty(const jobq__policy_input *input)
            !is_due(input, input->maintain_at_ms);
 }
 
-/* Job limits wait for the failure hooks and events of this worker's jobs, except in an outage. */
+/* max_jobs and `once` stop the worker only after the failure hooks and events of its jobs have been
+ * handled, except in an outage. */
 static bool waits_for_hooks(const jobq__policy_input *input)
 {
     return input->store_failures == 0 &&
@@ -209,7 +210,8 @@ static bool may_abandon_results(const jobq__policy_input *input)
     return input->stop_requested || input->max_reserve_failures > 0;
 }
 
-/* Decides whether a stopping worker can exit. Results are retried for at least one more lease. */
+/* Decides whether a stopping worker can exit. During an outage it keeps trying to store its job
+ * results for at least one lease period. */
 static void decide_end(const jobq__policy_input *input, jobq__actions *out)
 {
     bool outage = input->store_failures > 0;

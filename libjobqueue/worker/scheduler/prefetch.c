@@ -8,8 +8,9 @@
 
 enum {
     WINDOW_MS = 30,
-    /* An urgent job waits for at most two timeouts: one until the worker fetches again, and one
-     * behind the jobs that were fetched before it. The documented bound is 250 ms. */
+    /* Prefetching delays a newly pushed high-priority job by at most two timeouts: one until the
+     * worker fetches again, and one behind the jobs that were fetched before it. Together they must
+     * stay below the documented bound of 250 ms. */
     TIMEOUT_MS = 120,
     FIXED_COUNT_TIMEOUT_MS = 1000
 };

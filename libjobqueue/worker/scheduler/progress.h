@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
- * Interim settlements, which update a job without ending it: progress reports, and the release of a
- * key that is unique until the start. Jobs that use neither cost only a check of the child's
- * progress counter.
+ * Interim settlements are store writes that update a reserved job without ending it. They store its
+ * progress, or release its unique key if the job is unique only until it starts. Jobs that use
+ * neither cost only a check of the child's progress counter.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_PROGRESS_H
 #define JOBQ_WORKER_SCHEDULER_PROGRESS_H

@@ -229,6 +229,8 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
 
 /* ---- actions --------------------------------------------------------------------------------- */
 
+/* The wait covers the queues of hook jobs (`failed` callbacks) too. It also ends when the control
+ * version changes, which happens with every pause, restart or cancel request. */
 void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, int wake_fd)
 {
     jobq_wait params = {.queue_count = scheduler->control->served_count,

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The scheduler's clocks, watchdog, counters and log rate limit.
+ * The scheduler's clocks, watchdog, counters and log rate limit. The watchdog is a deadline after
+ * which the supervising process kills this one as hung. It is extended before each blocking call.
  */
 #include "worker/scheduler/state.h"
 

@@ -1,8 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Records the start of a final attempt in the store before the job runs, so that it cannot run
- * twice if the whole worker dies. The job is added to the worker's running list by the next
- * exchange (the store call that acknowledges and fetches jobs). write_ahead.h explains the rules.
+ * Records the start of a job's last allowed attempt in the store before the job runs, so that it
+ * cannot run twice if the whole worker dies. The store keeps a list of each worker's running jobs
+ * (the running list), and counts a crash for them if the worker dies. The job is added to it by the
+ * next exchange (the store call that acknowledges and fetches jobs). write_ahead.h explains the
+ * rules.
  */
 #include "worker/scheduler/write_ahead.h"
 

@@ -3,14 +3,16 @@
  * Writes that must reach the store before a job starts.
  *
  * The store keeps a list of each worker's running jobs. If the whole worker dies, that counts as a
- * crash for the listed jobs, and its other jobs are requeued without using a try. A final attempt
- * must therefore be in that list before it starts, or it could run twice. It must not be listed
- * earlier than necessary, or it could be marked dead without having run.
+ * crash for the listed jobs, and its other jobs are requeued without using a try. A job's last
+ * allowed attempt (its final attempt) must therefore be in that list before it starts, or it could
+ * run twice. It must not be listed earlier than necessary, or it could be marked dead without
+ * having run.
  *
  * The scheduler requests the write only when a child has room for the job (a free concurrency
  * slot). The next exchange (the store call that acknowledges and fetches jobs) stores it together
  * with the result of that slot's previous job. At most one job per slot can then be listed without
- * having run. Keys that are unique until the start are released in the same step.
+ * having run. If a job is unique only until it starts, its unique key is released in the same
+ * exchange.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_WRITE_AHEAD_H
 #define JOBQ_WORKER_SCHEDULER_WRITE_AHEAD_H

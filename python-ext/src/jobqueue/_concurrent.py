@@ -81,7 +81,10 @@ class ConcurrentAttempt(Attempt):
         return self.job._interrupt, self.interrupt_error
 
     def _retire(self, reason: str) -> None:
-        """Makes this child exit. Omits the reason, which a crash would add to every running job."""
+        """Makes this child exit after its running jobs.
+
+        The reason is omitted: if the child then crashed, it would become the error of all of them.
+        """
         self.core.retire("")
 
 

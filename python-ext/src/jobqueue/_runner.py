@@ -97,7 +97,10 @@ class Runner:
         task.get_loop().call_soon_threadsafe(task.cancel)
 
     def allow_reuse(self, job: Job) -> None:
-        """Marks this process as reusable after a cancelled task, unless its thread still runs."""
+        """Declares that an interrupted job stopped cleanly, so this process need not be replaced.
+
+        Does nothing if a task was cancelled while it waited for a thread, which may still run.
+        """
         if self._loop is not None and not self._loop.abandoned_thread:
             job._set_cooperative()
 

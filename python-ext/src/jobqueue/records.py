@@ -37,7 +37,7 @@ class JobInfo:
     crashes: int
     releases: int
     deliveries: int
-    stalls: int  # consecutive deliveries whose lease expired before the job was recorded as running
+    stalls: int  # consecutive deliveries whose worker died before it reported the job as running
     priority: int
     payload: Any
     payload_error: str | None  # why the payload could not be decoded

@@ -171,7 +171,8 @@ static PyObject *worker_dont_retry(core_worker *self, PyObject *args)
 
 /* ---- control and status ---------------------------------------------------------------------- */
 
-/* Has this child replaced. If it dies before the job ends, the job's error includes `reason`. */
+/* Asks the worker to replace this child process. If the child dies before the job ends, the job's
+ * error includes `reason`. */
 static PyObject *worker_retire(core_worker *self, PyObject *reason)
 {
     Py_ssize_t n;
@@ -191,7 +192,8 @@ static PyObject *worker_abandon_transaction(core_worker *self, PyObject *Py_UNUS
     Py_RETURN_NONE;
 }
 
-/* Keeps this process from starting a job until the next `looping` event. */
+/* Called when a listener of `looping` (the event before each job) returns False. Keeps this process
+ * from starting a job until the next such event. */
 static PyObject *worker_veto(core_worker *self, PyObject *Py_UNUSED(args))
 {
     jobq_worker_veto(self->worker);
