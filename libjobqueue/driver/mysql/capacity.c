@@ -15,7 +15,8 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/capacity.sql.inc"
 
-/* After a push had to count the queue, compaction pays off only if this many more jobs fit. */
+/* After a push had to count the queue, the deltas are compacted if at least this many jobs still
+ * fit. */
 enum { MIN_COMPACTION_GAIN = 16 };
 
 /* ---- the cache of limited queues ------------------------------------------------------------- */
@@ -33,6 +34,7 @@ static int compare_with_cached(const void *name, const void *cached)
     return compare_bytes(*(const jobq_slice *)name, jobq__slice(queue->name, queue->length));
 }
 
+/* Internal queues, which hold the jobs that run `failed` callbacks, are never limited. */
 bool jobq__mysql_is_limited(const mysql_store *store, jobq_slice queue)
 {
     const jobq__buf *cached = &store->capacity_cache.queues;

@@ -65,6 +65,7 @@ static int cancel_waiting_job(mysql_store *store, const jobq_cancel_params *para
         rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, ARGS(seq));
     if (rc == 0 && key.p)
         rc = jobq__mysql_pass_key(store, queue, key, NULL);
+    /* The failure hook is the job that runs the application's `failed` callback. */
     return rc ? rc : jobq__mysql_push_failure_hook(store, params->failure_hook);
 }
 

@@ -32,9 +32,11 @@ static int settle_and_reserve(mysql_store *store, const exchange_call *call, mys
     for (size_t i = 0; i < x->settle_count; i++)
         if (x->settle[i].op == JOBQ_OP_REQUEUE) {
             status->any_rescued = true; /* the requeued job may be a rescued one */
+            /* It returns to its old position, so the next scans must start from the beginning. */
             memset(store->scan_starts, 0, sizeof(store->scan_starts));
         }
-    /* The worker's row is locked before its jobs, in the same order as maintenance locks them. */
+    /* Stores the list of jobs that the worker has started. This comes first so that the worker's
+     * row is locked before its jobs, in the same order as maintenance locks them. */
     if (rc == 0 && x->running_count)
         rc = jobq__mysql_run(store, SQL_RUNNING_LIST_SET,
                              ARGS(int_arg(status->worker), bytes_arg(jobq__running_bytes(x))));
@@ -181,6 +183,7 @@ int jobq__mysql_exchange(void *handle, jobq_exchange *x)
     x->settled |= rc == 0;
     if (rc < 0)
         jobq__sql_truncate_batch(x->out, call.start);
+    /* After any activity or error, the next wait starts with the shortest polling interval. */
     if (rc < 0 || x->settle_count || has_reserved_jobs(&call))
         store->poll_interval_ms = 0;
     jobq__mysql_record_exchange(store, x, rc, /* active */ store->poll_interval_ms == 0);

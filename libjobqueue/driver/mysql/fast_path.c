@@ -10,6 +10,8 @@
 
 enum { MAX_QUEUES = 8 };
 
+/* The statement can only delete completed jobs: it cannot retain them (keep_ms) or push the job for
+ * a `failed` callback (failure_hook). reserved_count is the size of the previous reservation. */
 bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *x)
 {
     if (!store->supports_compound || store->reserved_count >= FAST_PATH_MAX_JOBS ||
@@ -41,6 +43,7 @@ static int send_statement(mysql_store *store, const reservation *r, size_t max_j
         .repeat = queue_count};
 
     for (size_t i = 0; i < x->settle_count; i++) {
+        /* The job's primary key (seq) and a random number (nonce) identify a reservation. */
         seqs[i] = jobq__sql_token_seq(x->settle[i].token);
         nonces[i] = jobq__sql_token_nonce(x->settle[i].token);
     }

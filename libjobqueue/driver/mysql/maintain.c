@@ -77,6 +77,7 @@ static int lock_worker(mysql_store *store, const jobq_maintenance *m, expired_wo
     if (!row->copy(row, RUNNING, &store->scratch, &worker->running) ||
         !row->copy(row, ID, &store->scratch, &id))
         return jobq__error_nomem();
+    /* The history entry is the caller's template with the length-prefixed worker id inserted. */
     if (!m->crash_entry_head.p)
         return 1;
     jobq__buf_add(&entry, m->crash_entry_head.p, m->crash_entry_head.n);

@@ -98,6 +98,8 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
            MYSQL_JOB_ARG_COUNT * sizeof(*args));
 }
 
+/* A validating INSERT signals a stale capacity cache or a read-only server by writing NULL to a NOT
+ * NULL column. This finds out which of the two it was. */
 int jobq__mysql_handle_insert_error(mysql_store *store, int error)
 {
     struct jobq_error saved;
@@ -354,6 +356,7 @@ static int push(mysql_store *store, void *context)
     return rc ? rc : store_batch(store, batch);
 }
 
+/* Inserts a failure-hook job, which runs the application's `failed` callback for a dead job. */
 int jobq__mysql_push_failure_hook(mysql_store *store, const jobq_push *hook)
 {
     jobq_push item;

@@ -100,6 +100,7 @@ static int open_scan(mysql_store *store, job_scan *scan, const char *sql, const 
 static int open_ready_scan(mysql_store *store, job_scan *scan, mysql_scan_start *start,
                            jobq_slice queue, reservation *r)
 {
+    /* A prefix of this array lists the rankings with a higher priority than the scan start. */
     static const int64_t rankings[JOBQ__TOP_PRIORITY] = {0, 1, 2, 3, 4, 5, 6, 7, 8};
     const mysql_arg limit = int_arg((int64_t)(r->x->want - r->count));
 

@@ -230,7 +230,8 @@ static int migrate(mysql_store *store, void *unused)
     int rc = store->schema_version < 0 ? jobq__mysql_read_server_info(store) : 0;
 
     (void)unused;
-    /* config->migrate is false during an explicit migration, which also repairs the schema. */
+    /* Automatic migration (config->migrate) stops here if the version is current. An explicit
+     * migration continues, in order to recreate missing tables, routines and the view. */
     if (rc < 0 || (store->schema_version == MYSQL_SCHEMA_VERSION && store->config->migrate))
         return rc;
     rc = jobq__mysql_select_ints(store, SQL_MIGRATION_LOCK, ARGS(timeout_s), &locked, 1);

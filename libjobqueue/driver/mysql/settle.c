@@ -150,7 +150,8 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
     return rc;
 }
 
-/* Each of these queries uses a prefix of the same argument list. */
+/* Each of these queries uses a prefix of the same argument list. With keep_tombstone, the done job
+ * is kept without its body, to detect a repeated push of its id. */
 static int update_job(mysql_store *store, const jobq_settlement *s, int64_t seq, jobq_slice history)
 {
     static const char *const queries[] = {

@@ -83,6 +83,8 @@ static int build_push(const mysql_store *store, jobq_tx_params *params)
     return build_statement(store, params, sql, values, sizeof(values) / sizeof(values[0]));
 }
 
+/* With keep_tombstone, the done job is kept without its body, to detect a repeated push of its
+ * id. */
 static int build_done(const mysql_store *store, jobq_tx_params *params)
 {
     const jobq_settlement *done = params->done;

@@ -21,7 +21,8 @@ typedef struct {
     char id[129];
 } keyed_job;
 
-/* Reads without locking, because locking through this index would break the lock order. */
+/* Reads without locking, because locks taken through the index on the unique key would break the
+ * lock order (the owner's row before the successor's). */
 static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job *owner,
                            keyed_job *successor)
 {

@@ -133,6 +133,8 @@ int jobq__mysql_wait(void *handle, const jobq_wait *w)
     const int64_t timeout_ms =
         w->timeout_ms < 0 || w->timeout_ms > MAX_WAIT_MS ? MAX_WAIT_MS : w->timeout_ms;
     const int64_t deadline_us = jobq__clock_mono_us() + timeout_ms * 1000;
+    /* The last exchange reserved nothing although jobs were ready or due. A poll would report them
+     * again at once, so the wait sleeps first. */
     const bool contended = store->contended && w->queue_count > 0;
     bool known_empty = !contended && is_known_empty(store, w);
 

@@ -30,6 +30,7 @@ int jobq__pgsql_cancel(void *store, jobq_cancel_params *params)
     jobq__pgsql_add_int(&args, params->hard ? JOBQ_CANCEL_HARD : JOBQ_CANCEL_SOFT);
     jobq__pgsql_add_int(&args, params->reason);
     jobq__pgsql_add_bytes(&args, params->history);
+    /* The job that runs the application's `failed` callback, if there is one. */
     jobq__pgsql_add_failure_hook(&args, params->failure_hook);
     jobq__pgsql_add_int(&args, params->keep_ms);
     rc = jobq__pgsql_call_integers(store, SQL_CANCEL, &args, PG_REPORT_UNKNOWN, &result, 1);

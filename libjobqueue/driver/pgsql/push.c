@@ -12,11 +12,14 @@
 
 enum { COLUMN_RESULT, COLUMN_OWNER_ID, COLUMN_ITEM };
 
+/* 0 is now, a positive value is a time, and a negative one is a delay. */
 int64_t jobq__pgsql_encode_due(const jobq_push *item)
 {
     return item->at_ms > 0 ? item->at_ms : item->delay_ms > 0 ? -item->delay_ms : 0;
 }
 
+/* Returns -1 unless the push replaces a job with the same unique key. Otherwise returns how long
+ * replacements may postpone that job, or 0 for no limit. */
 int64_t jobq__pgsql_max_wait(const jobq_push *item)
 {
     if (!item->unique.p || item->on_duplicate != JOBQ_DUPLICATE_REPLACE)

@@ -100,6 +100,7 @@ int jobq__pgsql_read_reserved(pgsql_store *store, PGresult *res, pgsql_array *su
     rows.row = 1; /* skip the summary */
     exchange->exhausted = queue_count > 0 && is_exhausted(res, exchange);
     for (size_t i = 0; i < queue_count && rc == 0; i++) {
+        /* The epoch is a counter whose change invalidates the queue's marks. */
         const int64_t epoch = jobq__pgsql_array_int(summary); /* scan_start.c; -1: not scanned */
         const int64_t full_scan_cost_us = jobq__pgsql_array_int(summary); /* -1: a partial scan */
         pgsql_marks *marks = NULL;

@@ -73,6 +73,7 @@ static int read_state(pgsql_store *store, schema_state *state)
     return 0;
 }
 
+/* Finds the name of the next function definition. `@.` is the placeholder for the schema. */
 static const char *next_function(const char *sql)
 {
     static const char keyword[] = "FUNCTION @.";

@@ -46,6 +46,7 @@ static int build_push(pgsql_store *store, jobq_tx_params *params)
     const int64_t max_wait_ms = jobq__pgsql_max_wait(item);
     bool out_of_memory = false;
     const jobq_param values[] = {
+        /* The id if a unique key conflict is to be reported as "duplicate", and otherwise NULL. */
         jobq__tx_conflict_id(item),
         jobq__sql_string(item->id),
         jobq__sql_string(item->queue),
@@ -67,6 +68,8 @@ static int build_push(pgsql_store *store, jobq_tx_params *params)
     return build_statement(store, params, SQL_TX_PUSH, values, sizeof(values) / sizeof(values[0]));
 }
 
+/* With keep_tombstone, the done job is kept without its body, to detect a repeated push of its
+ * id. */
 static int build_done(pgsql_store *store, jobq_tx_params *params)
 {
     const jobq_settlement *done = params->done;

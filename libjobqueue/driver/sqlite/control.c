@@ -57,6 +57,7 @@ static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params,
                               ARGS(INTEGER(seq), INTEGER(now_ms), INTEGER(params->reason),
                                    INTEGER(params->history.p != NULL), INTEGER(params->keep_ms)));
     rc = rc ? rc : jobq__sqlite_add_history(store, seq, params->history);
+    /* The failure hook is the job that runs the application's `failed` callback. */
     return rc ? rc : jobq__sqlite_add_failure_hook(store, params->failure_hook, now_ms);
 }
 

@@ -46,6 +46,8 @@ static int try_exchange(sqlite_store *store, jobq_exchange *exchange, bool *noti
 
     if (rc <= 0)
         return rc;
+    /* Outcomes and the list of running jobs must survive a power failure. A reservation alone needs
+     * no fsync, because losing it only leaves the jobs ready. */
     rc = jobq__exchange_must_persist(exchange)
              ? jobq__sqlite_begin(store)
              : jobq__sqlite_begin_low_latency(store, /* sync */ false);

@@ -70,6 +70,7 @@ static int next_expired_worker(sqlite_store *store, const jobq_maintenance *para
     jobq__free(worker->running);
     worker->running = size ? jobq__memdup(sqlite3_column_blob(rows.stmt, RUNNING), size) : NULL;
     worker->running_count = size / sizeof(jobq_lease_token);
+    /* The history entry is the caller's template with the length-prefixed worker id inserted. */
     jobq__buf_reset(entry);
     if (params->crash_entry_head.p) {
         const size_t id_length = (size_t)sqlite3_column_bytes(rows.stmt, ID);

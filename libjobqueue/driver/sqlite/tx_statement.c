@@ -24,6 +24,8 @@ static int build_push(jobq_tx_params *params, const jobq_push *item)
     return jobq__tx_set_statement(params, SQL_TX_PUSH, args.values, (size_t)args.count);
 }
 
+/* With keep_tombstone, the done job is kept without its body, to detect a repeated push of its
+ * id. */
 static int build_done(jobq_tx_params *params, const jobq_settlement *done)
 {
     const sqlite_args args =

@@ -165,8 +165,8 @@ int jobq__mysql_missing_result_error(void)
  * committed. */
 static bool apply_effects(mysql_store *store, int effects)
 {
-    /* After a read-only error, reconnect and retry only once. If a new connection is read-only too,
-     * there is no primary yet. */
+    /* After a read-only error on a reused connection, reconnect and retry. If a new connection is
+     * read-only too, there is no primary yet, so the error is returned. */
     if ((effects & DEMOTED) && store->was_connected)
         effects |= RETRY;
     store->should_retry = (effects & RETRY) && !store->timed_out;

@@ -31,7 +31,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     failures        BIGINT NOT NULL DEFAULT 0,
     crashes         BIGINT NOT NULL DEFAULT 0,
     releases        BIGINT NOT NULL DEFAULT 0,
-    -- Consecutive reservations whose lease expired before the job was recorded as running.
+    -- Consecutive reservations whose lease expired before the worker reported the job as started.
     stalls          BIGINT NOT NULL DEFAULT 0,
     exceptions      BIGINT NOT NULL DEFAULT 0,
     -- How often, and since when, the job was postponed because a worker had no handler for it.
@@ -49,7 +49,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     -- When a dead job expires; NULL keeps it indefinitely.
     keep_until      BIGINT,
     id              VARBINARY(128) NOT NULL,
-    -- The name of an internal queue has the additional prefix 0x01.
+    -- Internal queues, which hold the jobs that run `failed` callbacks, have the prefix 0x01.
     queue           VARBINARY(129) NOT NULL,
     name            VARBINARY(255) NOT NULL,
     unique_key      VARBINARY(1024),

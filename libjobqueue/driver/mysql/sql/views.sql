@@ -49,5 +49,5 @@ SELECT
     END AS payload
 FROM jobqueue_job j
 LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker
--- Omit the library's internal queues.
+-- Omit the internal queues, which hold the jobs that run `failed` callbacks.
 WHERE LEFT(j.queue, 1) <> X'01'

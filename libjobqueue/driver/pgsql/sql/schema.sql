@@ -22,7 +22,7 @@ CREATE TABLE @.job (
     version int NOT NULL,
     -- 9 - priority, so that ascending order is delivery order.
     rank smallint NOT NULL,
-    -- LIVE, DONE or DEAD.
+    -- LIVE (ready, delayed or reserved), DONE or DEAD.
     state smallint NOT NULL DEFAULT {LIVE},
     -- Why the job is dead; the view jobqueue_jobs shows the names.
     reason smallint NOT NULL DEFAULT 0,
@@ -177,5 +177,6 @@ CREATE TABLE @.metric (
 ) WITH (fillfactor = 50);
 CREATE INDEX {PREFIX}metric_minute ON @.metric (minute);
 
--- Always empty. See await_standbys().
+-- Always empty. await_standbys() inserts and deletes a row, so that an otherwise read-only
+-- transaction waits for synchronous standbys when it commits.
 CREATE TABLE @.commit_barrier (xid bigint PRIMARY KEY);

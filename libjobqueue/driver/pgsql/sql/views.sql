@@ -36,6 +36,8 @@ SELECT j.id, j.queue, j.name,
     to_timestamp(w.lease_expires_at / 1000.0) AS reserved_until,
     {TOP_PRIORITY} - j.rank AS priority,
     j.version,
+    -- increment() adds 1 and treats NULL as 0. The stored `deliveries` and `fence` (a delivery
+    -- count that is never reset) exclude the current reservation.
     @.increment(j.failures) + @.increment(j.crashes) - 1 AS attempt,
     @.increment(j.deliveries) - (r.seq IS NULL)::int AS deliveries,
     coalesce(j.failures, 0) AS failures,
@@ -68,5 +70,6 @@ CROSS JOIN @.now_ms() t(now_ms)
 LEFT JOIN @.reserved r ON r.seq = j.seq
 LEFT JOIN @.worker w ON w.key = r.worker AND w.lease_expires_at > t.now_ms
 LEFT JOIN @.delayed d ON d.due = @.due_of(j.available_at, j.predecessor) AND d.seq = j.seq
--- Internal queues start with chr(1).
+-- Internal queues, which hold the jobs that run `failed` callbacks, start with chr(1). `rank >= 0`
+-- is always true, and lets the planner use the partial index job_queue.
 WHERE NOT starts_with(j.queue, chr(1)) AND j.rank >= 0;

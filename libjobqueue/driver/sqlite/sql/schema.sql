@@ -30,7 +30,7 @@ CREATE TABLE jobqueue_job(
     rescued INTEGER NOT NULL DEFAULT 0,
     -- The job may have rows in jobqueue_error, jobqueue_history or jobqueue_result.
     has_detail INTEGER NOT NULL DEFAULT 0,
-    -- A pending cancel request. 1: cooperative. 2: forced.
+    -- A pending cancel request. 1: cooperative. 2: hard, which interrupts the handler.
     cancel INTEGER NOT NULL DEFAULT 0,
     version INTEGER NOT NULL,
     -- deliveries and fence do not include the current reservation. The fence counts deliveries too,
@@ -187,6 +187,7 @@ CREATE TRIGGER jobqueue_key_released AFTER UPDATE OF state, key_state ON jobqueu
 WHEN old.unique_key IS NOT NULL AND old.state = {LIVE} AND old.key_state = {KEY_OWNED}
     AND (new.state <> {LIVE} OR new.key_state = {KEY_RELEASED})
 BEGIN
+    -- The test for KEY_RELEASED is redundant, but SQLite needs it to use the partial index.
     INSERT INTO jobqueue_delayed(due, seq, queue, rank)
     SELECT available_at, seq, queue, rank FROM jobqueue_job
     WHERE queue = old.queue AND unique_key = old.unique_key

@@ -3,6 +3,8 @@
 -- Views of schema version 1. Each is dropped first because tools that drop all tables, such as
 -- Laravel's migrate:fresh, can leave views behind. A name in braces is a constant from
 -- queries/common.sql, which is inserted at build time.
+-- key_state says whether a job owns its unique key, has released it, or waits for it. Queries
+-- repeat `key_state <> {KEY_RELEASED}` because SQLite needs it to use the partial index on the key.
 
 -- A view rather than a row, so that it survives truncation and schema-only dumps.
 DROP VIEW IF EXISTS jobqueue_schema_version;
@@ -204,6 +206,7 @@ BEGIN
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result IN ('stored', 'replaced'))
         AND key_state = {KEY_OWNED} AND available_at <= (SELECT now FROM jobqueue_clock);
 
+    -- 'successor' is only used within this trigger. The application sees it as 'replaced'.
     UPDATE jobqueue_push_result SET result = 'replaced' WHERE result = 'successor';
 END;
 

@@ -6,6 +6,8 @@
 --
 -- A rescued job is one that became ready again because its worker's lease expired. The control
 -- version counts pauses, restarts and cancel requests. ../schema.sql describes the columns.
+-- client/client.h describes list parameters and [repeated sections]. A nonce is a random number
+-- that identifies one reservation, and the fence is a delivery count that is never reset.
 
 -- fragment: any_ready
 EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
@@ -127,6 +129,8 @@ v_next_dead_expiry, v_next_lease_expiry, v_control_version, v_any_ready
 -- Returns one result set of jobs per queue, and then the status. Each SELECT collects its jobs in
 -- @jobqueue_seqs for the UPDATE, because repeating the query could select different jobs. The two
 -- extra columns are whether the job fits into :max_bytes, and the index of its queue.
+-- The tests `> 0` and `>= 0` in the first are always true; they only execute the assignments.
+-- `must_write` is the condition for starting a transaction, and `settle` deletes the finished jobs.
 BEGIN NOT ATOMIC
     DECLARE {status_variables} BIGINT;
     DECLARE v_result, v_in_transaction, v_wanted INT DEFAULT 0;

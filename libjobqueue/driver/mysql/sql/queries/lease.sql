@@ -5,6 +5,8 @@
 -- If a lease expires, maintenance makes the worker's jobs ready again and sets `rescued` in its
 -- record. `running` lists the jobs that the worker has started. ../schema.sql describes the other
 -- columns, and common.sql defines the names in braces.
+-- A reserved job has its worker's key in state_or_worker, and its nonce is a random number that
+-- identifies the reservation. The control version counts pauses, restarts and cancel requests.
 
 -- name: worker_add
 -- The key is the time in microseconds, followed by ten bits of the connection id. AUTO_INCREMENT

@@ -72,6 +72,7 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
  ORDER BY ranking, available_at, seq LIMIT :limit)
 
 -- name: page_from_ready
+-- Listing all ten rankings (9 minus the priority) lets the index be searched by available_at.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 {page_from(
     {ready({by_state}, state_or_worker = {STATE_READY})} UNION ALL

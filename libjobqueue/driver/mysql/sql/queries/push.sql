@@ -93,7 +93,8 @@ SELECT state_or_worker FROM jobqueue_job WHERE seq = :seq AND key_state = {KEY_O
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET has_successor = 1 WHERE seq = :seq;
 
 -- fragment: replaced_due_time
--- Replacements can postpone a job by at most :max_wait after its original push.
+-- Replacements can postpone a job by at most :max_wait after its original push. If :max_wait is 0,
+-- DUE_DONE serves as a time that is never reached.
 GREATEST({now}, LEAST(
     IF(:at > 0, :at, {now} + :delay), IF(:max_wait > 0, enqueued_at + :max_wait, {DUE_DONE})))
 

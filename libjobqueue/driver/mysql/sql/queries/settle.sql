@@ -5,6 +5,8 @@
 -- to release its unique key. A rescued job is one that became ready again because its worker's
 -- lease expired.
 -- `key_state` says whether a job owns its unique key or waits for it; NULL means neither.
+-- A reserved job has its worker's key in state_or_worker. Names in braces are defined here or in
+-- common.sql.
 
 -- name: complete_list
 -- A nonce is unique to a delivery, so matching separate lists of seqs and nonces is safe. Jobs that
@@ -57,7 +59,8 @@ UPDATE jobqueue_job SET result = :result WHERE seq = :seq;
 UPDATE jobqueue_job SET {requeue}, {end_delivery} WHERE seq = :seq;
 
 -- name: job_retain
--- Keeps a completed job for :retention ms instead of deleting it.
+-- Keeps a completed job for :retention ms instead of deleting it. Adding DUE_DONE to `due`
+-- distinguishes this expiry time from the due time of a delayed job.
 -- params: seq, result, error, history, retention, drop_body
 UPDATE jobqueue_job
 SET state_or_worker = {STATE_DONE}, due = {now} + :retention + {DUE_DONE}, key_state = NULL,

@@ -5,6 +5,8 @@
 -- A rescued job is one that became ready again because its worker's lease expired. A successor is a
 -- job that waits for a reserved job to release its unique key. A metric's slot is the number of its
 -- counter or histogram bucket.
+-- A reserved job has its worker's key, which is at least FIRST_WORKER, in state_or_worker. Names in
+-- braces are defined here or in common.sql.
 
 -- fragment: count(condition)
 (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)

@@ -17,9 +17,12 @@ BEGIN
     DECLARE STATE_READY INT DEFAULT 0;
     DECLARE STATE_DELAYED INT DEFAULT 2;
     DECLARE STATE_DONE INT DEFAULT 3;
+    -- A reserved job has its worker's key, which is at least this value, in state_or_worker.
     DECLARE FIRST_WORKER INT DEFAULT 16;
+    -- The values of key_state: the job owns its unique key, or waits for it.
     DECLARE KEY_OWNER INT DEFAULT 1;
     DECLARE KEY_SUCCESSOR INT DEFAULT 2;
+    -- For a done job, `due` is its expiry time plus this offset.
     DECLARE DUE_DONE BIGINT DEFAULT 1 << 61;
     DECLARE HISTORY_MAX INT DEFAULT 10;
 

@@ -44,9 +44,12 @@ BEGIN
     DECLARE STATE_DONE INT DEFAULT 3;
     DECLARE STATE_DEAD INT DEFAULT 4;
     DECLARE STATE_SUCCESSOR INT DEFAULT 5;
+    -- A reserved job has its worker's key, which is at least this value, in state_or_worker.
     DECLARE FIRST_WORKER INT DEFAULT 16;
+    -- The values of key_state: the job owns its unique key, or waits for it.
     DECLARE KEY_OWNER INT DEFAULT 1;
     DECLARE KEY_SUCCESSOR INT DEFAULT 2;
+    -- For a done job, `due` is its expiry time plus this offset.
     DECLARE DUE_DONE BIGINT DEFAULT 1 << 61;
     DECLARE MAX_ATTEMPTS INT DEFAULT 5;
     -- Bytes 4 to 6 of a header that has retention flags (driver/retention_flags.h). Bytes 7 to 14
@@ -133,7 +136,9 @@ BEGIN
             SELECT id INTO v_other_id
             FROM jobqueue_job
             WHERE queue = p_queue AND unique_key = p_key AND key_state = KEY_OWNER;
-            -- MariaDB executes only the first versioned comment, and MySQL only the second.
+            -- Confirm the owner with a locking read if the snapshot may be old, as it may under
+            -- REPEATABLE READ. MariaDB executes only the first versioned comment, and MySQL only
+            -- the second.
             IF v_stale OR (v_other_id IS NOT NULL AND
                 /*M!100600 @@tx_isolation */ /*!80000 @@transaction_isolation */ NOT LIKE 'READ-%')
             THEN
@@ -174,7 +179,8 @@ BEGIN
             FROM jobqueue_capacity WHERE queue = p_queue;
         END IF;
 
-        -- Step 3: check the capacity. Count the queue only if the estimate is used up.
+        -- Step 3: check the capacity. The free space is estimated as its value at the last count,
+        -- minus the jobs pushed since (jobqueue_size_delta). Count the queue only if none is left.
         IF v_capacity > 0 THEN
             SELECT v_remaining - IFNULL(SUM(added), 0) INTO v_remaining
             FROM jobqueue_size_delta WHERE queue = p_queue;

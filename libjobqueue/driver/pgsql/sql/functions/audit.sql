@@ -5,8 +5,12 @@
 -- after its worker's lease expired), delayed or reserved.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
+-- job is neither done nor dead. `OFFSET 0` and `rank >= 0` only steer the query planner.
 
 -- Returns every state that the tables record for a job, which should be exactly one.
+-- `predecessor` is the job whose unique key this job waits for, and `successor` is the reverse
+-- link.
 CREATE OR REPLACE FUNCTION @.recorded_states(job_seq bigint) RETURNS int[]
 LANGUAGE plpgsql STABLE AS $$
 BEGIN

@@ -9,6 +9,7 @@
 -- ENTRY_POINT, which sets the search path and the planner options. Helpers inherit these settings.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- `OFFSET 0` only steers the query planner.
 
 -- The view jobqueue_jobs inlines the next three functions under its reader's search path, so they
 -- qualify every name.

@@ -4,6 +4,9 @@
 -- cancel requests, so that workers notice them. The generation counts only restarts.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
+-- job is neither done nor dead. `BETWEEN $1 AND $1` only steers the query planner. await_standbys()
+-- keeps a retry from confirming earlier work that is not replicated yet.
 
 CREATE OR REPLACE FUNCTION @.notify_control(is_restart boolean) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN

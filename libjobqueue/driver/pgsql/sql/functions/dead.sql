@@ -3,6 +3,9 @@
 -- Retrying or deleting dead jobs.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
+-- job is neither done nor dead. await_standbys() keeps a retry from confirming earlier work that is
+-- not replicated yet.
 
 -- Makes a dead job ready with fresh counters.
 CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint) RETURNS void
@@ -28,6 +31,7 @@ DECLARE
     now_ms bigint := @.now_ms();
     job_id text;
     job record;
+    -- The ids that a dry run has already counted as retried or deleted.
     simulated text[] := '{}';
 BEGIN
     FOREACH job_id IN ARRAY ids LOOP
@@ -38,6 +42,7 @@ BEGIN
             result := {ENOTFOUND};
         ELSIF NOT is_delete AND job.keep_until <= now_ms THEN
             result := {ELIMIT};
+        -- A job with a predecessor only waits for the unique key, and does not own it.
         ELSIF NOT is_delete AND EXISTS (
             SELECT FROM @.job j WHERE j.queue = job.queue AND j.unique_key = job.unique_key
                 AND j.state = {LIVE} AND j.predecessor IS NULL)

@@ -9,6 +9,9 @@
 -- new_nonce is a random number that identifies the new reservations.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
+-- `OFFSET 0` only steers the query planner. await_standbys() keeps a retry from confirming earlier
+-- work that is not replicated yet.
 
 -- The commit is synchronous even if the call only reserves. Otherwise a server crash could undo the
 -- reservation of a running job, which would then be delivered again with the same fence (the
@@ -31,6 +34,7 @@ CREATE OR REPLACE FUNCTION @.exchange(
     -- listener_key is NULL unless the connection has registered for notifications. `wakeups` are
     -- the notifications that this call acts on (wakeup.c).
     listener_key bigint, deregister boolean, wakeups text[],
+    -- The jobs that the worker has started. They count as crashed if its lease expires.
     running_seqs bigint[], running_nonces bigint[]
 ) RETURNS TABLE (
     summary bigint[], queue_index int, rank smallint, available_at bigint, seq bigint, id text,
@@ -117,6 +121,7 @@ BEGIN
         WHERE w.key = worker_key;
     END IF;
 
+    -- A listener is busy if this call reserved jobs. Pushes prefer to wake listeners that are not.
     IF deregister THEN
         DELETE FROM @.listener l WHERE l.key = listener_key;
     ELSIF listener_key IS NOT NULL AND (reserved_seqs <> '{}' OR settlement_count > 0) THEN

@@ -3,6 +3,7 @@
 -- Validating the options of push() and encoding them as a job header (doc/reference/payload.md).
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- In a job header, each option has a one-letter key.
 
 -- The pack_ functions encode the subset of MessagePack that headers use. Hexadecimal literals are
 -- its type bytes.
@@ -274,6 +275,7 @@ BEGIN
             field_count := field_count + 1;
         END IF;
     END LOOP;
+    -- A header starts with the version, 1, and the body format: "j" (JSON) or "m" (MessagePack).
     IF field_count = 0 THEN
         RETURN CASE WHEN is_json THEN '\x016a'::bytea END;
     END IF;

@@ -5,6 +5,8 @@
 -- number (nonce).
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
+-- `OFFSET 0` and `+ 0` only steer the query planner.
 
 -- Returns NULLs for an unknown worker. An expired worker is locked, because maintenance also locks
 -- a worker before its reservations.
@@ -58,6 +60,8 @@ BEGIN
     DELETE FROM @.listener l WHERE l.key = listener_key;
 END $$;
 
+-- The fence is a delivery count that is never reset. Its stored value excludes the current
+-- delivery.
 CREATE OR REPLACE FUNCTION @.worker_reservations(worker_id text)
 RETURNS TABLE (id text, queue text, seq bigint, fence bigint, nonce bigint, cancel smallint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$

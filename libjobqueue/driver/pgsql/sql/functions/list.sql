@@ -7,6 +7,8 @@
 -- The functions are STABLE, so all calls in one statement share its snapshot.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
+-- job is neither done nor dead. `OFFSET 0` only steers the query planner.
 
 -- queue_name is NULL for any queue.
 CREATE OR REPLACE FUNCTION @.find_seq(job_id text, queue_name text) RETURNS bigint
@@ -17,6 +19,8 @@ BEGIN
 END $$;
 
 -- keys_only omits the payload and the error, history and result.
+-- The stored `deliveries` and `fence` (a delivery count that is never reset) exclude the current
+-- reservation, so it is added here.
 CREATE OR REPLACE FUNCTION @.job_info(job_seq bigint, keys_only boolean, now_ms bigint)
 RETURNS TABLE (
     queue text, state int, rank smallint, available_at bigint, id text, name text, version int,
@@ -61,6 +65,7 @@ CREATE OR REPLACE FUNCTION @.list_jobs(
 ) RETURNS TABLE (job_seq bigint, key_rank int, key_time bigint, key_seq bigint)
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
+    -- Move the cursor past delayed jobs that are due, or past dead jobs younger than min_age.
     IF wanted_state = {DELAYED} AND after_time <= now_ms THEN
         after_time := now_ms + 1;
         after_seq := 0;

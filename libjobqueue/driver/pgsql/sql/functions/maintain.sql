@@ -5,6 +5,8 @@
 -- have handled everything that was due up to the time `due_mark`.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
+-- job is neither done nor dead. `OFFSET 0` and `+ 0` only steer the query planner.
 
 -- Returns when a worker's jobs may be rescued. Workers could not renew while the server was down,
 -- so they get one lease after it starts.
@@ -15,6 +17,7 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- Returns when maintenance has work next, or NULL.
+-- A `due` of SUCCESSOR_DELAY or more belongs to a job that waits for a unique key, not for a time.
 CREATE OR REPLACE FUNCTION @.next_due(
     include_leases boolean, except_worker text, due_mark bigint, now_ms bigint
 ) RETURNS bigint LANGUAGE plpgsql AS $$

@@ -6,6 +6,8 @@
 -- skips deleted rows (scan_start.c).
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
+-- job is neither done nor dead.
 
 -- A full notification queue would fail the commit, so stop well before that.
 CREATE OR REPLACE FUNCTION @.notify(payload text) RETURNS void LANGUAGE plpgsql AS $$
@@ -32,6 +34,7 @@ BEGIN
     IF listeners = '{}' AND NOT always THEN
         RETURN;
     ELSIF due_at > now_ms THEN
+        -- A delayed job needs a notification only if no other delayed job is due before it.
         IF always
             OR NOT EXISTS (SELECT FROM @.delayed d WHERE d.due > now_ms AND d.due < due_at)
         THEN
@@ -83,6 +86,7 @@ LANGUAGE sql IMMUTABLE AS $$
 $$;
 
 -- Checks for a ready job, locked or not. The marks are ignored unless `known_epoch` is current.
+-- The epoch is a counter that changes when a job becomes ready before the marks.
 CREATE OR REPLACE FUNCTION @.has_ready(
     queue_name text, known_epoch bigint, mark_at bigint[], mark_seq bigint[]
 ) RETURNS boolean LANGUAGE plpgsql AS $$

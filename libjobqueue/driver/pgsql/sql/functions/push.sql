@@ -4,6 +4,9 @@
 -- job that owns the unique key.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
+-- job is neither done nor dead. await_standbys() keeps a retry from confirming earlier work that is
+-- not replicated yet.
 
 -- `due` is 0 for now, a time, or a negated delay.
 CREATE OR REPLACE FUNCTION @.resolve_due(due bigint, now_ms bigint) RETURNS bigint
@@ -83,6 +86,8 @@ BEGIN
     IF result IN ({PUSH_CONFLICT}, {PUSH_ID_EXISTS}) THEN
         PERFORM @.await_standbys();
     ELSIF result IN ({PUSH_STORED}, {PUSH_REPLACED}) THEN
+        -- A size_delta row counts the new job against the capacity. A replacing push adds a job
+        -- only if the key's owner is reserved; owner_id is then the id of the push.
         IF remaining IS NOT NULL AND (result = {PUSH_STORED} OR owner_id = job_id) THEN
             INSERT INTO @.size_delta (queue, delta) VALUES (queue_name, 1);
         END IF;

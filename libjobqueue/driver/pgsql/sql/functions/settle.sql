@@ -9,6 +9,8 @@
 -- release its unique key.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call. `+ 0`
+-- only steers the query planner.
 
 -- Locks a reservation until the transaction ends. Returns false if the worker has lost it.
 CREATE OR REPLACE FUNCTION @.lock_reservation(worker_id text, job_seq bigint, job_nonce bigint)
@@ -162,6 +164,8 @@ BEGIN
             requeued := requeued || job_seq;
         END IF;
     END LOOP;
+    -- Requeued jobs return to their old positions, so workers must scan these queues from the
+    -- start.
     IF requeued IS NOT NULL THEN
         PERFORM @.advance_scan_epoch(ARRAY(
             SELECT j.queue FROM @.job j WHERE j.seq = ANY (requeued) AND NOT j.rescued));
@@ -197,6 +201,7 @@ BEGIN
             PERFORM @.free_capacity(completed.queue, cardinality(completed.members));
         END LOOP;
     END LOOP;
+    -- has_detail marks the jobs with a job_detail row or a successor, which need delete_jobs().
     DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND NOT j.has_detail;
     GET DIAGNOSTICS deleted_count = ROW_COUNT;
     IF deleted_count < cardinality(seqs) THEN

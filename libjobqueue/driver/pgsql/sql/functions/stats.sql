@@ -4,6 +4,8 @@
 -- before maintenance has moved it.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call. `+ 0` and
+-- `rank >= 0` only steer the query planner.
 
 CREATE OR REPLACE FUNCTION @.queue_counts(
     queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint,

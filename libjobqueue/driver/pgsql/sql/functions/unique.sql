@@ -8,9 +8,11 @@
 -- serialization error.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- A {LIVE} job is neither done nor dead.
 
--- The retention flags are at fixed offsets in the header (driver/retention_flags.h): bytes 7 to 14
--- hold the deduplication window, and byte 17 holds `track`.
+-- The retention flags are at fixed offsets in the header (driver/retention_flags.h). Bytes 4 to 6
+-- are a marker. Bytes 7 to 14 hold the deduplication window (how long a repeated push of the id is
+-- detected), and byte 17 holds `track` (whether the result is kept).
 CREATE OR REPLACE FUNCTION @.has_retention_flags(header bytea) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
     SELECT substr(header, 4, 3) = decode('a169d3', 'hex')
@@ -100,6 +102,8 @@ BEGIN
             result := {PUSH_ID_EXISTS};
             RETURN;
         END IF;
+        -- has_detail makes the deletion of the owner look for its successor. SUCCESSOR_DELAY is so
+        -- long that the successor never becomes due by itself.
         UPDATE @.job j SET successor = target, has_detail = true WHERE j.seq = key_owner.seq;
         PERFORM @.add_entry(
             target, job_queue, job_rank, due_at + {SUCCESSOR_DELAY}, length(job_body), now_ms);
@@ -123,6 +127,7 @@ BEGIN
         DELETE FROM @.delayed d
         WHERE d.due = job.available_at + {SUCCESSOR_DELAY} AND d.seq = job.seq;
         PERFORM @.add_entry(job.seq, job.queue, job.rank, job.available_at, job.size, now_ms);
+        -- The job may sort before the position at which the workers' scans start.
         IF job.available_at < now_ms - {LATE_MS} THEN
             PERFORM @.advance_scan_epoch(ARRAY[job.queue]);
         END IF;

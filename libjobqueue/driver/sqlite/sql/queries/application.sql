@@ -5,6 +5,7 @@
 -- transaction. The latter insert into views (../views.sql). Their casts are for clients that bind
 -- every value as a string. A lease token identifies one reservation by the job's primary key (seq)
 -- and a random number (nonce).
+-- With :tombstone, the done job is kept without its body, to detect a repeated push of its id.
 
 -- name: check_lease
 -- params: seq, nonce, worker_id

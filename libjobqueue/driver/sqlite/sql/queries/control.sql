@@ -42,6 +42,7 @@ WHERE j.id = :id AND j.state = {LIVE};
 UPDATE jobqueue_job SET cancel = max(cancel, :request) WHERE seq = :seq;
 
 -- name: cancel_waiting_job
+-- has_detail says that the job has an error, history or result in another table.
 -- params: seq, now, reason, adds_detail, keep_ms
 UPDATE jobqueue_job
 SET state = {DEAD}, cancel = 0, rescued = 0, died_at = :now, reason = :reason,

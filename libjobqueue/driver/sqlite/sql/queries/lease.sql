@@ -53,6 +53,8 @@ SELECT count(*) FROM jobqueue_reserved WHERE worker = :key;
 DELETE FROM jobqueue_worker AS w WHERE id = :id AND NOT {has_reservations(w)};
 
 -- name: list_reservations
+-- The fence is a delivery count that is never reset. Its stored value excludes the current
+-- delivery.
 -- params: worker_id
 SELECT j.id, q.name, r.seq, j.fence + 1, r.nonce, j.cancel
 FROM jobqueue_reserved r

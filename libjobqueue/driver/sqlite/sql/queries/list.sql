@@ -39,6 +39,8 @@ CASE WHEN NOT :keys_only THEN j.body END,
 j.keep_until
 
 -- fragment: job_joins
+-- w is NULL unless the lease is valid. Leases use :uptime, the time since the boot whose id is
+-- :boot.
 CROSS JOIN jobqueue_queue q ON q.id = j.queue
 LEFT JOIN jobqueue_reserved r ON r.seq = j.seq AND j.state = {LIVE}
 LEFT JOIN jobqueue_worker w ON w.key = r.worker AND {is_alive(w)}

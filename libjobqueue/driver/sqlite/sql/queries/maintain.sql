@@ -9,6 +9,7 @@ SELECT (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1),
     (SELECT keep_until FROM jobqueue_job WHERE keep_until IS NOT NULL ORDER BY keep_until LIMIT 1);
 
 -- fragment: needs_rescue_on_expiry
+-- False if maintenance has already handled the expiry (`rescued`) and the worker has no jobs left.
 (w.rescued = 0 OR {has_reservations(w)})
 
 -- name: next_lease_expiry

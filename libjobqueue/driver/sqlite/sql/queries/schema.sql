@@ -22,6 +22,7 @@ SELECT max(version, 0) FROM jobqueue_schema_version;
 PRAGMA schema_version;
 
 -- name: reload_schema
+-- RESET makes the connection reload the schema, and with it the planner statistics.
 PRAGMA writable_schema = RESET;
 
 -- name: has_statistics_table

@@ -42,7 +42,8 @@ SET state = {DONE}, cancel = 0, rescued = 0, keep_until = :keep_until, {end_deli
 WHERE seq = :seq;
 
 -- name: requeue_job
--- The job keeps its position in the queue and its `rescued` flag.
+-- The job keeps its position in the queue and its `rescued` flag, which says that it was recovered
+-- from a worker whose lease expired.
 -- params: seq, adds_detail
 UPDATE jobqueue_job SET {end_delivery} WHERE seq = :seq RETURNING rescued;
 

@@ -39,6 +39,7 @@ SELECT :now,
     (SELECT capacity FROM jobqueue_queue WHERE id = :queue) AS capacity;
 
 -- name: get_capacity
+-- `remaining` is a lower bound of the free capacity. The jobs are counted again when it is 0.
 -- params: queue
 SELECT capacity, remaining FROM jobqueue_queue WHERE id = :queue AND capacity IS NOT NULL;
 
