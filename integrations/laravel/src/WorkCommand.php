@@ -31,7 +31,14 @@ final class WorkCommand extends Base
 
     protected function runWorker($connection, $queue)
     {
-        $driver = $this->laravel['queue']->connection($connection);
+        try {
+            $driver = $this->laravel['queue']->connection($connection);
+        } catch (\InvalidArgumentException|\ValueError $e) {
+            // Status 2 tells a process supervisor that a restart will not help.
+            $this->components->error($e->getMessage());
+
+            return self::INVALID;
+        }
         if (! $driver instanceof Queue) {
             $this->components->error("The [$connection] connection does not use the jobqueue driver. Use queue:work for it.");
 

@@ -166,5 +166,7 @@ def test_configuration_errors(pool):
     assert "does not use the jobqueue driver" in pool.start_worker("sync").output(status=2)
     assert "many" in pool.start_worker("--processes=many").output(status=2)
     assert "popUsing" in pool.start_worker("--name=custom").output(status=2)
+    pool.configure({"queue.connections.tested.dsn": "foo://1"})
+    assert "foo" in pool.start_worker().output(status=2)
     pool.configure({"queue.connections.tested.dns": "typo"})
-    assert 'unknown key "dns"' in pool.start_worker().output(status=1)
+    assert 'unknown key "dns"' in pool.start_worker().output(status=2)
