@@ -106,10 +106,8 @@ static const char *resolve_option_alias(const jobq__cli *cli, const char *name)
 
 static int set_conf(jobq__cli *cli, const jobq__option_view *view, const char *value)
 {
-    if (jobq_conf_set(cli->conf, view->name, value, strlen(value)) < 0) {
-        jobq__cli_fail(cli);
-        return JOBQ__EXIT_USAGE;
-    }
+    if (jobq_conf_set(cli->conf, view->name, value, strlen(value)) < 0)
+        return jobq__cli_fail(cli);
     return 0;
 }
 

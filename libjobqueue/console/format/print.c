@@ -57,6 +57,12 @@ int jobq__cli_usage(const jobq__cli *cli, const char *fmt, ...)
     return JOBQ__EXIT_USAGE;
 }
 
+int jobq__cli_out_of_memory(const jobq__cli *cli)
+{
+    jobq__cli_error(cli, "out of memory");
+    return JOBQ__EXIT_FAILED;
+}
+
 void jobq__cli_notice(const jobq__cli *cli, const char *fmt, ...)
 {
     va_list args;

@@ -9,8 +9,8 @@
 
 /* Reports invalid usage or configuration: prints "error: ..." and returns JOBQ__EXIT_USAGE. */
 int jobq__cli_usage(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
-/* Prints "error: out of memory" and returns the exit code. */
-#define jobq__cli_out_of_memory(cli) jobq__cli_usage((cli), "out of memory")
+/* Prints "error: out of memory" and returns JOBQ__EXIT_FAILED. */
+int jobq__cli_out_of_memory(const jobq__cli *cli);
 /* Print "error: ..." or "note: ..." to stderr. --quiet suppresses notes. */
 void jobq__cli_error(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
 void jobq__cli_notice(const jobq__cli *cli, const char *fmt, ...) JOBQ_PRINTF(2, 3);
