@@ -467,7 +467,7 @@ def test_a_second_stop_raises_job_stop(program: Program) -> None:
     process.send_signal(signal.SIGINT)
     run = program.wait(process)
     assert run.code == 13, run.err
-    assert len(run.records()) == 3 and "is stopping" in run.records()[2]
+    assert len(run.records()) == 3 and "cancelled, or the worker is stopping" in run.records()[2]
     for name in ("plain", "awaits"):
         job = next(j for j in run.queue.jobs("default", "ready") if j.name == name)
         assert (job.failures, job.crashes) == (0, 0) and job.attempt == 1

@@ -162,8 +162,9 @@ static PyObject *raise_message(core_state *state, core_import class, const char 
 PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job)
 {
     if (kind != JOBQ_INTERRUPT_TIMEOUT) {
-        return raise_message(state, CORE_JOB_STOP, "stopped",
-                             "the worker is stopping and cannot wait for the job");
+        return raise_message(
+            state, CORE_JOB_STOP, "stopped",
+            "the job was cancelled, or the worker is stopping and cannot wait for it");
     }
     const double timeout = (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000.0;
     /* snprintf() would use the locale's decimal separator. */
