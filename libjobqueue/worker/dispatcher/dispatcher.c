@@ -165,8 +165,9 @@ static void check_master(dispatcher_state *dispatcher)
     dispatcher->orphaned_ms = scheduler->now_ms;
     jobq__control_block_stop(scheduler->control_block, JOBQ__SHUTDOWN_HARD, JOBQ__STOP_SIGNAL, 0);
     jobq__logger_unrelay(scheduler->logger, dispatcher->log_pipes);
-    jobq__logger_error(scheduler->logger,
-                       "the worker's master process died; settling finished jobs and exiting");
+    jobq__logger_error(
+        scheduler->logger,
+        "the worker's master process died; storing the results of finished jobs and exiting");
 }
 
 static bool is_overdue(const dispatcher_state *dispatcher)
