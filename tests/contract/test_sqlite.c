@@ -1735,7 +1735,9 @@ static void test_n5_read_only(void **state)
     assert_contains(advice_for("cannot be written"), "mount its file system for writing");
     assert_ok(jobq_queue_new(url, NULL, &queue));
     assert_true(jobq_queue_doctor(queue, append_finding, found) < 0);
-    assert_contains(found, "is read-only (opening) -> make the file and its directory writable");
+    assert_contains(
+        found,
+        "is read-only (while opening the database) -> make the file and its directory writable");
     jobq_queue_free(queue);
     assert_int_equal(mount("tmpfs", directory, "tmpfs", MS_REMOUNT, NULL), 0);
     assert_string_equal(diagnose_findings(JOBQ_DIAGNOSE_PROBLEM), "");

@@ -133,7 +133,7 @@ static int check_encoding(sqlite_store *store)
     char encoding[16] = "";
 
     if (jobq__sqlite_select_once(store, SQL_GET_ENCODING, encoding, sizeof(encoding)) != SQLITE_OK)
-        return jobq__sqlite_error(store, "opening");
+        return jobq__sqlite_error(store, "opening the database");
     if (strcmp(encoding, "UTF-8") == 0)
         return 0;
     return jobq__sqlite_file_error(JOBQ_ECONF, JOBQ__FATAL, 0, store,
@@ -149,7 +149,7 @@ static int enable_wal(sqlite_store *store)
 
     while ((code = jobq__sqlite_select_once(store, SQL_ENABLE_WAL, mode, sizeof(mode)) & 0xff))
         if ((code != SQLITE_BUSY && code != SQLITE_LOCKED) || !wait_for_lock(store, attempts++))
-            return jobq__sqlite_error(store, "opening");
+            return jobq__sqlite_error(store, "opening the database");
     if (strcmp(mode, "wal") == 0)
         return 0;
     return jobq__sqlite_file_error(JOBQ_ECONF, JOBQ__FATAL, 0, store,
@@ -174,7 +174,7 @@ static int configure(sqlite_store *store, bool may_create)
     sqlite3_extended_result_codes(store->db, 1);
     sqlite3_busy_handler(store->db, wait_for_lock, store);
     if (sqlite3_exec(store->db, SQL_CONFIGURE_CONNECTION, NULL, NULL, NULL) != SQLITE_OK)
-        return jobq__sqlite_error(store, "opening");
+        return jobq__sqlite_error(store, "opening the database");
     rc = check_encoding(store);
     rc = rc < 0 ? rc : enable_wal(store);
     if (rc < 0)
@@ -213,7 +213,7 @@ static int connect_store(sqlite_store *store, bool may_create)
     if (sqlite3_open_v2(store->path, &store->db,
                         SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE,
                         jobq__sqlite_vfs()))
-        rc = jobq__sqlite_error(store, "opening");
+        rc = jobq__sqlite_error(store, "opening the database");
     else
         rc = configure(store, may_create);
     if (rc == JOBQ_EBUSY)

@@ -75,8 +75,9 @@ int jobq__sqlite_error(sqlite_store *store, const char *activity)
         i++;
     store->broken |= error_map[i].disconnect;
     return jobq__error_set_driver(
-        error_map[i].code, error_map[i].flags, "sqlite", native, "sqlite: %s: %s (%s)", store->path,
-        error_map[i].message ? error_map[i].message : sqlite3_errmsg(store->db), activity);
+        error_map[i].code, error_map[i].flags, "sqlite", native, "sqlite: %s: %s (while %s)",
+        store->path, error_map[i].message ? error_map[i].message : sqlite3_errmsg(store->db),
+        activity);
 }
 
 int jobq__sqlite_file_error(int code, int flags, int native, const sqlite_store *store,

@@ -103,7 +103,7 @@ const char *jobq__sqlite_vfs(void);
 
 /* ---- error.c: each function sets the last error and returns its code ------------------------- */
 
-/* Translates the connection's last error. `activity` is a phrase such as "opening". */
+/* Translates the connection's last error. `activity` is a phrase such as "pushing a job". */
 int jobq__sqlite_error(sqlite_store *store, const char *activity);
 int jobq__sqlite_file_error(int code, int flags, int native, const sqlite_store *store,
                             const char *problem);

@@ -30,7 +30,7 @@ static int statement_error(sqlite_store *store, const char *kind)
                                       "whole call); nothing was changed",
                                       kind, (double)store->timeout_ms / 1000);
     default:
-        return jobq__sqlite_error(store, kind);
+        return jobq__sqlite_error(store, "running the application's statement");
     }
 }
 
