@@ -30,13 +30,17 @@ zend_result php_jobq_result_set(jobq_job *job, zval *result)
     return encoded;
 }
 
-/* The encoder's error paths start with "payload". Replace that prefix with "result". */
+/* The encoder's error paths start with "payload". Replace that prefix with "result", or omit the
+ * path if it refers to the whole result. */
 static zend_string *format_result_error(zval *message)
 {
-    static const char payload[] = "payload";
+    static const char payload[] = "payload", root[] = "payload: ";
     const size_t n = sizeof(payload) - 1;
     if (Z_TYPE_P(message) != IS_STRING) {
         return ZSTR_EMPTY_ALLOC();
+    }
+    if (strncmp(Z_STRVAL_P(message), root, strlen(root)) == 0) {
+        return strpprintf(0, "%s", Z_STRVAL_P(message) + strlen(root));
     }
     return strncmp(Z_STRVAL_P(message), payload, n) == 0
                ? strpprintf(0, "result%s", Z_STRVAL_P(message) + n)

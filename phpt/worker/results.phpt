@@ -81,12 +81,12 @@ bool(true)
 int(0)
 40 half of it
 7 00ff 500000 null
-JobQueue\PayloadException: the result could not be stored: result: cannot serialize a Closure
+JobQueue\PayloadException: the result could not be stored: cannot serialize a Closure
 its id attempts_exhausted no
 bool(true)
 bool(true)
 done 40 7 an hour
-result: cannot serialize a Closure
+cannot serialize a Closure
 1
 JobQueue\PayloadException: payload: cannot serialize a resource
 {"sum":12.5} 99.5

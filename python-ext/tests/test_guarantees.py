@@ -468,6 +468,14 @@ def test_result_with_middleware_or_an_explicit_outcome(queue: Queue) -> None:
     assert worker.run_next() and queue.wait(id, 0) is None
 
 
+def test_unserializable_result_is_logged(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
+    queue.push("a", track=True)
+    worker = Worker(queue, processes=0)
+    worker.handle("a", lambda job, payload: object())
+    assert worker.run_next()
+    assert "cannot be stored: cannot serialize" in caplog.text
+
+
 def test_done_rejects_an_unserializable_result(queue: Queue) -> None:
     """After reserve(), done() rejects the result, and can then be called again."""
     id = queue.push("a", track=True)

@@ -171,7 +171,8 @@ class Attempt:
             return
         error = self.job._set_result(result)
         if error is not None:
-            log.error("the result of %s %s cannot be stored: %s", self.job.name, self.job.id, error)
+            cause = str(error).removeprefix("result: ")
+            log.error("the result of %s %s cannot be stored: %s", self.job.name, self.job.id, cause)
 
     def _handle_exit(self, error: SystemExit) -> None:
         self.exit_status = _process.exit_status(error)
