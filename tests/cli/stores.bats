@@ -76,7 +76,7 @@ check_dead_jobs() {
     use_store "$1"
     push_sample_jobs
     run_worker false --tries=1 --queue="$QUEUE"
-    assert_stdout_contains 'permanently' 'Ran 2 jobs'
+    assert_stdout_contains 'the job is dead' 'Ran 2 jobs'
     run_jobqueue 0 dead --queue="$QUEUE" --json
     assert_stdout_contains "\"id\":\"a-$QUEUE\"" "\"id\":\"unique-$QUEUE\"" '"reason":"attempts_exhausted"'
     run_jobqueue 0 dead --queue="$QUEUE" --name=a --limit=1

@@ -175,7 +175,7 @@ static void test_b056_repeatedly_killed_job_is_buried(void **state)
     assert_string_equal(pool_job_summary(p, id), "dead failures=0 crashes=3 deliveries=3");
     assert_int_equal(pool_ledger_count(p, "begin crash"), 3);
     assert_int_equal(pool_ledger_count(p, "end noop"), 20);
-    assert_true(pool_output_contains(p, "permanently (crashed): killed by signal 9"));
+    assert_true(pool_output_contains(p, "the job is dead (crashed): killed by signal 9"));
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, pool_set_up, pool_tear_down)

@@ -290,7 +290,8 @@ static void test_a7_undecodable_job_is_buried(void **state)
                             round == 1 ? "dead undecodable 0 0 0: failed"
                                        : "dead undecodable 0 0 0: failed failed");
         assert_int_equal(pool_ledger_count(p, "begin"), 1);
-        assert_true(pool_output_contains(p, "Failed: noop broken permanently (undecodable): "));
+        assert_true(
+            pool_output_contains(p, "Failed: noop broken; the job is dead (undecodable): "));
         assert_ok(jobq_queue_find(p->queue, "broken", 6, &info));
         body = jobq_info_body(info, &n, NULL);
         assert_int_equal(n, 2);

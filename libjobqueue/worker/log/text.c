@@ -127,7 +127,7 @@ static void add_outcome(jobq__buf *line, const jobq__log_attempt *end)
         add_seconds(line, end->duration_ms);
         jobq__text_error(line, end->job_error);
     } else if (disposition->op == JOBQ_OP_DEAD) {
-        jobq__buf_addf(line, " permanently (%s)", jobq__reason_name(disposition->reason));
+        jobq__buf_addf(line, "; the job is dead (%s)", jobq__reason_name(disposition->reason));
         jobq__text_error(line, end->job_error);
     } else if (disposition->op == JOBQ_OP_REQUEUE) {
         jobq__buf_adds(line, " was stopped; the attempt does not count");
