@@ -90,6 +90,7 @@ check_sql_login_errors() {
 @test "postgresql: an unreachable server exits with 1 and an invalid DSN with 2" {
     prefix=postgresql://u:$PASSWORD
     assert_driver_error postgresql 1 '127.0.0.1' "$prefix@127.0.0.1:1/d"
+    assert_driver_error postgresql 1 'refused. Is the server' "$prefix@127.0.0.1:1/d"
     assert_driver_error postgresql 1 'no-such-host.invalid' "$prefix@no-such-host.invalid/d"
     assert_driver_error postgresql 2 'nosuch' "$prefix@127.0.0.1/d?nosuch=1"
     assert_driver_error postgresql 2 'no option "prefix"' "$prefix@127.0.0.1/d?prefix=x"

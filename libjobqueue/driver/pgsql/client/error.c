@@ -182,11 +182,16 @@ static int client_error(const char *message, bool needs_password)
     char line[512];
     size_t n = 0;
 
-    for (; *message && n < sizeof(line) - 1; message++)
-        if (*message != '\n' && *message != '\t')
+    for (; *message && n < sizeof(line) - 1; message++) {
+        if (*message != '\n' && *message != '\t') {
             line[n++] = *message;
-        else if (n && line[n - 1] != ' ')
+        } else if (n && line[n - 1] != ' ') {
+            /* libpq puts a hint on its own line, without ending the previous sentence. */
+            if (*message == '\n' && message[1] && !strchr(".?!:", line[n - 1]))
+                line[n++] = '.';
             line[n++] = ' ';
+        }
+    }
     while (n > 0 && line[n - 1] == ' ')
         n--;
     return jobq__error_set_driver(fatal ? JOBQ_ECONF : JOBQ_ECONNECT,
