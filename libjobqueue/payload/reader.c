@@ -91,11 +91,16 @@ static int report_error(const jobq_reader *r)
         [JOBQ_PROBLEM_TRAILING] = "too long", [JOBQ_PROBLEM_MALFORMED] = "malformed",
         [JOBQ_PROBLEM_TOO_DEEP] = "too deep",
     };
+    const char *name = names[r->problem];
 
     if (r->code == JOBQ_ENOMEM)
         return jobq__error_nomem();
-    return jobq__error_set(r->code, "payload is %s at byte %zu: %s", names[r->problem],
-                           r->error_offset, r->message);
+    /* JSON is often typed by hand, where an unclosed bracket does not mean that data was lost. */
+    if (r->format == JOBQ_FORMAT_JSON &&
+        (r->problem == JOBQ_PROBLEM_TRUNCATED || r->problem == JOBQ_PROBLEM_TRAILING))
+        name = "not valid JSON";
+    return jobq__error_set(r->code, "payload is %s at byte %zu: %s", name, r->error_offset,
+                           r->message);
 }
 
 int jobq__reader_fail(jobq_reader *r, jobq_problem problem, size_t at, const char *message)

@@ -11,9 +11,10 @@ load helpers
 }
 
 @test "push rejects a payload that is not valid JSON" {
-    for payload in '{"x":' '1 2' hello; do
-        assert_usage_error 'payload' push a "$payload"
+    for payload in '{x' '{"x":' '1 2'; do
+        assert_usage_error 'payload is not valid JSON' push a "$payload"
     done
+    assert_usage_error 'payload is malformed' push a hello
 }
 
 @test "push rejects a payload that is nested too deeply (rule A4)" {

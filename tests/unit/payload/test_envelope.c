@@ -210,7 +210,7 @@ static const struct {
         "c\x81\xa1x\x90",
         "\"c\" (context)"),
     ROW("\1m\x82\xa1t\x01\xa1t\x02", "a duplicate key"),
-    ROW("\1j{\"t\":1", "truncated"),
+    ROW("\1j{\"t\":1", "not valid JSON"),
 #undef ROW
 };
 
