@@ -140,11 +140,6 @@ int jobq__error_mark_retryable(int64_t native)
     return record.code;
 }
 
-int jobq__error_nomem(void)
-{
-    return jobq__error_set(JOBQ_ENOMEM, "out of memory");
-}
-
 void jobq__error_clear(void)
 {
     record.code = 0;

@@ -36,7 +36,12 @@ int jobq__error_invalid(const char *subject, const char *fmt, ...) JOBQ_PRINTF(2
 #define jobq__error_config(...) \
     jobq__error_set_driver(JOBQ_ECONF, JOBQ__FATAL, NULL, 0, __VA_ARGS__)
 int jobq__error_mark_retryable(int64_t native); /* updates the last error */
-int jobq__error_nomem(void);                    /* JOBQ_ENOMEM */
+/* Inline, so that static analysers know that the result is an error. */
+static inline int jobq__error_nomem(void)
+{
+    jobq__error_set(JOBQ_ENOMEM, "out of memory");
+    return JOBQ_ENOMEM;
+}
 void jobq__error_clear(void);                   /* on entry of every public call that can fail */
 void jobq__error_save(struct jobq_error *copy); /* preserves the error across another call */
 int jobq__error_restore(const struct jobq_error *copy);

@@ -18,9 +18,10 @@ enum { DEFAULT_MAX_RESULT_BYTES = 1048576 };
 
 static int check_reserved(const jobq_job *job)
 {
-    if (!job || !job->ops)
-        return jobq__error_set(JOBQ_EINVAL, "a job that is attached to an event is read-only");
-    return jobq__job_check_open(job, JOBQ_ELEASE);
+    if (job && job->ops)
+        return jobq__job_check_open(job, JOBQ_ELEASE);
+    jobq__error_set(JOBQ_EINVAL, "a job that is attached to an event is read-only");
+    return JOBQ_EINVAL;
 }
 
 /* ---- progress -------------------------------------------------------------------------------- */

@@ -17,7 +17,7 @@
 enum { KILL_PASSES = 20, KILL_PAUSE_US = 2000 };
 
 /* Tags are far above any limit that an administrator would set, and far below RLIM_INFINITY. */
-static const uint64_t TAG_MIN = UINT64_C(1) << 61;
+static const uint64_t min_tag = UINT64_C(1) << 61;
 
 static void set_soft_limit(rlim_t value)
 {
@@ -29,7 +29,7 @@ static void set_soft_limit(rlim_t value)
 uint64_t jobq__subprocess_tag(uint64_t previous)
 {
     const uint64_t tag =
-        previous ? previous + 1 : TAG_MIN + (uint64_t)(jobq__rng_unit() * (double)TAG_MIN);
+        previous ? previous + 1 : min_tag + (uint64_t)(jobq__rng_unit() * (double)min_tag);
 
     set_soft_limit((rlim_t)tag);
     return tag;
@@ -51,7 +51,7 @@ bool jobq__process_is_running(int32_t pid)
 static bool signal_tagged(uint64_t first, uint64_t last, int signal_number)
 {
     /* The range may come from shared memory that a crashing child has overwritten. */
-    const bool valid = first >= TAG_MIN && last < 3 * TAG_MIN && last - first <= UINT32_MAX;
+    const bool valid = first >= min_tag && last < 3 * min_tag && last - first <= UINT32_MAX;
     DIR *proc = valid ? opendir("/proc") : NULL;
     const pid_t self = getpid();
     const struct dirent *entry;

@@ -213,9 +213,9 @@ void jobq__redis_begin_command(rds_conn *conn, const char *words, size_t argc)
         conn->commands_capacity = size;
     }
     conn->starts[conn->commands++] = conn->out.n;
-    for (const char *p = words; p; p = strchr(p + 1, ' '))
-        argc++; /* once per word */
-    add_length_line(&conn->out, '*', argc);
+    for (const char *p = words; *p; p++)
+        argc += *p == ' ';
+    add_length_line(&conn->out, '*', argc + 1); /* n spaces separate n + 1 words */
     for (size_t n; *words; words += n + (words[n] == ' ')) {
         n = strcspn(words, " ");
         jobq__redis_add_arg(conn, words, n);
