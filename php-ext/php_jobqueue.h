@@ -500,9 +500,11 @@ void php_jobq_reload_report_exception(void);
 
 /* ---- worker/process.c ------------------------------------------------------------------------ */
 
-/* The library's prepare_pool hook: names an open PDO, mysqli or pgsql connection. */
+/* Called before the fork. If a PDO, mysqli or pgsql connection is open, writes the name of that
+ * extension to `client`. */
 void php_jobq_process_find_connection(void *user_data, char *client, size_t size);
-/* In a forked child: leaves the master's shutdown functions, destructors and logs to the master. */
+/* In a forked child: prevents inherited shutdown functions, destructors and buffered log records
+ * from running or being written a second time. */
 void php_jobq_process_disown_inherited(void);
 /* Whether a PDO or pgsql connection is in a transaction. mysqli and SQLite3 do not expose this. */
 bool php_jobq_process_in_transaction(void);

@@ -5,7 +5,7 @@
  *
  * An outcome says how an attempt ended; the disposition is the decision that follows from it. To
  * bury a job is to mark it dead, and to snooze it is to postpone it for lack of a handler. A stall
- * is a delivery that ended because the worker's lease expired.
+ * is a delivery whose worker lost its lease before the job was known to have started.
  */
 #include "core/job/retry.h"
 
@@ -13,7 +13,10 @@
 
 #include "core/job/backoff.h"
 
-enum { SNOOZE_HANDOVER_MS = 1000, TRACKED_MIN_MS = 3600000 };
+enum {
+    SNOOZE_HANDOVER_MS = 1000, /* the delay if another worker has the missing handler */
+    TRACKED_MIN_MS = 3600000   /* how long the `track` option keeps a result, at least */
+};
 /* The delays of a job for which no worker has a handler: 10 s, doubling up to one minute. */
 static const jobq__backoff snooze_backoff = {.exponential = true, .list_ms = {10000, 60000}};
 

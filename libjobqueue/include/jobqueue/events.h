@@ -7,7 +7,8 @@
  * in order and at most once:
  *
  *     event             job   data
- *     looping           -     none; before each job and every `sleep`, see jobq_worker_veto
+ *     looping           -     none; before each job, and while idle at the interval of the
+ *                             `sleep` option; see jobq_worker_veto
  *     idle              -     none; once each time a child runs out of jobs
  *     job.retrying      yes   attempt, outcome, delay, duration, class, message
  *     job.timed_out     yes   attempt, outcome, duration, message; delay or reason
@@ -45,7 +46,7 @@ JOBQ_BEGIN_DECLS
     X("job.timed_out", "next free child")   \
     X("job.crashed", "next free child")     \
     X("job.lease_lost", "next free child")  \
-    X("job.failed", "child, with the hook") \
+    X("job.failed", "failure hook's child") \
     X("store.error", "next free child")     \
     X("store.recovered", "next free child") \
     X("queue.paused", "next free child")    \

@@ -41,7 +41,7 @@ struct jobq_worker {
     jobq_conf *run_conf; /* effective options: `conf` with run()'s overrides */
     jobq__handler *handlers;
     size_t handler_count;
-    bool expects_resolved_options;
+    bool expects_resolved_options; /* set by jobq_worker_expect_resolved_options */
     jobq_conf *resolved_conf; /* options of the handler that the resolver found last, or NULL */
     bool has_resolver, runs_hooks; /* runs_hooks: the binding handles JOBQ_STEP_HOOK */
     uint32_t listened_events;      /* bit i: jobq_event_list(i) has a listener */

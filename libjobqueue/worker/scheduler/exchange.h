@@ -13,8 +13,8 @@
 /* Fetches up to `want` jobs, of which `want_rescued` may be jobs rescued from a dead worker.
  * Returns 0 or an error code. */
 int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued);
-/* In a worker without children: releases the job's unique key if it is unique only until the start.
- * Returns false if the job must not start now. It may then already have been ended or freed. */
+/* In a worker without children: releases the unique key of a job with unique_scope=until_started.
+ * Returns false if the job must not start now. In that case `inflight` may no longer be valid. */
 bool jobq__exchange_free_key(jobq__scheduler *scheduler, jobq__inflight *inflight);
 
 #endif

@@ -80,7 +80,7 @@ local function delete_delayed(id)
     call('ZREM', queue .. ':delayed', id)
     call('HDEL', queue .. ':jobs', id)
     if record then -- nil if an earlier deletion has just made this job ready
-        finish_deletion(IN_RECORDS, id, record.job)
+        finish_deletion(IN_RECORDS, id, record.job) -- its location was the hash :jobs
     end
 end
 

@@ -5,8 +5,9 @@
 -- A rescued job is one that became ready again because its worker's lease expired. A successor is a
 -- job that waits for a reserved job to release its unique key. A metric's slot is the number of its
 -- counter or histogram bucket.
--- A reserved job has its worker's key, which is at least FIRST_WORKER, in state_or_worker. Names in
--- braces are defined here or in common.sql.
+-- The column state_or_worker holds a job's state or, for a reserved job, the primary key of its
+-- worker's row (FIRST_WORKER or higher). A ranking is 9 minus the priority. Names in braces are
+-- defined here or in common.sql.
 
 -- fragment: count(condition)
 (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
@@ -59,7 +60,7 @@ ORDER BY queue LIMIT {limit}
 {queues_after(ALL, 1)};
 
 -- name: next_queues
--- With stale table statistics, DISTINCT reads the index entries of all jobs in these queues.
+-- Can be slow: with stale table statistics, DISTINCT reads the index entries of all jobs.
 -- params: previous
 {queues_after(DISTINCT, 500)};
 
