@@ -47,7 +47,6 @@ static void add_leading_params(pgsql_params *args, const jobq_push *item)
     jobq__pgsql_add_int(args, jobq__pgsql_encode_due(item));
 }
 
-/* Pushes one job on the general path, which checks for duplicates and for a full queue. */
 int jobq__pgsql_push_checked(pgsql_store *store, jobq_push *item)
 {
     const int64_t max_wait_ms = jobq__pgsql_max_wait(item);
