@@ -39,6 +39,8 @@ jobs:
           apt-get install -y --no-install-recommends git ca-certificates
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
+      - if: matrix.command == 'test --slow'
+        uses: mamba-org/setup-micromamba@v2
       - run: ./dev ${{ matrix.command }}
       - if: failure()
         uses: actions/upload-artifact@v4

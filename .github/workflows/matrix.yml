@@ -21,7 +21,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        command: [matrix bookworm, matrix trixie, matrix zts, matrix spaces, failover, tsan, fuzz]
+        command: [matrix bookworm, matrix trixie, matrix zts, matrix spaces, matrix servers, matrix interpreters, failover, tsan, fuzz]
     steps:
       - name: Install git, which the checkout and the packaging tests need
         run: |
@@ -29,4 +29,5 @@ jobs:
           apt-get install -y --no-install-recommends git ca-certificates
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
       - run: ./dev ${{ matrix.command }}

@@ -10,8 +10,9 @@
 # shellcheck shell=bash disable=SC2034,SC1091
 
 . "$ROOT/tools/dev/matrix_servers.sh"
+. "$ROOT/tools/dev/matrix_interpreters.sh"
 
-MATRIX=(bookworm trixie zts spaces servers)
+MATRIX=(bookworm trixie zts spaces servers interpreters)
 
 # "DESCRIPTION | FUNCTION of tools/dev/matrix_steps.sh [ARGUMENT]"; a failure skips the release's remaining steps
 MATRIX_STEPS='
@@ -127,9 +128,10 @@ matrix() {
     mkdir -p "$BUILD/logs"
     [ $# -gt 0 ] || set -- "${MATRIX[@]}"
     for environment; do
-        [[ $environment = servers || $environment = *-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
+        [[ $environment = @(servers|interpreters) || $environment = *-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
         case $environment in
-            zts | spaces | servers) ("matrix_$environment") || failed=1 ;;
+            zts | spaces | servers | interpreters) ("matrix_$environment") || failed=1 ;;
+            php-* | python-*) ("matrix_${environment%-*}" "$environment") || failed=1 ;;
             *-*) (matrix_server "$environment") || failed=1 ;;
             *)
                 # Prepare the packages and the host's servers once for all releases.

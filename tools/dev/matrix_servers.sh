@@ -7,17 +7,6 @@
 
 SERVER_VERSIONS=(mysql-8.4 mysql-9.6 postgresql-12 postgresql-18 redis-6.2 redis-8.8 valkey-9.1)
 
-# install_server PREFIX PACKAGE=VERSION
-install_server() {
-    [ ! -d "$1/bin" ] || return 0
-    command -v micromamba >/dev/null ||
-        die "cannot install $2: micromamba is not in PATH (see https://mamba.readthedocs.io)"
-    note "installing $2 into $1"
-    # Old PostgreSQL packages need tzdata but do not depend on it.
-    micromamba create --quiet --yes --prefix "$1" --override-channels --channel conda-forge "$2" tzdata >&2 ||
-        die "micromamba could not install $2"
-}
-
 # matrix_server NAME-VERSION: call it in a subshell; the server is removed when that exits.
 matrix_server() {
     local base=${JOBQUEUE_MATRIX_DIR:-/var/tmp/jobqueue-servers-$UID} name=${1%-*} log=$BUILD/logs/matrix-$1.log
@@ -29,7 +18,8 @@ matrix_server() {
         postgresql) driver=pgsql package=postgresql; export PG_BIN=$prefix/bin ;;
         redis | valkey) driver=redis; export REDIS_SERVER=$prefix/bin/$name-server ;;
     esac
-    install_server "$prefix" "$package=${1##*-}"
+    # Old PostgreSQL packages need tzdata but do not depend on it.
+    conda_environment "$prefix" "$package=${1##*-}" tzdata
 
     . "$ROOT/tools/dev/suites.sh"
     kind=${SERVER_OF[$driver]}

@@ -61,11 +61,45 @@ install_packages() (
         { apt_quiet update && apt_quiet --no-install-recommends install "$@"; }
 )
 
+# On a system without dpkg, lists the missing tools and libraries, which the user must install.
+check_build_tools() {
+    local name missing=()
+    for name in cc make autoreconf automake pkg-config flock "$PHP" "$PHPIZE" "$PYTHON"; do
+        command -v "$name" >/dev/null || missing+=("${name##*/}")
+    done
+    command -v libtoolize >/dev/null || command -v glibtoolize >/dev/null || missing+=(libtool)
+    pkg-config --exists msgpack-c 2>/dev/null || pkg-config --exists msgpack 2>/dev/null || missing+=(msgpack-c)
+    pkg-config --exists sqlite3 2>/dev/null || missing+=(sqlite3)
+    [ ${#missing[@]} = 0 ] || die "install these tools and libraries first: ${missing[*]}"
+    [[ " $* " != *' test '* ]] || note "the tests also need the equivalents of these Debian packages: $(xargs <<<"${PACKAGES[test]} ${PACKAGES[servers]}")"
+}
+
+# need_packages GROUP...: installs the missing packages of these groups, with sudo unless the user is root.
 need_packages() {
-    local missing=() log=$BUILD/logs/packages.log
-    command -v dpkg-query >/dev/null || return 0
+    local missing=() install=(install_packages)
+    [ $# -gt 0 ] || return 0
+    command -v dpkg-query >/dev/null || { check_build_tools "$@"; return; }
     mapfile -t missing < <(missing_packages "$@")
     [ ${#missing[@]} -gt 0 ] || return 0
-    [ "$(id -u)" = 0 ] || die "not root; install these first: apt-get install ${missing[*]}"
-    step "installing ${#missing[@]} packages: ${missing[*]}" "$log" install_packages "${missing[@]}"
+    if [ "$(id -u)" != 0 ]; then
+        note "installing Debian packages requires sudo"
+        # Ask for the password now, because the installation's output goes to a log.
+        command -v sudo >/dev/null && sudo true || die "ask an administrator to run: apt-get install ${missing[*]}"
+        # shellcheck disable=SC2016 # expanded by the root shell
+        install=(sudo bash -ec '. "$0"; install_packages "$@"' "$ROOT/tools/dev/packages.sh")
+    fi
+    step "installing ${#missing[@]} packages: ${missing[*]}" "$BUILD/logs/packages.log" "${install[@]}" "${missing[@]}"
+}
+
+# conda_environment PREFIX ARGUMENT...: creates an environment from conda-forge, unless it exists with these arguments.
+# An argument is a package, or --file=FILE for an environment.yml.
+conda_environment() {
+    local prefix=$1 wanted
+    shift
+    wanted="$* $([[ $1 != --file=* ]] || cksum <"${1#*=}")"
+    [ "$(cat "$prefix/.arguments" 2>/dev/null)" != "$wanted" ] || return 0
+    command -v micromamba >/dev/null || die "these tests need micromamba (https://mamba.readthedocs.io) to install: $*"
+    step "installing $* into $prefix" "$BUILD/logs/micromamba.log" \
+        micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge "$@"
+    echo "$wanted" >"$prefix/.arguments"
 }

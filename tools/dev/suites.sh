@@ -5,8 +5,9 @@
 
 # Listed roughly by duration, so that the longest files start first.
 DEFAULT_SUITES=(contract laravel phpt interop integration python examples docs cli unit fpm tools fuzz)
-# The packaging tests compile the whole project several times. They run alone, and only on request.
-SUITES=("${DEFAULT_SUITES[@]}" package)
+# These two run only on request. The frameworks suite needs micromamba, and the packaging tests compile the whole
+# project several times.
+SUITES=(frameworks "${DEFAULT_SUITES[@]}" package)
 
 # Plain `./dev test` omits these long fault and stress tests, and the Python tests that are marked `slow`.
 SLOW_PROGRAMS='test_chaos|test_clock_skew|test_kill|test_locked_store|test_network_faults|test_server_outage'
@@ -34,7 +35,7 @@ suite_files() (
         integration) source_list INTEGRATION_TESTS ;;
         cli) source_list CLI_TESTS && ls tests/cli/*.bats ;;
         tools | fuzz | examples | package) ls tests/"$1"/*.bats ;;
-        docs | interop | fpm) ls tests/"$1"/test_*.py ;;
+        docs | interop | fpm | frameworks) ls tests/"$1"/test_*.py ;;
         python) ls python-ext/tests/test_*.py ;;
         laravel) ls integrations/laravel/tests/test_*.py ;;
         phpt) for driver in $(built_drivers); do echo "phpt/${SERVER_OF[$driver]:-sqlite}.store"; done ;;
@@ -47,7 +48,7 @@ selected_files() {
     for file in $(suite_files "$1"); do
         if [[ $file =~ /($SLOW_PROGRAMS)$ ]]; then
             [ "$SPEED" = fast ] || echo "$file"
-        elif [ "$SPEED" != slow ] || grep -qs 'mark\.slow' "$ROOT/$file"; then
+        elif [ "$SPEED" != slow ] || [ "$1" = frameworks ] || grep -qs 'mark\.slow' "$ROOT/$file"; then
             echo "$file"
         fi
     done
@@ -138,6 +139,7 @@ run_suites() {
     flock -n 8 || { note "waiting for another test run to finish"; flock 8; }
     locked configure_tree
     build_for_suites "$@"
+    [[ " $* " != *' frameworks '* ]] || conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"
 
     start=$SECONDS PASSED=0 FAILED=0 SKIPPED=0
     servers_for_tests

@@ -1,0 +1,18 @@
+# The conda environment of the frameworks suite: current versions of packages that Debian 12 lacks.
+# ./dev test creates it in build/frameworks with micromamba.
+channels:
+  - conda-forge
+dependencies:
+  - python=3.14
+  - django=6.0
+  - psycopg
+  - pydantic
+  - fastapi
+  - httpx
+  - uvicorn
+  - opentelemetry-sdk
+  - sentry-sdk
+  - pytest
+  - pytest-asyncio
+  - ruff
+  - mypy
