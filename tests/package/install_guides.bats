@@ -6,7 +6,7 @@ load helpers
 
 @test "the getting-started guides work with the release packages" {
     mkdir "$SHARED/packages"
-    for kind in source php python; do cp "$(release_dir $kind)"/* "$SHARED/packages/"; done
+    cp "$(release_dir source)"/* "$(release_dir php)"/* "$(release_dir python)"/*.whl "$SHARED/packages/"
     private_pecl "$SHARED"
     # This PHP has no jobqueue extension until the guide has installed it.
     write_script "$SHARED/bin/php" \

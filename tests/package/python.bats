@@ -11,6 +11,7 @@ setup_file() {
 }
 
 setup() { cd "$BATS_TEST_TMPDIR"; }
+teardown() { [ -z "${ACCOUNT:-}" ] || rm -rf "$ACCOUNT"; }
 
 # pip_install SOURCE: installs into ./venv, building with the system's setuptools and wheel.
 pip_install() {
@@ -29,6 +30,8 @@ queue = Queue("sqlite:queue.db")
 greet.push(queue, name="Ada")
 sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
     output_matches '^hello Ada$'
+    run -0 venv/bin/jobqueue version
+    output_matches 'python 3'
 }
 
 @test "the source distribution records no file owners" {
@@ -36,13 +39,13 @@ sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
 }
 
 @test "the source distribution contains every source file" {
-    tar tzf "$SDIST" | sed 's,^[^/]*/,,' | grep -E '\.([ch]|py|pyi)$' | sort >packaged
-    git -C "$ROOT" ls-files -co --exclude-standard python-ext libjobqueue | grep -E '\.([ch]|py|pyi)$' |
-        sed 's,^python-ext/,,' | sort | diff packaged -
+    tar tzf "$SDIST" | sed 's,^[^/]*/,,' | grep -E '\.([ch]|py|pyi|lua|sql)$' | sort >packaged
+    git -C "$ROOT" ls-files -co --exclude-standard setup.py python-ext libjobqueue | grep -E '\.([ch]|py|pyi|lua|sql)$' |
+        sort | diff packaged -
 }
 
 @test "the wheel supports Python 3.11 and later and declares its types" {
-    [[ $WHEEL == *jobqueue-*-cp311-abi3-linux_*.whl ]]
+    [[ $WHEEL == */libjobqueue-*-cp311-abi3-linux_*.whl ]]
     run -0 "$PYTHON" -m zipfile -l "$WHEEL"
     output_matches 'jobqueue/py.typed'
 }
@@ -50,14 +53,12 @@ sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
 @test "the source distribution installs and passes its own tests" {
     pip_install "$SDIST"
     assert_runs_a_job
-    run -0 venv/bin/python -m jobqueue version
-    output_matches 'python 3'
 
     mkdir unpacked
     tar xzf "$SDIST" --strip-components=1 -C unpacked
-    cd unpacked
+    cd unpacked/python-ext
     rm -rf src
-    JOBQ_SRCDIR='' ../venv/bin/python -m pytest -q -p no:cacheprovider tests/test_payload.py tests/test_worker.py
+    JOBQ_SRCDIR='' ../../venv/bin/python -m pytest -q -p no:cacheprovider tests/test_payload.py tests/test_worker.py
 }
 
 @test "the wheel installs without a compiler" {
@@ -65,11 +66,25 @@ sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
     assert_runs_a_job
 }
 
-@test "a clone installs, also through a compiler wrapper such as ccache" {
-    mkdir clone
-    cp -R "$ROOT/libjobqueue" "$ROOT/python-ext" clone/
-    rm -rf clone/python-ext/build
-    CC='env cc' pip_install ./clone/python-ext
+@test "an unprivileged user installs from a git URL, also through a compiler wrapper such as ccache" {
+    # Other users cannot enter the temporary directory of bats.
+    ACCOUNT=$(mktemp -d /tmp/jobqueue-account-XXXXXX)
+    cd "$ACCOUNT"
+    mkdir repository
+    git -C "$ROOT" ls-files -co --exclude-standard -z | tar -C "$ROOT" --null -T - --ignore-failed-read -cf - | tar xf - -C repository
+    git -C repository init -q
+    git -C repository add .
+    git -C repository -c user.name=test -c user.email=test@example.com commit -q -m test
+    "$PYTHON" -m venv venv
+
+    unprivileged=()
+    if [ "$(id -u)" = 0 ]; then
+        chown -R nobody .
+        unprivileged=(setpriv --reuid=nobody --regid=nogroup --clear-groups)
+    fi
+    # pip's isolated build takes setuptools and wheel from Debian's directory instead of PyPI.
+    "${unprivileged[@]}" env -i HOME="$ACCOUNT" PATH=/usr/bin:/bin CC='env cc' CFLAGS='-O0 -g0' \
+        venv/bin/pip install --no-index --find-links /usr/share/python-wheels "git+file://$ACCOUNT/repository"
     assert_runs_a_job
 }
 

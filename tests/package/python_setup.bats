@@ -5,8 +5,7 @@ load helpers
 setup() {
     cd "$BATS_TEST_TMPDIR"
     mkdir source
-    cp -R "$ROOT/python-ext/." "$ROOT/libjobqueue" source/
-    rm -rf source/build source/*.egg-info
+    cp -R "$ROOT"/{libjobqueue,python-ext,pyproject.toml,setup.py} source/
     all_libraries
 }
 
@@ -26,14 +25,14 @@ at_startup() {
 
 # backend_fails REGEX CODE: calls the build backend directly, for conditions under which pip itself would not start.
 backend_fails() {
-    run ! env "$(at_startup "$2")" "$PYTHON" -c 'import sys; sys.path.insert(0, "source"); import backend; backend.build_wheel("x")'
+    run ! env "$(at_startup "$2")" "$PYTHON" -c 'import sys; sys.path.insert(0, "source/python-ext"); import backend; backend.build_wheel("x")'
     output_matches "^jobqueue: .*$1"
 }
 
 # import_fails LIBRARY PACKAGE: simulates a wheel on a machine that lacks one of its shared libraries.
 import_fails() {
-    echo "raise ImportError('$1: cannot open shared object file: No such file or directory')" >source/src/jobqueue/_core.py
-    run ! env PYTHONPATH=source/src "$PYTHON" -B -c 'import jobqueue'
+    echo "raise ImportError('$1: cannot open shared object file: No such file or directory')" >source/python-ext/src/jobqueue/_core.py
+    run ! env PYTHONPATH=source/python-ext/src "$PYTHON" -B -c 'import jobqueue'
     output_matches "^ImportError: jobqueue: $1.* install $2\b"
 }
 

@@ -12,7 +12,7 @@ shell_files() {
     done
 }
 
-python_files() { find "$ROOT"/{python-ext,examples,integrations,tests,tools} -name '*.py' -o -name '*.pyi' | grep -v /build/ | sort; }
+python_files() { find "$ROOT"/{setup.py,python-ext,examples,integrations,tests,tools} -name '*.py' -o -name '*.pyi' | grep -v /build/ | sort; }
 
 format() {
     c_files | xargs clang-format -i

@@ -153,26 +153,26 @@ python_suite() {
     shift
     [ $# -gt 0 ] || set -- tests
     directory=$(mktemp -d)
-    tar xzf ../dist/python/jobqueue-*.tar.gz --strip-components=1 -C "$directory"
-    rm -rf "$directory/src" "$directory/libjobqueue" "$directory/setup.py"
+    tar xzf ../dist/python/libjobqueue-*.tar.gz --strip-components=1 -C "$directory"
+    rm -rf "$directory/python-ext/src"
     export JOBQ_SRCDIR=$PWD
-    cd "$directory"
+    cd "$directory/python-ext"
     "/opt/$name/bin/python" -c "import jobqueue._core as core; assert core.__file__.startswith('/opt/$name/'), core.__file__"
     "/opt/$name/bin/python" -m pytest -q --tb=short -p no:cacheprovider "$@"
 }
 
-sdist_install() { install_in_venv sdist ../dist/python/jobqueue-*.tar.gz; }
+sdist_install() { install_in_venv sdist ../dist/python/libjobqueue-*.tar.gz; }
 
 # Installs the wheel built with this release's Python.
 wheel_install() {
-    "/opt/sdist/bin/pip" wheel --no-build-isolation --no-index --no-deps -w ../wheel ../dist/python/jobqueue-*.tar.gz
-    install_in_venv wheel ../wheel/jobqueue-*-abi3-*.whl
+    "/opt/sdist/bin/pip" wheel --no-build-isolation --no-index --no-deps -w ../wheel ../dist/python/libjobqueue-*.tar.gz
+    install_in_venv wheel ../wheel/libjobqueue-*-abi3-*.whl
 }
 
 # Tests the stable ABI with a wheel built by another Python version, supplying any missing client libraries.
 foreign_wheel() {
     local library
-    install_in_venv foreign ../dist/python/jobqueue-*-abi3-*.whl
+    install_in_venv foreign ../dist/python/libjobqueue-*-abi3-*.whl
     for library in ../libraries/*; do ! ldconfig -p | grep -qF "${library##*/} " || rm "$library"; done
     export LD_LIBRARY_PATH=$PWD/../libraries
     python_suite foreign tests/test_payload.py tests/test_queue.py tests/test_worker.py

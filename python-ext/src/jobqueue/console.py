@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The command line: `python -m jobqueue COMMAND` offers the commands of the jobqueue program."""
+"""The command line. `jobqueue` and `python -m jobqueue` offer the commands of the C program."""
 from __future__ import annotations
 
 import importlib
@@ -130,8 +130,11 @@ def _restore_python_signals() -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-def main() -> int:
-    """Entry point of `python -m jobqueue`. Ctrl-C or a closed pipe ends it without a traceback."""
+def main(program: str = "jobqueue") -> int:
+    """Runs the command in sys.argv. Ctrl-C or a closed pipe ends it without a traceback.
+
+    `program` is the name that help texts and hints show.
+    """
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
-    return run(["python -m jobqueue", *sys.argv[1:]])
+    return run([program, *sys.argv[1:]])

@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: MIT
-"""Builds the extension module.
+"""Builds the Python extension module, jobqueue._core. pyproject.toml describes the package.
 
-By default the C library is compiled into the module: from ./libjobqueue in a source distribution,
-or from ../libjobqueue in the repository. A driver whose client library is missing is left out.
-README.md lists the environment variables that change this.
+By default the C library in ./libjobqueue is compiled into the module. A driver whose client library
+is missing is left out. python-ext/README.md lists the environment variables that change this.
 """
 import os
 import re
@@ -18,10 +17,10 @@ from typing import NoReturn
 
 from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
-from setuptools.command.sdist import sdist
 
-HERE = Path(__file__).resolve().parent
-LIBRARY = next((p for p in (HERE / "libjobqueue", HERE.parent / "libjobqueue") if p.is_dir()), None)
+# setuptools runs this file in its own directory, and requires relative paths.
+LIBRARY = Path("libjobqueue")
+MODULE = Path("python-ext/src/_core")
 # driver -> (pkg-config modules of its client libraries, Debian packages that provide them)
 DRIVERS = {
     "redis": ("hiredis >= 0.14 openssl >= 1.1.1", "libhiredis-dev libssl-dev"),
@@ -45,18 +44,11 @@ def exists(modules: str) -> bool:
 
 
 def version() -> str:
-    for header in (
-        LIBRARY and LIBRARY / "include/jobqueue/version.h",
-        Path(os.environ.get("JOBQUEUE_INCDIR", "/usr/include")) / "jobqueue/version.h",
-    ):
-        if header and header.is_file():
-            found = re.search(r'JOBQ_VERSION "([^"]+)"', header.read_text())
-            if found:
-                return found[1]
-    fail(
-        "found neither the libjobqueue sources nor an installed libjobqueue "
-        "(Debian: apt-get install libjobqueue-dev)"
-    )
+    header = Path(os.environ.get("JOBQUEUE_INCDIR", LIBRARY / "include"), "jobqueue/version.h")
+    found = header.is_file() and re.search(r'JOBQ_VERSION "([^"]+)"', header.read_text())
+    if not found:
+        fail(f"cannot read the version from {header}")
+    return found[1]
 
 
 def missing(requirements: str) -> str:
@@ -130,8 +122,6 @@ class BuildExtension(build_ext):
         super().build_extension(ext)
 
     def bundle(self, ext: Extension) -> None:
-        if LIBRARY is None:
-            fail("the libjobqueue sources are missing; set JOBQUEUE_SYSTEM=1 to link the library")
         msgpack = "msgpack-c" if exists("msgpack-c") else "msgpack >= 3"
         absent = {"libmsgpack-dev": missing(msgpack), "libsqlite3-dev": missing("sqlite3 >= 3.35")}
         absent = {package: modules for package, modules in absent.items() if modules}
@@ -171,39 +161,15 @@ class BuildExtension(build_ext):
         embedded = Path(self.build_temp, "embedded")
         subprocess.run(["sh", LIBRARY / "embed-sql.sh", embedded], check=True)
         subprocess.run(["sh", LIBRARY / "embed-lua.sh", embedded], check=True)
-        ext.depends += sorted(str(path) for path in LIBRARY.rglob("*.sql"))
-        ext.depends += sorted(str(path) for path in LIBRARY.rglob("*.lua"))
+        self.force = True  # an earlier build may have had other drivers or headers
         ext.include_dirs += [str(LIBRARY), str(LIBRARY / "include"), str(embedded)]
         ext.extra_compile_args += pkg_config("--cflags", *modules.split())
         ext.extra_link_args += [*pkg_config("--libs", *modules.split()), "-lm"]
         ext.sources += sorted(
-            os.path.relpath(path, HERE) if HERE in path.parents else str(path)
+            str(path)
             for path in LIBRARY.rglob("*.c")
             if not any(f"driver/{driver}/" in str(path) for driver in omitted)
         )
-
-
-class SourceDistribution(sdist):
-    """Adds the C library, the license and the test vectors to the source distribution."""
-
-    def make_release_tree(self, base_dir, files):
-        super().make_release_tree(base_dir, files)
-        target = Path(base_dir) / "libjobqueue"
-        if LIBRARY is not None and not target.exists():
-            shutil.copytree(
-                LIBRARY,
-                target,
-                ignore=shutil.ignore_patterns("*.o", "*.lo", ".libs", ".deps", ".dirstamp"),
-            )
-        for name, destination in (
-            ("LICENSE", "."),
-            ("tests/interop/vectors", "tests/interop/vectors"),
-        ):
-            source = HERE.parent / name
-            if source.is_dir():
-                shutil.copytree(source, Path(base_dir) / destination, dirs_exist_ok=True)
-            elif source.is_file():
-                shutil.copy(source, Path(base_dir) / destination)
 
 
 setup(
@@ -211,9 +177,9 @@ setup(
     ext_modules=[
         Extension(
             "jobqueue._core",
-            sources=sorted(str(p.relative_to(HERE)) for p in HERE.glob("src/_core/**/*.c")),
-            depends=sorted(str(p.relative_to(HERE)) for p in HERE.glob("src/_core/**/*.h")),
-            include_dirs=["src/_core"],
+            sources=sorted(str(path) for path in MODULE.rglob("*.c")),
+            depends=sorted(str(path) for path in MODULE.rglob("*.h")),
+            include_dirs=[str(MODULE)],
             define_macros=[("Py_LIMITED_API", "0x030b0000")],
             extra_compile_args=[
                 "-std=gnu11",
@@ -228,6 +194,6 @@ setup(
             py_limited_api=True,
         )
     ],
-    cmdclass={"build_ext": BuildExtension, "sdist": SourceDistribution},
-    options={"bdist_wheel": {"py_limited_api": "cp311"}},
+    cmdclass={"build_ext": BuildExtension},
+    options={"build": {"build_base": "build/pip"}, "bdist_wheel": {"py_limited_api": "cp311"}},
 )
