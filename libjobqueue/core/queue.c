@@ -247,7 +247,7 @@ int64_t jobq_queue_counter(const jobq_queue *queue, size_t i, const char **name_
     return queue && i < JOBQ__COUNTERS ? queue->counters[i] : 0;
 }
 
-/* ---- schema and ping ------------------------------------------------------------------------- */
+/* ---- schema and clock ------------------------------------------------------------------------ */
 
 int jobq_queue_migrate(jobq_queue *queue)
 {
@@ -267,4 +267,17 @@ int64_t jobq_queue_ping(jobq_queue *queue)
         rc = jobq__store_now(queue->store, &now_ms);
     elapsed_us = jobq__clock_mono_us() - started;
     return rc < 0 ? jobq__count_if_failed(queue, rc) : elapsed_us;
+}
+
+int jobq_queue_advance_time(jobq_queue *queue, int64_t ms)
+{
+    jobq__error_clear();
+    if (!queue)
+        return jobq__error_set(JOBQ_EINVAL, "queue must not be NULL");
+    if (ms < 0 || ms > JOBQ__TEN_YEARS_MS)
+        return jobq__error_set(JOBQ_EINVAL,
+                               "the time to advance must be 0 to 315619200 seconds, got %lld ms",
+                               (long long)ms);
+    queue->pauses.known = false; /* the cache extrapolates the store's clock */
+    return jobq__store_advance_time(queue->store, ms);
 }

@@ -81,6 +81,7 @@ int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e);
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e);
 int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r);
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out);
+int jobq__store_advance_time(jobq__store *store, int64_t ms);
 
 /* driver/registry.c */
 /* Returns NULL with the error set if the scheme is unknown. */

@@ -549,3 +549,12 @@ int jobq__store_now(jobq__store *store, int64_t *now_ms_out)
 {
     return CALL_DRIVER(store, now, now_ms_out);
 }
+
+int jobq__store_advance_time(jobq__store *store, int64_t ms)
+{
+    if (!store->driver->advance_time)
+        return jobq__error_set(JOBQ_EUNSUPPORTED,
+                               "cannot advance the clock of a %s store; use the DSN \"memory:\"",
+                               store->driver->name);
+    return CALL_DRIVER(store, advance_time, ms);
+}

@@ -61,7 +61,7 @@ int jobq__memory_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch 
 
     if (!job || (queue.p && !jobq__slice_equal(job->queue, queue)))
         return jobq__error_job_not_found(id);
-    return copy_job(job, out, /* keys_only */ false, jobq__clock_wall_ms());
+    return copy_job(job, out, /* keys_only */ false, jobq__memory_now_ms(handle));
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */
@@ -120,7 +120,7 @@ static const mem_job *next_job(const mem_store *store, const jobq_list_params *l
 
 int jobq__memory_list(void *handle, jobq_list_params *l)
 {
-    int64_t now_ms = jobq__clock_wall_ms();
+    int64_t now_ms = jobq__memory_now_ms(handle);
     jobq__cursor cursor;
     size_t count = 0;
     int rc = jobq__cursor_read(l->after, &cursor);
@@ -144,7 +144,7 @@ int jobq__memory_list(void *handle, jobq_list_params *l)
 int jobq__memory_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
 {
     const mem_store *store = handle;
-    jobq_counts counts = {.now_ms = jobq__clock_wall_ms()};
+    jobq_counts counts = {.now_ms = jobq__memory_now_ms(store)};
     int64_t *const by_state[] = {&counts.ready, &counts.delayed, &counts.reserved, /* done */ NULL,
                                  &counts.dead};
 
@@ -199,10 +199,10 @@ int jobq__memory_queues(void *handle, jobq_batch *out)
 
 /* ---- dead jobs ------------------------------------------------------------------------------- */
 
-static void retry_job(mem_job *job)
+static void retry_job(const mem_store *store, mem_job *job)
 {
     memset(&job->counters, 0, sizeof(job->counters));
-    job->deadline_base_ms = job->available_at_ms = jobq__clock_wall_ms();
+    job->deadline_base_ms = job->available_at_ms = jobq__memory_now_ms(store);
     job->died_at_ms = job->keep_until_ms = 0;
     job->key_released = false;
     job->reason = 0;
@@ -216,7 +216,7 @@ static int update_dead_job(mem_store *store, const jobq_update_dead_params *m, j
     if (!job || job->state != MEM_DEAD)
         return JOBQ_ENOTFOUND;
     if (m->action == JOBQ_UPDATE_DEAD_RETRY && job->keep_until_ms > 0 &&
-        job->keep_until_ms <= jobq__clock_wall_ms())
+        job->keep_until_ms <= jobq__memory_now_ms(store))
         return JOBQ_ELIMIT;
     if (m->action == JOBQ_UPDATE_DEAD_RETRY &&
         jobq__memory_key_owner(store, job->queue, job->unique))
@@ -224,7 +224,7 @@ static int update_dead_job(mem_store *store, const jobq_update_dead_params *m, j
     if (m->dry_run)
         return 0;
     if (m->action == JOBQ_UPDATE_DEAD_RETRY)
-        retry_job(job);
+        retry_job(store, job);
     else
         jobq__memory_remove(store, job);
     return 0;

@@ -6,7 +6,6 @@
  */
 #include "driver/memory/memory.h"
 #include "util/alloc.h"
-#include "util/clock.h"
 #include "util/error.h"
 
 /* ---- pauses and restarts --------------------------------------------------------------------- */
@@ -53,7 +52,7 @@ static int add_pause(mem_store *store, const jobq_control *c)
         }
         *link = pause;
     }
-    (*link)->until_ms = c->ttl_ms > 0 ? jobq__clock_wall_ms() + c->ttl_ms : 0;
+    (*link)->until_ms = c->ttl_ms > 0 ? jobq__memory_now_ms(store) + c->ttl_ms : 0;
     store->control_version++;
     return 0;
 }
@@ -101,7 +100,7 @@ int jobq__memory_control(void *handle, jobq_control *c)
         store->generation = ++store->control_version;
     if (rc < 0)
         return rc;
-    c->now_ms = jobq__clock_wall_ms();
+    c->now_ms = jobq__memory_now_ms(store);
     c->generation = store->generation;
     c->control_version = store->control_version;
     return copy_pauses(store, c);
@@ -118,7 +117,7 @@ static int mark_cancelled(mem_store *store, mem_job *job, const jobq_cancel_para
     job->is_successor = false;
     job->state = MEM_DEAD;
     job->reason = c->reason;
-    job->died_at_ms = jobq__clock_wall_ms();
+    job->died_at_ms = jobq__memory_now_ms(store);
     job->keep_until_ms = c->keep_ms > 0 ? job->died_at_ms + c->keep_ms : 0;
     job->was_rescued = false;
     job->cancel = JOBQ_CANCEL_NONE;

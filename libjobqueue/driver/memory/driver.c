@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The memory driver's operation table, and the operations that open and close a store.
+ * The memory driver's operation table, its clock, and the operations that open and close a store.
  */
 #include "driver/memory/memory.h"
 #include "util/alloc.h"
@@ -50,11 +50,25 @@ static int migrate_schema(void *handle)
     return 0;
 }
 
+int64_t jobq__memory_now_ms(const mem_store *store)
+{
+    return jobq__clock_wall_ms() + store->clock_offset_ms;
+}
+
 static int read_now(void *handle, int64_t *now_ms_out)
 {
-    (void)handle;
-    *now_ms_out = jobq__clock_wall_ms();
+    *now_ms_out = jobq__memory_now_ms(handle);
     return 0;
+}
+
+/* Runs maintenance at once, because workers schedule theirs by the real clock. */
+static int advance_time(void *handle, int64_t ms)
+{
+    mem_store *store = handle;
+    jobq_maintenance maintenance = {.limit = SIZE_MAX};
+
+    store->clock_offset_ms += ms;
+    return jobq__memory_maintain(store, &maintenance);
 }
 
 const jobq_driver jobq__memory_driver = {
@@ -93,4 +107,5 @@ const jobq_driver jobq__memory_driver = {
     .add_metrics = jobq__memory_add_metrics,
     .read_metrics = jobq__memory_read_metrics,
     .now = read_now,
+    .advance_time = advance_time,
 };

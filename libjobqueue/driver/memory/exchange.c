@@ -6,7 +6,6 @@
  * a dead job.
  */
 #include "driver/memory/memory.h"
-#include "util/clock.h"
 #include "util/error.h"
 
 /* ---- settle ---------------------------------------------------------------------------------- */
@@ -184,7 +183,7 @@ int jobq__memory_exchange(void *handle, jobq_exchange *x)
 {
     mem_store *store = handle;
     mem_worker *worker = jobq__memory_worker(store, x->worker);
-    int64_t now_ms = jobq__clock_wall_ms();
+    int64_t now_ms = jobq__memory_now_ms(store);
     int rc = 0;
 
     x->settled = false;

@@ -62,7 +62,7 @@ static mem_worker *add_worker(mem_store *store, jobq_slice id)
         jobq__free(worker);
         return NULL;
     }
-    worker->started_at_ms = jobq__clock_wall_ms();
+    worker->started_at_ms = jobq__memory_now_ms(store);
     while (*link)
         link = &(*link)->next;
     *link = worker;
@@ -123,7 +123,7 @@ int jobq__memory_renew(void *handle, jobq_renewal *r)
     worker->lost_jobs = false;
     worker->lease_ms = r->lease_ms;
     worker->lease_expires_at_boot_ms = jobq__clock_boot_ms() + r->lease_ms;
-    r->now_ms = jobq__clock_wall_ms();
+    r->now_ms = jobq__memory_now_ms(store);
     r->reserved = count_reserved(store, worker);
     r->control_version = store->control_version;
     if (lost_jobs)
@@ -156,7 +156,7 @@ int jobq__memory_list_reserved(void *handle, jobq_slice id, jobq_batch *out)
 int jobq__memory_workers(void *handle, jobq_batch *out)
 {
     mem_store *store = handle;
-    int64_t wall_minus_boot = jobq__clock_wall_ms() - jobq__clock_boot_ms();
+    int64_t wall_minus_boot = jobq__memory_now_ms(store) - jobq__clock_boot_ms();
 
     for (const mem_worker *worker = store->workers; worker; worker = worker->next) {
         jobq_worker_record *r;
@@ -279,7 +279,7 @@ static void keep_earliest(int64_t *due, int64_t candidate)
 
 int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *except)
 {
-    int64_t due = 0, wall_minus_boot = jobq__clock_wall_ms() - jobq__clock_boot_ms();
+    int64_t due = 0, wall_minus_boot = jobq__memory_now_ms(store) - jobq__clock_boot_ms();
 
     for (const mem_job *job = store->first; job; job = job->next) {
         if (job->state == MEM_DELAYED && !job->is_successor)
@@ -298,7 +298,7 @@ int jobq__memory_maintain(void *handle, jobq_maintenance *m)
     mem_store *store = handle;
     mem_job *job;
 
-    m->now_ms = jobq__clock_wall_ms();
+    m->now_ms = jobq__memory_now_ms(store);
     m->handled = 0;
     while (m->handled < m->limit && (job = first_due(store, m->now_ms)) != NULL) {
         job->state = MEM_READY;

@@ -77,10 +77,13 @@ typedef struct {
     uint64_t last_nonce;
     int64_t control_version; /* counts pauses, restarts and cancel requests */
     int64_t generation;      /* the control version of the last restart */
+    int64_t clock_offset_ms; /* the sum of all advance_time calls */
 } mem_store;
 
 extern const jobq_driver jobq__memory_driver;
 
+/* driver.c. Returns the store's Unix time. */
+int64_t jobq__memory_now_ms(const mem_store *store);
 /* copy.c. These functions return false or NULL if out of memory. An absent slice stays absent. */
 bool jobq__memory_copy(jobq_slice *to, jobq_slice from);
 bool jobq__memory_assign(jobq_slice *to, jobq_slice from); /* also frees the old value */

@@ -4,7 +4,6 @@
  */
 #include "driver/memory/memory.h"
 #include "util/alloc.h"
-#include "util/clock.h"
 #include "util/error.h"
 
 int jobq__memory_capacity(void *handle, jobq_capacity_params *l)
@@ -65,7 +64,7 @@ int jobq__memory_read_metrics(void *handle, jobq_read_metrics_params *m)
     jobq_metrics_record **link = &m->records;
 
     m->records = NULL;
-    m->now_ms = jobq__clock_wall_ms();
+    m->now_ms = jobq__memory_now_ms(store);
     for (const mem_minute *minute = store->minutes; minute; minute = minute->next) {
         jobq_metrics_record *copy;
 

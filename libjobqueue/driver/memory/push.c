@@ -8,7 +8,6 @@
 #include "driver/memory/memory.h"
 #include "driver/retention_flags.h"
 #include "util/alloc.h"
-#include "util/clock.h"
 #include "util/error.h"
 
 /* The values of jobq_push.result that are not errors. */
@@ -286,7 +285,7 @@ int jobq__memory_push(void *handle, jobq_push *items, size_t n)
 {
     mem_store *store = handle;
     const mem_job *before;
-    int64_t now_ms = jobq__clock_wall_ms();
+    int64_t now_ms = jobq__memory_now_ms(store);
 
     for (size_t i = 0; i < n; i++)
         if (!items[i].fresh_id)

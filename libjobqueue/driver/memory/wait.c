@@ -4,7 +4,6 @@
  * ends a wait.
  */
 #include "driver/memory/memory.h"
-#include "util/clock.h"
 #include "util/fd.h"
 
 static bool has_ready(const mem_store *store, const jobq_wait *w)
@@ -30,7 +29,7 @@ int jobq__memory_wait(void *handle, const jobq_wait *w)
     int64_t due_ms = w->queue_count || !w->job.p
                          ? jobq__memory_next_due(store, /* with_workers */ false, NULL)
                          : 0;
-    int64_t remaining_ms = due_ms - jobq__clock_wall_ms();
+    int64_t remaining_ms = due_ms - jobq__memory_now_ms(store);
     bool due_first = due_ms > 0 && (w->timeout_ms < 0 || remaining_ms <= w->timeout_ms);
     int rc;
 

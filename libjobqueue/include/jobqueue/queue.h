@@ -166,5 +166,11 @@ JOBQ_API int jobq_queue_migrate(jobq_queue *queue);
 /* Returns the round-trip time to the store in microseconds, or an error code. */
 JOBQ_API int64_t jobq_queue_ping(jobq_queue *queue);
 
+/* For tests: moves the clock of a `memory:` store forward by `ms` (0 to ten years). Delays,
+ * backoffs, deadlines, pauses and retention periods elapse, and due jobs become ready. Leases,
+ * handler timeouts and the system clock are not affected. Returns 0, JOBQ_EINVAL, or
+ * JOBQ_EUNSUPPORTED for any other store. @since 0.1 */
+JOBQ_API int jobq_queue_advance_time(jobq_queue *queue, int64_t ms);
+
 JOBQ_END_DECLS
 #endif

@@ -436,6 +436,29 @@ static void rejects_invalid_arguments(void **state)
     assert_null(job);
 }
 
+static void advancing_time_makes_jobs_due(void **state)
+{
+    jobq_queue *queue = *state;
+    jobq_job *job;
+
+    push(queue, "mail", "delay", "3600", NULL);
+    assert_ok(jobq_queue_advance_time(queue, 3000000));
+    assert_null(reserve(queue));
+    assert_ok(jobq_queue_advance_time(queue, 600000));
+    job = reserve(queue);
+    assert_non_null(job);
+    assert_ok(jobq_queue_advance_time(queue, 3600000));
+    assert_ok(jobq_job_done(job)); /* the lease has not expired */
+    jobq_job_free(job);
+    assert_code(jobq_queue_advance_time(queue, -1), JOBQ_EINVAL);
+}
+
+static void only_memory_advances_time(void **state)
+{
+    assert_code(jobq_queue_advance_time(*state, 1000), JOBQ_EUNSUPPORTED);
+    assert_error_contains("memory:");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -453,6 +476,8 @@ int main(void)
         on_both(skips_paused_queues),
         on_both(detects_resume_among_several_queues),
         on_both(rejects_invalid_arguments),
+        on_memory(advancing_time_makes_jobs_due),
+        on_sqlite(only_memory_advances_time),
     };
 
     unsetenv("JOBQUEUE_TEST_SHORT_LEASE");

@@ -526,6 +526,7 @@ typedef struct jobq_driver {
     int (*tx_statement)(void *store, jobq_tx_params *r);       /* JOBQ_FEATURE_TX_STATEMENT */
     /* Returns whether the connection may stay open between web requests. NULL means always. */
     bool (*can_persist)(void *store);
+    int (*advance_time)(void *store, int64_t ms); /* see jobq_queue_advance_time */
 } jobq_driver;
 
 JOBQ_END_DECLS
