@@ -285,17 +285,27 @@ static bool matches_prefix(const char *name, const char *candidate)
            (strchr("_-.:", name[m]) || (name[m] >= 'A' && name[m] <= 'Z'));
 }
 
+/* Allows one edit per three letters. A short name may need two edits if it starts like a longer
+ * candidate ("trys" for "tries"). */
+static size_t max_edits(const char *name, const char *candidate)
+{
+    const size_t n = strlen(name);
+
+    if (n >= 6)
+        return n / 3;
+    return n >= 4 && n < strlen(candidate) && strncasecmp(name, candidate, 2) == 0 ? 2 : 1;
+}
+
 const char *jobq__str_nearest(const char *name, const char *(*next)(void *user_data, size_t i),
                               void *user_data)
 {
     const char *best = NULL, *prefix_match = NULL, *candidate;
-    const size_t n = strlen(name);
-    size_t best_distance = (n < 3 ? 3 : n) / 3 + 1, matches = 0; /* up to n / 3 edits */
+    size_t best_distance = SIZE_MAX, matches = 0;
 
     for (size_t i = 0; (candidate = next(user_data, i)) != NULL; i++) {
         size_t d = edit_distance(name, candidate);
 
-        if (d < best_distance) {
+        if (d < best_distance && d <= max_edits(name, candidate)) {
             best_distance = d;
             best = candidate;
         }

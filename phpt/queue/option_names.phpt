@@ -18,6 +18,7 @@ foreach ([null, [], new stdClass] as $value) {
     print_exception(fn () => new Queue('memory:', ['delay' => $value]));
 }
 print_exception(fn () => $queue->push('x', null, ...['expires' . "\0" => 5]));
+print_exception(fn () => $queue->push('x', 1, trys: 2));
 print_exception(fn () => new Worker($queue, processes: [2]));
 echo count($queue->pushMany([['x', 1, 'tries' => null]])), "\n";
 foreach ([['x', 1, "delay\0x" => 5], ['x', 1, 'tracked' => null], ['x', 1, 'delay' => [5]]] as $item) {
@@ -45,6 +46,7 @@ ValueError: option "retryUntil" belongs to push, not to the worker
 ValueError: option "lease" belongs to the worker, not to the handler
 ValueError: option "delay" belongs to push, not to the connection
 ValueError: an option name must not contain a NUL byte
+ValueError: unknown option "trys", did you mean "tries"?
 TypeError: processes: expected a number, got array
 1
 an option name must not contain a NUL byte

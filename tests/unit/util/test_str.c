@@ -237,7 +237,7 @@ static void suggests_nearest_name(void **state)
         {"tpo", "top"},
         {"nope", NULL}, /* only two letters match "top" */
         {"stop", NULL}, /* the first letter is seldom the mistyped one */
-        {"trys", NULL},
+        {"trys", "tries"},
         {"tri", "tries"},
         {"time", "timeout"},
         {"max", NULL}, /* ambiguous */
