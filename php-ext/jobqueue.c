@@ -62,6 +62,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_value_types();
     php_jobq_register_state();
     php_jobq_register_as_job();
+    php_jobq_register_as_job_types();
     php_jobq_register_job();
     php_jobq_register_job_info();
     php_jobq_register_stats();

@@ -32,6 +32,14 @@ enum { PHP_JOBQ_NO_DELAY = -1 }; /* a delay_ms that the application did not spec
 
 typedef struct php_jobq_attempt php_jobq_attempt;
 
+/* The path to a value in a payload: a linked list on the stack, formatted only for errors. */
+typedef struct php_jobq_path {
+    const struct php_jobq_path *parent;
+    zend_string *key; /* NULL if `index` applies */
+    zend_long index;
+    unsigned depth;
+} php_jobq_path;
+
 ZEND_BEGIN_MODULE_GLOBALS(jobqueue)
 php_jobq_attempt *attempt; /* the running attempt, or NULL */
 jobq_reader *reader;       /* shared, because decoding is never re-entered */
@@ -68,6 +76,7 @@ void php_jobq_register_event(void);
 void php_jobq_register_console(void);
 void php_jobq_register_value_types(void);
 void php_jobq_register_as_job(void);
+void php_jobq_register_as_job_types(void);
 void php_jobq_register_state(void);
 
 typedef struct php_jobq_queue {
@@ -256,7 +265,7 @@ zend_result php_jobq_extras_begin(php_jobq_queue *queue);
 zend_result php_jobq_extras_end(php_jobq_queue *queue, jobq_message *m);
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *job);
 
-/* ---- classes/as_job.c, as_job_build.c -------------------------------------------------------- */
+/* ---- classes/as_job.c, as_job_flatten.c, as_job_build.c -------------------------------------- */
 
 enum {
     PHP_JOBQ_AS_NAME,
@@ -285,16 +294,65 @@ bool php_jobq_is_job_class(const zend_class_entry *ce);
 zend_long php_jobq_as_job_version(const php_jobq_as_job *entry);
 /* Returns the attribute's handler options, which the caller frees, or NULL after throwing. */
 jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry);
+/* Converts a job object to its payload. May run user code. On failure, there is nothing to free. */
+zend_result php_jobq_as_job_flatten(zend_object *object, zval *out);
 /* Constructs a job object from its payload. On failure, *mismatch_out is true if the payload does
- * not match the constructor's parameters, and false if the constructor itself threw. */
+ * not match the constructor's parameters, and false if user code threw. */
 zend_result php_jobq_as_job_build(zend_class_entry *ce, zval *payload, zval *out,
                                   bool *mismatch_out);
+
+/* ---- classes/as_job_types.c ------------------------------------------------------------------ */
+
+/* How the objects of a class are stored as constructor arguments of a job. */
+typedef enum {
+    PHP_JOBQ_CLASS_UNSUPPORTED,
+    PHP_JOBQ_CLASS_BUILT_IN,     /* dates, stdClass, BigInt and Bytes: as in any payload */
+    PHP_JOBQ_CLASS_ENUM,         /* the case's value, or its name if the enum is not backed */
+    PHP_JOBQ_CLASS_VALUE_OBJECT, /* a map of the constructor parameters */
+    PHP_JOBQ_CLASS_CUSTOM        /* the result of PayloadValue::toPayload() */
+} php_jobq_class_kind;
+
+/* The declared type of a constructor parameter, or of the elements of an array parameter. */
+typedef struct {
+    zend_type type;
+    zend_string *parameter;
+    zend_class_entry *scope; /* the class that declares the constructor */
+} php_jobq_declared;
+
+php_jobq_class_kind php_jobq_class_kind_of(const zend_class_entry *ce);
+/* These describe the parameters of the class's constructor. */
+uint32_t php_jobq_parameter_count(const zend_class_entry *ce);
+bool php_jobq_has_parameter(const zend_class_entry *ce, const char *name, size_t n);
+php_jobq_declared php_jobq_parameter(const zend_class_entry *ce, uint32_t i);
+/* Reads #[ArrayOf] of the i-th parameter. Without the attribute, out->type is not set. */
+zend_result php_jobq_element_type(const zend_class_entry *ce, uint32_t i, php_jobq_declared *out);
+/* Returns the case that is stored as `value`, or NULL. */
+zend_object *php_jobq_enum_case(zend_class_entry *ce, const zval *value);
+/* Returns whether the type accepts the value without naming a class for it. */
+bool php_jobq_accepts_unchanged(const php_jobq_declared *declared, const zval *value);
+/* Returns the class in the type through which the object can be rebuilt, or NULL. */
+zend_class_entry *php_jobq_class_for_object(const php_jobq_declared *declared,
+                                            const zend_object *object);
+/* Returns the class to build from a stored value, or NULL. In a union, that is the first class that
+ * matches the value, or else the first that is stored as the same type. */
+zend_class_entry *php_jobq_class_for_value(const php_jobq_declared *declared, const zval *value);
+/* Throws a PayloadException that names the parameter and both types, and returns FAILURE. */
+zend_result php_jobq_reject_type(const php_jobq_declared *declared, const zval *value,
+                                 const php_jobq_path *location, const char *explanation);
+/* Adds null to an array under `key`, or under `index` if `key` is NULL, and returns the element. */
+static inline zval *php_jobq_add_null(zval *array, zend_string *key, zend_ulong index)
+{
+    return key ? zend_hash_lookup(Z_ARRVAL_P(array), key)
+               : zend_hash_index_lookup(Z_ARRVAL_P(array), index);
+}
 
 /* ---- codec/value_write.c, value_read.c, result.c --------------------------------------------- */
 
 /* Serializes a value. Throws PayloadException with the path of an unsupported value. */
 zend_result php_jobq_encode(jobq_writer *w, zval *value);
-zend_result php_jobq_encode_member(jobq_writer *w, zend_string *key, zval *value);
+/* Throws a PayloadException whose message starts with the path, and returns FAILURE. */
+zend_result php_jobq_reject_value(const php_jobq_path *location, const char *fmt, ...)
+    ZEND_ATTRIBUTE_FORMAT(printf, 2, 3);
 /* Sets the job's result. Does nothing if the job is not retained after completion. */
 zend_result php_jobq_result_set(jobq_job *job, zval *result);
 /* Like php_jobq_result_set(), but records an error with the job instead of throwing. */

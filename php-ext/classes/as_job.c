@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Reads the #[AsJob] attribute and converts job objects to messages (jobs to be pushed).
- * as_job_build.c does the reverse.
+ * as_job_flatten.c creates the payload, and as_job_build.c rebuilds the object from it.
  */
 #include "php_jobqueue.h"
 
@@ -167,83 +167,23 @@ jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry)
 
 /* ---- from the object to a message ------------------------------------------------------------ */
 
-/* Returns the property, of any visibility, for a constructor parameter, or NULL after throwing. */
-static zval *property_of(zend_object *object, zend_string *name, zend_string *path)
-{
-    zend_class_entry *scope = object->ce->constructor->common.scope;
-    zend_property_info *info = zend_hash_find_ptr(&scope->properties_info, name);
-    if (!info || (info->flags & ZEND_ACC_STATIC)) {
-        php_jobq_throw_payload(path,
-                               "%s: class %s has no property for its constructor parameter $%s",
-                               ZSTR_VAL(path), ZSTR_VAL(object->ce->name), ZSTR_VAL(name));
-        return NULL;
-    }
-    zval *value = OBJ_PROP(object, info->offset);
-    ZVAL_DEREF(value);
-    if (Z_TYPE_P(value) == IS_UNDEF) {
-        php_jobq_throw_payload(path, "%s: the property is not initialized", ZSTR_VAL(path));
-        return NULL;
-    }
-    return value;
-}
-
-static zend_result write_parameter(jobq_writer *w, zend_object *object, zend_string *name)
-{
-    zend_string *path = strpprintf(0, "payload.%s", ZSTR_VAL(name));
-    zval *value = property_of(object, name, path);
-    zend_string_release(path);
-    return value ? php_jobq_encode_member(w, name, value) : FAILURE;
-}
-
-static zend_result write_payload(jobq_message *m, zend_object *object)
-{
-    const zend_function *constructor = object->ce->constructor;
-    uint32_t n =
-        constructor && constructor->type == ZEND_USER_FUNCTION ? constructor->common.num_args : 0;
-    jobq_writer *w = jobq_message_payload(m);
-    if (constructor && (constructor->common.fn_flags & ZEND_ACC_VARIADIC)) {
-        return php_jobq_throw_usage(
-            "class %s: the constructor of a job class cannot take a variadic parameter",
-            ZSTR_VAL(object->ce->name));
-    }
-    if (jobq_writer_map(w, n) < 0) {
-        return php_jobq_throw_last();
-    }
-    for (uint32_t i = 0; i < n; i++) {
-        if (write_parameter(w, object, constructor->op_array.arg_info[i].name) == FAILURE) {
-            return FAILURE;
-        }
-    }
-    return SUCCESS;
-}
-
-/* Returns the string or integer for the unique key, or NULL after throwing. */
-static zval *unique_value(zend_object *object, zend_string *parameter)
-{
-    zval *value = object->ce->constructor ? property_of(object, parameter, parameter) : NULL;
-    if (value && (Z_TYPE_P(value) == IS_STRING || Z_TYPE_P(value) == IS_LONG)) {
-        return value;
-    }
-    if (!EG(exception)) {
-        php_jobq_throw_usage(
-            "#[AsJob] of class %s: unique: $%s must be a constructor parameter that holds "
-            "a string or an int",
-            ZSTR_VAL(object->ce->name), ZSTR_VAL(parameter));
-    }
-    return NULL;
-}
-
 /* The key is "NAME:VALUE", so that equal values of different job types do not collide. */
-static zend_result set_unique(jobq_message *m, zend_object *object, const php_jobq_as_job *entry)
+static zend_result set_unique(jobq_message *m, const zend_class_entry *ce,
+                              const php_jobq_as_job *entry, const zval *payload)
 {
     const zval *name = &entry->fields[PHP_JOBQ_AS_NAME];
     const zval *parameter = &entry->fields[PHP_JOBQ_AS_UNIQUE];
     if (Z_TYPE_P(parameter) != IS_STRING) {
         return SUCCESS;
     }
-    zval *value = unique_value(object, Z_STR_P(parameter));
-    if (!value) {
-        return FAILURE;
+    zval *value = Z_TYPE_P(payload) == IS_ARRAY
+                      ? zend_hash_find(Z_ARRVAL_P(payload), Z_STR_P(parameter))
+                      : NULL;
+    if (!value || (Z_TYPE_P(value) != IS_STRING && Z_TYPE_P(value) != IS_LONG)) {
+        return php_jobq_throw_usage(
+            "#[AsJob] of class %s: unique: $%s must be a constructor parameter that holds "
+            "a string or an int",
+            ZSTR_VAL(ce->name), Z_STRVAL_P(parameter));
     }
     zend_string *string = zval_get_string(value);
     zend_string *key = zend_string_concat3(Z_STRVAL_P(name), Z_STRLEN_P(name), ":", 1,
@@ -254,21 +194,32 @@ static zend_result set_unique(jobq_message *m, zend_object *object, const php_jo
     return php_jobq_check(rc);
 }
 
-zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
+static zend_result fill_message(jobq_message *m, const zend_class_entry *ce,
+                                const php_jobq_as_job *entry, zval *payload)
 {
-    const php_jobq_as_job *entry = php_jobq_as_job_of(object->ce);
-    if (!entry) {
-        return FAILURE;
-    }
     const zval *name = &entry->fields[PHP_JOBQ_AS_NAME];
     if (jobq_message_set_name(m, Z_STRVAL_P(name), Z_STRLEN_P(name)) < 0) {
         return php_jobq_throw_last();
     }
     if (set_options(jobq_message_options(m), entry, fixed_at_push,
-                    sizeof(fixed_at_push) / sizeof(fixed_at_push[0])) == FAILURE) {
+                    sizeof(fixed_at_push) / sizeof(fixed_at_push[0])) == FAILURE ||
+        set_unique(m, ce, entry, payload) == FAILURE) {
         return FAILURE;
     }
-    return set_unique(m, object, entry) == FAILURE ? FAILURE : write_payload(m, object);
+    return php_jobq_encode(jobq_message_payload(m), payload);
+}
+
+zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
+{
+    zval payload;
+    const php_jobq_as_job *entry = php_jobq_as_job_of(object->ce);
+    if (!entry || php_jobq_as_job_flatten(object, &payload) == FAILURE) {
+        return FAILURE;
+    }
+    jobq_message_reset(m); /* a toPayload() method may have used it to push another job */
+    zend_result result = fill_message(m, object->ce, entry, &payload);
+    zval_ptr_dtor(&payload);
+    return result;
 }
 
 void php_jobq_register_as_job(void)

@@ -9,6 +9,9 @@ namespace JobQueue;
  * properties with the same names. The job is stored under $name; the class name is never stored.
  * $unique names the parameter whose value forms the unique (deduplication) key NAME:VALUE.
  *
+ * The worker rebuilds enums, dates and value objects from the declared types of the parameters. See
+ * also ArrayOf and PayloadValue.
+ *
  * queue, priority, delay, expires and version are fixed when the job is pushed. tries, timeout and
  * backoff are read when it runs.
  *

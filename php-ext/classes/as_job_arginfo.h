@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 699af9d573685584d7821f7c411d0a3680f64eb7 */
+ * Stub hash: 6792c0de19f7e1a65204deea5ce00b04a9614b78 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_AsJob___construct, 0, 0, 1)
 	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)

@@ -12,19 +12,11 @@
 
 #include <errno.h>
 
-/* The path to the current value: a linked list on the stack, formatted only for errors. */
-typedef struct path {
-    const struct path *parent;
-    zend_string *key; /* NULL if `index` applies */
-    zend_long index;
-    unsigned depth;
-} path;
-
-static zend_result write_value(jobq_writer *w, zval *value, const path *location);
+static zend_result write_value(jobq_writer *w, zval *value, const php_jobq_path *location);
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
-static void append_key(smart_str *out, const path *location)
+static void append_key(smart_str *out, const php_jobq_path *location)
 {
     if (!location->parent) {
         smart_str_appends(out, "payload");
@@ -44,7 +36,7 @@ static void append_key(smart_str *out, const path *location)
     }
 }
 
-static zend_result reject_value(const path *location, const char *fmt, ...)
+zend_result php_jobq_reject_value(const php_jobq_path *location, const char *fmt, ...)
 {
     smart_str name = {0};
     va_list args;
@@ -59,7 +51,7 @@ static zend_result reject_value(const path *location, const char *fmt, ...)
     return FAILURE;
 }
 
-static inline zend_result check(int rc, const path *location)
+static inline zend_result check(int rc, const php_jobq_path *location)
 {
     static const char prefix[] = "payload: "; /* already part of the path */
     if (EXPECTED(rc >= 0)) {
@@ -67,7 +59,8 @@ static inline zend_result check(int rc, const path *location)
     }
     const char *message = jobq_error_message(jobq_error_last());
     const size_t n = sizeof(prefix) - 1;
-    return reject_value(location, "%s", strncmp(message, prefix, n) == 0 ? message + n : message);
+    return php_jobq_reject_value(location, "%s",
+                                 strncmp(message, prefix, n) == 0 ? message + n : message);
 }
 
 /* ---- strings --------------------------------------------------------------------------------- */
@@ -115,7 +108,7 @@ bool php_jobq_is_utf8(const char *string, size_t n)
     return true;
 }
 
-static zend_result write_string(jobq_writer *w, zend_string *string, const path *location)
+static zend_result write_string(jobq_writer *w, zend_string *string, const php_jobq_path *location)
 {
     if (php_jobq_is_utf8(ZSTR_VAL(string), ZSTR_LEN(string))) {
         return check(jobq_writer_str(w, ZSTR_VAL(string), ZSTR_LEN(string)), location);
@@ -126,21 +119,21 @@ static zend_result write_string(jobq_writer *w, zend_string *string, const path 
 /* ---- containers ------------------------------------------------------------------------------ */
 
 static zend_result write_key(jobq_writer *w, zend_string *key, zend_ulong index,
-                             const path *location)
+                             const php_jobq_path *location)
 {
     if (!key) {
         return check(jobq_writer_int(w, (zend_long)index), location);
     }
     if (!php_jobq_is_utf8(ZSTR_VAL(key), ZSTR_LEN(key))) {
-        return reject_value(location, "cannot serialize a key that is not valid UTF-8");
+        return php_jobq_reject_value(location, "cannot serialize a key that is not valid UTF-8");
     }
     return check(jobq_writer_str(w, ZSTR_VAL(key), ZSTR_LEN(key)), location);
 }
 
-static zend_result write_list(jobq_writer *w, HashTable *table, const path *location)
+static zend_result write_list(jobq_writer *w, HashTable *table, const php_jobq_path *location)
 {
     zval *value;
-    path inner = {location, NULL, 0, location->depth + 1};
+    php_jobq_path inner = {location, NULL, 0, location->depth + 1};
     if (check(jobq_writer_list(w, zend_hash_num_elements(table)), location) == FAILURE) {
         return FAILURE;
     }
@@ -166,7 +159,7 @@ static uint32_t count_values(HashTable *table)
     return n;
 }
 
-static zend_result write_map(jobq_writer *w, HashTable *table, const path *location)
+static zend_result write_map(jobq_writer *w, HashTable *table, const php_jobq_path *location)
 {
     zval *value;
     zend_string *key;
@@ -175,7 +168,7 @@ static zend_result write_map(jobq_writer *w, HashTable *table, const path *locat
         return FAILURE;
     }
     ZEND_HASH_FOREACH_KEY_VAL_IND (table, index, key, value) {
-        path inner = {location, key, (zend_long)index, location->depth + 1};
+        php_jobq_path inner = {location, key, (zend_long)index, location->depth + 1};
         if (write_key(w, key, index, &inner) == FAILURE ||
             write_value(w, value, &inner) == FAILURE) {
             return FAILURE;
@@ -186,13 +179,13 @@ static zend_result write_map(jobq_writer *w, HashTable *table, const path *locat
 }
 
 static zend_result write_array(jobq_writer *w, HashTable *table, bool is_object,
-                               const path *location)
+                               const php_jobq_path *location)
 {
     if (location->depth >= JOBQ_MAX_DEPTH) {
-        return reject_value(location, "cannot serialize more than 64 levels of nesting");
+        return php_jobq_reject_value(location, "cannot serialize more than 64 levels of nesting");
     }
     if (GC_IS_RECURSIVE(table)) {
-        return reject_value(location, "cannot serialize a recursive structure");
+        return php_jobq_reject_value(location, "cannot serialize a recursive structure");
     }
     GC_TRY_PROTECT_RECURSION(table);
     zend_result result = !is_object && zend_array_is_list(table) ? write_list(w, table, location)
@@ -214,50 +207,54 @@ bool php_jobq_time_read(zval *object, int64_t *seconds_out, uint32_t *microsecon
     return true;
 }
 
-static zend_result write_time(jobq_writer *w, zval *object, const path *location)
+static zend_result write_time(jobq_writer *w, zval *object, const php_jobq_path *location)
 {
     int64_t seconds;
     uint32_t microseconds;
     if (!php_jobq_time_read(object, &seconds, &microseconds)) {
-        return reject_value(location, "cannot serialize an uninitialized date");
+        return php_jobq_reject_value(location, "cannot serialize an uninitialized date");
     }
     return check(jobq_writer_time(w, seconds, microseconds * 1000), location);
 }
 
-static zend_result write_bigint(jobq_writer *w, zend_object *object, const path *location)
+static zend_result write_bigint(jobq_writer *w, zend_object *object, const php_jobq_path *location)
 {
     zval *value = OBJ_PROP_NUM(object, 0);
     if (Z_TYPE_P(value) != IS_STRING) {
-        return reject_value(location, "cannot serialize an uninitialized BigInt");
+        return php_jobq_reject_value(location, "cannot serialize an uninitialized BigInt");
     }
     const char *string = Z_STRVAL_P(value);
     if (!php_jobq_is_decimal(string, Z_STRLEN_P(value))) { /* possible after unserialize() */
-        return reject_value(location, "cannot serialize a BigInt that is not a decimal integer");
+        return php_jobq_reject_value(location,
+                                     "cannot serialize a BigInt that is not a decimal integer");
     }
     errno = 0;
     if (*string == '-') {
         long long number = strtoll(string, NULL, 10);
-        return errno ? reject_value(location, "cannot serialize %s: it is below -2^63", string)
+        return errno ? php_jobq_reject_value(location, "cannot serialize %s: it is below -2^63",
+                                             string)
                      : check(jobq_writer_int(w, number), location);
     }
     unsigned long long number = strtoull(string, NULL, 10);
-    return errno ? reject_value(location, "cannot serialize %s: it is above 2^64-1", string)
-                 : check(jobq_writer_uint(w, number), location);
+    return errno
+               ? php_jobq_reject_value(location, "cannot serialize %s: it is above 2^64-1", string)
+               : check(jobq_writer_uint(w, number), location);
 }
 
-static zend_result write_enum(jobq_writer *w, zend_object *object, const path *location)
+static zend_result write_enum(jobq_writer *w, zend_object *object, const php_jobq_path *location)
 {
     if (object->ce->enum_backing_type == IS_UNDEF) {
-        return reject_value(location, "cannot serialize the non-backed enum %s",
-                            ZSTR_VAL(object->ce->name));
+        return php_jobq_reject_value(location, "cannot serialize the non-backed enum %s",
+                                     ZSTR_VAL(object->ce->name));
     }
     return write_value(w, zend_enum_fetch_case_value(object), location);
 }
 
-static zend_result write_std_class(jobq_writer *w, zend_object *object, const path *location)
+static zend_result write_std_class(jobq_writer *w, zend_object *object,
+                                   const php_jobq_path *location)
 {
     if (GC_IS_RECURSIVE(object)) {
-        return reject_value(location, "cannot serialize a recursive structure");
+        return php_jobq_reject_value(location, "cannot serialize a recursive structure");
     }
     GC_PROTECT_RECURSION(object);
     zend_result result =
@@ -266,7 +263,7 @@ static zend_result write_std_class(jobq_writer *w, zend_object *object, const pa
     return result;
 }
 
-static zend_result write_object(jobq_writer *w, zval *value, const path *location)
+static zend_result write_object(jobq_writer *w, zval *value, const php_jobq_path *location)
 {
     zend_object *object = Z_OBJ_P(value);
     zend_class_entry *ce = object->ce;
@@ -287,12 +284,13 @@ static zend_result write_object(jobq_writer *w, zval *value, const path *locatio
         return write_time(w, value, location);
     }
     if (ce == zend_ce_closure) {
-        return reject_value(location, "cannot serialize a Closure");
+        return php_jobq_reject_value(location, "cannot serialize a Closure");
     }
-    return reject_value(location, "cannot serialize an object of class %s", ZSTR_VAL(ce->name));
+    return php_jobq_reject_value(location, "cannot serialize an object of class %s",
+                                 ZSTR_VAL(ce->name));
 }
 
-static zend_result write_value(jobq_writer *w, zval *value, const path *location)
+static zend_result write_value(jobq_writer *w, zval *value, const php_jobq_path *location)
 {
     ZVAL_DEREF(value);
     switch (Z_TYPE_P(value)) {
@@ -313,21 +311,14 @@ static zend_result write_value(jobq_writer *w, zval *value, const path *location
     case IS_OBJECT:
         return write_object(w, value, location);
     case IS_RESOURCE:
-        return reject_value(location, "cannot serialize a resource");
+        return php_jobq_reject_value(location, "cannot serialize a resource");
     default:
-        return reject_value(location, "cannot serialize a value of this type");
+        return php_jobq_reject_value(location, "cannot serialize a value of this type");
     }
 }
 
 zend_result php_jobq_encode(jobq_writer *w, zval *value)
 {
-    path top = {NULL, NULL, 0, 0};
+    php_jobq_path top = {NULL, NULL, 0, 0};
     return write_value(w, value, &top);
-}
-
-zend_result php_jobq_encode_member(jobq_writer *w, zend_string *key, zval *value)
-{
-    path top = {NULL, NULL, 0, 0};
-    path inner = {&top, key, 0, 1};
-    return write_key(w, key, 0, &inner) == FAILURE ? FAILURE : write_value(w, value, &inner);
 }

@@ -5,9 +5,28 @@
 namespace JobQueue;
 
 /**
+ * Declares the class of the elements of an array parameter, in the constructor of a job class or of
+ * a value object: #[ArrayOf(Line::class)] array $lines. The worker rebuilds each element as that
+ * class. Keys are preserved.
+ *
+ * @strict-properties
+ */
+final class ArrayOf
+{
+    /** @var class-string */
+    public readonly string $class;
+
+    /** @phpstan-param class-string $class */
+    public function __construct(string $class) {}
+}
+
+/**
  * Marks a class as a job. Its constructor parameters form the payload and are read from the
  * properties with the same names. The job is stored under $name; the class name is never stored.
  * $unique names the parameter whose value forms the unique (deduplication) key NAME:VALUE.
+ *
+ * The worker rebuilds enums, dates and value objects from the declared types of the parameters. See
+ * also ArrayOf and PayloadValue.
  *
  * queue, priority, delay, expires and version are fixed when the job is pushed. tries, timeout and
  * backoff are read when it runs.
@@ -484,6 +503,25 @@ final class Next
 
     /** Calls the remaining middleware and the handler, and returns their result. $payload replaces the payload if given. */
     public function __invoke(?Job $job = null, mixed $payload = null): mixed {}
+}
+
+/**
+ * Lets a class choose how it is stored when it is a constructor argument of a job class. Without
+ * this interface, an object is stored as a map of its constructor parameters.
+ *
+ * The worker calls fromPayload() on the class that the parameter declares. If that is a base class,
+ * its fromPayload() can select a subclass.
+ */
+interface PayloadValue
+{
+    /** Returns the value to store, which can be anything that Queue::push() accepts as a payload. */
+    public function toPayload(): mixed;
+
+    /**
+     * Rebuilds the object. Any producer may have written $value, so validate it. An exception fails
+     * the attempt, like an exception from the handler.
+     */
+    public static function fromPayload(mixed $value): static;
 }
 
 /**

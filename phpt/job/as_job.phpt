@@ -75,11 +75,11 @@ int(9)
 ["mail.send",5,5,"inv","DateTime","2026-01-02T03:04:05+00:00","Day","18446744073709551615","00ff",1,[],"text"]
 plain 0
 both 4 4
-wrong type: strict dead undecodable failed failures=0 crashes=0 releases=0 | Strict::__construct(): Argument #1 ($n) must be of type int, string given
+wrong type: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload.n: parameter $n of Strict expects int, got string
 missing: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload.n: missing, but required by the constructor of Strict
 unknown: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload.x: the constructor of Strict has no such parameter
 no map: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload: expected a map of the constructor parameters of Strict
-no case: strict dead undecodable failed failures=0 crashes=0 releases=0 | Strict::__construct(): Argument #2 ($k) must be of type ?Kind, string given
+no case: strict dead undecodable failed failures=0 crashes=0 releases=0 | payload.k: parameter $k of Strict expects ?Kind, got string 'nope', which is not one of the cases
 throws: strict delayed - failed failures=1 crashes=0 releases=0 | unlucky
 valid: done
 ValueError: class NoAttribute is not a job class: it lacks the attribute #[JobQueue\AsJob]

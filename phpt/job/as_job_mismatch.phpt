@@ -35,21 +35,21 @@ work($worker);
 echo implode("\n", journal($dsn)), "\n";
 foreach ($ids as $id) {
     $info = $queue->find($id);
-    echo json_encode($info->payload, JSON_PRESERVE_ZERO_FRACTION), ' ', $info->reason, ' ', preg_replace('/.*#\d /', '', $info->lastError['message']), "\n";
+    echo json_encode($info->payload, JSON_PRESERVE_ZERO_FRACTION), ' ', $info->reason, ' ', $info->lastError['message'], "\n";
 }
 ?>
 --EXPECT--
 {"i":1,"f":2.0,"b":false,"s":"","u":null,"o":{"a":1,"7":[]},"free":1.5}
 {"i":1,"f":2.0,"b":false,"s":"","u":null,"o":null,"free":null}
 {"i":1,"f":5.0,"b":false,"s":"","u":"x","o":{},"free":null}
-{"i":1.5} undecodable ($i) must be of type int, float given
-{"i":1.0} undecodable ($i) must be of type int, float given
-{"i":"5"} undecodable ($i) must be of type int, string given
-{"i":true} undecodable ($i) must be of type int, bool given
-{"b":1} undecodable ($b) must be of type bool, int given
-{"b":""} undecodable ($b) must be of type bool, string given
-{"s":5} undecodable ($s) must be of type string, int given
-{"s":false} undecodable ($s) must be of type string, bool given
-{"f":"1"} undecodable ($f) must be of type float, string given
-{"u":1.5} undecodable ($u) must be of type string|int|null, float given
-{"o":"x"} undecodable ($o) must be of type ?stdClass, string given
+{"i":1.5} undecodable payload.i: parameter $i of Typed expects int, got float
+{"i":1.0} undecodable payload.i: parameter $i of Typed expects int, got float
+{"i":"5"} undecodable payload.i: parameter $i of Typed expects int, got string
+{"i":true} undecodable payload.i: parameter $i of Typed expects int, got bool
+{"b":1} undecodable payload.b: parameter $b of Typed expects bool, got int
+{"b":""} undecodable payload.b: parameter $b of Typed expects bool, got string
+{"s":5} undecodable payload.s: parameter $s of Typed expects string, got int
+{"s":false} undecodable payload.s: parameter $s of Typed expects string, got bool
+{"f":"1"} undecodable payload.f: parameter $f of Typed expects float, got string
+{"u":1.5} undecodable payload.u: parameter $u of Typed expects string|int|null, got float
+{"o":"x"} undecodable payload.o: parameter $o of Typed expects ?stdClass, got string

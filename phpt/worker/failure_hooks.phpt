@@ -120,7 +120,7 @@ Queue job fails ID failed permanently: enough
 Queue job fatal ID failed permanently: Cannot use the final modifier on an abstract class
 Queue job mail ID failed permanently: no route to ada
 Queue job object ID failed permanently: no route to ada
-Queue job report ID failed permanently: Report::__construct(): Argument #1 ($number) must be of type int, string given
+Queue job report ID failed permanently: payload.number: parameter $number of Report expects int, got string
 Queue job report r12 failed permanently: nothing to report
 Queue job silent ID failed permanently: failed explicitly
 Queue job slow ID failed permanently: the job exceeded its timeout of 0.2 s

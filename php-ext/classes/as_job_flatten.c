@@ -1,0 +1,209 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Converts a job object to a payload that the encoder accepts: enums become their value or name,
+ * and value objects become maps of their constructor parameters. An argument that the worker could
+ * not rebuild from its declared type (as_job_types.c) is rejected here, before it is stored.
+ */
+#include "php_jobqueue.h"
+
+#include <zend_enum.h>
+
+static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location,
+                                      zval *out);
+
+/* Rejects an object with state that its constructor would not restore, such as an entity's id. */
+static zend_result check_properties(const zend_object *object, const php_jobq_path *location)
+{
+    const zend_class_entry *ce = object->ce;
+    const char *extra = NULL;
+    for (int i = 0; i < ce->default_properties_count && !extra; i++) {
+        const zend_property_info *info = ce->properties_info_table[i];
+        const char *name = info ? zend_get_unmangled_property_name(info->name) : NULL;
+        extra = name && !php_jobq_has_parameter(ce, name, strlen(name)) ? name : NULL;
+    }
+    if (object->properties) {
+        zend_string *name;
+        const zval *value;
+        ZEND_HASH_FOREACH_STR_KEY_VAL (object->properties, name, value) {
+            extra = name && Z_TYPE_P(value) != IS_INDIRECT ? ZSTR_VAL(name) : extra;
+        }
+        ZEND_HASH_FOREACH_END();
+    }
+    if (!extra) {
+        return SUCCESS;
+    }
+    return php_jobq_reject_value(location,
+                                 "property $%s of %s is not a constructor parameter and would be "
+                                 "lost; pass an id instead, or implement JobQueue\\PayloadValue",
+                                 extra, ZSTR_VAL(ce->name));
+}
+
+static zend_result flatten_object(zend_object *object, php_jobq_class_kind kind,
+                                  const php_jobq_path *location, zval *out)
+{
+    if (kind == PHP_JOBQ_CLASS_CUSTOM) {
+        zend_call_method_with_0_params(object, object->ce, NULL, "topayload", out);
+        return EG(exception) ? FAILURE : SUCCESS;
+    }
+    if (kind == PHP_JOBQ_CLASS_ENUM) {
+        ZVAL_COPY(out, object->ce->enum_backing_type == IS_UNDEF
+                           ? zend_enum_fetch_case_name(object)
+                           : zend_enum_fetch_case_value(object));
+        return SUCCESS;
+    }
+    return check_properties(object, location) == FAILURE
+               ? FAILURE
+               : flatten_parameters(object, location, out);
+}
+
+/* An empty PHP array would be stored as a list. */
+static void keep_as_map(zval *map)
+{
+    if (zend_hash_num_elements(Z_ARRVAL_P(map)) == 0) {
+        zval_ptr_dtor(map);
+        object_init(map);
+    }
+}
+
+/* Dates, backed enums and the like are also valid in a payload that has no declared types. */
+static bool is_plain_object(const zend_class_entry *ce)
+{
+    php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
+    return kind == PHP_JOBQ_CLASS_BUILT_IN ||
+           (kind == PHP_JOBQ_CLASS_ENUM && ce->enum_backing_type != IS_UNDEF);
+}
+
+static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
+                                 const php_jobq_path *location, zval *out)
+{
+    if (Z_TYPE_P(value) != IS_OBJECT ||
+        (php_jobq_accepts_unchanged(declared, value) && is_plain_object(Z_OBJCE_P(value)))) {
+        ZVAL_COPY(out, value);
+        return SUCCESS;
+    }
+    zend_class_entry *ce = php_jobq_class_for_object(declared, Z_OBJ_P(value));
+    if (!ce) {
+        return php_jobq_reject_type(declared, value, location,
+                                    ", which the worker cannot rebuild; declare the exact class of "
+                                    "an enum or value object, or implement JobQueue\\PayloadValue");
+    }
+    php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
+    if (kind == PHP_JOBQ_CLASS_BUILT_IN) {
+        ZVAL_COPY(out, value);
+        return SUCCESS;
+    }
+    if (flatten_object(Z_OBJ_P(value), kind, location, out) == FAILURE) {
+        return FAILURE;
+    }
+    if (php_jobq_class_for_value(declared, out) != ce) {
+        return php_jobq_reject_type(declared, value, location,
+                                    ", which is stored like another member of that type");
+    }
+    if (kind == PHP_JOBQ_CLASS_VALUE_OBJECT) {
+        keep_as_map(out);
+    }
+    return SUCCESS;
+}
+
+static zend_result flatten_elements(const php_jobq_declared *declared, HashTable *array,
+                                    const php_jobq_path *location, zval *out)
+{
+    zend_string *key;
+    zend_ulong index;
+    zval *entry;
+    array_init_size(out, zend_hash_num_elements(array));
+    ZEND_HASH_FOREACH_KEY_VAL (array, index, key, entry) {
+        php_jobq_path inner = {location, key, (zend_long)index, location->depth + 1};
+        zval element; /* a copy, because toPayload() may assign to a reference */
+        ZVAL_COPY_DEREF(&element, entry);
+        zend_result result =
+            Z_TYPE(element) == IS_OBJECT
+                ? flatten_value(declared, &element, &inner, php_jobq_add_null(out, key, index))
+                : php_jobq_reject_type(declared, &element, &inner, "");
+        zval_ptr_dtor(&element);
+        if (result == FAILURE) {
+            return FAILURE;
+        }
+    }
+    ZEND_HASH_FOREACH_END();
+    return SUCCESS;
+}
+
+/* Returns the property, of any visibility, for a constructor parameter, or NULL after throwing. */
+static zval *property_of(zend_object *object, const php_jobq_declared *declared,
+                         const php_jobq_path *location)
+{
+    zend_property_info *info =
+        zend_hash_find_ptr(&declared->scope->properties_info, declared->parameter);
+    uint32_t not_stored = ZEND_ACC_STATIC;
+#ifdef ZEND_ACC_VIRTUAL
+    not_stored |= ZEND_ACC_VIRTUAL;
+#endif
+    if (!info || (info->flags & not_stored)) {
+        php_jobq_reject_value(location,
+                              "class %s has no property for its constructor parameter $%s",
+                              ZSTR_VAL(object->ce->name), ZSTR_VAL(declared->parameter));
+        return NULL;
+    }
+    zval *value = OBJ_PROP(object, info->offset);
+    if (Z_TYPE_P(value) == IS_UNDEF) {
+        php_jobq_reject_value(location, "the property is not initialized");
+        return NULL;
+    }
+    return value;
+}
+
+static zend_result flatten_parameter(zend_object *object, uint32_t i, const php_jobq_path *parent,
+                                     zval *map)
+{
+    php_jobq_declared declared = php_jobq_parameter(object->ce, i), element;
+    php_jobq_path location = {parent, declared.parameter, 0, parent->depth + 1};
+    if (php_jobq_element_type(object->ce, i, &element) == FAILURE) {
+        return FAILURE;
+    }
+    zval *property = property_of(object, &declared, &location);
+    if (!property) {
+        return FAILURE;
+    }
+    zval value; /* a copy, because toPayload() may assign to the property */
+    ZVAL_COPY_DEREF(&value, property);
+    zval *out = php_jobq_add_null(map, declared.parameter, 0);
+    zend_result result = ZEND_TYPE_IS_SET(element.type) && Z_TYPE(value) == IS_ARRAY
+                             ? flatten_elements(&element, Z_ARRVAL(value), &location, out)
+                             : flatten_value(&declared, &value, &location, out);
+    zval_ptr_dtor(&value);
+    return result;
+}
+
+static zend_result flatten_parameters(zend_object *object, const php_jobq_path *location, zval *out)
+{
+    const zend_class_entry *ce = object->ce;
+    if (location->depth >= JOBQ_MAX_DEPTH) {
+        return php_jobq_reject_value(
+            location, "cannot serialize a recursive structure or more than 64 levels of nesting");
+    }
+    if (ce->constructor && (ce->constructor->common.fn_flags & ZEND_ACC_VARIADIC)) {
+        return php_jobq_throw_usage("class %s: the constructor of a job class or value object "
+                                    "cannot take a variadic parameter",
+                                    ZSTR_VAL(ce->name));
+    }
+    array_init(out);
+    for (uint32_t i = 0; i < php_jobq_parameter_count(ce); i++) {
+        if (flatten_parameter(object, i, location, out) == FAILURE) {
+            return FAILURE;
+        }
+    }
+    return SUCCESS;
+}
+
+zend_result php_jobq_as_job_flatten(zend_object *object, zval *out)
+{
+    const php_jobq_path top = {0};
+    ZVAL_NULL(out);
+    if (flatten_parameters(object, &top, out) == FAILURE) {
+        zval_ptr_dtor(out);
+        return FAILURE;
+    }
+    keep_as_map(out);
+    return SUCCESS;
+}

@@ -1,0 +1,276 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Interprets the declared types of constructor parameters, and defines PayloadValue and #[ArrayOf].
+ * A payload contains no class names, so the declared type alone selects the class to build. The
+ * producer (as_job_flatten.c) and the worker (as_job_build.c) share these rules.
+ *
+ * A value object is an object that is stored as a map of its constructor parameters.
+ */
+#include "php_jobqueue.h"
+
+#include <ext/date/php_date.h>
+#include <zend_attributes.h>
+#include <zend_enum.h>
+
+#include "array_of_arginfo.h"
+#include "payload_value_arginfo.h"
+
+static zend_class_entry *ce_payload_value, *ce_array_of;
+
+ZEND_METHOD(JobQueue_ArrayOf, __construct)
+{
+    zend_string *name;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_STR(name)
+    ZEND_PARSE_PARAMETERS_END();
+    zend_update_property_str(ce_array_of, Z_OBJ_P(ZEND_THIS), ZEND_STRL("class"), name);
+}
+
+/* ---- classes --------------------------------------------------------------------------------- */
+
+static bool has_from_payload(const zend_class_entry *ce)
+{
+    if (!instanceof_function(ce, ce_payload_value)) {
+        return false;
+    }
+    const zend_function *method =
+        zend_hash_str_find_ptr(&ce->function_table, ZEND_STRL("frompayload"));
+    return !(method->common.fn_flags & ZEND_ACC_ABSTRACT);
+}
+
+/* A class that extends an internal one has state that its properties do not show. */
+static bool is_value_object_class(const zend_class_entry *ce)
+{
+    const uint32_t abstract = ZEND_ACC_INTERFACE | ZEND_ACC_TRAIT |
+                              ZEND_ACC_IMPLICIT_ABSTRACT_CLASS | ZEND_ACC_EXPLICIT_ABSTRACT_CLASS;
+    const zend_class_entry *root = ce;
+    while (root->parent) {
+        root = root->parent;
+    }
+    return root->type == ZEND_USER_CLASS && !(ce->ce_flags & abstract);
+}
+
+php_jobq_class_kind php_jobq_class_kind_of(const zend_class_entry *ce)
+{
+    if (has_from_payload(ce)) {
+        return PHP_JOBQ_CLASS_CUSTOM;
+    }
+    if (ce->ce_flags & ZEND_ACC_ENUM) {
+        return PHP_JOBQ_CLASS_ENUM;
+    }
+    if (ce == zend_standard_class_def || ce == php_jobq_ce_bigint || ce == php_jobq_ce_bytes ||
+        instanceof_function(ce, php_date_get_interface_ce())) {
+        return PHP_JOBQ_CLASS_BUILT_IN;
+    }
+    return is_value_object_class(ce) ? PHP_JOBQ_CLASS_VALUE_OBJECT : PHP_JOBQ_CLASS_UNSUPPORTED;
+}
+
+uint32_t php_jobq_parameter_count(const zend_class_entry *ce)
+{
+    const zend_function *constructor = ce->constructor;
+    return constructor && constructor->type == ZEND_USER_FUNCTION ? constructor->common.num_args
+                                                                  : 0;
+}
+
+bool php_jobq_has_parameter(const zend_class_entry *ce, const char *name, size_t n)
+{
+    for (uint32_t i = 0; i < php_jobq_parameter_count(ce); i++) {
+        if (zend_string_equals_cstr(ce->constructor->op_array.arg_info[i].name, name, n)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+zend_object *php_jobq_enum_case(zend_class_entry *ce, const zval *value)
+{
+    zend_object *found = NULL;
+    zend_string *string = Z_TYPE_P(value) == IS_STRING ? Z_STR_P(value) : NULL;
+    if (ce->enum_backing_type == IS_UNDEF) {
+        zend_class_constant *constant =
+            string ? zend_hash_find_ptr(CE_CONSTANTS_TABLE(ce), string) : NULL;
+        bool is_case = constant && (ZEND_CLASS_CONST_FLAGS(constant) & ZEND_CLASS_CONST_IS_CASE);
+        return is_case ? zend_enum_get_case(ce, string) : NULL;
+    }
+    if (Z_TYPE_P(value) != ce->enum_backing_type ||
+        zend_enum_get_case_by_value(&found, ce, string ? 0 : Z_LVAL_P(value), string, true) ==
+            FAILURE) {
+        return NULL;
+    }
+    return found;
+}
+
+/* ---- declared types -------------------------------------------------------------------------- */
+
+php_jobq_declared php_jobq_parameter(const zend_class_entry *ce, uint32_t i)
+{
+    const zend_arg_info *info = &ce->constructor->op_array.arg_info[i];
+    return (php_jobq_declared){info->type, info->name, ce->constructor->common.scope};
+}
+
+zend_result php_jobq_element_type(const zend_class_entry *ce, uint32_t i, php_jobq_declared *out)
+{
+    zval name;
+    *out = php_jobq_parameter(ce, i);
+    out->type = (zend_type)ZEND_TYPE_INIT_NONE(0);
+    zend_attribute *attribute = zend_get_parameter_attribute_str(ce->constructor->common.attributes,
+                                                                 ZEND_STRL("jobqueue\\arrayof"), i);
+    if (!attribute) {
+        return SUCCESS;
+    }
+    ZVAL_UNDEF(&name);
+    if (attribute->argc == 1 &&
+        zend_get_attribute_value(&name, attribute, 0, out->scope) == FAILURE) {
+        return FAILURE;
+    }
+    zend_class_entry *element = Z_TYPE(name) == IS_STRING ? zend_lookup_class(Z_STR(name)) : NULL;
+    zval_ptr_dtor(&name);
+    if (!element) {
+        return php_jobq_throw_usage(
+            "#[ArrayOf] of parameter $%s of %s: expected the name of an existing class",
+            ZSTR_VAL(out->parameter), ZSTR_VAL(out->scope->name));
+    }
+    out->type = (zend_type)ZEND_TYPE_INIT_CLASS(element->name, 0, 0);
+    return SUCCESS;
+}
+
+static uint32_t member_count(const php_jobq_declared *declared)
+{
+    return ZEND_TYPE_HAS_LIST(declared->type) ? ZEND_TYPE_LIST(declared->type)->num_types : 1;
+}
+
+/* Returns the i-th class of a union type, or NULL if that member is not an existing class. */
+static zend_class_entry *member_class(const php_jobq_declared *declared, uint32_t i)
+{
+    zend_type member = ZEND_TYPE_HAS_LIST(declared->type) ? ZEND_TYPE_LIST(declared->type)->types[i]
+                                                          : declared->type;
+    if (!ZEND_TYPE_HAS_NAME(member) || EG(exception)) {
+        return NULL;
+    }
+    zend_string *name = ZEND_TYPE_NAME(member);
+    if (zend_string_equals_literal_ci(name, "self")) {
+        return declared->scope;
+    }
+    return zend_string_equals_literal_ci(name, "parent") ? declared->scope->parent
+                                                         : zend_lookup_class(name);
+}
+
+zend_class_entry *php_jobq_class_for_object(const php_jobq_declared *declared,
+                                            const zend_object *object)
+{
+    for (uint32_t i = 0; i < member_count(declared); i++) {
+        zend_class_entry *ce = member_class(declared, i);
+        if (!ce || !instanceof_function(object->ce, ce)) {
+            continue;
+        }
+        php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
+        if (kind == PHP_JOBQ_CLASS_CUSTOM || kind == PHP_JOBQ_CLASS_BUILT_IN ||
+            (kind != PHP_JOBQ_CLASS_UNSUPPORTED && ce == object->ce)) {
+            return ce;
+        }
+    }
+    return NULL;
+}
+
+static bool has_stored_type_of_built_in(const zend_class_entry *ce, const zval *value)
+{
+    if (ce == zend_standard_class_def) {
+        return Z_TYPE_P(value) == IS_ARRAY;
+    }
+    if (ce == php_jobq_ce_bytes) {
+        return Z_TYPE_P(value) == IS_STRING;
+    }
+    if (ce == php_jobq_ce_bigint) {
+        return Z_TYPE_P(value) == IS_LONG ||
+               (Z_TYPE_P(value) == IS_OBJECT && Z_OBJCE_P(value) == ce);
+    }
+    return Z_TYPE_P(value) == IS_OBJECT &&
+           instanceof_function(Z_OBJCE_P(value), php_date_get_interface_ce());
+}
+
+/* Returns whether objects of the class are stored as values of this type. */
+static bool has_stored_type(const zend_class_entry *ce, const zval *value)
+{
+    switch (php_jobq_class_kind_of(ce)) {
+    case PHP_JOBQ_CLASS_CUSTOM:
+        return true;
+    case PHP_JOBQ_CLASS_ENUM:
+        return Z_TYPE_P(value) == (ce->enum_backing_type == IS_LONG ? IS_LONG : IS_STRING);
+    case PHP_JOBQ_CLASS_BUILT_IN:
+        return has_stored_type_of_built_in(ce, value);
+    case PHP_JOBQ_CLASS_VALUE_OBJECT:
+        return Z_TYPE_P(value) == IS_ARRAY;
+    default:
+        return false;
+    }
+}
+
+/* Returns whether the value names a case of the enum, or has the keys of the value object. */
+static bool has_stored_content(zend_class_entry *ce, const zval *value)
+{
+    php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
+    if (kind != PHP_JOBQ_CLASS_VALUE_OBJECT) {
+        return kind != PHP_JOBQ_CLASS_ENUM || php_jobq_enum_case(ce, value);
+    }
+    uint32_t found = 0;
+    for (uint32_t i = 0; i < php_jobq_parameter_count(ce); i++) {
+        if (zend_hash_exists(Z_ARRVAL_P(value), php_jobq_parameter(ce, i).parameter)) {
+            found++;
+        } else if (i < ce->constructor->common.required_num_args) {
+            return false;
+        }
+    }
+    return found == zend_hash_num_elements(Z_ARRVAL_P(value));
+}
+
+bool php_jobq_accepts_unchanged(const php_jobq_declared *declared, const zval *value)
+{
+    return !ZEND_TYPE_IS_SET(declared->type) ||
+           ZEND_TYPE_CONTAINS_CODE(declared->type, Z_TYPE_P(value));
+}
+
+zend_class_entry *php_jobq_class_for_value(const php_jobq_declared *declared, const zval *value)
+{
+    zend_class_entry *closest = NULL;
+    if (php_jobq_accepts_unchanged(declared, value)) {
+        return NULL;
+    }
+    for (uint32_t i = 0; i < member_count(declared); i++) {
+        zend_class_entry *ce = member_class(declared, i);
+        if (!ce || !has_stored_type(ce, value)) {
+            continue;
+        }
+        if (has_stored_content(ce, value)) {
+            return ce;
+        }
+        closest = closest ? closest : ce;
+    }
+    return closest;
+}
+
+zend_result php_jobq_reject_type(const php_jobq_declared *declared, const zval *value,
+                                 const php_jobq_path *location, const char *explanation)
+{
+    if (EG(exception)) { /* from an autoloader */
+        return FAILURE;
+    }
+    zend_string *type = ZEND_TYPE_IS_SET(declared->type) ? zend_type_to_string(declared->type)
+                                                         : ZSTR_KNOWN(ZEND_STR_MIXED);
+    php_jobq_reject_value(location, "parameter $%s of %s expects %s, got %s%s",
+                          ZSTR_VAL(declared->parameter), ZSTR_VAL(declared->scope->name),
+                          ZSTR_VAL(type),
+                          Z_TYPE_P(value) == IS_OBJECT ? ZSTR_VAL(Z_OBJCE_P(value)->name)
+                                                       : zend_zval_type_name(value),
+                          explanation);
+    zend_string_release(type);
+    return FAILURE;
+}
+
+void php_jobq_register_as_job_types(void)
+{
+    ce_payload_value = register_class_JobQueue_PayloadValue();
+    ce_array_of = register_class_JobQueue_ArrayOf();
+    /* The attribute of a promoted parameter also applies to its property. */
+    zend_internal_attribute_register(ce_array_of, ZEND_ATTRIBUTE_TARGET_PARAMETER |
+                                                      ZEND_ATTRIBUTE_TARGET_PROPERTY);
+}
