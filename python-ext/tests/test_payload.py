@@ -110,6 +110,19 @@ def test_python_types(queue: Queue) -> None:
     job.done()
 
 
+def test_reordered_ordered_dict_keeps_its_order() -> None:
+    value = OrderedDict(a=1, b=2)
+    value.move_to_end("a")
+    assert list(_core.decode(_core.encode(value))) == ["b", "a"]
+
+
+def test_ordered_dict_that_contains_itself() -> None:
+    value: OrderedDict[str, Any] = OrderedDict()
+    value["again"] = value
+    with pytest.raises(PayloadError, match="^payload.again: .* contains itself"):
+        _core.encode(value)
+
+
 def cycle() -> Any:
     inner: list[Any] = []
     inner.append({"again": inner})

@@ -246,30 +246,31 @@ static bool has_colliding_key(PyObject *map, PyObject *key)
 static bool write_pair(encoder *enc, PyObject *map, PyObject *key, PyObject *value,
                        const value_path *path)
 {
-    const value_path inner = {path, map, key, 0, path->depth + 1};
     Py_INCREF(key);
     Py_INCREF(value);
     const bool ok =
         !PyUnicode_CheckExact(key) && has_colliding_key(map, key)
-            ? reject_value(enc, &inner,
+            ? reject_value(enc, path,
                            "cannot serialize an integer key and a string key with the same digits")
-            : write_key(enc, key, &inner) && write_value(enc, value, &inner);
+            : write_key(enc, key, path) && write_value(enc, value, path);
     Py_DECREF(key);
     Py_DECREF(value);
     return ok;
 }
 
-static bool write_dict(encoder *enc, PyObject *value, const value_path *path)
+/* `source` is the application's object: `value` itself, or the object that it was copied from. */
+static bool write_dict(encoder *enc, PyObject *value, PyObject *source, const value_path *path)
 {
     const Py_ssize_t n = PyDict_Size(value);
     Py_ssize_t position = 0, written = 0;
     PyObject *key, *item;
-    if (n < 0 || !check_nesting(enc, value, path) ||
+    if (n < 0 || !check_nesting(enc, source, path) ||
         !check(enc, jobq_writer_map(enc->writer, (size_t)n), path)) {
         return false;
     }
     while (written < n && PyDict_Next(value, &position, &key, &item)) {
-        if (!write_pair(enc, value, key, item, path)) {
+        const value_path inner = {path, source, key, 0, path->depth + 1};
+        if (!write_pair(enc, value, key, item, &inner)) {
             return false;
         }
         written++;
@@ -311,10 +312,21 @@ static bool collect_fields(PyObject *value, PyObject *fields, PyObject *map)
 
 static bool write_fields(encoder *enc, PyObject *value, PyObject *fields, const value_path *path)
 {
-    const value_path inner = {path->parent, value, path->key, path->index, path->depth};
     PyObject *map = PyDict_New();
-    const bool ok = map && collect_fields(value, fields, map) && write_dict(enc, map, &inner);
+    const bool ok = map && collect_fields(value, fields, map) && write_dict(enc, map, value, path);
     Py_XDECREF(map);
+    return ok;
+}
+
+/* A subclass such as OrderedDict has its own order, which PyDict_Next() ignores. */
+static bool write_dict_subclass(encoder *enc, PyObject *value, const value_path *path)
+{
+    PyObject *items = PyMapping_Items(value);
+    PyObject *map = items ? PyDict_New() : NULL;
+    const bool ok = map && PyDict_MergeFromSeq2(map, items, /* override */ 1) == 0 &&
+                    write_dict(enc, map, value, path);
+    Py_XDECREF(map);
+    Py_XDECREF(items);
     return ok;
 }
 
@@ -332,8 +344,7 @@ static bool write_other(encoder *enc, PyObject *value, const value_path *path)
                                            : PyObject_GetAttrString((PyObject *)Py_TYPE(value),
                                                                     "__dataclass_fields__");
     if (fields) {
-        const bool ok = PyDict_Check(fields) && check_nesting(enc, value, path) &&
-                        write_fields(enc, value, fields, path);
+        const bool ok = PyDict_Check(fields) && write_fields(enc, value, fields, path);
         Py_DECREF(fields);
         return ok;
     }
@@ -359,7 +370,7 @@ static bool write_value(encoder *enc, PyObject *value, const value_path *path)
         return write_float(enc, value, path);
     }
     if (PyDict_CheckExact(value)) {
-        return write_dict(enc, value, path);
+        return write_dict(enc, value, value, path);
     }
     if (PyList_CheckExact(value)) {
         return write_sequence(enc, value, path);
@@ -379,7 +390,8 @@ static bool write_value(encoder *enc, PyObject *value, const value_path *path)
     if (PyBytes_Check(value)) {
         return write_bytes(enc, value, path);
     }
-    return PyDict_Check(value) ? write_dict(enc, value, path) : write_other(enc, value, path);
+    return PyDict_Check(value) ? write_dict_subclass(enc, value, path)
+                               : write_other(enc, value, path);
 }
 
 bool core_encode(core_state *state, jobq_writer *writer, PyObject *value, const char *root)
