@@ -96,6 +96,17 @@ def test_task_push_statement(db: Database, queue: Queue) -> None:
     job.done()
 
 
+def test_task_chooses_its_placeholders(queue: Queue) -> None:
+    @task("invoice.send")
+    def send(invoice: int) -> None:
+        ...
+
+    formatted = send.using(paramstyle="format").using(priority=1)
+    assert "%s" in formatted.push_statement(queue, invoice=7)[0]
+    assert "$1" in send.using(paramstyle="numeric").push_statement(queue, invoice=7)[0]
+    assert queue.find(formatted.push(queue, invoice=7)) is not None
+
+
 def test_a_commit_wakes_the_worker(db: Database, program: Program) -> None:
     """Rule B8: the worker runs the committed job, but not the one rolled back."""
     process = program.start(

@@ -10,6 +10,7 @@
 """
 from . import _client_libraries  # must precede every import of _core
 from . import console
+from ._arguments import register_type
 from ._core import Job, version as __version__
 from .errors import (
     DuplicateJob,
@@ -61,6 +62,7 @@ __all__ = [
     "Worker",
     "__version__",
     "console",
+    "register_type",
     "set_default",
     "task",
 ]

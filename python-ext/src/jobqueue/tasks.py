@@ -11,6 +11,8 @@ from inspect import Parameter
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, overload
 
 from . import _core
+from ._annotations import function_scope, signature
+from ._arguments import Arguments, payload_error
 from ._core import Job
 from ._callbacks import is_async, reject_generator
 from .errors import PayloadError
@@ -50,15 +52,15 @@ def default() -> Queue:
 
 
 def _wants_job(function: Callable[..., Any], first: Parameter) -> bool:
-    """Returns whether `first` is annotated as Job. Unresolvable annotations are matched by name."""
+    """Returns whether `first` is annotated as Job."""
     if first.kind not in (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD):
         return False
-    annotation = first.annotation
-    if isinstance(annotation, str):
-        try:
-            annotation = typing.get_type_hints(inspect.unwrap(function))[first.name]
-        except Exception:  # a name that exists for type checkers only
-            return annotation.strip("'\"") in ("Job", "jobqueue.Job")
+    try:
+        annotation = function_scope(function).evaluate(first.annotation)
+    except TypeError:  # for example, a class that is defined after the task
+        return False
+    if typing.get_origin(annotation) is typing.Annotated:
+        annotation = typing.get_args(annotation)[0]
     return annotation is Job
 
 
@@ -90,11 +92,7 @@ def split_options(
 
 def _mismatch(message: str, path: str = "payload") -> PayloadError:
     """Builds the error for an argument mismatch. The job then fails without retries."""
-    error = PayloadError(f"{path}: {message}")
-    error.error_code = "payload"
-    error.path = path
-    error._argument_mismatch = True
-    return error
+    return payload_error(message, path, undecodable=True)
 
 
 class Task(Generic[P, R]):
@@ -115,6 +113,7 @@ class Task(Generic[P, R]):
         self.name = name
         self.version = version
         self.unique = unique
+        self._paramstyle: str | None = None
         options = options or {}
         self.push_options = {
             key: options[key] for key in _PUSH_OPTIONS if options.get(key) is not None
@@ -128,7 +127,7 @@ class Task(Generic[P, R]):
         functools.update_wrapper(self, function)
 
     def _read_signature(self) -> None:
-        parameters = list(inspect.signature(self.function).parameters.values())
+        parameters = list(signature(self.function).parameters.values())
         self.wants_job = bool(parameters) and _wants_job(self.function, parameters[0])
         if self.wants_job:
             parameters = parameters[1:]
@@ -146,6 +145,7 @@ class Task(Generic[P, R]):
         self._names = frozenset(p.name for p in named)
         self._required = frozenset(p.name for p in named if p.default is Parameter.empty)
         self._signature = inspect.Signature(parameters)
+        self._arguments = Arguments(self.name, self.function, parameters)
         if (
             self.unique is not None
             and not self._accepts_any_name
@@ -175,13 +175,15 @@ class Task(Generic[P, R]):
                 payload[name] = value
             elif value:
                 raise TypeError(f'the task "{self.name}" cannot be pushed with values for *args')
-        return payload
+        return self._arguments.encode(payload) if self._arguments.annotated else payload
 
     def _unique_key(self, payload: dict[str, Any]) -> str:
         """Returns the unique key, "TASK:VALUE". The PHP extension uses the same format."""
         value = payload.get(self.unique or "")
         if value is None and self.unique in self._names:
             value = self._signature.parameters[self.unique].default
+            if value is not None and value is not Parameter.empty:
+                value = self._arguments.encode_one(self.unique, value)
         if isinstance(value, bool) or not isinstance(value, (str, int)):
             raise ValueError(
                 f'unique: the argument "{self.unique}" of the task "{self.name}" must be '
@@ -207,9 +209,12 @@ class Task(Generic[P, R]):
     def push_statement(
         self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs
     ) -> tuple[str, tuple[Value, ...]]:
-        """Returns the (SQL, parameters) that push the job inside your own transaction."""
+        """Returns the (SQL, parameters) that push the job inside your own transaction.
+
+        To choose the placeholders, call using(paramstyle="numeric").push_statement(...).
+        """
         name, payload, options = self.message(*args, **kwargs)  # type: ignore[misc]
-        return queue.push_statement(name, payload, **options)
+        return queue.push_statement(name, payload, paramstyle=self._paramstyle, **options)
 
     async def apush(self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs) -> str:
         """push() for asyncio."""
@@ -225,8 +230,12 @@ class Task(Generic[P, R]):
         return await self.apush(default(), *args, **kwargs)
 
     def using(self, **options: Any) -> Task[P, R]:
-        """Returns a copy with other push options: using(queue="mail", delay=10).push(...)."""
+        """Returns a copy with other push options: using(queue="mail", delay=10).push(...).
+
+        `paramstyle` is also accepted. It affects only push_statement().
+        """
         other = copy.copy(self)
+        other._paramstyle = options.pop("paramstyle", self._paramstyle)
         other.push_options = {**self.push_options, **options}
         validated = {
             key: value for key, value in options.items() if key not in ("context", "guard")
@@ -237,7 +246,7 @@ class Task(Generic[P, R]):
     # ---- running -----------------------------------------------------------------------------
 
     def run(self, job: Job, payload: Any) -> R:
-        """Calls the function with the payload's map as keyword arguments."""
+        """Calls the function with the payload's map as keyword arguments of the declared types."""
         if payload is None:
             payload = {}
         if not isinstance(payload, dict):
@@ -250,6 +259,8 @@ class Task(Generic[P, R]):
             raise _mismatch(f'the task "{self.name}" has no such parameter', f"payload.{unknown}")
         if self._accepts_any_name and not all(isinstance(name, str) for name in names):
             raise _mismatch(f'the task "{self.name}" requires argument names to be strings')
+        if self._arguments.annotated:
+            payload = self._arguments.decode(payload)
         return self.function(job, **payload) if self.wants_job else self.function(**payload)
 
 
@@ -274,6 +285,10 @@ def task(name: str, *, version: int = 1, unique: str | None = None, **options: A
     If the function's first parameter is annotated as Job, it receives the running job. The other
     arguments form the payload. An invalid name or option raises ValueError or TypeError when the
     function is decorated.
+
+    An annotated argument arrives as its declared type, such as an Enum, dataclass, UUID or Decimal;
+    register_type() adds other types. Pushing a value of another type raises PayloadError, and
+    pushing a value for an unsupported annotation raises TypeError.
     """
     if callable(name):
         raise TypeError('@task requires a job name, for example @task("invoice.send")')

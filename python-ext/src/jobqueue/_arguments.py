@@ -1,0 +1,304 @@
+# SPDX-License-Identifier: MIT
+"""Checks and converts a task's arguments according to the annotations of its parameters."""
+from __future__ import annotations
+
+import collections
+import dataclasses
+import functools
+import types
+import typing
+from collections import abc
+from collections.abc import Callable, Iterable
+from enum import Enum
+from inspect import Parameter
+from typing import Any, TypeVar
+
+from . import _converters as converters
+from ._annotations import Scope, class_annotations, function_scope, signature
+from ._converters import ANY, STANDARD, Converter, Lazy, Mismatch
+from .errors import PayloadError
+
+T = TypeVar("T")
+
+# The class that a handler receives for each declared container.
+_COLLECTIONS: dict[Any, type] = {
+    **{cls: cls for cls in (list, tuple, set, frozenset, collections.deque)},
+    **dict.fromkeys((abc.Iterable, abc.Collection, abc.Sequence, abc.MutableSequence), list),
+    **dict.fromkeys((abc.Set, abc.MutableSet), set),
+}
+_MAPPINGS: dict[Any, type] = {
+    **dict.fromkeys((dict, abc.Mapping, abc.MutableMapping), dict),
+    collections.OrderedDict: collections.OrderedDict,
+}
+# Forms such as Annotated[int, ...] that do not change the type in their first argument.
+_QUALIFIERS = ("Annotated", "Final", "NotRequired", "ReadOnly", "Required")
+# Without a declared type, only these values are still hashable when they arrive.
+_SET_ELEMENT = converters.Union(
+    "a str, int, float, bool, bytes or None in a set without an element type",
+    [STANDARD[cls] for cls in (str, int, float, bool, bytes, type(None))],
+)
+
+_registered: dict[type, tuple[Callable[[Any], Any], Callable[[Any, Any], Any]]] = {}
+
+
+def register_type(
+    cls: type[T], *, encode: Callable[[T], Any], decode: Callable[[type[T], Any], T]
+) -> None:
+    """Allows `cls` and its subclasses as the types of task parameters, also inside other types.
+
+        register_type(PurePath, encode=str, decode=lambda cls, text: cls(text))
+
+    encode(value) returns a payload value. decode(declared_class, stored) rebuilds the argument.
+    Both reject a value by raising ValueError or TypeError: the push then fails, or the job becomes
+    dead as undecodable. Any other exception from decode() is an ordinary failure of the job.
+
+    The registration applies to the whole process and overrides the built-in conversion. Make it at
+    import time, in both the application and the worker, because a task keeps the conversions that
+    it has used once.
+    """
+    if not isinstance(cls, type):
+        raise TypeError(f"register_type: expected a class, got {cls!r}")
+    if not callable(encode) or not callable(decode):
+        raise TypeError("register_type: expected functions encode(value) and decode(cls, stored)")
+    _registered[cls] = (encode, decode)
+
+
+def payload_error(message: str, path: str = "payload", *, undecodable: bool) -> PayloadError:
+    """Builds the error for an argument. With `undecodable`, the running job is not retried."""
+    error = PayloadError(f"{path}: {message}")
+    error.error_code = "payload"
+    error.path = path
+    error._argument_mismatch = undecodable
+    return error
+
+
+def _is_form(annotation: Any, *names: str) -> bool:
+    """Recognises a special form by name, because typing_extensions has its own copies."""
+    module = getattr(annotation, "__module__", None)
+    return module in ("typing", "typing_extensions") and getattr(annotation, "__name__", 0) in names
+
+
+class _Builder:
+    """Builds the converters for one parameter. Raises TypeError for an unsupported annotation."""
+
+    def __init__(self) -> None:
+        self._named: dict[Any, Converter] = {}  # lets a recursive type refer to its own converter
+
+    def build(self, annotation: Any, scope: Scope) -> Converter:
+        if isinstance(annotation, (str, typing.ForwardRef)):
+            text = annotation if isinstance(annotation, str) else annotation.__forward_arg__
+            key = (text, id(scope.owner), *scope.type_arguments.values())
+            return self._once(key, text, lambda: self.build(scope.evaluate(annotation), scope))
+        if annotation is Any or annotation is object or annotation is Parameter.empty:
+            return ANY
+        if annotation is None:
+            return STANDARD[type(None)]
+        if _is_form(annotation, "LiteralString"):
+            return STANDARD[str]
+        if isinstance(annotation, TypeVar):
+            if annotation in scope.type_arguments:
+                return typing.cast(Converter, scope.type_arguments[annotation])
+            return self._union(annotation.__constraints__ or [annotation.__bound__ or Any], scope)
+        if isinstance(annotation, typing.NewType):
+            return self.build(annotation.__supertype__, scope)
+        origin, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
+        if _is_form(origin, *_QUALIFIERS):
+            return self.build(arguments[0] if arguments else Any, scope)
+        if origin is typing.Union or origin is types.UnionType:
+            return self._union(arguments, scope)
+        if _is_form(origin, "Literal"):
+            return converters.Choice(f"Literal{list(arguments)}", arguments)
+        if type(origin).__name__ == "TypeAliasType":  # the `type` statement
+            return self._generic(origin, arguments, scope, self._alias)
+        if isinstance(origin, type) and (found := self._class(annotation, origin, scope)):
+            return found
+        raise TypeError(
+            f"the type {getattr(origin, '__name__', origin)} is not supported; declare another "
+            "type, or define its conversion with jobqueue.register_type()"
+        )
+
+    def _once(self, key: Any, name: str, build: Callable[[], Converter]) -> Converter:
+        return self._named.setdefault(key, Lazy(name, build))
+
+    def _union(self, annotations: Iterable[Any], scope: Scope) -> Converter:
+        members = [self.build(annotation, scope) for annotation in annotations]
+        if len(members) == 1:
+            return members[0]
+        return converters.Union(" | ".join(member.name for member in members), members)
+
+    def _class(self, annotation: Any, cls: Any, scope: Scope) -> Converter | None:
+        for base in cls.__mro__:
+            if base in _registered:
+                encode, decode = _registered[base]
+                return converters.Functions(
+                    cls, object, to_stored=encode, from_stored=functools.partial(decode, cls)
+                )
+        if cls in STANDARD:
+            return STANDARD[cls]
+        if cls in _COLLECTIONS or cls in _MAPPINGS:
+            return self._container(annotation, cls, scope)
+        if issubclass(cls, Enum):
+            return converters.Enumeration(cls)
+        if hasattr(cls, "__pydantic_root_model__"):  # any BaseModel, without importing pydantic
+            return converters.Model(cls)
+        is_named_tuple = issubclass(cls, tuple) and hasattr(cls, "_fields")
+        if dataclasses.is_dataclass(cls) or is_named_tuple or hasattr(cls, "__required_keys__"):
+            return self._generic(cls, typing.get_args(annotation), scope, self._record)
+        return None
+
+    def _container(self, annotation: Any, cls: type, scope: Scope) -> Converter:
+        arguments = typing.get_args(annotation)
+        items = [self.build(argument, scope) for argument in arguments if argument is not ...]
+        names = [item.name for item in items] + ["..."] * (... in arguments)
+        name = cls.__name__ + (f"[{', '.join(names)}]" if names else "")
+        if cls in _MAPPINGS:
+            key, item = items or (ANY, ANY)
+            return converters.Mapping(name, cls, _MAPPINGS[cls], key, item)
+        if cls is tuple and hasattr(annotation, "__args__") and ... not in arguments:
+            return converters.FixedTuple(name, items)
+        item = items[0] if items else ANY
+        if item is ANY and issubclass(cls, abc.Set):
+            item = _SET_ELEMENT
+        return converters.Collection(name, cls, _COLLECTIONS[cls], item)
+
+    def _generic(
+        self, origin: Any, arguments: Any, scope: Scope, build: Callable[[Scope], Converter]
+    ) -> Converter:
+        """Returns the converter of a class or alias that may have type arguments."""
+        given = [self.build(argument, scope) for argument in arguments]
+        inner = Scope(origin, dict(zip(getattr(origin, "__parameters__", ()), given)))
+        return self._once((origin, *given), origin.__name__, lambda: build(inner))
+
+    def _alias(self, scope: Scope) -> Converter:
+        try:
+            return self.build(scope.owner.__value__, scope)
+        except NameError as error:
+            raise TypeError(f"cannot evaluate the alias {scope.owner.__name__}: {error}") from None
+
+    def _base_scopes(self, scope: Scope) -> dict[type, Scope]:
+        """Returns the scopes of a class and its generic bases, such as Box[UUID]."""
+        scopes = {scope.owner: scope}
+        for cls in scope.owner.__mro__:
+            for base in vars(cls).get("__orig_bases__", ()):
+                origin = typing.get_origin(base)
+                if origin is not None and (variables := getattr(origin, "__parameters__", ())):
+                    outer = scopes.get(cls, Scope(cls))
+                    given = [self.build(argument, outer) for argument in typing.get_args(base)]
+                    scopes[origin] = Scope(origin, dict(zip(variables, given)))
+        return scopes
+
+    def _record(self, scope: Scope) -> Converter:
+        cls = scope.owner
+        annotations, scopes = class_annotations(cls), self._base_scopes(scope)
+        if dataclasses.is_dataclass(cls):
+            names = [field.name for field in dataclasses.fields(cls)]
+        else:
+            names = list(getattr(cls, "_fields", annotations))
+        if issubclass(cls, dict):
+            required = {n for n in names if _is_required_key(n, annotations[n][0], scope)}
+        else:
+            required = _required_by_constructor(cls, names)
+        fields = {}
+        for name in names:
+            annotation, owner = annotations.get(name, (Any, cls))
+            fields[name] = self.build(annotation, scopes.get(owner, Scope(owner)))
+        return converters.Record(
+            cls.__name__, dict if issubclass(cls, dict) else cls, fields, required
+        )
+
+
+def _is_required_key(name: str, annotation: Any, scope: Scope) -> bool:
+    """A TypedDict's __required_keys__ ignores Required and NotRequired inside a string."""
+    annotation = scope.evaluate(annotation)
+    while _is_form(origin := typing.get_origin(annotation), *_QUALIFIERS):
+        if _is_form(origin, "Required", "NotRequired"):
+            return _is_form(origin, "Required")
+        annotation = typing.get_args(annotation)[0]
+    return name in scope.owner.__required_keys__
+
+
+def _required_by_constructor(cls: type, fields: list[str]) -> set[str]:
+    """Returns the fields without a default. The constructor must require nothing else."""
+    required = {
+        name
+        for name, p in signature(cls).parameters.items()
+        if p.default is Parameter.empty and p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)
+    }
+    if others := required.difference(fields):
+        raise TypeError(
+            f'the constructor of {cls.__name__} requires "{min(others)}", which is not a field; '
+            "define its conversion with jobqueue.register_type()"
+        )
+    return required
+
+
+class Arguments:
+    """The conversion of one task's arguments. It is thread-safe.
+
+    An annotation is evaluated when its parameter first has a value, so it can name a class that is
+    defined after the task. An unsupported annotation raises TypeError at that time.
+    """
+
+    def __init__(self, task: str, function: Any, parameters: list[Parameter]) -> None:
+        self._task = task
+        self._scope = function_scope(function)
+        self._named: dict[str, Converter] = {}
+        self._others = ANY  # converts the dict of the arguments that **kwargs receives
+        for p in parameters:
+            converter = ANY
+            if p.annotation is not Parameter.empty:
+                converter = Lazy(p.name, functools.partial(self._build, p))
+            if p.kind is Parameter.VAR_KEYWORD:
+                self._others = converter
+            elif p.kind is not Parameter.VAR_POSITIONAL:
+                self._named[p.name] = converter
+        self.annotated = any(c is not ANY for c in (*self._named.values(), self._others))
+
+    def _build(self, parameter: Parameter) -> Converter:
+        annotation = self._scope.evaluate(parameter.annotation)
+        if parameter.kind is Parameter.VAR_KEYWORD:
+            if _is_form(typing.get_origin(annotation), "Unpack"):
+                annotation = typing.get_args(annotation)[0]
+            else:
+                annotation = types.GenericAlias(dict, (str, annotation))
+        return _Builder().build(annotation, self._scope)
+
+    def encode(self, arguments: dict[str, Any]) -> dict[str, Any]:
+        """Returns the payload for the arguments. Raises PayloadError for a mismatch."""
+        return self._convert(arguments, decoding=False)
+
+    def decode(self, payload: dict[str, Any]) -> dict[str, Any]:
+        """Returns the arguments for a payload. A mismatch makes the running job undecodable."""
+        return self._convert(payload, decoding=True)
+
+    def encode_one(self, name: str, value: Any) -> Any:
+        """Returns the stored form of the named parameter's value."""
+        return self._apply(self._named[name], name, value, False)
+
+    def _convert(self, values: dict[str, Any], decoding: bool) -> dict[str, Any]:
+        result, others = {}, {}
+        for name, value in values.items():
+            if name in self._named:
+                result[name] = self._apply(self._named[name], name, value, decoding)
+            else:
+                others[name] = value
+        if others:
+            result.update(self._apply(self._others, None, others, decoding))
+        return result
+
+    def _apply(self, converter: Converter, name: str | None, value: Any, decoding: bool) -> Any:
+        """Converts one argument, or those of **kwargs if `name` is None."""
+        try:
+            return converter.decode(value) if decoding else converter.encode(value)
+        except Mismatch as mismatch:
+            problem, keys, cause = str(mismatch), mismatch.path, mismatch.__cause__
+        except RecursionError:
+            problem, keys, cause = "got a value that contains itself or is too deep", [], None
+        except TypeError as error:
+            raise TypeError(
+                f'task "{self._task}", parameter "{name or converter.name}": {error}'
+            ) from error.__cause__
+        path = ".".join(str(key)[:200] for key in ("payload", name, *keys) if key is not None)
+        path = "".join(c if c.isprintable() else "?" for c in path)
+        message = f'the task "{self._task}" {problem}'
+        raise payload_error(message, path, undecodable=decoding) from cause

@@ -1,0 +1,517 @@
+# SPDX-License-Identifier: MIT
+"""Converters between values of one declared type and the language-neutral values of a payload.
+
+_arguments.py selects the converter for an annotation. doc/reference/payload.md specifies the
+stored forms. A payload never names a class: only annotations determine what is constructed.
+"""
+from __future__ import annotations
+
+import dataclasses
+import decimal
+import functools
+import importlib
+import reprlib
+from collections import abc
+from collections.abc import Callable, Iterable
+from datetime import date, datetime, time, timedelta
+from decimal import Decimal
+from enum import Enum
+from typing import Any
+from uuid import UUID
+
+NoneType: Any = type(None)
+
+
+class Mismatch(Exception):
+    """A value does not have the declared type. `path` holds the keys that lead to the value."""
+
+    def __init__(self, expected: str, found: str, path: Iterable[Any] = ()) -> None:
+        super().__init__(f"expects {expected}, got {found}")
+        self.path = list(path)
+
+
+def type_name(value: Any) -> str:
+    return "None" if value is None else type(value).__name__
+
+
+def _at(key: Any, convert: Callable[[Any], Any], value: Any) -> Any:
+    """Converts an element of a container, and adds its key to the path of a mismatch."""
+    try:
+        return convert(value)
+    except Mismatch as mismatch:
+        mismatch.path.insert(0, key)
+        raise
+
+
+def _sorted(items: list[Any]) -> list[Any]:
+    """Orders the elements of a set, so that equal sets have the same payload and fingerprint."""
+    try:
+        return sorted(items)
+    except TypeError:
+        return sorted(items, key=repr)
+
+
+class Converter:
+    """The base class. It leaves values unchanged, which is the conversion for Any."""
+
+    name = "Any"  # the declared type, for messages
+    cls: Any = object  # the class of the declared values
+    stored: Any = object  # the class of the values that encode() returns
+
+    def encode(self, value: Any) -> Any:
+        """Returns the stored form of a value, or raises Mismatch."""
+        return value
+
+    def decode(self, value: Any) -> Any:
+        """Returns the value for a stored form, or raises Mismatch."""
+        return value
+
+    def mismatch(self, value: Any, reason: object = None) -> Mismatch:
+        return Mismatch(self.name, type_name(value) + (f" ({reason})" if reason else ""))
+
+
+ANY = Converter()
+
+
+class Lazy(Converter):
+    """Builds its converter on first use, which allows recursive types and forward references."""
+
+    def __init__(self, name: str, build: Callable[[], Converter]) -> None:
+        self.name = name
+        self._build = build
+
+    @functools.cached_property
+    def target(self) -> Converter:
+        return self._build()
+
+    def encode(self, value: Any) -> Any:
+        return self.target.encode(value)
+
+    def decode(self, value: Any) -> Any:
+        return self.target.decode(value)
+
+
+# ---- single values ---------------------------------------------------------------------------
+
+
+class Native(Converter):
+    """A type that payloads have themselves."""
+
+    def __init__(self, cls: type) -> None:
+        self.name = "None" if cls is NoneType else cls.__name__
+        self.cls = self.stored = cls
+
+    def encode(self, value: Any) -> Any:
+        if type(value) is self.cls:
+            return value
+        if isinstance(value, Enum) and isinstance(value, self.cls):
+            return self.encode(value.value)
+        if isinstance(value, self.cls) and not isinstance(value, bool):
+            return value
+        if self.cls is float and type(value) is int and abs(value) <= 2**53:
+            return float(value)
+        raise self.mismatch(value)
+
+    def decode(self, value: Any) -> Any:
+        if type(value) is self.cls:
+            return value
+        if self.cls is bytes and type(value) is str:  # PHP pushes valid UTF-8 as a string
+            return value.encode()
+        return self.encode(value)
+
+
+class Functions(Converter):
+    """A type that two functions convert. They reject a value with ValueError or TypeError."""
+
+    def __init__(
+        self,
+        cls: type,
+        stored: Any,
+        *,
+        to_stored: Callable[[Any], Any],
+        from_stored: Callable[[Any], Any],
+    ) -> None:
+        self.name, self.cls, self.stored = cls.__name__, cls, stored
+        self._to_stored, self._from_stored = to_stored, from_stored
+
+    def encode(self, value: Any) -> Any:
+        if not isinstance(value, self.cls):
+            raise self.mismatch(value)
+        try:
+            return self._to_stored(value)
+        except (ValueError, TypeError) as error:
+            raise self.mismatch(value, error) from error
+
+    def decode(self, value: Any) -> Any:
+        if not isinstance(value, self.stored):
+            raise self.mismatch(value)
+        try:
+            result = self._from_stored(value)
+        except (ValueError, TypeError, OverflowError) as error:
+            raise self.mismatch(value, error) from error
+        if not isinstance(result, self.cls):
+            raise self.mismatch(result, "returned by its decode function")
+        return result
+
+
+def _encode_decimal(value: Decimal) -> str:
+    # Other languages' decimal libraries often reject an exponent, so only extreme values have one.
+    return format(value, "f") if abs(value.adjusted()) < 100 else str(value)
+
+
+def _decode_decimal(value: str | int) -> Decimal:
+    try:
+        # With the application's context, invalid text could silently become NaN.
+        return Decimal(str(value), decimal.Context(traps=[decimal.InvalidOperation]))
+    except decimal.InvalidOperation:
+        raise ValueError(f"{reprlib.repr(value)} is not a decimal number") from None
+
+
+def _encode_date(value: date) -> str:
+    if isinstance(value, datetime):
+        raise ValueError("its time would be lost")
+    return value.isoformat()
+
+
+def _encode_time(value: time) -> str:
+    if value.tzinfo is not None and value.utcoffset() is None:
+        raise ValueError("its time zone has no fixed UTC offset")
+    return value.isoformat()
+
+
+def _encode_timedelta(value: timedelta) -> float:
+    if abs(value) >= timedelta(seconds=2**32) and value.microseconds:
+        raise ValueError("its microseconds would be lost")
+    return value.total_seconds()
+
+
+def _decode_timedelta(value: float) -> timedelta:
+    if isinstance(value, bool):
+        raise TypeError("not a number of seconds")
+    return timedelta(seconds=value)
+
+
+STANDARD: dict[type, Converter] = {
+    converter.cls: converter
+    for converter in (
+        *map(Native, (NoneType, bool, int, float, str, bytes, datetime)),
+        Functions(UUID, str, to_stored=str, from_stored=UUID),
+        Functions(Decimal, (str, int), to_stored=_encode_decimal, from_stored=_decode_decimal),
+        Functions(date, str, to_stored=_encode_date, from_stored=date.fromisoformat),
+        Functions(time, str, to_stored=_encode_time, from_stored=time.fromisoformat),
+        Functions(
+            timedelta, (float, int), to_stored=_encode_timedelta, from_stored=_decode_timedelta
+        ),
+    )
+}
+
+
+def stored_form(value: Any, other: Callable[[Any], Any] = ANY.encode) -> Any:
+    """Encodes a value according to its own class. `other` encodes values of unknown classes."""
+    if isinstance(value, Enum):
+        return stored_form(value.value, other)
+    if isinstance(value, dict):
+        return {stored_form(k, other): stored_form(v, other) for k, v in value.items()}
+    if isinstance(value, (list, tuple, set, frozenset)):
+        items = [stored_form(item, other) for item in value]
+        return _sorted(items) if isinstance(value, abc.Set) else items
+    for cls in type(value).__mro__:
+        if cls in STANDARD:
+            return STANDARD[cls].encode(value)
+    return other(value)
+
+
+class Choice(Converter):
+    """A Literal: one of a fixed list of values."""
+
+    def __init__(self, name: str, values: Iterable[Any]) -> None:
+        self.name = name
+        self._choices = [(value, stored_form(value)) for value in values]
+        self.stored = tuple({type(stored) for _, stored in self._choices})
+
+    def encode(self, value: Any) -> Any:
+        stored = stored_form(value)
+        if type(self.decode(stored)) is not type(value):
+            raise self.mismatch(value, reprlib.repr(value))
+        return stored
+
+    def decode(self, value: Any) -> Any:
+        for choice, stored in self._choices:
+            if type(stored) is type(value) and stored == value:
+                return choice
+        raise self.mismatch(value, reprlib.repr(value))
+
+
+class Enumeration(Choice):
+    """An Enum, stored as the member's value."""
+
+    def __init__(self, cls: type[Enum]) -> None:
+        super().__init__(cls.__name__, cls.__members__.values())
+        self.cls = cls
+
+    def encode(self, value: Any) -> Any:
+        if type(value) is not self.cls:
+            raise self.mismatch(value)
+        return stored_form(value)
+
+    def decode(self, value: Any) -> Any:
+        if type(value) in (str, int):
+            try:
+                return self.cls(value)  # also accepts combined flags, and calls _missing_()
+            except (ValueError, TypeError):
+                pass
+        return super().decode(value)
+
+
+# ---- containers ------------------------------------------------------------------------------
+
+
+class Collection(Converter):
+    """Any number of elements of one type, stored as a list and rebuilt as `concrete`."""
+
+    stored = list
+
+    def __init__(self, name: str, cls: type, concrete: type, item: Converter) -> None:
+        self.name, self.cls, self._concrete, self._item = name, cls, concrete, item
+
+    def encode(self, value: Any) -> Any:
+        if not isinstance(value, self.cls) or isinstance(value, (str, bytes, abc.Mapping)):
+            raise self.mismatch(value)
+        if not isinstance(value, abc.Sized):
+            raise self.mismatch(value, "an iterator cannot be stored; pass a list")
+        items = self._convert(self._item.encode, value)
+        return _sorted(items) if isinstance(value, abc.Set) else items
+
+    def decode(self, value: Any) -> Any:
+        if not isinstance(value, list):
+            raise self.mismatch(value)
+        return self._concrete(self._convert(self._item.decode, value))
+
+    def _convert(self, convert: Callable[[Any], Any], items: Any) -> list[Any]:
+        if self._item is ANY or (
+            type(self._item) is Native and set(map(type, items)) == {self._item.cls}
+        ):
+            return list(items)  # avoids two calls for each element of a long list of ids
+        return [_at(index, convert, item) for index, item in enumerate(items)]
+
+
+class FixedTuple(Converter):
+    """A tuple with a type for each position, stored as a list."""
+
+    cls, stored = tuple, list
+
+    def __init__(self, name: str, items: list[Converter]) -> None:
+        self.name, self._items = name, items
+
+    def encode(self, value: Any) -> Any:
+        self._check(value, tuple)
+        return [_at(i, item.encode, value[i]) for i, item in enumerate(self._items)]
+
+    def decode(self, value: Any) -> Any:
+        self._check(value, list)
+        return tuple(_at(i, item.decode, value[i]) for i, item in enumerate(self._items))
+
+    def _check(self, value: Any, cls: Any) -> None:
+        if not isinstance(value, cls):
+            raise self.mismatch(value)
+        if len(value) != len(self._items):
+            raise self.mismatch(value, f"length {len(value)}")
+
+
+class Mapping(Converter):
+    """Keys and values of one type each, stored as a map and rebuilt as `concrete`."""
+
+    stored = dict
+
+    def __init__(
+        self, name: str, cls: type, concrete: type, key: Converter, item: Converter
+    ) -> None:
+        self.name, self.cls, self._concrete, self._key, self._item = name, cls, concrete, key, item
+
+    def encode(self, value: Any) -> Any:
+        if not isinstance(value, self.cls):
+            raise self.mismatch(value)
+        result = {
+            _at(k, self._encode_key, k): _at(k, self._item.encode, v) for k, v in value.items()
+        }
+        if len(result) != len(value):
+            raise self.mismatch(value, "two of its keys have the same stored form")
+        return result
+
+    def decode(self, value: Any) -> Any:
+        # PHP pushes an empty array, or one with the keys 0, 1, 2 and so on, as a list.
+        if isinstance(value, list) and (not value or self._key.cls is int):
+            value = dict(enumerate(value))
+        if not isinstance(value, dict):
+            raise self.mismatch(value)
+        result = self._concrete(
+            (_at(k, self._decode_key, k), _at(k, self._item.decode, v)) for k, v in value.items()
+        )
+        if len(result) != len(value):
+            raise self.mismatch(value, "two of its keys are equal")
+        return result
+
+    def _encode_key(self, key: Any) -> Any:
+        stored = self._key.encode(key)
+        if not isinstance(stored, (str, int, Enum)):
+            raise Mismatch("a key that is stored as a string or an integer", type_name(key))
+        return stored
+
+    def _decode_key(self, key: Any) -> Any:
+        # PHP turns the key "7" into 7, and JSON turns 7 into "7".
+        try:
+            return self._key.decode(key)
+        except Mismatch:
+            if isinstance(key, int):
+                return self._key.decode(str(key))
+            if len(key) <= 20 and key.removeprefix("-").isdecimal():
+                return self._key.decode(int(key))
+            raise
+
+
+class Record(Converter):
+    """A dataclass, NamedTuple or TypedDict, stored as a map of its fields."""
+
+    stored = dict
+
+    def __init__(
+        self, name: str, cls: Any, fields: dict[str, Converter], required: set[str]
+    ) -> None:
+        self.name, self.cls, self._fields, self._required = name, cls, fields, required
+        self._set_after_init = (
+            [field.name for field in dataclasses.fields(cls) if not field.init]
+            if dataclasses.is_dataclass(cls)
+            else []
+        )
+
+    def encode(self, value: Any) -> Any:
+        if self.cls is dict and isinstance(value, dict):
+            self._check_names(value)
+        elif type(value) is self.cls:
+            value = {name: getattr(value, name) for name in self._fields if hasattr(value, name)}
+        else:
+            is_subclass = isinstance(value, self.cls)
+            raise self.mismatch(value, is_subclass and "a subclass cannot be rebuilt")
+        return {name: _at(name, self._fields[name].encode, item) for name, item in value.items()}
+
+    def decode(self, value: Any) -> Any:
+        # Queue.push() stores a named tuple as a list, and PHP does so with an empty array.
+        if isinstance(value, list):
+            if len(value) <= (len(self._fields) if issubclass(self.cls, tuple) else 0):
+                value = dict(zip(self._fields, value))
+        if not isinstance(value, dict):
+            raise self.mismatch(value)
+        self._check_names(value)
+        fields = {name: _at(name, self._fields[name].decode, item) for name, item in value.items()}
+        later = {name: fields.pop(name) for name in self._set_after_init if name in fields}
+        try:
+            result = self.cls(**fields)
+        except (ValueError, TypeError) as error:
+            raise self.mismatch(value, error) from error
+        for name, item in later.items():
+            object.__setattr__(result, name, item)  # also works if the dataclass is frozen
+        return result
+
+    def _check_names(self, value: dict[Any, Any]) -> None:
+        if missing := self._required - value.keys():
+            raise self.mismatch(value, f'the field "{min(missing)}" is missing')
+        if unknown := value.keys() - self._fields.keys():
+            raise self.mismatch(value, f"unknown field {min(map(reprlib.repr, unknown))}")
+
+
+class Model(Converter):
+    """A pydantic model, stored as a map of its fields and validated by pydantic."""
+
+    stored = dict
+
+    def __init__(self, cls: Any) -> None:
+        self.name, self.cls = cls.__name__, cls
+        self._core = importlib.import_module("pydantic_core")
+
+    def encode(self, value: Any) -> Any:
+        if type(value) is not self.cls:
+            raise self.mismatch(value)
+        try:
+            fields = value.model_dump(round_trip=True, by_alias=False)
+            stored = stored_form(fields, self._core.to_jsonable_python)
+        except self._core.PydanticSerializationError as error:
+            raise self.mismatch(value, error) from error
+        # Secrets, excluded fields, serializers and validators can all change a value on the way.
+        rebuilt = dict(self.decode(stored))
+        for name, item in value:
+            if rebuilt.get(name) != item:
+                raise Mismatch(
+                    f"{self.name} to be rebuilt unchanged",
+                    f"a {type_name(item)} that model_dump() and model_validate() change",
+                    [name],
+                )
+        return stored
+
+    def decode(self, value: Any) -> Any:
+        if value == [] and not self.cls.__pydantic_root_model__:  # an empty PHP array
+            value = {}
+        try:
+            return self.cls.model_validate(value, strict=False, by_alias=False, by_name=True)
+        except self._core.ValidationError as error:
+            first = error.errors()[0]
+            found = f"{type_name(first['input'])} ({first['msg']})"
+            raise Mismatch(f"a valid {self.name}", found, first["loc"]) from None
+
+
+class Union(Converter):
+    """One of several types. The payload does not say which, so the first that fits is used."""
+
+    def __init__(self, name: str, members: list[Converter]) -> None:
+        self.name, self._declared = name, members
+
+    @functools.cached_property
+    def _members(self) -> list[Converter]:
+        """The members, with nested unions expanded and None first."""
+        members: list[Converter] = []
+        for member in self._declared:
+            while isinstance(member, Lazy):
+                member = member.target
+            members += member._members if isinstance(member, Union) else [member]
+        return sorted(members, key=lambda member: member.cls is not NoneType)
+
+    def encode(self, value: Any) -> Any:
+        failures = []
+        for member in sorted(self._members, key=lambda member: member.cls is not type(value)):
+            try:
+                stored = member.encode(value)
+            except Mismatch as mismatch:
+                if isinstance(value, member.cls):
+                    failures.append(mismatch)
+            else:
+                self._check_unambiguous(member, value, stored)
+                return stored
+        raise failures[0] if len(failures) == 1 else self.mismatch(value)
+
+    def decode(self, value: Any) -> Any:
+        failures = []
+        for member in self._decoding_order(value):
+            try:
+                return member.decode(value)
+            except Mismatch as mismatch:
+                if isinstance(value, member.stored):
+                    failures.append(mismatch)
+        raise failures[0] if len(failures) == 1 else self.mismatch(value)
+
+    def _decoding_order(self, stored: Any) -> list[Converter]:
+        """Members that are stored in this form come first, so 1 stays an int in `float | int`."""
+        return sorted(self._members, key=lambda member: not isinstance(stored, member.stored))
+
+    def _check_unambiguous(self, chosen: Converter, value: Any, stored: Any) -> None:
+        """Raises Mismatch if decode() would give the stored form to another member."""
+        for member in self._decoding_order(stored):
+            if member is chosen:
+                return
+            try:
+                rebuilt = member.decode(stored)
+            except Mismatch:
+                continue
+            if type(rebuilt) is type(value) and rebuilt == value:
+                return
+            raise self.mismatch(
+                value, f"it would arrive as {member.name}, which has the same stored form"
+            )
