@@ -12,6 +12,8 @@ dependencies:
   - uvicorn
   - opentelemetry-sdk
   - sentry-sdk
+  - auditwheel
+  - patchelf
   - pytest
   - pytest-asyncio
   - ruff

@@ -2,8 +2,10 @@
  *
  * Parses the DSN's socket and TLS options and passes them to the client library.
  */
+#include <limits.h>
 #include <strings.h>
 
+#include "driver/bundled.h"
 #include "driver/mysql/mysql.h"
 
 const char *const jobq__mysql_option_names[] = {"socket", "tls", NULL};
@@ -71,8 +73,11 @@ int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db)
     const my_bool on = 1, verify = config->verify;
     const unsigned int protocol = store->socket ? MYSQL_PROTOCOL_SOCKET : MYSQL_PROTOCOL_TCP;
     const unsigned int disabled = 0;
+    char plugins[PATH_MAX];
     int failed = mysql_options(db, MYSQL_OPT_NONBLOCK, 0);
 
+    if (jobq__bundled_mysql_plugins(plugins, sizeof(plugins)))
+        failed |= mysql_options(db, MYSQL_PLUGIN_DIR, plugins);
     failed |= mysql_options(db, MYSQL_SET_CHARSET_NAME, "utf8mb4");
     failed |= mysql_options(db, MYSQL_OPT_LOCAL_INFILE, &disabled);
     failed |= mysql_options(db, MYSQL_OPT_CONNECT_ATTR_RESET, NULL);
@@ -82,9 +87,10 @@ int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db)
         strcmp(config->host.p, "localhost") != 0)
         failed |= mysql_options(db, MYSQL_OPT_PROTOCOL, &protocol);
     if (store->tls) {
+        const char *ca = config->ca ? config->ca : jobq__bundled_ca_file();
+
         /* Given a CA, libmariadb verifies the certificate regardless of the option below. */
-        failed |=
-            mysql_ssl_set(db, config->key, config->cert, verify ? config->ca : NULL, NULL, NULL);
+        failed |= mysql_ssl_set(db, config->key, config->cert, verify ? ca : NULL, NULL, NULL);
         failed |= mysql_options(db, MYSQL_OPT_SSL_ENFORCE, &on);
         failed |= mysql_options(db, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
     }

@@ -11,6 +11,7 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+#include "driver/bundled.h"
 #include "driver/redis/redis.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -129,12 +130,12 @@ static int tls_error(int code, int flags, const char *operation, const char *obj
 static int load_files(const jobq_driver_config *config, SSL_CTX *context)
 {
     const char *key = config->key ? config->key : config->cert;
-    int ok = config->ca ? SSL_CTX_load_verify_locations(context, config->ca, NULL)
-                        : SSL_CTX_set_default_verify_paths(context);
+    const char *ca = config->ca ? config->ca : jobq__bundled_ca_file();
+    int ok = ca ? SSL_CTX_load_verify_locations(context, ca, NULL)
+                : SSL_CTX_set_default_verify_paths(context);
 
     if (ok != 1)
-        return tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot load the CA certificates",
-                         config->ca ? config->ca : "");
+        return tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot load the CA certificates", ca ? ca : "");
     if (config->cert && SSL_CTX_use_certificate_chain_file(context, config->cert) != 1)
         return tls_error(JOBQ_ECONF, JOBQ__FATAL, "cannot use the certificate", config->cert);
     if (key && (SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM) != 1 ||

@@ -1,0 +1,61 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds the CA certificates and authentication plugins for bundled client libraries.
+ */
+#include "driver/bundled.h"
+
+#ifdef JOBQ_BUNDLED_CLIENTS
+
+#include <dlfcn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+static const char *const ca_files[] = {
+    "/etc/ssl/certs/ca-certificates.crt",                /* Debian, Ubuntu, Arch */
+    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem", /* Fedora, RHEL, Amazon Linux */
+    "/etc/ssl/ca-bundle.pem",                            /* SUSE */
+    "/etc/ssl/cert.pem",
+    NULL,
+};
+
+const char *jobq__bundled_ca_file(void)
+{
+    if (getenv("SSL_CERT_FILE") || getenv("SSL_CERT_DIR"))
+        return NULL;
+    for (size_t i = 0; ca_files[i]; i++)
+        if (access(ca_files[i], R_OK) == 0)
+            return ca_files[i];
+    return NULL;
+}
+
+/* tools/package-wheel puts the plugins beside the extension module that contains this code. */
+const char *jobq__bundled_mysql_plugins(char *path, size_t size)
+{
+    Dl_info module;
+    const char *slash = dladdr(ca_files, &module) ? strrchr(module.dli_fname, '/') : NULL;
+    int length;
+
+    if (!slash)
+        return NULL;
+    length = snprintf(path, size, "%.*s/_mariadb_plugins", (int)(slash - module.dli_fname),
+                      module.dli_fname);
+    return length > 0 && (size_t)length < size ? path : NULL;
+}
+
+#else
+
+const char *jobq__bundled_ca_file(void)
+{
+    return NULL;
+}
+
+const char *jobq__bundled_mysql_plugins(char *path, size_t size)
+{
+    (void)path;
+    (void)size;
+    return NULL;
+}
+
+#endif
