@@ -4,7 +4,7 @@
 # shellcheck shell=bash
 
 # Listed roughly by duration, so that the longest files start first.
-DEFAULT_SUITES=(contract laravel phpt interop integration python examples docs cli unit fpm tools fuzz)
+DEFAULT_SUITES=(contract laravel symfony phpt interop integration python examples docs cli unit fpm tools fuzz)
 # These two run only on request. The frameworks suite needs micromamba, and the packaging tests compile the whole
 # project several times.
 SUITES=(frameworks "${DEFAULT_SUITES[@]}" package)
@@ -37,7 +37,7 @@ suite_files() (
         tools | fuzz | examples | package) ls tests/"$1"/*.bats ;;
         docs | interop | fpm | frameworks) ls tests/"$1"/test_*.py ;;
         python) ls python-ext/tests/test_*.py ;;
-        laravel) ls integrations/laravel/tests/test_*.py ;;
+        laravel | symfony) ls integrations/"$1"/tests/test_*.py ;;
         phpt) for driver in $(built_drivers); do echo "phpt/${SERVER_OF[$driver]:-sqlite}.store"; done ;;
     esac
 )

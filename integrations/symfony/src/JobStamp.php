@@ -1,0 +1,23 @@
+<?php
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use JobQueue\Job;
+use Symfony\Component\Messenger\Stamp\NonSendableStampInterface;
+
+/** Links a received envelope to its job in the store. Middleware and event listeners can read it. */
+final class JobStamp implements NonSendableStampInterface
+{
+    /** @internal whether the transport has acknowledged or rejected the message */
+    public bool $settled = false;
+
+    /**
+     * @param Job|null $job for progress(), isCancelled() and the like; do not call its release(), delete() or fail().
+     *     It is null if the envelope comes from all() or find(), which do not reserve the job.
+     */
+    public function __construct(public readonly string $id, public readonly ?Job $job = null)
+    {
+    }
+}

@@ -1,0 +1,43 @@
+<?php
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony\Pool;
+
+use JobQueue\Symfony\Transport;
+use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
+
+/**
+ * Stands in for a transport in Messenger's worker. It returns the message that the pool has delivered instead of polling the store.
+ *
+ * @internal
+ */
+final class Inbox implements ReceiverInterface
+{
+    /** @var list<Envelope>|null the result of the next get(), or null if this turn has already read it */
+    public ?array $envelopes = null;
+
+    public function __construct(private readonly Transport $transport)
+    {
+    }
+
+    /** @return list<Envelope> */
+    public function get(): array
+    {
+        $envelopes = $this->envelopes ?? throw new EndOfTurn();
+        $this->envelopes = null;
+
+        return $envelopes;
+    }
+
+    public function ack(Envelope $envelope): void
+    {
+        $this->transport->ack($envelope);
+    }
+
+    public function reject(Envelope $envelope): void
+    {
+        $this->transport->reject($envelope);
+    }
+}

@@ -1,0 +1,34 @@
+<?php
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony\Pool;
+
+use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\MessageBusInterface;
+use Symfony\Component\Messenger\Stamp\AckStamp;
+
+/**
+ * The bus of a child's worker. A child must finish one job before it gets the next, so a batch handler cannot hold messages back.
+ * Without an AckStamp, Messenger makes it process each message at once.
+ *
+ * @internal
+ */
+final class SingleMessageBus implements MessageBusInterface
+{
+    /** If set, dispatch() throws this instead of calling the handlers. */
+    public ?\Throwable $failure = null;
+
+    public function __construct(private readonly MessageBusInterface $bus)
+    {
+    }
+
+    public function dispatch(object $message, array $stamps = []): Envelope
+    {
+        if ($this->failure) {
+            throw $this->failure;
+        }
+
+        return $this->bus->dispatch(Envelope::wrap($message, $stamps)->withoutAll(AckStamp::class));
+    }
+}

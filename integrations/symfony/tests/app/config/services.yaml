@@ -1,0 +1,36 @@
+# The whole configuration of the test application. Each test has its own directory and chooses the transport.
+services:
+    App\:
+        resource: ../src/
+        exclude: ../src/{Kernel,Run,Batched}.php
+        autowire: true
+        autoconfigure: true
+
+doctrine:
+    dbal:
+        connections:
+            default: { driver: pdo_sqlite, path: '%env(TEST_DIRECTORY)%/app.db' }
+            messages: { driver: pdo_sqlite, path: '%env(TEST_DIRECTORY)%/messages.db' }
+
+framework:
+    secret: test
+    cache:
+        directory: '%env(TEST_DIRECTORY)%/cache'
+    rate_limiter:
+        slow: { policy: fixed_window, limit: 1, interval: 3 seconds, lock_factory: null }
+    messenger:
+        failure_transport: failed
+        transports:
+            async:
+                dsn: '%env(TEST_DSN)%async'
+                retry_strategy: { max_retries: 2, delay: 0, jitter: 0 }
+            high: '%env(TEST_DSN)%high'
+            limited: { dsn: '%env(TEST_DSN)%limited', rate_limiter: slow }
+            failed:
+                dsn: '%env(TEST_DSN)%failed'
+                retry_strategy: { delay: 2000, jitter: 0 }
+            plain: 'jobqueue:sqlite:%env(TEST_DIRECTORY)%/plain.db'
+            sync: 'sync://'
+        routing:
+            App\Run: async
+            App\Batched: async

@@ -1,0 +1,75 @@
+<?php
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace App;
+
+use Doctrine\DBAL\Connection;
+use Psr\Container\ContainerInterface;
+use Symfony\Component\Console\Attribute\Argument;
+use Symfony\Component\Console\Attribute\AsCommand;
+use Symfony\Component\DependencyInjection\Attribute\Autoconfigure;
+use Symfony\Component\DependencyInjection\Attribute\Autowire;
+use Symfony\Component\EventDispatcher\EventDispatcherInterface;
+use Symfony\Component\Messenger\Attribute\AsMessageHandler;
+use Symfony\Component\Messenger\MessageBusInterface;
+use Symfony\Contracts\Service\ResetInterface;
+
+/** Runs PHP code from the tests, as a command or as a message handler. The code can use this object's members. */
+#[AsCommand('app:run')]
+#[Autoconfigure(public: true)]
+final class Script implements ResetInterface
+{
+    /** Cleared when Symfony resets its services. */
+    private array $state = [];
+
+    public function __construct(
+        private readonly MessageBusInterface $bus,
+        private readonly Connection $db,
+        private readonly EventDispatcherInterface $events,
+        #[Autowire(service: 'messenger.receiver_locator')] private readonly ContainerInterface $transports,
+    ) {
+    }
+
+    public function __invoke(#[Argument] string $code): int
+    {
+        echo json_encode($this->run($code));
+
+        return 0;
+    }
+
+    #[AsMessageHandler]
+    public function handle(Run $message): void
+    {
+        $this->run($message->code);
+    }
+
+    public function run(string $code): mixed
+    {
+        return eval("use App\\{Batched, Run}; use Symfony\\Component\\Messenger\\{Event, Exception, Stamp}; $code;");
+    }
+
+    public function reset(): void
+    {
+        $this->state = [];
+    }
+
+    private function note(mixed $value): void
+    {
+        Journal::write('note', $value);
+    }
+
+    /** Returns true only the first time that any process of the test calls it. */
+    private function first(): bool
+    {
+        return @mkdir(getenv('TEST_DIRECTORY').'/first');
+    }
+
+    /** Blocks until the test calls proceed(). */
+    private function await(): void
+    {
+        while (! file_exists(getenv('TEST_DIRECTORY').'/proceed')) {
+            usleep(20_000);
+        }
+    }
+}

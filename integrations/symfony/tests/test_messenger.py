@@ -1,0 +1,174 @@
+# SPDX-License-Identifier: MIT
+"""The transport and jobqueue:work behave as Messenger's Doctrine transport and messenger:consume do."""
+import signal
+import time
+
+import pytest
+from symfony_app import POOL, STOCK, TRANSPORT, differential, wait_until
+
+FAIL = "throw new RuntimeException('boom')"
+FAIL_FOR_GOOD = "throw new Exception\\UnrecoverableMessageHandlingException('boom')"
+
+
+@differential
+def test_transports_are_consumed_in_priority_order(app):
+    app.send("$this->note(1)", "$this->note(2)")
+    app.send("$this->note('high')", to="high")
+    app.work("high", "async", "--limit=3").output()
+    assert app.notes() == ["high", 1, 2]
+    assert app.count("async") == 0
+
+
+@differential
+def test_a_failing_message_is_retried_and_then_sent_to_the_failure_transport(app):
+    app.send(FAIL)
+    app.work("async", "--limit=3").output()
+    assert [will_retry for _, _, will_retry, _ in app.events("Failed")] == [True, True, False]
+    assert "boom" in app.console("messenger:failed:show").output()
+
+
+@differential
+def test_failed_messages_can_be_retried_and_removed(app):
+    app.send(f"if ($this->first()) {FAIL_FOR_GOOD}; $this->note('retried')", FAIL_FOR_GOOD)
+    app.work("async", "--failure-limit=2").output()
+    first, second = app.failed_ids()
+    app.console("messenger:failed:retry", "--force", first).output()
+    app.console("messenger:failed:remove", "--force", second).output()
+    assert app.notes() == ["retried"]
+    assert app.count("failed") == 0
+    assert app.worker == STOCK or app.dead_reasons() == []
+
+
+@pytest.mark.slow
+@differential
+def test_a_failed_message_that_fails_again_is_listed_after_its_delay(app):
+    app.send(f"if ($this->first()) {FAIL_FOR_GOOD}; {FAIL}")
+    app.work("async", "--limit=1").output()
+    app.console("messenger:failed:retry", "--force", *app.failed_ids()).output()
+    wait_until(lambda: app.count("failed") == 1)
+    assert "boom" in app.console("messenger:failed:show").output()
+
+
+@differential
+def test_count_list_and_find(app):
+    return app.run(
+        """$transport = $this->transports->get('async');
+        $transport->setup();
+        $id = fn ($envelope) => $envelope->last(Stamp\\TransportMessageIdStamp::class)->getId();
+        $codes = fn ($all) => array_map(fn ($e) => bin2hex($e->getMessage()->code), [...$all]);
+        $delayed = $this->bus->dispatch(new Run('later'), [new Stamp\\DelayStamp(600_000)]);
+        foreach (range(1, 120) as $n) $this->bus->dispatch(new Run("\\xff\\0$n"));
+        $transport->get();
+        return [$transport->getMessageCount(), $codes($transport->all()), $codes($transport->all(2)),
+            $codes([$transport->find($id($delayed))]), $transport->find('999'), $transport->find('? ?')]"""
+    )
+
+
+@pytest.mark.slow
+@differential
+def test_a_delayed_message_waits(app):
+    due = time.time() + 2
+    app.send(f"$this->note(microtime(true) > {due} - 1)", stamps="new Stamp\\DelayStamp(2000)")
+    app.work("async", "--limit=1").output()
+    assert app.notes() == [True]
+
+
+@differential
+def test_services_are_reset_between_messages(app):
+    app.send(*["$this->state[] = 1; $this->note(count($this->state))"] * 4)
+    app.work("async", "--limit=2").output()
+    app.work("async", "--limit=2", "--no-reset").output()
+    assert app.notes() == [1, 1, 1, 2]
+
+
+@differential
+def test_stop_workers_stops_an_idle_worker(app):
+    worker = app.work("async")
+    wait_until(lambda: app.journal("idle"))
+    app.console("messenger:stop-workers").output()
+    worker.output()
+
+
+@differential
+def test_a_handler_can_stop_the_worker(app):
+    app.send("throw new Exception\\StopWorkerException()", "$this->note('too late')")
+    app.work("async").output()
+    assert app.notes() == []
+
+
+@differential
+def test_sigterm_lets_the_running_message_finish(app):
+    app.send("$this->note('started'); $this->await(); $this->note('finished')")
+    worker = app.work("async")
+    wait_until(app.notes)
+    worker.send_signal(signal.SIGTERM)
+    time.sleep(0.3)
+    app.proceed()
+    worker.output()
+    assert app.notes() == ["started", "finished"]
+
+
+@pytest.mark.slow
+@differential
+def test_the_rate_limiter_of_a_transport_applies(app):
+    app.send(*["$this->note(1)"] * 2, to="limited")
+    app.work("limited", "--limit=2").output()
+    assert app.notes() == [1, 1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("worker", [STOCK, TRANSPORT, POOL])
+@pytest.mark.parametrize(
+    "action, status", [("$event->shouldHandle(false)", 0), ("throw new LogicException()", 1)]
+)
+def test_a_message_that_a_listener_interrupts_is_delivered_again(make_app, worker, action, status):
+    with make_app(worker) as app:
+        app.configure(redeliver_timeout=1)
+        app.send("$this->note('handled')")
+        listen = f"$this->events->addListener(Event\\WorkerMessageReceivedEvent::class, fn ($event) => {action})"
+        app.work("async", "--limit=1", on_boot=listen).output(status)
+        assert app.notes() == []
+        app.work("async", "--limit=1").output()
+        assert app.notes() == ["handled"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("worker", [STOCK, TRANSPORT, POOL])
+def test_a_message_is_redelivered_after_a_crash(make_app, worker):
+    with make_app(worker) as app:
+        app.configure(redeliver_timeout=1)
+        app.send("if ($this->first()) posix_kill(getmypid(), SIGKILL); $this->note('handled')")
+        if worker != POOL:
+            app.work("async").output(-signal.SIGKILL)
+        app.work("async")
+        wait_until(lambda: app.events("Handled"))
+        assert app.notes() == ["handled"]
+        assert app.events("Received") == [["async", 0]] * 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("worker", [STOCK, TRANSPORT, POOL])
+def test_keepalive_prevents_the_redelivery_of_a_long_message(make_app, worker):
+    with make_app(worker) as app:
+        app.configure(redeliver_timeout=5)
+        app.send("$this->note('started'); $this->await()")
+        first = app.work("async", "--limit=1", *([] if worker == POOL else ["--keepalive=1"]))
+        wait_until(app.notes)
+        app.work("async", "--time-limit=8").output()
+        app.proceed()
+        first.output()
+        assert app.notes() == ["started"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("worker", [STOCK, TRANSPORT])
+def test_without_keepalive_a_long_message_is_redelivered(make_app, worker):
+    with make_app(worker) as app:
+        app.configure(redeliver_timeout=1)
+        app.send("$slow = $this->first(); $this->note($slow); if ($slow) $this->await()")
+        first = app.work("async", "--limit=1")
+        wait_until(app.notes)
+        app.work("async", "--limit=1").output()
+        app.proceed()
+        first.output()
+        assert app.notes() == [True, False]

@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: MIT
+"""What jobqueue:work adds to Messenger: processes, timeouts and crash handling. Also configuration errors."""
+import os
+import signal
+import time
+
+import pytest
+from symfony_app import wait_until
+
+CRASH = "posix_kill(getmypid(), SIGKILL)"
+ENDLESS_QUERY = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n"
+OUT_OF_MEMORY = "ini_set('memory_limit', '64M'); $x = str_repeat(uniqid(), 10 << 20)"
+CONNECT = "$this->db->executeStatement('CREATE TABLE IF NOT EXISTS pids (pid INTEGER)')"
+
+
+@pytest.mark.parametrize("preload", ["--preload", "--no-preload"])
+def test_children_run_in_parallel_with_their_own_doctrine_connections(pool, preload):
+    insert = "$this->db->insert('pids', ['pid' => getmypid()]); $this->note(1); $this->await()"
+    pool.send(insert, insert)
+    worker = pool.work("async", "--processes=2", "--limit=2", preload, on_boot=CONNECT)
+    wait_until(lambda: len(pool.notes()) == 2)
+    pool.proceed()
+    worker.output()
+    assert pool.run("return $this->db->fetchOne('SELECT count(DISTINCT pid) FROM pids')") == 2
+    assert len(pool.events("Started")) == len(pool.events("Stopped")) == 2
+
+
+def test_the_worker_does_not_fork_during_a_transaction(pool):
+    output = pool.work("async", on_boot="$this->db->beginTransaction()").output(1)
+    assert 'transaction on the connection "default"' in output
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "code, error",
+    [
+        ("try { $this->await(); } finally { $this->note('unwound'); }", "exceeded the timeout"),
+        (f"$this->db->fetchOne('{ENDLESS_QUERY}')", "exceeded the timeout"),
+        ("exit(0)", "exit()"),
+    ],
+    ids=["loop", "blocking", "exit"],
+)
+def test_an_aborted_attempt_follows_the_retry_strategy(pool, code, error):
+    pool.send(f"$this->note('started'); {code}")
+    pool.work("async", "--timeout=3")
+    wait_until(lambda: len(pool.events("Failed")) == 3 and pool.count("failed") == 1)
+    assert pool.notes() == ["started"] * 3
+    assert error in pool.console("messenger:failed:show").output()
+    assert pool.dead_reasons() == []
+
+
+@pytest.mark.slow
+def test_a_timeout_rolls_back_the_transaction_of_the_handler(pool):
+    pool.send(
+        """$this->db->beginTransaction();
+        $this->db->insert('pids', ['pid' => getmypid()]);
+        try { if ($this->first()) $this->await(); } finally { $this->db->commit(); }"""
+    )
+    pool.work("async", "--timeout=5", on_boot=CONNECT)
+    wait_until(lambda: pool.events("Handled"))
+    assert pool.events("Handled") == [["async", 1]]
+    assert pool.run("return $this->db->fetchOne('SELECT count(*) FROM pids')") == 1
+
+
+@pytest.mark.parametrize("preload", ["--preload", "--no-preload"])
+def test_sigterm_to_every_process_lets_the_running_message_finish(pool, preload):
+    """This is how systemd stops a service by default. Symfony's console would exit on the signal."""
+    pool.send("$this->note(getmypid()); $this->await()")
+    worker = pool.work("async", preload)
+    wait_until(pool.notes)
+    for pid in pool.notes()[0], worker.pid:
+        os.kill(pid, signal.SIGTERM)
+    time.sleep(0.3)
+    pool.proceed()
+    worker.output()
+    assert pool.events("Handled") == [["async", 0]]
+
+
+def test_a_message_interrupted_by_a_shutdown_is_requeued_without_failing(pool):
+    pool.send("$this->note('started'); if ($this->first()) $this->await()")
+    worker = pool.work("async", "--drain=0.2")
+    wait_until(lambda: (pool.directory / "first").exists())
+    worker.send_signal(signal.SIGTERM)
+    worker.output(13)
+    pool.work("async", "--limit=1").output()
+    assert pool.events("Handled") == [["async", 0]]
+
+
+@pytest.mark.parametrize("crash", [CRASH, OUT_OF_MEMORY], ids=["signal", "memory"])
+def test_a_message_that_keeps_crashing_becomes_a_dead_job(pool, crash):
+    pool.send(f"$this->note('started'); {crash}", "$this->note('other')")
+    worker = pool.work("async")
+    wait_until(lambda: worker.log.read_text().count(") crashed.") == 3)
+    wait_until(lambda: pool.dead_reasons() == ["crashed"])
+    assert sorted(pool.notes()) == ["other", "started", "started", "started"]
+
+
+def test_a_replacement_child_obeys_an_earlier_stop_workers(pool):
+    pool.send(f"$this->note('started'); $this->await(); {CRASH}")
+    worker = pool.work("async")
+    wait_until(pool.notes)
+    pool.console("messenger:stop-workers").output()
+    pool.proceed()
+    worker.output()
+    assert pool.notes() == ["started"]
+
+
+def test_the_memory_limit_replaces_a_child_without_stopping_the_pool(pool):
+    pool.send(*["$GLOBALS['leak'] = str_repeat('x', 80 << 20); $this->note(getmypid())"] * 2)
+    pool.work("async", "--memory-limit=64M", "--stop-when-empty").output()
+    assert len(set(pool.notes())) == 2
+
+
+def test_a_batch_handler_gets_one_message_at_a_time(pool):
+    pool.run("foreach (['a', 'b'] as $note) $this->bus->dispatch(new Batched($note))")
+    pool.work("async", "--stop-when-empty").output()
+    assert pool.notes() == ["a", "b"]
+    assert len(pool.events("Handled")) == 2
+
+
+def test_an_undecodable_message_is_kept_as_a_dead_job(pool):
+    pool.run(
+        """$store = $this->transports->get('async')->store;
+        $store->push('foreign', 7);
+        $store->push('symfony:Gone', ['body' => 'O:4:"Gone":0:{}'])"""
+    )
+    pool.send("$this->note('next')")
+    assert "Cannot decode message" in pool.work("async", "--stop-when-empty").output()
+    assert pool.notes() == ["next"]
+    assert len(pool.dead_reasons()) == 2
+
+
+def test_the_queue_is_named_after_the_transport_and_accepts_large_messages(pool):
+    code = """$transport = $this->transports->get('plain');
+        $transport->send(new Symfony\\Component\\Messenger\\Envelope(new Run(str_repeat('x', 2 << 20))));
+        return $transport->store->queues()"""
+    assert pool.run(code) == ["plain"]
+
+
+@pytest.mark.parametrize(
+    "arguments, error",
+    [
+        (["nope"], 'The transport "nope" does not exist. Use: async, high,'),
+        (["sync"], "Use messenger:consume"),
+        (["async", "plain"], "same DSN"),
+        (["async", "--processes=0"], "at least 1, got 0"),
+        (["async", "--memory-limit=much"], 'got "much"'),
+        (["async", "--timeout=-1"], "timeout"),
+    ],
+)
+def test_invalid_arguments_are_explained(pool, arguments, error):
+    assert error in pool.work(*arguments).output(1)
+
+
+@pytest.mark.parametrize(
+    "query, error", [("redeliver_timeout=0", "must be 1 to 86400"), ("queue_name=a", "queue_name")]
+)
+def test_invalid_transport_options_are_explained(pool, query, error):
+    pool.env["TEST_DSN"] = f"jobqueue:{pool.store}?{query}&queue="
+    assert error in pool.work("async").output(1)
