@@ -56,6 +56,7 @@ nav:
       - PHP: guides/php.md
       - Python: guides/python.md
       - Laravel: laravel.md
+      - Symfony: symfony.md
       - Composer: composer.md
       - Command line: guides/command-line.md
       - Forking: guides/forking.md
