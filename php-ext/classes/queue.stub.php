@@ -262,6 +262,14 @@ final class Queue
      */
     public function on(string $event, callable $listener): static {}
 
+    /**
+     * For tests: moves the clock of a memory: store forward, so that delays, backoffs, deadlines and
+     * retention periods elapse. Leases, handler timeouts and PHP's own clock are not affected.
+     *
+     * @throws QueueException the store is not memory:
+     */
+    public function advanceTime(int|float $seconds): void {}
+
     /** Creates or updates the schema. Does nothing if it is up to date. */
     public function migrate(): void {}
 

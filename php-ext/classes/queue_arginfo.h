@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: de5955c8ac6ffa710cb4a5e3ba9ce0cd6806e206 */
+ * Stub hash: a94362ce48cc2e132ee3fe19e0f34077b6921227 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Queue___construct, 0, 0, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dsn, IS_STRING, 1, "null")
@@ -145,6 +145,10 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_on, 0, 2, I
 	ZEND_ARG_TYPE_INFO(0, listener, IS_CALLABLE, 0)
 ZEND_END_ARG_INFO()
 
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_advanceTime, 0, 1, IS_VOID, 0)
+	ZEND_ARG_TYPE_MASK(0, seconds, MAY_BE_LONG|MAY_BE_DOUBLE, NULL)
+ZEND_END_ARG_INFO()
+
 #define arginfo_class_JobQueue_Queue_migrate arginfo_class_JobQueue_Queue_restartWorkers
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_ping, 0, 0, IS_DOUBLE, 0)
@@ -177,6 +181,7 @@ ZEND_METHOD(JobQueue_Queue, restartWorkers);
 ZEND_METHOD(JobQueue_Queue, workers);
 ZEND_METHOD(JobQueue_Queue, doctor);
 ZEND_METHOD(JobQueue_Queue, on);
+ZEND_METHOD(JobQueue_Queue, advanceTime);
 ZEND_METHOD(JobQueue_Queue, migrate);
 ZEND_METHOD(JobQueue_Queue, ping);
 
@@ -208,6 +213,7 @@ static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME(JobQueue_Queue, workers, arginfo_class_JobQueue_Queue_workers, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, doctor, arginfo_class_JobQueue_Queue_doctor, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, on, arginfo_class_JobQueue_Queue_on, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, advanceTime, arginfo_class_JobQueue_Queue_advanceTime, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, migrate, arginfo_class_JobQueue_Queue_migrate, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, ping, arginfo_class_JobQueue_Queue_ping, ZEND_ACC_PUBLIC)
 	ZEND_FE_END

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Queue::pause(), resume(), restartWorkers(), cancel(), clear() and prune().
+ * Queue::pause(), resume(), restartWorkers(), cancel(), clear(), prune() and advanceTime().
  */
 #include "php_jobqueue.h"
 
@@ -103,4 +103,18 @@ ZEND_METHOD(JobQueue_Queue, prune)
         jobq_queue_prune(queue->queue, older_than_is_null ? NULL : &filter, dry_run, NULL, NULL);
     php_jobq_check(pruned);
     RETURN_LONG((zend_long)pruned);
+}
+
+ZEND_METHOD(JobQueue_Queue, advanceTime)
+{
+    double seconds;
+    int64_t ms;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_DOUBLE(seconds)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
+    if (!queue || php_jobq_seconds(seconds, "seconds", &ms) == FAILURE) {
+        RETURN_THROWS();
+    }
+    php_jobq_check(jobq_queue_advance_time(queue->queue, ms));
 }
