@@ -1,0 +1,83 @@
+<?php
+// SPDX-License-Identifier: MIT
+// Runs jobs for InteractsWithJobs and turns their failures into exceptions.
+
+declare(strict_types=1);
+
+namespace JobQueue\Testing;
+
+use JobQueue\Event;
+use JobQueue\Job;
+use JobQueue\Queue;
+use JobQueue\State;
+use JobQueue\Worker;
+
+/**
+ * A worker records failures in the store and continues. This class reports them to the test.
+ *
+ * @internal
+ */
+final class JobRunner
+{
+    /** The attempt that the current runNext() has started, and the exception that it threw. */
+    private ?Job $started = null;
+    private ?\Throwable $exception = null;
+    /** @var array<string, int> the last known number of deliveries, by job id */
+    private array $deliveries = [];
+
+    public function __construct(private readonly Queue $queue, public readonly Worker $worker)
+    {
+        $worker->on('job.processing', function (Event $event): void {
+            $this->started = $event->job;
+        });
+        $worker->on('job.exception', function (Event $event): void {
+            $this->exception = $event->data['exception'];
+        });
+    }
+
+    /** Runs one attempt and returns true, or returns false if no job is ready. Throws if the attempt fails. */
+    public function runNext(): bool
+    {
+        $this->started = $this->exception = null;
+        $ran = $this->worker->runNext($this->queue->queues());
+        $this->checkOutcome();
+
+        return $ran;
+    }
+
+    private function checkOutcome(): void
+    {
+        if ($this->started === null) {
+            $this->checkUnstartedJobs();
+
+            return;
+        }
+        $this->deliveries[$this->started->id] = $this->started->deliveries;
+        if ($this->exception !== null) {
+            throw $this->exception;
+        }
+        $job = $this->queue->find($this->started->id);
+        if ($job !== null && ($job->state === State::Dead || $job->failures > $this->started->failures)) {
+            throw new JobFailed($job);
+        }
+    }
+
+    /** No event reports a job that the worker fetched but could not start, so look for one in the store. */
+    private function checkUnstartedJobs(): void
+    {
+        foreach ($this->queue->queues() as $name) {
+            foreach ([State::Delayed, State::Dead] as $state) {
+                $page = [];
+                while ($page = $this->queue->jobs($name, $state, after: $page ? end($page)->cursor : null)) {
+                    foreach ($page as $job) {
+                        if ($job->deliveries > ($this->deliveries[$job->id] ?? 0)) {
+                            $this->deliveries[$job->id] = $job->deliveries;
+
+                            throw new JobFailed($job);
+                        }
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,10 @@
+# SPDX-License-Identifier: MIT
+# Runs the PHPUnit tests of the Composer package's testing trait.
+load ../helpers
+
+@test "the PHPUnit trait passes its tests" {
+    cd "$BATS_TEST_TMPDIR"
+    run -0 "$PHP" -d extension="$EXTENSION" "$(command -v phpunit)" --do-not-cache-result --fail-on-risky --fail-on-warning \
+        --bootstrap "$ROOT/integrations/composer/tests/autoload.php" "$ROOT/integrations/composer/tests/InteractsWithJobsTest.php"
+    output_matches '^OK \('
+}
