@@ -93,6 +93,21 @@ def test_django_reconnects(program: Program) -> None:
     run_jobs(program, 2, application)
 
 
+def test_django_connection_closed_by_one_job_is_replaced(program: Program) -> None:
+    pytest.importorskip("django")
+    application = """
+        from django.conf import settings
+        from django.db import connection
+        settings.configure(
+            DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "app.db"}})
+        @on("a")
+        def query(job, n):
+            connection.cursor().execute("SELECT 1")
+            connection.connection.close()
+        """
+    run_jobs(program, 3, application, processes=1)
+
+
 @pytest.mark.parametrize("shared", [False, True])
 def test_unix_connection_is_shared_only_on_request(program: Program, shared: bool) -> None:
     path = str(program.directory / "service.sock")

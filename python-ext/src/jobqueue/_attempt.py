@@ -65,6 +65,7 @@ class Attempt:
         worker = self.worker
         if _core.interrupt_handler() is not _core.interrupt:  # a handler replaced it
             signal.signal(signal.SIGURG, _core.interrupt)
+        _process.close_old_django_connections(worker._is_child)
         if self._can_run() and self._find_handler():
             self._run_handler()
             self._freeze_outcome()
@@ -79,6 +80,7 @@ class Attempt:
         self.error = self.handler = None  # run finalizers before the job is settled
         if failed and worker._is_child and _process.in_transaction():
             self.core.abandon_transaction()
+        _process.close_old_django_connections(worker._is_child)
         worker._restore_directory()
         self._settle()
 

@@ -125,12 +125,17 @@ def prepare_pool() -> str:
     return ""
 
 
-def _close_django_connections() -> None:
-    """Django reconnects on the next query."""
+def _django_connections() -> Any:
+    """Django's database connections of this thread. Empty if Django is not in use."""
     connections = _loaded("django.db", "connections")
     if connections is None or not _loaded("django.conf", "settings").configured:
-        return
-    for connection in connections.all():
+        return ()
+    return connections.all()
+
+
+def _close_django_connections() -> None:
+    """Django reconnects on the next query."""
+    for connection in _django_connections():
         if not connection.in_atomic_block:
             connection.close()
             if getattr(connection, "pool", None):
@@ -283,7 +288,22 @@ def exit_fork(error: BaseException | None) -> NoReturn:
     os._exit(status & 255)
 
 
-# ---- after a job -----------------------------------------------------------------------------
+# ---- around a job ----------------------------------------------------------------------------
+
+
+def close_old_django_connections(is_child: bool) -> None:
+    """Closes broken and expired connections, as Django does before and after each request."""
+    if "django.db" not in sys.modules:
+        return
+    with _logging_errors("closing Django's database connections"):
+        for connection in _django_connections():
+            connection.queries_log.clear()
+            if not connection.in_atomic_block:
+                connection.close_if_unusable_or_obsolete()
+            elif is_child:  # in an inline worker, the transaction may belong to the caller
+                # A job has left atomic() open, so the writes of later jobs would never commit.
+                del _loaded("django.db", "connections")[connection.alias]
+                connection.close()
 
 
 def in_transaction() -> bool:
