@@ -34,11 +34,14 @@ _PUSH_OPTIONS = (
     "on_duplicate",
     "max_wait",
 )
-_default: Queue | None = None
+_default: Queue | Callable[[], Queue] | None = None
 
 
-def set_default(queue: Queue | None) -> None:
-    """Sets the Queue that delay() pushes to. By default, Queue() is created on first use."""
+def set_default(queue: Queue | Callable[[], Queue] | None) -> None:
+    """Sets the Queue that delay() pushes to, or a function that returns it for each push.
+
+    By default, Queue() is created on first use.
+    """
     global _default
     _default = queue
 
@@ -48,7 +51,7 @@ def default() -> Queue:
     global _default
     if _default is None:
         _default = Queue()
-    return _default
+    return _default() if callable(_default) else _default
 
 
 def _wants_job(function: Callable[..., Any], first: Parameter) -> bool:
