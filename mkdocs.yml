@@ -55,6 +55,7 @@ nav:
   - Guides:
       - PHP: guides/php.md
       - Python: guides/python.md
+      - Django: guides/django.md
       - Laravel: laravel.md
       - Symfony: symfony.md
       - Composer: composer.md

@@ -1,0 +1,11 @@
+# SPDX-License-Identifier: MIT
+"""The Django application: a backend for django.tasks and the command `manage.py jobqueue`.
+
+    INSTALLED_APPS += ["jobqueue.django"]
+    TASKS = {"default": {"BACKEND": "jobqueue.django.Backend"}}
+
+Requires Django 6.0 or later. See doc/guides/django.md.
+"""
+from .backend import Backend
+
+__all__ = ["Backend"]

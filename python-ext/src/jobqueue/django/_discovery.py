@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import", allow-subclassing-any
+"""Finds the project's tasks.
+
+A job's name is only ever a key of `declared`. It is never imported, so a message can run nothing
+but a declared task.
+"""
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable
+from importlib import import_module
+from typing import Any
+
+from django.apps import apps
+from django.tasks import Task as DjangoTask
+from django.utils.module_loading import autodiscover_modules
+
+from ..tasks import Task
+
+declared: dict[str, Any] = {}  # Django tasks by their module_path, which is the job's name
+
+
+def declare(task: Any) -> None:
+    """Records a Django task. Copies made by using() do not replace the original."""
+    known = declared.get(task.module_path)
+    if known is None or known.func is not task.func:
+        declared[task.module_path] = task
+
+
+def discover(imports: Iterable[str]) -> list[Task[..., Any]]:
+    """Imports each application's `tasks` module and the modules named in `imports`.
+
+    Declares the Django tasks in them and in their loaded submodules, and returns the native ones.
+    """
+    autodiscover_modules("tasks")
+    roots = [f"{app.name}.tasks." for app in apps.get_app_configs()]
+    roots += [import_module(name).__name__ + "." for name in imports]
+    native: dict[tuple[str, int, int], Task[..., Any]] = {}
+    for name, module in list(sys.modules.items()):
+        if not f"{name}.".startswith(tuple(roots)):
+            continue
+        for value in list(getattr(module, "__dict__", {}).values()):
+            # isinstance() would evaluate lazy objects.
+            if issubclass(type(value), DjangoTask):
+                declare(value)
+            elif issubclass(type(value), Task):
+                native.setdefault((value.name, value.version, id(value.function)), value)
+    return list(native.values())

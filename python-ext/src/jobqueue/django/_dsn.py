@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import", allow-subclassing-any
+"""Converts an entry of Django's DATABASES setting to a DSN, the connection string of a Queue."""
+from __future__ import annotations
+
+import os
+from typing import Any
+from urllib.parse import quote, urlencode
+
+from django.core.exceptions import ImproperlyConfigured
+
+# The OPTIONS of a PostgreSQL database that Django or psycopg interprets. The others are libpq's.
+_CLIENT_OPTIONS = {
+    "assume_role",
+    "context",
+    "cursor_factory",
+    "isolation_level",
+    "pool",
+    "prepare_threshold",
+    "server_side_binding",
+}
+
+
+def dsn_of(connection: Any) -> str:
+    """Returns the DSN of a Django connection's database, or raises ImproperlyConfigured."""
+    if connection.vendor == "postgresql":
+        return _postgresql_dsn(connection.settings_dict)
+    if connection.vendor != "sqlite":
+        raise ImproperlyConfigured(
+            f"jobqueue cannot derive a DSN from the {connection.vendor} database "
+            f'"{connection.alias}", only from PostgreSQL and SQLite; set "DSN" in the OPTIONS of '
+            "the task backend"
+        )
+    if connection.is_in_memory_db():  # the default for tests
+        return "memory:"
+    name = os.fspath(connection.settings_dict["NAME"])
+    if name.startswith("file:"):
+        raise ImproperlyConfigured(
+            f'jobqueue cannot derive a DSN from the SQLite URI "{name}"; set "DSN" in the OPTIONS '
+            "of the task backend"
+        )
+    return "sqlite:" + quote(os.path.abspath(name))
+
+
+def _postgresql_dsn(settings: dict[str, Any]) -> str:
+    options = settings["OPTIONS"]
+    parameters = {key: value for key, value in options.items() if key not in _CLIENT_OPTIONS}
+    for key in ("HOST", "PORT", "USER", "PASSWORD"):
+        if settings[key]:
+            parameters[key.lower()] = settings[key]
+    if role := options.get("assume_role"):
+        parameters["options"] = f"{parameters.get('options', '')} -c role={role}".lstrip()
+    query = urlencode({k: v for k, v in parameters.items() if v is not None}, quote_via=quote)
+    return f"postgresql:///{quote(settings['NAME'] or '', safe='')}?{query}".removesuffix("?")

@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import", allow-subclassing-any
+"""Converts between Django's tasks and results and jobqueue's jobs.
+
+A job's name is the task's module_path. Its payload is a map with the optional keys args, kwargs,
+priority (Django's, from -100 to 100) and run_after.
+"""
+from __future__ import annotations
+
+from bisect import bisect_right
+from copy import copy
+from datetime import UTC, datetime
+from typing import Any
+
+from django.conf import settings
+from django.tasks import TaskResult, TaskResultStatus
+from django.tasks.base import TaskError
+
+from ..errors import PayloadError
+from ..records import JobInfo, State
+from ..tasks import _mismatch
+
+# The lowest Django priority of each jobqueue priority from 1 to 9. Small values are the most
+# common, so their ranges are the narrowest.
+_PRIORITY_STEPS = (-49, -9, -4, 0, 1, 5, 10, 50, 100)
+_STATUSES = {
+    State.READY: "READY",
+    State.DELAYED: "READY",
+    State.RESERVED: "RUNNING",
+    State.DONE: "SUCCESSFUL",
+    State.DEAD: "FAILED",
+}
+
+
+def message_of(result: Any) -> tuple[str, dict[str, Any], dict[str, Any]]:
+    """Returns the name, payload and push options of the job for a new TaskResult."""
+    task = result.task
+    run_after = task.run_after and task.run_after.astimezone(UTC)  # naive without USE_TZ
+    payload = {
+        "args": result.args,
+        "kwargs": result.kwargs,
+        "priority": task.priority,
+        "run_after": run_after,
+    }
+    options = {
+        "id": result.id,
+        "queue": task.queue_name,
+        "priority": bisect_right(_PRIORITY_STEPS, task.priority),
+        "at": run_after,
+        "track": True,
+    }
+    return task.module_path, payload, options
+
+
+def new_result(task: Any, id: str, args: Any, kwargs: Any, alias: str) -> Any:
+    """Returns a READY TaskResult. Raises TypeError or ValueError if an argument is not JSON."""
+    return TaskResult(
+        task=task,
+        id=id,
+        status=TaskResultStatus.READY,
+        enqueued_at=None,
+        started_at=None,
+        last_attempted_at=None,
+        finished_at=None,
+        args=args,
+        kwargs=kwargs,
+        backend=alias,
+        errors=[],
+        worker_ids=[],
+    )
+
+
+def update(frozen: Any, **fields: Any) -> Any:
+    """Sets fields of a frozen dataclass, as Django's own backends do, and returns it."""
+    for name, value in fields.items():
+        object.__setattr__(frozen, name, value)
+    return frozen
+
+
+def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
+    """Returns the READY TaskResult of a Job or JobInfo. Raises PayloadError for a bad payload."""
+    match {"args": [], "kwargs": {}, **payload} if isinstance(payload, dict) else payload:
+        case {"args": list(args), "kwargs": dict(kwargs)}:
+            pass
+        case None:
+            args, kwargs, payload = [], {}, {}
+        case _:
+            raise _mismatch('a Django task requires a map with a list "args" and a map "kwargs"')
+    # using() would reject a job in a queue that has since been removed from the settings.
+    task = update(
+        copy(task),
+        backend=alias,
+        queue_name=job.queue,
+        priority=payload.get("priority", task.priority),
+        run_after=_django_time(payload.get("run_after")),
+    )
+    try:
+        result = new_result(task, job.id, args, kwargs, alias)
+    except (TypeError, ValueError) as error:
+        raise _mismatch(f"the arguments of a Django task must be JSON values: {error}") from None
+    return update(result, enqueued_at=_django_time(job.enqueued_at))
+
+
+def result_of_info(task: Any, info: JobInfo, alias: str) -> Any:
+    """Returns the TaskResult that describes a stored job."""
+    try:
+        result = result_of_job(task, info, info.payload, alias)
+    except PayloadError:  # the worker reports it, which makes it one of the result's errors
+        result = result_of_job(task, info, None, alias)
+    attempts = [entry for entry in info.history if entry["worker"]]
+    workers = [entry["worker"] for entry in attempts]
+    if info.state is State.RESERVED:
+        workers.append(info.reserved_by)
+    finished_at = info.died_at
+    if info.state is State.DONE and attempts:
+        finished_at = attempts[-1]["ended"]
+    return update(
+        result,
+        status=TaskResultStatus(_STATUSES[info.state]),
+        started_at=_django_time(attempts[0]["started"] if attempts else None),
+        last_attempted_at=_django_time(attempts[-1]["started"] if attempts else None),
+        finished_at=_django_time(finished_at),
+        worker_ids=workers,
+        errors=_errors(info),
+        _return_value=info.result,
+    )
+
+
+def _errors(info: JobInfo) -> list[Any]:
+    """One TaskError per failed attempt. The store keeps only the last error's traceback."""
+    failures = [e for e in info.history if e["outcome"] not in ("done", "released", "stopped")]
+    texts = [(e["class"], e["message"] or e["outcome"]) for e in failures]
+    if texts and info.last_error and info.last_error["trace"]:
+        texts[-1] = (info.last_error["class"], info.last_error["trace"])
+    if not texts and info.state is State.DEAD:  # for example, cancelled
+        texts = [(None, info.reason)]
+    return [TaskError(exception_class_path=_class_path(cls), traceback=text) for cls, text in texts]
+
+
+def _class_path(name: str | None) -> str:
+    if not name:  # there was no exception, for example after a crash
+        return "jobqueue.RecordedError"
+    return name if "." in name else f"builtins.{name}"
+
+
+def _django_time(time: Any) -> datetime | None:
+    """Follows timezone.now(), which returns naive local times without USE_TZ."""
+    if not isinstance(time, datetime):
+        return None
+    return time if settings.USE_TZ else time.astimezone().replace(tzinfo=None)

@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import", allow-untyped-calls
+"""The worker of a Django project: runs Django tasks and native tasks, and sends Django's signals.
+
+Every Worker looks after the database connections of its main thread (see jobqueue/_process.py).
+Async code queries the database in other threads, which _with_own_connections() looks after.
+"""
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from asgiref.sync import ThreadSensitiveContext, sync_to_async
+from django.core.exceptions import ImproperlyConfigured
+from django.db import connections
+from django.tasks import TaskContext, TaskResultStatus
+from django.tasks.signals import task_finished, task_started
+from django.utils import timezone
+from django.utils.json import normalize_json
+
+from .._callbacks import is_async
+from .._core import Job
+from ..records import JobInfo
+from ..worker import Worker
+from ._discovery import declared, discover
+from ._results import result_of_info, result_of_job, update
+
+if TYPE_CHECKING:
+    from .backend import Backend
+
+
+class DjangoWorker(Worker):
+    """A Worker with all of the project's tasks. By default, it serves the backend's QUEUES."""
+
+    def __init__(self, backend: Backend) -> None:
+        super().__init__(backend.queue, **backend.options.get("WORKER", {}))
+        self._backend = backend
+        native = discover(backend.options.get("IMPORTS", ()))
+        overrides = backend.options.get("TASK_OPTIONS", {})
+        names = declared.keys() | {task.name for task in native}
+        if unknown := overrides.keys() - names:
+            raise ImproperlyConfigured(
+                f'TASK_OPTIONS: there is no task "{min(unknown)}"; the tasks are '
+                f"{', '.join(sorted(names))}"
+            )
+        handler: Callable[..., Any]
+        for task in native:
+            handler = task.run
+            if is_async(task.function):
+                handler = _with_own_connections(task.run)
+            options = {**task.options, **overrides.get(task.name, {})}
+            if is_async(options.get("failed")):
+                options["failed"] = _with_own_connections(options["failed"])
+            self.handle(task.name, handler, task.version, **options)
+        for name, django_task in declared.items():
+            runner = _TaskRunner(django_task, backend, self._core.id)
+            handler = runner.run
+            if is_async(django_task.func):
+                handler = _with_own_connections(runner.arun)
+            self.handle(name, handler, failed=runner.failed, **overrides.get(name, {}))
+
+    def _run(self, queues: Any, overrides: Any, output: Any) -> int:
+        return super()._run(queues or self._backend.queue_order, overrides, output)
+
+
+def _with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:
+    """Gives each call its own thread for the ORM, as Django gives one to each ASGI request."""
+
+    async def call(*args: Any) -> Any:
+        async with ThreadSensitiveContext():
+            try:
+                return await function(*args)
+            finally:
+                await sync_to_async(connections.close_all)()
+
+    return call
+
+
+class _TaskRunner:
+    """The handler and the failure hook of one Django task.
+
+    Errors in signal receivers are only logged, because they must not repeat a finished task.
+    """
+
+    def __init__(self, task: Any, backend: Backend, worker_id: Callable[[], str]) -> None:
+        self.task = task
+        self.alias = backend.alias
+        self.sender = type(backend)
+        # A reference to the Worker would form a cycle, which would keep its connections open.
+        self.worker_id = worker_id
+
+    def run(self, job: Job, payload: Any) -> Any:
+        result, args = self._start(job, payload)
+        return self._finish(job, result, self.task.func(*args, **result.kwargs))
+
+    async def arun(self, job: Job, payload: Any) -> Any:
+        result, args = await sync_to_async(self._start)(job, payload)
+        value = await self.task.func(*args, **result.kwargs)
+        return await sync_to_async(self._finish)(job, result, value)
+
+    def failed(self, info: JobInfo, error: BaseException | None) -> None:
+        """Reports a dead job. Unlike an exception handler, this also sees crashes."""
+        result = result_of_info(self.task, info, self.alias)
+        task_finished.send_robust(self.sender, task_result=result)
+
+    def _start(self, job: Job, payload: Any) -> tuple[Any, list[Any]]:
+        """Returns the RUNNING TaskResult and the function's positional arguments."""
+        now = timezone.now()
+        result = update(
+            result_of_job(self.task, job, payload, self.alias),
+            status=TaskResultStatus.RUNNING,
+            started_at=now,
+            last_attempted_at=now,
+            # Django counts attempts by this list. A running job does not know its earlier workers.
+            worker_ids=[""] * (job.attempt - 1) + [self.worker_id()],
+        )
+        task_started.send_robust(self.sender, task_result=result)
+        context = [TaskContext(task_result=result)] if self.task.takes_context else []
+        return result, [*context, *result.args]
+
+    def _finish(self, job: Job, result: Any, value: Any) -> Any:
+        """Returns the value to store as the job's result."""
+        try:
+            value = normalize_json(value)
+        except (TypeError, ValueError) as error:
+            job.fail(error)  # a retry would repeat the task's work and fail in the same way
+            return None
+        update(
+            result,
+            status=TaskResultStatus.SUCCESSFUL,
+            finished_at=timezone.now(),
+            _return_value=value,
+        )
+        task_finished.send_robust(self.sender, task_result=result)
+        return value

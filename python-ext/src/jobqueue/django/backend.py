@@ -1,0 +1,199 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import", allow-subclassing-any
+"""The backend for django.tasks: its settings, enqueueing, results and system checks."""
+from __future__ import annotations
+
+import uuid
+from collections.abc import Callable
+from typing import Any
+
+from django.apps import apps
+from django.core import checks
+from django.core.exceptions import ImproperlyConfigured
+from django.db import DEFAULT_DB_ALIAS, connections, transaction
+from django.tasks import DEFAULT_TASK_QUEUE_NAME
+from django.tasks.backends.base import BaseTaskBackend
+from django.tasks.exceptions import TaskResultDoesNotExist
+from django.tasks.signals import task_enqueued
+from django.utils import timezone
+
+from .. import _core
+from ..errors import DuplicateJob, QueueFull
+from ..queue import Queue
+from ..worker import Worker
+from ._discovery import declare, declared, discover
+from ._dsn import dsn_of
+from ._results import message_of, new_result, result_of_info, update
+from ._worker import DjangoWorker
+
+_OPTIONS = ("DATABASE", "DSN", "ENQUEUE", "IMPORTS", "TASK_OPTIONS", "WORKER")
+_ENQUEUE_MODES = ("in_transaction", "on_commit", "immediately")
+
+# By DSN. Django creates a backend per thread and per async context, but a process needs one Queue.
+_queues: dict[str, Queue] = {}
+
+
+class Backend(BaseTaskBackend):
+    """Stores Django tasks as jobs. Safe to use from any thread and after a fork.
+
+    The keys of OPTIONS in the TASKS setting:
+
+    - DSN: the connection string of the store. By default, jobs are stored in DATABASE.
+    - DATABASE: the alias of the database whose transactions enqueue() follows ("default").
+    - ENQUEUE: "in_transaction" writes the job through Django's connection (the default without a
+      DSN), "on_commit" pushes it after the commit (the default with a DSN), and "immediately"
+      ignores transactions.
+    - WORKER: worker options, such as {"processes": 4}.
+    - TASK_OPTIONS: handler options by task name, such as {"shop.tasks.charge": {"tries": 1}}.
+    - IMPORTS: modules with tasks, in addition to each application's `tasks` module.
+
+    An unknown key or ENQUEUE mode raises ImproperlyConfigured.
+    """
+
+    supports_async_task = True
+    supports_defer = True
+    supports_get_result = True
+    supports_priority = True
+
+    def __init__(self, alias: str, params: dict[str, Any]) -> None:
+        super().__init__(alias, params)
+        if unknown := self.options.keys() - _OPTIONS:
+            raise ImproperlyConfigured(
+                f'TASKS["{alias}"]: unknown option "{min(unknown)}"; expected {", ".join(_OPTIONS)}'
+            )
+        self.queue_order: list[str] = list(params.get("QUEUES") or [DEFAULT_TASK_QUEUE_NAME])
+        self.database: str = self.options.get("DATABASE", DEFAULT_DB_ALIAS)
+        default_mode = "on_commit" if self.options.get("DSN") else "in_transaction"
+        self._mode: str = self.options.get("ENQUEUE", default_mode)
+        if self._mode not in _ENQUEUE_MODES:
+            raise ImproperlyConfigured(
+                f'TASKS["{alias}"]: ENQUEUE must be one of {", ".join(_ENQUEUE_MODES)}, '
+                f"got {self._mode!r}"
+            )
+
+    @property
+    def queue(self) -> Queue:
+        """The Queue that holds this backend's jobs. It connects on first use."""
+        dsn = self.options.get("DSN") or dsn_of(connections[self.database])
+        return _queues.get(dsn) or _queues.setdefault(dsn, Queue(dsn))
+
+    @property
+    def in_transaction(self) -> bool:
+        """Whether jobs are written through Django's connection. A memory store has no SQL."""
+        return self._mode == "in_transaction" and self.queue.driver != "memory"
+
+    def create_worker(self) -> Worker:
+        """Returns a worker with the project's tasks. Override it to add middleware or listeners."""
+        return DjangoWorker(self)
+
+    def validate_task(self, task: Any) -> None:
+        """Raises InvalidTask, or records the task for the worker. Django calls this for @task."""
+        super().validate_task(task)
+        declare(task)
+
+    # ---- enqueueing --------------------------------------------------------------------------
+
+    def enqueue(self, task: Any, args: Any, kwargs: Any) -> Any:
+        """Stores the task as ENQUEUE specifies, and returns its TaskResult.
+
+        Raises TypeError for arguments that are not JSON, and otherwise the errors of push().
+        """
+        self.validate_task(task)
+        result = new_result(task, str(uuid.uuid4()), args, kwargs, self.alias)
+
+        def stored() -> None:
+            update(result, enqueued_at=timezone.now())
+            task_enqueued.send(type(self), task_result=result)
+
+        self._push(*message_of(result), stored)
+        return result
+
+    def push(self, name: str, payload: Any = None, options: dict[str, Any] | None = None) -> None:
+        """Pushes any job as ENQUEUE specifies: push(*native_task.message(invoice=7)).
+
+        Raises the errors of Queue.push(). With "in_transaction", a database failure raises Django's
+        DatabaseError. With "on_commit", the store's errors are raised when the transaction ends.
+        """
+        self._push(name, payload, options or {}, lambda: None)
+
+    def _push(
+        self, name: str, payload: Any, options: dict[str, Any], stored: Callable[[], None]
+    ) -> None:
+        if self.in_transaction:
+            self._insert(name, payload, options)
+            stored()
+            return
+        # Encoding now rejects a bad payload before the commit, and ignores later changes to it.
+        body = _core.encode(payload)
+
+        def push() -> None:
+            self.queue.push(name, _core.decode(body), **options)
+            stored()
+
+        if self._mode != "immediately" and connections[self.database].in_atomic_block:
+            transaction.on_commit(push, using=self.database)
+        else:
+            push()
+
+    def _insert(self, name: str, payload: Any, options: dict[str, Any]) -> None:
+        """Pushes through Django's connection, and raises what Queue.push() would raise."""
+        sql, parameters = self.queue.push_statement(name, payload, paramstyle="format", **options)
+        with connections[self.database].cursor() as cursor:
+            cursor.execute(sql, parameters)
+            ((id, outcome),) = cursor.fetchall()
+        if outcome == "full":
+            full = QueueFull(f'cannot push "{name}": its queue is full')
+            full.error_code, full.queue = "queue_full", options.get("queue", "")
+            raise full
+        if outcome == "duplicate":
+            duplicate = DuplicateJob(f'cannot push "{name}": job "{id}" has the same id or key')
+            duplicate.error_code, duplicate.id = "duplicate", id
+            raise duplicate
+
+    # ---- results -----------------------------------------------------------------------------
+
+    def get_result(self, result_id: str) -> Any:
+        """Returns the TaskResult of a committed job, or raises TaskResultDoesNotExist."""
+        try:
+            info = self.queue.find(result_id)
+        except ValueError:  # not a valid job id
+            info = None
+        if info is not None and info.name not in declared:
+            discover(self.options.get("IMPORTS", ()))
+        if info is None or info.name not in declared:
+            raise TaskResultDoesNotExist(result_id)
+        return result_of_info(declared[info.name], info, self.alias)
+
+    # ---- system checks -----------------------------------------------------------------------
+
+    def check(self, **kwargs: Any) -> list[Any]:
+        """Validates the settings without connecting to the store."""
+        found = []
+
+        def report(kind: Any, id: str, message: str) -> None:
+            found.append(kind(f'TASKS["{self.alias}"]: {message}', id=f"jobqueue.{id}"))
+
+        if not apps.is_installed("jobqueue.django"):
+            report(checks.Error, "E001", 'add "jobqueue.django" to INSTALLED_APPS')
+        if self.database not in connections:
+            report(checks.Error, "E002", f'DATABASE "{self.database}" is not in DATABASES')
+            return found
+        try:
+            driver = self.queue.driver
+            self.create_worker()
+        except (ImproperlyConfigured, TypeError, ValueError) as error:
+            report(checks.Error, "E003", str(error))
+            return found
+        connection = connections[self.database]
+        if self.in_transaction and driver != connection.vendor:
+            message = f'"in_transaction" requires a DSN of the database "{self.database}"'
+            report(checks.Error, "E004", f"{message}, got {self.queue.dsn}")
+        elif driver == "sqlite" and (self.in_transaction or not self.options.get("DSN")):
+            mode = connection.settings_dict["OPTIONS"].get("transaction_mode") or ""
+            if mode.upper() not in ("IMMEDIATE", "EXCLUSIVE"):
+                message = (
+                    'transactions can fail with "database is locked" while a worker runs; set '
+                    f'"transaction_mode": "IMMEDIATE" in DATABASES["{self.database}"]["OPTIONS"]'
+                )
+                report(checks.Warning, "W001", message)
+        return found

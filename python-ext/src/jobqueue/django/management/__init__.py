@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: MIT
+"""Django looks for management commands in this package."""

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: MIT
+# mypy: disable-error-code="import", allow-subclassing-any
+"""`manage.py jobqueue COMMAND`: jobqueue's command line with the project's store and tasks."""
+from __future__ import annotations
+
+import argparse
+import signal
+import sys
+from typing import Any
+
+from django.core.management.base import BaseCommand, CommandError
+from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, task_backends
+
+from .... import console
+from ...backend import Backend
+
+
+class Command(BaseCommand):
+    """Passes its arguments to jobqueue's command line, and exits with that command's code."""
+
+    help = "Runs a jobqueue command, such as work, stats, dead or retry. `help` lists them all."
+
+    def add_arguments(self, parser: Any) -> None:
+        parser.add_argument(
+            "--backend", default=DEFAULT_TASK_BACKEND_ALIAS, help="An alias in the TASKS setting."
+        )
+        parser.add_argument("arguments", nargs=argparse.REMAINDER, metavar="COMMAND ...")
+
+    def run_from_argv(self, argv: list[str]) -> None:
+        # As in `python -m jobqueue`, Ctrl-C or a closed pipe ends a command without a traceback.
+        signal.signal(signal.SIGINT, signal.SIG_DFL)
+        signal.signal(signal.SIGPIPE, signal.SIG_DFL)
+        super().run_from_argv(argv)
+
+    def handle(self, *args: Any, **options: Any) -> None:
+        # These options may also follow the command. Django has already applied the last two.
+        parser = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+        parser.add_argument("--backend", default=options["backend"])
+        parser.add_argument("--settings")
+        parser.add_argument("--pythonpath")
+        own, arguments = parser.parse_known_args(options["arguments"])
+        aliases = [alias for alias in task_backends if isinstance(task_backends[alias], Backend)]
+        if own.backend not in aliases:
+            raise CommandError(
+                f'TASKS["{own.backend}"] does not use "jobqueue.django.Backend"; aliases for '
+                f"--backend: {', '.join(aliases) or 'none'}",
+                returncode=2,
+            )
+        worker = task_backends[own.backend].create_worker()
+        if code := console.run(["manage.py jobqueue", *arguments], worker):
+            sys.exit(code)

@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: MIT
+"""Settings of the test project. Each test supplies the database and the backend's options."""
+import json
+import os
+
+_test = json.loads(os.environ["TEST_SETTINGS"])
+
+SECRET_KEY = "test"
+USE_TZ = _test["use_tz"]
+INSTALLED_APPS = ["jobqueue.django", "shop"]
+DATABASES = {"default": _test["database"]}
+QUEUES = ["default", "mail"]
+TASKS = {
+    "default": {
+        "BACKEND": "jobqueue.django.Backend",
+        "QUEUES": QUEUES,
+        "OPTIONS": _test["options"],
+    },
+    "reference": {"BACKEND": "django.tasks.backends.immediate.ImmediateBackend", "QUEUES": QUEUES},
+}

@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: MIT
+"""A module that the worker must not import merely because a message names it."""
+from pathlib import Path
+
+from django.tasks import task
+
+Path("imported").touch()
+
+
+@task
+def hidden():
+    pass

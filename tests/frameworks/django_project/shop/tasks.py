@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: MIT
+"""Django tasks and native tasks. Importing this module also records Django's task signals."""
+import asyncio
+import json
+import os
+import time
+
+import jobqueue
+from asgiref.sync import sync_to_async
+from django.db import connection, transaction
+from django.tasks import signals, task
+
+from .models import Note
+
+
+def record_signal(signal, task_result, **kwargs):
+    name = next(name for name, value in vars(signals).items() if value is signal)
+    with open("signals.jsonl", "a") as file:
+        print(json.dumps([task_result.id, name, task_result.status]), file=file)
+    if task_result.args == ["break the receiver"] and signal is signals.task_finished:
+        raise RuntimeError("broken receiver")
+
+
+for each in (signals.task_enqueued, signals.task_started, signals.task_finished):
+    each.connect(record_signal)
+
+
+def query(sql):
+    with connection.cursor() as cursor:
+        cursor.execute(sql)
+        return cursor.fetchone()[0]
+
+
+if os.environ.get("QUERY_AT_IMPORT"):
+    query("SELECT 1")
+
+
+def undeclared():
+    Note.objects.create(text="undeclared")
+
+
+@task
+def note(text):
+    Note.objects.create(text=text)
+
+
+@task
+async def anote(text):
+    return (await Note.objects.acreate(text=text)).text
+
+
+@task(priority=7, queue_name="mail")
+def echo(*args, **kwargs):
+    return args, kwargs
+
+
+@task(takes_context=True)
+def describe(context, value):
+    result = context.task_result
+    return [context.attempt, result.status, result.args, result.task.name, result.task.priority]
+
+
+@task
+def fail():
+    raise KeyError("no such customer")
+
+
+@task
+async def afail():
+    raise json.JSONDecodeError("no such customer", "", 0)
+
+
+@task
+def unserializable():
+    return {1, 2}
+
+
+@task(takes_context=True)
+def succeed_on_retry(context):
+    if context.attempt == 1:
+        raise ValueError("first attempt")
+    return context.attempt
+
+
+@task
+def crash():
+    os.kill(os.getpid(), 9)
+
+
+@task
+def hang():
+    time.sleep(600)
+
+
+@task
+async def ahang():
+    await asyncio.sleep(600)
+
+
+@task
+def leave_atomic_open():
+    transaction.atomic().__enter__()
+
+
+@task
+def drop_connection():
+    query("SELECT pg_terminate_backend(pg_backend_pid())")
+
+
+@task
+async def adrop_connection():
+    await sync_to_async(drop_connection.func)()
+
+
+@task
+def select(number):
+    time.sleep(0.01)
+    return [query(f"SELECT {number}"), os.getpid(), query("SELECT pg_backend_pid()")]
+
+
+@jobqueue.task("note.native")
+def native_note(text: str):
+    Note.objects.create(text=text)
+
+
+@jobqueue.task("note.concurrent", async_concurrency=3)
+async def concurrent_note(text: str):
+    """Ends only if three of its jobs run at once."""
+    await Note.objects.acreate(text=text)
+    while await Note.objects.acount() < 3:
+        await asyncio.sleep(0.01)

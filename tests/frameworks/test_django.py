@@ -1,0 +1,376 @@
+# SPDX-License-Identifier: MIT
+"""Runs the project in django_project/ on SQLite and PostgreSQL, through manage.py.
+
+Django's ImmediateBackend is the reference for the task API.
+"""
+import json
+import os
+import re
+import subprocess
+import sys
+import textwrap
+import uuid
+from pathlib import Path
+from urllib.parse import unquote, urlparse
+
+import psycopg
+import pytest
+
+HERE = Path(__file__).resolve().parent
+PRELUDE = """
+import datetime, json, subprocess, sys
+import pytest
+from asgiref.sync import async_to_sync
+from django.db import transaction
+from django.tasks import default_task_backend as backend
+from django.tasks.exceptions import *
+from django.utils import timezone
+from shop.models import notes
+from shop.tasks import *
+
+def work(*options):
+    command = [sys.executable, sys.argv[0], "jobqueue", "work", "--stop-when-empty-for=0.3"]
+    subprocess.run([*command, "--backoff=0", "--tries=1", *options], check=True)
+
+def refreshed(result):
+    result.refresh()
+    return result
+
+def signals_of(result):
+    with open("signals.jsonl") as file:
+        return [line[1:] for line in map(json.loads, file) if line[0] == result.id]
+"""
+on_sqlite = pytest.mark.parametrize("project", ["sqlite"], indirect=True)
+on_postgresql = pytest.mark.parametrize("project", ["postgresql"], indirect=True)
+
+
+class Project:
+    """The test project with an empty database. Change the attributes to change its settings."""
+
+    def __init__(self, directory, database):
+        self.directory, self.database = directory, database
+        self.options, self.use_tz = {}, True
+
+    def manage(self, *arguments, code=0):
+        settings = {"database": self.database, "options": self.options, "use_tz": self.use_tz}
+        run = subprocess.run(
+            [sys.executable, HERE / "django_project/manage.py", *arguments],
+            cwd=self.directory,
+            env={**os.environ, "TEST_SETTINGS": json.dumps(settings)},
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+            timeout=240,
+            check=False,
+        )
+        assert run.returncode == code, run.stdout
+        return run.stdout
+
+    def run(self, script):
+        """Migrates the database, then runs the script and its assertions inside the project."""
+        migrate = "from django.core.management import call_command\n"
+        migrate += "call_command('migrate', run_syncdb=True, verbosity=0)\n"
+        path = self.directory / "script.py"
+        path.write_text(migrate + PRELUDE + textwrap.dedent(script))
+        command = f"exec(compile(open('{path}').read(), '{path}', 'exec'), {{}})"
+        return self.manage("shell", "--no-imports", "-c", command)
+
+
+@pytest.fixture(params=["sqlite", "postgresql"])
+def project(request, tmp_path):
+    if request.param == "sqlite":
+        database = {
+            "ENGINE": "django.db.backends.sqlite3",
+            "NAME": str(tmp_path / "shop 100%?.db"),
+            "OPTIONS": {"transaction_mode": "IMMEDIATE"},
+        }
+        yield Project(tmp_path, database)
+        return
+    server = os.environ["JOBQUEUE_TEST_POSTGRES"]
+    url, name = urlparse(server), f"django_{uuid.uuid4().hex}"
+    database = {
+        "ENGINE": "django.db.backends.postgresql",
+        "NAME": name,
+        "HOST": url.hostname,
+        "PORT": url.port,
+        "USER": url.username,
+        "PASSWORD": unquote(url.password or "se/cr&et @"),
+        "OPTIONS": {"sslmode": "prefer", "server_side_binding": False, "assume_role": url.username},
+    }
+    with psycopg.connect(server, autocommit=True) as admin:
+        admin.execute(f"CREATE DATABASE {name}")
+        yield Project(tmp_path, database)
+        admin.execute(f"DROP DATABASE {name} WITH (FORCE)")
+
+
+def test_results_and_signals_match_the_immediate_backend(project):
+    project.run(
+        """
+        def enqueue_all(alias):
+            return [
+                echo.using(backend=alias).enqueue(1, (2.5, None), b"x", key={"a": "100%s ?"}),
+                describe.using(backend=alias, priority=-30).enqueue("value"),
+                async_to_sync(anote.using(backend=alias).aenqueue)("async"),
+                *(t.using(backend=alias).enqueue() for t in (fail, afail, unserializable)),
+                note.using(backend=alias).enqueue("too", "many"),
+            ]
+
+        def observe(r):
+            assert r.enqueued_at and r.started_at <= r.last_attempted_at <= r.finished_at, r
+            errors = [(e.exception_class, e.traceback.splitlines()[-1]) for e in r.errors]
+            value = r.return_value if r.status == "SUCCESSFUL" else None
+            task = r.task.func, r.task.priority, r.task.queue_name
+            return task, r.status, r.args, r.kwargs, r.attempts, value, errors, signals_of(r)
+
+        results = enqueue_all("default")
+        assert {refreshed(result).status for result in results} == {"READY"}
+        work()
+        for result, reference in zip(results, enqueue_all("reference")):
+            expected = observe(reference)
+            for actual in observe(refreshed(result)), observe(backend.get_result(result.id)):
+                assert actual == expected, (actual, expected)
+
+        assert async_to_sync(echo.aget_result)(results[0].id).is_finished
+        pytest.raises(TaskResultMismatch, note.get_result, results[0].id)
+        for id in ("unknown", "not an id", "", native_note.delay(text="native")):
+            pytest.raises(TaskResultDoesNotExist, backend.get_result, id)
+        for alias in ("default", "reference"):
+            pytest.raises(TypeError, note.using(backend=alias).enqueue, timezone.now())
+            pytest.raises(InvalidTask, note.using, backend=alias, queue_name="unknown")
+        """
+    )
+
+
+@on_sqlite
+@pytest.mark.parametrize("use_tz", [True, False])
+def test_priority_and_run_after(project, use_tz):
+    project.use_tz = use_tz
+    project.run(
+        """
+        for priority in (-100, -1, 0, 1, 10, 100):
+            note.using(priority=priority).enqueue(str(priority))
+        for text in "abcde":
+            note.enqueue(text)
+        hour = datetime.timedelta(hours=1)
+        later = note.using(run_after=timezone.now() + hour).enqueue("later")
+        note.using(run_after=timezone.now() - hour, priority=-20).enqueue("due")
+        work()
+        assert notes() == ["100", "10", "1", "0", *"abcde", "-1", "due", "-100"], notes()
+        assert refreshed(later).status == "READY"
+        assert note.get_result(later.id).task.run_after == later.task.run_after
+        """
+    )
+
+
+@pytest.mark.parametrize(
+    "options, visible, expected",
+    [
+        ({}, 0, ["committed", "native"]),
+        ({"DSN": "sqlite:queue.db"}, 0, ["committed", "native"]),
+        (
+            {"DSN": "sqlite:queue.db", "ENQUEUE": "immediately"},
+            3,
+            ["committed", "savepoint", "native", "rolled back"],
+        ),
+    ],
+    ids=["in_transaction", "on_commit", "immediately"],
+)
+def test_transactions(project, options, visible, expected):
+    project.options = options
+    project.run(
+        f"""
+        with transaction.atomic():
+            note.enqueue("committed")
+            with transaction.atomic():
+                note.enqueue("savepoint")
+                transaction.set_rollback(True)
+            backend.push(*native_note.message(text="native"))
+            assert backend.queue.stats("default").ready == {visible}
+            pytest.raises(jobqueue.PayloadError, note.enqueue, 2**70)
+        with transaction.atomic():
+            note.enqueue("rolled back")
+            transaction.set_rollback(True)
+        work()
+        assert sorted(notes()) == sorted({expected}), notes()
+
+        backend.queue.set_capacity("mail", 1)
+        echo.enqueue()
+        pytest.raises(jobqueue.QueueFull, echo.enqueue)
+        once = native_note.using(unique="key", on_duplicate="error").message(text="once")
+        backend.push(*once)
+        pytest.raises(jobqueue.DuplicateJob, backend.push, *once)
+        """
+    )
+
+
+@on_sqlite
+def test_retries_crashes_and_timeouts(project):
+    project.options["TASK_OPTIONS"] = {
+        "shop.tasks.succeed_on_retry": {"tries": 2},
+        "shop.tasks.note": {"tries": 2},
+        "shop.tasks.hang": {"timeout": 2},
+        "shop.tasks.ahang": {"timeout": 2},
+    }
+    project.run(
+        """
+        retried = succeed_on_retry.enqueue()
+        dead = [task.enqueue() for task in (crash, hang, ahang)]
+        note.enqueue("break the receiver")
+        cancelled = note.enqueue("cancelled")
+        backend.queue.cancel(cancelled.id)
+        work()
+        assert refreshed(retried).return_value == retried.attempts == 2
+        assert [error.exception_class for error in retried.errors] == [ValueError]
+        assert [status for _, status in signals_of(retried)][1:] == [
+            "RUNNING", "RUNNING", "SUCCESSFUL"]
+        for result in [*dead, cancelled]:
+            assert refreshed(result).status == "FAILED" and result.finished_at
+            assert signals_of(result)[-1] == ["task_finished", "FAILED"]
+        classes = [result.errors[0].exception_class for result in dead]
+        assert classes == [jobqueue.RecordedError, jobqueue.JobTimeout, jobqueue.JobTimeout], dead
+        assert notes() == ["break the receiver"]
+        """
+    )
+
+
+@on_sqlite
+def test_a_message_runs_only_declared_tasks(project):
+    project.run(
+        """
+        queue = backend.queue
+        names = ("os.abort", "shop.tasks.undeclared", "shop.never_imported.hidden")
+        unknown = [queue.push(name, {"args": []}) for name in names]
+        payloads = ("text", {"args": "text"}, {"kwargs": []}, {"args": [timezone.now()]})
+        malformed = [queue.push("shop.tasks.note", payload) for payload in payloads]
+        queue.push("shop.tasks.note", {"args": ["from another language"]})
+        work("--unknown-handler-timeout=0")
+        assert notes() == ["from another language"]
+        for id in unknown:
+            assert queue.find(id).state == "dead" and queue.find(id).crashes == 0
+            pytest.raises(TaskResultDoesNotExist, backend.get_result, id)
+        for id in malformed:
+            assert queue.find(id).reason == "undecodable"
+            assert backend.get_result(id).status == "FAILED"
+        """
+    )
+    assert not (project.directory / "imported").exists()
+    project.options["IMPORTS"] = ["shop.never_imported"]
+    project.manage("jobqueue", "retry", "--name=shop.never_imported.hidden")
+    assert "Processed" in project.manage("jobqueue", "work", "--once", "--output=jobs")
+
+
+@on_postgresql
+@pytest.mark.parametrize("max_age", [0, None])
+def test_a_dropped_connection_affects_only_its_job(project, max_age):
+    project.database["CONN_MAX_AGE"] = max_age
+    project.run(
+        """
+        dropped = [drop_connection.enqueue()]
+        note.enqueue("sync")
+        dropped.append(adrop_connection.enqueue())
+        anote.enqueue("async")
+        work()
+        assert [refreshed(result).status for result in dropped] == ["FAILED", "FAILED"]
+        assert notes() == ["sync", "async"], notes()
+        """
+    )
+
+
+@on_postgresql
+def test_children_never_share_a_connection(project):
+    project.database["CONN_MAX_AGE"] = None
+    project.run(
+        """
+        results = [select.enqueue(number) for number in range(40)]
+        os.environ["QUERY_AT_IMPORT"] = "1"
+        work("--processes=3")
+        numbers, children, sessions = zip(*(refreshed(r).return_value for r in results))
+        assert list(numbers) == list(range(40))
+        assert len(set(children)) == len(set(sessions)) == len(set(zip(children, sessions)))
+        """
+    )
+
+
+def test_an_unfinished_atomic_block_does_not_swallow_later_writes(project):
+    project.run(
+        """
+        leave_atomic_open.enqueue()
+        note.enqueue("committed")
+        work()
+        assert notes() == ["committed"]
+        """
+    )
+
+
+def test_native_async_tasks_use_the_orm_concurrently(project):
+    project.run(
+        """
+        for text in "abc":
+            concurrent_note.delay(text=text)
+        work("--preload=false")
+        assert sorted(notes()) == ["a", "b", "c"] and not backend.queue.dead()
+        """
+    )
+
+
+def test_the_test_runner_does_not_touch_the_real_database(project):
+    project.run("")
+    assert "Ran 1 test" in project.manage("test", "shop", "--noinput")
+    project.run("assert backend.queue.queues() == [] and notes() == []")
+
+
+@on_sqlite
+def test_command_line(project):
+    project.manage("jobqueue", "push", "shop.tasks.note", "--settings=settings", "--queue=mail")
+    assert "mail" in project.manage("jobqueue", "stats", "--json", "--backend", "default")
+    assert "manage.py jobqueue" in project.manage("jobqueue", "help")
+    assert "stats" in project.manage("jobqueue", "stast", code=2)
+    assert "--backend: default" in project.manage("jobqueue", "--backend=reference", "top", code=2)
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    "options, message",
+    [
+        ({"DNS": "memory:"}, 'unknown option "DNS"'),
+        ({"ENQUEUE": "later"}, "ENQUEUE must be one of"),
+        ({"DATABASE": "other"}, "jobqueue.E002"),
+        ({"DSN": "nosql://host"}, "jobqueue.E003"),
+        ({"WORKER": {"proceses": 2}}, "processes"),
+        ({"TASK_OPTIONS": {"shop.tasks.nope": {}}}, 'no task "shop.tasks.nope"'),
+        ({"DSN": "redis://host", "ENQUEUE": "in_transaction"}, "jobqueue.E004"),
+    ],
+)
+def test_invalid_settings_are_reported(project, options, message):
+    project.options = options
+    assert message in project.manage("check", code=1)
+
+
+def test_checks_pass_for_valid_settings(project):
+    assert "no issues" in project.manage("check")
+
+
+@on_sqlite
+def test_deferred_sqlite_transactions_get_a_warning(project):
+    project.database["OPTIONS"] = {}
+    assert "jobqueue.W001" in project.manage("check")
+
+
+def test_importing_jobqueue_does_not_import_django():
+    script = "import jobqueue, sys; assert 'django' not in sys.modules"
+    subprocess.run([sys.executable, "-c", script], check=True)
+
+
+def test_the_guide_leads_from_a_new_project_to_a_finished_job(tmp_path):
+    guide = (HERE.parents[1] / "doc/guides/django.md").read_text()
+    section = guide.split("\n## ")[1]
+    environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
+    output = ""
+    for language, code in re.findall(r"^```(\w+).*?\n(.*?)^```", section, re.DOTALL | re.MULTILINE):
+        if language == "python":  # its first line is a comment that names the file
+            with open(tmp_path / code.split()[1], "a") as file:
+                file.write(code)
+        else:
+            command = ["bash", "-ec", code]
+            output = subprocess.check_output(command, cwd=tmp_path, env=environment, text=True)
+    assert output.splitlines()[-1] == "SUCCESSFUL Hello, Ada"
