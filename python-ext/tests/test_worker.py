@@ -732,8 +732,12 @@ def test_working_directory_is_restored(queue: Queue, directory: Path) -> None:
     assert os.getcwd() == before
 
 
-def test_handler_objects_are_freed_before_the_job_is_acknowledged(queue: Queue) -> None:
+def test_handler_objects_are_freed_before_the_job_is_acknowledged(
+    queue: Queue, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Rule D1: finalizers run while the job is still reserved."""
+    # pytest's log handler would keep the exception alive.
+    monkeypatch.setattr(logging.getLogger("jobqueue.attempts"), "propagate", False)
 
     class Resource:
         pass

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 from . import _core, _process
 from ._callbacks import await_result, check_result, is_awaitable
 from ._core import Job
-from ._reporting import class_name, exception_chain, log, log_exception
+from ._reporting import class_name, exception_chain, log, log_exception, log_failed_attempt
 from ._runner import Callback, is_loop_running
 from .errors import JobStop, JobTimeout, NotRetryable, PayloadError, RecordedError, RetryAfter
 from .records import Event, JobInfo
@@ -125,6 +125,11 @@ class Attempt:
             return
         self.job._set_error(error)
         self._classify_exception(error, kind)
+        if self.outcome != _core.OUTCOME_STOPPED:
+            self._log_failure(error)
+
+    def _log_failure(self, error: BaseException) -> None:
+        log_failed_attempt(self.job, _core.outcome_name(self.outcome), error)
 
     def _interrupt(self) -> tuple[int, BaseException | None]:
         """Returns the kind of interrupt that the job received and the matching exception."""
@@ -184,6 +189,7 @@ class Attempt:
             detail = f": {error.code}" if isinstance(error.code, str) and error.code else ""
             self.job._set_error(message + detail)
             self._set_outcome(_core.OUTCOME_EXITED)
+            self._log_failure(error)
 
     # ---- steps -------------------------------------------------------------------------------
 
@@ -194,6 +200,7 @@ class Attempt:
         self.job._set_error(self.decode_error)
         out_of_memory = isinstance(self.decode_error, MemoryError)
         self._set_outcome(_core.OUTCOME_FAILED if out_of_memory else _core.OUTCOME_UNDECODABLE)
+        self._log_failure(self.decode_error)
         return False
 
     def _find_handler(self) -> bool:
@@ -409,6 +416,10 @@ class FailureHookAttempt(Attempt):
         error.class_name, error.location = last["class"], last["location"]
         error.recorded_trace = last["trace"]
         return error
+
+    def _log_failure(self, error: BaseException) -> None:
+        assert self.info is not None
+        log_exception(f"the failure hook of job {self.info.id}", error)
 
     def _fire_outcome_event(self) -> None:
         """Failure hooks have no outcome event."""

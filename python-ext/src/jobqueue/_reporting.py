@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""Converts exceptions to stored job errors, and logs exceptions that cannot be raised."""
+"""Converts exceptions to stored job errors, and logs failures and uncaught exceptions."""
 from __future__ import annotations
 
 import logging
@@ -7,6 +7,13 @@ import os
 import re
 import traceback
 from types import TracebackType
+from typing import TYPE_CHECKING
+
+from .errors import RetryAfter
+
+if TYPE_CHECKING:
+    from ._core import Job
+    from .records import Event
 
 _CONTROL_TO_SPACE = dict.fromkeys([*range(0x20), *range(0x7F, 0xA0)], " ")
 
@@ -22,6 +29,11 @@ def _replace_control_characters(record: logging.LogRecord) -> bool:
 
 log = logging.getLogger("jobqueue")
 log.addFilter(_replace_control_characters)
+_attempt_log = logging.getLogger("jobqueue.attempts")
+_attempt_log.addFilter(_replace_control_characters)
+# The worker's output already shows failed attempts. Without any handler, logging would repeat them
+# on standard error.
+_attempt_log.addHandler(logging.NullHandler())
 _PACKAGE_DIRECTORY = os.path.dirname(os.path.abspath(__file__)) + os.sep
 _TRACE_MAX = 60 * 1024
 # Tracebacks quote source lines, which may contain a URL with a password.
@@ -94,3 +106,35 @@ def log_exception(source: str, error: BaseException) -> None:
         log.error("%s raised %s: %s", source, class_name(type(error)), message, exc_info=error)
     except BaseException:  # a log handler failed, so the error cannot be reported
         pass
+
+
+def log_failed_attempt(job: Job, outcome: str, cause: BaseException | str) -> None:
+    """Logs a failed attempt. `cause` is the exception, or a description if there is none."""
+    error = None if isinstance(cause, str) else cause
+    try:
+        _attempt_log.log(
+            logging.WARNING if isinstance(error, RetryAfter) else logging.ERROR,
+            "Queue job %s %s failed on attempt %d: %.2000s",
+            job.name,
+            job.id,
+            job.attempt,
+            cause if error is None else f"{class_name(type(error))}: {message_of(error)}",
+            exc_info=None if error is None else (type(error), error, error.__traceback__),
+            extra={
+                "job_id": job.id,
+                "job_name": job.name,
+                "job_queue": job.queue,
+                "job_attempt": job.attempt,
+                "job_outcome": outcome,
+            },
+        )
+    except BaseException:  # a failing log handler must not change the job's outcome
+        pass
+
+
+def log_killed_attempt(event: Event) -> None:
+    """Listens to job.crashed and job.timed_out, for attempts that could not log an exception."""
+    already_logged = event.name == "job.timed_out" and event.data.get("class")
+    if event.job is not None and not already_logged:
+        outcome = event.data["outcome"]
+        log_failed_attempt(event.job, outcome, event.data.get("message") or outcome)

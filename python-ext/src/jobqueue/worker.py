@@ -22,7 +22,7 @@ from ._callbacks import check_listener, is_async, reject_generator, synchronous
 from ._concurrent import ConcurrentLoop
 from ._core import Job
 from ._reload import watch_loaded_modules
-from ._reporting import log_exception
+from ._reporting import log_exception, log_killed_attempt
 from ._runner import Runner, is_loop_running
 from .queue import Listener, Queue
 from .records import Event
@@ -71,6 +71,8 @@ class Worker:
         if isinstance(tasks, str) or not hasattr(tasks, "__iter__"):
             raise TypeError(f"tasks: expected an iterable of tasks, got {type(tasks).__name__}")
         self.register(*tasks)
+        self.on("job.crashed", log_killed_attempt)
+        self.on("job.timed_out", log_killed_attempt)
 
     # ---- registration ------------------------------------------------------------------------
 

@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: MIT
+"""Failures reach `logging` with their exception, and so Sentry (doc/guides/observability.md).
+
+The `program` fixture (conftest.py) runs a worker script in a subprocess. In the script, @on(name)
+registers a handler and record() passes values to the test.
+"""
+from __future__ import annotations
+
+import logging
+from typing import Any
+
+import pytest
+
+from conftest import Program, WorkerRun, run_one
+from jobqueue import Job, Queue, RetryAfter
+
+# The transport delivers only when it is flushed, so an exit without a flush loses the events.
+SENTRY = """
+import sentry_sdk
+
+class Transport(sentry_sdk.Transport):
+    pending = []
+    def capture_event(self, event):  # before version 2
+        self.pending.append(event)
+    def capture_envelope(self, envelope):
+        self.pending.extend(filter(None, [envelope.get_event()]))
+    def flush(self, timeout, callback=None):
+        while self.pending:
+            record(self.pending.pop(0))
+
+sentry_sdk.init("http://key@localhost/1", transport=Transport, auto_enabling_integrations=False)
+
+@on("raises", tries=2)
+def raises(job, payload):
+    return {}["email"]
+
+@on("sleeps", timeout=1)
+def sleeps(job, payload):
+    time.sleep(60)
+
+@on("hangs", timeout=1)
+def hangs(job, payload):
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGURG])
+    time.sleep(60)
+
+worker.handle("crashes", lambda job, payload: os.kill(os.getpid(), signal.SIGKILL))
+worker.handle("exits", lambda job, payload: sys.exit(3))
+"""
+
+
+def failed_attempts(run: WorkerRun) -> list[dict[str, Any]]:
+    """Returns Sentry's events, without those about dead jobs."""
+    return [event for event in run.records() if "job_outcome" in event["extra"]]
+
+
+def exception_of(event: dict[str, Any]) -> tuple[str, list[str]]:
+    """Returns the exception's class and the functions in its stack trace."""
+    exception = event["exception"]["values"][-1]
+    return exception["type"], [frame["function"] for frame in exception["stacktrace"]["frames"]]
+
+
+@pytest.mark.parametrize("processes", [0, 1])
+def test_each_failed_attempt_is_reported_once(program: Program, processes: int) -> None:
+    id = program.queue.push("raises", backoff=0)
+    run = program.run(SENTRY, processes=processes)
+    first, second = failed_attempts(run)
+    name, functions = exception_of(first)
+    assert (name, functions[-1]) == ("KeyError", "raises")
+    assert {key: value for key, value in second["extra"].items() if key.startswith("job_")} == {
+        "job_id": id,
+        "job_name": "raises",
+        "job_queue": "default",
+        "job_attempt": 2,
+        "job_outcome": "failed",
+    }
+    assert "failed permanently" in run.records()[2]["logentry"]["message"]
+
+
+@pytest.mark.parametrize("processes", [0, 1])
+def test_timeout_shows_where_the_handler_was(program: Program, processes: int) -> None:
+    program.queue.push("sleeps")
+    (event,) = failed_attempts(program.run(SENTRY, processes=processes, timeout_grace=30))
+    name, functions = exception_of(event)
+    assert name == "JobTimeout" and "sleeps" in functions
+    assert event["extra"]["job_outcome"] == "timed_out"
+
+
+def test_timeout_of_a_concurrent_job(program: Program) -> None:
+    program.queue.push("awaits")
+    handler = """
+@on("awaits", timeout=1, async_concurrency=2)
+async def awaits(job, payload):
+    await asyncio.sleep(60)
+"""
+    (event,) = failed_attempts(program.run(SENTRY + handler, timeout_grace=30))
+    name, functions = exception_of(event)
+    assert name == "JobTimeout" and "awaits" in functions
+
+
+@pytest.mark.parametrize(
+    "name, outcome", [("crashes", "crashed"), ("hangs", "timed_out"), ("exits", "exited")]
+)
+def test_attempt_that_ends_its_process(program: Program, name: str, outcome: str) -> None:
+    id = program.queue.push(name)
+    (event,) = failed_attempts(program.run(SENTRY, timeout_grace=0.2 if name == "hangs" else 30))
+    extra = event["extra"]
+    assert (extra["job_id"], extra["job_attempt"], extra["job_outcome"]) == (id, 1, outcome)
+
+
+def test_output_is_not_repeated_if_logging_is_not_configured(program: Program) -> None:
+    program.queue.push("a")
+    run = program.run("""worker.handle("a", lambda job, payload: 1 / 0)""")
+    assert (run.out + run.err).count("Traceback") == 1
+
+
+def test_retry_after_is_a_warning(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
+    def limited(job: Job, payload: Any) -> None:
+        raise RetryAfter(60, "rate\nlimit")
+
+    run_one(queue, limited, tries=2)
+    (record,) = caplog.records
+    assert record.levelno == logging.WARNING and record.getMessage().endswith("rate limit")
