@@ -1,0 +1,101 @@
+<?php
+
+// SPDX-License-Identifier: MIT
+// Sends a worker's failures to a PSR-3 logger. See doc/guides/observability.md.
+
+declare(strict_types=1);
+
+namespace JobQueue;
+
+use Psr\Log\LoggerInterface;
+use Psr\Log\LogLevel;
+
+/**
+ * Logs each failed attempt, and each job that has failed permanently (is dead).
+ *
+ * Records have the level "error", or "warning" for RetryAfter. Their context has the keys job_id,
+ * job_name and job_queue. A failed attempt adds job_attempt, job_outcome and, if one was thrown,
+ * exception. A dead job adds job_reason. Payloads are not logged.
+ */
+final class FailureLogger
+{
+    private function __construct(private readonly LoggerInterface $logger)
+    {
+    }
+
+    /** Adds the listeners that write to $logger, and returns the worker. Call it before run(). */
+    public static function attach(Worker $worker, LoggerInterface $logger): Worker
+    {
+        $listener = new self($logger);
+
+        return $worker
+            ->on('job.exception', $listener->onException(...))
+            ->on('job.timed_out', $listener->onTimeout(...))
+            ->on('job.crashed', $listener->logAttempt(...))
+            ->on('job.retrying', $listener->onRetry(...))
+            ->on('job.failed', $listener->onDeadJob(...));
+    }
+
+    private function onException(Event $event): void
+    {
+        if ($event->data['outcome'] !== 'stopped') {
+            $this->logAttempt($event);
+        }
+    }
+
+    /** An attempt that ended with an exception has been logged by onException(). */
+    private function onTimeout(Event $event): void
+    {
+        if (empty($event->data['class'])) {
+            $this->logAttempt($event);
+        }
+    }
+
+    /** These outcomes have no event of their own. */
+    private function onRetry(Event $event): void
+    {
+        if (in_array($event->data['outcome'], ['exited', 'cleanup_failed'], true)) {
+            $this->logAttempt($event);
+        }
+    }
+
+    private function logAttempt(Event $event): void
+    {
+        $job = $event->job;
+        assert($job !== null);
+        $context = self::context($job) + ['job_attempt' => $job->attempt, 'job_outcome' => $event->data['outcome']];
+        $cause = $event->data['message'] ?? $event->data['outcome'];
+        $exception = $event->data['exception'] ?? null;
+        if ($exception instanceof \Throwable) {
+            $context['exception'] = $exception;
+            $cause = get_debug_type($exception) . ': ' . $exception->getMessage();
+        }
+        $level = $exception instanceof RetryAfter ? LogLevel::WARNING : LogLevel::ERROR;
+        $this->log($level, "Queue job $job->name $job->id failed on attempt $job->attempt: $cause", $context);
+    }
+
+    private function onDeadJob(Event $event): void
+    {
+        $job = $event->data['info'];
+        assert($job instanceof JobInfo);
+        $cause = ($job->lastError['message'] ?? '') ?: $job->reason;
+        $context = self::context($job) + ['job_reason' => $job->reason];
+        $this->log(LogLevel::ERROR, "Queue job $job->name $job->id failed permanently: $cause", $context);
+    }
+
+    /**
+     * Replaces control characters, so that an error message cannot forge log lines.
+     *
+     * @param array<string, mixed> $context
+     */
+    private function log(string $level, string $message, array $context): void
+    {
+        $this->logger->log($level, (string) preg_replace('/[\x00-\x1f\x7f]|\xc2[\x80-\x9f]/', ' ', $message), $context);
+    }
+
+    /** @return array<string, string> */
+    private static function context(Job|JobInfo $job): array
+    {
+        return ['job_id' => $job->id, 'job_name' => $job->name, 'job_queue' => $job->queue];
+    }
+}
