@@ -1,0 +1,132 @@
+<?php
+
+// SPDX-License-Identifier: MIT
+// Pushes jobs inside OpenTelemetry spans. See doc/guides/observability.md.
+
+declare(strict_types=1);
+
+namespace JobQueue\OpenTelemetry;
+
+use JobQueue\Event;
+use JobQueue\Queue;
+use OpenTelemetry\API\Globals;
+use OpenTelemetry\API\Trace\Propagation\TraceContextPropagator;
+use OpenTelemetry\API\Trace\SpanInterface;
+use OpenTelemetry\API\Trace\SpanKind;
+use OpenTelemetry\API\Trace\TracerProviderInterface;
+
+/**
+ * Wraps the push methods of a Queue. Each call creates a producer span, and stores its W3C trace
+ * context with the job unless the job's context has a traceparent.
+ *
+ * The methods take the arguments of the Queue's methods. Options must be passed by name.
+ */
+final class TracedQueue
+{
+    /** The span of the push() that is in progress. */
+    private ?SpanInterface $pushSpan = null;
+
+    /**
+     * Create one TracedQueue for each Queue and reuse it, because it adds a listener to the Queue.
+     *
+     * @param TracerProviderInterface|null $tracerProvider defaults to the global one
+     */
+    public function __construct(public readonly Queue $queue, private readonly ?TracerProviderInterface $tracerProvider = null)
+    {
+        // The id, and a queue name that comes from a default, are known only after the push.
+        $queue->on('job.pushed', function (Event $event): void {
+            if ($this->pushSpan) {
+                Spans::describeJob($this->pushSpan, 'send', (string) $event->queue, $event->data['id'], $event->data['name']);
+                $this->pushSpan = null;
+            }
+        });
+    }
+
+    /** Queue::push() in a "send" span. */
+    public function push(string|object $job, mixed $payload = null, mixed ...$options): string
+    {
+        return $this->inSpan('send', function (SpanInterface $span) use ($job, $payload, $options): string {
+            $this->pushSpan = $span;
+            try {
+                return $this->queue->push($job, $payload, ...self::withTraceContext($options));
+            } finally {
+                $this->pushSpan = null;
+            }
+        });
+    }
+
+    /**
+     * Queue::pushStatement() in a "create" span.
+     *
+     * @return array{string, list<int|float|string|null>}
+     */
+    public function pushStatement(string|object $job, mixed $payload = null, mixed ...$options): array
+    {
+        return $this->inSpan('create', fn () => $this->queue->pushStatement($job, $payload, ...self::withTraceContext($options)));
+    }
+
+    /**
+     * Queue::pushMany() in one "send" span.
+     *
+     * @param iterable<mixed> $jobs
+     * @return list<string|\Throwable>
+     */
+    public function pushMany(iterable $jobs, ?callable $onChunk = null): array
+    {
+        return $this->inSpan('send', fn (SpanInterface $span) => $this->queue->pushMany(self::tracedJobs($span, $jobs), $onChunk));
+    }
+
+    /**
+     * @template T
+     * @param 'create'|'send' $operation
+     * @param callable(SpanInterface): T $push
+     * @return T
+     */
+    private function inSpan(string $operation, callable $push): mixed
+    {
+        $provider = $this->tracerProvider ?? Globals::tracerProvider();
+        $span = Spans::builder($provider, $operation)->setSpanKind(SpanKind::KIND_PRODUCER)->startSpan();
+        $scope = $span->activate();
+        try {
+            return $push($span);
+        } catch (\Throwable $error) {
+            Spans::recordError($span, $error);
+            throw $error;
+        } finally {
+            $scope->detach();
+            $span->end();
+        }
+    }
+
+    /**
+     * @param iterable<mixed> $jobs
+     * @return \Generator<mixed>
+     */
+    private static function tracedJobs(SpanInterface $span, iterable $jobs): \Generator
+    {
+        $count = 0;
+        foreach ($jobs as $job) {
+            $span->setAttribute('messaging.batch.message_count', ++$count);
+            $item = is_object($job) || is_string($job) ? [$job] : $job;
+            yield is_array($item) ? self::withTraceContext($item) : $item;
+        }
+    }
+
+    /**
+     * Adds the current span to push options. An invalid context is left for the push to reject.
+     *
+     * @param array<mixed> $options
+     * @return array<mixed>
+     */
+    private static function withTraceContext(array $options): array
+    {
+        $context = $options['context'] ?? [];
+        if (is_array($context) && !isset($context['traceparent'])) {
+            // Not the global propagator: its baggage could exceed the size limit of a context and fail the push.
+            TraceContextPropagator::getInstance()->inject($context);
+            $options['context'] = $context;
+        }
+
+        return $options;
+    }
+}

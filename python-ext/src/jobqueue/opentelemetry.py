@@ -1,0 +1,202 @@
+# SPDX-License-Identifier: MIT
+"""OpenTelemetry tracing of pushes and attempts. Requires the package opentelemetry-api.
+
+Spans follow the semantic conventions for messaging. The W3C trace context travels in the job's
+context, under the keys traceparent and tracestate. See doc/guides/observability.md.
+"""
+# The package must pass the type check without this optional dependency.
+# mypy: disable-error-code="import"
+from __future__ import annotations
+
+import atexit
+import functools
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import Any
+
+from opentelemetry import context, trace
+from opentelemetry.trace import Span, SpanKind, StatusCode, Tracer, TracerProvider
+from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
+
+from ._core import Job, version
+from ._reporting import class_name, message_of
+from .queue import Queue
+from .records import Event
+from .worker import Worker
+
+__all__ = ["instrument_queue", "instrument_worker"]
+
+# Not the global propagator: its baggage could exceed the size limit of a context and fail the push.
+_PROPAGATOR = TraceContextTextMapPropagator()
+_push_span: ContextVar[Span] = ContextVar("push_span", default=trace.INVALID_SPAN)
+
+
+def instrument_queue(queue: Queue, tracer_provider: TracerProvider | None = None) -> Queue:
+    """Traces the queue's push(), push_many() and push_statement(), and returns the queue.
+
+    This includes their asyncio variants and pushes through a task. Each call creates a producer
+    span, and stores its trace context with the job unless the job's context has a traceparent.
+    `tracer_provider` defaults to the global one. Call this once for each Queue.
+    """
+    tracer = trace.get_tracer("jobqueue", version, tracer_provider)
+    vars(queue).update(
+        push=_traced_push(tracer, "send", queue.push),
+        push_statement=_traced_push(tracer, "create", queue.push_statement),
+        push_many=_traced_push_many(tracer, queue.push_many),
+    )
+    return queue.on("job.pushed", _describe_pushed_job)
+
+
+def instrument_worker(worker: Worker, tracer_provider: TracerProvider | None = None) -> Worker:
+    """Runs each attempt in a consumer span that continues the push's trace. Returns the worker.
+
+    `tracer_provider` defaults to the global one. A child process flushes it before it exits. Call
+    this once for each Worker, before run().
+    """
+    # Listeners instead of a middleware, which would have to be either synchronous or async.
+    spans = _AttemptSpans(trace.get_tracer("jobqueue", version, tracer_provider))
+    worker.on("job.processing", spans.start)
+    for event in ("job.processed", "job.released", "job.exception"):
+        worker.on(event, spans.record_outcome)
+    # A child runs only the exit handlers that it has registered itself, so not that of the SDK.
+    return worker.on("child.started", lambda event: atexit.register(_flush, tracer_provider))
+
+
+def _flush(tracer_provider: TracerProvider | None) -> None:
+    provider = tracer_provider or trace.get_tracer_provider()
+    if force_flush := getattr(provider, "force_flush", None):  # only the SDK's provider has it
+        force_flush()
+
+
+def _attributes(operation: str) -> dict[str, str]:
+    return {
+        "messaging.system": "jobqueue",
+        "messaging.operation.name": operation,
+        "messaging.operation.type": operation,
+    }
+
+
+def _record_error(span: Span, error: BaseException) -> None:
+    span.set_attribute("error.type", class_name(type(error)))
+    span.set_status(StatusCode.ERROR, message_of(error))
+    span.record_exception(error)
+
+
+# ---- pushing ---------------------------------------------------------------------------------
+
+
+@contextmanager
+def _producer_span(tracer: Tracer, operation: str) -> Iterator[Span]:
+    with tracer.start_as_current_span(
+        operation,
+        kind=SpanKind.PRODUCER,
+        attributes=_attributes(operation),
+        record_exception=False,
+        set_status_on_exception=False,
+    ) as span:
+        try:
+            yield span
+        except Exception as error:
+            _record_error(span, error)
+            raise
+
+
+def _with_trace_context(options: dict[str, Any]) -> dict[str, Any]:
+    """Adds the current span to push options. An invalid context is left for the push to reject."""
+    given = options.get("context")
+    if given is not None and (not isinstance(given, dict) or "traceparent" in given):
+        return options
+    carrier = dict(given or {})
+    _PROPAGATOR.inject(carrier)
+    return {**options, "context": carrier}
+
+
+def _traced_push(tracer: Tracer, operation: str, push: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(push)
+    def traced(*args: Any, **options: Any) -> Any:
+        with _producer_span(tracer, operation) as span:
+            token = _push_span.set(span)
+            try:
+                return push(*args, **_with_trace_context(options))
+            finally:
+                _push_span.reset(token)
+
+    return traced
+
+
+def _describe_pushed_job(event: Event) -> None:
+    """The id, and a queue name that comes from a default, are known only after the push."""
+    span = _push_span.get()
+    span.update_name(f"send {event.queue}")
+    span.set_attribute("messaging.destination.name", str(event.queue))
+    span.set_attribute("messaging.message.id", event.data["id"])
+    span.set_attribute("jobqueue.job.name", event.data["name"])
+
+
+def _traced_push_many(tracer: Tracer, push_many: Callable[..., Any]) -> Callable[..., Any]:
+    @functools.wraps(push_many)
+    def traced(jobs: Iterable[Any], *args: Any, **kwargs: Any) -> Any:
+        with _producer_span(tracer, "send") as span:
+            return push_many(_traced_jobs(span, jobs), *args, **kwargs)
+
+    return traced
+
+
+def _traced_jobs(span: Span, jobs: Iterable[Any]) -> Iterator[Any]:
+    for count, job in enumerate(jobs, 1):
+        span.set_attribute("messaging.batch.message_count", count)
+        match job:
+            case tuple([name]):
+                yield name, None, _with_trace_context({})
+            case tuple([name, payload]):
+                yield name, payload, _with_trace_context({})
+            case tuple([name, payload, dict(options)]):
+                yield name, payload, _with_trace_context(options)
+            case _:  # push_many() rejects it
+                yield job
+
+
+# ---- running ---------------------------------------------------------------------------------
+
+
+class _AttemptSpans:
+    """Starts and ends the spans of the attempts in one process."""
+
+    def __init__(self, tracer: Tracer) -> None:
+        self._tracer = tracer
+        self._without_outcome: dict[Job | None, Span] = {}
+
+    def start(self, event: Event) -> None:
+        job = event.job
+        assert job is not None
+        parent = _PROPAGATOR.extract(job.context, context.Context())
+        producer = trace.get_current_span(parent).get_span_context()
+        span = self._tracer.start_span(
+            f"process {job.queue}",
+            parent,
+            SpanKind.CONSUMER,
+            attributes={
+                **_attributes("process"),
+                "messaging.destination.name": job.queue,
+                "messaging.message.id": job.id,
+                "jobqueue.job.name": job.name,
+                "jobqueue.job.attempt": job.attempt,
+            },
+            links=[trace.Link(producer)] if producer.is_valid else [],
+        )
+        self._without_outcome[job] = span
+        token = context.attach(trace.set_span_in_context(span, parent))
+
+        @job.defer  # cleanups run in reverse order, so the span includes the handler's cleanups
+        def end() -> None:
+            context.detach(token)
+            if self._without_outcome.pop(job, None):  # fail(), sys.exit() or an ignored timeout
+                span.set_attribute("error.type", "_OTHER")
+                span.set_status(StatusCode.ERROR)
+            span.end()
+
+    def record_outcome(self, event: Event) -> None:
+        span = self._without_outcome.pop(event.job, None)
+        if span is not None and event.name == "job.exception":
+            _record_error(span, event.data["exception"])

@@ -1,0 +1,154 @@
+# SPDX-License-Identifier: MIT
+"""OpenTelemetry tracing with the real SDKs, and Sentry's PHP SDK (doc/guides/observability.md).
+
+The programs tracing/peer.php and tracing/peer.py push or run jobs, and export their spans to a file.
+"""
+import json
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from jobqueue import Queue
+
+PEERS = Path(__file__).with_name("tracing")
+both_languages = pytest.mark.parametrize("language", ["php", "python"])
+
+
+@pytest.fixture(scope="session")
+def php():
+    """Installs the Composer packages and returns the command that runs peer.php."""
+    executable = os.environ["TEST_PHP_EXECUTABLE"]
+    directory = Path(os.environ["JOBQUEUE_BUILD"]) / "tracing"
+    manifest, installed = (PEERS / "composer.json").read_text(), directory / ".installed"
+    if not installed.exists() or installed.read_text() != manifest:
+        directory.mkdir(exist_ok=True)
+        (directory / "composer.json").write_text(manifest)
+        composer = [executable, shutil.which("composer"), "update", "-n", "--no-audit"]
+        environment = {**os.environ, "COMPOSER_ALLOW_SUPERUSER": "1"}
+        subprocess.run(composer, cwd=directory, env=environment, check=True, timeout=600)
+        installed.write_text(manifest)
+    extension = f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"
+    return [executable, extension, PEERS / "peer.php", directory / "vendor"]
+
+
+class Peers:
+    """Runs the programs on one store, and reads what they have exported."""
+
+    def __init__(self, php, directory):
+        self.commands = {"php": php, "python": [sys.executable, PEERS / "peer.py"]}
+        self.dsn, self.output = f"sqlite:{directory}/queue.db", directory / "spans"
+
+    def run(self, language, *arguments):
+        command = [*self.commands[language], self.dsn, self.output, *arguments]
+        subprocess.run(command, check=True, timeout=90)
+
+    def all(self, name):
+        records = map(json.loads, self.output.read_text().splitlines())
+        return [record for record in records if record["name"] == name]
+
+    def one(self, name):
+        (record,) = self.all(name)
+        return record
+
+
+@pytest.fixture
+def peers(php, tmp_path):
+    return Peers(php, tmp_path)
+
+
+@pytest.mark.parametrize("processes", ["0", "2"])
+@pytest.mark.parametrize("producer, consumer", [("php", "python"), ("python", "php")])
+def test_one_trace_spans_both_languages(peers, producer, consumer, processes):
+    peers.run(producer, "push", "push", "works")
+    with Queue(peers.dsn) as queue:
+        (job,) = queue.jobs("mail", "ready")
+    peers.run(consumer, "work", processes)
+
+    spans = list(map(peers.one, ["request", "send mail", "process mail", "query"]))
+    request, send, process, query = spans
+    assert {(span["trace"], span["status"]) for span in spans} == {(request["trace"], "UNSET")}
+    assert [span["parent"] for span in spans] == [None, request["id"], send["id"], process["id"]]
+    assert (send["kind"], process["kind"]) == ("PRODUCER", "CONSUMER")
+    assert process["links"] == [send["id"]]
+    for span, operation, own in (send, "send", {}), (
+        process,
+        "process",
+        {"jobqueue.job.attempt": 1},
+    ):
+        assert span["attributes"] == {
+            "messaging.system": "jobqueue",
+            "messaging.operation.name": operation,
+            "messaging.operation.type": operation,
+            "messaging.destination.name": "mail",
+            "messaging.message.id": job.id,
+            "jobqueue.job.name": "works",
+            **own,
+        }
+    assert query["attributes"] == {"tenant": "acme"}
+    assert len(peers.all("startup")) == 1  # children do not export the spans that they inherit
+
+
+@pytest.mark.parametrize(
+    "language, method, span, jobs",
+    [
+        ("php", "many", "send", 3),
+        ("php", "statement", "create", 1),
+        ("python", "many", "send", 3),
+        ("python", "statement", "create", 1),
+        ("python", "async", "send mail", 1),
+    ],
+)
+def test_other_ways_to_push(peers, language, method, span, jobs):
+    peers.run(language, "push", method, "works")
+    producer = peers.one(span)
+    assert producer["parent"] == peers.one("request")["id"]
+    assert producer["attributes"].get("messaging.batch.message_count", 1) == jobs
+    with Queue(peers.dsn) as queue:
+        parents = [job.context["traceparent"].split("-")[2] for job in queue.jobs("mail", "ready")]
+    assert parents == [producer["id"]] * jobs
+
+
+@both_languages
+def test_rejected_push(peers, language):
+    peers.run(language, "push", "push", "")
+    span = peers.one("send")
+    assert (span["status"], span["attributes"]["error.type"]) == ("ERROR", "ValueError")
+
+
+@both_languages
+def test_failed_attempts_without_a_trace_context(peers, language):
+    with Queue(peers.dsn, queue="mail") as queue:
+        for name in "throws", "fails", "sleeps":
+            queue.push(name, context={"traceparent": "invalid"} if name == "fails" else {})
+    peers.run(language, "work", "1")
+    throws, fails, sleeps = spans = peers.all("process mail")
+    assert {(span["status"], span["parent"]) for span in spans} == {("ERROR", None)}
+    assert throws["attributes"]["error.type"] in ("DomainException", "LookupError")
+    assert sleeps["attributes"]["error.type"].endswith("JobTimeout")
+    assert [throws["events"], fails["events"]] == [["exception"], []]
+
+
+def test_php_fatal_error_ends_the_span(peers):
+    peers.run("python", "push", "push", "fatal")
+    peers.run("php", "work", "1")
+    assert peers.one("process mail")["status"] == "ERROR"
+
+
+def test_concurrent_jobs_have_separate_spans(peers):
+    peers.run("php", "push", "many", "overlaps")
+    peers.run("python", "work", "1")
+    attempts = {span["id"] for span in peers.all("process mail")}
+    assert len(attempts) == 3 and {span["parent"] for span in peers.all("query")} == attempts
+
+
+@pytest.mark.parametrize("processes", ["0", "1"])
+def test_php_failures_reach_sentry(peers, processes):
+    with Queue(peers.dsn, queue="mail") as queue:
+        queue.push_many([("throws",), ("sleeps",)])
+    peers.run("php", "work", processes)
+    exceptions = [name for event in peers.all("sentry") for name in event["exceptions"]]
+    assert exceptions == ["DomainException", "JobQueue\\JobTimeout"]
