@@ -61,6 +61,7 @@ nav:
       - Composer: composer.md
       - Command line: guides/command-line.md
       - Forking: guides/forking.md
+      - Errors and traces: guides/observability.md
       - Making a job take effect once: guides/exactly-once.md
   - Operations:
       - Deployment: operations/deployment.md
