@@ -33,7 +33,9 @@ trait InteractsWithJobs
     protected function jobQueue(): Queue
     {
         return $this->jobQueue ??= (new Queue('memory:'))->on('job.pushed', function (Event $event): void {
-            $this->pushedJobs[] = $this->jobQueue()->find($event->data['id']);
+            $job = $this->jobQueue()->find($event->data['id']);
+            assert($job !== null);
+            $this->pushedJobs[] = $job;
         });
     }
 
