@@ -152,3 +152,10 @@ def test_php_failures_reach_sentry(peers, processes):
     peers.run("php", "work", processes)
     exceptions = [name for event in peers.all("sentry") for name in event["exceptions"]]
     assert exceptions == ["DomainException", "JobQueue\\JobTimeout"]
+
+
+def test_php_classes_pass_phpstan(php, tmp_path):
+    executable, vendor = php[0], php[-1]
+    command = [executable, f"-dsys_temp_dir={tmp_path}", vendor / "bin/phpstan", "analyse"]
+    options = ["--no-progress", "--memory-limit=1G", "-c", PEERS / "phpstan.neon"]
+    subprocess.run([*command, *options], cwd=vendor.parent, check=True)
