@@ -100,6 +100,7 @@ def test_one_trace_spans_both_languages(peers, producer, consumer, processes):
         ("python", "many", "send", 3),
         ("python", "statement", "create", 1),
         ("python", "async", "send mail", 1),
+        ("python", "async_many", "send", 2),
     ],
 )
 def test_other_ways_to_push(peers, language, method, span, jobs):

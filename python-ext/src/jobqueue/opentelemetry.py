@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import atexit
 import functools
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
@@ -35,15 +35,16 @@ _push_span: ContextVar[Span] = ContextVar("push_span", default=trace.INVALID_SPA
 def instrument_queue(queue: Queue, tracer_provider: TracerProvider | None = None) -> Queue:
     """Traces the queue's push(), push_many() and push_statement(), and returns the queue.
 
-    This includes their asyncio variants and pushes through a task. Each call creates a producer
-    span, and stores its trace context with the job unless the job's context has a traceparent.
-    `tracer_provider` defaults to the global one. Call this once for each Queue.
+    This includes their asyncio variants and pushes through a task. Each push, or each chunk of a
+    bulk push, creates a producer span. Its trace context is stored with the job unless the job's
+    context has a traceparent. `tracer_provider` defaults to the global one. Call this once for each
+    Queue.
     """
     tracer = trace.get_tracer("jobqueue", version, tracer_provider)
     vars(queue).update(
         push=_traced_push(tracer, "send", queue.push),
         push_statement=_traced_push(tracer, "create", queue.push_statement),
-        push_many=_traced_push_many(tracer, queue.push_many),
+        _push_chunk=functools.partial(_traced_chunk, tracer, queue._push_chunk),
     )
     return queue.on("job.pushed", _describe_pushed_job)
 
@@ -134,27 +135,21 @@ def _describe_pushed_job(event: Event) -> None:
     span.set_attribute("jobqueue.job.name", event.data["name"])
 
 
-def _traced_push_many(tracer: Tracer, push_many: Callable[..., Any]) -> Callable[..., Any]:
-    @functools.wraps(push_many)
-    def traced(jobs: Iterable[Any], *args: Any, **kwargs: Any) -> Any:
-        with _producer_span(tracer, "send") as span:
-            return push_many(_traced_jobs(span, jobs), *args, **kwargs)
-
-    return traced
+def _traced_chunk(tracer: Tracer, push_chunk: Callable[[list[Any]], Any], jobs: list[Any]) -> Any:
+    with _producer_span(tracer, "send") as span:
+        span.set_attribute("messaging.batch.message_count", len(jobs))
+        return push_chunk([_traced_job(job) for job in jobs])
 
 
-def _traced_jobs(span: Span, jobs: Iterable[Any]) -> Iterator[Any]:
-    for count, job in enumerate(jobs, 1):
-        span.set_attribute("messaging.batch.message_count", count)
-        match job:
-            case tuple([name]):
-                yield name, None, _with_trace_context({})
-            case tuple([name, payload]):
-                yield name, payload, _with_trace_context({})
-            case tuple([name, payload, dict(options)]):
-                yield name, payload, _with_trace_context(options)
-            case _:  # push_many() rejects it
-                yield job
+def _traced_job(job: Any) -> Any:
+    match job:
+        case [name]:
+            return name, None, _with_trace_context({})
+        case [name, payload]:
+            return name, payload, _with_trace_context({})
+        case [name, payload, dict(options)]:
+            return name, payload, _with_trace_context(options)
+    return job  # the push rejects it
 
 
 # ---- running ---------------------------------------------------------------------------------

@@ -55,6 +55,8 @@ def push(method, name):
         queue.push_many([(name,), (name, 1), (name, 2, {"context": context})])
     elif method == "async":
         asyncio.run(task(name)(lambda: None).apush(queue))
+    elif method == "async_many":
+        asyncio.run(queue.apush_many([(name,), (name, 1)]))
     elif method == "statement":
         queue.migrate()
         statement = queue.push_statement(name)
