@@ -5,18 +5,17 @@ from __future__ import annotations
 import asyncio
 import functools
 import os
-import threading
 import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import datetime, timedelta
 from typing import Any, Concatenate, ParamSpec, TypeVar, Union
 
 from . import _core
+from ._call_thread import CallThread
 from ._callbacks import check_listener, synchronous
 from ._reporting import log_exception
-from .errors import WaitTimeout
+from .errors import StoreError, WaitTimeout
 from .records import Event
 
 P = ParamSpec("P")
@@ -33,24 +32,9 @@ Value = Union[None, bool, int, float, str, bytes]
 Statement = Union[str, tuple[str], tuple[str, Sequence[Value]], list[Any]]
 
 _MAX_IDLE_HANDLES = 4  # spare connections (native Queue objects) kept for the next wait()
-_WAIT_THREADS = 32  # threads for await_(); additional calls are queued
 _MEMORY_POLL_SECONDS = 0.01  # the memory store has no notifications
-_wait_executor: ThreadPoolExecutor | None = None
-
-
-def _get_wait_executor() -> ThreadPoolExecutor:
-    global _wait_executor
-    if _wait_executor is None:
-        _wait_executor = ThreadPoolExecutor(_WAIT_THREADS, "jobqueue-wait")
-    return _wait_executor
-
-
-def _reset_wait_executor() -> None:
-    global _wait_executor
-    _wait_executor = None
-
-
-os.register_at_fork(after_in_child=_reset_wait_executor)  # threads do not survive a fork
+_MIN_POLL_SECONDS, _MAX_POLL_SECONDS = 0.01, 1.0  # between two checks by await_()
+_LAST_CHECK_SECONDS = 1.0  # how long after its timeout await_() still accepts the store's reply
 
 
 def _deadline(timeout: Seconds) -> float:
@@ -62,18 +46,52 @@ def _deadline(timeout: Seconds) -> float:
     return time.monotonic() + seconds
 
 
+def _wait_timeout(id: str, seconds: float) -> WaitTimeout:
+    error = WaitTimeout(f'job "{id}" did not finish within {max(0.0, seconds):.3g} s')
+    error.id, error.error_code, error._retryable = id, "pending", True
+    return error
+
+
+def _chunks(jobs: Iterable[Message]) -> Iterator[list[Message]]:
+    """Splits the jobs of a bulk push. If the iterable raises, its earlier jobs are yielded first."""
+    chunk: list[Message] = []
+    try:
+        for job in jobs:
+            if not isinstance(job, tuple) or not job:
+                raise TypeError(
+                    "push_many(): expected a tuple (name, payload, {option: value}), "
+                    f"got {type(job).__name__}"
+                )
+            chunk.append(job)
+            if len(chunk) >= _core.PUSH_CHUNK:
+                full, chunk = chunk, []
+                yield full
+    finally:
+        if chunk:
+            yield chunk
+
+
+def _release(job: _core.Job | None) -> None:
+    if job is not None:
+        job.release()
+
+
 def _async_variant(
-    method: Callable[Concatenate[Any, P], R]
+    method: Callable[Concatenate[Any, P], R], undo: Callable[[R], None] | None = None
 ) -> Callable[Concatenate[Any, P], Coroutine[Any, Any, R]]:
-    """Creates a coroutine method with the same signature that calls `method` in a thread."""
+    """Creates a coroutine method with the same signature that calls `method` in a thread.
+
+    `undo` receives the result if the caller was cancelled during the call.
+    """
     name = method.__name__
 
     @functools.wraps(method)
-    async def variant(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> R:
-        return await asyncio.to_thread(getattr(self, name), *args, **kwargs)
+    async def variant(self: Queue, /, *args: P.args, **kwargs: P.kwargs) -> R:
+        call = functools.partial(getattr(self, name), *args, **kwargs)
+        return await self._thread("calls").call(call, undo)
 
     variant.__name__, variant.__qualname__ = f"a{name}", f"Queue.a{name}"
-    variant.__doc__ = f"{name}() for asyncio. The call, and any callback, runs in a thread."
+    variant.__doc__ = f"{name}() for asyncio. The call, and any listener, runs in a thread."
     return variant
 
 
@@ -87,6 +105,10 @@ class Queue(_core.Queue):
     A Queue connects on first use. Threads may share it, and their calls run one at a time. After a
     fork, the new process opens its own connection. Methods that access the store raise StoreError
     if it is unavailable. Each has an asyncio variant with the prefix "a", such as apush().
+
+    The asyncio variants run in order in a thread that belongs to this Queue. Cancelling one drops
+    it if it has not started; otherwise it still takes effect. When two consecutive calls find the
+    store unavailable, those waiting behind them raise StoreError without being sent.
     """
 
     _listeners: list[Listener]
@@ -98,6 +120,10 @@ class Queue(_core.Queue):
         idle, self._idle_handles = self._idle_handles or [], None
         for handle in idle:
             handle.close()
+        threads = vars(self).pop("_threads", {})
+        for (pid, _), thread in threads.items():
+            if pid == os.getpid():
+                thread.close()
 
     def __enter__(self) -> Queue:
         return self
@@ -149,25 +175,16 @@ class Queue(_core.Queue):
         result could not be stored.
         """
         deadline = _deadline(timeout)
-        return self._wait_until(id, deadline, deadline - time.monotonic(), None)
-
-    def _wait_until(
-        self, id: str, deadline: float, timeout: float, stop: threading.Event | None
-    ) -> Any:
-        """Waits in short intervals to notice `stop` and signals that the native call missed."""
+        seconds = deadline - time.monotonic()
         with self._separate_handle() as handle:
-            while True:
+            while True:  # short intervals notice signals that the native call missed
                 remaining = max(0.0, deadline - time.monotonic())
                 interval = _MEMORY_POLL_SECONDS if handle is self else min(remaining, 1.0)
                 try:
                     return handle._wait(id, 0 if handle is self else interval)
                 except WaitTimeout as error:
-                    if remaining <= interval or (stop is not None and stop.is_set()):
-                        # Report the total wait rather than the last interval.
-                        error.args = (
-                            f'job "{id}" did not finish within {max(0.0, timeout):.3g} s',
-                        )
-                        raise
+                    if remaining <= interval:
+                        raise _wait_timeout(error.id, seconds) from None
                 if handle is self:
                     time.sleep(interval)
 
@@ -188,16 +205,24 @@ class Queue(_core.Queue):
                 self._idle_handles.append(handle)
 
     async def await_(self, id: str, timeout: Seconds) -> Any:
-        """wait() for asyncio. Uses a dedicated thread pool instead of the loop's executor."""
-        stop = threading.Event()
+        """wait() for asyncio. Ends at most a second after the timeout, even if the store hangs.
+
+        All waits share one thread and one connection. Each polls its job at intervals of a tenth of
+        the time that it has waited, between 10 ms and 1 s. Cancelling it does not cancel the job.
+        """
         deadline = _deadline(timeout)
-        timeout = deadline - time.monotonic()  # the call may have to wait for a free thread
-        try:
-            return await asyncio.get_running_loop().run_in_executor(
-                _get_wait_executor(), self._wait_until, id, deadline, timeout, stop
-            )
-        finally:
-            stop.set()
+        started = time.monotonic()
+        with suppress(TimeoutError):
+            async with asyncio.timeout(deadline - started + _LAST_CHECK_SECONDS):
+                # The first check does not queue behind the polls of other waits.
+                with suppress(WaitTimeout):
+                    return await self._thread("calls").call(lambda: self._wait(id, 0))
+                while (now := time.monotonic()) < deadline:
+                    interval = min(max((now - started) / 10, _MIN_POLL_SECONDS), _MAX_POLL_SECONDS)
+                    await asyncio.sleep(min(interval, deadline - now))
+                    with suppress(WaitTimeout):
+                        return await self._thread("waits").call(lambda: self.wait(id, 0))
+        raise _wait_timeout(id, deadline - started)
 
     # ---- bulk pushes -------------------------------------------------------------------------
 
@@ -214,34 +239,45 @@ class Queue(_core.Queue):
         stays constant.
         """
         results: list[PushResult] = []
-        chunk: list[Message] = []
         deliver = results.extend if on_chunk is None else synchronous(on_chunk, "on_chunk")
+        for chunk in _chunks(jobs):
+            deliver(self._push_chunk(chunk))
+        return results
 
-        def send() -> None:
-            sent, chunk[:] = list(chunk), []
-            deliver(self._push_chunk(sent))
+    async def apush_many(
+        self,
+        jobs: Iterable[Message],
+        on_chunk: Callable[[list[PushResult]], Any] | None = None,
+    ) -> list[PushResult]:
+        """push_many() for asyncio. The iterable and on_chunk run on the event loop.
 
-        try:
-            for job in jobs:
-                if not isinstance(job, tuple) or not job:
-                    raise TypeError(
-                        "push_many(): expected a tuple (name, payload, {option: value}), "
-                        f"got {type(job).__name__}"
-                    )
-                chunk.append(job)
-                if len(chunk) >= _core.PUSH_CHUNK:
-                    send()
-        finally:  # if the iterable raises, still push the jobs that it has yielded
-            if chunk:
-                send()
+        Other calls can run between two chunks. After a cancellation, no further chunk is sent.
+        """
+        results: list[PushResult] = []
+        deliver = results.extend if on_chunk is None else synchronous(on_chunk, "on_chunk")
+        for chunk in _chunks(jobs):
+            try:
+                sent = await self._thread("calls").call(functools.partial(self._push_chunk, chunk))
+            except StoreError as error:
+                sent = [error] * len(chunk)
+            deliver(sent)
         return results
 
     # ---- asyncio -----------------------------------------------------------------------------
 
+    def _thread(self, purpose: str) -> CallThread:
+        """Returns this process's thread for "calls" or "waits". It starts with its first call."""
+        threads: dict[tuple[int, str], CallThread] = vars(self).setdefault("_threads", {})
+        key = (os.getpid(), purpose)
+        return threads.get(key) or threads.setdefault(key, CallThread(f"jobqueue-{purpose}"))
+
+    async def aclose(self) -> None:
+        """close() for asyncio. Calls made earlier finish first."""
+        await self._thread("calls").call(self.close, uses_store=False)
+
     apush = _async_variant(_core.Queue.push)
     apush_statement = _async_variant(_core.Queue.push_statement)
-    apush_many = _async_variant(push_many)
-    areserve = _async_variant(_core.Queue.reserve)
+    areserve = _async_variant(_core.Queue.reserve, undo=_release)
     astats = _async_variant(_core.Queue.stats)
     aall_stats = _async_variant(_core.Queue.all_stats)
     aset_capacity = _async_variant(_core.Queue.set_capacity)
@@ -262,4 +298,3 @@ class Queue(_core.Queue):
     adoctor = _async_variant(_core.Queue.doctor)
     amigrate = _async_variant(_core.Queue.migrate)
     aping = _async_variant(_core.Queue.ping)
-    aclose = _async_variant(close)
