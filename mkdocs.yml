@@ -55,6 +55,7 @@ nav:
   - Guides:
       - PHP: guides/php.md
       - Python: guides/python.md
+      - FastAPI: guides/fastapi.md
       - Django: guides/django.md
       - Laravel: laravel.md
       - Symfony: symfony.md

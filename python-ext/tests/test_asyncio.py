@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from jobqueue import PayloadError, Queue, State, StoreError, WaitTimeout, task
-from stores import STORES, fresh_store
+from stores import SERVERS, fresh_store
 
 pytestmark = pytest.mark.asyncio
 
@@ -78,7 +78,7 @@ def silent_queue() -> Iterator[Queue]:
             yield queue
 
 
-@pytest.fixture(params=STORES)
+@pytest.fixture(params=["sqlite", *(pytest.param(s, marks=pytest.mark.slow) for s in SERVERS)])
 def any_queue(request: pytest.FixtureRequest, directory: Path) -> Iterator[Queue]:
     for dsn in fresh_store(request.param, directory):
         with Queue(dsn) as queue:

@@ -77,6 +77,8 @@ class Attempt:
             self.runner.cancelled = False
             self.runner.allow_reuse(self.job)
         self.finished = True
+        if worker._on_attempt_end is not None:
+            worker._on_attempt_end(self)
         self.error = self.handler = None  # run finalizers before the job is settled
         if failed and worker._is_child and _process.in_transaction():
             self.core.abandon_transaction()

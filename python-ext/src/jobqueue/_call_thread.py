@@ -39,7 +39,12 @@ class CallThread:
         self._failed_at = 0.0  # the monotonic time of the last one
         self._failure = ""  # its message
 
-    async def call(self, function: Callable[[], R], undo: Callable[[R], None] | None = None, uses_store: bool = True) -> R:
+    async def call(
+        self,
+        function: Callable[[], R],
+        undo: Callable[[R], None] | None = None,
+        uses_store: bool = True,
+    ) -> R:
         """Returns function(), which runs with the caller's context variables.
 
         If the caller is cancelled, a call that has not started is dropped. One that has started
@@ -47,9 +52,12 @@ class CallThread:
         made even during an outage.
         """
         context = contextvars.copy_context()
-        if uses_store:
-            function = functools.partial(self._run, function, time.monotonic())
-        future = self._executor.submit(context.run, function)
+        submitted_at = time.monotonic()
+
+        def run() -> R:
+            return self._run(function, submitted_at) if uses_store else function()
+
+        future = self._executor.submit(lambda: context.run(run))
         try:
             return await asyncio.wrap_future(future)
         except asyncio.CancelledError:

@@ -53,7 +53,7 @@ def _wait_timeout(id: str, seconds: float) -> WaitTimeout:
 
 
 def _chunks(jobs: Iterable[Message]) -> Iterator[list[Message]]:
-    """Splits the jobs of a bulk push. If the iterable raises, its earlier jobs are yielded first."""
+    """Splits a bulk push. If the iterable raises, its earlier jobs are yielded first."""
     chunk: list[Message] = []
     try:
         for job in jobs:

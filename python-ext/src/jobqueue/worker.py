@@ -67,6 +67,7 @@ class Worker:
         self._directory: str | None = None  # the working directory in which each job starts
         self._stopped = False  # by stop() in this process, not by a signal
         self._is_child = False
+        self._on_attempt_end: Callable[[Attempt], None] | None = None  # set by JobTester
         self._started = False  # an inline run has already fired child.started
         if isinstance(tasks, str) or not hasattr(tasks, "__iter__"):
             raise TypeError(f"tasks: expected an iterable of tasks, got {type(tasks).__name__}")
@@ -188,9 +189,12 @@ class Worker:
         store stays unavailable.
         """
         with _running_worker():
-            self._stopped = False
-            self._core.start(queues, {}, True)  # no option overrides, a single job
-            _, jobs, exit_status = self._run_inline(single_job=True)
+            return self._run_one(queues)
+
+    def _run_one(self, queues: str | Iterable[str]) -> bool:
+        self._stopped = False
+        self._core.start(queues, {}, True)  # no option overrides, a single job
+        _, jobs, exit_status = self._run_inline(single_job=True)
         if exit_status is not None:
             sys.exit(exit_status or _core.EXIT_INTERRUPTED)
         if self._core.stop_summary()[0] == "shutdown requested" and not self._stopped:
@@ -363,13 +367,19 @@ class Worker:
 
 
 @contextmanager
-def _running_worker() -> Iterator[None]:
-    """Checks that a worker may run here, and installs the signal handler that interrupts jobs."""
+def _running_worker(in_thread: bool = False) -> Iterator[None]:
+    """Checks that a worker may run here, and installs the signal handler that interrupts jobs.
+
+    `in_thread` means that the caller runs the jobs in another thread, outside its event loop.
+    """
     global _running
     if threading.current_thread() is not threading.main_thread():
         raise RuntimeError("a worker must run in the main thread")
-    if is_loop_running():
-        raise RuntimeError("a worker cannot be started from a running event loop")
+    if is_loop_running() and not in_thread:
+        raise RuntimeError(
+            "a worker cannot be started from a running event loop; in a test, use "
+            "jobqueue.testing.JobTester.arun_pending()"
+        )
     if _running:
         raise RuntimeError("another worker is already running in this process")
     previous = signal.signal(signal.SIGURG, _core.interrupt)

@@ -5,6 +5,7 @@
 import asyncio, os, sys
 import jobqueue
 from jobqueue import *
+from jobqueue.testing import JobTester
 
 sys.path.insert(0, os.environ["JOBQ_DOCS"])
 from application import *
@@ -16,4 +17,5 @@ def send_invoice(job: Job, invoice: int) -> None:
 
 
 # SAMPLE
-test_invoice_is_sent()
+with JobTester() as tester:
+    test_invoice_is_sent(tester)

@@ -199,6 +199,17 @@ static PyObject *queue_ping(core_queue *self, PyObject *Py_UNUSED(args))
                                                  : NULL;
 }
 
+static PyObject *queue_advance_time(core_queue *self, PyObject *seconds)
+{
+    int64_t ms;
+    int rc = 0;
+    if (!core_read_duration(seconds, "seconds", &ms)) {
+        return NULL;
+    }
+    CORE_CALL(self, rc, jobq_queue_advance_time(self->queue, ms));
+    return core_none_or_raise(self->state, rc);
+}
+
 static PyObject *queue_close(core_queue *self, PyObject *Py_UNUSED(args))
 {
     int rc = 0;
@@ -301,6 +312,7 @@ static PyMethodDef methods[] = {
     {"doctor", METHOD(core_queue_doctor), KEYWORDS, DOC_DOCTOR},
     {"migrate", METHOD(queue_migrate), METH_NOARGS, DOC_MIGRATE},
     {"ping", METHOD(queue_ping), METH_NOARGS, DOC_PING},
+    {"_advance_time", METHOD(queue_advance_time), METH_O, NULL},
     {"close", METHOD(queue_close), METH_NOARGS, DOC_CLOSE},
     {NULL, NULL, 0, NULL},
 };

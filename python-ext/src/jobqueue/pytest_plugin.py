@@ -1,0 +1,24 @@
+# SPDX-License-Identifier: MIT
+"""The pytest fixtures of jobqueue.testing. pytest loads them when the package is installed."""
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+
+from .queue import Queue
+from .testing import JobTester
+from .worker import Worker
+
+
+@pytest.fixture
+def job_worker() -> Worker:
+    """The Worker that job_tester uses. Override this fixture to return the application's."""
+    return Worker(Queue("memory:"))
+
+
+@pytest.fixture
+def job_tester(job_worker: Worker) -> Iterator[JobTester]:
+    """A jobqueue.testing.JobTester. Task.delay() pushes to its in-memory queue."""
+    with JobTester(job_worker) as tester:
+        yield tester

@@ -1,0 +1,238 @@
+# SPDX-License-Identifier: MIT
+"""Helpers for an application's tests. In pytest, the fixture `job_tester` provides a JobTester.
+
+    def test_checkout(job_tester):
+        job_tester.worker.register(send_invoice)
+        checkout(order=17)
+        job_tester.assert_pushed(send_invoice, invoice=17)
+        job_tester.run_pending()
+"""
+from __future__ import annotations
+
+import asyncio
+import contextvars
+from collections.abc import Awaitable
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any
+
+from . import _core, tasks
+from ._attempt import Attempt
+from ._callbacks import await_result
+from ._runner import Runner, is_loop_running
+from .queue import Queue, Seconds
+from .records import Event, JobInfo
+from .tasks import Task
+from .worker import Worker, _running_worker
+
+__all__ = ["JobTester"]
+
+_MAX_JOBS = 10_000  # per run_pending(), which would never end if jobs keep pushing jobs
+_POLL_SECONDS = 0.05
+_SUCCESSFUL = (_core.OUTCOME_DONE, _core.OUTCOME_RELEASED, _core.OUTCOME_UNSTARTED)
+
+
+class JobTester:
+    """Records pushed jobs, and runs them in this process with a real worker.
+
+    `worker` supplies the handlers, middleware and listeners. It defaults to a new Worker without
+    handlers. Its queue must use the DSN "memory:"; any other store raises ValueError.
+
+    Use it as a context manager, in the main thread. Inside the block, Task.delay() pushes to
+    `queue`. Leaving the block deletes all jobs and resets the store's clock.
+    """
+
+    def __init__(self, worker: Worker | None = None) -> None:
+        self.worker = worker or Worker(Queue("memory:"))
+        self.queue = self.worker.queue
+        if self.queue.driver != "memory":
+            raise ValueError(
+                f'the worker under test uses {self.queue.dsn}, but it must use "memory:"; '
+                "set JOBQUEUE_DSN=memory: before the application is imported"
+            )
+        self._pushed: list[JobInfo] = []
+        self._errors: list[BaseException] = []
+
+    def __enter__(self) -> JobTester:
+        self._previous_default = tasks._default
+        tasks.set_default(self.queue)
+        self._listener = self.queue.on("job.pushed", self._record_push)._listeners[-1]
+        self.worker._on_attempt_end = self._record_attempt
+        if self.worker._resolver is None:  # otherwise a job without a handler has no attempt
+            self.worker.resolver(lambda name: None)
+        return self
+
+    def __exit__(self, *exc_info: object) -> None:
+        tasks.set_default(self._previous_default)
+        self.queue._listeners.remove(self._listener)
+        self.worker._on_attempt_end = None
+        self.worker._runner.close()
+        self.queue.close()
+
+    # ---- pushed jobs -------------------------------------------------------------------------
+
+    def pushed(
+        self, task: Task[..., Any] | str | None = None, /, **arguments: Any
+    ) -> list[JobInfo]:
+        """Returns the jobs pushed so far, oldest first, as they were right after the push.
+
+        `task` is a task or a job name. Keyword arguments select the jobs whose payload has these
+        values; the payload may have other keys too.
+        """
+        name = task.name if isinstance(task, Task) else task
+        if name is not None and not isinstance(name, str):
+            raise TypeError(f"expected a @task or a job name, got {type(task).__name__}")
+        if isinstance(task, Task):
+            arguments = task._arguments.encode(arguments)
+        expected = _core.decode(_core.encode(arguments))  # for example, a tuple becomes a list
+        return [
+            job
+            for job in self._pushed
+            if name in (None, job.name) and _contains(job.payload, expected)
+        ]
+
+    def assert_pushed(self, task: Task[..., Any] | str, /, **arguments: Any) -> JobInfo:
+        """Returns the last job that pushed() selects. Raises AssertionError if there is none."""
+        __tracebackhide__ = True
+        jobs = self.pushed(task, **arguments)
+        if not jobs:
+            name = task.name if isinstance(task, Task) else task
+            wanted = name + (f" with {arguments!r}" if arguments else "")
+            raise AssertionError(f"{wanted} was not pushed; pushed jobs:{_list(self._pushed)}")
+        return jobs[-1]
+
+    def assert_not_pushed(
+        self, task: Task[..., Any] | str | None = None, /, **arguments: Any
+    ) -> None:
+        """Raises AssertionError if pushed() selects any job."""
+        __tracebackhide__ = True
+        if jobs := self.pushed(task, **arguments):
+            raise AssertionError(f"unexpected jobs were pushed:{_list(jobs)}")
+
+    def _record_push(self, event: Event) -> None:
+        if job := self.queue.find(event.data["id"]):
+            self._pushed.append(job)
+
+    # ---- running jobs ------------------------------------------------------------------------
+
+    def advance(self, seconds: Seconds) -> None:
+        """Moves the store's clock forward, so that delays, backoffs and deadlines elapse.
+
+        This runs no jobs, and does not affect time.time(), datetime.now() or handler timeouts.
+        """
+        self.queue._advance_time(seconds)
+
+    def run_pending(self, *, raise_errors: bool = True) -> int:
+        """Runs the ready jobs of all queues, and the jobs that they push. Returns their number.
+
+        Stops at the first failure and raises the exception of the handler or failure hook. A
+        failure without an exception, such as job.fail() or a missing handler, raises
+        AssertionError. With raise_errors=False, failures are only stored, as in production.
+        """
+        if is_loop_running():
+            raise RuntimeError("in an async test, use `await arun_pending()`, not run_pending()")
+        count = 0
+        while self._check_run(self.worker.run_next(self.queue.queues()), count, raise_errors):
+            count += 1
+        return count
+
+    async def arun_pending(self, *, raise_errors: bool = True) -> int:
+        """run_pending() for async tests.
+
+        Async handlers run on the test's event loop, so they can use its connections. Synchronous
+        handlers run in another thread, where a timeout cannot interrupt them.
+        """
+        worker, count = self.worker, 0
+        own_runner = worker._runner
+        with _running_worker(in_thread=True), ThreadPoolExecutor(1, "jobqueue-test") as thread:
+            worker._runner = runner = _TestLoopRunner(worker._core, asyncio.get_running_loop())
+            try:
+                while self._check_run(await self._run_next_in(thread, runner), count, raise_errors):
+                    count += 1
+            finally:
+                runner.close()
+                worker._runner = own_runner
+        return count
+
+    async def _run_next_in(self, thread: ThreadPoolExecutor, runner: _TestLoopRunner) -> bool:
+        context = contextvars.copy_context()
+        queues = self.queue.queues()
+        run = asyncio.wrap_future(thread.submit(lambda: context.run(self.worker._run_one, queues)))
+        try:
+            # A handler's timeout signals the other thread, but Python handles it in this one.
+            while not run.done():
+                await asyncio.wait([run], timeout=_POLL_SECONDS)
+            return run.result()
+        except asyncio.CancelledError:
+            while not run.done():  # repeated, because the handler may not have started yet
+                runner.cancel_handler()
+                await asyncio.wait([run], timeout=_POLL_SECONDS)
+            self._errors.clear()
+            raise
+
+    def _check_run(self, ran: bool, earlier_jobs: int, raise_errors: bool) -> bool:
+        """Raises the first failure of the last run. Otherwise returns `ran`."""
+        errors, self._errors = self._errors, []
+        if errors and raise_errors:
+            raise errors[0]
+        if ran and earlier_jobs >= _MAX_JOBS:
+            raise AssertionError(f"jobs are still pending after {_MAX_JOBS} have run")
+        return ran
+
+    def _record_attempt(self, attempt: Attempt) -> None:
+        job, error = attempt.job, attempt.error or attempt.decode_error
+        if error is None and attempt.outcome == _core.OUTCOME_UNKNOWN_NAME:
+            error = AssertionError(
+                f'the job "{job.name}" has no handler; add one with worker.register(task)'
+            )
+        elif error is None and attempt.outcome not in _SUCCESSFUL:
+            outcome = _core.outcome_name(attempt.outcome)
+            error = AssertionError(f'the job "{job.name}" ended with the outcome {outcome}')
+        if error is not None:
+            self._errors.append(error)
+
+
+class _TestLoopRunner(Runner):
+    """Used by a worker in another thread to run coroutines on the test's event loop."""
+
+    def __init__(self, core: _core.Worker, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__(core)
+        self._test_loop = loop
+        self._awaited: Future[tuple[bool, Any]] | None = None
+        # Without a callback, a timeout would raise in the main thread, which runs the test.
+        core.set_cancel_callback(self.cancel_handler)
+
+    def wait(
+        self, value: Awaitable[Any], context: contextvars.Context | None = None
+    ) -> tuple[bool, Any]:
+        async def run() -> tuple[bool, Any]:
+            try:
+                return True, await await_result(value)
+            except BaseException as error:  # SystemExit would stop the test's loop
+                return False, error
+
+        def start() -> Future[tuple[bool, Any]]:
+            return asyncio.run_coroutine_threadsafe(run(), self._test_loop)
+
+        awaited = self._awaited = context.run(start) if context is not None else start()
+        finished, _ = self._core.call(awaited.result, ())  # timeouts apply only inside call()
+        return awaited.result() if finished else (False, asyncio.CancelledError())
+
+    def cancel_handler(self) -> None:
+        if self._awaited is not None and not self._awaited.done():
+            self.cancelled = True
+            self._awaited.cancel()
+
+    def allow_reuse(self, job: _core.Job) -> None:
+        job._set_cooperative()
+
+    def close(self) -> None:
+        self._core.set_cancel_callback(None)
+
+
+def _contains(payload: Any, expected: dict[str, Any]) -> bool:
+    values = payload if isinstance(payload, dict) else {}
+    return all(key in values and values[key] == value for key, value in expected.items())
+
+
+def _list(jobs: list[JobInfo]) -> str:
+    return "".join(f"\n  {job.name} {job.payload!r}" for job in jobs) or " none"

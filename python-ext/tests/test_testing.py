@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: MIT
+"""jobqueue.testing and its pytest fixtures: a test must fail when its jobs do."""
+from __future__ import annotations
+
+import asyncio
+import time
+from datetime import timedelta
+from uuid import UUID
+
+import pytest
+
+from jobqueue import Job, JobTimeout, PayloadError, Queue, State, Worker, task, tasks
+from jobqueue.pytest_plugin import job_tester, job_worker  # noqa: F401
+from jobqueue.testing import JobTester
+
+
+@task("add", queue="math", track=True)
+def add(a: int, b: int = 0) -> int:
+    return a + b
+
+
+@task("broken", tries=2, backoff=600)
+def broken() -> None:
+    raise KeyError("broken")
+
+
+@task("broken.async")
+async def broken_async() -> None:
+    await asyncio.sleep(0)
+    raise KeyError("broken")
+
+
+@pytest.fixture(params=["run_pending", "arun_pending"])
+def run(request, job_tester):
+    """Runs the pending jobs in either way."""
+    job_tester.worker.register(add, broken, broken_async)
+    if request.param == "run_pending":
+        return job_tester.run_pending
+    return lambda **options: asyncio.run(job_tester.arun_pending(**options))
+
+
+def test_assertions(job_tester) -> None:
+    job_tester.assert_not_pushed()
+    id = add.using(priority=3).delay(1, b=2)
+    job_tester.queue.push_many([("other", {"items": [1, 2]})])
+
+    job = job_tester.assert_pushed(add, a=1)
+    assert (job.id, job.queue, job.priority) == (id, "math", 3)
+    job_tester.assert_pushed("other", items=(1, 2))
+    job_tester.assert_not_pushed(add, a=2)
+    with pytest.raises(AssertionError, match=r"add with {'a': 2} was not pushed.*\n  add {'a': 1"):
+        job_tester.assert_pushed(add, a=2)
+    with pytest.raises(AssertionError, match="unexpected jobs"):
+        job_tester.assert_not_pushed("other")
+    with pytest.raises(TypeError, match="expected a @task or a job name, got function"):
+        job_tester.assert_not_pushed(add.function)
+
+
+def test_assertions_accept_typed_arguments(job_tester) -> None:
+    @task("typed")
+    def typed(id: UUID, other: int) -> None:
+        ...
+
+    typed.delay(UUID(int=1), 2)
+    job_tester.assert_pushed(typed, id=UUID(int=1))
+    job_tester.assert_not_pushed(typed, id=UUID(int=2))
+
+
+def test_runs_all_queues_and_follow_up_jobs(job_tester, run) -> None:
+    job_tester.worker.handle("parent", lambda job, payload: add.delay(1, 2))
+    assert run() == 0
+    job_tester.queue.push("parent")
+    assert run() == 2
+    assert job_tester.queue.wait(job_tester.assert_pushed(add).id, 0) == 3
+
+
+@pytest.mark.parametrize("failing", [broken, broken_async])
+def test_raises_the_exception_of_a_task(run, failing) -> None:
+    failing.delay()
+    with pytest.raises(KeyError, match="broken"):
+        run()
+
+
+@pytest.mark.parametrize(
+    "name, error, message",
+    [
+        ("unknown", AssertionError, "has no handler"),
+        ("add", PayloadError, "requires this argument"),
+        ("fails", AssertionError, "failed"),
+        ("cleanup", AssertionError, "cleanup"),
+    ],
+)
+def test_raises_other_failures(job_tester, run, name, error, message) -> None:
+    job_tester.worker.handle("fails", lambda job, payload: job.fail("no"))
+    job_tester.worker.handle("cleanup", lambda job, payload: job.defer(lambda: 1 / 0) and None)
+    job_tester.queue.push(name)
+    with pytest.raises(error, match=message):
+        run()
+
+
+def test_retries_and_failure_hook(job_tester, run) -> None:
+    dead = []
+    job_tester.worker.handle("hooked", broken, failed=lambda info, error: dead.append(info.id))
+    id = job_tester.queue.push("hooked")
+    assert run(raise_errors=False) == 1
+    assert run(raise_errors=False) == 0
+    job_tester.advance(timedelta(hours=1))
+    assert run(raise_errors=False) == 1
+    assert dead == [id] and job_tester.queue.find(id).state == State.DEAD
+
+
+def test_advance(job_tester, run) -> None:
+    add.using(delay=3600).delay(1)
+    expiring = add.using(delay=3600, expires=4000).delay(2)
+    job_tester.advance(3000)
+    assert run() == 0
+    job_tester.advance(3000)
+    assert run() == 1
+    assert job_tester.queue.find(expiring).reason == "expired"
+    with pytest.raises(ValueError):
+        job_tester.advance(-1)
+
+
+def test_timeout_of_an_async_handler(job_tester, run) -> None:
+    job_tester.worker.handle("slow", lambda job, payload: asyncio.sleep(60), timeout=0.1)
+    job_tester.queue.push("slow")
+    with pytest.raises(JobTimeout):
+        run()
+
+
+@pytest.mark.asyncio
+async def test_async_handlers_use_the_loop_of_the_test(job_tester) -> None:
+    loops = []
+
+    async def handler(job: Job, payload: None) -> None:
+        loops.append(asyncio.get_running_loop())
+        await add.adelay(1)
+
+    job_tester.worker.register(add).handle("a", handler)
+    job_tester.worker.middleware(lambda job, payload, call_next: call_next())
+    await job_tester.queue.apush("a")
+    with pytest.raises(RuntimeError, match="arun_pending"):
+        job_tester.run_pending()
+    assert await job_tester.arun_pending() == 2
+    assert loops == [asyncio.get_running_loop()]
+
+
+@pytest.mark.asyncio
+async def test_cancelling_a_run(job_tester) -> None:
+    started = asyncio.Event()
+
+    async def handler(job: Job, payload: None) -> None:
+        started.set()
+        await asyncio.sleep(600)
+
+    job_tester.worker.handle("a", handler, timeout=600)
+    job_tester.queue.push("a")
+    running = asyncio.create_task(job_tester.arun_pending())
+    await started.wait()
+    running.cancel()
+    with pytest.raises(asyncio.CancelledError):
+        await running
+
+
+def test_each_use_of_a_worker_starts_empty() -> None:
+    worker, default = Worker(Queue("memory:"), tasks=[add]), tasks._default
+    for _ in range(2):
+        with JobTester(worker) as tester:
+            add.delay(1)
+            assert tester.run_pending() == 1
+            left = tester.queue.find(add.delay(2))
+            assert left.enqueued_at.timestamp() < time.time() + 3600
+            assert len(tester.pushed()) == 2
+            tester.advance(86400)
+    assert tasks._default is default
+
+
+def test_refuses_a_real_store(queue: Queue) -> None:
+    with pytest.raises(ValueError, match="JOBQUEUE_DSN=memory:"):
+        JobTester(Worker(queue))
