@@ -7,6 +7,7 @@
 #define JOBQUEUE_CLI_EXEC_H
 
 #include <jobqueue/worker.h>
+#include <stdbool.h>
 #include <sys/types.h>
 
 /* Implements the `work` command. Returns the exit code, or a negative library error code. */
@@ -25,6 +26,21 @@ char **split_args(const char *command_line, const char **error_out);
 /* Returns the current environment plus the job's JOBQUEUE_* variables, or NULL if out of memory. */
 char **job_env_new(const jobq_job *job);
 void job_env_free(char **env);
+
+/* ---- platform.c ------------------------------------------------------------------------------ */
+
+#ifndef __linux__
+extern char **environ;
+#endif
+
+/* These return close-on-exec descriptors, or -1 with errno. `flags` is 0 or O_NONBLOCK. */
+int os_pipe(int fds_out[2], int flags);
+int os_anonymous_file(void);
+/* The descriptor is readable once the process has exited. Only Linux has one. */
+int os_process_fd(pid_t pid);
+/* Requests SIGKILL when the parent exits, even after exec. Only Linux can do this. */
+extern const bool os_can_kill_on_parent_exit;
+void os_kill_on_parent_exit(void);
 
 /* ---- program.c ------------------------------------------------------------------------------- */
 

@@ -12,10 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -44,7 +41,7 @@ static void open_wakeup_pipe(void)
 {
     int fds[2];
 
-    if (wakeup_owner == getpid() || pipe2(fds, O_CLOEXEC | O_NONBLOCK) != 0)
+    if (wakeup_owner == getpid() || os_pipe(fds, O_NONBLOCK) != 0)
         return;
     wakeup_owner = getpid();
     wakeup_read_fd = fds[0];
@@ -106,10 +103,10 @@ static bool write_all(int fd, const char *p, size_t n)
     return true;
 }
 
-/* Copies the payload into an in-memory file. Returns its descriptor, or -1. */
+/* Copies the payload into a file without a name. Returns its descriptor, or -1. */
 static int create_input_file(const char *p, size_t n)
 {
-    int fd = memfd_create("payload", MFD_CLOEXEC);
+    int fd = os_anonymous_file();
 
     if (fd >= 0 && !write_all(fd, p, n)) {
         close(fd);
@@ -141,7 +138,7 @@ int program_run_wrapper(int argc, char **argv)
 {
     if (argc < 5 || strcmp(argv[1], wrapper_option) != 0)
         return -1;
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    os_kill_on_parent_exit();
     if (getppid() != (pid_t)strtol(argv[2], NULL, 10))
         raise(SIGKILL);
     execv(argv[3], argv + 4);
@@ -178,7 +175,7 @@ static int spawn_wrapped(pid_t *pid_out, const char *path,
     char **all;
     int rc;
 
-    if (access(self_exe, X_OK) != 0)
+    if (!os_can_kill_on_parent_exit || access(self_exe, X_OK) != 0)
         return posix_spawn(pid_out, path, actions, attr, args, env);
     all = build_wrapper_args(path, args, parent, sizeof(parent));
     if (!all)
@@ -305,7 +302,7 @@ static void forward_interrupt(jobq_job *job, pid_t pid, program_result *result)
 
 static void wait_for_exit(jobq_job *job, pid_t pid, error_stream *errors, program_result *result)
 {
-    int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+    int pidfd = os_process_fd(pid);
 
     while (!has_exited(pid, result)) {
         struct pollfd fds[] = {
@@ -328,7 +325,7 @@ void program_run(jobq_job *job, const char *path, char *const *args, char *const
 
     memset(result, 0, sizeof(*result));
     open_wakeup_pipe();
-    if (in < 0 || pipe2(fds, O_CLOEXEC) != 0)
+    if (in < 0 || os_pipe(fds, 0) != 0)
         result->start_errno = errno;
     else
         result->start_errno = spawn(path, args, env, in, fds[1], &pid);

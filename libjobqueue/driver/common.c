@@ -58,17 +58,6 @@ int jobq__error_wait_failed(const char *driver)
                                   strerror(errno));
 }
 
-int jobq__poll_us(struct pollfd *fds, nfds_t n, int64_t timeout_us)
-{
-    struct timespec timeout = {0};
-
-    if (timeout_us > 0) {
-        timeout.tv_sec = timeout_us / 1000000;
-        timeout.tv_nsec = timeout_us % 1000000 * 1000;
-    }
-    return ppoll(fds, n, &timeout, NULL);
-}
-
 int64_t jobq__poll_backoff(int64_t *interval_ms, int64_t max_ms)
 {
     const int64_t max = max_ms > FIRST_INTERVAL_MS ? max_ms : FIRST_INTERVAL_MS;

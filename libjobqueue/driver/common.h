@@ -27,8 +27,6 @@ JOBQ_PRINTF(5, 6)
 int jobq__add_finding(jobq_diagnose_params *e, int severity, const char *check, const char *advice,
                       const char *fmt, ...);
 
-/* poll() with a timeout in microseconds. Does not block if the timeout is zero or negative. */
-int jobq__poll_us(struct pollfd *fds, nfds_t n, int64_t timeout_us);
 /* Returns the next polling interval, which grows from 10 ms to `max_ms`. *interval_ms is the
  * backoff state; set it to 0 to restart. */
 int64_t jobq__poll_backoff(int64_t *interval_ms, int64_t max_ms);

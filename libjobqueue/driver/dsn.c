@@ -14,6 +14,7 @@
 
 #include "driver/dsn.h"
 #include "util/error.h"
+#include "util/platform.h"
 #include "util/str.h"
 
 enum { SCHEME_MAX = 48, PORT_MAX = 65535 };
@@ -89,7 +90,7 @@ static void split(const char *dsn, size_t scheme_n, dsn_parts *parts)
         n -= 2;
         parts->host = rest;
         parts->host_n = strcspn(rest, "/?");
-        at = memrchr(parts->host, '@', parts->host_n);
+        at = jobq__memrchr(parts->host, '@', parts->host_n);
         if (at) {
             split_user(parts, rest, (size_t)(at - rest));
             parts->host_n -= (size_t)(at + 1 - rest);

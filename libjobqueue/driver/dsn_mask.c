@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "driver/dsn.h"
+#include "util/platform.h"
 #include "util/process.h"
 
 static bool contains(const char *p, size_t n, const char *fragment)
@@ -51,10 +52,10 @@ static const char *find_credentials_end(const char *start)
 {
     const size_t before_query = strcspn(start, "?");
     const bool has_path = memchr(start, '/', before_query) != NULL;
-    const char *end = memrchr(start, '@', before_query);
+    const char *end = jobq__memrchr(start, '@', before_query);
 
     for (const char *p = start + before_query; *p; p += strcspn(p, "&")) {
-        const char *name = ++p, *at = memrchr(p, '@', strcspn(p, "&"));
+        const char *name = ++p, *at = jobq__memrchr(p, '@', strcspn(p, "&"));
         const bool is_value = strncmp(name, "user=", 5) == 0 || strncmp(name, "password=", 9) == 0;
 
         if (at && !(has_path && is_value))

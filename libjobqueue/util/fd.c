@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "util/platform.h"
+
 /* If stdin, stdout or stderr was closed at startup, a pipe must not take its number. */
 static int move_above_stdio(int *fd)
 {
@@ -29,7 +31,7 @@ int jobq__fd_pipe(int fds_out[2])
 {
     int saved_errno;
 
-    if (pipe2(fds_out, O_CLOEXEC | O_NONBLOCK) != 0)
+    if (jobq__os_pipe(fds_out) != 0)
         return -1;
     if (move_above_stdio(&fds_out[0]) == 0 && move_above_stdio(&fds_out[1]) == 0)
         return 0;

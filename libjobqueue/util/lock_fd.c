@@ -12,6 +12,7 @@
 
 #include "util/alloc.h"
 #include "util/fd.h"
+#include "util/platform.h"
 
 typedef struct idle_fd {
     struct idle_fd *next;
@@ -27,7 +28,7 @@ int jobq__lock_fd_set(int fd, int type, off_t start, off_t length)
     struct flock lock = {
         .l_type = (short)type, .l_whence = SEEK_SET, .l_start = start, .l_len = length};
 
-    return fcntl(fd, F_OFD_SETLK, &lock);
+    return jobq__os_lock_set(fd, &lock);
 }
 
 int jobq__lock_fd_test(int fd, off_t start, off_t length)
@@ -35,7 +36,7 @@ int jobq__lock_fd_test(int fd, off_t start, off_t length)
     struct flock lock = {
         .l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = start, .l_len = length};
 
-    return fcntl(fd, F_OFD_GETLK, &lock) == 0 ? lock.l_type : -1;
+    return jobq__os_lock_test(fd, &lock) == 0 ? lock.l_type : -1;
 }
 
 static void remove_entry(idle_fd **link)
@@ -73,7 +74,7 @@ static int reuse(const char *path, int access_mode)
     for (idle_fd **link = &idle_list; *link; link = &(*link)->next) {
         const idle_fd *entry = *link;
 
-        if (entry->file.device == st.st_dev && entry->file.inode == st.st_ino &&
+        if (entry->file.device == (uint64_t)st.st_dev && entry->file.inode == st.st_ino &&
             entry->access_mode == access_mode && jobq__fd_is(entry->fd, &entry->file)) {
             fd = entry->fd;
             remove_entry(link);

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the process's descriptors, threads and command line from /proc/self.
+ * Reads the process's descriptors, threads and command line from /proc/self. For other systems,
+ * platform_posix.c has the functions that need /proc.
  */
 #include "util/process.h"
 
@@ -16,8 +17,13 @@
 
 #include "util/alloc.h"
 #include "util/fd.h"
+#include "util/platform.h"
 
-static int each_entry(const char *path, jobq__process_visitor visit, void *user_data)
+#if JOBQ__LINUX
+
+/* With `lists_fds`, the descriptor that reads the directory is left out. */
+static int each_entry(const char *path, bool lists_fds, jobq__process_visitor visit,
+                      void *user_data)
 {
     DIR *directory = opendir(path);
     const struct dirent *entry;
@@ -25,21 +31,30 @@ static int each_entry(const char *path, jobq__process_visitor visit, void *user_
 
     if (!directory)
         return 0;
-    while (rc == 0 && (entry = readdir(directory)))
-        if (entry->d_name[0] != '.')
-            rc = visit(user_data, (int)strtol(entry->d_name, NULL, 10));
+    while (rc == 0 && (entry = readdir(directory))) {
+        const int id = (int)strtol(entry->d_name, NULL, 10);
+
+        if (entry->d_name[0] >= '0' && entry->d_name[0] <= '9' &&
+            !(lists_fds && id == dirfd(directory)))
+            rc = visit(user_data, id);
+    }
     closedir(directory);
     return rc;
 }
 
 int jobq__process_each_fd(jobq__process_visitor visit, void *user_data)
 {
-    return each_entry("/proc/self/fd", visit, user_data);
+    return each_entry("/proc/self/fd", true, visit, user_data);
 }
 
 int jobq__process_each_thread(jobq__process_visitor visit, void *user_data)
 {
-    return each_entry("/proc/self/task", visit, user_data);
+    return each_entry("/proc/self/task", false, visit, user_data);
+}
+
+int jobq__process_each_pid(jobq__process_visitor visit, void *user_data)
+{
+    return each_entry("/proc", false, visit, user_data);
 }
 
 static int count_entry(void *user_data, int id)
@@ -92,36 +107,6 @@ void jobq__process_unshare_file_positions(void)
     jobq__process_each_fd(reopen_if_read_only, NULL);
 }
 
-static char command_line[128 * 1024]; /* each argument is followed by a NUL */
-static size_t command_line_size;
-static char initial_directory[PATH_MAX];
-
-__attribute__((constructor)) static void record_invocation(void)
-{
-    const int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
-    const ssize_t n = fd < 0 ? -1 : read(fd, command_line, sizeof(command_line));
-
-    if (fd >= 0)
-        close(fd);
-    if (n > 0 && (size_t)n < sizeof(command_line))
-        command_line_size = (size_t)n;
-    if (!getcwd(initial_directory, sizeof(initial_directory)))
-        memcpy(initial_directory, ".", 2);
-}
-
-char **jobq__process_arguments(void)
-{
-    size_t count = 0;
-    char **arguments;
-
-    for (size_t i = 0; i < command_line_size; i += strlen(command_line + i) + 1)
-        count++;
-    arguments = count ? jobq__zalloc((count + 1) * sizeof(*arguments)) : NULL;
-    for (size_t i = 0, k = 0; arguments && k < count; i += strlen(command_line + i) + 1)
-        arguments[k++] = command_line + i;
-    return arguments;
-}
-
 char *jobq__process_title(size_t *size_out)
 {
     enum { FIELD_COMM = 2, FIELD_ARG_START = 48 }; /* see proc(5); arg_end follows arg_start */
@@ -139,11 +124,6 @@ char *jobq__process_title(size_t *size_out)
     return (char *)start; /* NOLINT(performance-no-int-to-ptr) */
 }
 
-const char *jobq__process_initial_directory(void)
-{
-    return initial_directory;
-}
-
 const char *jobq__process_executable(char *path, size_t size)
 {
     static const char link[] = "/proc/self/exe";
@@ -153,4 +133,63 @@ const char *jobq__process_executable(char *path, size_t size)
         return link;
     path[n] = '\0';
     return access(path, X_OK) == 0 ? path : link;
+}
+
+#endif
+
+static char command_line[128 * 1024]; /* each argument is followed by a NUL */
+static size_t command_line_size;
+static char initial_directory[PATH_MAX];
+
+#if JOBQ__LINUX
+__attribute__((constructor)) static void record_command_line(void)
+{
+    const int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
+    const ssize_t n = fd < 0 ? -1 : read(fd, command_line, sizeof(command_line));
+
+    if (fd >= 0)
+        close(fd);
+    if (n > 0 && (size_t)n < sizeof(command_line))
+        command_line_size = (size_t)n;
+}
+#elif defined(__APPLE__) || defined(__FreeBSD__) || defined(__GLIBC__)
+/* These systems pass the program's arguments to constructors. */
+__attribute__((constructor)) static void record_command_line(int argc, char **argv)
+{
+    size_t size = 0;
+
+    for (int i = 0; i < argc && argv[i]; i++) {
+        const size_t n = strlen(argv[i]) + 1;
+
+        if (n >= sizeof(command_line) - size)
+            return;
+        memcpy(command_line + size, argv[i], n);
+        size += n;
+    }
+    command_line_size = size;
+}
+#endif
+
+__attribute__((constructor)) static void record_directory(void)
+{
+    if (!getcwd(initial_directory, sizeof(initial_directory)))
+        memcpy(initial_directory, ".", 2);
+}
+
+char **jobq__process_arguments(void)
+{
+    size_t count = 0;
+    char **arguments;
+
+    for (size_t i = 0; i < command_line_size; i += strlen(command_line + i) + 1)
+        count++;
+    arguments = count ? jobq__zalloc((count + 1) * sizeof(*arguments)) : NULL;
+    for (size_t i = 0, k = 0; arguments && k < count; i += strlen(command_line + i) + 1)
+        arguments[k++] = command_line + i;
+    return arguments;
+}
+
+const char *jobq__process_initial_directory(void)
+{
+    return initial_directory;
 }

@@ -1,13 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Random bytes, read from getrandom in blocks of 256 so that most ids need no system call.
+ * Random bytes, read from the kernel in blocks of 256 so that most ids need no system call.
  */
 #include "util/rng.h"
 
 #include <string.h>
-#include <sys/random.h>
 
 #include "util/fork.h"
+#include "util/platform.h"
 
 static _Thread_local struct {
     unsigned char bytes[256];
@@ -31,7 +31,7 @@ static void refill(void)
     size_t filled = 0;
 
     while (filled < sizeof(pool.bytes)) {
-        ssize_t n = getrandom(pool.bytes + filled, sizeof(pool.bytes) - filled, 0);
+        ssize_t n = jobq__os_random(pool.bytes + filled, sizeof(pool.bytes) - filled);
 
         if (n > 0)
             filled += (size_t)n;

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "util/error.h"
+#include "util/platform.h"
 #include "worker/common/signals.h"
 #include "worker/inline/inline.h"
 #include "worker/worker.h"
@@ -27,13 +28,14 @@ static struct {
 /* Records the outcome of a job whose handler called exit(). This runs before the exit handlers
  * inherited from the master (the parent process), and ends a child without running them. In a
  * process forked by the handler, settling fails and the exit continues normally. */
-static void settle_on_exit(int status, void *user_data)
+static void settle_on_exit(int status)
 {
     jobq_job *job = current.job;
     char text[64];
-    int n = snprintf(text, sizeof(text), "the handler called exit(%d)", status);
+    const bool known = status != JOBQ__EXIT_STATUS_UNKNOWN;
+    int n = known ? snprintf(text, sizeof(text), "the handler called exit(%d)", status)
+                  : snprintf(text, sizeof(text), "the handler called exit()");
 
-    (void)user_data;
     if (current.finishing)
         jobq_worker_finish(current.worker);
     if (!job || job->settled)
@@ -44,7 +46,8 @@ static void settle_on_exit(int status, void *user_data)
     if (jobq_job_settle(job, jobq_job_resolve_outcome(job, JOBQ_OUTCOME_EXITED), -1) < 0)
         return;
     jobq_worker_finish(current.worker);
-    if (status == 0) { /* no pool: a service manager would take 0 for an orderly stop */
+    /* No pool: a service manager would take 0 for an orderly stop. */
+    if (status == 0 || !known) {
         fflush(NULL);
         _exit(JOBQ_EXIT_INTERRUPTED);
     }
@@ -55,7 +58,7 @@ static void register_exit_handler(jobq_worker *worker)
     current.worker = worker;
     current.job = NULL;
     if (!current.registered || worker->role == JOBQ_ROLE_CHILD)
-        current.registered = on_exit(settle_on_exit, NULL) == 0;
+        current.registered = jobq__os_on_exit(settle_on_exit);
 }
 
 static jobq_outcome record_failure(jobq_job *job, int rc)

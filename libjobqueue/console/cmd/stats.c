@@ -14,6 +14,7 @@
 #include "console/format/print.h"
 #include "console/format/table.h"
 #include "util/clock.h"
+#include "util/platform.h"
 
 typedef struct {
     const char *queue;
@@ -235,8 +236,7 @@ static bool wait_for_stop(const sigset_t *signals, int64_t ms)
     do {
         left = until - jobq__clock_mono_ms();
         left = left > 0 ? left : 0;
-        received = sigtimedwait(signals, NULL,
-                                &(struct timespec){(time_t)(left / 1000), (left % 1000) * 1000000});
+        received = jobq__os_signal_wait(signals, left);
     } while (received < 0 && errno == EINTR);
     return received > 0;
 }

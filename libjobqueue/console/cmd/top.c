@@ -10,7 +10,6 @@
 #include <stdarg.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/signalfd.h>
 #include <termios.h>
 #include <unistd.h>
 
@@ -19,6 +18,7 @@
 #include "console/format/print.h"
 #include "console/format/table.h"
 #include "util/clock.h"
+#include "util/platform.h"
 #include "util/str.h"
 
 enum { REFRESH_MS = 1000, HEADER_ROWS = 3, MIN_ROWS = 8, CTRL_C = 3 };
@@ -28,6 +28,7 @@ typedef struct {
     jobq__cli *cli;
     char **names; /* queues, sorted */
     size_t count, selected;
+    sigset_t signals;
     int signal_fd, height;
     bool stop, confirming; /* `confirming` is set while the retry prompt is shown */
     char message[256];     /* status line */
@@ -299,27 +300,26 @@ static void read_keys(top_view *t)
 
 /* ---- event loop ------------------------------------------------------------------------------ */
 
-static int open_signals(sigset_t *saved)
+static int open_signals(sigset_t *set, sigset_t *saved)
 {
     static const int handled[] = {SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGWINCH};
-    sigset_t set;
 
-    sigemptyset(&set);
+    sigemptyset(set);
     for (size_t i = 0; i < sizeof(handled) / sizeof(handled[0]); i++)
-        sigaddset(&set, handled[i]);
-    pthread_sigmask(SIG_BLOCK, &set, saved);
-    return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+        sigaddset(set, handled[i]);
+    pthread_sigmask(SIG_BLOCK, set, saved);
+    return jobq__os_signal_fd(set);
 }
 
 static void wait_for_input(top_view *t, int64_t ms)
 {
     struct pollfd fds[] = {{t->signal_fd, POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
-    struct signalfd_siginfo info;
+    int received;
 
     if (poll(fds, 2, (int)ms) < 0 && errno != EINTR)
         t->stop = true;
-    while (read(t->signal_fd, &info, sizeof(info)) == sizeof(info))
-        t->stop = t->stop || info.ssi_signo != SIGWINCH; /* a resize only redraws */
+    while ((received = jobq__os_signal_wait(&t->signals, 0)) > 0)
+        t->stop = t->stop || received != SIGWINCH; /* a resize only redraws */
     if (fds[1].revents & POLLIN)
         read_keys(t);
     else if (fds[1].revents)
@@ -353,7 +353,7 @@ int jobq__cmd_top(jobq__cli *cli)
         return code;
     if (jobq_queue_ping(cli->queue) < 0) /* fail early if the store is unreachable */
         return jobq__cli_fail(cli);
-    t.signal_fd = open_signals(&mask);
+    t.signal_fd = open_signals(&t.signals, &mask);
     if (enter_raw_mode(&saved))
         run_loop(&t);
     restore_terminal(&saved);

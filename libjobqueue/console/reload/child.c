@@ -13,12 +13,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "console/reload/reload.h"
 #include "util/alloc.h"
 #include "util/fd.h"
+#include "util/platform.h"
 #include "util/process.h"
 
 static const char reload_env[] = "JOBQUEUE_RELOAD"; /* set to FD:PARENT_PID */
@@ -31,7 +31,7 @@ static jobq__fd_identity parent_fd_identity;
 /* Requests SIGTERM when the parent dies, and raises it if the parent has died already. */
 static void exit_with_parent(long parent)
 {
-    prctl(PR_SET_PDEATHSIG, SIGTERM);
+    jobq__os_signal_on_parent_exit(SIGTERM);
     if (getppid() != (pid_t)parent)
         raise(SIGTERM);
 }

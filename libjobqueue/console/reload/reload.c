@@ -12,12 +12,12 @@
 #include <poll.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "console/format/print.h"
 #include "util/clock.h"
+#include "util/platform.h"
 
 enum { POLL_MS = 300, PATH_SIZE = 8192, SIGNAL_EXIT_BASE = 128 };
 enum { KEEP_RUNNING = -1 }; /* returned instead of an exit code for the parent */
@@ -32,6 +32,7 @@ enum {
 typedef struct {
     jobq__cli *cli;
     jobq__watch_list files;
+    sigset_t signals;
     int signal_fd, pipe_fd;   /* the pipe comes from the child, and may be -1 */
     char received[PATH_SIZE]; /* partially received path */
     size_t received_n;
@@ -44,18 +45,15 @@ typedef struct {
 
 /* ---- the child ------------------------------------------------------------------------------- */
 
-/* Creates the pipe. The child's end is opened read-write, so that it gets no SIGPIPE if the parent
- * has exited. */
+/* Creates the pipe. The child's end raises no SIGPIPE if the parent has exited. */
 static int open_pipe(int fds_out[2])
 {
-    char name[64];
     int fds[2];
 
-    if (pipe2(fds, O_CLOEXEC | O_NONBLOCK) != 0)
+    if (jobq__os_pipe(fds) != 0)
         return -1;
-    snprintf(name, sizeof(name), "/proc/self/fd/%d", fds[1]);
     fds_out[0] = fds[0];
-    fds_out[1] = open(name, O_RDWR | O_CLOEXEC | O_NONBLOCK);
+    fds_out[1] = jobq__os_pipe_writer(fds[1]);
     close(fds[1]);
     if (fds_out[1] < 0)
         close(fds[0]);
@@ -190,26 +188,24 @@ static void forward_signal(reloader *r, int signal)
 
 static int handle_signals(reloader *r)
 {
-    struct signalfd_siginfo info;
+    int received;
 
-    while (read(r->signal_fd, &info, sizeof(info)) == sizeof(info))
-        if (info.ssi_signo != SIGCHLD)
-            forward_signal(r, (int)info.ssi_signo);
+    while ((received = jobq__os_signal_wait(&r->signals, 0)) > 0)
+        if (received != SIGCHLD)
+            forward_signal(r, received);
     return r->exiting && !r->child_pid ? JOBQ__EXIT_OK : reap_child(r);
 }
 
-static int open_signals(sigset_t *saved_mask)
+static int open_signals(sigset_t *set, sigset_t *saved_mask)
 {
-    sigset_t set;
-
-    sigemptyset(&set);
-    sigaddset(&set, SIGCHLD);
+    sigemptyset(set);
+    sigaddset(set, SIGCHLD);
     for (size_t i = 0; i < STOP_SIGNAL_COUNT; i++)
-        sigaddset(&set, stop_signals[i]);
+        sigaddset(set, stop_signals[i]);
     for (size_t i = 0; i < FORWARDED_SIGNAL_COUNT; i++)
-        sigaddset(&set, forwarded_signals[i]);
-    pthread_sigmask(SIG_BLOCK, &set, saved_mask);
-    return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+        sigaddset(set, forwarded_signals[i]);
+    pthread_sigmask(SIG_BLOCK, set, saved_mask);
+    return jobq__os_signal_fd(set);
 }
 
 /* ---- changes --------------------------------------------------------------------------------- */
@@ -263,16 +259,15 @@ int jobq__reload_run(jobq__cli *cli)
     reloader r = {.cli = cli, .pipe_fd = -1, .first_start = true};
     const char *const entry_files[] = {cli->program_file, cli->parsed.source};
     sigset_t saved_mask;
-    int code = JOBQ__EXIT_FAILED;
+    int code;
 
     for (size_t i = 0; i < 2; i++)
         if (entry_files[i])
             jobq__watch_list_add(&r.files, entry_files[i], strlen(entry_files[i]));
-    r.signal_fd = open_signals(&saved_mask);
-    if (r.signal_fd >= 0) {
-        code = run_loop(&r);
+    r.signal_fd = open_signals(&r.signals, &saved_mask);
+    code = run_loop(&r);
+    if (r.signal_fd >= 0)
         close(r.signal_fd);
-    }
     pthread_sigmask(SIG_SETMASK, &saved_mask, NULL);
     jobq__watch_list_free(&r.files);
     return code;

@@ -8,6 +8,7 @@
 
 #include "console/reload/reload.h"
 #include "util/alloc.h"
+#include "util/platform.h"
 
 enum { MAX_FILES = 50000 };
 

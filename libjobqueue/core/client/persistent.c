@@ -13,6 +13,7 @@
 #include "driver/store.h"
 #include "util/alloc.h"
 #include "util/clock.h"
+#include "util/platform.h"
 
 enum {
     MAX_CONNECTIONS = 8,

@@ -12,6 +12,7 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/exchange.sql.inc"
 #include "util/clock.h"
+#include "util/platform.h"
 
 enum {
     MAX_WAIT_MS = 1000000000,
@@ -115,7 +116,7 @@ static int sleep_until_poll(mysql_store *store, const poll_state *state, int64_t
 {
     struct pollfd wakeup = {.fd = state->w->wake_fd, .events = POLLIN};
     const int64_t next_us = next_poll_us(store, state, deadline_us);
-    const int rc = jobq__poll_us(&wakeup, 1, next_us - jobq__clock_mono_us());
+    const int rc = jobq__os_poll_us(&wakeup, 1, next_us - jobq__clock_mono_us());
     int64_t now_us;
 
     if (rc != 0)

@@ -19,6 +19,7 @@
 #include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "driver/pgsql/sql/queries/worker.sql.inc"
 #include "util/clock.h"
+#include "util/platform.h"
 
 enum { JOB_PREFIX = '\x02' };    /* no queue name starts with this byte */
 enum { JOB_CHECK_US = 1000000 }; /* an awaited job can finish without a notification */
@@ -282,7 +283,7 @@ static int poll_once(const pgsql_store *store, const wait_state *state, struct p
     fds[FD_WAKE] = (struct pollfd){.fd = state->params->wake_fd, .events = POLLIN};
     fds[FD_SERVER] =
         (struct pollfd){.fd = store->listening ? PQsocket(store->conn) : -1, .events = POLLIN};
-    return jobq__poll_us(fds, FD_COUNT, until - now_us);
+    return jobq__os_poll_us(fds, FD_COUNT, until - now_us);
 }
 
 enum { SLEEP_AGAIN, SLEEP_CHECK, SLEEP_WOKEN, SLEEP_TIMEOUT, SLEEP_JOBS, SLEEP_CONTROL };

@@ -9,10 +9,10 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "driver/sqlite/sqlite.h"
+#include "util/platform.h"
 
 /* WAL mode needs working locks and shared memory, which rules out network file systems. */
 static const char network_advice[] =
@@ -45,12 +45,12 @@ static const sqlite_file_system file_systems[] = {
 const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store)
 {
     static const sqlite_file_system other = {NULL, NULL, 0, JOBQ_DIAGNOSE_OK};
-    struct statfs fs;
+    uint32_t type;
 
-    if (statfs(store->directory, &fs) != 0)
+    if (jobq__os_file_system_type(store->directory, &type) != 0)
         return NULL;
     for (size_t i = 0; i < sizeof(file_systems) / sizeof(file_systems[0]); i++)
-        if (file_systems[i].magic == (uint32_t)fs.f_type)
+        if (file_systems[i].magic == type)
             return &file_systems[i];
     return &other;
 }

@@ -22,6 +22,7 @@
 #include "driver/sqlite/sqlite.h"
 #include "util/fd.h"
 #include "util/lock_fd.h"
+#include "util/platform.h"
 
 enum {
     /* Lock offsets in the database file. */
@@ -100,7 +101,7 @@ static int file_truncate(sqlite3_file *base, sqlite3_int64 size)
 static int file_sync(sqlite3_file *base, int flags)
 {
     (void)flags;
-    return fdatasync(file_of(base)->fd) == 0 ? SQLITE_OK : SQLITE_IOERR_FSYNC;
+    return jobq__os_sync_data(file_of(base)->fd) == 0 ? SQLITE_OK : SQLITE_IOERR_FSYNC;
 }
 
 static int file_size(sqlite3_file *base, sqlite3_int64 *size_out)
@@ -405,6 +406,8 @@ const char *jobq__sqlite_vfs(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
 
+    if (!JOBQ__HAS_FD_LOCKS)
+        return "unix"; /* SQLite's own VFS, which is not safe beside another copy */
     pthread_once(&once, register_vfs);
     return vfs_name;
 }

@@ -2,10 +2,10 @@
  *
  * Waits until a job may be ready, using two inotify descriptors.
  *
- * notify_fd watches the -shm file for IN_ATTRIB. This library touches that file after it commits a
+ * notify_fd watches the -shm file for JOBQ__WATCH_ATTRIBUTES. This library touches that file after it commits a
  * push, so the queues are checked immediately.
  *
- * change_fd watches the WAL for IN_MODIFY, to detect pushes by other programs. The event arrives
+ * change_fd watches the WAL for JOBQ__WATCH_CONTENT, to detect pushes by other programs. The event arrives
  * before the commit is visible, so the queues are checked several times at growing intervals. It
  * also watches the directory, to detect that the database was deleted or replaced.
  *
@@ -15,12 +15,12 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <string.h>
-#include <sys/inotify.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "driver/sqlite/sql/queries/wait.sql.inc"
 #include "driver/sqlite/sqlite.h"
+#include "util/platform.h"
 
 enum {
     MAX_CHECK_INTERVAL_US = 30 * 1000000, /* in case an event is missed */
@@ -92,50 +92,22 @@ void jobq__sqlite_stop_watching(sqlite_store *store)
 
 static void watch(sqlite_store *store)
 {
-    uint32_t directory_events = IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO | IN_ONLYDIR;
-
     if (store->notify_fd >= 0)
         return;
-    store->notify_fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
-    store->change_fd = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+    store->notify_fd = jobq__os_watch_open();
+    store->change_fd = jobq__os_watch_open();
     if (store->notify_fd < 0 || store->change_fd < 0 ||
-        inotify_add_watch(store->notify_fd, store->shm_path, IN_ATTRIB) < 0 ||
-        inotify_add_watch(store->change_fd, store->wal_path, IN_MODIFY) < 0 ||
-        inotify_add_watch(store->change_fd, store->directory, directory_events) < 0)
+        jobq__os_watch_add(store->notify_fd, store->shm_path, JOBQ__WATCH_ATTRIBUTES) < 0 ||
+        jobq__os_watch_add(store->change_fd, store->wal_path, JOBQ__WATCH_CONTENT) < 0 ||
+        jobq__os_watch_add(store->change_fd, store->directory, JOBQ__WATCH_ENTRIES) < 0)
         jobq__sqlite_stop_watching(store); /* fall back to polling */
 }
 
-static bool is_database_event(const sqlite_store *store, const struct inotify_event *event)
+static jobq__file_events drain_events(const sqlite_store *store, int fd)
 {
-    const char *name = strrchr(store->path, '/');
-    size_t n;
+    const char *slash = strrchr(store->path, '/');
 
-    name = name ? name + 1 : store->path;
-    n = strlen(name);
-    return event->len > 0 && strncmp(event->name, name, n) == 0 &&
-           (event->name[n] == '\0' || strcmp(event->name + n, "-wal") == 0);
-}
-
-typedef struct {
-    bool any, modified, replaced;
-} file_events;
-
-static file_events drain_events(const sqlite_store *store, int fd)
-{
-    _Alignas(struct inotify_event) char bytes[4096];
-    file_events seen = {false, false, false};
-    ssize_t n;
-
-    while (fd >= 0 && (n = read(fd, bytes, sizeof(bytes))) > 0)
-        for (char *p = bytes; p < bytes + n;) {
-            const struct inotify_event *event = (const void *)p;
-
-            seen.any = true;
-            seen.modified |= (event->mask & (IN_MODIFY | IN_Q_OVERFLOW)) != 0;
-            seen.replaced |= (event->mask & IN_IGNORED) != 0 || is_database_event(store, event);
-            p += sizeof(*event) + event->len;
-        }
-    return seen;
+    return jobq__os_watch_read(fd, slash ? slash + 1 : store->path, "-wal");
 }
 
 /* ---- the wait -------------------------------------------------------------------------------- */
@@ -236,7 +208,7 @@ static int poll_once(const sqlite_store *store, const wait_state *state,
     fds[FD_NOTIFY] = (struct pollfd){.fd = notify_masked ? -1 : store->notify_fd, .events = POLLIN};
     fds[FD_CHANGE] =
         (struct pollfd){.fd = state->rechecking ? -1 : store->change_fd, .events = POLLIN};
-    return jobq__poll_us(fds, FD_COUNT, until - now_us);
+    return jobq__os_poll_us(fds, FD_COUNT, until - now_us);
 }
 
 /* Watches the files again after one of them was recreated. Fails if that was the database. */
@@ -261,7 +233,7 @@ static int read_events(sqlite_store *store, wait_state *state, const struct poll
                        bool *check_now)
 {
     int64_t now_us = jobq__clock_mono_us();
-    file_events seen = {false, false, false};
+    jobq__file_events seen = {false, false, false};
 
     if (fds[FD_NOTIFY].revents)
         *check_now = drain_events(store, store->notify_fd).any;
@@ -340,7 +312,7 @@ int jobq__sqlite_wait(void *handle, const jobq_wait *params)
     sqlite_store *store = handle;
     wait_state state = {
         .params = params, .end_us = INT64_MAX, .due_us = INT64_MAX, .recheck_index = RECHECKS};
-    file_events seen;
+    jobq__file_events seen;
     int rc = jobq__sqlite_enter(store);
 
     if (rc < 0)

@@ -15,15 +15,14 @@
 #include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
-#include <stdio_ext.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fork.h"
+#include "util/platform.h"
 #include "util/process.h"
 #include "util/str.h"
 #include "worker/common/connections.h"
@@ -468,7 +467,7 @@ static void set_line_buffering(void)
 {
     char *buffer;
 
-    if (__fbufsize(stdout) == 1)
+    if (jobq__os_stdout_is_unbuffered())
         return;
     buffer = jobq__alloc(BUFSIZ);
     setvbuf(stdout, buffer, _IOLBF, buffer ? BUFSIZ : 0);
@@ -477,7 +476,7 @@ static void set_line_buffering(void)
 static void detach_from_master(jobq_worker *worker, uint32_t slot)
 {
     setpgid(0, 0);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    jobq__os_signal_on_parent_exit(SIGKILL);
     if (getppid() != worker->master_pid)
         _exit(1);
     close(worker->shared.master_wakeup[0]);

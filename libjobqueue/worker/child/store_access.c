@@ -8,10 +8,10 @@
  * children occupy no server connections. Handlers may close any descriptor, so the connection's
  * descriptors are verified before each use and before closing them.
  */
-#include <dirent.h>
 #include <string.h>
 
 #include "util/error.h"
+#include "util/process.h"
 #include "util/str.h"
 #include "worker/child/child.h"
 
@@ -83,21 +83,19 @@ void jobq__child_encode_result(const jobq_worker *worker, const jobq_job *job,
 
 /* ---- the connection for fenced statements ---------------------------------------------------- */
 
+static int add_fd(void *user_data, int fd)
+{
+    jobq__fd_set *set = user_data;
+
+    if (fd > 2 && fd < JOBQ__FD_SET_SIZE)
+        set->bits[fd / 64] |= (uint64_t)1 << fd % 64;
+    return 0;
+}
+
 static void list_fds(jobq__fd_set *set)
 {
-    DIR *directory = opendir("/proc/self/fd");
-    const struct dirent *entry;
-
     memset(set, 0, sizeof(*set));
-    while (directory && (entry = readdir(directory))) {
-        int64_t fd = -1;
-
-        if (jobq__str_int(entry->d_name, strlen(entry->d_name), &fd) && fd > 2 &&
-            fd < JOBQ__FD_SET_SIZE && fd != dirfd(directory))
-            set->bits[fd / 64] |= (uint64_t)1 << fd % 64;
-    }
-    if (directory)
-        closedir(directory);
+    jobq__process_each_fd(add_fd, set);
 }
 
 static bool contains_fd(const jobq__fd_set *set, int fd)

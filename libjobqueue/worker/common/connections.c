@@ -8,7 +8,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/tcp.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
@@ -18,6 +17,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "util/platform.h"
 #include "util/process.h"
 
 enum { RECONNECT_TIMEOUT_MS = 2000 };
@@ -43,7 +43,7 @@ static bool format_address(connection_info *info)
     if (info->peer.any.sa_family == AF_UNIX) {
         snprintf(info->address, sizeof(info->address), "%c%.107s", path[0] ? path[0] : '@',
                  path + 1);
-        return info->peer_size > sizeof(sa_family_t);
+        return path[0] || path[1] || (JOBQ__LINUX && info->peer_size > sizeof(sa_family_t));
     }
     if (getnameinfo(&info->peer.any, info->peer_size, host, sizeof(host), port, sizeof(port),
                     NI_NUMERICHOST | NI_NUMERICSERV) != 0)
@@ -65,8 +65,8 @@ static bool contains(const char *list, const char *item)
     return false;
 }
 
-/* Recognizes the system log by its path. has_received_nothing(), which identifies other log
- * connections, works only for TCP sockets. */
+/* Recognizes the system log by its path. Other log connections are recognized by having received
+ * nothing, which is known only for TCP sockets. */
 static bool is_system_log(const char *address)
 {
     const char *slash = strrchr(address, '/');
@@ -99,21 +99,11 @@ static bool is_exclusive(const jobq_worker *worker, int fd, connection_info *inf
            !contains(worker->run_conf->s.shared_sockets, info->address);
 }
 
-static bool has_received_nothing(int fd)
-{
-    struct tcp_info info = {0};
-    socklen_t size = sizeof(info);
-
-    /* The handshake counts as a segment, so 0 segments means that the kernel keeps no counters. */
-    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_segs_in > 0 &&
-           info.tcpi_bytes_received == 0;
-}
-
 /* ---- replacing it ---------------------------------------------------------------------------- */
 
 static int reconnect(const connection_info *info)
 {
-    const int fd = socket(info->peer.any.sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    const int fd = jobq__os_socket(info->peer.any.sa_family, SOCK_STREAM);
     struct pollfd connected = {.fd = fd, .events = POLLOUT};
 
     if (fd < 0)
@@ -129,7 +119,7 @@ static int open_disconnected_socket(void)
 {
     int pair[2];
 
-    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) != 0)
+    if (jobq__os_socket_pair(pair) != 0)
         return -1;
     close(pair[1]);
     return pair[0];
@@ -150,7 +140,7 @@ static int detach_one(void *user_data, int fd)
 
     if (!is_exclusive(context->worker, fd, &info))
         return 0;
-    replacement = has_received_nothing(fd) ? reconnect(&info) : -1;
+    replacement = jobq__os_tcp_received_nothing(fd) ? reconnect(&info) : -1;
     if (replacement < 0)
         replacement = open_disconnected_socket();
     if (replacement < 0) {
@@ -159,7 +149,7 @@ static int detach_one(void *user_data, int fd)
         _exit(1);
     }
     fcntl(replacement, F_SETFL, fcntl(fd, F_GETFL));
-    dup3(replacement, fd, O_CLOEXEC);
+    jobq__os_replace_fd(replacement, fd);
     close(replacement);
     return 0;
 }
@@ -189,7 +179,7 @@ static int list_one(void *user_data, int fd)
     const scan_context *context = user_data;
     connection_info info;
 
-    if (is_exclusive(context->worker, fd, &info) && !has_received_nothing(fd) &&
+    if (is_exclusive(context->worker, fd, &info) && !jobq__os_tcp_received_nothing(fd) &&
         !contains(jobq__buf_text(context->addresses), info.address))
         jobq__buf_addf(context->addresses, "%s%s", context->addresses->n ? ", " : "", info.address);
     return 0;

@@ -12,6 +12,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "util/platform.h"
 #include "util/str.h"
 
 static void send_state(const jobq__notifier *notifier, const char *state)
@@ -26,7 +27,7 @@ static void send_state(const jobq__notifier *notifier, const char *state)
     memcpy(to.sun_path, notifier->socket, length);
     if (to.sun_path[0] == '@')
         to.sun_path[0] = '\0';
-    fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    fd = jobq__os_socket(AF_UNIX, SOCK_DGRAM);
     if (fd < 0)
         return;
     sendto(fd, state, strlen(state), MSG_NOSIGNAL | MSG_DONTWAIT, (struct sockaddr *)(void *)&to,

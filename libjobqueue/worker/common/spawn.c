@@ -19,6 +19,7 @@
 
 #include "util/alloc.h"
 #include "util/error.h"
+#include "util/platform.h"
 #include "util/process.h"
 
 /* The value of this environment variable is the following numbers, separated by spaces. The pid
@@ -63,7 +64,7 @@ static off_t map_file(int fd, jobq__shared *shared, uint32_t slots)
 /* The descriptor is above 2, because children replace their standard streams. */
 static int create_memory_file(void)
 {
-    const int fd = memfd_create("jobqueue", MFD_CLOEXEC);
+    const int fd = jobq__os_anonymous_file();
     const int copy = fd < 0 ? -1 : fcntl(fd, F_DUPFD_CLOEXEC, STDERR_FILENO + 1);
 
     if (fd >= 0)

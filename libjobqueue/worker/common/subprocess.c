@@ -5,12 +5,10 @@
  */
 #include "worker/common/subprocess.h"
 
-#include <dirent.h>
 #include <signal.h>
-#include <stdlib.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
+#include "util/platform.h"
 #include "util/process.h"
 #include "util/rng.h"
 
@@ -19,25 +17,18 @@ enum { KILL_PASSES = 20, KILL_PAUSE_US = 2000 };
 /* Tags are far above any limit that an administrator would set, and far below RLIM_INFINITY. */
 static const uint64_t min_tag = UINT64_C(1) << 61;
 
-static void set_soft_limit(rlim_t value)
-{
-    const struct rlimit limit = {.rlim_cur = value, .rlim_max = RLIM_INFINITY};
-
-    setrlimit(RLIMIT_LOCKS, &limit);
-}
-
 uint64_t jobq__subprocess_tag(uint64_t previous)
 {
     const uint64_t tag =
         previous ? previous + 1 : min_tag + (uint64_t)(jobq__rng_unit() * (double)min_tag);
 
-    set_soft_limit((rlim_t)tag);
+    jobq__os_tag_set(tag);
     return tag;
 }
 
 void jobq__subprocess_untag(void)
 {
-    set_soft_limit(RLIM_INFINITY);
+    jobq__os_tag_set(0);
 }
 
 bool jobq__process_is_running(int32_t pid)
@@ -47,30 +38,35 @@ bool jobq__process_is_running(int32_t pid)
     return state && state != 'Z' && state != 'X';
 }
 
+typedef struct {
+    uint64_t first, last;
+    int signal_number;
+    pid_t self;
+    bool found;
+} tag_scan;
+
+static int signal_if_tagged(void *user_data, int pid)
+{
+    tag_scan *scan = user_data;
+    const uint64_t tag = pid == scan->self ? 0 : jobq__os_tag_get(pid);
+
+    if (tag >= scan->first && tag <= scan->last) {
+        scan->found |= jobq__process_is_running(pid);
+        kill(pid, scan->signal_number);
+    }
+    return 0;
+}
+
 /* Sends the signal (0: none) to every tagged process. Returns whether any was still running. */
 static bool signal_tagged(uint64_t first, uint64_t last, int signal_number)
 {
     /* The range may come from shared memory that a crashing child has overwritten. */
     const bool valid = first >= min_tag && last < 3 * min_tag && last - first <= UINT32_MAX;
-    DIR *proc = valid ? opendir("/proc") : NULL;
-    const pid_t self = getpid();
-    const struct dirent *entry;
-    bool found = false;
+    tag_scan scan = {first, last, signal_number, getpid(), false};
 
-    if (!proc)
-        return false;
-    while ((entry = readdir(proc)) != NULL) {
-        const pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
-        struct rlimit limit;
-
-        if (pid <= 0 || pid == self || prlimit(pid, RLIMIT_LOCKS, NULL, &limit) != 0 ||
-            limit.rlim_cur < first || limit.rlim_cur > last)
-            continue;
-        found |= jobq__process_is_running(pid);
-        kill(pid, signal_number);
-    }
-    closedir(proc);
-    return found;
+    if (valid)
+        jobq__process_each_pid(signal_if_tagged, &scan);
+    return scan.found;
 }
 
 bool jobq__subprocess_exists(uint64_t first, uint64_t last)

@@ -11,12 +11,11 @@
 #include "worker/dispatcher/dispatcher.h"
 
 #include <fcntl.h>
-#include <sys/epoll.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "util/alloc.h"
 #include "util/clock.h"
+#include "util/platform.h"
 #include "worker/common/readiness.h"
 #include "worker/dispatcher/results.h"
 #include "worker/scheduler/assign.h"
@@ -31,9 +30,8 @@
 
 enum {
     MASTER_CHECK_MIN_MS = 200,  /* minimum interval between checks of the master */
-    MASTER_CHECK_MAX_MS = 1000, /* maximum interval when pidfd is unavailable */
-    ORPHAN_TIMEOUT_MS = 5000,   /* time allowed for settling after the master dies */
-    OLD_KERNEL_FDS = 4096       /* closed one by one where close_range is missing */
+    MASTER_CHECK_MAX_MS = 1000, /* maximum interval without event_fd */
+    ORPHAN_TIMEOUT_MS = 5000    /* time allowed for settling after the master dies */
 };
 
 typedef struct {
@@ -43,19 +41,11 @@ typedef struct {
     int64_t parent_seen_ms, orphaned_ms;
     uint32_t stop_seen, paused_seen;
     /* Readable on a wakeup or when the master dies. -1 if unsupported. */
-    int epoll_fd;
+    int event_fd;
     const int *log_pipes; /* carry the log to the master */
 } dispatcher_state;
 
 /* ---- startup --------------------------------------------------------------------------------- */
-
-static void close_range_of(unsigned first, unsigned last)
-{
-    if (first > last || syscall(SYS_close_range, first, last, 0) == 0)
-        return;
-    for (unsigned fd = first; fd <= last && fd < OLD_KERNEL_FDS; fd++)
-        close((int)fd);
-}
 
 static int min_fd(int fd, int from, int best)
 {
@@ -85,10 +75,10 @@ static void close_inherited_fds(const jobq_worker *worker, const int log_pipes[J
     int next;
 
     while ((next = next_needed_fd(worker, log_pipes, (int)from)) >= 0) {
-        close_range_of(from, (unsigned)next - 1);
+        jobq__os_close_range(from, (unsigned)next - 1);
         from = (unsigned)next + 1;
     }
-    close_range_of(from, ~0U);
+    jobq__os_close_range(from, ~0U);
 }
 
 static int init_children(jobq__scheduler *scheduler)
@@ -124,26 +114,6 @@ static jobq__scheduler *create_scheduler(jobq_worker *worker, bool restarted,
     if (restarted)
         jobq__results_recover(scheduler);
     return scheduler;
-}
-
-static bool watch_fd(int epoll, int fd)
-{
-    struct epoll_event event = {.events = EPOLLIN};
-
-    return fd >= 0 && epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event) == 0;
-}
-
-/* Combines the wakeup pipe and the master's pidfd, so that an idle dispatcher need not poll. */
-static int create_wakeup_epoll(const jobq__shared *shared, pid_t master)
-{
-    int epoll = epoll_create1(EPOLL_CLOEXEC);
-    int pidfd = (int)syscall(SYS_pidfd_open, master, 0);
-
-    if (epoll >= 0 && watch_fd(epoll, pidfd) && watch_fd(epoll, shared->dispatcher_wakeup[0]))
-        return epoll;
-    if (epoll >= 0)
-        close(epoll);
-    return -1;
 }
 
 /* ---- death of the master --------------------------------------------------------------------- */
@@ -284,7 +254,7 @@ static void sleep_until(dispatcher_state *dispatcher, const jobq__actions *actio
 {
     jobq__scheduler *scheduler = dispatcher->scheduler;
     int wakeup = scheduler->worker->shared.dispatcher_wakeup[0];
-    int fd = dispatcher->epoll_fd >= 0 && !dispatcher->master_died ? dispatcher->epoll_fd : wakeup;
+    int fd = dispatcher->event_fd >= 0 && !dispatcher->master_died ? dispatcher->event_fd : wakeup;
     int64_t wait_ms = fd == wakeup && actions->wait_ms > MASTER_CHECK_MAX_MS ? MASTER_CHECK_MAX_MS
                                                                              : actions->wait_ms;
 
@@ -356,7 +326,8 @@ _Noreturn void jobq__dispatcher_main(jobq_worker *worker, bool restarted,
 
     dispatcher.scheduler = create_scheduler(worker, restarted, log_pipes);
     dispatcher.parent_seen_ms = dispatcher.scheduler->now_ms;
-    dispatcher.epoll_fd = create_wakeup_epoll(&worker->shared, dispatcher.parent);
+    dispatcher.event_fd =
+        jobq__os_readable_or_exit_fd(worker->shared.dispatcher_wakeup[0], dispatcher.parent);
     while (!run_round(&dispatcher))
         ;
     finish(dispatcher.scheduler);

@@ -13,6 +13,7 @@
 #include "core/queue.h"
 #include "util/alloc.h"
 #include "util/fork.h"
+#include "util/platform.h"
 
 enum { RETRY_MS = 1000, NS_PER_MS = 1000000, NS_PER_S = 1000000000 };
 
@@ -43,7 +44,7 @@ static bool sleep_for(jobq__heartbeat_thread *heartbeat, int64_t delay_ms)
     until.tv_nsec = (long)(ns % NS_PER_S);
     pthread_mutex_lock(&heartbeat->lock);
     while (!heartbeat->stopping && rc == 0)
-        rc = pthread_cond_timedwait(&heartbeat->wake, &heartbeat->lock, &until);
+        rc = jobq__os_cond_wait(&heartbeat->wake, &heartbeat->lock, &until);
     stopping = heartbeat->stopping;
     pthread_mutex_unlock(&heartbeat->lock);
     return !stopping;
@@ -84,7 +85,6 @@ jobq__heartbeat_thread *jobq__heartbeat_thread_start(const jobq_queue *queue, jo
                                                      jobq_lease_token token, int64_t lease_ms)
 {
     jobq__heartbeat_thread *heartbeat = jobq__zalloc(sizeof(*heartbeat));
-    pthread_condattr_t monotonic;
     sigset_t all, previous;
     int rc;
 
@@ -96,10 +96,7 @@ jobq__heartbeat_thread *jobq__heartbeat_thread_start(const jobq_queue *queue, jo
     heartbeat->lease_ms = lease_ms;
     heartbeat->fork_generation = jobq__fork_generation();
     pthread_mutex_init(&heartbeat->lock, NULL);
-    pthread_condattr_init(&monotonic);
-    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
-    pthread_cond_init(&heartbeat->wake, &monotonic);
-    pthread_condattr_destroy(&monotonic);
+    jobq__os_cond_init(&heartbeat->wake);
 
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &previous);

@@ -10,7 +10,6 @@
 
 #include <signal.h>
 #include <string.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include "util/alloc.h"
@@ -243,20 +242,13 @@ void jobq__inline_fatal(jobq_worker *worker, const char *text, size_t n)
 
 /* ---- startup and shutdown -------------------------------------------------------------------- */
 
-#ifndef sigev_notify_thread_id
-#define sigev_notify_thread_id _sigev_un._tid /* older headers lack the name */
-#endif
-
 /* The signal targets this thread. In another thread it would not interrupt a blocked handler. */
 static void create_timer(struct jobq__inline *state, const jobq_worker *worker)
 {
-    struct sigevent event = {.sigev_notify = SIGEV_THREAD_ID, .sigev_signo = SIGURG};
-
     if (!worker->hooks.interrupt)
         return;
-    event.sigev_notify_thread_id = (pid_t)syscall(SYS_gettid);
     jobq__signals_inline(worker->hooks.interrupt, worker->hooks.user_data);
-    state->has_timer = timer_create(CLOCK_MONOTONIC, &event, &state->timer) == 0;
+    state->has_timer = jobq__os_timer_create(&state->timer, SIGURG);
 }
 
 static int create_scheduler(jobq_worker *worker, bool single_job)
@@ -280,7 +272,7 @@ static void free_inline(jobq_worker *worker)
     struct jobq__inline *state = worker->inline_state;
 
     if (state->has_timer)
-        timer_delete(state->timer);
+        jobq__os_timer_delete(&state->timer);
     if (state->scheduler)
         jobq__logger_free(state->scheduler->logger);
     jobq__scheduler_free(state->scheduler);

@@ -9,6 +9,7 @@
 #include <pthread.h>
 #include <time.h>
 
+#include "util/platform.h"
 #include "worker/common/event.h"
 #include "worker/common/memory.h"
 #include "worker/common/sd_notify.h"
@@ -31,7 +32,7 @@ struct jobq__inline {
     int64_t notify_at_ms;
     jobq__notifier notifier; /* disabled for run_next */
     bool has_timer;
-    timer_t timer;
+    jobq__os_timer timer;
     jobq__buf result_data;
     jobq__memory_gauge memory;
     jobq_event event;

@@ -29,18 +29,10 @@ enum { INTERRUPT_REPEAT_MS = 500 };
 /* Schedules the interrupt signal for the monotonic time at_ms; 0 cancels it. */
 static void set_timer(struct jobq__inline *state, int64_t at_ms)
 {
-    int64_t left = at_ms - jobq__clock_mono_ms();
-    struct itimerspec spec = {.it_interval = {.tv_nsec = INTERRUPT_REPEAT_MS * 1000000L}};
+    const int64_t left = at_ms - jobq__clock_mono_ms(), delay_ms = left > 0 ? left : 0;
 
-    if (!state->has_timer)
-        return;
-    if (at_ms == 0)
-        memset(&spec, 0, sizeof(spec));
-    else if (left > 0)
-        spec.it_value = (struct timespec){left / 1000, left % 1000 * 1000000L};
-    else
-        spec.it_value.tv_nsec = 1;
-    timer_settime(state->timer, 0, &spec, NULL);
+    if (state->has_timer)
+        jobq__os_timer_set(&state->timer, at_ms == 0 ? -1 : delay_ms, INTERRUPT_REPEAT_MS);
 }
 
 /* Returns the time of the next interrupt, or 0. */

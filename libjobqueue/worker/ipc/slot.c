@@ -6,14 +6,12 @@
  * dispatcher process sets on a job. Entries of `states` and `marks` hold `number` above 2 state
  * bits or 3 flag bits.
  */
-#include <linux/futex.h>
 #include <stddef.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/syscall.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "util/platform.h"
 #include "worker/ipc/shm.h"
 
 static void set_ring(jobq__ring *ring, uint32_t size, uint32_t offset)
@@ -96,18 +94,15 @@ void jobq__slot_wake(jobq__slot *slot)
         atomic_compare_exchange_strong(&slot->sleeping, &by_fd, JOBQ__AWAKE))
         jobq__fd_wake(slot->wakeup_fd);
     else if (atomic_load(&slot->sleeping))
-        syscall(SYS_futex, &slot->wakeup, FUTEX_WAKE, 1, NULL, NULL, 0);
+        jobq__os_word_wake(&slot->wakeup);
 }
 
 void jobq__slot_sleep(jobq__slot *slot, uint32_t seen, int64_t timeout_ms)
 {
-    struct timespec limit = {.tv_sec = timeout_ms / 1000, .tv_nsec = timeout_ms % 1000 * 1000000};
-
     atomic_store(&slot->sleeping, JOBQ__ASLEEP);
-    /* FUTEX_WAIT compares the value again atomically, so no wakeup is lost. */
+    /* The wait compares the value again atomically, so no wakeup is lost. */
     if (atomic_load(&slot->wakeup) == seen)
-        syscall(SYS_futex, &slot->wakeup, FUTEX_WAIT, seen, timeout_ms < 0 ? NULL : &limit, NULL,
-                0);
+        jobq__os_word_wait(&slot->wakeup, seen, timeout_ms);
     atomic_store(&slot->sleeping, JOBQ__AWAKE);
 }
 

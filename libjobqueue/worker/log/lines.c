@@ -6,6 +6,8 @@
 
 #include <string.h>
 
+#include "util/platform.h"
+
 /* When memory runs out, the line is split rather than lost. */
 static void emit_without_buffering(jobq__lines *lines, const char *p, size_t n,
                                    jobq__lines_callback emit, void *user_data)
@@ -55,7 +57,7 @@ void jobq__lines_add(jobq__lines *lines, const char *p, size_t n, jobq__lines_ca
                      void *user_data)
 {
     while (n > 0) {
-        const char *last = lines->partial.n ? NULL : memrchr(p, '\n', n);
+        const char *last = lines->partial.n ? NULL : jobq__memrchr(p, '\n', n);
         size_t step;
 
         if (last) {

@@ -21,6 +21,7 @@
 
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/platform.h"
 #include "util/str.h"
 
 enum {
@@ -96,7 +97,6 @@ static void reopen(jobq__output *out, int64_t mono_ms)
 /* write() that consumes the SIGPIPE it raises. A SIGPIPE that was already pending is preserved. */
 static ssize_t write_quietly(int fd, const char *p, size_t n)
 {
-    static const struct timespec zero_timeout;
     sigset_t pipe_set, before, pending;
     ssize_t written;
     int saved;
@@ -108,7 +108,7 @@ static ssize_t write_quietly(int fd, const char *p, size_t n)
     written = write(fd, p, n);
     saved = errno;
     if (written < 0 && saved == EPIPE && !sigismember(&pending, SIGPIPE))
-        while (sigtimedwait(&pipe_set, NULL, &zero_timeout) < 0 && errno == EINTR)
+        while (jobq__os_signal_wait(&pipe_set, 0) < 0 && errno == EINTR)
             ;
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     errno = saved;
@@ -125,7 +125,7 @@ static size_t next_write_size(const jobq__output *out)
 {
     const char *p = out->pending.p + out->written;
     size_t n = pending_bytes(out) < PIPE_BUF ? pending_bytes(out) : PIPE_BUF;
-    const char *end = memrchr(p, '\n', n);
+    const char *end = jobq__memrchr(p, '\n', n);
 
     if (out->is_file)
         return pending_bytes(out);

@@ -10,7 +10,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -18,6 +17,7 @@
 #include "util/error.h"
 #include "util/fork.h"
 #include "util/lock_fd.h"
+#include "util/platform.h"
 #include "util/process.h"
 #include "util/str.h"
 #include "worker/common/connections.h"
@@ -155,7 +155,7 @@ int jobq__preflight_check(const jobq_worker *worker)
 
 static int is_other_running_thread(void *user_data, int thread)
 {
-    const char state = thread == syscall(SYS_gettid) ? '\0' : jobq__process_state(thread);
+    const char state = thread == jobq__os_thread_id() ? '\0' : jobq__process_state(thread);
 
     (void)user_data;
     return state == 'R' || state == 'D';

@@ -12,6 +12,7 @@
 #include "driver/pgsql/sql/queries/connect.sql.inc"
 #include "util/alloc.h"
 #include "util/clock.h"
+#include "util/platform.h"
 #include "util/rng.h"
 
 enum { MAX_ATTEMPTS = 10, TRY_AGAIN = 1, TEXT_FORMAT = 0, BINARY_FORMAT = 1 };
@@ -28,7 +29,7 @@ int jobq__pgsql_wait_socket(const PGconn *conn, short events, int64_t deadline_u
 
         if (remaining_us <= 0)
             return JOBQ_ETIMEOUT;
-        ready = jobq__poll_us(&fd, 1, remaining_us);
+        ready = jobq__os_poll_us(&fd, 1, remaining_us);
         if (ready > 0)
             return 0;
         if (ready < 0 && errno != EINTR)

@@ -17,6 +17,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/platform.h"
 
 enum { READ_CHUNK = 65536, KEEPALIVE_IDLE_S = 30, KEEPALIVE_INTERVAL_S = 10, KEEPALIVE_PROBES = 3 };
 enum { MAX_POLL_MS = 3600000 };
@@ -68,7 +69,7 @@ static void set_options(int fd)
 static int connect_socket(int family, const struct sockaddr *address, socklen_t n,
                           int64_t deadline_ms)
 {
-    int fd = socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), error = 0, rc;
+    int fd = jobq__os_socket(family, SOCK_STREAM), error = 0, rc;
     socklen_t size = sizeof(error);
 
     if (fd < 0)

@@ -1,0 +1,314 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Implements platform.h with Linux system calls.
+ */
+#include "util/platform.h"
+
+#if JOBQ__LINUX
+
+#include <fcntl.h>
+#include <linux/futex.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/inotify.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/random.h>
+#include <sys/resource.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/syscall.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include "util/fd.h"
+
+#ifndef sigev_notify_thread_id
+#define sigev_notify_thread_id _sigev_un._tid /* older headers lack the name */
+#endif
+
+enum { OLD_KERNEL_FDS = 4096 }; /* closed one by one where close_range is missing */
+
+static struct timespec timespec_of_ms(int64_t ms)
+{
+    return (struct timespec){.tv_sec = (time_t)(ms / 1000), .tv_nsec = (long)(ms % 1000) * 1000000};
+}
+
+/* ---- descriptors ----------------------------------------------------------------------------- */
+
+int jobq__os_pipe(int fds_out[2])
+{
+    return pipe2(fds_out, O_CLOEXEC | O_NONBLOCK);
+}
+
+/* A descriptor that is also open for reading counts as a reader of the pipe. */
+int jobq__os_pipe_writer(int fd)
+{
+    char name[64];
+
+    snprintf(name, sizeof(name), "/proc/self/fd/%d", fd);
+    return open(name, O_RDWR | O_CLOEXEC | O_NONBLOCK);
+}
+
+int jobq__os_socket(int family, int type)
+{
+    return socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+}
+
+int jobq__os_socket_pair(int fds_out[2])
+{
+    return socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, fds_out);
+}
+
+int jobq__os_replace_fd(int from, int to)
+{
+    return dup3(from, to, O_CLOEXEC);
+}
+
+void jobq__os_close_range(unsigned first, unsigned last)
+{
+    if (first > last || syscall(SYS_close_range, first, last, 0) == 0)
+        return;
+    for (unsigned fd = first; fd <= last && fd < OLD_KERNEL_FDS; fd++)
+        close((int)fd);
+}
+
+int jobq__os_poll_us(struct pollfd *fds, nfds_t n, int64_t timeout_us)
+{
+    struct timespec timeout = {0};
+
+    if (timeout_us > 0) {
+        timeout.tv_sec = timeout_us / 1000000;
+        timeout.tv_nsec = timeout_us % 1000000 * 1000;
+    }
+    return ppoll(fds, n, &timeout, NULL);
+}
+
+bool jobq__os_tcp_received_nothing(int fd)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+
+    /* The handshake counts as a segment, so 0 segments means that the kernel keeps no counters. */
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_segs_in > 0 &&
+           info.tcpi_bytes_received == 0;
+}
+
+/* ---- files ----------------------------------------------------------------------------------- */
+
+int jobq__os_anonymous_file(void)
+{
+    return memfd_create("jobqueue", MFD_CLOEXEC);
+}
+
+int jobq__os_sync_data(int fd)
+{
+    return fdatasync(fd);
+}
+
+int jobq__os_file_system_type(const char *path, uint32_t *type_out)
+{
+    struct statfs fs;
+
+    if (statfs(path, &fs) != 0)
+        return -1;
+    *type_out = (uint32_t)fs.f_type;
+    return 0;
+}
+
+int jobq__os_lock_set(int fd, struct flock *lock)
+{
+    return fcntl(fd, F_OFD_SETLK, lock);
+}
+
+int jobq__os_lock_test(int fd, struct flock *lock)
+{
+    return fcntl(fd, F_OFD_GETLK, lock);
+}
+
+int jobq__os_watch_open(void)
+{
+    return inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+}
+
+int jobq__os_watch_add(int fd, const char *path, jobq__watch_kind kind)
+{
+    static const uint32_t masks[] = {[JOBQ__WATCH_ATTRIBUTES] = IN_ATTRIB,
+                                     [JOBQ__WATCH_CONTENT] = IN_MODIFY,
+                                     [JOBQ__WATCH_ENTRIES] = IN_CREATE | IN_DELETE | IN_MOVED_FROM |
+                                                             IN_MOVED_TO | IN_ONLYDIR};
+
+    return inotify_add_watch(fd, path, masks[kind]);
+}
+
+static bool names_entry(const struct inotify_event *event, const char *name, const char *suffix)
+{
+    const size_t n = strlen(name);
+
+    return event->len > 0 && strncmp(event->name, name, n) == 0 &&
+           (event->name[n] == '\0' || strcmp(event->name + n, suffix) == 0);
+}
+
+jobq__file_events jobq__os_watch_read(int fd, const char *name, const char *suffix)
+{
+    _Alignas(struct inotify_event) char bytes[4096];
+    jobq__file_events seen = {false, false, false};
+    ssize_t n;
+
+    while (fd >= 0 && (n = read(fd, bytes, sizeof(bytes))) > 0)
+        for (char *p = bytes; p < bytes + n;) {
+            const struct inotify_event *event = (const void *)p;
+
+            seen.any = true;
+            seen.modified |= (event->mask & (IN_MODIFY | IN_Q_OVERFLOW)) != 0;
+            seen.replaced |= (event->mask & IN_IGNORED) != 0 || names_entry(event, name, suffix);
+            p += sizeof(*event) + event->len;
+        }
+    return seen;
+}
+
+/* ---- time and randomness --------------------------------------------------------------------- */
+
+void jobq__os_boot_id(char out[37])
+{
+    jobq__read_file("/proc/sys/kernel/random/boot_id", out, 37);
+}
+
+ssize_t jobq__os_random(void *p, size_t n)
+{
+    return getrandom(p, n, 0);
+}
+
+bool jobq__os_timer_create(jobq__os_timer *timer, int signal_number)
+{
+    struct sigevent event = {.sigev_notify = SIGEV_THREAD_ID, .sigev_signo = signal_number};
+
+    event.sigev_notify_thread_id = jobq__os_thread_id();
+    return timer_create(CLOCK_MONOTONIC, &event, &timer->id) == 0;
+}
+
+void jobq__os_timer_set(jobq__os_timer *timer, int64_t delay_ms, int64_t repeat_ms)
+{
+    struct itimerspec spec = {0};
+
+    if (delay_ms >= 0)
+        spec = (struct itimerspec){.it_value = timespec_of_ms(delay_ms),
+                                   .it_interval = timespec_of_ms(repeat_ms)};
+    if (delay_ms == 0)
+        spec.it_value.tv_nsec = 1; /* 0 would cancel */
+    timer_settime(timer->id, 0, &spec, NULL);
+}
+
+void jobq__os_timer_delete(jobq__os_timer *timer)
+{
+    timer_delete(timer->id);
+}
+
+/* ---- signals and waiting --------------------------------------------------------------------- */
+
+int jobq__os_signal_fd(const sigset_t *set)
+{
+    return signalfd(-1, set, SFD_CLOEXEC | SFD_NONBLOCK);
+}
+
+int jobq__os_signal_wait(const sigset_t *set, int64_t timeout_ms)
+{
+    const struct timespec timeout = timespec_of_ms(timeout_ms);
+
+    return sigtimedwait(set, NULL, &timeout);
+}
+
+void jobq__os_word_wait(_Atomic uint32_t *word, uint32_t seen, int64_t timeout_ms)
+{
+    const struct timespec limit = timespec_of_ms(timeout_ms);
+
+    syscall(SYS_futex, word, FUTEX_WAIT, seen, timeout_ms < 0 ? NULL : &limit, NULL, 0);
+}
+
+void jobq__os_word_wake(_Atomic uint32_t *word)
+{
+    syscall(SYS_futex, word, FUTEX_WAKE, 1, NULL, NULL, 0);
+}
+
+/* ---- processes ------------------------------------------------------------------------------- */
+
+void jobq__os_signal_on_parent_exit(int signal_number)
+{
+    prctl(PR_SET_PDEATHSIG, signal_number);
+}
+
+static bool watch_fd(int epoll, int fd)
+{
+    struct epoll_event event = {.events = EPOLLIN};
+
+    return fd >= 0 && epoll_ctl(epoll, EPOLL_CTL_ADD, fd, &event) == 0;
+}
+
+/* The pidfd stays open, because closing it would remove it from the epoll set. */
+int jobq__os_readable_or_exit_fd(int fd, pid_t pid)
+{
+    const int epoll = epoll_create1(EPOLL_CLOEXEC);
+    const int pidfd = (int)syscall(SYS_pidfd_open, pid, 0);
+
+    if (epoll >= 0 && watch_fd(epoll, pidfd) && watch_fd(epoll, fd))
+        return epoll;
+    if (epoll >= 0)
+        close(epoll);
+    return -1;
+}
+
+int jobq__os_thread_id(void)
+{
+    return (int)syscall(SYS_gettid);
+}
+
+/* The tag is the soft limit RLIMIT_LOCKS, which the kernel does not enforce. */
+void jobq__os_tag_set(uint64_t tag)
+{
+    const struct rlimit limit = {.rlim_cur = tag ? (rlim_t)tag : RLIM_INFINITY,
+                                 .rlim_max = RLIM_INFINITY};
+
+    setrlimit(RLIMIT_LOCKS, &limit);
+}
+
+uint64_t jobq__os_tag_get(pid_t pid)
+{
+    struct rlimit limit;
+
+    return prlimit(pid, RLIMIT_LOCKS, NULL, &limit) == 0 ? limit.rlim_cur : 0;
+}
+
+/* Returns the number that follows `key`, or 0 if the key is absent. */
+static int64_t find_number(const char *text, const char *key)
+{
+    const char *p = strstr(text, key);
+
+    return p ? strtoll(p + strlen(key), NULL, 10) : 0;
+}
+
+int64_t jobq__os_private_kb(void)
+{
+    static const char *const keys[] = {
+        "\nPrivate_Clean:", "\nPrivate_Dirty:", "\nPrivate_Hugetlb:"};
+    char text[4096];
+    int64_t sum = 0;
+
+    jobq__read_file("/proc/self/smaps_rollup", text, sizeof(text));
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+        sum += find_number(text, keys[i]);
+    return sum;
+}
+
+int64_t jobq__os_resident_kb(void)
+{
+    char text[128];
+
+    jobq__read_file("/proc/self/statm", text, sizeof(text));
+    return find_number(text, " ") * (sysconf(_SC_PAGESIZE) / 1024); /* the second field */
+}
+
+#endif
