@@ -18,6 +18,7 @@
 #include "integration/pool.h"
 
 #include "util/clock.h"
+#include "util/platform.h"
 
 /* Rule C5: the running job counts as crashed. Prefetched jobs run elsewhere without penalty. */
 static void test_child_crash_counts_only_for_running_job(void **state)
@@ -195,7 +196,8 @@ static void test_cause_of_crash_is_recorded(void **state)
         assert_true(pool_output_contains(p, text));
     }
     pool_assert_job(p, exited, "delayed failures=1 crashes=0 "); /* a failure, not a crash */
-    assert_true(pool_output_contains(p, "the handler called exit(3)"));
+    assert_true(
+        pool_output_contains(p, JOBQ__LINUX ? "the handler called exit(3)" : "called exit()"));
 }
 
 /* Rule M1: the event and its job are delivered once, to the next idle child. */

@@ -7,12 +7,14 @@
 #
 # "zts" tests thread-safe PHP (tools/dev/zts.sh). "spaces" tests a clone whose path contains spaces. "servers" is
 # described in tools/dev/matrix_servers.sh.
+# "posix" and "cross" are described in tools/dev/matrix_platforms.sh.
 # shellcheck shell=bash disable=SC2034,SC1091
 
 . "$ROOT/tools/dev/matrix_servers.sh"
 . "$ROOT/tools/dev/matrix_interpreters.sh"
+. "$ROOT/tools/dev/matrix_platforms.sh"
 
-MATRIX=(bookworm trixie zts spaces servers interpreters)
+MATRIX=(bookworm trixie zts spaces servers interpreters posix cross)
 
 # "DESCRIPTION | FUNCTION of tools/dev/matrix_steps.sh [ARGUMENT]"; a failure skips the release's remaining steps
 MATRIX_STEPS='
@@ -128,9 +130,9 @@ matrix() {
     mkdir -p "$BUILD/logs"
     [ $# -gt 0 ] || set -- "${MATRIX[@]}"
     for environment; do
-        [[ $environment = @(servers|interpreters) || $environment = *-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
+        [[ $environment = @(servers|interpreters|posix|cross) || $environment = *-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
         case $environment in
-            zts | spaces | servers | interpreters) ("matrix_$environment") || failed=1 ;;
+            zts | spaces | servers | interpreters | posix | cross) ("matrix_$environment") || failed=1 ;;
             php-* | python-*) ("matrix_${environment%-*}" "$environment") || failed=1 ;;
             *-*) (matrix_server "$environment") || failed=1 ;;
             *)
