@@ -34,6 +34,12 @@
 #elif !defined(__linux__)
 extern char **environ;
 #endif
+#ifndef __linux__
+#define MADV_REMOVE MADV_DONTNEED /* only a hint: the shared pages may stay allocated */
+#endif
+#ifdef __FreeBSD__
+#define MAP_NORESERVE 0
+#endif
 
 /* ---- descriptors ----------------------------------------------------------------------------- */
 
@@ -149,7 +155,7 @@ void jobq__os_tag_set(uint64_t tag);
 /* Returns another process's tag. Without one, the result is 0 or a resource limit. */
 uint64_t jobq__os_tag_get(pid_t pid);
 /* Memory that no other process shares, and resident memory. The first takes milliseconds in a large
- * process. Fallback: both are the peak resident size, which includes shared pages. */
+ * process. Fallback: the peak resident size, and for the first its growth since the fork. */
 int64_t jobq__os_private_kb(void);
 int64_t jobq__os_resident_kb(void);
 

@@ -368,9 +368,21 @@ uint64_t jobq__os_tag_get(pid_t pid)
     return 0;
 }
 
+static int64_t inherited_kb;
+
+static void record_inherited_size(void)
+{
+    inherited_kb = jobq__os_resident_kb();
+}
+
+__attribute__((constructor)) static void install_fork_handler(void)
+{
+    pthread_atfork(NULL, NULL, record_inherited_size);
+}
+
 int64_t jobq__os_private_kb(void)
 {
-    return jobq__os_resident_kb();
+    return jobq__os_resident_kb() - inherited_kb;
 }
 
 int64_t jobq__os_resident_kb(void)

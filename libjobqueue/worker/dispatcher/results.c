@@ -194,6 +194,7 @@ static void describe_death(const jobq__slot *slot, char *out, size_t size)
 static jobq_outcome classify_death(const jobq__slot *slot, uint64_t delivery_number,
                                    bool had_concurrent_jobs)
 {
+    int status = atomic_load(&slot->wait_status); /* macOS takes its address */
     uint32_t kind = atomic_load(&slot->kill_kind);
 
     if (kind == JOBQ__KILL_STOP)
@@ -203,8 +204,7 @@ static jobq_outcome classify_death(const jobq__slot *slot, uint64_t delivery_num
                                                                       : JOBQ_OUTCOME_STOPPED;
     /* A normal exit without a fatal error means that the handler called exit(). With concurrent
      * jobs the caller is unknown, so they all count as crashed. */
-    if (!had_concurrent_jobs && WIFEXITED(atomic_load(&slot->wait_status)) &&
-        atomic_load(&slot->fatal_n) == 0)
+    if (!had_concurrent_jobs && WIFEXITED(status) && atomic_load(&slot->fatal_n) == 0)
         return JOBQ_OUTCOME_EXITED;
     return JOBQ_OUTCOME_CRASHED;
 }

@@ -14,6 +14,7 @@
 
 #include "util/alloc.h"
 #include "util/error.h"
+#include "util/platform.h"
 
 enum { DELIVERIES_PER_PROCESS = 1024, DELIVERIES_MIN = 64 };
 

@@ -273,11 +273,11 @@ static size_t max_body(const jobq_worker *worker)
     const size_t minimum = (size_t)worker->queue->conf->s.max_payload;
     const size_t slots = 2 * (size_t)worker->run_conf->s.processes;
     struct rlimit limit;
-    rlim_t share;
+    uint64_t share;
 
     if (getrlimit(RLIMIT_AS, &limit) != 0 || limit.rlim_cur == RLIM_INFINITY)
         return wanted;
-    share = limit.rlim_cur / 8 / slots;
+    share = (uint64_t)limit.rlim_cur / 8 / slots;
     if (share < minimum)
         share = minimum;
     return share < wanted ? (size_t)share : wanted;
