@@ -28,10 +28,15 @@
 
 #ifdef __APPLE__
 #include <crt_externs.h>
+#include <libkern/OSByteOrder.h>
+#define htobe64 OSSwapHostToBigInt64
 #define environ (*_NSGetEnviron())
 #define st_mtim st_mtimespec
 #define TCP_KEEPIDLE TCP_KEEPALIVE
-#elif !defined(__linux__)
+#elif defined(__linux__)
+#include <endian.h>
+#else
+#include <sys/endian.h>
 extern char **environ;
 #endif
 #ifndef __linux__

@@ -2,9 +2,8 @@
  *
  * Encodes parameters in binary format. The text format would silently truncate a value at a NUL.
  */
-#include <endian.h>
-
 #include "driver/pgsql/pgsql.h"
+#include "util/platform.h"
 
 uint64_t jobq__pgsql_hash(uint64_t hash, jobq_slice bytes)
 {
