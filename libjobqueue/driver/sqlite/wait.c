@@ -2,10 +2,10 @@
  *
  * Waits until a job may be ready, using two inotify descriptors.
  *
- * notify_fd watches the -shm file for JOBQ__WATCH_ATTRIBUTES. This library touches that file after it commits a
+ * notify_fd watches the -shm file for IN_ATTRIB. This library touches that file after it commits a
  * push, so the queues are checked immediately.
  *
- * change_fd watches the WAL for JOBQ__WATCH_CONTENT, to detect pushes by other programs. The event arrives
+ * change_fd watches the WAL for IN_MODIFY, to detect pushes by other programs. The event arrives
  * before the commit is visible, so the queues are checked several times at growing intervals. It
  * also watches the directory, to detect that the database was deleted or replaced.
  *
