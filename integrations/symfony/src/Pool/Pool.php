@@ -67,6 +67,7 @@ final class Pool
             ->on('looping', $this->beforeNextJob(...))
             ->on('child.stopping', $this->messenger->stop(...))
             ->on('job.crashed', $this->logCrash(...))
+            ->on('job.timed_out', $this->logTimeout(...))
             ->on('store.error', fn (Event $event) => $this->logger->error('The jobqueue store failed: {message}', $event->data))
             ->run(array_column($this->transports, 'queue'));
     }
@@ -155,6 +156,15 @@ final class Pool
     {
         $this->logger->critical(
             'The process handling message {id} ({name}) crashed.',
+            ['id' => $event->job?->id, 'name' => $event->job?->name] + $event->data,
+        );
+    }
+
+    /** Messenger logs a failure that it retries as a warning, which Symfony's default logger hides. */
+    private function logTimeout(Event $event): void
+    {
+        $this->logger->error(
+            'Message {id} ({name}) exceeded the timeout, and its process was killed.',
             ['id' => $event->job?->id, 'name' => $event->job?->name] + $event->data,
         );
     }
