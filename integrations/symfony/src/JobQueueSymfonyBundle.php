@@ -9,7 +9,6 @@ use Symfony\Component\DependencyInjection\ContainerBuilder;
 use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
 use Symfony\Component\HttpKernel\Bundle\AbstractBundle;
 
-use function Symfony\Component\DependencyInjection\Loader\Configurator\inline_service;
 use function Symfony\Component\DependencyInjection\Loader\Configurator\service;
 
 /** Registers the `jobqueue:` Messenger transport and the jobqueue:work command. It has no configuration of its own. */
@@ -23,6 +22,9 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                 ->args([service('logger')])
                 ->tag('messenger.transport_factory')
                 ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->set('jobqueue.doctrine_connections', DoctrineConnections::class)
+                ->args([service('doctrine')->nullOnInvalid(), service('logger')])
+                ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.work_command', WorkCommand::class)
                 ->args([
                     service('messenger.routable_message_bus'),
@@ -31,7 +33,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                     service('logger'),
                     service('messenger.listener.reset_services'),
                     service('cache.messenger.restart_workers_signal'),
-                    inline_service(DoctrineConnections::class)->args([service('doctrine')->nullOnInvalid()]),
+                    service('jobqueue.doctrine_connections'),
                     service('messenger.rate_limiter_locator')->nullOnInvalid(),
                 ])
                 ->tag('console.command')

@@ -71,6 +71,7 @@ final class WorkCommand
             $this->events,
             $this->logger,
             $this->rateLimitersOf($receivers),
+            $this->connections,
         );
         if ($reset) {
             $this->events->addSubscriber($this->resetServices);

@@ -30,6 +30,47 @@ def test_the_worker_does_not_fork_during_a_transaction(pool):
     assert 'transaction on the connection "default"' in output
 
 
+@pytest.mark.parametrize(
+    "ending",
+    [
+        "throw new Exception\\UnrecoverableMessageHandlingException()",
+        "$this->db->beginTransaction()",
+        "$this->db->getNativeConnection()->rollBack()",
+    ],
+    ids=["throw", "nested", "rollback-fails"],
+)
+def test_a_transaction_left_open_does_not_swallow_later_writes(pool, ending):
+    """The listener stands in for a failure transport that uses the same connection."""
+    listen = """$this->events->addListener(Event\\WorkerMessageFailedEvent::class,
+        fn () => $this->db->insert('pids', ['pid' => 2]))"""
+    pool.send(
+        f"$this->db->beginTransaction(); $this->db->insert('pids', ['pid' => 1]); {ending}",
+        "$this->db->insert('pids', ['pid' => 3])",
+    )
+    output = pool.work("async", "--limit=2", on_boot=f"{CONNECT}; {listen}").output()
+    rows = pool.run("return $this->db->fetchFirstColumn('SELECT pid FROM pids')")
+    assert rows == ([2, 3] if "throw" in ending else [3])
+    assert output.count('left open on the Doctrine connection "default"') == 1
+
+
+def test_a_transaction_that_listeners_manage_is_left_to_them(pool):
+    listen = """foreach (['Received' => 'beginTransaction', 'Handled' => 'commit'] as $event => $call)
+        $this->events->addListener(Event::class."\\\\WorkerMessage{$event}Event", fn () => $this->db->$call())"""
+    pool.send("$this->db->insert('pids', ['pid' => $this->db->getTransactionNestingLevel()])")
+    assert (
+        "left open" not in pool.work("async", "--limit=1", on_boot=f"{CONNECT}; {listen}").output()
+    )
+    assert pool.run("return $this->db->fetchFirstColumn('SELECT pid FROM pids')") == [1]
+
+
+def test_a_timeout_is_logged_even_if_the_message_is_retried(pool):
+    [message] = pool.send("if ($this->first()) $this->await()")
+    worker = pool.work("async", "--timeout=2")
+    wait_until(lambda: pool.events("Handled"))
+    worker.terminate()
+    assert f"Message {message} (symfony:App\\Run) exceeded the timeout" in worker.output()
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "code, error",

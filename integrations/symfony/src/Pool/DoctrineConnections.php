@@ -6,33 +6,73 @@ namespace JobQueue\Symfony\Pool;
 
 use Doctrine\DBAL\Connection;
 use Doctrine\Persistence\ConnectionRegistry;
+use Psr\Log\LoggerInterface;
 use Symfony\Component\Console\Exception\RuntimeException;
 
 /**
- * Closes the Doctrine connections that the application opened while booting, so that forked children do not share them.
- * Doctrine reconnects on first use.
+ * Keeps the application's Doctrine connections from being shared by processes, and its transactions from being shared by messages.
  *
  * @internal
  */
 final class DoctrineConnections
 {
     /** @param ConnectionRegistry|null $registry null if the application does not use Doctrine */
-    public function __construct(private readonly ?ConnectionRegistry $registry)
+    public function __construct(private readonly ?ConnectionRegistry $registry, private readonly LoggerInterface $logger)
     {
     }
 
-    /** @throws RuntimeException if closing would discard a transaction */
+    /**
+     * Closes the connections that the application opened while booting. Doctrine reconnects on first use.
+     *
+     * @throws RuntimeException if closing would discard a transaction
+     */
     public function closeBeforeFork(): void
     {
-        foreach ($this->registry?->getConnections() ?? [] as $name => $connection) {
-            if (! $connection instanceof Connection || ! $connection->isConnected()) {
-                continue;
-            }
+        foreach ($this->connected() as $name => $connection) {
             if ($connection->isTransactionActive()) {
                 throw new RuntimeException("jobqueue:work cannot fork during a transaction on the connection \"$name\". Commit it first.");
             }
             $connection->close();
         }
         gc_collect_cycles(); // An unreachable statement keeps its connection open.
+    }
+
+    /** @return array<string, int> the depth of nested transactions, by connection name */
+    public function transactionLevels(): array
+    {
+        return array_map(static fn (Connection $connection) => $connection->getTransactionNestingLevel(), $this->connected());
+    }
+
+    /**
+     * Rolls back and logs transactions that were left open. Later writes would join them and never be committed.
+     *
+     * @param array<string, int> $keep an earlier result of transactionLevels(); those transactions stay open
+     */
+    public function rollBackAbandoned(array $keep = []): void
+    {
+        foreach ($this->connected() as $name => $connection) {
+            // Without auto-commit, Doctrine always keeps one transaction open.
+            $level = max($keep[$name] ?? 0, $connection->isAutoCommit() ? 0 : 1);
+            if ($connection->getTransactionNestingLevel() <= $level) {
+                continue;
+            }
+            try {
+                while ($connection->getTransactionNestingLevel() > $level) {
+                    $connection->rollBack();
+                }
+            } catch (\Exception) {
+                $connection->close(); // The database discards the transaction, if it still exists.
+            }
+            $this->logger->error('Rolled back a transaction that was left open on the Doctrine connection "{connection}".', ['connection' => $name]);
+        }
+    }
+
+    /** @return array<string, Connection> by name */
+    private function connected(): array
+    {
+        return array_filter(
+            $this->registry?->getConnections() ?? [],
+            static fn (object $connection) => $connection instanceof Connection && $connection->isConnected(),
+        );
     }
 }

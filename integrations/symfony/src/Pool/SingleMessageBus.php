@@ -19,7 +19,7 @@ final class SingleMessageBus implements MessageBusInterface
     /** If set, dispatch() throws this instead of calling the handlers. */
     public ?\Throwable $failure = null;
 
-    public function __construct(private readonly MessageBusInterface $bus)
+    public function __construct(private readonly MessageBusInterface $bus, private readonly DoctrineConnections $connections)
     {
     }
 
@@ -29,6 +29,12 @@ final class SingleMessageBus implements MessageBusInterface
             throw $this->failure;
         }
 
-        return $this->bus->dispatch(Envelope::wrap($message, $stamps)->withoutAll(AckStamp::class));
+        $levels = $this->connections->transactionLevels();
+        try {
+            return $this->bus->dispatch(Envelope::wrap($message, $stamps)->withoutAll(AckStamp::class));
+        } finally {
+            // This must precede Messenger's listeners: the failure transport may write to the same connection.
+            $this->connections->rollBackAbandoned(keep: $levels);
+        }
     }
 }

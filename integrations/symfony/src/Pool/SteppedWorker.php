@@ -41,9 +41,10 @@ final class SteppedWorker
         EventDispatcherInterface $events,
         LoggerInterface $logger,
         array $rateLimiters,
+        private readonly DoctrineConnections $connections,
     ) {
         $this->inboxes = array_map(static fn (Transport $transport) => new Inbox($transport), $transports);
-        $this->bus = new SingleMessageBus($bus);
+        $this->bus = new SingleMessageBus($bus, $connections);
         $this->worker = new Worker($this->inboxes, $this->bus, new StartOnceDispatcher($events), $logger, $rateLimiters);
     }
 
@@ -86,6 +87,8 @@ final class SteppedWorker
             $this->worker->run(['sleep' => 0]);
         } catch (EndOfTurn) {
             $this->stopped = false;
+        } finally {
+            $this->connections->rollBackAbandoned(); // Listeners can leave transactions open too.
         }
     }
 }
