@@ -52,6 +52,13 @@ def test_worker_builds_the_report(serve, tmp_path):
         assert client.get("/reports/unknown").status_code == 404
 
 
+def test_invalid_requests(serve):
+    with serve("memory:") as client:
+        for id in ("%00", "not%20an%20id", "x" * 1000):
+            assert client.get(f"/reports/{id}").status_code == 404
+        assert client.post("/reports", params={"year": 10**23}).status_code == 422
+
+
 def test_unavailable_store(serve):
     with serve("redis://127.0.0.1:1") as client:
         assert client.post("/reports?year=2026").status_code == 503

@@ -18,7 +18,7 @@ worker = Worker(queue, tasks=[build_report])
 
 
 @app.post("/reports", status_code=202)
-async def create_report(year: int):
+async def create_report(year: int = Query(ge=1, le=9999)):
     return {"id": await build_report.apush(queue, year=year)}
 
 
@@ -28,7 +28,7 @@ async def read_report(id: str, wait: float = Query(0, ge=0, le=30)):
         return await queue.await_(id, timeout=wait)
     except WaitTimeout:
         return JSONResponse({"id": id}, status_code=202)
-    except NotFound:
+    except (NotFound, ValueError):  # ValueError: not a valid job id
         raise HTTPException(404, "There is no such report.")
     except JobDead:
         raise HTTPException(500, "The report could not be built.")
