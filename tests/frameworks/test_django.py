@@ -277,6 +277,56 @@ def test_a_dropped_connection_affects_only_its_job(project, max_age):
 
 
 @on_postgresql
+def test_a_timeout_ends_the_query_and_releases_its_locks(project):
+    project.options["TASK_OPTIONS"] = {"shop.tasks.hang_in_query": {"timeout": 2}}
+    project.run(
+        """
+        result = hang_in_query.enqueue(1)
+        work()
+        assert backend.queue.find(result.id).reason == "timed_out"
+        query("SELECT set_config('lock_timeout', '30s', false)")
+        Note.objects.create(id=1, text="retry")
+        """
+    )
+
+
+@on_postgresql
+@pytest.mark.parametrize("configured, expected", [(0, "1s"), (5000, "5s")])
+def test_every_connection_of_the_worker_is_checked(project, configured, expected):
+    project.database["CONN_MAX_AGE"] = None
+    project.database["OPTIONS"]["options"] = f"-c client_connection_check_interval={configured}"
+    project.run(
+        f"""
+        results = [task.enqueue("client_connection_check_interval") for task in (show, ashow)]
+        os.environ["QUERY_AT_IMPORT"] = "1"
+        work("--preload=false")
+        assert [refreshed(result).return_value for result in results] == ["{expected}"] * 2
+        """
+    )
+
+
+@on_postgresql
+def test_a_server_may_reject_the_connection_check(project):
+    project.run(
+        """
+        from jobqueue.django._worker import _enable_connection_check
+
+        def reject(execute, sql, *arguments):
+            return execute("SET client_connection_check_interval = -1", *arguments)
+
+        for autocommit in (True, False):
+            connection.set_autocommit(autocommit)
+            with connection.execute_wrapper(reject):
+                _enable_connection_check(connection)
+            assert query("SHOW client_connection_check_interval") == "0"
+        _enable_connection_check(connection)
+        connection.rollback()
+        assert query("SHOW client_connection_check_interval") == "1s"
+        """
+    )
+
+
+@on_postgresql
 def test_children_never_share_a_connection(project):
     project.database["CONN_MAX_AGE"] = None
     project.run(

@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Any
 
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from django.core.exceptions import ImproperlyConfigured
-from django.db import connections
+from django.db import Error, connections
+from django.db.backends.signals import connection_created
 from django.tasks import TaskContext, TaskResultStatus
 from django.tasks.signals import task_finished, task_started
 from django.utils import timezone
@@ -27,6 +28,12 @@ from ._results import result_of_info, result_of_job, update
 
 if TYPE_CHECKING:
     from .backend import Backend
+
+# Keeps an interval that is already configured. Before PostgreSQL 14, the setting reads as NULL.
+_ENABLE_CONNECTION_CHECK = """
+    SELECT set_config('client_connection_check_interval', '1s', false)
+    WHERE current_setting('client_connection_check_interval', true) = '0'
+"""
 
 
 class DjangoWorker(Worker):
@@ -60,7 +67,28 @@ class DjangoWorker(Worker):
             self.handle(name, handler, failed=runner.failed, **overrides.get(name, {}))
 
     def _run(self, queues: Any, overrides: Any, output: Any) -> int:
+        connection_created.connect(_enable_connection_check)
+        for connection in connections.all(initialized_only=True):  # opened during an import
+            if connection.connection is not None and connection.get_autocommit():
+                _enable_connection_check(connection)
         return super()._run(queues or self._backend.queue_order, overrides, output)
+
+
+def _enable_connection_check(connection: Any, **kwargs: Any) -> None:
+    """Makes PostgreSQL abort the query of a process that was killed, for example by a timeout.
+
+    By default, the query would run to its end and keep its locks, which would block the retry.
+    """
+    if connection.vendor != "postgresql":
+        return
+    end_transaction = connection.commit
+    try:
+        with connection.cursor() as cursor:
+            cursor.execute(_ENABLE_CONNECTION_CHECK)
+    except Error:  # some servers reject the setting, for example on Windows
+        end_transaction = connection.rollback
+    if not connection.get_autocommit():
+        end_transaction()
 
 
 def _with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:

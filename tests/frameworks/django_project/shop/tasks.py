@@ -98,6 +98,13 @@ async def ahang():
 
 
 @task
+def hang_in_query(id):
+    with transaction.atomic():
+        Note.objects.create(id=id, text="timed out")
+        query("SELECT pg_sleep(200)")
+
+
+@task
 def leave_atomic_open():
     transaction.atomic().__enter__()
 
@@ -110,6 +117,16 @@ def drop_connection():
 @task
 async def adrop_connection():
     await sync_to_async(drop_connection.func)()
+
+
+@task
+def show(setting):
+    return query(f"SHOW {setting}")
+
+
+@task
+async def ashow(setting):
+    return await sync_to_async(show.func)(setting)
 
 
 @task
