@@ -4,7 +4,10 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use Doctrine\DBAL\Driver\Middleware;
+use JobQueue\Symfony\Pool\DisconnectCheck;
 use JobQueue\Symfony\Pool\DoctrineConnections;
+use JobQueue\Symfony\Pool\WorkerMode;
 use Symfony\Component\DependencyInjection\ContainerBuilder;
 use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
 use Symfony\Component\HttpKernel\Bundle\AbstractBundle;
@@ -25,6 +28,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->set('jobqueue.doctrine_connections', DoctrineConnections::class)
                 ->args([service('doctrine')->nullOnInvalid(), service('logger')])
                 ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->set('jobqueue.worker_mode', WorkerMode::class)
             ->set('jobqueue.work_command', WorkCommand::class)
                 ->args([
                     service('messenger.routable_message_bus'),
@@ -34,9 +38,17 @@ final class JobQueueSymfonyBundle extends AbstractBundle
                     service('messenger.listener.reset_services'),
                     service('cache.messenger.restart_workers_signal'),
                     service('jobqueue.doctrine_connections'),
+                    service('jobqueue.worker_mode'),
                     service('messenger.rate_limiter_locator')->nullOnInvalid(),
                 ])
                 ->tag('console.command')
                 ->tag('monolog.logger', ['channel' => 'messenger']);
+
+        if (interface_exists(Middleware::class)) {
+            $container->services()
+                ->set('jobqueue.disconnect_check', DisconnectCheck::class)
+                    ->args([service('jobqueue.worker_mode')])
+                    ->tag('doctrine.middleware');
+        }
     }
 }

@@ -7,6 +7,7 @@ namespace JobQueue\Symfony;
 use JobQueue\Symfony\Pool\DoctrineConnections;
 use JobQueue\Symfony\Pool\Pool;
 use JobQueue\Symfony\Pool\SteppedWorker;
+use JobQueue\Symfony\Pool\WorkerMode;
 use Psr\Cache\CacheItemPoolInterface;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Console\Attribute\Argument;
@@ -39,6 +40,7 @@ final class WorkCommand
         private readonly ResetServicesListener $resetServices,
         private readonly CacheItemPoolInterface $restartSignalCache,
         private readonly DoctrineConnections $connections,
+        private readonly WorkerMode $mode,
         private readonly ?ServiceProviderInterface $rateLimiters,
     ) {
     }
@@ -64,6 +66,7 @@ final class WorkCommand
         if ($processes < 1) {
             throw new InvalidOptionException("--processes must be at least 1, got $processes. To avoid forking, use messenger:consume.");
         }
+        $this->mode->killsChildren = $timeout > 0 || $drain > 0;
         $transports = $this->transports($receivers);
         $messenger = new SteppedWorker(
             $transports,
