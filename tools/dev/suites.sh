@@ -98,7 +98,7 @@ run_together() {
     files=$(for suite; do selected_files "$suite"; done | xargs)
     note "running $*"
     # Automake's own summary counts files. The report below counts test cases, and checks each file's result.
-    (cd "$BUILD" && PYTEST_ADDOPTS="-m '${markers[$SPEED]}' ${PYTEST_ADDOPTS:-}" make -s -j"$jobs" check-TESTS TESTS="$files" check_PROGRAMS= 2>&1 8>&-) |
+    (cd "$BUILD" && TEST_MARKERS=${markers[$SPEED]} make -s -j"$jobs" check-TESTS TESTS="$files" check_PROGRAMS= 2>&1 8>&-) |
         grep --line-buffered -vE '^(=====|# |Testsuite summary|See |make.*(Error|directory))' || true
     for suite; do report_suite "$suite"; done
 }
