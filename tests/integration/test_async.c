@@ -247,7 +247,8 @@ static void test_g1_concurrency_limit(void **state)
     assert_int_equal(pool_ledger_pid_count(p, "begin sleep"), 2);
 }
 
-/* Rule C5: when the child dies, each running job records a shared crash. */
+/* Rule C5: when a child dies while running several jobs, each job records a crash. Its history
+ * entry is marked "shared", because any of the jobs may have caused the crash. */
 static void test_c5_crash_is_shared(void **state)
 {
     pool *p = *state;
@@ -266,8 +267,8 @@ static void test_c5_crash_is_shared(void **state)
     pool_stop(p, 30);
 }
 
-/* A handler's exit normally counts as a failure (rule D4). Here it counts as a shared crash,
- * because the _exit() call cannot be attributed to one job. */
+/* A handler's exit normally counts as a failure (rule D4). If the child is running several jobs,
+ * each of them records a crash instead, because the _exit() call cannot be attributed to one. */
 static void test_c5_exit_is_shared(void **state)
 {
     pool *p = *state;
@@ -282,7 +283,7 @@ static void test_c5_exit_is_shared(void **state)
     pool_stop(p, 30);
 }
 
-/* The crash of a job that runs alone is not marked as shared. */
+/* A job that runs alone caused the crash, so its history entry is not marked "shared". */
 static void test_c5_lone_crash_is_not_shared(void **state)
 {
     pool *p = *state;
