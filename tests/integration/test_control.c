@@ -259,7 +259,8 @@ static void test_g3_idle_timeout_applies_while_paused(void **state)
     assert_int_equal(pool_ledger_count(p, "begin noop"), 0);
 }
 
-/* `force` ignores a global pause but not a queue's pause. Pauses survive worker restarts. */
+/* A worker with the option `force` ignores a global pause but not a queue's pause.
+ * Pauses survive worker restarts. */
 static void test_l1_force_ignores_only_global_pause(void **state)
 {
     fixture *f = *state;

@@ -57,7 +57,7 @@ static void check_single_hook(const pool *p, const char *reason, const char *id)
     assert_int_equal(pool_ledger_count(p, "hook-done default "), 1);
 }
 
-/* Runs a job that dies. A worker with stop_when_empty must run the hook before it exits. */
+/* Runs a job that dies. The worker exits when the queue is empty, but must run the hook first. */
 static void check_hook_runs_for(pool *p, const char *name, int arg, const char *options,
                                 const char *reason)
 {
@@ -286,7 +286,8 @@ static void test_hooks_run_after_descriptors_are_closed(void **state)
     assert_int_equal(pool_ledger_count(p, "hook "), 3);
 }
 
-/* With `once` or max_jobs, the worker waits for hooks and does not count them as jobs. */
+/* A worker with a job limit (the option `once` or `max_jobs`) waits for failure hooks before it
+ * exits, and does not count them as jobs. */
 static void test_once_waits_for_hook(void **state)
 {
     pool *p = *state;
@@ -300,8 +301,9 @@ static void test_once_waits_for_hook(void **state)
     assert_int_equal(pool_stat(p, JOBQ_STAT_READY), 1);
 }
 
-/* Rule D1: after a failed cleanup callback, the job counts towards `once` immediately, but is only
- * buried after its child has exited. The worker must still wait for the hook. */
+/* Rule D1: the option `once` makes the worker exit after one job. A job whose cleanup callback
+ * fails reaches that limit immediately, but is stored as dead only after its child has exited. The
+ * worker must still wait for the failure hook. */
 static void test_once_waits_for_hook_after_failed_cleanup(void **state)
 {
     pool *p = *state;

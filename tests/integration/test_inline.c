@@ -147,7 +147,7 @@ static int64_t job_field(fixture *f, const char *id, jobq_info_number_field whic
     return value;
 }
 
-/* Rule D1: a completed job is deleted. Rule G3: stop_when_empty stops the worker. */
+/* Rule D1: a completed job is deleted. Rule G3: the worker exits when the queue is empty. */
 static void test_completed_job_is_deleted(void **state)
 {
     fixture *f = *state;
@@ -193,7 +193,8 @@ static void test_last_job_age_is_reported(void **state)
     assert_worker_stops(f, 0);
 }
 
-/* Rules H1, N2: the job is interrupted `drain` seconds after the first stop signal. */
+/* Rules H1, N2: the job is interrupted when the shutdown timeout (the option `drain`) expires.
+ * The timeout starts at the first stop signal. */
 static void test_drain_timeout_interrupts_job(void **state)
 {
     fixture *f = *state;
@@ -605,7 +606,7 @@ static void test_restart_is_detected_after_store_wipe(void **state)
     assert_string_equal(jobq_worker_stop_reason(f->worker), "restart requested");
 }
 
-/* Rules L1, G3: stop_when_empty treats a paused queue as empty. */
+/* Rules L1, G3: a worker that exits when its queues are empty treats a paused queue as empty. */
 static void test_paused_queue_counts_as_empty(void **state)
 {
     fixture *f = *state;

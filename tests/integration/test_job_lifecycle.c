@@ -411,7 +411,7 @@ static void test_n4_worker_name_is_logged_and_stored(void **state)
     pool_stop(p, 20);
 }
 
-/* Rule G1: `rest` is a pause after each job, not before the first. */
+/* Rule G1: the option `rest` makes the worker pause after each job, not before the first. */
 static void test_g1_rest_pauses_between_jobs(void **state)
 {
     pool *p = *state;

@@ -39,7 +39,8 @@ static void test_child_crash_counts_only_for_running_job(void **state)
     assert_true(pool_output_contains(p, "by signal 9"));
 }
 
-/* Rule G3: stop_when_empty waits for jobs that were requeued because no child was available. */
+/* Rule G3: a worker that exits when its queues are empty still runs the jobs that were requeued
+ * because no child was available. */
 static void test_stop_when_empty_runs_requeued(void **state)
 {
     pool *p = *state;

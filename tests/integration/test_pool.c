@@ -35,7 +35,7 @@ static void test_every_job_runs_once(void **state)
     assert_true(pool_all_exited(p));
 }
 
-/* Rule G3: `once` runs one job and leaves the others ready. */
+/* Rule G3: with the option `once`, the worker runs one job and leaves the others ready. */
 static void test_once_runs_one_job(void **state)
 {
     pool *p = *state;
@@ -55,7 +55,8 @@ static void test_once_exits_on_empty_queue(void **state)
     assert_int_equal(pool_ledger_count(p, "begin"), 0);
 }
 
-/* Rule G3: max_jobs is not exceeded, even with several children running concurrently. */
+/* Rule G3: the worker runs no more jobs than the option `max_jobs` allows, even with several
+ * children running concurrently. */
 static void test_max_jobs_is_exact(void **state)
 {
     pool *p = *state;

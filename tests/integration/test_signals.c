@@ -104,7 +104,8 @@ static void test_second_signal_interrupts(void **state)
     pool_assert_job(p, unresponsive, "ready failures=0 crashes=0 ");
 }
 
-/* Rule H1: running jobs are interrupted `drain` seconds after fetching stops. */
+/* Rule H1: running jobs are interrupted when the shutdown timeout (the option `drain`) expires.
+ * The timeout starts when fetching stops. */
 static void test_drain_timeout_interrupts_jobs(void **state)
 {
     pool *p = *state;

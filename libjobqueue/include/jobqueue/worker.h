@@ -76,7 +76,8 @@ JOBQ_API void jobq_worker_set_failure_hooks(jobq_worker *worker, bool runs_hooks
 JOBQ_API int jobq_worker_listen(jobq_worker *worker, const char *event);
 /* Call this while handling the `looping` event to keep this process from starting jobs until the
  * next such event. Its unstarted jobs are requeued within a second. If all processes veto, the
- * queues count as empty for `stop_when_empty`. Has no effect at other times. @since 0.1 */
+ * queues count as empty, and a worker with the option `stop_when_empty` exits. Has no effect at
+ * other times. @since 0.1 */
 JOBQ_API void jobq_worker_veto(jobq_worker *worker);
 
 /* A binding's callbacks for forks, interruptions and waits. Any of them may be NULL. */

@@ -2,7 +2,7 @@
  *
  * Emits two events in the processes that run handlers, if they have listeners.
  *
- * `looping` is emitted before each job, and every `sleep` interval while idle. If a listener
+ * `looping` is emitted before each job, and at the polling interval while idle. If a listener
  * vetoes, no job starts until the next `looping` event. `idle` is emitted once each time the
  * process runs out of jobs.
  */

@@ -46,7 +46,7 @@ static int64_t next_interrupt(const struct jobq__inline *state)
     return timeout && drain ? (timeout < drain ? timeout : drain) : timeout ? timeout : drain;
 }
 
-/* Starts the `drain` timeout at the first stop request. */
+/* At the first stop request, starts the time that the job has to finish (the option `drain`). */
 static void begin_drain(struct jobq__inline *state)
 {
     int64_t drain_ms = state->scheduler->settings->drain_ms;

@@ -60,7 +60,7 @@ typedef struct {
     jobq__atomic_u32 assigned; /* jobs in children */
     jobq__atomic_i64 next_delivery;
     jobq__atomic_i64 counters[JOBQ__COUNTERS];
-    jobq__atomic_i64 jobs_run; /* handlers that ran (max_jobs counts these) */
+    jobq__atomic_i64 jobs_run; /* handlers that ran (compared with the worker's job limit) */
     /* master */
     jobq__atomic_u32 dispatcher_starts;
     /* Set during long waits. A child clears it and wakes the master. */

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Supervision by the master, the parent process of a pool: reacts to signals, escalates a shutdown
- * after the `drain` timeout, and makes the children exit.
+ * after the shutdown timeout (the option `drain`), and makes the children exit.
  *
  * Each child has a slot in shared memory, with a "run entry" for each running job (ipc/shm.h). The
  * dispatcher process sets `settled` once it has stored all job outcomes.
@@ -180,7 +180,7 @@ static void check_age(jobq__master *master, uint32_t i)
         atomic_store(&jobq__master_slot(master, i)->recycle_due, 1);
 }
 
-/* Escalates to a hard stop `drain` seconds after the shutdown began. */
+/* Escalates to a hard stop when the shutdown timeout (the option `drain`) has expired. */
 static void check_drain_timeout(jobq__master *master)
 {
     const int64_t drain_ms = master->worker->run_conf->s.drain_ms;

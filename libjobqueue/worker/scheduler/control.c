@@ -185,8 +185,8 @@ void jobq__control_tick(jobq__scheduler *scheduler)
 }
 
 /* Appends `head` and the paused (or unpaused) queues, and returns their number. The stop message
- * lists them because stop_when_empty treats paused queues, and those vetoed by a `looping`
- * listener, as empty. */
+ * lists them because a worker that exits when its queues are empty treats paused queues, and those
+ * vetoed by a `looping` listener, as empty. */
 static size_t list_queues(const jobq__scheduler *scheduler, jobq__buf *text, const char *head,
                           bool paused)
 {

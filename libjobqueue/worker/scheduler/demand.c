@@ -164,7 +164,7 @@ static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
         scan_running_jobs(scheduler, child);
 }
 
-/* Keeps at most `processes` children active, so a replacement waits for its predecessor. Children
+/* Never exceeds the configured pool size, so a replacement waits for its predecessor. Children
  * with jobs have priority, followed by those that are due for recycling. */
 static void set_standbys(jobq__scheduler *scheduler)
 {

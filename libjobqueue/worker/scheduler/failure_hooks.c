@@ -165,7 +165,8 @@ static bool expects_hook_after_exit(jobq__scheduler *scheduler)
     return false;
 }
 
-/* Whether an unsettled job will insert a hook. Only `once` and max_jobs need to know. */
+/* Whether a job whose outcome is not stored yet will need a failure hook. This matters only to a
+ * worker with a job limit (the option `once` or `max_jobs`), which could exit before the hook. */
 static bool expects_hook(jobq__scheduler *scheduler)
 {
     const jobq__policy_input *input = &scheduler->input;

@@ -57,7 +57,7 @@ typedef struct jobq__inflight {
     bool lost;                /* its lease is lost */
     bool marked_running;      /* reported to the store as running (see write_ahead.h) */
     bool start_logged;
-    bool ran;                /* its handler ran: counts for max_jobs */
+    bool ran;                /* its handler ran: counts towards the worker's job limit */
     bool counted_in_child;   /* included in the child's `unsettled` */
     bool has_done_statement; /* the application may complete the job in its own transaction */
     bool has_free_slot;      /* a child keeps room for the job until its start is stored */

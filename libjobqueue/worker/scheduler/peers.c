@@ -51,8 +51,8 @@ static bool peer_may_return_jobs(jobq__scheduler *scheduler)
 }
 
 /* The queues may look empty only because another worker has prefetched the remaining jobs. Before
- * stop_when_empty ends this worker, it waits once for twice the prefetch timeout (after which a
- * worker returns its unstarted jobs) and fetches again. */
+ * this worker exits because its queues are empty, it waits once for twice the prefetch timeout
+ * (after which a worker returns its unstarted jobs) and fetches again. */
 void jobq__peers_record_fetch(jobq__scheduler *scheduler, size_t fetched, bool idle)
 {
     jobq__policy_input *input = &scheduler->input;

@@ -53,8 +53,8 @@ static bool is_empty(const jobq__policy_input *input)
            !is_due(input, input->maintain_at_ms);
 }
 
-/* max_jobs and `once` stop the worker only after the failure hooks and events of its jobs have been
- * handled, except in an outage. */
+/* A worker that has reached its job limit (the option `once` or `max_jobs`) first handles the
+ * failure hooks and events of its jobs. It does not wait for them during a store outage. */
 static bool waits_for_hooks(const jobq__policy_input *input)
 {
     return input->store_failures == 0 &&
@@ -78,8 +78,8 @@ static bool ran_out_of_jobs(const jobq__policy_input *input)
     if (input->events_pending || (input->hooks_pending && !input->vetoed))
         return false;
     if (input->once && input->jobs_run == 0 && is_empty(input))
-        return true;                        /* `once` does not wait for a job */
-    if (input->stop_when_empty_for_ms == 0) /* if set, it overrides stop_when_empty */
+        return true;                        /* a single-job run does not wait for a job */
+    if (input->stop_when_empty_for_ms == 0) /* no idle period is required */
         return input->stop_when_empty && is_empty(input) && !input->skipped_locked &&
                input->confirm_empty_at_ms == 0;
     return input->empty_since_ms > 0 && is_empty(input) &&
@@ -119,7 +119,8 @@ static void decide_limits(const jobq__policy_input *input, jobq__actions *out)
 
 /* ---- decisions ------------------------------------------------------------------------------- */
 
-/* Returns how many more jobs max_jobs or `once` allows the worker to reserve. */
+/* Returns how many more jobs the worker may reserve before it reaches its job limit. The limit is 1
+ * with the option `once`, and otherwise the value of the option `max_jobs`. */
 static int64_t remaining_jobs(const jobq__policy_input *input)
 {
     int64_t max = input->once ? 1 : input->max_jobs > 0 ? input->max_jobs : INT64_MAX;

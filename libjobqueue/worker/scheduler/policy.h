@@ -17,7 +17,7 @@
 typedef struct {
     int64_t now_ms, started_ms;
     uint32_t stop;       /* JOBQ__SHUTDOWN_NONE, JOBQ__SHUTDOWN_DRAIN or JOBQ__SHUTDOWN_HARD */
-    bool stop_requested; /* by a signal or by stop(), as opposed to a limit such as max_time */
+    bool stop_requested; /* by a signal or by stop(), as opposed to a time or job limit */
     bool paused, once, stop_when_empty;
     bool all_paused; /* every queue is paused */
     bool restart;    /* a restart was requested */
@@ -34,7 +34,7 @@ typedef struct {
     int64_t idle_children;
     bool store_empty;            /* the last fetch exhausted the queues */
     bool skipped_locked;         /* the last fetch skipped locked jobs */
-    int64_t confirm_empty_at_ms; /* stop_when_empty fetches once more at this time; 0 = no */
+    int64_t confirm_empty_at_ms; /* when to recheck empty queues before exiting; 0 = never */
     int64_t empty_since_ms;      /* start of the idle period, or 0 */
     int64_t store_failures, retry_at_ms; /* consecutive failed calls; end of the backoff */
     bool in_doubt;  /* the store may have reservations that this worker does not know */

@@ -81,7 +81,7 @@ static void test_m1_after_idle(void **state)
     assert_true(emits_idle());
 }
 
-/* Rule M1: an idle worker emits `looping` once per `sleep` interval. */
+/* Rule M1: an idle worker emits `looping` once per polling interval (the option `sleep`). */
 static void test_m1_on_timer(void **state)
 {
     (void)state;

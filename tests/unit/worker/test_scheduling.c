@@ -494,8 +494,8 @@ static void test_c13_long_job_releases_its_fetch_batch(void **state)
     assert_int_equal(inflight->record->body.n, LARGE_BODY + 2);
 }
 
-/* Another worker may still return the jobs that it prefetched. stop_when_empty therefore fetches
- * once more, after twice the prefetch timeout of 120 ms. */
+/* Another worker may still return the jobs that it prefetched. A worker that exits when its queues
+ * are empty therefore fetches once more, after twice the prefetch timeout of 120 ms. */
 static void test_g3_waits_once_for_jobs_prefetched_by_a_peer(void **state)
 {
     fixture *f = *state;
