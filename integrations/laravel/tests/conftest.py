@@ -1,35 +1,15 @@
 # SPDX-License-Identifier: MIT
-"""Fixtures of the Laravel suite. ../README.md lists the environment variables."""
-import os
-import subprocess
-from pathlib import Path
+"""Configures the Laravel suite. ../README.md lists the environment variables.
 
+The shared fixtures are in integrations/conftest.py.
+"""
 import pytest
 
-HERE = Path(__file__).resolve().parent
 pytest.register_assert_rewrite("application")
 
-from application import POOL, Application  # noqa: E402
-
-
-@pytest.fixture(scope="session")
-def skeleton():
-    """The directory of a laravel/laravel application with the integration installed."""
-    build = os.environ.get("JOBQUEUE_BUILD", HERE.parents[2] / "build")
-    return Path(subprocess.check_output([HERE / "install-app", build], text=True).strip())
+from application import Application  # noqa: E402
 
 
 @pytest.fixture
-def make_app(skeleton, tmp_path):
-    return lambda worker: Application(skeleton, tmp_path / worker, worker)
-
-
-@pytest.fixture
-def pool(make_app):
-    """An application whose worker is jobqueue:work."""
-    with make_app(POOL) as app:
-        yield app
-
-
-def pytest_configure(config):
-    config.addinivalue_line("markers", "slow: omitted by plain ./dev test")
+def application_class():
+    return Application

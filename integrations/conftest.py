@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: MIT
+"""Fixtures shared by the Laravel and Symfony suites.
+
+Each suite has an install-app script, and a conftest.py that provides `application_class`.
+"""
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parent.parent
+
+
+@pytest.fixture(scope="module")
+def project(request):
+    """The directory of the suite's application, with the integration installed."""
+    build = os.environ.get("JOBQUEUE_BUILD", ROOT / "build")
+    installer = request.path.with_name("install-app")
+    return Path(subprocess.check_output([installer, build], text=True).strip())
+
+
+@pytest.fixture
+def make_app(application_class, project, tmp_path):
+    return lambda worker: application_class(project, tmp_path / worker, worker)
+
+
+@pytest.fixture
+def pool(make_app):
+    """An application whose worker is jobqueue:work."""
+    with make_app("pool") as app:
+        yield app
