@@ -187,11 +187,11 @@ void php_jobq_throw_interrupt(int kind, jobq_job *job)
         throw_with_code(php_jobq_ce_job_timeout, "timed_out",
                         "the job exceeded its timeout of %H s",
                         (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000.0);
+    } else if (kind == JOBQ_INTERRUPT_STOP && jobq_job_is_cancelled(job)) {
+        throw_with_code(php_jobq_ce_job_stop, "cancelled", "the job was cancelled");
     } else if (kind == JOBQ_INTERRUPT_STOP) {
         throw_with_code(php_jobq_ce_job_stop, "stopped",
-                        jobq_job_is_cancelled(job)
-                            ? "the job was cancelled"
-                            : "the worker is stopping and cannot wait for the job");
+                        "the worker is stopping and cannot wait for the job");
     }
 }
 

@@ -29,7 +29,7 @@ $worker->handle('checks', function (Job $job) use ($dsn) {
         try {
             $job->checkpoint();
         } catch (JobStop $e) {
-            record($dsn, $e->getMessage());
+            record($dsn, "$e->errorCode: {$e->getMessage()}");
             throw $e;
         }
     }
@@ -44,7 +44,7 @@ $worker->handle('sleeps', function () use ($dsn) {
     try {
         sleep(30);
     } catch (JobStop $e) {
-        record($dsn, $e->getMessage());
+        record($dsn, "$e->errorCode: {$e->getMessage()}");
         throw $e;
     }
 });
@@ -79,9 +79,9 @@ echo pcntl_wexitstatus($status), "\n";
 ?>
 --EXPECT--
 returns: begin, seen; gone
-checks: begin, the job was cancelled; dead cancelled
+checks: begin, cancelled: the job was cancelled; dead cancelled
 throws: begin; dead cancelled
-sleeps: begin, the job was cancelled; dead cancelled
+sleeps: begin, cancelled: the job was cancelled; dead cancelled
 dead cancelled
 bool(false)
 JobQueue\JobStop

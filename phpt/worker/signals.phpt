@@ -36,6 +36,7 @@ $worker->handle('thrower', function () use ($dsn) {
     try {
         sleep(30);
     } catch (JobStop $e) {
+        record($dsn, $e->errorCode);
         throw new DomainException('another');
     }
 });
@@ -60,4 +61,4 @@ foreach (['polling' => 1, 'blocking' => 2, 'thrower' => 2] as $name => $signals)
 --EXPECT--
 0 begin seen gone
 13 begin finally blocking ready - stopped failures=0 crashes=0 releases=0
-13 begin thrower ready - stopped failures=0 crashes=0 releases=0
+13 begin stopped thrower ready - stopped failures=0 crashes=0 releases=0

@@ -442,6 +442,24 @@ def test_ctrl_c_ends_an_idle_worker_at_once(program: Program) -> None:
     assert run.code == 0 and "Traceback" not in run.err and time.monotonic() - started < 10
 
 
+def test_hard_cancellation_raises_job_stop(program: Program) -> None:
+    """Rule L3: the error code distinguishes a cancellation from a shutdown."""
+    id = program.queue.push("plain")
+    process = program.start(
+        """
+        @on("plain")
+        def plain(job, payload):
+            record("started")
+            try: time.sleep(60)
+            except JobStop as error: record(error.error_code); raise
+        """,
+        processes=1,
+    )
+    wait_for(program.records, "the job to start")
+    program.queue.cancel(str(id), hard=True)
+    assert program.wait(process).records() == ["started", "cancelled"]
+
+
 def test_a_second_stop_raises_job_stop(program: Program) -> None:
     """Rule H1: the job is requeued without using a try."""
     program.queue.push("plain")
@@ -452,7 +470,7 @@ def test_a_second_stop_raises_job_stop(program: Program) -> None:
         def plain(job, payload):
             record("started")
             try: time.sleep(60)
-            except JobStop as error: record(str(error)); raise
+            except JobStop as error: record(f"{error.error_code}: {error}"); raise
         @on("awaits")
         async def awaits(job, payload):
             record("started")
@@ -467,7 +485,7 @@ def test_a_second_stop_raises_job_stop(program: Program) -> None:
     process.send_signal(signal.SIGINT)
     run = program.wait(process)
     assert run.code == 13, run.err
-    assert len(run.records()) == 3 and "cancelled, or the worker is stopping" in run.records()[2]
+    assert len(run.records()) == 3 and "stopped: the worker is stopping" in run.records()[2]
     for name in ("plain", "awaits"):
         job = next(j for j in run.queue.jobs("default", "ready") if j.name == name)
         assert (job.failures, job.crashes) == (0, 0) and job.attempt == 1

@@ -3,6 +3,7 @@
  * Converts library errors to exceptions. Usage errors become ValueError or TypeError. All others
  * become a QueueError whose error_code is the library's name for the error.
  */
+#include "classes/queue.h"
 #include "core.h"
 
 /* Codes that are not listed become a plain QueueError. */
@@ -159,12 +160,26 @@ static PyObject *raise_message(core_state *state, core_import class, const char 
     return core_raise(make_with_code(state, class, error_code, PyUnicode_FromString(message)));
 }
 
+static PyObject *raise_job_stop(core_state *state, jobq_job *job)
+{
+    /* With processes=0 the check may query the store, so other threads must not use the handle. */
+    core_queue *queue = state->job_queue;
+    if (queue && !core_queue_lock(queue)) {
+        return NULL;
+    }
+    const bool cancelled = jobq_job_is_cancelled(job);
+    if (queue) {
+        core_queue_unlock(queue);
+    }
+    return cancelled ? core_raise_cancelled(state)
+                     : raise_message(state, CORE_JOB_STOP, "stopped",
+                                     "the worker is stopping and cannot wait for the job");
+}
+
 PyObject *core_raise_interrupt(core_state *state, int kind, jobq_job *job)
 {
     if (kind != JOBQ_INTERRUPT_TIMEOUT) {
-        return raise_message(
-            state, CORE_JOB_STOP, "stopped",
-            "the job was cancelled, or the worker is stopping and cannot wait for it");
+        return raise_job_stop(state, job);
     }
     const double timeout = (double)jobq_job_get(job, JOBQ_JOB_TIMEOUT_MS) / 1000.0;
     /* snprintf() would use the locale's decimal separator. */
