@@ -193,8 +193,8 @@ static void applies_on_duplicate_modes(void **state)
     jobq_message_free(replace);
 }
 
-/* With unique_scope=until_started, the key is freed before the handler runs. A retry does not
- * reacquire it. */
+/* With unique_scope=until_started, the key is freed before the handler runs. If the job fails and
+ * is retried, it does not lock the key again. */
 static void releases_key_when_job_starts(void **state)
 {
     jobq_queue *queue = *state;

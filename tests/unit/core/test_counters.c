@@ -110,8 +110,8 @@ static void finish_one(jobq_worker *worker)
     assert_int_equal(assert_ok(jobq_worker_finish(worker)), 0);
 }
 
-/* Covers rule N2: a worker's counters include its handle's pushes and the outcomes of its last
- * run. */
+/* Covers rule N2: a worker's counters include the jobs pushed through its queue handle, and the
+ * outcomes of the jobs that it processed in its last run. */
 static void worker_counts_include_queue(void **state)
 {
     jobq_queue *queue = *state;
@@ -188,8 +188,9 @@ static void expect_extended(jobq_queue *queue, jobq_job *job, int64_t advance_ms
     assert_false(jobq_job_is_cancelled(job));
 }
 
-/* A manual reservation can be extended to twice its lease (rule O1). Rule O2: a redelivery has the
- * same id and a higher fencing token. */
+/* Rule O1: extending the 30 s lease every 15 s keeps the job reserved for 60 s. Rule O2: a
+ * redelivery has the same id and a higher fencing token (a number that grows with each
+ * delivery). */
 static void extends_manual_reservation(void **state)
 {
     jobq_queue *queue = *state;

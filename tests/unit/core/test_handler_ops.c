@@ -225,7 +225,9 @@ static void validates_stored_result_encoding(void **state)
     assert_string_equal(out.note.p, "n");
     for (size_t n = 0; n < buf.n; n++)
         assert_false(jobq__stored_result_read((jobq_slice){buf.p, n}, &arena, &out));
-    buf.p[0]++; /* a later version has a sixth value */
+    /* A result is a MessagePack array of five values. Append a sixth, as a future version might.
+     * The reader must still accept the result. */
+    buf.p[0]++;
     jobq__buf_addc(&buf, '\xc3');
     assert_true(jobq__stored_result_read((jobq_slice){buf.p, buf.n}, &arena, &out));
     jobq__arena_free(&arena);
@@ -324,8 +326,9 @@ static int execute_statement(sqlite3 *db, const jobq_statement *s)
     return step;
 }
 
-/* The job is completed in the application's transaction. A later acknowledgement is rejected by the
- * store, which counts as success. */
+/* The application completes the job by executing the statement from jobq_job_done_statement() in
+ * its own transaction. The store then rejects the usual acknowledgement, because the job is no
+ * longer reserved. jobq_job_done() expects this rejection and reports success. */
 static void completes_in_application_transaction(void **state)
 {
     jobq_queue *queue = *state;

@@ -73,8 +73,9 @@ static void test_b5_batch_reports_unknown_outcomes(void **state)
     assert_int_equal(stat(queue, JOBQ_STAT_READY), 3);
 }
 
-/* Rules B4, B5: the reply to setting the capacity is lost. No job was sent yet, so the error is
- * retryable. The next push sets the capacity again. */
+/* Rules B4, B5: with the connection option `capacity`, a push first stores the capacity of the
+ * queue in a separate call. Here that call fails. No job has been sent yet, so the caller can
+ * safely repeat the push, which also repeats the call for the capacity. */
 static void test_b5_lost_capacity_reply_is_retryable(void **state)
 {
     static const scripted_timing timings[] = {SCRIPTED_BEFORE, SCRIPTED_AFTER};
@@ -131,7 +132,8 @@ static void test_k2_recovers_job_after_lost_reserve_reply(void **state)
     }
 }
 
-/* A connection failure reserves nothing, so the handle need not list its reservations. */
+/* If connecting fails, the store cannot have reserved a job. Unlike after a lost reply, the next
+ * reserve therefore does not ask the store which jobs this handle has reserved. */
 static void test_k2_connect_failure_reserves_nothing(void **state)
 {
     jobq_queue *queue = *state;
@@ -166,8 +168,9 @@ static void test_c5_failure_suspends_rescue(void **state)
     assert_true(scripted_rescue_allowed());
 }
 
-/* The acknowledgement was stored but its reply was lost. Both the call and its rejected retry
- * report an unknown outcome with the job id. */
+/* The acknowledgement was stored, but its reply was lost. The store rejects a second
+ * acknowledgement because the job is gone. The handle cannot tell this from a lost lease, so both
+ * calls report an unknown outcome with the job id. */
 static void test_k2_lost_ack_reply_is_unknown_outcome(void **state)
 {
     jobq_queue *queue = *state;

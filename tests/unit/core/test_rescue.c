@@ -70,6 +70,8 @@ static void continuous_contact_needs_no_grace(void **state)
         assert_true(check_after(*state, 10000, "q").allowed);
 }
 
+/* The lease has 100 ms left, so it could expire between this check and the rescue. Rescuing is
+ * therefore not allowed yet. The caller need not wait, because no lease has expired so far. */
 static void lease_about_to_expire_is_protected(void **state)
 {
     abandon_job(*state, 30000);
@@ -77,6 +79,8 @@ static void lease_about_to_expire_is_protected(void **state)
     assert_int_equal(check_after(*state, 0, "q").wait_ms, 0);
 }
 
+/* The grace period also protects jobs of queues that the caller does not serve. The caller has no
+ * reason to wait for those jobs, so wait_ms is 0. */
 static void other_queues_are_protected_without_waiting(void **state)
 {
     abandon_job(*state, 30000);
@@ -84,8 +88,9 @@ static void other_queues_are_protected_without_waiting(void **state)
     assert_int_equal(check_after(*state, 0, "other").wait_ms, 0);
 }
 
-/* reserve() does not wait for the grace period if another lease of this process could expire
- * meanwhile. */
+/* reserve() normally blocks until the grace period is over. After 35 s, the first lease has
+ * expired, and the second lease, which belongs to this process, has 15 s left. The wait of 10 s
+ * would use more than half of that time, so reserve() returns at once without rescuing the job. */
 static void reserve_does_not_endanger_its_own_lease(void **state)
 {
     abandon_job(*state, 30000);

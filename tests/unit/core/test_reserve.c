@@ -212,6 +212,7 @@ static void rejects_operations_after_lease_loss(void **state)
     int64_t end;
 
     push(queue, "n", NULL, NULL, NULL);
+    /* Lowers the minimum lease from 1 s to 100 ms. */
     setenv("JOBQUEUE_TEST_SHORT_LEASE", "1", 1);
     assert_ok(jobq_queue_reserve(queue, names, 1, 100, &job));
     jobq__clock_shift(200, 200);
@@ -222,8 +223,9 @@ static void rejects_operations_after_lease_loss(void **state)
     }
     unsetenv("JOBQUEUE_TEST_SHORT_LEASE");
     assert_string_equal(jobq_job_id(again), jobq_job_id(job));
-    assert_int_equal(jobq_job_get(again, JOBQ_JOB_CRASHES),
-                     1); /* rule G8: manual reservations count as running */
+    /* Rule G8: a manually reserved job counts as running from the start, so the expiry of its lease
+     * counts as a crash. */
+    assert_int_equal(jobq_job_get(again, JOBQ_JOB_CRASHES), 1);
     /* The fence (fencing token) increases with each delivery. */
     assert_true(jobq_job_get(again, JOBQ_JOB_FENCE) > jobq_job_get(job, JOBQ_JOB_FENCE));
     assert_code(jobq_job_extend(job), JOBQ_ELEASE);
@@ -239,8 +241,9 @@ static void rejects_operations_after_lease_loss(void **state)
     jobq_job_free(again);
 }
 
-/* Repeated reservations share one worker record, which is deleted when the idle lease is
- * released. */
+/* The store lists a handle that reserves jobs as a worker. The handle keeps this record and its
+ * lease (the "idle lease") between jobs and reuses them. Releasing that lease deletes the
+ * record. */
 static void reuses_one_worker_record(void **state)
 {
     jobq_queue *queue = *state;
@@ -353,7 +356,8 @@ static void failure_hooks_are_hidden(void **state)
     jobq__batch_free(&hooks);
 }
 
-/* Failure-hook jobs that no worker has run are deleted after a day. */
+/* Failure-hook jobs that no worker has run are deleted after a day. Each of the four failed jobs
+ * creates one. The first two are 25 hours old at the end, so only two remain. */
 static void expired_hooks_are_deleted(void **state)
 {
     jobq_queue *queue = *state;

@@ -369,7 +369,9 @@ static const struct {
      .op = JOBQ_OP_DEAD,
      .reason = JOBQ__REASON_UNSUPPORTED_VERSION,
      .after = {.snoozes = 1, .snoozed_since_ms = NOW - 600000}},
-    /* While the timeout is suspended, snoozed_since_ms holds the elapsed time, negated. */
+    /* A job without a handler is marked dead after unknown_handler_timeout (600 s here), counted
+     * from snoozed_since_ms. That timeout is suspended while another worker has the handler.
+     * snoozed_since_ms then holds the time that has already elapsed, as a negative number. */
     {.name = "F3 another worker has the handler: snooze 1 s and suspend the timeout",
      .limits = DEFAULTS,
      .before = {.snoozes = 3, .snoozed_since_ms = NOW - 500000},
@@ -451,8 +453,7 @@ static void keeps_done_jobs(void **state)
     assert_int_equal(disposition.keep_ms, 7000);
 }
 
-/* Jitter adds 0 to 10% to the delay (rule E1). A job with a newer protocol version is never marked
- * dead (rule A9). */
+/* Jitter adds 0 to 10% to the delay (rule E1). */
 static void adds_jitter_upward(void **state)
 {
     jobq__policy policy = policy_of(&(limits)DEFAULTS);
@@ -470,6 +471,8 @@ static void adds_jitter_upward(void **state)
     jobq__retry_decide(&policy, &c, &end, NOW, /* random */ 0.5, &disposition);
     assert_int_equal(disposition.delay_ms, 4000);
 
+    /* Rule A9: a job with a newer protocol version is never marked dead. Without a timeout (-1),
+     * the job is snoozed again however long it has already waited. */
     policy.unknown_handler_timeout_ms = -1;
     c = (jobq_counters){.snoozes = 1000000, .snoozed_since_ms = 1};
     end = (jobq__attempt_end){.outcome = JOBQ_OUTCOME_UNSUPPORTED_VERSION, .delay_ms = -1};
@@ -589,8 +592,9 @@ static void decides_whether_job_may_start(void **state)
     }
 }
 
-/* The start of an attempt must be stored before the handler runs if it is the final attempt, or if
- * a worker has already died while holding the job. */
+/* If a worker dies, a job counts as crashed only if the store knows that it had started. To enforce
+ * the limits, the start is stored before the handler runs in two cases: this is the final attempt,
+ * or a worker has already died while holding the job (a stall). */
 static void records_start_of_final_attempts(void **state)
 {
     jobq__policy p = policy_of(&(limits)DEFAULTS);
@@ -782,7 +786,8 @@ static void drops_expired_jobs(void **state)
     assert_true(disposition.keep_tombstone);
 }
 
-/* Rule B6: the unique key is freed only if the counters show no earlier start. */
+/* Rule B6: with unique_scope=until_started, the key is freed before the first start only. A
+ * failure, crash or release shows that the job has started before, but a stall does not. */
 static void frees_keys_once(void **state)
 {
     const jobq__policy until_done = {0}, until_started = {.until_started = true};

@@ -62,9 +62,10 @@ static int fake_push(void *store, jobq_push *items, size_t n)
     return 0;
 }
 
-/* Rejects the whole exchange if any settlement has the error "bad" or the id "worst". A token that
- * starts with 9 stands for a lost lease. The number of jobs requested is returned in now_ms, so
- * that the tests can check it. They preset results to 7 to detect entries that were not set. */
+/* Rejects the whole exchange if any settlement has the error "bad" or the id "worst". A token whose
+ * first word is 9 stands for a lost lease. The number of jobs requested is returned in now_ms, so
+ * that the tests can check it. The tests preset `result` to the invalid value 7, to detect
+ * settlements whose result was never set. */
 static int fake_exchange(void *store, jobq_exchange *x)
 {
     (void)store;
@@ -307,13 +308,15 @@ static void test_exchange_is_split(void **state)
     s[9].token.word[0] = 9;
     assert_ok(jobq__store_exchange(&store, &x));
     assert_int_equal(calls.exchanges, 3);
-    assert_int_equal(x.now_ms, 2); /* the capacity left in the last batch */
+    /* fake_exchange reports the number of requested jobs in now_ms. Settlements and new jobs share
+     * the limit of 4 per call. The last call has 2 settlements, so it requests 2 jobs. */
+    assert_int_equal(x.now_ms, 2);
     assert_int_equal(s[9].result, JOBQ_ELEASE);
     assert_true(x.settled);
 }
 
-/* One bad value cannot block a batch. Settlements are retried individually, and finally without
- * their error strings. */
+/* If the store rejects a batch because of one value, each settlement is resent on its own. A
+ * settlement that is rejected again is sent once more without its error string. */
 static void test_rejected_value_does_not_block_batch(void **state)
 {
     jobq_slice queue = jobq__slice("q", 1);
@@ -330,14 +333,15 @@ static void test_rejected_value_does_not_block_batch(void **state)
     assert_int_equal(s[2].result, JOBQ_EINVAL);
     assert_int_equal(s[3].result, JOBQ_ELEASE);
     assert_true(x.settled);
-    assert_int_equal(x.now_ms, 0); /* four settlements fill the batch */
+    /* No jobs were requested, because the four settlements use up the limit of one call. */
+    assert_int_equal(x.now_ms, 0);
     assert_null(jobq_error_last());
     assert_int_equal(s[1].error.n, 3); /* the caller's settlement is unchanged */
 }
 
-/* Rule C3: an outage starts while settlements are being retried individually. Completed ones keep
- * their results. Otherwise the caller would resend them and mistake the rejection for a lost
- * lease. */
+/* Rule C3: an outage starts while the settlements of a rejected batch are being resent one by one.
+ * Those that the store has already answered must keep their results. Otherwise the caller would
+ * send them again, the store would reject them, and the caller would report a lost lease. */
 static void test_outage_during_individual_retries(void **state)
 {
     jobq_settlement s[4] = {
@@ -346,8 +350,9 @@ static void test_outage_during_individual_retries(void **state)
     (void)state;
     for (int outage_at = 1; outage_at <= 6; outage_at++) {
         jobq_exchange x = exchange_of(s, 4, NULL, /* want */ 0);
-        /* The number of settlements confirmed before each outage. The first call is the whole
-         * batch, and the third settlement is sent twice. */
+        /* The number of settlements confirmed if the outage hits call 1, 2, ... 6. Call 1 is the
+         * whole batch, calls 2 and 3 send s[0] and s[1], calls 4 and 5 send s[2] with and without
+         * its error string, and call 6 sends s[3]. */
         const int confirmed[] = {0, 0, 1, 2, 2, 3};
 
         memset(&calls, 0, sizeof(calls));

@@ -78,8 +78,9 @@ static void test_reads_valid_json(void **state)
         size_t n = strlen(valid_cases[i].tokens);
 
         jobq__buf_reset(&tokens);
+        /* The expected tokens of this case contain a NUL, so strlen() cannot measure them. */
         if (strstr(valid_cases[i].text, "u0000"))
-            n = 10; /* has a NUL */
+            n = 10;
         assert_ok(body_tokens(&tokens, JOBQ_FORMAT_JSON, valid_cases[i].text,
                               strlen(valid_cases[i].text), NULL));
         if (tokens.n != n || memcmp(tokens.p, valid_cases[i].tokens, n) != 0)

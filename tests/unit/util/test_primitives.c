@@ -52,7 +52,9 @@ static void arenas_keep_one_chunk(void **state)
     (void)state;
     p = jobq__arena_copy(&a, "abc", 3);
     assert_string_equal(p, "abc");
-    assert_non_null(jobq__arena_alloc(&a, 16000)); /* the largest ordinary chunk is kept */
+    /* A reset keeps the largest chunk of at most 16 KiB. That is the chunk allocated here, so the
+     * same request after the reset needs no new memory. */
+    assert_non_null(jobq__arena_alloc(&a, 16000));
     q = jobq__arena_alloc(&a, 100000);
     assert_int_equal((uintptr_t)q % 16, 0);
     assert_int_equal(q[99999], 0);

@@ -153,8 +153,9 @@ static void assert_job_counts(fixture *f, size_t prefetched, size_t ended, int64
 
 /* ---- unknown outcomes ------------------------------------------------------------------------ */
 
-/* Rule K2: jobs that a delayed fetch reserves after the reconciliation are found once the worker is
- * idle. */
+/* Rule K2: a fetch fails with an unknown outcome, and the store executes it only after the worker
+ * has reconciled. The worker does not know about the jobs that this fetch reserved. It finds them
+ * because it reconciles once more when it becomes idle. */
 static void test_k2_fetch_executed_after_reconciliation(void **state)
 {
     fixture *f = *state;
@@ -264,8 +265,9 @@ static void test_k2_completes_partially_applied_batch(void **state)
     assert_int_equal(atomic_load(&f->scheduler->control_block->jobs_run), 4);
 }
 
-/* The lost exchange takes effect only after reconciliation. The rejection of the resent settlement
- * must not count as a lost lease. */
+/* The store executes an exchange only after the worker has given up on it and reconciled. The
+ * worker sends the settlement again, and the store rejects it because the job is already done. This
+ * rejection must not count as a lost lease. */
 static void test_k2_late_settlement_is_not_a_lost_lease(void **state)
 {
     fixture *f = *state;
@@ -380,8 +382,9 @@ static void test_d6_confirms_settlements_before_failed_fetch(void **state)
     assert_false(f->scheduler->reconcile->needed);
 }
 
-/* Rule C3: a batch is rejected, and the store becomes busy during the individual retries. Completed
- * settlements are not resent, which would look like a lost lease. */
+/* Rule C3: the store rejects a batch, so its settlements are resent one by one. The store becomes
+ * busy after two of them. These two must not be sent again, because the store would reject them and
+ * the worker would report a lost lease. */
 static void test_c3_rejected_batch_then_busy_store(void **state)
 {
     fixture *f = *state;
@@ -424,7 +427,8 @@ static void test_c5_failure_suspends_rescue(void **state)
     assert_true(scripted_rescue_allowed());
 }
 
-/* Rule K1: the backoff includes the failed call and is at most a third of the lease. */
+/* Rule K1: the time spent in the failed call is subtracted from the backoff, so a call that took
+ * 5 s is retried almost at once. The backoff is also at most a third of the lease. */
 static void test_k1_retry_delay(void **state)
 {
     jobq__scheduler *scheduler = ((fixture *)*state)->scheduler;
@@ -533,7 +537,8 @@ static void test_k2_lost_renewal_reply_is_harmless(void **state)
     assert_int_equal(get_counter(f, JOBQ__COUNT_DONE), 2);
 }
 
-/* Two consecutive renewals that report an unexpected job count trigger reconciliation. */
+/* The reply to a lease renewal says how many jobs the store has reserved for the worker. The worker
+ * reconciles if that number differs from its own count twice in a row. */
 static void test_k2_count_mismatch_triggers_reconciliation(void **state)
 {
     fixture *f = *state;
@@ -590,8 +595,8 @@ static void test_k1_retries_indefinitely_by_default(void **state)
     assert_int_equal(get_counter(f, JOBQ__COUNT_STORE_FAILURES), 40);
 }
 
-/* Rule K1: when the worker gives up, a result that it already sent may have been stored and is not
- * counted as lost. */
+/* Rule K1: the worker gives up on an unreachable store while it has three unconfirmed results. The
+ * first was sent and may have been stored, so only the other two are counted as lost. */
 static void test_k1_abandons_results(void **state)
 {
     fixture *f = *state;
@@ -636,8 +641,8 @@ static jobq__inflight *fetch_unique_job(fixture *f)
     return f->scheduler->jobs->prefetched.first;
 }
 
-/* Rule B6: freeing the unique key is retried after an outage or a lost reply. The job does not
- * start until that succeeds. */
+/* Rule B6: a job with unique_scope=until_started may start only after the store has freed its
+ * unique key. The worker repeats that request after an outage or a lost reply. */
 static void test_b6_retries_key_release_after_outage(void **state)
 {
     fixture *f = *state;
@@ -673,9 +678,11 @@ static void test_b6_rejected_key_release_drops_job(void **state)
     assert_int_equal(get_counter(f, JOBQ__COUNT_REQUEUED), 0);
 }
 
-/* Rule O1: a handler can complete its job in its own transaction with the "done statement". The
- * store then rejects the worker's settlement, which counts as done only if the handler requested
- * that statement. If the lease is known to be lost, the handler must also have succeeded. */
+/* Rule O1: a handler can complete its job by executing the "done statement" in its own transaction.
+ * The store then rejects the worker's settlement, just as it does after a lost lease. The worker
+ * counts the rejected job as done if the handler requested the statement (has_statement). If the
+ * worker knows that it has lost the lease (lost), the handler must also have succeeded, because the
+ * statement fails without a lease. */
 static void test_o1_rejected_settlement_with_done_statement(void **state)
 {
     static const struct {
@@ -713,7 +720,8 @@ static void test_o1_rejected_settlement_with_done_statement(void **state)
     assert_int_equal(get_counter(f, JOBQ__COUNT_FAILED) + get_counter(f, JOBQ__COUNT_CRASHED), 0);
 }
 
-/* Rule N1: metrics stay buffered during an outage, but are not resent after a lost reply. */
+/* Rule N1: metrics stay buffered during an outage. After a lost reply they are not resent, because
+ * the store may already have added them and would then count them twice. */
 static void test_n1_metrics_are_stored_once(void **state)
 {
     fixture *f = *state;

@@ -67,8 +67,9 @@ static void test_m1_before_each_job(void **state)
     }
 }
 
-/* Rule M1: `looping` is emitted again for a job that arrives while `idle` listeners run,
- * because the earlier result may be stale. */
+/* Rule M1: a job arrives while the `idle` listeners are running. `looping` was emitted before
+ * `idle`, but its listeners may want to veto by now, so it is emitted again before the job
+ * starts. */
 static void test_m1_after_idle(void **state)
 {
     (void)state;

@@ -194,7 +194,9 @@ static void test_corrupted_ring(void **state)
         assert_null(jobq__ring_peek(&shared->ring, (char *)shared, &cursor, &n));
         assert_int_equal(cursor, 0);
     }
-    cursor = 4096; /* a head before the tail */
+    /* `head` is the write position. First put it behind the read position, and then further ahead
+     * than the ring can hold. The reader must reject both. */
+    cursor = 4096;
     memset(shared->data, 0, RING_SIZE);
     atomic_store(&shared->ring.head, 8);
     assert_null(jobq__ring_peek(&shared->ring, (char *)shared, &cursor, &n));

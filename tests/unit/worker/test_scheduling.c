@@ -3,9 +3,10 @@
  * Tests how many jobs a worker prefetches (rule C13) and when it records their start in the store
  * (rules C5, B6). The tests use the memory store, a frozen clock and simulated child processes.
  *
- * If a worker dies, the jobs in its running list in the store count as crashed, and its other jobs
- * are only requeued. A final attempt must therefore be listed before it starts (a write-ahead
- * start), but only once a child has capacity for it.
+ * For each worker, the store keeps a list of running jobs. If the worker dies, the listed jobs
+ * count as crashed, and its other jobs are requeued without using an attempt. A final attempt must
+ * therefore be listed before it starts (a write-ahead start), or the job could exceed its tries. It
+ * is listed only once a child can run it, so that a waiting job is never counted as crashed.
  *
  * An exchange is one store call that settles finished jobs (records their outcomes) and reserves
  * new ones. A jobq__slot is the shared memory of one child. In test names, a slot is the capacity
@@ -154,7 +155,8 @@ static void assign(fixture *f)
         assert_ok(jobq__heartbeat_send(scheduler, LEASE_MS, NULL));
 }
 
-/* Raises the prefetch allowance, which is the number of jobs that finished recently. */
+/* Records jobs that have just finished. A worker may prefetch as many jobs as it finished in the
+ * last 30 ms (its allowance), so this lets it prefetch `count` more. */
 static void record_short_jobs(fixture *f, int count)
 {
     while (count-- > 0)
@@ -247,7 +249,9 @@ static void assert_rescue_counts(fixture *f, int crashed, int others)
 
 /* ---- write-ahead starts ---------------------------------------------------------------------- */
 
-/* Fetches jobs that have one try, records the first starts in the store and assigns those jobs. */
+/* Fetches jobs that have only one try, so that every attempt is a final one. The first assign()
+ * only picks a job for each child. The exchange in settle() adds those jobs to the running list,
+ * and the second assign() hands them to the children. */
 static void start_final_attempts(fixture *f, int count)
 {
     record_short_jobs(f, 100);
@@ -479,6 +483,8 @@ static void test_c13_large_payloads_stop_prefetching(void **state)
     }
 }
 
+/* Jobs that were fetched together share one block of memory (a fetch batch). A job that runs for
+ * long moves to a batch of its own, so that it does not keep the other payloads in memory. */
 static void test_c13_long_job_releases_its_fetch_batch(void **state)
 {
     fixture *f = *state;

@@ -146,8 +146,9 @@ static void revoke_some(race_state *race)
         set_outcome(race, number, OUTCOME_REVOKED, &race->revoked);
 }
 
-/* Reads pending results first. Of the remaining deliveries, a RUNNING one crashed and ASSIGNED ones
- * never started. */
+/* Decides the outcome of each delivery after the child was killed. Results that the child had
+ * already published are read first. Of the other deliveries, the one in state RUNNING has crashed,
+ * and those in state ASSIGNED never started. */
 static void classify_after_crash(race_state *race)
 {
     int64_t crashed = 0;
@@ -298,7 +299,8 @@ static void test_wakeup_is_never_missed(void **state)
     munmap(slot, sizeof(*slot));
 }
 
-/* The stop level can only increase, and the first reason is kept. */
+/* A stop request can escalate from DRAIN (finish the running jobs) to HARD (interrupt them), but
+ * never back. The reason given by the first request is kept. */
 static void test_stop_level_only_increases(void **state)
 {
     jobq__control_block *control_block = map_shared(sizeof(*control_block));
@@ -353,8 +355,8 @@ static void test_child_maps_only_its_own_slot(void **state)
     jobq__shared_free(&shared);
 }
 
-/* Rule N7: writing progress never blocks and reads are never torn, even if the writer is killed and
- * replaced. */
+/* Rule N7: writing progress never blocks, and the reader never sees a mixture of two updates (a
+ * torn read), even if the writer is killed and replaced. */
 static void write_progress_forever(jobq__slot *slot)
 {
     char bytes[JOBQ__PROGRESS_SIZE];

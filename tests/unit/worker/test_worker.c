@@ -228,8 +228,8 @@ static void test_stop_messages(void **state)
     assert_string_equal(text, "shutdown requested");
 }
 
-/* Rule H3: repeated wakeups from threads must not fill the 65536-byte pipe, or a signal would be
- * lost. */
+/* Rule H3: signals and wakeups from other threads reach the worker through the same pipe, which
+ * holds 65536 bytes. Repeated wakeups must not fill it, or a signal would be lost. */
 static void test_wakeups_do_not_fill_signal_pipe(void **state)
 {
     (void)state;
