@@ -15,7 +15,7 @@ create_undecodable_job() {
 }
 
 @test "a MessagePack body survives export and import unchanged (rule A5)" {
-    # The integer 10 is encoded as a newline.
+    # MessagePack encodes 10 as the byte 0x0a, which must not be stripped as a trailing newline.
     for payload in '{"a":[1,{"$bytes":"AAEK"}]}' 10 null; do
         jobqueue show "$(jobqueue push a "$payload")" --raw >original
         jobqueue show "$(jobqueue push a --raw <original)" --raw >copy

@@ -89,7 +89,8 @@ END
 # start_background COMMAND...: sets $PID. The output of the command goes to background.log.
 start_background() {
     : >background.log
-    # Bash ignores SIGINT in background commands, and bats waits until descriptor 3 is closed.
+    # Bash makes background commands ignore SIGINT, so env restores its default action.
+    # Descriptor 3 is closed because bats would wait for every process that has it open.
     env --default-signal=INT "$@" >>background.log 2>&1 3>&- &
     PID=$!
 }
