@@ -26,7 +26,8 @@ static size_t occurrences(const char *text, const char *secret)
     return n;
 }
 
-/* Compares occurrence counts, because the same string may also appear elsewhere in the DSN. */
+/* Checks that the password occurs less often after masking. It need not disappear, because the same
+ * string may also be another part of the DSN, such as the host name. */
 static void check_masked(const char *dsn, const char *masked, jobq_slice password)
 {
     char *secret = malloc(password.n + 1);

@@ -44,7 +44,8 @@ static void check_result(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
     require_equal(first.error, second.error);
 }
 
-/* Writing sanitizes strings, so only the second round trip must leave them unchanged. */
+/* Writing escapes and truncates strings, so the first round trip may change them. The second round
+ * trip must leave them unchanged. */
 static void check_job_error(jobq_slice bytes, jobq__arena *arena, jobq__buf *out)
 {
     jobq__job_error first, second, third;
