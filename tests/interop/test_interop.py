@@ -77,8 +77,8 @@ def after_php(value: Any) -> Any:
 def survives_php(value: Any, maps: str) -> bool:
     """Returns whether the value survives a PHP handler with this `maps` option.
 
-    As arrays, some maps turn into lists and numeric string keys into integers. As objects, integer
-    keys turn into strings.
+    With maps="array", a map that is empty or has the keys 0, 1, 2, ... comes back as a list, and
+    numeric string keys become integers. With maps="object", integer keys become strings.
     """
     for mapping in maps_in(value):
         keys = list(mapping)

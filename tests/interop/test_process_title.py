@@ -35,8 +35,8 @@ def test_process_title(tmp_path, monkeypatch, front_end, preload):
     for name, content in {"app.php": PHP_APP, "app.py": PYTHON_APP, "titles": TITLES}.items():
         Path(name).write_text(content)
     Path("titles").chmod(0o755)
-    # The file name looks like credentials, so a process that used the masked DSN would create
-    # another file.
+    # The file name looks like "user:password@host", so "hunter2" is masked in the process title.
+    # A process that connected with the masked DSN by mistake would create a second database file.
     dsn = f"sqlite://{tmp_path}/user:hunter2@host.db"
     jobqueue.Queue(dsn).push("job")
     php = [os.environ["TEST_PHP_EXECUTABLE"], f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"]
