@@ -38,7 +38,8 @@ teardown() { [ -e "$BATS_TEST_TMPDIR/dist/existing-release" ]; }
     done
 }
 
-# The test suites may install a client library that the first build did not find.
+# Installing the dependencies of a test suite can add a client library that was missing during the
+# first build. ./dev must then run configure again, so it has to watch every optional library.
 @test "./dev reconfigures when any optional library of configure.ac changes" {
     . "$ROOT/tools/dev/build.sh"
     watched=$(optional_libraries)
