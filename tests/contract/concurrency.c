@@ -133,8 +133,9 @@ void test_c7_push_wakes_a_waiting_worker(void **state)
 
 /* ---- waiting for one job --------------------------------------------------------------------- */
 
-/* Builds the request as the core does: queue_count is 0, but the job's queue may be given as a
- * hint. */
+/* Builds a request to wait until the job `id` has finished. `queue_hint` may name the job's queue,
+ * to help the driver find it. queue_count stays 0, so that other jobs in that queue do not end the
+ * wait. */
 static jobq_wait wait_for(const char *id, const jobq_slice *queue_hint, int64_t timeout_ms)
 {
     return (jobq_wait){.queues = queue_hint,

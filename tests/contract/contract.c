@@ -954,8 +954,8 @@ static void test_expired_lease_usable_until_rescue(void **state)
     assert_int_equal(find_job("b")->state, JOB_RESERVED);
 }
 
-/* During a grace period, which gives other workers time to renew their leases, the caller disables
- * rescue. */
+/* After an outage, a worker runs maintenance with allow_rescue = false for a while, so that other
+ * workers have time to renew their leases. The store must then leave their jobs reserved. */
 static void test_no_rescue_during_grace_period(void **state)
 {
     jobq_maintenance m = {.limit = 100, .stalls_per_crash = 10, .allow_rescue = false};
@@ -1380,9 +1380,11 @@ static int run_basic_operations(const char *id, const char *queue)
     return rc ? rc : jobq__store_list(store, &l);
 }
 
-/* Fails each allocation in turn. The call must return an error and leave the job either in exactly
- * one state or not stored. Server drivers reconnect to the same store in each round. They may
- * return JOBQ_EUNKNOWN if the allocation fails between a command and its reply. */
+/* Repeats the same operations, and makes the n-th memory allocation fail in round n. The failing
+ * call must return an error, and the job must be either in exactly one state or not stored. SQLite
+ * and memory get a new store in each round, while server drivers reconnect to the same one. A
+ * server driver may return JOBQ_EUNKNOWN instead of JOBQ_ENOMEM if the allocation fails between
+ * sending a command and reading its reply. */
 static void test_allocation_failures(void **state)
 {
     const bool is_local = contract_has(JOBQ_FEATURE_HOST_CLOCK);

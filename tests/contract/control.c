@@ -225,7 +225,8 @@ void test_l3_cancel_running_job(void **state)
     assert_int_equal(cancel_job("a", /* hard */ false), JOBQ_ENOTFOUND);
 }
 
-/* A cancellation request survives a release, a requeue and a rescue. The retry delay is skipped. */
+/* A request to cancel a running job stays with the job when it is retried, requeued or rescued, so
+ * the next worker sees it. A retry of such a job ignores its delay (here 60 s). */
 void test_l3_cancel_request_survives_redelivery(void **state)
 {
     jobq_settlement s;

@@ -118,7 +118,8 @@ void test_b4_capacity_of_a_batch(void **state)
     assert_int_equal(count_jobs("q").ready, 2);
 }
 
-/* A capacity from the DSN does not override an existing setting. */
+/* With only_if_none, which is how the DSN option `capacity` is applied, a capacity is stored only
+ * if the queue has no setting yet. An explicit 0 (unlimited) counts as a setting. */
 void test_b4_default_capacity(void **state)
 {
     jobq_capacity_params l = {.queue = TEXT("q"), .read = true};
@@ -187,14 +188,18 @@ void test_b6_replace_rescued_job(void **state)
     begin_worker("w2", 30000);
     reserve_one("w2", "q", "first");
     assert_false(got.first->was_rescued);
-    assert_int_equal(got.first->counters.stalls, 0); /* rescues that used no try */
+    /* A stall is the rescue of a job that was not recorded as running. */
+    assert_int_equal(got.first->counters.stalls, 0);
     assert_int_equal(got.first->counters.crashes, 0);
     assert_int_equal(settle_op("w2", got.first, JOBQ_OP_DONE), 0);
 }
 
-/* Job headers (see doc/reference/payload.md). The first retains the id for 30 s and is tracked (its
- * result is kept). The second retains it for 20 s, is untracked and allows five tries. Each is a
- * two-byte prefix and a MessagePack map of i (id retention), k (tracked) and t (tries). */
+/* Encoded job headers (see doc/reference/payload.md). Each is a two-byte prefix and a MessagePack
+ * map with these keys:
+ *   i  how long the id stays in use after the job ends, in milliseconds
+ *   k  whether the job is tracked, that is, whether its result is kept
+ *   t  the number of tries
+ * `tracked` is {i: 30000, k: true}, and `with_tries` is {i: 20000, k: false, t: 5}. */
 #define RETENTION_FLAGS(ms) "\xa1i\xd3\0\0\0\0\0\0" ms "\xa1k"
 static const char tracked[] = "\1m\x82" RETENTION_FLAGS("\x75\x30") "\xc3";
 static const char with_tries[] = "\1j\x83" RETENTION_FLAGS("\x4e\x20") "\xc2\xa1t\5";
@@ -209,9 +214,10 @@ static int push_with_header(const char *id, const char *header, size_t size)
     return push_item(&item);
 }
 
-/* Id retention is how long an id stays in use after its job ends. When "second" replaces "first",
- * the job keeps the id retention and tracking of "first", and takes the tries of "second". The id
- * "second" is stored as a done job whose body is "first", the id that it refers to. */
+/* When "second" replaces "first", the job keeps the id "first" and its header fields i and k (see
+ * above), and takes the tries of "second". The id "second" must also stay in use, so that a repeat
+ * of that push is detected as a duplicate. The store therefore records it as a done job whose body
+ * is the id of the real job, "first". */
 void test_b6_replace_keeps_retention_flags(void **state)
 {
     static const char both[] = "\1j\x83" RETENTION_FLAGS("\x75\x30") "\xc3\xa1t\5";
@@ -230,7 +236,8 @@ void test_b6_replace_keeps_retention_flags(void **state)
     assert_body("second", "first");
     found = find_job("second");
     assert_int_equal(found->state, JOB_DONE);
-    assert_int_equal(found->fence, 0); /* the fence grows with each delivery */
+    /* The fence counts deliveries, and this record was never delivered. */
+    assert_int_equal(found->fence, 0);
     assert_int_equal(found->enqueued_at_ms, enqueued_at_ms);
     assert_int_equal(found->keep_until_ms, found->available_at_ms + 20000);
     assert_int_equal(push_with_header("second", with_tries, sizeof(with_tries)), JOBQ_EEXISTS);

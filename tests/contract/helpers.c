@@ -189,7 +189,8 @@ void expect_ownerless_jobs_rescued(void (*delete_records)(void), void (*make_sca
     assert_string_equal(audit_orphans("q"), "");
     assert_int_equal(settle_with("w", &s), JOBQ_ELEASE);
     assert_int_equal(reserve_jobs("v", "q", 9), 2);
-    assert_int_equal(got.first->counters.stalls, 1); /* a rescue that used no try */
+    /* The job was not recorded as running, so its rescue counts as a stall and uses no try. */
+    assert_int_equal(got.first->counters.stalls, 1);
     assert_int_equal(settle_op("v", got.first->next, JOBQ_OP_DONE), 0);
     item.id = TEXT("c");
     assert_int_equal(push_item(&item), 0); /* its key is free */

@@ -106,8 +106,9 @@ static int64_t mono_us(void)
     return (int64_t)ts.tv_sec * 1000000 + ts.tv_nsec / 1000;
 }
 
-/* The server's clock is only moved forward. This suffices because an operation takes far less than
- * a step. */
+/* Advances the server's clock to the model's time. That clock also keeps running by itself, and is
+ * never set back. It cannot get far ahead, because an operation takes much less than the ten
+ * seconds by which each step advances the model. */
 static void sync_server_clock(model *m)
 {
     const int64_t now_ms = m->start_wall_ms + (mono_us() - m->start_mono_us) / 1000 + m->shifted_ms;
@@ -260,8 +261,9 @@ typedef struct {
     jobq_settlement settle[2][4]; /* for the subject, for the oracle */
 } exchange_plan;
 
-/* Adds a settlement for a random job, whose token is usually stale or another worker's. At most one
- * retry per batch has no delay, to avoid equal due times. */
+/* Adds a settlement for a random job, whose token is usually stale or another worker's. Only the
+ * first settlement of a batch may be a retry without a delay: two such retries would be due at the
+ * same time, which the model avoids (see the top of this file). */
 static void add_settlement(model *m, exchange_plan *plan)
 {
     const unsigned i = random_below(m, JOBS), op = random_below(m, 4),

@@ -465,8 +465,9 @@ static jobq_statement statement_of(const char *text, const jobq_param *params, s
     return (jobq_statement){.text = TEXT(text), .params = params, .param_count = count};
 }
 
-/* Rule B7: a push checks the id, the guard and the key, in that order. A false guard stores
- * nothing, and an invalid guard fails the call. */
+/* Rule B7: a push checks first for a duplicate id, then the guard, and then the unique key. If the
+ * guard returns false, the job is not stored. If the guard raises an error, the whole call
+ * fails. */
 void test_b7_guard_script(void **state)
 {
     static const struct {

@@ -212,8 +212,11 @@ static void connect_with_privileges(const char *privileges)
 /* Checks that the columns of every job row are consistent with its state. */
 static void check_job_states(void)
 {
-    /* key_state is 1 for the owner of a unique key and 2 for its successor. `due` is a timestamp,
-     * shifted into a separate range for done jobs and for dead jobs. */
+    /* key_state is 1 for the owner of a unique key and 2 for its successor. One index on `due`
+     * serves three states, each in its own range of values:
+     *   delayed  the time at which the job becomes ready
+     *   done     the time at which the job is deleted, plus 2^61
+     *   dead     died_at minus 2^62, which is negative */
     static const char sql[] =
         "SELECT COUNT(*) FROM jobqueue_job j "
         "LEFT JOIN jobqueue_worker w ON w.worker=j.state_or_worker "
@@ -327,8 +330,8 @@ static void test_unix_socket(void **state)
     jobq__store_free(other);
 }
 
-/* Proxies one client and removes MariaDB's extended capabilities from the handshake. The standard
- * capability flags follow the version, connection id and salt. */
+/* Proxies one client, and edits the server's handshake so that the client does not use bulk
+ * execution (MariaDB's way to execute a statement for many rows at once). */
 static void relay_without_bulk_execution(int listener)
 {
     struct sockaddr_un to = {.sun_family = AF_UNIX};
@@ -342,6 +345,9 @@ static void relay_without_bulk_execution(int listener)
     if (client < 0 || connect(upstream, (struct sockaddr *)&to, sizeof(to)))
         _exit(1);
     n = read(upstream, packet, sizeof(packet));
+    /* Skip the packet header and protocol version (5 bytes), the server version string, the
+     * connection id (4), the salt (8) and a filler (1) to reach the capability flags. Then mark the
+     * server as MySQL, and clear MariaDB's four bytes of extended capabilities. */
     offset = 5 + strlen((const char *)packet + 5) + 1 + 4 + 8 + 1;
     packet[offset] |= CLIENT_MYSQL;
     memset(packet + offset + 15, 0, 4);
@@ -456,8 +462,9 @@ static void test_k3_read_only(void **state)
     assert_int_equal(count_jobs("q").ready, 2);
 }
 
-/* After a failover the same address leads to the new primary, so each rejected call must reconnect,
- * and exactly once. */
+/* A server that has become read-only may have been demoted by a failover, in which case a new
+ * connection to the same address can reach the new primary. Each call that the server rejects must
+ * therefore reconnect, but only once. */
 static void expect_reconnects_when_read_only(const char *user)
 {
     const jobq_slice queue = TEXT("empty");
@@ -500,7 +507,9 @@ static void test_demoted_primary(void **state)
     (void)state;
     connect_with_privileges("ALL");
     expect_reconnects_when_read_only("limited_user");
-    expect_reconnects_when_read_only("jobqueue"); /* exempt from read_only */
+    /* This user is an administrator, whose writes the server accepts despite read_only. The driver
+     * must check the setting itself. */
+    expect_reconnects_when_read_only("jobqueue");
 }
 
 /* If the server offers no TLS, the client must not send a single byte. */
@@ -620,7 +629,8 @@ static void test_truncated_tables(void **state)
     assert_int_equal(restart.generation, 1);
 }
 
-/* mysqldump fails on a view if the user lacks SHOW VIEW. */
+/* The driver keeps the view jobqueue_jobs only if the user has the SHOW VIEW privilege. Without
+ * that privilege, the view would make the user's mysqldump backups fail. */
 static void test_view_needs_show_view(void **state)
 {
     static const char views[] =
@@ -2868,7 +2878,8 @@ static void test_n5_missing_index(void **state)
     mysql_close(client);
 }
 
-/* rule N5: the only advice for a newer schema is to update the library. */
+/* rule N5: if the schema is newer than the library, every finding about the schema advises updating
+ * the library. */
 static void test_n5_newer_tables(void **state)
 {
     jobq_diagnose_params e = {.out = &statements};
@@ -3064,13 +3075,15 @@ static void add_unrelated_jobs(void)
     query_int(sql);
 }
 
-/* Includes the index entries that a pushed-down condition rejects. */
+/* Returns how many rows and index entries the server has read so far. Handler_icp_attempts adds the
+ * index entries that the storage engine filtered out itself (index condition pushdown). */
 static int64_t rows_read(void)
 {
     return global_status("Handler_read%") + global_status("Handler_icp_attempts");
 }
 
-/* Reading the counters reads rows too, so that overhead (second - first) is subtracted. */
+/* Asserts that `operation` reads at most MAX_ROWS_READ rows. rows_read() itself reads rows, so it
+ * is called twice beforehand to measure that overhead, which is then subtracted. */
 #define assert_reads_few_rows(operation)                                                   \
     do {                                                                                   \
         const int64_t first = rows_read(), second = rows_read();                           \
@@ -3119,7 +3132,8 @@ static void expect_cheap_admin_operations(void)
     assert_int_equal(got.count, OLD_QUEUES); /* "q" is unused now */
 }
 
-/* Runs with the statistics of an empty table, then with fresh ones. */
+/* The query planner must choose cheap plans whatever its statistics say. The first round runs with
+ * outdated statistics that describe an empty table, and the second after ANALYZE TABLE. */
 static void test_cost_is_independent_of_other_queues(void **state)
 {
     (void)state;

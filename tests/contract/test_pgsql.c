@@ -785,7 +785,9 @@ static void test_c1_requeued_by_another_worker(void **state)
 
         push_job(id, "q");
     }
-    shift(5000); /* lets the scan position advance past these jobs */
+    /* The position at which a scan resumes stays one second behind the clock. Make the jobs older
+     * than that, so that the position can move past them. */
+    shift(5000);
     store = other;
     first = *reserve_one("w2", "q", "a");
     first.id = TEXT("a");
@@ -821,7 +823,8 @@ static void test_late_commit(void **state)
     reserve_one("w", "q", "b1");
     run_sql(client, "COMMIT");
     PQfinish(client);
-    usleep(2100000); /* the driver periodically rescans from the start */
+    /* The driver scans from the start of the queue every two seconds, which finds the late job. */
+    usleep(2100000);
     reserve_one("w", "q", "late");
     assert_int_equal(reserve_jobs("w", "q", 9), 2);
     expect_ids("b2 b3");
@@ -1012,8 +1015,10 @@ static void test_l3_cancel_race_and_failure_hook(void **state)
     reserve_one("v", "\x01q", "hook");
 }
 
-/* After an empty exchange, the next wait skips its initial poll. That holds even if the wait also
- * covers "\x01q", the internal queue for failure hooks, which the exchange did not read. */
+/* A wait normally begins with a query for ready jobs. If an exchange has just found the queues
+ * empty, the driver skips that query, so the session's last query is still the exchange. This also
+ * holds if the wait includes "\x01q", the internal queue for failure hooks, which the exchange did
+ * not read. */
 static void test_wait_skips_poll_after_empty_exchange(void **state)
 {
     const jobq_slice queues[] = {TEXT("q"), TEXT("\x01q")};

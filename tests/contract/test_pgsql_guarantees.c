@@ -317,7 +317,8 @@ static void test_b4_cached_size_tracks_removals(void **state)
     assert_int_equal(push_with_fresh_id("a", "q"), 0);
     assert_int_equal(push_with_fresh_id("b", "q"), 0);
     assert_int_equal(push_with_fresh_id("more", "q"), JOBQ_EFULL); /* triggers an exact count */
-    /* Keeps the cached size valid until the far future. */
+    /* Add a row that changes the size by 0 but has a valid_until in the far future. The driver then
+     * keeps using the cached size instead of counting the jobs again. */
     execute("INSERT INTO size_delta VALUES ('q', 0, false, 4000000000000)");
     settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_DONE);
     assert_int_equal(push_with_fresh_id("c", "q"), 0);
@@ -794,8 +795,9 @@ static void test_o1_done_in_a_transaction(void **state)
     execute("DROP TABLE public.work");
 }
 
-/* If the transaction's snapshot is older than the successor, completing the job fails with a
- * serialization error. Otherwise the successor would never receive the key. */
+/* A transaction whose snapshot was taken before the successor was pushed cannot see the successor,
+ * and so could not pass the unique key to it. Completing the job in such a transaction must
+ * therefore fail with a serialization error. A new transaction succeeds. */
 static void test_o1_done_under_an_old_snapshot(void **state)
 {
     jobq_settlement s;

@@ -186,8 +186,9 @@ static void test_reservation_survives_a_crash(void **state)
     assert_int_equal(reserve_jobs("other", "q", 1), 0);
 }
 
-/* A push whose wait for a synchronous standby is cancelled has an unknown outcome, as does its
- * retry. */
+/* If the wait for a synchronous standby is cancelled, the job is committed on the primary but may
+ * be lost in a failover, so the push reports an unknown outcome. Repeating the push finds the id in
+ * use. It must also wait for the standby, rather than confirm a job that is not replicated. */
 static void test_unreplicated_push_is_never_confirmed(void **state)
 {
     jobq_push item = job_item("a", "q");
@@ -250,10 +251,11 @@ static void expect_notification(PGconn *client, const char *start)
     PQfreemem(notification);
 }
 
-/* A push wakes one chosen idle worker, here a dead one whose row in the table `listener` has the
- * key 7. Another worker must fetch the job instead. The notification "w7 ..." is the wakeup, and
- * "a7 ..." its acknowledgement. Marking the live worker as `busy` makes the push choose the dead
- * one. */
+/* A push chooses one idle worker from the table `listener` and wakes only that one. If the chosen
+ * worker is dead, another must fetch the job instead. The test inserts a row with the key 7 for a
+ * dead worker, and marks the live worker as `busy` so that the push chooses the dead one. It then
+ * expects two notifications: "w7 ..." is the wakeup for worker 7, and "a7 ..." is the live worker
+ * announcing that it has acted on that wakeup. */
 static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
 {
     PGconn *observer = connect_client();
@@ -266,7 +268,9 @@ static void test_wakeup_of_a_dead_worker_is_taken_over(void **state)
     assert_int_equal(wait_for_jobs(store, 300), JOBQ_WAIT_TIMEOUT);
     execute("UPDATE listener SET busy = true; "
             "INSERT INTO listener (key, expires_at, queue) VALUES (7, 4000000000000, 'q')");
-    store_now(); /* so that the next poll can be recognized */
+    /* The producer below pushes once this session's last query is poll(). Run another query first,
+     * so that it does not mistake the poll of the previous wait for that of the next. */
+    store_now();
     producer = fork();
     if (producer == 0) {
         wait_until(query_int("SELECT count(*) FROM pg_stat_activity WHERE state = 'idle' "

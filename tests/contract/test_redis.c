@@ -146,7 +146,8 @@ static int cancel_now(const char *id)
     return c.result;
 }
 
-/* rule C6: a cancelled job after the last delivered entry does not wake workers. */
+/* rule C6: once the only undelivered job in a stream has been cancelled, the queue counts as empty
+ * and does not wake workers. */
 static void test_l3_cancelled_is_not_ready(void **state)
 {
     jobq_slice q = TEXT("q");
@@ -438,7 +439,9 @@ static void kill_sentinel(const char *directory)
     assert_int_equal(system(text), 0);
 }
 
-/* rule N7: a wait that began on the old master must notice that the job ended on the new one. */
+/* rule N7: waits for the job to finish and expects the result `expected`. For JOBQ_WAIT_JOBS, a
+ * child process cancels the job meanwhile. The test calls this before and after a failover, to
+ * check that waiting moves to the new master. */
 static void wait_until_finished(const char *id, int expected)
 {
     const jobq_slice q = TEXT("q");
@@ -1298,10 +1301,12 @@ static void create_audit_fixture(void)
 static void test_n5_audit_finds_inconsistencies(void **state)
 {
     static const struct {
-        /* The script corrupts the queue; in it, `c` is redis.call and `q` the start of the queue's
-         * key names. `orphans` is the expected result of audit_queue(). sub(109) strips the
-         * 108-byte prefix of a record in "jobs", and sub(3) the priority ("0:") before a stream
-         * entry id. */
+        /* `script` is Lua code that corrupts the queue, and `orphans` is the expected result of
+         * audit_queue(). In the scripts:
+         *   c         is redis.call
+         *   q         is the prefix of the queue's key names
+         *   sub(109)  removes the 108-byte prefix from a record in "jobs"
+         *   sub(3)    removes the priority ("0:") from a value in "ids", leaving the entry id */
         const char *script, *orphans;
     } rows[] = {
         {"return 1", ""},
@@ -1426,7 +1431,9 @@ static void test_a_job_wakes_one_worker(void **state)
     push_job("a", "q");
     assert_int_equal(calls_of("publish"), 2); /* worker 4 has disconnected, so worker 3 is woken */
     assert_ok(jobq__store_exchange(workers[3], &empty_exchange));
-    assert_int_equal(calls_of("publish"), 3); /* passed on to worker 2, which never reacts */
+    /* Worker 3 reserved nothing, so its exchange passed the wakeup on to worker 2. Worker 2 never
+     * reacts, and worker 0 must still notice the job. */
+    assert_int_equal(calls_of("publish"), 3);
     assert_int_equal(wait_for_jobs(workers[0], 20000), JOBQ_WAIT_JOBS);
     for (int i = 0; i < WORKERS - 1; i++)
         jobq__store_free(workers[i]);

@@ -547,7 +547,8 @@ static void test_n5_diagnose_server_settings(void **state)
     assert_int_equal(bad, 1);
 }
 
-/* A worker continues if the lost node has neither its queue nor the store-wide keys. */
+/* A worker keeps working while a node is down, provided that this node holds neither the worker's
+ * queue nor the keys that all queues share (those that start with "{jobqueue}"). */
 static void test_k2_unrelated_master_is_not_needed(void **state)
 {
     static cluster dedicated;

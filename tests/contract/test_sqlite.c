@@ -351,7 +351,10 @@ static void test_c5_lock_held_beyond_a_lease(void **state)
     pass_time(10, 0);
     reserve_with_short_lease();
     pid = hold_lock(SHORT_LEASE_MS + 500);
-    assert_int_equal(maintain_all().handled, 1); /* the due job makes it wait for the lock */
+    /* Maintenance needs the write lock to make the job "due" ready, so it waits until the lease of
+     * "w" has expired. It must handle only that job, and not rescue the two that "w" has
+     * reserved. */
+    assert_int_equal(maintain_all().handled, 1);
     wait_for_lock_holder(pid);
     assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     pass_time(0, 2 * SHORT_LEASE_MS); /* "w" never renews its lease */
@@ -1339,7 +1342,8 @@ static void test_unused_queues_are_deleted(void **state)
 
 /* ---- cost on a large store ------------------------------------------------------------------- */
 
-/* Scanning any table that add_unrelated_data fills takes more steps than this. */
+/* The most steps of SQLite's virtual machine that one statement may take. A full scan of any table
+ * that add_unrelated_data() fills exceeds this limit. */
 enum { MAX_VM_STEPS = 1500 };
 static int costly_statements;
 
@@ -1588,7 +1592,8 @@ static const char *advice_for(const char *part)
 
 static char printed[20000];
 
-/* Creates the fresh store from which the advice says to copy definitions. */
+/* For a missing trigger, the diagnostics advise creating a new store and copying the definition
+ * from there. This function creates that store. */
 static void create_reference_store(void)
 {
     jobq__store *original = store;
