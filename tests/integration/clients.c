@@ -168,8 +168,9 @@ static void collect_unique_jobs(pool *p, jobq_state state, live_jobs *live)
     jobq_list_free(list);
 }
 
-/* If job a is waiting or running both before and after job b is, their lifetimes overlap. A retry
- * of a dead job could cause a false positive, so the check is repeated. */
+/* Returns whether jobs a and b were waiting or running at the same time. They cannot be looked up
+ * atomically, so this checks a, then b, then a again. Job a could also have become dead and been
+ * retried between its two lookups, so the sequence must succeed three times in a row. */
 static bool lifetimes_overlap(pool *p, const char *a, const char *b, bool undelivered_only)
 {
     for (int i = 0; i < 3; i++)

@@ -193,7 +193,8 @@ static void push_plain_jobs(fixture *f, int n)
 
     if (f->pushed + n > MAX_JOBS)
         return;
-    /* A process that was suspended during a transaction holds SQLite's lock. */
+    /* On SQLite, a process that was suspended during a transaction keeps the database locked, and
+     * the push fails with JOBQ_EBUSY. In that case, resume all suspended processes. */
     rc = pool_try_push_many(&f->workers[0].pool, "unresponsive", 15, "tries=0 backoff=0", n);
     resume_suspended(f, rc == JOBQ_EBUSY);
     if (rc != JOBQ_EBUSY)
@@ -215,7 +216,9 @@ static void set_guard(fixture *f, jobq_message *m)
     assert_ok(jobq_message_set_guard(m, &guard));
 }
 
-/* Explicit ids reveal whether a push updated an existing job or created a successor. */
+/* Builds a job that has a unique key or is tracked, and writes its id to `id`. The test chooses the
+ * id so that it can tell two results of a replacing push apart: a push that updated an existing job
+ * reports that job's id, while a push that created a successor reports its own. */
 static jobq_message *make_unique_or_tracked(fixture *f, char id[40])
 {
     static const char *const delays[] = {"", " delay=0.3", " delay=1.5 max_wait=1"};
@@ -352,9 +355,11 @@ static void check_results(fixture *f)
     }
 }
 
-/* Redis spreads a job over several keys. Once the queue is drained, the first four keys must be
- * gone, and every field of `detail` (one letter and a job id) and of `ids` must belong to a job
- * that is still stored in `jobs`. */
+/* Redis spreads a job over several keys. The script counts what is left over after the queue has
+ * been drained:
+ * - the keys `rescued`, `cancel`, `unique` and `successor`, which must no longer exist
+ * - fields of the hashes `ids` and `detail` whose job is no longer in the hash `jobs`. A field of
+ *   `ids` is a job id. A field of `detail` is one letter followed by a job id. */
 static void check_no_orphaned_redis_keys(fixture *f)
 {
     static const char script[] =

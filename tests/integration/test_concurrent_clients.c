@@ -384,8 +384,8 @@ static void test_b5_repeated_push_applies_once_under_kills(void **state)
     assert_int_equal(count_ledger_job_ids(p, "accepted"), IDEMPOTENT_JOBS);
     for (int i = 0; i < IDEMPOTENT_JOBS; i++) {
         snprintf(text, sizeof(text), "done %d ", i);
-        /* No push ran twice. A debounced push (odd i) may have been replaced, unless it was the
-         * last. */
+        /* No push ran twice. A debounced push (odd i) may not have run at all, because a later push
+         * replaced it. The last one must have run. */
         assert_in_range(count_ledger_job_ids(p, text), i % 2 == 0 || i == IDEMPOTENT_JOBS - 1, 1);
     }
     for (int i = 1; i < IDEMPOTENT_JOBS; i += 4) {

@@ -246,8 +246,9 @@ static void test_l1_pause_expires_after_ttl(void **state)
     pool_stop(p, 30);
 }
 
-/* A paused worker still looks for pending failure hooks (callbacks for dead jobs, rule F6) at each
- * heartbeat. That does not reset its idle time. */
+/* A paused worker exits after stop_when_empty_for. At each heartbeat it still looks for pending
+ * failure hooks (callbacks for dead jobs, rule F6), which must not count as activity and restart
+ * that timer. */
 static void test_g3_idle_timeout_applies_while_paused(void **state)
 {
     pool *p = &((fixture *)*state)->pool;

@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * A job's final attempt (its last allowed try) never starts twice, whichever processes are killed,
- * because the start is recorded in the store first. When a whole worker dies, at most one job per
- * child may be buried (marked as dead) without having run (rule C5).
+ * because the start is recorded in the store first. If the whole worker dies between that record
+ * and the start, the job is buried (marked as dead) without having run. This may happen to at most
+ * one job per child (rule C5).
  *
  * A worker consists of a master (the supervisor process), a dispatcher (the process that talks to
  * the store) and children that run the handlers. The ledger is a text file in which the test
@@ -113,7 +114,7 @@ static void test_c5_runs_once_with_four_children(void **state)
     check_each_runs_once(p, "processes=4 stop_when_empty=1", "fail", MANY_JOBS);
 }
 
-/* The worker prefetches more jobs than its handlers can run in a quarter of a second. */
+/* Each job also runs once if the worker prefetches a large backlog: 100 jobs of 5 ms each. */
 static void test_c5_slow_jobs_run_once(void **state)
 {
     pool *p = *state;

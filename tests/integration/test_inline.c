@@ -487,7 +487,8 @@ static void test_start_one_runs_at_most_one_job(void **state)
     assert_int_equal(jobq_worker_jobs_run(f->worker), 0);
 }
 
-/* Rule M1: decisions made after the handler returns reach listeners as separate events. */
+/* Rule M1: the worker decides to retry a job after its handler has returned. The listener receives
+ * that decision from the next call of jobq_worker_next(), as the event "job.retrying". */
 static void test_listener_receives_retrying_event(void **state)
 {
     fixture *f = *state;
@@ -518,7 +519,9 @@ static void test_listener_receives_retrying_event(void **state)
     assert_worker_stops(f, 0);
 }
 
-/* Rule L3, inline: the handler must poll for cancellation. Forcing interrupts but does not kill. */
+/* Rule L3: in an inline worker, a handler learns of a cancellation only when it makes a call that
+ * polls the store, such as jobq_job_is_cancelled() or jobq_job_extend(). A forced cancellation then
+ * interrupts the handler, but never kills the process. */
 static void test_handler_polls_for_cancellation(void **state)
 {
     fixture *f = *state;
@@ -591,7 +594,8 @@ static void test_restart_stops_worker(void **state)
     assert_string_equal(jobq_worker_stop_reason(f->worker), "restart requested");
 }
 
-/* Rule L2: a restart is detected even after wiping the store has reset the generation. */
+/* Rule L2: wiping the store resets the generation to 0, below the value that the worker remembers
+ * (here 1000). The worker must still detect the next restart request. */
 static void test_restart_is_detected_after_store_wipe(void **state)
 {
     fixture *f = *state;

@@ -470,7 +470,8 @@ static void test_g4_dropped_lines_are_reported(void **state)
     umount2(directory, MNT_DETACH);
 }
 
-/* A pipe that is never read blocks the first handler for one second. Jobs then continue. */
+/* If nothing reads the worker's stdout, a handler that prints is blocked for one second. The worker
+ * then drops output that it cannot write, so that all jobs still finish. */
 static void test_b149_jobs_run_with_full_pipe(void **state)
 {
     static char text[1 << 20];

@@ -47,7 +47,8 @@ static void expire_lease(pool *owner, const char *options, int signal_number)
     pool_push(owner, "wait_for_gate", 0, "backoff=0");
     pool_start(owner, options);
     wait_until(pool_ledger_count(owner, "begin wait_for_gate") == 1, 20);
-    /* On SQLite, a dispatcher that is suspended in a write would keep the database locked. */
+    /* On SQLite, a dispatcher that is suspended during a write would keep the database locked. Hold
+     * the write lock while sending the signal, so that the dispatcher cannot be writing. */
     if (owner->db[0]) {
         assert_int_equal(sqlite3_open(owner->db, &db), SQLITE_OK);
         sqlite3_busy_timeout(db, 20000);

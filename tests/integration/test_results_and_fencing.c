@@ -439,8 +439,10 @@ static void test_o1_lost_lease_rejects_fenced_statement(void **state)
     assert_int_equal(count_rows(p), 1);
 }
 
-/* Rule D7: statements still work after a handler closes and reuses all descriptors: in the same job
- * on server stores, and in the next child on SQLite. The reused descriptors are untouched. */
+/* Rule D7: a handler closes all descriptors, including the library's connection to the store, and
+ * reuses their numbers for its own sockets. The library must not write to those sockets. On server
+ * stores, a fenced statement still succeeds in the same job. On SQLite it fails, and statements
+ * work again in the next child. */
 static void test_d7_fenced_statement_after_closing_descriptors(void **state)
 {
     pool *p = *state;

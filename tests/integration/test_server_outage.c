@@ -249,7 +249,9 @@ static void test_h2_shutdown_does_not_wait_for_store(void **state)
     pool_push(p, "noop", 0, NULL);
     pool_start(p, "processes=1 max_reserve_failures=0");
     wait_until(count_log_lines(p, "Processed: noop") == 1, 20);
-    wait_until_idle(f); /* an interrupted exchange would leave reservations in doubt */
+    /* If an exchange were cut off, the worker would not know whether it had reserved jobs, and
+     * would have a reason to wait for the store. */
+    wait_until_idle(f);
     proxy_refuse(f->proxy);
     wait_until(pool_output_contains(p, "error: store call failed: "), 30);
     refused_ms = timed_stop_ms(p);
@@ -461,8 +463,11 @@ static void test_c5_no_rescue_after_server_start(void **state)
     server_stop(f->server);
     server_shift(f->server, 90000);
     server_restart(f->server);
-    /* A new worker waits ten seconds before it rescues jobs, and does not exit meanwhile, even with
-     * stop_when_empty. After that, only the server's recent start protects the job. */
+    /* The job's 60-second lease has now expired by the server's clock. Two rules delay its rescue.
+     * First, a new worker waits ten seconds before it rescues any job, and does not exit meanwhile,
+     * even with stop_when_empty. Second, the store allows no rescue until the server has been up
+     * for the length of the lease. The worker below tries to rescue the job once its ten seconds
+     * are over, so if it exits without running the job, the second rule has worked. */
     pool_start(&other, "processes=1 stop_when_empty=1");
     assert_int_equal(pool_wait(&other, 40), 0);
     assert_int_equal(pool_ledger_count(&other, "begin noop"), 0);

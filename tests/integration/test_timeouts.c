@@ -34,8 +34,8 @@ static void test_timeout_interrupts_handler(void **state)
     assert_false(pool_output_contains(p, "by signal"));
 }
 
-/* A handler that does not even check for the interrupt is killed after one second, or after the
- * grace period if that is shorter. Later jobs run. */
+/* A handler that never checks for the interrupt is killed one second after its timeout, even if
+ * timeout_grace is longer (here 30 s). The remaining jobs still run. */
 static void test_unresponsive_handler_is_killed(void **state)
 {
     pool *p = *state;
