@@ -15,8 +15,9 @@ typedef struct {
     char dsn[200]; /* "redis-cluster://127.0.0.1:23309,127.0.0.1:..." */
 } cluster;
 
-/* An unresponsive node counts as failed after `node_timeout_ms`. `shiftable_clock` enables
- * cluster_shift(); the timeout must then exceed any shift. `arguments` is passed to each server. */
+/* Starts the cluster. An unresponsive node counts as failed after `node_timeout_ms`.
+ * `shiftable_clock` enables cluster_shift(). In that case, choose a timeout longer than any shift,
+ * or the nodes take the jump in time for a failure. `arguments` is passed to each server. */
 void cluster_start(cluster *c, bool shiftable_clock, int node_timeout_ms, const char *arguments);
 void cluster_remove(cluster *c);
 void cluster_shift(cluster *c, int64_t ms); /* shifts the wall clock of every node */

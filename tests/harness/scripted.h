@@ -38,7 +38,8 @@ typedef enum {
 void scripted_install(jobq_queue *queue);
 /* The `after`-th call of that kind from now (1 = the next) fails with that code. */
 void scripted_fail(scripted_call call, int after, scripted_timing timing, int code);
-/* Schedules a second failure, `after` calls after the first. */
+/* Schedules a second failure in addition to that of scripted_fail(). `after` counts the calls of
+ * that kind that follow the first failure (1 = the next). */
 void scripted_fail_again(scripted_call call, int after, scripted_timing timing, int code);
 /* Simulates an outage: every scripted call fails with `code`. Pass 0 to end it. */
 void scripted_outage(int code);
