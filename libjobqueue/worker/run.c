@@ -14,7 +14,8 @@
 #include "worker/inline/inline.h"
 #include "worker/worker.h"
 
-/* run_next is one call in the application's own loop, so it does not wait out an outage. */
+/* run_next is one call in the application's own loop. By default it therefore returns an error
+ * after this many consecutive store failures, instead of waiting until the store is back. */
 enum { RUN_NEXT_MAX_FAILURES = 5 };
 
 /* State for the exit handler, in case a job calls exit(). */
@@ -46,7 +47,9 @@ static void settle_on_exit(int status)
     if (jobq_job_settle(job, jobq_job_resolve_outcome(job, JOBQ_OUTCOME_EXITED), -1) < 0)
         return;
     jobq_worker_finish(current.worker);
-    /* No pool: a service manager would take 0 for an orderly stop. */
+    /* Only a worker without children gets here, because jobq_worker_finish does not return in a
+     * child. Replace the handler's exit status if it is 0 or unknown, because a service manager
+     * would take 0 for an orderly stop. */
     if (status == 0 || !known) {
         fflush(NULL);
         _exit(JOBQ_EXIT_INTERRUPTED);

@@ -273,8 +273,9 @@ static int next_message(jobq_worker *worker, jobq_job **job_out, jobq_event **ev
     }
 }
 
-/* Asks to be woken through the slot's pipe. Returns true if a wakeup has arrived since slot->wakeup
- * had the value `seen`. */
+/* For a child that runs an event loop: asks to be woken through the slot's pipe. `seen` is the
+ * value of slot->wakeup from before the child last looked for work. Returns true if a wakeup has
+ * arrived since then, in which case the caller must look again instead of waiting. */
 static bool wait_by_fd(jobq_worker *worker, uint32_t seen)
 {
     jobq__slot *slot = worker->child->slot;
@@ -303,7 +304,8 @@ static void end_poll(const jobq_worker *worker)
         jobq__fd_drain(fd);
 }
 
-/* `settled` is set at shutdown, once all job outcomes have been stored or given up. */
+/* The dispatcher sets `settled` at shutdown, once it has stored all job outcomes or has given up on
+ * storing them. */
 static bool should_exit(const jobq_worker *worker)
 {
     return atomic_load(&worker->child->slot->exit_requested) ||
@@ -321,8 +323,9 @@ static void sleep_idle(jobq_worker *worker, uint32_t seen)
                      jobq__loop_wait_ms(worker,
                                         worker->loop.wants_looping ? jobq__clock_mono_ms() : 0,
                                         IDLE_SLEEP_MS));
-    /* The kernel clears PR_SET_PDEATHSIG when a handler changes the user id, so check the parent
-     * after each sleep that timed out. */
+    /* The kernel normally kills this child when the master dies (PR_SET_PDEATHSIG), but it clears
+     * that setting when a handler changes the user id. So after each sleep that timed out, check
+     * that the master is still the parent. */
     if (atomic_load(&worker->child->slot->wakeup) == seen && getppid() != worker->master_pid)
         _exit(1);
     if (hooks->idle_leave)

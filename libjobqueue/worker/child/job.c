@@ -86,8 +86,9 @@ static void release_attempt(struct jobq__child *child, jobq__child_attempt *atte
         jobq__buf_free(&attempt->payload);
 }
 
-/* The ring can stay full throughout a store outage. Returns NULL if the worker is exiting and will
- * store no more results. */
+/* Waits for n bytes in the result ring. The dispatcher frees space only after it has stored the
+ * results, so this wait can last as long as a store outage. Returns NULL if the worker is exiting
+ * and will store no more results. */
 static void *wait_for_ring_space(const jobq_worker *worker, size_t n)
 {
     jobq__slot *slot = worker->child->slot;
@@ -230,8 +231,10 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
     return jobq__child_acquire_store(job, access);
 }
 
-/* A done statement completes the job in the application's own transaction. The dispatcher must know
- * that one was requested before the application can execute it. */
+/* `for_done` means that the handler requested a done statement: SQL that completes the job in the
+ * application's own transaction. The request is published before the application can execute the
+ * statement. Otherwise the dispatcher could find that the job is no longer reserved and mistake
+ * that for a lost lease. */
 static void release_store(jobq_job *job, jobq__job_store_access *access, bool for_done)
 {
     if (for_done && access->result == 0)
@@ -307,8 +310,10 @@ static int fail_out_of_memory(jobq_worker *worker)
 
 enum { REARM_INTERVAL_US = 5000, BACKLOG_BYTES = 1024 };
 
-/* Reinstalling the signal handler takes two system calls, so it is rate-limited while the ring has
- * a backlog. */
+/* The previous job may have replaced the handler for SIGURG, the signal that interrupts a job, so
+ * the handler is reinstalled before each job. That takes two system calls. While more than
+ * BACKLOG_BYTES of messages wait in the ring, it is therefore done only once per
+ * REARM_INTERVAL_US. */
 static void reinstall_signal_handler(struct jobq__child *child, int64_t now_us)
 {
     if (now_us - child->armed_us < REARM_INTERVAL_US &&

@@ -112,8 +112,10 @@ static void record_fd(jobq__child_connection *connection, int fd)
         connection->fds[connection->count++].fd = fd;
 }
 
-/* Records the descriptors that the call opened. Known ones are identified again, because the driver
- * may have reconnected. */
+/* After a store call: records which descriptors belong to the connection, so that is_intact() can
+ * detect later that a handler has closed one. These are the descriptors that the call opened and
+ * those recorded earlier. The earlier ones are identified again, because the driver may have
+ * reconnected under the same descriptor number. */
 static void record_fds(jobq__child_connection *connection)
 {
     const jobq__child_connection old = *connection;

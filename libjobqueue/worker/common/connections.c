@@ -65,8 +65,9 @@ static bool contains(const char *list, const char *item)
     return false;
 }
 
-/* Recognizes the system log by its path. Other log connections are recognized by having received
- * nothing, which is known only for TCP sockets. */
+/* Recognizes the system log by its socket path. Children keep that connection. A TCP connection to
+ * a log server is not recognized here: detach_one() reopens it because it has never received
+ * data. */
 static bool is_system_log(const char *address)
 {
     const char *slash = strrchr(address, '/');

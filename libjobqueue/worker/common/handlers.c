@@ -123,8 +123,10 @@ void jobq__worker_list_queues(const jobq_worker *worker, jobq__buf *out)
     }
 }
 
-/* An interrupted job leaves its process reusable only if the job stopped cleanly (`cooperative`)
- * and no subprocess with a tag in the given range is still running (subprocess.h). */
+/* After a job was interrupted, its process may run further jobs only if both of these hold:
+ * - The job stopped cleanly, as reported through jobq_job_set_cooperative.
+ * - No subprocess that the job may have started is still running. Those subprocesses have the tags
+ *   first_tag to last_tag (subprocess.h). */
 bool jobq__worker_needs_restart(const jobq_job *job, uint64_t first_tag, uint64_t last_tag)
 {
     return jobq__job_interruption(job) != JOBQ_INTERRUPT_NONE &&

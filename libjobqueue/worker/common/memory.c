@@ -25,8 +25,10 @@ static int64_t page_faults(void)
     return usage.ru_minflt + usage.ru_majflt;
 }
 
-/* Overestimates the growth since the last measurement. A copy-on-write fault adds one private page
- * without changing the resident size; a huge page shows in the resident size only. */
+/* Returns an upper bound for the growth of private memory since the last measurement. It adds two
+ * figures, because each misses one kind of growth:
+ * - Page faults cover copy-on-write, which adds a private page but not to the resident size.
+ * - The resident size covers huge pages, where a single fault maps many pages. */
 static int64_t max_growth_kb(const jobq__memory_gauge *gauge, int64_t faults)
 {
     const int64_t mapped_kb = jobq__os_resident_kb() - gauge->resident_kb;

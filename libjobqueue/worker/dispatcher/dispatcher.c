@@ -179,8 +179,9 @@ static void refresh_state(dispatcher_state *dispatcher)
         jobq__demand_refresh(scheduler);
     }
     jobq__scheduler_update_input(scheduler);
-    /* A lease renewal also tells the store which jobs are running. Renew now if the stored list
-     * names a job that has not started, and after other changes at most once a second. */
+    /* A lease renewal also stores the list of running jobs, which count as crashed if this worker
+     * dies. Renew immediately if the stored list names a job that has not started after all. After
+     * any other change to the list, renew at most once a second. */
     if (scheduler->jobs->running_list_is_stale ||
         (scheduler->jobs->running_list_changed &&
          scheduler->now_ms - scheduler->heartbeat->sent_ms >= 1000))
@@ -201,8 +202,10 @@ static void publish_state(const jobq__scheduler *scheduler)
                           memory_order_relaxed);
 }
 
-/* A job rescued from a dead worker may kill this worker too. The worker therefore fetches at most
- * one such job per idle child, so that no other rescued jobs are waiting here if that happens. */
+/* Returns how many rescued jobs (jobs requeued because their worker died) the next fetch may
+ * include. Such a job may be what killed that worker, and may kill this one too. The worker
+ * therefore holds at most one unstarted rescued job per idle child, or one if no child is idle, so
+ * that other rescued jobs are not caught in a second crash while they wait here. */
 static int64_t max_rescued_jobs(const jobq__scheduler *scheduler)
 {
     int64_t count = scheduler->input.idle_children > 1 ? scheduler->input.idle_children : 1;
@@ -222,8 +225,10 @@ static bool needs_death_handling(const jobq__child_state *child)
            (child->assigned.count > 0 || child->unsettled == 0);
 }
 
-/* Whether the child's shared memory differs from what this round saw. A live child that is stuck,
- * on standby or vetoed (scheduler/children.h) has `open` cleared, so those flags count too. */
+/* Whether the child's ability to accept jobs has changed since this round read it.
+ * jobq__child_is_open() only says that the child is alive and not exiting. The cached child->open
+ * is also false for a child that is stuck, on standby or vetoed (scheduler/children.h), so the
+ * comparison includes those flags. */
 static bool availability_changed(const jobq__child_state *child)
 {
     const bool open = jobq__child_is_open(child);
@@ -232,7 +237,8 @@ static bool availability_changed(const jobq__child_state *child)
            (open && (atomic_load(&child->slot->vetoed) != 0) != child->vetoed);
 }
 
-/* Detects changes made before dispatcher_sleeping was set, which sent no wakeup. */
+/* Other processes wake the dispatcher only while dispatcher_sleeping is set. This check runs after
+ * setting that flag, and finds the changes that were made just before. */
 static bool has_pending_work(const dispatcher_state *dispatcher)
 {
     const jobq__scheduler *scheduler = dispatcher->scheduler;

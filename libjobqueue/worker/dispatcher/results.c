@@ -36,8 +36,10 @@ static int64_t clamp_end_time(const jobq__scheduler *scheduler, const jobq__infl
     return ended_mono_ms;
 }
 
-/* The result follows the error in the message's n trailing bytes, or is in the overflow buffer. If
- * that buffer no longer belongs to this delivery, the result has already been stored. */
+/* Points inflight->result_data at the job's encoded result. `n` is the number of bytes after the
+ * message header. A small result is in those bytes, after the error. A large one is in the child's
+ * overflow buffer. If that buffer no longer belongs to this delivery, the result has already been
+ * stored and is skipped. */
 static void locate_result(const jobq__scheduler *scheduler, jobq__inflight *inflight,
                           const jobq__result_message *message, size_t n)
 {
@@ -90,8 +92,10 @@ static void end_by_result(jobq__scheduler *scheduler, jobq__child_state *child,
         child->rest_until_ms = inflight->ended_mono_ms + scheduler->settings->rest_ms;
 }
 
-/* Entries of by_number are reused as soon as a result is read, so two recovered jobs may map to the
- * same entry after a dispatcher restart. */
+/* Looks in child->by_number first, and then searches the child's list of assigned jobs. The search
+ * is needed after a dispatcher restart. The previous dispatcher reused an entry of by_number as
+ * soon as it had read that job's result, so a finished job that it had not yet stored can share its
+ * entry with a newer job. */
 static jobq__inflight *find_inflight(const jobq__child_state *child, uint64_t delivery_number)
 {
     jobq__inflight *inflight = child->by_number[delivery_number % JOBQ__SLOT_CAPACITY];
@@ -209,8 +213,9 @@ static jobq_outcome classify_death(const jobq__slot *slot, uint64_t delivery_num
     return JOBQ_OUTCOME_CRASHED;
 }
 
-/* Replaces `outcome` by the outcome that the child recorded before it died, if there is one. An
- * unexpected death is still logged, because the job's own line will not mention it. */
+/* Returns the outcome that the handler recorded before its child died (jobq_job_record_outcome), or
+ * `outcome` if there is none. The job's log line then shows the recorded outcome and not the death.
+ * The death is therefore logged here, unless it followed an interrupt of this job. */
 static jobq_outcome apply_recorded_outcome(jobq__scheduler *scheduler, jobq__inflight *inflight,
                                            const jobq__run *run, jobq_outcome outcome,
                                            const char *cause)

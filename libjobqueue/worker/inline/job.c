@@ -125,8 +125,10 @@ int64_t jobq__inline_lease(const jobq__scheduler *scheduler, const jobq__policy 
                : scheduler->settings->lease_ms;
 }
 
-/* Stops the worker after an interrupted job. Setting stop_requested allows the worker to give up on
- * an unavailable store, which the job's own open transaction may have locked. */
+/* Stops the worker after an interrupted job. The job may have left a transaction open that locks
+ * the store, so that its outcome cannot be written while this process lives. A stopping worker
+ * normally retries that write indefinitely. Setting stop_requested lets it give up after one lease
+ * period instead. */
 static void stop_interrupted(const struct jobq__inline *state, uint32_t reason)
 {
     jobq__control_block *control_block = state->scheduler->control_block;
@@ -357,7 +359,9 @@ static int get_interruption(const jobq_job *job)
         return JOBQ_INTERRUPT_TIMEOUT;
     if (state->stop_received)
         return JOBQ_INTERRUPT_STOP;
-    /* The timer's signal may have aborted a system call without the handler asking why. */
+    /* Past the deadline, the job counts as timed out even if it never received the interrupt
+     * through jobq_job_interrupted, because the timer's signal may still have aborted a system call
+     * in the handler. */
     return state->has_timer && state->deadline_ms > 0 && jobq__clock_mono_ms() >= state->deadline_ms
                ? JOBQ_INTERRUPT_TIMEOUT
                : JOBQ_INTERRUPT_NONE;

@@ -62,8 +62,11 @@ enum { JOBQ__SLOT_FREE, JOBQ__SLOT_STARTING, JOBQ__SLOT_LIVE, JOBQ__SLOT_DEAD };
 enum { JOBQ__ASSIGNED, JOBQ__RUNNING, JOBQ__ENDED, JOBQ__REVOKED };
 enum { JOBQ__SLOT_CAPACITY = 2048 };
 
-/* "Marks" are flags that the dispatcher sets on a running job, kept as number << 3 | flags: its
- * lease was lost, it was cancelled, it was cancelled with `hard` and must be interrupted. */
+/* "Marks" are flags that the dispatcher sets on a running job. An entry of the slot's `marks` holds
+ * delivery number << 3 | flags.
+ * - LOST: the job's lease was lost.
+ * - CANCELLED: the job was cancelled.
+ * - HARD_CANCEL: it was cancelled with the option `hard`, so the master must interrupt it. */
 enum { JOBQ__MARK_LOST = 1, JOBQ__MARK_CANCELLED = 2, JOBQ__MARK_HARD_CANCEL = 4 };
 
 /* Why the master killed a child (kill_kind). */

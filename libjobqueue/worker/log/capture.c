@@ -77,7 +77,9 @@ static uint64_t oldest_running(const jobq__capture *capture, const jobq__stream 
 }
 
 /* Terminates a partial line once the child has exited or finished the job that printed it.
- * `oldest_delivery` must have been read before the pipe was found empty. */
+ * `oldest_delivery` is the result of oldest_running(), and must have been read before the pipe was
+ * found empty. In the opposite order, the job could print the rest of the line and finish between
+ * the two checks, and the line would be split. */
 static void flush_partial_line(jobq__capture *capture, jobq__stream *stream,
                                uint64_t oldest_delivery)
 {

@@ -141,8 +141,8 @@ static int64_t count_lines(const char *p, size_t n)
     return lines;
 }
 
-/* Discards the buffer and counts its lines as dropped. If it holds a drop report, the number in
- * that report is counted instead of the report's own line. */
+/* Discards the buffer and counts its lines as dropped. If the buffer holds an unwritten "N lines
+ * dropped" report, that line counts as N, so that the next report includes those lines. */
 static void drop_all(jobq__output *out)
 {
     out->dropped += count_lines(out->pending.p + out->written, pending_bytes(out));

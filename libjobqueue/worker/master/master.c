@@ -335,7 +335,9 @@ static void log_shutdown(jobq__master *master, int *code_out)
     jobq__logger_tick(master->logger, jobq__clock_mono_ms());
 }
 
-/* A child does not free the master's allocations, because that would only copy shared pages. */
+/* Returns in the master after shutdown, and also in each newly forked child. A child does not free
+ * the master's allocations: free() would write to copy-on-write pages and so increase the child's
+ * memory use. */
 int jobq__master_run(jobq_worker *worker, int *code_out)
 {
     jobq__master master = {.worker = worker, .spawn_fd = -1};

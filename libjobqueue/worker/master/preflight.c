@@ -49,8 +49,10 @@ static int is_same_file(void *user_data, int fd)
            !jobq__lock_fd_is_idle(fd);
 }
 
-/* No option disables this check: the dispatcher (the process that uses the store) is always forked,
- * and it would inherit the lock state of the application's connection. */
+/* Fails if the application has its own connection open to the store's SQLite file. Unlike the other
+ * checks, this one also applies with preload=false or check_connections=false. The dispatcher (the
+ * process that uses the store) is always forked, and it would inherit the lock state of that
+ * connection. */
 static int check_store_file(const char *file)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};

@@ -94,9 +94,12 @@ static void reject_job(jobq__scheduler *scheduler, jobq__inflight *inflight,
     jobq__jobs_end(scheduler, inflight, rejection->outcome);
 }
 
-/* Whether a rejection must wait until the handler is resolved, because that handler may allow more
- * attempts than the worker's options do. The worker's crash limit still applies to a job rescued
- * from a dead worker, because the resolver itself may be what kills the worker. */
+/* A job that has exceeded its limits is normally marked dead without starting. Returns true if that
+ * decision must wait until the resolver has supplied the job's handler, whose options may allow
+ * more attempts than the worker's do. The decision does not wait in two cases:
+ * - The job has expired, which no handler option changes.
+ * - The job was rescued from a dead worker and has reached this worker's max_crashes. The resolver
+ *   itself may be what kills the worker, so it must not be called again. */
 static bool awaits_handler_limits(const jobq__inflight *inflight, int reason)
 {
     const jobq__policy *policy = &inflight->delivery->policy;

@@ -14,8 +14,9 @@
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/write_ahead.h"
 
-/* A "draining" child receives no new jobs, so that it becomes empty for an exclusive job. It keeps
- * draining for this long after that job has gone back to the store. */
+/* A "draining" child receives no new jobs, so that it becomes empty for an exclusive job. That job
+ * may reach the prefetch timeout first and be returned to the store. The child then keeps draining
+ * for this long, so that it has room when the job is fetched again. */
 enum { DRAIN_MS = 1000 };
 
 static void wake_at(jobq__scheduler *scheduler, int64_t at_ms)
@@ -93,8 +94,10 @@ static bool end_if_undeliverable(jobq__scheduler *scheduler, jobq__inflight *inf
     return true;
 }
 
-/* Sends the job to a child, or keeps a concurrency slot for it until the write-ahead of this job
- * and of the jobs before it is stored. Returns false if no child accepts the job. */
+/* Chooses a child and sends it the job. If the job needs a write-ahead first, or an earlier job for
+ * the same child is waiting for one, the job is not sent yet. It only claims a concurrency slot of
+ * the child (child->planned) and is sent in a later round. Returns false if no child accepts the
+ * job. */
 static bool assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     jobq__child_state *child;
@@ -109,7 +112,8 @@ static bool assign(jobq__scheduler *scheduler, jobq__inflight *inflight)
         if (send_to_child(scheduler, child, inflight))
             return true;
         child->full = true;
-        /* A child frees its buffers just after it reports a result, without another wakeup. */
+        /* The child has room for a job, so it is about to free its buffers. It does that just after
+         * reporting a result and does not wake the dispatcher again, so retry in 1 ms. */
         if (child->assigned.count < jobq__demand_concurrency(child))
             wake_at(scheduler, scheduler->now_ms + 1);
     }
@@ -268,7 +272,8 @@ static prefetched_jobs measure_prefetched(const jobq__scheduler *scheduler)
     return jobs;
 }
 
-/* Returns all prefetched jobs, because a younger job that stayed would overtake the older ones. */
+/* Gives all jobs that have no concurrency slot back to the store, not only those that have timed
+ * out. A younger job that stayed here would overtake the older ones. */
 static void return_prefetched(jobq__scheduler *scheduler)
 {
     jobq__inflight *next;

@@ -35,8 +35,10 @@ static void update_served_queues(jobq__scheduler *scheduler)
         if (!control->paused[i])
             control->served_queues[control->served_count++] = scheduler->queues[i];
     scheduler->input.all_paused = control->served_count == 0 && scheduler->worker->queue_count > 0;
+    /* Fetches normally report when maintenance is due. With the last queue paused there are no more
+     * fetches, so run maintenance now, which also schedules its next run. */
     if (scheduler->input.all_paused && served)
-        scheduler->input.maintain_at_ms = scheduler->now_ms; /* no exchange will report it */
+        scheduler->input.maintain_at_ms = scheduler->now_ms;
 }
 
 int jobq__control_init(jobq__scheduler *scheduler)
@@ -219,8 +221,9 @@ void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, 
 
 /* ---- restart --------------------------------------------------------------------------------- */
 
-/* The generation counts restart requests. A lower value means that the store was replaced or
- * emptied. Adopt it, so that the next restart request is noticed. */
+/* The generation is the store's count of restart requests, so a value above the known one means
+ * that this worker must restart. A value below it means that the store was replaced or emptied. The
+ * worker then adopts the lower value, or it would miss the next restart request. */
 static void compare_generation(jobq__scheduler *scheduler, int64_t generation)
 {
     const int64_t known = atomic_load(&scheduler->control_block->generation);

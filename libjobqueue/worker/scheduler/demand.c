@@ -54,8 +54,9 @@ static bool is_available(const jobq__scheduler *scheduler, const jobq__child_sta
            !jobq__demand_is_draining(scheduler, child);
 }
 
-/* Half of the prefetched jobs wait in the children, to keep them busy during a store call. The rest
- * stays here for whichever child needs it first. */
+/* Returns how many jobs may wait in one child behind its running jobs. Half of the prefetch
+ * allowance is divided among the children, to keep them busy during a store call. The other half
+ * stays in the dispatcher for whichever child needs it first. */
 static size_t max_queued(const jobq__scheduler *scheduler)
 {
     const int64_t shares = 2 * scheduler->settings->processes;
@@ -132,8 +133,10 @@ bool jobq__child_is_open(const jobq__child_state *child)
            !atomic_load(&slot->exit_requested);
 }
 
-/* Whether the child does not start its job, for example because a listener blocks. The next job may
- * wait twice as long, so that a listener that is always slow cannot starve the jobs. */
+/* Whether the child has a free slot but has left its next message unread for too long, for example
+ * because an event listener blocks. The jobs of a stuck child are revoked. If a listener is always
+ * slow, every job would be revoked before it could start. The limit is therefore STUCK_MS plus
+ * twice the time for which the child was last stuck. */
 static bool is_stuck(const jobq__scheduler *scheduler, jobq__child_state *child)
 {
     const jobq__slot *slot = child->slot;
@@ -164,8 +167,10 @@ static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
         scan_running_jobs(scheduler, child);
 }
 
-/* Never exceeds the configured pool size, so a replacement waits for its predecessor. Children
- * with jobs have priority, followed by those that are due for recycling. */
+/* A replacement child starts before the child that it replaces has exited, so more than `processes`
+ * children can be ready for jobs. This puts the surplus on standby, where they receive none.
+ * Children stay active in this order: those that have jobs, those that are due for recycling, then
+ * the others. */
 static void set_standbys(jobq__scheduler *scheduler)
 {
     enum { BUSY, RECYCLE_DUE, OTHER };
@@ -199,8 +204,9 @@ static void record_rest(jobq__scheduler *scheduler, const jobq__child_state *chi
         input->rest_until_ms = child->rest_until_ms;
 }
 
-/* How many jobs to fetch for the child's free slots. The next jobs in the store may be exclusive,
- * so the number of async jobs in a child at most doubles with each fetch. */
+/* Returns how many jobs to fetch for the child's free slots: at most one more than the child
+ * already has. A fetch cannot select async jobs, so filling all slots at once could reserve many
+ * exclusive jobs, which this child cannot run together. */
 static size_t slots_to_fill(const jobq__child_state *child)
 {
     const size_t count = child->assigned.count, child_concurrency = jobq__demand_concurrency(child);
@@ -229,8 +235,9 @@ static void compute_demand(jobq__scheduler *scheduler)
         input->idle_children += slots_to_fill(child) > 0;
         any_fast |= !jobq__demand_is_slow(scheduler, child);
     }
-    /* Each write-ahead takes a store call that could also fetch. To keep fetches in batches,
-     * prefetch nothing more while over half of the remaining allowance is already here. */
+    /* Every write-ahead needs a store call. If each of those calls also refilled the prefetched
+     * jobs, jobs would be fetched a few at a time. To fetch in larger batches, add no prefetch
+     * demand until the dispatcher's stock has fallen to half of prefetch_left. */
     if (scheduler->write_ahead->pending > 0 &&
         (int64_t)scheduler->jobs->prefetched.count > input->demand + prefetch_left / 2)
         return;

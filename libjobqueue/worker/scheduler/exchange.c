@@ -78,8 +78,9 @@ static size_t accept_all(jobq__scheduler *scheduler, jobq__fetch_batch *fetch)
         const jobq__inflight *inflight = jobq__accept_job(scheduler, record, fetch);
 
         scheduler->reconcile->needed |= !inflight;
-        /* More jobs rescued from a dead worker may follow, and prefetched ones would overtake
-         * them. */
+        /* This job was rescued from a dead worker, and more may be waiting. A fetch takes only
+         * `want_rescued` of them and fills up with newer jobs, which would overtake the rest. Reset
+         * the prefetch allowance to keep the next fetches small. */
         if (record->was_rescued)
             jobq__prefetch_reset(&scheduler->prefetch);
     }
@@ -145,7 +146,8 @@ static int fail_exchange(jobq__scheduler *scheduler, jobq_exchange *exchange,
     return rc;
 }
 
-/* Delayed jobs can come due unnoticed, for example while every child is busy. */
+/* Whether the fetch reported overdue maintenance that this worker had not scheduled for now. That
+ * happens when a delayed job comes due unnoticed, for example while every child is busy. */
 static bool reveals_overdue_jobs(const jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
     const bool expected =

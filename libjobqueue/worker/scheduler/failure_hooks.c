@@ -69,8 +69,10 @@ static bool has_handler(const jobq__scheduler *scheduler, const jobq__delivery *
     return delivery->handler >= 0 || scheduler->worker->has_resolver;
 }
 
-/* runs_hooks is false if the program that uses this worker does not run `failed` callbacks. A hook
- * job is then inserted only if this worker has no handler for the dead job. */
+/* A job that becomes dead normally gets a hook job. The exception is a job whose handler is in this
+ * worker while the program does not run `failed` callbacks (runs_hooks is false). If this worker
+ * has no handler for the job, the hook job is inserted regardless, because another worker may have
+ * a handler with such a callback. */
 bool jobq__hooks_is_needed(const jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     return !inflight->delivery->is_hook_job && inflight->disposition.op == JOBQ_OP_DEAD &&
@@ -121,7 +123,9 @@ void jobq__hooks_recover(jobq__scheduler *scheduler)
     expect_retry(scheduler, SECOND_RETRY_MS);
 }
 
-/* An expected retry was not found. Keep polling for a while if the store has jobs to promote. */
+/* Called after a poll at or past the time when a hook's retry was due. If the store has due delayed
+ * jobs that maintenance has not yet made ready (promotion_due), the retry may be one of them, so
+ * keep polling for up to PROMOTION_MAX_MS. Otherwise stop waiting for it. */
 static void handle_empty_poll(jobq__scheduler *scheduler, bool promotion_due)
 {
     if (promotion_due && scheduler->hooks->give_up_ms == 0)
@@ -189,7 +193,8 @@ static bool consume_timer(const jobq__scheduler *scheduler, int64_t *at_ms)
     return due;
 }
 
-/* With no hook in flight and no poll scheduled, the hooks have run or other workers have them. */
+/* Triggers the polls that are due. Also clears hooks_pending once no hook is in flight and no poll
+ * is scheduled: the hooks that this worker inserted have then run, or other workers have them. */
 void jobq__hooks_update_input(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;

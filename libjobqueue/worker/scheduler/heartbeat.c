@@ -72,7 +72,8 @@ static int fail_renewal(jobq__scheduler *scheduler, int rc)
     return rc;
 }
 
-/* A successful renewal does not end an outage in which other calls have failed. */
+/* A successful renewal ends an outage only if nothing but renewals had failed. Otherwise the
+ * backoff continues for the other calls, and `renewable` exempts further renewals from it. */
 static void succeed_renewal(jobq__scheduler *scheduler, int64_t store_ms)
 {
     if (scheduler->input.store_failures == 0 || scheduler->outage->renewals_only) {

@@ -226,8 +226,9 @@ void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight)
 
 /* ---- state of one job ------------------------------------------------------------------------ */
 
-/* The shared counter is incremented only when the entry is freed. A replacement dispatcher reads
- * unsettled results again and would otherwise count them twice. */
+/* Only counts the job locally. jobq__jobs_drop adds it to the shared counter jobs_run later, when
+ * the job is settled. If the dispatcher crashes before that, its replacement reads the job's result
+ * again and would otherwise count the job twice. */
 void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     if (inflight->delivery->is_hook_job)

@@ -14,7 +14,8 @@
 
 enum { MAINTAIN_LIMIT = 1000, MAINTAIN_AGAIN_MS = 200 /* after a run that did nothing */ };
 
-/* Runs at least once per lease, because another worker may start and die while this one sleeps. */
+/* Schedules maintenance for the store's next due time, but no later than one lease period from now.
+ * Another worker may start and die in the meantime, and next_due_ms does not include its lease. */
 static void schedule(jobq__scheduler *scheduler, int64_t next_due_ms)
 {
     int64_t latest = scheduler->now_ms + scheduler->input.lease_ms;
@@ -41,8 +42,10 @@ void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchang
         scheduler->input.maintain_at_ms = before_ms;
 }
 
-/* Reading the clock first confirms that the store responds. A frozen server would otherwise receive
- * the request to rescue jobs, and execute it on resuming, when every lease has expired. */
+/* Sets *allowed if this maintenance run may rescue jobs. The store's clock is read first, which
+ * confirms that the store responds. Without that check, a frozen server could receive the request
+ * to rescue jobs and execute it when it resumes. No worker could renew its lease during the freeze,
+ * so the server would requeue the jobs of healthy workers. */
 static int check_rescue(jobq__scheduler *scheduler, bool *allowed)
 {
     jobq__rescue_decision decision;
@@ -64,9 +67,12 @@ static int check_rescue(jobq__scheduler *scheduler, bool *allowed)
 
 size_t jobq__maintenance_run(jobq__scheduler *scheduler)
 {
-    /* A stall is the rescue of a job that its dead worker had reserved but not reported as running.
-     * stalls_per_crash consecutive stalls count as one crash. The driver writes a crash's history
-     * entry as head + the dead worker's id + tail. */
+    /* When the store rescues a job, it counts a crash if the dead worker had reported the job as
+     * running, and otherwise a "stall", which does not use a try. stalls_per_crash consecutive
+     * stalls count as one crash.
+     *
+     * crash_entry is a template for the job's history entry about a crash. The driver completes it
+     * by inserting the dead worker's id between `head` and `tail`. */
     jobq__crash_entry crash_entry = {0};
     jobq_maintenance params = {.limit = MAINTAIN_LIMIT, .stalls_per_crash = JOBQ__STALLS_PER_CRASH};
     int rc = check_rescue(scheduler, &params.allow_rescue);

@@ -11,9 +11,9 @@
 
 enum { MIN_RETRY_MS = 50, MIN_CONTACT_GAP_MS = 1000, MAX_CONTACT_GAP_MS = 15000 };
 
-/* A permanent error before the first successful call is a configuration error: exit with 2. Later
- * the same errors (authentication, missing database) also occur during a failover and are retried.
- */
+/* A fatal error, such as failed authentication or a missing database, counts as a configuration
+ * error only before the first successful call. The worker then stops with exit code 2. After a
+ * successful call such errors are retried, because they also occur during a failover. */
 static void detect_configuration_error(jobq__scheduler *scheduler)
 {
     if (scheduler->outage->ever_connected || !jobq_error_is_fatal(jobq_error_last()))
@@ -63,8 +63,9 @@ static void report_recovery(jobq__scheduler *scheduler)
     scheduler->outage->logged = false;
 }
 
-/* The time spent in the failed call counts towards the backoff. The cap lets a worker with a short
- * lease renew it after an outage, before other workers take over its jobs (core/rescue.h). */
+/* Returns the backoff, less the time that the failed call took (call_ms). The backoff is capped at
+ * a third of the lease, so that a worker with a short lease can renew it after an outage before
+ * other workers take over its jobs (core/rescue.h). */
 static int64_t retry_delay_ms(const jobq__policy_input *input, int64_t call_ms)
 {
     int64_t delay_ms = jobq__outage_backoff_ms(input->store_failures, jobq__rng_unit());
@@ -96,10 +97,12 @@ int jobq__outage_record_failure(jobq__scheduler *scheduler, int rc)
     return rc;
 }
 
-/* A worker may requeue the jobs of an expired worker only after a period of uninterrupted contact
- * with the store (core/rescue.h). It renews three times per lease, so a gap of half a lease
- * restarts that period. The gap is capped, because a worker with a very long lease could otherwise
- * miss an outage in which the shorter leases of healthy workers expired. */
+/* This worker may requeue the jobs of an expired worker only after a period of uninterrupted
+ * contact with the store (core/rescue.h). max_gap_ms is the longest time between two successful
+ * calls that still counts as uninterrupted. It is half a lease, because this worker renews its
+ * lease every third of a lease. It is capped at MAX_CONTACT_GAP_MS, because a worker with a very
+ * long lease could otherwise miss an outage in which the shorter leases of healthy workers
+ * expired. */
 void jobq__outage_record_contact(jobq__scheduler *scheduler, int64_t store_ms)
 {
     int64_t max_gap_ms = scheduler->input.lease_ms / 2;

@@ -94,8 +94,9 @@ static bool over_max_failures(const jobq__policy_input *input)
 /* The conditions are tested in order of precedence. */
 static void decide_limits(const jobq__policy_input *input, jobq__actions *out)
 {
-    /* A worker waits for a pending rescue. Otherwise a series of short-lived workers would never
-     * rescue a dead worker's jobs. */
+    /* Another worker's expired lease is acted on only after this worker has been connected for a
+     * grace period (core/rescue.h). Until then, only a restart request stops this worker here.
+     * Otherwise short-lived workers would each exit too early, and none would rescue the jobs. */
     if (is_stopping(input) || (input->rescue_delays_exit && !input->restart))
         return;
     if (input->restart) {
@@ -172,8 +173,10 @@ static void decide_exchange(const jobq__policy_input *input, jobq__actions *out)
     out->want = out->hooks ? hooks : out->exchange ? want : 0;
 }
 
-/* Without an idle child, the next result triggers the next fetch. Waiting on the store could then
- * spin, because a rescued job would be reported as ready but is fetched only for an idle child. */
+/* Whether to block on the store until it reports a job. That requires an idle child. A job rescued
+ * from a dead worker is fetched only for an idle child, so without one the store could keep
+ * reporting a job that the fetch does not take, and the loop would spin. While all children are
+ * busy, the next result triggers the next fetch instead. */
 static bool waits_on_store(const jobq__policy_input *input)
 {
     return input->store_empty && !input->may_have_jobs && input->store_failures == 0 &&
@@ -198,14 +201,17 @@ static void decide_control(const jobq__policy_input *input, jobq__actions *out)
     out->control = changed || due;
 }
 
-/* Whether the worker may still hold jobs. Unstarted ones are rescued when the lease expires, so
- * they delay a shutdown only briefly. */
+/* Whether the store may still have jobs reserved for this worker. In an outage, a stopping worker
+ * tries to return unstarted jobs only for REQUEUE_TIMEOUT_MS, because other workers rescue them
+ * anyway when its lease expires. */
 static bool has_reservations(const jobq__policy_input *input)
 {
     return input->prefetched > 0 || input->unsettled > 0 || input->in_doubt;
 }
 
-/* A worker that has merely reached a limit keeps its results until the store is back. */
+/* Whether a stopping worker may exit during an outage without having stored its job outcomes. It
+ * may if it was told to stop, or if the option max_reserve_failures is set. A worker that stops for
+ * another reason, such as max_jobs or max_time, waits until the store is back. */
 static bool may_abandon_results(const jobq__policy_input *input)
 {
     return input->stop_requested || input->max_reserve_failures > 0;

@@ -20,8 +20,9 @@ static int64_t min(int64_t a, int64_t b)
     return a < b ? a : b;
 }
 
-/* Uses the faster of the last two round trips, so that a single slow call does not relax the
- * bounds. */
+/* Returns the duration of two store round trips, which is added to the window and the timeout. It
+ * uses the faster of the last two measurements, so that a single slow call does not lengthen
+ * them. */
 static int64_t pipeline_ms(const jobq__prefetch *prefetch)
 {
     return 2 * min(prefetch->round_trips_ms[0], prefetch->round_trips_ms[1]);

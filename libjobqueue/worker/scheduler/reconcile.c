@@ -96,8 +96,9 @@ void jobq__reconcile_compare_counts(jobq__scheduler *scheduler, int64_t reserved
         scheduler->reconcile->needed = true;
 }
 
-/* The store may execute a fetch after it has timed out here, and after the reconciliation that
- * followed. The jobs it reserved must be found before the queues are considered empty. */
+/* A fetch that timed out here may still be executed by the store later, even after the
+ * reconciliation that followed the timeout. It then reserves jobs that this worker does not know
+ * of. So reconcile once more when the worker has no jobs, before it treats the queues as empty. */
 void jobq__reconcile_request_if_idle(jobq__scheduler *scheduler)
 {
     if (!scheduler->reconcile->when_idle || jobq__jobs_count(scheduler) > 0)

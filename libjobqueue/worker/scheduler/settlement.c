@@ -102,9 +102,13 @@ static bool retry_without_details(jobq__scheduler *scheduler, jobq__inflight *in
     return true;
 }
 
-/* Whether the settlement was rejected because the application had already completed the job in its
- * own transaction (jobq_job_done_statement). After a real lease loss that statement fails, so the
- * handler would not have succeeded. */
+/* Whether the store rejected the settlement because the application had already completed the job
+ * in its own transaction (jobq_job_done_statement). The store reports that as JOBQ_ELEASE, just
+ * like a lost lease. The outcome tells them apart:
+ * - If the handler succeeded, the statement completed the job. With a lost lease the statement
+ *   would have failed, and the handler with it.
+ * - Otherwise the statement is assumed to be the cause only if no lease loss is known and no
+ *   earlier attempt to send this settlement may have been executed. */
 static bool is_done_by_statement(const jobq__inflight *inflight)
 {
     return inflight->has_done_statement && inflight->status == JOBQ_ELEASE &&

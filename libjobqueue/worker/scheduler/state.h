@@ -56,8 +56,8 @@ typedef struct {
 /* Estimates the time on the store's clock. */
 int64_t jobq__scheduler_store_now(const jobq__scheduler *scheduler);
 void jobq__scheduler_set_clock(jobq__scheduler *scheduler, int64_t store_ms);
-/* Moves the watchdog deadline past one store call plus wait_ms. Call this before blocking, or the
- * supervising master process kills this process as hung. */
+/* Extends the watchdog deadline by enough time for one store call plus wait_ms. Call this before
+ * blocking, or the supervising master process kills this process as hung. */
 void jobq__scheduler_extend_watchdog(jobq__scheduler *scheduler, int64_t wait_ms);
 void jobq__scheduler_count(jobq__scheduler *scheduler, int counter, int64_t n); /* JOBQ__COUNT_* */
 /* Returns true at most once a minute for each topic and name. */

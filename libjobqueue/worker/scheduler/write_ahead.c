@@ -111,8 +111,9 @@ void jobq__write_ahead_complete(jobq__scheduler *scheduler, const jobq_exchange 
     if (exchange->running_count == 0)
         return;
     if (!exchange->running_stored) {
-        /* The lease was lost or the exchange failed. The next renewal reports a lost lease, and
-         * corrects the list if it was stored after all. */
+        /* The lease was lost or the exchange failed, so these jobs must not start. Requeue them and
+         * request a lease renewal. The renewal detects a lost lease. It also overwrites the running
+         * list, in case the failed exchange did store it. */
         scheduler->jobs->running_list_is_stale = true;
         jobq__jobs_requeue_prefetched(scheduler);
         return;
