@@ -9,7 +9,8 @@
 #include "core/job/id.h"
 #include "util/clock.h"
 
-/* Covers a connection attempt that times out (5 s by default), the backoff and the next attempt. */
+/* The longest grace period. It gives a healthy worker time for one connection attempt that times
+ * out (5 s by default), the backoff after it, and the next attempt. */
 enum { MAX_GRACE_MS = 10000 };
 
 void jobq__rescue_record_contact(jobq__rescue *rescue, int64_t max_gap_ms)

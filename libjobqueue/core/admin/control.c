@@ -104,9 +104,9 @@ static int64_t get_retention_ms(jobq_queue *queue, const jobq_record *record)
 }
 
 /* Loads the job to compute its retention and build its failure hook (the job that runs its `failed`
- * callback) in the batch's arena. If a push replaces the job between this read and the
- * cancellation, both still reflect the old job. Returns JOBQ_ENOTFOUND for an unknown id or a hook
- * job. */
+ * callback) in the batch's arena. This read is not atomic with the cancellation. If a push with
+ * on_duplicate=replace replaces the job in between, the retention and the hook are still those of
+ * the old job. Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
 static int prepare_cancel(jobq_queue *queue, jobq_cancel_params *c)
 {
     const jobq_record *record = NULL;
@@ -119,7 +119,8 @@ static int prepare_cancel(jobq_queue *queue, jobq_cancel_params *c)
         return jobq__count_if_failed(queue, rc);
     if (jobq__queue_is_internal(record->queue))
         return JOBQ_ENOTFOUND;
-    /* The caller's id may be an alias, which a push with on_duplicate=replace has left behind. */
+    /* Use the stored job's id. The caller's id may be an alias: the id of a push with
+     * on_duplicate=replace, which refers to the existing job that the push replaced. */
     dead_job.id = c->id = record->id;
     dead_job.queue = record->queue;
     dead_job.name = record->name;

@@ -133,8 +133,10 @@ int jobq__reservation_error(const jobq_job *job, int result)
     return 0;
 }
 
-/* Converts the store's reply into an error whose subject is the job id. After a lost reply, a
- * rejected lease may mean that the earlier settlement succeeded, so it becomes JOBQ_EUNKNOWN. */
+/* Converts the store's reply into an error whose subject is the job id. `rc` is the result of the
+ * store call, and `result` that of the settlement in it. If the reply to an earlier attempt to
+ * settle was lost, JOBQ_ELEASE may only mean that the earlier attempt succeeded. It is then
+ * reported as JOBQ_EUNKNOWN. */
 static int map_settle_error(jobq__reservation *res, int rc, int result)
 {
     const jobq_job *job = &res->job;
@@ -215,8 +217,9 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     return rc;
 }
 
-/* If the worker record has expired and was deleted, the renewal creates a new record, which does
- * not own the job. */
+/* If the lease has expired and the worker record was deleted, the renewal creates a new record that
+ * does not own the job. The reservation is then marked as lost, so that later calls fail instead of
+ * renewing that new record. */
 static int extend_reservation(jobq_job *job)
 {
     jobq__reservation *res = reservation_of(job);

@@ -65,8 +65,9 @@ static int ensure_idle_lease(jobq_queue *queue, int64_t lease_ms)
 
 /* ---- lost replies ---------------------------------------------------------------------------- */
 
-/* The idle record may now own a job that the caller never received. Stop using the record, so that
- * the next call can requeue that job. */
+/* Call after an error that may have left a job reserved under the idle worker record, although the
+ * caller never received it. The handle stops using that record, and the next jobq_queue_reserve
+ * requeues its jobs (requeue_in_doubt). */
 static void mark_lease_in_doubt(jobq_queue *queue)
 {
     memcpy(queue->in_doubt_worker, queue->idle_lease.id, sizeof(queue->in_doubt_worker));
@@ -102,10 +103,11 @@ static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
 
 /* ---- maintenance ----------------------------------------------------------------------------- */
 
-/* Waits until the jobs of expired workers may be rescued (requeued; see core/rescue.h), because a
- * short-lived caller may never call again. The wait gives a healthy worker time to renew its lease
- * after an outage. It stops waiting after a signal, or if the lease of a job that this process
- * holds could expire meanwhile. */
+/* The jobs of a worker whose lease has expired may be rescued (requeued) only after a grace period,
+ * in which a healthy worker can renew its lease after an outage (core/rescue.h). This function
+ * waits for that period to end, because a short-lived caller may never call again. It returns early
+ * after a signal, or if the lease of a job that this process holds could expire during the wait.
+ * *allowed says whether jobs may be rescued now. */
 static int await_rescue(reserve_context *ctx, int64_t *store_now_ms, bool *allowed)
 {
     jobq_queue *queue = ctx->queue;
@@ -350,7 +352,9 @@ static int fetch_deliverable_job(reserve_context *ctx)
         }
         if (rc <= 0)
             return rc;
-        if (ctx->overdue) /* the caller makes the due delayed jobs ready and tries again */
+        /* Delayed jobs are overdue and may have priority over this one, so return it. reserve_job()
+         * then runs maintenance, which makes them ready, and fetches again. */
+        if (ctx->overdue)
             return requeue_job(ctx);
         if ((rc = is_paused_now(ctx)) != 0)
             rc = rc < 0 ? rc : requeue_job(ctx);

@@ -170,7 +170,8 @@ static const char *next_binding_option(void *user_data, size_t i)
     return NULL;
 }
 
-/* Also matches the original name, because to_snake garbles upper-case names like READ_TIMOUT. */
+/* Reports an unknown option and suggests a similar one. The search uses both the snake_case form
+ * and the name as given, because to_snake() garbles upper-case names like READ_TIMOUT. */
 static int fail_unknown_option(jobq_conf *conf, const char *name, const char *snake)
 {
     char styled_name[NAME_SIZE];

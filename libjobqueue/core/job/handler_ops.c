@@ -224,7 +224,8 @@ static int get_done_statement(jobq_job *job, int placeholders, const jobq_statem
                          rc < 0 || statement ? rc : jobq__error_nomem());
 }
 
-/* The result moves into the statement, so that it is not stored if the caller rolls back. */
+/* The statement includes the job's result, which is then cleared from the job. If the caller rolls
+ * its transaction back, a later settlement therefore does not store that result. */
 int jobq_job_done_statement(jobq_job *job, int placeholders, const jobq_statement **statement_out)
 {
     int rc;

@@ -115,8 +115,10 @@ void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
         jobq__buf_reset(out);
 }
 
-/* The head is: list of 6, int 64, int 64, and the str 8 tag of the worker id. The tail is: a fixstr
- * of 10 bytes, nil, str 8. */
+/* Encodes a history entry in two MessagePack fragments, which surround the worker id:
+ * - head: the header of a list of 6, the start and end times (both rescued_at_ms, as int 64), and
+ *   the str 8 tag of the worker id.
+ * - tail: the outcome "lease_lost" (fixstr), nil for the class, and the message (str 8). */
 void jobq__crash_entry_init(jobq__crash_entry *out, int64_t rescued_at_ms)
 {
     static const char message[] =

@@ -359,9 +359,12 @@ static void decide_final(decision *d)
     bury(d, reason[d->end->outcome]);
 }
 
-/* Snoozes a job that this worker has no handler for, until unknown_handler_timeout expires. A
- * positive snoozed_since_ms is the start of that timeout. While another live worker has the
- * handler, the timeout is suspended and the field stores the negated elapsed time. */
+/* Snoozes a job that this worker has no handler for, and marks it dead once it has waited for
+ * unknown_handler_timeout. That timeout does not run while another live worker has the handler. The
+ * counter snoozed_since_ms holds its state:
+ * - 0: the job has not been snoozed.
+ * - Positive: the timeout is running and counts from this time.
+ * - Negative: the timeout is suspended, and this is the negated time that had already elapsed. */
 static void decide_unknown(decision *d)
 {
     jobq_counters *c = &d->out->counters;

@@ -81,8 +81,9 @@ void jobq__retry_reject(const jobq__policy *policy, const jobq_counters *counter
                         int reason, jobq__disposition *out);
 /* Returns the retention of a job that is cancelled while waiting, when no worker options apply. */
 int64_t jobq__retry_keep_cancelled_ms(const jobq__header *header, int64_t dead_retention_ms);
-/* Returns true if the unique key must be released before this start. An attempt interrupted by a
- * shutdown is not counted, so the key may be released twice, which is harmless. */
+/* Returns true if the unique key must be released before this start: the job has
+ * unique_scope=until_started, and its counters show no earlier attempt. An attempt interrupted by a
+ * shutdown leaves no count, so the key may be released twice, which is harmless. */
 bool jobq__retry_frees_key(const jobq__policy *policy, const jobq_counters *counters);
 /* Whether the start must be stored before the handler runs: this is the final attempt, or a worker
  * has already died while holding the job. Only a stored start counts as a crash if the worker dies,
