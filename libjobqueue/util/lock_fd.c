@@ -98,8 +98,10 @@ int jobq__lock_fd_open(const char *path, int flags, mode_t mode)
     return open(path, flags | O_CLOEXEC, mode);
 }
 
-/* Closes the descriptor if the file has no locks. The write lock prevents another thread from
- * taking one before close(). A read-only descriptor can only test. 0, 0 is the whole file. */
+/* Closes the descriptor only if the file has no locks, because close() would release the POSIX
+ * locks of other code in this process. Taking a write lock on the whole file (start 0, length 0)
+ * checks that, and also keeps other threads from locking the file before close(). A read-only
+ * descriptor cannot take a write lock, so it only tests for locks. */
 static bool try_close(int fd, int access_mode)
 {
     if (access_mode == O_RDONLY ? jobq__lock_fd_test(fd, 0, 0) != F_UNLCK

@@ -92,8 +92,9 @@ typedef struct {
  * Fallback: fails with ENOTSUP, and the caller must poll. */
 int jobq__os_watch_open(void);
 int jobq__os_watch_add(int fd, const char *path, jobq__watch_kind kind);
-/* Consumes the pending events; `fd` may be -1. `replaced` means that a watched path has gone, or
- * that a directory's entry `name`, with or without `suffix`, was created, deleted or moved. */
+/* Consumes the pending events; `fd` may be -1. The result has `replaced` set in two cases:
+ * - A watched path no longer exists.
+ * - In a watched directory, the entry `name` or `name` + `suffix` was created, deleted or moved. */
 jobq__file_events jobq__os_watch_read(int fd, const char *name, const char *suffix);
 
 /* ---- time and randomness --------------------------------------------------------------------- */
@@ -159,8 +160,9 @@ int jobq__os_thread_id(void);
 void jobq__os_tag_set(uint64_t tag);
 /* Returns another process's tag. Without one, the result is 0 or a resource limit. */
 uint64_t jobq__os_tag_get(pid_t pid);
-/* Memory that no other process shares, and resident memory. The first takes milliseconds in a large
- * process. Fallback: the peak resident size, and for the first its growth since the fork. */
+/* The first function returns the memory that no other process shares, and takes milliseconds in a
+ * large process. The second returns the resident memory.
+ * Fallback: the second returns the peak resident size, and the first its growth since the fork. */
 int64_t jobq__os_private_kb(void);
 int64_t jobq__os_resident_kb(void);
 

@@ -45,7 +45,8 @@ int jobq__os_pipe(int fds_out[2])
     return pipe2(fds_out, O_CLOEXEC | O_NONBLOCK);
 }
 
-/* A descriptor that is also open for reading counts as a reader of the pipe. */
+/* Reopens the pipe for both reading and writing. The new descriptor then counts as a reader itself,
+ * so a write to it cannot raise SIGPIPE. */
 int jobq__os_pipe_writer(int fd)
 {
     char name[64];
