@@ -77,6 +77,8 @@ foreach ($ids as $name => $id) {
     if ($name === 'kill' && !extension_loaded('posix')) {
         continue;
     }
+    // Without PHP's allocator, the two memory cases end differently. They are not checked then: the
+    // test prints the expected lines instead.
     if ($name === 'no memory' && getenv('USE_ZEND_ALLOC') === '0') {
         echo "no memory          delayed - crashed failures=0 crashes=1 releases=0 | PHP or an extension ended the process with exit(1); the system may be out of memory\n";
         continue;

@@ -17,6 +17,7 @@ if (!is_file(__DIR__ . '/../../tests/interop/vectors/payload.json') && !is_file(
 require __DIR__ . '/../_util/util.inc';
 use JobQueue\{BigInt, Bytes, Queue};
 
+// Thrown for a vector that cannot be pushed from PHP. Only its decoding is tested.
 class NotRepresentable extends Exception {}
 
 /** Converts a vector's typed JSON to the value to push (if $push is set) or to the expected decoded value. */
@@ -48,7 +49,9 @@ function pairs(array $pairs, bool $push): mixed
         $key = value($key, false);
         $key = $key instanceof BigInt ? (string) $key : $key;
         if ($push && !$strings && is_string($key)) {
-            throw new NotRepresentable; // PHP may convert a string key among mixed keys
+            // A map with mixed keys needs a PHP array, which turns a key such as "5" into an
+            // integer.
+            throw new NotRepresentable;
         }
         if (is_array($map)) {
             $map[$key] = value($item, $push);

@@ -22,7 +22,8 @@ try {
 }
 $queue->push('elsewhere', null, queue: 'other');
 
-// Reserved and dead jobs count, finished ones do not. Retrying a dead job is never blocked.
+// Reserved and dead jobs count toward the capacity, but completed jobs do not. A dead job can be
+// retried even if its queue is full.
 $queue->reserve('small')->fail('no');
 $reserved = $queue->reserve('small');
 echo exception_class(fn () => $queue->push('d', null, queue: 'small')), "\n";
@@ -38,7 +39,8 @@ echo implode(' ', array_map(fn ($r) => is_string($r) ? 'stored' : $r::class, $re
 $queue->setCapacity('bulk', 0);
 echo strlen($queue->push('n', 5, queue: 'bulk')), "\n";
 
-// The connection's capacity applies to queues that never had one.
+// The connection option `capacity` applies only to queues whose capacity has never been set. It
+// does not apply to "bulk", whose capacity was set to 0 (unlimited) above.
 $limited = new Queue($dsn, ['capacity' => 1]);
 $limited->push('x', null, queue: 'fresh');
 echo exception_class(fn () => $limited->push('x', null, queue: 'fresh')), ' ', $queue->stats('fresh')->capacity, "\n";

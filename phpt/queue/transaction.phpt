@@ -38,7 +38,9 @@ foreach (['rollBack', 'commit'] as $i => $end) {
 }
 var_dump($info->payload['text'], bin2hex($info->payload['raw']), $info->context);
 
-// A key conflict or full queue is reported in the result row, and the transaction continues.
+// A push that stores nothing says why in its result row, and the transaction continues. "conflict"
+// means that the unique key is in use or that an idempotent push was repeated. "duplicate" means
+// that the id is in use, and "full" that the queue is at its capacity.
 $queue->push('unique', null, queue: 'mail', unique: 'k', id: 'owner');
 $pdo->beginTransaction();
 $pdo->exec('INSERT INTO orders VALUES (10)');
@@ -58,7 +60,8 @@ foreach (['rollBack', 'commit'] as $i => $end) {
     $pdo->$end();
     echo "$end ", $queue->find($job->id)?->state->value ?? 'gone', "\n";
     if ($end === 'rollBack') {
-        $job->release(); // still reserved; the next round needs it
+        // The rollback left the job reserved. Release it for the next iteration to reserve.
+        $job->release();
     }
 }
 

@@ -39,7 +39,10 @@ function client(string $dsn): array
                 foreach ($s[1] as $i => $value) {
                     $statement->bindValue($i + 1, $value);
                 }
-                $statement->execute()->finalize(); // fetchArray() would execute it again
+                // fetchArray() would execute the statement a second time, so the result row is not
+                // read. The row is made up instead, from the first parameter (the job id of a
+                // push).
+                $statement->execute()->finalize();
                 return [$s[1][0], 'stored'];
             }];
     }

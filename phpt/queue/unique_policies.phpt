@@ -28,7 +28,8 @@ $queue->push('sync', 5, unique: 'account 7', onDuplicate: 'replace', maxWait: 60
 $job = $queue->reserve();
 echo $job->id === $first ? 'the first' : 'another', ' ', $job->payload, "\n";
 
-// While the key's owner runs, one successor is kept.
+// The job that has the key is now reserved and cannot be replaced. The next push creates a
+// successor, and later pushes replace that successor.
 $successor = $queue->push('sync', 6, unique: 'account 7', onDuplicate: 'replace');
 var_dump($successor !== $first, $queue->push('sync', 7, unique: 'account 7', onDuplicate: 'replace') === $successor);
 var_dump($queue->reserve());

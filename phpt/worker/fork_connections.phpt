@@ -13,7 +13,8 @@ pdo_sqlite
 require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Console, Job, Queue, Worker};
 
-// With preload=false the children execute this file too.
+// With preload=false, each child executes this file again. The environment variables tell it to use
+// the store and directory of the test instead of creating new ones.
 $isChild = (bool) getenv('TEST_DSN');
 $dsn = getenv('TEST_DSN') ?: store();
 $directory = getenv('TEST_DIRECTORY') ?: test_dir($dsn);

@@ -43,7 +43,8 @@ unlink(journal_path($dsn));
 var_dump($make()->run(stopWhenEmpty: true), $queue->stats('default')->ready);
 echo job_summary($queue->find('slow5')), "\n";
 
-// exit and a fatal error end the process; the jobs are recorded
+// exit() and a fatal error end the process of an inline worker, so each runs in a fork. The worker
+// must store the outcome of the job before the process ends.
 foreach (['exits', 'fatal'] as $name) {
     $queue->push($name, null, id: $name, queue: $name);
     $pid = pcntl_fork();

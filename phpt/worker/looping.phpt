@@ -24,7 +24,8 @@ foreach (['looping', 'idle'] as $name) {
 }
 $worker->on('looping', fn () => throw new Exception('an exception is not a veto'));
 ini_set('error_log', '/dev/null');
-// stopWhenEmpty could stop the worker before its child has been idle, so stop it explicitly.
+// This part needs an idle event. With stopWhenEmpty, the worker could stop before its child fires
+// one, so the idle listener stops the worker instead.
 $worker->on('idle', fn () => in_array('run three', journal($dsn), true) && $worker->stop());
 var_dump($worker->run(output: 'quiet', maxTime: 20));
 $lines = journal($dsn);

@@ -50,7 +50,8 @@ foreach (['polling' => 1, 'blocking' => 2, 'thrower' => 2] as $name => $signals)
     wait_until(fn () => in_array('begin', journal($dsn)), "$name begins");
     posix_kill($pid, SIGTERM);
     if ($signals > 1) {
-        usleep(300000); // simultaneous signals would be merged
+        // Without a pause, the kernel could merge the two signals into one.
+        usleep(300000);
         posix_kill($pid, SIGTERM);
     }
     pcntl_waitpid($pid, $status);

@@ -17,6 +17,7 @@ use JobQueue\{Job, Queue, JobTimeout, Worker};
 $dsn = store();
 $queue = new Queue($dsn);
 $worker = new Worker($queue, processes: 4, timeout: 0.3, timeoutGrace: 2);
+// Registers a cleanup, which must run although the job times out.
 $cleaned = fn (Job $job) => $job->defer(fn () => record($dsn, "cleaned $job->name"));
 $worker->handle('sleeps', function (Job $job) use ($cleaned) { $cleaned($job); sleep(20); });
 $worker->handle('loops', function (Job $job) use ($cleaned) { $cleaned($job); for ($i = 0;; $i++); });
