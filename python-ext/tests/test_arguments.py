@@ -189,7 +189,9 @@ def test_round_trip(queue: Queue, annotation: Any, value: Any, stored: Any) -> N
     assert info is not None and repr(info.payload) == repr({"value": stored})
     run(queue, handler)
     assert received == [value] and type(received[0]) is type(value)
-    assert isinstance(value, set) or repr(received[0]) == repr(value)  # compares nested types
+    # Unlike ==, repr() also compares the types of nested values. Sets are exempt because their
+    # order can differ.
+    assert isinstance(value, set) or repr(received[0]) == repr(value)
 
 
 @pytest.mark.parametrize(
@@ -302,7 +304,8 @@ def test_unsupported_annotation(queue: Queue, annotation: Any, message: str) -> 
         handler.push(queue, "1")
     queue.push("t", {"value": "1"})
     run(queue, handler)
-    assert not received and queue.dead() == []  # a corrected worker can retry the job
+    # The job is not dead, so a worker with a corrected annotation can still run it.
+    assert not received and queue.dead() == []
 
 
 def test_registered_type(queue: Queue, monkeypatch: pytest.MonkeyPatch) -> None:

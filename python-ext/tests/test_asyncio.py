@@ -86,7 +86,8 @@ def any_queue(request: pytest.FixtureRequest, directory: Path) -> Iterator[Queue
 
 
 async def test_timeouts_do_not_add_up(silent_queue: Queue) -> None:
-    """One timeout after the other would take 200 s."""
+    """Calls are sent one at a time, so 1,000 timeouts of 0.2 s would take 200 s. Instead, the
+    waiting calls fail without being sent once two calls in a row have failed."""
     async with asyncio.timeout(20):
         pushes = (silent_queue.apush("a") for _ in range(1000))
         errors = await asyncio.gather(*pushes, return_exceptions=True)
@@ -134,7 +135,8 @@ async def test_wait_ends_while_the_store_hangs() -> None:
 
 
 async def test_cancellation(dsn: str) -> None:
-    """A waiting call is dropped, and the job of a running areserve() is released."""
+    """Cancelling drops a call that has not started. An areserve() that has already started runs to
+    its end, and the job that it reserved is then released."""
     reserved, proceed = threading.Event(), threading.Event()
 
     class SlowQueue(Queue):
@@ -152,7 +154,9 @@ async def test_cancellation(dsn: str) -> None:
         with pytest.raises(asyncio.CancelledError):
             await calls
         proceed.set()
-        await queue.aping()  # the release is queued behind this call
+        # Calls run in order on one thread. When aping() returns, the cancelled reserve() has ended
+        # and queued its release, so the release runs before the ajobs() below.
+        await queue.aping()
         assert [job.id for job in await queue.ajobs("default", State.READY)] == [id]
 
 

@@ -116,7 +116,7 @@ def test_work_uses_the_dsn_argument(directory: Path, dsn: str) -> None:
 
 
 def test_reload_restarts_when_a_module_changes(directory: Path, dsn: str) -> None:
-    """This includes modules that the application imported."""
+    """--reload also watches the modules that the application imports, here settings.py."""
     queue = Queue(dsn)
     console(directory, dsn, "ping")
     (directory / "settings.py").write_text("MESSAGE = 'before'\n")
@@ -192,7 +192,8 @@ def test_work_selects_a_connection_for_the_applications_worker(program: Any) -> 
         from jobqueue import console
         os.environ["JOBQUEUE_DSN_OTHER"] = queue.dsn
         os.environ["JOBQUEUE_DSN"] = "sqlite:first.db?queue=first"
-        assert console.run(["app", "work", "other"], worker) == 2  # it has an explicit DSN
+        # Usage error: this worker's Queue has an explicit DSN, so "other" cannot replace it.
+        assert console.run(["app", "work", "other"], worker) == 2
         queue = Queue()
         worker = Worker(queue).handle("a", lambda *_: record(queue.connection, Queue().connection))
         assert not os.path.exists("first.db")

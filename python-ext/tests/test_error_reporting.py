@@ -20,7 +20,8 @@ import sentry_sdk
 
 class Transport(sentry_sdk.Transport):
     pending = []
-    def capture_event(self, event):  # before version 2
+    # sentry-sdk 1.x calls this method; later versions call capture_envelope().
+    def capture_event(self, event):
         self.pending.append(event)
     def capture_envelope(self, envelope):
         self.pending.extend(filter(None, [envelope.get_event()]))
@@ -40,6 +41,7 @@ def sleeps(job, payload):
 
 @on("hangs", timeout=1)
 def hangs(job, payload):
+    # The worker signals a timeout with SIGURG. Blocking it forces the worker to kill the child.
     signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGURG])
     time.sleep(60)
 

@@ -111,7 +111,7 @@ def test_capacity(queue: Queue) -> None:
     def can_push() -> bool:
         try:
             return bool(queue.push("a", queue="mail"))
-        except QueueFull:  # PostgreSQL may cache a slow count for a second
+        except QueueFull:
             return False
 
     wait_for(can_push, "free capacity")
@@ -365,13 +365,15 @@ def test_wait_times_out(queue: Queue) -> None:
 
 
 def test_ctrl_c_ends_a_wait(queue: Queue) -> None:
-    """Rule N7: this includes a signal that does not interrupt the system call, such as one that
-    arrives just before it."""
+    """Rule N7: SIGINT ends wait() even if it does not interrupt the blocking system call, for
+    example because it arrives just before that call. The test imitates that by sending the
+    signal to another thread."""
     queue.push("a", track=True, id="never")
     before = signal.signal(signal.SIGINT, signal.default_int_handler)
 
     def send_sigint() -> None:
-        time.sleep(0.3)  # let wait() block; otherwise the test is weaker
+        # Give wait() time to block. An earlier signal would pass without testing this case.
+        time.sleep(0.3)
         signal.pthread_kill(threading.get_ident(), signal.SIGINT)  # not to the waiting thread
 
     thread = threading.Thread(target=send_sigint)
@@ -442,7 +444,8 @@ async def test_await(queue: Queue) -> None:
 
 
 def test_keep_done_stores_the_result(queue: Queue) -> None:
-    """Rule D1: keep_done also stores the result. Without it or track, nothing is encoded."""
+    """Rule D1: a job kept by keep_done has its result stored. Without keep_done or track, the
+    result is never encoded, so returning an unserializable object is harmless."""
     first, second = queue.push("a"), queue.push("a")
     run_inline(queue, lambda job, payload: [1, "x"], keep_done=60)
     run_inline(queue, lambda job, payload: object())
@@ -451,7 +454,8 @@ def test_keep_done_stores_the_result(queue: Queue) -> None:
 
 
 def test_result_with_middleware_or_an_explicit_outcome(queue: Queue) -> None:
-    """The outermost middleware's return value is the result. An explicit outcome has no result."""
+    """The outermost middleware's return value is the result. If the handler sets the outcome
+    itself, here with delete(), its return value is not stored."""
     id = queue.push("a", track=True)
     worker = Worker(queue, processes=0).middleware(
         lambda job, payload, call_next: {"in": call_next()}
@@ -576,8 +580,8 @@ def test_execute_fenced(program: Program, statement_for: Callable[[dict[str, str
 def test_threads_push_during_fenced_statements(
     program: Program, statement_for: Callable[[dict[str, str]], str], kind: str
 ) -> None:
-    """Rule O1: any thread may use a Queue, even the one that runs fenced statements and
-    acknowledges the job."""
+    """Rule O1: a thread can push through the worker's Queue while the worker uses the same Queue to
+    run fenced statements and to acknowledge the job."""
     queue = program.queue
     for n in range(30):
         queue.push(kind, track=True, id=f"job-{n}")
@@ -599,7 +603,9 @@ def test_threads_push_during_fenced_statements(
             keep_pushing.clear()
             for thread in threads:
                 thread.join()
-            queue.close()  # execute_fenced() reconnects; acknowledging the job closes it again
+            # After close(), execute_fenced() has to open the connection. The worker closes such a
+            # connection when the job ends, which here happens while the new thread is pushing.
+            queue.close()
             job.execute_fenced([write, [1]])
             pushing.clear()
             keep_pushing.set()

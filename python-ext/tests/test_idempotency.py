@@ -126,8 +126,9 @@ def test_successor_stays_tracked_and_idempotent(queue: Queue, push: Push) -> Non
 
 @every_push_method
 def test_replacing_push_is_idempotent(queue: Queue, push: Push) -> None:
-    """A repeated push does not overwrite a later push, run again or use capacity. Its id resolves
-    to the job."""
+    """The push with the id "again" replaces another job, so its id becomes an alias of that job.
+    Repeating the push does not overwrite a later payload, run the job again or use capacity. find()
+    and wait() on the alias return the replaced job and its result."""
     again = dict(id="again", idempotent=True, track=True, **DEBOUNCED)
     queue.set_capacity("default", 2)
     owner = push(1, **DEBOUNCED)
@@ -219,9 +220,12 @@ def test_id_of_a_dead_job_is_free_after_its_window(queue: Queue, push: Push, bec
 
 @pytest.mark.parametrize(("store", "method"), [("sqlite", "statement"), ("mariadb", "statement")])
 def test_deadlines_count_from_the_replacing_push(dsn: str, queue: Queue, push: Push) -> None:
-    """Rule E3 for drivers whose push_statement() has separate SQL. C tests cover the others."""
+    """Rule E3: `expires` counts from the replacing push, not from the first one. On SQLite and
+    MariaDB, push_statement() has its own SQL for this. C tests cover the other ways to push."""
     push(1, **DEBOUNCED)
     with closing(open_database(dsn)) as db:
+        # `expires` counts from deadline_base. Moving it back an hour makes the job expire unless
+        # the next push resets it.
         db.execute("UPDATE jobqueue_job SET deadline_base = deadline_base - 3600000")
         db.connection.commit()
     push(2, expires=600, **DEBOUNCED)
@@ -259,7 +263,8 @@ def test_cancelled_job_keeps_its_retention(queue: Queue) -> None:
 @pytest.mark.parametrize("store", ["postgres", "mariadb"])
 @pytest.mark.parametrize("finish", ["done", "fail"])
 def test_open_transaction_does_not_block_other_clients(dsn: str, queue: Queue, finish: str) -> None:
-    """Rule B8: covers a new unique key, a replaced key and a reused id."""
+    """Rule B8: an uncommitted transaction reuses an expired id, replaces a job and takes a new
+    unique key. Other clients can still push, reserve and fail unrelated jobs."""
     hourly: dict[str, Any] = dict(id="hourly", idempotent=True, idempotent_for=0.05)
     queue.push("a", **hourly)
     getattr(queue.reserve(), finish)("finished")

@@ -57,7 +57,8 @@ def test_interrupted_process_is_not_reused(program: Program, processes: int, loc
                 queue.cancel(job.id, hard=True)
                 while True:
                     time.sleep(0.05)
-                    signal.raise_signal(signal.SIGURG)  # makes an inline worker query the store
+                    # On SIGURG, an inline worker queries the store and finds the cancellation.
+                    signal.raise_signal(signal.SIGURG)
         worker.on("job.processed", lambda event: event.job.payload == "listener" and hang())
         worker.on("child.stopping", lambda event: record("stopping", dirty))
         worker.handle("next", lambda job, _: record("next", dirty))

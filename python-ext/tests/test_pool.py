@@ -547,7 +547,7 @@ def test_random_numbers_differ_between_children(program: Program) -> None:
 
 
 def test_invalid_start_raises(program: Program) -> None:
-    """Rule J1: a usage error raises and restores the signal handlers."""
+    """Rule J1: after a usage error, run() restores the signal handlers and raises ValueError."""
     path = program.write(
         """
         before = signal.getsignal(signal.SIGURG), signal.getsignal(signal.SIGTERM)

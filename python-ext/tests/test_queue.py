@@ -166,7 +166,8 @@ def test_push_many_returns_the_errors_that_push_raises(
 
 
 def test_push_many_rejects_items_that_are_not_tuples(queue: Queue) -> None:
-    """Rule B3: it raises, because a caller is unlikely to inspect 20,000 failed results."""
+    """Rule B3: an item of the wrong shape makes the whole call raise. Returning an error per item
+    would hide the mistake, because a caller is unlikely to inspect 20,000 results."""
     wrong: list[Any] = [{"name": "a", "payload": i} for i in range(20_000)]
     cases: list[Any] = [(wrong, "dict"), ([["a", 1]], "list"), ("text", "str"), ([()], "tuple")]
     for jobs, type_name in cases:
@@ -439,7 +440,8 @@ def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
     assert queue.stats("other").paused
     queue.resume()
     assert not queue.stats("default").paused
-    queue.pause("default", ttl=0.0001)  # a short time, unlike 0, which means no limit
+    # This ttl must not be rounded down to 0, which would pause the queue until it is resumed.
+    queue.pause("default", ttl=0.0001)
     for _ in range(400):
         if not queue.stats("default").paused:
             break

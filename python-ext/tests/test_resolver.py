@@ -59,7 +59,9 @@ def test_a_final_attempt_runs_once_despite_a_crash(program: Program, kill_worker
             master = os.getppid()
             if {kill_worker}:
                 os.kill(master, signal.SIGSTOP)
-                # The master supervises the pool. Its first child process renews the lease.
+                # Kill the whole worker: the master, which supervises the pool, and its first child
+                # process, the dispatcher, which renews the lease. The master was stopped first so
+                # that it cannot react.
                 with open(f"/proc/{{master}}/task/{{master}}/children") as children:
                     os.kill(int(children.read().split()[0]), signal.SIGKILL)
                 os.kill(master, signal.SIGKILL)

@@ -95,8 +95,8 @@ def test_threads_and_handlers_push_while_the_worker_runs(dsn: str) -> None:
 
 
 def test_a_push_by_a_thread_wakes_an_idle_worker(dsn: str) -> None:
-    """Rules C7, C9: an idle worker does not block the thread, and the job does not wait for
-    `sleep`."""
+    """Rules C7, C9: a push from a thread is not blocked while the worker waits for jobs, and it
+    wakes the worker before the worker's next poll."""
     queue, latencies = Queue(dsn), list[float]()
     worker = Worker(queue, processes=0, memory=0, output="quiet", sleep=0.2)
     worker.handle("measure", lambda job, pushed_at: latencies.append(time.monotonic() - pushed_at))

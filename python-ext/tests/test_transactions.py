@@ -7,8 +7,7 @@ connection. An inline worker (processes=0) runs jobs in the calling process. The
 (conftest.py) runs a worker script in a subprocess. In the script, @on(name) registers a handler and
 record() passes values to the test.
 
-Rule numbers refer to doc/reference/behaviour.md. Cases such as B017 are listed in
-doc/internals/cases.md.
+Rule numbers refer to doc/reference/behaviour.md.
 """
 from __future__ import annotations
 
@@ -65,7 +64,9 @@ def test_a_push_is_part_of_the_transaction(db: Database, queue: Queue) -> None:
 
 
 def test_rejected_push_returns_a_row(db: Database, queue: Queue) -> None:
-    """A key in use, a full queue or a duplicate id leaves the transaction usable."""
+    """A push that stores no new job leaves the transaction usable. The result is "conflict" if the
+    unique key is in use or an idempotent push is repeated, "duplicate" if the id is in use, and
+    "full" if the queue is at its capacity."""
     first = queue.push("a", unique="k", id="first")
     queue.set_capacity("small", 1)
     queue.push("a", queue="small")
@@ -169,11 +170,13 @@ def test_completion_is_part_of_the_transaction(db: Database, queue: Queue) -> No
     db.execute(*job.done_statement())
     db.connection.commit()
     assert queue.find("first") is None and db.committed_values() == [2]
-    job.done()  # the job is already in this state
+    # The statement has already completed the job, so this has no effect and does not raise.
+    job.done()
 
 
 def test_the_statement_carries_the_result(db: Database, program: Program, dsn: str) -> None:
-    """Rules N7, O1: the statement's result wins after reserve(), inline and in a pool."""
+    """Rules N7, O1: the result passed to done_statement() is stored, and takes precedence over the
+    handler's return value. Tested after reserve(), inline and in a pool."""
     queue = program.queue
     queue.push("a", track=True, id="reserved")
     job = queue.reserve()

@@ -85,7 +85,7 @@ def test_error_is_stored(queue: Queue) -> None:
 
 
 def test_passwords_stay_out_of_traces(queue: Queue) -> None:
-    """Rule P2: this includes secrets in the application's source code."""
+    """Rule P2: a password is masked even in a line of source code that the traceback quotes."""
 
     def fails(job: Job, payload: Any) -> None:
         int("no number" if Queue("redis://user:hunter2@127.0.0.1:1/0") else "1")
@@ -179,8 +179,8 @@ def test_retry_after(queue: Queue) -> None:
 
 
 def test_release_fail_delete(queue: Queue) -> None:
-    """Rule D3: explicit outcomes apply when the handler ends. The first one wins, and a later
-    exception is reported."""
+    """Rule D3: release(), fail() and delete() take effect when the handler ends. A second such call
+    raises, and an exception from the handler afterwards does not change the outcome."""
     errors: list[str] = []
 
     def sets_outcome(job: Job, payload: Any) -> None:
@@ -592,7 +592,8 @@ def test_synchronous_middleware_sees_an_async_handlers_error(queue: Queue) -> No
 
 
 def test_job_events(queue: Queue, caplog: pytest.LogCaptureFixture) -> None:
-    """Rules M1, M2: only an exception from a job.processing listener fails the job."""
+    """Rules M1, M2: an exception from a job.processing listener fails the job. Exceptions from the
+    listeners of other events are only logged."""
     events: list[tuple[str, Any]] = []
     worker = Worker(queue, processes=0, tries=1)
 
@@ -793,7 +794,7 @@ def test_worker_cannot_run_inside_an_event_loop_or_another_worker(queue: Queue) 
 
 
 def test_ctrl_c_during_run_next(queue: Queue) -> None:
-    """Rule H1: the job finishes, and then the caller's loop ends."""
+    """Rule H1: after SIGINT the job finishes, and then run_next() raises KeyboardInterrupt."""
     worker = Worker(queue, processes=0)
     done: list[str] = []
 
