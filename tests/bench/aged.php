@@ -24,7 +24,9 @@ final class AgedStore
         $this->fill('dead', $dead, fn () => []);
         ini_set('error_log', '/dev/null'); /* the worker logs every dead job */
         (new Worker($this->queue, output: 'quiet', stopWhenEmpty: true, keepDone: self::DAY))
-            ->on('child.started', fn () => $this->queue->ping()) /* otherwise the child reconnects for each dead job */
+            /* The child reads each dead job from the store to report it. Unless the application has
+             * opened the connection, as ping() does, the child reconnects every time. */
+            ->on('child.started', fn () => $this->queue->ping())
             ->handle('done', fn () => null)
             ->handle('dead', fn (Job $job) => $job->fail('aged'))
             ->run([QUEUE]);

@@ -248,7 +248,8 @@ abstract class Benchmark
         return $result;
     }
 
-    /* Drains the queue (maxJobs 0 is unlimited). Returns [jobs per second between the first and last start, CPU seconds of the worker]. */
+    /* Drains the queue; a maxJobs of 0 means no limit. Returns the jobs per second, measured from
+     * the start of the first job to the start of the last, and the CPU seconds of the worker. */
     protected function timeDrain(string $dsn, int $processes, int $maxJobs, int $minExpected, string $function = 'drain'): array
     {
         @unlink($this->ledger);
@@ -314,7 +315,9 @@ abstract class Benchmark
         foreach (new SplFileObject($file) as $line)
             $count += match (preg_match('~^\d+ +f(?:data)?sync\(\d+<[^>]*?(-wal|pg_wal/[0-9A-F]+|ib_logfile\d+|\.db)>~', $line, $m) ? $m[1] : '') {
                 '' => 0,
-                '.db' => -2, /* a checkpoint also syncs the log twice */
+                /* Only a checkpoint syncs the database file. It also syncs the log twice, so
+                 * subtract those two syncs. */
+                '.db' => -2,
                 default => 1,
             };
         return $count;

@@ -2,7 +2,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * ./dev bench --against=TREE: compares two builds on one store. Each repetition measures both builds, alternating
- * their order, and the median ratio is reported. Pushes depend on the disk, so they alternate in shorter slices.
+ * their order, and the median ratio is reported. Push rates follow the speed of the disk, which
+ * varies, so for pushes the builds take turns several times within each repetition.
  * The jobs use no optional features.
  */
 final class BuildComparison extends Benchmark

@@ -87,7 +87,8 @@ final class Laravel extends Benchmark
             throw new RuntimeException("$command left jobs in the queue");
     }
 
-    /* Measures memory while every process is inside a job. Workers start one by one because stock workers contend for SQLite's lock. */
+    /* Measures memory while every process is running a job. The workers start one by one, because
+     * Laravel's own workers would otherwise compete for SQLite's lock. */
     private function memory(string $connection, array $commands): void
     {
         /* Each job writes a line to the file "journal" and then waits until the file "gate"

@@ -47,7 +47,8 @@ final class Scheduling extends Benchmark
         $this->record('schedule_short_then_long', $run['efficiency']);
     }
 
-    /* The urgent job is pushed as soon as the first slow job starts, when the prefetch is at its largest. */
+    /* The urgent job is pushed as soon as the first slow job starts. This is the worst case: after
+     * the trivial jobs, the worker has prefetched the most jobs that could delay the urgent one. */
     private function urgent(): void
     {
         $dsn = $this->fresh();

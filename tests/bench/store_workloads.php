@@ -25,7 +25,8 @@ final class StoreWorkloads extends Benchmark
     private function analyzedDrain(): void
     {
         $jobs = $this->scaled(200_000);
-        $this->store->setAutovacuum(false); /* it would analyze the tables of the baseline, too */
+        /* Autovacuum would also analyze the tables of the run that must have no statistics. */
+        $this->store->setAutovacuum(false);
         for ($i = 0; $i < ($this->quick ? 1 : 3); $i++) {
             $this->record('unanalyzed_drain', $this->timeDrain($this->backlog($jobs), processes: 1, maxJobs: 0, minExpected: $jobs)[0]);
             $dsn = $this->backlog($jobs);
@@ -69,7 +70,9 @@ final class StoreWorkloads extends Benchmark
             $workers = array_map(fn () => $this->start('log_starts', $dsn, $this->ledger, 5_000), range(1, $count));
             try {
                 $this->call('await_workers', $dsn, $count);
-                sleep(3); /* start-up maintenance ends and polling slows down */
+                /* Wait until the workers have finished their start-up maintenance and poll at their
+                 * idle rate, so that start-up commands are not counted. */
+                sleep(3);
                 $before = $this->store->commands();
                 $this->call('push_paced', $dsn, $jobs, 100);
                 $this->awaitLedgerLines($jobs, 60);

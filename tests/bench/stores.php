@@ -64,7 +64,9 @@ final class SqliteStore extends Store
         return "$this->directory/baseline.db";
     }
 
-    /* Reads the change counter in the WAL index header. It is valid only while some process keeps the database open. */
+    /* Reads the commit counter from the header of SQLite's -shm file. SQLite deletes that file when
+     * the last connection closes, so some process must keep the database open between two
+     * readings. */
     public function transactions(string $dsn): ?float
     {
         return unpack('L', (string) file_get_contents(substr($dsn, 7) . '-shm', false, null, 8, 4))[1];
@@ -236,7 +238,8 @@ final class PostgresStore extends Server
         $this->query('SELECT pg_reload_conf()');
     }
 
-    /* This query does not use a transaction id itself. */
+    /* Returns the next transaction id, which grows by one with each write transaction. The query
+     * itself takes no id, so it does not affect the count. */
     public function transactions(string $dsn): ?float
     {
         return (float) $this->query('SELECT pg_snapshot_xmax(pg_current_snapshot())');

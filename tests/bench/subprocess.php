@@ -196,7 +196,8 @@ function push_slow_job(string $dsn, string $microseconds): array
     return ['pushed' => 1];
 }
 
-/* Keeps the store open until standard input is closed, so that SQLite does not delete its -shm file. */
+/* Keeps the store open until standard input is closed. Otherwise SQLite would delete its -shm file,
+ * from which SqliteStore::transactions() reads the number of commits. */
 function keep_open(string $dsn): array
 {
     $queue = new Queue($dsn);
@@ -257,7 +258,8 @@ function drain_phases(string $dsn, string $processes, string $options, string $l
     return ['code' => $worker->run([QUEUE], ...json_decode($options, true))];
 }
 
-/* The first slow job pushes a job to a higher queue. That job writes its wait in nanoseconds to the ledger. */
+/* The first slow job pushes a job to the queue "urgent", which the worker reads first. The urgent
+ * job writes the nanoseconds from its push to its start to the ledger. */
 function await_urgent(string $dsn, string $ledger): array
 {
     $queue = new Queue($dsn);

@@ -110,7 +110,9 @@ final class Throughput extends Benchmark
         array_map($this->store->drop(...), ['deep', 'delayed', 'dead', 'shallow']);
     }
 
-    /* Drains many jobs while another session keeps a transaction open. The last rounds are compared with a new queue. */
+    /* Fills and drains one queue several times while another session keeps a transaction open,
+     * which prevents PostgreSQL from vacuuming the deleted jobs. The last three rounds are
+     * recorded, each with a drain of a new store for comparison. */
     private function openTransaction(): void
     {
         $n = $this->scaled(100_000);
