@@ -18,7 +18,9 @@ HERE = Path(__file__).resolve().parent
 LOGS = HERE.parents[1] / "build/logs/failover"
 PAGE = HERE.parents[1] / "doc/operations/failover.md"
 TABLE_BEGIN, TABLE_END = "<!-- results: begin -->\n", "<!-- results: end -->\n"
-START_INTERVAL_SECONDS = 6  # starting servers is the only part that needs much CPU
+# The scenarios run in parallel but start this far apart, because starting their servers is the only
+# part that needs much CPU.
+START_INTERVAL_SECONDS = 6
 TIMEOUT_SECONDS = 360
 
 

@@ -13,8 +13,9 @@ from functools import partial
 import servers
 from worker import QUEUE
 
-# Seconds; a lease lasts 30. The outage ends just after a client has begun another five-second
-# timeout, which is the worst case for the recovery time.
+# The length of an outage in seconds; a lease lasts 30. A client of an unresponsive server times out
+# and tries again every five seconds. After 36 seconds it has just begun another try and must wait
+# for that to time out, which is the worst case for the recovery time.
 LONGER_THAN_A_LEASE = 36
 
 
@@ -160,7 +161,9 @@ SCENARIOS = [
         "sentinel-planned-wait",
         "`SENTINEL FAILOVER`; the DSN has `wait_replicas=1`",
         partial(sentinel, "failover", "?wait_replicas=1"),
-        lossless=False,  # the replica that was not promoted still acknowledges for a moment
+        # For a moment, the old master still accepts pushes, and the replica that was not promoted
+        # confirms them. The new master never receives those pushes.
+        lossless=False,
     ),
     Scenario(
         "cluster-crash",

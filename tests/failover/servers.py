@@ -20,7 +20,8 @@ import pymysql
 SERVER_TOOL = Path(__file__).resolve().parents[2] / "tools/server"
 HOST = "127.0.0.1"
 # Command prefix: the process dies with its parent and gets its own session. Linux divides the CPU
-# between sessions, so the many servers would otherwise starve the processes being measured.
+# evenly between sessions. Without a session of its own, a measured process would get too little CPU
+# beside the many servers.
 OWN_SESSION = ["setsid", "setpriv", "--pdeathsig", "KILL"]
 
 
@@ -233,7 +234,8 @@ class RedisCluster:
     """Three masters with one replica each, which detect a failure after 15 seconds."""
 
     def __init__(self, *arguments):
-        # A replica that has never received anything from its master cannot be promoted.
+        # A replica that has never received anything from its master cannot be promoted. A ping
+        # every second ensures that it has, even if the master gets no writes.
         arguments += ("--cluster-enabled", "yes", "--repl-ping-replica-period", 1)
         self.nodes = [Redis(*arguments, "--cluster-port", unused_port()) for _ in range(6)]
         run(

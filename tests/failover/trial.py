@@ -25,7 +25,8 @@ from servers import start_process, wait_for
 
 PUSHES_PER_SECOND = 20
 LONG_JOBS = 2
-# Every second job is delayed. A job that runs at once would hide the loss of its push.
+# Half of the jobs are delayed, so that they are still in the store when the server fails. A job
+# that has already run does not count as lost, even if the failover loses its push.
 DELAY_SECONDS = 15
 WARM_UP_SECONDS = 4
 # A new worker waits 10 s before it takes back the jobs of workers whose lease has expired. Observe
@@ -98,7 +99,8 @@ class Trial:
         return self.evaluate(queue.stats(worker.QUEUE))
 
     def recovery_seconds(self, job_log):
-        """The longest time after the outage in which the existing worker started no new job."""
+        """Returns the longest period after the outage in which the existing worker started no job.
+        Only jobs that were pushed after the outage count."""
         starts = sorted(
             entry["time"]
             for entry in job_log
