@@ -79,7 +79,9 @@ class Fpm:
         return output.partition(b"\r\n\r\n")[2].decode()
 
     def evaluate(self, code, **variables):
-        self.scripts += 1  # OPcache would not notice a rewritten file
+        # Use a new file each time, because OPcache would keep running the old code of a rewritten
+        # one.
+        self.scripts += 1
         script = self.directory / f"{self.scripts}.php"
         script.write_text(f"<?php {code}")
         return self.request(script, **variables)

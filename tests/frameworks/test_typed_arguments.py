@@ -131,7 +131,7 @@ def test_local_classes_defined_after_the_task() -> None:
 
 
 def test_type_statement() -> None:
-    # The project's formatter cannot parse this syntax.
+    # The `type` statement is in a string because the project's formatter cannot parse it.
     names: dict[str, Any] = {}
     exec("type Nested[T] = T | list[Nested[T]]", names)
     nested = names["Nested"]

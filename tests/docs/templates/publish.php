@@ -11,7 +11,9 @@ $search = new VersionedService();
 $worker = new Worker($queue, processes: 0, tries: 1, output: "quiet");
 // SAMPLE
 $queue->push("profile.publish", ["id" => 3, "version" => 1]);
-$queue->reserve()->release(0); // the oldest update now has the highest fencing token (delivery counter)
+// This extra delivery gives the oldest update the highest fencing token (delivery counter). A
+// sample that used the token as the record's version would therefore keep the oldest update.
+$queue->reserve()->release(0);
 foreach ([3, 3, 2] as $version) {
     $queue->push("profile.publish", ["id" => 3, "version" => $version]);
 }
