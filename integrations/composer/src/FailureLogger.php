@@ -51,7 +51,10 @@ final class FailureLogger
         }
     }
 
-    /** These outcomes have no event of their own. */
+    /**
+     * Logs an attempt that called exit() or whose cleanup failed. These two outcomes have no event
+     * of their own, so they are taken from job.retrying.
+     */
     private function onRetry(Event $event): void
     {
         if (in_array($event->data['outcome'], ['exited', 'cleanup_failed'], true)) {

@@ -59,7 +59,9 @@ final class Job extends Base implements JobContract
     }
 
     /**
-     * Makes an unsettled job available retry_after seconds after its start, when a stock driver's reservation would expire.
+     * Releases a job that was neither deleted, released nor failed. It becomes available
+     * retry_after seconds after its start, which is when its reservation would expire with
+     * Laravel's own drivers.
      *
      * @internal
      */

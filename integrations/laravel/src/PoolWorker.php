@@ -101,7 +101,11 @@ final class PoolWorker extends Worker
         }
     }
 
-    /** Laravel's timeout handler calls this last. It kills nothing when failedByEarlierTimeout() runs that handler. */
+    /**
+     * Laravel's timeout handler calls this last, to end the process. When failedByEarlierTimeout()
+     * runs that handler, the process that timed out is already gone. No job is running in this
+     * process, so it is not killed.
+     */
     public function kill($status = 0, $options = null, $reason = null, $connectionName = null, $queue = null)
     {
         if ($this->runningJob) {
@@ -142,7 +146,9 @@ final class PoolWorker extends Worker
             'stopWhenEmptyFor' => $options->stopWhenEmpty ? 0 : $options->stopWhenEmptyFor ?? 0,
             'lease' => min($this->driver->retryAfter, 30),
             'backoff' => array_map(fn (int $seconds) => min($seconds, $this->driver->retryAfter), self::CRASH_BACKOFF),
-            // Record every start, so that after a crash only started jobs lose an attempt. Laravel may treat any attempt as the last.
+            // By default, the pool stores a start in advance only for a job's final attempt. Here
+            // Laravel counts the tries, so any attempt may be the final one. With every start
+            // stored, exactly the running jobs lose an attempt when the whole worker is killed.
             'recordStarts' => true,
             'forwardSignals' => true,
             // Laravel limits tries and memory, and prints the output.
@@ -238,7 +244,11 @@ final class PoolWorker extends Worker
         posix_kill(getmypid(), SIGKILL);
     }
 
-    /** Laravel's timeout logic is only reachable as a SIGALRM handler. The pool enforces the timeout, so the alarm is cancelled. */
+    /**
+     * Laravel keeps its timeout logic in a SIGALRM handler. This method has Laravel register that
+     * handler, cancels the alarm because the pool enforces the timeout, and calls the handler
+     * directly.
+     */
     private function runTimeoutHandler(Job $job): void
     {
         $this->callInherited('registerTimeoutHandler', ['job' => $job]);
@@ -302,7 +312,10 @@ final class PoolWorker extends Worker
         };
     }
 
-    /** A problem of one process must not make its siblings stop. */
+    /**
+     * A memory limit or a lost connection concerns one child, so only that child is replaced. A
+     * pool with a single child stops for these causes too, as queue:work does.
+     */
     private function stopsWholePool(): bool
     {
         return $this->singleProcess || ! in_array($this->stopCause[1], ['memory', 'lost_connection'], true);
@@ -344,7 +357,11 @@ final class PoolWorker extends Worker
         };
     }
 
-    /** An exception outside a job ends queue:work with status 1. The pool would log it and run the next job unprepared. */
+    /**
+     * Runs a step between jobs, and stops the pool with status 1 if the step throws, as queue:work
+     * does. Otherwise the pool would only log the exception, and would start the next job although
+     * prepareForJob() had not finished.
+     */
     private function stopOnError(\Closure $step): mixed
     {
         try {

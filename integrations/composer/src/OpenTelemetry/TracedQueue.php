@@ -122,7 +122,8 @@ final class TracedQueue
     {
         $context = $options['context'] ?? [];
         if (is_array($context) && !isset($context['traceparent'])) {
-            // Not the global propagator: its baggage could exceed the size limit of a context and fail the push.
+            // The global propagator is not used because it also adds baggage, which could exceed
+            // the size limit of a job's context and fail the push.
             TraceContextPropagator::getInstance()->inject($context);
             $options['context'] = $context;
         }

@@ -49,7 +49,8 @@ final class WorkerTracing
             ->on('worker.starting', $tracing->flush(...))
             // The SDK has no timer, so buffered spans would wait for the next job.
             ->on('idle', $tracing->flush(...))
-            // A child runs only the shutdown functions that it has registered itself, so not that of the SDK.
+            // A forked child skips the shutdown functions that it inherits, including the one with
+            // which the SDK exports its remaining spans.
             ->on('child.started', fn () => register_shutdown_function($tracing->shutDown(...)));
     }
 

@@ -62,7 +62,11 @@ final class JobRunner
         }
     }
 
-    /** No event reports a job that the worker fetched but could not start, so look for one in the store. */
+    /**
+     * No event reports a job that the worker reserved but could not start, for example because it
+     * has no handler. Such a job is now delayed or dead, and has more deliveries than this class
+     * has seen.
+     */
     private function checkUnstartedJobs(): void
     {
         foreach ($this->queue->queues() as $name) {

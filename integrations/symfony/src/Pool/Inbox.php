@@ -15,7 +15,7 @@ use Symfony\Component\Messenger\Transport\Receiver\ReceiverInterface;
  */
 final class Inbox implements ReceiverInterface
 {
-    /** @var list<Envelope>|null the result of the next get(), or null if this turn has already read it */
+    /** @var list<Envelope>|null the result of the next get(), or null to end the turn (see SteppedWorker) */
     public ?array $envelopes = null;
 
     public function __construct(private readonly Transport $transport)

@@ -74,7 +74,8 @@ final class Pool
 
     private function startChild(): void
     {
-        // A replacement child runs the master's code, so it must obey a messenger:stop-workers issued since the master started.
+        // A child that replaces another still runs the code that the master loaded. It must
+        // therefore stop if messenger:stop-workers was run at any time since the master started.
         $this->restartSignal->onWorkerRunning(new WorkerRunningEvent($this->messenger->worker, true));
         $this->messenger->start();
     }
@@ -117,7 +118,11 @@ final class Pool
         }
     }
 
-    /** Messenger cannot see a timeout or exit() in the process that it ends, so it learns of them at the next delivery. */
+    /**
+     * A timeout or exit() ends the process before Messenger can record a failure. At the next
+     * delivery, this returns the error with which the message fails instead of being handled, so
+     * that Messenger's retry strategy applies.
+     */
     private function previousFailure(Transport $transport, Job $job): ?AttemptAbortedException
     {
         if ($job->failures === 0) {
@@ -160,7 +165,10 @@ final class Pool
         );
     }
 
-    /** Messenger logs a failure that it retries as a warning, which Symfony's default logger hides. */
+    /**
+     * Logs a timeout as an error. If Messenger retries the message, it logs only a warning, which
+     * Symfony's default logger hides.
+     */
     private function logTimeout(Event $event): void
     {
         $this->logger->error(

@@ -9,8 +9,10 @@ use Symfony\Component\Messenger\MessageBusInterface;
 use Symfony\Component\Messenger\Stamp\AckStamp;
 
 /**
- * The bus of a child's worker. A child must finish one job before it gets the next, so a batch handler cannot hold messages back.
- * Without an AckStamp, Messenger makes it process each message at once.
+ * The message bus of the Messenger worker in a child process.
+ *
+ * A child must finish one job before it gets the next, so a batch handler cannot collect messages.
+ * This bus removes the AckStamp, which makes a batch handler process each message immediately.
  *
  * @internal
  */
