@@ -328,13 +328,16 @@ php_jobq_declared php_jobq_parameter(const zend_class_entry *ce, uint32_t i);
 zend_result php_jobq_element_type(const zend_class_entry *ce, uint32_t i, php_jobq_declared *out);
 /* Returns the case that is stored as `value`, or NULL. */
 zend_object *php_jobq_enum_case(zend_class_entry *ce, const zval *value);
-/* Returns whether the type accepts the value without naming a class for it. */
+/* Returns whether the type accepts the value as it is, so that no object has to be built: the
+ * parameter has no type, or its type includes the value's built-in type (such as int or array). */
 bool php_jobq_accepts_unchanged(const php_jobq_declared *declared, const zval *value);
 /* Returns the class in the type through which the object can be rebuilt, or NULL. */
 zend_class_entry *php_jobq_class_for_object(const php_jobq_declared *declared,
                                             const zend_object *object);
-/* Returns the class to build from a stored value, or NULL. In a union, that is the first class that
- * matches the value, or else the first that is stored as the same type. */
+/* Returns the class to build from a stored value, or NULL. In a union type, the first class that
+ * fits the value wins: an enum that has this case, or a value object that has these keys. If none
+ * fits, returns the first class that is stored as the same PHP type (such as string or array), so
+ * that the error can say what is wrong with the value. */
 zend_class_entry *php_jobq_class_for_value(const php_jobq_declared *declared, const zval *value);
 /* Throws a PayloadException that names the parameter and both types, and returns FAILURE. */
 zend_result php_jobq_reject_type(const php_jobq_declared *declared, const zval *value,
@@ -510,7 +513,8 @@ bool php_jobq_attempt_apply_status(php_jobq_attempt *a, php_jobq_call_status cal
 bool php_jobq_attempt_call(php_jobq_attempt *a, void (*body)(void *argument), void *argument);
 /* Calls php_jobq_handler_find() as a protected call. Returns whether a handler may run. */
 bool php_jobq_attempt_find_handler(php_jobq_attempt *a);
-/* Call after the handler: corrects the outcome if the handler swallowed an interruption. */
+/* Call after the handler. A handler that caught JobTimeout or JobStop has not finished its work, so
+ * the outcome becomes timed out or stopped, unless release(), fail() or delete() has set it. */
 void php_jobq_attempt_resolve(php_jobq_attempt *a);
 /* begin initializes an attempt. finish frees its values and settles the job. */
 void php_jobq_attempt_begin(php_jobq_attempt *a, php_jobq_worker *worker, jobq_job *job);
@@ -570,7 +574,8 @@ bool php_jobq_process_in_transaction(void);
 void php_jobq_process_roll_back(void);
 /* Before a child exits: runs its shutdown functions and destructors, and flushes its logs. */
 void php_jobq_process_shut_down(bool interrupted);
-/* Runs inherited shutdown functions as well, because frameworks report fatal errors there. */
+/* Before a child exits after a fatal error: runs the shutdown functions inherited from the master,
+ * because frameworks report fatal errors there, and then the child's own. */
 void php_jobq_process_shut_down_after_fatal(void);
 /* Gives the constants STDOUT and STDERR a new stream if a job has closed theirs. */
 void php_jobq_process_reopen_stdio(void);

@@ -56,7 +56,8 @@ static zend_result flatten_object(zend_object *object, php_jobq_class_kind kind,
                : flatten_parameters(object, location, out);
 }
 
-/* An empty PHP array would be stored as a list. */
+/* Replaces an empty array with an empty stdClass, because the encoder would store the array as a
+ * list instead of a map. */
 static void keep_as_map(zval *map)
 {
     if (zend_hash_num_elements(Z_ARRVAL_P(map)) == 0) {

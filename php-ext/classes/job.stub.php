@@ -128,9 +128,12 @@ final class Job
     public function progress(int|float $percent, ?string $note = null): void {}
 
     /**
-     * Executes a statement in the store, atomically with a check that this attempt still owns the job. An expired lease is
-     * accepted until the job has been recovered or has timed out. SQL runs in its own transaction. On Redis the statement is
-     * a Lua script, which is not rolled back if it fails.
+     * Executes a statement in the store, atomically with a check that this attempt still owns the
+     * job. Even after its lease has expired, the attempt owns the job until the job has been
+     * recovered or has timed out.
+     *
+     * SQL runs in its own transaction. On Redis the statement is a Lua script, which is not rolled
+     * back if it fails.
      *
      * @param array $statement [SQL or script, [parameter, ...]] with the store's own placeholders; a script reads ARGV
      * @phpstan-param array{0: string, 1?: list<int|float|string|bool|Bytes|BigInt|null>} $statement

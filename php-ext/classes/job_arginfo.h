@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 4365d0e45208606d1b80aecfaabd2efa79270637 */
+ * Stub hash: 772cdbd9562f687fed5a383c26eefe49e3deed82 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

@@ -36,7 +36,8 @@ static void free_queue(zend_object *object)
     }
     jobq_message_free(queue->message);
     jobq_conf_free(queue->extras);
-    /* Nothing is cached while a worker runs: it forks, and its jobs may close descriptors. */
+    /* While a worker runs, the connection is closed instead of being cached for the next Queue. A
+     * forked child would inherit a cached connection, and a job may close its descriptor. */
     jobq_connection_cache_release(JQG(worker_running) ? NULL : JQG(connections), queue->queue);
     zval_ptr_dtor(&queue->listeners);
     zend_object_std_dtor(object);
@@ -292,7 +293,8 @@ static void run_interrupts(zend_execute_data *execute_data)
     }
 }
 
-/* Waits in short intervals, because a signal just before a wait would not interrupt it. */
+/* Waits for at most a second at a time. A signal that arrives just before a wait starts does not
+ * interrupt that wait, so its PHP handler would otherwise be delayed until the timeout. */
 static int wait_for(php_jobq_queue *queue, zend_string *id, int64_t timeout_ms,
                     zend_execute_data *execute_data, jobq_info **info_out)
 {

@@ -65,9 +65,16 @@ final class Queue
 
     /**
      * Returns the SQL and parameters that push this job inside your own transaction (PostgreSQL, MariaDB, MySQL, SQLite).
-     * The statement returns one row: id, and result (stored, conflict, replaced, full or duplicate). For conflict, id names the job
-     * that has the unique key or idempotent id. On MariaDB and MySQL with binary logging, the statement can be a CALL,
-     * after which PDO needs closeCursor() (see doc/operations/mariadb.md).
+     * The statement returns one row with the columns id and result. The result is one of:
+     *
+     * - stored: the job was stored.
+     * - conflict: job `id` has the same unique key, or the push is idempotent and its id exists.
+     * - replaced: job `id` was replaced (onDuplicate: "replace").
+     * - full: the queue has reached its capacity.
+     * - duplicate: the id exists, or job `id` has the same unique key and onDuplicate is "error".
+     *
+     * On MariaDB and MySQL with binary logging, the statement can be a CALL, after which PDO needs
+     * closeCursor() (see doc/operations/mariadb.md).
      *
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
@@ -94,8 +101,9 @@ final class Queue
     /**
      * Reserves one job, or returns null if none is ready. Finish the job with done(), retry(), release() or fail(), and renew
      * its lease with extend(). The call also makes delayed jobs ready when they are due, and recovers the jobs of workers
-     * whose lease has expired. Before it recovers jobs, it can block for up to ten seconds, so that a healthy worker can
-     * renew its lease after an outage.
+     * whose lease has expired. Before it recovers jobs, it can block for up to ten seconds.
+     * The lease may have expired only because the store was unreachable, and the wait gives the
+     * other worker time to reconnect and renew it.
      *
      * @param array|string $queues in priority order, "high,default" or a list; defaults to the connection's queue
      * @phpstan-param list<string>|string $queues

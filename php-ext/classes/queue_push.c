@@ -287,7 +287,8 @@ static zend_result extract_placeholders(HashTable *extra, int *out)
     return result;
 }
 
-/* Does not push. If the job is rejected later, the statement reports that in its result row. */
+/* Only builds the statement. A full queue or a duplicate is detected when the application executes
+ * it, and is reported in its result row. */
 ZEND_METHOD(JobQueue_Queue, pushStatement)
 {
     HashTable *extra = php_jobq_named_arguments(execute_data);

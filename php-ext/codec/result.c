@@ -47,7 +47,8 @@ static zend_string *format_result_error(zval *message)
                : zend_string_copy(Z_STR_P(message));
 }
 
-/* The job is done even if its result cannot be stored. Readers get the error instead. */
+/* The job is done even if its result cannot be stored. Queue::wait() and JobInfo::$resultError then
+ * report the error. */
 void php_jobq_result_set_or_report(jobq_job *job, zval *result)
 {
     zval rv;

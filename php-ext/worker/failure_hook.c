@@ -170,8 +170,9 @@ static void call_hook(void *argument)
     php_jobq_call(&h->callable, 2, arguments, NULL);
 }
 
-/* Reports the dead job on the first try, and again after a crash, which may have prevented the
- * report. Crashes do not count as failures. */
+/* Returns whether to log the dead job and fire job.failed. `job` is the hook's own job, so its
+ * counters describe the hook. After the hook has thrown, the report has already been made. A crash
+ * may have prevented the report. It does not count as a failure, so the report is repeated. */
 static bool should_report(const jobq_job *job)
 {
     return jobq_job_get(job, JOBQ_JOB_FAILURES) == 0;

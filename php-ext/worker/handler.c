@@ -91,7 +91,9 @@ static zend_result use_resolved(php_jobq_attempt *a)
     int rc = jobq_worker_set_resolved_options(worker, a->job, conf);
     if (rc < 0) {
         php_jobq_throw_last();
-    } else if (rc > 0) { /* the options are new to the worker, which redelivers the job */
+    } else if (rc > 0) {
+        /* The worker scheduled this job before it knew the handler's options, such as its timeout.
+         * It delivers the job again with those options. */
         a->outcome = JOBQ_OUTCOME_UNSTARTED;
     }
     jobq_conf_free(conf);

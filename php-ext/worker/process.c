@@ -104,7 +104,8 @@ void php_jobq_process_find_connection(void *user_data, char *client, size_t size
     (void)user_data;
     for (uint32_t handle = 0; (object = next_instance(loaded_class("pdo"), &handle));) {
         get_pdo_driver(object, driver, sizeof(driver));
-        if (driver[0] && strcmp(driver, "sqlite") != 0) { /* the library finds SQLite files */
+        /* SQLite is skipped because the library detects open SQLite files itself. */
+        if (driver[0] && strcmp(driver, "sqlite") != 0) {
             snprintf(client, size, "PDO %s", driver);
             return;
         }
