@@ -32,7 +32,8 @@ _MAPPINGS: dict[Any, type] = {
 }
 # Forms such as Annotated[int, ...] that do not change the type in their first argument.
 _QUALIFIERS = ("Annotated", "Final", "NotRequired", "ReadOnly", "Required")
-# Without a declared type, only these values are still hashable when they arrive.
+# The elements allowed in a set that declares no element type. Other values may be unhashable in the
+# worker: a tuple, for example, is decoded as a list.
 _SET_ELEMENT = converters.Union(
     "a str, int, float, bool, bytes or None in a set without an element type",
     [STANDARD[cls] for cls in (str, int, float, bool, bytes, type(None))],

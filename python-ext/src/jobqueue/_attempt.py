@@ -228,7 +228,9 @@ class Attempt:
     def _use_resolved(self, handler: Any) -> bool:
         """Passes the options of the resolver's handler to the library.
 
-        Returns whether the job may run now. Otherwise it goes back to the queue.
+        Returns whether the job may run now. It may not if the task has another version, or if the
+        worker scheduled the job before it knew these options. In the second case the worker
+        delivers the job again.
         """
         self.handler = as_handler(handler)
         concurrent = False
@@ -307,7 +309,11 @@ class Attempt:
         return self.worker._middleware[position](self.job, payload, call_next)
 
     def _adapt_result(self, result: Any) -> Any:
-        """Returns the final result to a synchronous middleware and an awaitable to an async one."""
+        """Returns what call_next() gives the middleware that called it.
+
+        A synchronous middleware gets the final result, even from an async handler. An async
+        middleware gets an awaitable, even from a synchronous handler.
+        """
         if not is_awaitable(result):
             check_result(result)
             return _as_awaitable(result) if is_loop_running() else result
@@ -393,7 +399,9 @@ class FailureHookAttempt(Attempt):
     def _run_handler(self) -> None:
         assert self.info is not None
         error = self._recorded_error(self.info)
-        # Report on the first try, and again after a crash, which may have prevented the report.
+        # self.job is the hook's own job. After the hook has raised, the report has already been
+        # made. A crash may have prevented the report. It does not count as a failure, so the report
+        # is repeated.
         if self.job.failures == 0 and not self._report_failure(self.info, error):
             return
         if self.failure_hook is not None and not self._interrupt()[0]:

@@ -22,7 +22,8 @@ from typing import Any, NoReturn
 
 from ._reporting import log_exception
 
-# Clients that do not reconnect: (module, connection class, test for an open connection).
+# Database clients that do not reconnect after a fork, so that children would share an open
+# connection: (module, connection class, test for an open connection).
 _DATABASE_CLIENTS: list[tuple[str, str, Callable[[Any], Any]]] = [
     ("psycopg", "BaseConnection", lambda connection: not connection.closed),
     ("psycopg2.extensions", "connection", lambda connection: not connection.closed),
@@ -150,7 +151,8 @@ def reset_after_fork(finish: Callable[[], Any]) -> None:
 
     `finish` ends the process.
     """
-    # atexit runs the newest function first, so the master's functions are never reached.
+    # atexit runs the newest function first. This one ends the process, so the functions that the
+    # master registered earlier never run in the child.
     atexit.register(_flush_and_finish, finish)
     finalize: Any = weakref.finalize  # removes a TemporaryDirectory, for example
     for finalizer in list(finalize._registry):
@@ -194,7 +196,10 @@ def _discard_buffer(file: Any) -> None:
 
 
 def _refresh_seekable(stream: Any) -> None:
-    """Python remembers that the master's output is a file, but a child writes to a pipe."""
+    """Makes the stream report that it is not seekable.
+
+    Python cached that the master's output is a seekable file, but a child writes to a pipe.
+    """
     if stream is None or not stream.seekable() or os.path.isfile(stream.fileno()):
         return
     getattr(stream.buffer, "raw", stream.buffer).seekable = lambda: False
@@ -218,7 +223,8 @@ def _reset_logging() -> None:
     active_listeners = [listener for listener in _log_listeners if listener._thread]
     _log_listeners.clear()
     for listener in active_listeners:
-        # The master's listener serves other kinds of queue, such as multiprocessing's.
+        # Only an in-process queue needs a listener in the child. Records on other queues, such as
+        # multiprocessing's, still reach the master's listener.
         if isinstance(listener.queue, (queue.Queue, queue.SimpleQueue)):
             _restart_log_listener(listener)
 

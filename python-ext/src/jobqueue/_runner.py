@@ -83,7 +83,11 @@ class Runner:
     def wait(
         self, value: Awaitable[Any], context: contextvars.Context | None = None
     ) -> tuple[bool, Any]:
-        """Runs an awaitable. An interrupt cancels its task; raising would break the loop."""
+        """Runs an awaitable as a task and returns (ok, result or exception).
+
+        A timeout or hard stop cancels the task. Raising from the signal handler, as for synchronous
+        code, could hit the event loop's own code and break the loop.
+        """
         loop = self.event_loop()
         task = loop.create_task(await_result(value), context=context)
         self._core.set_cancel_callback(lambda: self._cancel(task))

@@ -27,7 +27,8 @@ from .worker import Worker
 
 __all__ = ["instrument_queue", "instrument_worker"]
 
-# Not the global propagator: its baggage could exceed the size limit of a context and fail the push.
+# The global propagator is not used because it also adds baggage, which could exceed the size limit
+# of a job's context and fail the push.
 _PROPAGATOR = TraceContextTextMapPropagator()
 _push_span: ContextVar[Span] = ContextVar("push_span", default=trace.INVALID_SPAN)
 
@@ -60,7 +61,8 @@ def instrument_worker(worker: Worker, tracer_provider: TracerProvider | None = N
     worker.on("job.processing", spans.start)
     for event in ("job.processed", "job.released", "job.exception"):
         worker.on(event, spans.record_outcome)
-    # A child runs only the exit handlers that it has registered itself, so not that of the SDK.
+    # A forked child skips the exit handlers that it inherits, including the one with which the SDK
+    # exports its remaining spans.
     return worker.on("child.started", lambda event: atexit.register(_flush, tracer_provider))
 
 

@@ -177,7 +177,9 @@ class Queue(_core.Queue):
         deadline = _deadline(timeout)
         seconds = deadline - time.monotonic()
         with self._separate_handle() as handle:
-            while True:  # short intervals notice signals that the native call missed
+            # A signal that arrives just before the native call does not interrupt it, so wait for
+            # at most a second at a time.
+            while True:
                 remaining = max(0.0, deadline - time.monotonic())
                 interval = _MEMORY_POLL_SECONDS if handle is self else min(remaining, 1.0)
                 try:

@@ -57,7 +57,8 @@ class JobTester:
         tasks.set_default(self.queue)
         self._listener = self.queue.on("job.pushed", self._record_push)._listeners[-1]
         self.worker._on_attempt_end = self._record_attempt
-        if self.worker._resolver is None:  # otherwise a job without a handler has no attempt
+        # With a resolver, a job without a handler gets an attempt, which _record_attempt() reports.
+        if self.worker._resolver is None:
             self.worker.resolver(lambda name: None)
         return self
 

@@ -107,7 +107,8 @@ class Worker:
     def resolver(self, resolver: Callable[[str], Any]) -> Worker:
         """Sets resolver(name), which returns a callable, a task or None for an unregistered name.
 
-        It is called for every such job, and twice for the first job with each name. A task keeps
+        It is called for every such job. The first job with each name causes two calls: the worker
+        learns the handler's options from the first, and then delivers the job again. A task keeps
         its options except async_concurrency. A name's options must not change during a run.
         """
         if not callable(resolver):

@@ -413,7 +413,8 @@ static PyObject *job_remaining(core_job *self, PyObject *Py_UNUSED(args))
 
 /* ---- private methods for jobqueue/_attempt.py ------------------------------------------------ */
 
-/* Returns the outcome to record instead of `value` if the handler swallowed an interrupt. */
+/* Returns the outcome to record instead of `value`. A handler that caught JobTimeout or JobStop has
+ * not finished its work, so its job counts as timed out or stopped. */
 static PyObject *job_resolve_outcome(core_job *self, PyObject *value)
 {
     const long outcome = PyLong_AsLong(value);

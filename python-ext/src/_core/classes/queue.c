@@ -86,8 +86,9 @@ void core_queue_relock(core_queue *self)
     self->idle_worker = NULL;
 }
 
-/* Skips a Queue that another thread is using, which may be waiting for a job indefinitely. A child
- * never uses the connection of an inherited Queue. */
+/* Skips a Queue that another thread is using, because that thread may be waiting for a job
+ * indefinitely. Leaving it connected is safe: a child opens its own connection instead of using the
+ * inherited one. */
 void core_queues_disconnect(core_state *state)
 {
     for (core_queue *queue = state->queues; queue; queue = queue->next) {

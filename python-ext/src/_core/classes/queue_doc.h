@@ -46,8 +46,12 @@
     "Returns the (SQL, parameters) that push a job inside your own transaction (PostgreSQL,\n" \
     "MariaDB, SQLite). Takes the same options as push().\n\n"                                  \
     "The statement returns one row (id, result) and does not fail for a rejected job.\n"       \
-    "result is 'stored', 'conflict' (the job with the returned id owns the unique key),\n"     \
-    "'replaced', 'full' or 'duplicate' (the id is in use).\n\n"                                \
+    "result is one of:\n\n"                                                                    \
+    "- 'stored': the job was stored.\n"                                                        \
+    "- 'conflict': job `id` has the unique key, or an idempotent push found its id.\n"         \
+    "- 'replaced': job `id` was replaced (on_duplicate='replace').\n"                          \
+    "- 'full': the queue has reached its capacity.\n"                                          \
+    "- 'duplicate': the id exists, or job `id` has the key and on_duplicate is 'error'.\n\n"   \
     "paramstyle is 'qmark' (?), 'format' (%s) or 'numeric' ($1). The default is 'qmark' for\n" \
     "SQLite and 'format' otherwise. Call migrate() first, because the statement cannot\n"      \
     "create the tables. Listeners of job.pushed are not called."

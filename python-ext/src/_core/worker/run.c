@@ -15,7 +15,8 @@
 
 /* ---- fork and signal hooks ------------------------------------------------------------------- */
 
-/* Ends startup. Until now, a stop() from another thread could only set stop_requested. */
+/* Marks the end of startup. During startup, stop() must not access the library's worker and only
+ * sets stop_requested, so that request is passed on here. */
 static void mark_started(core_worker *self)
 {
     self->starting = false;

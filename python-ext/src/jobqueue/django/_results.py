@@ -20,8 +20,9 @@ from ..errors import PayloadError
 from ..records import JobInfo, State
 from ..tasks import _mismatch
 
-# The lowest Django priority of each jobqueue priority from 1 to 9. Small values are the most
-# common, so their ranges are the narrowest.
+# Maps Django's priorities (-100 to 100) to jobqueue's (0 to 9). Each entry is the lowest Django
+# priority that becomes 1, 2, ... 9. Values near zero are the most common, so their ranges are the
+# narrowest.
 _PRIORITY_STEPS = (-49, -9, -4, 0, 1, 5, 10, 50, 100)
 _STATUSES = {
     State.READY: "READY",

@@ -2,8 +2,9 @@
 # mypy: disable-error-code="import", allow-untyped-calls
 """The worker of a Django project: runs Django tasks and native tasks, and sends Django's signals.
 
-Every Worker looks after the database connections of its main thread (see jobqueue/_process.py).
-Async code queries the database in other threads, which _with_own_connections() looks after.
+Around each job, every Worker closes the broken and expired database connections of its main thread
+(see jobqueue/_process.py). Async code queries the database in other threads, whose connections
+_with_own_connections() closes.
 """
 from __future__ import annotations
 
@@ -29,7 +30,8 @@ from ._results import result_of_info, result_of_job, update
 if TYPE_CHECKING:
     from .backend import Backend
 
-# Keeps an interval that is already configured. Before PostgreSQL 14, the setting reads as NULL.
+# The WHERE clause sets the interval only if it is 0 (off), which keeps a configured value. It also
+# skips servers before PostgreSQL 14, where the setting does not exist and reads as NULL.
 _ENABLE_CONNECTION_CHECK = """
     SELECT set_config('client_connection_check_interval', '1s', false)
     WHERE current_setting('client_connection_check_interval', true) = '0'
@@ -139,7 +141,8 @@ class _TaskRunner:
             status=TaskResultStatus.RUNNING,
             started_at=now,
             last_attempted_at=now,
-            # Django counts attempts by this list. A running job does not know its earlier workers.
+            # Django takes the number of attempts from the length of this list. The workers of
+            # earlier attempts are not known here, so empty strings stand in for them.
             worker_ids=[""] * (job.attempt - 1) + [self.worker_id()],
         )
         task_started.send_robust(self.sender, task_result=result)
