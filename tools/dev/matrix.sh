@@ -7,6 +7,7 @@
 #
 # "zts" tests thread-safe PHP (tools/dev/zts.sh). "spaces" tests a clone whose path contains spaces. "servers" is
 # described in tools/dev/matrix_servers.sh.
+# "interpreters" is described in tools/dev/matrix_interpreters.sh.
 # "posix" and "cross" are described in tools/dev/matrix_platforms.sh.
 # shellcheck shell=bash disable=SC2034,SC1091
 

@@ -10,7 +10,8 @@ MATRIX_PACKAGES='build-essential debhelper dh-php chrpath autoconf-archive autom
     python3-venv python3-wheel python3-pytest python3-pytest-asyncio python3-mypy python3-msgpack python3-psycopg python3-pymysql
     redis-server mariadb-client-core psmisc'
 
-# set -e ignores a command negated with `!`.
+# fails COMMAND...: succeeds if the command fails. Use it instead of `! COMMAND`, which never stops
+# the script under set -e.
 fails() { if "$@"; then return 1; fi; }
 
 prepare() {
