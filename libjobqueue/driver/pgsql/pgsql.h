@@ -282,7 +282,8 @@ int jobq__pgsql_list_missing_routines(pgsql_store *store, PGresult **res_out);
 
 /* ---- wait.c, wakeup.c ------------------------------------------------------------------------ */
 
-/* Records an exchange's job count and next due time, so that the next wait can skip a check. */
+/* Records whether an exchange left its queues empty, and when their next delayed job is due. The
+ * next wait then need not query the queues before it sleeps. */
 void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *exchange, size_t reserved,
                                  int64_t next_delayed_ms);
 /* Checks whether any of these queues has a ready job, including locked ones. */

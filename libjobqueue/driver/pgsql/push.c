@@ -137,7 +137,7 @@ static void add_versions_and_ranks(pgsql_params *args, const jobq_push *items, s
         jobq__pgsql_append_int(args, JOBQ__TOP_PRIORITY - items[i].priority);
 }
 
-/* Each array is empty if no item uses it. */
+/* Adds an array of delays and an array of due times. Each is empty if no item has such a value. */
 static void add_delays_and_times(pgsql_params *args, const jobq_push *items, size_t count)
 {
     size_t delay_count = 0, time_count = 0;

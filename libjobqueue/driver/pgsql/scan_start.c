@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Low-water marks: the positions at which scans of the `ready` and `delayed` indexes start. A
- * deleted entry stays in the index until vacuum removes it, which any old snapshot prevents. To
- * avoid scanning these dead entries, a reservation starts after the last job that it took, per
- * queue and rank (9 minus the priority). A mark is a pair of available_at and seq (the primary
- * key); -1 is the beginning.
+ * deleted entry stays in the index until vacuum removes it, and vacuum cannot do so while an older
+ * transaction is still open. To avoid scanning these dead entries, a reservation starts after the
+ * last job that it took, per queue and rank (9 minus the priority). A mark is a pair of
+ * available_at and seq (the primary key); -1 is the beginning.
  *
  * A transaction that inserts an entry below the marks (a job that returns to its old position, or a
  * delayed job that becomes ready late) increments a counter, the queue's scan epoch, which

@@ -56,9 +56,9 @@ static int64_t to_monotonic_us(int64_t due_ms, int64_t now_ms)
 
 /* ---- state from the last exchange ------------------------------------------------------------ */
 
-/* Hashes a list of queue names. Comparisons with an exchange omit internal queues (those for
- * `failed` callbacks), because a worker always waits for them but fetches from them only
- * occasionally. */
+/* Hashes a list of queue names. To compare the queues of a wait with those of an exchange, omit the
+ * internal queues (those for `failed` callbacks). Every wait includes them but only some exchanges
+ * do, so the hashes would otherwise differ. */
 static int64_t hash_queues(const jobq_slice *queues, size_t n, bool include_internal)
 {
     uint64_t hash = PG_HASH_BEGIN;
@@ -339,8 +339,9 @@ static const int wait_results[] = {[SLEEP_WOKEN] = JOBQ_WAIT_WOKEN,
                                    [SLEEP_JOBS] = JOBQ_WAIT_JOBS,
                                    [SLEEP_CONTROL] = JOBQ_WAIT_CONTROL};
 
-/* If the previous check also found a job but the exchange reserved nothing, another transaction has
- * locked that job. Back off in that case, to avoid a busy loop. */
+/* Ends the wait after a check has found a ready job. If the previous wait ended the same way and
+ * the exchange after it reserved nothing, another transaction has locked the job. In that case this
+ * function sleeps first, to avoid a busy loop. */
 static int report_ready(pgsql_store *store, wait_state *state)
 {
     int rc = SLEEP_JOBS;

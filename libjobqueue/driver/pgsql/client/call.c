@@ -122,8 +122,9 @@ static int read_results(pgsql_store *store, PGresult **res_out)
     return 0;
 }
 
-/* Reports a reply that never arrived. Records the backend, so that the next connection can
- * terminate it. A write that was sent is in doubt: it may have been committed. */
+/* Reports a reply that never arrived. The server process (backend) may still be executing the
+ * statement, so its pid is saved and the next connection terminates it. A write that was sent is in
+ * doubt: it may have been committed. */
 static int handle_lost_reply(pgsql_store *store, int rc, bool is_write)
 {
     bool in_doubt = is_write && store->sent;

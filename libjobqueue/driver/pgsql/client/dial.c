@@ -112,7 +112,8 @@ static void add_tls_options(option_list *list, const jobq_driver_config *config)
     const char *sslmode = required_sslmode(config);
 
     add_option(list, "sslmode", sslmode);
-    /* Given a root certificate, libpq verifies the chain even with sslmode=require. */
+    /* Omit `ca` with sslmode=require, which is meant to skip verification. Given a root
+     * certificate, libpq would verify the chain even in that mode. */
     add_option(list, "sslrootcert", sslmode && strcmp(sslmode, "require") != 0 ? config->ca : NULL);
     add_option(list, "sslcert", config->cert);
     add_option(list, "sslkey", config->key);
@@ -220,7 +221,8 @@ static void on_notice(void *user_data, const PGresult *notice)
     const char *source = PQresultErrorField(notice, PG_DIAG_SOURCE_FUNCTION);
     pgsql_store *store = user_data;
 
-    /* This warning has no SQLSTATE of its own, and its text is translated. */
+    /* The warning about an unreplicated commit has no SQLSTATE of its own, and its text may be
+     * translated. It is therefore recognized by the server function that raised it. */
     store->unreplicated |= source && strcmp(source, "SyncRepWaitForLSN") == 0;
     store->broken |= state && strncmp(state, "57P", 3) == 0; /* the session is being ended */
 }

@@ -48,7 +48,10 @@ CREATE TABLE @.job (
     died_at bigint,
     -- When a done or dead job is deleted. NULL: never.
     keep_until bigint,
-    -- NULL if the job owns its unique key, KEY_RELEASED, or the seq of the owner that it waits for.
+    -- One of:
+    --   NULL          the job owns its unique key, or has none
+    --   KEY_RELEASED  the job has given up its key before finishing
+    --   a seq         the job waits for that job to release the key
     predecessor bigint,
     -- The job that waits for this job's unique key. It may have been deleted.
     successor bigint,
@@ -67,7 +70,9 @@ CREATE UNIQUE INDEX {PREFIX}job_unique ON @.job (queue, unique_key)
 CREATE INDEX {PREFIX}job_expiry ON @.job (keep_until) WHERE keep_until IS NOT NULL;
 CREATE INDEX {PREFIX}job_done_by_queue ON @.job (queue, seq) WHERE state = {DONE};
 CREATE INDEX {PREFIX}job_queue_dead ON @.job (queue, died_at, seq) WHERE died_at IS NOT NULL;
--- The redundant conditions restrict these two indexes to the queries that repeat them.
+-- The conditions `state = DEAD` and `rank >= 0` exclude no rows. They keep the planner from
+-- choosing these two indexes for other queries, because a partial index is used only if the query
+-- repeats its condition.
 CREATE INDEX {PREFIX}job_dead ON @.job (died_at, seq) WHERE died_at IS NOT NULL AND state = {DEAD};
 CREATE INDEX {PREFIX}job_queue ON @.job (queue, seq) WHERE rank >= 0;
 
@@ -99,7 +104,8 @@ CREATE TABLE @.delayed (
     queue text COLLATE "C" NOT NULL,
     PRIMARY KEY (due, seq)
 ) WITH (autovacuum_vacuum_scale_factor = 0.05);
--- The condition hides the index from queries that do not compare the queue.
+-- The condition is always true. It keeps the planner from choosing this index for queries that have
+-- no condition on `queue`.
 CREATE INDEX {PREFIX}delayed_queue ON @.delayed (queue, due, seq) WHERE queue IS NOT NULL;
 
 -- `nonce` is a random number per fetch, which the worker must present to acknowledge the job.

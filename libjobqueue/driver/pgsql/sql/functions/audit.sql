@@ -6,7 +6,7 @@
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead. `OFFSET 0` and `rank >= 0` only steer the query planner.
+-- job is neither done nor dead.
 
 -- Returns every state that the tables record for a job, which should be exactly one.
 -- `predecessor` is the job whose unique key this job waits for, and `successor` is the reverse
@@ -41,6 +41,7 @@ BEGIN
     CASE phase
     WHEN {AUDIT_JOBS} THEN
         RETURN QUERY SELECT NULL::smallint, NULL::bigint, j.seq, NULL::int FROM @.job j
+        -- `rank >= 0` is always true. It lets the planner use the partial index job_queue.
         WHERE j.rank >= 0 AND (j.queue, j.seq) > (queue_name, after_seq) AND j.queue <= queue_name
         ORDER BY j.queue, j.seq LIMIT max_rows;
     WHEN {AUDIT_READY} THEN
@@ -55,6 +56,8 @@ BEGIN
         ORDER BY e.rank, e.available_at, e.seq LIMIT max_rows;
     WHEN {AUDIT_DELAYED} THEN
         RETURN QUERY SELECT e.rank, e.due, e.seq, {DELAYED} FROM @.delayed e
+        -- The two conditions on the queue together mean `queue = queue_name`. Written this way,
+        -- they match only an index that starts with the queue.
         WHERE (e.queue, e.due, e.seq) > (queue_name, after_time, after_seq)
             AND e.queue <= queue_name
         ORDER BY e.queue, e.due, e.seq LIMIT max_rows;
@@ -85,6 +88,8 @@ BEGIN
                 OR (j.rank = e.rank AND @.due_of(j.available_at, j.predecessor) = e.due)),
             phase = {AUDIT_JOBS} AND EXISTS (
                 SELECT FROM @.reserved r WHERE r.seq = e.seq
+                    -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into
+                    -- a join, so it stays one index lookup per row.
                     AND NOT EXISTS (SELECT FROM @.worker w WHERE w.key = r.worker OFFSET 0)
                 OFFSET 0)
         FROM @.audit_page(phase, queue_name, max_rows, after_rank, after_time, after_seq)

@@ -3,9 +3,10 @@
 -- Enforces the capacity of a queue, the limit on its number of jobs.
 --
 -- A shared counter would make pushes wait for each other. Instead, every change to the size of a
--- limited queue inserts a size_delta row. The sum of these rows is the queue's size, provided that
--- one of them is marked `counted`, that is, results from counting the jobs. Before a push is
--- rejected, the queue is counted again and the sum is corrected.
+-- limited queue inserts a size_delta row. The jobs that existed before the limit was set have no
+-- such rows, so a push first counts the jobs and inserts the difference as a row marked `counted`.
+-- From then on, the sum of the rows is the queue's size. Before a push is rejected, the queue is
+-- counted again and the sum is corrected.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
@@ -46,7 +47,8 @@ BEGIN
         + (SELECT count(*) FROM @.job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL);
 END $$;
 
--- Merges deltas into one row. Stricter isolation levels would risk serialization failures.
+-- Merges a queue's size_delta rows into one. Does nothing at isolation levels above READ COMMITTED,
+-- where a concurrent merge could cause a serialization failure.
 CREATE OR REPLACE FUNCTION @.compact_size_deltas(queue_name text) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
@@ -99,7 +101,9 @@ BEGIN
         RETURN capacity - known.size;
     END IF;
 
-    -- A transaction may only store a correction if it sees all earlier corrections.
+    -- Two transactions must not both correct the same error in the sum. A correction therefore
+    -- needs the lock and a snapshot that includes all earlier corrections (READ COMMITTED).
+    -- Otherwise the jobs are only counted.
     IF current_setting('transaction_isolation') <> 'read committed'
         OR NOT pg_try_advisory_xact_lock(hashtextextended('@.capacity ' || queue_name, 0))
     THEN

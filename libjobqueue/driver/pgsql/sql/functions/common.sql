@@ -9,7 +9,6 @@
 -- ENTRY_POINT, which sets the search path and the planner options. Helpers inherit these settings.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
--- `OFFSET 0` only steers the query planner.
 
 -- The view jobqueue_jobs inlines the next three functions under its reader's search path, so they
 -- qualify every name.
@@ -39,8 +38,11 @@ $$;
 
 -- Makes the commit wait for synchronous standbys even if the transaction changes nothing.
 --
--- A commit whose wait for the standbys was interrupted is visible although it is not replicated.
--- A retry that finds its work already done must not confirm it until it is replicated.
+-- If the wait for the standbys is interrupted, a commit becomes visible before it is replicated.
+-- Suppose that this happens to a push, and the client repeats the push. The second attempt finds
+-- the job, writes nothing and would return at once, although a failover could still lose the job. A
+-- dummy write makes the second commit wait. Standbys receive commits in order, so they then have
+-- the first commit too.
 CREATE OR REPLACE FUNCTION @.await_standbys() RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
     inserted tid;
@@ -100,7 +102,8 @@ BEGIN
     ON CONFLICT (queue) DO UPDATE SET epoch = s.epoch + 1;
 END $$;
 
--- Stores the values that are not NULL and keeps the last HISTORY_MAX history entries.
+-- Appends a history entry and stores the job's error and result. A NULL argument changes nothing.
+-- Only the last HISTORY_MAX history entries are kept.
 -- The caller sets job.has_detail.
 CREATE OR REPLACE FUNCTION @.append_history(
     job_seq bigint, entry bytea, job_error bytea DEFAULT NULL, job_result bytea DEFAULT NULL
@@ -136,6 +139,8 @@ CREATE OR REPLACE FUNCTION @.queue_reservations(queue_name text)
 RETURNS TABLE (seq bigint, lease_expires_at bigint) LANGUAGE sql STABLE AS $$
     SELECT r.seq, w.lease_expires_at
     FROM @.worker w, LATERAL (
+        -- `OFFSET 0` keeps the planner from turning the subquery into a join, so it stays one index
+        -- lookup per row.
         SELECT x.seq FROM @.reserved x WHERE x.worker = w.key AND x.queue = queue_name OFFSET 0
     ) r
 $$;

@@ -5,8 +5,7 @@
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead. `BETWEEN $1 AND $1` only steers the query planner. await_standbys()
--- keeps a retry from confirming earlier work that is not replicated yet.
+-- job is neither done nor dead.
 
 CREATE OR REPLACE FUNCTION @.notify_control(is_restart boolean) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
@@ -56,6 +55,8 @@ BEGIN
     SELECT j.seq, j.successor INTO job FROM @.job j WHERE j.id = job_id AND j.state = {LIVE}
     FOR NO KEY UPDATE;
     IF NOT FOUND THEN
+        -- The client may be repeating a cancel that was committed but has not reached the
+        -- synchronous standbys. Do not report the job as gone until it has reached them.
         PERFORM @.await_standbys();
         RETURN {ENOTFOUND};
     END IF;
@@ -97,6 +98,9 @@ BEGIN
             WITH deleted AS (
                 DELETE FROM %1$s WHERE ctid = ANY (ARRAY(
                     SELECT e.ctid FROM %1$s e
+                    -- BETWEEN is used instead of `=` for the table `delayed`. With `=`, the planner
+                    -- could take the sort order from the primary key (due, seq) and read the jobs
+                    -- of all queues instead of using the index delayed_queue.
                     WHERE e.queue BETWEEN $1 AND $1 AND EXISTS (
                         SELECT FROM @.job j WHERE j.seq = e.seq FOR UPDATE SKIP LOCKED)
                     ORDER BY queue, %2$s, seq LIMIT $2 FOR UPDATE SKIP LOCKED))

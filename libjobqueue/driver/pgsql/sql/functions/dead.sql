@@ -4,8 +4,7 @@
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead. await_standbys() keeps a retry from confirming earlier work that is
--- not replicated yet.
+-- job is neither done nor dead.
 
 -- Makes a dead job ready with fresh counters.
 CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint) RETURNS void
@@ -65,5 +64,7 @@ BEGIN
         END IF;
         RETURN NEXT;
     END LOOP;
+    -- An id may be missing because an earlier call retried or deleted its job, and that commit may
+    -- not have reached the synchronous standbys. Do not answer until it has reached them.
     PERFORM @.await_standbys() WHERE NOT dry_run;
 END $$;

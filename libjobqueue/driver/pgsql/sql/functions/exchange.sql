@@ -10,15 +10,13 @@
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
--- `OFFSET 0` only steers the query planner. await_standbys() keeps a retry from confirming earlier
--- work that is not replicated yet.
 
 -- The commit is synchronous even if the call only reserves. Otherwise a server crash could undo the
 -- reservation of a running job, which would then be delivered again with the same fence (the
 -- fencing token, which must grow with each delivery).
 --
--- The first row contains only `summary`, which read_result() in exchange.c decodes.
--- The other rows are the reserved jobs in delivery order.
+-- The first row contains only `summary`, an array of integers that read_result() in exchange.c
+-- decodes. The other rows are the reserved jobs in delivery order.
 CREATE OR REPLACE FUNCTION @.exchange(
     worker_id text, lease_ms bigint,
     -- Arguments of complete_many().
@@ -82,6 +80,8 @@ BEGIN
         settled_nonces := settled_nonces || settled.nonces;
     END IF;
     IF cardinality(settled_seqs) < settlement_count THEN
+        -- A settlement was rejected. The worker may be repeating one that was committed but has not
+        -- reached the synchronous standbys. Do not answer until it has reached them.
         PERFORM @.await_standbys();
     END IF;
 
@@ -153,6 +153,8 @@ BEGIN
         j.exceptions, j.snoozes, j.snoozed_since, @.increment(j.fence), j.enqueued_at,
         j.deadline_base, j.rescued, j.cancel, j.header, j.body
     FROM unnest(reserved_seqs, reserved_queues) WITH ORDINALITY u(seq, queue_index, ordinal),
+        -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so
+        -- it stays one index lookup per row.
         LATERAL (SELECT * FROM @.job x WHERE x.seq = u.seq OFFSET 0) j
     ORDER BY u.ordinal;
     GET DIAGNOSTICS returned_count = ROW_COUNT;

@@ -136,7 +136,8 @@ EXCEPTION WHEN data_exception THEN
     RETURN NULL;
 END $$;
 
--- Encodes a header field whose key differs for times and durations.
+-- Encodes a deadline under time_key if it is a point in time, or under duration_key if it is a
+-- number of seconds.
 CREATE OR REPLACE FUNCTION @.pack_deadline(name text, value jsonb, time_key text, duration_key text)
 RETURNS bytea LANGUAGE plpgsql AS $$
 DECLARE
@@ -212,9 +213,10 @@ BEGIN
         ELSE @.pack_text('c') || @.pack_map_start(entry_count) || packed END;
 END $$;
 
--- Encodes the protocol version, the body format and the options. NULL is the default header. With a
--- unique key, the retention flags (the deduplication window and `track`) come first and have a
--- fixed size (see driver/retention_flags.h). \xc2 is false and \xc3 is true.
+-- Encodes the protocol version, the body format and the options. Returns NULL for a MessagePack
+-- body without options, which needs no header. With a unique key, the retention flags (the
+-- deduplication window and `track`) come first and have a fixed size (see
+-- driver/retention_flags.h). \xc2 is false and \xc3 is true.
 CREATE OR REPLACE FUNCTION @.pack_header(is_json boolean, options jsonb)
 RETURNS bytea LANGUAGE plpgsql AS $$
 DECLARE

@@ -6,10 +6,10 @@
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
--- `OFFSET 0` and `+ 0` only steer the query planner.
 
--- Returns NULLs for an unknown worker. An expired worker is locked, because maintenance also locks
--- a worker before its reservations.
+-- Returns NULLs for an unknown worker. If the lease has expired, this locks the worker's row.
+-- Maintenance may be about to rescue the worker's jobs, and it locks that row before the
+-- reservations. Locking in the same order prevents a deadlock.
 CREATE OR REPLACE FUNCTION @.find_worker(
     worker_id text, now_ms bigint, OUT key int, OUT expired boolean
 ) LANGUAGE plpgsql AS $$
@@ -56,6 +56,8 @@ CREATE OR REPLACE FUNCTION @.deregister(worker_id text, listener_key bigint) RET
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
     DELETE FROM @.worker w WHERE w.id = worker_id
+        -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so
+        -- it stays one index lookup per row.
         AND NOT EXISTS (SELECT FROM @.reserved r WHERE r.worker = w.key OFFSET 0);
     DELETE FROM @.listener l WHERE l.key = listener_key;
 END $$;
@@ -69,6 +71,8 @@ BEGIN
     RETURN QUERY SELECT j.id, r.queue, r.seq, @.increment(j.fence), r.nonce, j.cancel
     FROM @.reserved r, LATERAL (SELECT * FROM @.job x WHERE x.seq = r.seq OFFSET 0) j
     WHERE r.worker = (SELECT w.key FROM @.worker w WHERE w.id = worker_id)
+    -- `+ 0` keeps the planner from reading the reservations of all workers in primary key order
+    -- instead of using the index reserved_worker.
     ORDER BY r.seq + 0;
 END $$;
 

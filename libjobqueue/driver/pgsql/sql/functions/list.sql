@@ -8,7 +8,7 @@
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead. `OFFSET 0` only steers the query planner.
+-- job is neither done nor dead.
 
 -- queue_name is NULL for any queue.
 CREATE OR REPLACE FUNCTION @.find_seq(job_id text, queue_name text) RETURNS bigint
@@ -49,6 +49,8 @@ BEGIN
     FROM @.job j
     LEFT JOIN @.job_detail d ON d.seq = job_seq AND NOT keys_only
     LEFT JOIN @.reserved r ON r.seq = job_seq
+    -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so it
+    -- stays one index lookup per row.
     LEFT JOIN LATERAL (
         SELECT * FROM @.worker x WHERE x.key = r.worker AND x.lease_expires_at > now_ms OFFSET 0
     ) w ON true
@@ -97,6 +99,8 @@ BEGIN
         ORDER BY 2, 3, 4 LIMIT max_jobs;
     ELSIF wanted_state = {DELAYED} THEN
         RETURN QUERY SELECT e.seq, 0, e.due, e.seq FROM @.delayed e
+        -- The two conditions on the queue together mean `queue = queue_name`. Written this way,
+        -- they match only an index that starts with the queue.
         WHERE (e.queue, e.due, e.seq) > (queue_name, after_time, after_seq)
             AND e.queue <= queue_name
         ORDER BY e.queue, e.due, e.seq LIMIT max_jobs;

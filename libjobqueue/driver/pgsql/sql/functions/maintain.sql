@@ -6,10 +6,10 @@
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead. `OFFSET 0` and `+ 0` only steer the query planner.
+-- job is neither done nor dead.
 
 -- Returns when a worker's jobs may be rescued. Workers could not renew while the server was down,
--- so they get one lease after it starts.
+-- so nothing is rescued for one lease period after the server starts.
 CREATE OR REPLACE FUNCTION @.rescue_time(lease_expires_at bigint, lease bigint) RETURNS bigint
 LANGUAGE sql STABLE AS $$
     SELECT greatest(lease_expires_at,
@@ -26,6 +26,8 @@ BEGIN
         (SELECT min(@.rescue_time(w.lease_expires_at, w.lease)) FROM @.worker w
             WHERE include_leases AND w.id IS DISTINCT FROM except_worker
                 AND (w.lease_expires_at > now_ms
+                    -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into
+                    -- a join, so it stays one index lookup per row.
                     OR EXISTS (SELECT FROM @.reserved r WHERE r.worker = w.key OFFSET 0))),
         (SELECT d.due FROM @.delayed d WHERE d.due > due_mark AND d.due < {SUCCESSOR_DELAY}
             ORDER BY d.due LIMIT 1),
@@ -78,9 +80,12 @@ DECLARE
 BEGIN
     SELECT w.running_seq, w.running_nonce INTO worker FROM @.worker w WHERE w.key = worker_key;
     FOR reservation IN
-        -- A reservation is locked while its job executes SQL that requires the lease.
+        -- SKIP LOCKED leaves a job with its worker while the handler has an open transaction that
+        -- depends on the reservation (lock_reservation() and done() in settle.sql).
         DELETE FROM @.reserved r WHERE r.ctid = ANY (ARRAY(
             SELECT x.ctid FROM @.reserved x WHERE x.worker = worker_key
+            -- `+ 0` keeps the planner from reading the reservations of all workers in primary key
+            -- order instead of using the index reserved_worker.
             ORDER BY x.seq + 0 LIMIT max_jobs FOR UPDATE SKIP LOCKED))
         RETURNING r.seq, r.nonce
     LOOP
@@ -141,7 +146,8 @@ BEGIN
     RETURN total;
 END $$;
 
--- Deletes those of the jobs whose retention has ended. A dead job may have been retried meanwhile.
+-- Deletes the given jobs if their retention has ended. That is checked again here, because a dead
+-- job may have been retried since the caller selected it.
 CREATE OR REPLACE FUNCTION @.purge_expired(seqs bigint[], now_ms bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE

@@ -36,5 +36,7 @@ CREATE OR REPLACE FUNCTION @.get_metrics(queue_name text, from_minute bigint)
 RETURNS TABLE (minute bigint, counters bigint[]) LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
     RETURN QUERY SELECT m.minute, m.counters FROM @.metric m
+    -- The two conditions on the queue together mean `queue = queue_name`. Written this way, they
+    -- match only an index that starts with the queue.
     WHERE (m.queue, m.minute) >= (queue_name, from_minute) AND m.queue <= queue_name;
 END $$;

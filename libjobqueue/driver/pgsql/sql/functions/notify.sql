@@ -9,7 +9,8 @@
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
 -- job is neither done nor dead.
 
--- A full notification queue would fail the commit, so stop well before that.
+-- Sends a notification, unless the server's notification queue is at least half full. With a full
+-- queue, NOTIFY would make the commit fail.
 CREATE OR REPLACE FUNCTION @.notify(payload text) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     IF pg_notification_queue_usage() < 0.5 THEN

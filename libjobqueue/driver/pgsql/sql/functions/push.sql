@@ -5,8 +5,7 @@
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
--- job is neither done nor dead. await_standbys() keeps a retry from confirming earlier work that is
--- not replicated yet.
+-- job is neither done nor dead.
 
 -- `due` is 0 for now, a time, or a negated delay.
 CREATE OR REPLACE FUNCTION @.resolve_due(due bigint, now_ms bigint) RETURNS bigint
@@ -84,10 +83,14 @@ BEGIN
     result := pushed.result;
     owner_id := pushed.owner_id;
     IF result IN ({PUSH_CONFLICT}, {PUSH_ID_EXISTS}) THEN
+        -- The existing job may come from an earlier attempt of this push, and may not have reached
+        -- the synchronous standbys. The client will rely on that job, so do not answer until it has
+        -- reached them.
         PERFORM @.await_standbys();
     ELSIF result IN ({PUSH_STORED}, {PUSH_REPLACED}) THEN
-        -- A size_delta row counts the new job against the capacity. A replacing push adds a job
-        -- only if the key's owner is reserved; owner_id is then the id of the push.
+        -- A size_delta row counts the new job against the capacity. A replacing push normally
+        -- overwrites a job and adds none. If the key's owner is reserved, however, the push is
+        -- stored as a new job, and owner_id equals job_id.
         IF remaining IS NOT NULL AND (result = {PUSH_STORED} OR owner_id = job_id) THEN
             INSERT INTO @.size_delta (queue, delta) VALUES (queue_name, 1);
         END IF;
@@ -95,8 +98,9 @@ BEGIN
     END IF;
 END $$;
 
--- The fast path for an undelayed job with a generated id and no unique key. It saves the cost of
--- ENTRY_POINT, so the driver only calls it in sessions whose search path it has set.
+-- The fast path for an undelayed job with a generated id and no unique key. To save time, this
+-- function does not set the search path and planner options (ENTRY_POINT). The driver therefore
+-- calls it only in sessions whose search path it has set itself, and never behind a pooler.
 CREATE OR REPLACE FUNCTION @.push_plain(
     job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint,
     job_header bytea, job_body bytea
@@ -204,6 +208,7 @@ BEGIN
         SELECT u.queue, u.initial - u.final
         FROM unnest(limited_queues, initially_remaining, remaining) u(queue, initial, final)
         WHERE u.initial > u.final;
+        -- As in push_single(), a conflicting job must be replicated before it is reported.
         PERFORM @.await_standbys();
     END IF;
 
@@ -238,11 +243,13 @@ BEGIN
     END LOOP;
 END $$;
 
--- Checks whether a push that its guard (an SQL condition from the application) rejected is the
--- retry of a successful push.
+-- Checks whether a job with this id exists. The driver calls this when the guard of a push (an SQL
+-- condition from the application) is false. If an earlier attempt of that push stored the job, the
+-- result must be a duplicate id, not a failed guard.
 CREATE OR REPLACE FUNCTION @.id_exists(job_id text) RETURNS boolean
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
+    -- As in push_single(), an existing job must be replicated before it is reported.
     PERFORM @.await_standbys();
     RETURN EXISTS (SELECT FROM @.job j WHERE j.id = job_id);
 END $$;

@@ -4,8 +4,8 @@
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
--- Rejects payloads that a worker could not decode. Each check starts with a cheap test of the
--- serialized value, which rules it out for most payloads.
+-- Rejects payloads that a worker could not decode. The checks are expensive, so each runs only if a
+-- quick test of the JSON text shows that it could fail.
 CREATE OR REPLACE FUNCTION @.check_json(value jsonb)
 RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
@@ -30,7 +30,8 @@ BEGIN
         'strict $.**{64 to last} ? ((@).type() == "object" || (@).type() == "array")') THEN
         PERFORM @.reject('payload', 'nested at most 64 levels deep');
     END IF;
-    -- An object with one of these keys and no other encodes a value that JSON lacks.
+    -- An object whose only key is $bytes, $time, $double or $map stands for a value that JSON
+    -- cannot express.
     IF strpos(serialized, '"$') > 0 THEN
         FOR tag, tagged IN SELECT e.key, e.value
             FROM jsonb_path_query(value, 'strict $.** ? ((@).type() == "object")') x,

@@ -9,8 +9,7 @@
 -- release its unique key.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call. `+ 0`
--- only steers the query planner.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
 
 -- Locks a reservation until the transaction ends. Returns false if the worker has lost it.
 CREATE OR REPLACE FUNCTION @.lock_reservation(worker_id text, job_seq bigint, job_nonce bigint)
@@ -18,6 +17,8 @@ RETURNS boolean LANGUAGE plpgsql {ENTRY_POINT} AS $$
 BEGIN
     PERFORM FROM @.reserved r
     WHERE r.seq = job_seq AND r.nonce = job_nonce
+        -- `+ 0`, here and below, rules out the index reserved_worker. The row is then found by its
+        -- primary key, not by reading all reservations of the worker.
         AND r.worker + 0 = (SELECT w.key FROM @.worker w WHERE w.id = worker_id)
     FOR UPDATE;
     RETURN FOUND;

@@ -4,8 +4,7 @@
 -- before maintenance has moved it.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
--- {ENTRY_POINT} sets the search path and planner options of a function that clients call. `+ 0` and
--- `rank >= 0` only steer the query planner.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call.
 
 CREATE OR REPLACE FUNCTION @.queue_counts(
     queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint,
@@ -45,6 +44,7 @@ BEGIN
         SELECT '' COLLATE "C"
         UNION ALL
         SELECT n.queue FROM with_jobs previous, LATERAL (
+            -- `rank >= 0` is always true. It lets the planner use the partial index job_queue.
             SELECT j.queue FROM @.job j WHERE j.rank >= 0 AND j.queue > previous.queue
             ORDER BY j.queue LIMIT 1) n
     ), with_metrics(queue) AS (
@@ -52,6 +52,8 @@ BEGIN
         UNION ALL
         SELECT n.queue FROM with_metrics previous, LATERAL (
             SELECT m.queue FROM @.metric m
+            -- `+ 0` rules out the index metric_minute, so that the primary key, which is sorted by
+            -- queue, is used.
             WHERE m.queue > previous.queue AND m.minute + 0 > expired_minute
             ORDER BY m.queue LIMIT 1) n
     )

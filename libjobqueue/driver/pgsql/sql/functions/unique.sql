@@ -74,7 +74,8 @@ BEGIN
     IF NOT FOUND THEN
         RETURN;
     END IF;
-    -- The transaction that held the lock may have been a retry of the same push.
+    -- Check the id again. While the SELECT above waited for its lock, another attempt of the same
+    -- push may have committed.
     IF EXISTS (SELECT FROM @.job j WHERE j.id = job_id) THEN
         result := {PUSH_ID_EXISTS};
         RETURN;
