@@ -288,7 +288,8 @@ static int exchange(rds_fetch *fetch, size_t settle_scripts, rds_settle_batch *b
     if (rc == 0)
         return read_first_replies(fetch, replies + scripts, read_directly);
     jobq__error_save(&cause);
-    /* The reserved jobs must be read so that they can be requeued. */
+    /* The call has failed, but the same pipeline may have reserved jobs. Read them, so that
+     * jobq__redis_exchange() can requeue them. */
     read_first_replies(fetch, replies + scripts, read_directly);
     return jobq__error_restore(&cause);
 }
@@ -345,8 +346,8 @@ static int record_lease(rds_fetch *fetch)
     return rc;
 }
 
-/* When the caller should run maintenance. An exchange without queues, as when all are paused,
- * keeps the last known time. */
+/* Returns when the caller should next run maintenance. An exchange that reads no queues (for
+ * example, because all are paused) learns no new time, so the last known one is used. */
 static int64_t next_due(const rds_fetch *fetch)
 {
     rds_store *store = fetch->store;

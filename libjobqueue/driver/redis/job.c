@@ -127,9 +127,10 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
                          copy_field(out, &record->body, p + header_size, n, *flags & RDS_BODY));
 }
 
-/* A new job has no metadata, so its times come from its stream entry id. A retried job gets a new
- * entry, for which Redis counts deliveries from zero. That count is therefore added to the stored
- * delivery count and to the fence (a delivery number that is never reset). */
+/* A new job has no metadata, so its times come from its stream entry id. Redis counts deliveries
+ * per stream entry, and a retried job gets a new entry. The metadata holds the deliveries of the
+ * earlier entries, so Redis's count is added to it. The same applies to the fence (a delivery
+ * number that is never reset). */
 static void read_metadata(const rds_stored_job *stored, jobq_record *record)
 {
     int64_t *const fields[] = {&record->counters.deliveries, &record->fence,

@@ -144,8 +144,8 @@ static void read_registration_replies(rds_store *store, rds_reply **replies, voi
     store->schedule_overdue = replies[1]->integer != 0;
 }
 
-/* After the time, the reply has the number of reserved jobs, whether jobs were taken from the
- * worker because its lease had expired, and whether it has a lease in this queue. */
+/* Reads the reply of renew.lua, which lists its four values. The first one, the time, is
+ * skipped. */
 static int read_renew_reply(const rds_visit *visit, const rds_reply *reply)
 {
     renewal_state *state = visit->context;

@@ -268,8 +268,9 @@ static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
     return rc;
 }
 
-/* WAIT covers the replication stream only up to the connection's last write. A push that found its
- * id already stored has written nothing, so a dummy write precedes each WAIT. */
+/* WAIT covers the replication stream only up to the connection's last write. A repeated push that
+ * found its id already stored has written nothing, so WAIT could succeed before the job is
+ * replicated. A dummy write before each WAIT prevents that. */
 static int wait_for_replicas(rds_store *store, const jobq_push *items, size_t n)
 {
     const uint32_t connection_count = store->connection_count;

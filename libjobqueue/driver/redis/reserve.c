@@ -114,7 +114,8 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
         rc = queue < fetch->range_end ? accept_entry(fetch, queue, &stored)
                                       : jobq__redis_protocol_error(fetch->store);
     }
-    /* The direct read is parsed next. It creates no lease, so its entries depend on this flag. */
+    /* The direct read is parsed next. It creates no lease, so its entries are accepted only if the
+     * script reported a lease in that queue. Otherwise they are requeued. */
     fetch->has_lease = flags & HAS_DIRECT_LEASE;
     fetch->script_only = fetch->script_only || flags & AVOID_DIRECT_READ;
     fetch->lease_started = fetch->lease_started || flags & LEASE_STARTED;
@@ -179,8 +180,9 @@ int jobq__redis_read_direct(rds_fetch *fetch, const rds_reply *reply)
 
 /* XREADGROUP delivers an entry only once. To make it ready again, XCLAIM moves it to a
  * pseudo-consumer, a holding list that reserve.lua reads before new entries: "rescued" if the job
- * was recovered from an expired lease, and otherwise "requeued". This delivery is not counted,
- * which is safe because no worker has seen its lease token. */
+ * was recovered from an expired lease, and otherwise "requeued". RETRYCOUNT takes back this
+ * delivery, so the next one gets the same delivery count and lease token. That is safe because this
+ * token was never given to a worker. */
 static void add_requeue(rds_store *store, jobq_slice queue, const rds_token *token)
 {
     rds_conn *conn = &store->conn;

@@ -247,8 +247,9 @@ static void add_script(rds_store *store, const jobq_exchange *x, rds_settle_batc
 }
 
 /* On a Cluster, the client must store a route (an entry from job id to queue) for each failure-hook
- * job first. The same applies to a dead job whose id does not identify its queue, because another
- * program may have written that job to the stream. */
+ * job first. A job that becomes dead also gets a route if its id does not identify its queue. If
+ * another program wrote that job to the stream, it has no route yet and could not be found by its
+ * id. */
 int jobq__redis_settle_register(rds_store *store, const jobq_exchange *x)
 {
     for (size_t i = 0; i < x->settle_count && store->cluster; i++) {

@@ -25,8 +25,9 @@ void jobq__redis_begin_script(rds_store *store, rds_script_id id, const jobq_sli
     if (n == 0)
         jobq__redis_add_buf(conn, &store->base);
     /* While a Cluster hash slot migrates, a queue's keys are split between two nodes and a script
-     * must run on neither. Declaring a second key that never exists makes both reject the call
-     * (TRYAGAIN). */
+     * must run on neither. Redis rejects a command with several keys (TRYAGAIN) if one of them is
+     * missing during a migration. Declaring a second key that never exists therefore makes both
+     * nodes reject the script until the migration has ended. */
     if (store->cluster)
         jobq__redis_add_buf(conn, n ? jobq__redis_queue_key(store, queues[0], "!")
                                     : jobq__redis_prefix_key(store, "!"));

@@ -216,7 +216,8 @@ bool jobq__redis_master_needs_check(rds_sentinels *sentinels)
            wait_for_event(sentinels, /* deadline_ms */ 0);
 }
 
-/* The first reply decides. The other sentinels are queried only to count the unreachable ones. */
+/* Asks whether enough sentinels are up for a failover. The answer is that of the first reachable
+ * sentinel. The others are queried only to count the unreachable ones. */
 rds_quorum jobq__redis_check_quorum(const rds_sentinels *sentinels, int64_t deadline_ms)
 {
     rds_quorum quorum = {.total = sentinels->count, .message = "no sentinel is reachable"};

@@ -10,9 +10,13 @@
 --   ARGV[2]  cursor "section.position", or '' to start. Sections 9 to 0 are the streams; SCANS
 --            below defines the others.
 --
--- Returns the next cursor ('' after the last page), five counts of consistent jobs by state, and a
--- flat list with three values per inconsistent job: id, bit mask of its states, and 1 if its
--- worker has no lease record.
+-- Returns:
+--   - the next cursor ('' after the last page)
+--   - five counts of consistent jobs: ready, delayed, reserved, done and dead
+--   - a flat list with three values per inconsistent job:
+--       - its id
+--       - a bit mask of the states in which it was found
+--       - 1 if it is reserved by a worker that has no lease record, otherwise 0
 
 --- @include "includes/base"
 --- @include "includes/job"

@@ -14,8 +14,11 @@
 --   KEYS[1]  "{prefix}", the start of all store-wide key names
 --   ARGV[1]  maximum number of members per schedule
 --
--- Returns the current time, the time until which the members are claimed (their new score), the
--- next future time in :due (0: none), and one list of claimed members per schedule.
+-- Returns:
+--   - the current time
+--   - the time until which the members are claimed (their new score)
+--   - the earliest score in :due that is still in the future (0: none)
+--   - for each of the four schedules, the list of claimed members
 
 --- @include "includes/base"
 

@@ -4,8 +4,11 @@
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --
--- Returns the time; the numbers of ready, delayed, reserved and dead jobs; when the oldest ready
--- job became ready (0: none); and the capacity (0: unlimited).
+-- Returns:
+--   - the current time
+--   - four counts: ready, delayed, reserved and dead jobs
+--   - when the oldest ready job became ready (0: none)
+--   - the capacity (0: unlimited)
 
 --- @include "includes/base"
 --- @include "includes/leases"

@@ -8,8 +8,13 @@
 --   ARGV[2]     1 to include workers whose lease has expired
 --   ARGV[3]     when Redis started (no job is rescued for one lease period after that)
 --
--- Returns the time, the next due time (0: none), and three values per queue: 1 if jobs are due or
--- have expired, the list of expired workers, and the queue's next due time including leases.
+-- Returns a flat list:
+--   - the current time
+--   - when any of the queues next needs maintenance (0: never); leases count only if ARGV[2] is 1
+-- and then for each queue:
+--   - 1 if a delayed job is due or the retention of a finished job has ended, otherwise 0
+--   - the list of workers whose lease has expired (empty unless ARGV[2] is 1)
+--   - when this queue next needs maintenance (0: never); the expiry of a lease always counts
 
 --- @include "includes/base"
 --- @include "includes/leases"

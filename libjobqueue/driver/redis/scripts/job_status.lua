@@ -7,8 +7,10 @@
 --   ARGV[1]  job id
 --   ARGV[2]  for how many milliseconds to report finished jobs
 --
--- Returns 1 if the job has finished or does not exist (otherwise 0), where it is stored (see
--- includes/locate.lua), and the id of the last entry in :finished.
+-- Returns:
+--   - 1 if the job has finished or does not exist, otherwise 0
+--   - the job's location (see includes/locate.lua), or ''
+--   - the id of the last entry in :finished, after which the client starts to read
 
 --- @include "includes/base"
 --- @include "includes/locate"

@@ -5,9 +5,16 @@
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
 --
--- Returns nine values per job: priority, stream entry id, delivery count, job id, job flags, 1 if
--- it has metadata, 1 if it was rescued from an expired lease, fence (a delivery number that is
--- never reset), cancel request (0 none, 1 soft, 2 hard).
+-- Returns a flat list with nine values per job:
+--   - priority
+--   - stream entry id
+--   - delivery count of that entry
+--   - job id
+--   - job flags (includes/job.lua)
+--   - 1 if the job has metadata (includes/metadata.lua), otherwise 0
+--   - 1 if it was rescued from an expired lease, otherwise 0
+--   - fence (a delivery number that is never reset)
+--   - cancel request (0 none, 1 soft, 2 hard)
 
 --- @include "includes/base"
 --- @include "includes/detail"

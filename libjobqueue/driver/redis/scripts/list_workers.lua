@@ -4,8 +4,14 @@
 --
 --   KEYS[1]  "{prefix}", the start of all store-wide key names
 --
--- Returns one list per worker: id, expiry of the lease, 0 (list_leases.lua counts the reserved
--- jobs), start time, lease length, running jobs, host, queues, handlers, pid, number of processes.
+-- Returns one list per worker. The first five values are the same as in list_leases.lua:
+--   - worker id
+--   - expiry of the lease
+--   - always 0, in place of the number of reserved jobs, which only list_leases.lua counts
+--   - start time
+--   - lease length
+--   - number of running jobs
+--   - five values that describe the worker: host, queues, handlers, pid, number of processes
 
 --- @include "includes/base"
 

@@ -14,8 +14,11 @@
 --   then       for each guard: index of its item (from 0), Lua source, number of arguments, and
 --              the arguments
 --
--- Returns nil if the queue must be registered first. Otherwise returns three values for each item
--- whose result is not STORED: its index, the result, and the id of the conflicting or replaced job.
+-- Returns nil if the queue must be registered first. Otherwise returns a flat list with three
+-- values for each item whose result is not STORED:
+--   - the index of the item (from 0)
+--   - the result (see the constants below)
+--   - for CONFLICT and REPLACED, the id of the job that will run; otherwise ''
 
 --- @include "includes/base"
 --- @include "includes/delete_job"

@@ -7,8 +7,11 @@
 --   ARGV[2]  lease length in milliseconds
 --   ARGV[3]  running jobs, each as "priority:entry id:delivery count" followed by a space
 --
--- Returns the current time, the number of reserved jobs, 1 if the lease had expired and jobs were
--- rescued (made ready for other workers) since the last renewal, and 1 if the worker has a lease.
+-- Returns:
+--   - the current time
+--   - the number of jobs that the worker has reserved in this queue
+--   - 1 if its lease expired since the last renewal and its jobs were given back to the queue
+--   - 1 if the worker now has a lease in this queue
 
 --- @include "includes/base"
 --- @include "includes/leases"

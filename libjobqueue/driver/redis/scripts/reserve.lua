@@ -19,10 +19,20 @@
 --   ARGV[10]    priority of the direct read
 --   ARGV[11]    n, the number of queues
 --
--- Returns the current time, when maintenance is next due, the sum of the flags below, the
--- priorities in use in each queue, and eight values per job: index of its queue (from 0), priority,
--- entry id, delivery count, encoded job, encoded metadata, the counters that a rescue has updated,
--- cancel request.
+-- Returns a flat list:
+--   - the current time
+--   - when maintenance is next due (0: never)
+--   - the sum of the flags below that apply
+--   - for each queue, the priorities in use as a string of digits
+-- and then for each reserved job:
+--   - the index of its queue (from 0)
+--   - priority
+--   - stream entry id
+--   - delivery count of that entry
+--   - the encoded job (includes/job.lua)
+--   - the encoded metadata (includes/metadata.lua), or ''
+--   - the crash and stall counts of a rescued job, or ''
+--   - its cancel request (1 soft, 2 hard), or ''
 
 --- @include "includes/base"
 --- @include "includes/detail"
@@ -200,7 +210,8 @@ for index = 1, queue_count do
     avoid_direct_read = avoid_direct_read or large
 end
 
--- Start a lease for the direct read only if it will return jobs.
+-- The direct read is a plain command and cannot create a lease. Create one here, but only if that
+-- read will return jobs.
 local direct_queue = KEYS[direct_index]
 if direct_queue and not has_lease(direct_queue) and
     has_new_entries(direct_queue .. ':p' .. direct_priority) then
@@ -209,8 +220,8 @@ end
 
 reserve_until_direct_stream()
 
--- XREADGROUP creates the consumer. Consumers are deleted when their lease ends, so one without a
--- lease must be deleted here.
+-- XREADGROUP may add the worker to the consumer group even if it returns nothing. A consumer is
+-- normally deleted when its lease ends. Without a lease it would stay forever, so delete it here.
 for _, empty in ipairs(empty_streams) do
     if not has_lease(empty.queue) and #pending_of(empty.stream, consumer, 1) == 0 then
         call('XGROUP', 'DELCONSUMER', empty.stream, GROUP, consumer)

@@ -14,7 +14,10 @@
 --   then       for each failure-hook job: index of its settlement (from 0), and its push item
 --              (includes/push_item.lua)
 --
--- Returns the time, the next due time, and the indexes of the settlements whose lease is lost.
+-- Returns a flat list:
+--   - the current time
+--   - when maintenance is next due (0: never, or not requested)
+--   - the index (from 0) of each settlement that was rejected because the worker lost the job
 --
 -- An operation is one of the letters below, followed by its data. "Changes" are an 8-byte
 -- `operand`, the job's seven counters (includes/metadata.lua), and up to three strings: error,
@@ -34,7 +37,8 @@
 --- @include "includes/store_job"
 --- @include "includes/streams"
 
--- Each comment names the operation's data, if any, and then the job's new state.
+-- The operations. Each comment has the form "data after the letter: the job's new state". The first
+-- part is missing if the operation has no data.
 local DELETE_PLAIN = 'D' -- id: done, and the job has only a stream entry and an index entry
 local DELETE_WITH_DETAIL = 'F' -- id: done, and it may also have a route and details
 local DELETE_WITH_KEY = 'E' -- done, and it may also have a unique key or rescue counters
@@ -157,7 +161,8 @@ for _, settlement in ipairs(settlements) do
     end
 end
 
--- Most calls end here, which saves defining the functions of the last step.
+-- Most calls end here. Redis creates a script's functions anew on every call, so returning before
+-- those of step 3 saves time.
 if #remaining == 0 and not has_delivery_data and not ARGV[arg] and not wants_next_due then
     return reply
 end

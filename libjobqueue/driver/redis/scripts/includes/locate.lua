@@ -32,7 +32,8 @@ local function is_id_in_use(queue, id)
     if not expires_at or tonumber(expires_at) > current_time() then
         return true
     end
-    -- Once a script has deleted a key, Redis allows all its writes, so check the memory first.
+    -- Redis enforces maxmemory only at a script's first write. The deletions below would therefore
+    -- let a push store its jobs on a full server, so check the memory first.
     fail_at_maxmemory(queue)
     delete_finished_record(queue, id)
     delete_job_data(queue, id)

@@ -19,8 +19,9 @@ local function wake_worker(queue, message)
     end
 end
 
--- Only one idle worker, named in :timer, wakes up for the queue's next delayed job. Deleting that
--- key makes the worker that polls next take over, with the current due time.
+-- Only one idle worker, named in :timer, wakes up for the queue's next delayed job. When the due
+-- time changes or that worker leaves, this deletes the key and asks an idle worker to poll. That
+-- worker reads the due time and becomes the new owner of :timer.
 local function reset_timer(queue)
     call('DEL', queue .. ':timer')
     wake_worker(queue, 'poll')
