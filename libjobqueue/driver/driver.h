@@ -48,8 +48,8 @@ const char *jobq__store_file(const jobq__store *store);
 
 /* These wrap the operations in sys/driver.h. All may be called in a forked child. */
 int jobq__store_schema(jobq__store *store);
-/* On failure, the affected items have the error code as their result. Earlier chunks stay
- * stored. */
+/* Pushes the items in chunks of the driver's max_batch. If a chunk fails, earlier chunks stay
+ * stored, and the items of this and all later chunks have the error code as their result. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n);
 /* After a failed exchange, JOBQ__UNCONFIRMED is the result of each settlement that is not known to
  * be committed. x->settled is true if there is no such settlement. */
@@ -120,8 +120,8 @@ static inline bool jobq__token_equal(jobq_lease_token a, jobq_lease_token b)
     return a.word[0] == b.word[0] && a.word[1] == b.word[1] && a.word[2] == b.word[2];
 }
 
-/* Whether the exchange reports maintenance that is at least 100 ms late. A delayed job that should
- * be ready by now may then precede the jobs that the exchange reserved. */
+/* Whether the exchange reports that maintenance is at least 100 ms late. Maintenance makes due jobs
+ * ready, so the exchange may have missed a due job that should run before those it reserved. */
 static inline bool jobq__exchange_is_overdue(const jobq_exchange *x)
 {
     return x->next_due_ms > 0 && x->now_ms - x->next_due_ms >= 100;

@@ -6,9 +6,9 @@
  *     scheme://[user[:password]@]host[:port][/path]?...  redis://:secret@10.0.0.1:6379/0
  *     scheme:///path?options                             sqlite:///var/lib/app/queue.db
  *
- * A host list (h1:1,h2:2) is stored unsplit in `host`. After an authority, the path's leading slash
- * is removed. Parts are percent-decoded after splitting. Error messages never quote the DSN,
- * because it may contain a password.
+ * A host list (h1:1,h2:2) is stored unsplit in `host`. If the DSN has a host or user, the slash
+ * that follows is not part of the path. Parts are percent-decoded after splitting. Error messages
+ * never quote the DSN, because it may contain a password.
  */
 #include <string.h>
 
@@ -204,8 +204,8 @@ static int read_query(const char *query, jobq_driver_config *config, jobq__arena
     return rc;
 }
 
-/* An unencoded '/' or '?' in a password moves the rest of it into the path or the query, which
- * other messages would quote. */
+/* An unencoded '/' or '?' in a password makes the rest of the password look like a path or an
+ * option. This error replaces the usual ones, which would quote that text and reveal it. */
 static int misplaced_at_error(const char *scheme)
 {
     return dsn_error(scheme,

@@ -31,7 +31,7 @@ static bool is_secret_name(const char *p, size_t n)
 }
 
 /* Marks the values of secret parameters. Outside a query string (PDO's and libpq's key=value forms)
- * a value can be quoted, so it extends to the end. */
+ * a value can be quoted, so everything up to the end of the DSN is masked. */
 static void mark_parameters(const char *dsn, bool *is_secret)
 {
     for (size_t i = 0, name_at = 0; dsn[i]; i++) {

@@ -25,9 +25,9 @@ jobq_metrics_record *jobq__metrics_record_add(jobq_read_metrics_params *m,
 enum { JOBQ__METRIC_BUCKETS_OFFSET = 16 };
 void jobq__metrics_record_set(jobq_metrics_record *minute, int64_t metric_id, int64_t n);
 
-/* Returns the push's id with on_duplicate=error, and otherwise a NULL parameter. With the id, the
- * push statement reports a unique key that another job owns as "duplicate" (an error) instead of
- * "conflict". */
+/* Returns the parameter that tells a push statement what to report if another job owns the unique
+ * key. With on_duplicate=error it is the id of the push, and the statement reports "duplicate",
+ * which is an error. Otherwise it is NULL, and the statement reports "conflict", which is not. */
 jobq_param jobq__tx_conflict_id(const jobq_push *item);
 /* Copies the SQL and its parameters into r->statement. Returns 0 or JOBQ_ENOMEM. */
 int jobq__tx_set_statement(jobq_tx_params *r, const char *text, const jobq_param *params,

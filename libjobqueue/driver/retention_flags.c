@@ -44,7 +44,8 @@ void jobq__retention_merge(jobq_slice old, void *header, size_t n)
         to[TRACK_OFFSET] = from[TRACK_OFFSET];
 }
 
-/* The fence counts deliveries, and only an alias is done without ever having been delivered. */
+/* The fence counts a job's deliveries. A real job is delivered before it is done, so a done record
+ * with a fence of 0 is an alias. */
 bool jobq__record_is_alias(const jobq_record *record)
 {
     return record->state == JOBQ_DONE && record->fence == 0;

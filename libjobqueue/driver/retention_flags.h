@@ -11,9 +11,11 @@
  *     byte 16       c2 or c3    not tracked or tracked
  *
  * If both headers have the marker, the new one inherits bytes 3 to 15, since the job keeps its old
- * id. The job is tracked if either push was. The replacing push's id is stored as an alias: a done
- * job that was never delivered, with the replaced job's enqueue time and with that job's id as its
- * body.
+ * id. The job is tracked if either push was.
+ *
+ * If the replacing push has a deduplication window, its own id is stored as an alias, so that a
+ * repeated push of that id is detected. An alias is a done job that was never delivered. Its body
+ * is the id of the replaced job, and it has that job's enqueue time.
  */
 #ifndef JOBQ_DRIVER_RETENTION_FLAGS_H
 #define JOBQ_DRIVER_RETENTION_FLAGS_H

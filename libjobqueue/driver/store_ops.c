@@ -218,8 +218,9 @@ static int push_batches(jobq__store *store, jobq_push *items, size_t n)
     return rc;
 }
 
-/* A single push on a recently used cached connection skips the validation to save a round trip.
- * Instead it is repeated on a new connection if the error shows that nothing was stored. */
+/* To save a round trip, a push of one job skips validate_cached() if the cached connection was used
+ * recently. If the push then fails with an error that means nothing was stored, it is repeated on a
+ * new connection. */
 int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 {
     const int64_t idle_since_ms = store->cache.idle_since_ms;
@@ -240,8 +241,9 @@ int jobq__store_push(jobq__store *store, jobq_push *items, size_t n)
 
 /* ---- exchange -------------------------------------------------------------------------------- */
 
-/* Executes some of the settlements and reserves up to `want` jobs. The new list of running jobs
- * omits finished jobs, so it is sent only with the part that contains the last settlement. */
+/* Executes some of the settlements and reserves up to `want` jobs. The new list of running jobs is
+ * sent only with the last settlement. It omits the finished jobs, which must stay listed as running
+ * until their outcomes are stored. */
 static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *settle, size_t n,
                          size_t want)
 {

@@ -77,8 +77,9 @@ typedef struct {
 } jobq__sql_sort_key;
 
 /* Resets the output of a listing and decodes its cursor. The driver then selects up to
- * list->limit + 1 jobs whose key is greater than *after_out; the extra job reveals a next page. The
- * parts of the first page's key can be negated without overflow. */
+ * list->limit + 1 jobs whose key is greater than *after_out; the extra job reveals a next page. For
+ * the first page, the parts of *after_out are lower than any real value. A query that sorts in
+ * descending order can negate them without overflow. */
 int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out);
 /* Columns: those of jobq__sql_read_job, then the three parts of the sort key. */
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
