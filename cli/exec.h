@@ -59,9 +59,10 @@ int program_find(const char *name, char *path, size_t size);
 /* Runs the program with `input` as its standard input and waits for it to exit. */
 void program_run(jobq_job *job, const char *path, char *const *args, char *const *env,
                  const char *input, size_t n, program_result *result);
-/* Call at the start of main. If this process is the --exec-child wrapper (which makes the program
- * die with its worker), executes the job's program, or returns an exit code on failure. Otherwise
- * returns -1. */
+/* Call at the start of main. The worker starts each job's program through "jobqueue --exec-child",
+ * a wrapper that makes the program die when the worker dies. If this process is that wrapper, the
+ * function executes the program, and returns an exit code only if that fails. In any other process
+ * it returns -1. */
 int program_run_wrapper(int argc, char **argv);
 /* The worker's interrupt hook, which wakes program_run. Async-signal-safe. */
 void program_interrupt(void *user_data);

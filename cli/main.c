@@ -23,7 +23,9 @@ int main(int argc, char **argv)
 
     if (code >= 0)
         return code;
-    for (int i = 1; i < argc; i++) /* hiding passwords from ps overwrites the originals */
+    /* jobq_mask_process_title() hides passwords from ps by overwriting the original argument
+     * strings, so the command is parsed from copies. */
+    for (int i = 1; i < argc; i++)
         if (!(argv[i] = strdup(argv[i]))) {
             perror("jobqueue");
             return 1;

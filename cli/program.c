@@ -36,7 +36,9 @@ void program_interrupt(void *user_data)
     errno = saved;
 }
 
-/* The pipe is created after the fork, so that each process of the worker has its own. */
+/* Creates the pipe through which program_interrupt() wakes the poll loop. A forked worker process
+ * creates its own instead of using an inherited one, so that it receives only its own
+ * interrupts. */
 static void open_wakeup_pipe(void)
 {
     int fds[2];
@@ -139,6 +141,7 @@ int program_run_wrapper(int argc, char **argv)
     if (argc < 5 || strcmp(argv[1], wrapper_option) != 0)
         return -1;
     os_kill_on_parent_exit();
+    /* The worker died before the signal was requested, so the kernel will not send it. */
     if (getppid() != (pid_t)strtol(argv[2], NULL, 10))
         raise(SIGKILL);
     execv(argv[3], argv + 4);
