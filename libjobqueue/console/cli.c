@@ -26,8 +26,9 @@ static bool store_is_missing(jobq__cli *cli)
     return directory && access(file, F_OK) != 0 && errno == ENOENT && access(directory, X_OK) == 0;
 }
 
-/* Read-only commands must not create a store, because the path may be misspelled. Most print a
- * notice and use an empty store. Monitoring commands fail, since an empty store would look
+/* Applies cli->if_missing if the store is a file that does not exist. Read-only commands must not
+ * create the file, because the path may be misspelled. Most of them print a notice and read from an
+ * empty in-memory store instead. Monitoring commands fail, because an empty store would look
  * healthy. */
 static int handle_missing_store(jobq__cli *cli)
 {

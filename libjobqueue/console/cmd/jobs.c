@@ -143,8 +143,9 @@ int jobq__cmd_dead(jobq__cli *cli)
 
 /* ---- show ------------------------------------------------------------------------------------ */
 
-/* Appends a newline to JSON bodies so that "push --raw", which strips it, can detect the format. A
- * single byte such as "5" is also valid MessagePack, but longer JSON never is. */
+/* "push --raw" reads this output and has to guess its format: it assumes MessagePack if the bytes
+ * are valid MessagePack. One-byte JSON such as "5" is valid MessagePack too, but longer JSON never
+ * is. A JSON body therefore gets a trailing newline, which "push --raw" removes. */
 static void print_raw(const jobq_info *info)
 {
     size_t n;

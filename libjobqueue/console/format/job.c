@@ -81,8 +81,9 @@ static void put_context(jobq__json *j, const jobq_info *info)
     jobq__json_close(j, '}');
 }
 
-/* Writes the push options, except those for idempotency, which depend on the id. Option values are
- * strings; numbers and "true" are converted to their JSON types. */
+/* Writes the push options for an export. The `idempotent` options are left out: they detect a
+ * repeated push of the same id, and the export does not include the id. Option values are strings;
+ * numbers and "true" are converted to their JSON types. */
 static void put_options(jobq__json *j, const jobq_info *info)
 {
     const char *name, *value;

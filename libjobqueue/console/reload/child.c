@@ -74,7 +74,9 @@ static void send_line(const char *line, size_t n)
         parent_fd = -1;
 }
 
-/* Checks the descriptor's identity, because the application may have closed and reused it. */
+/* Sends the path of a loaded file to the parent. The application may have closed the pipe and
+ * opened another file under the same descriptor number, so nothing is written unless the descriptor
+ * still refers to the pipe. */
 void jobq_console_loaded(const char *path, size_t n)
 {
     char line[PIPE_BUF];

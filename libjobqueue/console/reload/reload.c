@@ -124,9 +124,13 @@ static int decode_status(int status)
     return WIFSIGNALED(status) ? SIGNAL_EXIT_BASE + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
-/* Decides whether the parent exits with the child. It keeps waiting for a fix if the child failed
- * to load its code, crashed, or had a PHP fatal error. A configuration error is only final on the
- * first start. */
+/* Decides whether the parent exits too, after the child has exited by itself. Otherwise the parent
+ * waits for a file change, which may fix the problem.
+ * - Success: exit.
+ * - A usage or configuration error: exit on the first start, and wait after a restart.
+ * - Any other failure before the child reported a loaded file: wait.
+ * - A code of 128 or more, which means a signal or a PHP fatal error (255): wait.
+ * - Any other failure: exit. */
 static bool should_exit_too(const reloader *r, int code)
 {
     if (code == JOBQ__EXIT_USAGE)
