@@ -8,7 +8,9 @@
 
 #include "payload/json_reader.h"
 
-/* Each "$map" level uses three brackets, and a tagged value inside it needs another. */
+/* The deepest bracket nesting to accept. A map written as {"$map": [[key, value]]} opens three
+ * brackets for one level of the payload. An innermost value such as {"$bytes": ...} opens one
+ * more. */
 enum { BRACKETS_MAX = 3 * JOBQ_MAX_DEPTH + 2 };
 
 typedef struct {

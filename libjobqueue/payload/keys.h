@@ -14,7 +14,9 @@
  * linearly. */
 enum { JOBQ__KEYS_INLINE = 32, JOBQ__KEYS_LINEAR = 16 };
 
-/* The buffer that holds a string key. Its offset in bases[base] is valid while the map is open. */
+/* A string key is not copied. It is stored as an offset into one of two buffers (jobq__keys.bases):
+ * the input, or the buffer for JSON keys that had to be unescaped. A parameter named `base` is one
+ * of these values. */
 enum { JOBQ__KEY_INPUT = 0, JOBQ__KEY_DECODED = 1 };
 
 typedef struct {

@@ -95,7 +95,8 @@ static int report_error(const jobq_reader *r)
 
     if (r->code == JOBQ_ENOMEM)
         return jobq__error_nomem();
-    /* JSON is often typed by hand, where an unclosed bracket does not mean that data was lost. */
+    /* JSON is often typed by hand. "Truncated" or "too long" would suggest damaged data, when the
+     * cause is usually a typing error such as an unclosed bracket. */
     if (r->format == JOBQ_FORMAT_JSON &&
         (r->problem == JOBQ_PROBLEM_TRUNCATED || r->problem == JOBQ_PROBLEM_TRAILING))
         name = "not valid JSON";
