@@ -61,7 +61,8 @@ static int read_now(void *handle, int64_t *now_ms_out)
     return 0;
 }
 
-/* Runs maintenance at once, because workers schedule theirs by the real clock. */
+/* Moves the store's clock forward, for tests. Workers schedule maintenance by the real clock and
+ * would not notice the jump, so maintenance runs here to make the jobs that are now due ready. */
 static int advance_time(void *handle, int64_t ms)
 {
     mem_store *store = handle;

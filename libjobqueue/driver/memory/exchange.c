@@ -154,8 +154,9 @@ static int reserve_from(mem_store *store, const jobq_exchange *x, jobq_slice que
     return 0;
 }
 
-/* Reverts reservations after an allocation failure. Reservations are numbered by their nonce, so
- * the new ones are those above `nonce`. */
+/* Reverts reservations after an allocation failure. Each reservation takes the next value of
+ * store->last_nonce. `nonce` is its value before this exchange, so the reservations to revert have
+ * a higher one. */
 static void undo_reservations(mem_store *store, uint64_t nonce)
 {
     for (mem_job *job = store->first; job; job = job->next)

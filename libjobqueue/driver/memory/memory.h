@@ -111,6 +111,9 @@ int jobq__memory_deregister(void *handle, jobq_slice worker);
 int jobq__memory_list_reserved(void *handle, jobq_slice worker, jobq_batch *out);
 int jobq__memory_workers(void *handle, jobq_batch *out);
 int jobq__memory_maintain(void *handle, jobq_maintenance *m);
+/* Returns when maintenance has work next, or 0 for never: the earliest time at which a delayed job
+ * is due or a retention ends. With `with_workers`, the lease expiries of all workers but `except`
+ * count too. */
 int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *except);
 bool jobq__memory_lease_expired(const mem_worker *worker);
 mem_worker *jobq__memory_worker(const mem_store *store, jobq_slice id);
