@@ -1,11 +1,15 @@
 /* SPDX-License-Identifier: MIT
  *
- * Enforces queue capacities (the maximum number of jobs) without locks between pushes. Each push
- * adds a size delta, a row in jobqueue_size_delta with the number of jobs added.
- * jobqueue_capacity.remaining minus the sum of the deltas is a lower bound on the free capacity,
- * because it ignores jobs that have left the queue. The queue is counted only when that bound is
- * too small for a push. Compaction then deletes the deltas and stores a new `remaining`. It reads
- * the count and the deltas from one snapshot, so an uncommitted push is in neither.
+ * Enforces queue capacities (the maximum number of jobs) without locks between pushes, and without
+ * counting the queue for every push:
+ *
+ * - jobqueue_capacity.remaining is the free capacity at the time of the last stored count.
+ * - Each push since then has added a size delta: a row in jobqueue_size_delta with the number of
+ *   jobs that it added.
+ * - `remaining` minus the sum of the deltas is a lower bound on the free capacity, because it
+ *   ignores jobs that have left the queue. A push counts the queue only if its jobs do not fit
+ *   within that bound.
+ * - Compaction counts the queue, stores a new `remaining` and deletes the deltas.
  *
  * Each connection caches which queues have a capacity. The INSERT in push.c validates that cache
  * against a version number.
@@ -150,6 +154,9 @@ static int compact_deltas(mysql_store *store, void *queue_name)
 
     if (rc <= 0)
         return rc;
+    /* One query reads the queue's size and the deltas, so both come from the same snapshot. A push
+     * that has not committed yet is missing from the size, but its delta is not deleted either, so
+     * its jobs still count afterwards. */
     rc = jobq__mysql_select(store, SQL_SIZE_DELTAS_AND_QUEUE_SIZE, ARGS(queue), &rows);
     while (rc == 0 && count < MYSQL_MAX_BATCH && rows->next(rows)) {
         size = rows->integer(rows, QUEUE_SIZE);

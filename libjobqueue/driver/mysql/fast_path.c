@@ -10,8 +10,10 @@
 
 enum { MAX_QUEUES = 8 };
 
-/* The statement can only delete completed jobs: it cannot retain them (keep_ms) or push the job for
- * a `failed` callback (failure_hook). reserved_count is the size of the previous reservation. */
+/* The only outcome that the statement can store is the deletion of a completed job. It cannot
+ * retain the job (keep_ms) or push the job for a `failed` callback (failure_hook). It also reserves
+ * at most FAST_PATH_MAX_JOBS, so it is not used if the previous exchange reserved that many or more
+ * (reserved_count). */
 bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *x)
 {
     if (!store->supports_compound || store->reserved_count >= FAST_PATH_MAX_JOBS ||

@@ -6,8 +6,9 @@
  * proceed), replaces another job, or goes to a nearly full queue.
  *
  * The INSERT also validates the connection's cache of queue capacities. If the cache is stale the
- * INSERT fails, and the push is retried after reloading it. Single pushes validate at most once per
- * VALIDATE_EVERY_US.
+ * INSERT fails, and the push is retried after reloading it. An INSERT of a single job skips this
+ * check if the cache was validated within VALIDATE_EVERY_US, so it can miss a capacity that was set
+ * within that time.
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
@@ -238,8 +239,9 @@ static int push_replacing(mysql_store *store, jobq_push *item, bool has_capacity
     return rc;
 }
 
-/* A duplicate id takes precedence over a failed guard, and a unique key conflict over a full
- * queue. Unless an error is returned, item->result is set. */
+/* Stores one item. If there are several reasons to reject it, its result is the first of these: its
+ * id exists, its guard is false, its unique key is in use, the queue is full. Unless an error is
+ * returned, item->result is set. */
 static int push_with_checks(mysql_store *store, const push_batch *batch, jobq_push *item)
 {
     const mysql_quota *quota = find_quota(batch, item->queue);
@@ -263,8 +265,10 @@ static int push_with_checks(mysql_store *store, const push_batch *batch, jobq_pu
 
 /* ---- the batch ------------------------------------------------------------------------------- */
 
-/* Counts the item against its queue's capacity if it added a job. A replacing push adds one only if
- * the unique key's owner is reserved; key_owner is then the item's own id. */
+/* Counts the item against its queue's capacity if it added a job. A push with on_duplicate=replace
+ * usually overwrites a waiting job, which adds nothing. If the job that owns the unique key is
+ * reserved, the item is stored as a new job that waits for the key. That case is recognized by
+ * key_owner being the item's own id. */
 static void count_against_quota(const push_batch *batch, const jobq_push *item)
 {
     mysql_quota *quota = find_quota(batch, item->queue);

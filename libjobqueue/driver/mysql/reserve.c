@@ -5,10 +5,12 @@
  * the two scans, and marks the chosen jobs with one UPDATE. Large bodies are fetched afterwards,
  * for the chosen jobs only.
  *
- * Reserved jobs leave deleted index entries until InnoDB purges them. To avoid reading those, the
- * scan after a large reservation starts where that reservation ended, at the saved scan start. It
- * starts from the beginning periodically, and whenever this connection may have put a job before
- * that position.
+ * Reserving a job leaves a deleted entry at the front of the index until InnoDB purges it, and
+ * every scan from the beginning has to step over those entries. After a large reservation, the
+ * connection therefore saves the position of the last job (the scan start), and its next scan
+ * continues from there. Such a scan misses jobs that return to an earlier position. Scanning
+ * therefore restarts from the beginning every FULL_SCAN_EVERY_US, when nothing follows the scan
+ * start, and after this connection has requeued a job or rolled back.
  *
  * `seq` is a job's primary key, and `ranking` or `rank` is 9 minus its priority. A random nonce
  * identifies each reservation.

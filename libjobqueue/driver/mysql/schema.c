@@ -133,7 +133,9 @@ static int execute_if_permitted(mysql_store *store, const char *sql)
 int jobq__mysql_create_routines(mysql_store *store)
 {
     const int has_procedures = jobq__mysql_has_procedures(store);
-    /* The function comes first, so that a client that finds all procedures also finds it. */
+    /* Clients check once per connection whether the procedures and the function exist
+     * (tx_statement.c). The function is created first, so that a client that finds all procedures
+     * during a migration does not miss the function. */
     int rc = has_procedures < 0 ? has_procedures : execute_if_permitted(store, push_function_sql);
 
     for (size_t i = 0; i < PROCEDURE_COUNT && !has_procedures && rc == 0; i++)

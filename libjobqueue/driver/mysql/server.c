@@ -64,8 +64,9 @@ enum { START_TOLERANCE_MS = 3000, KILL_TIMEOUT_US = 1000000, KILL_POLL_NS = 5000
 void jobq__mysql_abandon_session(mysql_store *store)
 {
     /* Records the session of a broken connection, whose statement may still be executing, so that
-     * the next connection can kill it. server_start_ms is needed to recognize the server then. It
-     * is set by every call that acknowledges or reserves jobs. */
+     * the next connection can kill it. That connection uses server_id and server_start_ms to check
+     * that it has reached the same server, so the session is not recorded if server_start_ms is
+     * unknown. Every call that acknowledges or reserves jobs loads it. */
     if (store->broken && store->session && store->server_start_ms && !store->abandoned.session) {
         store->abandoned.session = store->session;
         store->abandoned.server_id = store->server_id;

@@ -203,9 +203,13 @@ static int settle_one(mysql_store *store, const settle_batch *batch, jobq_settle
     return rc ? rc : jobq__mysql_push_failure_hook(store, s->failure_hook);
 }
 
-/* Applies all settlements, or without `all` only those that settle_in_bulk() skipped. If one of
- * those is rejected, the bulk statement may have applied a later settlement of the same job first.
- * The earlier settlement must win, so SETTLE_MISMATCH requests a rerun in order. */
+/* Applies settlements individually: all of them, or without `all` only those that settle_in_bulk()
+ * skipped.
+ *
+ * A batch can contain two settlements for one job, such as a progress update followed by its
+ * completion. They must be applied in order, but settle_in_bulk() runs first and may already have
+ * applied the second, so that the first is rejected here. After any rejection in a batch that had a
+ * bulk part, SETTLE_MISMATCH therefore makes the caller roll back and repeat with `all`. */
 static int settle_one_by_one(mysql_store *store, settle_batch *batch, bool all, int64_t *next_due)
 {
     bool any_rejected = false, any_in_bulk = false;

@@ -5,8 +5,10 @@
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/stats.sql.inc"
 
-/* The first queues are fetched one at a time, so that a store with a few large queues never depends
- * on table statistics. Further queues are fetched in pages to save round trips. */
+/* Fetching the next queue name is one index lookup. Fetching a page of names saves round trips, but
+ * uses DISTINCT, which reads the index entries of all jobs if the table statistics are stale. The
+ * first names are therefore fetched one at a time, so that a store with a few large queues never
+ * runs that query. */
 enum { QUEUES_FETCHED_SINGLY = 32 };
 
 typedef struct {

@@ -50,8 +50,9 @@ static int request_retry(mysql_store *store)
                                   "mysql: too many concurrent changes to the unique key");
 }
 
-/* Reservations skip locked rows, so continuous replacement could starve a job. The pause before
- * replacing it grows with the time that the job has been ready. */
+/* Sleeps briefly before a ready job is replaced. A replacement locks the job's row, and workers
+ * skip locked rows, so a job that is replaced continuously might never be reserved. The sleep gives
+ * workers a chance, and grows with the time that the job has been ready. */
 static void yield_to_workers(const mysql_store *store, const keyed_job *job)
 {
     const int64_t max_ms = job->ready_for_ms / YIELD_DIVISOR < MAX_YIELD_MS

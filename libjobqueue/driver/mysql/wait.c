@@ -109,8 +109,10 @@ static int64_t next_poll_us(mysql_store *store, const poll_state *state, int64_t
     return next_us < deadline_us ? next_us : deadline_us;
 }
 
-/* Sleeps until the next poll. After recent activity the caller's next exchange serves as that poll,
- * which saves a round trip. */
+/* Sleeps until the next poll, and returns POLL_AGAIN or the result of the wait. If this connection
+ * settled or reserved a job within RECENT_ACTIVITY_US, the first sleep after an empty exchange ends
+ * with JOBQ_WAIT_JOBS without a poll. The caller then tries to reserve jobs directly, which takes
+ * one round trip instead of two if there are any. */
 static int sleep_until_poll(mysql_store *store, const poll_state *state, int64_t deadline_us,
                             bool known_empty)
 {

@@ -108,7 +108,8 @@ typedef struct {
 /* These execute a write and set store->matched_rows and store->insert_id. */
 int jobq__mysql_run_call(mysql_store *store, const mysql_call *call);
 int jobq__mysql_run(mysql_store *store, const char *sql, const mysql_arg *args);
-/* Rounds up to a power of four. Padding lists to this limits the number of prepared statements. */
+/* Rounds up to a power of four. Each list length needs its own prepared statement, so lists are
+ * padded to such a length to keep the number of statements small. */
 size_t jobq__mysql_padded_length(size_t length);
 void jobq__mysql_free_statements(mysql_store *store);
 void jobq__mysql_close_statement(mysql_store *store, MYSQL_STMT *stmt); /* if it is not cached */

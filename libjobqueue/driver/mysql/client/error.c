@@ -165,8 +165,9 @@ int jobq__mysql_missing_result_error(void)
  * committed. */
 static bool apply_effects(mysql_store *store, int effects)
 {
-    /* After a read-only error on a reused connection, reconnect and retry. If a new connection is
-     * read-only too, there is no primary yet, so the error is returned. */
+    /* If a reused connection reports that the server is read-only, a failover may have happened:
+     * reconnect and retry, because the address may now lead to the new primary. If a new connection
+     * is read-only too, there is no primary yet, so the error is returned. */
     if ((effects & DEMOTED) && store->was_connected)
         effects |= RETRY;
     store->should_retry = (effects & RETRY) && !store->timed_out;

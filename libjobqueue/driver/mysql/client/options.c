@@ -89,7 +89,8 @@ int jobq__mysql_apply_options(const mysql_store *store, MYSQL *db)
     if (store->tls) {
         const char *ca = config->ca ? config->ca : jobq__bundled_ca_file();
 
-        /* Given a CA, libmariadb verifies the certificate regardless of the option below. */
+        /* The CA is passed only with verify=true. Given a CA, libmariadb verifies the certificate
+         * even if MYSQL_OPT_SSL_VERIFY_SERVER_CERT is off. */
         failed |= mysql_ssl_set(db, config->key, config->cert, verify ? ca : NULL, NULL, NULL);
         failed |= mysql_options(db, MYSQL_OPT_SSL_ENFORCE, &on);
         failed |= mysql_options(db, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);

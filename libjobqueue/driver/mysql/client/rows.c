@@ -121,8 +121,8 @@ void jobq__mysql_free_results(mysql_store *store)
         jobq__mysql_free_result(s);
 }
 
-/* A result that could not be read must not be freed. libmariadb would then wait for the rest of it
- * the next time the statement is executed. */
+/* Sets has_result only on success, so that a partly read result is never freed. If it were freed,
+ * libmariadb would wait for the rest of it the next time the statement is executed. */
 static int store_result(mysql_store *store, mysql_statement *s)
 {
     const int rc = jobq__mysql_wire_store_result(store, s->stmt);

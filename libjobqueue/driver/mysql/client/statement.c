@@ -107,8 +107,8 @@ static mysql_statement *add_to_cache(mysql_store *store)
     return s;
 }
 
-/* On a broken connection, closing is deferred until after the disconnect so that nothing is
- * sent. */
+/* mysql_stmt_close() sends a command to the server, which must not happen on a broken connection.
+ * The statement is then parked in the cache, which is freed after the disconnect. */
 void jobq__mysql_close_statement(mysql_store *store, MYSQL_STMT *stmt)
 {
     mysql_statement *deferred = store->broken ? add_to_cache(store) : NULL;

@@ -20,8 +20,10 @@
 -- constant: KEY_OWNER = 1
 -- constant: KEY_SUCCESSOR = 2
 
--- The offsets let one index on `due` serve delayed, done and dead jobs. A done job has due = expiry
--- time + 2^61, and a dead job has due = died_at - 2^62.
+-- One index on the column `due` serves three states, because these offsets give each its own range:
+-- - dead job: died_at - DUE_DEAD (2^62), which is negative
+-- - delayed job: the time at which it becomes ready
+-- - done job: the end of its retention + DUE_DONE (2^61)
 -- constant: DUE_DONE = 2305843009213693952
 -- constant: DUE_DEAD = 4611686018427387904
 
@@ -41,9 +43,10 @@
 (TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000)
 
 -- fragment: is_read_only
--- The server's own check is not enough to notice that a failover has made it a replica: idle
--- workers rarely write, and administrators are exempt from read_only. Newer MariaDB versions make
--- the variable an enum.
+-- Detects that a failover has made the server a replica. Waiting for a write to fail is not enough:
+-- idle workers rarely write, and read_only does not apply to administrators. CONCAT converts the
+-- variable to a string, because it is a number on some servers and an enum on newer MariaDB
+-- versions.
 (CONCAT(@@global.read_only) NOT IN ('0', 'OFF') OR @@global.innodb_read_only)
 
 -- fragment: capacity_version
@@ -56,7 +59,8 @@ IFNULL((SELECT capacity FROM jobqueue_capacity WHERE queue = ''), 0)
 GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
 
 -- fragment: has_jobs(worker)
--- Whether the worker has reserved jobs. The optimizer may turn EXISTS into a scan of all jobs.
+-- Whether the worker has reserved jobs. This is not written with EXISTS, because the optimizer may
+-- turn that into a scan of all jobs.
 ((SELECT 1 FROM jobqueue_job r FORCE INDEX (jobqueue_job_state)
   WHERE r.state_or_worker = {worker}.worker LIMIT 1) IS NOT NULL)
 
@@ -66,7 +70,8 @@ GREATEST({worker}.lease_expires_at, :server_start + {worker}.lease)
 ) IS NOT NULL)
 
 -- fragment: increment(column)
--- Saturates, because an overflow in one corrupt row would fail the statement for the whole batch.
+-- Adds 1, but stops at the largest BIGINT, because an overflow in one corrupt row would fail the
+-- statement for the whole batch.
 {column} = LEAST({column}, 9223372036854775806) + 1
 
 -- fragment: counter_columns

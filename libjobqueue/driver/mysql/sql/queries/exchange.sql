@@ -22,8 +22,16 @@ IF({is_read_only}, {CONTROL_READ_ONLY},
     IFNULL((SELECT control_version FROM jobqueue_control WHERE id = 1), 0))
 
 -- fragment: status_columns
--- The columns that jobq__mysql_read_status_row() reads. Another worker whose lease has expired
--- counts only if it still has reserved jobs.
+-- The columns that jobq__mysql_read_status_row() reads:
+-- - the current time
+-- - the key of this worker's record, or 0 if it has none
+-- - whether its lease is valid
+-- - whether any rescued job is waiting
+-- - when the next delayed job is due
+-- - when the retention of the next done job ends
+-- - when the retention of the next dead job ends
+-- - the earliest lease expiry of the other workers, ignoring expired workers that have no jobs
+-- - the control version
 {now}, IFNULL(me.worker, 0), IFNULL(me.lease_expires_at > {now}, 0),
 EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
         WHERE state_or_worker = {STATE_RESCUED}),
@@ -81,8 +89,10 @@ FOR UPDATE SKIP LOCKED
 {lock_jobs(state_or_worker = {STATE_RESCUED})};
 
 -- name: ready_lock_after
--- Continues after the given job, unless a job of higher priority is ready. Each of those rankings
--- is looked up separately, because a range scan would run through deleted index entries.
+-- Locks the ready jobs that follow the given job and have its priority. Returns nothing if a job of
+-- higher priority is ready, and the caller then scans from the beginning. :earlier_rankings lists
+-- the higher priorities one by one, because the range `ranking < :ranking` would make the scan run
+-- through deleted index entries.
 -- params: queue, limit, ranking, available_at, seq, earlier_rankings
 {lock_jobs(
     state_or_worker = {STATE_READY} AND ranking = :ranking
@@ -126,11 +136,9 @@ v_now, v_worker, v_lease_valid, v_any_rescued, v_next_delayed, v_next_done_expir
 v_next_dead_expiry, v_next_lease_expiry, v_control_version, v_any_ready
 
 -- fragment: fast_path(must_write, settle)
--- Returns one result set of jobs per queue, and then the status. Each SELECT collects its jobs in
--- @jobqueue_seqs for the UPDATE, because repeating the query could select different jobs. The two
--- extra columns are whether the job fits into :max_bytes, and the index of its queue.
--- The tests `> 0` and `>= 0` in the first are always true; they only execute the assignments.
--- `must_write` is the condition for starting a transaction, and `settle` deletes the finished jobs.
+-- Deletes the finished jobs and reserves new ones. `must_write` is the condition for starting a
+-- transaction, and `settle` is the SQL that deletes the finished jobs. Returns one result set of
+-- jobs per queue, and then the status.
 BEGIN NOT ATOMIC
     DECLARE {status_variables} BIGINT;
     DECLARE v_result, v_in_transaction, v_wanted INT DEFAULT 0;
@@ -150,6 +158,13 @@ BEGIN NOT ATOMIC
         {settle}
         IF v_result = {FAST_PATH_OK} AND v_any_ready THEN
             [IF v_wanted > 0 THEN
+                -- Two columns follow those of the job:
+                -- - whether the job fits into :max_bytes
+                -- - the index of its queue in :queues
+                -- Computing the first also appends the job to @jobqueue_seqs and adds its size to
+                -- @jobqueue_bytes. The tests `> 0` and `>= 0` are always true and only serve to
+                -- execute those assignments. The UPDATE below reserves the jobs in @jobqueue_seqs,
+                -- because repeating this query could select different jobs.
                 SELECT {job_columns(@jobqueue_bytes < :max_bytes)},
                     IF(@jobqueue_bytes >= :max_bytes, 0,
                         LENGTH(@jobqueue_seqs := CONCAT(@jobqueue_seqs, ',', seq)) > 0 AND

@@ -72,7 +72,9 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
  ORDER BY ranking, available_at, seq LIMIT :limit)
 
 -- name: page_from_ready
--- Listing all ten rankings (9 minus the priority) lets the index be searched by available_at.
+-- The condition `ranking IN (0, ..., 9)` is always true. The index is sorted by ranking (9 minus
+-- the priority) before available_at, and naming each ranking lets the server seek to the due jobs
+-- instead of reading all delayed jobs.
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
 {page_from(
     {ready({by_state}, state_or_worker = {STATE_READY})} UNION ALL
@@ -110,7 +112,8 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
 )};
 
 -- fragment: dead(index, condition, time, offset)
--- The column `time` must equal died_at - offset. The sort key is negated to list the newest first.
+-- `time` is the column by which `index` sorts dead jobs: died_at with an `offset` of 0, or due with
+-- an `offset` of DUE_DEAD. The sort key is negated to list the newest job first.
 (SELECT {sort_key(0, -died_at, -seq)} FROM jobqueue_job FORCE INDEX ({index})
  WHERE {condition} AND (:name IS NULL OR name = :name) AND (:reason = 0 OR reason = :reason)
     AND ({time} < -:after_time - {offset}
@@ -127,9 +130,10 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
 {page_from({dead(jobqueue_job_due, due < 0, due, {DUE_DEAD})})};
 
 -- name: audit_page
--- state_mask has one bit for the state that state_or_worker implies, and one for the state that due
--- implies. It is 0 if no query would ever select the job: it lacks a required due time, or it waits
--- for a key that has no owner. An ownerless job is reserved by a worker that has no record.
+-- state_mask has one bit for the state that state_or_worker implies, and one for the state that
+-- `due` implies. In a consistent job these are the same bit, or `due` is NULL and sets none. The
+-- mask is 0 for a job that is stuck: it lacks a required due time, or it waits for a key that has
+-- no owner. An ownerless job is reserved by a worker that has no record.
 -- params: queue, after_died_at, after_seq, limit
 SELECT 0, died_at, seq, id,
     BIT_COUNT(state_mask) = 1 AND NOT is_ownerless, state_mask, is_ownerless

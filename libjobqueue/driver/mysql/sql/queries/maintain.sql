@@ -102,7 +102,9 @@ SELECT worker FROM jobqueue_worker WHERE lease_expires_at + {WORKER_RETENTION_MS
 LIMIT :limit FOR UPDATE SKIP LOCKED;
 
 -- name: old_workers_delete
--- Jobs are checked only after the records are locked. A slow transaction that reserves jobs either
--- still holds its lock on the record, or has committed reservations that this statement sees.
+-- Deletes the records that old_workers_lock has locked, unless the worker has reserved jobs. That
+-- check must come after the lock, because a worker may be reserving jobs right now. Its transaction
+-- locks its record too. Until it commits, old_workers_lock skips the record, and once it has
+-- committed, this statement sees its jobs.
 -- params: workers
 DELETE FROM jobqueue_worker WHERE worker IN (:workers) AND NOT {has_jobs(jobqueue_worker)};

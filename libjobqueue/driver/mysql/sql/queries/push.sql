@@ -13,7 +13,8 @@ id, queue, name, version, ranking, unique_key, header, body, enqueued_at, deadli
 available_at
 
 -- fragment: job_values
--- A value can refer to the columns before it.
+-- In VALUES, a column name stands for the value given to that column earlier in the same row. The
+-- last value therefore sets deadline_base to enqueued_at.
 :id, :queue, :name, :version, :ranking, :key, :header, :body, {now}, enqueued_at
 
 -- fragment: new_key_state
@@ -52,6 +53,7 @@ VALUES [({job_values}, {new_key_state}, {due_time},
     IF(available_at > enqueued_at, available_at, NULL)),];
 
 -- name: insert_successor
+-- The INSERT fails, like those that use `validated`, if the cached capacities are stale.
 -- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
 INSERT INTO jobqueue_job ({job_columns}, state_or_worker)
 VALUES ({job_values}, {KEY_SUCCESSOR}, {due_time},

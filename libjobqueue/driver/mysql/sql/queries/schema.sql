@@ -63,8 +63,9 @@ WHERE routine_schema = DATABASE() AND routine_type = 'PROCEDURE' AND routine_nam
     ('jobqueue_begin', 'jobqueue_end', 'jobqueue_store_job', 'jobqueue_push', 'jobqueue_done');
 
 -- name: push_function_is_usable
--- Unless binary logging is off or row-based, every read inside a function takes shared locks, which
--- would block other pushes until the application commits.
+-- Returns 1 if the function jobqueue_push exists and binary logging is off or row-based. With any
+-- other log format, every read inside a function takes shared locks, which would block other pushes
+-- until the application commits.
 SELECT COUNT(*) FROM information_schema.routines
 WHERE routine_schema = DATABASE() AND routine_type = 'FUNCTION' AND routine_name = 'jobqueue_push'
     AND (NOT @@log_bin OR @@global.binlog_format = 'ROW');

@@ -6,7 +6,9 @@
 CREATE PROCEDURE jobqueue_begin(OUT p_own_transaction BOOLEAN)
 SQL SECURITY INVOKER
 BEGIN
-    -- MySQL has no @@in_transaction, but outside a transaction a savepoint disappears at once.
+    -- Find out whether a transaction is open. MySQL has no @@in_transaction, so this sets a
+    -- savepoint and releases it. Outside a transaction the savepoint disappears at once, and
+    -- RELEASE fails.
     DECLARE no_such_savepoint CONDITION FOR 1305;
     DECLARE CONTINUE HANDLER FOR no_such_savepoint SET p_own_transaction = TRUE;
 

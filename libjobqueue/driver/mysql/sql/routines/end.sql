@@ -5,7 +5,8 @@
 CREATE PROCEDURE jobqueue_end(p_own_transaction BOOLEAN, p_succeeded BOOLEAN)
 SQL SECURITY INVOKER
 BEGIN
-    -- A deadlock rolls back the whole transaction, including the savepoint.
+    -- A deadlock rolls back the whole transaction, including the savepoint. After a failure, a
+    -- missing savepoint is therefore ignored, so that the caller can report the original error.
     DECLARE no_such_savepoint CONDITION FOR 1305;
     DECLARE CONTINUE HANDLER FOR no_such_savepoint
         IF p_succeeded THEN

@@ -22,18 +22,26 @@ CREATE PROCEDURE jobqueue_store_job(
     -- An absolute time that overrides p_delay_ms, or 0.
     p_at BIGINT,
     p_key VARBINARY(1024),
-    -- on_duplicate=replace and on_duplicate=error, respectively.
+    -- What to do if another job has the unique key. p_replace (on_duplicate=replace) replaces that
+    -- job. p_reject (on_duplicate=error) gives the result 'duplicate' instead of 'conflict'.
     p_replace BOOLEAN,
     p_reject BOOLEAN,
     -- How long replacements may postpone a job after its first push, or 0 for no limit.
     p_max_wait_ms BIGINT,
-    -- Whether an existing id is reported as 'conflict' instead of the error 'duplicate'.
+    -- Selects the result if a job with p_id exists: 'conflict' if true, and 'duplicate' if false.
     p_idempotent BOOLEAN,
     p_header LONGBLOB,
     p_body LONGBLOB,
     -- p_id, or the id of the job that has the same unique key.
     OUT p_job_id VARBINARY(128),
-    -- 'stored', 'conflict', 'replaced', 'full' or 'duplicate'.
+    -- One of:
+    -- - 'stored': the job was stored.
+    -- - 'replaced': with p_replace, the push overwrote the waiting job that has its unique key, or
+    --   was stored as the successor of a reserved one.
+    -- - 'conflict': nothing was stored because the id or the unique key is in use, and the push
+    --   allows that (see p_idempotent and p_reject).
+    -- - 'duplicate': the same, but the push asked for this to be treated as an error.
+    -- - 'full': nothing was stored because the queue has reached its capacity.
     OUT p_result VARBINARY(16)
 )
 SQL SECURITY INVOKER MODIFIES SQL DATA
@@ -81,8 +89,10 @@ BEGIN
     DECLARE CONTINUE HANDLER FOR duplicate_key SET v_conflict = TRUE;
     DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END;
 
-    -- The id of an expired job is free. Lock that job's row in order to reuse it, because deleting
-    -- and inserting the same id would take gap locks. Maintenance skips a locked expiry entry.
+    -- The id of a job whose retention has ended may be used again. That job's row is locked here
+    -- and overwritten in step 4, because deleting and inserting the same id would take gap locks. A
+    -- dead job's row in jobqueue_expiry is locked first, which makes maintenance skip the job
+    -- instead of trying to delete it.
     SELECT seq, keep_until, IF(state_or_worker = STATE_DONE, due - DUE_DONE, keep_until)
     INTO v_old_seq, v_old_keep_until, v_old_expires_at
     FROM jobqueue_job WHERE id = p_id;
@@ -114,6 +124,10 @@ BEGIN
             WHERE queue = p_queue AND unique_key = p_key AND key_state IN (KEY_OWNER, KEY_SUCCESSOR)
             ORDER BY key_state DESC LIMIT 1;
             IF v_snapshot_seq IS NOT NULL AND NOT v_stale THEN
+                -- Lock the job that the snapshot showed. v_stale stays true if that job no longer
+                -- has the key, because the SELECT then assigns nothing. It is also true if the job
+                -- has gained a successor. In both cases the lookup is repeated below, with a
+                -- locking read.
                 SET v_stale = TRUE;
                 SELECT seq, state_or_worker, id, enqueued_at,
                     has_successor AND key_state = KEY_OWNER
@@ -225,6 +239,8 @@ BEGIN
                 WHERE seq = v_old_seq;
             END IF;
         END IF;
+        -- The write hit a unique index. If p_id is what exists already, stop with the default
+        -- result. An alias has no unique key, so only its id can have caused the error.
         IF v_conflict THEN
             IF v_overwrite OR (v_old_seq IS NULL AND
                 EXISTS (SELECT 1 FROM jobqueue_job WHERE id = p_id LOCK IN SHARE MODE))
