@@ -156,8 +156,10 @@ static int enable_wal(sqlite_store *store)
                                    "cannot enable write-ahead logging; use a file on a local disk");
 }
 
-/* Replaces SQLite's automatic checkpoint. Pushes and reservations use a higher threshold, so the
- * cost normally falls on the transactions in which a worker acknowledges jobs. */
+/* Replaces SQLite's automatic checkpoint, which copies the WAL into the database and delays the
+ * commit that triggers it. Transactions that should be fast, such as pushes and reservations, set
+ * defer_checkpoint and use twice the threshold. The checkpoint then normally happens in a
+ * transaction in which a worker acknowledges jobs. */
 static int checkpoint(void *user_data, sqlite3 *db, const char *name, int frames)
 {
     const sqlite_store *store = user_data;
@@ -296,7 +298,8 @@ int jobq__sqlite_now(void *store, int64_t *now_ms_out)
 
 /* Returns whether the connection may stay open between web requests. Frameworks reset their
  * database by truncating the file (Laravel's migrate:fresh). That fails if an idle connection keeps
- * the WAL open, so only a file without other tables stays open. */
+ * the WAL open. The connection therefore stays open only if the file has none of the application's
+ * tables. */
 bool jobq__sqlite_can_persist(void *handle)
 {
     sqlite_store *store = handle;

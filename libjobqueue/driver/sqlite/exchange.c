@@ -58,8 +58,10 @@ static int try_exchange(sqlite_store *store, jobq_exchange *exchange, bool *noti
     return rc;
 }
 
-/* A job with more than one row in jobqueue_ready and jobqueue_rescued violates the primary key of
- * jobqueue_reserved. */
+/* Whether the exchange failed because the store is inconsistent, for example after a manual edit.
+ * If a job has more than one row in jobqueue_ready and jobqueue_rescued, reserving it twice
+ * violates the primary key of jobqueue_reserved. The caller then deletes the extra rows and
+ * retries. */
 static bool is_duplicate_entry(const jobq_exchange *exchange, int rc)
 {
     struct jobq_error error;

@@ -113,9 +113,12 @@ static bool has_orphaned_wal(const sqlite_store *store)
            (stat(store->path, &st) == 0 ? st.st_size == 0 : errno == ENOENT);
 }
 
-/* Idle connections to a deleted database keep its -shm file locked, so SQLite would apply that
- * index to the new database. The directory lock keeps a second process from removing the new
- * database's files. */
+/* Deletes the -wal and -shm files of a database that was deleted or emptied. Idle connections to
+ * the old database still have the -shm file locked. SQLite would conclude that the file is in use
+ * and valid, and apply its WAL index to the new database.
+ *
+ * The check is repeated under a lock on the directory, because another process may have just
+ * cleaned up and created the new database's files, which must not be deleted. */
 static void remove_orphaned_wal(const sqlite_store *store)
 {
     const int fd = has_orphaned_wal(store) ? open(store->directory, O_RDONLY | O_CLOEXEC) : -1;

@@ -92,7 +92,8 @@ int jobq__sqlite_release_key(sqlite_store *store, int64_t seq)
 }
 
 /* Most jobs have no unique key and no details (error, history or result), and need one statement.
- * Delete triggers for the others would reduce the throughput of all jobs by a fifth. */
+ * Any other job needs extra statements to release its key and delete its details. Doing that in a
+ * DELETE trigger would reduce the throughput of all jobs by a fifth. */
 int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq)
 {
     static const char *const statements[] = {SQL_RELEASE_KEY,    SQL_DELETE_ERROR,

@@ -85,8 +85,8 @@ enum { STATISTICS_INTERVAL_US = 5000000, STATISTICS_LOCK_TIMEOUT_US = 50000 };
 /* Deletes the planner statistics of the queue's tables. The tables grow from empty to millions of
  * rows within seconds. With statistics from an application's ANALYZE, SQLite then scans tables that
  * it believes to be tiny, even for a lookup by primary key. Without statistics it always uses the
- * indexes. A connection loads statistics together with the schema, so they matter only after
- * connecting and after a schema change. */
+ * indexes. A connection loads statistics only when it loads the schema, so this function looks for
+ * them only after connecting and after a schema change. */
 void jobq__sqlite_discard_statistics(sqlite_store *store)
 {
     const int64_t now_us = jobq__clock_mono_us(), deadline_us = store->deadline_us;

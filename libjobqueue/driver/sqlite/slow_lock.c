@@ -1,10 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Protects leases when the write lock is held for a long time, for example by a stopped process or
- * because of a slow disk. No worker can renew meanwhile, and the first to get the lock afterwards
- * would treat healthy workers as dead and make their jobs ready again (a rescue). A connection that
- * detects such a delay therefore extends the leases that were valid when it began, long enough for
- * their owners to renew.
+ * because of a slow disk. No worker can renew its lease during that time. The first worker to get
+ * the lock afterwards would treat healthy workers as dead and make their jobs ready again (a
+ * rescue). A connection that detects such a delay therefore extends the leases that were valid when
+ * the delay began, long enough for their workers to renew them.
  */
 #include "driver/sqlite/sql/queries/lease.sql.inc"
 #include "driver/sqlite/sqlite.h"

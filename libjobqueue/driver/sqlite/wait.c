@@ -73,8 +73,9 @@ static int check_job(sqlite_store *store, jobq_slice id)
 
 /* ---- inotify --------------------------------------------------------------------------------- */
 
-/* Touches the -shm file, which idle workers watch. Touching the WAL instead would make its next
- * sync write the inode too, which costs a quarter of the push rate with synchronous=full. */
+/* Touches the -shm file, which idle workers watch. Touching the WAL instead would change its
+ * timestamps, which its next sync would have to write too. With synchronous=full, that reduces the
+ * push rate by a quarter. */
 void jobq__sqlite_notify(const sqlite_store *store)
 {
     /* A failure only delays workers by milliseconds. */
@@ -163,8 +164,9 @@ static int64_t min_interval_us(const wait_state *state)
                                                            : 5000;
 }
 
-/* The interval after the times in recheck_us have passed. A slow commit causes no further event
- * when it becomes visible, so the checks continue. */
+/* Returns the time until the next check, once the rechecks in recheck_us are over. A slow commit
+ * may become visible only after them, and causes no further inotify event when it does. The checks
+ * therefore continue at growing intervals for RECHECK_PERIOD_US. */
 static int64_t late_interval_us(const wait_state *state, int64_t now_us)
 {
     const int64_t elapsed_us = now_us - state->changed_us;

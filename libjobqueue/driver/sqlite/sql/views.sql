@@ -103,8 +103,15 @@ BEGIN
     INSERT INTO jobqueue_queue(name)
     SELECT new.queue WHERE NOT EXISTS(SELECT 1 FROM jobqueue_queue WHERE name = new.queue);
 
-    -- Decide the result. seq is the job to replace: the key's successor (the job that waits for a
-    -- reserved owner to release the key), or else its owner.
+    -- Decide what to do, and store it in jobqueue_push_result for the statements below. The owner
+    -- is the job that has the unique key, and the successor is the job that waits for a reserved
+    -- owner to release it.
+    -- - seq: the job to replace, which is the successor if there is one, and otherwise the owner
+    -- - job_id: the id to report to the application
+    -- - result: 'duplicate' (the id exists), 'conflict' (the key is in use), 'replaced', 'full',
+    --   'successor' (store the new job as the successor) or 'stored'
+    -- - due: when the job becomes ready; a replacement can postpone a job until at most max_wait_ms
+    --   after its first push
     INSERT OR REPLACE INTO jobqueue_push_result(id, queue, seq, job_id, result, due)
     SELECT 1, q.id, ifnull(successor.seq, owner.seq),
         CASE

@@ -43,7 +43,10 @@ FROM (
 ORDER BY seq;
 
 -- fragment: check_entries(table, state, matches_job)
--- Checks that each entry e belongs to a live job j. The mask has the entry's state and the job's.
+-- Checks that each entry e belongs to a live job j. The columns are the job's id, whether the entry
+-- is valid, a bit mask of states, and is_ownerless (always false here). The mask has the bit of the
+-- entry's table and, if the job does not match the entry, the bits of the states that the job is
+-- really in.
 j.id, j.state = {LIVE} AND j.queue = e.queue AND {matches_job},
 (1 << {state}) | CASE
     WHEN j.state <> {LIVE} THEN 1 << j.state

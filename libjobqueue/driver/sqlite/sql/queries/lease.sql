@@ -26,8 +26,11 @@ SET boot = :boot, lease_expires_at = :uptime + :lease, lease = :lease, rescued =
 WHERE key = :key;
 
 -- name: extend_leases
--- After the database was locked for :locked_ms, gives one more renewal interval to the workers
--- that were alive before and may have missed a renewal.
+-- After the database was locked for :locked_ms, makes leases last for one more renewal interval
+-- (lease / :renewals_per_lease). This applies to a worker if all of these are true:
+-- - The lock was held for at least its renewal interval, so it may have missed a renewal.
+-- - Its lease was still valid when the lock was taken.
+-- - Its lease would otherwise end sooner.
 -- params: boot, uptime, locked_ms, renewals_per_lease
 UPDATE jobqueue_worker SET lease_expires_at = :uptime + lease / :renewals_per_lease
 WHERE boot = :boot AND rescued = 0 AND lease <= :locked_ms * :renewals_per_lease

@@ -14,8 +14,8 @@ max(0, min(CAST(j.{column} AS INTEGER), {MAX_COUNTER}))
 CASE WHEN j.has_detail AND NOT :keys_only THEN {value} END
 
 -- fragment: job_columns
--- The columns of jobq__sql_read_job. In place of the history, statement.c gets the seq to look it
--- up.
+-- The columns of jobq__sql_read_job. The history has several rows, so its column holds the job's
+-- seq, with which statement.c runs get_history.
 q.name,
 CASE
     WHEN j.state <> {LIVE} THEN j.state
@@ -87,7 +87,9 @@ WITH keys (rank, time, tiebreaker, seq) AS (
 -- name: list_delayed
 -- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
 WITH keys (rank, time, tiebreaker, seq) AS (
-    -- The unary plus makes the index scan start at the cursor rather than at the current time.
+    -- There are two lower bounds on `due`: the current time and the cursor. The unary plus keeps
+    -- SQLite from using the first for the index search, so that each page starts at the cursor
+    -- instead of rereading the earlier pages.
     SELECT 0, due, seq, seq FROM jobqueue_delayed
     WHERE queue = :queue AND +due > :now AND (due, seq) > (:after_time, :after_seq)
     UNION ALL

@@ -13,6 +13,8 @@ SELECT (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1),
 (w.rescued = 0 OR {has_reservations(w)})
 
 -- name: next_lease_expiry
+-- Returns the earliest lease expiry as a wall-clock time. A lease from an earlier boot counts as
+-- having expired when this boot began.
 -- params: boot, uptime, now, except_worker
 SELECT min(CASE WHEN boot = :boot THEN lease_expires_at ELSE 0 END) - :uptime + :now
 FROM jobqueue_worker w
