@@ -16,8 +16,8 @@ WHERE r.seq = :seq AND r.nonce = :nonce AND w.id = :worker_id;
 
 -- name: tx_push
 -- Returns the job's id and the result. The trigger reports 'duplicate' if the id exists, and
--- 'conflict' if the unique key is in use. To the application, 'duplicate' is an error and 'conflict'
--- is not, so RETURNING adjusts the result to the push options:
+-- 'conflict' if the unique key is in use. To the application, 'duplicate' is an error and
+-- 'conflict' is not, so RETURNING adjusts the result to the push options:
 -- - With :idempotent, an existing id is not an error and becomes 'conflict'.
 -- - With on_duplicate=error, a key that another job owns becomes 'duplicate'. :own_id is the pushed
 --   job's id in that mode, and NULL otherwise.
