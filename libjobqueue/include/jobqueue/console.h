@@ -19,8 +19,9 @@ typedef struct {
      * "exec"). `source_help` is its help text, which may start with a placeholder ("FILE: a PHP
      * file ...").
      *
-     * Set `ready_worker` if the application has already created a worker. --dsn is then a usage
-     * error, and `work CONNECTION` calls jobq_queue_select on the worker's queue. */
+     * Set `ready_worker` if the application has already created a worker. That worker has its own
+     * queue handle, so --dsn is a usage error. `work CONNECTION` points the handle at the named
+     * connection with jobq_queue_select. */
     const char *source_option, *source_help;
     jobq_worker *ready_worker;
     /* Implements the `work` command; NULL if the program has none. `source` is the value of

@@ -29,8 +29,8 @@
 
 JOBQ_BEGIN_DECLS
 
-/* Columns: event name, process that emits the event ("run" is the one that started the worker, a
- * "child" runs handlers, and "the hook" is the dead job's `failed` callback). */
+/* Columns: event name, process that emits the event. "run" is the process that started the worker,
+ * and a "child" runs handlers. A failure hook is a dead job's `failed` callback. */
 #define JOBQ_EVENT_LIST(X)                  \
     X("worker.starting", "run")             \
     X("worker.stopping", "run")             \

@@ -170,10 +170,14 @@ JOBQ_API int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, cons
 JOBQ_API int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n,
                                       const int *results);
 /* Retries or deletes the dead jobs that match `filter` (NULL: all), page by page, and returns their
- * number. `skipped_out` receives the number of jobs whose unique key is in use or whose retention
- * has expired. If it is NULL, a key in use results in JOBQ_EEXISTS after the other jobs were
- * retried. `progress` (may be NULL) is called after each page; a non-zero result stops with
- * JOBQ_ECALLBACK. */
+ * number.
+ *
+ * A retry skips a job if another job has its unique key or if its retention has expired.
+ * `skipped_out` receives the number of skipped jobs. If `skipped_out` is NULL and a unique key was
+ * in use, the call retries the other jobs and then fails with JOBQ_EEXISTS.
+ *
+ * `progress` (may be NULL) is called after each page. If it returns non-zero, the call stops and
+ * fails with JOBQ_ECALLBACK. */
 JOBQ_API int64_t jobq_queue_resolve_dead(jobq_queue *queue, int action, const jobq_filter *filter,
                                          bool dry_run, int64_t *skipped_out,
                                          int (*progress)(void *user_data, int64_t done),

@@ -90,11 +90,11 @@ JOBQ_API void jobq_job_set_error(jobq_job *job, const char *class_name, size_t c
  * lease was lost, or a store error, after which the call may be repeated. */
 JOBQ_API int jobq_job_settle(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
 
-/* Records the outcome to use if this process dies before it calls jobq_job_settle, which would
- * otherwise count as a crash. The arguments are those of jobq_job_settle, and a later call replaces
- * an earlier one. The record is kept in the worker's memory, so it has no effect outside a pool's
- * child or when the whole worker is killed. Returns 0, or the error that jobq_job_settle gives for
- * invalid arguments or a settled job. */
+/* Records the outcome to use if this process dies before it calls jobq_job_settle. Without such a
+ * record, the attempt would count as a crash. The arguments are those of jobq_job_settle, and a
+ * later call replaces an earlier one. The record is kept in the worker's memory, so it has no
+ * effect outside a pool's child or when the whole worker is killed. Returns 0, or the error that
+ * jobq_job_settle gives for invalid arguments or a settled job. */
 JOBQ_API int jobq_job_record_outcome(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
 /* Shorthands for jobq_job_settle with DONE, FAILED, RELEASED and FAILED_BY_HANDLER. */
 JOBQ_API int jobq_job_done(jobq_job *job);
@@ -149,9 +149,11 @@ JOBQ_API int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statem
  * The statement fails if the lease is lost. `placeholders` is a JOBQ_PLACEHOLDER_*. *statement_out
  * is borrowed until the next call on the job.
  *
- * The job must still be settled afterwards. If the transaction has committed, the store finds the
- * job no longer reserved, and the job counts as done. A result that was set earlier moves into the
- * statement, so a rollback discards it.
+ * The job must still be settled afterwards. If the transaction has committed, the job stays done
+ * whatever outcome it is settled with. After a rollback, that outcome applies as usual.
+ *
+ * A result that was set earlier with jobq_job_set_result is stored only by the statement, so a
+ * rollback discards it.
  *
  * Returns 0, JOBQ_ELEASE if the handler was interrupted, or another error code. @since 0.1 */
 JOBQ_API int jobq_job_done_statement(jobq_job *job, int placeholders,

@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Persistent connections, for hosts that create a new queue handle in every request.
+ * Persistent connections, for runtimes such as php-fpm that create a queue handle per request.
  *
  * A cache holds up to 8 idle connections, keyed by DSN and options. A connection belongs either to
  * the cache or to one handle. It is not reused if it has been idle in the cache for 60 seconds, if

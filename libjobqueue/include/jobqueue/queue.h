@@ -84,9 +84,10 @@ JOBQ_API jobq_conf *jobq_message_options(jobq_message *m);
  * @since 0.1 */
 JOBQ_API int jobq_message_set_guard(jobq_message *m, const jobq_statement *guard);
 
-/* These accessors describe the last push. The id is NULL before a push, and for a duplicate it is
- * the id of the existing job. The result is a return value of jobq_queue_push. The error is NULL on
- * success. Pointers are borrowed until the message changes. */
+/* These accessors describe the last push. The id is NULL before a push. If the push found an
+ * existing job instead of storing a new one, it is that job's id. The result is a return value of
+ * jobq_queue_push. The error is NULL on success. Pointers are borrowed until the message
+ * changes. */
 JOBQ_API const char *jobq_message_id(const jobq_message *m);
 JOBQ_API int jobq_message_result(const jobq_message *m);
 JOBQ_API const jobq_error *jobq_message_error(const jobq_message *m);
@@ -97,12 +98,13 @@ JOBQ_API const char *jobq_message_queue(const jobq_message *m, const jobq_queue 
 /* Pushes a message and waits for the store's confirmation. The caller still owns `m`. Returns:
  *
  *     0              the job was stored
- *     1              nothing was stored, because its unique key or idempotent id already exists
+ *     1              nothing was stored, as the options requested: another job has the unique key
+ *                    and on_duplicate is "keep", or the id exists and `idempotent` is set
  *     2              the job replaced a waiting job with the same unique key
  *     JOBQ_EFULL     the queue is at its capacity
  *     JOBQ_EGUARD    the guard did not pass
- *     JOBQ_EEXISTS   the id exists, or the unique key does and on_duplicate is "error"; the
- *                    error's subject is the id of the existing job
+ *     JOBQ_EEXISTS   another job has the unique key and on_duplicate is "error", or the id exists
+ *                    and `idempotent` is not set; jobq_error_subject is the existing job's id
  *     JOBQ_EUNKNOWN  the reply was lost, so the job (see jobq_message_id) may have been stored
  *
  * Validation and store errors are also possible. */
@@ -118,17 +120,21 @@ JOBQ_API int jobq_queue_push_many(jobq_queue *queue, jobq_message *const *m, siz
 #define JOBQ_PUSH_CHUNK_BYTES ((size_t)1 << 20)
 
 /* Builds a statement that pushes the message inside the caller's own transaction. `placeholders` is
- * a JOBQ_PLACEHOLDER_*. *statement_out is borrowed until the message is changed or reused. This
- * call only checks the store's schema, and does not apply the connection option `capacity`.
+ * a JOBQ_PLACEHOLDER_*. *statement_out is borrowed until the message is changed or reused.
+ *
+ * Nothing is pushed until the caller executes the statement. The statement respects a capacity that
+ * is already stored for the queue. Unlike jobq_queue_push, this function does not store one from
+ * the connection option `capacity`.
  *
  * The statement never reports a rejected push as an SQL error. It returns one row with the columns
  * `id` (as in jobq_message_id) and `result`:
  *
  *     stored     the job was stored
- *     conflict   the unique key or idempotent id already exists
- *     replaced   the job replaced a waiting job
+ *     conflict   nothing was stored: the unique key or id is in use, and jobq_queue_push would
+ *                have returned 1
+ *     replaced   the job replaced a waiting job with the same unique key
  *     full       the queue is at its capacity
- *     duplicate  the id already exists
+ *     duplicate  like conflict, but jobq_queue_push would have failed with JOBQ_EEXISTS
  *
  * Returns 0, JOBQ_EUNSUPPORTED if the store is not an SQL database, or another error code.
  * @since 0.1 */
@@ -152,8 +158,8 @@ JOBQ_API int jobq_queue_reserve(jobq_queue *queue, const char *const *queues, si
 
 /* Limits the total number of ready, delayed, reserved and dead jobs in a queue; 0 removes the
  * limit. The store enforces it on every push and never deletes existing jobs to meet it. The
- * connection option `capacity` only applies to queues whose capacity was never set. Returns 0 or an
- * error code. @since 0.1 */
+ * connection option `capacity` is only a default, which a push stores if the queue's capacity was
+ * never set. Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_set_capacity(jobq_queue *queue, const char *name, size_t n,
                                      int64_t capacity);
 

@@ -54,9 +54,10 @@ JOBQ_API void jobq_worker_expect_resolved_options(jobq_worker *worker);
  * conf has handler scope, may be NULL and is copied. It must be the same for every job of a name;
  * async_concurrency has no effect.
  *
- * Returns 0 if the handler may run. Returns 1 if the worker scheduled the job before it knew these
- * options: settle the job as JOBQ_OUTCOME_UNSTARTED without running it, and it is delivered again
- * in its original order. Errors: JOBQ_EINVAL, JOBQ_ENOMEM. @since 0.1 */
+ * Returns 0 if the handler may run. Returns 1 if the worker did not know these options yet and has
+ * therefore delivered the job with its own defaults, for example for the timeout. Do not run the
+ * handler then, but settle the job as JOBQ_OUTCOME_UNSTARTED. The job keeps its position and is
+ * delivered again with the right options. Errors: JOBQ_EINVAL, JOBQ_ENOMEM. @since 0.1 */
 JOBQ_API int jobq_worker_set_resolved_options(jobq_worker *worker, const jobq_job *job,
                                               const jobq_conf *conf);
 /* Returns the index of the job's handler in registration order, or -1 if it has none. For a failure
@@ -90,8 +91,8 @@ typedef struct {
     /* Called from a signal handler. It must be async-signal-safe and should only set a flag. */
     void (*interrupt)(void *user_data);
     /* Called around waits that do not use the queue handle, so that the binding can let other
-     * threads run and use the handle. On the memory store, which receives jobs only through that
-     * handle, this covers all waits of an idle inline worker. */
+     * threads run and use the handle. On the memory store, another thread can push only through
+     * that same handle, so an idle inline worker calls these around every wait. */
     void (*idle_enter)(void *user_data);
     void (*idle_leave)(void *user_data);
     /* Called once in the master before the first fork. If the application has a database connection
@@ -144,10 +145,10 @@ JOBQ_API int jobq_worker_start(jobq_worker *worker, const char *const *queues, s
 JOBQ_API int jobq_worker_next(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);
 /* The non-blocking variant of jobq_worker_next.
  *
- * In a child it returns as many unsettled jobs as the handler option async_concurrency allows.
- * Settle them from this thread, in any order. Failure hooks and jobs of other handlers are
- * delivered only when all are settled. After JOBQ_STEP_STOP, settle the remaining jobs and call
- * jobq_worker_finish.
+ * In a child, you can call it again before the previous job is settled, to run several jobs at
+ * once up to the handler option async_concurrency. Settle them from this thread, in any order.
+ * Failure hooks and jobs of handlers without that option are delivered only when all earlier jobs
+ * are settled. After JOBQ_STEP_STOP, settle the remaining jobs and call jobq_worker_finish.
  *
  * An inline worker blocks as in jobq_worker_next and returns one job at a time. @since 0.1 */
 JOBQ_API int jobq_worker_poll(jobq_worker *worker, jobq_job **job_out, jobq_event **event_out);

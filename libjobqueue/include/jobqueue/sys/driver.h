@@ -36,8 +36,11 @@ typedef struct {
     int64_t stalls;     /* consecutive deliveries lost to an expired lease before the job started */
     int64_t exceptions; /* failures caused by an exception (for max_exceptions) */
     int64_t snoozes;    /* times postponed because no handler was registered */
-    /* Store time of the first snooze, 0 = none. While another worker has the handler, the core
-     * stores the negated elapsed time instead. */
+    /* Tracks unknown_handler_timeout. The driver only stores the value, which may be negative:
+     *   0    the job has not been snoozed
+     *   > 0  the store time from which the timeout counts
+     *   < 0  the timeout is suspended because another worker has the handler; the absolute value
+     *        is how much of it has elapsed */
     int64_t snoozed_since_ms;
 } jobq_counters;
 
@@ -84,8 +87,8 @@ enum {
      * that waits for the key. A successor counts as delayed and cannot be reserved. It takes over
      * the key atomically when the owner releases it, and then waits for its own due time.
      *
-     * A replaced job keeps its deduplication window, and its result is retained if either push
-     * asked for that (driver/retention_flags.h). */
+     * A replaced job keeps its deduplication window (how long its id is remembered after it ends).
+     * Its result is retained if either push asked for that (driver/retention_flags.h). */
     JOBQ_DUPLICATE_REPLACE,
     JOBQ_DUPLICATE_ERROR /* like KEEP, but tx_statement reports "duplicate" instead of "conflict" */
 };
@@ -203,8 +206,10 @@ typedef struct {
     jobq_batch *out;          /* receives the reserved jobs in execution order */
     bool want_skipped_locked; /* compute `skipped_locked` even if that costs another query */
     /* If running_count > 0, replaces the worker's running list (the started jobs, which count as
-     * crashed if the lease expires) as durably as the settlements. A job that this exchange settles
-     * must not leave the stored list before its settlement is stored. The lease is not extended. */
+     * crashed if the lease expires) as durably as the settlements. The lease is not extended.
+     *
+     * The new list omits the jobs that this exchange settles, so do not store it before their
+     * settlements. If the worker died in between, their attempts would not be counted. */
     const jobq_lease_token *running;
     size_t running_count;
     /* Output: */
