@@ -26,8 +26,10 @@ matrix_server() {
     dsn=$("$ROOT/tools/server" start "$kind" "$(mktemp -d)" --owner "$owner") || die "cannot start $1"
     export "JOBQUEUE_TEST_${kind^^}=$dsn"
     # Run only this driver's tests.
+    # The name is global and distinct, because the callers of built_drivers have a local variable `driver`.
+    DRIVER_UNDER_TEST=$driver
     # shellcheck disable=SC2317 # called by run_suites
-    built_drivers() { echo "$driver"; }
+    built_drivers() { echo "$DRIVER_UNDER_TEST"; }
     matrix_step "$1: the contract suite passes" "$log" run_suites contract
 }
 
