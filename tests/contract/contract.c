@@ -1526,20 +1526,26 @@ static const struct CMUnitTest common_tests[] = {
     CONTRACT_TEST(test_random_workload_leaks_nothing),
 };
 
-enum { COMMON_TESTS = sizeof(common_tests) / sizeof(common_tests[0]), MAX_DRIVER_TESTS = 96 };
+enum { COMMON_TESTS = sizeof(common_tests) / sizeof(common_tests[0]) };
 
 int contract_main(const contract_driver *tested_driver, const struct CMUnitTest *own,
                   size_t own_count)
 {
-    struct CMUnitTest all[COMMON_TESTS + MAX_DRIVER_TESTS];
+    struct CMUnitTest *all = calloc(COMMON_TESTS + own_count, sizeof(*all));
+    int failed;
 
+    if (!all)
+        return 1;
     driver = tested_driver;
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY")); /* a pattern: test_c1_* */
     memcpy(all, common_tests, sizeof(common_tests));
-    for (size_t i = 0; i < own_count && i < MAX_DRIVER_TESTS; i++) {
+    for (size_t i = 0; i < own_count; i++) {
         all[COMMON_TESTS + i] = own[i];
         all[COMMON_TESTS + i].setup_func = set_up;
         all[COMMON_TESTS + i].teardown_func = tear_down;
     }
-    return _cmocka_run_group_tests(tested_driver->name, all, COMMON_TESTS + own_count, NULL, NULL);
+    failed =
+        _cmocka_run_group_tests(tested_driver->name, all, COMMON_TESTS + own_count, NULL, NULL);
+    free(all);
+    return failed;
 }
