@@ -13,7 +13,8 @@ local commands = {
     {'DEL', key}, {'TIME'}, {'EXISTS', key}, {'PUBLISH', key, ''}, {'PUBSUB', 'NUMSUB', key},
     -- strings
     {'GET', key}, {'SET', key, '1', 'PX', '1000'}, {'INCR', key}, {'PERSIST', key},
-    {'PEXPIRE', key, '1000'}, {'PEXPIREAT', key, '1'}, {'DEL', key},
+    {'MGET', key}, {'SETRANGE', key, '0', ''}, {'PEXPIRE', key, '1000'}, {'PEXPIREAT', key, '1'},
+    {'DEL', key},
     -- hashes
     {'HSET', key, 'a', '1'}, {'HSETNX', key, 'a', '1'}, {'HGET', key, 'a'}, {'HMGET', key, 'a'},
     {'HGETALL', key}, {'HINCRBY', key, 'a', '1'}, {'HLEN', key}, {'HEXISTS', key, 'a'},
@@ -22,7 +23,7 @@ local commands = {
     {'ZADD', key, '1', 'a'}, {'ZSCORE', key, 'a'}, {'ZCARD', key}, {'ZCOUNT', key, '0', '1'},
     {'ZRANGE', key, '0', '0'}, {'ZRANGEBYSCORE', key, '0', '1'}, {'ZSCAN', key, '0'},
     {'ZREMRANGEBYSCORE', key, '0', '0'}, {'ZREM', key, 'a'}, {'ZPOPMAX', key},
-    {'SADD', key, 'a'}, {'SMEMBERS', key}, {'DEL', key},
+    {'ZREMRANGEBYRANK', key, '0', '0'}, {'SADD', key, 'a'}, {'SMEMBERS', key}, {'DEL', key},
     -- streams
     {'XGROUP', 'CREATE', key, GROUP, '0', 'MKSTREAM'}, {'XADD', key, '*', 'j', ''}, {'XLEN', key},
     {'XRANGE', key, '-', '+', 'COUNT', '1'}, {'XREVRANGE', key, '+', '-', 'COUNT', '1'},
