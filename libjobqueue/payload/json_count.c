@@ -48,10 +48,10 @@ static int open_bracket(jobq_reader *r, bracket_frame *stack, int *depth, size_t
 
 static int close_bracket(jobq_reader *r, const bracket_frame *stack, int *depth, size_t at)
 {
-    const bracket_frame *top = &stack[*depth - 1];
+    const bracket_frame *top = *depth > 0 ? &stack[*depth - 1] : NULL;
     uint32_t count;
 
-    if (*depth == 0 || top->closer != r->p[at])
+    if (!top || top->closer != r->p[at])
         return jobq__json_malformed(r, at, "unmatched closing bracket");
     if (top->commas > 0 && !top->has_value)
         return jobq__json_malformed(r, at, "a value is missing after a ','");
