@@ -88,6 +88,8 @@ static const char tail[] =
     "A queue exceeded its threshold, or a health check found a problem.\n"
     ".It 12\n"
     "An inline worker exceeded its memory limit.\n"
+    ".It 13\n"
+    "A running job was interrupted, for example by a second signal.\n"
     ".El\n"
     ".Sh EXAMPLES\n"
     "Push a job and run it:\n"
