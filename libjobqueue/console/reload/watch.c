@@ -10,7 +10,7 @@
 #include "util/alloc.h"
 #include "util/platform.h"
 
-enum { MAX_FILES = 50000 };
+enum { MAX_FILES = 65536 }; /* a power of two, because the list grows by doubling */
 
 typedef struct {
     uint64_t device, inode;
