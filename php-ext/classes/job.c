@@ -11,7 +11,8 @@
 zend_class_entry *php_jobq_ce_job;
 static zend_object_handlers handlers;
 
-/* Property indexes, in the order of the stub, which documents them. Integers are contiguous. */
+/* Property indexes, in the order of the stub, which documents them. The integer properties must be
+ * adjacent, start at P_VERSION and have the order of integer_fields. */
 enum {
     P_ID,
     P_NAME,

@@ -1,8 +1,8 @@
 /* SPDX-License-Identifier: MIT
  *
  * Interim settlements are store writes that update a reserved job without ending it. They store its
- * progress, or release its unique key if the job is unique only until it starts. Jobs that use
- * neither cost only a check of the child's progress counter.
+ * progress, or release its unique key if the job is unique only until it starts. For all other
+ * jobs, this module only checks whether the child has reported progress.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_PROGRESS_H
 #define JOBQ_WORKER_SCHEDULER_PROGRESS_H
@@ -24,8 +24,10 @@ int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Appends interim settlements (progress, key release) after the first n. Returns the new count. */
 size_t jobq__progress_add_settlements(jobq__scheduler *scheduler, size_t n);
 bool jobq__settlement_is_interim(const jobq_settlement *settlement);
+/* Handles the store's reply to an interim settlement. */
 void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *inflight,
                              const jobq_settlement *settlement);
+/* Tells the scheduling policy (scheduler->input) when progress must next be written. */
 void jobq__progress_update_input(jobq__scheduler *scheduler);
 
 #endif

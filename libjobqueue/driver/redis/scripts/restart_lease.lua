@@ -1,6 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Restarts an expired lease, because the worker has just reserved a job in another queue.
+-- Renews a worker's lease in one queue if it has expired. Redis keeps a lease per worker and queue,
+-- but a worker must be alive in all of its queues or in none. Reserving a job renews an expired
+-- lease in that job's queue only, so the client then runs this script for each of its queues.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  worker id
