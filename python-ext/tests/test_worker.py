@@ -17,6 +17,7 @@ import os
 import signal
 import sys
 import threading
+import time
 import weakref
 from collections.abc import Callable
 from pathlib import Path
@@ -780,6 +781,57 @@ def test_a_worker_runs_in_the_main_thread_only(queue: Queue) -> None:
     thread.start()
     thread.join()
     assert len(errors) == 1 and "main thread" in str(errors[0])
+
+
+def in_coroutine(function: Callable[[], Any]) -> Any:
+    async def call() -> Any:
+        return function()
+
+    return asyncio.run(call())
+
+
+def test_run_next_in_a_coroutine(queue: Queue) -> None:
+    worker = Worker(queue).handle("a", lambda job, payload: payload * 2)
+    worker.middleware(lambda job, payload, call_next: call_next() + 1)
+    id = queue.push("a", 20, track=True)
+    assert in_coroutine(worker.run_next) and not in_coroutine(worker.run_next)
+    assert queue.wait(id, 0) == 41
+
+
+def test_run_next_in_a_coroutine_applies_the_timeout(queue: Queue) -> None:
+    worker = Worker(queue).handle("a", lambda job, payload: time.sleep(60), timeout=0.1, tries=1)
+    id = queue.push("a")
+    with pytest.raises(jobqueue.QueueError) as raised:
+        in_coroutine(worker.run_next)
+    assert raised.value.error_code == "restart_required"
+    assert queue.find(id).reason == "timed_out"
+
+
+@pytest.mark.parametrize(
+    "register",
+    [
+        lambda worker, callback: worker.handle("b", callback),
+        lambda worker, callback: worker.register(jobqueue.task("b")(callback)),
+        lambda worker, callback: worker.handle("b", must_not_run, failed=callback),
+        lambda worker, callback: worker.middleware(callback),
+        lambda worker, callback: worker.on("job.processing", callback),
+        lambda worker, callback: worker.resolver(lambda name: callback),
+    ],
+)
+def test_run_next_in_a_coroutine_refuses_async_callbacks(queue: Queue, register) -> None:
+    async def callback() -> None:
+        pass
+
+    worker = register(Worker(queue).handle("a", must_not_run), callback)
+    before = queue.find(queue.push("a"))
+    with pytest.raises(RuntimeError, match="arun_pending"):
+        in_coroutine(worker.run_next)
+    assert queue.find(before.id) == before
+
+
+def test_run_next_in_a_coroutine_fails_a_job_that_returns_an_awaitable(queue: Queue) -> None:
+    info = in_coroutine(lambda: run_one(queue, lambda job, payload: asyncio.sleep(0)))
+    assert info is not None and "cannot await" in info.last_error["message"]
 
 
 def test_worker_cannot_run_inside_an_event_loop_or_another_worker(queue: Queue) -> None:

@@ -314,10 +314,11 @@ class Attempt:
         A synchronous middleware gets the final result, even from an async handler. An async
         middleware gets an awaitable, even from a synchronous handler.
         """
+        caller_is_async = is_loop_running() and not self.runner.blocks_caller_loop
         if not is_awaitable(result):
             check_result(result)
-            return _as_awaitable(result) if is_loop_running() else result
-        if is_loop_running():
+            return _as_awaitable(result) if caller_is_async else result
+        if caller_is_async:
             self.call_next_coroutines += (await_result(result),)
             return self.call_next_coroutines[-1]
         ok, value = self.runner.wait(result, contextvars.copy_context())

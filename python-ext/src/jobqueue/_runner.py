@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import inspect
 import os
 import selectors
 import warnings
@@ -62,6 +63,7 @@ class Runner:
     def __init__(self, core: _core.Worker) -> None:
         self._core = core
         self.cancelled = False  # the current job was interrupted by cancelling its task
+        self.blocks_caller_loop = False  # a coroutine called run_next(), so nothing can be awaited
         self._loop: _EventLoop | None = None
         self._selector: selectors.EpollSelector | None = None
 
@@ -88,6 +90,13 @@ class Runner:
         A timeout or hard stop cancels the task. Raising from the signal handler, as for synchronous
         code, could hit the event loop's own code and break the loop.
         """
+        if self.blocks_caller_loop:
+            if inspect.iscoroutine(value):
+                value.close()
+            return False, RuntimeError(
+                "a callback returned an awaitable, which run_next() cannot await inside a running "
+                "event loop; in a test, use jobqueue.testing.JobTester.arun_pending()"
+            )
         loop = self.event_loop()
         task = loop.create_task(await_result(value), context=context)
         self._core.set_cancel_callback(lambda: self._cancel(task))

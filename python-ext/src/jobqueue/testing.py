@@ -144,7 +144,7 @@ class JobTester:
         """
         worker, count = self.worker, 0
         own_runner = worker._runner
-        with _running_worker(in_thread=True), ThreadPoolExecutor(1, "jobqueue-test") as thread:
+        with _running_worker(allow_loop=True), ThreadPoolExecutor(1, "jobqueue-test") as thread:
             worker._runner = runner = _TestLoopRunner(worker._core, asyncio.get_running_loop())
             try:
                 while self._check_run(await self._run_next_in(thread, runner), count, raise_errors):

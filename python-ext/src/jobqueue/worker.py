@@ -14,6 +14,7 @@ import sys
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from itertools import chain
 from typing import Any, NamedTuple, NoReturn
 
 from . import _core, _process
@@ -38,6 +39,7 @@ class _Handler(NamedTuple):
     function: Handler
     failed: Handler | None
     concurrent: bool  # several of its jobs may run at once in a child
+    is_async: bool
 
 
 class Worker:
@@ -49,8 +51,8 @@ class Worker:
     or TypeError.
 
     Register everything before run(); the registration methods return self. A worker runs in the
-    main thread, outside any event loop, and only one may run per process. stop(), ready() and
-    statistics() are thread-safe. See doc/guides/forking.md for what the children inherit.
+    main thread, and only one may run per process. Call run() outside any event loop. stop(),
+    ready() and statistics() are thread-safe. doc/guides/forking.md says what children inherit.
     """
 
     def __init__(
@@ -93,7 +95,7 @@ class Worker:
             function, options = handler.function, {**handler.options, **options}
         failed, concurrent, options = split_options(name, function, options)
         self._core.handle(name, version, options)
-        self._handlers.append(_Handler(name, call, failed, concurrent))
+        self._handlers.append(_Handler(name, call, failed, concurrent, is_async(function)))
         return self
 
     def register(self, *tasks: Task[..., Any]) -> Worker:
@@ -188,9 +190,26 @@ class Worker:
         If the job times out or is stopped, its outcome is stored and QueueError (error_code
         "restart_required") is raised, now and on every later call. StoreError is raised when the
         store stays unavailable.
+
+        In a coroutine, such as an async test, the job blocks the event loop. A worker that has a
+        resolver or an async callback raises RuntimeError there, before it reserves a job.
         """
-        with _running_worker():
-            return self._run_one(queues)
+        in_loop = is_loop_running()
+        with _running_worker(allow_loop=not (in_loop and self._may_await())):
+            self._runner.blocks_caller_loop = in_loop
+            try:
+                return self._run_one(queues)
+            finally:
+                self._runner.blocks_caller_loop = False
+
+    def _may_await(self) -> bool:
+        """Returns whether a callback is async, or a resolver could supply one."""
+        callbacks = [*self._middleware, *chain.from_iterable(self._listeners.values())]
+        return (
+            self._resolver is not None
+            or any(handler.is_async or is_async(handler.failed) for handler in self._handlers)
+            or any(map(is_async, callbacks))
+        )
 
     def _run_one(self, queues: str | Iterable[str]) -> bool:
         self._stopped = False
@@ -368,17 +387,18 @@ class Worker:
 
 
 @contextmanager
-def _running_worker(in_thread: bool = False) -> Iterator[None]:
+def _running_worker(allow_loop: bool = False) -> Iterator[None]:
     """Checks that a worker may run here, and installs the signal handler that interrupts jobs.
 
-    `in_thread` means that the caller runs the jobs in another thread, outside its event loop.
+    `allow_loop` means that the jobs will not start a second event loop in this thread.
     """
     global _running
     if threading.current_thread() is not threading.main_thread():
         raise RuntimeError("a worker must run in the main thread")
-    if is_loop_running() and not in_thread:
+    if is_loop_running() and not allow_loop:
         raise RuntimeError(
-            "a worker cannot be started from a running event loop; in a test, use "
+            "a worker cannot be started from a running event loop, except by run_next() with only "
+            "synchronous callbacks and no resolver; in a test, use "
             "jobqueue.testing.JobTester.arun_pending()"
         )
     if _running:
