@@ -47,9 +47,11 @@ final class DoctrineConnections
      * Rolls back and logs transactions that were left open. Later writes would join them and never be committed.
      *
      * @param array<string, int> $keep an earlier result of transactionLevels(); those transactions stay open
+     * @return list<string> the names of the connections that had such a transaction
      */
-    public function rollBackAbandoned(array $keep = []): void
+    public function rollBackAbandoned(array $keep = []): array
     {
+        $names = [];
         foreach ($this->connected() as $name => $connection) {
             // Without auto-commit, Doctrine always keeps one transaction open.
             $level = max($keep[$name] ?? 0, $connection->isAutoCommit() ? 0 : 1);
@@ -64,7 +66,10 @@ final class DoctrineConnections
                 $connection->close(); // The database discards the transaction, if it still exists.
             }
             $this->logger->error('Rolled back a transaction that was left open on the Doctrine connection "{connection}".', ['connection' => $name]);
+            $names[] = $name;
         }
+
+        return $names;
     }
 
     /** @return array<string, Connection> by name */
