@@ -44,13 +44,33 @@ def test_a_transaction_left_open_does_not_swallow_later_writes(pool, ending):
     listen = """$this->events->addListener(Event\\WorkerMessageFailedEvent::class,
         fn () => $this->db->insert('pids', ['pid' => 2]))"""
     pool.send(
-        f"$this->db->beginTransaction(); $this->db->insert('pids', ['pid' => 1]); {ending}",
+        f"""if (! $this->first()) return;
+        $this->db->beginTransaction(); $this->db->insert('pids', ['pid' => 1]); {ending}""",
         "$this->db->insert('pids', ['pid' => 3])",
     )
-    output = pool.work("async", "--limit=2", on_boot=f"{CONNECT}; {listen}").output()
+    output = pool.work("async", "--stop-when-empty", on_boot=f"{CONNECT}; {listen}").output()
     rows = pool.run("return $this->db->fetchFirstColumn('SELECT pid FROM pids')")
-    assert rows == ([2, 3] if "throw" in ending else [3])
+    assert rows == [2, 3]
     assert output.count('left open on the Doctrine connection "default"') == 1
+
+
+def test_a_handler_that_returns_inside_a_transaction_fails(pool):
+    pool.send("$this->db->beginTransaction(); $this->db->insert('pids', ['pid' => 1])")
+    pool.work("async", "--stop-when-empty", on_boot=CONNECT).output()
+    assert (pool.events("Handled"), len(pool.events("Failed"))) == ([], 3)
+    error = 'returned inside a transaction on the Doctrine connection "default"'
+    assert error in pool.console("messenger:failed:show").output()
+
+
+def test_a_retry_repeats_a_successful_handler_whose_writes_were_rolled_back(pool):
+    pool.send(
+        """$this->db->beginTransaction();
+        $this->db->insert('pids', ['pid' => 1]);
+        if ($this->first()) $this->state['second handler throws'] = true; else $this->db->commit()"""
+    )
+    pool.work("async", "--stop-when-empty", on_boot=CONNECT).output()
+    assert pool.events("Handled") == [["async", 1]]
+    assert pool.run("return $this->db->fetchFirstColumn('SELECT pid FROM pids')") == [1]
 
 
 def test_a_transaction_that_listeners_manage_is_left_to_them(pool):
@@ -101,6 +121,19 @@ def test_a_timeout_rolls_back_the_transaction_of_the_handler(pool):
     wait_until(lambda: pool.events("Handled"))
     assert pool.events("Handled") == [["async", 1]]
     assert pool.run("return $this->db->fetchOne('SELECT count(*) FROM pids')") == 1
+
+
+@pytest.mark.slow
+@pytest.mark.skipif("JOBQUEUE_TEST_POSTGRES" not in os.environ, reason="needs PostgreSQL")
+def test_postgresql_cancels_the_query_of_a_killed_child(pool):
+    """A retry can take the lock only if the server has ended the query of the first attempt."""
+    pool.send(
+        f"""$this->postgres->fetchOne('SELECT pg_advisory_lock({os.getpid()})');
+        if ($this->first()) $this->postgres->fetchOne('SELECT pg_sleep(60)')"""
+    )
+    pool.work("async", "--timeout=3")
+    wait_until(lambda: pool.events("Handled") or len(pool.events("Failed")) == 3)
+    assert pool.events("Handled") == [["async", 1]]
 
 
 @pytest.mark.parametrize("preload", ["--preload", "--no-preload"])

@@ -11,6 +11,7 @@ doctrine:
         connections:
             default: { driver: pdo_sqlite, path: '%env(TEST_DIRECTORY)%/app.db' }
             messages: { driver: pdo_sqlite, path: '%env(TEST_DIRECTORY)%/messages.db' }
+            postgres: { driver: pdo_pgsql, charset: utf8, url: '%env(default::JOBQUEUE_TEST_POSTGRES)%' }
 
 framework:
     secret: test

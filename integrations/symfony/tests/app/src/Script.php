@@ -26,6 +26,7 @@ final class Script implements ResetInterface
     public function __construct(
         private readonly MessageBusInterface $bus,
         private readonly Connection $db,
+        #[Autowire(service: 'doctrine.dbal.postgres_connection')] private readonly Connection $postgres,
         private readonly EventDispatcherInterface $events,
         #[Autowire(service: 'messenger.receiver_locator')] private readonly ContainerInterface $transports,
     ) {
@@ -42,6 +43,14 @@ final class Script implements ResetInterface
     public function handle(Run $message): void
     {
         $this->run($message->code);
+    }
+
+    #[AsMessageHandler(priority: -1)]
+    public function handleSecond(Run $message): void
+    {
+        if (isset($this->state['second handler throws'])) {
+            throw new \DomainException();
+        }
     }
 
     public function run(string $code): mixed
