@@ -6,6 +6,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Container\Container;
 use Illuminate\Contracts\Queue\Job as JobContract;
+use Illuminate\Queue\CallQueuedHandler;
 use Illuminate\Queue\Jobs\Job as Base;
 use JobQueue\Job as Native;
 use JobQueue\LeaseLost;
@@ -91,6 +92,14 @@ final class Job extends Base implements JobContract
     public function payload()
     {
         return $this->decoded ??= parent::payload();
+    }
+
+    /** An application that binds its own CallQueuedHandler keeps it. */
+    protected function resolve($class)
+    {
+        $isStockHandler = $class === CallQueuedHandler::class && ! $this->container->bound($class);
+
+        return parent::resolve($isStockHandler ? GuardedCallQueuedHandler::class : $class);
     }
 
     private function settle(\Closure $operation): void

@@ -143,10 +143,15 @@ def test_redis_used_during_boot_keeps_its_database(app):
 
 @differential
 def test_looping_listener_can_roll_back_a_leaked_transaction(app):
-    app.on_boot("Queue::looping(function () { DB::rollBack(0); });")
+    app.on_boot(
+        r"""
+        Queue::after(function () { DB::beginTransaction(); insert('leaked'); });
+        Queue::looping(function () { DB::rollBack(0); });
+        """
+    )
     app.php(
         r"""
-        dispatch(job('leaks', function () { DB::beginTransaction(); insert('leaked'); }));
+        dispatch(job('first'));
         dispatch(job('next', fn () => insert('kept')));
         """
     )
