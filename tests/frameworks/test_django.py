@@ -352,6 +352,25 @@ def test_an_unfinished_atomic_block_does_not_swallow_later_writes(project):
     )
 
 
+@pytest.mark.parametrize("processes", [0, 1])
+def test_a_task_that_returns_inside_a_transaction_fails(project, processes):
+    project.run(
+        f"""
+        results = [leave_atomic_open.enqueue(), aleave_atomic_open.enqueue()]
+        results.append(write_without_autocommit.enqueue(commit=False))
+        native_leave_atomic_open.delay()
+        native_aleave_atomic_open.delay()
+        write_without_autocommit.enqueue(commit=True)
+        work("--processes={processes}")
+        errors = [str(job.last_error) for job in backend.queue.dead()]
+        assert len(errors) == 5 and all("inside a transaction" in e for e in errors), errors
+        for result in results:
+            assert [status for _, status in signals_of(result)] == ["READY", "RUNNING", "FAILED"]
+        assert notes() == ["commit=True"]
+        """
+    )
+
+
 def test_native_async_tasks_use_the_orm_concurrently(project):
     project.run(
         """

@@ -265,11 +265,17 @@ class Attempt:
                 return
             if self._interrupt()[0]:  # a listener swallowed the interrupt
                 return
+        depths = _process.django_atomic_depths()
         context = contextvars.copy_context()
         ok, value = self.core.call(context.run, self._entry_point())
         try:
             if value is not None and ok:
                 ok, value = self.runner.complete(value, context)
+            if ok:
+                try:
+                    _process.reject_open_django_transactions(depths)
+                except Exception as error:
+                    ok, value = False, error
             self._finish_handler(ok, value)
         finally:
             del value  # avoids a reference cycle through an exception's traceback

@@ -312,6 +312,49 @@ def close_old_django_connections(is_child: bool) -> None:
                 connection.close()
 
 
+def django_atomic_depths() -> dict[str, int]:
+    """The depth of nested atomic() blocks on this thread's connections, by alias."""
+    return {connection.alias: _atomic_depth(connection) for connection in _django_connections()}
+
+
+def reject_open_django_transactions(depths: dict[str, int]) -> None:
+    """Rolls back the transactions that a handler left open, and raises RuntimeError if it did.
+
+    `depths` is the result of django_atomic_depths() before the handler. Those blocks stay open.
+    """
+    aliases = []
+    for connection in _django_connections():
+        depth = depths.get(connection.alias, 0)
+        if _atomic_depth(connection) > depth:
+            aliases.append(connection.alias)
+            atomic = _loaded("django.db.transaction", "atomic")(connection.alias)
+            while _atomic_depth(connection) > depth:
+                atomic.__exit__(RuntimeError, None, None)
+        if _in_manual_transaction(connection):
+            aliases.append(connection.alias)
+            connection.rollback()
+    if aliases:
+        raise RuntimeError(
+            f'the handler returned inside a transaction on the Django database "{aliases[0]}", so '
+            "its writes were rolled back; commit or roll back before returning"
+        )
+
+
+def _atomic_depth(connection: Any) -> int:
+    return 1 + len(connection.savepoint_ids) if connection.in_atomic_block else 0
+
+
+def _in_manual_transaction(connection: Any) -> bool:
+    """Whether statements have run since set_autocommit(False) or the last commit after it."""
+    if connection.autocommit or connection.in_atomic_block:
+        return False
+    return connection.settings_dict["AUTOCOMMIT"] and any(
+        isinstance(connection.connection, _loaded(module, name) or ())
+        and test(connection.connection)
+        for module, name, test in _TRANSACTION_TESTS
+    )
+
+
 def in_transaction() -> bool:
     """Whether a database connection is in a transaction. Too slow to call after every job."""
     for module, name, test in _TRANSACTION_TESTS:

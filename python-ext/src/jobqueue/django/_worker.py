@@ -22,6 +22,7 @@ from django.utils.json import normalize_json
 
 from .._callbacks import is_async
 from .._core import Job
+from .._process import django_atomic_depths, reject_open_django_transactions
 from ..records import JobInfo
 from ..worker import Worker
 from ._discovery import declared, discover
@@ -99,7 +100,9 @@ def _with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:
     async def call(*args: Any) -> Any:
         async with ThreadSensitiveContext():
             try:
-                return await function(*args)
+                value = await function(*args)
+                await sync_to_async(reject_open_django_transactions)({})
+                return value
             finally:
                 await sync_to_async(connections.close_all)()
 
@@ -121,11 +124,15 @@ class _TaskRunner:
 
     def run(self, job: Job, payload: Any) -> Any:
         result, args = self._start(job, payload)
-        return self._finish(job, result, self.task.func(*args, **result.kwargs))
+        depths = django_atomic_depths()
+        value = self.task.func(*args, **result.kwargs)
+        reject_open_django_transactions(depths)  # before task_finished reports a success
+        return self._finish(job, result, value)
 
     async def arun(self, job: Job, payload: Any) -> Any:
         result, args = await sync_to_async(self._start)(job, payload)
         value = await self.task.func(*args, **result.kwargs)
+        await sync_to_async(reject_open_django_transactions)({})
         return await sync_to_async(self._finish)(job, result, value)
 
     def failed(self, info: JobInfo, error: BaseException | None) -> None:

@@ -107,6 +107,30 @@ def hang_in_query(id):
 @task
 def leave_atomic_open():
     transaction.atomic().__enter__()
+    Note.objects.create(text="lost")
+
+
+@task
+async def aleave_atomic_open():
+    await sync_to_async(leave_atomic_open.func)()
+
+
+@task
+def write_without_autocommit(commit):
+    transaction.set_autocommit(False)
+    Note.objects.create(text=f"commit={commit}")
+    if commit:
+        transaction.commit()
+
+
+@jobqueue.task("leave_atomic_open.native")
+def native_leave_atomic_open():
+    leave_atomic_open.func()
+
+
+@jobqueue.task("leave_atomic_open.async")
+async def native_aleave_atomic_open():
+    await aleave_atomic_open.func()
 
 
 @task
