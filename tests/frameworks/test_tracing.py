@@ -155,8 +155,9 @@ def test_php_failures_reach_sentry(peers, processes):
     assert exceptions == ["DomainException", "JobQueue\\JobTimeout"]
 
 
-def test_php_classes_pass_phpstan(php, tmp_path):
+def test_the_composer_package_passes_phpstan(php, tmp_path):
     executable, vendor = php[0], php[-1]
     command = [executable, f"-dsys_temp_dir={tmp_path}", vendor / "bin/phpstan", "analyse"]
-    options = ["--no-progress", "--memory-limit=1G", "-c", PEERS / "phpstan.neon"]
+    configuration = PEERS.parents[2] / "integrations/composer/phpstan.neon"
+    options = ["--no-progress", "--error-format=raw", "--memory-limit=1G", "-c", configuration]
     subprocess.run([*command, *options], cwd=vendor.parent, check=True)

@@ -68,6 +68,7 @@ final class FailureLogger
         assert($job !== null);
         $context = self::context($job) + ['job_attempt' => $job->attempt, 'job_outcome' => $event->data['outcome']];
         $cause = $event->data['message'] ?? $event->data['outcome'];
+        assert(is_string($cause));
         $exception = $event->data['exception'] ?? null;
         if ($exception instanceof \Throwable) {
             $context['exception'] = $exception;

@@ -36,6 +36,7 @@ final class TracedQueue
         // The id, and a queue name that comes from a default, are known only after the push.
         $queue->on('job.pushed', function (Event $event): void {
             if ($this->pushSpan) {
+                assert(is_string($event->data['id']) && is_string($event->data['name']));
                 Spans::describeJob($this->pushSpan, 'send', (string) $event->queue, $event->data['id'], $event->data['name']);
                 $this->pushSpan = null;
             }
@@ -48,6 +49,7 @@ final class TracedQueue
         return $this->inSpan('send', function (SpanInterface $span) use ($job, $payload, $options): string {
             $this->pushSpan = $span;
             try {
+                // @phpstan-ignore argument.type (the extension validates the options)
                 return $this->queue->push($job, $payload, ...self::withTraceContext($options));
             } finally {
                 $this->pushSpan = null;
@@ -62,6 +64,7 @@ final class TracedQueue
      */
     public function pushStatement(string|object $job, mixed $payload = null, mixed ...$options): array
     {
+        // @phpstan-ignore argument.type (the extension validates the options)
         return $this->inSpan('create', fn () => $this->queue->pushStatement($job, $payload, ...self::withTraceContext($options)));
     }
 

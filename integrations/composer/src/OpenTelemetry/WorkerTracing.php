@@ -78,7 +78,8 @@ final class WorkerTracing
     {
         $this->hasOutcome = true;
         if ($this->span && $event->name === 'job.exception') {
-            Spans::recordError($this->span, $event->data['exception']);
+            $error = $event->data['exception'];
+            Spans::recordError($this->span, $error instanceof \Throwable ? $error : null);
         }
     }
 

@@ -33,6 +33,7 @@ trait InteractsWithJobs
     protected function jobQueue(): Queue
     {
         return $this->jobQueue ??= (new Queue('memory:'))->on('job.pushed', function (Event $event): void {
+            assert(is_string($event->data['id']));
             $job = $this->jobQueue()->find($event->data['id']);
             assert($job !== null);
             $this->pushedJobs[] = $job;

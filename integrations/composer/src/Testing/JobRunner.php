@@ -31,7 +31,8 @@ final class JobRunner
             $this->started = $event->job;
         });
         $worker->on('job.exception', function (Event $event): void {
-            $this->exception = $event->data['exception'];
+            $error = $event->data['exception'];
+            $this->exception = $error instanceof \Throwable ? $error : null;
         });
     }
 
