@@ -20,6 +20,14 @@ jobs:
       - uses: actions/checkout@v4
       - uses: docker://rhysd/actionlint:1.7.7
 
+  ruff:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v4
+      - uses: mamba-org/setup-micromamba@v2
+      - run: micromamba create --yes --prefix "$RUNNER_TEMP/ruff" --override-channels --channel conda-forge ruff
+      - run: '"$RUNNER_TEMP/ruff/bin/ruff" check'
+
   check:
     name: ./dev ${{ matrix.command }}
     runs-on: ubuntu-latest

@@ -67,6 +67,11 @@ lint() {
     lint_step columns check_line_length
     lint_step black check_python_format
     lint_step mypy python_types
+    if command -v ruff >/dev/null; then
+        lint_step ruff ruff check --no-cache "$ROOT"
+    else
+        printf '%-16s not installed (Debian has no package); the Python code was not checked with it\n' ruff
+    fi
     lint_step shellcheck shellcheck -x -S warning $(shell_files)
     if command -v actionlint >/dev/null; then
         lint_step actionlint actionlint "$ROOT"/.github/workflows/*.yml

@@ -29,9 +29,9 @@ async def read_report(id: str, wait: float = Query(0, ge=0, le=30)):
     except WaitTimeout:
         return JSONResponse({"id": id}, status_code=202)
     except (NotFound, ValueError):  # ValueError: not a valid job id
-        raise HTTPException(404, "There is no such report.")
+        raise HTTPException(404, "There is no such report.") from None
     except JobDead:
-        raise HTTPException(500, "The report could not be built.")
+        raise HTTPException(500, "The report could not be built.") from None
 
 
 @app.exception_handler(StoreError)

@@ -27,7 +27,7 @@ async def fetch_rates(job: Job, currencies: list[str]) -> None:
     if job.attempt == 1:
         raise RetryAfter(0.2, "the bank's API is rate-limiting us")
     rates = await asyncio.gather(*(rate(currency) for currency in currencies))
-    print("rates:", ", ".join(f"{c} {r:.2f}" for c, r in zip(currencies, rates)))
+    print("rates:", ", ".join(f"{c} {r:.2f}" for c, r in zip(currencies, rates, strict=True)))
 
 
 async def rate(currency: str) -> float:

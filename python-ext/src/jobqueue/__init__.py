@@ -8,7 +8,7 @@
 
     send_invoice.push(Queue("sqlite:queue.db"), invoice=7)
 """
-from . import _client_libraries  # must precede every import of _core
+from . import _client_libraries  # noqa: F401 - must precede every import of _core
 from . import console
 from ._arguments import register_type
 from ._core import Job, version as __version__

@@ -167,7 +167,7 @@ class _Builder:
     ) -> Converter:
         """Returns the converter of a class or alias that may have type arguments."""
         given = [self.build(argument, scope) for argument in arguments]
-        inner = Scope(origin, dict(zip(getattr(origin, "__parameters__", ()), given)))
+        inner = Scope(origin, dict(zip(getattr(origin, "__parameters__", ()), given, strict=False)))
         return self._once((origin, *given), origin.__name__, lambda: build(inner))
 
     def _alias(self, scope: Scope) -> Converter:
@@ -185,7 +185,7 @@ class _Builder:
                 if origin is not None and (variables := getattr(origin, "__parameters__", ())):
                     outer = scopes.get(cls, Scope(cls))
                     given = [self.build(argument, outer) for argument in typing.get_args(base)]
-                    scopes[origin] = Scope(origin, dict(zip(variables, given)))
+                    scopes[origin] = Scope(origin, dict(zip(variables, given, strict=False)))
         return scopes
 
     def _record(self, scope: Scope) -> Converter:

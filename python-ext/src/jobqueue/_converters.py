@@ -398,7 +398,7 @@ class Record(Converter):
         # Queue.push() stores a named tuple as a list, and PHP does so with an empty array.
         if isinstance(value, list):
             if len(value) <= (len(self._fields) if issubclass(self.cls, tuple) else 0):
-                value = dict(zip(self._fields, value))
+                value = dict(zip(self._fields, value, strict=False))
         if not isinstance(value, dict):
             raise self.mismatch(value)
         self._check_names(value)
