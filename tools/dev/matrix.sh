@@ -23,6 +23,7 @@ Debian packages are built                                | build_debs
 apt installs them                                        | install_debs
 the program runs                                         | check_program
 the extension is loaded                                  | check_extension
+pytest finds the job_tester fixture                      | check_pytest_plugin
 README.md'"'"'s first programs run                             | check_readme
 PHP, Python and C share jobs on every store              | check_stores
 C programs build against the -dev package                | check_library

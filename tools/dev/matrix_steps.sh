@@ -40,6 +40,12 @@ check_program() {
     man -w jobqueue
 }
 
+check_pytest_plugin() {
+    cd "$(mktemp -d)"
+    echo 'def test_fixture(job_tester): job_tester.assert_not_pushed()' >test_fixture.py
+    python3 -m pytest -q test_fixture.py
+}
+
 # On every store, push jobs from each language and process them in another.
 check_stores() {
     local dsn
