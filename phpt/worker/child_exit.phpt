@@ -18,6 +18,9 @@ require 'Monolog/autoload.php';
 use JobQueue\{Queue, Worker};
 use Monolog\Handler\{BufferHandler, StreamHandler};
 
+// PHP 8.4 reports a deprecation when it compiles the Logger of Debian 12's Monolog.
+@class_exists(Monolog\Logger::class);
+
 class Cleanup
 {
     public function __construct(private string $owner) {}
