@@ -379,6 +379,7 @@ def test_doctor_counts_reserve_calls_as_a_worker(queue: Queue, dsn: str) -> None
     with sqlite3.connect(dsn.partition("?")[0].removeprefix("sqlite://")) as file:
         for table in ("jobqueue_ready", "jobqueue_job"):
             file.execute(f"UPDATE {table} SET available_at = available_at - 120000")
+    file.close()
     queue.push("b", queue="other")
     assert queue.reserve("other") is not None
     assert len(problems()) == 1 and '"unserved" has 2 ready jobs' in problems()[0]
