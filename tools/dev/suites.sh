@@ -103,12 +103,17 @@ run_together() {
     for suite; do report_suite "$suite"; done
 }
 
-# build_for_suites SUITE...: builds what the suites need. The unit and contract suites need only their own programs.
+# build_for_suites SUITE...: builds what the suites need. The unit and contract suites need only their own programs,
+# and the Python suite needs only its module.
 build_for_suites() {
     local suite
     if [[ $* =~ ^((unit|contract)\ ?)+$ ]]; then
         # shellcheck disable=SC2046 # word splitting is intended
         build_target all $(for suite; do suite_files "$suite"; done)
+        return
+    elif [ "$*" = python ]; then
+        build_library
+        locked make_python
         return
     fi
     build_all
