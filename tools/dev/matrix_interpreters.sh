@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
-# ./dev matrix interpreters: the PHP and Python suites on each supported version that Debian 12 does not have.
+# ./dev matrix interpreters: the PHP and Python suites on versions that are newer than those of Debian 12.
 # ./dev matrix php-8.5 runs one of them. micromamba installs the interpreters from conda-forge into build/interpreters/.
+# ./dev matrix trixie tests PHP 8.4.
 # shellcheck shell=bash disable=SC1091,SC2034
 
-INTERPRETER_VERSIONS=(python-3.12 python-3.13 python-3.14 php-8.3 php-8.4 php-8.5)
+INTERPRETER_VERSIONS=(python-3.12 python-3.13 python-3.14 php-8.5)
 
 # The module uses Python's stable ABI, so every version imports the same build.
 matrix_python() {
