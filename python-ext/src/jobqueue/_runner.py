@@ -11,7 +11,7 @@ import warnings
 import weakref
 from collections.abc import Awaitable, Callable, Generator, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, no_type_check
 
 from . import _core
 from ._callbacks import await_result, check_result, generator_error, is_awaitable
@@ -48,6 +48,8 @@ class _EventLoop(asyncio.SelectorEventLoop):
 
     abandoned_thread = False
 
+    # The inherited signature needs TypeVarTuple, which the mypy of Debian 12 does not support.
+    @no_type_check
     def run_in_executor(self, executor: Any, func: Callback, *args: Any) -> asyncio.Future[Any]:
         future = super().run_in_executor(executor, func, *args)
         future.add_done_callback(self._executor_call_done)
