@@ -95,9 +95,12 @@ def test_programs_are_checked(directory: Path) -> None:
 
 @pytest.mark.slow
 def test_stub_matches_the_module(directory: Path) -> None:
-    pytest.importorskip("mypy")
+    stubtest = pytest.importorskip("mypy.stubtest")
+    # The stub cannot use @disjoint_base, because older versions of mypy reject that decorator.
+    knows_decorator = hasattr(stubtest.parse_options(["jobqueue"]), "ignore_disjoint_bases")
+    options = ["--ignore-disjoint-bases"] if knows_decorator else []
     result = subprocess.run(
-        [sys.executable, "-m", "mypy.stubtest", "jobqueue._core"],
+        [sys.executable, "-m", "mypy.stubtest", *options, "jobqueue._core"],
         capture_output=True,
         text=True,
         cwd=directory,
