@@ -396,11 +396,20 @@ def test_children_do_not_share_a_read_position(program: Program) -> None:
     run_jobs(program, 2, application, recycle_jobs=1)
 
 
-@pytest.mark.parametrize("executor", ["ThreadPoolExecutor", "ProcessPoolExecutor"])
+@pytest.mark.parametrize(
+    "executor",
+    [
+        "ThreadPoolExecutor(1)",
+        "ProcessPoolExecutor(1, get_context('fork'))",
+        "ProcessPoolExecutor(1, get_context('forkserver'))",  # the default since Python 3.14
+    ],
+)
 def test_executor_created_before_the_fork_works(program: Program, executor: str) -> None:
     application = f"""
         import concurrent.futures
-        pool = concurrent.futures.{executor}(1)
+        from multiprocessing import get_context
+        del __file__  # otherwise the fork server runs this program again
+        pool = concurrent.futures.{executor}
         pool.submit(int).result()
         @on("a")
         def echo(job, n):

@@ -172,6 +172,7 @@ def reset_after_fork(finish: Callable[[], Any]) -> None:
         _reset_sentry()
     with _logging_errors("resetting executors after the fork"):
         _reset_executors()
+        _reset_fork_server()
     if seed := _loaded("numpy.random", "seed"):
         seed()
 
@@ -251,6 +252,12 @@ def _reset_executors() -> None:
         elif processes and isinstance(pool, processes) and not pool._shutdown_thread:
             arguments = pool._max_workers, pool._mp_context, pool._initializer, pool._initargs
             processes.__init__(pool, *arguments, max_tasks_per_child=pool._max_tasks_per_child)
+
+
+def _reset_fork_server() -> None:
+    """Only its parent can use multiprocessing's fork server, so each child starts its own."""
+    if server := _loaded("multiprocessing.forkserver", "_forkserver"):
+        server._forkserver_pid = None
 
 
 def _reset_sentry() -> None:
