@@ -76,13 +76,6 @@ int jobq__os_sync_data(int fd);
  * Fallback: recognizes only NFS and SMB, on macOS and FreeBSD. Other types are 0. */
 int jobq__os_file_system_type(const char *path, uint32_t *type_out);
 
-/* Sets or tests an open file description lock, like fcntl(). Fallback: fails with ENOTSUP, because
- * POSIX locks do not exclude other users in the same process. */
-#define JOBQ__HAS_FD_LOCKS JOBQ__LINUX
-struct flock;
-int jobq__os_lock_set(int fd, struct flock *lock);
-int jobq__os_lock_test(int fd, struct flock *lock);
-
 typedef enum { JOBQ__WATCH_ATTRIBUTES, JOBQ__WATCH_CONTENT, JOBQ__WATCH_ENTRIES } jobq__watch_kind;
 typedef struct {
     bool any, modified, replaced;
@@ -173,6 +166,12 @@ int64_t jobq__os_resident_kb(void);
 enum { JOBQ__EXIT_STATUS_UNKNOWN = INT32_MIN };
 bool jobq__os_on_exit(void (*handler)(int status));
 bool jobq__os_stdout_is_unbuffered(void);
+/* Whether the system has open file description locks. Linux and macOS do, but FreeBSD does not. */
+bool jobq__os_has_fd_locks(void);
+/* Sets or tests such a lock, like fcntl(). Fails with ENOTSUP if the system has none. */
+struct flock;
+int jobq__os_lock_set(int fd, struct flock *lock);
+int jobq__os_lock_test(int fd, struct flock *lock);
 void *jobq__memrchr(const void *p, int byte, size_t n);
 /* A condition variable whose deadline is a time of CLOCK_MONOTONIC. The wait returns an errno. */
 void jobq__os_cond_init(pthread_cond_t *cond);

@@ -121,16 +121,6 @@ int jobq__os_file_system_type(const char *path, uint32_t *type_out)
     return 0;
 }
 
-int jobq__os_lock_set(int fd, struct flock *lock)
-{
-    return fcntl(fd, F_OFD_SETLK, lock);
-}
-
-int jobq__os_lock_test(int fd, struct flock *lock)
-{
-    return fcntl(fd, F_OFD_GETLK, lock);
-}
-
 int jobq__os_watch_open(void)
 {
     return inotify_init1(IN_NONBLOCK | IN_CLOEXEC);

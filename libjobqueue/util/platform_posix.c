@@ -181,18 +181,6 @@ int jobq__os_file_system_type(const char *path, uint32_t *type_out)
 #endif
 }
 
-int jobq__os_lock_set(int fd, struct flock *lock)
-{
-    (void)fd, (void)lock;
-    return unsupported();
-}
-
-int jobq__os_lock_test(int fd, struct flock *lock)
-{
-    (void)fd, (void)lock;
-    return unsupported();
-}
-
 int jobq__os_watch_open(void)
 {
     return unsupported();

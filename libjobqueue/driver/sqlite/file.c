@@ -135,8 +135,14 @@ static void remove_orphaned_wal(const sqlite_store *store)
 int jobq__sqlite_check_file(sqlite_store *store, bool create)
 {
     struct stat st;
-    int rc = check_file_system(store);
+    int rc;
 
+    if (!jobq__os_has_fd_locks())
+        return jobq__sqlite_file_error(
+            JOBQ_ECONF, JOBQ__FATAL, 0, store,
+            "this system has no open file description locks, so another copy of SQLite in the "
+            "process could corrupt the file; use Redis, PostgreSQL or MariaDB");
+    rc = check_file_system(store);
     if (rc < 0)
         return rc;
     if (create)

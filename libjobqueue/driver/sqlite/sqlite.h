@@ -98,8 +98,7 @@ const sqlite_file_system *jobq__sqlite_file_system(const sqlite_store *store);
 int jobq__sqlite_check_file(sqlite_store *store, bool create);
 int jobq__sqlite_record_inode(sqlite_store *store);
 bool jobq__sqlite_is_same_file(const sqlite_store *store); /* not deleted or replaced since */
-/* Registers the VFS on first use and returns its name. Without open file description locks, it
- * returns the name of the default VFS. */
+/* Registers the VFS on first use and returns its name. */
 const char *jobq__sqlite_vfs(void);
 
 /* ---- error.c: each function sets the last error and returns its code ------------------------- */

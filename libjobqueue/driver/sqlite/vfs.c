@@ -406,8 +406,6 @@ const char *jobq__sqlite_vfs(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
 
-    if (!JOBQ__HAS_FD_LOCKS)
-        return "unix"; /* SQLite's own VFS, which is not safe beside another copy */
     pthread_once(&once, register_vfs);
     return vfs_name;
 }
