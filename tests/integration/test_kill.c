@@ -197,8 +197,11 @@ static void test_cause_of_crash_is_recorded(void **state)
         assert_true(pool_output_contains(p, text));
     }
     pool_assert_job(p, exited, "delayed failures=1 crashes=0 "); /* a failure, not a crash */
-    assert_true(
-        pool_output_contains(p, JOBQ__LINUX ? "the handler called exit(3)" : "called exit()"));
+#if defined(__GLIBC__) && JOBQ__LINUX /* only on_exit() reports the status */
+    assert_true(pool_output_contains(p, "the handler called exit(3)"));
+#else
+    assert_true(pool_output_contains(p, "the handler called exit()"));
+#endif
 }
 
 /* Rule M1: the event and its job are delivered once, to the next idle child. */

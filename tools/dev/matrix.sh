@@ -8,14 +8,14 @@
 # "zts" tests thread-safe PHP (tools/dev/zts.sh). "spaces" tests a clone whose path contains spaces. "servers" is
 # described in tools/dev/matrix_servers.sh.
 # "interpreters" is described in tools/dev/matrix_interpreters.sh.
-# "posix" and "cross" are described in tools/dev/matrix_platforms.sh.
+# "posix", "musl" and "cross" are described in tools/dev/matrix_platforms.sh.
 # shellcheck shell=bash disable=SC2034,SC1091
 
 . "$ROOT/tools/dev/matrix_servers.sh"
 . "$ROOT/tools/dev/matrix_interpreters.sh"
 . "$ROOT/tools/dev/matrix_platforms.sh"
 
-MATRIX=(bookworm trixie zts spaces servers interpreters posix cross)
+MATRIX=(bookworm trixie zts spaces servers interpreters posix musl cross)
 
 # "DESCRIPTION | FUNCTION of tools/dev/matrix_steps.sh [ARGUMENT]"; a failure skips the release's remaining steps
 MATRIX_STEPS='
@@ -45,6 +45,20 @@ the C suites pass with its compilers and servers         | c_suites
 mirrors() { apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' | sort -u; }
 mirror() { mirrors | grep -v security | head -n 1; }
 security_mirror() { mirrors | grep security | head -n 1; }
+
+# upstream_source DIRECTORY PACKAGE: unpacks a Debian source package into DIRECTORY/source, without Debian's patches
+upstream_source() (
+    local release state=$1/apt
+    release=$(. /etc/os-release && echo "$VERSION_CODENAME")
+    mkdir -p "$state/lists/partial" "$state/cache/archives/partial" "$1/fetched"
+    echo "deb-src $(mirror) $release main" >"$state/sources.list"
+    cd "$1/fetched" || return
+    private_apt() {
+        apt-get -o Dir::Etc::SourceList="$state/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$state/lists" \
+            -o Dir::Cache="$state/cache" -o APT::Sandbox::User=root "$@"
+    }
+    private_apt update && private_apt source --download-only "$2" && rm -rf ../source && dpkg-source --skip-patches -x ./*.dsc ../source
+)
 
 # matrix_tree DIRECTORY: copies the project's files without build products
 matrix_tree() {
@@ -132,9 +146,9 @@ matrix() {
     mkdir -p "$BUILD/logs"
     [ $# -gt 0 ] || set -- "${MATRIX[@]}"
     for environment; do
-        [[ $environment = @(servers|interpreters|posix|cross) || $environment = *-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
+        [[ $environment = @(servers|interpreters|posix|musl|cross) || $environment = *-* || $(id -u) = 0 ]] || die "matrix $environment needs root"
         case $environment in
-            zts | spaces | servers | interpreters | posix | cross) ("matrix_$environment") || failed=1 ;;
+            zts | spaces | servers | interpreters | posix | musl | cross) ("matrix_$environment") || failed=1 ;;
             php-* | python-*) ("matrix_${environment%-*}" "$environment") || failed=1 ;;
             *-*) (matrix_server "$environment") || failed=1 ;;
             *)

@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: MIT
 # ./dev matrix posix: the worker's tests on SQLite, with the fallback for systems other than Linux (JOBQ_FORCE_POSIX).
+# ./dev matrix musl: the same tests with the Linux system calls, linked statically with musl.
 # ./dev matrix cross: compiles the library and the program for other systems with `zig cc`, without linking or running
 # them. micromamba installs zig into build/zig, unless JOBQUEUE_ZIG names the program.
 # The compiler is called directly, because configure needs the target's client libraries.
@@ -7,8 +8,8 @@
 
 CROSS_TARGETS=(aarch64-macos x86_64-freebsd x86_64-linux-musl aarch64-linux-gnu)
 # The integration programs that need nothing that the fallback lacks (libjobqueue/util/platform.h).
-POSIX_PROGRAMS=(job_lifecycle async child_exit control events failure_hooks final_attempts inline kill output pool rescue
-    results_and_fencing sd_notify signals timeouts)
+WORKER_TESTS=(job_lifecycle async child_exit control events failure_hooks final_attempts inline kill output pool rescue
+    results_and_fencing sd_notify signals sqlite_locks timeouts)
 
 # listed_sources VARIABLE...: prints file lists of sources.am
 listed_sources() {
@@ -41,33 +42,68 @@ platform_compile() {
         -isystem "$shared/include" -isystem "$shared/include/postgresql" -isystem "$shared/include/mariadb")
 }
 
-posix_build() {
-    local directory=$BUILD/platforms/posix
+# platform_build PLATFORM COMPILER...: compiles the library with the SQLite driver, and the worker's tests
+platform_build() {
+    local directory=$BUILD/platforms/$1
+    shift
     rm -rf "$directory"
     (platform_prepare "$BUILD/platforms") &&
-        { listed_sources LIBRARY_C SQLITE_C HELPER_C && printf 'tests/integration/test_%s.c\n' "${POSIX_PROGRAMS[@]}"; } |
-        platform_compile "$directory" cc -DJOBQ_FORCE_POSIX -DJOBQ_WITH_SQLITE=1 -DJOBQ_WITH_{REDIS,PGSQL,MYSQL}=0 &&
+        { listed_sources LIBRARY_C SQLITE_C HELPER_C && printf 'tests/integration/test_%s.c\n' "${WORKER_TESTS[@]}"; } |
+        platform_compile "$directory" "$@" -DJOBQ_WITH_SQLITE=1 -DJOBQ_WITH_{REDIS,PGSQL,MYSQL}=0 &&
         find "$directory" -name '*.o' ! -name 'tests-integration-test_*' -exec ar rcs "$directory/all.a" {} +
 }
 
-# posix_run PROGRAM
-posix_run() {
-    local directory=$BUILD/platforms/posix
+# platform_run PLATFORM TEST: links the test with the function PLATFORM_link, and runs it
+platform_run() {
+    local directory=$BUILD/platforms/$1
+    "$1_link" -o "$directory/test_$2" "$directory/tests-integration-test_$2.c.o" "$directory/all.a" &&
+        JOBQ_SRCDIR=$ROOT JOBQUEUE_TEST_STORES=sqlite "$ROOT/tests/run-test" "$directory/test_$2"
+}
+
+# platform_test PLATFORM COMPILER...
+platform_test() {
+    local name failed=0 log=$BUILD/logs/matrix-$1.log
+    : >"$log"
+    matrix_step "$1: the library and the tests are built" "$log" platform_build "$@" || return
+    for name in "${WORKER_TESTS[@]}"; do
+        matrix_step "$1: test_$name passes" "$log" platform_run "$1" "$name" || failed=1
+    done
+    return $failed
+}
+
+posix_link() {
     # shellcheck disable=SC2046 # a list of options
-    cc -o "$directory/test_$1" "$directory/tests-integration-test_$1.c.o" "$directory/all.a" -lm \
-        $(pkg-config --libs sqlite3 cmocka) $(pkg-config --libs msgpack-c 2>/dev/null || pkg-config --libs msgpack) &&
-        JOBQ_SRCDIR=$ROOT JOBQUEUE_TEST_STORES=sqlite "$ROOT/tests/run-test" "$directory/test_$1"
+    cc "$@" -lm $(pkg-config --libs sqlite3 cmocka) $(pkg-config --libs msgpack-c 2>/dev/null || pkg-config --libs msgpack)
 }
 
 matrix_posix() {
-    local program failed=0 log=$BUILD/logs/matrix-posix.log
     need_packages test
-    : >"$log"
-    matrix_step "posix: the library and the tests are built" "$log" posix_build || return
-    for program in "${POSIX_PROGRAMS[@]}"; do
-        matrix_step "posix: test_$program passes" "$log" posix_run "$program" || failed=1
-    done
-    return $failed
+    platform_test posix cc -DJOBQ_FORCE_POSIX
+}
+
+# musl_prepare DIRECTORY: builds cmocka and msgpack-c from Debian's source packages, and links the headers that musl-gcc
+# does not find
+musl_prepare() (
+    local cmocka=$1/cmocka/source msgpack=$1/msgpack/source
+    upstream_source "$1/cmocka" cmocka && upstream_source "$1/msgpack" msgpack-c && mkdir -p "$1/include" && cd "$1" &&
+        ln -sf /usr/include/{cmocka.h,linux,asm-generic} "/usr/include/$(cc -print-multiarch)/asm" include/ &&
+        ln -sf /usr/include/msgpack{,.h} include/ &&
+        musl-gcc -c -w -Iinclude -I"$cmocka/include" -DHAVE_{SIGNAL_H,INTTYPES_H,STRINGS_H,STRSIGNAL,SIGLONGJMP} \
+            -DHAVE_GCC_THREAD_LOCAL_STORAGE "$cmocka/src/cmocka.c" "$msgpack"/src/*.c &&
+        ar rcs libraries.a ./*.o
+)
+
+# Debian's static SQLite works with musl, except for three glibc names of standard functions.
+musl_link() {
+    musl-gcc -static "$@" "$BUILD/musl/libraries.a" "$(pkg-config --variable=libdir sqlite3)/libsqlite3.a" \
+        -Wl,--defsym=fcntl64=fcntl,--defsym=__memcpy_chk=memcpy,--defsym=__memset_chk=memset
+}
+
+matrix_musl() {
+    need_packages test musl
+    [ -e "$BUILD/musl/libraries.a" ] ||
+        step "building cmocka and msgpack-c for musl" "$BUILD/logs/musl-libraries.log" musl_prepare "$BUILD/musl"
+    platform_test musl musl-gcc -isystem "$BUILD/musl/include"
 }
 
 # cross_compile ZIG TARGET

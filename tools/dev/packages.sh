@@ -14,6 +14,7 @@ declare -A PACKAGES=(
     [docs]='mkdocs mkdocs-material python3-pymdownx'
     [package]='php-pear composer php-mbstring php-xml unzip php-redis python3-wheel-whl'
     [matrix]='debootstrap util-linux'
+    [musl]='musl-tools'
     [lint]='black python3-mypy python3-pytest clang-format clang-tidy cppcheck shellcheck'
     [valgrind]='valgrind'
     [bench]='strace sqlite3'

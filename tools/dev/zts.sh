@@ -8,23 +8,10 @@
 ZTS_OPTIONS=(--enable-zts --disable-all --enable-cli --enable-embed=static --enable-pcntl --enable-posix --with-sqlite3 --enable-pdo
     --with-pdo-sqlite --enable-opcache --disable-cgi --disable-phpdbg CFLAGS=-O0)
 
-# zts_source DIRECTORY: unpacks upstream PHP without Debian's patches, which assume Debian's directory layout
-zts_source() (
-    local release version state=$1/apt
-    release=$(. /etc/os-release && echo "$VERSION_CODENAME")
-    version=$("$PHP" -n -r 'echo PHP_MAJOR_VERSION, ".", PHP_MINOR_VERSION;')
-    mkdir -p "$state/lists/partial" "$state/cache/archives/partial" "$1/fetched"
-    echo "deb-src $(mirror) $release main" >"$state/sources.list"
-    cd "$1/fetched" || return
-    private_apt() {
-        apt-get -o Dir::Etc::SourceList="$state/sources.list" -o Dir::Etc::SourceParts=- -o Dir::State::Lists="$state/lists" \
-            -o Dir::Cache="$state/cache" -o APT::Sandbox::User=root "$@"
-    }
-    private_apt update && private_apt source --download-only "php$version" && rm -rf ../source && dpkg-source --skip-patches -x ./*.dsc ../source
-)
-
 zts_php() (
-    zts_source "$1" && mkdir -p "$1/build" && cd "$1/build" &&
+    # Debian's patches assume Debian's directory layout, so this builds upstream PHP.
+    upstream_source "$1" "php$("$PHP" -n -r 'echo PHP_MAJOR_VERSION, ".", PHP_MINOR_VERSION;')" &&
+        mkdir -p "$1/build" && cd "$1/build" &&
         ../source/configure --prefix="$1/php" "${ZTS_OPTIONS[@]}" && make -j"$(nproc)" && make install &&
         echo "${ZTS_OPTIONS[*]}" >"$1/options" && rm -rf "$1/build" "$1/source" "$1/fetched" "$1/apt"
 )
