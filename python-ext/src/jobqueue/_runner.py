@@ -67,7 +67,7 @@ class Runner:
         self.cancelled = False  # the current job was interrupted by cancelling its task
         self.blocks_caller_loop = False  # a coroutine called run_next(), so nothing can be awaited
         self._loop: _EventLoop | None = None
-        self._selector: selectors.EpollSelector | None = None
+        self._selector: selectors.BaseSelector | None = None
 
     def call(self, function: Callback, *args: Any) -> tuple[bool, Any]:
         """Returns (True, result) or (False, exception), after awaiting an async function."""
@@ -122,20 +122,21 @@ class Runner:
     def event_loop(self) -> asyncio.AbstractEventLoop:
         """Returns the private loop, which is replaced if a handler has broken it."""
         if self._loop is None or self._loop.is_closed() or not self._is_selector_intact():
-            self._selector = selectors.EpollSelector()
+            self._selector = selectors.DefaultSelector()
             self._loop = _EventLoop(self._selector)
             asyncio.set_event_loop(self._loop)
             weakref.finalize(self, _close_quietly, self._loop, os.getpid())
         return self._loop
 
     def _is_selector_intact(self) -> bool:
-        """Checks that no handler has closed or replaced the loop's epoll descriptor."""
+        """Checks that no handler has closed or replaced the loop's epoll or kqueue descriptor."""
         if self._selector is None:
             return False
         try:
-            return "[eventpoll]" in os.readlink(f"/proc/self/fd/{self._selector.fileno()}")
-        except OSError:
+            self._selector.select(0)  # consumes nothing, because events are level-triggered
+        except (OSError, ValueError):
             return False
+        return True
 
     def close(self) -> None:
         """Cancels the remaining tasks and closes the loop."""
