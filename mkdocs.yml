@@ -91,5 +91,6 @@ nav:
       - Architecture: internals/architecture.md
       - Mechanisms: internals/mechanisms.md
       - Writing a driver: internals/driver-contract.md
+      - Coordination: internals/coordination.md
       - Failure cases: internals/cases.md
       - Performance: internals/performance.md

@@ -180,6 +180,7 @@ static int check_push(const jobq_driver *driver, const jobq_push *item)
     rc = rc ? rc : check_queue(item->queue);
     rc = rc ? rc : check_length("name", item->name, 1, NAME_MAX_BYTES);
     rc = rc ? rc : check_length("unique", item->unique, item->unique.p ? 1 : 0, UNIQUE_MAX_BYTES);
+    rc = rc ? rc : check_length("group", item->group, item->group.p ? 1 : 0, JOBQ_GROUP_MAX);
     rc = rc ? rc : check_feature(driver, item->unique.p, JOBQ_FEATURE_UNIQUE, "unique keys");
     rc = rc ? rc : check_feature(driver, item->guard, JOBQ_FEATURE_USER_STATEMENT, "guards");
     rc = rc ? rc : check_feature(driver, item->priority, JOBQ_FEATURE_PRIORITY, "priorities");
@@ -254,7 +255,9 @@ static int exchange_part(jobq__store *store, jobq_exchange *x, jobq_settlement *
     part.settle = settle;
     part.settle_count = n;
     part.want = want;
-    part.queue_count = want ? x->queue_count : 0;
+    part.queue_count = want || (is_last && x->status) ? x->queue_count : 0;
+    if (x->status)
+        memset(x->status, 0, x->queue_count * sizeof(*x->status));
     part.running_count = is_last ? x->running_count : 0;
     part.exhausted = part.skipped_locked = part.running_stored = false;
     rc = store->driver->exchange(store->handle, &part);
@@ -297,7 +300,7 @@ static int settle_part(jobq__store *store, jobq_exchange *x, jobq_settlement *se
         if ((rc = settle_single(store, x, &settle[i])) != 0)
             return rc;
     jobq__error_clear(); /* rejections are reported per settlement */
-    if ((want || x->running_count) && settle + n == x->settle + x->settle_count)
+    if ((want || x->running_count || x->status) && settle + n == x->settle + x->settle_count)
         rc = exchange_part(store, x, NULL, 0, want);
     return rc;
 }
@@ -339,6 +342,56 @@ int jobq__store_exchange(jobq__store *store, jobq_exchange *x)
         rc = settle_part(store, x, x->settle + done, left, want);
     x->settled = rc == 0 || all_have_results(x);
     return rc;
+}
+
+/* ---- the coordinator's data ----------------------------------------------------------------- */
+
+static int check_count(const char *what, size_t count, size_t max)
+{
+    if (count <= max)
+        return 0;
+    return jobq__error_set(JOBQ_ELIMIT, "one call has %zu %s (allowed: at most %zu)", count, what,
+                           max);
+}
+
+static int check_keys(const jobq_kv *items, size_t count)
+{
+    int rc = check_count("keys", count, JOBQ_KV_MAX_KEYS);
+
+    for (size_t i = 0; i < count && rc == 0; i++)
+        rc = check_length("key", items[i].key, 1, JOBQ_KV_MAX_KEY);
+    return rc;
+}
+
+int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r)
+{
+    int rc = check_length("queue", r->queue, 1, QUEUE_MAX_BYTES);
+
+    rc = rc ? rc : check_feature(store->driver, !store->driver->kv_read, 0, "coordination");
+    rc = rc ? rc : check_keys(r->keys, r->key_count);
+    rc = rc ? rc : check_count("ranges", r->range_count, JOBQ_KV_MAX_RANGES);
+    rc = rc ? rc : check_count("journal entries", r->max_entries, JOBQ_KV_MAX_ITEMS);
+    rc = rc ? rc : check_count("arrivals", r->max_arrivals, JOBQ_KV_MAX_ITEMS);
+    for (size_t i = 0; i < r->range_count && rc == 0; i++)
+        rc = check_count("keys in a range", r->ranges[i].limit, JOBQ_KV_MAX_ITEMS);
+    return rc ? rc : CALL_DRIVER(store, kv_read, r);
+}
+
+int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c)
+{
+    size_t admitted = 0;
+    int rc = check_length("queue", c->queue, 1, QUEUE_MAX_BYTES);
+
+    for (size_t i = 0; i < c->admission_count; i++)
+        admitted += (size_t)c->admissions[i].count;
+    rc = rc ? rc : check_feature(store->driver, !store->driver->kv_read, 0, "coordination");
+    rc = rc ? rc : check_keys(c->writes, c->write_count);
+    rc = rc ? rc : check_count("messages", c->message_count, JOBQ_KV_MAX_ITEMS);
+    rc = rc ? rc : check_count("pushes", c->push_count, JOBQ_KV_MAX_ITEMS);
+    rc = rc ? rc : check_count("admitted jobs", admitted, JOBQ_KV_MAX_ITEMS);
+    for (size_t i = 0; i < c->push_count && rc == 0; i++)
+        rc = check_push(store->driver, &c->pushes[i]);
+    return rc ? rc : CALL_DRIVER(store, kv_commit, c);
 }
 
 /* ---- other operations ------------------------------------------------------------------------ */
@@ -411,10 +464,10 @@ int jobq__store_list(jobq__store *store, jobq_list_params *l)
 {
     int rc = 0;
 
-    if (l->limit < 1 || l->state > JOBQ_DEAD)
+    if (l->limit < 1 || l->state >= JOBQ_STATES)
         rc = jobq__error_set(JOBQ_EINVAL,
                              "cannot list jobs with limit %zu and state %d (allowed: limit 1 "
-                             "and above, state 0 to 4)",
+                             "and above, state 0 to 5)",
                              l->limit, l->state);
     else if (l->state != JOBQ_DEAD && !l->queue.p)
         rc = jobq__error_set(JOBQ_EINVAL, "a queue is required to list jobs that are not dead");

@@ -9,11 +9,9 @@
 #include "core/job/retry.h"
 #include "util/error.h"
 
-static const char *const state_names[JOBQ_STATES] = {[JOBQ_READY] = "ready",
-                                                     [JOBQ_DELAYED] = "delayed",
-                                                     [JOBQ_RESERVED] = "reserved",
-                                                     [JOBQ_DONE] = "done",
-                                                     [JOBQ_DEAD] = "dead"};
+static const char *const state_names[JOBQ_STATES] = {
+    [JOBQ_READY] = "ready", [JOBQ_DELAYED] = "delayed", [JOBQ_RESERVED] = "reserved",
+    [JOBQ_DONE] = "done",   [JOBQ_DEAD] = "dead",       [JOBQ_BLOCKED] = "blocked"};
 
 const char *jobq_state_name(jobq_state state)
 {
@@ -30,7 +28,7 @@ int jobq_state_parse(const char *name, jobq_state *state_out)
         }
     }
     return jobq__error_invalid(
-        "state", "state must be ready, delayed, reserved, done or dead, got \"%.64s\"",
+        "state", "state must be ready, delayed, blocked, reserved, done or dead, got \"%.64s\"",
         name ? name : "");
 }
 

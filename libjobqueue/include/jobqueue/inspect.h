@@ -16,6 +16,7 @@ typedef enum {
     JOBQ_RESERVED,
     JOBQ_DONE,
     JOBQ_DEAD,
+    JOBQ_BLOCKED, /* waiting for a concurrency slot, a rate limit or its group's turn */
     JOBQ_STATES
 } jobq_state;
 /* Returns the state's name as a static string, such as "ready", or "unknown". */

@@ -44,6 +44,15 @@ typedef struct {
     int64_t snoozed_since_ms;
 } jobq_counters;
 
+/* A job in a group runs only after the coordinator has admitted it. These flags record the
+ * admission (doc/internals/coordination.md). */
+enum {
+    JOBQ_ADMISSION_ADMITTED = 1,     /* the job may be ready or reserved */
+    JOBQ_ADMISSION_ORDERED = 2,      /* the job keeps its turn while it waits for a retry */
+    JOBQ_ADMISSION_RATE_LIMITED = 4, /* opaque to drivers: the admission is good for one start */
+    JOBQ_ADMISSION_STARTED = 8       /* set by JOBQ_OP_STARTED */
+};
+
 /* A job as read from a store. `state` is a jobq_state. */
 typedef struct jobq_record {
     struct jobq_record *next;
@@ -56,8 +65,11 @@ typedef struct jobq_record {
     int64_t available_at_ms, reserved_until_ms, died_at_ms;
     int32_t version;
     uint8_t priority, state, reason;
-    bool was_rescued; /* the job was rescued from an expired worker */
-    uint8_t cancel;   /* pending JOBQ_CANCEL_* request; set by exchange, list_reserved and find */
+    bool was_rescued;  /* the job was rescued from an expired worker */
+    uint8_t cancel;    /* pending JOBQ_CANCEL_* request; set by exchange, list_reserved and find */
+    jobq_slice group;  /* absent = none */
+    uint8_t admission; /* JOBQ_ADMISSION_* */
+    bool journaled;    /* see jobq_push */
     /* Set only by find and list: */
     jobq_slice reserved_by;   /* worker id */
     jobq_slice error;         /* last error record */
@@ -108,8 +120,11 @@ typedef struct jobq_push {
     bool fresh_id;
     /* tx_statement only: report an existing id as "conflict" instead of "duplicate". */
     bool idempotent;
-    int64_t delay_ms; /* relative to the store's clock; <= 0 means ready now */
-    int64_t at_ms;    /* absolute, 0 = use delay_ms; a past time = now */
+    jobq_slice group;     /* absent = none. A job in a group is blocked until it is admitted. */
+    bool journaled;       /* report the job's end in the queue's journal (jobq_job_event) */
+    bool ignore_capacity; /* kv_commit only: store the job even if the queue is full */
+    int64_t delay_ms;     /* relative to the store's clock; <= 0 means ready now */
+    int64_t at_ms;        /* absolute, 0 = use delay_ms; a past time = now */
     /* Output: */
     /* The driver checks the id, the guard, the unique key and the capacity, in that order.
      *   0             stored
@@ -171,7 +186,9 @@ enum {
      * can be retried for that long and is then purged by maintenance. */
     JOBQ_OP_DEAD,
     JOBQ_OP_FREE_KEY, /* release the unique key; the job stays reserved under the same token */
-    JOBQ_OP_PROGRESS  /* store `stored_result` as progress; the job stays reserved */
+    JOBQ_OP_PROGRESS, /* store `stored_result` as progress; the job stays reserved */
+    JOBQ_OP_STARTED,  /* add JOBQ_ADMISSION_STARTED; the job stays reserved */
+    JOBQ_OP_BLOCK     /* undo the reservation and make the job wait for an admission */
 };
 
 /* A change to a reserved job (JOBQ_OP_*), which applies only if the token is still valid. */
@@ -183,6 +200,7 @@ typedef struct {
     jobq_slice error;         /* replaces the last error; absent = keep the stored one */
     jobq_slice history;       /* appended, the last 10 are kept; absent = none */
     jobq_slice stored_result; /* DONE with keep_ms, DEAD, PROGRESS: opaque result or progress */
+    jobq_slice group;         /* BLOCK: the group for a job that has none */
     /* An optional failure-hook job, inserted atomically with a successful settlement. It is skipped
      * if its id already exists. */
     const struct jobq_push *failure_hook;
@@ -191,6 +209,20 @@ typedef struct {
     /* Output: 0, JOBQ_ELEASE (nothing changed) or JOBQ_EINVAL (the store rejected a value). */
     int result;
 } jobq_settlement;
+
+/* The flags that the coordinator stores for a queue. */
+enum {
+    JOBQ_QUEUE_HAS_RUNNABLE = 1, /* blocked jobs would be admitted if a worker asked for them */
+    JOBQ_QUEUE_LIMITED = 2       /* opaque to drivers: jobs without a group need an admission too */
+};
+
+/* Tells whether the coordinator has work to do for a queue (doc/internals/coordination.md). */
+typedef struct {
+    bool reported;            /* false: the driver did not examine this queue */
+    uint8_t flags;            /* JOBQ_QUEUE_* */
+    int64_t due_at_ms;        /* when the coordinator must next run, possibly past; 0 = never */
+    int64_t claimed_until_ms; /* the end of a claim that is in force, or 0 */
+} jobq_queue_status;
 
 /* A worker's main operation, in one round trip: it settles finished jobs and reserves new ones. */
 typedef struct {
@@ -212,6 +244,9 @@ typedef struct {
      * settlements. If the worker died in between, their attempts would not be counted. */
     const jobq_lease_token *running;
     size_t running_count;
+    /* NULL, or one zeroed element per queue for the driver to fill. With `want` 0, the queues are
+     * only reported. */
+    jobq_queue_status *status;
     /* Output: */
     /* The running list was stored. False if the worker has no record, or if any of its jobs were
      * rescued since its last renewal: the caller must then not start the listed jobs. */
@@ -297,6 +332,7 @@ typedef struct {
 typedef struct {
     jobq_slice queue;      /* absent = all (dead only) */
     jobq_slice name;       /* dead only; absent = any */
+    jobq_slice group;      /* blocked only; absent = any */
     uint8_t state, reason; /* reason 0 = any */
     int64_t older_than_ms; /* dead: died_at <= now - this; 0 = any */
     size_t limit;
@@ -308,8 +344,8 @@ typedef struct {
     jobq_slice next, last;
 } jobq_list_params;
 
-/* Reads or sets a queue's capacity, which limits the sum of its ready, delayed, reserved and dead
- * jobs. Internal queues are unlimited. */
+/* Reads or sets a queue's capacity, which limits the sum of its ready, delayed, blocked, reserved
+ * and dead jobs. Internal queues are unlimited. */
 typedef struct {
     jobq_slice queue;
     int64_t value;     /* 0 = no limit */
@@ -341,7 +377,7 @@ typedef struct {
 } jobq_read_metrics_params;
 
 typedef struct {
-    int64_t ready, delayed, reserved, dead, capacity;
+    int64_t ready, delayed, blocked, reserved, dead, capacity;
     int64_t oldest_ready_at_ms; /* when the oldest ready job became ready; 0 = none */
     int64_t now_ms;
 } jobq_counts;
@@ -359,7 +395,7 @@ typedef struct {
     int *results;
 } jobq_update_dead_params;
 
-/* Deletes the ready and delayed jobs of a queue, oldest first. */
+/* Deletes the ready, delayed and blocked jobs of a queue, oldest first. */
 typedef struct {
     jobq_slice queue;
     size_t limit;
@@ -384,7 +420,7 @@ typedef struct {
     jobq_slice after; /* cursor from the previous page; absent = first page */
     jobq_batch *out;
     /* Output, allocated in the batch: */
-    int64_t seen[5]; /* number of consistent jobs per state */
+    int64_t seen[6]; /* number of consistent jobs per state */
     jobq_orphan_record *orphans;
     jobq_slice next; /* absent: this was the last page */
 } jobq_audit;
@@ -429,6 +465,136 @@ typedef struct {
     jobq_batch *out;
     jobq_statement statement; /* output, allocated in the batch */
 } jobq_tx_params;
+
+/* ---- coordination ---------------------------------------------------------------------------- */
+
+/* Schedules, limits and flows are implemented by the core's coordinator. For it, a driver keeps
+ * three things per queue: an ordered map of opaque keys and values, a journal of events, and a
+ * claim that lets one process at a time update both. doc/internals/coordination.md specifies
+ * them. */
+
+/* The limits that the store layer enforces for one call. */
+enum {
+    JOBQ_KV_MAX_KEY = 512,    /* bytes */
+    JOBQ_KV_MAX_KEYS = 8192,  /* keys read, or keys written */
+    JOBQ_KV_MAX_RANGES = 8,   /* ranges read */
+    JOBQ_KV_MAX_ITEMS = 1000, /* any other list or limit, and the total of admitted jobs */
+    JOBQ_GROUP_MAX = 128      /* bytes in the name of a group */
+};
+
+/* A key and its value. Keys are compared as unsigned bytes. An absent value means that the key does
+ * not exist; an empty value is different. */
+typedef struct {
+    jobq_slice key, value;
+} jobq_kv;
+
+/* Reads the keys from `from` (inclusive) to `to` (exclusive) in ascending order. */
+typedef struct {
+    jobq_slice from, to;
+    size_t limit;
+    /* Output, allocated in the batch: */
+    jobq_kv *items;
+    size_t count;
+    bool more; /* `limit` or max_bytes ended the read, so more keys may follow */
+} jobq_kv_range;
+
+typedef enum {
+    JOBQ_JOURNAL_ARRIVAL,   /* `count` jobs of `group` became blocked */
+    JOBQ_JOURNAL_CHANGE,    /* one job's admission flags changed, or it had an `event` */
+    JOBQ_JOURNAL_SHORTFALL, /* a jobq_admission found `count` fewer jobs than it asked for */
+    JOBQ_JOURNAL_MESSAGE    /* `data` was appended by a commit */
+} jobq_journal_kind;
+
+/* What happened to a job that was pushed with `journaled`. */
+typedef enum {
+    JOBQ_JOB_EVENT_NONE,
+    JOBQ_JOB_EVENT_DONE,        /* `data` is the settlement's stored_result */
+    JOBQ_JOB_EVENT_DEAD,        /* `reason` says why */
+    JOBQ_JOB_EVENT_CLEARED,     /* the job was deleted while it was waiting */
+    JOBQ_JOB_EVENT_RETRIED,     /* the dead job was retried */
+    JOBQ_JOB_EVENT_DEAD_DELETED /* the dead job was deleted */
+} jobq_job_event;
+
+/* One entry of a queue's journal. Fields that do not apply to its kind are zero. */
+typedef struct {
+    int64_t position[2]; /* identifies the entry; only the driver interprets it */
+    uint8_t kind;        /* a jobq_journal_kind */
+    /* CHANGE: the job's JOBQ_ADMISSION_* flags before and after. SHORTFALL: old_admission is the
+     * admission's `flags`. */
+    uint8_t old_admission, new_admission;
+    uint8_t event, reason; /* CHANGE: a jobq_job_event, and the reason of JOBQ_JOB_EVENT_DEAD */
+    jobq_slice group;      /* absent for a message, and for a job without a group */
+    int64_t count;
+    int64_t mark;          /* SHORTFALL: copied from the admission */
+    jobq_slice id, header; /* CHANGE with an event: the job's id and header */
+    jobq_slice data;
+} jobq_journal_entry;
+
+/* Reads a queue's keys and journal, after optionally taking its claim. */
+typedef struct {
+    jobq_slice queue;
+    /* If `claim` is not 0, it becomes the queue's claim token for claim_ms, unless another claim
+     * has not expired yet. `force` replaces an unexpired claim too. */
+    int64_t claim, claim_ms;
+    bool force;
+    jobq_kv *keys; /* the driver sets each value */
+    size_t key_count;
+    jobq_kv_range *ranges;
+    size_t range_count;
+    size_t max_entries;  /* journal entries other than arrivals, oldest first */
+    size_t max_arrivals; /* arrivals, ordered by group */
+    /* Only arrivals of groups that sort after this one are returned. Absent = all groups. */
+    jobq_slice arrivals_after;
+    /* The journal, and each range, ends with the item that reaches this many bytes. */
+    size_t max_bytes;
+    jobq_batch *out;
+    /* Output: */
+    bool busy; /* another claim is in force, so nothing was read */
+    int64_t now_ms;
+    int64_t wake_at_ms; /* `wake_at_ms` and `flags` of the last commit that had a claim */
+    uint8_t flags;
+    jobq_journal_entry *entries, *arrivals; /* allocated in the batch */
+    size_t entry_count, arrival_count;
+} jobq_kv_read;
+
+/* Makes the first `count` blocked jobs of a group ready. If there are fewer, the driver admits
+ * those and writes a JOBQ_JOURNAL_SHORTFALL entry for the rest. */
+typedef struct {
+    jobq_slice group;
+    int64_t count;
+    int64_t mark;  /* opaque; returned in the shortfall entry */
+    uint8_t flags; /* the jobs' new JOBQ_ADMISSION_* flags, which include ADMITTED */
+} jobq_admission;
+
+enum { JOBQ_COMMIT_CLAIM_LOST = 1 };
+
+/* Changes one queue atomically. */
+typedef struct {
+    jobq_slice queue;
+    /* If not 0, the commit applies only if this is still the queue's claim token, whether or not
+     * the claim has expired. It then releases the claim and stores `wake_at_ms` and `flags`. */
+    int64_t claim;
+    int64_t wake_at_ms;    /* when the coordinator must next run; 0 = never */
+    uint8_t flags;         /* JOBQ_QUEUE_* */
+    const jobq_kv *writes; /* the keys are distinct; an absent value deletes its key */
+    size_t write_count;
+    /* Journal entries and arrivals to delete, as returned by the read that took the claim. */
+    const jobq_journal_entry *entries, *arrivals;
+    size_t entry_count, arrival_count;
+    const jobq_slice *messages; /* appended to the journal in this order */
+    size_t message_count;
+    /* Jobs for this queue, with fresh ids, no guard and JOBQ_DUPLICATE_KEEP. Each gets its own
+     * result. A rejected job does not fail the commit, except as `must_fit` says. */
+    jobq_push *pushes;
+    size_t push_count;
+    bool must_fit; /* change nothing if the pushes would exceed the queue's capacity */
+    const jobq_admission *admissions; /* the groups are distinct */
+    size_t admission_count;
+    /* Output: */
+    int result; /* 0, or with nothing changed JOBQ_COMMIT_CLAIM_LOST or JOBQ_EFULL */
+    int64_t now_ms;
+    jobq_queue_status status; /* after a successful commit that had a claim */
+} jobq_kv_commit;
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
@@ -527,6 +693,8 @@ typedef struct jobq_driver {
     int (*now)(void *store, int64_t *now_ms_out);
 
     /* --- optional --- */
+    int (*kv_read)(void *store, jobq_kv_read *r);
+    int (*kv_commit)(void *store, jobq_kv_commit *c);
     int (*execute_fenced)(void *store, jobq_fenced_params *e); /* JOBQ_FEATURE_USER_STATEMENT */
     int (*tx_statement)(void *store, jobq_tx_params *r);       /* JOBQ_FEATURE_TX_STATEMENT */
     /* Returns whether the connection may stay open between web requests. NULL means always. */
