@@ -327,6 +327,7 @@ static void fill_item(jobq_message *m, const char *queue, jobq_push *item)
     item->queue = jobq__slice_text(s->queue ? s->queue : queue);
     item->name = jobq__slice(m->name.p, m->name.n);
     item->unique = jobq__slice_text(s->unique);
+    item->group = jobq__slice_text(s->group);
     item->version = (int32_t)s->version;
     item->priority = (uint8_t)s->priority;
     item->delay_ms = s->delay_ms;

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "core/admin/prune.h"
+#include "core/client/coordinate.h"
 #include "core/job/result.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -209,6 +210,8 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
         }
         count_outcome(res, outcome, &disposition);
         release_worker_record(res);
+        if (res->is_coordinated)
+            jobq__coordinate_after_settlement(res->queue, job->queue);
         if (settlement.failure_hook)
             jobq__prune_expired_hooks(res->queue, job->queue, jobq__job_store_now(job));
     } else if (rc == JOBQ_ELEASE) {

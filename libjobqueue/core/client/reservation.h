@@ -20,6 +20,8 @@ typedef struct {
     int64_t lease_ms, until_mono_ms;
     bool lost;              /* the lease was lost */
     uint8_t cancel;         /* pending cancel request (JOBQ_CANCEL_*) */
+    uint8_t admission;      /* JOBQ_ADMISSION_* */
+    bool is_coordinated;    /* settling the job may write to the coordinator's journal */
     int64_t polled_mono_ms; /* last check for a cancel request */
     bool reply_lost;        /* a settlement was sent, but its reply was lost */
     bool done_elsewhere;    /* the caller may have completed the job in its own transaction */

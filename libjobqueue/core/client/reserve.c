@@ -12,7 +12,9 @@
 #include <string.h>
 
 #include "core/admin/prune.h"
+#include "core/client/coordinate.h"
 #include "core/client/reservation.h"
+#include "core/coordinator/demand.h"
 #include "core/pauses.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -25,7 +27,8 @@ enum {
     MAINTAIN_LIMIT = 1000,
     MAINTAIN_EVERY_MS = 1000,
     MAX_CONTACT_GAP_MS = 2000, /* a longer gap between calls may have hidden an outage */
-    QUEUES_MAX = 100000
+    QUEUES_MAX = 100000,
+    MAX_REFETCHES = 16 /* per call, after rounds of the coordinator */
 };
 
 typedef struct {
@@ -36,7 +39,9 @@ typedef struct {
     jobq_slice *active; /* the requested queues that are not paused */
     size_t active_count;
     int64_t lease_ms, next_due_ms, now_ms;
-    int64_t control_version;  /* a number in the store that changes with every pause or resume */
+    int64_t control_version; /* a number in the store that changes with every pause or resume */
+    bool fetch_again; /* the coordinator may have added a job that goes before the fetched one */
+    bool must_block;  /* the fetched job has to wait for the coordinator to admit it */
     bool maintained, overdue; /* whether maintenance ran in this call, or else is overdue */
 } reserve_context;
 
@@ -76,20 +81,22 @@ static void mark_lease_in_doubt(jobq_queue *queue)
 
 static int requeue_in_doubt(jobq_queue *queue, int64_t lease_ms)
 {
-    jobq_settlement settlement[8];
     jobq_exchange exchange = {.worker = jobq__slice_text(queue->in_doubt_worker),
-                              .lease_ms = lease_ms,
-                              .settle = settlement};
+                              .lease_ms = lease_ms};
     int rc;
 
     if (!queue->in_doubt_worker[0])
         return 0;
     jobq__batch_reset(&queue->batch);
     rc = jobq__store_list_reserved(queue->store, exchange.worker, &queue->batch);
-    for (const jobq_record *record = queue->batch.first;
-         rc == 0 && record && exchange.settle_count < sizeof(settlement) / sizeof(settlement[0]);
-         record = record->next)
-        settlement[exchange.settle_count++] = jobq__settlement_requeue(record);
+    if (rc == 0 && queue->batch.first) {
+        exchange.settle =
+            jobq_batch_alloc(&queue->batch, queue->batch.count * sizeof(*exchange.settle));
+        if (!exchange.settle)
+            return jobq__error_nomem();
+    }
+    for (const jobq_record *record = queue->batch.first; rc == 0 && record; record = record->next)
+        exchange.settle[exchange.settle_count++] = jobq__settlement_requeue(record);
     if (rc == 0 && exchange.settle_count)
         rc = jobq__store_exchange(queue->store, &exchange);
     if (rc < 0)
@@ -161,6 +168,21 @@ static int run_maintenance(reserve_context *ctx)
 
 /* ---- reserving ------------------------------------------------------------------------------- */
 
+/* Runs the coordinator if the fetch has reported work for it. Returns 0 or an error code. */
+static int coordinate(reserve_context *ctx, const jobq_exchange *fetch)
+{
+    const jobq_record *record = fetch->out->first;
+    const int rc = jobq__coordinate_after_fetch(ctx->queue, fetch);
+
+    ctx->fetch_again = rc > 0;
+    for (size_t i = 0; record && i < fetch->queue_count; i++)
+        if (jobq__slice_equal(record->queue, fetch->queues[i]))
+            ctx->must_block = jobq__job_must_block(record, fetch->status[i].flags);
+    if (rc < 0 && record)
+        mark_lease_in_doubt(ctx->queue);
+    return rc < 0 ? rc : 0;
+}
+
 /* Fetches one job into the reservation. Returns 1, 0 if none is ready, or an error code. */
 static int fetch_job(reserve_context *ctx)
 {
@@ -176,6 +198,9 @@ static int fetch_job(reserve_context *ctx)
     int rc;
 
     jobq__batch_reset(&queue->batch);
+    exchange.status = jobq_batch_alloc(&queue->batch, ctx->active_count * sizeof(*exchange.status));
+    if (!exchange.status)
+        return jobq__error_nomem();
     rc = jobq__count_if_failed(queue, jobq__store_exchange(queue->store, &exchange));
     ctx->next_due_ms = exchange.next_due_ms;
     ctx->now_ms = exchange.now_ms;
@@ -186,8 +211,10 @@ static int fetch_job(reserve_context *ctx)
             mark_lease_in_doubt(queue);
         return rc;
     }
-    if (!queue->batch.first)
-        return 0;
+    if ((rc = coordinate(ctx, &exchange)) < 0 || !queue->batch.first)
+        return rc;
+    ctx->res->admission = queue->batch.first->admission;
+    ctx->res->is_coordinated = queue->batch.first->group.p || queue->batch.first->journaled;
     ctx->res->cancel = queue->batch.first->cancel;
     if (queue->batch.first->fence == 1) /* the fence counts deliveries, so this is the first */
         jobq__metrics_count_push(&queue->metrics, queue->batch.first->queue,
@@ -252,17 +279,15 @@ static int send_settlement(reserve_context *ctx, jobq_settlement *settlement)
     return rc < 0 ? rc : 0;
 }
 
-/* Releases the job's unique key if it has unique_scope=until_started. Returns 1 if the job may
+/* Makes a write (FREE_KEY or STARTED) that leaves the job reserved. Returns 1 if the job may
  * proceed, 0 if its lease was lost, or an error code. */
-static int release_unique_key(reserve_context *ctx)
+static int write_before_start(reserve_context *ctx, uint8_t op)
 {
     const jobq_job *job = &ctx->res->job;
-    const jobq__disposition disposition = {.op = JOBQ_OP_FREE_KEY, .counters = job->counters};
+    const jobq__disposition disposition = {.op = op, .counters = job->counters};
     jobq_settlement settlement;
     int rc;
 
-    if (!jobq__retry_frees_key(&job->policy, &job->counters))
-        return 1;
     jobq__job_settlement(job, &disposition, &settlement);
     rc = send_settlement(ctx, &settlement);
     if (rc == 0 && settlement.result < 0 && settlement.result != JOBQ_ELEASE) {
@@ -270,6 +295,22 @@ static int release_unique_key(reserve_context *ctx)
         mark_lease_in_doubt(ctx->queue);
     }
     return rc < 0 ? rc : settlement.result == 0;
+}
+
+/* Releases the unique key of a job with unique_scope=until_started, reports the start of a
+ * rate-limited job, and marks the job as running. Returns like write_before_start. */
+static int start_job(reserve_context *ctx)
+{
+    const jobq_job *job = &ctx->res->job;
+    int rc = 1;
+
+    if (jobq__retry_frees_key(&job->policy, &job->counters))
+        rc = write_before_start(ctx, JOBQ_OP_FREE_KEY);
+    if (rc > 0 && ctx->res->admission & JOBQ_ADMISSION_RATE_LIMITED) {
+        rc = write_before_start(ctx, JOBQ_OP_STARTED);
+        jobq__coordinate_after_settlement(ctx->queue, job->queue);
+    }
+    return rc > 0 ? mark_running(ctx) : rc;
 }
 
 /* Settles a job without delivering it. A lost lease is not an error here. */
@@ -328,6 +369,36 @@ static int requeue_job(reserve_context *ctx)
     return settle_undelivered(ctx, &requeue, JOBQ_OUTCOME_UNSTARTED);
 }
 
+/* Makes the job wait for an admission, and with it a batch of the jobs behind it. */
+static int block_job(reserve_context *ctx)
+{
+    const jobq__disposition block = {.op = JOBQ_OP_BLOCK, .counters = ctx->res->job.counters};
+    jobq_queue *queue = ctx->queue;
+    int rc = settle_undelivered(ctx, &block, JOBQ_OUTCOME_UNSTARTED);
+
+    if (rc == 0 && !ctx->res->admission)
+        rc = jobq__block_ready_jobs(queue->store, jobq__slice_text(queue->idle_lease.id),
+                                    ctx->lease_ms, ctx->res->job.queue, &queue->metrics);
+    if (rc < 0 && queue->idle_lease.id[0])
+        mark_lease_in_doubt(queue);
+    return rc;
+}
+
+/* Starts the fetched job and returns 1, or settles it and returns 0. May return an error code. */
+static int deliver_or_settle(reserve_context *ctx)
+{
+    jobq__start_rejection rejection;
+    const int paused = is_paused_now(ctx);
+
+    if (paused < 0)
+        return paused;
+    if (paused || ctx->fetch_again)
+        return requeue_job(ctx);
+    if (!may_deliver(ctx->res, &rejection))
+        return settle_undelivered(ctx, &rejection.disposition, rejection.outcome);
+    return ctx->must_block ? block_job(ctx) : start_job(ctx);
+}
+
 /* Returns true if the last exchange reported a change that may have resumed a skipped queue. */
 static bool may_have_resumed(const reserve_context *ctx)
 {
@@ -338,31 +409,30 @@ static bool may_have_resumed(const reserve_context *ctx)
 static int fetch_deliverable_job(reserve_context *ctx)
 {
     bool polled_again = false;
+    int refetches = 0;
 
     ctx->control_version = ctx->queue->pauses.control_version;
     for (;;) {
-        jobq__start_rejection rejection;
         int rc = choose_queues(ctx);
 
+        ctx->fetch_again = false;
         if (rc > 0 && (rc = ensure_idle_lease(ctx->queue, ctx->lease_ms)) == 0)
             rc = fetch_job(ctx);
         if (rc == 0 && !polled_again && may_have_resumed(ctx)) {
             polled_again = true;
             continue;
         }
+        if (ctx->fetch_again && ++refetches > MAX_REFETCHES)
+            ctx->fetch_again = false;
+        if (rc == 0 && ctx->fetch_again)
+            continue;
         if (rc <= 0)
             return rc;
         /* Delayed jobs are overdue and may have priority over this one, so return it. reserve_job()
          * then runs maintenance, which makes them ready, and fetches again. */
         if (ctx->overdue)
             return requeue_job(ctx);
-        if ((rc = is_paused_now(ctx)) != 0)
-            rc = rc < 0 ? rc : requeue_job(ctx);
-        else if (!may_deliver(ctx->res, &rejection))
-            rc = settle_undelivered(ctx, &rejection.disposition, rejection.outcome);
-        else if ((rc = release_unique_key(ctx)) > 0)
-            rc = mark_running(ctx);
-        if (rc != 0)
+        if ((rc = deliver_or_settle(ctx)) != 0)
             return rc;
     }
 }

@@ -69,7 +69,7 @@ typedef struct {
     char *name, *output, *ready_file;
     /* push */
     int64_t delay_ms, at_ms, priority, version;
-    char *id, *unique;
+    char *id, *unique, *group;
     jobq__deadline_option retry_until, expires;
     int on_expire;    /* JOBQ__ON_EXPIRE_* */
     int unique_scope; /* JOBQ__UNIQUE_* */

@@ -12,6 +12,7 @@ enum { JOBQ__ID_SIZE = 129 }; /* the longest job id and its NUL */
 
 #define JOBQ__QUEUE_FORMAT \
     "1 to 128 bytes of UTF-8 without commas, control characters, or leading or trailing spaces"
+#define JOBQ__GROUP_FORMAT "1 to 128 bytes of UTF-8 without control characters or *"
 #define JOBQ__ID_FORMAT \
     "1 to 128 characters of A-Z a-z 0-9 _ . : - and begin with a letter or digit"
 
@@ -22,6 +23,7 @@ int jobq__check_id(const char *p, size_t n);
 
 /* These check option values. They set no error, because the option parser reports it. */
 int jobq__check_unique(const char *p, size_t n);
+int jobq__check_group(const char *p, size_t n);
 int jobq__check_label(const char *p, size_t n);
 int jobq__check_prefix(const char *p, size_t n);
 int jobq__check_schema(const char *p, size_t n);

@@ -8,7 +8,7 @@
 
 #include "core/job/failure_hook.h"
 #include "core/job/result.h"
-#include "driver/driver.h"
+#include "core/txn/round.h"
 
 bool jobq__start_check(const jobq__policy *policy, const jobq_counters *counters, int64_t now_ms,
                        bool cancelled, int decode_error, jobq__start_rejection *out)
@@ -100,6 +100,8 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
                              .keep_tombstone = disposition->keep_tombstone,
                              .counters = disposition->counters,
                              .stored_result = select_result(ended, disposition)};
+    if (out->op == JOBQ_OP_BLOCK)
+        out->group = jobq__slice_text(JOBQ__DEFAULT_GROUP);
     if (ended->error.n > 0)
         jobq__job_error_read(ended->error, arena, &error);
     if (ended->class_only)

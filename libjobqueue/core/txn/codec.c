@@ -1,0 +1,102 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes and decodes the keys, values and messages that the coordinator stores.
+ */
+#include "core/txn/codec.h"
+
+enum { INT_SIZE = 8, ABSENT_LENGTH = -1 };
+
+void jobq__encode_int(jobq__buf *out, int64_t value)
+{
+    unsigned char bytes[INT_SIZE];
+
+    for (int i = 0; i < INT_SIZE; i++)
+        bytes[i] = (unsigned char)((uint64_t)value >> (8 * (INT_SIZE - 1 - i)));
+    jobq__buf_add(out, bytes, sizeof(bytes));
+}
+
+void jobq__encode_bytes(jobq__buf *out, jobq_slice bytes)
+{
+    jobq__encode_int(out, bytes.p ? (int64_t)bytes.n : ABSENT_LENGTH);
+    if (bytes.p)
+        jobq__buf_add(out, bytes.p, bytes.n);
+}
+
+void jobq__encode_push(jobq__buf *out, const jobq_push *push)
+{
+    const jobq_slice strings[] = {push->id,   push->queue,  push->name, push->header,
+                                  push->body, push->unique, push->group};
+
+    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+        jobq__encode_bytes(out, strings[i]);
+    jobq__encode_int(out, push->version);
+    jobq__encode_int(out, push->delay_ms);
+    jobq__encode_int(out, push->at_ms);
+    jobq__buf_addc(out, (char)push->priority);
+    jobq__buf_addc(out, (char)push->journaled);
+    jobq__buf_addc(out, (char)push->ignore_capacity);
+}
+
+/* Returns the next `n` bytes, or NULL if fewer remain. */
+static const unsigned char *consume(jobq__decoder *in, uint64_t n)
+{
+    const unsigned char *start = in->p;
+
+    if (in->failed || !start || n > in->n) {
+        in->failed = true;
+        return NULL;
+    }
+    in->p += n;
+    in->n -= (size_t)n;
+    return start;
+}
+
+uint8_t jobq__decode_byte(jobq__decoder *in)
+{
+    const unsigned char *byte = consume(in, 1);
+
+    return byte ? *byte : 0;
+}
+
+int64_t jobq__decode_int(jobq__decoder *in)
+{
+    const unsigned char *bytes = consume(in, INT_SIZE);
+    uint64_t value = 0;
+
+    for (int i = 0; bytes && i < INT_SIZE; i++)
+        value = value << 8 | bytes[i];
+    return (int64_t)value;
+}
+
+jobq_slice jobq__decode_bytes(jobq__decoder *in)
+{
+    const int64_t length = jobq__decode_int(in);
+    const unsigned char *bytes = length == ABSENT_LENGTH ? NULL : consume(in, (uint64_t)length);
+
+    return jobq__slice(bytes, bytes ? (size_t)length : 0);
+}
+
+jobq_slice jobq__decode_rest(jobq__decoder *in)
+{
+    const size_t n = in->n;
+    const unsigned char *bytes = consume(in, n);
+
+    return jobq__slice(bytes, bytes ? n : 0);
+}
+
+void jobq__decode_push(jobq__decoder *in, jobq_push *push_out)
+{
+    jobq_slice *const strings[] = {&push_out->id,     &push_out->queue, &push_out->name,
+                                   &push_out->header, &push_out->body,  &push_out->unique,
+                                   &push_out->group};
+
+    *push_out = (jobq_push){.fresh_id = true};
+    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+        *strings[i] = jobq__decode_bytes(in);
+    push_out->version = (int32_t)jobq__decode_int(in);
+    push_out->delay_ms = jobq__decode_int(in);
+    push_out->at_ms = jobq__decode_int(in);
+    push_out->priority = jobq__decode_byte(in);
+    push_out->journaled = jobq__decode_byte(in);
+    push_out->ignore_capacity = jobq__decode_byte(in);
+}

@@ -1,0 +1,111 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A transaction on the coordinator's data of one queue (doc/internals/coordination.md). It caches
+ * the keys that it reads, collects changes in memory, and applies them with one atomic commit.
+ *
+ * A transaction that changes existing keys must first take the queue's claim, a lock that expires.
+ * Its commit fails if another process has taken the claim since. Until then it may read keys that
+ * contradict each other, and must tolerate that without crashing.
+ *
+ * The first error is kept in `error`. Later calls do nothing, reads find nothing, and the commit
+ * returns that error, so callers need not check each step. Slices that a transaction returns stay
+ * valid until it is freed.
+ */
+#ifndef JOBQ_CORE_TXN_TXN_H
+#define JOBQ_CORE_TXN_TXN_H
+
+#include "core/txn/codec.h"
+
+/* The first byte of every key. Each kind belongs to one module. */
+typedef enum {
+    JOBQ__KEY_TIMER = 't',          /* txn/timers.c */
+    JOBQ__KEY_ARRIVAL_CURSOR = 'a', /* coordinator/round.c */
+    /* limits/ */
+    JOBQ__KEY_GROUP = 'g',
+    /* schedules/ */
+    JOBQ__KEY_SCHEDULE = 's',
+    /* flows/ */
+    JOBQ__KEY_FLOW = 'f'
+} jobq__key_kind;
+
+typedef struct {
+    jobq__store *store;
+    jobq_slice queue; /* borrowed */
+    int error;        /* 0, or the first error code; the thread's last error describes it */
+    int64_t now_ms;   /* the store's clock at the first read */
+    /* Set when the claim is taken, and stored by the commit: */
+    uint8_t flags;      /* JOBQ_QUEUE_* */
+    int64_t wake_at_ms; /* 0 = never */
+    /* The commit so far. Callers may set `must_fit`, and read the counts and the output. */
+    jobq_kv_commit commit;
+    jobq__buf scratch; /* for encoding one value; see jobq__txn_encoder */
+
+    /* Private: */
+    jobq_batch batch;
+    struct jobq__txn_item **buckets, *unread, *changed;
+    jobq_kv_range *unread_ranges[JOBQ_KV_MAX_RANGES];
+    size_t unread_range_count, bytes;
+    jobq__buf pushes, messages, admissions; /* the arrays of `commit` */
+} jobq__txn;
+
+void jobq__txn_init(jobq__txn *txn, jobq__store *store, jobq_slice queue);
+/* Frees the transaction's memory. A claim that was not released by a commit expires by itself. */
+void jobq__txn_free(jobq__txn *txn);
+/* Records `rc` as the transaction's error if it is the first negative code. */
+void jobq__txn_fail(jobq__txn *txn, int rc);
+
+/* ---- memory ---------------------------------------------------------------------------------- */
+
+/* Returns zeroed memory that lives as long as the transaction, or NULL after setting `error`. */
+void *jobq__txn_alloc(jobq__txn *txn, size_t n);
+jobq_slice jobq__txn_copy(jobq__txn *txn, jobq_slice bytes); /* absent stays absent */
+/* To build a key or value, write to the emptied buffer that the first function returns. The second
+ * returns a lasting copy of it. Only one value can be under construction at a time. */
+jobq__buf *jobq__txn_encoder(jobq__txn *txn);
+jobq_slice jobq__txn_encoded(jobq__txn *txn);
+/* Returns the key that consists of `kind` and `name`. It does not disturb the encoder. */
+jobq_slice jobq__txn_key(jobq__txn *txn, jobq__key_kind kind, jobq_slice name);
+/* Returns the range of up to `limit` keys that start with `prefix`, which has a byte below 0xff. */
+jobq_kv_range jobq__txn_prefix_range(jobq__txn *txn, jobq_slice prefix, size_t limit);
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* These functions add a key or a range to the next read, so that one round trip serves many. The
+ * caller keeps `range` alive until that read fills it. A range does not reflect the transaction's
+ * own changes. */
+void jobq__txn_prefetch(jobq__txn *txn, jobq_slice key);
+void jobq__txn_prefetch_range(jobq__txn *txn, jobq_kv_range *range);
+/* Reads what was prefetched, if anything. Returns `error`. */
+int jobq__txn_fetch(jobq__txn *txn);
+/* Returns the key's value, including this transaction's changes, or an absent slice. Calls
+ * jobq__txn_fetch if the key has not been read yet. */
+jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key);
+
+/* Takes the claim, and reads what was prefetched. The caller sets claim_ms, `force` and the journal
+ * limits in `read`, which receives the journal. Returns 1, 0 if another process has the claim, or
+ * an error code. */
+int jobq__txn_try_claim(jobq__txn *txn, jobq_kv_read *read);
+/* For API calls: calls `change` in a transaction that has the claim, and commits it. Waits for the
+ * claim, and starts again if the claim is lost. `change` reports failure with jobq__txn_fail, in
+ * which case nothing is written. Returns 0 or an error code. */
+int jobq__txn_run(jobq__store *store, jobq_slice queue,
+                  void (*change)(jobq__txn *txn, void *user_data), void *user_data);
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+/* These functions borrow their slices until the commit, so pass slices that the transaction owns or
+ * that outlive it. */
+void jobq__txn_put(jobq__txn *txn, jobq_slice key, jobq_slice value);
+void jobq__txn_delete(jobq__txn *txn, jobq_slice key);
+void jobq__txn_push(jobq__txn *txn, const jobq_push *push);
+void jobq__txn_append(jobq__txn *txn, jobq_slice message); /* to the queue's journal */
+void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission);
+/* Returns false once the commit has reached half of any size limit. Work of unbounded size must
+ * then continue in a later transaction. */
+bool jobq__txn_has_room(const jobq__txn *txn);
+
+/* Returns 0, JOBQ_COMMIT_CLAIM_LOST, JOBQ_EFULL (see must_fit; the last error is not set) or an
+ * error code. After JOBQ_EUNKNOWN the commit may have been applied. */
+int jobq__txn_commit(jobq__txn *txn);
+
+#endif
