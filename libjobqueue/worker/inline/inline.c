@@ -45,7 +45,7 @@ static int start_prefetched(jobq_worker *worker, jobq_job **job_out)
         jobq__jobs_requeue_prefetched(scheduler);
         return 0;
     }
-    if (!jobq__exchange_free_key(scheduler, inflight))
+    if (!jobq__exchange_write_ahead(scheduler, inflight))
         return 0;
     rc = jobq__heartbeat_send(scheduler, jobq__inline_lease(scheduler, &inflight->delivery->policy),
                               inflight);

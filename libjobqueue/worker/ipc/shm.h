@@ -165,8 +165,9 @@ enum {
 };
 
 /* What must be written to the store before a job starts (scheduler/write_ahead.h). START: the job
- * is listed as running. KEY: its unique key is released. */
-enum { JOBQ__WRITE_AHEAD_START = 1, JOBQ__WRITE_AHEAD_KEY = 2 };
+ * is listed as running. KEY: its unique key is released. RATE: the start is reported to its rate
+ * limit. */
+enum { JOBQ__WRITE_AHEAD_START = 1, JOBQ__WRITE_AHEAD_KEY = 2, JOBQ__WRITE_AHEAD_RATE = 4 };
 
 typedef struct {
     jobq__atomic_u32 state; /* JOBQ__DELIVERY_*; written after the other fields */
@@ -179,6 +180,8 @@ typedef struct {
     int32_t version, handler;      /* index of the registered handler, or -1 */
     uint8_t priority, is_hook_job; /* a hook job runs a dead job's `failed` callback */
     uint8_t write_ahead;           /* JOBQ__WRITE_AHEAD_* */
+    uint8_t admission;             /* JOBQ_ADMISSION_* */
+    bool is_coordinated;           /* its settlement may write to the coordinator's journal */
     uint16_t concurrency;          /* the handler's limit per child */
     uint16_t queue_n, name_n;
     char id[JOBQ__ID_SIZE], queue[131], name[256];

@@ -11,6 +11,7 @@
 
 #include "core/job/settlement.h"
 #include "worker/common/handlers.h"
+#include "worker/scheduler/coordination.h"
 #include "worker/scheduler/failure_hooks.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/resolve.h"
@@ -40,6 +41,8 @@ static void fill_delivery(jobq__scheduler *scheduler, jobq__delivery *delivery,
     delivery->version = record->version;
     delivery->is_hook_job = jobq__queue_is_internal(record->queue);
     delivery->priority = record->priority;
+    delivery->admission = record->admission;
+    delivery->is_coordinated = record->group.p || record->journaled;
     delivery->delivered_at_ms = jobq__scheduler_store_now(scheduler);
     delivery->delivered_mono_ms = scheduler->now_ms;
     delivery->number = 0;
@@ -109,6 +112,14 @@ static bool awaits_handler_limits(const jobq__inflight *inflight, int reason)
     return policy->unresolved && reason != JOBQ__REASON_EXPIRED && !crash_loop;
 }
 
+static void block_job(jobq__scheduler *scheduler, jobq__inflight *inflight)
+{
+    inflight->decided = true;
+    inflight->disposition =
+        (jobq__disposition){.op = JOBQ_OP_BLOCK, .counters = inflight->delivery->counters};
+    jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
+}
+
 /* Ends the job if it must not be passed to a handler. */
 static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, int header_error)
 {
@@ -123,6 +134,8 @@ static void decide_start(jobq__scheduler *scheduler, jobq__inflight *inflight, i
         jobq__jobs_end(scheduler, inflight, missing_handler_outcome(scheduler, delivery));
     else if (delivery->is_hook_job && !scheduler->worker->runs_hooks)
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE);
+    else if (jobq__coordination_must_block(scheduler, inflight->record))
+        block_job(scheduler, inflight);
 }
 
 static void count_received(jobq__scheduler *scheduler, const jobq__delivery *delivery)

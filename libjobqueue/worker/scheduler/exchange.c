@@ -11,6 +11,7 @@
 #include "util/error.h"
 #include "worker/scheduler/accept.h"
 #include "worker/scheduler/control.h"
+#include "worker/scheduler/coordination.h"
 #include "worker/scheduler/failure_hooks.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/maintenance.h"
@@ -57,6 +58,8 @@ static bool complete_settlements(jobq__scheduler *scheduler, size_t n)
 
         if (settlement->result == JOBQ__UNCONFIRMED)
             continue;
+        jobq__coordination_record_settlement(scheduler, scheduler->settlements->jobs[i],
+                                             settlement);
         if (jobq__settlement_is_interim(settlement)) {
             jobq__progress_complete(scheduler, scheduler->settlements->jobs[i], settlement);
             continue;
@@ -171,12 +174,13 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
     jobq__fetch_batch *fetch = jobq__jobs_acquire_batch(scheduler);
     jobq_exchange exchange;
     size_t fetched;
-    bool requeued;
+    bool requeued, more_queues;
     int rc;
 
     if (!fetch)
         return jobq__outage_record_failure(scheduler, jobq__error_nomem());
     prepare(scheduler, &exchange, want, want_rescued);
+    jobq__coordination_prepare(scheduler, &exchange);
     exchange.out = &fetch->batch;
     rc = run_exchange(scheduler, &exchange);
     if (rc < 0)
@@ -184,6 +188,7 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
     jobq__outage_record_success(scheduler, exchange.now_ms);
     jobq__control_record_version(scheduler, exchange.control_version);
     requeued = complete_settlements(scheduler, exchange.settle_count);
+    more_queues = jobq__coordination_record_exchange(scheduler, &exchange);
     fetched = accept_all(scheduler, fetch);
     jobq__write_ahead_complete(scheduler, &exchange);
     /* Jobs may have been pushed while the settled ones ran. Only a fetch can rule that out. */
@@ -197,7 +202,7 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
             fetched == 0 && (scheduler->input.may_have_jobs || !scheduler->hooks->polled);
         scheduler->input.store_empty = fetched == 0 || exchange.exhausted;
         scheduler->input.skipped_locked = exchange.skipped_locked;
-        scheduler->input.may_have_jobs = false;
+        scheduler->input.may_have_jobs = more_queues;
         jobq__peers_record_fetch(scheduler, fetched, jobq__jobs_count(scheduler) == 0);
         jobq__reconcile_request_if_idle(scheduler);
     }
@@ -210,13 +215,18 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
     return 0;
 }
 
-bool jobq__exchange_free_key(jobq__scheduler *scheduler, jobq__inflight *inflight)
+bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
-    if (!(inflight->delivery->write_ahead & JOBQ__WRITE_AHEAD_KEY) || inflight->key_freed)
-        return true;
-    inflight->key_wanted = true;
-    scheduler->write_ahead->pending = 1;
-    jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0);
-    jobq__write_ahead_clear_requests(scheduler);
-    return inflight->phase == JOBQ__INFLIGHT_PREFETCHED && inflight->key_freed;
+    uint8_t missing;
+
+    while ((missing = jobq__write_ahead_missing(inflight)) != 0) {
+        inflight->writes_wanted = missing;
+        scheduler->write_ahead->pending = 1;
+        jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0);
+        jobq__write_ahead_clear_requests(scheduler);
+        if (inflight->phase != JOBQ__INFLIGHT_PREFETCHED ||
+            jobq__write_ahead_missing(inflight) == missing)
+            return false;
+    }
+    return true;
 }

@@ -13,8 +13,9 @@
 /* Fetches up to `want` jobs, of which `want_rescued` may be jobs rescued from a dead worker.
  * Returns 0 or an error code. */
 int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_rescued);
-/* In a worker without children: releases the unique key of a job with unique_scope=until_started.
- * Returns false if the job must not start now. In that case `inflight` may no longer be valid. */
-bool jobq__exchange_free_key(jobq__scheduler *scheduler, jobq__inflight *inflight);
+/* In a worker without children: makes the writes that must precede the job's start
+ * (jobq__write_ahead_missing). Returns false if the job must not start now. In that case
+ * `inflight` may no longer be valid. */
+bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *inflight);
 
 #endif

@@ -61,8 +61,9 @@ typedef struct jobq__inflight {
     bool counted_in_child;   /* included in the child's `unsettled` */
     bool has_done_statement; /* the application may complete the job in its own transaction */
     bool has_free_slot;      /* a child keeps room for the job until its start is stored */
-    bool key_wanted;         /* the next store call must release the unique key */
-    bool key_freed;
+    /* The JOBQ__WRITE_AHEAD_KEY and _RATE writes that the next store call should make, and those
+     * that the store has confirmed. */
+    uint8_t writes_wanted, writes_done;
 } jobq__inflight;
 
 typedef struct {

@@ -36,7 +36,7 @@ void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchang
     const int64_t before_ms = scheduler->input.maintain_at_ms;
 
     schedule(scheduler, exchange->next_due_ms);
-    if ((scheduler->input.fetched_hooks || exchange->queue_count == 0 ||
+    if ((scheduler->input.fetched_hooks || exchange->want == 0 ||
          scheduler->input.rescue_deferred) &&
         before_ms && before_ms < scheduler->input.maintain_at_ms)
         scheduler->input.maintain_at_ms = before_ms;

@@ -49,7 +49,7 @@ static bool is_empty(const jobq__policy_input *input)
                           (input->all_paused || (input->store_empty && !input->may_have_jobs)));
 
     return none_ready && input->control_changed_at_ms == 0 && !input->paused &&
-           input->store_failures == 0 && has_no_jobs(input) &&
+           input->store_failures == 0 && has_no_jobs(input) && !input->round_pending &&
            !is_due(input, input->maintain_at_ms);
 }
 
@@ -190,6 +190,22 @@ static bool must_poll_control(const jobq__policy_input *input)
     return input->jobs_assigned > 0 || (!is_stopping(input) && !waits_on_store(input));
 }
 
+/* A wait on the store ends when the coordinator has work. A worker that neither waits nor fetches
+ * must ask instead, or its queues' schedules would stand still while its children are busy. */
+static bool must_poll_status(const jobq__policy_input *input)
+{
+    return !is_stopping(input) && !waits_on_store(input);
+}
+
+static void decide_coordination(const jobq__policy_input *input, jobq__actions *out)
+{
+    if (is_backing_off(input))
+        return;
+    out->exchange |= must_poll_status(input) && is_due(input, input->status_at_ms);
+    /* An exchange may reveal or create work for the coordinator. */
+    out->coordinate = out->exchange || (!is_stopping(input) && is_due(input, input->round_at_ms));
+}
+
 static void decide_control(const jobq__policy_input *input, jobq__actions *out)
 {
     bool changed = is_due(input, input->control_changed_at_ms);
@@ -248,7 +264,7 @@ static void wake_by(int64_t *wait_ms, const jobq__policy_input *input, int64_t a
 static bool has_action(const jobq__actions *out)
 {
     return out->renew || out->control || out->maintain || out->exchange || out->flush_metrics ||
-           out->give_up || out->finished || out->stop_reason;
+           out->coordinate || out->give_up || out->finished || out->stop_reason;
 }
 
 static void wait_for_calls(const jobq__policy_input *input, int64_t *wait)
@@ -262,9 +278,12 @@ static void wait_for_calls(const jobq__policy_input *input, int64_t *wait)
     if (!is_stopping(input)) {
         wake_by(wait, input, input->maintain_at_ms);
         wake_by(wait, input, input->hooks_at_ms);
+        wake_by(wait, input, input->round_at_ms);
     }
     if (!is_stopping(input) || input->jobs_assigned > 0)
         wake_by(wait, input, input->control_changed_at_ms);
+    if (must_poll_status(input))
+        wake_by(wait, input, input->status_at_ms);
     if (must_poll_control(input))
         wake_by(wait, input, input->control_at_ms);
     wake_by(wait, input, input->progress_at_ms);
@@ -324,6 +343,7 @@ void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions 
                    (input->prefetched > 0 || input->jobs_assigned > 0);
     decide_limits(input, out);
     decide_exchange(input, out);
+    decide_coordination(input, out);
     decide_control(input, out);
     decide_end(input, out);
     decide_wait(input, out);

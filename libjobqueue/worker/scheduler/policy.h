@@ -57,13 +57,17 @@ typedef struct {
     int64_t pending_starts;   /* jobs that wait for a store write (write_ahead.h) */
     /* When to write progress and metrics; 0 = nothing to write. */
     int64_t progress_at_ms, metrics_at_ms;
+    /* The coordinator (coordination.h): when to run its next round, and when to ask the store
+     * whether one is due. 0 = not scheduled. */
+    int64_t round_at_ms, status_at_ms;
+    bool round_pending; /* a round that is due may yet make jobs ready */
     int64_t poll_at_ms; /* an additional time to check the children, or 0 */
 } jobq__policy_input;
 
 /* The actions to execute now. Several may be set. */
 typedef struct {
     bool renew, control, maintain, exchange; /* exchange: settle ended jobs and reserve `want` */
-    bool flush_metrics;
+    bool flush_metrics, coordinate;
     int64_t want;
     bool hooks;           /* reserve from the hook queues instead */
     bool requeue;         /* return all unstarted jobs to the store */

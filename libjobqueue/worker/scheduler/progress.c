@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
- * Interim settlements: changes to a reserved job that do not end it. One kind stores the job's
- * progress, and the other releases a unique key before the job starts. They are sent with the next
- * exchange (the store call that acknowledges and fetches jobs).
+ * Interim settlements: changes to a reserved job that do not end it. They store the job's
+ * progress, or are made just before it starts: to release its unique key, or to report the start to
+ * its rate limit. They are sent with the next exchange (the store call that acknowledges and
+ * fetches jobs).
  */
 #include "worker/scheduler/progress.h"
 
@@ -71,12 +72,15 @@ static void add_settlement(jobq__scheduler *scheduler, size_t n, jobq__inflight 
     scheduler->settlements->jobs[n] = inflight;
 }
 
-static size_t add_keys(jobq__scheduler *scheduler, size_t n)
+/* Adds one write per job. A job that needs two waits for another exchange. */
+static size_t add_start_writes(jobq__scheduler *scheduler, size_t n)
 {
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first;
          inflight && n < scheduler->settlements->max; inflight = inflight->next)
-        if (inflight->key_wanted)
+        if (inflight->writes_wanted & JOBQ__WRITE_AHEAD_KEY)
             add_settlement(scheduler, n++, inflight, JOBQ_OP_FREE_KEY);
+        else if (inflight->writes_wanted & JOBQ__WRITE_AHEAD_RATE)
+            add_settlement(scheduler, n++, inflight, JOBQ_OP_STARTED);
     return n;
 }
 
@@ -94,7 +98,7 @@ static size_t add_progress(jobq__scheduler *scheduler, size_t n)
 size_t jobq__progress_add_settlements(jobq__scheduler *scheduler, size_t n)
 {
     if (scheduler->write_ahead->pending > 0)
-        n = add_keys(scheduler, n);
+        n = add_start_writes(scheduler, n);
     if (scheduler->jobs->progress_dirty_count > 0 &&
         scheduler->now_ms - scheduler->progress->stored_ms >= PROGRESS_INTERVAL_MS)
         n = add_progress(scheduler, n);
@@ -103,26 +107,29 @@ size_t jobq__progress_add_settlements(jobq__scheduler *scheduler, size_t n)
 
 bool jobq__settlement_is_interim(const jobq_settlement *settlement)
 {
-    return settlement->op == JOBQ_OP_FREE_KEY || settlement->op == JOBQ_OP_PROGRESS;
+    return settlement->op == JOBQ_OP_FREE_KEY || settlement->op == JOBQ_OP_PROGRESS ||
+           settlement->op == JOBQ_OP_STARTED;
 }
 
-/* A job whose key could not be freed must not start. */
+/* A job must not start if a write that precedes its start was rejected. */
 void jobq__progress_complete(jobq__scheduler *scheduler, jobq__inflight *inflight,
                              const jobq_settlement *settlement)
 {
-    const bool is_key = settlement->op == JOBQ_OP_FREE_KEY;
+    const uint8_t start_write = settlement->op == JOBQ_OP_FREE_KEY  ? JOBQ__WRITE_AHEAD_KEY
+                                : settlement->op == JOBQ_OP_STARTED ? JOBQ__WRITE_AHEAD_RATE
+                                                                    : 0;
 
-    if (is_key)
-        inflight->key_wanted = false;
+    if (start_write)
+        inflight->writes_wanted = 0;
     else
         clear_dirty(scheduler, inflight);
     if (settlement->result == 0) {
-        inflight->key_freed |= is_key;
+        inflight->writes_done |= start_write;
     } else if (settlement->result == JOBQ_ELEASE) {
         jobq__scheduler_count(scheduler, JOBQ__COUNT_LEASE_REJECTED, 1);
-        if (is_key || !jobq__jobs_has_done_statement(scheduler, inflight))
+        if (start_write || !jobq__jobs_has_done_statement(scheduler, inflight))
             jobq__jobs_lose_lease(scheduler, inflight);
-    } else if (is_key) {
+    } else if (start_write) {
         jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_UNSTARTED);
     }
 }

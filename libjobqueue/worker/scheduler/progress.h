@@ -1,8 +1,9 @@
 /* SPDX-License-Identifier: MIT
  *
  * Interim settlements are store writes that update a reserved job without ending it. They store its
- * progress, or release its unique key if the job is unique only until it starts. For all other
- * jobs, this module only checks whether the child has reported progress.
+ * progress, release its unique key if the job is unique only until it starts, or report its start
+ * to a rate limit. For all other jobs, this module only checks whether the child has reported
+ * progress.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_PROGRESS_H
 #define JOBQ_WORKER_SCHEDULER_PROGRESS_H
@@ -21,7 +22,7 @@ void jobq__progress_record(jobq__scheduler *scheduler, jobq__inflight *inflight,
 /* In a worker without children: stores progress, at most once a second. Returns 0 or JOBQ_ELEASE;
  * ignores other errors. */
 int jobq__progress_flush(jobq__scheduler *scheduler, jobq__inflight *inflight);
-/* Appends interim settlements (progress, key release) after the first n. Returns the new count. */
+/* Appends interim settlements after the first n. Returns the new count. */
 size_t jobq__progress_add_settlements(jobq__scheduler *scheduler, size_t n);
 bool jobq__settlement_is_interim(const jobq_settlement *settlement);
 /* Handles the store's reply to an interim settlement. */

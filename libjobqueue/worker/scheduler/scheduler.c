@@ -10,6 +10,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "worker/scheduler/control.h"
+#include "worker/scheduler/coordination.h"
 #include "worker/scheduler/demand.h"
 #include "worker/scheduler/event_queue.h"
 #include "worker/scheduler/exchange.h"
@@ -34,6 +35,7 @@ enum { POLL_MIN_MS = 10 };
 typedef struct {
     jobq__scheduler common;
     jobq__control control;
+    jobq__coordination coordination;
     jobq__demand demand;
     jobq__event_queue events;
     jobq__heartbeat heartbeat;
@@ -56,6 +58,7 @@ static jobq__scheduler *allocate(void)
     if (!all)
         return NULL;
     all->common.control = &all->control;
+    all->common.coordination = &all->coordination;
     all->common.demand = &all->demand;
     all->common.events = &all->events;
     all->common.heartbeat = &all->heartbeat;
@@ -103,6 +106,7 @@ static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, 
     scheduler->outage->ever_connected = atomic_load(&scheduler->control_block->registered);
     jobq__heartbeat_init(scheduler);
     if ((rc = jobq__hooks_init(scheduler)) < 0 || (rc = jobq__control_init(scheduler)) < 0 ||
+        (rc = jobq__coordination_init(scheduler)) < 0 ||
         (rc = jobq__settlements_init(scheduler, n)) < 0)
         return rc;
     return jobq__jobs_init(scheduler, deliveries, n);
@@ -142,6 +146,7 @@ void jobq__scheduler_free(jobq__scheduler *scheduler)
     jobq__jobs_free(scheduler);
     jobq__settlements_free(scheduler);
     jobq__control_free(scheduler);
+    jobq__coordination_free(scheduler);
     jobq__hooks_free(scheduler);
     jobq__heartbeat_free(scheduler);
     while (scheduler->events->first)
@@ -180,7 +185,7 @@ static bool is_idle(const jobq__policy_input *input)
                             (input->store_empty && !input->skipped_locked && !input->may_have_jobs);
 
     return none_ready && input->jobs_assigned == 0 && input->prefetched == 0 &&
-           input->unsettled == 0;
+           input->unsettled == 0 && !input->round_pending;
 }
 
 static int64_t count_results(const jobq__scheduler *scheduler)
@@ -212,6 +217,7 @@ void jobq__scheduler_update_input(jobq__scheduler *scheduler)
     input->events_pending = jobq__event_queue_pending(scheduler);
     input->in_doubt = scheduler->reconcile->needed;
     jobq__control_update_input(scheduler);
+    jobq__coordination_update_input(scheduler);
     jobq__progress_update_input(scheduler);
     input->pending_starts = (int64_t)scheduler->write_ahead->pending;
     input->metrics_at_ms = jobq__metrics_next_flush(scheduler->metrics, scheduler->now_ms);
@@ -289,6 +295,8 @@ static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
         jobq__maintenance_run(scheduler);
     if (actions->exchange && !jobq__outage_is_backing_off(scheduler))
         settle_and_fetch(scheduler, actions, want_rescued);
+    if (actions->coordinate && !jobq__outage_is_backing_off(scheduler))
+        jobq__coordination_run(scheduler);
     if (actions->flush_metrics && !jobq__outage_is_backing_off(scheduler))
         jobq__report_flush_metrics(scheduler);
 }

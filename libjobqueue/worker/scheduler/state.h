@@ -29,6 +29,7 @@ typedef struct {
     jobq__prefetch prefetch;
 
     struct jobq__control *control;
+    struct jobq__coordination *coordination;
     struct jobq__demand *demand;
     struct jobq__event_queue *events;
     struct jobq__heartbeat *heartbeat;

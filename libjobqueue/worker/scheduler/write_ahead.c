@@ -21,6 +21,8 @@ uint8_t jobq__write_ahead_flags(const jobq__scheduler *scheduler, const jobq__de
         flags |= JOBQ__WRITE_AHEAD_START;
     if (jobq__retry_frees_key(&delivery->policy, &delivery->counters))
         flags |= JOBQ__WRITE_AHEAD_KEY;
+    if (delivery->admission & JOBQ_ADMISSION_RATE_LIMITED)
+        flags |= JOBQ__WRITE_AHEAD_RATE;
     return flags;
 }
 
@@ -35,12 +37,17 @@ bool jobq__write_ahead_is_unsafe(const jobq__scheduler *scheduler, const jobq__i
            inflight->delivery->delivered_mono_ms <= scheduler->outage->last_failure_ms;
 }
 
+uint8_t jobq__write_ahead_missing(const jobq__inflight *inflight)
+{
+    return inflight->delivery->write_ahead & (JOBQ__WRITE_AHEAD_KEY | JOBQ__WRITE_AHEAD_RATE) &
+           (uint8_t)~inflight->writes_done;
+}
+
 bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
     inflight->has_free_slot = true;
-    inflight->key_wanted =
-        inflight->delivery->write_ahead & JOBQ__WRITE_AHEAD_KEY && !inflight->key_freed;
-    if (!inflight->key_wanted && (inflight->marked_running || !records_start(inflight)))
+    inflight->writes_wanted = jobq__write_ahead_missing(inflight);
+    if (!inflight->writes_wanted && (inflight->marked_running || !records_start(inflight)))
         return false;
     scheduler->write_ahead->pending++;
     return true;
@@ -49,8 +56,10 @@ bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *infli
 void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler)
 {
     for (jobq__inflight *inflight = scheduler->jobs->prefetched.first; inflight;
-         inflight = inflight->next)
-        inflight->has_free_slot = inflight->key_wanted = false;
+         inflight = inflight->next) {
+        inflight->has_free_slot = false;
+        inflight->writes_wanted = 0;
+    }
     scheduler->write_ahead->pending = 0;
 }
 

@@ -12,7 +12,7 @@
  * slot). The next exchange (the store call that acknowledges and fetches jobs) stores it together
  * with the result of that slot's previous job. At most one job per slot can then be listed without
  * having run. If a job is unique only until it starts, its unique key is released in the same
- * exchange.
+ * exchange. The start of a rate-limited job is reported in the same way.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_WRITE_AHEAD_H
 #define JOBQ_WORKER_SCHEDULER_WRITE_AHEAD_H
@@ -31,6 +31,8 @@ uint8_t jobq__write_ahead_flags(const jobq__scheduler *scheduler, const jobq__de
 /* Whether the job must be reserved again before it starts: the store has failed since the fetch, so
  * the reservation may have been lost and a final attempt could run twice. */
 bool jobq__write_ahead_is_unsafe(const jobq__scheduler *scheduler, const jobq__inflight *inflight);
+/* Returns the JOBQ__WRITE_AHEAD_KEY and _RATE writes that the job still needs before it starts. */
+uint8_t jobq__write_ahead_missing(const jobq__inflight *inflight);
 /* Call for a job that a child accepts. Returns true if it must wait for the next exchange. */
 bool jobq__write_ahead_request(jobq__scheduler *scheduler, jobq__inflight *inflight);
 void jobq__write_ahead_clear_requests(jobq__scheduler *scheduler);

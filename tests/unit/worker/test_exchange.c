@@ -650,14 +650,14 @@ static void test_b6_retries_key_release_after_outage(void **state)
 
     for (int timing = SCRIPTED_BEFORE; timing <= SCRIPTED_AFTER; timing++) {
         scripted_fail(SCRIPTED_EXCHANGE, 1, (scripted_timing)timing, JOBQ_EUNKNOWN);
-        assert_false(jobq__exchange_free_key(f->scheduler, inflight));
+        assert_false(jobq__exchange_write_ahead(f->scheduler, inflight));
         assert_int_equal(inflight->phase, JOBQ__INFLIGHT_PREFETCHED);
         assert_false(inflight->maybe_settled); /* no outcome was sent */
         skip_backoff(f);
     }
-    assert_true(jobq__exchange_free_key(f->scheduler, inflight));
+    assert_true(jobq__exchange_write_ahead(f->scheduler, inflight));
     assert_int_equal(f->scheduler->write_ahead->pending, 0);
-    assert_true(jobq__exchange_free_key(f->scheduler, inflight)); /* no store call */
+    assert_true(jobq__exchange_write_ahead(f->scheduler, inflight)); /* no store call */
     assert_int_equal(scripted_count(SCRIPTED_EXCHANGE), 4);
     finish_prefetched(f, 1);
     call_store(f, /* want */ 0);
@@ -672,7 +672,7 @@ static void test_b6_rejected_key_release_drops_job(void **state)
     jobq__inflight *inflight = fetch_unique_job(f);
 
     lose_lease();
-    assert_false(jobq__exchange_free_key(f->scheduler, inflight));
+    assert_false(jobq__exchange_write_ahead(f->scheduler, inflight));
     assert_job_counts(f, 0, 0, 1, 0);
     assert_int_equal(get_counter(f, JOBQ__COUNT_LEASE_REJECTED), 1);
     assert_int_equal(get_counter(f, JOBQ__COUNT_REQUEUED), 0);

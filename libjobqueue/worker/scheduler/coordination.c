@@ -1,0 +1,244 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides when this worker runs a round of the coordinator for each of its queues. Only one process
+ * at a time can do so, namely the one that has the queue's claim (a lock that expires).
+ */
+#include "worker/scheduler/coordination.h"
+
+#include "core/coordinator/round.h"
+#include "util/alloc.h"
+#include "util/error.h"
+#include "worker/scheduler/control.h"
+#include "worker/scheduler/outage.h"
+#include "worker/scheduler/reconcile.h"
+
+enum {
+    STATUS_POLL_MS = 1000, /* the maximum age of a queue's status in a busy worker */
+    /* When to try again if another process has the claim. Usually its commit wakes this worker, or
+     * the next exchange reports the release, long before that. */
+    CLAIM_RETRY_MS = 50
+};
+
+int jobq__coordination_init(jobq__scheduler *scheduler)
+{
+    jobq__coordination *state = scheduler->coordination;
+    const size_t count = scheduler->worker->queue_count + 1; /* never 0 */
+
+    state->queues = jobq__zalloc(count * sizeof(*state->queues));
+    state->reports = jobq__zalloc(count * sizeof(*state->reports));
+    state->demands = jobq__zalloc(count * sizeof(*state->demands));
+    if (!state->queues || !state->reports || !state->demands)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < count; i++)
+        state->queues[i].reported_ms = scheduler->now_ms;
+    return 0;
+}
+
+void jobq__coordination_free(jobq__scheduler *scheduler)
+{
+    jobq__free(scheduler->coordination->queues);
+    jobq__free(scheduler->coordination->reports);
+    jobq__free(scheduler->coordination->demands);
+}
+
+/* Returns NULL for an internal queue. Callers mostly visit the queues in order, so the search
+ * starts at the last match. */
+static jobq__coordinated_queue *find_queue(jobq__scheduler *scheduler, jobq_slice name)
+{
+    jobq__coordination *state = scheduler->coordination;
+    const size_t count = scheduler->worker->queue_count;
+
+    for (size_t step = 0; step < count; step++) {
+        const size_t i = (state->last_found + step) % count;
+
+        if (jobq__slice_equal(scheduler->queues[i], name)) {
+            state->last_found = i;
+            return &state->queues[i];
+        }
+    }
+    return NULL;
+}
+
+/* A worker that will not fetch from the queue must not have jobs admitted. */
+static size_t current_demand(const jobq__scheduler *scheduler, size_t i)
+{
+    const bool fetches = scheduler->input.stop == JOBQ__SHUTDOWN_NONE && !scheduler->input.paused &&
+                         !scheduler->control->paused[i];
+
+    return fetches ? scheduler->coordination->queues[i].demand : 0;
+}
+
+/* Returns the store time of the queue's next round, which is at least `now_ms`, or 0 for never. */
+static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t now_ms)
+{
+    const jobq_queue_status *status = &scheduler->coordination->queues[i].status;
+    const bool has_work = jobq__round_has_work(status, current_demand(scheduler, i), now_ms);
+    const int64_t at_ms = has_work ? now_ms : status->due_at_ms;
+
+    return at_ms > 0 && at_ms < status->claimed_until_ms ? status->claimed_until_ms : at_ms;
+}
+
+static void keep_earliest(int64_t *earliest_ms, int64_t at_ms)
+{
+    if (*earliest_ms == 0 || at_ms < *earliest_ms)
+        *earliest_ms = at_ms;
+}
+
+void jobq__coordination_update_input(jobq__scheduler *scheduler)
+{
+    jobq__policy_input *input = &scheduler->input;
+    const int64_t now_ms = jobq__scheduler_store_now(scheduler);
+
+    input->round_at_ms = input->status_at_ms = 0;
+    input->round_pending = false;
+    for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
+        const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
+        const int64_t at_ms = next_round_at(scheduler, i, now_ms);
+
+        if (at_ms > 0)
+            keep_earliest(&input->round_at_ms, scheduler->now_ms + (at_ms - now_ms));
+        if (!scheduler->control->paused[i])
+            keep_earliest(&input->status_at_ms, queue->reported_ms + STATUS_POLL_MS);
+        input->round_pending |=
+            jobq__round_has_work(&queue->status, current_demand(scheduler, i), now_ms);
+    }
+}
+
+/* ---- exchanges ------------------------------------------------------------------------------- */
+
+static bool has_runnable(jobq__scheduler *scheduler, jobq_slice name)
+{
+    const jobq__coordinated_queue *queue = find_queue(scheduler, name);
+
+    return queue && queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
+}
+
+void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange)
+{
+    jobq__coordination *state = scheduler->coordination;
+    const int64_t poll_at_ms = scheduler->input.status_at_ms;
+
+    state->omitted_queues = false;
+    /* Fetches that are satisfied by the first queues never report the later ones. */
+    if (poll_at_ms > 0 && state->last_fetch_ms >= poll_at_ms)
+        exchange->want = 0;
+    if (exchange->want > 0 && !scheduler->input.fetched_hooks) {
+        state->last_fetch_ms = scheduler->now_ms;
+        exchange->status = state->reports;
+        for (size_t i = 0; i + 1 < exchange->queue_count && !state->omitted_queues; i++)
+            if ((state->omitted_queues = has_runnable(scheduler, exchange->queues[i])))
+                exchange->queue_count = i + 1;
+    } else if (exchange->want == 0 && poll_at_ms > 0 && scheduler->now_ms >= poll_at_ms) {
+        exchange->status = state->reports;
+        exchange->queues = scheduler->control->served_queues;
+        exchange->queue_count = scheduler->control->served_count;
+        state->last_fetch_ms = 0;
+    }
+}
+
+void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
+                                          const jobq__inflight *inflight,
+                                          const jobq_settlement *settlement)
+{
+    const bool is_journaled = inflight->delivery->is_coordinated || settlement->op == JOBQ_OP_BLOCK;
+    jobq__coordinated_queue *queue = is_journaled ? find_queue(scheduler, settlement->queue) : NULL;
+
+    /* The exchange may not report this queue, and its journal entries wake no other worker. */
+    if (queue)
+        queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
+}
+
+bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_exchange *exchange)
+{
+    jobq__coordination *state = scheduler->coordination;
+
+    if (!exchange->status)
+        return false;
+    jobq__demand_measure(exchange, state->demands);
+    for (size_t i = 0; i < exchange->queue_count; i++) {
+        jobq__coordinated_queue *queue = find_queue(scheduler, exchange->queues[i]);
+        const jobq_queue_status *report = &exchange->status[i];
+
+        if (!queue)
+            continue;
+        queue->demand = exchange->want > 0 ? state->demands[i].demand : queue->demand;
+        if (report->reported || exchange->want == 0)
+            queue->reported_ms = scheduler->now_ms;
+        if (!report->reported)
+            continue;
+        queue->status = *report;
+        queue->has_unadmitted_backlog = report->flags & JOBQ_QUEUE_LIMITED &&
+                                        state->demands[i].unadmitted > 0 &&
+                                        exchange->out->count == exchange->want;
+    }
+    return state->omitted_queues &&
+           !has_runnable(scheduler, exchange->queues[exchange->queue_count - 1]);
+}
+
+bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record *record)
+{
+    const jobq__coordinated_queue *queue = find_queue(scheduler, record->queue);
+
+    return queue && jobq__job_must_block(record, queue->status.flags);
+}
+
+/* ---- rounds ---------------------------------------------------------------------------------- */
+
+static int block_backlog(jobq__scheduler *scheduler, size_t i)
+{
+    jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
+    int rc;
+
+    queue->has_unadmitted_backlog = false;
+    queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    rc = jobq__block_ready_jobs(scheduler->store, scheduler->id, scheduler->settings->lease_ms,
+                                scheduler->queues[i], scheduler->metrics);
+    if (rc < 0)
+        scheduler->reconcile->needed = scheduler->reconcile->when_idle = true;
+    return rc;
+}
+
+static int run_round(jobq__scheduler *scheduler, size_t i)
+{
+    jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
+    jobq__round_params round = {.queue = scheduler->queues[i],
+                                .demand = current_demand(scheduler, i),
+                                .duration_ms = queue->round_duration_ms};
+    int rc;
+
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    rc = jobq__coordinator_run_round(scheduler->store, &round);
+    queue->round_duration_ms = round.duration_ms;
+    if (rc < 0)
+        return rc;
+    jobq__scheduler_set_clock(scheduler, round.now_ms);
+    if (!round.committed) {
+        queue->status.claimed_until_ms = round.now_ms + CLAIM_RETRY_MS;
+        return 0;
+    }
+    /* The queues after this one were omitted from fetches for as long as it had runnable jobs. */
+    if (round.added > 0 || queue->status.flags & ~round.status.flags & JOBQ_QUEUE_HAS_RUNNABLE)
+        scheduler->input.may_have_jobs = true;
+    if (round.added > 0 || round.status.flags & JOBQ_QUEUE_HAS_RUNNABLE)
+        queue->demand = 0; /* the next fetch measures it again */
+    queue->status = round.status;
+    queue->reported_ms = scheduler->now_ms;
+    return 0;
+}
+
+void jobq__coordination_run(jobq__scheduler *scheduler)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < scheduler->worker->queue_count && rc == 0; i++) {
+        const int64_t now_ms = jobq__scheduler_store_now(scheduler);
+
+        if (scheduler->coordination->queues[i].has_unadmitted_backlog)
+            rc = block_backlog(scheduler, i);
+        if (rc == 0 && next_round_at(scheduler, i, now_ms) == now_ms)
+            rc = run_round(scheduler, i);
+    }
+    if (rc < 0)
+        jobq__outage_record_failure(scheduler, rc);
+}

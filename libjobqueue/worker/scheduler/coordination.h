@@ -1,0 +1,54 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Runs the coordinator, which implements limits, schedules and flows, for the worker's queues
+ * (doc/internals/coordination.md). Each exchange (the store call that acknowledges and fetches
+ * jobs) reports whether the coordinator has work. A queue that uses none of these features never
+ * has any.
+ */
+#ifndef JOBQ_WORKER_SCHEDULER_COORDINATION_H
+#define JOBQ_WORKER_SCHEDULER_COORDINATION_H
+
+#include "core/coordinator/demand.h"
+#include "worker/scheduler/inflight.h"
+#include "worker/scheduler/state.h"
+
+typedef struct {
+    jobq_queue_status status; /* the latest that is known */
+    int64_t reported_ms;      /* monotonic time of that status */
+    size_t demand;            /* blocked jobs to admit in the next round */
+    int64_t round_duration_ms;
+    bool has_unadmitted_backlog; /* the queue has a limit, and ready jobs that must be blocked */
+} jobq__coordinated_queue;
+
+typedef struct jobq__coordination {
+    jobq__coordinated_queue *queues; /* parallel to scheduler->queues */
+    size_t last_found;               /* where the next search by name starts */
+    int64_t last_fetch_ms;           /* monotonic; 0 if all queues were polled since */
+    /* For the current exchange, in the order of its queues: */
+    jobq_queue_status *reports;
+    jobq__queue_demand *demands;
+    bool omitted_queues; /* see jobq__coordination_prepare */
+} jobq__coordination;
+
+int jobq__coordination_init(jobq__scheduler *scheduler);
+void jobq__coordination_free(jobq__scheduler *scheduler);
+/* Tells the scheduling policy (scheduler->input) when the coordinator needs attention. */
+void jobq__coordination_update_input(jobq__scheduler *scheduler);
+
+/* Makes the exchange report the status of its queues. If a queue has blocked jobs that only await
+ * an admission, the queues after it are omitted, because they must not overtake those jobs. */
+void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange);
+/* Call for each settlement that the store has answered, before recording the exchange. */
+void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
+                                          const jobq__inflight *inflight,
+                                          const jobq_settlement *settlement);
+/* Records the reports of a successful exchange. Returns true if it omitted queues that should now
+ * be fetched from. */
+bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_exchange *exchange);
+/* Whether a job that was just fetched must wait for an admission instead of starting. */
+bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record *record);
+
+/* Runs one round for each queue that needs it. A failure is recorded as a store outage. */
+void jobq__coordination_run(jobq__scheduler *scheduler);
+
+#endif
