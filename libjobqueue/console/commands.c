@@ -168,9 +168,10 @@ static const jobq__command commands[] = {
         .name = "capacity",
         .arguments = "QUEUE [N]",
         .summary = "show or set the maximum number of jobs in a queue",
-        .details = "Ready, delayed, reserved and dead jobs all count towards the limit. A full "
-                   "queue rejects pushes, and existing jobs are never removed. Set N to 0 for no "
-                   "limit.",
+        .details =
+            "Ready, delayed, blocked, reserved and dead jobs all count towards the limit. A full "
+            "queue rejects pushes, and existing jobs are never removed. Set N to 0 for no "
+            "limit.",
         .min_args = 1,
         .max_args = 2,
         .if_missing = JOBQ__IF_MISSING_WARN,

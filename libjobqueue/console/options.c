@@ -136,8 +136,10 @@ static int add_list(jobq__cli *cli, const cli_option *option, const char *value)
 
 #define FIELD(member) offsetof(jobq__cli_args, member)
 static const cli_option options[] = {
-    {"state", "STATE", "ready (default), delayed, reserved, done or dead", JOBQ__OPTS_STATE,
-     FIELD(state), set_state},
+    {"state", "STATE", "ready (default), delayed, blocked, reserved, done or dead",
+     JOBQ__OPTS_STATE, FIELD(state), set_state},
+    {"group", "GROUP", "with --state=blocked: only jobs of this group", JOBQ__OPTS_STATE,
+     FIELD(group), set_string},
     {"limit", "N", "maximum number of jobs to list, 1 to 1000 (default 50)", JOBQ__OPTS_PAGE,
      FIELD(limit), set_limit},
     {"after", "CURSOR", "continue from the cursor printed with the previous page", JOBQ__OPTS_PAGE,

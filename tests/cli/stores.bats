@@ -45,7 +45,7 @@ check_inspection() {
     run_jobqueue 0 push b --queue="$QUEUE" --unique=k                 # rule B6
     assert_stdout "unique-$QUEUE"
 
-    assert_stats "$QUEUE" '"ready":2,"delayed":1,"reserved":0,"dead":0,"backlog":3,'
+    assert_stats "$QUEUE" '"ready":2,"delayed":1,"blocked":0,"reserved":0,"dead":0,"backlog":3,'
     run_jobqueue 0 stats
     assert_stdout_contains "$QUEUE"
     run_jobqueue 0 jobs "$QUEUE"
@@ -55,7 +55,7 @@ check_inspection() {
     assert_stdout_contains "\"id\":\"delayed-$QUEUE\""
     assert_job "a-$QUEUE" "\"payload\":$PAYLOAD" '"context":{"k":"v"}' '"tries":1' '"priority":3'
     run_jobqueue 0 monitor "$QUEUE:3" --max-age=3600
-    assert_stdout_contains "$QUEUE: backlog 3 (2 ready, 1 delayed, 0 reserved), max 3: ok"
+    assert_stdout_contains "$QUEUE: backlog 3 (2 ready, 1 delayed, 0 blocked, 0 reserved), max 3: ok"
     run_jobqueue 3 monitor "$QUEUE:2"
     assert_stdout_contains 'max 2: OVER'
     run_jobqueue 1 dead --queue="$QUEUE"
@@ -112,7 +112,7 @@ check_dead_jobs() {
     assert_stdout '1 forgotten'
     run_jobqueue 1 forget "unique-$QUEUE"
     assert_stdout '0 forgotten, 1 unknown'
-    assert_stats "$QUEUE" '"ready":1,"delayed":2,"reserved":0,"dead":0'
+    assert_stats "$QUEUE" '"ready":1,"delayed":2,"blocked":0,"reserved":0,"dead":0'
 }
 
 @test "sqlite: dead jobs are listed, retried and deleted (rule F4)" { check_dead_jobs sqlite; }
@@ -141,7 +141,7 @@ check_control() {
     push a --queue="$QUEUE-2" --delay=3600
     run_jobqueue 0 clear "$QUEUE" "$QUEUE-2" --force --json
     assert_stdout '{"cleared":3}'
-    assert_stats "$QUEUE" '"ready":0,"delayed":0,"reserved":0,"dead":1'
+    assert_stats "$QUEUE" '"ready":0,"delayed":0,"blocked":0,"reserved":0,"dead":1'
     assert_stats "$QUEUE-2" '"backlog":0'
 
     run_jobqueue 1 prune --queue="$QUEUE" --older-than=3600

@@ -233,7 +233,7 @@ static int clear_one(jobq__cli *cli, const char *queue, int64_t *cleared)
 
     if (jobq_queue_stats(cli->queue, queue, strlen(queue), stats) < 0)
         return jobq__cli_fail(cli);
-    waiting = stats[JOBQ_STAT_READY] + stats[JOBQ_STAT_DELAYED];
+    waiting = stats[JOBQ_STAT_BACKLOG] - stats[JOBQ_STAT_RESERVED];
     if (!cli->parsed.force && waiting && !confirm_clear(label, waiting)) {
         jobq__cli_notice(cli, "%s was not cleared", label);
         return JOBQ__EXIT_FAILED;

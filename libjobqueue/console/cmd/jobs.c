@@ -62,15 +62,17 @@ static void print_jobs(jobq__cli *cli, const jobq_list *list)
     } time_columns[JOBQ_STATES] = {
         [JOBQ_READY] = {"READY SINCE", JOBQ_INFO_AVAILABLE_AT_MS},
         [JOBQ_DELAYED] = {"DUE", JOBQ_INFO_AVAILABLE_AT_MS},
+        [JOBQ_BLOCKED] = {"BLOCKED SINCE", JOBQ_INFO_AVAILABLE_AT_MS},
         [JOBQ_RESERVED] = {"RESERVED UNTIL", JOBQ_INFO_RESERVED_UNTIL_MS},
         [JOBQ_DONE] = {"KEPT UNTIL", JOBQ_INFO_KEPT_UNTIL_MS},
         [JOBQ_DEAD] = {"DIED", JOBQ_INFO_DIED_AT_MS}};
     jobq_state state = cli->parsed.state;
-    bool reserved = state == JOBQ_RESERVED;
+    const bool reserved = state == JOBQ_RESERVED, blocked = state == JOBQ_BLOCKED;
     jobq__table t;
 
     jobq__table_begin(&t, cli, "ID", "NAME", ">PRIORITY", ">ATTEMPT", "ENQUEUED",
-                      time_columns[state].title, reserved ? "WORKER" : "LAST ERROR", (char *)NULL);
+                      time_columns[state].title, reserved ? "WORKER" : "LAST ERROR",
+                      blocked ? "GROUP" : NULL, (char *)NULL);
     for (size_t i = 0; i < jobq_list_count(list); i++) {
         const jobq_info *info = jobq_list_get(list, i);
 
@@ -82,6 +84,8 @@ static void print_jobs(jobq__cli *cli, const jobq_list *list)
         jobq__table_add(&t, jobq__cli_time(cli, jobq_info_number(info, time_columns[state].field)));
         jobq__table_add(&t, reserved ? jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY)
                                      : format_last_error(cli, info));
+        if (blocked)
+            jobq__table_add(&t, jobq__job_string(cli, info, JOBQ_INFO_GROUP));
     }
     jobq__table_end(&t);
 }
@@ -107,13 +111,20 @@ int jobq__cmd_jobs(jobq__cli *cli)
 {
     const char *queue = cli->parsed.args.items[0];
     jobq_list *list;
+    const size_t limit = (size_t)cli->parsed.limit;
     size_t count;
-    int code = jobq__cli_open(cli);
+    int code;
 
-    if (code)
+    if (cli->parsed.group && cli->parsed.state != JOBQ_BLOCKED)
+        return jobq__cli_usage(cli, "--group requires --state=blocked");
+    if ((code = jobq__cli_open(cli)) != 0)
         return code;
-    if (jobq_queue_jobs(cli->queue, queue, strlen(queue), cli->parsed.state,
-                        (size_t)cli->parsed.limit, cli->parsed.after, &list) < 0)
+    code = cli->parsed.group
+               ? jobq_queue_blocked(cli->queue, queue, strlen(queue), cli->parsed.group, limit,
+                                    cli->parsed.after, &list)
+               : jobq_queue_jobs(cli->queue, queue, strlen(queue), cli->parsed.state, limit,
+                                 cli->parsed.after, &list);
+    if (code < 0)
         return jobq__cli_fail(cli);
     count = print_page(cli, list, cli->parsed.state == JOBQ_DEAD ? print_dead : print_jobs);
     if (count == 0 && jobq__cli_prints_text(cli))

@@ -67,6 +67,7 @@ static void print_monitor_json(const jobq__cli *cli, const queue_check *checks, 
         jobq__json_int(&j, "backlog", stats[JOBQ_STAT_BACKLOG]);
         jobq__json_int(&j, "ready", stats[JOBQ_STAT_READY]);
         jobq__json_int(&j, "delayed", stats[JOBQ_STAT_DELAYED]);
+        jobq__json_int(&j, "blocked", stats[JOBQ_STAT_BLOCKED]);
         jobq__json_int(&j, "reserved", stats[JOBQ_STAT_RESERVED]);
         if (checks[i].max >= 0)
             jobq__json_int(&j, "max", checks[i].max);
@@ -85,17 +86,18 @@ static void print_monitor_json(const jobq__cli *cli, const queue_check *checks, 
     jobq__json_close(&j, '}');
 }
 
-/* Prints a line such as "mail: backlog 12 (3 ready, 4 delayed, 5 reserved), max 10: OVER; oldest
- * ready 45 s, max 30 s: OVER" */
+/* Prints a line such as "mail: backlog 12 (3 ready, 4 delayed, 0 blocked, 5 reserved), max 10:
+ * OVER; oldest ready 45 s, max 30 s: OVER" */
 static void print_check(jobq__cli *cli, const queue_check *check)
 {
     const int64_t *stats = check->stats, age = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
     bool color = cli->terminal.color_out && (check->over_max || check->over_age);
 
-    printf("%s%s: backlog %lld (%lld ready, %lld delayed, %lld reserved)",
+    printf("%s%s: backlog %lld (%lld ready, %lld delayed, %lld blocked, %lld reserved)",
            jobq__terminal_style(color, JOBQ__STYLE_RED), jobq__cli_sanitize(cli, check->queue),
            (long long)stats[JOBQ_STAT_BACKLOG], (long long)stats[JOBQ_STAT_READY],
-           (long long)stats[JOBQ_STAT_DELAYED], (long long)stats[JOBQ_STAT_RESERVED]);
+           (long long)stats[JOBQ_STAT_DELAYED], (long long)stats[JOBQ_STAT_BLOCKED],
+           (long long)stats[JOBQ_STAT_RESERVED]);
     if (check->max >= 0)
         printf(", max %lld: %s", (long long)check->max, check->over_max ? "OVER" : "ok");
     printf("; oldest ready %s", age < 0 ? "none" : jobq__cli_duration(cli, age));

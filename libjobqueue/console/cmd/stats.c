@@ -24,8 +24,8 @@ typedef struct {
     size_t minutes;
 } stats_row;
 
-static const jobq_stat columns[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_RESERVED,
-                                    JOBQ_STAT_DEAD, JOBQ_STAT_BACKLOG};
+static const jobq_stat columns[] = {JOBQ_STAT_READY,    JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
+                                    JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD,    JOBQ_STAT_BACKLOG};
 enum { COLUMN_COUNT = sizeof(columns) / sizeof(columns[0]) };
 
 /* ---- snapshot -------------------------------------------------------------------------------- */
@@ -88,11 +88,11 @@ static void print_table(jobq__cli *cli, const stats_row *rows, size_t n)
     jobq__table t;
 
     if (limited)
-        jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">RESERVED", ">DEAD", ">BACKLOG",
-                          ">CAPACITY", ">OLDEST", "PAUSED", (char *)NULL);
+        jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RESERVED", ">DEAD",
+                          ">BACKLOG", ">CAPACITY", ">OLDEST", "PAUSED", (char *)NULL);
     else
-        jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">RESERVED", ">DEAD", ">BACKLOG",
-                          ">OLDEST", "PAUSED", (char *)NULL);
+        jobq__table_begin(&t, cli, "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RESERVED", ">DEAD",
+                          ">BACKLOG", ">OLDEST", "PAUSED", (char *)NULL);
     for (size_t i = 0; i < n; i++) {
         jobq__table_add(&t, jobq__cli_sanitize(cli, rows[i].queue));
         for (size_t k = 0; k < COLUMN_COUNT; k++)

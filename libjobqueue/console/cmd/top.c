@@ -111,15 +111,15 @@ static size_t first_visible(const top_view *t, size_t rows)
 
 static bool draw_queues(top_view *t, const jobq__pauses *pauses, size_t rows)
 {
-    static const jobq_stat stats[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_RESERVED,
-                                      JOBQ_STAT_DEAD};
+    static const jobq_stat stats[] = {JOBQ_STAT_READY, JOBQ_STAT_DELAYED, JOBQ_STAT_BLOCKED,
+                                      JOBQ_STAT_RESERVED, JOBQ_STAT_DEAD};
     const size_t first = first_visible(t, rows);
     int64_t values[JOBQ_STATS];
     bool ok = true;
     jobq__table table;
 
-    jobq__table_begin(&table, t->cli, " ", "QUEUE", ">READY", ">DELAYED", ">RESERVED", ">DEAD",
-                      ">CAPACITY", ">OLDEST", "PAUSED", (char *)NULL);
+    jobq__table_begin(&table, t->cli, " ", "QUEUE", ">READY", ">DELAYED", ">BLOCKED", ">RESERVED",
+                      ">DEAD", ">CAPACITY", ">OLDEST", "PAUSED", (char *)NULL);
     for (size_t i = first; ok && i < t->count && i < first + rows; i++) {
         ok = jobq_queue_stats(t->cli->queue, t->names[i], strlen(t->names[i]), values) >= 0;
         if (!ok)

@@ -159,6 +159,7 @@ void jobq__job_export(jobq__cli *cli, const jobq_info *info)
     jobq__json_int(&j, "version", jobq_info_number(info, JOBQ_INFO_VERSION));
     jobq__json_int(&j, "priority", jobq_info_number(info, JOBQ_INFO_PRIORITY));
     put_if_set(&j, "unique", info, JOBQ_INFO_UNIQUE);
+    put_if_set(&j, "group", info, JOBQ_INFO_GROUP);
     put_options(&j, info);
     put_context(&j, info);
     put_raw_body(cli, &j, info);
@@ -339,6 +340,7 @@ static void print_details(jobq__cli *cli, const jobq_info *info)
     print_field("died", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_DIED_AT_MS)));
     print_field("kept until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS)));
     print_field("unique", jobq__job_string(cli, info, JOBQ_INFO_UNIQUE));
+    print_field("group", jobq__job_string(cli, info, JOBQ_INFO_GROUP));
     print_options_and_context(cli, info);
     print_decoded(cli, "payload", decode_payload(cli, info));
     print_progress(cli, info);

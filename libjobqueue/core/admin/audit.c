@@ -11,7 +11,7 @@
 #include "core/job/failure_hook.h"
 #include "util/error.h"
 
-enum { PAGE_LIMIT = 500, STATES_SIZE = 64 };
+enum { PAGE_LIMIT = 500, STATES_SIZE = 80 };
 
 typedef struct {
     jobq_queue *queue;
@@ -122,10 +122,10 @@ static int audit_with_internal_queue(audit *a, const char *name)
     if (rc < 0)
         return rc;
     snprintf(text, sizeof(text),
-             "queue \"%s\": %" PRId64 " ready, %" PRId64 " delayed, %" PRId64 " reserved, %" PRId64
-             " done, %" PRId64 " dead%s",
-             name, a->seen[JOBQ_READY], a->seen[JOBQ_DELAYED], a->seen[JOBQ_RESERVED],
-             a->seen[JOBQ_DONE], a->seen[JOBQ_DEAD],
+             "queue \"%s\": %" PRId64 " ready, %" PRId64 " delayed, %" PRId64 " blocked, %" PRId64
+             " reserved, %" PRId64 " done, %" PRId64 " dead%s",
+             name, a->seen[JOBQ_READY], a->seen[JOBQ_DELAYED], a->seen[JOBQ_BLOCKED],
+             a->seen[JOBQ_RESERVED], a->seen[JOBQ_DONE], a->seen[JOBQ_DEAD],
              a->problems == before ? "; all consistent" : "");
     report_finding(a, JOBQ_FINDING_OK, text, NULL);
     return 0;

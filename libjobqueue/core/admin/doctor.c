@@ -305,7 +305,7 @@ static int check_queue(doctor *d, const char *name)
     if (rc < 0)
         return report_error(d, "workers", rc);
     age = stats[JOBQ_STAT_OLDEST_READY_AGE_MS];
-    waiting = stats[JOBQ_STAT_READY] + stats[JOBQ_STAT_DELAYED];
+    waiting = stats[JOBQ_STAT_BACKLOG] - stats[JOBQ_STAT_RESERVED];
     if (stats[JOBQ_STAT_PAUSED])
         report_finding(d, JOBQ_FINDING_NOTE, "paused",
                        "run \"jobqueue resume\" with the queue's name or with --all",
@@ -320,6 +320,12 @@ static int check_queue(doctor *d, const char *name)
                        " ready job%s and no live worker; the oldest has waited %" PRId64 " s",
                        name, stats[JOBQ_STAT_READY], jobq__plural(stats[JOBQ_STAT_READY]),
                        age / 1000);
+    else if (stats[JOBQ_STAT_BLOCKED] &&
+             !is_served(d->workers, name, stats[JOBQ_STAT_RESERVED] > 0))
+        report_finding(d, JOBQ_FINDING_PROBLEM, "workers",
+                       "start a worker with this queue in its --queue list",
+                       "queue \"%s\" has %" PRId64 " blocked job%s and no live worker", name,
+                       stats[JOBQ_STAT_BLOCKED], jobq__plural(stats[JOBQ_STAT_BLOCKED]));
     return stats[JOBQ_STAT_DELAYED] ? check_handlers(d, name) : 0;
 }
 

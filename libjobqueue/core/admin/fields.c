@@ -150,6 +150,7 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     emit_int(v, "releases", jobq_info_number(info, JOBQ_INFO_RELEASES));
     emit_int(v, "stalls", jobq_info_number(info, JOBQ_INFO_STALLS)); /* lost to expired leases */
     emit_info_string(v, "unique", info, JOBQ_INFO_UNIQUE, NULL);
+    emit_info_string(v, "group", info, JOBQ_INFO_GROUP, NULL);
     emit_options(v, info);
     /* Never null, because the bindings declare it as required. */
     EMIT(v, .name = "enqueued_at", .type = JOBQ_FIELD_TIME,
@@ -174,6 +175,7 @@ void jobq_stats_fields(const char *name, size_t n, const int64_t *values,
     emit_bytes(v, "queue", name, n);
     emit_int(v, "ready", values[JOBQ_STAT_READY]);
     emit_int(v, "delayed", values[JOBQ_STAT_DELAYED]);
+    emit_int(v, "blocked", values[JOBQ_STAT_BLOCKED]);
     emit_int(v, "reserved", values[JOBQ_STAT_RESERVED]);
     emit_int(v, "dead", values[JOBQ_STAT_DEAD]);
     emit_int(v, "backlog", values[JOBQ_STAT_BACKLOG]);

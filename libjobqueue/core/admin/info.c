@@ -9,6 +9,7 @@
 #include "core/job/job_error.h"
 #include "core/job/result.h"
 #include "core/job/retry.h"
+#include "core/txn/round.h"
 #include "driver/retention_flags.h"
 #include "util/error.h"
 
@@ -24,6 +25,8 @@ struct jobq__info_option {
 const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, size_t *n_out)
 {
     const jobq_record *r = info->record;
+    const bool is_default_group =
+        jobq__slice_equal(r->group, jobq__slice_text(JOBQ__DEFAULT_GROUP));
     const jobq_slice values[] = {
         [JOBQ_INFO_ID] = r->id,
         [JOBQ_INFO_NAME] = r->name,
@@ -31,6 +34,7 @@ const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, si
         [JOBQ_INFO_RESERVED_BY] = r->reserved_by,
         [JOBQ_INFO_REASON] = jobq__slice_text(r->reason ? jobq__reason_name(r->reason) : NULL),
         [JOBQ_INFO_UNIQUE] = r->unique,
+        [JOBQ_INFO_GROUP] = is_default_group ? jobq__slice(NULL, 0) : r->group,
         [JOBQ_INFO_CURSOR] = r->cursor,
     };
     const jobq_slice s =
@@ -44,6 +48,7 @@ const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, si
 int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
 {
     const jobq_record *r = info->record;
+    const bool is_finished = r->state == JOBQ_DONE || r->state == JOBQ_DEAD;
     const int64_t values[] = {
         [JOBQ_INFO_STATE] = r->state,
         [JOBQ_INFO_VERSION] = r->version,
@@ -59,8 +64,9 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_AVAILABLE_AT_MS] = r->available_at_ms,
         [JOBQ_INFO_RESERVED_UNTIL_MS] = r->reserved_until_ms,
         [JOBQ_INFO_DIED_AT_MS] = r->died_at_ms,
-        [JOBQ_INFO_KEPT_UNTIL_MS] = r->state >= JOBQ_DONE ? r->keep_until_ms : 0,
-        [JOBQ_INFO_SNOOZED] = r->state <= JOBQ_DELAYED && r->counters.snoozed_since_ms != 0,
+        [JOBQ_INFO_KEPT_UNTIL_MS] = is_finished ? r->keep_until_ms : 0,
+        [JOBQ_INFO_SNOOZED] =
+            !is_finished && r->state != JOBQ_RESERVED && r->counters.snoozed_since_ms != 0,
         [JOBQ_INFO_CANCEL] = r->cancel,
     };
 

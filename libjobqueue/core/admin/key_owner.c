@@ -36,7 +36,7 @@ static int search_page(void *context, const jobq_batch *page)
 
 int jobq_queue_key_owner(jobq_queue *queue, const char *id, size_t n, char *owner_out)
 {
-    static const uint8_t states[] = {JOBQ_RESERVED, JOBQ_READY, JOBQ_DELAYED};
+    static const uint8_t states[] = {JOBQ_RESERVED, JOBQ_READY, JOBQ_DELAYED, JOBQ_BLOCKED};
     key_search search = {.pages_left = MAX_PAGES, .owner = owner_out};
     jobq_info *info = NULL;
     int rc = jobq_queue_find(queue, id, n, &info);

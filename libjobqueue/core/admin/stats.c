@@ -24,10 +24,11 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
         return rc;
     values_out[JOBQ_STAT_READY] = c.ready;
     values_out[JOBQ_STAT_DELAYED] = c.delayed;
+    values_out[JOBQ_STAT_BLOCKED] = c.blocked;
     values_out[JOBQ_STAT_RESERVED] = c.reserved;
     values_out[JOBQ_STAT_DEAD] = c.dead;
     values_out[JOBQ_STAT_CAPACITY] = c.capacity;
-    values_out[JOBQ_STAT_BACKLOG] = c.ready + c.delayed + c.reserved;
+    values_out[JOBQ_STAT_BACKLOG] = c.ready + c.delayed + c.blocked + c.reserved;
     values_out[JOBQ_STAT_OLDEST_READY_AGE_MS] =
         c.ready && c.oldest_ready_at_ms ? c.now_ms - c.oldest_ready_at_ms : -1;
     rc = jobq_queue_is_paused(queue, name, n, NULL);

@@ -35,6 +35,7 @@ typedef enum {
     JOBQ_INFO_RESERVED_BY, /* id of the worker that has reserved the job */
     JOBQ_INFO_REASON,      /* why the job is dead, such as "attempts_exhausted" */
     JOBQ_INFO_UNIQUE,      /* the unique key */
+    JOBQ_INFO_GROUP,       /* the push option `group` */
     /* Listed jobs only. Pass it as `after` to continue the same listing, on any handle. It stays
      * valid when the job leaves the list. */
     JOBQ_INFO_CURSOR
@@ -128,10 +129,15 @@ JOBQ_API const char *jobq_list_next(const jobq_list *list);
 JOBQ_API void jobq_list_free(jobq_list *list);
 
 /* Lists up to `limit` (1 to 1000) jobs of a queue in the given state, in execution order. Dead jobs
- * are listed newest first. `after` is a cursor, or NULL for the first page. Free *list_out with
- * jobq_list_free. Returns 0 or an error code. */
+ * are listed newest first, and blocked jobs by group. `after` is a cursor, or NULL for the first
+ * page. Free *list_out with jobq_list_free. Returns 0 or an error code. */
 JOBQ_API int jobq_queue_jobs(jobq_queue *queue, const char *name, size_t n, jobq_state state,
                              size_t limit, const char *after, jobq_list **list_out);
+
+/* Like jobq_queue_jobs, but lists the blocked jobs of one group, in the order in which they will be
+ * admitted. @since 0.1 */
+JOBQ_API int jobq_queue_blocked(jobq_queue *queue, const char *name, size_t n, const char *group,
+                                size_t limit, const char *after, jobq_list **list_out);
 
 /* Selects dead jobs. Zero-initialise it and set `size`. NULL and 0 match any job. */
 typedef struct {
@@ -202,9 +208,10 @@ JOBQ_API int64_t jobq_queue_prune(jobq_queue *queue, const jobq_filter *filter, 
 typedef enum {
     JOBQ_STAT_READY,
     JOBQ_STAT_DELAYED,
+    JOBQ_STAT_BLOCKED,
     JOBQ_STAT_RESERVED,
     JOBQ_STAT_DEAD,
-    JOBQ_STAT_BACKLOG,             /* ready + delayed + reserved */
+    JOBQ_STAT_BACKLOG,             /* ready + delayed + blocked + reserved */
     JOBQ_STAT_OLDEST_READY_AGE_MS, /* -1 if no job is ready */
     JOBQ_STAT_CAPACITY,            /* 0: no limit */
     JOBQ_STAT_PAUSED,              /* 1 if paused individually or globally */
