@@ -12,8 +12,8 @@
 zend_class_entry *php_jobq_ce_as_job;
 
 static const char *const field_names[PHP_JOBQ_AS_FIELDS] = {
-    "name",     "queue", "tries",   "timeout", "backoff",
-    "priority", "delay", "expires", "version", "unique"};
+    "name",  "queue",   "tries",   "timeout", "backoff", "priority",
+    "delay", "expires", "version", "unique",  "group"};
 
 /* These options are stored with the job. The others are read when it runs. */
 static const int fixed_at_push[] = {PHP_JOBQ_AS_QUEUE, PHP_JOBQ_AS_DELAY, PHP_JOBQ_AS_PRIORITY,
@@ -84,11 +84,12 @@ static zend_result read_attribute(zend_class_entry *ce, zend_attribute *attribut
                                     ZSTR_VAL(ce->name));
     }
     zval *version = &entry->fields[PHP_JOBQ_AS_VERSION],
-         *unique = &entry->fields[PHP_JOBQ_AS_UNIQUE];
+         *unique = &entry->fields[PHP_JOBQ_AS_UNIQUE], *group = &entry->fields[PHP_JOBQ_AS_GROUP];
     if ((Z_TYPE_P(version) != IS_UNDEF && Z_TYPE_P(version) != IS_LONG) ||
-        (Z_TYPE_P(unique) > IS_NULL && Z_TYPE_P(unique) != IS_STRING)) {
+        (Z_TYPE_P(unique) > IS_NULL && Z_TYPE_P(unique) != IS_STRING) ||
+        (Z_TYPE_P(group) > IS_NULL && Z_TYPE_P(group) != IS_STRING)) {
         return php_jobq_throw_usage(
-            "#[AsJob] of class %s: version must be an int, and unique must name a "
+            "#[AsJob] of class %s: version must be an int, and unique and group must name a "
             "constructor parameter",
             ZSTR_VAL(ce->name));
     }
@@ -167,12 +168,14 @@ jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry)
 
 /* ---- from the object to a message ------------------------------------------------------------ */
 
-/* The key is "NAME:VALUE", so that equal values of different job types do not collide. */
-static zend_result set_unique(jobq_message *m, const zend_class_entry *ce,
-                              const php_jobq_as_job *entry, const zval *payload)
+/* Sets the option `unique` or `group` from the argument that the attribute names. A unique key is
+ * "NAME:VALUE", so that equal values of different job types do not collide. A group is
+ * "PARAMETER:VALUE", so that different job types of one tenant share it. */
+static zend_result set_from_argument(jobq_message *m, const zend_class_entry *ce,
+                                     const php_jobq_as_job *entry, int field, const zval *payload)
 {
-    const zval *name = &entry->fields[PHP_JOBQ_AS_NAME];
-    const zval *parameter = &entry->fields[PHP_JOBQ_AS_UNIQUE];
+    const zval *parameter = &entry->fields[field];
+    const zval *name = field == PHP_JOBQ_AS_GROUP ? parameter : &entry->fields[PHP_JOBQ_AS_NAME];
     if (Z_TYPE_P(parameter) != IS_STRING) {
         return SUCCESS;
     }
@@ -181,14 +184,15 @@ static zend_result set_unique(jobq_message *m, const zend_class_entry *ce,
                       : NULL;
     if (!value || (Z_TYPE_P(value) != IS_STRING && Z_TYPE_P(value) != IS_LONG)) {
         return php_jobq_throw_usage(
-            "#[AsJob] of class %s: unique: $%s must be a constructor parameter that holds "
+            "#[AsJob] of class %s: %s: $%s must be a constructor parameter that holds "
             "a string or an int",
-            ZSTR_VAL(ce->name), Z_STRVAL_P(parameter));
+            ZSTR_VAL(ce->name), field_names[field], Z_STRVAL_P(parameter));
     }
     zend_string *string = zval_get_string(value);
     zend_string *key = zend_string_concat3(Z_STRVAL_P(name), Z_STRLEN_P(name), ":", 1,
                                            ZSTR_VAL(string), ZSTR_LEN(string));
-    int rc = jobq_conf_set(jobq_message_options(m), "unique", ZSTR_VAL(key), ZSTR_LEN(key));
+    int rc =
+        jobq_conf_set(jobq_message_options(m), field_names[field], ZSTR_VAL(key), ZSTR_LEN(key));
     zend_string_release(string);
     zend_string_release(key);
     return php_jobq_check(rc);
@@ -203,7 +207,8 @@ static zend_result fill_message(jobq_message *m, const zend_class_entry *ce,
     }
     if (set_options(jobq_message_options(m), entry, fixed_at_push,
                     sizeof(fixed_at_push) / sizeof(fixed_at_push[0])) == FAILURE ||
-        set_unique(m, ce, entry, payload) == FAILURE) {
+        set_from_argument(m, ce, entry, PHP_JOBQ_AS_UNIQUE, payload) == FAILURE ||
+        set_from_argument(m, ce, entry, PHP_JOBQ_AS_GROUP, payload) == FAILURE) {
         return FAILURE;
     }
     return php_jobq_encode(jobq_message_payload(m), payload);

@@ -8,6 +8,7 @@ namespace JobQueue;
  * Marks a class as a job. Its constructor parameters form the payload and are read from the
  * properties with the same names. The job is stored under $name; the class name is never stored.
  * $unique names the parameter whose value forms the unique (deduplication) key NAME:VALUE.
+ * $group names the parameter that puts the job into the group PARAMETER:VALUE, such as "shop:42".
  *
  * The worker rebuilds enums, dates and value objects from the declared types of the parameters. See
  * also ArrayOf and PayloadValue.
@@ -30,11 +31,12 @@ final class AsJob
     public readonly int|float|string|null $expires;
     public readonly int $version;
     public readonly ?string $unique;
+    public readonly ?string $group;
 
     /**
      * The arguments have the same meaning as in Queue::push(). Durations are in seconds.
      *
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
      */
-    public function __construct(string $name, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $priority = null, int|float|null $delay = null, int|float|string|null $expires = null, int $version = 1, ?string $unique = null) {}
+    public function __construct(string $name, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $priority = null, int|float|null $delay = null, int|float|string|null $expires = null, int $version = 1, ?string $unique = null, ?string $group = null) {}
 }

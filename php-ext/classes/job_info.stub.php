@@ -38,6 +38,8 @@ final class JobInfo
     public readonly int $priority;
     /** The deduplication key given to push(). */
     public readonly ?string $unique;
+    /** The group given to push(). */
+    public readonly ?string $group;
     /** The decoded payload, or null if $payloadError is set. */
     public readonly mixed $payload;
     /** The reason why the payload is not available. */

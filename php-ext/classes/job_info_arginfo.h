@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 220bf969d446cc5297f9f5d1c86625018d8caf5a */
+ * Stub hash: 9141b9665c83d6137ccedbacf5d4aaaaed490985 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_JobInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -99,6 +99,12 @@ static zend_class_entry *register_class_JobQueue_JobInfo(void)
 	zend_string *property_unique_name = zend_string_init("unique", sizeof("unique") - 1, 1);
 	zend_declare_typed_property(class_entry, property_unique_name, &property_unique_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
 	zend_string_release(property_unique_name);
+
+	zval property_group_default_value;
+	ZVAL_UNDEF(&property_group_default_value);
+	zend_string *property_group_name = zend_string_init("group", sizeof("group") - 1, 1);
+	zend_declare_typed_property(class_entry, property_group_name, &property_group_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_group_name);
 
 	zval property_payload_default_value;
 	ZVAL_UNDEF(&property_payload_default_value);

@@ -10,7 +10,8 @@
 
 zend_class_entry *php_jobq_ce_state;
 
-static const char *const case_names[JOBQ_STATES] = {"Ready", "Delayed", "Reserved", "Done", "Dead"};
+static const char *const case_names[JOBQ_STATES] = {"Ready", "Delayed", "Reserved",
+                                                    "Done",  "Dead",    "Blocked"};
 
 void php_jobq_state_make(zval *out, jobq_state state)
 {

@@ -11,6 +11,8 @@ enum State: string
     case Ready = "ready";
     /** Waits for a delay or a retry backoff. */
     case Delayed = "delayed";
+    /** Waits for a concurrency slot, a rate limit or its group's turn. */
+    case Blocked = "blocked";
     /** Is claimed by a worker: running, or about to run. */
     case Reserved = "reserved";
     /** Has succeeded, and is retained because of the track or keepDone option. */

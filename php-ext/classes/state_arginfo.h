@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 23d6a5c5062f3aa380b8ebd2f2a0bfb0c9898e10 */
+ * Stub hash: 2e3115c4bc005c4ecf4e958cd698f0834b5f418d */
 
 
 
@@ -21,6 +21,11 @@ static zend_class_entry *register_class_JobQueue_State(void)
 	zend_string *enum_case_Delayed_value_str = zend_string_init("delayed", strlen("delayed"), 1);
 	ZVAL_STR(&enum_case_Delayed_value, enum_case_Delayed_value_str);
 	zend_enum_add_case_cstr(class_entry, "Delayed", &enum_case_Delayed_value);
+
+	zval enum_case_Blocked_value;
+	zend_string *enum_case_Blocked_value_str = zend_string_init("blocked", strlen("blocked"), 1);
+	ZVAL_STR(&enum_case_Blocked_value, enum_case_Blocked_value_str);
+	zend_enum_add_case_cstr(class_entry, "Blocked", &enum_case_Blocked_value);
 
 	zval enum_case_Reserved_value;
 	zend_string *enum_case_Reserved_value_str = zend_string_init("reserved", strlen("reserved"), 1);

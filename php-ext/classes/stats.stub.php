@@ -23,13 +23,15 @@ final class Stats implements \JsonSerializable
     public readonly int $ready;
     /** Jobs that wait for a delay or a retry backoff. */
     public readonly int $delayed;
+    /** Jobs that wait for a concurrency slot, a rate limit or their group's turn. */
+    public readonly int $blocked;
     /** Jobs that a worker has reserved, including running ones. */
     public readonly int $reserved;
     /** Jobs that failed permanently or were cancelled. */
     public readonly int $dead;
     /** Whether this queue, or the whole store, is paused. */
     public readonly bool $paused;
-    /** ready + delayed + reserved */
+    /** ready + delayed + blocked + reserved */
     public readonly int $backlog;
     public readonly ?float $oldestReadyAge;
     public readonly int $capacity;

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: c9693d7f386ba9237701928385b1cd06e0a248a6 */
+ * Stub hash: fe3ccd0205282efe711a51884850c66b3a6656ef */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Stats___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -44,6 +44,12 @@ static zend_class_entry *register_class_JobQueue_Stats(zend_class_entry *class_e
 	zend_string *property_delayed_name = zend_string_init("delayed", sizeof("delayed") - 1, 1);
 	zend_declare_typed_property(class_entry, property_delayed_name, &property_delayed_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_LONG));
 	zend_string_release(property_delayed_name);
+
+	zval property_blocked_default_value;
+	ZVAL_UNDEF(&property_blocked_default_value);
+	zend_string *property_blocked_name = zend_string_init("blocked", sizeof("blocked") - 1, 1);
+	zend_declare_typed_property(class_entry, property_blocked_name, &property_blocked_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_LONG));
+	zend_string_release(property_blocked_name);
 
 	zval property_reserved_default_value;
 	ZVAL_UNDEF(&property_reserved_default_value);

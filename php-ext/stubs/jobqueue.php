@@ -24,6 +24,7 @@ final class ArrayOf
  * Marks a class as a job. Its constructor parameters form the payload and are read from the
  * properties with the same names. The job is stored under $name; the class name is never stored.
  * $unique names the parameter whose value forms the unique (deduplication) key NAME:VALUE.
+ * $group names the parameter that puts the job into the group PARAMETER:VALUE, such as "shop:42".
  *
  * The worker rebuilds enums, dates and value objects from the declared types of the parameters. See
  * also ArrayOf and PayloadValue.
@@ -47,13 +48,14 @@ final class AsJob
     public readonly int|float|string|null $expires;
     public readonly int $version;
     public readonly ?string $unique;
+    public readonly ?string $group;
 
     /**
      * The arguments have the same meaning as in Queue::push(). Durations are in seconds.
      *
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
      */
-    public function __construct(string $name, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $priority = null, int|float|null $delay = null, int|float|string|null $expires = null, int $version = 1, ?string $unique = null) {}
+    public function __construct(string $name, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $priority = null, int|float|null $delay = null, int|float|string|null $expires = null, int $version = 1, ?string $unique = null, ?string $group = null) {}
 }
 
 /**
@@ -439,6 +441,8 @@ final class JobInfo
     public readonly int $priority;
     /** The deduplication key given to push(). */
     public readonly ?string $unique;
+    /** The group given to push(). */
+    public readonly ?string $group;
     /** The decoded payload, or null if $payloadError is set. */
     public readonly mixed $payload;
     /** The reason why the payload is not available. */
@@ -841,6 +845,8 @@ enum State: string
     case Ready = "ready";
     /** Waits for a delay or a retry backoff. */
     case Delayed = "delayed";
+    /** Waits for a concurrency slot, a rate limit or its group's turn. */
+    case Blocked = "blocked";
     /** Is claimed by a worker: running, or about to run. */
     case Reserved = "reserved";
     /** Has succeeded, and is retained because of the track or keepDone option. */
@@ -868,13 +874,15 @@ final class Stats implements \JsonSerializable
     public readonly int $ready;
     /** Jobs that wait for a delay or a retry backoff. */
     public readonly int $delayed;
+    /** Jobs that wait for a concurrency slot, a rate limit or their group's turn. */
+    public readonly int $blocked;
     /** Jobs that a worker has reserved, including running ones. */
     public readonly int $reserved;
     /** Jobs that failed permanently or were cancelled. */
     public readonly int $dead;
     /** Whether this queue, or the whole store, is paused. */
     public readonly bool $paused;
-    /** ready + delayed + reserved */
+    /** ready + delayed + blocked + reserved */
     public readonly int $backlog;
     public readonly ?float $oldestReadyAge;
     public readonly int $capacity;

@@ -16,14 +16,14 @@ trait InspectsJobs
 {
     public function size($queue = null): int
     {
-        $stats = $this->native->stats($this->getQueue($queue), minutes: 0);
-
-        return $stats->ready + $stats->delayed + $stats->reserved;
+        return $this->native->stats($this->getQueue($queue), minutes: 0)->backlog;
     }
 
     public function pendingSize($queue = null): int
     {
-        return $this->native->stats($this->getQueue($queue), minutes: 0)->ready;
+        $stats = $this->native->stats($this->getQueue($queue), minutes: 0);
+
+        return $stats->ready + $stats->blocked;
     }
 
     public function delayedSize($queue = null): int
@@ -45,12 +45,12 @@ trait InspectsJobs
 
     public function totalSize(): int
     {
-        return collect($this->native->allStats())->sum(static fn ($stats) => $stats->ready + $stats->delayed + $stats->reserved);
+        return collect($this->native->allStats())->sum('backlog');
     }
 
     public function totalPendingSize(): int
     {
-        return collect($this->native->allStats())->sum('ready');
+        return collect($this->native->allStats())->sum(static fn ($stats) => $stats->ready + $stats->blocked);
     }
 
     public function totalDelayedSize(): int
@@ -65,7 +65,8 @@ trait InspectsJobs
 
     public function pendingJobs($queue = null): Collection
     {
-        return $this->inspect([$this->getQueue($queue)], State::Ready);
+        return $this->inspect([$this->getQueue($queue)], State::Ready)
+            ->concat($this->inspect([$this->getQueue($queue)], State::Blocked));
     }
 
     public function delayedJobs($queue = null): Collection
@@ -80,7 +81,7 @@ trait InspectsJobs
 
     public function allPendingJobs(): Collection
     {
-        return $this->inspect($this->native->queues(), State::Ready);
+        return $this->inspect($queues = $this->native->queues(), State::Ready)->concat($this->inspect($queues, State::Blocked));
     }
 
     public function allDelayedJobs(): Collection

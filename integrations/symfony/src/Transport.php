@@ -142,7 +142,9 @@ final class Transport implements
     /** Counts the messages that can be received now, as the Doctrine transport does. */
     public function getMessageCount(): int
     {
-        return $this->call(fn () => $this->store->stats($this->queue, minutes: 0)->ready);
+        $stats = $this->call(fn () => $this->store->stats($this->queue, minutes: 0));
+
+        return $stats->ready + $stats->blocked;
     }
 
     /**

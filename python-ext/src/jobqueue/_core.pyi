@@ -71,6 +71,7 @@ class Queue:
         guard: Statement | None = None,
         idempotent: bool | None = None,
         idempotent_for: Seconds | None = None,
+        group: str | None = None,
     ) -> str: ...
     def push_statement(
         self,

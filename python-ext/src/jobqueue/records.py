@@ -18,6 +18,7 @@ class State(StrEnum):
 
     READY = "ready"
     DELAYED = "delayed"
+    BLOCKED = "blocked"  # waits for a concurrency slot, a rate limit or its group's turn
     RESERVED = "reserved"
     DONE = "done"
     DEAD = "dead"
@@ -56,6 +57,7 @@ class JobInfo:
     result_error: str | None = None  # why the result could not be stored or decoded
     kept_until: datetime | None = None  # when the retention of a done or dead job ends
     unique: str | None = None  # the unique key
+    group: str | None = None
     # Set by Queue.jobs() and dead(). Pass it as `after`, on any Queue, to get the following jobs.
     cursor: str | None = field(default=None, compare=False)
 
@@ -77,9 +79,10 @@ class Stats:
     queue: str
     ready: int
     delayed: int
+    blocked: int
     reserved: int
     dead: int
-    backlog: int  # ready + delayed + reserved
+    backlog: int  # ready + delayed + blocked + reserved
     oldest_ready_age: float | None
     paused: bool = False
     capacity: int = 0  # 0: no limit

@@ -117,14 +117,17 @@ class Task(Generic[P, R]):
         self.version = version
         self.unique = unique
         self._paramstyle: str | None = None
-        options = options or {}
+        options = dict(options or {})
+        self.group: str | None = options.pop("group", None)
         self.push_options = {
             key: options[key] for key in _PUSH_OPTIONS if options.get(key) is not None
         }
         self.options = {key: value for key, value in options.items() if key not in _PUSH_OPTIONS}
         handler_options = split_options(name, function, self.options)[2]
         _core.validate_task(
-            name, {**self.push_options, "version": version, "unique": unique}, handler_options
+            name,
+            {**self.push_options, "version": version, "unique": unique, "group": self.group},
+            handler_options,
         )
         self._read_signature()
         functools.update_wrapper(self, function)
@@ -149,12 +152,9 @@ class Task(Generic[P, R]):
         self._required = frozenset(p.name for p in named if p.default is Parameter.empty)
         self._signature = inspect.Signature(parameters)
         self._arguments = Arguments(self.name, self.function, parameters)
-        if (
-            self.unique is not None
-            and not self._accepts_any_name
-            and self.unique not in self._names
-        ):
-            raise ValueError(f'unique: the task "{self.name}" has no parameter "{self.unique}"')
+        for option, name in (("unique", self.unique), ("group", self.group)):
+            if name is not None and not self._accepts_any_name and name not in self._names:
+                raise ValueError(f'{option}: the task "{self.name}" has no parameter "{name}"')
 
     def __call__(self, *args: Any, **kwargs: Any) -> R:
         return self.function(*args, **kwargs)
@@ -180,19 +180,19 @@ class Task(Generic[P, R]):
                 raise TypeError(f'the task "{self.name}" cannot be pushed with values for *args')
         return self._arguments.encode(payload) if self._arguments.annotated else payload
 
-    def _unique_key(self, payload: dict[str, Any]) -> str:
-        """Returns the unique key, "TASK:VALUE". The PHP extension uses the same format."""
-        value = payload.get(self.unique or "")
-        if value is None and self.unique in self._names:
-            value = self._signature.parameters[self.unique].default
+    def _key_argument(self, option: str, name: str, payload: dict[str, Any]) -> str | int:
+        """Returns the value of the parameter `name`, which the option `unique` or `group` names."""
+        value = payload.get(name)
+        if value is None and name in self._names:
+            value = self._signature.parameters[name].default
             if value is not None and value is not Parameter.empty:
-                value = self._arguments.encode_one(self.unique, value)
+                value = self._arguments.encode_one(name, value)
         if isinstance(value, bool) or not isinstance(value, (str, int)):
             raise ValueError(
-                f'unique: the argument "{self.unique}" of the task "{self.name}" must be '
+                f'{option}: the argument "{name}" of the task "{self.name}" must be '
                 "a string or an integer"
             )
-        return f"{self.name}:{value}"
+        return value
 
     def message(self, *args: P.args, **kwargs: P.kwargs) -> Message:
         """Returns the job as an item for Queue.push_many()."""
@@ -201,7 +201,9 @@ class Task(Generic[P, R]):
         if self.version != 1:
             options.setdefault("version", self.version)
         if self.unique is not None and "unique" not in options:
-            options["unique"] = self._unique_key(payload)
+            options["unique"] = f"{self.name}:{self._key_argument('unique', self.unique, payload)}"
+        if self.group is not None and "group" not in options:
+            options["group"] = f"{self.group}:{self._key_argument('group', self.group, payload)}"
         return (self.name, payload, options)
 
     def push(self, queue: Queue, /, *args: P.args, **kwargs: P.kwargs) -> str:
@@ -280,10 +282,11 @@ class _Decorator(typing.Protocol):
 def task(name: str, *, version: int = 1, unique: str | None = None, **options: Any) -> _Decorator:
     """Declares a task: @task("invoice.send", queue="mail", tries=5, timeout=60).
 
-    `unique` names the parameter whose value forms the unique key. These options are fixed when a
+    `unique` names the parameter whose value forms the unique key. `group` names the parameter that
+    puts the job into the group PARAMETER:VALUE, such as "shop:42". These options are fixed when a
     job is pushed: queue, delay, priority, expires, on_expire, retry_until, track, version, unique,
-    unique_scope, on_duplicate and max_wait. Handler options, such as tries, timeout and backoff,
-    are read when it runs.
+    group, unique_scope, on_duplicate and max_wait. Handler options, such as tries, timeout and
+    backoff, are read when it runs.
 
     If the function's first parameter is annotated as Job, it receives the running job. The other
     arguments form the payload. An invalid name or option raises ValueError or TypeError when the

@@ -27,6 +27,7 @@ _PRIORITY_STEPS = (-49, -9, -4, 0, 1, 5, 10, 50, 100)
 _STATUSES = {
     State.READY: "READY",
     State.DELAYED: "READY",
+    State.BLOCKED: "READY",
     State.RESERVED: "RUNNING",
     State.DONE: "SUCCESSFUL",
     State.DEAD: "FAILED",
