@@ -1,10 +1,12 @@
 /* SPDX-License-Identifier: MIT
  *
  * Paging cursors. A cursor is the sort key of a page's last job: three integers separated by dots.
+ * Blocked jobs are listed by group, so their cursors continue with a colon and the group's name.
  */
 #ifndef JOBQ_DRIVER_CURSOR_H
 #define JOBQ_DRIVER_CURSOR_H
 
+#include <jobqueue/inspect.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -38,6 +40,23 @@ static inline int jobq__cursor_read(jobq_slice text, jobq__cursor *out)
     return 0;
 }
 
+/* Decodes the cursor of a listing. *group_out points into it, and is absent unless the listing
+ * continues after a blocked job. */
+static inline int jobq__cursor_read_with_group(const jobq_list_params *l, jobq__cursor *out,
+                                               jobq_slice *group_out)
+{
+    const char *text = l->after.p;
+    const char *colon = text && l->state == JOBQ_BLOCKED ? memchr(text, ':', l->after.n) : NULL;
+    const size_t key_length = colon ? (size_t)(colon - text) : l->after.n;
+    const int rc = jobq__cursor_read(jobq__slice(text, key_length), out);
+
+    *group_out = colon ? jobq__slice(colon + 1, l->after.n - key_length - 1) : jobq__slice(NULL, 0);
+    if (rc == 0 && text && l->state == JOBQ_BLOCKED &&
+        (group_out->n == 0 || group_out->n > JOBQ_GROUP_MAX))
+        return jobq__error_invalid_cursor();
+    return rc;
+}
+
 /* Returns -1, 0 or 1 if the key sorts before, at or after the cursor. */
 static inline int jobq__cursor_compare(const int64_t part[3], const jobq__cursor *cursor)
 {
@@ -60,9 +79,21 @@ static inline int jobq__cursor_write(const int64_t part[3], jobq_batch *out, job
 /* Sets the cursor of the job that was just added to the listing. */
 static inline int jobq__cursor_set(const int64_t part[3], jobq_list_params *l)
 {
-    const int rc = jobq__cursor_write(part, l->out, &l->last);
+    jobq_record *job = l->out->last;
+    const int rc = jobq__cursor_write(part, l->out, &job->cursor);
 
-    l->out->last->cursor = l->last;
+    if (rc == 0 && l->state == JOBQ_BLOCKED && job->group.p) {
+        const jobq_slice key = job->cursor;
+        char *text = jobq_batch_alloc(l->out, key.n + 1 + job->group.n + /* NUL */ 1);
+
+        if (!text)
+            return jobq__error_nomem();
+        memcpy(text, key.p, key.n);
+        text[key.n] = ':';
+        memcpy(text + key.n + 1, job->group.p, job->group.n);
+        job->cursor = jobq__slice(text, key.n + 1 + job->group.n);
+    }
+    l->last = job->cursor;
     return rc;
 }
 

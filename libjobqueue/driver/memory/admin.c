@@ -11,10 +11,11 @@
 #include "util/error.h"
 
 /* Due delayed jobs and jobs with an expired lease are reported as ready. A successor (a job that
- * waits for its unique key) stays delayed. */
+ * waits for its unique key) stays delayed, and so does a job that will become blocked. */
 static uint8_t reported_state(const mem_job *job, int64_t now_ms)
 {
-    if (job->state == MEM_DELAYED && !job->is_successor && job->available_at_ms <= now_ms)
+    if (job->state == MEM_DELAYED && !job->is_successor && !job->group.p &&
+        job->available_at_ms <= now_ms)
         return MEM_READY;
     if (job->state == MEM_RESERVED && jobq__memory_lease_expired(job->worker))
         return MEM_READY;
@@ -46,7 +47,7 @@ static int copy_job(const mem_job *job, jobq_batch *out, bool keys_only, int64_t
                         copy_history(job, out, r)))
         return jobq__error_nomem();
     r->died_at_ms = job->died_at_ms;
-    r->keep_until_ms = job->state >= MEM_DONE ? job->keep_until_ms : 0;
+    r->keep_until_ms = jobq__memory_has_ended(job) ? job->keep_until_ms : 0;
     r->reason = job->reason;
     r->state = reported_state(job, now_ms);
     if (r->state != MEM_RESERVED)
@@ -71,9 +72,11 @@ static void get_sort_key(const mem_job *job, uint8_t state, int64_t part[3])
 {
     part[0] = part[1] = 0;
     part[2] = job->seq;
-    if (state == MEM_READY)
+    if (state == MEM_READY || state == MEM_BLOCKED)
         part[0] = JOBQ__TOP_PRIORITY - job->priority;
-    if (state == MEM_READY || state == MEM_DELAYED)
+    if (state == MEM_BLOCKED && job->goes_first)
+        part[0] -= JOBQ__TOP_PRIORITY + 1;
+    if (state == MEM_READY || state == MEM_DELAYED || state == MEM_BLOCKED)
         part[1] = job->available_at_ms;
     if (state == MEM_DEAD) { /* newest first */
         part[1] = -job->died_at_ms;
@@ -86,6 +89,8 @@ static bool matches(const mem_job *job, const jobq_list_params *l, int64_t now_m
     if (reported_state(job, now_ms) != l->state ||
         (l->queue.p && !jobq__slice_equal(job->queue, l->queue)))
         return false;
+    if (l->state == MEM_BLOCKED && l->group.p)
+        return jobq__slice_equal(job->group, l->group);
     if (l->state != MEM_DEAD)
         return true;
     return (!l->name.p || jobq__slice_equal(job->name, l->name)) &&
@@ -93,37 +98,51 @@ static bool matches(const mem_job *job, const jobq_list_params *l, int64_t now_m
            (l->older_than_ms <= 0 || job->died_at_ms <= now_ms - l->older_than_ms);
 }
 
+/* A position in a listing. Blocked jobs are sorted by group first. */
+typedef struct {
+    jobq_slice group; /* absent in the listings of other states */
+    jobq__cursor key;
+} position;
+
+static int compare_positions(const position *a, const position *b)
+{
+    const int order = jobq__memory_compare(a->group, b->group);
+
+    return order ? order : jobq__cursor_compare(a->key.part, &b->key);
+}
+
 /* Returns the first matching job after the cursor and advances the cursor to it. */
-static const mem_job *next_job(const mem_store *store, const jobq_list_params *l,
-                               jobq__cursor *cursor, int64_t now_ms)
+static const mem_job *next_job(const mem_store *store, const jobq_list_params *l, position *cursor,
+                               int64_t now_ms)
 {
     const mem_job *best = NULL;
-    jobq__cursor best_key = {0};
+    position best_position = {0};
 
     for (const mem_job *job = store->first; job; job = job->next) {
-        int64_t part[3];
+        position candidate = {.key.set = true};
 
         if (!matches(job, l, now_ms))
             continue;
-        get_sort_key(job, l->state, part);
-        if ((cursor->set && jobq__cursor_compare(part, cursor) <= 0) ||
-            (best && jobq__cursor_compare(part, &best_key) > 0))
+        get_sort_key(job, l->state, candidate.key.part);
+        if (l->state == MEM_BLOCKED)
+            candidate.group = job->group;
+        if ((cursor->key.set && compare_positions(&candidate, cursor) <= 0) ||
+            (best && compare_positions(&candidate, &best_position) > 0))
             continue;
         best = job;
-        memcpy(best_key.part, part, sizeof(part));
-        best_key.set = true;
+        best_position = candidate;
     }
     if (best)
-        *cursor = best_key;
+        *cursor = best_position;
     return best;
 }
 
 int jobq__memory_list(void *handle, jobq_list_params *l)
 {
     int64_t now_ms = jobq__memory_now_ms(handle);
-    jobq__cursor cursor;
+    position cursor;
     size_t count = 0;
-    int rc = jobq__cursor_read(l->after, &cursor);
+    int rc = jobq__cursor_read_with_group(l, &cursor.key, &cursor.group);
 
     l->next = l->last = jobq__slice(NULL, 0);
     for (; count < l->limit && rc == 0; count++) {
@@ -132,7 +151,7 @@ int jobq__memory_list(void *handle, jobq_list_params *l)
         if (!job)
             break;
         rc = copy_job(job, l->out, l->keys_only, now_ms);
-        rc = rc ? rc : jobq__cursor_set(cursor.part, l);
+        rc = rc ? rc : jobq__cursor_set(cursor.key.part, l);
     }
     if (rc == 0 && count == l->limit && next_job(handle, l, &cursor, now_ms))
         l->next = l->last;
@@ -145,8 +164,8 @@ int jobq__memory_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
 {
     const mem_store *store = handle;
     jobq_counts counts = {.now_ms = jobq__memory_now_ms(store)};
-    int64_t *const by_state[] = {&counts.ready, &counts.delayed, &counts.reserved, /* done */ NULL,
-                                 &counts.dead};
+    int64_t *const by_state[] = {&counts.ready,   &counts.delayed, &counts.reserved,
+                                 /* done */ NULL, &counts.dead,    &counts.blocked};
 
     for (const mem_queue *q = store->queues; q; q = q->next)
         if (jobq__slice_equal(q->name, queue))
@@ -166,20 +185,14 @@ int jobq__memory_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
     return 0;
 }
 
-static int compare_names(jobq_slice a, jobq_slice b)
-{
-    int order = memcmp(a.p, b.p, a.n < b.n ? a.n : b.n);
-
-    return order ? order : a.n < b.n ? -1 : a.n > b.n;
-}
-
 static const mem_queue *next_queue(const mem_store *store, const mem_queue *after)
 {
     const mem_queue *best = NULL;
 
     for (const mem_queue *queue = store->queues; queue; queue = queue->next)
-        if ((!after || compare_names(queue->name, after->name) > 0) &&
-            (!best || compare_names(queue->name, best->name) < 0))
+        if ((queue->is_listed || queue->key_count > 0 || queue->entries) &&
+            (!after || jobq__memory_compare(queue->name, after->name) > 0) &&
+            (!best || jobq__memory_compare(queue->name, best->name) < 0))
             best = queue;
     return best;
 }
@@ -206,7 +219,8 @@ static void retry_job(const mem_store *store, mem_job *job)
     job->died_at_ms = job->keep_until_ms = 0;
     job->key_released = false;
     job->reason = 0;
-    job->state = MEM_READY;
+    jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_RETRIED);
+    jobq__memory_make_available(job, 0);
 }
 
 static int update_dead_job(mem_store *store, const jobq_update_dead_params *m, jobq_slice id)
@@ -223,15 +237,23 @@ static int update_dead_job(mem_store *store, const jobq_update_dead_params *m, j
         return JOBQ_EEXISTS;
     if (m->dry_run)
         return 0;
-    if (m->action == JOBQ_UPDATE_DEAD_RETRY)
+    if (m->action == JOBQ_UPDATE_DEAD_RETRY) {
         retry_job(store, job);
-    else
+    } else {
+        jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_DEAD_DELETED);
         jobq__memory_remove(store, job);
+    }
     return 0;
 }
 
 int jobq__memory_update_dead(void *handle, jobq_update_dead_params *m)
 {
+    for (size_t i = 0; i < m->count; i++) {
+        mem_job *job = jobq__memory_by_id(handle, m->ids[i]);
+
+        if (job && !jobq__memory_prepare(job, jobq__slice(NULL, 0)))
+            return jobq__error_nomem();
+    }
     for (size_t i = 0; i < m->count; i++)
         m->results[i] = update_dead_job(handle, m, m->ids[i]);
     return 0;

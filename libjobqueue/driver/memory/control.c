@@ -111,6 +111,7 @@ int jobq__memory_control(void *handle, jobq_control *c)
 static int mark_cancelled(mem_store *store, mem_job *job, const jobq_cancel_params *c)
 {
     if (!jobq__memory_add_history(job, c->history) ||
+        !jobq__memory_prepare(job, jobq__slice(NULL, 0)) ||
         !jobq__memory_add_failure_hook(store, c->failure_hook))
         return jobq__error_nomem();
     jobq__memory_release_key(store, job);
@@ -121,6 +122,7 @@ static int mark_cancelled(mem_store *store, mem_job *job, const jobq_cancel_para
     job->keep_until_ms = c->keep_ms > 0 ? job->died_at_ms + c->keep_ms : 0;
     job->was_rescued = false;
     job->cancel = JOBQ_CANCEL_NONE;
+    jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_DEAD);
     return 0;
 }
 
@@ -130,7 +132,7 @@ int jobq__memory_cancel(void *handle, jobq_cancel_params *c)
     mem_job *job = jobq__memory_by_id(store, c->id);
 
     c->result = JOBQ_ENOTFOUND;
-    if (!job || job->state > MEM_RESERVED)
+    if (!job || jobq__memory_has_ended(job))
         return 0;
     if (job->state == MEM_RESERVED) {
         if (job->cancel != JOBQ_CANCEL_HARD)
@@ -152,11 +154,15 @@ int jobq__memory_clear(void *handle, jobq_clear_params *c)
     c->more = false;
     for (mem_job *job = store->first; job && !c->more; job = next) {
         next = job->next;
-        if (job->state > MEM_DELAYED || !jobq__slice_equal(job->queue, c->queue))
+        if (job->state == MEM_RESERVED || jobq__memory_has_ended(job) ||
+            !jobq__slice_equal(job->queue, c->queue))
             continue;
         c->more = c->cleared == c->limit;
         if (c->more)
             break;
+        if (!jobq__memory_prepare(job, jobq__slice(NULL, 0)))
+            return jobq__error_nomem();
+        jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_CLEARED);
         jobq__memory_remove(store, job);
         c->cleared++;
     }

@@ -34,6 +34,13 @@ bool jobq__memory_assign(jobq_slice *to, jobq_slice from)
     return true;
 }
 
+int jobq__memory_compare(jobq_slice a, jobq_slice b)
+{
+    const int order = a.n && b.n ? memcmp(a.p, b.p, a.n < b.n ? a.n : b.n) : 0;
+
+    return order ? order : (a.n > b.n) - (a.n < b.n);
+}
+
 bool jobq__memory_add_history(mem_job *job, jobq_slice entry)
 {
     jobq_slice copy;
@@ -58,7 +65,8 @@ jobq_record *jobq__memory_add_record(const mem_job *job, jobq_batch *out, bool k
     if (!r || !jobq__batch_copy_slice(out, &r->id, job->id) ||
         !jobq__batch_copy_slice(out, &r->queue, job->queue) ||
         !jobq__batch_copy_slice(out, &r->name, job->name) ||
-        !jobq__batch_copy_slice(out, &r->unique, job->unique))
+        !jobq__batch_copy_slice(out, &r->unique, job->unique) ||
+        !jobq__batch_copy_slice(out, &r->group, job->group))
         return NULL;
     if (!keys_only && !(jobq__batch_copy_slice(out, &r->header, job->header) &&
                         jobq__batch_copy_slice(out, &r->body, job->body)))
@@ -73,6 +81,8 @@ jobq_record *jobq__memory_add_record(const mem_job *job, jobq_batch *out, bool k
     r->state = job->state;
     r->was_rescued = job->was_rescued;
     r->cancel = job->cancel;
+    r->admission = job->admission;
+    r->journaled = job->journaled;
     return r;
 }
 

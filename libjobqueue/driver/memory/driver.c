@@ -38,8 +38,7 @@ static void close_store(void *handle)
         mem_queue *queue = store->queues;
 
         store->queues = queue->next;
-        jobq__memory_drop(&queue->name);
-        jobq__free(queue);
+        jobq__memory_free_queue(queue);
     }
     jobq__free(store);
 }
@@ -108,5 +107,7 @@ const jobq_driver jobq__memory_driver = {
     .add_metrics = jobq__memory_add_metrics,
     .read_metrics = jobq__memory_read_metrics,
     .now = read_now,
+    .kv_read = jobq__memory_kv_read,
+    .kv_commit = jobq__memory_kv_commit,
     .advance_time = advance_time,
 };

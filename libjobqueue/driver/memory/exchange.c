@@ -30,6 +30,7 @@ static void put_counters(mem_job *job, const jobq_counters *counters)
 
 static void settle_done(mem_store *store, mem_job *job, const jobq_settlement *s, int64_t now_ms)
 {
+    jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_DONE);
     if (s->keep_ms <= 0) {
         jobq__memory_remove(store, job);
         return;
@@ -44,11 +45,19 @@ static void settle_done(mem_store *store, mem_job *job, const jobq_settlement *s
 
 static void settle_retry(mem_job *job, const jobq_settlement *s, int64_t now_ms)
 {
+    const uint8_t admission = job->admission & JOBQ_ADMISSION_ORDERED;
+    /* A job with a pending cancel request skips the delay, so that it is cancelled promptly. */
+    const bool is_delayed = s->delay_ms > 0 && !job->cancel;
+
     put_counters(job, &s->counters);
     job->was_rescued = false;
-    /* A job with a pending cancel request skips the delay, so that it is cancelled promptly. */
-    job->available_at_ms = now_ms + (s->delay_ms > 0 && !job->cancel ? s->delay_ms : 0);
-    job->state = s->delay_ms > 0 && !job->cancel ? MEM_DELAYED : MEM_READY;
+    job->available_at_ms = now_ms + (is_delayed ? s->delay_ms : 0);
+    if (is_delayed) {
+        job->state = MEM_DELAYED;
+        jobq__memory_record_change(job, admission, JOBQ_JOB_EVENT_NONE);
+    } else {
+        jobq__memory_make_available(job, admission);
+    }
 }
 
 static void settle_dead(mem_store *store, mem_job *job, const jobq_settlement *s, int64_t now_ms)
@@ -61,6 +70,7 @@ static void settle_dead(mem_store *store, mem_job *job, const jobq_settlement *s
     job->cancel = JOBQ_CANCEL_NONE;
     job->reason = s->reason;
     job->died_at_ms = now_ms;
+    jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_DEAD);
 }
 
 /* An absent error or result leaves the stored one unchanged. Returns false if out of memory. */
@@ -69,6 +79,23 @@ static bool store_details(mem_job *job, const jobq_settlement *s)
     return (!s->error.p || jobq__memory_assign(&job->error, s->error)) &&
            (!s->stored_result.p || jobq__memory_assign(&job->stored_result, s->stored_result)) &&
            jobq__memory_add_history(job, s->history);
+}
+
+static bool prepare_entries(mem_job *job, const jobq_settlement *s)
+{
+    return s->op == JOBQ_OP_BLOCK ? jobq__memory_prepare_group(job, s->group)
+                                  : jobq__memory_prepare(job, s->stored_result);
+}
+
+/* Applies the settlement if it is one that leaves the job reserved, and returns whether it is. */
+static bool update_reserved(mem_store *store, mem_job *job, uint8_t op)
+{
+    if (op == JOBQ_OP_FREE_KEY)
+        jobq__memory_release_key(store, job);
+    if (op == JOBQ_OP_STARTED && job->admission)
+        jobq__memory_record_change(job, job->admission | JOBQ_ADMISSION_STARTED,
+                                   JOBQ_JOB_EVENT_NONE);
+    return op == JOBQ_OP_FREE_KEY || op == JOBQ_OP_PROGRESS || op == JOBQ_OP_STARTED;
 }
 
 static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlement *s,
@@ -80,29 +107,29 @@ static int settle_one(mem_store *store, const mem_worker *worker, jobq_settlemen
     if (!job || job->state != MEM_RESERVED || job->worker != worker ||
         !jobq__token_equal(jobq__memory_token(job), s->token))
         return 0;
-    if (!store_details(job, s) || !jobq__memory_add_failure_hook(store, s->failure_hook))
+    if (!store_details(job, s) || !prepare_entries(job, s) ||
+        !jobq__memory_add_failure_hook(store, s->failure_hook))
         return jobq__error_nomem();
     s->result = 0;
-    if (s->op == JOBQ_OP_FREE_KEY)
-        jobq__memory_release_key(store, job);
-    if (s->op == JOBQ_OP_FREE_KEY || s->op == JOBQ_OP_PROGRESS)
+    if (update_reserved(store, job, s->op))
         return 0;
     job->worker = NULL;
     if (s->op == JOBQ_OP_DONE)
         settle_done(store, job, s, now_ms);
     else if (s->op == JOBQ_OP_RETRY)
         settle_retry(job, s, now_ms);
-    else if (s->op == JOBQ_OP_REQUEUE)
-        job->state = MEM_READY;
-    else
+    else if (s->op == JOBQ_OP_DEAD)
         settle_dead(store, job, s, now_ms);
+    else if (s->op == JOBQ_OP_BLOCK && job->group.p)
+        jobq__memory_block(job, /* goes_first */ job->admission != 0);
+    else
+        job->state = MEM_READY;
     return 0;
 }
 
 /* ---- reserve --------------------------------------------------------------------------------- */
 
-/* Orders by priority, then due time, then push order. */
-static bool runs_before(const mem_job *a, const mem_job *b)
+bool jobq__memory_runs_before(const mem_job *a, const mem_job *b)
 {
     if (a->priority != b->priority)
         return a->priority > b->priority;
@@ -117,7 +144,7 @@ static mem_job *find_next_job(const mem_store *store, jobq_slice queue, bool inc
 
     for (mem_job *job = store->first; job; job = job->next)
         if (job->state == MEM_READY && (include_rescued || !job->was_rescued) &&
-            jobq__slice_equal(job->queue, queue) && (!best || runs_before(job, best)))
+            jobq__slice_equal(job->queue, queue) && (!best || jobq__memory_runs_before(job, best)))
             best = job;
     return best;
 }
@@ -198,6 +225,8 @@ int jobq__memory_exchange(void *handle, jobq_exchange *x)
         return jobq__error_nomem();
     if (x->want > 0 && x->queue_count > 0)
         rc = reserve(store, x);
+    for (size_t i = 0; x->status && i < x->queue_count; i++)
+        x->status[i] = jobq__memory_status(jobq__memory_find_queue(store, x->queues[i]), now_ms);
     x->now_ms = now_ms;
     x->control_version = store->control_version;
     x->next_due_ms = jobq__memory_next_due(store, /* with_workers */ true,

@@ -258,17 +258,20 @@ static void rescue_expired(mem_store *store, jobq_maintenance *m)
     }
 }
 
-static void purge_expired(mem_store *store, jobq_maintenance *m)
+static int purge_expired(mem_store *store, jobq_maintenance *m)
 {
     mem_job *next;
 
     for (mem_job *job = store->first; job && m->handled < m->limit; job = next) {
         next = job->next;
-        if (job->state >= MEM_DONE && job->keep_until_ms > 0 && job->keep_until_ms <= m->now_ms) {
-            jobq__memory_remove(store, job);
+        if (jobq__memory_has_ended(job) && job->keep_until_ms > 0 &&
+            job->keep_until_ms <= m->now_ms) {
+            if (!jobq__memory_purge(store, job))
+                return jobq__error_nomem();
             m->handled++;
         }
     }
+    return 0;
 }
 
 static void keep_earliest(int64_t *due, int64_t candidate)
@@ -284,7 +287,7 @@ int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const m
     for (const mem_job *job = store->first; job; job = job->next) {
         if (job->state == MEM_DELAYED && !job->is_successor)
             keep_earliest(&due, job->available_at_ms);
-        if (job->state >= MEM_DONE && job->keep_until_ms > 0)
+        if (jobq__memory_has_ended(job) && job->keep_until_ms > 0)
             keep_earliest(&due, job->keep_until_ms);
     }
     for (const mem_worker *worker = store->workers; worker && with_workers; worker = worker->next)
@@ -301,12 +304,15 @@ int jobq__memory_maintain(void *handle, jobq_maintenance *m)
     m->now_ms = jobq__memory_now_ms(store);
     m->handled = 0;
     while (m->handled < m->limit && (job = first_due(store, m->now_ms)) != NULL) {
-        job->state = MEM_READY;
+        if (!jobq__memory_prepare(job, jobq__slice(NULL, 0)))
+            return jobq__error_nomem();
+        jobq__memory_make_available(job, job->admission);
         m->handled++;
     }
     if (m->allow_rescue)
         rescue_expired(store, m);
-    purge_expired(store, m);
+    if (purge_expired(store, m) < 0)
+        return JOBQ_ENOMEM;
     jobq__memory_purge_metrics(store, m->now_ms / MINUTE_MS - METRICS_RETENTION_MINUTES);
     m->more = m->handled >= m->limit;
     m->next_due_ms = jobq__memory_next_due(store, m->allow_rescue, NULL);

@@ -6,14 +6,15 @@
  * Terms used below: an exchange is one call that acknowledges a worker's finished jobs and reserves
  * new ones. To rescue a job is to make it ready again after its worker's lease has expired. A
  * successor is a job that waits for a reserved job to release its unique key. A slice is absent if
- * its pointer is NULL.
+ * its pointer is NULL. doc/internals/coordination.md explains groups, admissions and the journal.
  */
 #ifndef JOBQ_DRIVER_MEMORY_H
 #define JOBQ_DRIVER_MEMORY_H
 
 #include "driver/common.h"
 
-enum { MEM_READY, MEM_DELAYED, MEM_RESERVED, MEM_DONE, MEM_DEAD }; /* as jobq_record.state */
+/* The values of jobq_record.state. */
+enum { MEM_READY, MEM_DELAYED, MEM_RESERVED, MEM_DONE, MEM_DEAD, MEM_BLOCKED };
 enum { MEM_BUCKET_COUNT = 4096 };
 
 typedef struct mem_worker {
@@ -25,6 +26,13 @@ typedef struct mem_worker {
     jobq_lease_token *running;        /* the jobs that the worker has started */
     size_t running_count;
 } mem_worker;
+
+/* A journal entry, which owns its slices. */
+typedef struct mem_entry {
+    struct mem_entry *next;
+    jobq_journal_entry value;
+    bool was_read;
+} mem_entry;
 
 typedef struct mem_job {
     struct mem_job *next, *prev; /* in push order */
@@ -41,10 +49,16 @@ typedef struct mem_job {
     uint8_t priority, state, reason;
     uint8_t cancel; /* pending JOBQ_CANCEL_* request */
     bool was_rescued;
-    bool key_released;  /* the job no longer owns its unique key */
-    bool is_successor;  /* delayed until the key's owner releases it */
-    mem_worker *worker; /* set while reserved */
-    uint64_t nonce;     /* identifies the delivery */
+    bool key_released;      /* the job no longer owns its unique key */
+    bool is_successor;      /* delayed until the key's owner releases it */
+    mem_worker *worker;     /* set while reserved */
+    uint64_t nonce;         /* identifies the delivery */
+    struct mem_queue *home; /* the queue that `queue` names */
+    jobq_slice group;
+    uint8_t admission; /* JOBQ_ADMISSION_* */
+    bool journaled;
+    bool goes_first; /* while blocked: the job is ahead of the others in its group */
+    mem_entry *spare_change, *spare_arrival; /* see jobq__memory_prepare */
 } mem_job;
 
 typedef struct mem_queue {
@@ -52,6 +66,14 @@ typedef struct mem_queue {
     jobq_slice name;
     int64_t capacity;  /* 0 = no limit */
     bool capacity_set; /* even if it was set to 0 */
+    bool is_listed;    /* the queue has had jobs or a capacity */
+    jobq_kv *keys;     /* sorted */
+    size_t key_count;
+    mem_entry *entries, *last_entry; /* the journal without its arrivals, oldest first */
+    mem_entry *arrivals;             /* sorted by group */
+    int64_t last_position;
+    int64_t claim, claimed_until_ms, wake_at_ms;
+    uint8_t flags; /* JOBQ_QUEUE_* */
 } mem_queue;
 
 typedef struct mem_pause {
@@ -88,6 +110,7 @@ int64_t jobq__memory_now_ms(const mem_store *store);
 bool jobq__memory_copy(jobq_slice *to, jobq_slice from);
 bool jobq__memory_assign(jobq_slice *to, jobq_slice from); /* also frees the old value */
 void jobq__memory_drop(jobq_slice *s);
+int jobq__memory_compare(jobq_slice a, jobq_slice b); /* as unsigned bytes, like memcmp */
 bool jobq__memory_add_history(mem_job *job, jobq_slice entry);
 /* These append a job to the batch. The second also sets the lease token, which identifies the
  * reservation. */
@@ -95,16 +118,51 @@ jobq_record *jobq__memory_add_record(const mem_job *job, jobq_batch *out, bool k
 bool jobq__memory_add_delivery(const mem_job *job, jobq_batch *out, bool keys_only);
 /* push.c */
 int jobq__memory_push(void *handle, jobq_push *items, size_t n);
+/* With `must_fit`, returns JOBQ_EFULL and stores nothing if a job exceeds its queue's capacity. */
+int jobq__memory_push_all(mem_store *store, jobq_push *items, size_t n, bool must_fit);
 mem_job *jobq__memory_by_id(const mem_store *store, jobq_slice id);
 mem_job *jobq__memory_key_owner(const mem_store *store, jobq_slice queue, jobq_slice unique);
 void jobq__memory_remove(mem_store *store, mem_job *job);
-/* Finds or creates a queue. Returns NULL if out of memory. */
+/* Deletes a done or dead job. Returns false if out of memory. */
+bool jobq__memory_purge(mem_store *store, mem_job *job);
+mem_queue *jobq__memory_find_queue(const mem_store *store, jobq_slice name);
+/* These find or create a queue, and return NULL if out of memory. The first also makes the queue
+ * appear in the list of queues. */
 mem_queue *jobq__memory_queue(mem_store *store, jobq_slice name);
+mem_queue *jobq__memory_unlisted_queue(mem_store *store, jobq_slice name);
 /* Releases the job's unique key and passes it to the successor, if any. */
 void jobq__memory_release_key(mem_store *store, mem_job *job);
 /* exchange.c */
 int jobq__memory_exchange(void *handle, jobq_exchange *x);
 bool jobq__memory_add_failure_hook(mem_store *store, const jobq_push *hook); /* false: no memory */
+/* Orders by priority, then due time, then push order. */
+bool jobq__memory_runs_before(const mem_job *a, const mem_job *b);
+/* journal.c */
+/* Returns NULL if out of memory. */
+mem_entry *jobq__memory_new_entry(jobq_journal_kind kind, jobq_slice group, jobq_slice data);
+void jobq__memory_free_entries(mem_entry *entry); /* frees the entry and all that follow it */
+void jobq__memory_append_entry(mem_queue *queue, mem_entry *entry);
+void jobq__memory_delete_entries(mem_queue *queue, const jobq_kv_commit *c);
+int jobq__memory_read_journal(const mem_queue *queue, jobq_kv_read *r);
+/* Allocates the entries for one change of a job, so that the functions below cannot fail.
+ * `result` is the data of a DONE event. Returns false if out of memory. */
+bool jobq__memory_prepare(mem_job *job, jobq_slice result);
+/* The same, after giving `group` to a job that has none. After a failure it still has none. */
+bool jobq__memory_prepare_group(mem_job *job, jobq_slice group);
+/* Sets the admission flags. Writes an entry if they change, or if a journaled job has an event. */
+void jobq__memory_record_change(mem_job *job, uint8_t admission, jobq_job_event event);
+/* Makes the job ready, or blocks it if it has a group and `admission` lacks the flag ADMITTED. */
+void jobq__memory_make_available(mem_job *job, uint8_t admission);
+void jobq__memory_block(mem_job *job, bool goes_first);
+void jobq__memory_free_spares(mem_job *job);
+/* Returns the number of jobs that became ready. */
+int64_t jobq__memory_admit(mem_store *store, const mem_queue *queue,
+                           const jobq_admission *admission, int64_t now_ms);
+/* kv.c */
+int jobq__memory_kv_read(void *handle, jobq_kv_read *r);
+int jobq__memory_kv_commit(void *handle, jobq_kv_commit *c);
+jobq_queue_status jobq__memory_status(const mem_queue *queue, int64_t now_ms); /* accepts NULL */
+void jobq__memory_free_queue(mem_queue *queue);
 /* lease.c */
 int jobq__memory_renew(void *handle, jobq_renewal *r);
 int jobq__memory_deregister(void *handle, jobq_slice worker);
@@ -142,6 +200,11 @@ int jobq__memory_audit(void *handle, jobq_audit *a);
 int jobq__memory_diagnose(void *handle, jobq_diagnose_params *e);
 /* wait.c */
 int jobq__memory_wait(void *handle, const jobq_wait *w);
+
+static inline bool jobq__memory_has_ended(const mem_job *job)
+{
+    return job->state == MEM_DONE || job->state == MEM_DEAD;
+}
 
 static inline jobq_lease_token jobq__memory_token(const mem_job *job)
 {

@@ -36,7 +36,7 @@ static mem_job *find_by_key(const mem_store *store, jobq_slice queue, jobq_slice
                             bool is_successor)
 {
     for (mem_job *job = store->first; job && unique.p; job = job->next)
-        if (job->unique.p && job->state <= MEM_RESERVED && !job->key_released &&
+        if (job->unique.p && !jobq__memory_has_ended(job) && !job->key_released &&
             job->is_successor == is_successor && jobq__slice_equal(job->unique, unique) &&
             jobq__slice_equal(job->queue, queue))
             return job;
@@ -61,19 +61,20 @@ void jobq__memory_release_key(mem_store *store, mem_job *job)
 
 static void free_job(mem_job *job)
 {
-    jobq_slice *owned[] = {&job->id,   &job->queue,  &job->name,  &job->header,
-                           &job->body, &job->unique, &job->error, &job->stored_result};
+    jobq_slice *owned[] = {&job->id,     &job->queue, &job->name,          &job->header, &job->body,
+                           &job->unique, &job->error, &job->stored_result, &job->group};
 
     for (size_t i = 0; i < sizeof(owned) / sizeof(owned[0]); i++)
         jobq__memory_drop(owned[i]);
     for (size_t i = 0; i < job->history_count; i++)
         jobq__memory_drop(&job->history[i]);
+    jobq__memory_free_spares(job);
     jobq__free(job);
 }
 
 void jobq__memory_remove(mem_store *store, mem_job *job)
 {
-    if (job->state <= MEM_RESERVED)
+    if (!jobq__memory_has_ended(job))
         jobq__memory_release_key(store, job);
     for (mem_job **link = &store->buckets[bucket_of(job->id)]; *link;
          link = &(*link)->next_in_bucket)
@@ -90,6 +91,17 @@ void jobq__memory_remove(mem_store *store, mem_job *job)
     else
         store->last = job->prev;
     free_job(job);
+}
+
+bool jobq__memory_purge(mem_store *store, mem_job *job)
+{
+    if (job->state == MEM_DEAD) {
+        if (!jobq__memory_prepare(job, jobq__slice(NULL, 0)))
+            return false;
+        jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_DEAD_DELETED);
+    }
+    jobq__memory_remove(store, job);
+    return true;
 }
 
 static int64_t due_time_ms(const jobq_push *item, int64_t now_ms)
@@ -111,22 +123,34 @@ static mem_job *make_job(const jobq_push *item, int64_t now_ms)
     job->state = job->available_at_ms > now_ms ? MEM_DELAYED : MEM_READY;
     job->version = item->version;
     job->priority = item->priority;
+    job->journaled = item->journaled;
     if (jobq__memory_copy(&job->id, item->id) && jobq__memory_copy(&job->queue, item->queue) &&
         jobq__memory_copy(&job->name, item->name) &&
         jobq__memory_copy(&job->header, item->header) &&
-        jobq__memory_copy(&job->body, item->body) && jobq__memory_copy(&job->unique, item->unique))
+        jobq__memory_copy(&job->body, item->body) &&
+        jobq__memory_copy(&job->unique, item->unique) &&
+        jobq__memory_copy(&job->group, item->group) &&
+        jobq__memory_prepare(job, jobq__slice(NULL, 0)))
         return job;
     free_job(job);
     return NULL;
 }
 
-mem_queue *jobq__memory_queue(mem_store *store, jobq_slice name)
+mem_queue *jobq__memory_find_queue(const mem_store *store, jobq_slice name)
 {
-    mem_queue *queue;
+    mem_queue *queue = store->queues;
 
-    for (queue = store->queues; queue; queue = queue->next)
-        if (jobq__slice_equal(queue->name, name))
-            return queue;
+    while (queue && !jobq__slice_equal(queue->name, name))
+        queue = queue->next;
+    return queue;
+}
+
+mem_queue *jobq__memory_unlisted_queue(mem_store *store, jobq_slice name)
+{
+    mem_queue *queue = jobq__memory_find_queue(store, name);
+
+    if (queue)
+        return queue;
     queue = jobq__zalloc(sizeof(*queue));
     if (!queue || !jobq__memory_copy(&queue->name, name)) {
         jobq__free(queue);
@@ -134,6 +158,15 @@ mem_queue *jobq__memory_queue(mem_store *store, jobq_slice name)
     }
     queue->next = store->queues;
     store->queues = queue;
+    return queue;
+}
+
+mem_queue *jobq__memory_queue(mem_store *store, jobq_slice name)
+{
+    mem_queue *queue = jobq__memory_unlisted_queue(store, name);
+
+    if (queue)
+        queue->is_listed = true;
     return queue;
 }
 
@@ -163,16 +196,17 @@ static bool is_full(mem_store *store, const mem_queue *queue)
 
 static int insert_job(mem_store *store, jobq_push *item, int64_t now_ms, bool is_successor)
 {
-    const mem_queue *queue = jobq__memory_queue(store, item->queue);
+    mem_queue *queue = jobq__memory_queue(store, item->queue);
     mem_job *job;
 
-    if (queue && is_full(store, queue)) {
+    if (queue && !item->ignore_capacity && is_full(store, queue)) {
         item->result = JOBQ_EFULL;
         return 0;
     }
     job = queue ? make_job(item, now_ms) : NULL;
     if (!job)
         return jobq__error_nomem();
+    job->home = queue;
     job->is_successor = is_successor;
     if (is_successor)
         job->state = MEM_DELAYED;
@@ -202,11 +236,12 @@ static int add_alias(mem_store *store, const mem_job *job, const jobq_push *item
 
     if (dedup_ms <= 0)
         return 0;
-    alias_item.header = alias_item.unique = (jobq_slice){0};
+    alias_item.header = alias_item.unique = alias_item.group = (jobq_slice){0};
     alias_item.body = job->id;
     alias = make_job(&alias_item, job->enqueued_at_ms);
     if (!alias)
         return jobq__error_nomem();
+    alias->home = job->home;
     alias->state = MEM_DONE;
     alias->available_at_ms = job->available_at_ms;
     alias->keep_until_ms = job->available_at_ms + dedup_ms;
@@ -221,7 +256,8 @@ static int replace_job(mem_store *store, mem_job *job, jobq_push *item, int64_t 
     int64_t due_ms = due_time_ms(item, now_ms);
 
     if (!jobq__memory_assign(&job->name, item->name) || !replace_header(job, item->header) ||
-        !jobq__memory_assign(&job->body, item->body))
+        !jobq__memory_assign(&job->body, item->body) ||
+        !jobq__memory_prepare_group(job, item->group))
         return jobq__error_nomem();
     if (item->max_wait_ms > 0 && due_ms > latest_ms)
         due_ms = latest_ms < now_ms ? now_ms : latest_ms;
@@ -233,7 +269,11 @@ static int replace_job(mem_store *store, mem_job *job, jobq_push *item, int64_t 
     jobq__memory_drop(&job->stored_result);
     job->deadline_base_ms = now_ms;
     job->available_at_ms = due_ms;
-    job->state = job->is_successor || due_ms > now_ms ? MEM_DELAYED : MEM_READY;
+    jobq__memory_record_change(job, 0, JOBQ_JOB_EVENT_NONE);
+    if (job->is_successor || due_ms > now_ms)
+        job->state = MEM_DELAYED;
+    else
+        jobq__memory_make_available(job, 0);
     memcpy(item->key_owner, job->id.p, job->id.n + 1);
     item->result = PUSH_REPLACED;
     return add_alias(store, job, item);
@@ -272,33 +312,46 @@ static int push_one(mem_store *store, jobq_push *item, int64_t now_ms)
                  : insert_job(store, item, now_ms, /* is_successor */ false);
 }
 
-/* Deletes an expired job with this id, so that reuse of the id does not depend on maintenance. */
-static void free_expired_id(mem_store *store, jobq_slice id, int64_t now_ms)
+/* Deletes an expired job with this id, so that reuse of the id does not depend on maintenance.
+ * Returns false if out of memory. */
+static bool free_expired_id(mem_store *store, jobq_slice id, int64_t now_ms)
 {
     mem_job *job = jobq__memory_by_id(store, id);
 
-    if (job && job->state >= MEM_DONE && job->keep_until_ms > 0 && job->keep_until_ms <= now_ms)
-        jobq__memory_remove(store, job);
+    if (job && jobq__memory_has_ended(job) && job->keep_until_ms > 0 &&
+        job->keep_until_ms <= now_ms)
+        return jobq__memory_purge(store, job);
+    return true;
 }
 
-int jobq__memory_push(void *handle, jobq_push *items, size_t n)
+int jobq__memory_push_all(mem_store *store, jobq_push *items, size_t n, bool must_fit)
 {
-    mem_store *store = handle;
     const mem_job *before;
     int64_t now_ms = jobq__memory_now_ms(store);
 
     for (size_t i = 0; i < n; i++)
-        if (!items[i].fresh_id)
-            free_expired_id(store, items[i].id, now_ms);
+        if (!items[i].fresh_id && !free_expired_id(store, items[i].id, now_ms))
+            return jobq__error_nomem();
     before = store->last;
     for (size_t i = 0; i < n; i++) {
         int rc = push_one(store, &items[i], now_ms);
 
+        if (rc == 0 && must_fit && items[i].result == JOBQ_EFULL)
+            rc = JOBQ_EFULL;
         if (rc < 0) { /* all or nothing */
             while (store->last != before)
                 jobq__memory_remove(store, store->last);
             return rc;
         }
     }
+    /* New jobs are blocked only now, so that a failed push leaves nothing in the journal. */
+    for (mem_job *job = before ? before->next : store->first; job; job = job->next)
+        if (job->state == MEM_READY)
+            jobq__memory_make_available(job, 0);
     return 0;
+}
+
+int jobq__memory_push(void *handle, jobq_push *items, size_t n)
+{
+    return jobq__memory_push_all(handle, items, n, /* must_fit */ false);
 }
