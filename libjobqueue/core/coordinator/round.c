@@ -6,6 +6,7 @@
  */
 #include "core/coordinator/round.h"
 
+#include "core/limits/admission.h"
 #include "core/txn/round.h"
 #include "util/clock.h"
 
@@ -96,13 +97,16 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     const int64_t started_ms = jobq__clock_mono_ms();
     jobq__txn txn;
     jobq__round round = {.txn = &txn, .demand = params->demand};
+    jobq_kv_range next_groups;
     int rc;
 
     params->committed = false;
     params->added = 0;
     jobq__txn_init(&txn, store, params->queue);
+    jobq__limits_prefetch(&round, &next_groups);
     rc = begin_round(&round, params);
     if (rc > 0) {
+        jobq__limits_run(&round, &next_groups);
         rc = commit_round(&txn, params);
         params->duration_ms = jobq__clock_mono_ms() - started_ms;
     }

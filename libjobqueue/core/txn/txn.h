@@ -22,6 +22,10 @@ typedef enum {
     JOBQ__KEY_ARRIVAL_CURSOR = 'a', /* coordinator/round.c */
     /* limits/ */
     JOBQ__KEY_GROUP = 'g',
+    JOBQ__KEY_RUNNABLE = 'r',
+    JOBQ__KEY_QUEUE_STATE = 'q',
+    JOBQ__KEY_GROUP_RULE = 'l',
+    JOBQ__KEY_SHARED_RULES = 'L',
     /* schedules/ */
     JOBQ__KEY_SCHEDULE = 's',
     /* flows/ */

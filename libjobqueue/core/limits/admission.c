@@ -1,0 +1,326 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Admits blocked jobs during a round of the coordinator. A round loads only the groups that its
+ * journal entries and timers mention, and those whose turn is next. Its cost is therefore
+ * independent of the number of groups and of blocked jobs. state.h explains turns.
+ */
+#include "core/limits/admission.h"
+
+#include <stdlib.h>
+
+#include "core/limits/state.h"
+
+enum {
+    MAX_NEXT_GROUPS = 250, /* runnable groups read per round */
+    SCAN_PAGE = 100,       /* groups examined per round after a prefix rule has changed */
+    /* The virtual time between two turns of a group of weight 1. Small weights divide it exactly,
+     * and the clock lasts for more than 10^12 admissions. */
+    TURN_LENGTH = 720720
+};
+
+typedef struct {
+    jobq__group_state state;
+    int64_t admitting; /* jobs that this round admits */
+} loaded_group;
+
+typedef struct {
+    jobq__txn *txn;
+    jobq__queue_state queue;
+    loaded_group *groups; /* sorted by name */
+    size_t group_count;
+} admitter;
+
+void jobq__limits_prefetch(const jobq__round *round, jobq_kv_range *next_groups)
+{
+    const size_t limit = round->demand < MAX_NEXT_GROUPS ? round->demand : MAX_NEXT_GROUPS;
+
+    jobq__queue_state_prefetch(round->txn);
+    *next_groups = jobq__runnable_range(round->txn, limit);
+    if (limit > 0)
+        jobq__txn_prefetch_range(round->txn, next_groups);
+}
+
+/* ---- changed limits -------------------------------------------------------------------------- */
+
+void jobq__limits_announce_change(jobq__txn *txn, jobq_slice group)
+{
+    jobq__buf *message = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(message, JOBQ__OWNER_LIMITS);
+    if (group.n > 0)
+        jobq__buf_add(message, group.p, group.n);
+    jobq__txn_append(txn, jobq__txn_encoded(txn));
+}
+
+/* Returns the group that was passed to the function above, or an absent slice for other entries. */
+static jobq_slice announced_group(const jobq_journal_entry *entry)
+{
+    jobq__decoder in = jobq__decoder_of(entry->data);
+
+    if (entry->kind != JOBQ_JOURNAL_MESSAGE || jobq__decode_byte(&in) != JOBQ__OWNER_LIMITS)
+        return jobq__slice(NULL, 0);
+    return jobq__decode_rest(&in);
+}
+
+static jobq_slice without_first_byte(jobq_slice key)
+{
+    return jobq__slice((const char *)key.p + 1, key.n - 1);
+}
+
+/* Returns the next page of active groups if a changed prefix rule has not reached them all yet. */
+static jobq_kv_range scan_groups(admitter *self, const jobq__round *round)
+{
+    jobq__txn *txn = self->txn;
+    jobq_kv_range page;
+
+    for (size_t i = 0; i < round->entry_count; i++) {
+        const jobq_slice group = announced_group(&round->entries[i]);
+
+        if (group.n > 0 && ((const char *)group.p)[group.n - 1] == '*')
+            self->queue.scan_from = jobq__slice_text("");
+    }
+    if (!self->queue.scan_from.p)
+        return (jobq_kv_range){0};
+    page = jobq__txn_prefix_range(txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, jobq__slice(NULL, 0)),
+                                  SCAN_PAGE);
+    page.from = jobq__txn_key(txn, JOBQ__KEY_GROUP, self->queue.scan_from);
+    jobq__txn_prefetch_range(txn, &page);
+    jobq__txn_fetch(txn);
+    self->queue.scan_from = jobq__slice(NULL, 0);
+    if (page.more && page.count > 0) {
+        self->queue.scan_from = without_first_byte(page.items[page.count - 1].key);
+        jobq__txn_wake_by(txn, txn->now_ms);
+    }
+    return page;
+}
+
+/* ---- loading --------------------------------------------------------------------------------- */
+
+static int compare_names(const void *a, const void *b)
+{
+    return jobq__name_compare(*(const jobq_slice *)a, *(const jobq_slice *)b);
+}
+
+/* Lists the groups that the round needs, with duplicates and empty names. Returns their number. */
+static size_t list_group_names(const jobq__round *round, const jobq_kv_range *next_groups,
+                               const jobq_kv_range *scanned, jobq_slice *names)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < round->entry_count; i++) {
+        const jobq_journal_entry *entry = &round->entries[i];
+
+        names[count++] = entry->group.p ? entry->group : announced_group(entry);
+    }
+    for (size_t i = 0; i < round->arrival_count; i++)
+        names[count++] = round->arrivals[i].group;
+    for (size_t i = 0; i < round->timer_count; i++)
+        if (round->timers[i].owner == JOBQ__OWNER_LIMITS)
+            names[count++] = round->timers[i].subject;
+    for (size_t i = 0; i < next_groups->count; i++)
+        names[count++] = jobq__runnable_key_group(next_groups->items[i].key);
+    for (size_t i = 0; i < scanned->count; i++)
+        names[count++] = without_first_byte(scanned->items[i].key);
+    return count;
+}
+
+static void load_groups(admitter *self, const jobq__round *round, const jobq_kv_range *next_groups)
+{
+    const jobq_kv_range scanned = scan_groups(self, round);
+    const size_t max_names = round->entry_count + round->arrival_count + round->timer_count +
+                             next_groups->count + scanned.count;
+    jobq_slice *names = jobq__txn_alloc(self->txn, max_names * sizeof(*names));
+    size_t count, distinct = 0;
+
+    if (!names)
+        return;
+    count = list_group_names(round, next_groups, &scanned, names);
+    qsort(names, count, sizeof(*names), compare_names);
+    for (size_t i = 0; i < count; i++) {
+        if (names[i].n == 0 || (distinct > 0 && jobq__slice_equal(names[i], names[distinct - 1])))
+            continue;
+        names[distinct++] = names[i];
+        jobq__group_state_prefetch(self->txn, names[i]);
+    }
+    self->groups = jobq__txn_alloc(self->txn, distinct * sizeof(*self->groups));
+    self->group_count = self->groups ? distinct : 0;
+    for (size_t i = 0; i < self->group_count; i++)
+        self->groups[i].state = jobq__group_state_load(self->txn, &self->queue, names[i]);
+}
+
+static int compare_name_with_group(const void *name, const void *group)
+{
+    return compare_names(name, &((const loaded_group *)group)->state.name);
+}
+
+static jobq__group_state *find_group(const admitter *self, jobq_slice name)
+{
+    loaded_group *found = bsearch(&name, self->groups, self->group_count, sizeof(*self->groups),
+                                  compare_name_with_group);
+
+    return found ? &found->state : NULL;
+}
+
+/* ---- the journal ----------------------------------------------------------------------------- */
+
+static void change_usage(admitter *self, jobq__group_state *group, uint8_t old_flags,
+                         uint8_t new_flags, int64_t count)
+{
+    /* A job that waits for a retry holds up its ordered group, but not the rest of the queue. */
+    const uint8_t queue_mask = (uint8_t)~JOBQ_ADMISSION_ORDERED;
+
+    jobq__usage_change(&group->usage, old_flags, new_flags, count);
+    jobq__usage_change(&self->queue.usage, old_flags & queue_mask, new_flags & queue_mask, count);
+}
+
+static void apply_entry(admitter *self, const jobq_journal_entry *entry)
+{
+    jobq__group_state *group = find_group(self, entry->group);
+
+    if (!group)
+        return;
+    if (entry->kind == JOBQ_JOURNAL_ARRIVAL) {
+        group->arrived += entry->count;
+    } else if (entry->kind == JOBQ_JOURNAL_CHANGE) {
+        change_usage(self, group, entry->old_admission, entry->new_admission, 1);
+    } else if (entry->kind == JOBQ_JOURNAL_SHORTFALL) {
+        /* The admission emptied the group, so the first `mark` arrivals are all gone. */
+        change_usage(self, group, entry->old_admission, 0, entry->count);
+        if (group->taken < entry->mark)
+            group->taken = entry->mark;
+    }
+}
+
+/* ---- taking turns ---------------------------------------------------------------------------- */
+
+static int64_t turn_length(const jobq__group_state *group)
+{
+    return TURN_LENGTH / group->usage.rule.weight;
+}
+
+/* A group earns no credit for the time in which it could not run. A new group joins at the back,
+ * because a stream of short-lived groups could otherwise stop the clock and starve the others. */
+static void catch_up_with_clock(jobq__group_state *group, int64_t clock)
+{
+    if (!group->was_active)
+        group->turn = clock + turn_length(group);
+    else if (!group->runnable_turn && group->turn < clock)
+        group->turn = clock;
+}
+
+/* This is the order of the runnable groups' keys. */
+static bool goes_before(const jobq__group_state *a, const jobq__group_state *b)
+{
+    return a->turn != b->turn ? a->turn < b->turn : jobq__name_compare(a->name, b->name) < 0;
+}
+
+/* Moves element `i` down to its place in a binary heap whose root has the earliest turn. */
+static void sift_down(loaded_group **heap, size_t count, size_t i)
+{
+    for (size_t child = 2 * i + 1; child < count; i = child, child = 2 * i + 1) {
+        loaded_group *parent = heap[i];
+
+        if (child + 1 < count && goes_before(&heap[child + 1]->state, &heap[child]->state))
+            child++;
+        if (!goes_before(&heap[child]->state, &parent->state))
+            return;
+        heap[i] = heap[child];
+        heap[child] = parent;
+    }
+}
+
+static uint8_t admission_flags(const admitter *self, const jobq__group_state *group)
+{
+    const jobq__rule *rule = &group->usage.rule;
+
+    return JOBQ_ADMISSION_ADMITTED |
+           (rule->ordered == JOBQ__ORDERED_YES ? JOBQ_ADMISSION_ORDERED : 0) |
+           (rule->rate || self->queue.usage.rule.rate ? JOBQ_ADMISSION_RATE_LIMITED : 0);
+}
+
+static bool queue_has_room(const admitter *self)
+{
+    return jobq__usage_has_slot(&self->queue.usage) && jobq__usage_has_permit(&self->queue.usage);
+}
+
+/* Returns the last turn that this round may grant. Any later one might overtake a runnable group
+ * that the round has not read. */
+static jobq__group_state last_known_turn(const admitter *self, const jobq_kv_range *next_groups)
+{
+    const jobq__group_state *last = NULL;
+
+    if (next_groups->count > 0 && (int64_t)next_groups->count < self->queue.runnable_groups)
+        last = find_group(self,
+                          jobq__runnable_key_group(next_groups->items[next_groups->count - 1].key));
+    return last ? *last : (jobq__group_state){.turn = INT64_MAX};
+}
+
+static void grant_turns(admitter *self, const jobq_kv_range *next_groups, size_t demand)
+{
+    const jobq__group_state last = last_known_turn(self, next_groups);
+    loaded_group **heap = jobq__txn_alloc(self->txn, self->group_count * sizeof(loaded_group *));
+    size_t count = 0;
+
+    if (!heap)
+        return;
+    for (size_t i = 0; i < self->group_count; i++)
+        if (jobq__group_is_runnable(&self->groups[i].state))
+            heap[count++] = &self->groups[i];
+    for (size_t i = count / 2; i-- > 0;)
+        sift_down(heap, count, i);
+    for (; demand > 0 && count > 0 && queue_has_room(self); demand--) {
+        jobq__group_state *group = &heap[0]->state;
+
+        if (goes_before(&last, group))
+            return;
+        heap[0]->admitting++;
+        group->taken++;
+        change_usage(self, group, 0, admission_flags(self, group), 1);
+        self->queue.clock = group->turn;
+        group->turn += turn_length(group);
+        if (!jobq__group_is_runnable(group))
+            heap[0] = heap[--count];
+        sift_down(heap, count, 0);
+    }
+}
+
+/* ---- the round ------------------------------------------------------------------------------- */
+
+static void save_groups(admitter *self)
+{
+    for (size_t i = 0; i < self->group_count; i++) {
+        jobq__group_state *group = &self->groups[i].state;
+        const jobq_admission admission = {.group = group->name,
+                                          .count = self->groups[i].admitting,
+                                          .mark = group->arrived,
+                                          .flags = admission_flags(self, group)};
+
+        if (admission.count > 0)
+            jobq__txn_admit(self->txn, &admission);
+        jobq__group_state_save(self->txn, &self->queue, group);
+    }
+}
+
+void jobq__limits_run(const jobq__round *round, const jobq_kv_range *next_groups)
+{
+    jobq__txn *txn = round->txn;
+    admitter self = {.txn = txn};
+
+    jobq__queue_state_load(txn, &self.queue);
+    load_groups(&self, round, next_groups);
+    if (txn->error || !self.groups)
+        return;
+    for (size_t i = 0; i < round->entry_count; i++)
+        apply_entry(&self, &round->entries[i]);
+    for (size_t i = 0; i < round->arrival_count; i++)
+        apply_entry(&self, &round->arrivals[i]);
+    for (size_t i = 0; i < self.group_count; i++)
+        catch_up_with_clock(&self.groups[i].state, self.queue.clock);
+    grant_turns(&self, next_groups,
+                round->demand < JOBQ_KV_MAX_ITEMS ? round->demand : JOBQ_KV_MAX_ITEMS);
+    save_groups(&self);
+    jobq__queue_state_save(txn, &self.queue);
+    txn->flags &= (uint8_t)~JOBQ_QUEUE_HAS_RUNNABLE;
+    if (self.queue.runnable_groups > 0 && queue_has_room(&self))
+        txn->flags |= JOBQ_QUEUE_HAS_RUNNABLE;
+}

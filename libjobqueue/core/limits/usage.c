@@ -1,0 +1,155 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Counts the concurrency slots and rate permits that a group or a queue is using (see usage.h).
+ */
+#include "core/limits/usage.h"
+
+#include "core/txn/timers.h"
+
+enum {
+    /* A job starts slightly after its start is stored. Permits return late by this share of the
+     * period, so that the limit also holds for the times at which the handlers really begin. */
+    MARGIN_DIVISOR = 50,
+    MAX_MARGIN_MS = 100,
+    /* Starts within the same hundredth of a period are stored as one pair with the latest of their
+     * times. That bounds the list at about 100 pairs, whatever the rate. */
+    STEPS_PER_PERIOD = 100,
+    PAIR_SIZE = 16
+};
+
+static int64_t return_time(const jobq__rule *rule, int64_t started_at_ms)
+{
+    const int64_t margin_ms = 1 + rule->per_ms / MARGIN_DIVISOR;
+
+    return started_at_ms + rule->per_ms + (margin_ms < MAX_MARGIN_MS ? margin_ms : MAX_MARGIN_MS);
+}
+
+jobq__usage jobq__usage_decode(jobq__decoder *in, const jobq__rule *rule, int64_t now_ms)
+{
+    jobq__usage usage = {.rule = *rule};
+
+    usage.admitted = jobq__decode_int(in);
+    usage.retrying = jobq__decode_int(in);
+    usage.unstarted = jobq__decode_int(in);
+    usage.timer_at_ms = jobq__decode_int(in);
+    /* Start times are stored instead of return times, so that a new period applies at once. */
+    while (rule->rate && !in->failed && in->n >= PAIR_SIZE) {
+        const jobq_slice rest = jobq__slice(in->p, in->n);
+        const int64_t at_ms = jobq__decode_int(in), count = jobq__decode_int(in);
+
+        if (!usage.starts.p && return_time(rule, at_ms) > now_ms)
+            usage.starts = rest;
+        if (usage.starts.p)
+            usage.started += count;
+    }
+    return usage;
+}
+
+void jobq__usage_encode(jobq__buf *out, const jobq__usage *usage, int64_t now_ms)
+{
+    const int64_t step_ms = 1 + usage->rule.per_ms / STEPS_PER_PERIOD;
+    jobq__decoder in = jobq__decoder_of(usage->starts);
+    int64_t latest_count = usage->new_starts;
+
+    jobq__encode_int(out, usage->admitted);
+    jobq__encode_int(out, usage->retrying);
+    jobq__encode_int(out, usage->unstarted);
+    jobq__encode_int(out, usage->timer_at_ms);
+    while (in.n >= PAIR_SIZE) {
+        const int64_t at_ms = jobq__decode_int(&in), count = jobq__decode_int(&in);
+
+        if (usage->new_starts > 0 && at_ms / step_ms >= now_ms / step_ms) {
+            latest_count += count;
+            continue;
+        }
+        jobq__encode_int(out, at_ms);
+        jobq__encode_int(out, count);
+    }
+    if (latest_count > 0) {
+        jobq__encode_int(out, now_ms);
+        jobq__encode_int(out, latest_count);
+    }
+}
+
+static void count_jobs(jobq__usage *usage, uint8_t flags, int64_t count)
+{
+    if (flags & JOBQ_ADMISSION_ADMITTED)
+        usage->admitted += count;
+    else if (flags)
+        usage->retrying += count;
+    if (flags & JOBQ_ADMISSION_RATE_LIMITED && !(flags & JOBQ_ADMISSION_STARTED))
+        usage->unstarted += count;
+}
+
+void jobq__usage_change(jobq__usage *usage, uint8_t old_flags, uint8_t new_flags, int64_t count)
+{
+    count_jobs(usage, old_flags, -count);
+    count_jobs(usage, new_flags, count);
+    if (usage->rule.rate && new_flags & ~old_flags & JOBQ_ADMISSION_STARTED) {
+        usage->started += count;
+        usage->new_starts += count;
+    }
+}
+
+bool jobq__usage_has_slot(const jobq__usage *usage)
+{
+    return !usage->rule.concurrency || usage->admitted + usage->retrying < usage->rule.concurrency;
+}
+
+bool jobq__usage_has_permit(const jobq__usage *usage)
+{
+    return !usage->rule.rate || usage->unstarted + usage->started < usage->rule.rate;
+}
+
+bool jobq__usage_is_zero(const jobq__usage *usage)
+{
+    return usage->admitted + usage->retrying + usage->started <= 0;
+}
+
+/* Returns when `count` of the started jobs' permits will have returned. */
+static int64_t time_of_returns(const jobq__usage *usage, int64_t count, int64_t now_ms)
+{
+    jobq__decoder in = jobq__decoder_of(usage->starts);
+
+    while (in.n >= PAIR_SIZE) {
+        const int64_t at_ms = jobq__decode_int(&in);
+
+        count -= jobq__decode_int(&in);
+        if (count <= 0)
+            return return_time(&usage->rule, at_ms);
+    }
+    return return_time(&usage->rule, now_ms);
+}
+
+int64_t jobq__usage_next_permit_at(const jobq__usage *usage, int64_t now_ms)
+{
+    const int64_t needed = usage->unstarted + usage->started - usage->rule.rate + 1;
+
+    return needed > usage->started ? 0 : time_of_returns(usage, needed, now_ms);
+}
+
+/* Returns when the usage must be examined even if no job has an event, or 0 for never. */
+static int64_t next_examination_at(const jobq__usage *usage, bool has_waiting, int64_t now_ms)
+{
+    if (has_waiting)
+        return jobq__usage_has_permit(usage) ? 0 : jobq__usage_next_permit_at(usage, now_ms);
+    if (usage->started > 0 && usage->admitted + usage->retrying <= 0)
+        return time_of_returns(usage, usage->started, now_ms);
+    return 0;
+}
+
+void jobq__usage_update_timer(jobq__txn *txn, jobq__usage *usage, jobq_slice subject,
+                              bool has_waiting)
+{
+    const int64_t at_ms = next_examination_at(usage, has_waiting, txn->now_ms);
+    jobq__timer timer = {usage->timer_at_ms, JOBQ__OWNER_LIMITS, subject};
+
+    /* A timer that fires too early is harmless, and keeping it saves two writes per job. */
+    if (timer.at_ms > txn->now_ms && (at_ms == 0 || timer.at_ms <= at_ms) && usage->started > 0)
+        return;
+    if (timer.at_ms > 0)
+        jobq__timer_cancel(txn, timer);
+    usage->timer_at_ms = timer.at_ms = at_ms;
+    if (at_ms > 0)
+        jobq__timer_set(txn, timer);
+}
