@@ -24,6 +24,9 @@ static const struct {
     {JOBQ_SCOPE_PUSH, "Push",
      "Set these when pushing a job. `tries`, `timeout` and `backoff` are stored with the job and "
      "override the options of the handler and the worker."},
+    {JOBQ_SCOPE_LIMIT, "Limit",
+     "Set these with `limit`, for a queue or for groups of its jobs. See "
+     "[Limits and fairness](../guides/limits.md)."},
 };
 
 /* Prints a table cell, escaping `|`. */

@@ -14,6 +14,7 @@ const METHODS = [
     'Worker::run' => ['Worker', []],
     'Worker::handle' => ['Handler', ['failed' => ['?callable', '(callable(JobInfo, ?\Throwable): mixed)|null', 'the failure hook, called when a job of this handler becomes dead']]],
     'Queue::push' => ['Push', ['guard' => GUARD]],
+    'Queue::limit' => ['Limit', []],
     'Queue::pushStatement' => ['Push', ['guard' => GUARD, 'placeholders' => ['string', "'?'|'$'", '"?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)', '"?"']]],
 ];
 /* Options that accept additional types in PHP. */

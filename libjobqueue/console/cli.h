@@ -44,6 +44,7 @@ typedef struct {
     int64_t wait_ms;                          /* -1: not given */
     jobq_state state;
     bool json, quiet, no_color, help, all, dry_run, daemon, man, raw, hard, force, reload, audit;
+    bool remove;
 } jobq__cli_args;
 
 typedef struct {

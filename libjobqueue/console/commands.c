@@ -178,6 +178,30 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_capacity,
     },
     {
+        .name = "limit",
+        .arguments = "QUEUE [GROUP]",
+        .summary = "set or remove a concurrency or rate limit",
+        .details =
+            "Without GROUP, the limit applies to the total of the queue's jobs. A GROUP that "
+            "ends with * applies separately to each group with that prefix. The options "
+            "replace all options that were set earlier for the same QUEUE and GROUP.",
+        .options = JOBQ__OPTS_REMOVE_LIMIT,
+        .scope = JOBQ_SCOPE_LIMIT,
+        .min_args = 1,
+        .max_args = 2,
+        .if_missing = JOBQ__IF_MISSING_WARN,
+        .exit_codes = "0 success, 1 the limit to remove was not found",
+        .run = jobq__cmd_limit,
+    },
+    {
+        .name = "limits",
+        .arguments = "[QUEUE]",
+        .summary = "list limits and their current usage",
+        .max_args = 1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .run = jobq__cmd_limits,
+    },
+    {
         .name = "pause",
         .arguments = "[QUEUE...]",
         .summary = "stop workers from fetching jobs from queues",

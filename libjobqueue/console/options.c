@@ -183,6 +183,7 @@ static const cli_option options[] = {
     {"audit", NULL,
      "also verify that every job is in exactly one state; safe while workers are running",
      JOBQ__OPTS_AUDIT, FIELD(audit), set_flag},
+    {"remove", NULL, "remove the limit", JOBQ__OPTS_REMOVE_LIMIT, FIELD(remove), set_flag},
     {"watch", "[=SECONDS]",
      "refresh at this interval until interrupted (default 2 seconds; top: 1 second)",
      JOBQ__OPTS_WATCH, FIELD(watch_ms), set_watch},

@@ -40,6 +40,13 @@ final class JobInfo
     public readonly ?string $unique;
     /** The group given to push(). */
     public readonly ?string $group;
+    /**
+     * What a blocked job waits for: group_concurrency, group_rate, queue_concurrency, queue_rate,
+     * ordered_retry (the retry of an earlier job in its ordered group) or turn.
+     */
+    public readonly ?string $blockedBy;
+    /** When the rate limit that blocks the job next lets a job start, if that is known. */
+    public readonly ?\DateTimeImmutable $blockedUntil;
     /** The decoded payload, or null if $payloadError is set. */
     public readonly mixed $payload;
     /** The reason why the payload is not available. */

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 9141b9665c83d6137ccedbacf5d4aaaaed490985 */
+ * Stub hash: 94c6a08b33e858288f383836e11f7bf3a4c1abff */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_JobInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -105,6 +105,19 @@ static zend_class_entry *register_class_JobQueue_JobInfo(void)
 	zend_string *property_group_name = zend_string_init("group", sizeof("group") - 1, 1);
 	zend_declare_typed_property(class_entry, property_group_name, &property_group_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
 	zend_string_release(property_group_name);
+
+	zval property_blockedBy_default_value;
+	ZVAL_UNDEF(&property_blockedBy_default_value);
+	zend_string *property_blockedBy_name = zend_string_init("blockedBy", sizeof("blockedBy") - 1, 1);
+	zend_declare_typed_property(class_entry, property_blockedBy_name, &property_blockedBy_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_blockedBy_name);
+
+	zend_string *property_blockedUntil_class_DateTimeImmutable = zend_string_init("DateTimeImmutable", sizeof("DateTimeImmutable")-1, 1);
+	zval property_blockedUntil_default_value;
+	ZVAL_UNDEF(&property_blockedUntil_default_value);
+	zend_string *property_blockedUntil_name = zend_string_init("blockedUntil", sizeof("blockedUntil") - 1, 1);
+	zend_declare_typed_property(class_entry, property_blockedUntil_name, &property_blockedUntil_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_CLASS(property_blockedUntil_class_DateTimeImmutable, 0, MAY_BE_NULL));
+	zend_string_release(property_blockedUntil_name);
 
 	zval property_payload_default_value;
 	ZVAL_UNDEF(&property_payload_default_value);

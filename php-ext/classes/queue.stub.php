@@ -230,6 +230,30 @@ final class Queue
     public function setCapacity(string $queue, int $n): void {}
 
     /**
+     * Sets a limit that applies to all workers together, and replaces all options of an earlier
+     * limit for the same $queue and $group. Setting an unchanged limit writes nothing.
+     *
+     * @param string|null $group null limits the total of the queue's jobs, "shop:42" one group, and
+     *     "shop:*" each group with that prefix separately. Each option comes from the longest match.
+     * @param mixed $options concurrency, rate, per (seconds, default 1), and for groups weight and
+     *     ordered; see doc/reference/configuration.md
+     * @throws \ValueError no option is given, or the options contradict each other
+     */
+    public function limit(string $queue, ?string $group = null, mixed ...$options): void {}
+
+    /** Removes the limit that was set for $queue and $group. Returns false if there was none. */
+    public function removeLimit(string $queue, ?string $group = null): bool {}
+
+    /**
+     * Returns the limits of one queue or of all queues. Options that a limit does not set are null.
+     * concurrencyUsed and rateUsed are null for a prefix, whose groups are counted separately.
+     *
+     * @return array
+     * @phpstan-return list<array{queue: string, group: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int}>
+     */
+    public function limits(?string $queue = null): array {}
+
+    /**
      * Stops workers from reserving jobs of the queue. Jobs can still be pushed.
      *
      * @param string|null $queue null sets a global pause, independent of per-queue pauses

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: b63d7f4a45d36bcae352a9f003f428aef0017d31 */
+ * Stub hash: 307d213c5d3d30d71365bcbdf827b8d79de14d23 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Queue___construct, 0, 0, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dsn, IS_STRING, 1, "null")
@@ -122,6 +122,21 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_setCapacity
 	ZEND_ARG_TYPE_INFO(0, n, IS_LONG, 0)
 ZEND_END_ARG_INFO()
 
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_limit, 0, 1, IS_VOID, 0)
+	ZEND_ARG_TYPE_INFO(0, queue, IS_STRING, 0)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, group, IS_STRING, 1, "null")
+	ZEND_ARG_VARIADIC_TYPE_INFO(0, options, IS_MIXED, 0)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_removeLimit, 0, 1, _IS_BOOL, 0)
+	ZEND_ARG_TYPE_INFO(0, queue, IS_STRING, 0)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, group, IS_STRING, 1, "null")
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_limits, 0, 0, IS_ARRAY, 0)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, queue, IS_STRING, 1, "null")
+ZEND_END_ARG_INFO()
+
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_pause, 0, 0, IS_VOID, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, queue, IS_STRING, 1, "null")
 	ZEND_ARG_TYPE_MASK(0, ttl, MAY_BE_LONG|MAY_BE_DOUBLE, "0")
@@ -175,6 +190,9 @@ ZEND_METHOD(JobQueue_Queue, prune);
 ZEND_METHOD(JobQueue_Queue, cancel);
 ZEND_METHOD(JobQueue_Queue, clear);
 ZEND_METHOD(JobQueue_Queue, setCapacity);
+ZEND_METHOD(JobQueue_Queue, limit);
+ZEND_METHOD(JobQueue_Queue, removeLimit);
+ZEND_METHOD(JobQueue_Queue, limits);
 ZEND_METHOD(JobQueue_Queue, pause);
 ZEND_METHOD(JobQueue_Queue, resume);
 ZEND_METHOD(JobQueue_Queue, restartWorkers);
@@ -207,6 +225,9 @@ static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME(JobQueue_Queue, cancel, arginfo_class_JobQueue_Queue_cancel, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, clear, arginfo_class_JobQueue_Queue_clear, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, setCapacity, arginfo_class_JobQueue_Queue_setCapacity, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, limit, arginfo_class_JobQueue_Queue_limit, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, removeLimit, arginfo_class_JobQueue_Queue_removeLimit, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, limits, arginfo_class_JobQueue_Queue_limits, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, pause, arginfo_class_JobQueue_Queue_pause, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, resume, arginfo_class_JobQueue_Queue_resume, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, restartWorkers, arginfo_class_JobQueue_Queue_restartWorkers, ZEND_ACC_PUBLIC)

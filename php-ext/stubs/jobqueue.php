@@ -443,6 +443,13 @@ final class JobInfo
     public readonly ?string $unique;
     /** The group given to push(). */
     public readonly ?string $group;
+    /**
+     * What a blocked job waits for: group_concurrency, group_rate, queue_concurrency, queue_rate,
+     * ordered_retry (the retry of an earlier job in its ordered group) or turn.
+     */
+    public readonly ?string $blockedBy;
+    /** When the rate limit that blocks the job next lets a job start, if that is known. */
+    public readonly ?\DateTimeImmutable $blockedUntil;
     /** The decoded payload, or null if $payloadError is set. */
     public readonly mixed $payload;
     /** The reason why the payload is not available. */
@@ -579,6 +586,7 @@ final class Queue
      * @param array $context string metadata stored with the job, such as trace ids
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
      * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
      * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
@@ -599,7 +607,7 @@ final class Queue
      * @throws GuardFailed the guard condition was not met
      * @throws OutcomeUnknown the store's reply was lost; the job may have been stored under the exception's id
      */
-    public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string {}
+    public function push(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null): string {}
 
     /**
      * Returns the SQL and parameters that push this job inside your own transaction (PostgreSQL, MariaDB, MySQL, SQLite).
@@ -616,6 +624,7 @@ final class Queue
      *
      * @phpstan-param array<string, string> $context
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
      * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
      * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
      * @param ?string $onDuplicate if the unique key is in use: keep the existing job, replace it, or fail the push (default keep)
@@ -635,7 +644,7 @@ final class Queue
      * @return array
      * @phpstan-return array{string, list<int|float|string|null>}
      */
-    public function pushStatement(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null, string $placeholders = "?"): array {}
+    public function pushStatement(string|object $job, mixed $payload = null, ?string $queue = null, int|float|null $delay = null, ?\DateTimeInterface $at = null, ?int $priority = null, ?string $id = null, ?int $version = null, ?string $unique = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, array $context = [], ?string $group = null, ?string $uniqueScope = null, ?string $onDuplicate = null, int|float|null $maxWait = null, ?bool $idempotent = null, int|float|null $idempotentFor = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array|string|null $guard = null, string $placeholders = "?"): array {}
 
     /**
      * Pushes any number of jobs in chunks. Each job is accepted or rejected individually, and the
@@ -645,7 +654,7 @@ final class Queue
      * TypeError. If $onChunk is given, it receives the results of each chunk and the method returns
      * [], so that pushing from a generator uses constant memory.
      *
-     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: int|float|null, backoff?: int|float|non-empty-list<int|float>|string|null, delay?: int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: int|float|null, idempotent?: ?bool, idempotentFor?: int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|int|float|string|null, expires?: \DateTimeInterface|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
+     * @phpstan-param iterable<array{0: string, 1?: mixed, queue?: ?string, tries?: ?int, timeout?: int|float|null, backoff?: int|float|non-empty-list<int|float>|string|null, delay?: int|float|null, at?: ?\DateTimeInterface, priority?: ?int, id?: ?string, version?: ?int, group?: ?string, unique?: ?string, uniqueScope?: 'until_done'|'until_started'|null, onDuplicate?: 'keep'|'replace'|'error'|null, maxWait?: int|float|null, idempotent?: ?bool, idempotentFor?: int|float|null, track?: ?bool, retryUntil?: \DateTimeInterface|int|float|string|null, expires?: \DateTimeInterface|int|float|string|null, onExpire?: 'dead'|'drop'|null, context?: array<string, string>, guard?: array{0: string, 1?: list<int|float|string|bool|null>}|string|null}|object> $jobs
      * @phpstan-param (callable(list<string|\Throwable>): mixed)|null $onChunk
      * @phpstan-return list<string|\Throwable> the id or exception of each job, in input order
      */
@@ -781,6 +790,33 @@ final class Queue
      * the store and checked on every push.
      */
     public function setCapacity(string $queue, int $n): void {}
+
+    /**
+     * Sets a limit that applies to all workers together, and replaces all options of an earlier
+     * limit for the same $queue and $group. Setting an unchanged limit writes nothing.
+     *
+     * @param string|null $group null limits the total of the queue's jobs, "shop:42" one group, and
+     *     "shop:*" each group with that prefix separately. Each option comes from the longest match.
+     * @param ?int $concurrency maximum number of jobs that run at the same time, across all workers
+     * @param ?int $rate maximum number of jobs that start in any period, including retries
+     * @param int|float|null $per length of the period for the rate (default 1)
+     * @param ?int $weight a group's share of the job starts, relative to the other groups that have waiting jobs (default 1)
+     * @param ?bool $ordered run a group's jobs one at a time, and let no job overtake one that waits for a retry (default false)
+     * @throws \ValueError no option is given, or the options contradict each other
+     */
+    public function limit(string $queue, ?string $group = null, ?int $concurrency = null, ?int $rate = null, int|float|null $per = null, ?int $weight = null, ?bool $ordered = null): void {}
+
+    /** Removes the limit that was set for $queue and $group. Returns false if there was none. */
+    public function removeLimit(string $queue, ?string $group = null): bool {}
+
+    /**
+     * Returns the limits of one queue or of all queues. Options that a limit does not set are null.
+     * concurrencyUsed and rateUsed are null for a prefix, whose groups are counted separately.
+     *
+     * @return array
+     * @phpstan-return list<array{queue: string, group: ?string, concurrency: ?int, rate: ?int, per: ?float, weight: ?int, ordered: ?bool, concurrencyUsed: ?int, rateUsed: ?int}>
+     */
+    public function limits(?string $queue = null): array {}
 
     /**
      * Stops workers from reserving jobs of the queue. Jobs can still be pushed.

@@ -19,7 +19,8 @@ static const struct {
 } scopes[] = {{JOBQ_SCOPE_CONNECTION, "connection"},
               {JOBQ_SCOPE_WORKER, "worker"},
               {JOBQ_SCOPE_HANDLER, "handler"},
-              {JOBQ_SCOPE_PUSH, "push"}};
+              {JOBQ_SCOPE_PUSH, "push"},
+              {JOBQ_SCOPE_LIMIT, "limit"}};
 enum { SCOPE_COUNT = sizeof(scopes) / sizeof(scopes[0]) };
 
 typedef struct {

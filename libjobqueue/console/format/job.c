@@ -174,12 +174,34 @@ static void print_field(const char *label, const char *string)
         printf("%-10s %s\n", label, string);
 }
 
+/* Returns a colon and what a blocked job waits for, or "" for other jobs. */
+static const char *describe_blockage(jobq__cli *cli, const jobq_info *info)
+{
+    static const struct {
+        const char *cause, *text;
+    } causes[] = {{"group_concurrency", "its group's concurrency limit is reached"},
+                  {"group_rate", "its group's rate limit is reached"},
+                  {"queue_concurrency", "the queue's concurrency limit is reached"},
+                  {"queue_rate", "the queue's rate limit is reached"},
+                  {"ordered_retry", "an earlier job of its ordered group waits for a retry"},
+                  {"turn", "waiting for its turn and a free worker"}};
+    const char *cause = jobq__job_string(cli, info, JOBQ_INFO_BLOCKED_BY);
+    const char *until = jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_BLOCKED_UNTIL_MS));
+
+    for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++)
+        if (strcmp(cause, causes[i].cause) == 0)
+            return jobq__cli_format(cli, ": %s%s%s", causes[i].text,
+                                    *until ? "; the next job can start at " : "", until);
+    return "";
+}
+
 static void print_state(jobq__cli *cli, const jobq_info *info)
 {
     const char *reason = jobq__job_string(cli, info, JOBQ_INFO_REASON),
                *worker = jobq__job_string(cli, info, JOBQ_INFO_RESERVED_BY);
     const char *string = jobq_state_name((jobq_state)jobq_info_number(info, JOBQ_INFO_STATE));
 
+    string = jobq__cli_format(cli, "%s%s", string, describe_blockage(cli, info));
     if (*reason)
         string = jobq__cli_format(cli, "%s (%s)", string, reason);
     if (*worker)

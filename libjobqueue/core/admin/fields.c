@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * Defines the public field names, types and order of jobs, statistics, workers and findings (the
- * results of health checks).
+ * Defines the public field names, types and order of jobs, statistics, limits, workers and findings
+ * (the results of health checks).
  */
 #include <jobqueue/fields.h>
+#include <jobqueue/limits.h>
 #include <string.h>
 
 #include "util/str.h"
@@ -151,6 +152,8 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     emit_int(v, "stalls", jobq_info_number(info, JOBQ_INFO_STALLS)); /* lost to expired leases */
     emit_info_string(v, "unique", info, JOBQ_INFO_UNIQUE, NULL);
     emit_info_string(v, "group", info, JOBQ_INFO_GROUP, NULL);
+    emit_info_string(v, "blocked_by", info, JOBQ_INFO_BLOCKED_BY, NULL);
+    emit_time(v, "blocked_until", jobq_info_number(info, JOBQ_INFO_BLOCKED_UNTIL_MS));
     emit_options(v, info);
     /* Never null, because the bindings declare it as required. */
     EMIT(v, .name = "enqueued_at", .type = JOBQ_FIELD_TIME,
@@ -211,6 +214,28 @@ void jobq_metrics_fields(const jobq_metrics *list, size_t count, const jobq_fiel
         emit_marker(v, NULL, JOBQ_FIELD_MAP_END);
     }
     emit_marker(v, NULL, JOBQ_FIELD_LIST_END);
+}
+
+/* ---- limits ---------------------------------------------------------------------------------- */
+
+static void emit_int_from(const jobq_field_visitor *v, const char *name, int64_t value, int64_t min)
+{
+    EMIT(v, .name = name, .type = value >= min ? JOBQ_FIELD_INT : JOBQ_FIELD_NULL,
+         .integer = value);
+}
+
+void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *v)
+{
+    emit_string(v, "queue", limit->queue);
+    emit_string(v, "group", limit->group);
+    emit_int_from(v, "concurrency", limit->concurrency, 1);
+    emit_int_from(v, "rate", limit->rate, 1);
+    emit_seconds(v, "per", limit->rate ? limit->per_ms : -1);
+    emit_int_from(v, "weight", limit->weight, 1);
+    EMIT(v, .name = "ordered", .type = limit->ordered < 0 ? JOBQ_FIELD_NULL : JOBQ_FIELD_BOOL,
+         .integer = limit->ordered);
+    emit_int_from(v, "concurrency_used", limit->concurrency_used, 0);
+    emit_int_from(v, "rate_used", limit->rate_used, 0);
 }
 
 /* ---- workers and findings -------------------------------------------------------------------- */

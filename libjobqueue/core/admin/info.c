@@ -36,6 +36,7 @@ const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, si
         [JOBQ_INFO_UNIQUE] = r->unique,
         [JOBQ_INFO_GROUP] = is_default_group ? jobq__slice(NULL, 0) : r->group,
         [JOBQ_INFO_CURSOR] = r->cursor,
+        [JOBQ_INFO_BLOCKED_BY] = jobq__slice_text(info->blocked_by),
     };
     const jobq_slice s =
         (size_t)which < sizeof(values) / sizeof(values[0]) ? values[which] : (jobq_slice){0};
@@ -65,6 +66,7 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_RESERVED_UNTIL_MS] = r->reserved_until_ms,
         [JOBQ_INFO_DIED_AT_MS] = r->died_at_ms,
         [JOBQ_INFO_KEPT_UNTIL_MS] = is_finished ? r->keep_until_ms : 0,
+        [JOBQ_INFO_BLOCKED_UNTIL_MS] = info->blocked_until_ms,
         [JOBQ_INFO_SNOOZED] =
             !is_finished && r->state != JOBQ_RESERVED && r->counters.snoozed_since_ms != 0,
         [JOBQ_INFO_CANCEL] = r->cancel,

@@ -4,6 +4,7 @@
  */
 #include "core/admin/list.h"
 
+#include "core/admin/blocked.h"
 #include "core/job/failure_hook.h"
 #include "core/job/job_error.h"
 #include "driver/common.h"
@@ -103,8 +104,19 @@ int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, si
 
 int jobq_queue_find(jobq_queue *queue, const char *id, size_t n, jobq_info **info_out)
 {
+    jobq_info *info = NULL;
+    int rc;
+
     jobq__error_clear();
-    return jobq__info_find(queue, (jobq_slice){0}, id, n, info_out);
+    rc = jobq__info_find(queue, (jobq_slice){0}, id, n, &info);
+    if (rc == 0)
+        rc = jobq__explain_blocked_jobs(queue, &info, 1);
+    if (rc < 0) {
+        jobq_info_free(info);
+        return rc;
+    }
+    *info_out = info;
+    return 0;
 }
 
 /* ---- the dead job of a failure hook ---------------------------------------------------------- */
@@ -225,6 +237,8 @@ int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list
     }
     if (rc == 0)
         rc = fill_list(list);
+    if (rc == 0)
+        rc = jobq__explain_blocked_jobs(queue, list->infos, list->count);
     if (rc == 0 && l.next.p &&
         !(list->next = jobq__arena_copy(&list->page->batch.arena, l.next.p, l.next.n)))
         rc = jobq__error_nomem();

@@ -24,7 +24,9 @@ struct jobq_info {
     const jobq_record *record;
     jobq__arena arena; /* owns the decoded fields */
     bool header_read, options_built, result_read;
-    bool deleted; /* the job was deleted and is reconstructed from its failure hook */
+    bool deleted;           /* the job was deleted and is reconstructed from its failure hook */
+    const char *blocked_by; /* static, or NULL */
+    int64_t blocked_until_ms;
     jobq__header header;
     jobq__stored_result result;
     jobq__info_option *options;

@@ -13,6 +13,7 @@
 #define W JOBQ_SCOPE_WORKER
 #define H JOBQ_SCOPE_HANDLER
 #define P JOBQ_SCOPE_PUSH
+#define L JOBQ_SCOPE_LIMIT
 
 #define FIELD(field) offsetof(jobq__settings, field)
 /* These macros expand to min, max and a description. RANGE_0 also explains the value 0. */
@@ -213,6 +214,18 @@ const jobq__option jobq__options[] = {
      "deadline for starting the job; an expired job is not run"},
     {"on_expire", JOBQ__TYPE_ENUM, P, FIELD(on_expire), FORMAT("dead or drop"), "dead",
      expire_keywords, NULL, "whether an expired job is marked dead or dropped"},
+
+    /* limit */
+    {"concurrency", JOBQ__TYPE_INT, L, FIELD(concurrency), RANGE(1, 1000000000), NULL, NULL, NULL,
+     "maximum number of jobs that run at the same time, across all workers"},
+    {"rate", JOBQ__TYPE_INT, L, FIELD(rate), RANGE(1, 1000000000), NULL, NULL, NULL,
+     "maximum number of jobs that start in any period, including retries"},
+    {"per", JOBQ__TYPE_SECONDS, L, FIELD(per_ms), RANGE(0.01, 31622400), "1", NULL, NULL,
+     "length of the period for the rate"},
+    {"weight", JOBQ__TYPE_INT, L, FIELD(weight), RANGE(1, 1000), "1", NULL, NULL,
+     "a group's share of the job starts, relative to the other groups that have waiting jobs"},
+    {"ordered", JOBQ__TYPE_BOOL, L, FIELD(ordered), FORMAT("true or false"), "false", NULL, NULL,
+     "run a group's jobs one at a time, and let no job overtake one that waits for a retry"},
 };
 const size_t jobq__option_count = sizeof(jobq__options) / sizeof(jobq__options[0]);
 _Static_assert(sizeof(jobq__options) / sizeof(jobq__options[0]) <= JOBQ__OPTIONS_MAX,

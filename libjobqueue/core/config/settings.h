@@ -76,6 +76,9 @@ typedef struct {
     int on_duplicate; /* JOBQ__ON_DUPLICATE_* */
     int64_t max_wait_ms, idempotent_for_ms;
     bool idempotent, track;
+    /* limit */
+    int64_t concurrency, rate, per_ms, weight;
+    bool ordered;
 } jobq__settings;
 
 enum { JOBQ__OPTIONS_MAX = 192 };

@@ -62,11 +62,6 @@ static jobq_slice announced_group(const jobq_journal_entry *entry)
     return jobq__decode_rest(&in);
 }
 
-static jobq_slice without_first_byte(jobq_slice key)
-{
-    return jobq__slice((const char *)key.p + 1, key.n - 1);
-}
-
 /* Returns the next page of active groups if a changed prefix rule has not reached them all yet. */
 static jobq_kv_range scan_groups(admitter *self, const jobq__round *round)
 {
@@ -88,7 +83,7 @@ static jobq_kv_range scan_groups(admitter *self, const jobq__round *round)
     jobq__txn_fetch(txn);
     self->queue.scan_from = jobq__slice(NULL, 0);
     if (page.more && page.count > 0) {
-        self->queue.scan_from = without_first_byte(page.items[page.count - 1].key);
+        self->queue.scan_from = jobq__key_group(page.items[page.count - 1].key);
         jobq__txn_wake_by(txn, txn->now_ms);
     }
     return page;
@@ -120,7 +115,7 @@ static size_t list_group_names(const jobq__round *round, const jobq_kv_range *ne
     for (size_t i = 0; i < next_groups->count; i++)
         names[count++] = jobq__runnable_key_group(next_groups->items[i].key);
     for (size_t i = 0; i < scanned->count; i++)
-        names[count++] = without_first_byte(scanned->items[i].key);
+        names[count++] = jobq__key_group(scanned->items[i].key);
     return count;
 }
 

@@ -101,6 +101,11 @@ static void update_runnable_key(jobq__txn *txn, jobq__queue_state *queue, jobq__
 
 /* ---- groups ---------------------------------------------------------------------------------- */
 
+jobq_slice jobq__key_group(jobq_slice key)
+{
+    return jobq__slice((const char *)key.p + 1, key.n - 1);
+}
+
 void jobq__group_state_prefetch(jobq__txn *txn, jobq_slice name)
 {
     jobq__txn_prefetch(txn, jobq__txn_key(txn, JOBQ__KEY_GROUP, name));

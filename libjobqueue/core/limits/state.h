@@ -50,6 +50,9 @@ jobq__group_state jobq__group_state_load(jobq__txn *txn, const jobq__queue_state
 void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__group_state *group);
 bool jobq__group_is_runnable(const jobq__group_state *group);
 
+/* Returns the group's name in the key of its state or of its rule. */
+jobq_slice jobq__key_group(jobq_slice key);
+
 /* Returns the range of the `limit` runnable groups with the earliest turns. */
 jobq_kv_range jobq__runnable_range(jobq__txn *txn, size_t limit);
 /* Returns the group's name in a key of that range. */

@@ -38,7 +38,11 @@ typedef enum {
     JOBQ_INFO_GROUP,       /* the push option `group` */
     /* Listed jobs only. Pass it as `after` to continue the same listing, on any handle. It stays
      * valid when the job leaves the list. */
-    JOBQ_INFO_CURSOR
+    JOBQ_INFO_CURSOR,
+    /* What a blocked job waits for: "group_concurrency", "group_rate", "queue_concurrency",
+     * "queue_rate", "ordered_retry" (the retry of an earlier job in its ordered group), or "turn"
+     * (a free worker, and the jobs ahead of it). Set by jobq_queue_find and in lists. */
+    JOBQ_INFO_BLOCKED_BY
 } jobq_info_text_field;
 typedef enum {
     JOBQ_INFO_STATE, /* a jobq_state; job.h explains the counters, STALLS and FENCE */
@@ -55,9 +59,10 @@ typedef enum {
     JOBQ_INFO_AVAILABLE_AT_MS,
     JOBQ_INFO_RESERVED_UNTIL_MS,
     JOBQ_INFO_DIED_AT_MS,
-    JOBQ_INFO_KEPT_UNTIL_MS, /* when a done or dead job is deleted; 0 = never */
-    JOBQ_INFO_SNOOZED,       /* 1 if postponed because a worker had no handler for it */
-    JOBQ_INFO_CANCEL         /* pending cancellation: 0 = none, 1 = requested, 2 = hard */
+    JOBQ_INFO_KEPT_UNTIL_MS,    /* when a done or dead job is deleted; 0 = never */
+    JOBQ_INFO_BLOCKED_UNTIL_MS, /* when the rate limit next lets a job start; 0 = unknown */
+    JOBQ_INFO_SNOOZED,          /* 1 if postponed because a worker had no handler for it */
+    JOBQ_INFO_CANCEL            /* pending cancellation: 0 = none, 1 = requested, 2 = hard */
 } jobq_info_number_field;
 
 /* These accessors return NULL or 0 if the field is not set. `n_out` receives the length in bytes

@@ -13,6 +13,7 @@
 #include <jobqueue/fields.h>
 #include <jobqueue/inspect.h>
 #include <jobqueue/job.h>
+#include <jobqueue/limits.h>
 #include <jobqueue/payload.h>
 #include <jobqueue/persistent.h>
 #include <jobqueue/queue.h>

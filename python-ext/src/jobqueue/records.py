@@ -58,6 +58,10 @@ class JobInfo:
     kept_until: datetime | None = None  # when the retention of a done or dead job ends
     unique: str | None = None  # the unique key
     group: str | None = None
+    # What a blocked job waits for: "group_concurrency", "group_rate", "queue_concurrency",
+    # "queue_rate", "ordered_retry" (the retry of an earlier job in its ordered group) or "turn".
+    blocked_by: str | None = None
+    blocked_until: datetime | None = None  # when that rate limit next lets a job start, if known
     # Set by Queue.jobs() and dead(). Pass it as `after`, on any Queue, to get the following jobs.
     cursor: str | None = field(default=None, compare=False)
 

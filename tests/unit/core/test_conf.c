@@ -362,7 +362,7 @@ static void option_table_is_consistent(void **state)
         /* scopes & -scopes is the lowest bit, so this picks the first scope of the option. */
         jobq_conf *conf = jobq_conf_new(scopes & -scopes, JOBQ_STYLE_SNAKE);
 
-        assert_true(scopes > 0 && scopes < 16);
+        assert_true(scopes > 0 && scopes < 128);
         assert_true(strlen(type) && strlen(range) && strlen(description));
         for (size_t k = 0; k < n; k++)
             assert_string_not_equal(jobq__options[k].name, name);

@@ -60,6 +60,9 @@ PyObject *core_queue_all_stats(core_queue *self, PyObject *args, PyObject *kwarg
 PyObject *core_queue_queues(core_queue *self, PyObject *unused);
 PyObject *core_queue_wait(core_queue *self, PyObject *args);
 PyObject *core_queue_set_capacity(core_queue *self, PyObject *args, PyObject *kwargs);
+PyObject *core_queue_limit(core_queue *self, PyObject *args, PyObject *kwargs);
+PyObject *core_queue_remove_limit(core_queue *self, PyObject *args, PyObject *kwargs);
+PyObject *core_queue_limits(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_find(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_push(core_queue *self, PyObject *args, PyObject *options);
 PyObject *core_queue_push_statement(core_queue *self, PyObject *args, PyObject *options);

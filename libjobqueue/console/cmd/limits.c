@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The limit command, which sets or removes a limit of a queue or of its groups, and the limits
+ * command, which lists them. A table title that starts with '>' is aligned to the right.
+ */
+#include <jobqueue/limits.h>
+#include <string.h>
+
+#include "console/commands.h"
+#include "console/format/json.h"
+#include "console/format/print.h"
+#include "console/format/table.h"
+#include "core/config/settings.h"
+
+static size_t length_of(const char *string)
+{
+    return string ? strlen(string) : 0;
+}
+
+/* ---- limit ----------------------------------------------------------------------------------- */
+
+static void print_change(jobq__cli *cli, const char *queue, const char *group, const char *result)
+{
+    if (jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
+        jobq__json_string(&j, "queue", queue);
+        jobq__json_string(&j, "group", group);
+        jobq__json_string(&j, "result", result);
+        jobq__json_close(&j, '}');
+    } else if (jobq__cli_prints_text(cli)) {
+        printf("%s%s%s: limit %s\n", jobq__cli_sanitize(cli, queue), group ? " " : "",
+               jobq__cli_sanitize(cli, group), result);
+    }
+}
+
+static int remove_limit(jobq__cli *cli, const char *queue, const char *group)
+{
+    const int removed =
+        jobq_queue_remove_limit(cli->queue, queue, strlen(queue), group, length_of(group));
+
+    if (removed < 0)
+        return jobq__cli_fail(cli);
+    print_change(cli, queue, group, removed ? "removed" : "not found");
+    return removed ? JOBQ__EXIT_OK : JOBQ__EXIT_FAILED;
+}
+
+int jobq__cmd_limit(jobq__cli *cli)
+{
+    const jobq__arg_list *args = &cli->parsed.args;
+    const char *queue = args->items[0], *group = args->count > 1 ? args->items[1] : NULL;
+    int code;
+
+    if (cli->parsed.remove && cli->conf->set_count > 0)
+        return jobq__cli_usage(cli, "--remove removes the whole limit and takes no other options; "
+                                    "to drop one option, set the limit again without it");
+    if (cli->parsed.remove)
+        cli->if_missing = JOBQ__IF_MISSING_EMPTY;
+    code = jobq__cli_open(cli);
+    if (code)
+        return code;
+    if (cli->parsed.remove)
+        return remove_limit(cli, queue, group);
+    if (jobq_queue_limit(cli->queue, queue, strlen(queue), group, length_of(group), cli->conf) < 0)
+        return jobq__cli_fail(cli);
+    print_change(cli, queue, group, "set");
+    return JOBQ__EXIT_OK;
+}
+
+/* ---- limits ---------------------------------------------------------------------------------- */
+
+static void print_limits_json(const jobq_limits *limits)
+{
+    jobq__json j = jobq__json_begin(stdout);
+
+    jobq__json_open(&j, "limits", '[');
+    for (size_t i = 0; i < jobq_limits_count(limits); i++) {
+        jobq__json_open(&j, NULL, '{');
+        jobq_limit_fields(jobq_limits_get(limits, i), JOBQ__JSON_FIELDS(&j));
+        jobq__json_close(&j, '}');
+    }
+    jobq__json_close(&j, ']');
+    jobq__json_close(&j, '}');
+}
+
+/* Returns "3 of 10", "10" if the usage is unknown, or "-" if there is no limit. */
+static const char *format_usage(jobq__cli *cli, int64_t used, int64_t limit)
+{
+    if (limit == 0 || used < 0)
+        return jobq__cli_limit(cli, limit);
+    return jobq__cli_format(cli, "%lld of %lld", (long long)used, (long long)limit);
+}
+
+static void print_limits(jobq__cli *cli, const jobq_limits *limits)
+{
+    const jobq_limit *limit;
+    jobq__table t;
+
+    jobq__table_begin(&t, cli, "QUEUE", "GROUP", ">CONCURRENCY", ">RATE", ">PER", ">WEIGHT",
+                      "ORDERED", (char *)NULL);
+    for (size_t i = 0; (limit = jobq_limits_get(limits, i)) != NULL; i++) {
+        jobq__table_add(&t, jobq__cli_sanitize(cli, limit->queue));
+        jobq__table_add(&t, limit->group ? jobq__cli_sanitize(cli, limit->group) : "-");
+        jobq__table_add(&t, format_usage(cli, limit->concurrency_used, limit->concurrency));
+        jobq__table_add(&t, format_usage(cli, limit->rate_used, limit->rate));
+        jobq__table_add(
+            &t, limit->rate ? jobq__cli_format(cli, "%.12g s", (double)limit->per_ms / 1000) : "-");
+        jobq__table_add(&t, jobq__cli_limit(cli, limit->weight));
+        jobq__table_add(&t, limit->ordered < 0 ? "-" : limit->ordered ? "yes" : "no");
+    }
+    jobq__table_end(&t);
+}
+
+int jobq__cmd_limits(jobq__cli *cli)
+{
+    const char *queue = cli->parsed.args.count > 0 ? cli->parsed.args.items[0] : NULL;
+    jobq_limits *limits;
+    const int code = jobq__cli_open(cli);
+
+    if (code)
+        return code;
+    if (jobq_queue_limits(cli->queue, queue, length_of(queue), &limits) < 0)
+        return jobq__cli_fail(cli);
+    if (jobq__cli_prints_json(cli))
+        print_limits_json(limits);
+    else if (jobq_limits_count(limits) == 0)
+        jobq__cli_notice(cli, "no limits");
+    else if (jobq__cli_prints_text(cli))
+        print_limits(cli, limits);
+    jobq_limits_free(limits);
+    return JOBQ__EXIT_OK;
+}

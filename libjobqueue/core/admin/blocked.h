@@ -1,0 +1,14 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds out why a job is blocked, that is, why the coordinator has not made it ready yet.
+ */
+#ifndef JOBQ_CORE_ADMIN_BLOCKED_H
+#define JOBQ_CORE_ADMIN_BLOCKED_H
+
+#include "core/admin/list.h"
+
+/* Sets `blocked_by` and `blocked_until_ms` of blocked jobs that are all in the same queue. It takes
+ * one read, or none if the first job is not blocked. Returns 0 or an error code. */
+int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_t count);
+
+#endif
