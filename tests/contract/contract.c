@@ -15,6 +15,7 @@
 #include "contract/contract.h"
 
 #include "contract/control.h"
+#include "contract/coordination.h"
 #include "contract/guarantees.h"
 #include "contract/random_workload.h"
 
@@ -44,6 +45,15 @@ void contract_check(void)
 {
     if (driver->check)
         driver->check();
+}
+
+void contract_run_in_transaction(const jobq_statement *statement, void (*meanwhile)(void),
+                                 bool commit)
+{
+    if (driver->run_in_transaction)
+        driver->run_in_transaction(statement, meanwhile, commit);
+    else
+        fail_msg("set contract_driver.run_in_transaction in the driver's test program");
 }
 
 void pass_time(int64_t wall_ms, int64_t boot_ms)
@@ -1419,133 +1429,133 @@ static void test_features(void **state)
 
 /* ---- the suite ------------------------------------------------------------------------------- */
 
-#define CONTRACT_TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
-
 static const struct CMUnitTest common_tests[] = {
-    CONTRACT_TEST(test_features),
-    CONTRACT_TEST(test_push_keeps_every_field),
-    CONTRACT_TEST(test_push_absent_is_not_empty),
-    CONTRACT_TEST(test_b5_duplicate_id_in_any_state),
-    CONTRACT_TEST(test_b6_unique_key),
-    CONTRACT_TEST(test_b6_unique_key_and_death),
-    CONTRACT_TEST(test_b3_batch_has_per_item_results),
-    CONTRACT_TEST(test_push_larger_than_a_batch),
-    CONTRACT_TEST(test_b3_large_batch_with_rejected_items),
-    CONTRACT_TEST(test_b3_large_batch_of_duplicates),
-    CONTRACT_TEST(test_c1_large_batch_order),
-    CONTRACT_TEST(test_c1_large_delayed_batch_order),
-    CONTRACT_TEST(test_b6_replacement_within_a_batch),
-    CONTRACT_TEST(test_push_rejects_invalid_arguments),
-    CONTRACT_TEST(test_b141_names_do_not_collide),
-    CONTRACT_TEST(test_a5_large_and_binary_bodies),
-    CONTRACT_TEST(test_c1_order),
-    CONTRACT_TEST(test_c1_queues_in_order),
-    CONTRACT_TEST(test_c1_requeue_keeps_position),
-    CONTRACT_TEST(test_reserve_stops_at_bytes),
-    CONTRACT_TEST(test_exhausted_is_never_wrong),
-    CONTRACT_TEST(test_b049_reserves_distinct_jobs),
-    CONTRACT_TEST(test_b9_delay),
-    CONTRACT_TEST(test_c8_promotion_is_bounded),
-    CONTRACT_TEST(test_retry_with_delay),
-    CONTRACT_TEST(test_next_due_of_exchange),
-    CONTRACT_TEST(test_c3_stale_tokens),
-    CONTRACT_TEST(test_c3_deleted_job_token_rejected),
-    CONTRACT_TEST(test_result_per_settlement),
-    CONTRACT_TEST(test_c3_stale_token_in_a_large_batch),
-    CONTRACT_TEST(test_c3_duplicate_settlement_in_a_batch),
-    CONTRACT_TEST(test_c5_only_started_jobs_count_as_crashed),
-    CONTRACT_TEST(test_b048_late_failure),
-    CONTRACT_TEST(test_f1_dead_keeps_everything),
-    CONTRACT_TEST(test_done_job_is_retained),
-    CONTRACT_TEST(test_b062_large_counters),
-    CONTRACT_TEST(test_c5_crash_and_stall),
-    CONTRACT_TEST(test_b037_history_names_lost_worker),
-    CONTRACT_TEST(test_c12_wall_clock_steps),
-    CONTRACT_TEST(test_c10_lease_duration_per_worker),
-    CONTRACT_TEST(test_consecutive_stalls_are_a_crash),
-    CONTRACT_TEST(test_expired_lease_usable_until_rescue),
-    CONTRACT_TEST(test_no_rescue_during_grace_period),
-    CONTRACT_TEST(test_rescued_jobs_fetch_limit),
-    CONTRACT_TEST(test_list_reserved_and_deregister),
-    CONTRACT_TEST(test_n4_worker_record),
-    CONTRACT_TEST(test_c5_expired_leases_are_listed),
-    CONTRACT_TEST(test_b138_counts),
-    CONTRACT_TEST(test_lists_with_cursors),
-    CONTRACT_TEST(test_list_dead_jobs),
-    CONTRACT_TEST(test_queues_sorted),
-    CONTRACT_TEST(test_f4_retry_and_delete_dead_job),
-    CONTRACT_TEST(test_l1_pause_and_resume),
-    CONTRACT_TEST(test_l1_paused_queue_accepts_pushes),
-    CONTRACT_TEST(test_l2_generation),
-    CONTRACT_TEST(test_control_version_is_reported),
-    CONTRACT_TEST(test_l3_cancel_waiting_job),
-    CONTRACT_TEST(test_f4_retention_of_cancelled_job),
-    CONTRACT_TEST(test_l3_cancel_running_job),
-    CONTRACT_TEST(test_l3_cancel_request_survives_redelivery),
-    CONTRACT_TEST(test_clear),
-    CONTRACT_TEST(test_f6_failure_hook_is_stored_atomically),
-    CONTRACT_TEST(test_f6_internal_queue_is_not_listed),
-    CONTRACT_TEST(test_b4_capacity),
-    CONTRACT_TEST(test_b4_successor_needs_capacity),
-    CONTRACT_TEST(test_b4_capacity_of_a_batch),
-    CONTRACT_TEST(test_b4_default_capacity),
-    CONTRACT_TEST(test_b6_replace_waiting_job),
-    CONTRACT_TEST(test_b6_replace_rescued_job),
-    CONTRACT_TEST(test_b6_max_wait),
-    CONTRACT_TEST(test_b6_one_successor),
-    CONTRACT_TEST(test_b6_successor_acquires_the_key),
-    CONTRACT_TEST(test_b6_cancel_and_clear_successor),
-    CONTRACT_TEST(test_b6_key_released_at_start),
-    CONTRACT_TEST(test_f4_retention),
-    CONTRACT_TEST(test_n7_progress_and_result),
-    CONTRACT_TEST(test_n7_progress_keeps_the_token),
-    CONTRACT_TEST(test_b5_tombstone_has_no_body),
-    CONTRACT_TEST(test_b5_id_is_free_after_retention),
-    CONTRACT_TEST(test_b6_replace_keeps_retention_flags),
-    CONTRACT_TEST(test_n1_metrics),
-    CONTRACT_TEST(test_b7_guard),
-    CONTRACT_TEST(test_o1_fenced_statement),
-    CONTRACT_TEST(test_n5_audit),
-    CONTRACT_TEST(test_n5_audit_after_lease_expiry),
-    CONTRACT_TEST(test_n5_audit_of_an_internal_queue),
-    CONTRACT_TEST(test_n5_diagnose),
-    CONTRACT_TEST(test_find_with_a_queue),
-    CONTRACT_TEST(test_wait),
-    CONTRACT_TEST(test_now),
-    CONTRACT_TEST(test_c9_signal_interrupts_wait),
-    CONTRACT_TEST(test_c7_push_wakes_a_waiting_worker),
-    CONTRACT_TEST(test_n7_wait_for_a_job),
-    CONTRACT_TEST(test_n7_finished_job_wakes_its_waiter),
-    CONTRACT_TEST(test_c7_idle_wait_uses_little_cpu),
-    CONTRACT_TEST(test_k4_fork),
-    CONTRACT_TEST(test_schema_race),
-    CONTRACT_TEST(test_b3_batch_is_atomic),
-    CONTRACT_TEST(test_c3_concurrent_workers),
-    CONTRACT_TEST(test_allocation_failures),
-    CONTRACT_TEST(test_model),
-    CONTRACT_TEST(test_random_workload_leaks_nothing),
+    cmocka_unit_test(test_features),
+    cmocka_unit_test(test_push_keeps_every_field),
+    cmocka_unit_test(test_push_absent_is_not_empty),
+    cmocka_unit_test(test_b5_duplicate_id_in_any_state),
+    cmocka_unit_test(test_b6_unique_key),
+    cmocka_unit_test(test_b6_unique_key_and_death),
+    cmocka_unit_test(test_b3_batch_has_per_item_results),
+    cmocka_unit_test(test_push_larger_than_a_batch),
+    cmocka_unit_test(test_b3_large_batch_with_rejected_items),
+    cmocka_unit_test(test_b3_large_batch_of_duplicates),
+    cmocka_unit_test(test_c1_large_batch_order),
+    cmocka_unit_test(test_c1_large_delayed_batch_order),
+    cmocka_unit_test(test_b6_replacement_within_a_batch),
+    cmocka_unit_test(test_push_rejects_invalid_arguments),
+    cmocka_unit_test(test_b141_names_do_not_collide),
+    cmocka_unit_test(test_a5_large_and_binary_bodies),
+    cmocka_unit_test(test_c1_order),
+    cmocka_unit_test(test_c1_queues_in_order),
+    cmocka_unit_test(test_c1_requeue_keeps_position),
+    cmocka_unit_test(test_reserve_stops_at_bytes),
+    cmocka_unit_test(test_exhausted_is_never_wrong),
+    cmocka_unit_test(test_b049_reserves_distinct_jobs),
+    cmocka_unit_test(test_b9_delay),
+    cmocka_unit_test(test_c8_promotion_is_bounded),
+    cmocka_unit_test(test_retry_with_delay),
+    cmocka_unit_test(test_next_due_of_exchange),
+    cmocka_unit_test(test_c3_stale_tokens),
+    cmocka_unit_test(test_c3_deleted_job_token_rejected),
+    cmocka_unit_test(test_result_per_settlement),
+    cmocka_unit_test(test_c3_stale_token_in_a_large_batch),
+    cmocka_unit_test(test_c3_duplicate_settlement_in_a_batch),
+    cmocka_unit_test(test_c5_only_started_jobs_count_as_crashed),
+    cmocka_unit_test(test_b048_late_failure),
+    cmocka_unit_test(test_f1_dead_keeps_everything),
+    cmocka_unit_test(test_done_job_is_retained),
+    cmocka_unit_test(test_b062_large_counters),
+    cmocka_unit_test(test_c5_crash_and_stall),
+    cmocka_unit_test(test_b037_history_names_lost_worker),
+    cmocka_unit_test(test_c12_wall_clock_steps),
+    cmocka_unit_test(test_c10_lease_duration_per_worker),
+    cmocka_unit_test(test_consecutive_stalls_are_a_crash),
+    cmocka_unit_test(test_expired_lease_usable_until_rescue),
+    cmocka_unit_test(test_no_rescue_during_grace_period),
+    cmocka_unit_test(test_rescued_jobs_fetch_limit),
+    cmocka_unit_test(test_list_reserved_and_deregister),
+    cmocka_unit_test(test_n4_worker_record),
+    cmocka_unit_test(test_c5_expired_leases_are_listed),
+    cmocka_unit_test(test_b138_counts),
+    cmocka_unit_test(test_lists_with_cursors),
+    cmocka_unit_test(test_list_dead_jobs),
+    cmocka_unit_test(test_queues_sorted),
+    cmocka_unit_test(test_f4_retry_and_delete_dead_job),
+    cmocka_unit_test(test_l1_pause_and_resume),
+    cmocka_unit_test(test_l1_paused_queue_accepts_pushes),
+    cmocka_unit_test(test_l2_generation),
+    cmocka_unit_test(test_control_version_is_reported),
+    cmocka_unit_test(test_l3_cancel_waiting_job),
+    cmocka_unit_test(test_f4_retention_of_cancelled_job),
+    cmocka_unit_test(test_l3_cancel_running_job),
+    cmocka_unit_test(test_l3_cancel_request_survives_redelivery),
+    cmocka_unit_test(test_clear),
+    cmocka_unit_test(test_f6_failure_hook_is_stored_atomically),
+    cmocka_unit_test(test_f6_internal_queue_is_not_listed),
+    cmocka_unit_test(test_b4_capacity),
+    cmocka_unit_test(test_b4_successor_needs_capacity),
+    cmocka_unit_test(test_b4_capacity_of_a_batch),
+    cmocka_unit_test(test_b4_default_capacity),
+    cmocka_unit_test(test_b6_replace_waiting_job),
+    cmocka_unit_test(test_b6_replace_rescued_job),
+    cmocka_unit_test(test_b6_max_wait),
+    cmocka_unit_test(test_b6_one_successor),
+    cmocka_unit_test(test_b6_successor_acquires_the_key),
+    cmocka_unit_test(test_b6_cancel_and_clear_successor),
+    cmocka_unit_test(test_b6_key_released_at_start),
+    cmocka_unit_test(test_f4_retention),
+    cmocka_unit_test(test_n7_progress_and_result),
+    cmocka_unit_test(test_n7_progress_keeps_the_token),
+    cmocka_unit_test(test_b5_tombstone_has_no_body),
+    cmocka_unit_test(test_b5_id_is_free_after_retention),
+    cmocka_unit_test(test_b6_replace_keeps_retention_flags),
+    cmocka_unit_test(test_n1_metrics),
+    cmocka_unit_test(test_b7_guard),
+    cmocka_unit_test(test_o1_fenced_statement),
+    cmocka_unit_test(test_n5_audit),
+    cmocka_unit_test(test_n5_audit_after_lease_expiry),
+    cmocka_unit_test(test_n5_audit_of_an_internal_queue),
+    cmocka_unit_test(test_n5_diagnose),
+    cmocka_unit_test(test_find_with_a_queue),
+    cmocka_unit_test(test_wait),
+    cmocka_unit_test(test_now),
+    cmocka_unit_test(test_c9_signal_interrupts_wait),
+    cmocka_unit_test(test_c7_push_wakes_a_waiting_worker),
+    cmocka_unit_test(test_n7_wait_for_a_job),
+    cmocka_unit_test(test_n7_finished_job_wakes_its_waiter),
+    cmocka_unit_test(test_c7_idle_wait_uses_little_cpu),
+    cmocka_unit_test(test_k4_fork),
+    cmocka_unit_test(test_schema_race),
+    cmocka_unit_test(test_b3_batch_is_atomic),
+    cmocka_unit_test(test_c3_concurrent_workers),
+    cmocka_unit_test(test_allocation_failures),
+    cmocka_unit_test(test_model),
+    cmocka_unit_test(test_random_workload_leaks_nothing),
+    {0},
 };
-
-enum { COMMON_TESTS = sizeof(common_tests) / sizeof(common_tests[0]) };
 
 int contract_main(const contract_driver *tested_driver, const struct CMUnitTest *own,
                   size_t own_count)
 {
-    struct CMUnitTest *all = calloc(COMMON_TESTS + own_count, sizeof(*all));
-    int failed;
+    static const struct CMUnitTest *const lists[] = {
+        common_tests, coordination_tests, coordination_job_tests, coordination_process_tests,
+        coordination_replay_tests};
+    static struct CMUnitTest all[1000];
+    size_t count = 0;
 
-    if (!all)
-        return 1;
     driver = tested_driver;
     cmocka_set_test_filter(getenv("JOBQUEUE_TEST_ONLY")); /* a pattern: test_c1_* */
-    memcpy(all, common_tests, sizeof(common_tests));
-    for (size_t i = 0; i < own_count; i++) {
-        all[COMMON_TESTS + i] = own[i];
-        all[COMMON_TESTS + i].setup_func = set_up;
-        all[COMMON_TESTS + i].teardown_func = tear_down;
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++)
+        for (const struct CMUnitTest *test = lists[i]; test->name; test++)
+            all[count++] = *test;
+    if (count + own_count > sizeof(all) / sizeof(all[0]))
+        return 1;
+    for (size_t i = 0; i < own_count; i++)
+        all[count++] = own[i];
+    for (size_t i = 0; i < count; i++) {
+        all[i].setup_func = set_up;
+        all[i].teardown_func = tear_down;
     }
-    failed =
-        _cmocka_run_group_tests(tested_driver->name, all, COMMON_TESTS + own_count, NULL, NULL);
-    free(all);
-    return failed;
+    return _cmocka_run_group_tests(tested_driver->name, all, count, NULL, NULL);
 }

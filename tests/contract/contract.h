@@ -23,6 +23,10 @@ typedef struct {
     void (*shift)(int64_t ms);
     /* Checks the internal consistency of the most recently created store. May be NULL. */
     void (*check)(void);
+    /* Required with JOBQ_FEATURE_TX_STATEMENT. On a connection of its own, begins a transaction,
+     * executes the statement, calls `meanwhile` unless it is NULL, and commits or rolls back. */
+    void (*run_in_transaction)(const jobq_statement *statement, void (*meanwhile)(void),
+                               bool commit);
 } contract_driver;
 
 /* Runs the shared tests, then the driver's own. Returns the exit code. */
@@ -31,7 +35,7 @@ int contract_main(const contract_driver *driver, const struct CMUnitTest *own, s
 /* ---- helpers --------------------------------------------------------------------------------- */
 
 /* Values of jobq_record.state, jobq_push.result and jobq_record.reason. */
-enum { JOB_READY, JOB_DELAYED, JOB_RESERVED, JOB_DONE, JOB_DEAD };
+enum { JOB_READY, JOB_DELAYED, JOB_RESERVED, JOB_DONE, JOB_DEAD, JOB_BLOCKED };
 enum { ITEM_CONFLICT = 1, ITEM_REPLACED = 2 };
 enum { REASON_CANCELLED = 11 };
 
@@ -41,6 +45,9 @@ jobq__store *contract_open(const char *dsn);
 const char *contract_fresh_dsn(void);
 bool contract_has(uint64_t feature); /* whether the current store has the feature */
 void contract_check(void);           /* runs the driver's consistency check */
+/* See contract_driver.run_in_transaction. */
+void contract_run_in_transaction(const jobq_statement *statement, void (*meanwhile)(void),
+                                 bool commit);
 
 /* Advances the store's time. The host's wall clock (for delays) and boot clock (for leases) are
  * shifted separately. A server has one clock, which advances by the larger value. */

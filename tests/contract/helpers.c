@@ -220,7 +220,7 @@ int64_t count_all_jobs(const char *queue)
 {
     const jobq_counts counts = count_jobs(queue);
 
-    return counts.ready + counts.delayed + counts.reserved + counts.dead;
+    return counts.ready + counts.delayed + counts.blocked + counts.reserved + counts.dead;
 }
 
 int update_dead_job(jobq__store *target, int action, const char *id, bool dry_run)
