@@ -76,23 +76,28 @@ static inline int jobq__cursor_write(const int64_t part[3], jobq_batch *out, job
     return text_out->p ? 0 : jobq__error_nomem();
 }
 
+/* Appends a colon and a group's name to a cursor. */
+static inline int jobq__cursor_add_group(jobq_slice *cursor, jobq_slice group, jobq_batch *out)
+{
+    char *text = jobq_batch_alloc(out, cursor->n + 1 + group.n + /* NUL */ 1);
+
+    if (!text)
+        return jobq__error_nomem();
+    memcpy(text, cursor->p, cursor->n);
+    text[cursor->n] = ':';
+    memcpy(text + cursor->n + 1, group.p, group.n);
+    *cursor = jobq__slice(text, cursor->n + 1 + group.n);
+    return 0;
+}
+
 /* Sets the cursor of the job that was just added to the listing. */
 static inline int jobq__cursor_set(const int64_t part[3], jobq_list_params *l)
 {
     jobq_record *job = l->out->last;
-    const int rc = jobq__cursor_write(part, l->out, &job->cursor);
+    int rc = jobq__cursor_write(part, l->out, &job->cursor);
 
-    if (rc == 0 && l->state == JOBQ_BLOCKED && job->group.p) {
-        const jobq_slice key = job->cursor;
-        char *text = jobq_batch_alloc(l->out, key.n + 1 + job->group.n + /* NUL */ 1);
-
-        if (!text)
-            return jobq__error_nomem();
-        memcpy(text, key.p, key.n);
-        text[key.n] = ':';
-        memcpy(text + key.n + 1, job->group.p, job->group.n);
-        job->cursor = jobq__slice(text, key.n + 1 + job->group.n);
-    }
+    if (rc == 0 && l->state == JOBQ_BLOCKED && job->group.p)
+        rc = jobq__cursor_add_group(&job->cursor, job->group, l->out);
     l->last = job->cursor;
     return rc;
 }

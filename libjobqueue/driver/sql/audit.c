@@ -22,7 +22,7 @@ static const jobq__sql_sort_key phase_start = {-1, -1, -1};
 
 int jobq__sql_read_audit(jobq__sql_rows *rows, jobq__sql_audit *audit)
 {
-    enum { RANK, TIME, SEQ, ID, IS_VALID, STATE_MASK, IS_OWNERLESS };
+    enum { RANK, TIME, SEQ, ID, IS_VALID, STATE_MASK, IS_OWNERLESS, GROUP };
     jobq_audit *params = audit->params;
     int rc;
 
@@ -33,8 +33,10 @@ int jobq__sql_read_audit(jobq__sql_rows *rows, jobq__sql_audit *audit)
         audit->remaining--;
         audit->after = (jobq__sql_sort_key){rows->integer(rows, RANK), rows->integer(rows, TIME),
                                             rows->integer(rows, SEQ)};
+        if (audit->sorts_by_group && !rows->copy(rows, GROUP, params->out, &audit->after_group))
+            return jobq__error_nomem();
         if (rows->integer(rows, IS_VALID)) {
-            for (int state = 0; state <= JOBQ__SQL_DEAD && audit->phase == JOBS_PHASE; state++)
+            for (int state = 0; state < JOBQ_STATES && audit->phase == JOBS_PHASE; state++)
                 params->seen[state] += (state_mask >> state) & 1;
             continue;
         }
@@ -51,8 +53,13 @@ int jobq__sql_read_audit(jobq__sql_rows *rows, jobq__sql_audit *audit)
 static int read_cursor(jobq__sql_audit *audit, int phase_count)
 {
     jobq__cursor cursor;
-    const int rc = jobq__cursor_read(audit->params->after, &cursor);
+    jobq_slice key = audit->params->after;
+    int rc;
 
+    audit->after_group = jobq__sql_cursor_group(key);
+    if (audit->after_group.p)
+        key.n -= audit->after_group.n + 1;
+    rc = jobq__cursor_read(key, &cursor);
     if (rc < 0 || !cursor.set)
         return rc;
     if (cursor.part[0] < 0 || cursor.part[0] / PHASE_STEP >= phase_count)
@@ -67,14 +74,22 @@ static int write_cursor(const jobq__sql_audit *audit)
 {
     const int64_t parts[] = {(int64_t)audit->phase * PHASE_STEP + audit->after.rank + 1,
                              audit->after.time, audit->after.seq};
+    jobq_audit *params = audit->params;
+    const int rc = jobq__cursor_write(parts, params->out, &params->next);
 
-    return jobq__cursor_write(parts, audit->params->out, &audit->params->next);
+    if (rc < 0 || !audit->after_group.p)
+        return rc;
+    return jobq__cursor_add_group(&params->next, audit->after_group, params->out);
 }
 
 int jobq__sql_audit_page(jobq_audit *params, int phase_count,
                          int (*scan)(void *store, jobq__sql_audit *audit), void *store)
 {
-    jobq__sql_audit audit = {params, JOBS_PHASE, phase_start, params->limit, &params->orphans};
+    jobq__sql_audit audit = {.params = params,
+                             .phase = JOBS_PHASE,
+                             .after = phase_start,
+                             .remaining = params->limit,
+                             .next_orphan = &params->orphans};
     int rc = read_cursor(&audit, phase_count);
 
     params->orphans = NULL;
@@ -85,6 +100,8 @@ int jobq__sql_audit_page(jobq_audit *params, int phase_count,
         if (rc == 0 && audit.remaining == 0)
             return write_cursor(&audit);
         audit.after = phase_start;
+        audit.after_group = jobq__slice(NULL, 0);
+        audit.sorts_by_group = false;
     }
     return rc;
 }

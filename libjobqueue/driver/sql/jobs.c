@@ -31,6 +31,9 @@ enum {
     JOB_HISTORY,
     JOB_RESULT,
     JOB_KEEP_UNTIL,
+    JOB_GROUP,
+    JOB_ADMISSION,
+    JOB_JOURNALED,
     JOB_SORT_KEY
 };
 
@@ -56,6 +59,7 @@ static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
         !rows->copy(rows, JOB_RESERVED_BY, out, &job->reserved_by) ||
         !rows->copy(rows, JOB_HEADER, out, &job->header) ||
         !rows->copy(rows, JOB_BODY, out, &job->body) ||
+        !rows->copy(rows, JOB_GROUP, out, &job->group) ||
         !rows->copy(rows, JOB_ERROR, out, &job->error) ||
         !rows->copy(rows, JOB_RESULT, out, &job->stored_result))
         return jobq__error_nomem();
@@ -70,6 +74,8 @@ static int add_job(const jobq__sql_rows *rows, jobq_batch *out)
     job->reserved_until_ms = rows->integer(rows, JOB_RESERVED_UNTIL);
     job->cancel = (uint8_t)rows->integer(rows, JOB_CANCEL);
     job->keep_until_ms = rows->integer(rows, JOB_KEEP_UNTIL);
+    job->admission = (uint8_t)rows->integer(rows, JOB_ADMISSION);
+    job->journaled = rows->integer(rows, JOB_JOURNALED) != 0;
     return rows->history(rows, JOB_HISTORY, out, job);
 }
 
@@ -86,12 +92,21 @@ int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out)
 {
     const int64_t lowest = INT64_C(-4000000000000000000); /* can be negated without overflow */
     jobq__cursor cursor;
-    const int rc = jobq__cursor_read(list->after, &cursor);
+    jobq_slice group;
+    const int rc = jobq__cursor_read_with_group(list, &cursor, &group);
 
     list->next = list->last = jobq__slice(NULL, 0);
     *after_out = cursor.set ? (jobq__sql_sort_key){cursor.part[0], cursor.part[1], cursor.part[2]}
                             : (jobq__sql_sort_key){lowest, lowest, lowest};
     return rc;
+}
+
+jobq_slice jobq__sql_cursor_group(jobq_slice cursor)
+{
+    const char *text = cursor.p, *colon = text ? memchr(text, ':', cursor.n) : NULL;
+
+    return colon ? jobq__slice(colon + 1, cursor.n - (size_t)(colon + 1 - text))
+                 : jobq__slice(NULL, 0);
 }
 
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list)

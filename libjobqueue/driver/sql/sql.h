@@ -67,7 +67,8 @@ void jobq__sql_read_counters(const jobq__sql_rows *rows, int first_column, jobq_
  *
  * Columns: queue, state (JOBQ__SQL_READY, ...), rank (9 minus the priority), available_at, id,
  * name, version, unique_key, the columns of jobq__sql_read_counters, died_at, reason, rescued,
- * reserved_by, reserved_until, cancel, header, body, error, history, result, keep_until. */
+ * reserved_by, reserved_until, cancel, header, body, error, history, result, keep_until, group,
+ * admission, journaled. */
 int jobq__sql_read_job(jobq__sql_rows *rows, jobq_slice id, jobq_batch *out);
 
 /* Listings and audits are paged by this key, in ascending order. `rank` is 9 minus the job's
@@ -81,6 +82,9 @@ typedef struct {
  * the first page, the parts of *after_out are lower than any real value. A query that sorts in
  * descending order can negate them without overflow. */
 int jobq__sql_begin_page(jobq_list_params *list, jobq__sql_sort_key *after_out);
+/* Blocked jobs are sorted by group first. Returns the group of the job at which the cursor points,
+ * or an absent slice if there is none. */
+jobq_slice jobq__sql_cursor_group(jobq_slice cursor);
 /* Columns: those of jobq__sql_read_job, then the three parts of the sort key. */
 int jobq__sql_read_page(jobq__sql_rows *rows, jobq_list_params *list);
 
@@ -101,7 +105,7 @@ void jobq__sql_truncate_batch(jobq_batch *batch, jobq__sql_batch_end end);
 /* Column: name. */
 int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out);
 
-/* One row. Columns: now, ready, delayed, reserved, dead, oldest_ready_at, capacity. */
+/* One row. Columns: now, ready, delayed, reserved, dead, oldest_ready_at, capacity, blocked. */
 int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out);
 
 /* Columns: id, host, queues, handlers, pid, processes, started_at, lease_expires_at, lease,
@@ -130,6 +134,10 @@ typedef struct {
     jobq__sql_sort_key after; /* the last row checked; all parts are -1 at the start of a phase */
     size_t remaining;         /* the number of rows that still fit into this page */
     jobq_orphan_record **next_orphan; /* where to append the next inconsistent job */
+    /* `scan` sets sorts_by_group for a table that is sorted by group first. after_group is then the
+     * group of the last row checked, and is absent at the start of the phase. */
+    bool sorts_by_group;
+    jobq_slice after_group;
 } jobq__sql_audit;
 
 /* Audits one page. `scan` must select up to audit->remaining rows of the current phase that follow
@@ -138,7 +146,7 @@ int jobq__sql_audit_page(jobq_audit *params, int phase_count,
                          int (*scan)(void *store, jobq__sql_audit *audit), void *store);
 /* Columns: the three parts of the sort key, id (NULL for an entry without a job), is_valid,
  * state_mask (1 << state for each state that the job is in), is_ownerless (the job is reserved by a
- * worker that has no record). */
+ * worker that has no record), and the group if audit->sorts_by_group is set. */
 int jobq__sql_read_audit(jobq__sql_rows *rows, jobq__sql_audit *audit);
 
 /* ---- statement.c: SQL from and for the application ------------------------------------------- */

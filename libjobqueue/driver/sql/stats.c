@@ -24,7 +24,7 @@ int jobq__sql_read_queue_names(jobq__sql_rows *rows, jobq_batch *out)
 
 int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
 {
-    enum { NOW, READY, DELAYED, RESERVED, DEAD, OLDEST_READY_AT, CAPACITY };
+    enum { NOW, READY, DELAYED, RESERVED, DEAD, OLDEST_READY_AT, CAPACITY, BLOCKED };
     const int rc = rows->next(rows);
 
     if (rc <= 0)
@@ -32,6 +32,7 @@ int jobq__sql_read_counts(jobq__sql_rows *rows, jobq_counts *counts_out)
     *counts_out = (jobq_counts){.now_ms = rows->integer(rows, NOW),
                                 .ready = rows->integer(rows, READY),
                                 .delayed = rows->integer(rows, DELAYED),
+                                .blocked = rows->integer(rows, BLOCKED),
                                 .reserved = rows->integer(rows, RESERVED),
                                 .dead = rows->integer(rows, DEAD),
                                 .oldest_ready_at_ms = rows->integer(rows, OLDEST_READY_AT),

@@ -27,7 +27,8 @@ IF(j.state_or_worker = {STATE_DELAYED} AND j.available_at <= {now}
 j.ranking, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_columns}, j.died_at,
 j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel, {payload_columns},
 CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due - {DUE_DONE}
-                       WHEN {STATE_DEAD} THEN j.keep_until END
+                       WHEN {STATE_DEAD} THEN j.keep_until END,
+NULL, 0, 0
 
 -- fragment: join_live_worker
 LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}

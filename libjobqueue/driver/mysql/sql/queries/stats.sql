@@ -29,7 +29,8 @@ SELECT {now},
     leased.total,
     {count(state_or_worker = {STATE_DEAD})},
     NULL, -- filled in by oldest_ready
-    (SELECT capacity FROM jobqueue_capacity WHERE queue = :queue)
+    (SELECT capacity FROM jobqueue_capacity WHERE queue = :queue),
+    0
 FROM (SELECT COUNT(*) AS total FROM {reserved_jobs} WHERE {lease_expiry(w)} > {now}) leased;
 
 -- fragment: oldest(condition)

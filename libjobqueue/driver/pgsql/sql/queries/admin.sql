@@ -9,11 +9,11 @@ SELECT @.now_ms();
 
 -- name: find_job
 -- params: id, queue
-SELECT info.* FROM @.job_info(@.find_seq(:id, :queue), false, @.now_ms()) info;
+SELECT info.*, NULL, 0, 0 FROM @.job_info(@.find_seq(:id, :queue), false, @.now_ms()) info;
 
 -- name: list_jobs
 -- params: state, queue, limit, after_rank, after_time, after_seq, name, reason, min_age, keys_only
-SELECT info.*, key_rank, key_time, key_seq
+SELECT info.*, NULL, 0, 0, key_rank, key_time, key_seq
 FROM @.now_ms() now_ms,
     @.list_jobs(
         :state, :queue, :limit, :after_rank, :after_time, :after_seq, :name, :reason, :min_age,
@@ -23,7 +23,7 @@ ORDER BY key_rank, key_time, key_seq;
 
 -- name: count_jobs
 -- params: queue
-SELECT * FROM @.queue_counts(:queue);
+SELECT *, 0 FROM @.queue_counts(:queue);
 
 -- name: list_queues
 SELECT * FROM @.list_queues();

@@ -36,7 +36,7 @@ CASE WHEN NOT :keys_only THEN j.body END,
 {detail((SELECT error FROM jobqueue_error WHERE seq = j.seq))},
 {detail(j.seq)},
 {detail((SELECT result FROM jobqueue_result WHERE seq = j.seq))},
-j.keep_until
+j.keep_until, NULL, 0, 0
 
 -- fragment: job_joins
 -- w is NULL unless the lease is valid. Leases use :uptime, the time since the boot whose id is
