@@ -13,7 +13,7 @@
  * (SECTIONS in audit.lua). The position is a stream entry id or a SCAN cursor. */
 static bool is_cursor(jobq_slice cursor)
 {
-    static const char sections[] = "9876543210rdoxin";
+    static const char sections[] = "9876543210rdoxbin";
     const char *p = cursor.p;
 
     if (cursor.n < 2 || !memchr(sections, p[0], strlen(sections)) || p[1] != '.')
@@ -35,7 +35,7 @@ static int read_orphan(rds_iter *iter, jobq_audit *audit, jobq_orphan_record ***
                 : jobq__error_nomem();
 }
 
-/* The reply is the next cursor, the number of consistent jobs in each of the five states, and the
+/* The reply is the next cursor, the number of consistent jobs in each of the six states, and the
  * list of orphans. */
 static int read_page(rds_store *store, const rds_reply *reply, jobq_audit *audit)
 {
@@ -44,11 +44,11 @@ static int read_page(rds_store *store, const rds_reply *reply, jobq_audit *audit
     jobq_slice next = jobq__redis_next_string(&iter);
     int rc = 0;
 
-    if (reply->count != 7)
+    if (reply->count != 8)
         return jobq__redis_protocol_error(store);
-    for (int i = 0; i < 5; i++)
+    for (int i = 0; i < 6; i++)
         audit->seen[i] = jobq__redis_next_int(&iter);
-    orphans = (rds_iter){reply->item[6], 0};
+    orphans = (rds_iter){reply->item[7], 0};
     while (jobq__redis_has_next(&orphans) && rc == 0)
         rc = read_orphan(&orphans, audit, &tail);
     if (rc == 0 && next.n > 0) {

@@ -47,7 +47,8 @@ static int reject_tx_statement(void *handle, jobq_tx_params *params)
         .find = jobq__redis_find, .list = jobq__redis_list, .counts = jobq__redis_counts,         \
         .queues = jobq__redis_queues, .update_dead = jobq__redis_update_dead,                     \
         .control = jobq__redis_control, .cancel = jobq__redis_cancel,                             \
-        .clear = jobq__redis_clear_queue, .now = jobq__redis_now,                                 \
+        .clear = jobq__redis_clear_queue, .now = jobq__redis_now, .kv_read = jobq__redis_kv_read, \
+        .kv_commit = jobq__redis_kv_commit,                                                       \
     }
 
 const jobq_driver jobq__redis_driver = TABLE(

@@ -52,7 +52,7 @@ static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_di
                                                 : 0;
 
     jobq__redis_begin_script(store, RDS_SCRIPT_RESERVE, x->queues + fetch->range_start, range_size,
-                             /* argc */ 11);
+                             /* argc */ 12);
     add_lease(store, x);
     jobq__redis_add_int(conn, (int64_t)want);
     jobq__redis_add_int(conn, (int64_t)(x->want_rescued - fetch->rescued_count));
@@ -63,6 +63,7 @@ static void add_reserve_script(const rds_fetch *fetch, size_t want, bool read_di
         conn, read_directly ? (int64_t)(store->direct.queue - fetch->range_start) + 1 : 0);
     jobq__redis_add_int(conn, store->direct.priority);
     jobq__redis_add_int(conn, (int64_t)range_size);
+    jobq__redis_add_int(conn, x->status != NULL);
 }
 
 static void add_direct_read(const rds_fetch *fetch)
@@ -206,6 +207,28 @@ static int reserve_from_later_queues(rds_fetch *fetch)
     return rc;
 }
 
+/* On a Cluster, reads the status of the queues that the reservation did not reach. They share one
+ * round trip, because nothing is reserved from them. */
+static int report_later_queues(rds_fetch *fetch)
+{
+    const size_t first = fetch->range_end, end = fetch->x->queue_count;
+    rds_reply **replies;
+    int rc;
+
+    for (size_t i = first; i < end; i++) {
+        fetch->range_start = i;
+        fetch->range_end = i + 1;
+        add_reserve_script(fetch, /* want */ 0, /* read_directly */ false);
+    }
+    rc = jobq__redis_flush(fetch->store, &replies, RDS_IDEMPOTENT);
+    for (size_t i = first; i < end && rc == 0; i++) {
+        fetch->range_start = i;
+        fetch->range_end = i + 1;
+        rc = jobq__redis_read_reserved(fetch, replies[i - first]);
+    }
+    return rc;
+}
+
 static int finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directly)
 {
     const bool wants_jobs = fetch->x->want > 0;
@@ -215,6 +238,8 @@ static int finish_fetch(rds_fetch *fetch, rds_reply **replies, bool read_directl
         rc = reserve_from_later_queues(fetch);
     if (rc == 0 && wants_jobs)
         choose_direct_stream(fetch);
+    if (rc == 0 && fetch->x->status && (!wants_jobs || fetch->count < fetch->x->want))
+        rc = report_later_queues(fetch);
     return rc;
 }
 

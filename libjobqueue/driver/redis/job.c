@@ -9,7 +9,7 @@
 #include "driver/redis/redis.h"
 #include "util/error.h"
 
-enum { JOB_FORMAT = 1, JOB_PREFIX_SIZE = 14, METADATA_SIZE = 97, RESCUE_COUNTERS_SIZE = 16 };
+enum { JOB_FORMAT = 1, JOB_PREFIX_SIZE = 15, METADATA_SIZE = 105, RESCUE_COUNTERS_SIZE = 16 };
 
 /* ---- little-endian integers ------------------------------------------------------------------ */
 
@@ -34,7 +34,8 @@ void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n)
 void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
 {
     int flags = (item->fresh_id ? 0 : RDS_CUSTOM_ID) | (item->unique.p ? RDS_UNIQUE : 0) |
-                (item->header.p ? RDS_HEADER : 0) | (item->body.p ? RDS_BODY : 0);
+                (item->header.p ? RDS_HEADER : 0) | (item->body.p ? RDS_BODY : 0) |
+                (item->group.p ? RDS_GROUP : 0) | (item->journaled ? RDS_JOURNALED : 0);
 
     jobq__buf_addc(out, JOB_FORMAT);
     jobq__buf_addc(out, (char)flags);
@@ -43,9 +44,11 @@ void jobq__redis_write_job(jobq__buf *out, const jobq_push *item)
     jobq__redis_write_le(out, item->unique.n, 2);
     jobq__redis_write_le(out, (uint32_t)item->version, 4);
     jobq__redis_write_le(out, item->header.n, 4);
+    jobq__redis_write_le(out, item->group.n, 1);
     jobq__buf_add(out, item->id.p, item->id.n);
     jobq__buf_add(out, item->name.p, item->name.n);
     jobq__buf_add(out, item->unique.p, item->unique.n);
+    jobq__buf_add(out, item->group.p, item->group.n);
     jobq__buf_add(out, item->header.p, item->header.n);
     jobq__buf_add(out, item->body.p, item->body.n);
 }
@@ -103,7 +106,7 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
 {
     const unsigned char *prefix = stored->job.p;
     const char *p = stored->job.p;
-    size_t n = stored->job.n, id_size, name_size, key_size, header_size;
+    size_t n = stored->job.n, id_size, name_size, key_size, group_size, header_size, keys_size;
 
     if (n < JOB_PREFIX_SIZE || prefix[0] != JOB_FORMAT)
         return read_malformed(stored, keys_only, out, record);
@@ -111,18 +114,21 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
     name_size = prefix[3];
     key_size = jobq__redis_read_le(p + 4, 2);
     header_size = keys_only ? 0 : jobq__redis_read_le(p + 10, 4);
-    if (n - JOB_PREFIX_SIZE < id_size + name_size + key_size ||
-        n - JOB_PREFIX_SIZE - id_size - name_size - key_size < header_size)
+    group_size = prefix[14];
+    keys_size = id_size + name_size + key_size + group_size;
+    if (n - JOB_PREFIX_SIZE < keys_size || n - JOB_PREFIX_SIZE - keys_size < header_size)
         return read_malformed(stored, keys_only, out, record);
     *flags = prefix[1] & RDS_JOB_FLAGS;
+    record->journaled = *flags & RDS_JOURNALED;
     record->version = (int32_t)jobq__redis_read_le(p + 6, 4);
     p += JOB_PREFIX_SIZE;
-    n -= JOB_PREFIX_SIZE + id_size + name_size + key_size + header_size;
+    n -= JOB_PREFIX_SIZE + keys_size + header_size;
     if (!copy_field(out, &record->id, p, id_size, /* present */ true) ||
         !copy_field(out, &record->name, p + id_size, name_size, /* present */ true) ||
-        !copy_field(out, &record->unique, p + id_size + name_size, key_size, *flags & RDS_UNIQUE))
+        !copy_field(out, &record->unique, p + id_size + name_size, key_size, *flags & RDS_UNIQUE) ||
+        !copy_field(out, &record->group, p + keys_size - group_size, group_size, group_size > 0))
         return false;
-    p += id_size + name_size + key_size;
+    p += keys_size;
     return keys_only || (copy_field(out, &record->header, p, header_size, *flags & RDS_HEADER) &&
                          copy_field(out, &record->body, p + header_size, n, *flags & RDS_BODY));
 }
@@ -133,12 +139,14 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
  * number that is never reset). */
 static void read_metadata(const rds_stored_job *stored, jobq_record *record)
 {
-    int64_t *const fields[] = {&record->counters.deliveries, &record->fence,
-                               &record->enqueued_at_ms,      &record->deadline_base_ms,
-                               &record->available_at_ms,     &record->counters.failures,
-                               &record->counters.crashes,    &record->counters.releases,
-                               &record->counters.stalls,     &record->counters.exceptions,
-                               &record->counters.snoozes,    &record->counters.snoozed_since_ms};
+    int64_t sequence; /* only the scripts use it */
+    int64_t *const fields[] = {&record->counters.deliveries,      &record->fence,
+                               &record->enqueued_at_ms,           &record->deadline_base_ms,
+                               &record->available_at_ms,          &sequence,
+                               &record->counters.failures,        &record->counters.crashes,
+                               &record->counters.releases,        &record->counters.stalls,
+                               &record->counters.exceptions,      &record->counters.snoozes,
+                               &record->counters.snoozed_since_ms};
     const uint8_t *meta = stored->meta.p;
     rds_entry_id entry = {0, 0};
 
@@ -149,7 +157,9 @@ static void read_metadata(const rds_stored_job *stored, jobq_record *record)
             (int64_t)entry.ms;
         return;
     }
-    record->cancel = meta[0] >> 1; /* the flag byte holds the cancel request above bit 0 */
+    /* The flag byte holds the cancel request in bits 1 and 2, and the admission flags above. */
+    record->cancel = meta[0] >> 1 & 3;
+    record->admission = meta[0] >> 3;
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
         *fields[i] = (int64_t)jobq__redis_read_le(meta + 1 + 8 * i, 8);
     record->counters.deliveries =

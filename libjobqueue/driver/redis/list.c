@@ -191,12 +191,13 @@ static void add_page_script(const rds_visit *visit)
         add_dead_script(visit->store, state, visit->queues, visit->count);
         return;
     }
-    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST, /* argc */ 5);
+    jobq__redis_begin_visit_script(visit, RDS_SCRIPT_LIST, /* argc */ 6);
     jobq__redis_add_slice(conn, visit->queues[0]);
     jobq__redis_add_int(conn, state->params->state);
     jobq__redis_add_int(conn, (int64_t)state->limit);
     jobq__redis_add_int(conn, state->params->keys_only);
     jobq__redis_add_slice(conn, state->after);
+    jobq__redis_add_slice(conn, state->params->group);
 }
 
 static int collect_page(const rds_visit *visit, const rds_reply *reply)

@@ -17,9 +17,6 @@
  * smaller batches. Must match store_job.lua. */
 enum { LARGE_JOB_SIZE = 16384 };
 
-/* A return value: the script stored nothing, because the queue or stream must be created first. */
-enum { NOT_STORED = 1 };
-
 #define PARTLY_STORED "other queues of the batch were stored"
 
 /* ---- ids on a Cluster ------------------------------------------------------------------------ */
@@ -102,23 +99,24 @@ typedef struct {
 } push_group;
 
 /* The reply lists the items that were not simply inserted: position, result, job id. */
-static int read_push_reply(rds_store *store, const rds_reply *reply, const push_group *group)
+int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq_push *const *items,
+                                  size_t n)
 {
     enum { STORED, KEY_CONFLICT, REPLACED }; /* jobq_push.result, unless it is an error */
-    /* Indexed by the results of push_checked.lua. */
+    /* Indexed by the results in scripts/includes/push_item.lua. */
     static const int results[] = {STORED,       KEY_CONFLICT, REPLACED,
                                   JOBQ_EEXISTS, JOBQ_EFULL,   JOBQ_EGUARD};
 
     if (reply->type == RDS_ERROR)
         return jobq__redis_reply_error(store, reply);
     if (reply->type == RDS_NIL)
-        return NOT_STORED;
+        return RDS_NOT_STORED;
     for (size_t i = 0; i + 2 < reply->count; i += 3) {
         rds_iter iter = {reply, i};
         size_t position = (size_t)jobq__redis_next_int(&iter);
         size_t result = (size_t)jobq__redis_next_int(&iter);
         jobq_slice key_owner = jobq__redis_next_string(&iter);
-        jobq_push *item = position < group->count ? group->items[position] : NULL;
+        jobq_push *item = position < n ? items[position] : NULL;
 
         if (!item || key_owner.n >= sizeof(item->key_owner) ||
             result >= sizeof(results) / sizeof(results[0]))
@@ -192,7 +190,8 @@ static int push_checked(rds_store *store, jobq_push *items, size_t n, bool regis
     add_groups(store, groups, count, registered);
     rc = jobq__redis_round_trip(store, replies, store->conn.commands, RDS_NOT_IDEMPOTENT);
     for (size_t g = 0; g < count && rc == 0; g++) {
-        int result = read_push_reply(store, replies[g], &groups[g]);
+        int result =
+            jobq__redis_read_push_results(store, replies[g], groups[g].items, groups[g].count);
 
         stored_groups += result == 0;
         first_error = first_error ? first_error : result;
@@ -217,7 +216,8 @@ static bool need_no_checks(const jobq_push *items, size_t n)
 {
     for (size_t i = 0; i < n; i++)
         if (items[i].unique.p || items[i].guard || is_delayed(&items[i]) ||
-            items[i].body.n > LARGE_JOB_SIZE || items[i].priority != items[0].priority)
+            items[i].body.n > LARGE_JOB_SIZE || items[i].priority != items[0].priority ||
+            !items[i].group.p != !items[0].group.p)
             return false;
     return true;
 }
@@ -227,8 +227,9 @@ static int push_plain(rds_store *store, jobq_push *items, size_t n)
     rds_reply *reply;
     int rc;
 
-    jobq__redis_begin_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 1 + 2 * n);
+    jobq__redis_begin_script(store, RDS_SCRIPT_PUSH, &items[0].queue, 1, 2 + 2 * n);
     jobq__redis_add_int(&store->conn, items[0].priority);
+    jobq__redis_add_int(&store->conn, items[0].group.p != NULL);
     for (size_t i = 0; i < n; i++) {
         jobq__redis_add_slice(&store->conn, items[i].id);
         add_job(store, &items[i]);
@@ -237,7 +238,7 @@ static int push_plain(rds_store *store, jobq_push *items, size_t n)
     if (rc < 0)
         return rc;
     if (reply->type != RDS_INTEGER)
-        return NOT_STORED;
+        return RDS_NOT_STORED;
     for (size_t i = (size_t)reply->integer; i < n; i++)
         items[i].result = JOBQ_EFULL;
     return 0;
@@ -271,34 +272,40 @@ static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
 /* WAIT covers the replication stream only up to the connection's last write. A repeated push that
  * found its id already stored has written nothing, so WAIT could succeed before the job is
  * replicated. A dummy write before each WAIT prevents that. */
-static int wait_for_replicas(rds_store *store, const jobq_push *items, size_t n)
+int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue)
 {
     const uint32_t connection_count = store->connection_count;
     rds_conn *conn = &store->conn;
     rds_reply **replies;
+    int rc;
+
+    jobq__redis_begin_command(conn, "PSETEX", 3);
+    jobq__redis_add_buf(conn, jobq__redis_queue_key(store, queue, ":noop"));
+    jobq__redis_add_string(conn, "1000"); /* lifetime in milliseconds */
+    jobq__redis_add_string(conn, "");
+    jobq__redis_begin_command(conn, "WAIT", 2);
+    jobq__redis_add_int(conn, store->wait_replicas);
+    jobq__redis_add_int(conn, store->config->read_timeout_ms / 2 + 1); /* 0 would wait forever */
+    rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
+    if (rc == 0 && store->connection_count != connection_count)
+        rc = jobq__error_set(JOBQ_EIO,
+                             "redis: the connection changed before replicas acknowledged the push");
+    if (rc == 0 && replies[1]->integer < store->wait_replicas)
+        rc = jobq__error_set(JOBQ_ETIMEOUT,
+                             "redis: %lld of %lld replicas acknowledged the push in time",
+                             (long long)replies[1]->integer, (long long)store->wait_replicas);
+    return rc ? jobq__redis_unknown_outcome("wait_replicas: a failover may lose the job") : 0;
+}
+
+/* On a Cluster each queue may be on another server. */
+static int wait_for_all_replicas(rds_store *store, const jobq_push *items, size_t n)
+{
     int rc = 0;
 
-    for (size_t i = 0; i < n && rc == 0; i++) {
-        if (i > 0 && (!store->cluster || jobq__slice_equal(items[i].queue, items[i - 1].queue)))
-            continue;
-        jobq__redis_begin_command(conn, "PSETEX", 3);
-        jobq__redis_add_buf(&store->conn, jobq__redis_queue_key(store, items[i].queue, ":noop"));
-        jobq__redis_add_string(conn, "1000"); /* lifetime in milliseconds */
-        jobq__redis_add_string(conn, "");
-        jobq__redis_begin_command(conn, "WAIT", 2);
-        jobq__redis_add_int(conn, store->wait_replicas);
-        jobq__redis_add_int(conn,
-                            store->config->read_timeout_ms / 2 + 1); /* 0 would wait forever */
-        rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
-        if (rc == 0 && store->connection_count != connection_count)
-            rc = jobq__error_set(
-                JOBQ_EIO, "redis: the connection changed before replicas acknowledged the push");
-        if (rc == 0 && replies[1]->integer < store->wait_replicas)
-            rc = jobq__error_set(JOBQ_ETIMEOUT,
-                                 "redis: %lld of %lld replicas acknowledged the push in time",
-                                 (long long)replies[1]->integer, (long long)store->wait_replicas);
-    }
-    return rc ? jobq__redis_unknown_outcome("wait_replicas: a failover may lose the job") : 0;
+    for (size_t i = 0; i < n && rc == 0; i++)
+        if (i == 0 || !share_script(store, &items[i], &items[i - 1]))
+            rc = jobq__redis_wait_for_replicas(store, items[i].queue);
+    return rc;
 }
 
 int jobq__redis_push(void *handle, jobq_push *items, size_t n)
@@ -310,14 +317,14 @@ int jobq__redis_push(void *handle, jobq_push *items, size_t n)
         items[i].result = 0;
     if (rc < 0)
         return rc;
-    rc = NOT_STORED;
+    rc = RDS_NOT_STORED;
     if (need_no_routes(items, n))
         rc = need_no_checks(items, n) ? push_plain(store, items, n)
                                       : push_checked(store, items, n, /* registered */ false);
-    if (rc == NOT_STORED)
+    if (rc == RDS_NOT_STORED)
         rc = store->cluster ? push_on_cluster(store, items, n)
                             : push_checked(store, items, n, /* registered */ true);
     if (rc == 0 && store->wait_replicas > 0)
-        return wait_for_replicas(store, items, n);
-    return rc == NOT_STORED ? jobq__redis_protocol_error(store) : rc;
+        return wait_for_all_replicas(store, items, n);
+    return rc == RDS_NOT_STORED ? jobq__redis_protocol_error(store) : rc;
 }

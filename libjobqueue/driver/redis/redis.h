@@ -297,9 +297,17 @@ bool jobq__redis_next_host(const jobq_driver_config *config, const char **list, 
 /* ---- jobs (job.c) ---------------------------------------------------------------------------- */
 
 /* Flags of an encoded job; scripts/includes/job.lua describes the format. */
-enum { RDS_CUSTOM_ID = 1, RDS_UNIQUE = 2, RDS_HEADER = 4, RDS_BODY = 8, RDS_JOB_FLAGS = 15 };
+enum {
+    RDS_CUSTOM_ID = 1,
+    RDS_UNIQUE = 2,
+    RDS_HEADER = 4,
+    RDS_BODY = 8,
+    RDS_GROUP = 16,
+    RDS_JOURNALED = 32,
+    RDS_JOB_FLAGS = 63
+};
 /* Additional flags of a lease token, the value that identifies one delivery of a job. */
-enum { RDS_HAS_METADATA = 16, RDS_RESCUED = 32 };
+enum { RDS_HAS_METADATA = 64, RDS_RESCUED = 128 };
 
 /* The id of a stream entry. */
 typedef struct {
@@ -341,10 +349,25 @@ void jobq__redis_write_le(jobq__buf *out, uint64_t value, int n);
 /* push.c: adds the RDS_ITEM_ARGS arguments of a push item (scripts/includes/push_item.lua). */
 enum { RDS_ITEM_ARGS = 7 };
 void jobq__redis_add_item(rds_store *store, const jobq_push *item, bool may_replace);
+/* Sets the results of the items from a script's reply. Returns 0, an error, or RDS_NOT_STORED if
+ * the script stored nothing because the queue or stream must be created first. */
+enum { RDS_NOT_STORED = 1 };
+int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq_push *const *items,
+                                  size_t n);
+/* Waits until the option wait_replicas is satisfied for the server that has the queue. */
+int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue);
 /* user_statement.c: pipelines push_checked.lua with the items and their guards (the conditions that
  * the application attached to them). */
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,
                                   bool registered);
+
+/* journal.c: reads the journal entries and the arrivals that kv_read.lua returns. */
+int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const rds_reply *arrivals,
+                             jobq_kv_read *params);
+/* Adds the two lists of kv_commit.lua that name the entries and the arrivals to delete. */
+void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *commit);
+/* kv.c: reads the three values that scripts/includes/queue_status.lua returns. */
+jobq_queue_status jobq__redis_next_status(rds_iter *iter);
 
 /* schema.c: parses the schema marker. The version is 0 if there is none. */
 int64_t jobq__redis_parse_version(const rds_reply *reply);
@@ -384,6 +407,8 @@ int jobq__redis_read_metrics(void *handle, jobq_read_metrics_params *params);
 int jobq__redis_audit(void *handle, jobq_audit *params);
 int jobq__redis_diagnose(void *handle, jobq_diagnose_params *params);
 int jobq__redis_execute_fenced(void *handle, jobq_fenced_params *params);
+int jobq__redis_kv_read(void *handle, jobq_kv_read *params);
+int jobq__redis_kv_commit(void *handle, jobq_kv_commit *commit);
 int jobq__redis_now(void *handle, int64_t *now_ms_out);
 
 #endif

@@ -84,6 +84,17 @@ void jobq__redis_record_due(rds_fetch *fetch, int64_t now_ms, int64_t due_ms)
         fetch->due_ms = due_ms;
 }
 
+/* `now_ms` is the script's clock, which may be ahead of the one that the exchange reports. A round
+ * that is due by the first must also be due by the second. */
+static jobq_queue_status read_status(const rds_fetch *fetch, rds_iter *iter, int64_t now_ms)
+{
+    jobq_queue_status status = jobq__redis_next_status(iter);
+
+    if (status.due_at_ms <= now_ms && status.due_at_ms > fetch->now_ms)
+        status.due_at_ms = fetch->now_ms;
+    return status;
+}
+
 int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
 {
     rds_iter iter = {reply, 0};
@@ -98,8 +109,11 @@ int jobq__redis_read_reserved(rds_fetch *fetch, const rds_reply *reply)
     /* The script has created a lease for each job that it returns, so these can be accepted. */
     fetch->has_lease = true;
     fetch->exhausted = fetch->exhausted && flags & EXHAUSTED;
-    for (size_t i = fetch->range_start; i < fetch->range_end; i++)
+    for (size_t i = fetch->range_start; i < fetch->range_end; i++) {
         fetch->priorities[i] = jobq__redis_next_string(&iter);
+        if (fetch->x->status)
+            fetch->x->status[i] = read_status(fetch, &iter, now_ms);
+    }
     while (jobq__redis_has_next(&iter) && rc == 0) {
         rds_stored_job stored = {0};
         size_t queue = fetch->range_start + (size_t)jobq__redis_next_int(&iter);

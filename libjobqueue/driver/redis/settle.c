@@ -13,11 +13,13 @@ enum { NO_GROUP = -1, REASON_COUNT = 256 };
 
 /* Operation codes of settle.lua. A done job is deleted or retained; a tombstone is a retained job
  * without its body, which only keeps the id in use. A rescued job was recovered from an expired
- * lease. "Key" means the job's unique key, and "detail" its error, history and result. */
+ * lease. "Key" means the job's unique key, and "detail" its error, history and result. A
+ * coordinated job has a group or is journaled. */
 enum {
     DELETE_PLAIN = 'D',
     DELETE_WITH_DETAIL = 'F',
     DELETE_WITH_KEY = 'E',
+    DELETE_COORDINATED = 'J',
     RETAIN = 'K',
     RETAIN_TOMBSTONE = 'L',
     RETRY = 'B',
@@ -26,6 +28,8 @@ enum {
     REQUEUE_RESCUED = 'T',
     RELEASE_KEY = 'U',
     PROGRESS = 'P',
+    STARTED = 'S',
+    BLOCK = 'W',
 };
 
 /* The settlements of one stream. */
@@ -35,6 +39,7 @@ typedef struct {
     uint8_t priority;
     rds_entry_id low, high;
     size_t count, failure_hook_count;
+    size_t coordinated_count; /* settlements that complete a coordinated job */
 } settle_group;
 
 struct rds_settle_batch {
@@ -49,6 +54,11 @@ struct rds_settle_batch {
 static bool entry_precedes(rds_entry_id a, rds_entry_id b)
 {
     return a.ms < b.ms || (a.ms == b.ms && a.seq < b.seq);
+}
+
+static bool is_coordinated(uint8_t token_flags)
+{
+    return token_flags & (RDS_GROUP | RDS_JOURNALED);
 }
 
 static settle_group *find_group(rds_settle_batch *batch, jobq_slice queue, const rds_token *token)
@@ -85,6 +95,7 @@ static void assign_group(rds_settle_batch *batch, jobq_settlement *settlement, s
         group->high = token.entry;
     group->count++;
     group->failure_hook_count += settlement->failure_hook != NULL;
+    group->coordinated_count += settlement->op == JOBQ_OP_DONE && is_coordinated(token.flags);
     batch->group_of[i] = (int)(group - batch->groups);
 }
 
@@ -98,7 +109,8 @@ static void write_optional(jobq__buf *out, jobq_slice value)
 }
 
 /* Writes the job's new counters, error and history entry. The meaning of `operand` depends on the
- * operation: a delay, a retention period, or a reason and a retention period combined. */
+ * operation: a delay, a retention period, a reason and a retention period combined, or the length
+ * of a group's name. */
 static void write_changes(jobq__buf *out, const jobq_settlement *settlement, int64_t operand)
 {
     const jobq_counters *counters = &settlement->counters;
@@ -118,6 +130,14 @@ static void write_delete(jobq__buf *out, const jobq_settlement *settlement, uint
     const bool plain =
         !(flags & RDS_HAS_METADATA) && jobq__id_has_queue_tag(settlement->id, settlement->queue);
 
+    if (is_coordinated(flags)) {
+        jobq__buf_addc(out, DELETE_COORDINATED);
+        if (flags & RDS_JOURNALED && settlement->stored_result.p) {
+            jobq__buf_addc(out, '='); /* distinguishes an empty result from none */
+            jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
+        }
+        return;
+    }
     if (flags & (RDS_UNIQUE | RDS_RESCUED)) {
         jobq__buf_addc(out, DELETE_WITH_KEY);
         return;
@@ -164,6 +184,15 @@ static void write_op(jobq__buf *out, const jobq_settlement *settlement, uint8_t 
         jobq__buf_addc(out, PROGRESS);
         jobq__buf_add(out, settlement->stored_result.p, settlement->stored_result.n);
         break;
+    case JOBQ_OP_STARTED:
+        jobq__buf_addc(out, STARTED);
+        break;
+    case JOBQ_OP_BLOCK:
+        jobq__buf_addc(out, BLOCK);
+        write_changes(out, settlement, (int64_t)settlement->group.n);
+        write_optional(out, /* no result */ jobq__slice(NULL, 0));
+        jobq__buf_add(out, settlement->group.p, settlement->group.n);
+        break;
     default:
         jobq__buf_addc(out, MARK_DEAD);
         write_changes(out, settlement,
@@ -192,6 +221,7 @@ static void add_group(rds_store *store, const jobq_exchange *x, rds_settle_batch
     jobq__redis_add_entry_id(&store->conn, stream->low);
     jobq__redis_add_entry_id(&store->conn, stream->high);
     jobq__redis_add_int(&store->conn, (int64_t)stream->count);
+    jobq__redis_add_int(&store->conn, (int64_t)stream->coordinated_count);
     for (size_t i = 0; i < x->settle_count; i++)
         if (batch->group_of[i] == (int)group) {
             add_settlement(store, &x->settle[i]);
@@ -230,7 +260,7 @@ static void add_script(rds_store *store, const jobq_exchange *x, rds_settle_batc
             return;
     for (size_t i = first; i < batch->group_count; i++)
         if (same_queue(&batch->groups[i], &batch->groups[first])) {
-            argc += 4 + 3 * batch->groups[i].count +
+            argc += 5 + 3 * batch->groups[i].count +
                     batch->groups[i].failure_hook_count * (1 + RDS_ITEM_ARGS);
             groups++;
         }

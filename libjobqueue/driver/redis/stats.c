@@ -23,6 +23,7 @@ int jobq__redis_counts(void *handle, jobq_slice queue, jobq_counts *counts_out)
     counts_out->now_ms = jobq__redis_next_int(&iter);
     counts_out->ready = jobq__redis_next_int(&iter);
     counts_out->delayed = jobq__redis_next_int(&iter);
+    counts_out->blocked = jobq__redis_next_int(&iter);
     counts_out->reserved = jobq__redis_next_int(&iter);
     counts_out->dead = jobq__redis_next_int(&iter);
     counts_out->oldest_ready_at_ms = jobq__redis_next_int(&iter);

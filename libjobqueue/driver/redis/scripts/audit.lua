@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Checks, one page at a time, that every job of a queue is in exactly one state. A record is a
--- delayed, done or dead job in the hash :jobs; ready and reserved jobs are stream entries. A
--- location is "priority:entry id", the position of a job in the queue's streams. A successor is a
+-- delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs are stream entries.
+-- A location is "priority:entry id", the position of a job in the queue's streams. A successor is a
 -- job that waits for a running job to release its unique key.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
@@ -12,21 +12,22 @@
 --
 -- Returns:
 --   - the next cursor ('' after the last page)
---   - five counts of consistent jobs: ready, delayed, reserved, done and dead
+--   - six counts of consistent jobs: ready, delayed, reserved, done, dead and blocked
 --   - a flat list with three values per inconsistent job:
 --       - its id
 --       - a bit mask of the states in which it was found
 --       - 1 if it is reserved by a worker that has no lease record, otherwise 0
 
 --- @include "includes/base"
+--- @include "includes/blocked"
 --- @include "includes/job"
 --- @include "includes/records"
 --- @include "includes/streams"
 
-local SECTIONS = '9876543210rdoxin' -- must match audit.c
+local SECTIONS = '9876543210rdoxbin' -- must match audit.c
 local MAX_BYTES, PAGE_SIZE, NO_STATE = 16777216, 50, 0
 local queue, remaining, bytes_read = KEYS[1], tonumber(ARGV[1]), 0
-local counts, inconsistent = {0, 0, 0, 0, 0}, {}
+local counts, inconsistent = {0, 0, 0, 0, 0, 0}, {}
 local seen_ids, has_lease_record = {}, {}
 
 local function has_budget()
@@ -69,6 +70,10 @@ local function indexed_states(id, record)
         if not is_retention and call('ZSCORE', queue .. index, id) then
             mask = mask + 2 ^ state
         end
+    end
+    if record.state == STATE_BLOCKED and
+        call('ZSCORE', queue .. ':blocked', blocked_member(id, record)) then
+        mask = mask + 2 ^ STATE_BLOCKED
     end
     return mask
 end
@@ -144,6 +149,19 @@ local function member_check(state)
     end
 end
 
+local function check_blocked_member(member)
+    local id = id_of_member(member)
+    local record = read_record(queue, id)
+    if not record then
+        return member_check(STATE_BLOCKED)(id)
+    end
+    bytes_read = bytes_read + #record.job
+    if not is_member_of(member, id, record) then
+        local other_state_bit = record.state ~= STATE_BLOCKED and 2 ^ record.state or 0
+        report(id, 2 ^ STATE_BLOCKED + other_state_bit)
+    end
+end
+
 local function check_location(id, location)
     if not id:find('^malformed%-') then
         local priority, entry_id = split_location(location)
@@ -166,6 +184,7 @@ local SCANS = {
     d = {command = 'ZSCAN', key = ':delayed', check = member_check(STATE_DELAYED)},
     o = {command = 'ZSCAN', key = ':expiry', check = member_check(STATE_DONE)},
     x = {command = 'ZSCAN', key = ':dead', check = member_check(STATE_DEAD)},
+    b = {command = 'ZSCAN', key = ':blocked', check = check_blocked_member},
     i = {command = 'HSCAN', key = ':ids', check = check_location},
     n = {command = 'HSCAN', key = ':successor', check = check_successor},
 }

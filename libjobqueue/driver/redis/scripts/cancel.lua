@@ -17,6 +17,7 @@
 --- @include "includes/delete_job"
 --- @include "includes/detail"
 --- @include "includes/job"
+--- @include "includes/journal"
 --- @include "includes/locate"
 --- @include "includes/metadata"
 --- @include "includes/notify"
@@ -34,7 +35,8 @@ if not location then
     return NOT_FOUND
 end
 
-local function mark_dead(priority, meta, job)
+local function mark_dead(priority, meta, job, admission)
+    journal_change(queue, job, admission, 0, EVENT_DEAD, reason)
     if history_entry ~= '' then
         meta.has_detail = true
         append_history(queue, id, history_entry)
@@ -50,14 +52,16 @@ local function mark_dead(priority, meta, job)
     return CANCELLED
 end
 
--- A delayed, done or dead job is a record in the hash :jobs. Other jobs are stream entries.
+-- A delayed, blocked, done or dead job is a record in the hash :jobs. Other jobs are stream
+-- entries.
 if location == IN_RECORDS then
     local record = read_record(queue, id)
-    if not record or record.is_corrupt or record.state ~= STATE_DELAYED then
+    if not record or record.is_corrupt or not is_waiting(record) then
         return NOT_FOUND
     end
-    call('ZREM', queue .. ':delayed', id)
-    return mark_dead(record.priority, decode_meta(record.meta), record.job)
+    delete_waiting_record(queue, id, record)
+    local admission = admission_of(record.meta)
+    return mark_dead(record.priority, decode_meta(record.meta), record.job, admission)
 end
 
 local priority, entry_id = split_location(location)
@@ -79,6 +83,7 @@ end
 local meta = decode_meta(encoded_meta, entry_id, delivery_count)
 local rescue_counters = call('HGET', queue .. ':rescued', location)
 local progress = call('HGET', queue .. ':delivery', PROGRESS_PREFIX .. location)
+local admission = admission_of(current_meta(queue, location, encoded_meta))
 delete_entry(queue, location)
 if progress then
     call('HSET', queue .. ':detail', RESULT_PREFIX .. id, progress)
@@ -86,4 +91,4 @@ end
 if rescue_counters then
     merge_rescue_counters(meta, rescue_counters)
 end
-return mark_dead(priority, meta, job)
+return mark_dead(priority, meta, job, admission)

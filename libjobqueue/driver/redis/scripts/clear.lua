@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes ready and delayed jobs, at most 16 MiB per call. A ready job is a stream entry that was
--- never read, or that is pending for the pseudo-consumer REQUEUED (returned by a worker) or RESCUED
--- (recovered from an expired lease).
+-- Deletes ready, blocked and delayed jobs, at most 16 MiB per call. A ready job is a stream entry
+-- that was never read, or that is pending for the pseudo-consumer REQUEUED (returned by a worker)
+-- or RESCUED (recovered from an expired lease).
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  maximum number of jobs
@@ -10,8 +10,12 @@
 -- Returns the number of jobs deleted, and 1 if more may remain.
 
 --- @include "includes/base"
+--- @include "includes/blocked"
 --- @include "includes/delete_job"
+--- @include "includes/detail"
 --- @include "includes/job"
+--- @include "includes/journal"
+--- @include "includes/metadata"
 --- @include "includes/notify"
 --- @include "includes/records"
 --- @include "includes/streams"
@@ -39,7 +43,8 @@ local function delete_pages(read_page, delete_item)
     end
 end
 
-local function finish_deletion(location, id, job)
+local function finish_deletion(location, id, job, admission)
+    journal_change(queue, job, admission, 0, EVENT_CLEARED)
     release_unique_key(queue, unique_key_of(job), id)
     delete_job_data(queue, id)
     if must_notify then
@@ -52,11 +57,12 @@ local function clear_stream(priority)
     local stream = queue .. ':p' .. priority
 
     -- `job` is nil for a pending entry that was deleted manually.
-    local function delete_ready(entry_id, job)
+    local function delete_ready(entry_id, job, encoded_meta)
         local location = priority .. ':' .. entry_id
+        local admission = job and admission_of(current_meta(queue, location, encoded_meta))
         delete_entry(queue, location)
         if job then
-            finish_deletion(location, id_and_key(job, priority, entry_id), job)
+            finish_deletion(location, id_and_key(job, priority, entry_id), job, admission)
         end
     end
 
@@ -75,13 +81,28 @@ local function read_delayed(count)
     return call('ZRANGE', queue .. ':delayed', 0, count - 1)
 end
 
-local function delete_delayed(id)
+local function read_blocked(count)
+    return call('ZRANGE', queue .. ':blocked', 0, count - 1)
+end
+
+-- There is no record if an earlier deletion has just made this job ready.
+local function delete_record(id)
     local record = read_record(queue, id)
-    call('ZREM', queue .. ':delayed', id)
-    call('HDEL', queue .. ':jobs', id)
-    if record then -- nil if an earlier deletion has just made this job ready
-        finish_deletion(IN_RECORDS, id, record.job) -- its location was the hash :jobs
+    if record and is_waiting(record) then
+        delete_waiting_record(queue, id, record)
+        finish_deletion(IN_RECORDS, id, record.job, admission_of(record.meta))
     end
+end
+
+-- The index entry is removed even if it has no record, so that the next page makes progress.
+local function delete_delayed(id)
+    call('ZREM', queue .. ':delayed', id)
+    delete_record(id)
+end
+
+local function delete_blocked(member)
+    call('ZREM', queue .. ':blocked', member)
+    delete_record(id_of_member(member))
 end
 
 -- Deleting a job can make its successor (a job that waits for its unique key) ready in a stream
@@ -93,6 +114,7 @@ repeat
     for _, priority in ipairs(priorities(queue)) do
         clear_stream(priority)
     end
+    delete_pages(read_blocked, delete_blocked)
     delete_pages(read_delayed, delete_delayed)
 until not has_successors or deleted == deleted_before or limit_reached()
 return {deleted, limit_reached() and 1 or 0}

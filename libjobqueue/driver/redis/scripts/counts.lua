@@ -6,7 +6,7 @@
 --
 -- Returns:
 --   - the current time
---   - four counts: ready, delayed, reserved and dead jobs
+--   - five counts: ready, delayed, blocked, reserved and dead jobs
 --   - when the oldest ready job became ready (0: none)
 --   - the capacity (0: unlimited)
 
@@ -50,7 +50,7 @@ for _, priority in ipairs(priorities(queue)) do
 end
 
 return {
-    now, due + in_streams - reserved, call('ZCARD', queue .. ':delayed') - due, reserved,
-    call('ZCARD', queue .. ':dead'), oldest < NEVER and oldest or 0,
-    call('GET', queue .. ':capacity') or 0,
+    now, due + in_streams - reserved, call('ZCARD', queue .. ':delayed') - due,
+    call('ZCARD', queue .. ':blocked'), reserved, call('ZCARD', queue .. ':dead'),
+    oldest < NEVER and oldest or 0, call('GET', queue .. ':capacity') or 0,
 }

@@ -1,16 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Deletes a queue that has no jobs, workers, metrics or capacity.
+-- Deletes a queue that has no jobs, workers, metrics or capacity, and nothing that belongs to the
+-- coordinator: no keys, journal entries, claim, flags or wake-up time.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --
 -- Returns 1 if the queue is in use, or 0 if it was deleted.
 
 --- @include "includes/base"
+--- @include "includes/queue_status"
 
 local queue, streams = KEYS[1], {}
 
-if call('EXISTS', queue .. ':jobs', queue .. ':workers', queue .. ':has_metrics') > 0 or
+local flags, due_at, claimed_until = queue_status(queue, current_time())
+if flags > 0 or due_at > 0 or claimed_until > 0 or call('EXISTS', queue .. ':values') == 1 or
+    call('EXISTS', queue .. ':jobs', queue .. ':workers', queue .. ':has_metrics') > 0 or
     (call('GET', queue .. ':capacity') or '0') ~= '0' then
     return 1
 end
@@ -20,5 +24,6 @@ for priority = 0, 9 do
         return 1
     end
 end
-call('DEL', queue .. ':priorities', queue .. ':has_large_jobs', queue .. ':ids', unpack(streams))
+call('DEL', queue .. ':priorities', queue .. ':has_large_jobs', queue .. ':ids',
+    queue .. ':coordinator', queue .. ':journal', unpack(streams))
 return 0

@@ -18,8 +18,8 @@ local queue, id = KEYS[1], ARGV[2]
 local source = {queue = queue, name = ARGV[1], now = current_time()}
 
 local location = locate(queue, id)
--- A record is a delayed, done or dead job in the hash :jobs; ready and reserved jobs are stream
--- entries.
+-- A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs are
+-- stream entries.
 if location == IN_RECORDS then
     return {record_info(source, '', id, read_record(queue, id))}
 elseif location then

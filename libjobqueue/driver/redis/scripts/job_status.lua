@@ -20,7 +20,7 @@ local queue, id, report_ms = KEYS[1], ARGV[1], ARGV[2]
 
 local location = locate(queue, id)
 local record = location == IN_RECORDS and read_record(queue, id)
-local is_finished = not location or (record and (record.is_corrupt or record.state >= STATE_DONE))
+local is_finished = not location or (record and (record.is_corrupt or not is_waiting(record)))
 local last_event = call('XREVRANGE', queue .. ':finished', '+', '-', 'COUNT', 1)[1]
 
 allow_writes_at_maxmemory(queue)

@@ -1,18 +1,20 @@
 -- SPDX-License-Identifier: MIT
 --
--- Lists a page of a queue's jobs in one state. A record is a delayed, done or dead job in the hash
--- :jobs; ready and reserved jobs are stream entries.
+-- Lists a page of a queue's jobs in one state. A record is a delayed, blocked, done or dead job in
+-- the hash :jobs; ready and reserved jobs are stream entries.
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  queue name
---   ARGV[2]  state: 0 ready, 1 delayed, 2 reserved, 3 done
+--   ARGV[2]  state: 0 ready, 1 delayed, 2 reserved, 3 done, 5 blocked
 --   ARGV[3]  page size
 --   ARGV[4]  1 to omit bodies and details
 --   ARGV[5]  cursor of the previous job, "rank.section.position" (see below), or '' to start
+--   ARGV[6]  for blocked jobs, their group ('': any)
 --
 -- Returns a list of job descriptions (includes/job_info.lua).
 
 --- @include "includes/base"
+--- @include "includes/blocked"
 --- @include "includes/job"
 --- @include "includes/job_info"
 --- @include "includes/leases"
@@ -183,12 +185,44 @@ local function list_reserved()
     end
 end
 
+-- A position is a member of :blocked, in hexadecimal digits so that cursors are printable.
+local function list_blocked(group)
+    local from, to = '-', '+'
+    if group ~= '' then
+        from, to = group_bounds(group)
+    end
+    local after = after_position and after_position:gsub('%x%x', function(digits)
+        return string.char(tonumber(digits, 16))
+    end)
+    if after and sorts_after(after, group) then
+        from = '(' .. after
+    end
+    while #infos < limit do
+        local page = call('ZRANGE', queue .. ':blocked', from, to, 'BYLEX', 'LIMIT', 0,
+            math.min(limit - #infos, SCAN_SIZE))
+        if #page == 0 then
+            return
+        end
+        for _, member in ipairs(page) do
+            local id = id_of_member(member)
+            local record = read_record(queue, id)
+            if record and is_member_of(member, id, record) then
+                local position = string.format(string.rep('%02x', #member), member:byte(1, -1))
+                infos[#infos + 1] = record_info(source, make_cursor(0, 0, position), id, record)
+            end
+        end
+        from = '(' .. page[#page]
+    end
+end
+
 if state == STATE_READY then
     list_ready()
 elseif state == STATE_DELAYED then
     list_records(STATE_DELAYED, now, '+inf', after_position, 0, 0)
 elseif state == STATE_RESERVED then
     list_reserved()
+elseif state == STATE_BLOCKED then
+    list_blocked(ARGV[6])
 else
     list_records(STATE_DONE, nil, '+inf', after_position, 0, 0)
 end

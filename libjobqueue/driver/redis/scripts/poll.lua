@@ -1,7 +1,7 @@
 -- SPDX-License-Identifier: MIT
 --
--- Checks queues for ready jobs, and lists the caller as idle in each so that a later push can wake
--- it.
+-- Checks whether queues have ready jobs or need a round of the coordinator, and lists the caller as
+-- idle in each so that a later push can wake it.
 --
 --   KEYS[1..n]  "{prefix:queue}" for each queue, the start of its key names
 --   ARGV[1]     n, the number of queues
@@ -11,12 +11,13 @@
 
 --- @include "includes/base"
 --- @include "includes/leases"
+--- @include "includes/queue_status"
 --- @include "includes/streams"
 
 local IDLE_TTL_MS = 10000 -- a waiting worker polls several times within this period
 local queue_count, channel, now = tonumber(ARGV[1]), ARGV[2], current_time()
 
--- Only one idle worker per queue sets a timer for the next delayed job.
+-- Only one idle worker per queue sets a timer for the next delayed job or round.
 local function acquire_timer(queue)
     local owner = call('GET', queue .. ':timer')
     if owner and owner ~= channel and redis.pcall('PUBSUB', 'NUMSUB', owner)[2] == 1 then
@@ -28,13 +29,14 @@ end
 local earliest = NEVER
 for i = 1, queue_count do
     local queue, due_at = KEYS[i], next_due_time(i, i)
-    if (due_at > 0 and due_at <= now) or has_ready_jobs(queue) then
+    due_at = math.min(due_at > 0 and due_at or NEVER, next_round_time(queue, now))
+    if due_at <= now or has_ready_jobs(queue) then
         return 0
     end
     call('ZREMRANGEBYSCORE', queue .. ':idle', '-inf', now - IDLE_TTL_MS)
     call('ZADD', queue .. ':idle', now, channel)
     call('PEXPIRE', queue .. ':idle', IDLE_TTL_MS)
-    if due_at > 0 and acquire_timer(queue) then
+    if due_at < NEVER and acquire_timer(queue) then
         earliest = math.min(earliest, due_at)
     end
 end

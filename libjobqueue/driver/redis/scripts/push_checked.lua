@@ -4,8 +4,8 @@
 -- order. All guards are evaluated before anything is stored.
 --
 -- A guard is the application's Lua condition for storing a job. A successor is a job that waits for
--- a running job to release its unique key. A record is a delayed, done or dead job in the hash
--- :jobs; ready and reserved jobs are stream entries.
+-- a running job to release its unique key. A record is a delayed, blocked, done or dead job in the
+-- hash :jobs; ready and reserved jobs are stream entries.
 --
 --   KEYS[1]    "{prefix:queue}" of the first item; on a Cluster all items are in that queue
 --   ARGV[1]    1 if the client has registered the queue (routes.c); ignored on a single server
@@ -17,13 +17,14 @@
 -- Returns nil if the queue must be registered first. Otherwise returns a flat list with three
 -- values for each item whose result is not STORED:
 --   - the index of the item (from 0)
---   - the result (see the constants below)
+--   - the result (see includes/push_item.lua)
 --   - for CONFLICT and REPLACED, the id of the job that will run; otherwise ''
 
 --- @include "includes/base"
 --- @include "includes/delete_job"
 --- @include "includes/detail"
 --- @include "includes/job"
+--- @include "includes/journal"
 --- @include "includes/locate"
 --- @include "includes/metadata"
 --- @include "includes/push_item"
@@ -33,46 +34,18 @@
 --- @include "includes/streams"
 --- @include "includes/user_script"
 
-local STORED, CONFLICT, REPLACED, ID_EXISTS, QUEUE_FULL, GUARD_FALSE = 0, 1, 2, 3, 4, 5
 local is_registered, item_count, first_item_arg = ARGV[1] == '1', tonumber(ARGV[2]), 3
 
 if IS_CLUSTER and not is_registered and call('EXISTS', KEYS[1] .. ':priorities') == 0 then
     return nil
 end
 
-local function has_duplicate_id(item)
-    if not has_custom_id(item.job) then
-        return false
-    end
-    if not IS_CLUSTER then -- on a Cluster the client has checked the other queues
-        for name in candidate_queues(item.id) do
-            if is_id_in_use(queue_key(name), item.id) then
-                return true
-            end
-        end
-    end
-    return is_id_in_use(item.queue, item.id)
-end
-
--- Whether the item's queue has room for another job. Also creates the item's stream.
-local capacities, has_stream = {}, {}
-local function has_capacity(item)
-    local queue = item.queue
-    if not has_stream[queue .. item.priority] then
-        ensure_stream(queue, item.priority)
-        has_stream[queue .. item.priority] = true
-        capacities[queue] = tonumber(call('GET', queue .. ':capacity') or 0)
-    end
-    return capacities[queue] == 0 or queue_size(queue) < capacities[queue]
-end
-
 -- Returns the job with another id, marked as custom so that it is checked for duplicates.
 local function with_id(job, id)
-    local format, flags, id_size, name_size, key_size, version, header_size =
-        struct.unpack(JOB_PREFIX, job)
+    local format, flags, id_size = job:byte(1, 3)
     flags = has_custom_id(job) and flags or flags + FLAG_CUSTOM_ID
-    return struct.pack(JOB_PREFIX, format, flags, #id, name_size, key_size, version, header_size) ..
-        id .. job:sub(JOB_PREFIX_SIZE + id_size + 1)
+    return string.char(format, flags, #id) .. job:sub(4, JOB_PREFIX_SIZE) .. id ..
+        job:sub(JOB_PREFIX_SIZE + id_size + 1)
 end
 
 -- The header of a job that may be replaced starts with two MessagePack fields of fixed size (see
@@ -81,8 +54,8 @@ end
 -- first field, or nil. The offsets below are relative to it.
 local WINDOW_OFFSET, TRACKED_OFFSET = 3, 13
 local function find_retention_flags(job)
-    local _, _, key_end, header_end = field_ends(job)
-    local start = key_end and key_end + 4 -- byte 3 of the header, counted from 0
+    local _, _, _, group_end, header_end = field_ends(job)
+    local start = group_end and group_end + 4 -- byte 3 of the header, counted from 0
     -- The three bytes are the MessagePack key "i" and the type code of a 64-bit integer.
     return start and start + TRACKED_OFFSET <= header_end and
         job:sub(start, start + WINDOW_OFFSET - 1) == '\161i\211' and start
@@ -110,7 +83,7 @@ local function store_tombstone(item, replaced_id, enqueued_at, due_at)
     end
     local format, _, id_size, name_size, _, version = struct.unpack(JOB_PREFIX, item.job)
     local job = struct.pack(JOB_PREFIX, format, FLAG_CUSTOM_ID + FLAG_BODY, id_size, name_size, 0,
-        version, 0) .. item.job:sub(JOB_PREFIX_SIZE + 1, JOB_PREFIX_SIZE + id_size + name_size)
+        version, 0, 0) .. item.job:sub(JOB_PREFIX_SIZE + 1, JOB_PREFIX_SIZE + id_size + name_size)
     local encoded_meta, expires_at = encode_meta(new_meta(enqueued_at, due_at)), due_at + window_ms
     store_record(item.queue, item.id, encoded_meta, item.priority, STATE_DONE, 0, expires_at,
         job .. replaced_id)
@@ -128,7 +101,7 @@ local function add_successor(item, now)
     if not has_capacity(item) then
         return QUEUE_FULL
     end
-    local encoded_meta = encode_meta(new_meta(now, capped_due_time(item, now, now)))
+    local encoded_meta = encode_new_meta(item, now, capped_due_time(item, now, now))
     store_successor(item.queue, item.id, item.priority, encoded_meta, item.job)
     add_route(item.queue, item.id)
     call('HSET', item.queue .. ':successor', item.unique_key, item.id)
@@ -144,20 +117,21 @@ local function replace(item, owner)
     local successor_record = successor and read_record(queue, successor)
     local id = successor_record and successor or owner
     local location = successor_record and IN_RECORDS or locate(queue, owner)
-    local old_job, meta
+    local record, old_job, meta, admission
 
     if location == IN_RECORDS then
-        local record = successor_record or read_record(queue, id)
-        if record.state ~= STATE_DELAYED then
+        record = successor_record or read_record(queue, id)
+        if not is_waiting(record) then
             return nil
         end
-        old_job, meta = record.job, decode_meta(record.meta)
+        old_job, meta, admission = record.job, decode_meta(record.meta), admission_of(record.meta)
     elseif location then
         local priority, entry_id = split_location(location)
         local consumer, delivery_count = read_pending(queue .. ':p' .. priority, entry_id)
         if not worker_of(consumer) then
             local job, encoded_meta = read_entry(queue .. ':p' .. priority, entry_id)
             old_job, meta = job, job and decode_meta(encoded_meta, entry_id, delivery_count)
+            admission = job and admission_of(current_meta(queue, location, encoded_meta))
         end
     end
     if not old_job then -- the owner is reserved, or was deleted manually
@@ -166,6 +140,10 @@ local function replace(item, owner)
 
     local due_at = capped_due_time(item, now, meta.enqueued_at)
     local job = with_id(inherit_retention_flags(old_job, item.job), id)
+    if group_of(old_job) then -- a job's group never changes
+        job = with_group(job, id, group_of(old_job))
+    end
+    journal_change(queue, old_job, admission, 0)
     reset_attempts(meta, now, due_at)
     call('HDEL', queue .. ':detail', RESULT_PREFIX .. id)
     store_tombstone(item, id, meta.enqueued_at, due_at)
@@ -173,16 +151,15 @@ local function replace(item, owner)
         store_successor(queue, id, item.priority, encode_meta(meta), job)
         return REPLACED, id
     end
-    if location == IN_RECORDS then
-        call('ZREM', queue .. ':delayed', id)
+    if record then
+        delete_waiting_record(queue, id, record)
     else
         delete_entry(queue, location)
     end
     if due_at > now then
         store_delayed(queue, id, item.priority, encode_meta(meta), job, due_at)
     else
-        call('HDEL', queue .. ':jobs', id)
-        store_ready(queue, id, item.priority, encode_meta(meta), job)
+        store_ready_or_blocked(queue, id, item.priority, encode_meta(meta), job)
     end
     return REPLACED, id
 end

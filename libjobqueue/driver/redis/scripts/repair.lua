@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Restores bookkeeping keys that were deleted manually: leases, the list of priorities, the sorted
--- sets that index the records (the delayed, done and dead jobs in :jobs), and unique keys that have
--- a successor (a job that waits for the key).
+-- sets that index the records (the delayed, blocked, done and dead jobs in :jobs), and unique keys
+-- that have a successor (a job that waits for the key).
 --
 --   KEYS[1]  "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]  length in milliseconds of restored leases
@@ -10,7 +10,10 @@
 -- Returns nothing.
 
 --- @include "includes/base"
+--- @include "includes/blocked"
 --- @include "includes/delete_job"
+--- @include "includes/job"
+--- @include "includes/journal"
 --- @include "includes/leases"
 --- @include "includes/metadata"
 --- @include "includes/records"
@@ -30,7 +33,17 @@ local function restore_leases(stream)
     end
 end
 
+-- The coordinator may have found the group empty in the meantime, so the job arrives again.
+local function restore_blocked_member(id, record)
+    if call('ZADD', queue .. ':blocked', 0, blocked_member(id, record)) == 1 then
+        journal_arrival(queue, group_of(record.job), 1)
+    end
+end
+
 local function restore_index_entry(id, record)
+    if record.state == STATE_BLOCKED and group_of(record.job) then
+        return restore_blocked_member(id, record)
+    end
     local index = not record.is_corrupt and INDEX_OF_STATE[record.state]
     if index and not call('ZSCORE', queue .. index, id) then
         local score = record.time
@@ -46,7 +59,8 @@ end
 local function restore_indexes()
     local dead, expiring = call('ZCARD', queue .. ':dead'), call('ZCARD', queue .. ':expiry')
     -- A dead job may be in both :dead and :expiry.
-    local indexed = call('ZCARD', queue .. ':delayed') + math.max(dead, expiring)
+    local indexed = call('ZCARD', queue .. ':delayed') + call('ZCARD', queue .. ':blocked') +
+        math.max(dead, expiring)
     if call('HLEN', queue .. ':jobs') <= indexed then
         return '0'
     end

@@ -18,12 +18,14 @@
 --   ARGV[9]     index in KEYS of the queue of the direct read (0: no direct read)
 --   ARGV[10]    priority of the direct read
 --   ARGV[11]    n, the number of queues
+--   ARGV[12]    1 to report the status of each queue
 --
 -- Returns a flat list:
 --   - the current time
 --   - when maintenance is next due (0: never)
 --   - the sum of the flags below that apply
---   - for each queue, the priorities in use as a string of digits
+--   - for each queue, the priorities in use as a string of digits, and if requested the three
+--     values of its status (includes/queue_status.lua)
 -- and then for each reserved job:
 --   - the index of its queue (from 0)
 --   - priority
@@ -38,6 +40,7 @@
 --- @include "includes/detail"
 --- @include "includes/job"
 --- @include "includes/leases"
+--- @include "includes/queue_status"
 --- @include "includes/streams"
 
 local HAS_DIRECT_LEASE = 1 -- the worker has a lease in the queue of the direct read
@@ -51,6 +54,7 @@ local current_expiry, jobs_left = tonumber(ARGV[4]), tonumber(ARGV[5])
 local rescued_left, max_bytes = tonumber(ARGV[6]), tonumber(ARGV[7])
 local server_started_at, direct_index = tonumber(ARGV[8]), tonumber(ARGV[9])
 local direct_priority, queue_count = tonumber(ARGV[10]), tonumber(ARGV[11])
+local wants_status = ARGV[12] == '1'
 
 local consumer, now = consumer_of(worker), current_time()
 local bytes_left = max_bytes > 0 and max_bytes or math.huge
@@ -208,6 +212,9 @@ for index = 1, queue_count do
         unpack(call('MGET', queue .. ':priorities', queue .. ':has_large_jobs'))
     reply[#reply + 1], has_large_jobs[index] = used_priorities or '', large
     avoid_direct_read = avoid_direct_read or large
+    if wants_status then
+        append_all(reply, {queue_status(queue, now)})
+    end
 end
 
 -- The direct read is a plain command and cannot create a lease. Create one here, but only if that

@@ -3,14 +3,16 @@
 -- Records the outcome of reserved jobs in one queue. A settlement is one change to a reserved job,
 -- such as done, retry or dead. A failure-hook job is the callback for a job that becomes dead. A
 -- successor is a job that waits for a running job to release its unique key. A route is an entry
--- that maps a job id to its queue. A rescued job was recovered from an expired lease.
+-- that maps a job id to its queue. A rescued job was recovered from an expired lease. A coordinated
+-- job has a group or is journaled, so the coordinator must learn of its end through the journal.
 --
 --   KEYS[1]    "{prefix:queue}", the start of the queue's key names
 --   ARGV[1]    the worker's name in the consumer group
 --   ARGV[2]    1 to return when maintenance is next due
 --   ARGV[3]    number of streams
---   ARGV[4..]  for each stream: priority, lowest and highest entry id, number of settlements; then
---              for each settlement: entry id, delivery count, operation
+--   ARGV[4..]  for each stream: priority, lowest and highest entry id, number of settlements,
+--              number of those that complete a coordinated job; then for each settlement: entry
+--              id, delivery count, operation
 --   then       for each failure-hook job: index of its settlement (from 0), and its push item
 --              (includes/push_item.lua)
 --
@@ -28,6 +30,7 @@
 --- @include "includes/delete_job"
 --- @include "includes/detail"
 --- @include "includes/job"
+--- @include "includes/journal"
 --- @include "includes/leases"
 --- @include "includes/metadata"
 --- @include "includes/notify"
@@ -42,6 +45,7 @@
 local DELETE_PLAIN = 'D' -- id: done, and the job has only a stream entry and an index entry
 local DELETE_WITH_DETAIL = 'F' -- id: done, and it may also have a route and details
 local DELETE_WITH_KEY = 'E' -- done, and it may also have a unique key or rescue counters
+local DELETE_COORDINATED = 'J' -- optional '=' and result: done, and it is a coordinated job
 local RETAIN = 'K' -- changes: done, and retained for `operand` milliseconds
 local RETAIN_TOMBSTONE = 'L' -- changes: the same, without the body (only to keep the id in use)
 local RETRY = 'B' -- changes: ready again after `operand` milliseconds
@@ -50,6 +54,8 @@ local REQUEUE = 'G' -- optional changes: ready again, without using an attempt
 local REQUEUE_RESCUED = 'T' -- optional changes: the same, for a job that had been rescued
 local RELEASE_KEY = 'U' -- still reserved, but no longer owns its unique key
 local PROGRESS = 'P' -- progress: still reserved
+local STARTED = 'S' -- still reserved, and marked as started if it was admitted
+local BLOCK = 'W' -- changes, then a group of `operand` bytes: blocked until it is admitted
 local OPERAND_START, COUNTERS_START, STRINGS_START = 2, 10, 66 -- positions in an operation
 
 local queue, consumer, wants_next_due = KEYS[1], ARGV[1], ARGV[2] == '1'
@@ -74,6 +80,16 @@ local function read_delivery_counts(stream, from, to, page_size)
     end
 end
 
+-- Reads consecutive entries with one command, and maps their ids to their fields. The jobs that a
+-- worker completes together are usually adjacent in their stream.
+local function read_ahead(stream, from, to, count)
+    local fields_of = {}
+    for _, entry in ipairs(call('XRANGE', stream, from, to, 'COUNT', count)) do
+        fields_of[entry[1]] = entry[2]
+    end
+    return fields_of
+end
+
 -- Step 1: validate the settlements and collect the writes, so that they can be batched.
 
 local reply, is_rejected, index = {current_time(), 0}, {}, 0
@@ -83,8 +99,10 @@ local settlements, finished = {}, {}
 for _ = 1, stream_count do
     local priority, count = ARGV[arg], tonumber(ARGV[arg + 3])
     local stream, entry_ids = queue .. ':p' .. priority, {}
-    local delivery_counts = read_delivery_counts(stream, ARGV[arg + 1], ARGV[arg + 2], count + 100)
-    arg = arg + 4
+    local from, to, coordinated_count = ARGV[arg + 1], ARGV[arg + 2], tonumber(ARGV[arg + 4])
+    local delivery_counts = read_delivery_counts(stream, from, to, count + 100)
+    local fields_of = coordinated_count > 1 and read_ahead(stream, from, to, coordinated_count)
+    arg = arg + 5
     for _ = 1, count do
         local entry_id, delivery_count, data = ARGV[arg], tonumber(ARGV[arg + 1]), ARGV[arg + 2]
         local op, id = data:sub(1, 1), nil
@@ -98,7 +116,9 @@ for _ = 1, stream_count do
             end
         elseif is_valid then
             local job, encoded_meta, unique_key
-            if data ~= REQUEUE and data ~= REQUEUE_RESCUED and data ~= PROGRESS then
+            if fields_of and fields_of[entry_id] then
+                job, encoded_meta = decode_entry(fields_of[entry_id])
+            elseif data ~= REQUEUE and data ~= REQUEUE_RESCUED and data ~= PROGRESS then
                 job, encoded_meta = read_entry(stream, entry_id)
                 is_valid = job ~= nil
             end
@@ -114,7 +134,7 @@ for _ = 1, stream_count do
 
         if not is_valid then
             reply[#reply + 1], is_rejected[index] = index, true
-        elseif op == PROGRESS then
+        elseif op == PROGRESS or op == STARTED then
             has_delivery_data = true
         elseif op ~= RELEASE_KEY then
             delivery_counts[entry_id] = nil -- rejects a second settlement of the same delivery
@@ -122,8 +142,9 @@ for _ = 1, stream_count do
                 entry_ids[#entry_ids + 1] = entry_id
                 if has_delivery_data then
                     local location = priority .. ':' .. entry_id
-                    append_all(stale_delivery_data, {location, PROGRESS_PREFIX .. location})
-                    finished[#finished + 1] = must_notify and op ~= RETRY and {location, id} or nil
+                    append_all(stale_delivery_data, {delivery_fields(location)})
+                    local has_finished = op ~= RETRY and op ~= BLOCK
+                    finished[#finished + 1] = must_notify and has_finished and {location, id} or nil
                 end
             end
         end
@@ -172,10 +193,20 @@ end
 local now, has_requeued = reply[1], false
 local has_rescued_jobs = #remaining > 0 and call('EXISTS', queue .. ':rescued') == 1
 local retained = {ids = {}, records = {}, expiries = {}, first_expiry = NEVER}
+local completed, unreserved = {ids = {}, details = {}}, {}
 
--- Stores the error, history entry and result of an operation. Returns true if there were any.
+skip_journal_wakeup(queue) -- the caller runs the coordinator's next round itself
+
+local function current_admission(settlement)
+    local encoded_meta = has_delivery_data and
+        current_meta(queue, settlement.location, settlement.meta) or settlement.meta
+    return admission_of(encoded_meta)
+end
+
+-- Stores the error, history entry and result of an operation. Returns true if there were any, and
+-- the result.
 local function store_details(id, data)
-    local position, has_stored = STRINGS_START, false
+    local position, has_stored, result = STRINGS_START, false, nil
     for _, field in ipairs({ERROR_PREFIX, HISTORY_PREFIX, RESULT_PREFIX}) do
         local length = position <= #data and struct.unpack('<i4', data, position) or -1
         if length >= 0 then
@@ -185,14 +216,15 @@ local function store_details(id, data)
             else
                 call('HSET', queue .. ':detail', field .. id, value)
             end
-            has_stored = true
+            has_stored, result = true, field == RESULT_PREFIX and value or nil
         end
         position = position + 4 + math.max(length, 0)
     end
-    return has_stored
+    return has_stored, result
 end
 
--- Stores the details of a job that leaves its stream, and returns its updated metadata.
+-- Stores the details of a job that leaves its stream, and returns its updated metadata and the
+-- operation's result.
 local function finish_delivery(settlement)
     local location = settlement.location
     local meta = decode_meta(settlement.meta, settlement.entry_id, settlement.delivery_count)
@@ -206,17 +238,39 @@ local function finish_delivery(settlement)
     if progress then
         call('HSET', queue .. ':detail', RESULT_PREFIX .. settlement.id, progress)
     end
-    if store_details(settlement.id, settlement.data) or progress then
+    local has_details, result = store_details(settlement.id, settlement.data)
+    if has_details or progress then
         meta.has_detail = true
     end
-    return meta
+    return meta, result
 end
 
-local function retain(settlement, meta, retention_ms)
+local function delete_coordinated(settlement)
+    local id, result = settlement.id, #settlement.data > 1 and settlement.data:sub(3) or nil
+    journal_change(queue, settlement.job, current_admission(settlement), 0, EVENT_DONE, 0, result)
+    release_unique_key(queue, settlement.unique_key, id)
+    if has_rescued_jobs then
+        call('HDEL', queue .. ':rescued', settlement.location)
+    end
+    completed.ids[#completed.ids + 1] = id
+    append_all(completed.details, {detail_fields(id)})
+end
+
+local function mark_started(settlement)
+    local admission = current_admission(settlement)
+    if admission > 0 and not has_flag(admission, ADMISSION_STARTED) then
+        allow_writes_at_maxmemory(queue)
+        call('HSET', queue .. ':delivery', STARTED_PREFIX .. settlement.location, 1)
+        journal_change(queue, settlement.job, admission, admission + ADMISSION_STARTED)
+    end
+end
+
+local function retain(settlement, meta, retention_ms, result)
     local id, expires_at, count = settlement.id, now + retention_ms, #retained.ids + 1
     local job = settlement.op == RETAIN and settlement.job or without_body(settlement.job)
     local record =
         encode_record(encode_meta(meta), settlement.priority, STATE_DONE, 0, expires_at, job)
+    journal_change(queue, job, current_admission(settlement), 0, EVENT_DONE, 0, result)
     release_unique_key(queue, settlement.unique_key, id)
     retained.ids[count] = id
     retained.records[2 * count - 1], retained.records[2 * count] = id, record
@@ -225,16 +279,40 @@ local function retain(settlement, meta, retention_ms)
     retained.first_expiry = math.min(retained.first_expiry, expires_at)
 end
 
+-- The job will become ready or blocked. If `admission` is not 0, it goes to the front of its group.
+local function unreserve(settlement, encoded_meta, admission)
+    settlement.meta = with_admission(encoded_meta, admission)
+    unreserved[#unreserved + 1] = settlement
+end
+
 local function retry(settlement, meta, delay_ms)
     -- A job with a cancel request skips the delay, so that a worker cancels it promptly.
     local cancel = cancel_request(queue, settlement.location, settlement.meta)
     meta.available_at = cancel > 0 and now or now + math.max(delay_ms, 0)
-    local store = meta.available_at > now and store_delayed or store_ready
-    store(queue, settlement.id, settlement.priority, encode_meta(meta, cancel), settlement.job,
-        meta.available_at)
+    local encoded_meta, admission = encode_meta(meta, cancel), current_admission(settlement)
+    local kept = has_flag(admission, ADMISSION_ORDERED) and ADMISSION_ORDERED or 0
+    if meta.available_at > now then
+        journal_change(queue, settlement.job, admission, kept)
+        store_delayed(queue, settlement.id, settlement.priority, with_admission(encoded_meta, kept),
+            settlement.job, meta.available_at)
+    elseif kept > 0 then
+        unreserve(settlement, encoded_meta, admission) -- blocking the job reports the change
+    else
+        journal_change(queue, settlement.job, admission, 0)
+        unreserve(settlement, encoded_meta, 0)
+    end
+end
+
+local function block(settlement, meta, group_size)
+    local cancel = cancel_request(queue, settlement.location, settlement.meta)
+    if group_size > 0 and not group_of(settlement.job) then
+        settlement.job = with_group(settlement.job, settlement.id, settlement.data:sub(-group_size))
+    end
+    unreserve(settlement, encode_meta(meta, cancel), current_admission(settlement))
 end
 
 local function mark_dead(settlement, meta, reason, retention_ms)
+    journal_change(queue, settlement.job, current_admission(settlement), 0, EVENT_DEAD, reason)
     release_unique_key(queue, settlement.unique_key, settlement.id)
     store_dead(queue, settlement.id, settlement.priority, encode_meta(meta), settlement.job, reason,
         now, retention_ms)
@@ -253,12 +331,16 @@ for _, settlement in ipairs(remaining) do
     elseif op == PROGRESS then
         allow_writes_at_maxmemory(queue)
         call('HSET', queue .. ':delivery', PROGRESS_PREFIX .. settlement.location, data:sub(2))
+    elseif op == STARTED then
+        mark_started(settlement)
+    elseif op == DELETE_COORDINATED then
+        delete_coordinated(settlement)
     elseif op == DELETE_WITH_KEY then
         call('HDEL', queue .. ':rescued', settlement.location)
         release_unique_key(queue, settlement.unique_key, id)
         delete_job_data(queue, id)
     else
-        local meta = finish_delivery(settlement)
+        local meta, result = finish_delivery(settlement)
         local operand = struct.unpack('<i8', data, OPERAND_START)
         if op == RETRY or op == MARK_DEAD then
             meta.counters = data:sub(COUNTERS_START, STRINGS_START - 1)
@@ -267,12 +349,20 @@ for _, settlement in ipairs(remaining) do
             retry(settlement, meta, operand)
         elseif op == MARK_DEAD then
             mark_dead(settlement, meta, operand % 256, math.floor(operand / 256))
+        elseif op == BLOCK then
+            block(settlement, meta, operand)
         else
-            retain(settlement, meta, operand)
+            retain(settlement, meta, operand, result)
         end
     end
 end
 
+make_ready_or_block(queue, unreserved)
+if #completed.ids > 0 then
+    remove_routes(unpack(completed.ids))
+    call('HDEL', queue .. ':ids', unpack(completed.ids))
+    call('HDEL', queue .. ':detail', unpack(completed.details))
+end
 if #retained.ids > 0 then
     call('HDEL', queue .. ':ids', unpack(retained.ids))
     call('HSET', queue .. ':jobs', unpack(retained.records))

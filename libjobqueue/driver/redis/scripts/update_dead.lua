@@ -13,6 +13,7 @@
 --- @include "includes/base"
 --- @include "includes/delete_job"
 --- @include "includes/job"
+--- @include "includes/journal"
 --- @include "includes/metadata"
 --- @include "includes/records"
 --- @include "includes/store_job"
@@ -36,7 +37,8 @@ local function retry(id, record)
         local meta = decode_meta(record.meta)
         reset_attempts(meta, now, now)
         delete_finished_record(queue, id)
-        store_ready(queue, id, record.priority, encode_meta(meta), record.job)
+        journal_change(queue, record.job, 0, 0, EVENT_RETRIED)
+        store_ready_or_blocked(queue, id, record.priority, encode_meta(meta), record.job)
         if unique_key then
             call('HSET', queue .. ':unique', unique_key, id)
         end
@@ -51,8 +53,7 @@ local function update(id)
     elseif is_retry then
         return retry(id, record)
     elseif not dry_run then
-        delete_finished_record(queue, id)
-        delete_job_data(queue, id)
+        delete_finished_job(queue, id)
     end
     return OK
 end

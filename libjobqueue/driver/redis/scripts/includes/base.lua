@@ -9,6 +9,7 @@ local call = redis.call
 
 -- Job states, as in jobq_record.state.
 local STATE_READY, STATE_DELAYED, STATE_RESERVED, STATE_DONE, STATE_DEAD = 0, 1, 2, 3, 4
+local STATE_BLOCKED = 5
 
 -- A time later than any other: the largest integer that a Lua number holds exactly.
 local NEVER = 9007199254740991
@@ -21,9 +22,19 @@ local PREFIX = KEYS[1]:match('^{[^:}]*') .. '}'
 -- key that ends in "!".
 local IS_CLUSTER = KEYS[#KEYS]:sub(-1) == '!'
 
+-- The clock is read once per script.
+local script_time
 local function current_time()
-    local time = call('TIME')
-    return time[1] * 1000 + math.floor(time[2] / 1000)
+    if not script_time then
+        local time = call('TIME')
+        script_time = time[1] * 1000 + math.floor(time[2] / 1000)
+    end
+    return script_time
+end
+
+-- `flag` is a power of two.
+local function has_flag(flags, flag)
+    return flags % (2 * flag) >= flag
 end
 
 -- At maxmemory Redis rejects a script only at its first write, and only if that command can
@@ -42,5 +53,15 @@ local function append_all(list, values)
     local length = #list
     for i = 1, #values do
         list[length + i] = values[i]
+    end
+end
+
+-- unpack() fails for about 8000 values. This number is even, so that it never splits a pair.
+local MAX_UNPACK = 4000
+
+-- Runs a command with list[first..last] as its arguments, in as many calls as necessary.
+local function call_in_chunks(command, key, list, first, last)
+    for start = first, last, MAX_UNPACK do
+        call(command, key, unpack(list, start, math.min(start + MAX_UNPACK - 1, last)))
     end
 end

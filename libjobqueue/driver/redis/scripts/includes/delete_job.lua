@@ -2,16 +2,28 @@
 --
 -- Deletes jobs and releases their unique keys. A successor is a job that waits for a running job to
 -- release its unique key. A location is "priority:entry id", the position of a job in the queue's
--- streams. A record is a delayed, done or dead job in the hash :jobs; ready and reserved jobs are
--- stream entries.
+-- streams. A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved
+-- jobs are stream entries.
 
 --- @include "includes/base"
+--- @include "includes/blocked"
 --- @include "includes/detail"
+--- @include "includes/journal"
 --- @include "includes/metadata"
 --- @include "includes/records"
 --- @include "includes/routes"
 --- @include "includes/store_job"
 --- @include "includes/streams"
+
+-- Deletes the record of a delayed or blocked job, and its index entry.
+local function delete_waiting_record(queue, id, record)
+    if record.state == STATE_BLOCKED then
+        call('ZREM', queue .. ':blocked', blocked_member(id, record))
+    else
+        call('ZREM', queue .. ':delayed', id)
+    end
+    call('HDEL', queue .. ':jobs', id)
+end
 
 -- Releases a unique key (which may be nil) if the job owns it or is waiting for it. A successor
 -- then becomes the owner, and is scheduled for its own due time.
@@ -36,9 +48,8 @@ local function release_unique_key(queue, unique_key, id)
     if due_at > current_time() then
         store_delayed(queue, successor, record.priority, record.meta, record.job, due_at)
     else
-        call('ZREM', queue .. ':delayed', successor)
-        call('HDEL', queue .. ':jobs', successor)
-        store_ready(queue, successor, record.priority, record.meta, record.job)
+        delete_waiting_record(queue, successor, record)
+        store_ready_or_blocked(queue, successor, record.priority, record.meta, record.job)
     end
 end
 
@@ -48,7 +59,7 @@ local function delete_entry(queue, location)
     call('XACK', queue .. ':p' .. priority, GROUP, entry_id)
     call('XDEL', queue .. ':p' .. priority, entry_id)
     call('HDEL', queue .. ':rescued', location)
-    call('HDEL', queue .. ':delivery', location, PROGRESS_PREFIX .. location)
+    call('HDEL', queue .. ':delivery', delivery_fields(location))
 end
 
 local function delete_finished_record(queue, id)
@@ -63,4 +74,14 @@ local function delete_job_data(queue, id)
     remove_routes(id)
     call('HDEL', queue .. ':ids', id)
     call('HDEL', queue .. ':detail', detail_fields(id))
+end
+
+-- Deletes a done or dead job completely.
+local function delete_finished_job(queue, id)
+    local dead_record = call('ZSCORE', queue .. ':dead', id) and read_record(queue, id)
+    delete_finished_record(queue, id)
+    delete_job_data(queue, id)
+    if dead_record then
+        journal_change(queue, dead_record.job, 0, 0, EVENT_DEAD_DELETED)
+    end
 end

@@ -7,6 +7,7 @@
 --              'r' .. job id    the result
 --   :delivery  location         the cancel request of a reserved job
 --              'p' .. location  the progress of a reserved job
+--              's' .. location  set once an admitted job has started (ADMISSION_STARTED)
 --
 -- A location is "priority:entry id", the position of a job in the queue's streams.
 
@@ -15,10 +16,15 @@
 --- @include "includes/metadata"
 
 local ERROR_PREFIX, HISTORY_PREFIX, RESULT_PREFIX, PROGRESS_PREFIX = 'e', 'h', 'r', 'p'
+local STARTED_PREFIX = 's'
 local MAX_HISTORY = 10
 
 local function detail_fields(id)
     return ERROR_PREFIX .. id, HISTORY_PREFIX .. id, RESULT_PREFIX .. id
+end
+
+local function delivery_fields(location)
+    return location, PROGRESS_PREFIX .. location, STARTED_PREFIX .. location
 end
 
 -- The history is a sequence of entries, each preceded by its 4-byte length.
@@ -40,8 +46,19 @@ end
 -- is in :delivery, or in the flags of the metadata if it was made during an earlier delivery.
 local function cancel_request(queue, location, encoded_meta)
     local while_reserved = tonumber(call('HGET', queue .. ':delivery', location) or 0)
-    local flags = encoded_meta:byte(1) or 0 -- 2 * cancel request, plus 1 if the job has details
-    return math.max(while_reserved, math.floor(flags / 2))
+    local flags = encoded_meta:byte(1) or 0 -- bits 1 and 2 are the cancel request
+    return math.max(while_reserved, math.floor(flags / 2) % 4)
+end
+
+-- Returns the metadata of a stream entry with its current admission flags. An entry cannot be
+-- changed, so ADMISSION_STARTED is stored separately.
+local function current_meta(queue, location, encoded_meta)
+    local admission = admission_of(encoded_meta)
+    if admission > 0 and not has_flag(admission, ADMISSION_STARTED) and
+        call('HEXISTS', queue .. ':delivery', STARTED_PREFIX .. location) == 1 then
+        return with_admission(encoded_meta, admission + ADMISSION_STARTED)
+    end
+    return encoded_meta
 end
 
 -- Returns the metadata of a redelivered entry. A job's first stream entry has no metadata and
@@ -57,5 +74,5 @@ local function redelivery_meta(queue, priority, entry_id, job, encoded_meta)
             return encode_meta(meta)
         end
     end
-    return encoded_meta
+    return current_meta(queue, priority .. ':' .. entry_id, encoded_meta)
 end

@@ -3,23 +3,26 @@
 -- Reads encoded jobs, which job.c writes. A job starts with these little-endian integers:
 --
 --   format (1 byte, always 1), flags (1), id length (1), name length (1), unique key length (2),
---   version (4), header length (4)
+--   version (4), header length (4), group length (1)
 --
--- The id, name, unique key, header and body follow.
+-- The id, name, unique key, group, header and body follow.
 
-local JOB_PREFIX, JOB_PREFIX_SIZE = '<BBBBI2I4I4', 14
-local FLAG_CUSTOM_ID, FLAG_BODY = 1, 8
+--- @include "includes/base"
 
--- Returns the positions at which the id, name, unique key and header end, or nil if the job is
--- malformed.
+local JOB_PREFIX, JOB_PREFIX_SIZE = '<BBBBI2I4I4B', 15
+local FLAG_CUSTOM_ID, FLAG_HEADER, FLAG_BODY, FLAG_GROUP, FLAG_JOURNALED = 1, 4, 8, 16, 32
+
+-- Returns the positions at which the id, name, unique key, group and header end, or nil if the job
+-- is malformed.
 local function field_ends(job)
     if #job >= JOB_PREFIX_SIZE then
-        local format, _, id_size, name_size, key_size, _, header_size =
+        local format, _, id_size, name_size, key_size, _, header_size, group_size =
             struct.unpack(JOB_PREFIX, job)
         local name_end = JOB_PREFIX_SIZE + id_size + name_size
-        local header_end = name_end + key_size + header_size
+        local group_end = name_end + key_size + group_size
+        local header_end = group_end + header_size
         if format == 1 and header_end <= #job then
-            return JOB_PREFIX_SIZE + id_size, name_end, name_end + key_size, header_end
+            return JOB_PREFIX_SIZE + id_size, name_end, name_end + key_size, group_end, header_end
         end
     end
 end
@@ -45,19 +48,49 @@ end
 
 -- Whether the application chose the id. Only such ids can collide with an existing job.
 local function has_custom_id(job)
-    return flags_of(job) % 2 == FLAG_CUSTOM_ID -- the lowest bit
+    return has_flag(flags_of(job), FLAG_CUSTOM_ID)
+end
+
+-- Whether the end of the job is reported in the queue's journal.
+local function is_journaled(job)
+    return has_flag(flags_of(job) or 0, FLAG_JOURNALED) and field_ends(job) ~= nil
+end
+
+-- Returns nil if the job has no group.
+local function group_of(job)
+    local _, _, key_end, group_end = field_ends(job)
+    return key_end and group_end > key_end and job:sub(key_end + 1, group_end) or nil
+end
+
+-- Returns nil if the job has no header. The job must be well-formed.
+local function header_of(job)
+    local _, _, _, group_end, header_end = field_ends(job)
+    return has_flag(flags_of(job), FLAG_HEADER) and job:sub(group_end + 1, header_end) or nil
+end
+
+-- Returns the job with the given group. A malformed job has no place for one, so it is first
+-- converted to the job that workers see: it is named "malformed", and its bytes are the body.
+local function with_group(job, id, group)
+    if not field_ends(job) then
+        local name = 'malformed'
+        job = struct.pack(JOB_PREFIX, 1, FLAG_BODY, #id, #name, 0, 1, 0, 0) .. id .. name .. job
+    end
+    local _, _, key_end, group_end = field_ends(job)
+    local flags = flags_of(job) + (has_flag(flags_of(job), FLAG_GROUP) and 0 or FLAG_GROUP)
+    return job:sub(1, 1) .. string.char(flags) .. job:sub(3, JOB_PREFIX_SIZE - 1) ..
+        string.char(#group) .. job:sub(JOB_PREFIX_SIZE + 1, key_end) .. group ..
+        job:sub(group_end + 1)
 end
 
 local function body_size(job)
-    local _, _, _, header_end = field_ends(job)
+    local _, _, _, _, header_end = field_ends(job)
     return #job - (header_end or 0)
 end
 
 local function without_body(job)
-    local _, _, _, header_end = field_ends(job)
-    if not header_end then
+    local _, _, _, _, header_end = field_ends(job)
+    if not header_end or not has_flag(flags_of(job), FLAG_BODY) then
         return job
     end
-    -- FLAG_BODY is the highest flag, so the remainder clears it.
-    return job:sub(1, 1) .. string.char(flags_of(job) % FLAG_BODY) .. job:sub(3, header_end)
+    return job:sub(1, 1) .. string.char(flags_of(job) - FLAG_BODY) .. job:sub(3, header_end)
 end

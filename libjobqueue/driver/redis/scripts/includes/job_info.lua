@@ -13,9 +13,9 @@
 --    9  expiry of its lease           19  progress or result
 --   10  encoded metadata
 --
--- A record is a delayed, done or dead job in the hash :jobs; ready and reserved jobs are stream
--- entries. The rescue counters are the counters that were updated when the job's lease expired (see
--- metadata.lua).
+-- A record is a delayed, blocked, done or dead job in the hash :jobs; ready and reserved jobs are
+-- stream entries. The rescue counters are the counters that were updated when the job's lease
+-- expired (see metadata.lua).
 --
 -- The parameter `source` has the fields `queue`, `name` (of the queue), `now` and `keys_only`,
 -- which omits the header, body and details.
@@ -29,8 +29,8 @@
 --- @include "includes/streams"
 
 local function visible_part(source, job)
-    local _, _, key_end = field_ends(job)
-    return source.keys_only and key_end and job:sub(1, key_end) or job
+    local _, _, _, group_end = field_ends(job)
+    return source.keys_only and group_end and job:sub(1, group_end) or job
 end
 
 -- A one-byte prefix distinguishes an empty value from an absent one.
@@ -57,7 +57,8 @@ local function entry_info(source, cursor, priority, entry_id, consumer, count, j
     local is_reserved = expires_at > source.now
     return {
         cursor, is_reserved and STATE_RESERVED or STATE_READY, source.name, id, priority, entry_id,
-        count, is_reserved and worker or '', expires_at, encoded_meta, 0, 0,
+        count, is_reserved and worker or '', expires_at,
+        current_meta(queue, location, encoded_meta), 0, 0,
         visible_part(source, job), call('HGET', queue .. ':rescued', location) or '',
         optional(last_error), history or '', call('HGET', queue .. ':delivery', location) or '', 0,
         optional(progress or result),
@@ -68,7 +69,7 @@ end
 local function record_info(source, cursor, id, record)
     local last_error, history, result = read_details(source, id)
     local state = record.state
-    local expires_at = state >= STATE_DONE and call('ZSCORE', source.queue .. ':expiry', id) or 0
+    local expires_at = not is_waiting(record) and call('ZSCORE', source.queue .. ':expiry', id) or 0
     if state == STATE_DELAYED and record.time ~= IS_SUCCESSOR and
         decode_meta(record.meta).available_at <= source.now then
         state = STATE_READY

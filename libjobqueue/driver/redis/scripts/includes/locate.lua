@@ -8,7 +8,7 @@
 --- @include "includes/streams"
 
 -- Returns the job's location: "priority:entry id" for a job in a stream, IN_RECORDS for a delayed,
--- done or dead job in the hash :jobs, or nil if it does not exist.
+-- blocked, done or dead job in the hash :jobs, or nil if it does not exist.
 local function locate(queue, id)
     local location = call('HGET', queue .. ':ids', id) or
         (call('HEXISTS', queue .. ':jobs', id) == 1 and IN_RECORDS)
@@ -35,7 +35,6 @@ local function is_id_in_use(queue, id)
     -- Redis enforces maxmemory only at a script's first write. The deletions below would therefore
     -- let a push store its jobs on a full server, so check the memory first.
     fail_at_maxmemory(queue)
-    delete_finished_record(queue, id)
-    delete_job_data(queue, id)
+    delete_finished_job(queue, id)
     return false
 end

@@ -1,24 +1,29 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Encodes and decodes the part of a job that changes between attempts. It consists of a flag byte
--- (1 has details, 2 soft cancel, 4 hard cancel) and twelve 8-byte little-endian integers:
+-- (1 has details, 2 soft cancel, 4 hard cancel, plus 8 times the admission flags) and thirteen
+-- 8-byte little-endian integers:
 --
---   deliveries, fence, enqueue time, deadline base, available time, and the counters: failures,
---   crashes, releases, stalls, exceptions, snoozes, start of the current snooze
+--   deliveries, fence, enqueue time, deadline base, available time, sequence number, and the
+--   counters: failures, crashes, releases, stalls, exceptions, snoozes, start of the current snooze
 --
 -- The fence is a delivery number that is never reset. Relative deadlines count from the deadline
 -- base. A stall is a delivery whose lease expired before the job started. A snooze is a
--- postponement because the worker had no handler for the job.
+-- postponement because the worker had no handler for the job. The sequence number orders the jobs
+-- of a group that have the same enqueue time. The admission flags (JOBQ_ADMISSION_*) record that
+-- the coordinator has allowed such a job to run.
 --
 -- A new ready job has no metadata (''), because its stream entry id contains the enqueue time.
 
-local META_PREFIX, META_PREFIX_SIZE, META_SIZE = '<Bi8i8i8i8i8', 41, 97
+local META_PREFIX, META_PREFIX_SIZE, META_SIZE = '<Bi8i8i8i8i8i8', 49, 105
 local ZERO_COUNTERS = string.rep('\0', META_SIZE - META_PREFIX_SIZE)
+local ADMISSION_ORDERED, ADMISSION_STARTED = 2, 8
 
-local function new_meta(enqueued_at, available_at)
+local function new_meta(enqueued_at, available_at, sequence)
     return {
         has_detail = false, deliveries = 0, fence = 0, enqueued_at = enqueued_at,
         deadline_base = enqueued_at, available_at = available_at, counters = ZERO_COUNTERS,
+        sequence = sequence or 0,
     }
 end
 
@@ -27,24 +32,40 @@ local function decode_meta(encoded, entry_id, delivery_count)
     local count = delivery_count or 0
     if encoded == '' then
         local enqueued_at = tonumber(entry_id:match('^%d+'))
-        local meta = new_meta(enqueued_at, enqueued_at)
+        local meta = new_meta(enqueued_at, enqueued_at, tonumber(entry_id:match('%d+$')))
         meta.deliveries, meta.fence = count, count
         return meta
     end
-    local flags, deliveries, fence, enqueued_at, deadline_base, available_at =
+    local flags, deliveries, fence, enqueued_at, deadline_base, available_at, sequence =
         struct.unpack(META_PREFIX, encoded)
     return {
         has_detail = flags % 2 == 1, deliveries = deliveries + count, fence = fence + count,
         enqueued_at = enqueued_at, deadline_base = deadline_base, available_at = available_at,
-        counters = encoded:sub(META_PREFIX_SIZE + 1),
+        sequence = sequence, counters = encoded:sub(META_PREFIX_SIZE + 1),
     }
 end
 
--- `cancel` is an optional cancel request to store with the job: 1 soft, 2 hard.
+-- `cancel` is an optional cancel request to store with the job: 1 soft, 2 hard. The admission flags
+-- of the result are 0.
 local function encode_meta(meta, cancel)
     local flags = (meta.has_detail and 1 or 0) + 2 * (cancel or 0)
     return struct.pack(META_PREFIX, flags, meta.deliveries, meta.fence, meta.enqueued_at,
-        meta.deadline_base, meta.available_at) .. meta.counters
+        meta.deadline_base, meta.available_at, meta.sequence) .. meta.counters
+end
+
+-- These functions read and change encoded metadata without decoding all of it.
+local function admission_of(encoded)
+    return math.floor((encoded:byte(1) or 0) / 8)
+end
+
+local function with_admission(encoded, admission)
+    return string.char(encoded:byte(1) % 8 + 8 * admission) .. encoded:sub(2)
+end
+
+local function admitted_meta(encoded, admission, now)
+    -- The available time is in bytes 34 to 41.
+    return with_admission(encoded:sub(1, 33), admission) .. struct.pack('<i8', now) ..
+        encoded:sub(42)
 end
 
 -- Gives a job a fresh set of attempts. The fence is kept, because it must never decrease.

@@ -12,13 +12,18 @@
 --   7  the encoded job
 
 --- @include "includes/base"
+--- @include "includes/blocked"
 --- @include "includes/job"
 --- @include "includes/locate"
 --- @include "includes/metadata"
 --- @include "includes/routes"
 --- @include "includes/store_job"
+--- @include "includes/streams"
 
 local ITEM_ARGS = 7
+
+-- The results of pushing an item. They must match push.c.
+local STORED, CONFLICT, REPLACED, ID_EXISTS, QUEUE_FULL, GUARD_FALSE = 0, 1, 2, 3, 4, 5
 
 local function read_item(first_arg)
     local queue, priority, id, due_at, delay, unique_key, job =
@@ -35,14 +40,44 @@ local function requested_due_time(item, now)
     return item.due_at > 0 and item.due_at or now + item.delay
 end
 
+local function has_duplicate_id(item)
+    if not has_custom_id(item.job) then
+        return false
+    end
+    if not IS_CLUSTER then -- on a Cluster the client has checked the other queues
+        for name in candidate_queues(item.id) do
+            if is_id_in_use(queue_key(name), item.id) then
+                return true
+            end
+        end
+    end
+    return is_id_in_use(item.queue, item.id)
+end
+
+-- Whether the item's queue has room for another job. Also creates the item's stream.
+local capacities = {}
+local function has_capacity(item)
+    local queue = item.queue
+    ensure_stream(queue, item.priority)
+    capacities[queue] = capacities[queue] or tonumber(call('GET', queue .. ':capacity') or 0)
+    return capacities[queue] == 0 or queue_size(queue) < capacities[queue]
+end
+
+local function encode_new_meta(item, now, due_at)
+    return encode_meta(new_meta(now, due_at, group_of(item.job) and next_sequence(item.queue)))
+end
+
 -- The stream of the item's priority must exist.
 local function store_item(item)
     local queue, id = item.queue, item.id
     local now = (item.due_at > 0 or item.delay > 0) and current_time()
     local due_at = now and requested_due_time(item, now)
     if now and due_at > now then
-        local encoded_meta = encode_meta(new_meta(now, due_at))
+        local encoded_meta = encode_new_meta(item, now, due_at)
         store_delayed(queue, id, item.priority, encoded_meta, item.job, due_at)
+    elseif group_of(item.job) then
+        item.meta = encode_new_meta(item, current_time(), current_time())
+        block_jobs(queue, {item})
     else
         call('HSET', queue .. ':ids', id, append_entry(queue, item.priority, item.job))
     end

@@ -1,22 +1,24 @@
 -- SPDX-License-Identifier: MIT
 --
--- Encodes and decodes records: the delayed, done and dead jobs in the hash :jobs. A record
+-- Encodes and decodes records: the delayed, blocked, done and dead jobs in the hash :jobs. A record
 -- consists of the metadata, priority (1 byte), state (1), reason of death (1), a time (8) and the
 -- job.
 --
 -- The time is when a dead job died or a done job expires. For a delayed job it is IS_SUCCESSOR if
--- the job is waiting for a running job to release its unique key, and otherwise 0.
+-- the job is waiting for a running job to release its unique key, and otherwise 0. For a blocked
+-- job it is GOES_FIRST if the job is ahead of the rest of its group, and otherwise 0.
 
 --- @include "includes/base"
 --- @include "includes/metadata"
 
-local RECORD_FIELDS, RECORD_PREFIX_SIZE = '<BBBi8', 108
-local IS_SUCCESSOR = 1
+local RECORD_FIELDS, RECORD_PREFIX_SIZE = '<BBBi8', 116
+local IS_SUCCESSOR, GOES_FIRST = 1, 1
 
 -- The location of a job that is a record. Other jobs are at "priority:entry id" in a stream.
 local IN_RECORDS = 'r'
 
--- The sorted set that indexes the records of each state.
+-- The sorted set that indexes the records of each state by id. Blocked jobs have another kind of
+-- index (includes/blocked.lua).
 local INDEX_OF_STATE = {
     [STATE_DELAYED] = ':delayed', [STATE_DONE] = ':expiry', [STATE_DEAD] = ':dead',
 }
@@ -39,6 +41,10 @@ local function decode_record(encoded)
         meta = encoded:sub(1, META_SIZE), priority = priority, state = state, reason = reason,
         time = time, job = encoded:sub(RECORD_PREFIX_SIZE + 1),
     }
+end
+
+local function is_waiting(record)
+    return record.state == STATE_DELAYED or record.state == STATE_BLOCKED
 end
 
 local function read_record(queue, id)

@@ -1,10 +1,12 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Stores a job in a given state. `encoded_meta` and `job` are in their stored formats. Ready jobs
--- are appended to a stream; delayed, done and dead jobs are records in the hash :jobs. A location
--- is "priority:entry id", the position of a job in the queue's streams.
+-- are appended to a stream; delayed, blocked, done and dead jobs are records in the hash :jobs. A
+-- location is "priority:entry id", the position of a job in the queue's streams.
 
 --- @include "includes/base"
+--- @include "includes/blocked"
+--- @include "includes/job"
 --- @include "includes/notify"
 --- @include "includes/records"
 --- @include "includes/routes"
@@ -13,15 +15,27 @@
 
 local LARGE_JOB_SIZE = 16384 -- must match push.c
 
+-- Also adds the queue to the store-wide list of queues. On a Cluster the client has done that.
+local function store_priorities(queue, digits)
+    call('SET', queue .. ':priorities', digits)
+    if not IS_CLUSTER then
+        register_queue(queue_name(queue))
+    end
+end
+
+local checked_streams = {}
+
 -- Creates the stream of a priority, with its consumer group, on first use.
 local function ensure_stream(queue, priority)
+    local stream = queue .. ':p' .. priority
+    if checked_streams[stream] then
+        return
+    end
+    checked_streams[stream] = true
     local digits = call('GET', queue .. ':priorities') or ''
     if not digits:find(priority, 1, true) then
-        try_call('XGROUP', 'CREATE', queue .. ':p' .. priority, GROUP, '0', 'MKSTREAM')
-        call('SET', queue .. ':priorities', digits .. priority)
-        if not IS_CLUSTER then
-            register_queue(queue_name(queue))
-        end
+        try_call('XGROUP', 'CREATE', stream, GROUP, '0', 'MKSTREAM')
+        store_priorities(queue, digits .. priority)
     end
 end
 
@@ -35,9 +49,26 @@ local function append_entry(queue, priority, job, ...)
     return priority .. ':' .. entry_id
 end
 
-local function store_ready(queue, id, priority, encoded_meta, job)
-    ensure_stream(queue, priority)
-    call('HSET', queue .. ':ids', id, append_entry(queue, priority, job, 'm', encoded_meta))
+-- Makes up to 1000 jobs ready. Those that have a group become blocked instead: they wait until the
+-- coordinator admits them. Each job is a table with the fields `id`, `priority`, `meta` (encoded)
+-- and `job`.
+local function make_ready_or_block(queue, records)
+    local ids_and_locations, grouped = {}, {}
+    for _, record in ipairs(records) do
+        if group_of(record.job) then
+            grouped[#grouped + 1] = record
+        else
+            ensure_stream(queue, record.priority)
+            append_all(ids_and_locations,
+                {record.id, append_entry(queue, record.priority, record.job, 'm', record.meta)})
+        end
+    end
+    call_in_chunks('HSET', queue .. ':ids', ids_and_locations, 1, #ids_and_locations)
+    block_jobs(queue, grouped)
+end
+
+local function store_ready_or_blocked(queue, id, priority, encoded_meta, job)
+    make_ready_or_block(queue, {{id = id, priority = priority, meta = encoded_meta, job = job}})
 end
 
 local function store_record(queue, id, ...)

@@ -123,7 +123,8 @@ end
 
 -- Returns the number of jobs that count towards the queue's capacity.
 local function queue_size(queue)
-    local size = call('ZCARD', queue .. ':delayed') + call('ZCARD', queue .. ':dead')
+    local size = call('ZCARD', queue .. ':delayed') + call('ZCARD', queue .. ':blocked') +
+        call('ZCARD', queue .. ':dead')
     for _, priority in ipairs(priorities(queue)) do
         size = size + call('XLEN', queue .. ':p' .. priority)
     end

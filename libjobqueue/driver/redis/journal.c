@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decodes a queue's journal, from which the coordinator learns what has happened to jobs. An
+ * arrival is an entry that counts the jobs of a group that have become blocked.
+ * scripts/includes/journal.lua writes the journal and describes its format.
+ *
+ * The position of an entry is its id in the stream :journal. An arrival needs no position, because
+ * there is at most one per group.
+ */
+#include "driver/redis/redis.h"
+#include "util/error.h"
+
+/* Offsets in an encoded entry, and the size of a string's length. */
+enum { COUNT_AT = 5, MARK_AT = 9, STRINGS_AT = 17, LENGTH_SIZE = 4 };
+
+/* Points the entry's strings into `encoded`. Returns false if that is truncated. */
+static bool decode_entry(jobq_slice encoded, jobq_journal_entry *entry)
+{
+    jobq_slice *const strings[] = {&entry->group, &entry->id, &entry->header, &entry->data};
+    const uint8_t *p = encoded.p;
+    size_t offset = STRINGS_AT;
+
+    if (encoded.n < STRINGS_AT)
+        return false;
+    entry->kind = p[0];
+    entry->old_admission = p[1];
+    entry->new_admission = p[2];
+    entry->event = p[3];
+    entry->reason = p[4];
+    entry->count = (int64_t)jobq__redis_read_le(p + COUNT_AT, 4);
+    entry->mark = (int64_t)jobq__redis_read_le(p + MARK_AT, 8);
+    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++) {
+        uint64_t length;
+
+        if (encoded.n - offset < LENGTH_SIZE)
+            return false;
+        length = jobq__redis_read_le(p + offset, LENGTH_SIZE);
+        offset += LENGTH_SIZE;
+        if (length == UINT32_MAX) /* absent */
+            continue;
+        if (length > encoded.n - offset)
+            return false;
+        *strings[i] = jobq__slice(p + offset, (size_t)length);
+        offset += (size_t)length;
+    }
+    return true;
+}
+
+static int read_entry(rds_store *store, rds_iter *iter, jobq_batch *out, jobq_journal_entry *entry)
+{
+    const jobq_slice entry_id = jobq__redis_next_string(iter);
+    jobq_slice encoded = jobq__redis_next_string(iter);
+    rds_entry_id position;
+
+    encoded = jobq_batch_copy(out, encoded.p, encoded.n);
+    if (!encoded.p)
+        return jobq__error_nomem();
+    if (!jobq__redis_parse_entry_id(entry_id, &position) || !decode_entry(encoded, entry))
+        return jobq__redis_protocol_error(store);
+    entry->position[0] = (int64_t)position.ms;
+    entry->position[1] = (int64_t)position.seq;
+    return 0;
+}
+
+static int read_arrival(rds_iter *iter, jobq_batch *out, jobq_journal_entry *arrival)
+{
+    const jobq_slice group = jobq__redis_next_string(iter);
+
+    arrival->kind = JOBQ_JOURNAL_ARRIVAL;
+    arrival->group = jobq_batch_copy(out, group.p, group.n);
+    arrival->count = jobq__redis_next_int(iter);
+    return arrival->group.p ? 0 : jobq__error_nomem();
+}
+
+int jobq__redis_read_journal(rds_store *store, const rds_reply *entries, const rds_reply *arrivals,
+                             jobq_kv_read *params)
+{
+    const size_t entry_count = entries->count / 2, arrival_count = arrivals->count / 2;
+    rds_iter entry_iter = {entries, 0}, arrival_iter = {arrivals, 0};
+    jobq_journal_entry *all;
+    int rc = 0;
+
+    if (entry_count + arrival_count == 0)
+        return 0;
+    all = jobq_batch_alloc(params->out, (entry_count + arrival_count) * sizeof(*all));
+    if (!all)
+        return jobq__error_nomem();
+    params->entries = all;
+    params->entry_count = entry_count;
+    params->arrivals = all + entry_count;
+    params->arrival_count = arrival_count;
+    for (size_t i = 0; i < entry_count && rc == 0; i++)
+        rc = read_entry(store, &entry_iter, params->out, &params->entries[i]);
+    for (size_t i = 0; i < arrival_count && rc == 0; i++)
+        rc = read_arrival(&arrival_iter, params->out, &params->arrivals[i]);
+    return rc;
+}
+
+void jobq__redis_add_journal_deletions(rds_conn *conn, const jobq_kv_commit *commit)
+{
+    jobq__redis_add_int(conn, (int64_t)commit->entry_count);
+    for (size_t i = 0; i < commit->entry_count; i++) {
+        const int64_t *position = commit->entries[i].position;
+
+        jobq__redis_add_entry_id(conn,
+                                 (rds_entry_id){(uint64_t)position[0], (uint64_t)position[1]});
+    }
+    jobq__redis_add_int(conn, 2 * (int64_t)commit->arrival_count);
+    for (size_t i = 0; i < commit->arrival_count; i++) {
+        jobq__redis_add_slice(conn, commit->arrivals[i].group);
+        jobq__redis_add_int(conn, commit->arrivals[i].count);
+    }
+}

@@ -1,0 +1,273 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Reads and commits the coordinator's data of a queue (doc/internals/coordination.md), with one
+ * script call each. kv_read.lua and kv_commit.lua list the arguments and the replies. The claim is
+ * the right to commit, which one process has at a time. An admission makes blocked jobs ready.
+ */
+#include "driver/redis/redis.h"
+#include "util/error.h"
+
+jobq_queue_status jobq__redis_next_status(rds_iter *iter)
+{
+    jobq_queue_status status = {.reported = true};
+
+    status.flags = (uint8_t)jobq__redis_next_int(iter);
+    status.due_at_ms = jobq__redis_next_int(iter);
+    status.claimed_until_ms = jobq__redis_next_int(iter);
+    return status;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* Positions in the reply of kv_read.lua, after the time, the wake-up time and the flags. */
+enum { VALUES = 3, RANGES, ENTRIES, ARRIVALS, READ_REPLY_SIZE };
+
+static void add_read_script(rds_store *store, const jobq_kv_read *params)
+{
+    rds_conn *conn = &store->conn;
+
+    jobq__redis_begin_script(store, RDS_SCRIPT_KV_READ, &params->queue, 1,
+                             8 + 3 * params->range_count + params->key_count);
+    jobq__redis_add_int(conn, params->claim);
+    jobq__redis_add_int(conn, params->claim_ms);
+    jobq__redis_add_int(conn, params->force);
+    jobq__redis_add_int(conn, (int64_t)params->max_entries);
+    jobq__redis_add_int(conn, (int64_t)params->max_arrivals);
+    jobq__redis_add_slice(conn, params->arrivals_after);
+    jobq__redis_add_int(conn,
+                        params->max_bytes < INT32_MAX ? (int64_t)params->max_bytes : INT32_MAX);
+    jobq__redis_add_int(conn, (int64_t)params->range_count);
+    for (size_t i = 0; i < params->range_count; i++) {
+        jobq__redis_add_slice(conn, params->ranges[i].from);
+        jobq__redis_add_slice(conn, params->ranges[i].to);
+        jobq__redis_add_int(conn, (int64_t)params->ranges[i].limit);
+    }
+    for (size_t i = 0; i < params->key_count; i++)
+        jobq__redis_add_slice(conn, params->keys[i].key);
+}
+
+/* A nil reply becomes an absent slice. */
+static int copy_string(jobq_batch *out, const rds_reply *reply, jobq_slice *to)
+{
+    return jobq__batch_copy_slice(out, to, jobq__slice(reply->p, reply->n)) ? 0
+                                                                            : jobq__error_nomem();
+}
+
+static int read_range(const rds_reply *reply, jobq_batch *out, jobq_kv_range *range)
+{
+    rds_iter iter = {reply, 0};
+    int rc = 0;
+
+    range->more = jobq__redis_next_int(&iter) != 0;
+    range->count = reply->count > 0 ? (reply->count - 1) / 2 : 0;
+    range->items = jobq_batch_alloc(out, (range->count + 1) * sizeof(*range->items));
+    if (!range->items)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < range->count && rc == 0; i++) {
+        rc = copy_string(out, reply->item[1 + 2 * i], &range->items[i].key);
+        rc = rc ? rc : copy_string(out, reply->item[2 + 2 * i], &range->items[i].value);
+    }
+    return rc;
+}
+
+static int read_data(rds_store *store, const rds_reply *reply, jobq_kv_read *params)
+{
+    rds_reply *const *parts = reply->item;
+    int rc = 0;
+
+    if (reply->count != READ_REPLY_SIZE || parts[VALUES]->count != params->key_count ||
+        parts[RANGES]->count != params->range_count)
+        return jobq__redis_protocol_error(store);
+    for (size_t i = 0; i < params->key_count && rc == 0; i++)
+        rc = copy_string(params->out, parts[VALUES]->item[i], &params->keys[i].value);
+    for (size_t i = 0; i < params->range_count && rc == 0; i++)
+        rc = read_range(parts[RANGES]->item[i], params->out, &params->ranges[i]);
+    return rc ? rc : jobq__redis_read_journal(store, parts[ENTRIES], parts[ARRIVALS], params);
+}
+
+int jobq__redis_kv_read(void *handle, jobq_kv_read *params)
+{
+    rds_store *store = handle;
+    rds_iter iter;
+    int rc = jobq__redis_begin_operation(store);
+
+    if (rc < 0)
+        return rc;
+    add_read_script(store, params);
+    /* If the reply is lost after the claim was taken, the claim simply expires. */
+    rc = jobq__redis_call_array(store, &iter, RDS_IDEMPOTENT);
+    if (rc != 0)
+        return rc;
+    params->now_ms = jobq__redis_next_int(&iter);
+    params->busy = iter.array->count == 1;
+    params->entry_count = params->arrival_count = 0;
+    if (params->busy)
+        return 0;
+    params->wake_at_ms = jobq__redis_next_int(&iter);
+    params->flags = (uint8_t)jobq__redis_next_int(&iter);
+    return read_data(store, iter.array, params);
+}
+
+/* ---- committing ------------------------------------------------------------------------------ */
+
+enum { COMMITTED, CLAIM_LOST, DOES_NOT_FIT }; /* the results of kv_commit.lua */
+enum { PUSH_RESULTS = 5, COMMIT_REPLY_SIZE }; /* positions in its reply */
+enum { FIXED_ARGS = 5, LIST_COUNT = 7, PUSH_ARGS = RDS_ITEM_ARGS + 1, ADMISSION_ARGS = 4 };
+
+static size_t count_deletions(const jobq_kv_commit *commit)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < commit->write_count; i++)
+        count += !commit->writes[i].value.p;
+    return count;
+}
+
+static void add_writes(rds_conn *conn, const jobq_kv_commit *commit, size_t deletions)
+{
+    jobq__redis_add_int(conn, 2 * (int64_t)(commit->write_count - deletions));
+    for (size_t i = 0; i < commit->write_count; i++)
+        if (commit->writes[i].value.p) {
+            jobq__redis_add_slice(conn, commit->writes[i].key);
+            jobq__redis_add_slice(conn, commit->writes[i].value);
+        }
+    jobq__redis_add_int(conn, (int64_t)deletions);
+    for (size_t i = 0; i < commit->write_count; i++)
+        if (!commit->writes[i].value.p)
+            jobq__redis_add_slice(conn, commit->writes[i].key);
+}
+
+static void add_admission(rds_store *store, const jobq_admission *admission)
+{
+    jobq__redis_add_slice(&store->conn, admission->group);
+    jobq__redis_add_int(&store->conn, admission->count);
+    jobq__redis_add_int(&store->conn, admission->flags);
+    jobq__redis_write_le(jobq__redis_scratch(store), (uint64_t)admission->mark, 8);
+    jobq__redis_add_buf(&store->conn, &store->scratch);
+}
+
+static void add_commit_script(rds_store *store, const jobq_kv_commit *commit, bool registered)
+{
+    const size_t deletions = count_deletions(commit);
+    rds_conn *conn = &store->conn;
+
+    jobq__redis_begin_script(store, RDS_SCRIPT_KV_COMMIT, &commit->queue, 1,
+                             FIXED_ARGS + LIST_COUNT + 2 * commit->write_count - deletions +
+                                 commit->entry_count + 2 * commit->arrival_count +
+                                 commit->message_count + PUSH_ARGS * commit->push_count +
+                                 ADMISSION_ARGS * commit->admission_count);
+    jobq__redis_add_int(conn, commit->claim);
+    jobq__redis_add_int(conn, commit->wake_at_ms);
+    jobq__redis_add_int(conn, commit->flags);
+    jobq__redis_add_int(conn, commit->must_fit);
+    jobq__redis_add_int(conn, registered);
+    add_writes(conn, commit, deletions);
+    jobq__redis_add_journal_deletions(conn, commit);
+    jobq__redis_add_int(conn, (int64_t)commit->message_count);
+    for (size_t i = 0; i < commit->message_count; i++)
+        jobq__redis_add_slice(conn, commit->messages[i]);
+    jobq__redis_add_int(conn, PUSH_ARGS * (int64_t)commit->push_count);
+    for (size_t i = 0; i < commit->push_count; i++) {
+        jobq__redis_add_item(store, &commit->pushes[i], /* may_replace */ false);
+        jobq__redis_add_int(conn, commit->pushes[i].ignore_capacity);
+    }
+    jobq__redis_add_int(conn, ADMISSION_ARGS * (int64_t)commit->admission_count);
+    for (size_t i = 0; i < commit->admission_count; i++)
+        add_admission(store, &commit->admissions[i]);
+}
+
+static int read_push_results(rds_store *store, const rds_reply *reply, jobq_kv_commit *commit)
+{
+    jobq_push **items = RDS_NEW_ARRAY(store, jobq_push *, commit->push_count);
+
+    if (!items)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < commit->push_count; i++) {
+        items[i] = &commit->pushes[i];
+        items[i]->result = 0;
+    }
+    return jobq__redis_read_push_results(store, reply, items, commit->push_count);
+}
+
+static int read_commit_reply(rds_store *store, const rds_reply *reply, jobq_kv_commit *commit)
+{
+    rds_iter iter = {reply, 0};
+    int64_t result;
+
+    if (reply->type == RDS_ERROR)
+        return jobq__redis_reply_error(store, reply);
+    if (reply->type == RDS_NIL)
+        return RDS_NOT_STORED;
+    commit->now_ms = jobq__redis_next_int(&iter);
+    result = jobq__redis_next_int(&iter);
+    if (result != COMMITTED) {
+        commit->result = result == CLAIM_LOST ? JOBQ_COMMIT_CLAIM_LOST : JOBQ_EFULL;
+        return 0;
+    }
+    if (reply->count != COMMIT_REPLY_SIZE)
+        return jobq__redis_protocol_error(store);
+    commit->result = 0;
+    commit->status = jobq__redis_next_status(&iter);
+    return read_push_results(store, reply->item[PUSH_RESULTS], commit);
+}
+
+static bool has_delayed_pushes(const jobq_kv_commit *commit)
+{
+    for (size_t i = 0; i < commit->push_count; i++)
+        if (commit->pushes[i].at_ms > 0 || commit->pushes[i].delay_ms > 0)
+            return true;
+    return false;
+}
+
+static int run_commit(rds_store *store, jobq_kv_commit *commit, bool registered)
+{
+    rds_reply *replies[2];
+    int rc;
+
+    add_commit_script(store, commit, registered);
+    if (store->cluster && has_delayed_pushes(commit))
+        jobq__redis_schedule_maintenance(store, commit->queue);
+    rc = jobq__redis_round_trip(store, replies, store->conn.commands, RDS_NOT_IDEMPOTENT);
+    return rc ? rc : read_commit_reply(store, replies[0], commit);
+}
+
+/* A job id that lacks the hash of its queue's name needs a route (routes.c). */
+static bool needs_routes(const jobq_kv_commit *commit)
+{
+    for (size_t i = 0; i < commit->push_count; i++)
+        if (!jobq__id_has_queue_tag(commit->pushes[i].id, commit->queue))
+            return true;
+    return false;
+}
+
+/* On a Cluster the script cannot write the store-wide keys that list the queues and the routes. */
+static int register_and_commit(rds_store *store, jobq_kv_commit *commit)
+{
+    int rc;
+
+    jobq__redis_begin_register(store, 1 + commit->push_count);
+    jobq__redis_add_registration(store, commit->queue, jobq__slice(NULL, 0));
+    for (size_t i = 0; i < commit->push_count; i++)
+        jobq__redis_add_registration(store, commit->queue, commit->pushes[i].id);
+    rc = jobq__redis_flush(store, NULL, RDS_IDEMPOTENT);
+    rc = rc ? rc : run_commit(store, commit, /* registered */ true);
+    return rc == RDS_NOT_STORED ? jobq__redis_protocol_error(store) : rc;
+}
+
+int jobq__redis_kv_commit(void *handle, jobq_kv_commit *commit)
+{
+    rds_store *store = handle;
+    int rc = jobq__redis_begin_operation(store);
+
+    if (rc < 0)
+        return rc;
+    rc = store->cluster && needs_routes(commit) ? RDS_NOT_STORED
+                                                : run_commit(store, commit, /* registered */ false);
+    if (rc == RDS_NOT_STORED)
+        rc = register_and_commit(store, commit);
+    /* Rounds do not wait, so that workers continue while a replica is down. A round that a failover
+     * loses is run again, because the journal entries and timers that caused it reappear. */
+    if (rc == 0 && commit->result == 0 && commit->claim == 0 && store->wait_replicas > 0)
+        return jobq__redis_wait_for_replicas(store, commit->queue);
+    return rc;
+}

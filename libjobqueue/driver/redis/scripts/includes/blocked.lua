@@ -1,0 +1,76 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Stores blocked jobs: jobs of a group that wait until the coordinator admits them. They are
+-- records in the hash :jobs. The sorted set :blocked indexes them for all groups. Its scores are 0,
+-- so Redis orders the members by their bytes. A member consists of:
+--
+--   group, a NUL byte, 0 for a job that goes first or else 1, 9 minus the priority (1 byte each),
+--   available time, enqueue time, sequence number (8 bytes each, big-endian), job id
+--
+-- A member can be computed from the job's record.
+
+--- @include "includes/base"
+--- @include "includes/job"
+--- @include "includes/journal"
+--- @include "includes/metadata"
+--- @include "includes/records"
+
+local ORDER_FIELDS, ORDER_SIZE = '>BBBi8i8i8', 27
+
+local function blocked_member(id, record)
+    local _, _, _, enqueued_at, _, available_at, sequence = struct.unpack(META_PREFIX, record.meta)
+    return (group_of(record.job) or '') .. struct.pack(ORDER_FIELDS, 0,
+        record.time == GOES_FIRST and 0 or 1, 9 - record.priority, available_at, enqueued_at,
+        sequence) .. id
+end
+
+local function id_of_member(member)
+    return member:sub((member:find('\0', 1, true) or 1) + ORDER_SIZE)
+end
+
+-- Whether a member of :blocked is the current one for a record.
+local function is_member_of(member, id, record)
+    return record.state == STATE_BLOCKED and blocked_member(id, record) == member
+end
+
+-- Returns the bounds of a group's members for ZRANGE BYLEX.
+local function group_bounds(group)
+    return '[' .. group .. '\0', '(' .. group .. '\1'
+end
+
+-- Blocks up to 1000 jobs, each a table with the fields `id`, `priority`, `meta` (encoded) and
+-- `job`. A job that still has admission flags loses them and goes to the front of its group.
+local function block_jobs(queue, records)
+    local ids, fields, members, arrivals = {}, {}, {}, {}
+    for i, record in ipairs(records) do
+        local id, group, admission = record.id, group_of(record.job), admission_of(record.meta)
+        record.time = admission > 0 and GOES_FIRST or 0
+        if admission > 0 then
+            journal_change(queue, record.job, admission, 0)
+            record.meta = with_admission(record.meta, 0)
+        end
+        ids[i], arrivals[group] = id, (arrivals[group] or 0) + 1
+        fields[2 * i - 1], fields[2 * i] = id,
+            encode_record(record.meta, record.priority, STATE_BLOCKED, 0, record.time, record.job)
+        members[2 * i - 1], members[2 * i] = '0', blocked_member(id, record)
+    end
+    if #ids == 0 then
+        return
+    end
+    call('HSET', queue .. ':jobs', unpack(fields))
+    call('ZADD', queue .. ':blocked', unpack(members))
+    call('HDEL', queue .. ':ids', unpack(ids))
+    for group, count in pairs(arrivals) do
+        journal_arrival(queue, group, count)
+    end
+end
+
+local last_sequence = {} -- by queue
+
+-- Returns a number that orders the jobs of a group that are pushed within one millisecond. A script
+-- stores at most 1000 jobs, so it allocates all the numbers that it may need at once.
+local function next_sequence(queue)
+    last_sequence[queue] =
+        (last_sequence[queue] or call('HINCRBY', queue .. ':coordinator', 'sequence', 1000)) + 1
+    return last_sequence[queue]
+end

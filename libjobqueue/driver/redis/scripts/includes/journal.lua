@@ -1,0 +1,81 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Writes a queue's journal, from which the coordinator learns what has happened to jobs
+-- (doc/internals/coordination.md). An arrival says that jobs of a group have become blocked.
+-- Arrivals are merged per group: the hash :arrival_counts has their numbers, and the sorted set
+-- :arrivals orders the groups by name. All other entries are in the stream :journal.
+--
+-- An entry of that stream has one field, which journal.c decodes:
+--
+--   kind, old and new admission flags, event, reason (1 byte each), count (4), mark (8)
+--
+-- The group, job id, header and data follow. Each is preceded by its 4-byte length, which is -1 if
+-- it is absent. Integers are little-endian.
+
+--- @include "includes/base"
+--- @include "includes/job"
+--- @include "includes/notify"
+
+-- The values of jobq_journal_kind and jobq_job_event.
+local KIND_CHANGE, KIND_SHORTFALL, KIND_MESSAGE = 1, 2, 3
+local EVENT_DONE, EVENT_DEAD, EVENT_CLEARED, EVENT_RETRIED, EVENT_DEAD_DELETED = 1, 2, 3, 4, 5
+
+local ENTRY_PREFIX, NO_MARK, ABSENT = '<BBBBBi4', '\0\0\0\0\0\0\0\0', '\255\255\255\255'
+
+-- One worker handles all entries of a script in one round, so only the first entry wakes a worker.
+local needs_no_wakeup = {} -- by queue
+
+-- For scripts whose caller runs the next round itself, or that wake a worker themselves.
+local function skip_journal_wakeup(queue)
+    needs_no_wakeup[queue] = true
+end
+
+local function wake_for_journal(queue)
+    if not needs_no_wakeup[queue] then
+        needs_no_wakeup[queue] = true
+        wake_worker(queue, 'ready')
+    end
+end
+
+local function with_length(value)
+    return value and struct.pack('<i4', #value) .. value or ABSENT
+end
+
+local function append_to_journal(queue, entry)
+    call('XADD', queue .. ':journal', '*', 'e', entry)
+    wake_for_journal(queue)
+end
+
+local function journal_arrival(queue, group, count)
+    call('HINCRBY', queue .. ':arrival_counts', group, count)
+    call('ZADD', queue .. ':arrivals', 0, group)
+    wake_for_journal(queue)
+end
+
+-- Reports new admission flags, an event, or both. `event`, `reason` and `data` are optional, and
+-- count only for a journaled job. Writes nothing if there is nothing to report.
+local function journal_change(queue, job, old_admission, new_admission, event, reason, data)
+    local id, header
+    if event and is_journaled(job) then
+        id, header = id_and_key(job), header_of(job)
+    elseif old_admission ~= new_admission then
+        event, reason, data = 0, 0, nil
+    else
+        return
+    end
+    local prefix =
+        struct.pack(ENTRY_PREFIX, KIND_CHANGE, old_admission, new_admission, event, reason or 0, 0)
+    append_to_journal(queue, prefix .. NO_MARK .. with_length(group_of(job)) .. with_length(id) ..
+        with_length(header) .. with_length(data))
+end
+
+-- `mark` is a string of 8 bytes, because a Lua number cannot hold 64 bits.
+local function journal_shortfall(queue, group, admission, count, mark)
+    append_to_journal(queue, struct.pack(ENTRY_PREFIX, KIND_SHORTFALL, admission, 0, 0, 0, count) ..
+        mark .. with_length(group) .. ABSENT .. ABSENT .. ABSENT)
+end
+
+local function journal_message(queue, message)
+    append_to_journal(queue, struct.pack(ENTRY_PREFIX, KIND_MESSAGE, 0, 0, 0, 0, 0) .. NO_MARK ..
+        ABSENT .. ABSENT .. ABSENT .. with_length(message))
+end

@@ -1,0 +1,225 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Applies the coordinator's changes to one queue (doc/internals/coordination.md). Redis cannot roll
+-- back, so everything that can reject the commit is checked before the first write. The claim is
+-- the right to commit, which kv_read.lua grants. To admit a blocked job is to make it ready.
+--
+--   KEYS[1]    "{prefix:queue}", the start of the queue's key names
+--   ARGV[1]    claim token (0: none)
+--   ARGV[2]    wake-up time (0: never)
+--   ARGV[3]    the queue's flags
+--   ARGV[4]    1 if the pushes must fit into the queue's capacity
+--   ARGV[5]    1 if the client has registered the queue (routes.c); ignored on a single server
+--   ARGV[6..]  seven lists, each preceded by its number of arguments:
+--                - keys to write: key, value
+--                - keys to delete
+--                - journal entries to delete: stream entry id
+--                - arrivals to delete: group, count
+--                - messages
+--                - pushes: a push item (includes/push_item.lua), 1 to ignore the capacity
+--                - admissions: group, number of jobs, admission flags, mark (8 bytes)
+--
+-- Returns nil if the queue must be registered first. Otherwise returns a list:
+--   - the current time
+--   - COMMITTED, CLAIM_LOST or DOES_NOT_FIT; the remaining values follow only after COMMITTED
+--   - the queue's flags, its due time and the end of its claim (includes/queue_status.lua)
+--   - the results of the pushes, as push_checked.lua returns them
+
+--- @include "includes/base"
+--- @include "includes/blocked"
+--- @include "includes/journal"
+--- @include "includes/metadata"
+--- @include "includes/notify"
+--- @include "includes/push_item"
+--- @include "includes/queue_status"
+--- @include "includes/records"
+--- @include "includes/routes"
+--- @include "includes/store_job"
+--- @include "includes/streams"
+
+local COMMITTED, CLAIM_LOST, DOES_NOT_FIT = 0, 1, 2
+local queue, token, wake_at, flags = KEYS[1], ARGV[1], ARGV[2], ARGV[3]
+local must_fit, is_registered, next_arg = ARGV[4] == '1', ARGV[5] == '1', 6
+local state_key, has_claim, now = queue .. ':coordinator', token ~= '0', current_time()
+
+-- Returns the positions in ARGV at which the next list starts and ends.
+local function next_list()
+    local list = {first = next_arg + 1, last = next_arg + tonumber(ARGV[next_arg])}
+    next_arg = list.last + 1
+    return list
+end
+
+local function is_empty(list)
+    return list.first > list.last
+end
+
+local writes, deletions, entries, arrivals = next_list(), next_list(), next_list(), next_list()
+local messages, pushes, admissions = next_list(), next_list(), next_list()
+
+local items = {}
+for arg = pushes.first, pushes.last, ITEM_ARGS + 1 do
+    local item = read_item(arg)
+    item.ignores_capacity = ARGV[arg + ITEM_ARGS] == '1'
+    items[#items + 1] = item
+end
+
+-- Step 1: check.
+
+-- A push that its unique key rejects needs no room.
+local function pushes_fit()
+    local capacity = tonumber(call('GET', queue .. ':capacity') or 0)
+    local room, is_taken = capacity > 0 and capacity - queue_size(queue) or math.huge, {}
+    for _, item in ipairs(items) do
+        local key = item.unique_key
+        if not (key and (is_taken[key] or call('HEXISTS', queue .. ':unique', key) == 1)) then
+            if room <= 0 and not item.ignores_capacity then
+                return false
+            end
+            room, is_taken[key] = room - 1, true
+        end
+    end
+    return true
+end
+
+local current_token, old_wake_at = unpack(call('HMGET', state_key, 'claim', 'wake_at'))
+if has_claim and current_token ~= token then
+    return {now, CLAIM_LOST}
+elseif must_fit and not pushes_fit() then
+    return {now, DOES_NOT_FIT}
+end
+
+-- The key :priorities exists as long as the queue is in the store-wide list of queues.
+local adds_data = not (is_empty(writes) and is_empty(messages) and is_empty(pushes) and
+    is_empty(admissions))
+local is_new_queue = adds_data and call('EXISTS', queue .. ':priorities') == 0
+if is_new_queue and IS_CLUSTER and not is_registered then
+    return nil
+end
+
+if has_claim then
+    allow_writes_at_maxmemory(queue) -- otherwise blocked jobs could not be drained
+else
+    fail_at_maxmemory(queue)
+end
+
+-- Step 2: write.
+
+local function call_with_list(command, suffix, list)
+    call_in_chunks(command, queue .. suffix, ARGV, list.first, list.last)
+end
+
+local function write_keys()
+    local members = {}
+    for arg = writes.first, writes.last, 2 do
+        append_all(members, {'0', ARGV[arg]})
+    end
+    call_with_list('HSET', ':values', writes)
+    call_in_chunks('ZADD', queue .. ':keys', members, 1, #members)
+    call_with_list('HDEL', ':values', deletions)
+    call_with_list('ZREM', ':keys', deletions)
+end
+
+-- More jobs of a group may have arrived since the read, so only the count that was read is removed.
+local function delete_arrivals()
+    local finished_groups = {}
+    for arg = arrivals.first, arrivals.last, 2 do
+        local group, count = ARGV[arg], tonumber(ARGV[arg + 1])
+        if call('HINCRBY', queue .. ':arrival_counts', group, 0 - count) <= 0 then
+            finished_groups[#finished_groups + 1] = group
+        end
+    end
+    call_in_chunks('HDEL', queue .. ':arrival_counts', finished_groups, 1, #finished_groups)
+    call_in_chunks('ZREM', queue .. ':arrivals', finished_groups, 1, #finished_groups)
+end
+
+-- Returns the result and, for CONFLICT, the id of the unique key's owner.
+local function push_item(item)
+    local owner = item.unique_key and call('HGET', queue .. ':unique', item.unique_key)
+    if has_duplicate_id(item) then
+        return ID_EXISTS
+    elseif owner then
+        return CONFLICT, owner
+    elseif not has_capacity(item) and not item.ignores_capacity then
+        return QUEUE_FULL
+    end
+    store_item(item)
+    return STORED
+end
+
+local admitted_ids, ids_and_locations = {}, {}
+
+local function admit_job(id, record, admission)
+    ensure_stream(queue, record.priority)
+    admitted_ids[#admitted_ids + 1] = id
+    append_all(ids_and_locations, {id, append_entry(queue, record.priority, record.job, 'm',
+        admitted_meta(record.meta, admission, now))})
+end
+
+-- The loop repeats only if the index has members whose records were deleted manually. These must
+-- count neither as admitted nor as a shortfall, which would tell that the group is empty.
+local function admit(group, count, admission, mark)
+    local from, to = group_bounds(group)
+    while count > 0 do
+        local members = call('ZRANGE', queue .. ':blocked', from, to, 'BYLEX', 'LIMIT', 0, count)
+        local ids = {}
+        if #members == 0 then
+            return journal_shortfall(queue, group, admission, count, mark)
+        end
+        for i, member in ipairs(members) do
+            ids[i] = id_of_member(member)
+        end
+        call('ZREM', queue .. ':blocked', unpack(members))
+        for i, encoded in ipairs(call('HMGET', queue .. ':jobs', unpack(ids))) do
+            local record = encoded and decode_record(encoded)
+            if record and is_member_of(members[i], ids[i], record) then
+                admit_job(ids[i], record, admission)
+                count = count - 1
+            end
+        end
+    end
+end
+
+-- Zeros are not stored, so that a queue with only plain jobs has no hash :coordinator.
+local function release_claim()
+    call('HDEL', state_key, 'claim', 'claimed_until', 'wake_at', 'flags')
+    if wake_at ~= '0' or flags ~= '0' then
+        call('HSET', state_key, 'wake_at', wake_at, 'flags', flags)
+    end
+end
+
+if is_new_queue then
+    store_priorities(queue, '')
+end
+if has_claim then
+    skip_journal_wakeup(queue) -- step 3 covers it
+    release_claim()
+end
+write_keys()
+call_with_list('XDEL', ':journal', entries)
+delete_arrivals()
+for arg = messages.first, messages.last do
+    journal_message(queue, ARGV[arg])
+end
+local push_results = {}
+for i, item in ipairs(items) do
+    local result, owner = push_item(item)
+    if result ~= STORED then
+        append_all(push_results, {i - 1, result, owner or ''})
+    end
+end
+for arg = admissions.first, admissions.last, 4 do
+    admit(ARGV[arg], tonumber(ARGV[arg + 1]), tonumber(ARGV[arg + 2]), ARGV[arg + 3])
+end
+call_in_chunks('HDEL', queue .. ':jobs', admitted_ids, 1, #admitted_ids)
+call_in_chunks('HSET', queue .. ':ids', ids_and_locations, 1, #ids_and_locations)
+
+-- Step 3: wake a worker if the next round is needed sooner than the idle workers expect.
+
+local new_flags, due_at, claimed_until = queue_status(queue, now)
+local old_time, new_time = tonumber(old_wake_at or 0), tonumber(wake_at)
+local is_earlier = new_time > 0 and (old_time == 0 or new_time < old_time)
+local needs_round = has_flag(new_flags, HAS_RUNNABLE) or (due_at > 0 and due_at <= now)
+if has_claim and (needs_round or is_earlier) then
+    wake_worker(queue, 'ready')
+end
+return {now, COMMITTED, new_flags, due_at, claimed_until, push_results}

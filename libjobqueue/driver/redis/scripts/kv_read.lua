@@ -1,0 +1,114 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Reads the coordinator's keys and journal, after optionally taking the queue's claim (the right to
+-- commit). The hash :values maps these keys to their values, and the sorted set :keys orders them.
+-- includes/journal.lua describes the journal and its arrivals.
+--
+--   KEYS[1]    "{prefix:queue}", the start of the queue's key names
+--   ARGV[1]    claim token (0: take no claim)
+--   ARGV[2]    length of the claim in milliseconds
+--   ARGV[3]    1 to replace a claim that has not expired
+--   ARGV[4]    maximum number of journal entries
+--   ARGV[5]    maximum number of arrivals
+--   ARGV[6]    the group after which the arrivals start, or ''
+--   ARGV[7]    the journal, and each range, ends with the item that reaches this many bytes
+--   ARGV[8]    number of ranges
+--   ARGV[9..]  for each range: first key, end (exclusive), maximum number of keys
+--   then       the keys to read
+--
+-- Returns a list with only the current time if another claim is in force. Otherwise returns:
+--   - the current time
+--   - the wake-up time and the flags of the last commit that had a claim
+--   - a list with the value of each key, or nil if it does not exist
+--   - a list with one list per range: 1 if more keys follow, then pairs of key and value
+--   - a list of pairs: stream entry id, journal entry
+--   - a list of pairs: group, number of arrivals
+
+--- @include "includes/base"
+
+-- Values can be large, so they are read in small pages until the byte limit is reached.
+local PAGE_SIZE, FIRST_RANGE_ARG = 32, 9
+local queue, token, claim_ms, force = KEYS[1], ARGV[1], tonumber(ARGV[2]), ARGV[3] == '1'
+local max_entries, max_arrivals, arrivals_after = tonumber(ARGV[4]), tonumber(ARGV[5]), ARGV[6]
+local max_bytes, range_count, now = tonumber(ARGV[7]), tonumber(ARGV[8]), current_time()
+local state_key, first_key_arg = queue .. ':coordinator', FIRST_RANGE_ARG + 3 * range_count
+
+local claimed_until, wake_at, flags =
+    unpack(call('HMGET', state_key, 'claimed_until', 'wake_at', 'flags'))
+if token ~= '0' then
+    if not force and tonumber(claimed_until or 0) > now then
+        return {now}
+    end
+    allow_writes_at_maxmemory(queue)
+    call('HSET', state_key, 'claim', token, 'claimed_until', now + claim_ms)
+end
+
+local function read_values()
+    local values = {}
+    for first = first_key_arg, #ARGV, MAX_UNPACK do
+        local last = math.min(first + MAX_UNPACK - 1, #ARGV)
+        append_all(values, call('HMGET', queue .. ':values', unpack(ARGV, first, last)))
+    end
+    return values
+end
+
+local function read_range(from, to, limit)
+    local keys = -- one extra key shows whether more follow
+        call('ZRANGE', queue .. ':keys', '[' .. from, '(' .. to, 'BYLEX', 'LIMIT', 0, limit + 1)
+    local range, bytes = {keys[limit + 1] and 1 or 0}, 0
+    keys[limit + 1] = nil
+    for first = 1, #keys, PAGE_SIZE do
+        local last = math.min(first + PAGE_SIZE - 1, #keys)
+        local values = call('HMGET', queue .. ':values', unpack(keys, first, last))
+        for i = first, last do
+            local value = values[i - first + 1]
+            if value then -- false only if :values was changed manually
+                append_all(range, {keys[i], value})
+                bytes = bytes + #keys[i] + #value
+                if bytes >= max_bytes and i < #keys then
+                    range[1] = 1
+                    return range
+                end
+            end
+        end
+    end
+    return range
+end
+
+local function read_entries()
+    local entries, count, bytes, from = {}, 0, 0, '-'
+    while count < max_entries do
+        local page_size = math.min(max_entries - count, PAGE_SIZE)
+        local page = call('XRANGE', queue .. ':journal', from, '+', 'COUNT', page_size)
+        for _, entry in ipairs(page) do
+            local entry_id, encoded = entry[1], entry[2][2]
+            count, bytes = count + 1, bytes + #encoded
+            entries[2 * count - 1], entries[2 * count] = entry_id, encoded
+            if bytes >= max_bytes then
+                return entries
+            end
+        end
+        if #page < page_size then
+            break
+        end
+        from = '(' .. page[#page][1]
+    end
+    return entries
+end
+
+local function read_arrivals()
+    local groups = max_arrivals > 0 and call('ZRANGE', queue .. ':arrivals', '(' .. arrivals_after,
+        '+', 'BYLEX', 'LIMIT', 0, max_arrivals) or {}
+    local counts = groups[1] and call('HMGET', queue .. ':arrival_counts', unpack(groups))
+    local arrivals = {}
+    for i, group in ipairs(groups) do
+        arrivals[2 * i - 1], arrivals[2 * i] = group, counts[i] or 0
+    end
+    return arrivals
+end
+
+local ranges = {}
+for arg = FIRST_RANGE_ARG, first_key_arg - 1, 3 do
+    ranges[#ranges + 1] = read_range(unpack(ARGV, arg, arg + 2))
+end
+return {now, wake_at or 0, flags or 0, read_values(), ranges, read_entries(), read_arrivals()}
