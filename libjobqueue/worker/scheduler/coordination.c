@@ -217,8 +217,9 @@ static int run_round(jobq__scheduler *scheduler, size_t i)
         queue->status.claimed_until_ms = round.now_ms + CLAIM_RETRY_MS;
         return 0;
     }
-    /* The queues after this one were omitted from fetches for as long as it had runnable jobs. */
-    if (round.added > 0 || queue->status.flags & ~round.status.flags & JOBQ_QUEUE_HAS_RUNNABLE)
+    /* If runnable jobs remain, only a fetch creates the demand that admits them. If none remain,
+     * the queues after this one, which were omitted from fetches, may have jobs. */
+    if (round.added > 0 || (queue->status.flags | round.status.flags) & JOBQ_QUEUE_HAS_RUNNABLE)
         scheduler->input.may_have_jobs = true;
     if (round.added > 0 || round.status.flags & JOBQ_QUEUE_HAS_RUNNABLE)
         queue->demand = 0; /* the next fetch measures it again */
