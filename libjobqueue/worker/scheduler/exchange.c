@@ -217,6 +217,7 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
 
 bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *inflight)
 {
+    const bool reports_start = jobq__write_ahead_missing(inflight) & JOBQ__WRITE_AHEAD_RATE;
     uint8_t missing;
 
     while ((missing = jobq__write_ahead_missing(inflight)) != 0) {
@@ -228,5 +229,8 @@ bool jobq__exchange_write_ahead(jobq__scheduler *scheduler, jobq__inflight *infl
             jobq__write_ahead_missing(inflight) == missing)
             return false;
     }
-    return true;
+    /* The report wakes no other worker, and this one is about to be blocked by the handler. */
+    if (reports_start)
+        jobq__coordination_run(scheduler);
+    return inflight->phase == JOBQ__INFLIGHT_PREFETCHED;
 }
