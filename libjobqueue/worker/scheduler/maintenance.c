@@ -9,6 +9,7 @@
  */
 #include "worker/scheduler/maintenance.h"
 
+#include "worker/scheduler/control.h"
 #include "worker/scheduler/failure_hooks.h"
 #include "worker/scheduler/outage.h"
 
@@ -29,7 +30,7 @@ static void schedule(jobq__scheduler *scheduler, int64_t next_due_ms)
 }
 
 /* An exchange (the call that acknowledges and fetches jobs) reports when maintenance is due. The
- * report is incomplete if the exchange did not fetch from the ordinary queues or if a rescue is
+ * report is incomplete if the exchange did not fetch from all ordinary queues or if a rescue is
  * deferred. An incomplete report may bring maintenance forward, but must not postpone it. */
 void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchange *exchange)
 {
@@ -37,6 +38,7 @@ void jobq__maintenance_reschedule(jobq__scheduler *scheduler, const jobq_exchang
 
     schedule(scheduler, exchange->next_due_ms);
     if ((scheduler->input.fetched_hooks || exchange->want == 0 ||
+         exchange->queue_count < scheduler->control->served_count ||
          scheduler->input.rescue_deferred) &&
         before_ms && before_ms < scheduler->input.maintain_at_ms)
         scheduler->input.maintain_at_ms = before_ms;
