@@ -17,6 +17,26 @@
 
 #include "util/clock.h"
 
+/* Returns how often the handler of that name began the job. */
+static int count_starts(const pool *p, const char *name, const char *id)
+{
+    char prefix[200];
+
+    snprintf(prefix, sizeof(prefix), "begin %s %s ", name, id);
+    return pool_ledger_count(p, prefix);
+}
+
+/* Asserts that the job ran once, and that this attempt counts as a failure. The number of deliveries
+ * may be higher, because a job is requeued unstarted if its child is slow to take it (rule C13). */
+static void assert_timed_out_once(pool *p, const char *name, const char *id, const char *job_state)
+{
+    char summary[64];
+
+    snprintf(summary, sizeof(summary), "%s failures=1 crashes=0 ", job_state);
+    pool_assert_job(p, id, summary);
+    assert_int_equal(count_starts(p, name, id), 1);
+}
+
 /* The handler is interrupted at its timeout. SIGURG also wakes it from sleep(). */
 static void test_timeout_interrupts_handler(void **state)
 {
@@ -28,8 +48,8 @@ static void test_timeout_interrupts_handler(void **state)
     strcpy(sleeping, pool_push(p, "posix_sleep", 30, "timeout=0.3 backoff=100"));
     assert_int_equal(pool_run(p, "processes=2 stop_when_empty=1 timeout_grace=20"), 0);
     assert_true(jobq__clock_mono_ms() - start_ms < 15000);
-    assert_string_equal(pool_job_summary(p, polling), "delayed failures=1 crashes=0 deliveries=1");
-    assert_string_equal(pool_job_summary(p, sleeping), "delayed failures=1 crashes=0 deliveries=1");
+    assert_timed_out_once(p, "sleep", polling, "delayed");
+    assert_timed_out_once(p, "posix_sleep", sleeping, "delayed");
     assert_true(pool_output_contains(p, "Timed out: "));
     assert_false(pool_output_contains(p, "by signal"));
 }
@@ -47,8 +67,7 @@ static void test_unresponsive_handler_is_killed(void **state)
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=30"), 0);
     assert_true(jobq__clock_mono_ms() - start_ms >= 1300);
     assert_true(jobq__clock_mono_ms() - start_ms < 20000);
-    assert_string_equal(pool_job_summary(p, unresponsive),
-                        "delayed failures=1 crashes=0 deliveries=1");
+    assert_timed_out_once(p, "unresponsive", unresponsive, "delayed");
     assert_int_equal(pool_ledger_count(p, "end noop"), 5);
     assert_true(pool_output_contains(p, "Timed out: "));
 }
@@ -64,7 +83,7 @@ static void test_killed_after_grace_period(void **state)
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=1.5"), 0);
     assert_true(jobq__clock_mono_ms() - start_ms >= 1700);
     assert_int_equal(pool_ledger_count(p, "ignored-interrupt"), 1); /* interrupted only once */
-    assert_string_equal(pool_job_summary(p, id), "delayed failures=1 crashes=0 deliveries=1");
+    assert_timed_out_once(p, "ignore_interrupt", id, "delayed");
 }
 
 /* Rules I2, I4: if a handler ignores the interrupt and then returns normally, the attempt still
@@ -77,7 +96,7 @@ static void test_late_return_counts_as_timeout(void **state)
     strcpy(id, pool_push(p, "ignore_interrupt", 600, "timeout=0.2"));
     pool_push(p, "noop", 0, NULL);
     assert_int_equal(pool_run(p, "processes=1 stop_when_empty=1 timeout_grace=30"), 0);
-    assert_string_equal(pool_job_summary(p, id), "delayed failures=1 crashes=0 deliveries=1");
+    assert_timed_out_once(p, "ignore_interrupt", id, "delayed");
     assert_int_equal(pool_ledger_pid_count(p, "begin "), 2);
     assert_int_equal(pool_ledger_count(p, "end ignore_interrupt"), 1);
 }
@@ -100,21 +119,51 @@ static void test_fail_on_timeout_buries_job(void **state)
 
     strcpy(id, pool_push(p, "unresponsive", 60000, "timeout=0.1"));
     assert_int_equal(pool_run(p, "stop_when_empty=1 timeout_grace=0.1 fail_on_timeout=1"), 0);
-    assert_string_equal(pool_job_summary(p, id), "dead failures=1 crashes=0 deliveries=1");
+    assert_timed_out_once(p, "unresponsive", id, "dead");
+}
+
+/* Rule C13: the time that a job waits for a stalled child does not count towards its timeout. The
+ * job is requeued meanwhile, which costs a delivery but no try. */
+static void test_waiting_for_a_stalled_child_is_not_timed(void **state)
+{
+    pool *p = *state;
+    char id[129];
+    pid_t child;
+
+    pool_push(p, "noop", 0, NULL);
+    pool_start(p, "processes=1");
+    wait_until(pool_ledger_count(p, "end noop") == 1 && pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
+    assert_true((child = pool_ledger_pid(p, "end noop")) > 0);
+    assert_int_equal(kill(child, SIGSTOP), 0);
+    strcpy(id, pool_push(p, "sleep", 30000, "timeout=0.3 backoff=100"));
+    wait_until(strcmp(pool_job_summary(p, id), "ready failures=0 crashes=0 deliveries=1") == 0, 30);
+    usleep(400 * 1000);
+    assert_int_equal(kill(child, SIGCONT), 0);
+    wait_until(pool_stat(p, JOBQ_STAT_DELAYED) == 1, 30);
+    pool_stop(p, 30);
+    assert_timed_out_once(p, "sleep", id, "delayed");
+    assert_null(strstr(pool_job_summary(p, id), "deliveries=1"));
 }
 
 /* Case B074, shortened: a pool keeps replacing its children when every job times out. */
 static void test_pool_survives_when_every_job_times_out(void **state)
 {
+    static const char *const names[] = {"unresponsive", "ignore_interrupt"};
+    static char ids[200][129];
     pool *p = *state;
 
-    pool_push_many(p, "unresponsive", 60000, "timeout=0.02 tries=1", 100);
-    pool_push_many(p, "ignore_interrupt", 60000, "timeout=0.02 tries=1", 100);
+    for (int i = 0; i < 200; i++)
+        strcpy(ids[i], pool_push(p, names[i / 100], 60000, "timeout=0.02 tries=1"));
     pool_start(p, "processes=4 stop_when_empty=1 timeout_grace=0.05");
     assert_int_equal(pool_wait(p, 120), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 200);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
-    assert_int_equal(pool_ledger_count(p, "begin"), 200);
+    /* On a busy machine, a child can be killed for so short a timeout before its handler has written
+     * to the ledger. The store's counters show that every job had exactly one attempt. */
+    for (int i = 0; i < 200; i++) {
+        pool_assert_job(p, ids[i], "dead failures=1 crashes=0 ");
+        assert_in_range(count_starts(p, names[i / 100], ids[i]), 0, 1);
+    }
 }
 
 int main(void)
@@ -129,6 +178,8 @@ int main(void)
     };
     /* These tests do not depend on the store. */
     const struct CMUnitTest store_independent[] = {
+        cmocka_unit_test_setup_teardown(test_waiting_for_a_stalled_child_is_not_timed, pool_set_up,
+                                        pool_tear_down),
         cmocka_unit_test_setup_teardown(test_pool_survives_when_every_job_times_out, pool_set_up,
                                         pool_tear_down),
     };
