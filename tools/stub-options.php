@@ -31,6 +31,7 @@ const KINDS = [
     'boolean' => ['?bool', '?bool'],
     'backoff' => ['int|float|array|string|null', 'int|float|non-empty-list<int|float>|string|null'],
     'names' => ['array|string|null', 'non-empty-list<string>|string|null'],
+    'weights' => ['array|string|null', 'non-empty-list<int>|string|null'],
     'time' => ['?\DateTimeInterface', '?\DateTimeInterface'],
     'deadline' => ['\DateTimeInterface|int|float|string|null', '\DateTimeInterface|int|float|string|null'],
 ];

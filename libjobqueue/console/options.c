@@ -255,8 +255,11 @@ static void type_placeholder(const char *type, char *out, size_t size)
 {
     static const struct {
         const char *type, *placeholder;
-    } placeholders[] = {
-        {"boolean", ""}, {"integer", "N"}, {"megabytes", "MB"}, {"names", "NAME,..."}};
+    } placeholders[] = {{"boolean", ""},
+                        {"integer", "N"},
+                        {"megabytes", "MB"},
+                        {"names", "NAME,..."},
+                        {"weights", "N,..."}};
 
     for (size_t i = 0; i < sizeof(placeholders) / sizeof(placeholders[0]); i++)
         if (strcmp(type, placeholders[i].type) == 0) {

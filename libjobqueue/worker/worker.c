@@ -14,6 +14,7 @@
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fork.h"
+#include "util/str.h"
 #include "worker/child/child.h"
 #include "worker/common/handlers.h"
 #include "worker/common/hook_run.h"
@@ -286,6 +287,35 @@ static int choose_mode(jobq_worker *worker)
     return 0;
 }
 
+static int check_weights(const jobq_worker *worker)
+{
+    const size_t count = worker->run_conf->s.weights.count;
+    char option[JOBQ__OPTION_NAME_SIZE];
+
+    if (count == 0 || count == worker->queue_count)
+        return 0;
+    return jobq__error_set_subject(
+        JOBQ_EINVAL, "weights", strlen("weights"),
+        "%s has %zu value%s, but the worker serves %zu queue%s: give one weight per queue",
+        jobq__conf_format_merged_name(worker->run_conf, "weights", option, sizeof(option)), count,
+        jobq__plural((int64_t)count), worker->queue_count,
+        jobq__plural((int64_t)worker->queue_count));
+}
+
+static int check_max_processes(const jobq_conf *conf)
+{
+    const long long min = conf->s.processes, max = conf->s.max_processes;
+    char min_name[JOBQ__OPTION_NAME_SIZE], max_name[JOBQ__OPTION_NAME_SIZE];
+
+    if (max == 0 || (min >= 1 && min <= max))
+        return 0;
+    return jobq__error_set_subject(
+        JOBQ_EINVAL, "max_processes", strlen("max_processes"),
+        "%s is %lld, so %s must be from 1 to %lld, but it is %lld",
+        jobq__conf_format_merged_name(conf, "max_processes", max_name, sizeof(max_name)), max,
+        jobq__conf_format_merged_name(conf, "processes", min_name, sizeof(min_name)), max, min);
+}
+
 /* Generates a new id if the application has forked, so that two workers never share one. */
 static void renew_identity(jobq_worker *worker)
 {
@@ -317,7 +347,8 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
         return jobq__inline_restart_error(worker);
     if ((rc = check_scope(overrides, JOBQ_SCOPE_WORKER, "run")) < 0 ||
         (rc = set_run_conf(worker, overrides)) < 0 ||
-        (rc = set_queues(worker, queues, count)) < 0 || (rc = choose_mode(worker)) < 0)
+        (rc = set_queues(worker, queues, count)) < 0 || (rc = choose_mode(worker)) < 0 ||
+        (rc = check_weights(worker)) < 0 || (rc = check_max_processes(worker->run_conf)) < 0)
         return rc;
     worker->sink_overridden = overrides && jobq__conf_is_set(overrides, output);
     renew_identity(worker);

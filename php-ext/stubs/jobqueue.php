@@ -961,6 +961,10 @@ final class Worker
      * @param int|float|null $deadRetention how long dead jobs are retained and can be retried (default 0)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
      * @param ?int $processes number of child processes that run jobs (default 1)
+     * @param ?int $maxProcesses add child processes up to this number while jobs are waiting (default 0)
+     * @param int|float|null $scaleDownAfter idle time after which autoscaling removes a child process (default 30)
+     * @param array|string|null $weights take jobs from the queues in this ratio instead of in strict order
+     * @phpstan-param non-empty-list<int>|string|null $weights
      * @param int|float|null $timeoutGrace time between the timeout exception and killing the process (default 5)
      * @param int|float|null $lease how long an unresponsive worker keeps its jobs; renewed after a third of this time (default 30)
      * @param int|float|null $sleep maximum polling interval when the store cannot notify the worker (default 1)
@@ -993,7 +997,7 @@ final class Worker
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      * @throws \ValueError an option is unknown, is not a worker option, or is out of range
      */
-    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
+    public function __construct(Queue $queue, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, ?int $maxProcesses = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null) {}
 
     /**
      * Registers the handler for a job name and version.
@@ -1077,6 +1081,10 @@ final class Worker
      * @param int|float|null $deadRetention how long dead jobs are retained and can be retried (default 0)
      * @param int|float|null $jitter maximum random fraction added to the backoff to spread out retries (default 0.1)
      * @param ?int $processes number of child processes that run jobs (default 1)
+     * @param ?int $maxProcesses add child processes up to this number while jobs are waiting (default 0)
+     * @param int|float|null $scaleDownAfter idle time after which autoscaling removes a child process (default 30)
+     * @param array|string|null $weights take jobs from the queues in this ratio instead of in strict order
+     * @phpstan-param non-empty-list<int>|string|null $weights
      * @param int|float|null $timeoutGrace time between the timeout exception and killing the process (default 5)
      * @param int|float|null $lease how long an unresponsive worker keeps its jobs; renewed after a third of this time (default 30)
      * @param int|float|null $sleep maximum polling interval when the store cannot notify the worker (default 1)
@@ -1108,7 +1116,7 @@ final class Worker
      * @param ?string $sharedSockets write-only connections that stay open in forked children
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
      */
-    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
+    public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, ?int $maxProcesses = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
 
     /**
      * Runs at most one job in this process, without output, and returns whether there was one.

@@ -11,7 +11,7 @@ SUITES=(frameworks "${DEFAULT_SUITES[@]}" package)
 
 # Plain `./dev test` omits these long fault and stress tests, and the Python tests that are marked `slow`.
 SLOW_PROGRAMS='test_chaos|test_clock_skew|test_kill|test_locked_store|test_network_faults|test_server_outage'
-SLOW_PROGRAMS+='|test_final_attempts|test_redis_cluster|test_slot'
+SLOW_PROGRAMS+='|test_final_attempts|test_redis_cluster|test_scaling|test_slot'
 SPEED=all   # which tests of a suite to run: fast, slow or all
 
 # Most tests wait for signals, leases or servers, so more files than processors can run at once.

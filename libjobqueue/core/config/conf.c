@@ -342,7 +342,7 @@ int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n
 
     if (!o)
         return jobq__error_code();
-    if (o->type != JOBQ__TYPE_BACKOFF && o->type != JOBQ__TYPE_NAMES)
+    if (!(jobq__type_info[o->type].kinds & 1 << JOBQ_VALUE_LIST))
         return fail_invalid_value(conf, o, "a list", strlen("a list"));
     before = conf->s;
     if (!conf->is_set[o->offset] && o->type == JOBQ__TYPE_BACKOFF)

@@ -277,6 +277,30 @@ static int read_names(const target *t, const char *p, size_t n)
     return 0;
 }
 
+static int add_weight(jobq__weight_list *list, const char *p, size_t n)
+{
+    int64_t value;
+
+    if (!jobq__str_int(p, n, &value) || value < 1 || value > JOBQ__WEIGHT_MAX ||
+        list->count == JOBQ__WEIGHTS_MAX)
+        return JOBQ_EINVAL;
+    list->values[list->count++] = (uint16_t)value;
+    return 0;
+}
+
+static int read_weights(const target *t, const char *p, size_t n)
+{
+    jobq__weight_list list = {0};
+    const char *element;
+    size_t element_n;
+
+    while (next_element(&p, &n, &element, &element_n))
+        if (add_weight(&list, element, element_n) < 0)
+            return JOBQ_EINVAL;
+    *(jobq__weight_list *)t->field = list;
+    return 0;
+}
+
 /* ---- timestamps ------------------------------------------------------------------------------ */
 
 /* Parses RFC 3339 ("2026-11-30T10:00:00Z") or a Unix time ("@1780000000.5"). */
@@ -342,6 +366,7 @@ static const struct {
     [JOBQ__TYPE_ENUM] = {read_enum, NULL, sizeof(int)},
     [JOBQ__TYPE_BACKOFF] = {read_backoff, set_fixed_backoff, sizeof(jobq__backoff)},
     [JOBQ__TYPE_NAMES] = {read_names, NULL, sizeof(jobq__names)},
+    [JOBQ__TYPE_WEIGHTS] = {read_weights, NULL, sizeof(jobq__weight_list)},
     [JOBQ__TYPE_DEADLINE] = {read_deadline, set_relative_deadline, sizeof(jobq__deadline_option)},
     [JOBQ__TYPE_TIME] = {read_time, set_unix_time, sizeof(int64_t)},
 };
@@ -371,6 +396,8 @@ int jobq__option_append(const jobq__option *o, jobq__settings *s, jobq__arena *s
     }
     if (o->type == JOBQ__TYPE_NAMES)
         return add_name(field_of(o, s), strings, p, n);
+    if (o->type == JOBQ__TYPE_WEIGHTS)
+        return add_weight(field_of(o, s), p, n);
     return JOBQ_EINVAL;
 }
 

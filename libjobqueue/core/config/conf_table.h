@@ -20,6 +20,7 @@ typedef enum {
     JOBQ__TYPE_ENUM,      /* int, index into `keywords` */
     JOBQ__TYPE_BACKOFF,   /* jobq__backoff */
     JOBQ__TYPE_NAMES,     /* jobq__names */
+    JOBQ__TYPE_WEIGHTS,   /* jobq__weight_list */
     JOBQ__TYPE_DEADLINE,  /* jobq__deadline_option */
     JOBQ__TYPE_TIME,      /* int64_t, milliseconds since 1970 */
     JOBQ__TYPES

@@ -40,6 +40,13 @@ typedef struct {
     size_t count;
 } jobq__names;
 
+enum { JOBQ__WEIGHTS_MAX = 64, JOBQ__WEIGHT_MAX = 1000 };
+
+/* The weights of a worker's queues, in the order of the queues. */
+typedef struct {
+    uint16_t count, values[JOBQ__WEIGHTS_MAX];
+} jobq__weight_list;
+
 /* Values of on_duplicate. The first two must match the drivers' JOBQ_DUPLICATE_* values. */
 enum { JOBQ__ON_DUPLICATE_KEEP, JOBQ__ON_DUPLICATE_REPLACE, JOBQ__ON_DUPLICATE_ERROR };
 
@@ -62,6 +69,8 @@ typedef struct {
         memory_mb, recycle_jobs, recycle_time_ms, stop_when_empty_for_ms, drain_ms,
         max_reserve_failures, unknown_handler_timeout_ms;
     int64_t prefetch; /* -1 = auto */
+    int64_t max_processes, scale_down_after_ms;
+    jobq__weight_list weights;
     bool stop_when_empty, once, verbose, force, record_starts, forward_signals;
     bool preload, check_connections;
     char *shared_sockets;

@@ -44,7 +44,8 @@ JOBQ_API int jobq_conf_set(jobq_conf *conf, const char *name, const char *value,
 JOBQ_API int jobq_conf_set_int(jobq_conf *conf, const char *name, int64_t value);
 JOBQ_API int jobq_conf_set_double(jobq_conf *conf, const char *name, double value);
 JOBQ_API int jobq_conf_set_bool(jobq_conf *conf, const char *name, bool value);
-/* Appends one element to a list option (backoff or dont_retry). Fails like jobq_conf_set. */
+/* Appends one element to a list option (backoff, dont_retry or weights). Fails like
+ * jobq_conf_set. */
 JOBQ_API int jobq_conf_add(jobq_conf *conf, const char *name, const char *value, size_t n);
 
 /* Returns 0 if `name` is an option of this scope, or JOBQ_ECONF. @since 0.1 */

@@ -72,6 +72,24 @@ static int create_memory_file(void)
     return copy;
 }
 
+/* Copies the control block and the start of each slot. The slots' ring buffers are still empty, and
+ * writing them would allocate memory for children that may never exist. */
+static bool copy_to_file(int fd, const jobq__shared *shared)
+{
+    const off_t start = sysconf(_SC_PAGESIZE);
+    const char *base = (const char *)shared->control_block;
+    bool ok = pwrite(fd, base, sizeof(jobq__control_block), start) ==
+              (ssize_t)sizeof(jobq__control_block);
+
+    for (uint32_t i = 0; ok && i < shared->control_block->slot_count; i++) {
+        const char *slot = jobq__slot_base(jobq__slot_at(shared, i));
+
+        ok = pwrite(fd, slot, sizeof(jobq__slot), start + (slot - base)) ==
+             (ssize_t)sizeof(jobq__slot);
+    }
+    return ok;
+}
+
 int jobq__spawn_prepare(const jobq_worker *worker)
 {
     const jobq__shared *shared = &worker->shared;
@@ -85,9 +103,8 @@ int jobq__spawn_prepare(const jobq_worker *worker)
     header.slot_count = shared->control_block->slot_count;
     header.shared = *shared;
     if (fd >= 0 && pwrite(fd, &header, sizeof(header), 0) == (ssize_t)sizeof(header) &&
-        pwrite(fd, shared->control_block, shared->size, sysconf(_SC_PAGESIZE)) ==
-            (ssize_t)shared->size &&
-        (size = map_file(fd, &header.shared, header.slot_count)) > 0 && ftruncate(fd, size) == 0)
+        copy_to_file(fd, shared) && (size = map_file(fd, &header.shared, header.slot_count)) > 0 &&
+        ftruncate(fd, size) == 0)
         return fd;
     jobq__error_set(JOBQ_EIO, "cannot create the worker's shared memory file: %s", strerror(errno));
     if (fd >= 0)

@@ -17,6 +17,7 @@
 #include "util/clock.h"
 #include "util/platform.h"
 #include "worker/common/readiness.h"
+#include "worker/dispatcher/autoscale.h"
 #include "worker/dispatcher/results.h"
 #include "worker/scheduler/assign.h"
 #include "worker/scheduler/control.h"
@@ -36,6 +37,7 @@ enum {
 
 typedef struct {
     jobq__scheduler *scheduler;
+    jobq__autoscale autoscale;
     pid_t parent;
     bool master_died;
     int64_t parent_seen_ms, orphaned_ms;
@@ -179,6 +181,7 @@ static void refresh_state(dispatcher_state *dispatcher)
         jobq__demand_refresh(scheduler);
     }
     jobq__scheduler_update_input(scheduler);
+    jobq__autoscale_tick(&dispatcher->autoscale, scheduler);
     /* A lease renewal also stores the list of running jobs, which count as crashed if this worker
      * dies. Renew immediately if the stored list names a job that has not started after all. After
      * any other change to the list, renew at most once a second. */

@@ -58,6 +58,8 @@ typedef struct {
     /* Other processes need to wake the dispatcher only while this is set. */
     jobq__atomic_u32 dispatcher_sleeping;
     jobq__atomic_u32 assigned; /* jobs in children */
+    /* The number of children that the master maintains. Only autoscaling changes it. */
+    jobq__atomic_u32 processes;
     jobq__atomic_i64 next_delivery;
     jobq__atomic_i64 counters[JOBQ__COUNTERS];
     jobq__atomic_i64 jobs_run; /* handlers that ran (compared with the worker's job limit) */
@@ -66,7 +68,7 @@ typedef struct {
     /* Set during long waits. A child clears it and wakes the master. */
     jobq__atomic_u32 master_sleeping;
     char worker_id[JOBQ__WORKER_ID_SIZE];
-    uint32_t processes, slot_count;
+    uint32_t slot_count;
 } jobq__control_block;
 
 /* Requests a shutdown. Returns true if this call raised the level. */

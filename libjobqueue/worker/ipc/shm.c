@@ -111,7 +111,7 @@ static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concur
     if (!(shared->control_block = map(shared->size, "slots")))
         return JOBQ_ENOMEM;
     shared->slots = (char *)shared->control_block + control_block_size();
-    shared->control_block->processes = processes;
+    atomic_store(&shared->control_block->processes, processes);
     shared->control_block->slot_count = slots;
     atomic_store(&shared->control_block->next_delivery, 1);
     atomic_store(&shared->control_block->generation, JOBQ__GENERATION_UNKNOWN);

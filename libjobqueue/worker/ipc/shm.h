@@ -205,6 +205,7 @@ typedef struct {
 } jobq__shared;
 
 /* shm.c */
+/* `processes` is the largest size that the pool can have, or 0 for a worker without children. */
 int jobq__shared_new(jobq__shared *shared, uint32_t processes, uint32_t concurrency,
                      size_t max_body, size_t max_result);
 void jobq__shared_free(jobq__shared *shared);

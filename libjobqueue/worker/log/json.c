@@ -107,6 +107,9 @@ static void format_start(jobq__logger *logger)
         add_string(&logger->line, worker->queues[i], strlen(worker->queues[i]), SIZE_MAX);
     }
     jobq__buf_addf(&logger->line, "],\"processes\":%lld", (long long)worker->run_conf->s.processes);
+    if (worker->run_conf->s.max_processes > 0)
+        jobq__buf_addf(&logger->line, ",\"max_processes\":%lld",
+                       (long long)worker->run_conf->s.max_processes);
     end_object(logger);
 }
 

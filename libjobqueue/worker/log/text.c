@@ -173,6 +173,9 @@ static void format_start(jobq__logger *logger)
     }
     if (processes == 0)
         jobq__buf_adds(&logger->line, " (inline)");
+    else if (worker->run_conf->s.max_processes > processes)
+        jobq__buf_addf(&logger->line, " (%lld to %lld processes)", processes,
+                       (long long)worker->run_conf->s.max_processes);
     else
         jobq__buf_addf(&logger->line, " (%lld %s)", processes,
                        processes == 1 ? "process" : "processes");

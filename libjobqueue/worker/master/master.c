@@ -164,24 +164,33 @@ static int fork_child(jobq__master *master, uint32_t i)
     return JOBQ_ROLE_MASTER;
 }
 
-static uint32_t count_active_children(const jobq__master *master)
+/* A replacement starts while the old child is still working, so there can be up to twice as many
+ * children as the pool's size. Those that autoscaling has removed do not count. */
+static int64_t count_missing_children(const jobq__master *master)
 {
-    uint32_t n = 0;
+    int64_t active = 0, leaving = 0, size;
 
-    for (uint32_t i = 0; i < master->control_block->slot_count; i++)
-        n += master->children[i].pid && !master->children[i].killed &&
-             !atomic_load(&jobq__master_slot(master, i)->retiring) &&
-             !atomic_load(&jobq__master_slot(master, i)->recycle_due);
-    return n;
+    for (uint32_t i = 0; i < master->control_block->slot_count; i++) {
+        const jobq__slot *slot = jobq__master_slot(master, i);
+
+        if (!master->children[i].pid || atomic_load(&slot->exit_requested))
+            continue;
+        if (master->children[i].killed || atomic_load(&slot->retiring) ||
+            atomic_load(&slot->recycle_due))
+            leaving++;
+        else
+            active++;
+    }
+    /* The dispatcher lowers the size before it removes a child, so the size is read last. */
+    size = atomic_load(&master->control_block->processes);
+    return leaving > size ? 2 * size - leaving - active : size - active;
 }
 
-/* Spare slots let a replacement start while the old child is still working. */
 static int fork_missing_children(jobq__master *master)
 {
-    uint32_t active = count_active_children(master);
+    int64_t missing = count_missing_children(master);
 
-    for (uint32_t i = 0;
-         i < master->control_block->slot_count && active < master->control_block->processes; i++) {
+    for (uint32_t i = 0; i < master->control_block->slot_count && missing > 0; i++) {
         if (atomic_load(&master->control_block->stop) != JOBQ__SHUTDOWN_NONE)
             break;
         if (master->now_ms < master->fork_at_ms) {
@@ -193,7 +202,7 @@ static int fork_missing_children(jobq__master *master)
             continue;
         if (fork_child(master, i) == JOBQ_ROLE_CHILD)
             return JOBQ_ROLE_CHILD;
-        active++;
+        missing--;
     }
     return JOBQ_ROLE_MASTER;
 }
@@ -262,6 +271,13 @@ static int run_loop(jobq__master *master)
 
 /* ---- startup and shutdown -------------------------------------------------------------------- */
 
+static uint32_t max_pool_size(const jobq_worker *worker)
+{
+    const jobq__settings *settings = &worker->run_conf->s;
+
+    return (uint32_t)(settings->max_processes > 0 ? settings->max_processes : settings->processes);
+}
+
 /* The size of each slot's buffer for large bodies. Producers may use a higher max_payload than this
  * worker, so the buffer fits the store's largest body. An unused buffer occupies only address
  * space. If that is limited (ulimit -v), all buffers together get an eighth of the limit, but each
@@ -271,7 +287,7 @@ static size_t max_body(const jobq_worker *worker)
     const size_t store_max = jobq__store_driver(worker->queue->store)->max_body;
     const size_t wanted = store_max && store_max < BODY_MAX ? store_max : BODY_MAX;
     const size_t minimum = (size_t)worker->queue->conf->s.max_payload;
-    const size_t slots = 2 * (size_t)worker->run_conf->s.processes;
+    const size_t slots = 2 * (size_t)max_pool_size(worker);
     struct rlimit limit;
     uint64_t share;
 
@@ -292,7 +308,7 @@ static size_t max_result(const jobq_worker *worker)
 static int prepare(jobq__master *master)
 {
     jobq_worker *worker = master->worker;
-    int rc = jobq__shared_new(&worker->shared, (uint32_t)worker->run_conf->s.processes,
+    int rc = jobq__shared_new(&worker->shared, max_pool_size(worker),
                               jobq__worker_max_concurrency(worker), max_body(worker),
                               max_result(worker));
 
@@ -302,6 +318,7 @@ static int prepare(jobq__master *master)
     master->control_block = worker->shared.control_block;
     memcpy(master->control_block->worker_id, worker->id, sizeof(worker->id));
     atomic_store(&master->control_block->generation, worker->generation);
+    atomic_store(&master->control_block->processes, (uint32_t)worker->run_conf->s.processes);
     master->children = jobq__zalloc(master->control_block->slot_count * sizeof(*master->children));
     if (!master->children)
         return jobq__error_nomem();

@@ -93,8 +93,9 @@ static void log_child(const jobq__master *master, uint32_t i)
         runs |= log_run(master, i, jobq__slot_run(slot, k));
     if (!runs)
         jobq__logger_info(master->logger, "child %d: %s; %lld job%s so far", pid,
-                          !atomic_load(&slot->started)      ? "starting"
-                          : atomic_load(&slot->retiring)    ? "exiting"
+                          !atomic_load(&slot->started) ? "starting"
+                          : atomic_load(&slot->retiring) || atomic_load(&slot->exit_requested)
+                              ? "exiting"
                           : atomic_load(&slot->recycle_due) ? "idle, due for recycling"
                                                             : "idle",
                           ran, jobq__plural(ran));

@@ -16,6 +16,7 @@ typedef struct jobq__child_state {
     uint32_t progress_updates;                      /* last value seen of the slot's counter */
     size_t unsettled;                               /* results read but not yet stored */
     int64_t rest_until_ms; /* end of the pause after a job (the `rest` option) */
+    int64_t retire_at_ms;  /* when autoscaling may remove this idle child; 0 if it has jobs */
     /* How long all concurrency slots have been busy; 0 if one is free. */
     int64_t running_ms;
     uint64_t unread_from;    /* the child's read position in the job ring */

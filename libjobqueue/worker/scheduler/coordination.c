@@ -106,7 +106,7 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
 
 /* ---- exchanges ------------------------------------------------------------------------------- */
 
-static bool has_runnable(jobq__scheduler *scheduler, jobq_slice name)
+bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name)
 {
     const jobq__coordinated_queue *queue = find_queue(scheduler, name);
 
@@ -126,7 +126,8 @@ void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *excha
         state->last_fetch_ms = scheduler->now_ms;
         exchange->status = state->reports;
         for (size_t i = 0; i + 1 < exchange->queue_count && !state->omitted_queues; i++)
-            if ((state->omitted_queues = has_runnable(scheduler, exchange->queues[i])))
+            if ((state->omitted_queues =
+                     jobq__coordination_has_runnable(scheduler, exchange->queues[i])))
                 exchange->queue_count = i + 1;
     } else if (exchange->want == 0 && poll_at_ms > 0 && scheduler->now_ms >= poll_at_ms) {
         exchange->status = state->reports;
@@ -167,12 +168,12 @@ bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_e
         if (!report->reported)
             continue;
         queue->status = *report;
-        queue->has_unadmitted_backlog = report->flags & JOBQ_QUEUE_LIMITED &&
-                                        state->demands[i].unadmitted > 0 &&
-                                        exchange->out->count == exchange->want;
+        queue->has_unadmitted_backlog |= report->flags & JOBQ_QUEUE_LIMITED &&
+                                         state->demands[i].unadmitted > 0 &&
+                                         exchange->out->count == exchange->want;
     }
     return state->omitted_queues &&
-           !has_runnable(scheduler, exchange->queues[exchange->queue_count - 1]);
+           !jobq__coordination_has_runnable(scheduler, exchange->queues[exchange->queue_count - 1]);
 }
 
 bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record *record)
@@ -180,6 +181,14 @@ bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record
     const jobq__coordinated_queue *queue = find_queue(scheduler, record->queue);
 
     return queue && jobq__job_must_block(record, queue->status.flags);
+}
+
+void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice name)
+{
+    jobq__coordinated_queue *queue = find_queue(scheduler, name);
+
+    if (queue)
+        queue->has_unadmitted_backlog = true;
 }
 
 /* ---- rounds ---------------------------------------------------------------------------------- */

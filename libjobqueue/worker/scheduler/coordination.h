@@ -47,6 +47,10 @@ void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
 bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_exchange *exchange);
 /* Whether a job that was just fetched must wait for an admission instead of starting. */
 bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record *record);
+/* Whether the queue's latest status shows blocked jobs that only await an admission. */
+bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name);
+/* Makes the next jobq__coordination_run block the ready jobs of a queue that has a limit. */
+void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice name);
 
 /* Runs one round for each queue that needs it. A failure is recorded as a store outage. */
 void jobq__coordination_run(jobq__scheduler *scheduler);

@@ -59,7 +59,7 @@ static bool is_available(const jobq__scheduler *scheduler, const jobq__child_sta
  * stays in the dispatcher for whichever child needs it first. */
 static size_t max_queued(const jobq__scheduler *scheduler)
 {
-    const int64_t shares = 2 * scheduler->settings->processes;
+    const int64_t shares = 2 * (int64_t)atomic_load(&scheduler->control_block->processes);
 
     return (size_t)((scheduler->demand->prefetch_count + shares - 1) / shares);
 }
@@ -174,7 +174,7 @@ static void refresh_child(jobq__scheduler *scheduler, jobq__child_state *child)
 static void set_standbys(jobq__scheduler *scheduler)
 {
     enum { BUSY, RECYCLE_DUE, OTHER };
-    size_t remaining = (size_t)scheduler->settings->processes, open = 0;
+    size_t remaining = atomic_load(&scheduler->control_block->processes), open = 0;
 
     for (size_t i = 0; i < scheduler->child_count; i++)
         open += scheduler->children[i].open;
@@ -261,7 +261,7 @@ void jobq__demand_refresh(jobq__scheduler *scheduler)
     jobq__policy_input *input = &scheduler->input;
 
     scheduler->demand->prefetch_count = jobq__prefetch_count(
-        &scheduler->prefetch, scheduler->now_ms, scheduler->settings->processes);
+        &scheduler->prefetch, scheduler->now_ms, atomic_load(&scheduler->control_block->processes));
     for (size_t i = 0; i < scheduler->child_count; i++)
         refresh_child(scheduler, &scheduler->children[i]);
     set_standbys(scheduler);

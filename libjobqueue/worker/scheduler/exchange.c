@@ -20,6 +20,7 @@
 #include "worker/scheduler/progress.h"
 #include "worker/scheduler/reconcile.h"
 #include "worker/scheduler/settlement.h"
+#include "worker/scheduler/weights.h"
 #include "worker/scheduler/write_ahead.h"
 
 enum { SETTLE_BYTES = 4 << 20 /* result bytes per exchange; one job may exceed it */ };
@@ -180,6 +181,7 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
     if (!fetch)
         return jobq__outage_record_failure(scheduler, jobq__error_nomem());
     prepare(scheduler, &exchange, want, want_rescued);
+    jobq__weights_prepare(scheduler, &exchange);
     jobq__coordination_prepare(scheduler, &exchange);
     exchange.out = &fetch->batch;
     rc = run_exchange(scheduler, &exchange);
@@ -188,6 +190,7 @@ int jobq__exchange_run(jobq__scheduler *scheduler, int64_t want, int64_t want_re
     jobq__outage_record_success(scheduler, exchange.now_ms);
     jobq__control_record_version(scheduler, exchange.control_version);
     requeued = complete_settlements(scheduler, exchange.settle_count);
+    jobq__weights_record_exchange(scheduler, &exchange);
     more_queues = jobq__coordination_record_exchange(scheduler, &exchange);
     fetched = accept_all(scheduler, fetch);
     jobq__write_ahead_complete(scheduler, &exchange);

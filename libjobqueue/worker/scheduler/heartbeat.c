@@ -99,7 +99,7 @@ int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
     renewal.queues = slice_of(&scheduler->heartbeat->queues);
     renewal.handlers = slice_of(&scheduler->heartbeat->handlers);
     renewal.pid = scheduler->children ? scheduler->worker->master_pid : getpid();
-    renewal.processes = scheduler->settings->processes;
+    renewal.processes = atomic_load(&scheduler->control_block->processes);
     jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
     rc = jobq__store_renew(scheduler->store, &renewal);
     if (rc < 0 && rc != JOBQ_ELEASE)

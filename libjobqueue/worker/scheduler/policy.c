@@ -136,13 +136,17 @@ static int64_t unmet_demand(const jobq__policy_input *input)
     return input->demand > input->prefetched ? input->demand - input->prefetched : 0;
 }
 
+bool jobq__policy_may_fetch(const jobq__policy_input *input)
+{
+    return !is_stopping(input) && !input->paused && !input->all_paused && remaining_jobs(input) > 0;
+}
+
 static int64_t jobs_to_fetch(const jobq__policy_input *input)
 {
     int64_t max = remaining_jobs(input);
     int64_t want = unmet_demand(input);
 
-    if (is_stopping(input) || input->paused || input->all_paused ||
-        input->now_ms < input->rest_until_ms)
+    if (!jobq__policy_may_fetch(input) || input->now_ms < input->rest_until_ms)
         return 0;
     return want < max ? want : max;
 }

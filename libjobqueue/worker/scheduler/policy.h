@@ -81,6 +81,8 @@ typedef struct {
 } jobq__actions;
 
 void jobq__policy_decide_actions(const jobq__policy_input *input, jobq__actions *out);
+/* Whether the worker would fetch a job if a child had room for it. */
+bool jobq__policy_may_fetch(const jobq__policy_input *input);
 /* Delay after the given number of consecutive store failures: 1 s after the first, then 2 s. `unit`
  * (random, 0 to 1) takes off up to half, so that workers do not reconnect at the same moment. */
 int64_t jobq__outage_backoff_ms(int64_t failures, double unit);

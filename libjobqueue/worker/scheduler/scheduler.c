@@ -25,6 +25,7 @@
 #include "worker/scheduler/report.h"
 #include "worker/scheduler/resolve.h"
 #include "worker/scheduler/settlement.h"
+#include "worker/scheduler/weights.h"
 #include "worker/scheduler/write_ahead.h"
 
 enum { POLL_MIN_MS = 10 };
@@ -48,6 +49,7 @@ typedef struct {
     jobq__reconcile reconcile;
     jobq__resolve_cache resolved;
     jobq__settlements settlements;
+    jobq__weights weights;
     jobq__write_ahead write_ahead;
 } storage;
 
@@ -71,6 +73,7 @@ static jobq__scheduler *allocate(void)
     all->common.reconcile = &all->reconcile;
     all->common.resolved = &all->resolved;
     all->common.settlements = &all->settlements;
+    all->common.weights = &all->weights;
     all->common.write_ahead = &all->write_ahead;
     return &all->common;
 }
@@ -105,6 +108,7 @@ static int init_modules(jobq__scheduler *scheduler, jobq__delivery *deliveries, 
     /* An earlier dispatcher may have connected. */
     scheduler->outage->ever_connected = atomic_load(&scheduler->control_block->registered);
     jobq__heartbeat_init(scheduler);
+    jobq__weights_init(scheduler);
     if ((rc = jobq__hooks_init(scheduler)) < 0 || (rc = jobq__control_init(scheduler)) < 0 ||
         (rc = jobq__coordination_init(scheduler)) < 0 ||
         (rc = jobq__settlements_init(scheduler, n)) < 0)

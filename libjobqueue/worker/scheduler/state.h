@@ -42,6 +42,7 @@ typedef struct {
     struct jobq__reconcile *reconcile;
     struct jobq__resolve_cache *resolved;
     struct jobq__settlements *settlements;
+    struct jobq__weights *weights;
     struct jobq__write_ahead *write_ahead;
 
     /* Temporary memory. The arena is reset before each batch of acknowledgements is built. */

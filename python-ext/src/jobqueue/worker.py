@@ -173,7 +173,8 @@ class Worker:
         """Processes jobs until the worker is stopped or reaches a limit. Returns the exit code.
 
         `queues` is a name, "high,default" or an iterable, in priority order, and defaults to the
-        connection's queue. Options override those of the constructor for this run.
+        connection's queue. Options override those of the constructor for this run. With
+        weights=[3, 1], the queues share the worker in that ratio instead.
 
         stop_when_empty=True stops the worker when it is idle and no job is ready. It does not wait
         for delayed jobs or for retries in backoff. To include retries, set stop_when_empty_for to

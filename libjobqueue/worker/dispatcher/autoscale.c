@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Grows and shrinks a pool of children. autoscale.h states the rules.
+ *
+ * A child that is due for recycling gets its replacement in advance. One of the two is on standby,
+ * where it receives no jobs. A blocked job waits for the coordinator, which admits it (makes it
+ * ready) when its limits allow that.
+ */
+#include "worker/dispatcher/autoscale.h"
+
+#include "util/error.h"
+#include "util/str.h"
+#include "worker/scheduler/control.h"
+#include "worker/scheduler/coordination.h"
+#include "worker/scheduler/demand.h"
+#include "worker/scheduler/scheduler.h"
+
+enum { CHECK_INTERVAL_MS = 1000 };
+
+static int64_t pool_size(const jobq__scheduler *scheduler)
+{
+    return atomic_load(&scheduler->control_block->processes);
+}
+
+static void resize(jobq__scheduler *scheduler, int64_t size, const char *reason)
+{
+    jobq__logger_info(scheduler->logger, "Scaling %s to %lld %s: %s",
+                      size > pool_size(scheduler) ? "up" : "down", (long long)size,
+                      size == 1 ? "process" : "processes", reason);
+    atomic_store(&scheduler->control_block->processes, (uint32_t)size);
+    jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
+    scheduler->input.renew_at_ms = scheduler->now_ms; /* the renewal publishes the size */
+}
+
+/* ---- growing --------------------------------------------------------------------------------- */
+
+/* A child that is still starting is not busy, so a slow start does not cause further growth. */
+static bool are_all_busy(const jobq__scheduler *scheduler)
+{
+    int64_t working = 0;
+
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        working += scheduler->children[i].open || scheduler->children[i].stuck;
+    return scheduler->input.idle_children == 0 && working >= pool_size(scheduler);
+}
+
+static bool has_prefetched_jobs(const jobq__scheduler *scheduler)
+{
+    size_t count = (size_t)scheduler->input.prefetched;
+
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        count += jobq__demand_queued(&scheduler->children[i]);
+    return count > 0;
+}
+
+/* Returns 1 if another child could start a job of the queue, 0 if not, or an error code. This lists
+ * one job instead of counting them, because counting takes longer the more jobs there are. */
+static int has_startable_job(jobq__scheduler *scheduler, jobq_slice queue)
+{
+    jobq_list_params list = {.queue = queue,
+                             .state = JOBQ_READY,
+                             .limit = 1,
+                             .keys_only = true,
+                             .out = &scheduler->scratch};
+    int rc;
+
+    if (jobq__coordination_has_runnable(scheduler, queue))
+        return 1;
+    jobq__batch_reset(list.out);
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    if ((rc = jobq__store_list(scheduler->store, &list)) < 0 || !list.out->first)
+        return rc;
+    if (!jobq__coordination_must_block(scheduler, list.out->first))
+        return 1;
+    /* Whether the queue's limit has room for this job is known only once it is blocked. */
+    jobq__coordination_request_blocking(scheduler, queue);
+    return 0;
+}
+
+static bool are_jobs_waiting(jobq__scheduler *scheduler)
+{
+    int rc = has_prefetched_jobs(scheduler);
+
+    for (size_t i = 0; i < scheduler->control->served_count && rc == 0; i++)
+        rc = has_startable_job(scheduler, scheduler->control->served_queues[i]);
+    /* This error must not hold up the jobs. The worker's other store calls detect an outage. */
+    if (rc < 0 && jobq__scheduler_should_log(scheduler, "autoscale", scheduler->id))
+        jobq__logger_warning(scheduler->logger, "cannot check whether to add processes: %s",
+                             jobq_error_message(jobq_error_last()));
+    return rc > 0;
+}
+
+static void grow(jobq__autoscale *state, jobq__scheduler *scheduler)
+{
+    const jobq__policy_input *input = &scheduler->input;
+    const int64_t size = pool_size(scheduler), max = scheduler->settings->max_processes;
+    const bool child_lacks_job = input->idle_children > 0 && input->store_empty &&
+                                 !input->may_have_jobs && !input->round_pending;
+    const bool waited_before = state->jobs_waited;
+
+    if (size >= max || child_lacks_job || input->vetoed || !jobq__policy_may_fetch(input) ||
+        !jobq__scheduler_is_connected(scheduler)) {
+        state->jobs_waited = false;
+        return;
+    }
+    if (scheduler->now_ms < state->next_check_ms || !are_all_busy(scheduler))
+        return;
+    state->next_check_ms = scheduler->now_ms + CHECK_INTERVAL_MS;
+    state->jobs_waited = are_jobs_waiting(scheduler);
+    if (!waited_before || !state->jobs_waited)
+        return;
+    resize(scheduler, 2 * size < max ? 2 * size : max, "jobs are waiting");
+    *state = (jobq__autoscale){0}; /* the first check follows when the new children are busy */
+}
+
+/* ---- shrinking ------------------------------------------------------------------------------- */
+
+/* The pool may have a full set of children that are due for recycling, and a full set of others.
+ * There are more if a child was removed and its replacement remained, or if a dispatcher died while
+ * it was removing one. */
+static bool is_surplus(const jobq__scheduler *scheduler, const jobq__child_state *child)
+{
+    const uint32_t recycle_due = atomic_load(&child->slot->recycle_due);
+    int64_t count = 0;
+
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        count += jobq__child_is_open(&scheduler->children[i]) &&
+                 atomic_load(&scheduler->children[i].slot->recycle_due) == recycle_due;
+    return count > pool_size(scheduler);
+}
+
+/* Only this process assigns jobs, so the child cannot have received one in the meantime. */
+static void retire_idle_child(jobq__scheduler *scheduler, jobq__child_state *child)
+{
+    char reason[64];
+
+    if (!is_surplus(scheduler, child)) {
+        /* A child on standby is idle even in a busy pool. Its idle time starts again. */
+        if (child->standby)
+            child->retire_at_ms = 0;
+        if (child->standby || pool_size(scheduler) <= scheduler->settings->processes)
+            return;
+        jobq__format(reason, sizeof(reason), "child %d was idle for %g s",
+                     (int)atomic_load(&child->slot->pid),
+                     (double)scheduler->settings->scale_down_after_ms / 1000);
+        /* The size is lowered first, or the master would replace the child. */
+        resize(scheduler, pool_size(scheduler) - 1, reason);
+    }
+    atomic_store(&child->slot->exit_requested, 1);
+    jobq__slot_wake(child->slot);
+    jobq__demand_refresh(scheduler);
+}
+
+static void shrink(jobq__scheduler *scheduler)
+{
+    int64_t *poll_at_ms = &scheduler->input.poll_at_ms;
+
+    for (size_t i = 0; i < scheduler->child_count; i++) {
+        jobq__child_state *child = &scheduler->children[i];
+
+        if (!jobq__child_is_open(child) || jobq__demand_load(child) > 0) {
+            child->retire_at_ms = 0;
+            continue;
+        }
+        if (child->retire_at_ms == 0)
+            child->retire_at_ms = scheduler->now_ms + scheduler->settings->scale_down_after_ms;
+        if (scheduler->now_ms < child->retire_at_ms) {
+            if (*poll_at_ms == 0 || child->retire_at_ms < *poll_at_ms)
+                *poll_at_ms = child->retire_at_ms;
+        } else if (jobq__ring_is_empty(&child->slot->jobs)) { /* it has handled its events */
+            retire_idle_child(scheduler, child);
+        }
+    }
+}
+
+void jobq__autoscale_tick(jobq__autoscale *state, jobq__scheduler *scheduler)
+{
+    if (scheduler->settings->max_processes <= scheduler->settings->processes ||
+        scheduler->input.stop != JOBQ__SHUTDOWN_NONE)
+        return;
+    shrink(scheduler);
+    grow(state, scheduler);
+}

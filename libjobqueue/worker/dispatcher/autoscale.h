@@ -1,0 +1,25 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Autoscaling: the dispatcher (the process that fetches a pool's jobs) varies the number of
+ * children between the options `processes` and `max_processes`.
+ *
+ * The pool doubles if two checks, one second apart, find all children busy and jobs waiting. It
+ * shrinks by each child that has been idle for `scale_down_after`. The current size is in shared
+ * memory, where the master (the supervising process) reads it to fork the missing children. A new
+ * dispatcher finds it there too, and only has to start its timers again.
+ */
+#ifndef JOBQ_WORKER_DISPATCHER_AUTOSCALE_H
+#define JOBQ_WORKER_DISPATCHER_AUTOSCALE_H
+
+#include "worker/scheduler/state.h"
+
+typedef struct {
+    int64_t next_check_ms; /* monotonic; the earliest time to look for waiting jobs again */
+    bool jobs_waited;      /* the last check found some, and no child has lacked a job since */
+} jobq__autoscale;
+
+/* Call in each round of the dispatcher, after assigning jobs and updating scheduler->input. May
+ * make store calls. Does nothing in a pool of fixed size. */
+void jobq__autoscale_tick(jobq__autoscale *state, jobq__scheduler *scheduler);
+
+#endif

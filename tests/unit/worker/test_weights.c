@@ -1,0 +1,294 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Tests weighted queues (rules W1, W2) with the memory store. The tests call the worker's scheduler
+ * directly, and count the jobs that it fetches from the queues "a", "b" and "c".
+ *
+ * An exchange is one store call that acknowledges finished jobs and reserves new ones. Rule numbers
+ * refer to doc/reference/behaviour.md.
+ */
+#include "harness/harness.h"
+
+#include <jobqueue/jobqueue.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "util/alloc.h"
+#include "util/clock.h"
+#include "util/rng.h"
+#include "worker/scheduler/control.h"
+#include "worker/scheduler/coordination.h"
+#include "worker/scheduler/demand.h"
+#include "worker/scheduler/exchange.h"
+#include "worker/scheduler/heartbeat.h"
+#include "worker/scheduler/job_table.h"
+#include "worker/scheduler/scheduler.h"
+#include "worker/worker.h"
+
+enum { A, B, C, QUEUES, DELIVERIES = 256 };
+
+static const char *const names[QUEUES] = {"a", "b", "c"};
+static jobq_queue *queue;
+static jobq_worker *worker;
+static jobq__delivery *deliveries;
+static jobq__scheduler *scheduler;
+/* What the last call of run_jobs() did: */
+static int ran[QUEUES], exchanges;
+
+static int set_up(void **state)
+{
+    (void)state;
+    jobq__clock_freeze(true);
+    assert_ok(jobq_queue_new("memory:", NULL, &queue));
+    assert_ok(jobq_worker_new(queue, NULL, &worker));
+    assert_ok(jobq_worker_handle(worker, "job", 3, /* version */ 1, NULL));
+    assert_non_null(deliveries = jobq__zalloc(DELIVERIES * sizeof(*deliveries)));
+    scheduler = NULL;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    jobq__scheduler_free(scheduler);
+    jobq__free(deliveries);
+    jobq_worker_free(worker);
+    jobq_queue_free(queue);
+    jobq__clock_freeze(false);
+    return 0;
+}
+
+/* ---- helpers --------------------------------------------------------------------------------- */
+
+static int prepare_worker(const char *weights)
+{
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_WORKER, JOBQ_STYLE_SNAKE);
+    int rc = jobq_conf_set(conf, "weights", weights, strlen(weights));
+
+    if (rc == 0)
+        rc = jobq__worker_prepare(worker, names, QUEUES, conf);
+    jobq_conf_free(conf);
+    return rc;
+}
+
+static void start_worker(const char *weights)
+{
+    jobq__scheduler_free(scheduler);
+    assert_ok(prepare_worker(weights));
+    assert_ok(jobq__shared_new(&worker->shared, /* processes */ 0, /* concurrency */ 1,
+                               /* max_body */ 0, /* max_result */ 0));
+    strcpy(worker->shared.control_block->worker_id, jobq_worker_id(worker));
+    assert_ok(jobq__scheduler_new(worker, deliveries, DELIVERIES, &scheduler));
+    assert_ok(jobq__heartbeat_send(scheduler, /* lease_ms */ 30000, NULL));
+}
+
+static void push_to_group(int i, int count, const char *group)
+{
+    while (count-- > 0) {
+        jobq_message *message = jobq_message_new();
+
+        assert_ok(jobq_message_set_name(message, "job", 3));
+        assert_ok(jobq_conf_set(jobq_message_options(message), "queue", names[i], 1));
+        if (group)
+            assert_ok(jobq_conf_set(jobq_message_options(message), "group", group, strlen(group)));
+        assert_ok(jobq_queue_push(queue, message));
+        jobq_message_free(message);
+    }
+}
+
+static void push(int a, int b, int c)
+{
+    push_to_group(A, a, NULL);
+    push_to_group(B, b, NULL);
+    push_to_group(C, c, NULL);
+}
+
+/* Runs at least `total` jobs in a worker that asks for `want` at a time. Of the jobs of queue
+ * `slow` (-1 = none), it runs only the first of each fetch and returns the others unstarted. */
+static void run_jobs_with_slow_queue(int total, int want, int slow)
+{
+    memset(ran, 0, sizeof(ran));
+    scheduler->demand->prefetch_count = want - 1;
+    for (exchanges = 0; ran[A] + ran[B] + ran[C] < total; exchanges++) {
+        jobq__inflight *inflight;
+
+        assert_true(exchanges < 10 * total + 10);
+        assert_ok(jobq__exchange_run(scheduler, want, /* want_rescued */ 0));
+        jobq__coordination_run(scheduler);
+        while ((inflight = scheduler->jobs->prefetched.first) != NULL) {
+            const int i = inflight->delivery->queue[0] - 'a';
+
+            ran[i]++;
+            jobq__jobs_end(scheduler, inflight, JOBQ_OUTCOME_DONE);
+            if (i == slow)
+                jobq__jobs_requeue_prefetched(scheduler);
+        }
+    }
+}
+
+static void run_jobs(int total, int want)
+{
+    run_jobs_with_slow_queue(total, want, /* slow */ -1);
+}
+
+#define assert_ran(a, b, c, margin)                                                           \
+    do {                                                                                      \
+        if (abs(ran[A] - (a)) > (margin) || abs(ran[B] - (b)) > (margin) ||                   \
+            abs(ran[C] - (c)) > (margin))                                                     \
+            fail_msg("ran %d, %d, %d; expected %d, %d, %d", ran[A], ran[B], ran[C], a, b, c); \
+    } while (0)
+
+/* ---- tests ----------------------------------------------------------------------------------- */
+
+static void test_single_jobs_follow_the_weights(void **state)
+{
+    (void)state;
+    push(100, 100, 100);
+    start_worker("1,5,2");
+    for (int turn = 0; turn < 10; turn++) {
+        run_jobs(8, /* want */ 1);
+        assert_ran(1, 5, 2, 1);
+    }
+}
+
+static void test_batches_follow_the_weights_and_stay_large(void **state)
+{
+    (void)state;
+    push(2000, 2000, 2000);
+    start_worker("6,3,1");
+    run_jobs(3000, /* want */ 60);
+    assert_ran(1800, 900, 300, 60);
+    assert_in_range(exchanges, 50, 95); /* 60, 30 and 10 jobs each */
+}
+
+static void test_empty_queues_do_not_shrink_batches(void **state)
+{
+    (void)state;
+    push(0, 1000, 0);
+    start_worker("1000,1,1000");
+    run_jobs(1000, /* want */ 50);
+    assert_in_range(exchanges, 20, 23);
+}
+
+/* The pool is large enough to let one queue get far ahead of another. */
+static void test_empty_queue_earns_no_credit(void **state)
+{
+    (void)state;
+    push(1000, 0, 0);
+    start_worker("1,1,1");
+    atomic_store(&scheduler->control_block->processes, 100);
+    run_jobs(500, /* want */ 1);
+    push(0, 100, 100);
+    run_jobs(30, /* want */ 1);
+    assert_ran(10, 10, 10, 1);
+}
+
+static void test_paused_queue_is_skipped_and_earns_no_credit(void **state)
+{
+    (void)state;
+    push(200, 200, 200);
+    start_worker("3,4,1");
+    atomic_store(&scheduler->control_block->processes, 100);
+    assert_ok(jobq_queue_pause(queue, "b", 1, /* ttl_ms */ 0));
+    assert_ok(jobq__control_read(scheduler));
+    run_jobs(100, /* want */ 1);
+    assert_int_equal(ran[B], 0);
+    assert_ran(75, 0, 25, 1);
+    assert_ok(jobq_queue_resume(queue, "b", 1));
+    assert_ok(jobq__control_read(scheduler));
+    run_jobs(40, /* want */ 1);
+    assert_ran(15, 20, 5, 2);
+}
+
+/* After the batch, the jobs turn slow, so that the worker holds only one at a time. */
+static void test_large_batch_does_not_cause_a_long_wait(void **state)
+{
+    int first;
+
+    (void)state;
+    push(300, 300, 300);
+    start_worker("1,1,1");
+    run_jobs(200, /* want */ 200);
+    first = ran[A] ? A : ran[B] ? B : C;
+    run_jobs(5, /* want */ 1);
+    assert_true(ran[first] >= 1);
+}
+
+static void test_unstarted_jobs_are_not_charged(void **state)
+{
+    (void)state;
+    push(400, 400, 400);
+    start_worker("1,1,1");
+    run_jobs_with_slow_queue(600, /* want */ 10, B);
+    assert_ran(200, 200, 200, 15);
+}
+
+/* Jobs with a group are blocked until the worker asks for them, so their queues look empty. */
+static void test_grouped_jobs_follow_the_weights(void **state)
+{
+    (void)state;
+    push_to_group(A, 1000, "shop");
+    push_to_group(B, 1000, NULL);
+    push_to_group(C, 1000, "shop");
+    start_worker("5,2,1");
+    run_jobs(160, /* want */ 1);
+    assert_ran(100, 40, 20, 5);
+    run_jobs(800, /* want */ 20);
+    assert_ran(500, 200, 100, 20);
+}
+
+static void test_workers_that_run_one_job_follow_the_weights(void **state)
+{
+    int total[QUEUES] = {0};
+
+    (void)state;
+    push(400, 400, 400);
+    jobq__rng_seed(1);
+    for (int n = 0; n < 400; n++) {
+        start_worker("1,2,5");
+        run_jobs(1, /* want */ 1);
+        assert_ok(jobq__exchange_run(scheduler, /* want */ 0, /* want_rescued */ 0));
+        for (int i = 0; i < QUEUES; i++)
+            total[i] += ran[i];
+    }
+    jobq__rng_seed(0);
+    memcpy(ran, total, sizeof(ran));
+    assert_ran(50, 100, 250, 30);
+}
+
+static void test_invalid_weights_are_rejected(void **state)
+{
+    static const char *const invalid[] = {"", "1,,1", "1,0,1", "1,1001,1", "1,1.5,1", "1,-1,1"};
+    char too_many[2 * 65] = "1";
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
+        assert_code(prepare_worker(invalid[i]), JOBQ_EINVAL);
+        assert_error_contains("from 1 to 1000");
+    }
+    for (size_t i = 1; i < 65; i++)
+        memcpy(too_many + 2 * i - 1, ",1", 3);
+    assert_code(prepare_worker(too_many), JOBQ_EINVAL);
+    assert_error_contains("at most 64");
+    assert_code(prepare_worker("3,1"), JOBQ_EINVAL);
+    assert_error_contains("weights has 2 values, but the worker serves 3 queues");
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_single_jobs_follow_the_weights),
+        TEST(test_batches_follow_the_weights_and_stay_large),
+        TEST(test_empty_queues_do_not_shrink_batches),
+        TEST(test_empty_queue_earns_no_credit),
+        TEST(test_paused_queue_is_skipped_and_earns_no_credit),
+        TEST(test_large_batch_does_not_cause_a_long_wait),
+        TEST(test_unstarted_jobs_are_not_charged),
+        TEST(test_grouped_jobs_follow_the_weights),
+        TEST(test_workers_that_run_one_job_follow_the_weights),
+        TEST(test_invalid_weights_are_rejected),
+    };
+
+    return cmocka_run_group_tests_name("worker/weights", tests, NULL, NULL);
+}
