@@ -443,3 +443,15 @@ def test_the_guide_leads_from_a_new_project_to_a_finished_job(tmp_path):
             command = ["bash", "-ec", code]
             output = subprocess.check_output(command, cwd=tmp_path, env=environment, text=True)
     assert output.splitlines()[-1] == "SUCCESSFUL Hello, Ada"
+
+
+@on_sqlite
+def test_weights_follow_the_order_of_the_queues_setting(project):
+    project.run(
+        """
+        for name in ["default", "mail"] * 20:
+            note.using(queue_name=name).enqueue(name)
+        work("--weights=3,1", "--max-processes=2", "--prefetch=0", "--max-jobs=16")
+        assert (notes().count("default"), notes().count("mail")) == (12, 4), notes()
+        """
+    )

@@ -78,7 +78,7 @@ final class PoolWorker extends Worker
         if (isset(static::$popCallbacks[$this->name])) {
             throw new \ValueError("jobqueue:work cannot apply the popUsing() callback of the [$this->name] worker. Use queue:work.");
         }
-        $this->singleProcess = (int) $poolOptions['processes'] === 1;
+        $this->singleProcess = (int) $poolOptions['processes'] === 1 && (int) ($poolOptions['maxProcesses'] ?? 0) <= 1;
         $this->startedAtNs = hrtime(true);
         // Read before forking: a replacement child runs code that is as old as the master's.
         $this->lastRestart = $this->getTimestampOfLastQueueRestart();

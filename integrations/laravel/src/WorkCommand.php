@@ -16,6 +16,9 @@ final class WorkCommand extends Base
 {
     private const POOL_OPTIONS = '
         {--processes=1 : The number of child processes (0 runs jobs in this process, exactly like queue:work)}
+        {--max-processes=0 : Add child processes up to this number while jobs are waiting (0 keeps the number fixed)}
+        {--scale-down-after=30 : The number of idle seconds after which an added child process is removed}
+        {--weights= : One weight per queue, such as 3,1, to take jobs in that ratio instead of in strict order}
         {--preload=true : Boot the application once and fork it (false boots it in each child)}
         {--grace=30 : The number of seconds that failed() and listeners may take after a timeout}
         {--drain=0 : The number of seconds that running jobs may continue after a stop request (0 is unlimited)}
@@ -45,6 +48,13 @@ final class WorkCommand extends Base
             return self::INVALID;
         }
         if ($this->option('once') || (string) $this->option('processes') === '0') {
+            // Laravel's own loop would ignore these options, and a queue could starve unnoticed.
+            if ($this->option('weights') !== null || (int) $this->option('max-processes') !== 0) {
+                $this->components->error('--weights and --max-processes cannot be combined with --once or --processes=0.');
+
+                return self::INVALID;
+            }
+
             return parent::runWorker($connection, $queue);
         }
 
@@ -53,6 +63,9 @@ final class WorkCommand extends Base
 
             return $worker->setName($this->option('name'))->setCache($this->cache)->runPool([
                 'processes' => $this->option('processes'),
+                'maxProcesses' => $this->option('max-processes'),
+                'scaleDownAfter' => $this->option('scale-down-after'),
+                'weights' => $this->option('weights'),
                 'preload' => filter_var($this->option('preload') ?? true, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE)
                     ?? throw new \ValueError("--preload must be true or false, [{$this->option('preload')}] given."),
                 'timeoutGrace' => $this->option('grace'),

@@ -170,3 +170,30 @@ def test_configuration_errors(pool):
     assert "foo" in pool.start_worker().output(status=2)
     pool.configure({"queue.connections.tested.dns": "typo"})
     assert 'unknown key "dns"' in pool.start_worker().output(status=2)
+
+
+def test_weights_share_the_pool_among_queues(pool):
+    high, low = f"{pool.queue}-high", f"{pool.queue}-low"
+    pool.php(
+        f"""
+        Queue::bulk(array_fill(0, 20, job('high')), '', '{high}');
+        Queue::bulk(array_fill(0, 20, job('low')), '', '{low}');
+        """
+    )
+    pool.work(f"--queue={high},{low}", "--weights=3,1", "--max-jobs=16")
+    assert len(pool.notes()) == 16
+    assert 2 <= pool.notes().count("low 1") <= 6
+    assert "--once" in pool.start_worker("--once", "--weights=1").output(status=2)
+
+
+def test_pool_keeps_working_after_it_has_grown_and_shrunk(pool):
+    def size():
+        return int(pool.php("echo Queue::native()->workers()[0]['processes'];"))
+
+    pool.php("Queue::bulk(array_fill(0, 2, job('a', fn () => wait_for_gate())));")
+    pool.start_worker("--max-processes=2", "--scale-down-after=2")
+    wait_until(lambda: len(pool.notes()) == 2, "a second child")
+    pool.open_gate()
+    wait_until(lambda: size() == 1 and "WorkerStopping" in str(pool.events()), "a child to exit")
+    pool.php("dispatch(job('b'));")
+    wait_until(lambda: "b 1" in pool.notes(), "the next job")

@@ -50,6 +50,9 @@ final class WorkCommand
         SymfonyStyle $io,
         #[Argument('Names of the transports to consume, highest priority first')] array $receivers,
         #[Option('Number of child processes')] int $processes = 1,
+        #[Option('Add child processes up to this number while messages are waiting; 0 keeps the number fixed')] int $maxProcesses = 0,
+        #[Option('Idle seconds after which an added child process is removed')] float $scaleDownAfter = 30,
+        #[Option('One weight per transport, such as 3,1, to take messages in that ratio instead of in strict order')] ?string $weights = null,
         #[Option('Seconds that one message may take; 0 is unlimited')] float $timeout = 0,
         #[Option('Stop after this many messages; 0 is unlimited', shortcut: 'l')] int $limit = 0,
         #[Option('Stop after this many failures in one child; 0 is unlimited', shortcut: 'f')] int $failureLimit = 0,
@@ -84,6 +87,9 @@ final class WorkCommand
         }
         $options = [
             'processes' => $processes,
+            'maxProcesses' => $maxProcesses,
+            'scaleDownAfter' => $scaleDownAfter,
+            'weights' => $weights,
             'timeout' => $timeout,
             'maxJobs' => $limit,
             'maxTime' => $timeLimit,

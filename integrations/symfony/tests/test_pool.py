@@ -25,6 +25,25 @@ def test_children_run_in_parallel_with_their_own_doctrine_connections(pool, prel
     assert len(pool.events("Started")) == len(pool.events("Stopped")) == 2
 
 
+def test_weights_share_the_pool_among_transports(pool):
+    pool.send(*["$this->note('high')"] * 20, to="high")
+    pool.send(*["$this->note('async')"] * 20)
+    pool.work("high", "async", "--weights=3,1", "--limit=16").output()
+    assert len(pool.notes()) == 16
+    assert 2 <= pool.notes().count("async") <= 6
+
+
+def test_the_pool_keeps_working_after_it_has_grown_and_shrunk(pool):
+    pool.send(*["$this->note(1); $this->await()"] * 2)
+    worker = pool.work("async", "--max-processes=2", "--scale-down-after=2", "--limit=3")
+    wait_until(lambda: len(pool.notes()) == 2)
+    pool.proceed()
+    wait_until(lambda: len(pool.events("Stopped")) == 1)
+    pool.send("$this->note(2)")
+    worker.output()
+    assert pool.notes() == [1, 1, 2]
+
+
 def test_the_worker_does_not_fork_during_a_transaction(pool):
     output = pool.work("async", on_boot="$this->db->beginTransaction()").output(1)
     assert 'transaction on the connection "default"' in output

@@ -40,8 +40,8 @@ final class Pool
 
     /**
      * @param non-empty-array<string, Transport> $transports by name, highest priority first; different queues of one store
-     * @param array{processes: int, timeout: float, maxJobs: int, maxTime: float, memory: int, stopWhenEmpty: bool, sleep: float,
-     *     drain: float, preload: bool, readyFile: ?string} $options options of JobQueue\Worker
+     * @param array{processes: int, maxProcesses: int, scaleDownAfter: float, weights: ?string, timeout: float, maxJobs: int,
+     *     maxTime: float, memory: int, stopWhenEmpty: bool, sleep: float, drain: float, preload: bool, readyFile: ?string} $options options of JobQueue\Worker
      * @throws \ValueError if an option is invalid
      */
     public function __construct(
