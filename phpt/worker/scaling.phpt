@@ -40,9 +40,9 @@ foreach ([['weights' => [3, 0]], ['weights' => '3,1'], ['processes' => 4, 'maxPr
     }
 }
 ?>
---EXPECTF--
+--EXPECT--
 high 12, low 4
 int(0)
-weights%sfrom 1 to 1000%s
+option "weights" must be one integer from 1 to 1000 per queue, like 3,1 (at most 64), got "0"
 weights has 2 values, but the worker serves 1 queue: give one weight per queue
 maxProcesses is 2, so processes must be from 1 to 2, but it is 4

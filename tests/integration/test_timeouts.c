@@ -26,8 +26,8 @@ static int count_starts(const pool *p, const char *name, const char *id)
     return pool_ledger_count(p, prefix);
 }
 
-/* Asserts that the job ran once, and that this attempt counts as a failure. The number of deliveries
- * may be higher, because a job is requeued unstarted if its child is slow to take it (rule C13). */
+/* Asserts that the job ran once, and that this attempt counts as a failure. It may have had more
+ * deliveries, because a job is requeued unstarted if its child is slow to take it (rule C13). */
 static void assert_timed_out_once(pool *p, const char *name, const char *id, const char *job_state)
 {
     char summary[64];
@@ -158,8 +158,8 @@ static void test_pool_survives_when_every_job_times_out(void **state)
     assert_int_equal(pool_wait(p, 120), 0);
     assert_int_equal(pool_stat(p, JOBQ_STAT_DEAD), 200);
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
-    /* On a busy machine, a child can be killed for so short a timeout before its handler has written
-     * to the ledger. The store's counters show that every job had exactly one attempt. */
+    /* On a busy machine, a child can be killed for so short a timeout before its handler has
+     * written to the ledger. The store's counters show that every job had exactly one attempt. */
     for (int i = 0; i < 200; i++) {
         pool_assert_job(p, ids[i], "dead failures=1 crashes=0 ");
         assert_in_range(count_starts(p, names[i / 100], ids[i]), 0, 1);
