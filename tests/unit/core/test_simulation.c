@@ -1,0 +1,608 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A seeded simulation of the coordinator (doc/internals/coordination.md) on the memory store with a
+ * frozen clock. Simulated workers fetch, start and settle jobs and run rounds in a random order,
+ * while jobs are pushed, cancelled and cleared and limits change. Rounds are abandoned, lose the
+ * reply to their commit, or freeze while everything else continues. Workers lose their leases.
+ *
+ * A ledger that shares no code with the coordinator checks every start against the limits (rules U2
+ * to U6 in doc/reference/behaviour.md). At the end every job must have finished, and the store must
+ * have no state left. JOBQUEUE_TEST_SEEDS=N runs N seeds instead of the default number.
+ */
+#include <stdlib.h>
+
+#include "core/coordinator/demand.h"
+#include "core/coordinator/round.h"
+#include "core/queue.h"
+#include "core/txn/round.h"
+#include "driver/store.h"
+#include "limit_options.h"
+#include "store.h"
+#include "util/clock.h"
+#include "util/error.h"
+#include "util/rng.h"
+
+enum { DEFAULT_SEEDS = 40, STEPS = 2500, MAX_JOBS = 4000, MAX_STARTS = 20000 };
+enum { WORKERS = 4, MAX_HELD = 4, LEASE_MS = 2000 };
+
+/* Rules 0 to GROUPS - 1 are for single groups. NO_GROUP is also the index of the queue's rule. */
+enum { ORDERED_GROUP = 4, GROUPS = 5, NO_GROUP = GROUPS, PREFIX_RULE, RULES };
+static const char *const rule_names[RULES] = {"g0", "g1", "g2", "g3", "ordered", NULL, "g*"};
+static const jobq_slice queue_name = {"q", 1};
+
+typedef struct {
+    int concurrency, rate, per_ms;
+} limit_values;
+
+typedef struct {
+    int group;
+    bool is_finished;
+    int running_on; /* the number of the worker plus 1, or 0; only counts under a valid lease */
+    bool was_admitted;
+} job_entry;
+
+typedef struct {
+    int group;
+    int64_t admitted_ms, started_ms; /* admitted_ms is 0 for a job that needed no admission */
+} start_entry;
+
+typedef struct {
+    char id[129];
+    job_entry *job;
+    jobq_lease_token token;
+    uint8_t admission;
+    int64_t admitted_ms;
+    bool must_block, is_started;
+} held_job;
+
+typedef struct {
+    char id[8];
+    held_job held[MAX_HELD];
+    size_t held_count;
+    int64_t stalled_until_ms; /* the worker does nothing and renews no lease until then */
+    bool is_in_round;
+} worker;
+
+static struct {
+    uint64_t seed, random;
+    jobq_queue *queue;
+    const jobq_driver *memory;
+    worker workers[WORKERS];
+    bool inject_faults, is_frozen; /* is_frozen: a round is waiting while other steps run */
+    bool has_failures;             /* jobs may fail, and workers may stall */
+    /* The ledger: */
+    limit_values rules[RULES];
+    int64_t changed_ms[GROUPS + 1]; /* when the limits of each group and the queue last changed */
+    job_entry jobs[MAX_JOBS];
+    start_entry starts[MAX_STARTS];
+    int job_count, start_count;
+} sim;
+
+/* Totals over all seeds, which show that the simulation reaches the cases that it is meant for. */
+static struct {
+    int lost_claims, lost_leases, at_concurrency, at_rate;
+} reached;
+
+#define check(condition)                                                                  \
+    do {                                                                                  \
+        if (!(condition))                                                                 \
+            fail_msg("seed %llu: " #condition " is false", (unsigned long long)sim.seed); \
+    } while (0)
+
+static void step(void);
+
+/* xorshift64 */
+static int random_below(int n)
+{
+    sim.random ^= sim.random << 13;
+    sim.random ^= sim.random >> 7;
+    sim.random ^= sim.random << 17;
+    return (int)((sim.random >> 16) % (uint64_t)n);
+}
+
+static int64_t now(void)
+{
+    int64_t now_ms;
+
+    assert_ok(jobq__store_now(sim.queue->store, &now_ms));
+    return now_ms;
+}
+
+/* ---- the ledger ------------------------------------------------------------------------------ */
+
+static limit_values limits_of(int group)
+{
+    const limit_values *prefix = &sim.rules[PREFIX_RULE];
+    limit_values limits = sim.rules[group];
+
+    if (group == ORDERED_GROUP)
+        limits.concurrency = 1;
+    if (group < ORDERED_GROUP && !limits.concurrency)
+        limits.concurrency = prefix->concurrency;
+    if (group < ORDERED_GROUP && !limits.rate) {
+        limits.rate = prefix->rate;
+        limits.per_ms = prefix->per_ms;
+    }
+    return limits;
+}
+
+/* `scope` is a group, or NO_GROUP for the whole queue. */
+static bool is_in_scope(int group, int scope)
+{
+    return scope == NO_GROUP || group == scope;
+}
+
+/* A job that was admitted before a limit changed may still start, so it is not checked. */
+static void check_limits(int scope, const start_entry *start)
+{
+    const limit_values limits = limits_of(scope);
+    int running = 0, started = 0;
+
+    if (start->admitted_ms <= sim.changed_ms[scope])
+        return;
+    for (const job_entry *job = sim.jobs; job < sim.jobs + sim.job_count; job++)
+        running += job->running_on && job->was_admitted && is_in_scope(job->group, scope);
+    for (int i = sim.start_count - 1;
+         i >= 0 && sim.starts[i].started_ms >= start->started_ms - limits.per_ms; i--)
+        started += is_in_scope(sim.starts[i].group, scope) &&
+                   sim.starts[i].admitted_ms > sim.changed_ms[scope];
+    check(!limits.concurrency || running <= limits.concurrency);
+    check(!limits.rate || started <= limits.rate);
+    reached.at_concurrency += running == limits.concurrency;
+    reached.at_rate += started == limits.rate;
+}
+
+static void record_start(const worker *w, const held_job *held)
+{
+    job_entry *job = held->job;
+    start_entry *start = &sim.starts[sim.start_count];
+
+    check(++sim.start_count < MAX_STARTS);
+    check(!job->is_finished && !job->running_on);
+    check(held->admission || job->group == NO_GROUP);
+    job->running_on = 1 + (int)(w - sim.workers);
+    job->was_admitted = held->admission != 0;
+    *start = (start_entry){job->group, job->was_admitted ? held->admitted_ms : 0, now()};
+    check_limits(NO_GROUP, start);
+    if (job->group != NO_GROUP)
+        check_limits(job->group, start);
+    for (const job_entry *earlier = sim.jobs; job->group == ORDERED_GROUP && earlier < job;
+         earlier++)
+        check(earlier->group != ORDERED_GROUP || earlier->is_finished);
+}
+
+static int count_unfinished(void)
+{
+    int count = 0;
+
+    for (int i = 0; i < sim.job_count; i++)
+        count += !sim.jobs[i].is_finished;
+    return count;
+}
+
+/* ---- time and faults ------------------------------------------------------------------------- */
+
+static bool is_stalled(const worker *w)
+{
+    return w->stalled_until_ms > now();
+}
+
+static void renew_lease(const worker *w)
+{
+    jobq_renewal renewal = {.worker = jobq__slice_text(w->id), .lease_ms = LEASE_MS};
+    const int rc = jobq__store_renew(sim.queue->store, &renewal);
+
+    check(rc == 0 || (rc == JOBQ_ELEASE && w->stalled_until_ms));
+    reached.lost_leases += rc == JOBQ_ELEASE;
+}
+
+/* `ms` must be shorter than a lease. */
+static void pass_time(int64_t ms)
+{
+    jobq_maintenance maintenance = {.limit = 1000, .stalls_per_crash = 1000, .allow_rescue = true};
+
+    jobq__clock_shift(ms, ms);
+    for (const worker *w = sim.workers; w < sim.workers + WORKERS; w++)
+        if (!is_stalled(w))
+            renew_lease(w);
+    assert_ok(jobq__store_maintain(sim.queue->store, &maintenance));
+}
+
+/* Sometimes lets the rest of the system run in the middle of a round. */
+static void maybe_freeze(void)
+{
+    if (!sim.inject_faults || sim.is_frozen || random_below(20) > 0)
+        return;
+    sim.is_frozen = true;
+    for (int steps = random_below(40); steps > 0; steps--)
+        step();
+    sim.is_frozen = false;
+    sim.inject_faults = true;
+}
+
+static int faulty_read(void *store, jobq_kv_read *read)
+{
+    int rc;
+
+    maybe_freeze();
+    rc = sim.memory->kv_read(store, read);
+    if (rc == 0 && read->busy && !sim.inject_faults)
+        pass_time(100); /* an API call would otherwise wait for the claim forever */
+    return rc;
+}
+
+static int faulty_commit(void *store, jobq_kv_commit *commit)
+{
+    const int fault = sim.inject_faults ? random_below(40) : -1;
+    int rc;
+
+    maybe_freeze();
+    if (fault == 0)
+        return jobq__error_set(JOBQ_EUNKNOWN, "the commit was not sent");
+    rc = sim.memory->kv_commit(store, commit);
+    reached.lost_claims += commit->result == JOBQ_COMMIT_CLAIM_LOST;
+    return fault == 1 ? jobq__error_set(JOBQ_EUNKNOWN, "the reply was lost") : rc;
+}
+
+/* ---- workers --------------------------------------------------------------------------------- */
+
+static jobq__round_params run_round(size_t demand, bool with_faults)
+{
+    jobq__round_params round = {.queue = queue_name, .demand = demand};
+    int rc;
+
+    sim.inject_faults = with_faults;
+    rc = jobq__coordinator_run_round(sim.queue->store, &round);
+    sim.inject_faults = false;
+    check(rc == 0 || rc == JOBQ_EUNKNOWN);
+    return round;
+}
+
+static void hold_job(worker *w, const jobq_record *record, uint8_t queue_flags)
+{
+    held_job *held = &w->held[w->held_count++];
+    const limit_values *queue_limits = &sim.rules[NO_GROUP];
+
+    *held = (held_job){.token = record->token,
+                       .admission = record->admission,
+                       .admitted_ms = record->available_at_ms,
+                       .must_block = jobq__job_must_block(record, queue_flags)};
+    snprintf(held->id, sizeof(held->id), "%.*s", (int)record->id.n, (const char *)record->id.p);
+    held->job = &sim.jobs[atoi(held->id)];
+    check(held->admission || held->must_block ||
+          !(queue_limits->concurrency || queue_limits->rate));
+}
+
+/* Like a real worker, this runs a round only if the queue's status asks for one. */
+static void fetch_jobs(worker *w)
+{
+    jobq_batch batch = {0};
+    jobq_queue_status status = {0};
+    jobq__queue_demand demand;
+    const size_t want = (size_t)random_below(1 + (int)(MAX_HELD - w->held_count));
+    jobq_exchange exchange = {.worker = jobq__slice_text(w->id),
+                              .lease_ms = LEASE_MS,
+                              .queues = &queue_name,
+                              .queue_count = 1,
+                              .status = &status,
+                              .want = want,
+                              .want_rescued = want,
+                              .want_bytes = 1 << 20,
+                              .out = &batch};
+
+    assert_ok(jobq__store_exchange(sim.queue->store, &exchange));
+    jobq__demand_measure(&exchange, &demand);
+    for (const jobq_record *record = batch.first; record; record = record->next)
+        hold_job(w, record, status.flags);
+    jobq__batch_free(&batch);
+    if (!jobq__round_has_work(&status, demand.demand, exchange.now_ms))
+        return;
+    w->is_in_round = true;
+    run_round(demand.demand, /* with_faults */ true);
+    w->is_in_round = false;
+}
+
+/* Returns false if the lease was lost. */
+static bool send_settlement(const worker *w, const held_job *held, uint8_t op)
+{
+    jobq_settlement settlement = {.token = held->token,
+                                  .id = jobq__slice_text(held->id),
+                                  .queue = queue_name,
+                                  .op = op,
+                                  .reason = op == JOBQ_OP_DEAD,
+                                  .delay_ms = op == JOBQ_OP_RETRY ? 150 * random_below(3) : 0,
+                                  .group = jobq__slice_text(JOBQ__DEFAULT_GROUP)};
+    jobq_exchange exchange = {.worker = jobq__slice_text(w->id),
+                              .lease_ms = LEASE_MS,
+                              .settle = &settlement,
+                              .settle_count = 1};
+
+    assert_ok(jobq__store_exchange(sim.queue->store, &exchange));
+    check(settlement.result == 0 || (settlement.result == JOBQ_ELEASE && w->stalled_until_ms));
+    return settlement.result == 0;
+}
+
+static void settle_job(worker *w, held_job *held, uint8_t op)
+{
+    if (send_settlement(w, held, op)) {
+        held->job->running_on = 0;
+        held->job->is_finished = op == JOBQ_OP_DONE || op == JOBQ_OP_DEAD;
+    }
+    *held = w->held[--w->held_count];
+}
+
+static void advance_job(worker *w, held_job *held)
+{
+    static const uint8_t failures[] = {JOBQ_OP_RETRY, JOBQ_OP_RETRY, JOBQ_OP_REQUEUE, JOBQ_OP_DEAD};
+    const bool fails = sim.has_failures && random_below(held->is_started ? 3 : 15) == 0;
+
+    if (fails) {
+        settle_job(w, held, failures[random_below(4)]);
+    } else if (held->is_started || held->must_block) {
+        settle_job(w, held, held->is_started ? JOBQ_OP_DONE : JOBQ_OP_BLOCK);
+    } else {
+        if (held->admission & JOBQ_ADMISSION_RATE_LIMITED)
+            send_settlement(w, held, JOBQ_OP_STARTED);
+        held->is_started = true;
+        record_start(w, held);
+    }
+}
+
+/* The limits count valid leases, so the ledger stops counting the worker's jobs. */
+static void stall_worker(worker *w)
+{
+    if (is_stalled(w) || w->stalled_until_ms || w->is_in_round)
+        return;
+    w->stalled_until_ms = now() + LEASE_MS / 2 + random_below(LEASE_MS * 2);
+    for (size_t i = 0; i < w->held_count; i++)
+        w->held[i].job->running_on = 0;
+}
+
+static void run_worker(worker *w)
+{
+    if (is_stalled(w) || w->is_in_round)
+        return;
+    if (w->stalled_until_ms) { /* it wakes up, and its tokens may or may not be valid */
+        renew_lease(w);
+        while (w->held_count > 0)
+            settle_job(w, w->held, w->held->is_started ? JOBQ_OP_DONE : JOBQ_OP_REQUEUE);
+        w->stalled_until_ms = 0;
+    } else if (w->held_count > 0 && random_below(3) > 0) {
+        advance_job(w, &w->held[random_below((int)w->held_count)]);
+    } else {
+        fetch_jobs(w);
+    }
+}
+
+/* ---- the application ------------------------------------------------------------------------- */
+
+/* A job's id is its index in the ledger. */
+static jobq_slice job_id(int index)
+{
+    static char id[16];
+
+    snprintf(id, sizeof(id), "%d", index);
+    return jobq__slice_text(id);
+}
+
+static void push_jobs(int group, int count)
+{
+    for (; count > 0; count--) {
+        const jobq_slice id = job_id(sim.job_count);
+        jobq_message *m = message("job", group == NO_GROUP ? NULL : "group", rule_names[group]);
+
+        check(sim.job_count < MAX_JOBS);
+        assert_ok(jobq_conf_set(jobq_message_options(m), "id", id.p, id.n));
+        assert_ok(jobq_queue_push(sim.queue, m));
+        sim.jobs[sim.job_count++].group = group;
+        jobq_message_free(m);
+    }
+}
+
+static void cancel_job(void)
+{
+    const int index = sim.job_count - 1 - random_below(40);
+    jobq_cancel_params cancel = {.id = job_id(index), .reason = 1};
+
+    if (index < 0)
+        return;
+    assert_ok(jobq__store_cancel(sim.queue->store, &cancel));
+    sim.jobs[index].is_finished |= cancel.result == 0;
+}
+
+static void clear_queue(void)
+{
+    jobq_batch batch = {0};
+
+    assert_ok(jobq_queue_clear(sim.queue, "q", 1, NULL, NULL));
+    for (int i = 0; i < sim.job_count; i++)
+        if (!sim.jobs[i].is_finished)
+            sim.jobs[i].is_finished =
+                jobq__store_find(sim.queue->store, queue_name, job_id(i), &batch) == JOBQ_ENOTFOUND;
+    jobq__batch_free(&batch);
+}
+
+static void set_rule(int rule, limit_values values)
+{
+    const char *group = rule_names[rule];
+    jobq__buf options = {0};
+
+    if (values.concurrency && rule != ORDERED_GROUP)
+        jobq__buf_addf(&options, " concurrency=%d", values.concurrency);
+    if (values.rate)
+        jobq__buf_addf(&options, " rate=%d per=%de-3", values.rate, values.per_ms);
+    if (rule == ORDERED_GROUP)
+        jobq__buf_adds(&options, " ordered=true");
+    assert_ok(options.n
+                  ? try_limit(sim.queue, "q", group, jobq__buf_text(&options))
+                  : jobq_queue_remove_limit(sim.queue, "q", 1, group, group ? strlen(group) : 0));
+    jobq__buf_free(&options);
+    sim.rules[rule] = values;
+    for (int scope = 0; scope <= NO_GROUP; scope++)
+        if (scope == rule || (rule == PREFIX_RULE && scope < ORDERED_GROUP))
+            sim.changed_ms[scope] = now();
+}
+
+static void change_rule(int rule)
+{
+    const int scale = rule == NO_GROUP ? 8 : 3;
+
+    set_rule(rule, (limit_values){.concurrency = random_below(2) * (1 + random_below(scale)),
+                                  .rate = random_below(2) * (1 + random_below(2 * scale)),
+                                  .per_ms = 100 + random_below(900)});
+}
+
+/* ---- one run --------------------------------------------------------------------------------- */
+
+/* A wrong JOBQ_QUEUE_HAS_RUNNABLE would make workers spin or stall. */
+static void check_runnable_flag(void)
+{
+    const jobq__round_params before = run_round(0, /* with_faults */ false);
+
+    if (before.committed && !jobq__round_has_work(&before.status, 0, before.now_ms))
+        check(run_round(1, /* with_faults */ false).added ==
+              !!(before.status.flags & JOBQ_QUEUE_HAS_RUNNABLE));
+}
+
+static void disturb(void)
+{
+    const int choice = random_below(100);
+
+    if (choice < 55)
+        push_jobs(random_below(GROUPS + 1), 1 + random_below(5));
+    else if (choice < 75)
+        cancel_job();
+    else if (choice < 85)
+        check_runnable_flag();
+    else if (choice < 94)
+        change_rule(random_below(RULES));
+    else if (choice < 99)
+        stall_worker(&sim.workers[random_below(WORKERS)]);
+    else
+        clear_queue();
+}
+
+static void step(void)
+{
+    const int choice = random_below(100);
+
+    sim.inject_faults = false;
+    if (choice < 10 && sim.has_failures)
+        disturb();
+    else if (choice < 25)
+        pass_time(1 + random_below(100));
+    else
+        run_worker(&sim.workers[random_below(WORKERS)]);
+}
+
+static void finish_all_jobs(void)
+{
+    sim.has_failures = false;
+    for (int steps = 0; steps % 50 > 0 || count_unfinished() > 0; steps++) {
+        check(steps < 100 * STEPS);
+        step();
+    }
+}
+
+/* Only the limits themselves may remain once all permits have returned. */
+static void check_nothing_is_left(void)
+{
+    jobq_batch batch = {0};
+    jobq_kv_range keys = {.from = {"\x01", 1}, .to = {"\xff", 1}, .limit = 1000};
+    jobq_kv_read read = {.queue = queue_name,
+                         .ranges = &keys,
+                         .range_count = 1,
+                         .max_entries = 1,
+                         .max_arrivals = 1,
+                         .max_bytes = 1 << 20,
+                         .out = &batch};
+
+    for (int i = 0; i < 40; i++) {
+        pass_time(200);
+        run_round(MAX_HELD, /* with_faults */ false);
+    }
+    assert_ok(jobq__store_kv_read(sim.queue->store, &read));
+    check(read.entry_count == 0 && read.arrival_count == 0 && read.wake_at_ms == 0);
+    check(!(read.flags & JOBQ_QUEUE_HAS_RUNNABLE));
+    for (size_t i = 0; i < keys.count; i++) {
+        const char kind = *(const char *)keys.items[i].key.p;
+
+        check(kind == JOBQ__KEY_GROUP_RULE || kind == JOBQ__KEY_SHARED_RULES);
+    }
+    check(stat(sim.queue, JOBQ_STAT_BACKLOG) == 0);
+    jobq__batch_free(&batch);
+}
+
+/* Gives each group a backlog and a random weight, and compares the starts with the weights. */
+static void check_fair_shares(void)
+{
+    enum { TURNS = 25, IN_FLIGHT = 2 * WORKERS * MAX_HELD };
+    const int first_start = sim.start_count;
+    int weights[ORDERED_GROUP], starts[ORDERED_GROUP] = {0}, total = 0;
+    char options[16];
+
+    for (int rule = 0; rule < RULES; rule++)
+        set_rule(rule, (limit_values){0});
+    for (int group = 0; group < ORDERED_GROUP; group++) {
+        total += weights[group] = 1 + random_below(3);
+        snprintf(options, sizeof(options), "weight=%d", weights[group]);
+        assert_ok(try_limit(sim.queue, "q", rule_names[group], options));
+        push_jobs(group, 3 * TURNS + IN_FLIGHT);
+    }
+    finish_all_jobs();
+    for (int i = 0; i < TURNS * total; i++)
+        starts[sim.starts[first_start + i].group]++;
+    for (int group = 0; group < ORDERED_GROUP; group++)
+        check(abs(starts[group] - TURNS * weights[group]) <= TURNS / 3);
+}
+
+static void simulate(uint64_t seed)
+{
+    static jobq_driver faulty;
+
+    memset(&sim, 0, sizeof(sim));
+    sim.seed = seed;
+    sim.random = seed * UINT64_C(0x9e3779b97f4a7c15);
+    jobq__rng_seed(seed);
+    assert_ok(jobq_queue_new("memory:", NULL, &sim.queue));
+    sim.memory = sim.queue->store->driver;
+    faulty = *sim.memory;
+    faulty.kv_read = faulty_read;
+    faulty.kv_commit = faulty_commit;
+    sim.queue->store->driver = &faulty;
+    for (int i = 0; i < WORKERS; i++)
+        snprintf(sim.workers[i].id, sizeof(sim.workers[i].id), "w%d", i);
+    pass_time(1);
+    for (int rule = 0; rule < RULES; rule++)
+        change_rule(rule);
+    sim.has_failures = true;
+    for (int i = 0; i < STEPS; i++)
+        step();
+    finish_all_jobs();
+    check_nothing_is_left();
+    check_fair_shares();
+    check_nothing_is_left();
+    jobq_queue_free(sim.queue);
+}
+
+static void coordinator_keeps_its_guarantees(void **state)
+{
+    const char *seeds = getenv("JOBQUEUE_TEST_SEEDS");
+
+    (void)state;
+    jobq__clock_freeze(true);
+    for (int seed = 1; seed <= (seeds ? atoi(seeds) : DEFAULT_SEEDS); seed++)
+        simulate((uint64_t)seed);
+    print_message(
+        "%d lost claims, %d lost leases, %d starts at a concurrency limit, %d at a rate\n",
+        reached.lost_claims, reached.lost_leases, reached.at_concurrency, reached.at_rate);
+    assert_true(reached.lost_claims && reached.lost_leases);
+    assert_true(reached.at_concurrency && reached.at_rate);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(coordinator_keeps_its_guarantees)};
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
