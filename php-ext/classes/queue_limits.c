@@ -9,19 +9,12 @@ ZEND_METHOD(JobQueue_Queue, limit)
 {
     char *name, *group = NULL;
     size_t n, group_n = 0;
-    zval *positional = NULL;
-    uint32_t positional_count = 0;
-    HashTable *named = NULL;
-    ZEND_PARSE_PARAMETERS_START(1, -1)
+    HashTable *named = php_jobq_named_arguments(execute_data);
+    ZEND_PARSE_PARAMETERS_START(1, 2)
         Z_PARAM_STRING(name, n)
         Z_PARAM_OPTIONAL
         Z_PARAM_STRING_OR_NULL(group, group_n)
-        Z_PARAM_VARIADIC_WITH_NAMED(positional, positional_count, named)
     ZEND_PARSE_PARAMETERS_END();
-    if (positional && positional_count > 0) {
-        php_jobq_throw_usage("options must be passed by name, not by position");
-        RETURN_THROWS();
-    }
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
     jobq_conf *options = queue ? php_jobq_conf_new(JOBQ_SCOPE_LIMIT, named, NULL) : NULL;
     if (!options) {
