@@ -1,0 +1,45 @@
+--TEST--
+limit(), removeLimit(), limits() and JobInfo::$blockedBy (rules U1, U4, U7)
+--DESCRIPTION--
+Rule numbers refer to doc/reference/behaviour.md.
+--EXTENSIONS--
+jobqueue
+--FILE--
+<?php
+require __DIR__ . '/../_util/util.inc';
+use JobQueue\Queue;
+
+$queue = new Queue('memory:');
+$queue->limit('sync', concurrency: 5);
+$queue->limit('sync', 'shop:*', rate: 1, per: 60, ordered: true, weight: null);
+$queue->push('a', null, queue: 'sync', group: 'shop:1');
+$id = $queue->push('b', null, queue: 'sync', group: 'shop:1');
+$job = $queue->reserve('sync');
+foreach ($queue->limits() as $limit) {
+    echo json_encode($limit), "\n";
+}
+echo $queue->find($id)->blockedBy, "\n";
+$job->done();
+$info = $queue->find($id);
+echo $info->blockedBy, ' ', get_class($info->blockedUntil), "\n";
+
+var_dump($queue->removeLimit('sync', 'shop:*'), $queue->removeLimit('sync', 'shop:*'));
+echo $queue->reserve('sync')->name, ' ', count($queue->limits('sync')), ' ', count($queue->limits('other')), "\n";
+
+foreach ([['sync'], ['sync', null, 2], ['sync', 'concurency' => 2], ['sync', "a\0b", 'rate' => 1], ['sync', 'a', 'ordered' => 'no']] as $arguments) {
+    echo exception_class(fn () => $queue->limit(...$arguments)), "\n";
+}
+?>
+--EXPECT--
+{"queue":"sync","group":null,"concurrency":5,"rate":null,"per":null,"weight":null,"ordered":null,"concurrencyUsed":1,"rateUsed":0}
+{"queue":"sync","group":"shop:*","concurrency":null,"rate":1,"per":60,"weight":null,"ordered":true,"concurrencyUsed":null,"rateUsed":null}
+group_concurrency
+group_rate DateTimeImmutable
+bool(true)
+bool(false)
+b 1 0
+ValueError
+ArgumentCountError
+ValueError
+ValueError
+TypeError

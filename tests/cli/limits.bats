@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: MIT
+#
+# The commands limit and limits, and what show says about a blocked job (rules U1, U4, U7).
+# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
+# Rule numbers refer to doc/reference/behaviour.md.
+
+load helpers
+
+@test "limit sets, replaces and removes a limit" {
+    run_jobqueue 0 limit sync --concurrency=5
+    assert_stdout 'sync: limit set'
+    run_jobqueue 0 limit sync 'shop:*' --concurrency=2
+    run_jobqueue 0 limit sync 'shop:*' --rate=100 --per=0.5 --ordered --json
+    assert_stdout '{"queue":"sync","group":"shop:*","result":"set"}'
+    run_jobqueue 0 limits
+    assert_stdout_contains '0 of 5' '100  0.5 s' 'yes'
+    run_jobqueue 0 limit sync --remove
+    run_jobqueue 1 limit sync --remove
+    assert_stdout 'sync: limit not found'
+    run_jobqueue 0 limits sync --json
+    assert_stdout_contains '{"limits":[{"queue":"sync","group":"shop:*","concurrency":null,"rate":100,' \
+        '"weight":null,"ordered":true,"concurrency_used":null,"rate_used":null}]}'
+    run_jobqueue 0 limits other --json
+    assert_stdout '{"limits":[]}'
+}
+
+@test "limit rejects impossible limits" {
+    assert_error 2 'at least one of concurrency' limit sync
+    assert_error 2 '"--concurrency" must be an integer from 1' limit sync --concurrency=0
+    assert_error 2 '"--weight" applies to groups' limit sync --weight=2
+    assert_error 2 'takes no other options' limit sync --remove --rate=1
+}
+
+@test "show says which limit blocks a job" {
+    run_jobqueue 0 limit default a --rate=1 --per=3600
+    run_jobqueue 0 push a --group=a
+    run_jobqueue 0 push a --group=a --id=second
+    run_jobqueue 0 work --exec=true --stop-when-empty
+    run_jobqueue 0 show second
+    assert_stdout_contains "blocked: its group's rate limit is reached; the next job can start at 2"
+    run_jobqueue 0 jobs default --state=blocked --json
+    assert_stdout_contains '"blocked_by":"group_rate","blocked_until":"2'
+}
