@@ -61,6 +61,7 @@ nav:
       - Symfony: symfony.md
       - Composer: composer.md
       - Command line: guides/command-line.md
+      - Limits and fairness: guides/limits.md
       - Weighted queues and autoscaling: guides/scaling.md
       - Forking: guides/forking.md
       - Errors and traces: guides/observability.md
