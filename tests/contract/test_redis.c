@@ -22,6 +22,7 @@
 #include "contract/guarantees.h"
 #include "contract/random_workload.h"
 #include "contract/redis_common.h"
+#include "contract/redis_coordination.h"
 
 #include <netinet/in.h>
 #include <poll.h>
@@ -1510,6 +1511,8 @@ static void test_wait_replicas(void **state)
     snprintf(text, sizeof(text), "%s?wait_replicas=1&read_timeout=2", server_dsn(master));
     jobq__store_free(store);
     store = contract_open(text);
+    assert_code(jobq__store_kv_commit(store, &(jobq_kv_commit){.queue = TEXT("q")}), JOBQ_EUNKNOWN);
+    redis_admit("g", 1);                            /* a round does not wait */
     for (int attempt = 0; attempt < 2; attempt++) { /* a retry that finds the id must wait too */
         assert_code(jobq__store_push(store, &item, 1), JOBQ_EUNKNOWN);
         assert_error_contains("0 of 1 replicas");
@@ -1519,6 +1522,147 @@ static void test_wait_replicas(void **state)
     assert_string_equal(store_admin(replica, STORE_REDIS, "xlen '{jobqueue:q}:p0'"), "2\n");
     server_remove(master);
     server_remove(replica);
+}
+
+/* ---- blocked jobs and the coordinator's data ------------------------------------------------- */
+
+static void push_blocked(const char *id)
+{
+    jobq_push item = job_item(id, "q");
+
+    item.group = TEXT("g");
+    assert_int_equal(push_item(&item), 0);
+}
+
+/* rule K3: at maxmemory producers are rejected, but rounds and workers drain the blocked jobs. */
+static void test_k3_maxmemory_with_blocked_jobs(void **state)
+{
+    static const int ops[] = {JOBQ_OP_BLOCK, JOBQ_OP_RETRY, JOBQ_OP_DONE};
+    const jobq_kv key = {TEXT("key"), TEXT("value")};
+    char id[] = "0190e0a1-0000-7000-8000-000000000000";
+    jobq_push item = job_item(id, "q");
+    jobq_kv_commit commit = {
+        .queue = TEXT("q"), .writes = &key, .write_count = 1, .pushes = &item, .push_count = 1};
+
+    (void)state;
+    jobq__queue_tag(TEXT("q"), id + JOBQ__TAG_OFFSET);
+    item.fresh_id = true;
+    item.group = TEXT("other");
+    push_blocked("a");
+    redis_cli("config set maxmemory 1");
+    assert_code(jobq__store_push(store, &item, 1), JOBQ_EIO);
+    assert_code(jobq__store_kv_commit(store, &commit), JOBQ_EIO);
+    assert_error_contains("maxmemory");
+    assert_string_equal(redis_cli("exists '{%s:q}:values'", prefix), "0\n");
+    assert_int_equal(count_jobs("q").blocked, 1);
+    for (size_t i = 0; i < sizeof(ops) / sizeof(ops[0]); i++) {
+        redis_admit("g", 1);
+        assert_int_equal(settle_op("w", reserve_one("w", "q", "a"), JOBQ_OP_STARTED), 0);
+        assert_int_equal(settle_op("w", got.first, ops[i]), 0);
+    }
+    redis_run_round(&commit);
+    assert_int_equal(cancel_now(id), 0);
+    redis_cli("config set maxmemory 0");
+}
+
+/* case B054: the audit reports a deleted index of blocked jobs, and maintenance rebuilds it in the
+ * same order. The coordinator, which may have found the group empty, is told about the jobs. */
+static void test_b054_blocked_index_is_rebuilt(void **state)
+{
+    jobq_kv_read read;
+
+    (void)state;
+    push_blocked("b");
+    push_blocked("a");
+    redis_run_round(&(jobq_kv_commit){0});
+    redis_cli("zremrangebyrank '{%s:q}:blocked' 0 0", prefix);
+    assert_string_equal(audit_queue("q"), "b 0");
+    redis_cli("del '{%s:q}:blocked'", prefix);
+    assert_int_equal(reserve_jobs("w", "q", 1), 0); /* a handle repairs the queues that it serves */
+    maintain_all();
+    assert_string_equal(audit_queue("q"), "");
+    read = redis_admit("g", 2);
+    assert_int_equal(read.arrival_count, 1);
+    assert_int_equal(read.arrivals[0].count, 2);
+    reserve_jobs("w", "q", 9);
+    expect_ids("b a");
+}
+
+/* An index entry without a job must neither use up an admission nor cause a shortfall. */
+static void test_admission_skips_deleted_jobs(void **state)
+{
+    (void)state;
+    push_blocked("a");
+    push_blocked("b");
+    redis_cli("hdel '{%s:q}:jobs' a", prefix);
+    assert_string_equal(audit_queue("q"), "a 20");
+    redis_admit("g", 1);
+    reserve_one("w", "q", "b");
+    assert_int_equal(redis_run_round(&(jobq_kv_commit){0}).entry_count, 0);
+}
+
+/* case B031: in a limited queue, an entry of another program needs an admission too. */
+static void test_malformed_job_can_be_blocked(void **state)
+{
+    jobq_settlement s;
+    char id[80];
+
+    (void)state;
+    push_blocked("a");
+    redis_cli("xadd '{%s:q}:p0' '*' j bytes", prefix);
+    s = settlement(reserve_one("w", "q", NULL), JOBQ_OP_BLOCK);
+    s.group = TEXT("default");
+    snprintf(id, sizeof(id), "%s", (const char *)s.id.p);
+    assert_int_equal(settle_with("w", &s), 0);
+    redis_admit("default", 1);
+    assert_string_equal(reserve_one("w", "q", id)->body.p, "bytes");
+    assert_string_equal(got.first->name.p, "malformed");
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
+    assert_int_equal(redis_run_round(&(jobq_kv_commit){0}).entry_count, 1);
+}
+
+static long count_commands(void)
+{
+    const char *field = "total_commands_processed:";
+
+    return strtol(strstr(redis_cli("info stats"), field) + strlen(field), NULL, 10);
+}
+
+/* From its push to the round that handles its end, a job in a batch costs two commands: its stream
+ * entry and its journal entry. All other commands are shared. */
+static void test_commands_per_grouped_job(void **state)
+{
+    enum { JOBS = 500, SHARED_COMMANDS = 200 };
+    static jobq_settlement done[JOBS];
+    jobq_exchange x = {.worker = TEXT("w"), .lease_ms = 30000, .settle = done};
+    long before;
+
+    (void)state;
+    redis_push_grouped("other", 1000);
+    before = count_commands();
+    redis_push_grouped("g", JOBS);
+    redis_admit("g", JOBS);
+    assert_int_equal(reserve_jobs("w", "q", JOBS), JOBS);
+    for (const jobq_record *r = got.first; r; r = r->next)
+        done[x.settle_count++] = settlement(r, JOBQ_OP_DONE);
+    assert_ok(jobq__store_exchange(store, &x));
+    assert_int_equal(redis_run_round(&(jobq_kv_commit){0}).entry_count, JOBS);
+    assert_in_range(count_commands() - before, 2 * JOBS, 2 * JOBS + SHARED_COMMANDS);
+}
+
+static void test_rounds_need_only_the_documented_privileges(void **state)
+{
+    char text[300];
+
+    redis_cli("acl setuser app reset on nopass $(echo '%s' | sed s/PREFIX/%s/g)", RDS_PRIVILEGES,
+              prefix);
+    snprintf(text, sizeof(text), "redis://app:x@127.0.0.1:%d?prefix=%s", server_port(redis),
+             prefix);
+    jobq__store_free(store);
+    store = contract_open(text);
+    test_largest_round_of_grouped_jobs(state);
+    test_largest_commit(state);
+    redis_cli("acl deluser app");
 }
 
 int main(void)
@@ -1574,7 +1718,14 @@ int main(void)
         cmocka_unit_test(test_a_lost_wakeup_only_delays_the_job),
         cmocka_unit_test(test_k2_planned_sentinel_failover),
         cmocka_unit_test(test_wait_replicas),
+        cmocka_unit_test(test_k3_maxmemory_with_blocked_jobs),
+        cmocka_unit_test(test_b054_blocked_index_is_rebuilt),
+        cmocka_unit_test(test_admission_skips_deleted_jobs),
+        cmocka_unit_test(test_malformed_job_can_be_blocked),
+        cmocka_unit_test(test_commands_per_grouped_job),
+        cmocka_unit_test(test_rounds_need_only_the_documented_privileges),
         REDIS_COMMON_TESTS,
+        REDIS_COORDINATION_TESTS,
     };
 
     return contract_main(&driver, tests, sizeof(tests) / sizeof(tests[0]));

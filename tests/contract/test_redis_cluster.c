@@ -10,6 +10,7 @@
  * B143 are listed in doc/internals/cases.md.
  */
 #include "contract/redis_common.h"
+#include "contract/redis_coordination.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -607,6 +608,36 @@ static void test_wait_replicas_uses_the_queues_master(void **state)
     jobq__store_free(other);
 }
 
+/* Queues that an exchange does not reach are still reported if it reserves fewer jobs than it
+ * wants, which here is because of its byte limit. */
+static void test_status_of_queues_on_other_nodes(void **state)
+{
+    const char *first = queue_on_other_node(1u << owner_of("q"));
+    const jobq_slice queues[] = {TEXT(first), TEXT("q")};
+    jobq_queue_status status[2];
+
+    (void)state;
+    push_job("a", first);
+    redis_push_grouped("g", 1);
+    for (size_t want = 0; want <= 2; want += 2) {
+        jobq_exchange x = {.worker = TEXT("w"),
+                           .lease_ms = 30000,
+                           .queues = queues,
+                           .queue_count = 2,
+                           .want = want,
+                           .want_bytes = 1,
+                           .status = status,
+                           .out = &got};
+
+        jobq__batch_reset(&got);
+        assert_ok(jobq__store_exchange(store, &x));
+        assert_int_equal(got.count, want / 2);
+        assert_true(status[0].reported && status[0].due_at_ms == 0);
+        assert_true(status[1].reported && status[1].due_at_ms > 0);
+        assert_true(status[1].due_at_ms <= x.now_ms);
+    }
+}
+
 int main(void)
 {
     static const contract_driver driver = {
@@ -630,7 +661,9 @@ int main(void)
         cmocka_unit_test(test_n5_diagnose_server_settings),
         cmocka_unit_test(test_k2_unrelated_master_is_not_needed),
         cmocka_unit_test(test_wait_replicas_uses_the_queues_master),
+        cmocka_unit_test(test_status_of_queues_on_other_nodes),
         REDIS_COMMON_TESTS,
+        REDIS_COORDINATION_TESTS,
     };
 
     return contract_main(&driver, own, sizeof(own) / sizeof(own[0]));
