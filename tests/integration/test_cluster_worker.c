@@ -51,12 +51,11 @@ static int tear_down(void **state)
 }
 
 /* Each job runs once, and the worker logs no errors. */
-static void test_k2_jobs_run_once_during_slot_migration(void **state)
+static void expect_jobs_run_once_during_slot_migration(fixture *f, const char *push_options)
 {
-    fixture *f = *state;
     pool *p = &f->pool;
 
-    pool_push_many(p, "sleep", 5, NULL, 600);
+    pool_push_many(p, "sleep", 5, push_options, 600);
     pool_start(p, "processes=3");
     wait_until(pool_ledger_count(p, "end sleep") > 20, 20);
     for (int i = 0; i < 4; i++) {
@@ -71,12 +70,23 @@ static void test_k2_jobs_run_once_during_slot_migration(void **state)
         poll(NULL, 0, 100);
     }
     wait_until(pool_ledger_count(p, "end sleep") == 600, 60);
-    pool_push(p, "noop", 0, NULL); /* the worker is idle by now */
+    pool_push(p, "noop", 0, push_options); /* the worker is idle by now */
     wait_until(pool_ledger_count(p, "end noop") == 1, 20);
     pool_stop(p, 20);
     assert_int_equal(pool_ledger_count(p, "begin sleep"), 600);
     assert_false(pool_output_contains(p, "error:"));
     assert_int_equal(pool_stat(p, JOBQ_STAT_BACKLOG), 0);
+}
+
+static void test_k2_jobs_run_once_during_slot_migration(void **state)
+{
+    expect_jobs_run_once_during_slot_migration(*state, NULL);
+}
+
+/* These jobs wait for the coordinator, whose keys and journal move with the slot. */
+static void test_k2_grouped_jobs_run_once_during_slot_migration(void **state)
+{
+    expect_jobs_run_once_during_slot_migration(*state, "group=tenant");
 }
 
 /* The node that owns the queue is killed and restarts with all acknowledged writes. */
@@ -124,6 +134,8 @@ int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_k2_jobs_run_once_during_slot_migration, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_k2_grouped_jobs_run_once_during_slot_migration, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_k2_jobs_survive_node_restart, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_l3_control_reaches_workers, set_up, tear_down),
