@@ -104,15 +104,49 @@ static inline void execute(const char *sql)
     PQfinish(client);
 }
 
+/* Binds all parameters as text. Returns the result columns separated by a space, or NULL on
+ * error. */
+static inline const char *run_tx_statement(PGconn *client, const jobq_statement *s)
+{
+    static char row[600];
+    const char *values[20] = {0};
+    char strings[20][300], sql[1000];
+    PGresult *res;
+
+    assert_true(s->param_count <= 20 && s->text.n < sizeof(sql));
+    snprintf(sql, sizeof(sql), "%.*s", (int)s->text.n, (const char *)s->text.p);
+    for (size_t i = 0; i < s->param_count; i++) {
+        const jobq_param *p = &s->params[i];
+
+        assert_true(p->type != JOBQ_PARAM_BYTES);
+        if (p->type == JOBQ_PARAM_INT)
+            snprintf(strings[i], sizeof(strings[i]), "%lld", (long long)p->integer);
+        else if (p->type == JOBQ_PARAM_TEXT)
+            snprintf(strings[i], sizeof(strings[i]), "%.*s", (int)p->bytes.n,
+                     (const char *)p->bytes.p);
+        values[i] = p->type == JOBQ_PARAM_NULL ? NULL : strings[i];
+    }
+    res = PQexecParams(client, sql, (int)s->param_count, NULL, values, NULL, NULL, 0);
+    if (PQresultStatus(res) == PGRES_TUPLES_OK && PQnfields(res) == 2)
+        snprintf(row, sizeof(row), "%s %s", PQgetvalue(res, 0, 0), PQgetvalue(res, 0, 1));
+    else if (PQresultStatus(res) == PGRES_TUPLES_OK)
+        snprintf(row, sizeof(row), "%s", PQgetvalue(res, 0, 0));
+    else
+        row[0] = '\0';
+    PQclear(res);
+    return row[0] ? row : NULL;
+}
+
 /* Checks that every job that is neither done nor dead (state 0) is in exactly one of the tables
- * ready, rescued, delayed and reserved, and that no row refers to a missing job or worker. `seq` is
+ * ready, rescued, delayed, blocked and reserved, and that no row refers to a missing job or worker. `seq` is
  * a job's primary key. */
 static inline void check_job_states(void)
 {
     static const char sql[] =
         "WITH live AS (SELECT seq FROM job WHERE state = 0), "
         "entry AS (SELECT seq FROM ready UNION ALL SELECT seq FROM rescued "
-        "UNION ALL SELECT seq FROM delayed UNION ALL SELECT seq FROM reserved) "
+        "UNION ALL SELECT seq FROM delayed UNION ALL SELECT seq FROM blocked "
+        "UNION ALL SELECT seq FROM reserved) "
         "SELECT abs((SELECT count(*) FROM entry) - (SELECT count(*) FROM live)) + "
         "(SELECT count(*) FROM entry WHERE seq NOT IN (SELECT seq FROM live)) + "
         "(SELECT count(*) - count(DISTINCT seq) FROM entry) + "

@@ -216,6 +216,9 @@ static void test_b8_invalid_arguments_are_rejected(void **state)
         {"'q', 'n', '1', '{\"unique\": [1]}'", "unique must be"},
         {"'q', 'n', '1', '{\"context\": {\"a\": 1}}'", "context must be"},
         {"'q', 'n', '1', '{\"id\": \"a b\"}'", "id must be"},
+        {"'q', 'n', '1', '{\"group\": \"a*\"}'", "group must be"},
+        {"'q', 'n', '1', '{\"group\": \"\"}'", "group must be"},
+        {"'q', 'n', '1', '{\"group\": [1]}'", "group must be"},
         {"'q', 'n', '1', '[]'", "options must be"},
         {"' q', 'n', '1'", "queue must be"},
         {"'q,r', 'n', '1'", "queue must be"},
@@ -1188,6 +1191,20 @@ static void test_listen_false(void **state)
     jobq__store_free(direct);
 }
 
+static void run_in_transaction(const jobq_statement *statement, void (*meanwhile)(void),
+                               bool commit)
+{
+    PGconn *client = connect_client();
+
+    run_sql(client, "BEGIN");
+    if (!run_tx_statement(client, statement))
+        fail_msg("%s", PQerrorMessage(client));
+    if (meanwhile)
+        meanwhile();
+    run_sql(client, commit ? "COMMIT" : "ROLLBACK");
+    PQfinish(client);
+}
+
 int main(void)
 {
     static const contract_driver driver = {
@@ -1198,6 +1215,7 @@ int main(void)
                     JOBQ_FEATURE_USER_STATEMENT | JOBQ_FEATURE_TX_STATEMENT,
         .shift = shift,
         .check = check_job_states,
+        .run_in_transaction = run_in_transaction,
     };
     static const struct CMUnitTest driver_tests[] = {
         cmocka_unit_test(test_n6_view),

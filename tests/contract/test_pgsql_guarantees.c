@@ -605,46 +605,13 @@ static void test_o1_fenced_statement_prevents_rescue(void **state)
 
 /* ---- statements for the caller's own transaction (rules B8, O1) ------------------------------ */
 
-/* Binds all parameters as text. Returns the result columns separated by a space, or NULL on
- * error. */
-static const char *run_statement(PGconn *client, const jobq_statement *s)
-{
-    static char row[600];
-    const char *values[20] = {0};
-    char strings[20][300], sql[1000];
-    PGresult *res;
-
-    assert_true(s->param_count <= 20 && s->text.n < sizeof(sql));
-    snprintf(sql, sizeof(sql), "%.*s", (int)s->text.n, (const char *)s->text.p);
-    for (size_t i = 0; i < s->param_count; i++) {
-        const jobq_param *p = &s->params[i];
-
-        assert_true(p->type != JOBQ_PARAM_BYTES);
-        if (p->type == JOBQ_PARAM_INT)
-            snprintf(strings[i], sizeof(strings[i]), "%lld", (long long)p->integer);
-        else if (p->type == JOBQ_PARAM_TEXT)
-            snprintf(strings[i], sizeof(strings[i]), "%.*s", (int)p->bytes.n,
-                     (const char *)p->bytes.p);
-        values[i] = p->type == JOBQ_PARAM_NULL ? NULL : strings[i];
-    }
-    res = PQexecParams(client, sql, (int)s->param_count, NULL, values, NULL, NULL, 0);
-    if (PQresultStatus(res) == PGRES_TUPLES_OK && PQnfields(res) == 2)
-        snprintf(row, sizeof(row), "%s %s", PQgetvalue(res, 0, 0), PQgetvalue(res, 0, 1));
-    else if (PQresultStatus(res) == PGRES_TUPLES_OK)
-        snprintf(row, sizeof(row), "%s", PQgetvalue(res, 0, 0));
-    else
-        row[0] = '\0';
-    PQclear(res);
-    return row[0] ? row : NULL;
-}
-
 static const char *push_by_statement(PGconn *client, const jobq_push *item)
 {
     jobq_tx_params r = {.push = item, .out = &output};
 
     jobq__batch_reset(&output);
     assert_ok(jobq__store_tx_statement(store, &r));
-    return run_statement(client, &r.statement);
+    return run_tx_statement(client, &r.statement);
 }
 
 static void test_b8_statement_in_a_transaction(void **state)
@@ -770,11 +737,11 @@ static void test_o1_done_in_a_transaction(void **state)
     jobq__batch_reset(&output);
     assert_ok(jobq__store_tx_statement(store, &r));
     run_sql(client, "BEGIN; INSERT INTO public.work VALUES (1)");
-    assert_string_equal(run_statement(client, &r.statement), "t");
+    assert_string_equal(run_tx_statement(client, &r.statement), "t");
     run_sql(client, "ROLLBACK"); /* undoes both the insert and the completion */
     assert_int_equal(find_job("a")->state, JOBQ__SQL_RESERVED);
     run_sql(client, "BEGIN; INSERT INTO public.work VALUES (1)");
-    assert_string_equal(run_statement(client, &r.statement), "t");
+    assert_string_equal(run_tx_statement(client, &r.statement), "t");
     run_sql(client, "COMMIT");
     job = find_job("a");
     assert_int_equal(job->state, JOBQ__SQL_DONE);
@@ -784,7 +751,7 @@ static void test_o1_done_in_a_transaction(void **state)
     assert_int_equal(settle_with("w", &s), JOBQ_ELEASE);
     /* The token is stale now: the application's transaction fails. */
     run_sql(client, "BEGIN; INSERT INTO public.work VALUES (2)");
-    assert_null(run_statement(client, &r.statement));
+    assert_null(run_tx_statement(client, &r.statement));
     assert_non_null(strstr(PQerrorMessage(client), "the lease of job a is lost"));
     assert_false(try_sql(client, "INSERT INTO public.work VALUES (3)"));
     run_sql(client, "COMMIT");
@@ -812,11 +779,11 @@ static void test_o1_done_under_an_old_snapshot(void **state)
     client = connect_client();
     run_sql(client, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM job");
     assert_int_equal(push_successor("next", "a"), ITEM_REPLACED);
-    assert_null(run_statement(client, &r.statement));
+    assert_null(run_tx_statement(client, &r.statement));
     assert_non_null(strstr(PQerrorMessage(client), "could not serialize"));
     run_sql(client, "ROLLBACK");
     run_sql(client, "BEGIN ISOLATION LEVEL REPEATABLE READ");
-    assert_string_equal(run_statement(client, &r.statement), "t");
+    assert_string_equal(run_tx_statement(client, &r.statement), "t");
     run_sql(client, "COMMIT");
     PQfinish(client);
     maintain_all();
@@ -918,7 +885,7 @@ static void test_b6_successor_always_inherits_key(void **state)
 
             jobq__batch_reset(&output);
             assert_ok(jobq__store_tx_statement(store, &r));
-            assert_non_null(run_statement(client, &r.statement));
+            assert_non_null(run_tx_statement(client, &r.statement));
             PQfinish(client);
         } else if (scenario == RESCUED_AND_DONE) {
             shift(40000);

@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
  * Checks that every job of a queue is in exactly one state. The first phase reads the jobs and the
- * others read their entries in the tables ready, rescued, delayed and reserved
+ * others read their entries in the tables ready, rescued, delayed, reserved and blocked
  * (sql/functions/audit.sql). Each page is read from one snapshot.
  */
 #include "driver/pgsql/pgsql.h"
@@ -19,6 +19,8 @@ static int scan_phase(void *store, jobq__sql_audit *audit)
     jobq__pgsql_add_int(&args, audit->after.rank);
     jobq__pgsql_add_int(&args, audit->after.time);
     jobq__pgsql_add_int(&args, audit->after.seq);
+    jobq__pgsql_add_bytes(&args, audit->after_group);
+    audit->sorts_by_group = audit->phase == PG_AUDIT_BLOCKED;
     rc = jobq__pgsql_run(store, SQL_AUDIT, &args, PG_SAFE_TO_RETRY, &rows.res);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_audit(&rows.base, audit));
 }

@@ -31,6 +31,12 @@ static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchang
     next_delayed_ms = jobq__pgsql_array_int(&summary);
     exchange->control_version = store->control_version = jobq__pgsql_array_int(&summary);
     exchange->running_stored = jobq__pgsql_array_int(&summary) != 0;
+    for (size_t i = 0; i < queue_count; i++) {
+        const jobq_queue_status status = jobq__pgsql_read_status(&summary);
+
+        if (exchange->status)
+            exchange->status[i] = status;
+    }
     rc = jobq__pgsql_read_reserved(store, res, &summary, exchange, queue_count, nonce);
     if (rc < 0)
         return rc;
@@ -41,7 +47,7 @@ static int read_result(pgsql_store *store, PGresult *res, jobq_exchange *exchang
 
 static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
 {
-    const size_t queue_count = exchange->want > 0 ? exchange->queue_count : 0;
+    const size_t queue_count = exchange->want > 0 || exchange->status ? exchange->queue_count : 0;
     /* The worker must present this random number to acknowledge the jobs that it reserves now. */
     const int64_t nonce = (int64_t)(jobq__rng_u64() >> 2 /* 62 bits */);
     const bool is_listener = store->listener_expires_us != 0;
@@ -64,7 +70,7 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     jobq__pgsql_add_int(&args, jobq__pgsql_due_mark(store));
     jobq__pgsql_add_optional_int(&args, is_listener, store->listener_key);
     jobq__pgsql_add_bool(&args, deregister);
-    jobq__pgsql_add_wakeups(store, &args, exchange->queues, queue_count);
+    jobq__pgsql_add_wakeups(store, &args, exchange->queues, exchange->want > 0 ? queue_count : 0);
     jobq__pgsql_add_running(&args, exchange->running, exchange->running_count);
     rc = jobq__pgsql_run(store, SQL_EXCHANGE, &args,
                          exchange->settle_count > 0 ? PG_REPORT_UNKNOWN : PG_SAFE_TO_RETRY, &res);
@@ -76,7 +82,8 @@ static int try_exchange(pgsql_store *store, jobq_exchange *exchange)
     rc = read_result(store, res, exchange, queue_count, nonce);
     reserved_any = PQntuples(res) > 1;
     PQclear(res);
-    if (rc < 0 || reserved_any || queue_count == 0 || !exchange->want_skipped_locked)
+    if (rc < 0 || reserved_any || exchange->want == 0 || queue_count == 0 ||
+        !exchange->want_skipped_locked)
         return rc;
     /* Nothing was reserved, but another transaction may have locked ready jobs. */
     rc = jobq__pgsql_is_any_ready(store, exchange->queues, queue_count, &exchange->skipped_locked);

@@ -2,6 +2,8 @@
  *
  * Finds a job by its id, and lists jobs by state (sql/functions/list.sql).
  */
+#include <jobqueue/inspect.h>
+
 #include "driver/pgsql/pgsql.h"
 #include "driver/pgsql/sql/queries/admin.sql.inc"
 
@@ -19,6 +21,7 @@ int jobq__pgsql_find(void *store, jobq_slice queue, jobq_slice id, jobq_batch *o
 
 int jobq__pgsql_list(void *store, jobq_list_params *params)
 {
+    const bool is_blocked = params->state == JOBQ_BLOCKED;
     pgsql_params args = {0};
     pgsql_rows rows;
     jobq__sql_sort_key after;
@@ -26,16 +29,23 @@ int jobq__pgsql_list(void *store, jobq_list_params *params)
 
     if (rc < 0)
         return rc;
-    jobq__pgsql_add_int(&args, params->state);
+    if (!is_blocked)
+        jobq__pgsql_add_int(&args, params->state);
     jobq__pgsql_add_text(&args, params->queue);
     jobq__pgsql_add_int(&args, (int64_t)params->limit + 1 /* reveals a next page */);
     jobq__pgsql_add_int(&args, after.rank);
     jobq__pgsql_add_int(&args, after.time);
     jobq__pgsql_add_int(&args, after.seq);
-    jobq__pgsql_add_text(&args, params->name);
-    jobq__pgsql_add_int(&args, params->reason);
-    jobq__pgsql_add_int(&args, params->older_than_ms);
+    if (is_blocked) {
+        jobq__pgsql_add_bytes(&args, jobq__sql_cursor_group(params->after));
+        jobq__pgsql_add_bytes(&args, params->group);
+    } else {
+        jobq__pgsql_add_text(&args, params->name);
+        jobq__pgsql_add_int(&args, params->reason);
+        jobq__pgsql_add_int(&args, params->older_than_ms);
+    }
     jobq__pgsql_add_bool(&args, params->keys_only);
-    rc = jobq__pgsql_call(store, SQL_LIST_JOBS, &args, PG_SAFE_TO_RETRY, &rows);
+    rc = jobq__pgsql_call(store, is_blocked ? SQL_LIST_BLOCKED : SQL_LIST_JOBS, &args,
+                          PG_SAFE_TO_RETRY, &rows);
     return rc ? rc : jobq__pgsql_free_rows(&rows, jobq__sql_read_page(&rows.base, params));
 }

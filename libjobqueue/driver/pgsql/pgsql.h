@@ -36,7 +36,22 @@ enum {
     PG_AUDIT_RESCUED,
     PG_AUDIT_DELAYED,
     PG_AUDIT_RESERVED,
+    PG_AUDIT_BLOCKED,
     PG_AUDIT_PHASES
+};
+
+/* The bits of an item in the parameter `flags` of a batch push. */
+enum { PG_ITEM_JOURNALED = 1, PG_ITEM_IGNORES_CAPACITY = 2 };
+
+/* The columns that the stored function kv_read() returns. NUMBERS is an array of integers. */
+enum { PG_KV_PART, PG_KV_NUMBERS, PG_KV_NAME, PG_KV_DATA, PG_KV_ID, PG_KV_HEADER };
+/* The values of the column PART. */
+enum {
+    PG_KV_SUMMARY, /* the first row. NUMBERS: busy, now_ms, wake_at_ms, flags */
+    PG_KV_KEY,     /* NUMBERS: the key's position in the request, counting from 1. DATA: value */
+    PG_KV_RANGE,   /* likewise for a range. NAME: a key, or NULL for one that did not fit */
+    PG_KV_ENTRY,   /* a journal entry (journal.c) */
+    PG_KV_ARRIVAL
 };
 
 /* A notification starts with one of these characters. The comments describe the rest of it. */
@@ -156,7 +171,7 @@ extern const char *const jobq__pgsql_client_options[];
 /* ---- client/params.c: parameters in binary format -------------------------------------------- */
 
 /* Zero-initialise this, and add the parameters in the order of the query's `params` line. */
-enum { PG_MAX_PARAMS = 25 };
+enum { PG_MAX_PARAMS = 28 };
 typedef struct {
     jobq__buf bytes;
     int count;
@@ -282,8 +297,8 @@ int jobq__pgsql_list_missing_routines(pgsql_store *store, PGresult **res_out);
 
 /* ---- wait.c, wakeup.c ------------------------------------------------------------------------ */
 
-/* Records whether an exchange left its queues empty, and when their next delayed job is due. The
- * next wait then need not query the queues before it sleeps. */
+/* Records whether an exchange left its queues empty, and when their next delayed job or
+ * round of the coordinator is due. The next wait can then sleep without a query. */
 void jobq__pgsql_record_exchange(pgsql_store *store, const jobq_exchange *exchange, size_t reserved,
                                  int64_t next_delayed_ms);
 /* Checks whether any of these queues has a ready job, including locked ones. */
@@ -328,6 +343,17 @@ int64_t jobq__pgsql_encode_due(const jobq_push *item);
 int64_t jobq__pgsql_max_wait(const jobq_push *item);
 /* push.c. Pushes one job with the checks for a duplicate id and a key conflict. */
 int jobq__pgsql_push_checked(pgsql_store *store, jobq_push *item);
+/* push.c. Adds the parameters of the stored function push_items(). `count` may be 0. */
+void jobq__pgsql_add_push_batch(pgsql_params *args, const jobq_push *items, size_t count);
+/* push.c. Sets the result of each item from the rows of push_items(). */
+void jobq__pgsql_read_push_batch(const PGresult *res, jobq_push *items, size_t count);
+/* journal.c. Reads an entry from a row of kv_read(). Returns false if out of memory. */
+bool jobq__pgsql_read_entry(const PGresult *res, int row, jobq_batch *out,
+                            jobq_journal_entry *entry);
+/* journal.c. Adds the commit's parameters entry_kinds, entry_txids and entry_seqs. */
+void jobq__pgsql_add_deleted_entries(pgsql_params *args, const jobq_kv_commit *commit);
+/* journal.c. Reads three integers: flags (-1 = not reported), due_at_ms and claimed_until_ms. */
+jobq_queue_status jobq__pgsql_read_status(pgsql_array *summary);
 /* user_statement.c */
 int jobq__pgsql_push_guarded(pgsql_store *store, jobq_push *items, size_t count);
 /* settle.c. Adds the exchange's parameters from done_seqs to hook_strings. */
@@ -370,6 +396,8 @@ int jobq__pgsql_add_metrics(void *store, const jobq_metrics_record *records, siz
 int jobq__pgsql_read_metrics(void *store, jobq_read_metrics_params *params);
 int jobq__pgsql_audit(void *store, jobq_audit *params);
 int jobq__pgsql_diagnose(void *store, jobq_diagnose_params *report);
+int jobq__pgsql_kv_read(void *store, jobq_kv_read *read);
+int jobq__pgsql_kv_commit(void *store, jobq_kv_commit *commit);
 int jobq__pgsql_execute_fenced(void *store, jobq_fenced_params *params);
 int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params);
 

@@ -59,6 +59,8 @@ int jobq__pgsql_push_checked(pgsql_store *store, jobq_push *item)
     jobq__pgsql_add_bytes(&args, item->header);
     jobq__pgsql_add_bytes(&args, item->body);
     jobq__pgsql_add_optional_int(&args, max_wait_ms >= 0, max_wait_ms);
+    jobq__pgsql_add_bytes(&args, item->group);
+    jobq__pgsql_add_bool(&args, item->journaled);
     rc = jobq__pgsql_run(store, SQL_PUSH_SINGLE, &args, PG_REPORT_UNKNOWN, &res);
     if (rc < 0)
         return rc;
@@ -67,14 +69,14 @@ int jobq__pgsql_push_checked(pgsql_store *store, jobq_push *item)
     return 0;
 }
 
-/* Uses the fast path in the common case: a generated id, no unique key and no pooler. */
+/* Uses the fast path in the common case: a plain job with a generated id, and no pooler. */
 static int push_single(pgsql_store *store, jobq_push *item)
 {
     pgsql_params args = {0};
     int64_t result;
     int rc;
 
-    if (!item->fresh_id || item->unique.p || store->pooled)
+    if (!item->fresh_id || item->unique.p || item->group.p || item->journaled || store->pooled)
         return jobq__pgsql_push_checked(store, item);
     add_leading_params(&args, item);
     jobq__pgsql_add_bytes(&args, item->header);
@@ -108,22 +110,21 @@ static void add_field(pgsql_params *args, Oid type, const jobq_push *items, size
 static void add_compact_field(pgsql_params *args, Oid type, const jobq_push *items, size_t count,
                               size_t offset)
 {
-    const jobq_slice first = field_at(items, offset);
     bool differs = false;
 
     for (size_t i = 1; i < count && !differs; i++) {
-        const jobq_slice value = field_at(&items[i], offset);
+        const jobq_slice first = field_at(items, offset), value = field_at(&items[i], offset);
 
         differs = !value.p != !first.p || !jobq__slice_equal(value, first);
     }
-    add_field(args, type, items, differs ? count : 1, offset);
+    add_field(args, type, items, differs || count == 0 ? count : 1, offset);
 }
 
 /* A rank is 9 minus the priority. Each array has a single element if all items have the same
  * value. */
 static void add_versions_and_ranks(pgsql_params *args, const jobq_push *items, size_t count)
 {
-    size_t version_count = 1, rank_count = 1;
+    size_t version_count = count > 0, rank_count = count > 0;
 
     for (size_t i = 1; i < count; i++) {
         version_count = items[i].version != items[0].version ? count : version_count;
@@ -172,24 +173,41 @@ static void add_max_waits(pgsql_params *args, const jobq_push *items, size_t cou
             jobq__pgsql_append_slice(args, jobq__slice(NULL, 0));
 }
 
-static int push_batch(pgsql_store *store, jobq_push *items, size_t count)
+static int flags_of(const jobq_push *item)
 {
-    pgsql_params args = {0};
-    PGresult *res;
-    int rc;
+    return (item->journaled ? PG_ITEM_JOURNALED : 0) |
+           (item->ignore_capacity ? PG_ITEM_IGNORES_CAPACITY : 0);
+}
 
-    add_field(&args, PG_TEXT, items, count, offsetof(jobq_push, id));
-    add_compact_field(&args, PG_TEXT, items, count, offsetof(jobq_push, queue));
-    add_compact_field(&args, PG_TEXT, items, count, offsetof(jobq_push, name));
-    add_versions_and_ranks(&args, items, count);
-    add_delays_and_times(&args, items, count);
-    add_compact_field(&args, PG_BYTEA, items, count, offsetof(jobq_push, unique));
-    add_compact_field(&args, PG_BYTEA, items, count, offsetof(jobq_push, header));
-    add_field(&args, PG_BYTEA, items, count, offsetof(jobq_push, body));
-    add_max_waits(&args, items, count);
-    rc = jobq__pgsql_run(store, SQL_PUSH_BATCH, &args, PG_REPORT_UNKNOWN, &res);
-    if (rc < 0)
-        return rc;
+/* The array has a single element if all items have the same flags. */
+static void add_flags(pgsql_params *args, const jobq_push *items, size_t count)
+{
+    size_t flag_count = count > 0;
+
+    for (size_t i = 1; i < count; i++)
+        flag_count = flags_of(&items[i]) != flags_of(items) ? count : flag_count;
+    jobq__pgsql_add_array(args, PG_INT2, flag_count);
+    for (size_t i = 0; i < flag_count; i++)
+        jobq__pgsql_append_int(args, flags_of(&items[i]));
+}
+
+void jobq__pgsql_add_push_batch(pgsql_params *args, const jobq_push *items, size_t count)
+{
+    add_field(args, PG_TEXT, items, count, offsetof(jobq_push, id));
+    add_compact_field(args, PG_TEXT, items, count, offsetof(jobq_push, queue));
+    add_compact_field(args, PG_TEXT, items, count, offsetof(jobq_push, name));
+    add_versions_and_ranks(args, items, count);
+    add_delays_and_times(args, items, count);
+    add_compact_field(args, PG_BYTEA, items, count, offsetof(jobq_push, unique));
+    add_compact_field(args, PG_BYTEA, items, count, offsetof(jobq_push, header));
+    add_field(args, PG_BYTEA, items, count, offsetof(jobq_push, body));
+    add_max_waits(args, items, count);
+    add_compact_field(args, PG_BYTEA, items, count, offsetof(jobq_push, group));
+    add_flags(args, items, count);
+}
+
+void jobq__pgsql_read_push_batch(const PGresult *res, jobq_push *items, size_t count)
+{
     for (size_t i = 0; i < count; i++)
         items[i].result = JOBQ__SQL_PUSH_STORED;
     for (int row = 0; row < PQntuples(res); row++) {
@@ -198,6 +216,19 @@ static int push_batch(pgsql_store *store, jobq_push *items, size_t count)
         if (index >= 0 && index < (int64_t)count)
             read_item_result(res, row, &items[index]);
     }
+}
+
+static int push_batch(pgsql_store *store, jobq_push *items, size_t count)
+{
+    pgsql_params args = {0};
+    PGresult *res;
+    int rc;
+
+    jobq__pgsql_add_push_batch(&args, items, count);
+    rc = jobq__pgsql_run(store, SQL_PUSH_BATCH, &args, PG_REPORT_UNKNOWN, &res);
+    if (rc < 0)
+        return rc;
+    jobq__pgsql_read_push_batch(res, items, count);
     PQclear(res);
     return 0;
 }

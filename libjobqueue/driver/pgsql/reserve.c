@@ -22,7 +22,10 @@ enum {
     COLUMN_RESCUED = COLUMN_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
     COLUMN_CANCEL,
     COLUMN_HEADER,
-    COLUMN_BODY
+    COLUMN_BODY,
+    COLUMN_GROUP,
+    COLUMN_ADMISSION,
+    COLUMN_JOURNALED
 };
 
 /* Returns false if out of memory. */
@@ -42,10 +45,13 @@ static bool read_job(const pgsql_rows *rows, int64_t nonce, jobq_batch *out, job
         job->deadline_base_ms = job->enqueued_at_ms;
     job->was_rescued = jobq__pgsql_integer(res, row, COLUMN_RESCUED);
     job->cancel = (uint8_t)jobq__pgsql_integer(res, row, COLUMN_CANCEL);
+    job->admission = (uint8_t)jobq__pgsql_integer(res, row, COLUMN_ADMISSION);
+    job->journaled = jobq__pgsql_integer(res, row, COLUMN_JOURNALED);
     job->token = jobq__sql_token(jobq__pgsql_integer(res, row, COLUMN_SEQ), job->fence, nonce);
     return jobq__pgsql_copy(res, row, COLUMN_ID, out, &job->id) &&
            jobq__pgsql_copy(res, row, COLUMN_NAME, out, &job->name) &&
            jobq__pgsql_copy(res, row, COLUMN_UNIQUE_KEY, out, &job->unique) &&
+           jobq__pgsql_copy(res, row, COLUMN_GROUP, out, &job->group) &&
            jobq__pgsql_copy(res, row, COLUMN_HEADER, out, &job->header) &&
            jobq__pgsql_copy(res, row, COLUMN_BODY, out, &job->body);
 }

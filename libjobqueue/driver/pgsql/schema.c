@@ -20,6 +20,7 @@ enum { SCHEMA_VERSION = sizeof(migrations) / sizeof(migrations[0]) };
 static const char routines[] =
 #include "driver/pgsql/sql/functions/common.sql.inc"
 #include "driver/pgsql/sql/functions/notify.sql.inc"
+#include "driver/pgsql/sql/functions/journal.sql.inc"
 #include "driver/pgsql/sql/functions/capacity.sql.inc"
 #include "driver/pgsql/sql/functions/metrics.sql.inc"
 #include "driver/pgsql/sql/functions/unique.sql.inc"
@@ -29,6 +30,7 @@ static const char routines[] =
 #include "driver/pgsql/sql/functions/settle.sql.inc"
 #include "driver/pgsql/sql/functions/reserve.sql.inc"
 #include "driver/pgsql/sql/functions/exchange.sql.inc"
+#include "driver/pgsql/sql/functions/kv.sql.inc"
 #include "driver/pgsql/sql/functions/lease.sql.inc"
 #include "driver/pgsql/sql/functions/maintain.sql.inc"
 #include "driver/pgsql/sql/functions/control.sql.inc"

@@ -3,10 +3,11 @@
  * Encodes settlements, the outcomes that a worker reports for its jobs, as parameters of the stored
  * function exchange(), and decodes which of them were accepted (sql/functions/settle.sql).
  *
- * A completion that only deletes its job is sent in a short format: its seq (the job's primary key)
- * and nonce (the random number of its reservation). All other settlements are sent in the full
- * format, with their counters, details (error, history and result) and failure-hook jobs. A
- * failure-hook job runs the application's `failed` callback for a dead job.
+ * A completion that only deletes its job is sent in a short format: its seq (the job's primary
+ * key), its nonce (the random number of its reservation) and its result, which the journal may
+ * need. All other settlements are sent in the full format, with their counters, details (error,
+ * history, result and group) and failure-hook jobs. A failure-hook job runs the application's
+ * `failed` callback for a dead job.
  */
 #include <stddef.h>
 #include <stdlib.h>
@@ -100,6 +101,18 @@ static void add_short_format(pgsql_params *args, const settlement_list *list,
             jobq__pgsql_append_int(args, token_part(list->items[i].token));
 }
 
+static void add_short_results(pgsql_params *args, const settlement_list *list)
+{
+    bool any = false;
+
+    for (size_t i = 0; i < list->count; i++)
+        any |= is_short(list, i) && list->items[i].stored_result.p;
+    add_array_or_null(args, PG_BYTEA, any ? list->short_count : 0);
+    for (size_t i = 0; any && i < list->count; i++)
+        if (is_short(list, i))
+            jobq__pgsql_append_slice(args, list->items[i].stored_result);
+}
+
 static void append_numbers(pgsql_params *args, const jobq_settlement *settlement)
 {
     const jobq_counters *counters = &settlement->counters;
@@ -158,6 +171,7 @@ void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchan
 
     add_short_format(args, &list, jobq__sql_token_seq);
     add_short_format(args, &list, jobq__sql_token_nonce);
+    add_short_results(args, &list);
     add_array_or_null(args, PG_INT8, (list.count - list.short_count) * SETTLEMENT_NUMBERS);
     for (size_t i = 0; i < list.count; i++)
         if (!is_short(&list, i))
@@ -165,6 +179,7 @@ void jobq__pgsql_add_settlements(pgsql_params *args, const jobq_exchange *exchan
     add_details(args, &list, offsetof(jobq_settlement, error));
     add_details(args, &list, offsetof(jobq_settlement, history));
     add_details(args, &list, offsetof(jobq_settlement, stored_result));
+    add_details(args, &list, offsetof(jobq_settlement, group));
     add_failure_hooks(args, &list);
 }
 

@@ -4,6 +4,7 @@
  * store's objects: "jobqueue".name, or "app".jobqueue_name in a schema that is shared with the
  * application. `{NAME}` becomes a constant, so that C and SQL share one definition.
  */
+#include <jobqueue/inspect.h>
 #include <string.h>
 
 #include "driver/pgsql/pgsql.h"
@@ -13,18 +14,44 @@ static const struct {
     const char *name;
     int64_t value;
 } numbers[] = {
-    {"{LIVE}", 0}, /* the stored state of a job that is ready, delayed or reserved */
+    {"{LIVE}", 0}, /* the stored state of a job that is neither done nor dead */
     {"{READY}", JOBQ__SQL_READY},
     {"{DELAYED}", JOBQ__SQL_DELAYED},
     {"{RESERVED}", JOBQ__SQL_RESERVED},
     {"{DONE}", JOBQ__SQL_DONE},
     {"{DEAD}", JOBQ__SQL_DEAD},
+    {"{BLOCKED}", JOBQ_BLOCKED},
     {"{OP_DONE}", JOBQ_OP_DONE},
     {"{OP_RETRY}", JOBQ_OP_RETRY},
     {"{OP_REQUEUE}", JOBQ_OP_REQUEUE},
     {"{OP_DEAD}", JOBQ_OP_DEAD},
     {"{OP_FREE_KEY}", JOBQ_OP_FREE_KEY},
     {"{OP_PROGRESS}", JOBQ_OP_PROGRESS},
+    {"{OP_STARTED}", JOBQ_OP_STARTED},
+    {"{OP_BLOCK}", JOBQ_OP_BLOCK},
+    {"{ADMISSION_ADMITTED}", JOBQ_ADMISSION_ADMITTED},
+    {"{ADMISSION_ORDERED}", JOBQ_ADMISSION_ORDERED},
+    {"{ADMISSION_STARTED}", JOBQ_ADMISSION_STARTED},
+    {"{JOURNAL_ARRIVAL}", JOBQ_JOURNAL_ARRIVAL},
+    {"{JOURNAL_CHANGE}", JOBQ_JOURNAL_CHANGE},
+    {"{JOURNAL_SHORTFALL}", JOBQ_JOURNAL_SHORTFALL},
+    {"{JOURNAL_MESSAGE}", JOBQ_JOURNAL_MESSAGE},
+    {"{EVENT_NONE}", JOBQ_JOB_EVENT_NONE},
+    {"{EVENT_DONE}", JOBQ_JOB_EVENT_DONE},
+    {"{EVENT_DEAD}", JOBQ_JOB_EVENT_DEAD},
+    {"{EVENT_CLEARED}", JOBQ_JOB_EVENT_CLEARED},
+    {"{EVENT_RETRIED}", JOBQ_JOB_EVENT_RETRIED},
+    {"{EVENT_DEAD_DELETED}", JOBQ_JOB_EVENT_DEAD_DELETED},
+    {"{QUEUE_HAS_RUNNABLE}", JOBQ_QUEUE_HAS_RUNNABLE},
+    {"{COMMIT_CLAIM_LOST}", JOBQ_COMMIT_CLAIM_LOST},
+    {"{GROUP_MAX}", JOBQ_GROUP_MAX},
+    {"{KV_SUMMARY}", PG_KV_SUMMARY},
+    {"{KV_KEY}", PG_KV_KEY},
+    {"{KV_RANGE}", PG_KV_RANGE},
+    {"{KV_ENTRY}", PG_KV_ENTRY},
+    {"{KV_ARRIVAL}", PG_KV_ARRIVAL},
+    {"{ITEM_JOURNALED}", PG_ITEM_JOURNALED},
+    {"{ITEM_IGNORES_CAPACITY}", PG_ITEM_IGNORES_CAPACITY},
     {"{CONTROL_READ}", JOBQ_CONTROL_READ},
     {"{CONTROL_PAUSE}", JOBQ_CONTROL_PAUSE},
     {"{CONTROL_RESUME}", JOBQ_CONTROL_RESUME},
@@ -44,6 +71,7 @@ static const struct {
     {"{AUDIT_RESCUED}", PG_AUDIT_RESCUED},
     {"{AUDIT_DELAYED}", PG_AUDIT_DELAYED},
     {"{AUDIT_RESERVED}", PG_AUDIT_RESERVED},
+    {"{AUDIT_BLOCKED}", PG_AUDIT_BLOCKED},
     {"{RANKS}", PG_RANKS},
     {"{TOP_PRIORITY}", JOBQ__TOP_PRIORITY},
     {"{HISTORY_MAX}", JOBQ__HISTORY_MAX},

@@ -59,6 +59,8 @@ static int build_push(pgsql_store *store, jobq_tx_params *params)
         encode_hex(params->out, item->body, &out_of_memory),
         max_wait_ms >= 0 ? jobq__sql_integer(max_wait_ms) : (jobq_param){.type = JOBQ_PARAM_NULL},
         jobq__sql_integer(item->idempotent),
+        encode_hex(params->out, item->group, &out_of_memory),
+        jobq__sql_integer(item->journaled),
     };
 
     if (item->guard)

@@ -39,7 +39,7 @@ typedef struct {
     const jobq_wait *params;
     int64_t hash;          /* of the queues */
     int64_t end_us;        /* INT64_MAX = none */
-    int64_t due_us;        /* when the next delayed job is due */
+    int64_t due_us;        /* when the next delayed job or round is due */
     int64_t next_check_us; /* time of the next scheduled check */
     int recheck_index;     /* index into recheck_us; RECHECKS when finished */
     int64_t poll_ms;       /* polling backoff state */
@@ -133,6 +133,7 @@ enum {
     POLL_NEXT_DELAYED,
     POLL_ELAPSED_US,
     POLL_CONTROL_VERSION,
+    POLL_ROUND_AT,
     POLL_COLUMNS
 };
 
@@ -163,6 +164,9 @@ static int check_store(pgsql_store *store, wait_state *state)
         record_registration(store, state);
 
     due_ms = state->params->queue_count > 0 ? row[POLL_NEXT_DELAYED] : 0;
+    /* A worker is also needed when one of the queues needs a round of the coordinator. */
+    if (row[POLL_ROUND_AT] > 0 && (due_ms == 0 || row[POLL_ROUND_AT] < due_ms))
+        due_ms = row[POLL_ROUND_AT];
     state->due_us = to_monotonic_us(due_ms, row[POLL_NOW]);
     jobq__pgsql_advance_due_mark(store, due_mark, row[POLL_ELAPSED_US], /* all_handled */ false,
                                  row[POLL_NOW]);

@@ -22,7 +22,7 @@ CREATE TABLE @.job (
     version int NOT NULL,
     -- 9 - priority, so that ascending order is delivery order.
     rank smallint NOT NULL,
-    -- LIVE (ready, delayed or reserved), DONE or DEAD.
+    -- LIVE (ready, delayed, blocked or reserved), DONE or DEAD.
     state smallint NOT NULL DEFAULT {LIVE},
     -- Why the job is dead; the view jobqueue_jobs shows the names.
     reason smallint NOT NULL DEFAULT 0,
@@ -30,6 +30,9 @@ CREATE TABLE @.job (
     rescued boolean NOT NULL DEFAULT false,
     -- The job has a job_detail row or a successor, so deleting it takes extra steps.
     has_detail boolean NOT NULL DEFAULT false,
+    -- JOBQ_ADMISSION_* flags, and whether the end of the job is reported in the journal.
+    admission smallint NOT NULL DEFAULT 0,
+    journaled boolean NOT NULL DEFAULT false,
     -- Relative deadlines count from the last manual retry or replacement. NULL means enqueued_at.
     deadline_base bigint,
     -- NULL counters mean 0. `deliveries` and `fence` do not include the current reservation. The
@@ -61,6 +64,7 @@ CREATE TABLE @.job (
     id text COLLATE "C" NOT NULL,
     name text COLLATE "C" NOT NULL,
     unique_key bytea,
+    group_name bytea,
     header bytea,
     body bytea
 ) WITH (autovacuum_vacuum_scale_factor = 0.05, autovacuum_analyze_scale_factor = 0.2);
@@ -79,7 +83,7 @@ CREATE INDEX {PREFIX}job_queue ON @.job (queue, seq) WHERE rank >= 0;
 -- The last error, the history, and the progress or result.
 CREATE TABLE @.job_detail (seq bigint PRIMARY KEY, error bytea, history bytea[], result bytea);
 
--- A live job has an entry in exactly one of ready, rescued, delayed and reserved.
+-- A live job has an entry in exactly one of ready, rescued, delayed, blocked and reserved.
 -- `size` is the length of its body.
 CREATE TABLE @.ready (
     available_at bigint NOT NULL,
@@ -95,18 +99,30 @@ CREATE TABLE @.rescued (LIKE @.ready INCLUDING INDEXES)
     WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
 -- `due` is job.available_at. For a job that waits for a unique key it is SUCCESSOR_DELAY later,
--- which never arrives.
+-- which never arrives. A job that has a group becomes blocked instead of ready when it is due.
 CREATE TABLE @.delayed (
     due bigint NOT NULL,
     seq bigint NOT NULL,
     size int NOT NULL,
     rank smallint NOT NULL,
     queue text COLLATE "C" NOT NULL,
+    has_group boolean NOT NULL DEFAULT false,
     PRIMARY KEY (due, seq)
 ) WITH (autovacuum_vacuum_scale_factor = 0.05);
 -- The condition is always true. It keeps the planner from choosing this index for queries that have
 -- no condition on `queue`.
 CREATE INDEX {PREFIX}delayed_queue ON @.delayed (queue, due, seq) WHERE queue IS NOT NULL;
+
+-- Jobs that wait for the coordinator to admit them. `place` is the job's rank, or its rank minus
+-- RANKS for a job that goes ahead of the rest of its group.
+CREATE TABLE @.blocked (
+    available_at bigint NOT NULL,
+    seq bigint NOT NULL,
+    place smallint NOT NULL,
+    queue text COLLATE "C" NOT NULL,
+    group_name bytea NOT NULL,
+    PRIMARY KEY (queue, group_name, place, available_at, seq)
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
 -- `nonce` is a random number per fetch, which the worker must present to acknowledge the job.
 CREATE TABLE @.reserved (
@@ -182,6 +198,60 @@ CREATE TABLE @.metric (
     PRIMARY KEY (queue, minute)
 ) WITH (fillfactor = 50);
 CREATE INDEX {PREFIX}metric_minute ON @.metric (minute);
+
+-- The coordinator's keys and values (doc/internals/coordination.md).
+CREATE TABLE @.kv (
+    queue text COLLATE "C" NOT NULL,
+    key bytea NOT NULL,
+    value bytea NOT NULL,
+    PRIMARY KEY (queue, key)
+) WITH (fillfactor = 70, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
+
+-- The fields of a jobq_journal_entry, where NULL means 0. `txid` is the transaction that wrote the
+-- entry (functions/journal.sql). `is_arrival` repeats what `kind` says, so that a query selects an
+-- index by using one column or the other.
+CREATE TABLE @.journal (
+    txid bigint NOT NULL DEFAULT txid_current(),
+    seq bigint GENERATED ALWAYS AS IDENTITY,
+    job_count bigint,
+    mark bigint,
+    kind smallint NOT NULL,
+    old_admission smallint,
+    new_admission smallint,
+    event smallint,
+    reason smallint,
+    is_arrival boolean NOT NULL DEFAULT false,
+    queue text COLLATE "C" NOT NULL,
+    group_name bytea,
+    id text COLLATE "C",
+    header bytea,
+    data bytea,
+    PRIMARY KEY (queue, is_arrival, txid, seq)
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
+CREATE INDEX {PREFIX}journal_order ON @.journal (queue, seq, txid) WHERE kind <> {JOURNAL_ARRIVAL};
+CREATE INDEX {PREFIX}journal_arrival ON @.journal (queue, group_name, seq, txid)
+    WHERE kind = {JOURNAL_ARRIVAL};
+
+-- The coordinator's claim and status, at most one row per queue. Each change increments `version`.
+-- While an old snapshot is open, the current row is therefore found at once at the end of the
+-- queue's index entries, and not by following a chain of all its earlier versions.
+CREATE TABLE @.coordinator (
+    version bigint NOT NULL,
+    -- The transaction that wrote this row.
+    txid bigint NOT NULL,
+    claim bigint NOT NULL,
+    claimed_until bigint NOT NULL,
+    wake_at bigint NOT NULL,
+    -- When to count the blocked jobs of recount_groups again. See admit() in functions/kv.sql.
+    recount_at bigint,
+    -- With pending_txids, where scans of the journal start. See functions/journal.sql.
+    floor_txid bigint NOT NULL,
+    flags int NOT NULL,
+    queue text COLLATE "C" NOT NULL,
+    pending_txids bigint[],
+    recount_groups bytea[],
+    PRIMARY KEY (queue, version)
+) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 2000);
 
 -- Always empty. await_standbys() inserts and deletes a row, so that an otherwise read-only
 -- transaction waits for synchronous standbys when it commits.

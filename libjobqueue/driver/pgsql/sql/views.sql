@@ -31,6 +31,8 @@ SELECT j.id, j.queue, j.name,
         WHEN j.state = {DEAD} THEN 'dead'
         WHEN w.key IS NOT NULL THEN 'reserved'
         WHEN d.due > t.now_ms THEN 'delayed'
+        WHEN j.group_name IS NOT NULL AND j.admission & {ADMISSION_ADMITTED} = 0 AND d.seq IS NULL
+            THEN 'blocked'
         ELSE 'ready' END AS state,
     w.id AS reserved_by,
     to_timestamp(w.lease_expires_at / 1000.0) AS reserved_until,
@@ -64,6 +66,7 @@ SELECT j.id, j.queue, j.name,
         WHEN 12 THEN 'released_too_often'
         ELSE j.reason::text END AS reason,
     @.as_text(j.unique_key) AS unique_key,
+    @.as_text(j.group_name) AS group_name,
     @.as_json(j.header, j.body) AS payload
 FROM @.job j
 CROSS JOIN @.now_ms() t(now_ms)

@@ -43,6 +43,7 @@ BEGIN
     RETURN (SELECT count(*) FROM @.ready e WHERE e.queue = queue_name)
         + (SELECT count(*) FROM @.rescued e WHERE e.queue = queue_name)
         + (SELECT count(*) FROM @.delayed e WHERE e.queue = queue_name)
+        + (SELECT count(*) FROM @.blocked e WHERE e.queue = queue_name)
         + (SELECT count(*) FROM @.queue_reservations(queue_name))
         + (SELECT count(*) FROM @.job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL);
 END $$;

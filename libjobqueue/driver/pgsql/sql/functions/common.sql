@@ -1,9 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Helpers shared by the other files. An entry is a job's row in one of the tables that record its
--- state: ready, rescued (ready again after its worker's lease expired), delayed or reserved. A
--- successor is a job that waits for a reserved job to release its unique key. That job is its
--- predecessor.
+-- state: ready, rescued (ready again after its worker's lease expired), delayed, blocked or
+-- reserved. A successor is a job that waits for a reserved job to release its unique key. That job
+-- is its predecessor.
 --
 -- All functions run with the caller's privileges. A function that clients call is marked
 -- ENTRY_POINT, which sets the search path and the planner options. Helpers inherit these settings.
@@ -53,15 +53,19 @@ BEGIN
     END IF;
 END $$;
 
--- Adds a job to `ready` or `delayed`.
+-- Makes a job delayed, blocked or ready. needs_admission is set if the job has a group and is not
+-- admitted.
 CREATE OR REPLACE FUNCTION @.add_entry(
-    job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size int, now_ms bigint
+    job_seq bigint, job_queue text, job_rank smallint, due_at bigint, body_size int, now_ms bigint,
+    needs_admission boolean
 ) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
     IF due_at > now_ms THEN
-        INSERT INTO @.delayed (queue, rank, due, seq, size)
-        VALUES (job_queue, job_rank, due_at, job_seq, coalesce(body_size, 0))
+        INSERT INTO @.delayed (queue, rank, due, seq, size, has_group)
+        VALUES (job_queue, job_rank, due_at, job_seq, coalesce(body_size, 0), needs_admission)
         ON CONFLICT DO NOTHING;
+    ELSIF needs_admission THEN
+        PERFORM @.block_jobs(ARRAY[job_seq]);
     ELSE
         INSERT INTO @.ready (queue, rank, available_at, seq, size)
         VALUES (job_queue, job_rank, due_at, job_seq, coalesce(body_size, 0))
@@ -69,13 +73,25 @@ BEGIN
     END IF;
 END $$;
 
+-- Finds a job's row in `blocked`, which is in one of two places. The planner inlines this function.
+CREATE OR REPLACE FUNCTION @.blocked_entry(
+    job_queue text, job_group bytea, job_rank smallint, due_at bigint, job_seq bigint
+) RETURNS TABLE (row_id tid) LANGUAGE sql STABLE AS $$
+    SELECT e.row_id FROM (VALUES (job_rank), (job_rank - {RANKS})) v(place), LATERAL (
+        SELECT x.ctid AS row_id FROM @.blocked x
+        WHERE (x.queue, x.group_name, x.place, x.available_at, x.seq)
+            = (job_queue, job_group, v.place, due_at, job_seq)
+        LIMIT 1) e
+    LIMIT 1
+$$;
+
 -- Deletes the entry of a waiting job. Returns false if the job is reserved or gone, or if it moved
 -- between the tables concurrently.
 CREATE OR REPLACE FUNCTION @.remove_entry(job_seq bigint) RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE
     job record;
 BEGIN
-    SELECT j.queue, j.rank, j.available_at, j.predecessor INTO job
+    SELECT j.queue, j.rank, j.available_at, j.predecessor, j.group_name INTO job
     FROM @.job j WHERE j.seq = job_seq;
 
     DELETE FROM @.ready e
@@ -89,6 +105,11 @@ BEGIN
     IF NOT FOUND THEN
         DELETE FROM @.delayed e
         WHERE e.due = @.due_of(job.available_at, job.predecessor) AND e.seq = job_seq;
+    END IF;
+    IF NOT FOUND AND job.group_name IS NOT NULL THEN
+        DELETE FROM @.blocked e WHERE e.ctid = (
+            SELECT b.row_id
+            FROM @.blocked_entry(job.queue, job.group_name, job.rank, job.available_at, job_seq) b);
     END IF;
     RETURN FOUND;
 END $$;

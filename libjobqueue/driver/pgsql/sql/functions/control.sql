@@ -52,8 +52,8 @@ DECLARE
     now_ms bigint;
 BEGIN
     -- A worker that is acknowledging the job waits for this lock and then sees the request.
-    SELECT j.seq, j.successor INTO job FROM @.job j WHERE j.id = job_id AND j.state = {LIVE}
-    FOR NO KEY UPDATE;
+    SELECT j.seq, j.queue, j.successor INTO job FROM @.job j
+    WHERE j.id = job_id AND j.state = {LIVE} FOR NO KEY UPDATE;
     IF NOT FOUND THEN
         -- The client may be repeating a cancel that was committed but has not reached the
         -- synchronous standbys. Do not report the job as gone until it has reached them.
@@ -63,8 +63,12 @@ BEGIN
     FOR attempt IN 1 .. 100 LOOP
         IF @.remove_entry(job.seq) THEN
             now_ms := @.now_ms();
+            IF @.journal_changes(ARRAY[job.seq], {EVENT_DEAD}, dead_reason) THEN
+                PERFORM @.notify_queue(job.queue, now_ms, now_ms);
+            END IF;
             UPDATE @.job j SET
                 state = {DEAD}, reason = dead_reason, died_at = now_ms, rescued = false,
+                admission = 0,
                 cancel = NULL, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
                 has_detail = j.has_detail OR history_entry IS NOT NULL
             WHERE j.seq = job.seq;
@@ -87,12 +91,14 @@ END $$;
 CREATE OR REPLACE FUNCTION @.clear(queue_name text, max_jobs bigint) RETURNS bigint
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
+    now_ms bigint := @.now_ms();
     source record;
     seqs bigint[];
     cleared bigint[] := '{}';
 BEGIN
     FOR source IN SELECT * FROM (VALUES
-        ('@.ready', 'rank, available_at'), ('@.rescued', 'rank, available_at'), ('@.delayed', 'due')
+        ('@.ready', 'rank, available_at'), ('@.rescued', 'rank, available_at'),
+        ('@.delayed', 'due'), ('@.blocked', 'group_name, place, available_at')
     ) v(table_name, sort_key) LOOP
         EXECUTE format($query$
             WITH deleted AS (
@@ -110,6 +116,9 @@ BEGIN
         INTO seqs USING queue_name, max_jobs - cardinality(cleared);
         cleared := cleared || seqs;
     END LOOP;
+    IF @.journal_changes(cleared, {EVENT_CLEARED}) THEN
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms);
+    END IF;
     PERFORM @.delete_jobs(cleared, @.now_ms());
     PERFORM @.free_capacity(queue_name, cardinality(cleared));
     RETURN cardinality(cleared);

@@ -6,19 +6,22 @@
 -- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
 -- job is neither done nor dead.
 
--- Makes a dead job ready with fresh counters.
+-- Makes a dead job ready or blocked, with fresh counters.
 CREATE OR REPLACE FUNCTION @.retry_dead(job_seq bigint, now_ms bigint) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE
     job record;
 BEGIN
+    PERFORM @.journal_changes(ARRAY[job_seq], {EVENT_RETRIED});
     UPDATE @.job j SET
         state = {LIVE}, reason = 0, died_at = NULL, keep_until = NULL, rescued = false,
         deadline_base = now_ms, available_at = now_ms, predecessor = NULL, successor = NULL,
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
         exceptions = NULL, snoozes = NULL, snoozed_since = NULL
-    WHERE j.seq = job_seq RETURNING j.queue, j.rank, length(j.body) AS size INTO job;
-    PERFORM @.add_entry(job_seq, job.queue, job.rank, now_ms, job.size, now_ms);
+    WHERE j.seq = job_seq
+    RETURNING j.queue, j.rank, length(j.body) AS size, j.group_name INTO job;
+    PERFORM @.add_entry(
+        job_seq, job.queue, job.rank, now_ms, job.size, now_ms, job.group_name IS NOT NULL);
     PERFORM @.notify_queue(job.queue, now_ms, now_ms);
 END $$;
 
@@ -50,6 +53,9 @@ BEGIN
         ELSIF dry_run THEN
             simulated := simulated || job_id;
         ELSIF is_delete THEN
+            IF @.journal_changes(ARRAY[job.seq], {EVENT_DEAD_DELETED}) THEN
+                PERFORM @.notify_queue(job.queue, now_ms, now_ms);
+            END IF;
             PERFORM @.delete_jobs(ARRAY[job.seq], now_ms);
             PERFORM @.free_capacity(job.queue, 1);
         ELSIF job.unique_key IS NULL THEN

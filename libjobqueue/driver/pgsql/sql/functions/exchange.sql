@@ -20,14 +20,14 @@
 CREATE OR REPLACE FUNCTION @.exchange(
     worker_id text, lease_ms bigint,
     -- Arguments of complete_many().
-    done_seqs bigint[], done_nonces bigint[],
+    done_seqs bigint[], done_nonces bigint[], done_results bytea[],
     -- Arguments of settle_many().
     settlement_numbers bigint[], errors bytea[], history_entries bytea[], results bytea[],
-    hook_numbers bigint[], hook_strings bytea[],
+    group_names bytea[], hook_numbers bigint[], hook_strings bytea[],
     -- For each queue: the scan epoch of the marks, whether the queue may be scanned again from the
     -- start if the marks yield too few jobs, and one low-water mark per rank.
     queues text[], epochs bigint[], may_rescan smallint[], marks_at bigint[], marks_seq bigint[],
-    -- max_bytes is 0 for no limit.
+    -- With max_jobs 0, only the status of the queues is reported. max_bytes is 0 for no limit.
     max_jobs bigint, max_rescued bigint, max_bytes bigint, new_nonce bigint, due_mark bigint,
     -- listener_key is NULL unless the connection has registered for notifications. `wakeups` are
     -- the notifications that this call acts on (wakeup.c).
@@ -39,7 +39,7 @@ CREATE OR REPLACE FUNCTION @.exchange(
     name text, version int, unique_key bytea, deliveries bigint, failures bigint, crashes bigint,
     releases bigint, stalls bigint, exceptions bigint, snoozes bigint, snoozed_since bigint,
     fence bigint, enqueued_at bigint, deadline_base bigint, rescued boolean, cancel smallint,
-    header bytea, body bytea
+    header bytea, body bytea, group_name bytea, admission smallint, journaled boolean
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
@@ -60,6 +60,11 @@ DECLARE
     scan_started timestamptz;
     -- For each queue: its epoch and the duration of a scan from the start, each -1 if unknown.
     scans bigint[] := '{}';
+    -- For each queue: the fields of its jobq_queue_status, where flags of -1 mean unreported.
+    statuses bigint[] := '{}';
+    status record;
+    -- When one of the reported queues next needs a run of the coordinator.
+    round_at bigint;
     returned_count bigint;
 BEGIN
     IF cardinality(running_seqs) > 0 THEN
@@ -69,13 +74,13 @@ BEGIN
     END IF;
 
     IF done_seqs IS NOT NULL THEN
-        settled := @.complete_many(worker_key, now_ms, done_seqs, done_nonces);
+        settled := @.complete_many(worker_key, now_ms, done_seqs, done_nonces, done_results);
         settled_seqs := settled_seqs || settled.seqs;
         settled_nonces := settled_nonces || settled.nonces;
     END IF;
     IF settlement_numbers IS NOT NULL THEN
         settled := @.settle_many(worker_key, now_ms, settlement_numbers, errors, history_entries,
-            results, hook_numbers, hook_strings);
+            results, group_names, hook_numbers, hook_strings);
         settled_seqs := settled_seqs || settled.seqs;
         settled_nonces := settled_nonces || settled.nonces;
     END IF;
@@ -87,6 +92,13 @@ BEGIN
 
     FOR i IN 1 .. coalesce(cardinality(queues), 0) LOOP
         IF is_full THEN
+            statuses := statuses || ARRAY[-1, 0, 0]::bigint[];
+        ELSE
+            status := @.queue_status(queues[i], now_ms);
+            statuses := statuses || ARRAY[status.flags, status.due_at, status.claimed_until];
+            round_at := least(round_at, status.round_at);
+        END IF;
+        IF is_full OR max_jobs = 0 THEN
             scans := scans || ARRAY[-1, -1]::bigint[];
             CONTINUE;
         END IF;
@@ -130,18 +142,21 @@ BEGIN
     END IF;
     IF wakeups <> '{}' THEN
         PERFORM @.acknowledge_wakeups(wakeups, listener_key);
-        -- Wake another worker for the jobs that did not fit into this batch.
+        -- Wake another worker for the jobs that did not fit into this batch, and for the journal
+        -- entries of the queues that were not reported.
         PERFORM @.notify_queue(queues[i], now_ms, now_ms) FROM generate_subscripts(queues, 1) i
-        WHERE is_full AND @.has_ready(queues[i], NULL, NULL, NULL);
+        WHERE is_full AND (@.has_ready(queues[i], NULL, NULL, NULL) OR (statuses[i * 3 - 2] < 0
+            AND (@.queue_status(queues[i], now_ms)).round_at <= now_ms));
     END IF;
 
     summary := ARRAY[
         now_ms,
         @.next_due(true, worker_id, due_mark, now_ms),
-        (SELECT d.due FROM @.delayed d WHERE d.due > due_mark ORDER BY d.due LIMIT 1),
+        least(round_at,
+            (SELECT d.due FROM @.delayed d WHERE d.due > due_mark ORDER BY d.due LIMIT 1)),
         (SELECT c.version FROM @.control c),
         running_stored::int
-    ] || scans || settled_seqs || settled_nonces;
+    ] || statuses || scans || settled_seqs || settled_nonces;
     RETURN NEXT;
     IF reserved_seqs = '{}' THEN
         RETURN;
@@ -151,7 +166,8 @@ BEGIN
     SELECT NULL::bigint[], u.queue_index, j.rank, j.available_at, j.seq, j.id, j.name, j.version,
         j.unique_key, @.increment(j.deliveries), j.failures, j.crashes, j.releases, j.stalls,
         j.exceptions, j.snoozes, j.snoozed_since, @.increment(j.fence), j.enqueued_at,
-        j.deadline_base, j.rescued, j.cancel, j.header, j.body
+        j.deadline_base, j.rescued, j.cancel, j.header, j.body, j.group_name, j.admission,
+        j.journaled
     FROM unnest(reserved_seqs, reserved_queues) WITH ORDINALITY u(seq, queue_index, ordinal),
         -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so
         -- it stays one index lookup per row.

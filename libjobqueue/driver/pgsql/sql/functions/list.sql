@@ -28,7 +28,8 @@ RETURNS TABLE (
     stalls bigint, exceptions bigint, snoozes bigint, snoozed_since bigint, fence bigint,
     enqueued_at bigint, deadline_base bigint, died_at bigint, reason smallint, rescued boolean,
     reserved_by text, reserved_until bigint, cancel smallint, header bytea, body bytea,
-    error bytea, history bytea[], result bytea, keep_until bigint
+    error bytea, history bytea[], result bytea, keep_until bigint, group_name bytea,
+    admission smallint, journaled boolean
 ) LANGUAGE plpgsql STABLE ROWS 1 {ENTRY_POINT} AS $$
 BEGIN
     RETURN QUERY SELECT j.queue,
@@ -37,6 +38,10 @@ BEGIN
             WHEN now_ms < (SELECT e.due FROM @.delayed e
                 WHERE e.due = @.due_of(j.available_at, j.predecessor) AND e.seq = job_seq)
             THEN {DELAYED}
+            WHEN j.group_name IS NOT NULL AND EXISTS (
+                SELECT FROM @.blocked_entry(j.queue, j.group_name, j.rank, j.available_at, job_seq)
+                OFFSET 0)
+            THEN {BLOCKED}
             ELSE {READY} END,
         j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
         CASE WHEN r.worker IS NULL THEN j.deliveries ELSE @.increment(j.deliveries) END,
@@ -45,7 +50,7 @@ BEGIN
         j.enqueued_at, coalesce(j.deadline_base, j.enqueued_at), j.died_at, j.reason, j.rescued,
         w.id, w.lease_expires_at, j.cancel,
         CASE WHEN NOT keys_only THEN j.header END, CASE WHEN NOT keys_only THEN j.body END,
-        d.error, d.history, d.result, j.keep_until
+        d.error, d.history, d.result, j.keep_until, j.group_name, j.admission, j.journaled
     FROM @.job j
     LEFT JOIN @.job_detail d ON d.seq = job_seq AND NOT keys_only
     LEFT JOIN @.reserved r ON r.seq = job_seq
@@ -125,4 +130,26 @@ BEGIN
             AND (name_filter IS NULL OR j.name = name_filter) AND reason_filter IN (0, j.reason)
         ORDER BY j.died_at DESC, j.seq DESC LIMIT max_jobs;
     END IF;
+END $$;
+
+-- Returns one page of blocked jobs, ordered by group and then in their group's order. The page
+-- starts after the job with the given group and sort key. only_group is NULL for all groups.
+CREATE OR REPLACE FUNCTION @.list_blocked(
+    queue_name text, max_jobs bigint, after_place bigint, after_time bigint, after_seq bigint,
+    after_group bytea, only_group bytea
+) RETURNS TABLE (group_name bytea, key_rank int, key_time bigint, key_seq bigint)
+LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
+DECLARE
+    last_group bytea := coalesce(only_group, decode(repeat('ff', {GROUP_MAX}), 'hex'));
+BEGIN
+    after_group := coalesce(after_group, '');
+    IF after_group < only_group THEN
+        after_group := only_group;
+        after_place := -{RANKS} - 1;
+    END IF;
+    RETURN QUERY SELECT e.group_name, e.place::int, e.available_at, e.seq FROM @.blocked e
+    WHERE e.queue = queue_name AND e.group_name <= last_group
+        AND (e.group_name, e.place, e.available_at, e.seq)
+            > (after_group, after_place, after_time, after_seq)
+    ORDER BY e.group_name, e.place, e.available_at, e.seq LIMIT max_jobs;
 END $$;

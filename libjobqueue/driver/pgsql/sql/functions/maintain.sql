@@ -35,7 +35,7 @@ BEGIN
             ORDER BY j.keep_until LIMIT 1));
 END $$;
 
--- Makes due jobs ready and returns their number.
+-- Makes due jobs ready or blocked, and returns their number.
 CREATE OR REPLACE FUNCTION @.promote_delayed(max_jobs bigint, due_mark bigint, now_ms bigint)
 RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
@@ -46,16 +46,27 @@ BEGIN
         WITH moved AS (
             DELETE FROM @.delayed d WHERE d.ctid = ANY (ARRAY(
                 SELECT x.ctid FROM @.delayed x WHERE x.due > due_mark AND x.due <= now_ms
+                    -- block_jobs() may update the job. Cancel and replace lock the job first, so
+                    -- waiting for that lock later could cause a deadlock.
+                    AND (NOT x.has_group OR (
+                        SELECT true FROM @.job j WHERE j.seq = x.seq FOR NO KEY UPDATE SKIP LOCKED
+                    ) OR NOT EXISTS (SELECT FROM @.job j WHERE j.seq = x.seq OFFSET 0))
                 ORDER BY x.due, x.seq LIMIT max_jobs FOR UPDATE SKIP LOCKED))
-            RETURNING d.queue, d.rank, d.due, d.seq, d.size
+            RETURNING d.queue, d.rank, d.due, d.seq, d.size, d.has_group
         ), inserted AS (
-            INSERT INTO @.ready (queue, rank, available_at, seq, size) TABLE moved
+            INSERT INTO @.ready (queue, rank, available_at, seq, size)
+            SELECT m.queue, m.rank, m.due, m.seq, m.size FROM moved m WHERE NOT m.has_group
             ON CONFLICT DO NOTHING
         )
-        SELECT m.queue, count(*) AS job_count, min(m.due) AS earliest
+        SELECT m.queue, count(*) AS job_count,
+            min(m.due) FILTER (WHERE NOT m.has_group) AS earliest,
+            array_agg(m.seq) FILTER (WHERE m.has_group) AS grouped
         FROM moved m GROUP BY m.queue ORDER BY m.queue
     LOOP
-        -- These jobs may sort before the position at which the workers' scans start.
+        IF promoted.grouped IS NOT NULL THEN
+            PERFORM @.block_jobs(promoted.grouped);
+        END IF;
+        -- The ready jobs may sort before the position at which the workers' scans start.
         IF promoted.earliest < now_ms - {LATE_MS} THEN
             PERFORM @.advance_scan_epoch(ARRAY[promoted.queue]);
         END IF;
@@ -152,12 +163,22 @@ CREATE OR REPLACE FUNCTION @.purge_expired(seqs bigint[], now_ms bigint) RETURNS
 LANGUAGE plpgsql AS $$
 DECLARE
     dead_job_queues text[];
+    journaled_queues text[];
 BEGIN
     WITH deleted AS (
         DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND coalesce(j.keep_until <= now_ms, false)
-        RETURNING j.seq, j.queue, j.state)
-    SELECT array_agg(d.seq), array_agg(d.queue) FILTER (WHERE d.state = {DEAD})
-    INTO seqs, dead_job_queues FROM deleted d;
+        RETURNING j.seq, j.queue, j.state, j.journaled, j.group_name, j.id, j.header
+    ), reported AS (
+        -- journal_changes() cannot be used, because only the DELETE tells which jobs have expired.
+        INSERT INTO @.journal (queue, kind, event, group_name, id, header)
+        SELECT d.queue, {JOURNAL_CHANGE}, {EVENT_DEAD_DELETED}, d.group_name, d.id, d.header
+        FROM deleted d WHERE d.journaled AND d.state = {DEAD}
+        RETURNING queue
+    )
+    SELECT array_agg(d.seq), array_agg(d.queue) FILTER (WHERE d.state = {DEAD}),
+        ARRAY(SELECT DISTINCT r.queue FROM reported r)
+    INTO seqs, dead_job_queues, journaled_queues FROM deleted d;
+    PERFORM @.notify_queue(q, now_ms, now_ms) FROM unnest(journaled_queues) q;
     DELETE FROM @.job_detail d WHERE d.seq = ANY (seqs);
     PERFORM @.free_capacity(q, count(*)) FROM unnest(dead_job_queues) q GROUP BY q;
 END $$;

@@ -105,12 +105,13 @@ BEGIN
 END $$;
 
 -- Checks for work, and registers the caller as a listener unless listener_key is NULL.
--- exchange() describes the scan parameters.
+-- exchange() describes the scan parameters. round_at is the earliest time at which one of the
+-- queues needs a run of the coordinator.
 CREATE OR REPLACE FUNCTION @.poll(
     queues text[], epochs bigint[], may_rescan smallint[], marks_at bigint[], marks_seq bigint[],
     listener_key bigint, listener_ttl bigint, due_mark bigint,
     OUT now_ms bigint, OUT ready boolean, OUT next_delayed bigint, OUT elapsed_us bigint,
-    OUT control_version bigint
+    OUT control_version bigint, OUT round_at bigint
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     started timestamptz := clock_timestamp();
@@ -128,6 +129,7 @@ BEGIN
         ready := @.has_ready(
             queues[i], epochs[i], @.queue_marks(marks_at, i), @.queue_marks(marks_seq, i));
         EXIT WHEN ready;
+        round_at := least(round_at, (@.queue_status(queues[i], now_ms)).round_at);
     END LOOP;
     SELECT d.due INTO next_delayed FROM @.delayed d WHERE d.due > due_mark ORDER BY d.due LIMIT 1;
     SELECT c.version INTO control_version FROM @.control c;

@@ -19,8 +19,8 @@ $$;
 --              postponed by at most this long, where 0 means no limit.
 CREATE OR REPLACE FUNCTION @.push_one(
     job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
-    key bytea, job_header bytea, job_body bytea, remaining bigint, max_wait bigint, now_ms bigint,
-    OUT result int, OUT owner_id text
+    key bytea, job_header bytea, job_body bytea, job_group bytea, is_journaled boolean,
+    remaining bigint, max_wait bigint, now_ms bigint, OUT result int, OUT owner_id text
 ) LANGUAGE plpgsql AS $$
 DECLARE
     new_seq bigint;
@@ -29,12 +29,13 @@ BEGIN
     FOR attempt IN 1 .. 10 LOOP
         IF remaining IS NULL OR remaining > 0 THEN
             INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name,
-                unique_key, header, body)
+                unique_key, header, body, group_name, journaled)
             VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name,
-                key, job_header, job_body)
+                key, job_header, job_body, job_group, is_journaled)
             ON CONFLICT DO NOTHING RETURNING seq INTO new_seq;
             IF FOUND THEN
-                PERFORM @.add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms);
+                PERFORM @.add_entry(new_seq, job_queue, job_rank, due_at, length(job_body), now_ms,
+                    job_group IS NOT NULL);
                 result := {PUSH_STORED};
                 RETURN;
             END IF;
@@ -50,7 +51,7 @@ BEGIN
         ELSIF key IS NOT NULL AND max_wait IS NOT NULL THEN
             SELECT r.result, r.owner_id INTO result, owner_id
             FROM @.replace(job_queue, job_id, job_name, job_version, job_rank, due_at, key,
-                job_header, job_body, remaining, max_wait, now_ms) r;
+                job_header, job_body, job_group, remaining, max_wait, now_ms) r;
         ELSE
             SELECT {PUSH_CONFLICT}, j.id INTO result, owner_id FROM @.job j
             WHERE j.queue = job_queue AND j.unique_key = key
@@ -71,6 +72,7 @@ END $$;
 CREATE OR REPLACE FUNCTION @.push_single(
     job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint,
     key bytea, job_header bytea, job_body bytea, max_wait bigint,
+    job_group bytea DEFAULT NULL, is_journaled boolean DEFAULT false,
     always_notify boolean DEFAULT false, OUT result int, OUT owner_id text
 ) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
@@ -78,7 +80,7 @@ DECLARE
     due_at bigint := @.resolve_due(due, now_ms);
     remaining bigint := @.remaining_capacity(queue_name, 1);
     pushed record := @.push_one(queue_name, job_id, job_name, job_version::int, job_rank::smallint,
-        due_at, key, job_header, job_body, remaining, max_wait, now_ms);
+        due_at, key, job_header, job_body, job_group, is_journaled, remaining, max_wait, now_ms);
 BEGIN
     result := pushed.result;
     owner_id := pushed.owner_id;
@@ -98,9 +100,10 @@ BEGIN
     END IF;
 END $$;
 
--- The fast path for an undelayed job with a generated id and no unique key. To save time, this
--- function does not set the search path and planner options (ENTRY_POINT). The driver therefore
--- calls it only in sessions whose search path it has set itself, and never behind a pooler.
+-- The fast path for an undelayed job with a generated id, which has no unique key or group and is
+-- not journaled. To save time, this function does not set the search path and planner options
+-- (ENTRY_POINT). The driver therefore calls it only in sessions whose search path it has set
+-- itself, and never behind a pooler.
 CREATE OR REPLACE FUNCTION @.push_plain(
     job_id text, queue_name text, job_name text, job_version bigint, job_rank bigint, due bigint,
     job_header bytea, job_body bytea
@@ -129,10 +132,11 @@ END $$;
 
 -- Stores a batch atomically. Returns a row for each item whose result is not PUSH_STORED.
 -- An array with one element applies to all items. `delays` and `times` may be empty, and
--- `max_waits` is NULL unless an item replaces.
+-- `max_waits` is NULL unless an item replaces. `flags` holds the ITEM_* bits.
 CREATE OR REPLACE FUNCTION @.push_items(
     ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
-    times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[]
+    times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
+    group_names bytea[], flags smallint[]
 ) RETURNS TABLE (item int, result int, owner_id text) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
@@ -144,6 +148,11 @@ DECLARE
     common_rank smallint := CASE WHEN cardinality(ranks) = 1 THEN ranks[1] END;
     common_key bytea := CASE WHEN cardinality(keys) = 1 THEN keys[1] END;
     common_header bytea := CASE WHEN cardinality(headers) = 1 THEN headers[1] END;
+    common_group bytea := CASE WHEN cardinality(group_names) = 1 THEN group_names[1] END;
+    common_flags smallint := CASE WHEN cardinality(flags) = 1 THEN flags[1] END;
+    has_groups boolean := cardinality(group_names) > 1 OR common_group IS NOT NULL;
+    grouped bigint[];
+    item_flags smallint;
     limited_queues text[] := ARRAY(
         SELECT c.queue FROM @.capacity c WHERE c.queue = ANY (queues) AND c.value > 0);
     one_by_one boolean := limited_queues <> '{}' OR max_waits IS NOT NULL;
@@ -156,30 +165,40 @@ BEGIN
         BEGIN
             WITH inserted AS (
                 INSERT INTO @.job AS j (queue, rank, version, available_at, enqueued_at, id, name,
-                    unique_key, header, body)
+                    unique_key, header, body, group_name, journaled)
                 SELECT coalesce(common_queue, u.queue), coalesce(common_rank, u.rank),
                     coalesce(common_version, u.version),
                     greatest(now_ms, coalesce(nullif(u.due, 0), now_ms + u.delay)), now_ms, u.id,
                     coalesce(common_name, u.name), coalesce(common_key, u.key),
-                    coalesce(common_header, u.header), u.body
+                    coalesce(common_header, u.header), u.body,
+                    coalesce(common_group, u.group_name),
+                    coalesce(common_flags, u.flags) & {ITEM_JOURNALED} <> 0
                 -- In a select list, unnest() does not materialize its rows.
                 FROM (SELECT unnest(ids) AS id, unnest(queues) AS queue, unnest(names) AS name,
                     unnest(versions) AS version, unnest(ranks) AS rank, unnest(delays) AS delay,
                     unnest(times) AS due, unnest(keys) AS key, unnest(headers) AS header,
-                    unnest(bodies) AS body) u
-                RETURNING j.queue, j.rank, j.available_at, j.seq, coalesce(length(j.body), 0)
+                    unnest(bodies) AS body, unnest(group_names) AS group_name,
+                    unnest(flags) AS flags) u
+                RETURNING j.queue, j.rank, j.available_at, j.seq,
+                    coalesce(length(j.body), 0) AS size, j.group_name IS NOT NULL AS has_group
             ), ready_entries AS (
                 INSERT INTO @.ready (queue, rank, available_at, seq, size)
-                SELECT * FROM inserted n WHERE n.available_at <= now_ms
+                SELECT n.queue, n.rank, n.available_at, n.seq, n.size FROM inserted n
+                WHERE n.available_at <= now_ms AND NOT n.has_group
             ), delayed_entries AS (
-                INSERT INTO @.delayed (queue, rank, due, seq, size)
+                INSERT INTO @.delayed (queue, rank, due, seq, size, has_group)
                 SELECT * FROM inserted n WHERE has_delays AND n.available_at > now_ms
             )
-            SELECT coalesce(min(n.available_at), now_ms) INTO earliest
-            FROM inserted n WHERE has_delays;
+            SELECT coalesce(min(n.available_at), now_ms),
+                array_agg(n.seq) FILTER (WHERE n.has_group AND n.available_at <= now_ms)
+            INTO earliest, grouped FROM inserted n WHERE has_delays OR has_groups;
         EXCEPTION WHEN unique_violation THEN
             one_by_one := true;
         END;
+    END IF;
+
+    IF grouped IS NOT NULL THEN
+        PERFORM @.block_jobs(grouped);
     END IF;
 
     IF one_by_one THEN
@@ -188,13 +207,17 @@ BEGIN
         initially_remaining := remaining;
         FOR i IN 1 .. cardinality(ids) LOOP
             limited_index := array_position(limited_queues, coalesce(common_queue, queues[i]));
+            item_flags := coalesce(common_flags, flags[i]);
             SELECT i, p.result, p.owner_id INTO item, result, owner_id
             FROM @.push_one(coalesce(common_queue, queues[i]), ids[i],
                 coalesce(common_name, names[i]), coalesce(common_version, versions[i]),
                 coalesce(common_rank, ranks[i]),
                 greatest(now_ms, coalesce(nullif(times[i], 0), now_ms + delays[i])),
                 coalesce(common_key, keys[i]), coalesce(common_header, headers[i]), bodies[i],
-                remaining[limited_index], max_waits[i], now_ms) p;
+                coalesce(common_group, group_names[i]), item_flags & {ITEM_JOURNALED} <> 0,
+                CASE WHEN item_flags & {ITEM_IGNORES_CAPACITY} = 0
+                    THEN remaining[limited_index] END,
+                max_waits[i], now_ms) p;
             IF limited_index IS NOT NULL
                 AND (result = {PUSH_STORED} OR (result = {PUSH_REPLACED} AND owner_id = ids[i]))
             THEN
@@ -208,6 +231,7 @@ BEGIN
         SELECT u.queue, u.initial - u.final
         FROM unnest(limited_queues, initially_remaining, remaining) u(queue, initial, final)
         WHERE u.initial > u.final;
+        PERFORM @.merge_arrivals(q) FROM unnest(queues) q WHERE has_groups GROUP BY q;
         -- As in push_single(), a conflicting job must be replicated before it is reported.
         PERFORM @.await_standbys();
     END IF;
@@ -257,11 +281,12 @@ END $$;
 -- Pushes an encoded job in the application's transaction. Returns the same row as push().
 CREATE OR REPLACE FUNCTION @.push_message(
     message_id text, queue text, name text, version bigint, priority bigint, due bigint, key bytea,
-    header bytea, body bytea, max_wait bigint, idempotent bigint, OUT id text, OUT result text
+    header bytea, body bytea, max_wait bigint, idempotent bigint, job_group bytea,
+    is_journaled bigint, OUT id text, OUT result text
 ) LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     pushed record := @.push_single(message_id, queue, name, version, {TOP_PRIORITY} - priority,
-        due, key, header, body, max_wait, always_notify => true);
+        due, key, header, body, max_wait, job_group, is_journaled <> 0, always_notify => true);
 BEGIN
     id := coalesce(pushed.owner_id, message_id);
     result := CASE pushed.result

@@ -96,11 +96,12 @@ BEGIN
     SELECT option_name INTO unknown FROM jsonb_object_keys(raw_options) option_name
     WHERE option_name NOT IN ('delay', 'at', 'priority', 'id', 'version', 'unique', 'tries',
         'timeout', 'backoff', 'context', 'retry_until', 'expires', 'on_expire', 'track',
-        'unique_scope', 'on_duplicate', 'max_wait', 'idempotent', 'idempotent_for') LIMIT 1;
+        'unique_scope', 'on_duplicate', 'max_wait', 'idempotent', 'idempotent_for', 'group')
+    LIMIT 1;
     IF FOUND THEN
         RAISE EXCEPTION 'jobqueue: unknown option "%" (allowed: delay, at, priority, id, '
             'version, unique, tries, timeout, backoff, context, retry_until, expires, on_expire, '
-            'track, unique_scope, on_duplicate, max_wait, idempotent, idempotent_for)',
+            'track, unique_scope, on_duplicate, max_wait, idempotent, idempotent_for, group)',
             unknown USING ERRCODE = 'invalid_parameter_value';
     END IF;
     PERFORM @.check_label('queue', queue, 128);
@@ -120,6 +121,12 @@ BEGIN
     IF octet_length(convert_to(key, 'UTF8')) NOT BETWEEN 1 AND 255
         OR jsonb_typeof(options->'unique') NOT IN ('string', 'number') THEN
         PERFORM @.reject('unique', 'a string of 1 to 255 bytes');
+    END IF;
+    IF jsonb_typeof(options->'group') NOT IN ('string', 'number')
+        OR strpos(options->>'group', '*') > 0 THEN
+        PERFORM @.reject('group', 'a string without *');
+    ELSIF options ? 'group' THEN
+        PERFORM @.check_label('group', options->>'group', {GROUP_MAX});
     END IF;
     IF options ? 'delay' AND options ? 'at' THEN
         PERFORM @.reject('at', 'used without delay');
@@ -143,7 +150,8 @@ BEGIN
         CASE WHEN options ? 'priority'
             THEN @.parse_integer('priority', options->'priority', 0, {TOP_PRIORITY}) ELSE 0 END,
         due, convert_to(key, 'UTF8'), @.pack_header(is_json, options), body,
-        @.check_unique(options), @.parse_boolean('idempotent', options)::int::bigint);
+        @.check_unique(options), @.parse_boolean('idempotent', options)::int::bigint,
+        convert_to(options->>'group', 'UTF8'), is_journaled => 0);
     result := CASE
         WHEN pushed.result = 'conflict' AND pushed.id <> id AND options->>'on_duplicate' = 'error'
         THEN 'duplicate' ELSE pushed.result END;

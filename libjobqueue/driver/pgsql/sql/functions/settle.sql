@@ -1,8 +1,9 @@
 -- SPDX-License-Identifier: MIT
 --
--- Applies settlements, the outcomes that a worker reports for its reserved jobs: done, dead, retry
--- or requeue (return to the old position). Two more operations leave the job reserved: storing its
--- progress and releasing its unique key.
+-- Applies settlements, the outcomes that a worker reports for its reserved jobs: done, dead,
+-- retry, requeue (return to the old position) or block (wait for the coordinator's admission).
+-- Three more operations leave the job reserved: storing its progress, releasing its unique key and
+-- reporting its start.
 --
 -- A reservation is identified by the job's primary key (seq) and a random number (nonce). The fence
 -- is a delivery count that is never reset. A successor is a job that waits for a reserved job to
@@ -32,14 +33,14 @@ CREATE OR REPLACE FUNCTION @.settle_one(
     new_failures bigint DEFAULT NULL, new_crashes bigint DEFAULT NULL,
     new_releases bigint DEFAULT NULL, new_stalls bigint DEFAULT NULL,
     new_exceptions bigint DEFAULT NULL, new_snoozes bigint DEFAULT NULL,
-    new_snoozed_since bigint DEFAULT NULL
+    new_snoozed_since bigint DEFAULT NULL, new_group bytea DEFAULT NULL
 ) RETURNS boolean LANGUAGE plpgsql AS $$
 DECLARE
     adds_detail boolean := num_nonnulls(history_entry, job_error, job_result) > 0;
     queue_name text;
     job record;
 BEGIN
-    IF op IN ({OP_PROGRESS}, {OP_FREE_KEY}) THEN
+    IF op IN ({OP_PROGRESS}, {OP_FREE_KEY}, {OP_STARTED}) THEN
         PERFORM FROM @.reserved r
         WHERE r.seq = job_seq AND r.nonce = job_nonce AND r.worker + 0 = worker_key FOR UPDATE;
     ELSE
@@ -65,7 +66,23 @@ BEGIN
         WHERE job.successor IS NOT NULL;
         RETURN true;
 
+    WHEN {OP_STARTED} THEN
+        IF @.journal_changes(ARRAY[job_seq], {EVENT_NONE},
+            kept_flags => -1, added_flags => {ADMISSION_STARTED})
+        THEN
+            UPDATE @.job j SET admission = j.admission | {ADMISSION_STARTED} WHERE j.seq = job_seq;
+        END IF;
+        RETURN true;
+
+    WHEN {OP_BLOCK} THEN
+        UPDATE @.job j SET
+            group_name = coalesce(j.group_name, new_group), rescued = false,
+            fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
+            has_detail = j.has_detail OR adds_detail
+        WHERE j.seq = job_seq;
+
     WHEN {OP_DONE} THEN
+        PERFORM @.journal_changes(ARRAY[job_seq], {EVENT_DONE}, results => ARRAY[job_result]);
         PERFORM @.free_capacity(queue_name, 1);
         IF keep_ms <= 0 THEN
             PERFORM @.delete_jobs(ARRAY[job_seq], now_ms);
@@ -73,15 +90,16 @@ BEGIN
         END IF;
         UPDATE @.job j SET
             state = {DONE}, keep_until = now_ms + keep_ms, cancel = NULL, rescued = false,
-            body = CASE WHEN drop_body THEN '' ELSE j.body END,
+            admission = 0, body = CASE WHEN drop_body THEN '' ELSE j.body END,
             fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
             has_detail = j.has_detail OR adds_detail
         WHERE j.seq = job_seq RETURNING j.id, j.successor INTO job;
 
     WHEN {OP_DEAD} THEN
+        PERFORM @.journal_changes(ARRAY[job_seq], {EVENT_DEAD}, dead_reason);
         UPDATE @.job j SET
             state = {DEAD}, reason = dead_reason, died_at = now_ms, cancel = NULL, rescued = false,
-            keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
+            admission = 0, keep_until = CASE WHEN keep_ms > 0 THEN now_ms + keep_ms END,
             failures = new_failures, crashes = new_crashes, releases = new_releases,
             stalls = new_stalls, exceptions = new_exceptions, snoozes = new_snoozes,
             snoozed_since = new_snoozed_since,
@@ -90,6 +108,7 @@ BEGIN
         WHERE j.seq = job_seq RETURNING j.id, j.successor INTO job;
 
     WHEN {OP_RETRY} THEN
+        PERFORM @.journal_changes(ARRAY[job_seq], {EVENT_NONE}, kept_flags => {ADMISSION_ORDERED});
         UPDATE @.job j SET
             -- A job with a cancel request is delivered at once, so that a worker cancels it.
             available_at =
@@ -97,17 +116,20 @@ BEGIN
             failures = new_failures, crashes = new_crashes, releases = new_releases,
             stalls = new_stalls, exceptions = new_exceptions, snoozes = new_snoozes,
             snoozed_since = new_snoozed_since, rescued = false,
+            admission = j.admission & {ADMISSION_ORDERED},
             fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
             has_detail = j.has_detail OR adds_detail
         WHERE j.seq = job_seq
-        RETURNING j.rank, j.available_at, j.rescued, length(j.body) AS size INTO job;
+        RETURNING j.rank, j.available_at, j.rescued, length(j.body) AS size,
+            j.group_name IS NOT NULL AS needs_admission INTO job;
 
     WHEN {OP_REQUEUE} THEN
         UPDATE @.job j SET
             fence = @.increment(j.fence), deliveries = @.increment(j.deliveries),
             has_detail = j.has_detail OR adds_detail
         WHERE j.seq = job_seq
-        RETURNING j.rank, j.available_at, j.rescued, length(j.body) AS size INTO job;
+        RETURNING j.rank, j.available_at, j.rescued, length(j.body) AS size,
+            false AS needs_admission INTO job;
     END CASE;
     IF NOT FOUND THEN
         -- The job's row was deleted manually.
@@ -120,13 +142,16 @@ BEGIN
         IF job.successor IS NOT NULL THEN
             PERFORM @.promote_successors(ARRAY[job_seq], ARRAY[job.successor], now_ms);
         END IF;
+    ELSIF op = {OP_BLOCK} THEN
+        PERFORM @.block_jobs(ARRAY[job_seq]);
     ELSIF job.rescued THEN
         INSERT INTO @.rescued (queue, rank, available_at, seq, size)
         VALUES (queue_name, job.rank, job.available_at, job_seq, coalesce(job.size, 0))
         ON CONFLICT DO NOTHING;
         PERFORM @.notify_queue(queue_name, now_ms, now_ms, job_count => NULL);
     ELSE
-        PERFORM @.add_entry(job_seq, queue_name, job.rank, job.available_at, job.size, now_ms);
+        PERFORM @.add_entry(
+            job_seq, queue_name, job.rank, job.available_at, job.size, now_ms, job.needs_admission);
         PERFORM @.notify_queue(queue_name, job.available_at, now_ms);
     END IF;
     RETURN true;
@@ -136,7 +161,7 @@ END $$;
 -- of all settlements into `numbers`.
 CREATE OR REPLACE FUNCTION @.settle_many(
     worker_key int, now_ms bigint, numbers bigint[], errors bytea[], history_entries bytea[],
-    results bytea[], hook_numbers bigint[], hook_strings bytea[],
+    results bytea[], group_names bytea[], hook_numbers bigint[], hook_strings bytea[],
     OUT seqs bigint[], OUT nonces bigint[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
@@ -157,6 +182,7 @@ BEGIN
             new_failures => fields[7], new_crashes => fields[8], new_releases => fields[9],
             new_stalls => fields[10], new_exceptions => fields[11], new_snoozes => fields[12],
             new_snoozed_since => fields[13], drop_body => fields[14] <> 0,
+            new_group => group_names[i],
             job_error => errors[i], history_entry => history_entries[i], job_result => results[i]);
         PERFORM @.push_failure_hook(i, hook_numbers, hook_strings);
         seqs := seqs || job_seq;
@@ -174,8 +200,9 @@ BEGIN
 END $$;
 
 -- The fast path for completed jobs that are not retained. Returns the accepted ones.
+-- done_results is NULL if no job has a result. Only the journal keeps the results.
 CREATE OR REPLACE FUNCTION @.complete_many(
-    worker_key int, now_ms bigint, done_seqs bigint[], done_nonces bigint[],
+    worker_key int, now_ms bigint, done_seqs bigint[], done_nonces bigint[], done_results bytea[],
     OUT seqs bigint[], OUT nonces bigint[]
 ) LANGUAGE plpgsql AS $$
 DECLARE
@@ -203,9 +230,19 @@ BEGIN
         END LOOP;
     END LOOP;
     -- has_detail marks the jobs with a job_detail row or a successor, which need delete_jobs().
-    DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND NOT j.has_detail;
+    DELETE FROM @.job j WHERE j.seq = ANY (seqs) AND NOT j.has_detail
+        AND j.admission = 0 AND NOT j.journaled;
     GET DIAGNOSTICS deleted_count = ROW_COUNT;
     IF deleted_count < cardinality(seqs) THEN
+        -- If the call repeats a settlement, the first one counts.
+        PERFORM @.journal_changes(array_agg(s.seq ORDER BY s.ordinal), {EVENT_DONE},
+            results => array_agg(s.result ORDER BY s.ordinal))
+        FROM (
+            SELECT DISTINCT ON (u.seq) u.*
+            FROM unnest(done_seqs, done_nonces, done_results)
+                WITH ORDINALITY u(seq, nonce, result, ordinal)
+            WHERE (u.seq, u.nonce) IN (SELECT * FROM unnest(seqs, nonces))
+            ORDER BY u.seq, u.ordinal) s;
         PERFORM @.delete_jobs(seqs, now_ms);
     END IF;
 END $$;
@@ -223,6 +260,9 @@ BEGIN
     -- the commit.
     PERFORM @.notify({NOTIFY_DELAYED} || j.queue)
     FROM @.job j WHERE j.seq = job_seq AND j.successor IS NOT NULL;
+    -- The same holds for a worker that could process the job's journal entry.
+    PERFORM @.notify_queue(j.queue, now_ms, now_ms, always => true)
+    FROM @.job j WHERE j.seq = job_seq AND (j.admission <> 0 OR j.journaled);
     IF NOT @.settle_one(worker.key, now_ms, job_seq, job_nonce, {OP_DONE}, keep_ms, drop_body <> 0,
         history_entry, job_result)
     THEN

@@ -8,7 +8,7 @@
 
 CREATE OR REPLACE FUNCTION @.queue_counts(
     queue_name text, OUT now_ms bigint, OUT ready bigint, OUT delayed bigint, OUT reserved bigint,
-    OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint
+    OUT dead bigint, OUT oldest_ready_at bigint, OUT capacity bigint, OUT blocked bigint
 ) LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 BEGIN
     now_ms := @.now_ms();
@@ -30,11 +30,12 @@ BEGIN
         FROM @.queue_reservations(queue_name) r
     ) live;
     SELECT count(*) INTO dead FROM @.job j WHERE j.queue = queue_name AND j.died_at IS NOT NULL;
+    SELECT count(*) INTO blocked FROM @.blocked e WHERE e.queue = queue_name;
     capacity := @.get_capacity(queue_name);
 END $$;
 
--- A queue exists while it has jobs, current metrics or a capacity. The recursive queries read one
--- index entry per queue.
+-- A queue exists while it has jobs, current metrics, a capacity, or keys or journal entries of the
+-- coordinator. The recursive queries read one index entry per queue.
 CREATE OR REPLACE FUNCTION @.list_queues() RETURNS SETOF text
 LANGUAGE plpgsql STABLE {ENTRY_POINT} AS $$
 DECLARE
@@ -56,9 +57,22 @@ BEGIN
             -- queue, is used.
             WHERE m.queue > previous.queue AND m.minute + 0 > expired_minute
             ORDER BY m.queue LIMIT 1) n
+    ), with_keys(queue) AS (
+        SELECT '' COLLATE "C"
+        UNION ALL
+        SELECT n.queue FROM with_keys previous, LATERAL (
+            SELECT k.queue FROM @.kv k WHERE k.queue > previous.queue ORDER BY k.queue LIMIT 1) n
+    ), with_entries(queue) AS (
+        SELECT '' COLLATE "C"
+        UNION ALL
+        SELECT n.queue FROM with_entries previous, LATERAL (
+            SELECT e.queue FROM @.journal e WHERE e.queue > previous.queue
+            ORDER BY e.queue LIMIT 1) n
     )
     TABLE with_jobs
     UNION TABLE with_metrics
+    UNION TABLE with_keys
+    UNION TABLE with_entries
     UNION SELECT c.queue FROM @.capacity c WHERE c.value > 0
     EXCEPT SELECT ''
     ORDER BY 1;

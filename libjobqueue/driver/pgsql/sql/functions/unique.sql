@@ -18,17 +18,19 @@ LANGUAGE sql IMMUTABLE AS $$
     SELECT substr(header, 4, 3) = decode('a169d3', 'hex')
 $$;
 
--- Overwrites a waiting job whose row in ready, rescued or delayed was removed, and returns its id.
--- The job keeps its id, enqueue time, history and retention flags.
+-- Overwrites a waiting job whose row in ready, rescued, delayed or blocked was removed, and returns
+-- its id. The job keeps its id, enqueue time, history, retention flags and group, if it has one.
 CREATE OR REPLACE FUNCTION @.overwrite(
     job_seq bigint, push_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
-    job_header bytea, job_body bytea, max_wait bigint, now_ms bigint
+    job_header bytea, job_body bytea, job_group bytea, max_wait bigint, now_ms bigint
 ) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
     job record;
     deduplicate_ms bigint := ('x' || encode(substr(job_header, 7, 8), 'hex'))::bit(64)::bigint;
 BEGIN
+    PERFORM @.journal_changes(ARRAY[job_seq], {EVENT_NONE});
     UPDATE @.job j SET
+        group_name = coalesce(j.group_name, job_group), admission = 0,
         name = job_name, version = job_version, rank = job_rank, body = job_body,
         header = CASE WHEN @.has_retention_flags(j.header) AND @.has_retention_flags(job_header)
             THEN overlay(job_header PLACING substr(j.header, 4, 13)
@@ -40,10 +42,10 @@ BEGIN
         deliveries = NULL, failures = NULL, crashes = NULL, releases = NULL, stalls = NULL,
         exceptions = NULL, snoozes = NULL, snoozed_since = NULL
     WHERE j.seq = job_seq
-    RETURNING j.id, j.queue, j.available_at, j.enqueued_at, j.predecessor INTO job;
+    RETURNING j.id, j.queue, j.available_at, j.enqueued_at, j.predecessor, j.group_name INTO job;
     UPDATE @.job_detail d SET result = NULL WHERE d.seq = job_seq AND d.result IS NOT NULL;
-    PERFORM @.add_entry(job_seq, job.queue, job_rank,
-        @.due_of(job.available_at, job.predecessor), length(job_body), now_ms);
+    PERFORM @.add_entry(job_seq, job.queue, job_rank, @.due_of(job.available_at, job.predecessor),
+        length(job_body), now_ms, job.group_name IS NOT NULL);
 
     -- An alias (a done job with the id of the push, whose body is the replaced job's id) lets an
     -- idempotent retry find the replaced job.
@@ -61,8 +63,8 @@ END $$;
 -- the owner changed its state concurrently.
 CREATE OR REPLACE FUNCTION @.replace(
     job_queue text, job_id text, job_name text, job_version int, job_rank smallint, due_at bigint,
-    key bytea, job_header bytea, job_body bytea, remaining bigint, max_wait bigint, now_ms bigint,
-    OUT result int, OUT owner_id text
+    key bytea, job_header bytea, job_body bytea, job_group bytea, remaining bigint, max_wait bigint,
+    now_ms bigint, OUT result int, OUT owner_id text
 ) LANGUAGE plpgsql AS $$
 DECLARE
     key_owner record;
@@ -88,16 +90,16 @@ BEGIN
     IF @.remove_entry(target) THEN
         result := {PUSH_REPLACED};
         owner_id := @.overwrite(target, job_id, job_name, job_version, job_rank, due_at,
-            job_header, job_body, max_wait, now_ms);
+            job_header, job_body, job_group, max_wait, now_ms);
     ELSIF NOT EXISTS (SELECT FROM @.reserved r WHERE r.seq = key_owner.seq) THEN
         result := {PUSH_RETRY};
     ELSIF remaining <= 0 THEN
         result := {PUSH_FULL};
     ELSE
         INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name, unique_key,
-            header, body, predecessor)
+            header, body, group_name, predecessor)
         VALUES (job_queue, job_rank, job_version, due_at, now_ms, job_id, job_name, key,
-            job_header, job_body, key_owner.seq)
+            job_header, job_body, job_group, key_owner.seq)
         ON CONFLICT DO NOTHING RETURNING seq INTO target;
         IF NOT FOUND THEN
             result := {PUSH_ID_EXISTS};
@@ -106,8 +108,8 @@ BEGIN
         -- has_detail makes the deletion of the owner look for its successor. SUCCESSOR_DELAY is so
         -- long that the successor never becomes due by itself.
         UPDATE @.job j SET successor = target, has_detail = true WHERE j.seq = key_owner.seq;
-        PERFORM @.add_entry(
-            target, job_queue, job_rank, due_at + {SUCCESSOR_DELAY}, length(job_body), now_ms);
+        PERFORM @.add_entry(target, job_queue, job_rank, due_at + {SUCCESSOR_DELAY},
+            length(job_body), now_ms, job_group IS NOT NULL);
         result := {PUSH_REPLACED};
         owner_id := job_id;
     END IF;
@@ -123,13 +125,15 @@ BEGIN
     FOR job IN
         UPDATE @.job j SET predecessor = NULL
         WHERE j.seq = ANY (successors) AND j.predecessor = ANY (owners) AND j.state = {LIVE}
-        RETURNING j.seq, j.queue, j.rank, j.available_at, length(j.body) AS size
+        RETURNING j.seq, j.queue, j.rank, j.available_at, length(j.body) AS size,
+            j.group_name IS NOT NULL AS has_group
     LOOP
         DELETE FROM @.delayed d
         WHERE d.due = job.available_at + {SUCCESSOR_DELAY} AND d.seq = job.seq;
-        PERFORM @.add_entry(job.seq, job.queue, job.rank, job.available_at, job.size, now_ms);
+        PERFORM @.add_entry(
+            job.seq, job.queue, job.rank, job.available_at, job.size, now_ms, job.has_group);
         -- The job may sort before the position at which the workers' scans start.
-        IF job.available_at < now_ms - {LATE_MS} THEN
+        IF job.available_at < now_ms - {LATE_MS} AND NOT job.has_group THEN
             PERFORM @.advance_scan_epoch(ARRAY[job.queue]);
         END IF;
         PERFORM @.notify_queue(job.queue, job.available_at, now_ms);

@@ -9,11 +9,11 @@ SELECT @.now_ms();
 
 -- name: find_job
 -- params: id, queue
-SELECT info.*, NULL, 0, 0 FROM @.job_info(@.find_seq(:id, :queue), false, @.now_ms()) info;
+SELECT info.* FROM @.job_info(@.find_seq(:id, :queue), false, @.now_ms()) info;
 
 -- name: list_jobs
 -- params: state, queue, limit, after_rank, after_time, after_seq, name, reason, min_age, keys_only
-SELECT info.*, NULL, 0, 0, key_rank, key_time, key_seq
+SELECT info.*, key_rank, key_time, key_seq
 FROM @.now_ms() now_ms,
     @.list_jobs(
         :state, :queue, :limit, :after_rank, :after_time, :after_seq, :name, :reason, :min_age,
@@ -21,9 +21,17 @@ FROM @.now_ms() now_ms,
     @.job_info(page.job_seq, :keys_only, now_ms) info
 ORDER BY key_rank, key_time, key_seq;
 
+-- name: list_blocked
+-- params: queue, limit, after_place, after_time, after_seq, after_group, group, keys_only
+SELECT info.*, key_rank, key_time, key_seq
+FROM @.list_blocked(
+        :queue, :limit, :after_place, :after_time, :after_seq, :after_group, :group) page,
+    @.job_info(key_seq, :keys_only, @.now_ms()) info
+ORDER BY page.group_name, key_rank, key_time, key_seq;
+
 -- name: count_jobs
 -- params: queue
-SELECT *, 0 FROM @.queue_counts(:queue);
+SELECT * FROM @.queue_counts(:queue);
 
 -- name: list_queues
 SELECT * FROM @.list_queues();
@@ -65,5 +73,5 @@ LEFT JOIN @.get_metrics(:queue, :from_minute) m ON true
 ORDER BY m.minute;
 
 -- name: audit
--- params: phase, queue, limit, after_rank, after_time, after_seq
-SELECT * FROM @.audit(:phase, :queue, :limit, :after_rank, :after_time, :after_seq);
+-- params: phase, queue, limit, after_rank, after_time, after_seq, after_group
+SELECT * FROM @.audit(:phase, :queue, :limit, :after_rank, :after_time, :after_seq, :after_group);

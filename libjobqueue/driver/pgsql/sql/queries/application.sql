@@ -25,12 +25,13 @@ SELECT @.lock_reservation(:worker_id, :seq, :nonce);
 -- name: tx_push
 -- :own_id is the job's id if a key conflict with another job is an error, and otherwise NULL.
 -- params: own_id, id, queue, name, version, priority, due, unique_key, header, body, max_wait
--- params: idempotent
+-- params: idempotent, group, journaled
 SELECT id,
     CASE WHEN result = 'conflict' AND id <> :own_id::text THEN 'duplicate' ELSE result END AS result
 FROM @.push_message(
     :id::text, :queue::text, :name::text, :version::bigint, :priority::bigint, :due::bigint,
-    :unique_key::bytea, :header::bytea, :body::bytea, :max_wait::bigint, :idempotent::bigint);
+    :unique_key::bytea, :header::bytea, :body::bytea, :max_wait::bigint, :idempotent::bigint,
+    :group::bytea, :journaled::bigint);
 
 -- name: tx_done
 -- params: id, worker_id, seq, nonce, keep_ms, drop_body, result, history_entry

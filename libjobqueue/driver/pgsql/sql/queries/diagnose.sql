@@ -23,7 +23,8 @@ SELECT current_setting('fsync'), current_setting('full_page_writes'),
         WHERE a.datname = current_database() AND a.backend_type = 'client backend'
     ) AS oldest_transaction_seconds,
     (SELECT max(s.n_dead_tup) FROM pg_stat_all_tables s
-        WHERE s.relid = ANY (ARRAY['@.job'::regclass, '@.ready'::regclass, '@.reserved'::regclass])
+        WHERE s.relid = ANY (ARRAY['@.job'::regclass, '@.ready'::regclass, '@.reserved'::regclass,
+            '@.blocked'::regclass, '@.journal'::regclass, '@.kv'::regclass])
     ) AS dead_rows;
 
 -- name: check_indexes
@@ -63,6 +64,7 @@ FROM (VALUES
     ('rescued', 'PRIMARY KEY', NULL, 'queue, rank, available_at, seq', NULL),
     ('delayed', 'PRIMARY KEY', NULL, 'due, seq', NULL),
     ('delayed', 'INDEX', 'delayed_queue', 'queue, due, seq', '(queue IS NOT NULL)'),
+    ('blocked', 'PRIMARY KEY', NULL, 'queue, group_name, place, available_at, seq', NULL),
     ('reserved', 'PRIMARY KEY', NULL, 'seq', NULL),
     ('reserved', 'INDEX', 'reserved_worker', 'worker, queue', NULL),
     ('worker', 'PRIMARY KEY', NULL, 'key', NULL),
@@ -76,6 +78,12 @@ FROM (VALUES
     ('size_delta', 'INDEX', 'size_delta_queue', 'queue', NULL),
     ('metric', 'PRIMARY KEY', NULL, 'queue, minute', NULL),
     ('metric', 'INDEX', 'metric_minute', 'minute', NULL),
+    ('kv', 'PRIMARY KEY', NULL, 'queue, key', NULL),
+    ('journal', 'PRIMARY KEY', NULL, 'queue, is_arrival, txid, seq', NULL),
+    ('journal', 'INDEX', 'journal_order', 'queue, seq, txid', '(kind <> {JOURNAL_ARRIVAL})'),
+    ('journal', 'INDEX', 'journal_arrival', 'queue, group_name, seq, txid',
+        '(kind = {JOURNAL_ARRIVAL})'),
+    ('coordinator', 'PRIMARY KEY', NULL, 'queue, version', NULL),
     ('commit_barrier', 'PRIMARY KEY', NULL, 'xid', NULL)
 ) required (table_name, kind, name, columns, condition),
     to_regclass('@.' || required.table_name) t (oid);

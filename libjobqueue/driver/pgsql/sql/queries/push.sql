@@ -10,11 +10,14 @@ SELECT @.push_plain(:id, :queue, :name, :version, :rank, :due, :header, :body);
 
 -- name: push_single
 -- params: id, queue, name, version, rank, due, unique_key, header, body, max_wait
+-- params: group, journaled
 SELECT result, owner_id FROM @.push_single(
-    :id, :queue, :name, :version, :rank, :due, :unique_key, :header, :body, :max_wait);
+    :id, :queue, :name, :version, :rank, :due, :unique_key, :header, :body, :max_wait, :group,
+    :journaled);
 
 -- name: push_batch
 -- params: ids, queues, names, versions, ranks, delays, times, keys, headers, bodies, max_waits
+-- params: groups, flags
 SELECT result, owner_id, item FROM @.push_items(
     :ids, :queues, :names, :versions, :ranks, :delays, :times, :keys, :headers, :bodies,
-    :max_waits);
+    :max_waits, :groups, :flags);

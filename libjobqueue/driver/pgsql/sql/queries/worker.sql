@@ -6,13 +6,15 @@
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 
 -- name: exchange
--- params: worker_id, lease_ms, done_seqs, done_nonces, settlement_numbers, errors, history_entries
--- params: results, hook_numbers, hook_strings, queues, epochs, may_rescan, marks_at, marks_seq
+-- params: worker_id, lease_ms, done_seqs, done_nonces, done_results
+-- params: settlement_numbers, errors, history_entries, results, groups, hook_numbers, hook_strings
+-- params: queues, epochs, may_rescan, marks_at, marks_seq
 -- params: max_jobs, max_rescued, max_bytes, nonce, due_mark, listener_key, deregister, wakeups
 -- params: running_seqs, running_nonces
 SELECT * FROM @.exchange(
-    :worker_id, :lease_ms, :done_seqs, :done_nonces, :settlement_numbers, :errors, :history_entries,
-    :results, :hook_numbers, :hook_strings, :queues, :epochs, :may_rescan, :marks_at, :marks_seq,
+    :worker_id, :lease_ms, :done_seqs, :done_nonces, :done_results,
+    :settlement_numbers, :errors, :history_entries, :results, :groups, :hook_numbers, :hook_strings,
+    :queues, :epochs, :may_rescan, :marks_at, :marks_seq,
     :max_jobs, :max_rescued, :max_bytes, :nonce, :due_mark, :listener_key, :deregister, :wakeups,
     :running_seqs, :running_nonces);
 

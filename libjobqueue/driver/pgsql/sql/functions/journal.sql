@@ -1,0 +1,193 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The journal, which tells the coordinator what has happened to jobs
+-- (doc/internals/coordination.md). An arrival is a journal entry that counts the jobs of a group
+-- that have become blocked. A round is one run of the coordinator, and its claim is the lock that
+-- it takes.
+--
+-- Writers only insert, so they never wait for each other or for a round. Entries are read in the
+-- order of `seq`, but can commit in any order, so no `seq` marks the end of the processed entries.
+-- Yet reads must skip those entries, because they stay in the indexes for as long as an old
+-- snapshot is open. Each round therefore stores a floor and a list of pending transactions. Every
+-- entry that still exists or will ever be committed has a transaction id that is at least the floor
+-- or is in that list. A long transaction stays in the list and does not hold the floor back.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+
+-- ---- writing ------------------------------------------------------------------------------------
+
+-- Reports changes to jobs, and must be called before their rows are changed. A job's new admission
+-- flags are its old flags AND kept_flags OR added_flags. `results` has one element per job. Writes
+-- nothing for a job whose flags stay the same, unless it is journaled and there is an event.
+-- Returns whether anything was written.
+CREATE OR REPLACE FUNCTION @.journal_changes(
+    seqs bigint[], job_event int, dead_reason bigint DEFAULT 0, results bytea[] DEFAULT NULL,
+    kept_flags int DEFAULT 0, added_flags int DEFAULT 0
+) RETURNS boolean LANGUAGE plpgsql AS $$
+BEGIN
+    INSERT INTO @.journal
+        (queue, kind, group_name, old_admission, new_admission, event, reason, id, header, data)
+    SELECT j.queue, {JOURNAL_CHANGE}, j.group_name, j.admission, j.new_admission,
+        CASE WHEN j.has_event THEN job_event END, CASE WHEN j.has_event THEN dead_reason END,
+        CASE WHEN j.has_event THEN j.id END, CASE WHEN j.has_event THEN j.header END,
+        CASE WHEN j.has_event THEN u.result END
+    FROM unnest(seqs, results) u(seq, result), LATERAL (
+        SELECT x.queue, x.group_name, x.admission, x.id, x.header,
+            x.journaled AND job_event <> {EVENT_NONE} AS has_event,
+            CASE WHEN x.admission = 0 THEN 0 ELSE (x.admission & kept_flags) | added_flags END
+                AS new_admission
+        -- `OFFSET 0` keeps the planner from turning the subquery into a join, so it stays one index
+        -- lookup per row.
+        FROM @.job x WHERE x.seq = u.seq OFFSET 0) j
+    WHERE j.has_event OR j.admission <> j.new_admission;
+    RETURN FOUND;
+END $$;
+
+-- Replaces the arrivals that this transaction has written for a queue by one per group.
+CREATE OR REPLACE FUNCTION @.merge_arrivals(queue_name text) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    WITH merged AS (
+        DELETE FROM @.journal e WHERE e.queue = queue_name AND e.is_arrival = true
+            AND e.txid = txid_current()
+        RETURNING e.group_name, e.job_count)
+    INSERT INTO @.journal (queue, kind, is_arrival, group_name, job_count)
+    SELECT queue_name, {JOURNAL_ARRIVAL}, true, m.group_name, sum(m.job_count)
+    FROM merged m GROUP BY m.group_name;
+END $$;
+
+-- Blocks jobs that have a group and no row in ready, rescued, delayed, blocked or reserved. A job
+-- that has admission flags loses them and goes to the front of its group. The caller has locked or
+-- inserted the jobs' rows.
+CREATE OR REPLACE FUNCTION @.block_jobs(seqs bigint[]) RETURNS void LANGUAGE plpgsql AS $$
+DECLARE
+    admitted bigint[];
+BEGIN
+    WITH jobs AS MATERIALIZED (
+        SELECT j.queue, j.group_name, j.rank, j.available_at, j.seq, j.admission
+        FROM @.job j WHERE j.seq = ANY (seqs)
+    ), entries AS (
+        INSERT INTO @.blocked (queue, group_name, place, available_at, seq)
+        SELECT j.queue, j.group_name, j.rank - CASE WHEN j.admission = 0 THEN 0 ELSE {RANKS} END,
+            j.available_at, j.seq
+        FROM jobs j ON CONFLICT DO NOTHING
+    ), arrivals AS (
+        INSERT INTO @.journal (queue, kind, is_arrival, group_name, job_count)
+        SELECT j.queue, {JOURNAL_ARRIVAL}, true, j.group_name, count(*)
+        FROM jobs j GROUP BY j.queue, j.group_name
+    )
+    SELECT array_agg(j.seq) INTO admitted FROM jobs j WHERE j.admission <> 0;
+    IF admitted IS NOT NULL THEN
+        PERFORM @.journal_changes(admitted, {EVENT_NONE});
+        UPDATE @.job j SET admission = 0 WHERE j.seq = ANY (admitted);
+    END IF;
+END $$;
+
+-- ---- reading ------------------------------------------------------------------------------------
+
+-- Returns the queue's row of `coordinator`, or initial values. The planner inlines this function.
+--
+-- Transaction ids mean nothing in another cluster. If the row was copied by a restore or by logical
+-- replication, its xmin is not that of the transaction that computed it, and the floor is ignored.
+CREATE OR REPLACE FUNCTION @.get_coordinator(queue_name text) RETURNS SETOF @.coordinator
+LANGUAGE sql STABLE AS $$
+    SELECT coalesce(c.version, 0), c.txid, coalesce(c.claim, 0), coalesce(c.claimed_until, 0),
+        coalesce(c.wake_at, 0), c.recount_at, CASE WHEN c.is_local THEN c.floor_txid ELSE 0 END,
+        coalesce(c.flags, 0), queue_name, CASE WHEN c.is_local THEN c.pending_txids END,
+        c.recount_groups
+    FROM (SELECT) one_row LEFT JOIN (
+        SELECT x.*, x.xmin::text::bigint = x.txid % 4294967296 AS is_local
+        FROM @.coordinator x WHERE x.queue = queue_name ORDER BY x.version DESC LIMIT 1
+    ) c ON true
+$$;
+
+-- Returns up to max_rows arrivals or other entries of each pending transaction, and up to max_rows
+-- from the floor onwards. The planner inlines this function.
+CREATE OR REPLACE FUNCTION @.scan_journal(
+    queue_name text, arrivals boolean, floor_txid bigint, pending_txids bigint[], max_rows bigint
+) RETURNS SETOF @.journal LANGUAGE sql STABLE AS $$
+    (SELECT e.* FROM @.journal e
+        WHERE e.queue = queue_name AND e.is_arrival = arrivals AND e.txid >= floor_txid
+        ORDER BY e.txid LIMIT max_rows)
+    UNION ALL
+    SELECT e.* FROM unnest(pending_txids) pending(txid), LATERAL (
+        SELECT * FROM @.journal x
+        WHERE x.queue = queue_name AND x.is_arrival = arrivals AND x.txid = pending.txid
+        LIMIT max_rows) e
+$$;
+
+-- Returns the first arrivals after a group, or the first other entries. The function is STABLE so
+-- that its queries share a snapshot.
+--
+-- Usually there are few entries, which are found from the floor and then sorted. A long journal is
+-- read from an index in the requested order instead. That scan rejects processed entries by their
+-- transaction id, without visiting the table. Disabling sorts makes the planner choose that index.
+CREATE OR REPLACE FUNCTION @.read_journal(
+    state @.coordinator, arrivals boolean, after_group bytea, max_rows bigint
+) RETURNS SETOF @.journal LANGUAGE plpgsql STABLE SET enable_sort = off AS $$
+DECLARE
+    max_sorted CONSTANT int := 2000;
+    total bigint;
+    first_txid bigint;
+BEGIN
+    SELECT count(*), min(e.txid) INTO total, first_txid
+    FROM @.scan_journal(state.queue, arrivals, state.floor_txid, state.pending_txids, max_sorted) e;
+    IF total = 0 THEN
+        RETURN;
+    ELSIF total < max_sorted THEN
+        RETURN QUERY SELECT e.*
+        FROM @.scan_journal(state.queue, arrivals, state.floor_txid, state.pending_txids, total) e
+        WHERE NOT arrivals OR e.group_name > after_group
+        ORDER BY CASE WHEN arrivals THEN e.group_name END, e.seq LIMIT max_rows;
+    ELSIF arrivals THEN
+        RETURN QUERY SELECT e.* FROM @.journal e
+        WHERE e.queue = state.queue AND e.kind = {JOURNAL_ARRIVAL} AND e.txid >= first_txid
+            AND e.group_name > after_group
+        ORDER BY e.group_name, e.seq LIMIT max_rows;
+    ELSE
+        RETURN QUERY SELECT e.* FROM @.journal e
+        WHERE e.queue = state.queue AND e.kind <> {JOURNAL_ARRIVAL} AND e.txid >= first_txid
+        ORDER BY e.seq LIMIT max_rows;
+    END IF;
+END $$;
+
+-- Returns the state with a floor and pending transactions that describe the journal as it is now.
+-- One statement reads both the snapshot and the journal, so each other transaction is either
+-- running according to the snapshot or has all of its entries visible.
+CREATE OR REPLACE FUNCTION @.raise_floor(INOUT state @.coordinator) LANGUAGE plpgsql AS $$
+DECLARE
+    -- The floor must not exceed this id. A larger one may not be in the write-ahead log yet, and
+    -- would then be assigned again after a crash.
+    own_txid bigint := txid_current();
+BEGIN
+    WITH unfinished(txid) AS MATERIALIZED (
+        SELECT e.txid FROM (VALUES (false), (true)) v(arrivals),
+            @.scan_journal(state.queue, v.arrivals, state.floor_txid, state.pending_txids, 1) e
+    ), new_floor(txid) AS MATERIALIZED (
+        SELECT least(own_txid, txid_snapshot_xmax(txid_current_snapshot()), min(u.txid))
+        FROM unfinished u WHERE u.txid >= state.floor_txid
+    )
+    SELECT f.txid, ARRAY(
+        SELECT p.txid
+        FROM (TABLE unfinished UNION SELECT txid_snapshot_xip(txid_current_snapshot())) p
+        WHERE p.txid < f.txid)
+    INTO state.floor_txid, state.pending_txids FROM new_floor f;
+END $$;
+
+-- Returns the fields of a jobq_queue_status, and the time from which the queue needs a round, or
+-- NULL if it does not.
+CREATE OR REPLACE FUNCTION @.queue_status(
+    queue_name text, now_ms bigint,
+    OUT flags int, OUT due_at bigint, OUT claimed_until bigint, OUT round_at bigint
+) LANGUAGE plpgsql AS $$
+BEGIN
+    SELECT c.flags, CASE WHEN c.claimed_until > now_ms THEN c.claimed_until END,
+        least(nullif(c.wake_at, 0), c.recount_at, (
+            SELECT now_ms FROM (VALUES (false), (true)) v(arrivals),
+                @.scan_journal(queue_name, v.arrivals, c.floor_txid, c.pending_txids, 1) e
+            LIMIT 1))
+    INTO flags, claimed_until, due_at FROM @.get_coordinator(queue_name) c;
+    round_at := least(due_at, CASE WHEN flags & {QUEUE_HAS_RUNNABLE} <> 0 THEN now_ms END);
+    IF round_at < claimed_until THEN
+        round_at := claimed_until;
+    END IF;
+END $$;

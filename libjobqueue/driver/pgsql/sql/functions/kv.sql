@@ -1,0 +1,318 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The coordinator's reads and commits (doc/internals/coordination.md). A round is one run of the
+-- coordinator, and its claim is a lock that expires. To admit a blocked job is to make it ready. A
+-- shortfall reports that a group had too few jobs to admit, and an arrival that jobs became
+-- blocked. journal.sql explains the floor.
+--
+-- Only these functions take a queue's advisory lock or write its row of `coordinator`, and they do
+-- not wait for locked jobs. Pushes, settlements, cancel and clear therefore cannot deadlock with an
+-- admission, and an application's open transaction does not delay one.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+-- {ENTRY_POINT} sets the search path and planner options of a function that clients call. A {LIVE}
+-- job is neither done nor dead.
+
+-- ---- the claim ----------------------------------------------------------------------------------
+
+-- Waits for a commit that is in progress, and returns the state that it left.
+CREATE OR REPLACE FUNCTION @.lock_coordinator(queue_name text, OUT state @.coordinator)
+LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM pg_advisory_xact_lock(hashtextextended('@.coordinator ' || queue_name, 0));
+    SELECT * INTO state FROM @.get_coordinator(queue_name);
+END $$;
+
+-- Replaces the row that lock_coordinator() returned. Above READ COMMITTED that row may be out of
+-- date. The statements then raise a serialization failure, and the driver repeats the call.
+CREATE OR REPLACE FUNCTION @.save_coordinator(state @.coordinator) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    DELETE FROM @.coordinator c WHERE c.queue = state.queue AND c.version = state.version;
+    state.version := state.version + 1;
+    state.txid := txid_current();
+    INSERT INTO @.coordinator SELECT (state).* ON CONFLICT DO NOTHING;
+END $$;
+
+-- Returns the queue's state afterwards. The claim was taken if state.claim equals new_claim.
+CREATE OR REPLACE FUNCTION @.take_claim(
+    queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, OUT state @.coordinator
+) LANGUAGE plpgsql AS $$
+BEGIN
+    state := @.lock_coordinator(queue_name);
+    IF state.claimed_until > @.now_ms() AND NOT by_force THEN
+        RETURN;
+    END IF;
+    SET LOCAL synchronous_commit = off;
+    IF state.recount_at <= @.now_ms() THEN
+        PERFORM @.recount_blocked(queue_name, g) FROM unnest(state.recount_groups) g GROUP BY g;
+        state.recount_at := NULL;
+        state.recount_groups := NULL;
+    END IF;
+    state.claim := new_claim;
+    state.claimed_until := @.now_ms() + claim_ms;
+    PERFORM @.save_coordinator(state);
+END $$;
+
+-- ---- admission ----------------------------------------------------------------------------------
+
+-- Applies jobq_admission records, given as one array per field.
+--
+-- A job's row may be locked by an application's transaction that replaces it. Waiting for the lock
+-- would stop all groups of the queue, so the job is left blocked. An ordered group admits no other
+-- job in its place. If this causes a shortfall, the coordinator will believe that the group has no
+-- blocked jobs. Such groups are returned, and recount_blocked() later reports their jobs again.
+CREATE OR REPLACE FUNCTION @.admit(
+    queue_name text, group_names bytea[], counts bigint[], marks bigint[], admissions bigint[],
+    OUT admitted_count bigint, OUT recount_groups bytea[]
+) LANGUAGE plpgsql AS $$
+DECLARE
+    -- Read this late, so that the jobs sort after the position at which the workers' scans start
+    -- (scan_start.c).
+    now_ms bigint := @.now_ms();
+    batch record;
+BEGIN
+    admitted_count := 0;
+    FOR batch IN
+        WITH chosen AS MATERIALIZED (
+            SELECT a.*, head.seqs, head.row_ids, a.wanted - head.job_count AS missing
+            FROM unnest(group_names, counts, marks, admissions) a(group_name, wanted, mark, flags),
+            LATERAL (
+                SELECT array_agg(f.seq) AS seqs, array_agg(f.row_id) AS row_ids,
+                    count(*) AS job_count
+                FROM (
+                    SELECT e.* FROM (
+                        SELECT x.ctid AS row_id, x.available_at, x.seq FROM @.blocked x
+                        WHERE x.queue = queue_name AND x.group_name = a.group_name
+                        ORDER BY x.place, x.available_at, x.seq
+                        LIMIT CASE WHEN a.flags & {ADMISSION_ORDERED} <> 0 THEN a.wanted END) e
+                    -- As everywhere, the job's row is locked before its row in `blocked`. The
+                    -- conditions reject a job that was cancelled or replaced in the meantime.
+                    WHERE EXISTS (
+                        SELECT FROM @.job j
+                        WHERE j.seq = e.seq AND j.state = {LIVE} AND j.available_at = e.available_at
+                        FOR NO KEY UPDATE SKIP LOCKED)
+                    AND EXISTS (SELECT FROM @.blocked x WHERE x.ctid = e.row_id
+                        FOR UPDATE SKIP LOCKED)
+                    LIMIT a.wanted) f
+            ) head
+        ), deleted AS (
+            DELETE FROM @.blocked e
+            WHERE e.ctid = ANY (ARRAY(SELECT unnest(c.row_ids) FROM chosen c))
+        ), shortfalls AS (
+            INSERT INTO @.journal (queue, kind, group_name, job_count, mark, old_admission)
+            SELECT queue_name, {JOURNAL_SHORTFALL}, c.group_name, c.missing, c.mark, c.flags
+            FROM chosen c WHERE c.missing > 0
+        )
+        SELECT c.flags, array_remove(array_agg(u.seq), NULL) AS seqs,
+            array_agg(c.group_name) FILTER (WHERE c.left_jobs) AS short_groups
+        FROM (
+            SELECT x.*, x.missing > 0 AND EXISTS (
+                SELECT FROM @.blocked e WHERE e.queue = queue_name AND e.group_name = x.group_name
+                OFFSET x.wanted - x.missing) AS left_jobs
+            FROM chosen x OFFSET 0
+        ) c LEFT JOIN unnest(c.seqs) u(seq) ON true
+        GROUP BY c.flags
+    LOOP
+        WITH updated AS (
+            UPDATE @.job j SET admission = batch.flags, available_at = now_ms
+            WHERE j.seq = ANY (batch.seqs)
+            RETURNING j.queue, j.rank, j.available_at, j.seq, coalesce(length(j.body), 0))
+        INSERT INTO @.ready (queue, rank, available_at, seq, size) TABLE updated
+        ON CONFLICT DO NOTHING;
+        admitted_count := admitted_count + cardinality(batch.seqs);
+        recount_groups := recount_groups || batch.short_groups;
+    END LOOP;
+END $$;
+
+-- Writes an arrival for all blocked jobs of a group. First deletes the rows of `blocked` whose job
+-- was deleted or changed manually, because admit() could never lock those jobs.
+CREATE OR REPLACE FUNCTION @.recount_blocked(queue_name text, job_group bytea) RETURNS void
+LANGUAGE plpgsql AS $$
+BEGIN
+    DELETE FROM @.blocked e WHERE e.queue = queue_name AND e.group_name = job_group AND (
+        SELECT j.state = {LIVE} AND j.available_at = e.available_at FROM @.job j WHERE j.seq = e.seq
+    ) IS NOT TRUE
+        -- Only the first rows can be in the way, and checking all of them would take too long.
+        AND e.ctid = ANY (ARRAY(
+            SELECT x.ctid FROM @.blocked x WHERE x.queue = queue_name AND x.group_name = job_group
+            ORDER BY x.place, x.available_at, x.seq LIMIT 1000));
+    INSERT INTO @.journal (queue, kind, is_arrival, group_name, job_count)
+    SELECT queue_name, {JOURNAL_ARRIVAL}, true, job_group, count(*)
+    FROM @.blocked e WHERE e.queue = queue_name AND e.group_name = job_group HAVING count(*) > 0;
+END $$;
+
+-- ---- kv_read and kv_commit ----------------------------------------------------------------------
+
+-- Takes the parameters of a jobq_kv_read. `part` says what a row is, and kv.c describes its other
+-- columns.
+CREATE OR REPLACE FUNCTION @.kv_read(
+    queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, keys bytea[],
+    range_starts bytea[], range_ends bytea[], range_limits bigint[],
+    max_entries bigint, max_arrivals bigint, arrivals_after bytea, max_bytes bigint
+) RETURNS TABLE (part int, numbers bigint[], name bytea, data bytea, id text, header bytea)
+LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    state @.coordinator;
+    is_busy boolean;
+BEGIN
+    IF new_claim <> 0 THEN
+        state := @.take_claim(queue_name, new_claim, claim_ms, by_force);
+    ELSE
+        SELECT * INTO state FROM @.get_coordinator(queue_name);
+    END IF;
+    is_busy := new_claim NOT IN (0, state.claim);
+    part := {KV_SUMMARY};
+    numbers := ARRAY[is_busy::int, @.now_ms(), state.wake_at, state.flags];
+    RETURN NEXT;
+    IF is_busy THEN
+        RETURN;
+    END IF;
+
+    RETURN QUERY SELECT {KV_KEY}, ARRAY[u.ordinal], NULL::bytea, k.value, NULL::text, NULL::bytea
+    FROM unnest(keys) WITH ORDINALITY u(key, ordinal),
+        -- `OFFSET 0`, here and below, keeps the planner from turning the subquery into a join, so
+        -- it stays one index lookup per row.
+        LATERAL (SELECT * FROM @.kv x WHERE x.queue = queue_name AND x.key = u.key OFFSET 0) k;
+
+    -- A row with a NULL key follows a range that has more keys than were returned.
+    FOR i IN 1 .. cardinality(range_limits) LOOP
+        RETURN QUERY SELECT {KV_RANGE}, ARRAY[i::bigint], CASE WHEN r.fits THEN r.key END,
+            CASE WHEN r.fits THEN r.value END, NULL::text, NULL::bytea
+        FROM (
+            SELECT k.key, k.value, row_number() OVER w <= range_limits[i]
+                AND sum(k.size) OVER w - k.size < greatest(max_bytes, 1) AS fits
+            FROM (
+                SELECT x.key, x.value, length(x.key) + length(x.value) AS size FROM @.kv x
+                WHERE x.queue = queue_name AND x.key >= range_starts[i] AND x.key < range_ends[i]
+                ORDER BY x.key LIMIT range_limits[i] + 1) k
+            WINDOW w AS (ORDER BY k.key ROWS UNBOUNDED PRECEDING)) r;
+    END LOOP;
+
+    RETURN QUERY SELECT CASE WHEN v.arrivals THEN {KV_ARRIVAL} ELSE {KV_ENTRY} END,
+        ARRAY[e.txid, e.seq, e.kind, e.old_admission, e.new_admission, e.event, e.reason,
+            e.job_count, e.mark],
+        e.group_name, e.data, e.id, e.header
+    FROM (VALUES (false, max_entries), (true, max_arrivals)) v(arrivals, max_rows), LATERAL (
+        SELECT x.*, sum(coalesce(length(x.header), 0) + coalesce(length(x.data), 0))
+            OVER (ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS bytes_before
+        FROM @.read_journal(state, v.arrivals, coalesce(arrivals_after, ''), v.max_rows) x) e
+    WHERE v.max_rows > 0 AND coalesce(e.bytes_before, 0) < greatest(max_bytes, 1);
+END $$;
+
+-- Writes keys, where a NULL value deletes its key, and deletes and appends journal entries.
+CREATE OR REPLACE FUNCTION @.write_keys_and_journal(
+    queue_name text, keys bytea[], new_values bytea[],
+    entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[]
+) RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    IF keys <> '{}' THEN
+        WITH deleted AS (
+            DELETE FROM @.kv k WHERE k.ctid = ANY (ARRAY(
+                SELECT (SELECT x.ctid FROM @.kv x WHERE x.queue = queue_name AND x.key = u.key)
+                FROM unnest(keys, new_values) u(key, value) WHERE u.value IS NULL)))
+        INSERT INTO @.kv (queue, key, value)
+        SELECT queue_name, u.key, u.value FROM unnest(keys, new_values) u(key, value)
+        WHERE u.value IS NOT NULL
+        ON CONFLICT (queue, key) DO UPDATE SET value = excluded.value;
+    END IF;
+    IF entry_seqs <> '{}' THEN
+        DELETE FROM @.journal e WHERE e.ctid = ANY (ARRAY(
+            SELECT (SELECT x.ctid FROM @.journal x
+                WHERE x.queue = queue_name AND x.is_arrival = (u.kind = {JOURNAL_ARRIVAL})
+                    AND x.txid = u.txid AND x.seq = u.seq)
+            FROM unnest(entry_kinds, entry_txids, entry_seqs) u(kind, txid, seq)));
+    END IF;
+    IF messages <> '{}' THEN
+        INSERT INTO @.journal (queue, kind, data)
+        SELECT queue_name, {JOURNAL_MESSAGE}, m FROM unnest(messages) m;
+    END IF;
+END $$;
+
+-- Takes the parameters of a jobq_kv_commit, with its pushes in the form of push_items(). `must_fit`
+-- is the number of jobs that the queue must have room for. Returns the rows of push_items(), and
+-- last a row with only `summary`: the result, the time, and the fields of a jobq_queue_status.
+CREATE OR REPLACE FUNCTION @.kv_commit(
+    queue_name text, own_claim bigint, new_wake_at bigint, new_flags bigint,
+    keys bytea[], new_values bytea[],
+    entry_kinds bigint[], entry_txids bigint[], entry_seqs bigint[], messages bytea[],
+    admit_groups bytea[], admit_counts bigint[], admit_marks bigint[], admit_flags bigint[],
+    must_fit bigint,
+    ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
+    times bigint[], unique_keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
+    group_names bytea[], push_flags smallint[]
+) RETURNS TABLE (result int, owner_id text, item int, summary bigint[])
+LANGUAGE plpgsql {ENTRY_POINT} AS $$
+DECLARE
+    recount_delay_ms CONSTANT int := 250;
+    has_lock boolean := own_claim <> 0 OR admit_groups <> '{}';
+    state @.coordinator;
+    old_wake_at bigint;
+    admitted record;
+    status record;
+    now_ms bigint;
+    wakeups bigint := 0;
+BEGIN
+    IF has_lock THEN
+        state := @.lock_coordinator(queue_name);
+        old_wake_at := state.wake_at;
+    END IF;
+    IF own_claim <> 0 AND own_claim <> state.claim THEN
+        summary := ARRAY[{COMMIT_CLAIM_LOST}, @.now_ms()];
+    ELSIF must_fit > 0 AND @.remaining_capacity(queue_name, must_fit) < must_fit THEN
+        summary := ARRAY[{PUSH_FULL}, @.now_ms()];
+    END IF;
+    IF summary IS NOT NULL THEN
+        RETURN NEXT;
+        RETURN;
+    END IF;
+
+    PERFORM @.write_keys_and_journal(
+        queue_name, keys, new_values, entry_kinds, entry_txids, entry_seqs, messages);
+    IF ids <> '{}' THEN
+        RETURN QUERY SELECT p.result, p.owner_id, p.item, NULL::bigint[]
+        FROM @.push_items(ids, queues, names, versions, ranks, delays, times, unique_keys, headers,
+            bodies, max_waits, group_names, push_flags) p;
+    END IF;
+    IF admit_groups <> '{}' THEN
+        admitted := @.admit(queue_name, admit_groups, admit_counts, admit_marks, admit_flags);
+        wakeups := admitted.admitted_count;
+        IF admitted.recount_groups IS NOT NULL THEN
+            state.recount_groups := state.recount_groups || admitted.recount_groups;
+            state.recount_at := coalesce(state.recount_at, @.now_ms() + recount_delay_ms);
+        END IF;
+    END IF;
+
+    IF own_claim <> 0 THEN
+        -- A commit that only releases the claim need not wait for the disk. It does wait for
+        -- synchronous standbys: the client may be repeating a change that is committed here but has
+        -- not reached them (await_standbys() in common.sql).
+        IF keys = '{}' AND entry_seqs = '{}' AND messages = '{}' AND ids = '{}'
+            AND admit_groups = '{}' AND (new_wake_at, new_flags) = (state.wake_at, state.flags)
+            AND current_setting('synchronous_standby_names') = ''
+        THEN
+            SET LOCAL synchronous_commit = off;
+        END IF;
+        state := @.raise_floor(state);
+        state.claim := 0;
+        state.claimed_until := 0;
+        state.wake_at := new_wake_at;
+        state.flags := new_flags;
+    END IF;
+    IF has_lock THEN
+        PERFORM @.save_coordinator(state);
+    END IF;
+
+    now_ms := @.now_ms();
+    status := @.queue_status(queue_name, now_ms);
+    IF status.round_at <= now_ms OR messages <> '{}' OR state.recount_at IS NOT NULL
+        OR (state.wake_at > 0 AND old_wake_at NOT BETWEEN 1 AND state.wake_at)
+    THEN
+        wakeups := wakeups + 1;
+    END IF;
+    IF wakeups > 0 THEN
+        PERFORM @.notify_queue(queue_name, now_ms, now_ms, wakeups);
+    END IF;
+    summary := ARRAY[0, now_ms, status.flags, status.due_at, status.claimed_until];
+    RETURN NEXT;
+END $$;
