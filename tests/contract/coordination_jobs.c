@@ -609,6 +609,7 @@ static void push_by_statement(jobq_push item, bool commit)
 static void test_coordination_push_statement(void **state)
 {
     jobq_push item = grouped_item("later", "g", false);
+    int64_t expired_at_ms;
 
     (void)state;
     need_feature(JOBQ_FEATURE_TX_STATEMENT, "statements for the application's transaction");
@@ -636,9 +637,11 @@ static void test_coordination_push_statement(void **state)
     reserve_one("w", "q", "b");
     push_by_statement(replacing_item("successor", "i"), /* commit */ true);
     expect_job("successor", JOB_DELAYED, "i", 0);
-    assert_int_equal(cancel_job("a", 60000), 0);
+    /* pass_time does not affect the clock of an application's SQLite connection. */
+    assert_int_equal(cancel_job("a", /* keep_ms */ 1), 0);
+    expired_at_ms = store_now() + 5;
     discard_journal();
-    pass_time(61000, 61000);
+    wait_until(store_now() > expired_at_ms, 10);
     push_by_statement(job_item("a", "q"), /* commit */ true);
     expect_journal("", "", "a:deleted");
     contract_check();
