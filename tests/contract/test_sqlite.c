@@ -20,6 +20,7 @@
  * B099 are listed in doc/internals/cases.md.
  */
 #include "contract/contract.h"
+#include "contract/coordination.h"
 #include "contract/guarantees.h"
 
 #include <errno.h>
@@ -79,6 +80,7 @@ static void check_job_states(void)
         "entry(seq) AS (SELECT seq FROM jobqueue_ready "
         "UNION ALL SELECT seq FROM jobqueue_rescued "
         "UNION ALL SELECT seq FROM jobqueue_delayed "
+        "UNION ALL SELECT seq FROM jobqueue_blocked "
         "UNION ALL SELECT seq FROM jobqueue_reserved "
         "UNION ALL SELECT seq FROM jobqueue_job WHERE state=0 AND key_state=2) " /* successors */
         "SELECT abs((SELECT count(*) FROM entry) - (SELECT count(*) FROM live)) + "
@@ -881,6 +883,19 @@ static void run_sql(sqlite3 *db, const char *sql)
     assert_int_equal(sqlite3_exec(db, sql, NULL, NULL, NULL), SQLITE_OK);
 }
 
+static void run_in_transaction(const jobq_statement *statement, void (*meanwhile)(void),
+                               bool commit)
+{
+    sqlite3 *db = open_application();
+
+    run_sql(db, "BEGIN");
+    assert_non_null(execute_statement(db, statement));
+    if (meanwhile)
+        meanwhile();
+    run_sql(db, commit ? "COMMIT" : "ROLLBACK");
+    sqlite3_close(db);
+}
+
 static void test_b8_push_in_a_transaction(void **state)
 {
     jobq_capacity_params limit = {.queue = TEXT("full"), .value = 1};
@@ -1414,9 +1429,10 @@ static void run_every_operation(void)
     assert_int_equal(push_item(&item), ITEM_CONFLICT);
     item.on_duplicate = JOBQ_DUPLICATE_REPLACE;
     assert_int_equal(push_item(&item), ITEM_REPLACED);
-    execute(
-        "INSERT INTO jobqueue_push VALUES('c', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, 0);"
-        "INSERT INTO jobqueue_push VALUES('d', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, 1)");
+    execute("INSERT INTO jobqueue_push VALUES"
+            "('c', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, 0, NULL, 0);"
+            "INSERT INTO jobqueue_push VALUES"
+            "('d', 'q', 'test', 1, 0, 900, 0, 'k', '', '', 1, 0, 1, NULL, 0)");
     begin_worker("w", 60000);
     reserve_one("w", "q", "a");
     assert_ok(jobq__store_list_reserved(store, TEXT("w"), &statements));
@@ -1457,6 +1473,111 @@ static void check_costs(bool analyze_before, bool analyze_after, int queues)
     run_every_operation();
     sqlite3_reset_auto_extension();
     assert_int_equal(costly_statements, 0);
+}
+
+/* Adds to the queue "q" 6000 blocked jobs, half of them in group "g", and as many keys and journal
+ * entries. */
+static void add_coordination_backlog(void)
+{
+    store_status(0, 0); /* creates the queue */
+    execute(
+        "BEGIN; CREATE TEMP TABLE n AS WITH RECURSIVE s(i) AS "
+        " (SELECT 1 UNION ALL SELECT i+1 FROM s LIMIT 6000) "
+        " SELECT i, id AS queue, iif(i % 2, 'g', 'g' || i) AS group_name FROM s, jobqueue_queue;"
+        "INSERT INTO jobqueue_job(seq, queue, rank, version, available_at, enqueued_at,"
+        " deadline_base, id, name, group_name) "
+        " SELECT i, queue, 9, 1, 1, 1, 1, 'old' || i, 'test', group_name FROM n;"
+        "INSERT INTO jobqueue_blocked SELECT queue, group_name, 9, 1, i FROM n;"
+        "INSERT INTO jobqueue_key SELECT queue, CAST(i AS BLOB), x'00' FROM n;"
+        "INSERT INTO jobqueue_journal(queue, kind, data) SELECT queue, 3, x'00' FROM n; COMMIT");
+}
+
+static void run_small_round(void)
+{
+    jobq_kv item = {TEXT("5000"), TEXT("value")};
+    jobq_kv_range range = {.from = TEXT("4"), .to = TEXT("5"), .limit = 3};
+    const jobq_admission admission = {.group = TEXT("g"), .count = 3, .flags = ADMITTED | ORDERED};
+    jobq_kv_read read = journal_read();
+    jobq_kv_commit commit;
+
+    read.claim = read.claim_ms = 1000;
+    read.max_entries = read.max_arrivals = 3;
+    read.arrivals_after = TEXT("g5");
+    read.keys = &item;
+    read.ranges = &range;
+    read.key_count = read.range_count = 1;
+    assert_ok(jobq__store_kv_read(store, &read));
+    commit = commit_for(&read);
+    commit.writes = &item;
+    commit.admissions = &admission;
+    commit.write_count = commit.admission_count = 1;
+    assert_int_equal(run_commit(&commit), 0);
+}
+
+static void test_coordination_cost(void **state)
+{
+    static const char replace[] =
+        "INSERT INTO jobqueue_push VALUES"
+        "(hex(randomblob(8)), 'q', 'test', 1, 0, 0, 0, 'k', '', '', 1, 0, 0, 'g', 0)";
+    jobq_list_params page = {
+        .queue = TEXT("q"), .state = JOB_BLOCKED, .limit = 3, .out = &statements};
+    jobq_audit audit = {
+        .queue = page.queue, .limit = 3, .after = TEXT("520.1.5001:g"), .out = &statements};
+
+    (void)state;
+    add_coordination_backlog();
+    jobq__store_disconnect(store);
+    costly_statements = 0;
+    sqlite3_auto_extension((void (*)(void))trace_connection);
+    push_grouped("a", "g");
+    execute(replace);
+    execute(replace);
+    run_small_round();
+    assert_int_equal(wait_for_queue(0), JOBQ_WAIT_JOBS);
+    assert_int_equal(reserve_jobs("w", "q", 9), 3);
+    assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
+    assert_int_equal(settle_op("w", got.first->next, JOBQ_OP_BLOCK), 0);
+    assert_int_equal(settle_op("w", got.last, JOBQ_OP_RETRY), 0);
+    assert_int_equal(find_job("old5001")->state, JOB_BLOCKED);
+    assert_int_equal(cancel_job("old5001", 0), 0);
+    assert_ok(jobq__store_list(store, &page));
+    page.after = TEXT("9.1.5001:g");
+    assert_ok(jobq__store_list(store, &page));
+    page.group = TEXT("g");
+    assert_ok(jobq__store_list(store, &page));
+    assert_ok(jobq__store_audit(store, &audit));
+    assert_ok(jobq__store_clear(store, &(jobq_clear_params){.queue = page.queue, .limit = 3}));
+    maintain_all();
+    sqlite3_reset_auto_extension();
+    assert_int_equal(costly_statements, 0);
+}
+
+/* An entry whose job was deleted by hand must not make the group look empty. */
+static void test_coordination_stale_blocked_entry(void **state)
+{
+    (void)state;
+    push_grouped("a", "g");
+    push_grouped("b", "g");
+    assert_int_equal(
+        query_int(
+            "SELECT count(*) FROM jobqueue_jobs WHERE state = 'blocked' AND group_name = 'g'"),
+        2);
+    execute("DELETE FROM jobqueue_job WHERE id = 'a'");
+    assert_string_equal(audit_orphans("q"), "#1/32 ");
+    admit("g", 1, ADMITTED);
+    expect_journal("g:2", "", "");
+    reserve_one("w", "q", "b");
+    check_job_states();
+}
+
+static void test_coordination_claim_ends_when_clock_is_set_back(void **state)
+{
+    (void)state;
+    append_message("m");
+    take_claim();
+    expect_idle();
+    pass_time(-3600000, 0);
+    assert_int_equal(wait_for_queue(0), JOBQ_WAIT_JOBS);
 }
 
 static void test_cost_without_statistics(void **state)
@@ -1788,6 +1909,7 @@ int main(void)
                     JOBQ_FEATURE_DUE_ORDER | JOBQ_FEATURE_HOST_CLOCK | JOBQ_FEATURE_USER_STATEMENT |
                     JOBQ_FEATURE_TX_STATEMENT,
         .check = check_job_states,
+        .run_in_transaction = run_in_transaction,
     };
     static const struct CMUnitTest driver_tests[] = {
         cmocka_unit_test(test_p2_file_is_private),
@@ -1829,6 +1951,9 @@ int main(void)
         cmocka_unit_test(test_prerelease_schema_is_rejected),
         cmocka_unit_test(test_truncated_and_dropped_tables),
         cmocka_unit_test(test_unused_queues_are_deleted),
+        cmocka_unit_test(test_coordination_cost),
+        cmocka_unit_test(test_coordination_stale_blocked_entry),
+        cmocka_unit_test(test_coordination_claim_ends_when_clock_is_set_back),
         cmocka_unit_test(test_cost_without_statistics),
         cmocka_unit_test(test_cost_with_stale_statistics),
         cmocka_unit_test(test_cost_with_fresh_statistics),

@@ -3,14 +3,14 @@
  * Checks that every job is in exactly one state, and repairs entries that would block a queue. Each
  * job is checked by a single statement and thus in one snapshot. An entry is a job's row in one of
  * the tables that record its state: ready, rescued (ready again after its worker's lease expired),
- * delayed or reserved.
+ * delayed, blocked or reserved.
  */
 #include "driver/sqlite/sql/queries/audit.sql.inc"
 #include "driver/sqlite/sqlite.h"
 
-static const char *const phases[] = {SQL_AUDIT_JOBS, SQL_AUDIT_READY, SQL_AUDIT_RESCUED,
-                                     SQL_AUDIT_DELAYED, SQL_AUDIT_RESERVED};
-enum { PHASE_COUNT = sizeof(phases) / sizeof(phases[0]) };
+static const char *const phases[] = {SQL_AUDIT_JOBS,    SQL_AUDIT_READY,    SQL_AUDIT_RESCUED,
+                                     SQL_AUDIT_DELAYED, SQL_AUDIT_RESERVED, SQL_AUDIT_BLOCKED};
+enum { PHASE_COUNT = sizeof(phases) / sizeof(phases[0]), BLOCKED_PHASE = PHASE_COUNT - 1 };
 
 static int scan_phase(void *store, jobq__sql_audit *audit)
 {
@@ -20,10 +20,11 @@ static int scan_phase(void *store, jobq__sql_audit *audit)
 
     if (rc < 0 || queue == 0)
         return rc;
+    audit->sorts_by_group = audit->phase == BLOCKED_PHASE;
     rows = jobq__sqlite_query(store, phases[audit->phase],
                               ARGS(INTEGER(queue), INTEGER((int64_t)audit->remaining),
                                    INTEGER(audit->after.rank), INTEGER(audit->after.time),
-                                   INTEGER(audit->after.seq)));
+                                   INTEGER(audit->after.seq), STRING(audit->after_group)));
     return jobq__sqlite_end_query(&rows, jobq__sql_read_audit(&rows.base, audit));
 }
 

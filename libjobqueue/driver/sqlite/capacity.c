@@ -33,8 +33,8 @@ int jobq__sqlite_capacity(void *store, jobq_capacity_params *params)
 }
 
 /* jobqueue_queue.remaining is a lower bound of the free capacity, so the jobs are counted only when
- * it reaches 0. The count excludes the new job, which is not in the ready or delayed table yet. */
-int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue)
+ * it reaches 0. The count excludes the new job, which is not in one of the state tables yet. */
+int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue, bool force)
 {
     enum { CAPACITY, REMAINING, COLUMNS };
     int64_t limit[COLUMNS] = {0}, size = 0;
@@ -50,6 +50,8 @@ int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue)
         return 1;
     }
     if (limit[REMAINING] <= 0) {
+        if (force)
+            return 1;
         rc = jobq__sqlite_select_integer(store, SQL_GET_QUEUE_SIZE, ARGS(INTEGER(queue)), &size);
         limit[REMAINING] = limit[CAPACITY] - size;
         if (rc < 0 || limit[REMAINING] <= 0)

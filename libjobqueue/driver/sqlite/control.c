@@ -56,6 +56,8 @@ static int cancel_waiting(sqlite_store *store, const jobq_cancel_params *params,
     rc = jobq__sqlite_execute(store, SQL_CANCEL_WAITING_JOB,
                               ARGS(INTEGER(seq), INTEGER(now_ms), INTEGER(params->reason),
                                    INTEGER(params->history.p != NULL), INTEGER(params->keep_ms)));
+    rc = rc ? rc
+            : jobq__sqlite_change_job(store, seq, (sqlite_change){.event = JOBQ_JOB_EVENT_DEAD});
     rc = rc ? rc : jobq__sqlite_add_history(store, seq, params->history);
     /* The failure hook is the job that runs the application's `failed` callback. */
     return rc ? rc : jobq__sqlite_add_failure_hook(store, params->failure_hook, now_ms);
@@ -101,7 +103,7 @@ static int clear(sqlite_store *store, jobq_clear_params *params)
         if (rc <= 0)
             return rc;
         rc = jobq__sqlite_unschedule(store, seq);
-        rc = rc ? rc : jobq__sqlite_delete_job(store, seq);
+        rc = rc ? rc : jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_CLEARED, NO_DATA);
     }
     params->more = rc == 0;
     return rc;
@@ -112,5 +114,5 @@ int jobq__sqlite_clear(void *store, jobq_clear_params *params)
     const int rc = jobq__sqlite_enter_transaction(store);
 
     return rc < 0 ? rc
-                  : jobq__sqlite_leave_transaction(store, clear(store, params), /* notify */ false);
+                  : jobq__sqlite_leave_transaction(store, clear(store, params), /* notify */ true);
 }

@@ -24,8 +24,11 @@ static int update_dead_job(sqlite_store *store, const jobq_update_dead_params *p
     if (*result_out != 0 || params->dry_run)
         return 0;
     if (!retry)
-        return jobq__sqlite_delete_job(store, job[SEQ]);
+        return jobq__sqlite_delete_job(store, job[SEQ], JOBQ_JOB_EVENT_DEAD_DELETED, NO_DATA);
     rc = jobq__sqlite_execute(store, SQL_RETRY_DEAD_JOB, ARGS(INTEGER(job[SEQ]), INTEGER(now_ms)));
+    rc = rc ? rc
+            : jobq__sqlite_change_job(store, job[SEQ],
+                                      (sqlite_change){.event = JOBQ_JOB_EVENT_RETRIED});
     return rc ? rc : jobq__sqlite_schedule(store, job[SEQ], ENTRY_READY);
 }
 
@@ -39,5 +42,5 @@ int jobq__sqlite_update_dead(void *store, jobq_update_dead_params *params)
         rc = update_dead_job(store, params, params->ids[i], &params->results[i]);
     if (params->dry_run)
         return jobq__sqlite_leave(store, rc);
-    return jobq__sqlite_leave_transaction(store, rc, params->action == JOBQ_UPDATE_DEAD_RETRY);
+    return jobq__sqlite_leave_transaction(store, rc, /* notify */ true);
 }

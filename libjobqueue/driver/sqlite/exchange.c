@@ -30,8 +30,9 @@ static int needs_write_lock(sqlite_store *store, jobq_exchange *exchange)
 
     if (jobq__exchange_must_persist(exchange))
         return 1;
-    rc = jobq__sqlite_poll(store, exchange->queues, exchange->queue_count, &due_ms,
-                           &exchange->control_version);
+    rc = jobq__sqlite_poll(store, exchange->queues, exchange->want ? exchange->queue_count : 0,
+                           /* include_rounds */ false, &due_ms, &exchange->control_version);
+    rc = rc ? rc : jobq__sqlite_report_status(store, exchange, /* reserved */ 0);
     rc = rc ? rc : jobq__sqlite_find_worker(store, exchange->worker, &worker);
     if (rc != 0)
         return rc;

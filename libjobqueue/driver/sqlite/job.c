@@ -2,7 +2,8 @@
  *
  * Steps that several operations share: looking up a queue's id, adding and removing a job's index
  * entry, appending to its history, and deleting it. A job's index entry is its row in
- * jobqueue_ready, jobqueue_rescued or jobqueue_delayed. `seq` is the job's primary key.
+ * jobqueue_ready, jobqueue_rescued, jobqueue_delayed or jobqueue_blocked. `seq` is the job's
+ * primary key.
  */
 #include <string.h>
 
@@ -64,14 +65,17 @@ int jobq__sqlite_schedule(sqlite_store *store, int64_t seq, sqlite_entry entry)
     static const char *const statements[] = {[ENTRY_READY] = SQL_SCHEDULE_READY,
                                              [ENTRY_RESCUED] = SQL_SCHEDULE_RESCUED,
                                              [ENTRY_DELAYED] = SQL_SCHEDULE_DELAYED};
+    const int rc = jobq__sqlite_execute(store, statements[entry], ARGS(INTEGER(seq)));
 
-    return jobq__sqlite_execute(store, statements[entry], ARGS(INTEGER(seq)));
+    if (rc == 0 && entry == ENTRY_READY && sqlite3_changes(store->db) == 0)
+        return jobq__sqlite_block(store, seq);
+    return rc;
 }
 
 int jobq__sqlite_unschedule(sqlite_store *store, int64_t seq)
 {
     static const char *const statements[] = {SQL_UNSCHEDULE_READY, SQL_UNSCHEDULE_RESCUED,
-                                             SQL_UNSCHEDULE_DELAYED, NULL};
+                                             SQL_UNSCHEDULE_DELAYED, SQL_UNSCHEDULE_BLOCKED, NULL};
 
     return execute_all(store, statements, seq);
 }
@@ -91,15 +95,28 @@ int jobq__sqlite_release_key(sqlite_store *store, int64_t seq)
     return jobq__sqlite_execute(store, SQL_RELEASE_KEY, ARGS(INTEGER(seq)));
 }
 
-/* Most jobs have no unique key and no details (error, history or result), and need one statement.
- * Any other job needs extra statements to release its key and delete its details. Doing that in a
- * DELETE trigger would reduce the throughput of all jobs by a fifth. */
-int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq)
+/* Returns 1 if the job was deleted. */
+static int delete_if_simple(sqlite_store *store, int64_t seq, bool is_reported)
+{
+    const int rc = jobq__sqlite_execute(store, SQL_DELETE_SIMPLE_JOB,
+                                        ARGS(INTEGER(seq), INTEGER(is_reported)));
+
+    return rc < 0 ? rc : sqlite3_changes(store->db);
+}
+
+/* Most jobs have no unique key, no details (error, history or result) and nothing to report in the
+ * journal, and need one statement. Any other job needs extra statements. Running those in a DELETE
+ * trigger would reduce the throughput of all jobs by a fifth. */
+int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event event, jobq_slice data)
 {
     static const char *const statements[] = {SQL_RELEASE_KEY,    SQL_DELETE_ERROR,
                                              SQL_DELETE_HISTORY, SQL_DELETE_RESULT,
                                              SQL_DELETE_JOB,     NULL};
-    const int rc = jobq__sqlite_execute(store, SQL_DELETE_SIMPLE_JOB, ARGS(INTEGER(seq)));
+    const sqlite_change change = {.event = event, .data = data, .is_deletion = true};
+    int rc = delete_if_simple(store, seq, /* is_reported */ false);
 
-    return rc || sqlite3_changes(store->db) ? rc : execute_all(store, statements, seq);
+    rc = rc ? rc : jobq__sqlite_change_job(store, seq, change);
+    rc = rc ? rc : delete_if_simple(store, seq, /* is_reported */ true);
+    rc = rc ? rc : execute_all(store, statements, seq);
+    return rc < 0 ? rc : 0;
 }

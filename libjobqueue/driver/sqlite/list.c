@@ -25,11 +25,21 @@ static const char *list_query(const jobq_list_params *params)
     static const char *const by_state[] = {[SQL_READY] = SQL_LIST_READY,
                                            [SQL_DELAYED] = SQL_LIST_DELAYED,
                                            [SQL_RESERVED] = SQL_LIST_RESERVED,
-                                           [SQL_DONE] = SQL_LIST_DONE};
+                                           [SQL_DONE] = SQL_LIST_DONE,
+                                           [SQL_BLOCKED] = SQL_LIST_BLOCKED};
 
-    if (params->state < SQL_DEAD)
+    if (params->state != SQL_DEAD)
         return by_state[params->state];
     return params->queue.p ? SQL_LIST_DEAD : SQL_LIST_DEAD_IN_ALL_QUEUES;
+}
+
+/* Returns the group at which a page of blocked jobs starts. */
+static jobq_slice first_group(const jobq_list_params *params)
+{
+    const jobq_slice group =
+        params->group.p ? params->group : jobq__sql_cursor_group(params->after);
+
+    return group.p ? group : jobq__slice_text("");
 }
 
 static int list_jobs(sqlite_store *store, jobq_list_params *params)
@@ -48,7 +58,8 @@ static int list_jobs(sqlite_store *store, jobq_list_params *params)
         ARGS(BOOT_AND_UPTIME(store), INTEGER(jobq__clock_wall_ms()), INTEGER(params->keys_only),
              INTEGER(queue), INTEGER((int64_t)params->limit + 1 /* reveals a next page */),
              INTEGER(after.rank), INTEGER(after.time), INTEGER(after.seq), STRING(params->name),
-             INTEGER(params->reason), INTEGER(params->older_than_ms)));
+             INTEGER(params->reason), INTEGER(params->older_than_ms), STRING(params->group),
+             STRING(first_group(params))));
     return jobq__sqlite_end_query(&rows, jobq__sql_read_page(&rows.base, params));
 }
 

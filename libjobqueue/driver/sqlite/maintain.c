@@ -17,15 +17,21 @@ enum {
     CLEANUP_ROWS = 500
 };
 
+/* A job that has a group becomes blocked instead of ready. */
 static int promote_due_jobs(sqlite_store *store, jobq_maintenance *params)
 {
     const sqlite_args args = ARGS(INTEGER(params->now_ms), INTEGER((int64_t)params->limit));
-    const int rc = jobq__sqlite_execute(store, SQL_PROMOTE_DUE, args);
+    sqlite_rows grouped = jobq__sqlite_query(store, SQL_DUE_JOBS_WITH_GROUP, args);
+    int rc = 0;
 
-    if (rc < 0 || sqlite3_changes(store->db) == 0)
-        return rc;
-    params->handled = (size_t)sqlite3_changes(store->db);
-    return jobq__sqlite_execute(store, SQL_DELETE_PROMOTED, args);
+    while (rc == 0 && (rc = jobq__sqlite_next(&grouped)) > 0)
+        rc = jobq__sqlite_block(store, sqlite3_column_int64(grouped.stmt, 0));
+    rc = jobq__sqlite_end_query(&grouped, rc);
+    rc = rc ? rc : jobq__sqlite_execute(store, SQL_PROMOTE_DUE, args);
+    rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_PROMOTED, args);
+    if (rc == 0)
+        params->handled = (size_t)sqlite3_changes(store->db);
+    return rc;
 }
 
 static int purge_expired_jobs(sqlite_store *store, jobq_maintenance *params)
@@ -38,7 +44,7 @@ static int purge_expired_jobs(sqlite_store *store, jobq_maintenance *params)
                                  1);
         if (rc <= 0)
             return rc;
-        rc = jobq__sqlite_delete_job(store, seq);
+        rc = jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_DEAD_DELETED, NO_DATA);
     }
     return rc;
 }

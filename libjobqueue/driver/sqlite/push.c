@@ -3,9 +3,9 @@
  * Pushes jobs in one transaction per call. Unique indexes detect conflicts. The lookups that
  * distinguish a duplicate id from a key conflict run only after an insert fails.
  *
- * A waiting job has a row in jobqueue_job and an index entry in jobqueue_ready or jobqueue_delayed.
- * A guard is the application's query that must be true for a push to proceed. A failure-hook job
- * runs the application's `failed` callback for a dead job.
+ * A waiting job has a row in jobqueue_job and an index entry in jobqueue_ready, jobqueue_delayed
+ * or jobqueue_blocked. A guard is the application's query that must be true for a push to proceed.
+ * A failure-hook job runs the application's `failed` callback for a dead job.
  */
 #include "driver/sqlite/sql/queries/push.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -27,7 +27,7 @@ static int check_id(sqlite_store *store, jobq_slice id, int64_t now_ms)
         return rc < 0 ? rc : ID_UNUSED;
     if (!job[IS_EXPIRED])
         return ID_IN_USE;
-    rc = jobq__sqlite_delete_job(store, job[SEQ]);
+    rc = jobq__sqlite_delete_job(store, job[SEQ], JOBQ_JOB_EVENT_DEAD_DELETED, NO_DATA);
     return rc < 0 ? rc : ID_FREED;
 }
 
@@ -66,7 +66,7 @@ static int resolve_conflict(sqlite_store *store, jobq_push *item, int64_t queue,
 typedef struct {
     int64_t queue, due_ms, first_seq, last_seq; /* first_seq = 0: none */
     int rank;                                   /* 9 minus the priority */
-    bool delayed;
+    bool delayed, has_group;
 } entry_range;
 
 static int flush_entries(sqlite_store *store, entry_range *pending)
@@ -78,6 +78,8 @@ static int flush_entries(sqlite_store *store, entry_range *pending)
         return 0;
     if (range.first_seq == range.last_seq)
         sql = range.delayed ? SQL_INSERT_DELAYED_ENTRY : SQL_INSERT_READY_ENTRY;
+    if (range.has_group && !range.delayed)
+        sql = SQL_INSERT_BLOCKED_RANGE;
     pending->first_seq = 0;
     return jobq__sqlite_execute(store, sql,
                                 ARGS(INTEGER(range.queue), INTEGER(range.rank),
@@ -91,7 +93,7 @@ static int append_entry(sqlite_store *store, entry_range *pending, const entry_r
 
     if (pending->first_seq && entry->first_seq == pending->last_seq + 1 &&
         entry->queue == pending->queue && entry->due_ms == pending->due_ms &&
-        entry->rank == pending->rank) {
+        entry->rank == pending->rank && entry->has_group == pending->has_group) {
         pending->last_seq = entry->last_seq;
         return 0;
     }
@@ -111,14 +113,15 @@ static int schedule_inserted(sqlite_store *store, jobq_push *item, int64_t queue
                                .first_seq = seq,
                                .last_seq = seq,
                                .rank = JOBQ__TOP_PRIORITY - item->priority,
-                               .delayed = due_ms > now_ms};
+                               .delayed = due_ms > now_ms,
+                               .has_group = item->group.p != NULL};
     int rc = queue == store->unlimited_queue ? 0 : flush_entries(store, pending);
 
-    rc = rc < 0 ? rc : jobq__sqlite_claim_capacity(store, queue);
+    rc = rc < 0 ? rc : jobq__sqlite_claim_capacity(store, queue, item->ignore_capacity);
     if (rc != 0)
         return rc < 0 ? rc : append_entry(store, pending, &entry);
     item->result = JOBQ_EFULL;
-    return jobq__sqlite_delete_job(store, seq);
+    return jobq__sqlite_delete_job(store, seq, JOBQ_JOB_EVENT_NONE, NO_DATA);
 }
 
 /* ---- jobs ------------------------------------------------------------------------------------ */
@@ -130,7 +133,8 @@ int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t 
         store, SQL_INSERT_JOB,
         ARGS(INTEGER(queue), INTEGER(JOBQ__TOP_PRIORITY - item->priority), INTEGER(item->version),
              INTEGER(due_ms), INTEGER(now_ms), STRING(item->id), STRING(item->name),
-             STRING(item->unique), BLOB(item->header), BLOB(item->body), INTEGER(key_state)));
+             STRING(item->unique), BLOB(item->header), BLOB(item->body), INTEGER(key_state),
+             STRING(item->group), INTEGER(item->journaled)));
     int code;
 
     if (!rows.stmt)
@@ -191,7 +195,7 @@ static int push_one(sqlite_store *store, jobq_push *item, int64_t now_ms, entry_
     return rc == ID_FREED ? try_insert(store, item, queue, now_ms, pending) : rc;
 }
 
-static int push_all(sqlite_store *store, jobq_push *items, size_t count, int64_t now_ms)
+int jobq__sqlite_push_all(sqlite_store *store, jobq_push *items, size_t count, int64_t now_ms)
 {
     entry_range pending = {0};
     int rc = 0;
@@ -208,7 +212,7 @@ int jobq__sqlite_add_failure_hook(sqlite_store *store, const jobq_push *hook, in
     if (!hook)
         return 0;
     item = *hook;
-    return push_all(store, &item, 1, now_ms);
+    return jobq__sqlite_push_all(store, &item, 1, now_ms);
 }
 
 int jobq__sqlite_push(void *store, jobq_push *items, size_t count)
@@ -220,6 +224,6 @@ int jobq__sqlite_push(void *store, jobq_push *items, size_t count)
         return rc;
     now_ms = jobq__clock_wall_ms();
     rc = jobq__sqlite_begin_low_latency(store, /* sync */ true);
-    rc = rc ? rc : push_all(store, items, count, now_ms);
+    rc = rc ? rc : jobq__sqlite_push_all(store, items, count, now_ms);
     return jobq__sqlite_leave_transaction(store, rc, /* notify */ true);
 }

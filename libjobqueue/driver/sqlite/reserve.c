@@ -20,7 +20,10 @@ enum {
     COLUMN_UNIQUE_KEY,
     COLUMN_CANCEL,
     COLUMN_COUNTERS,
-    COLUMN_HEADER = COLUMN_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
+    COLUMN_ADMISSION = COLUMN_COUNTERS + JOBQ__SQL_COUNTER_COLUMNS,
+    COLUMN_JOURNALED,
+    COLUMN_GROUP,
+    COLUMN_HEADER,
     COLUMN_BODY
 };
 
@@ -96,6 +99,7 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
     if (!job || !jobq__sqlite_copy(stmt, COLUMN_ID, out, &job->id) ||
         !jobq__sqlite_copy(stmt, COLUMN_NAME, out, &job->name) ||
         !jobq__sqlite_copy(stmt, COLUMN_UNIQUE_KEY, out, &job->unique) ||
+        !jobq__sqlite_copy(stmt, COLUMN_GROUP, out, &job->group) ||
         !jobq__sqlite_copy(stmt, COLUMN_HEADER, out, &job->header) ||
         !jobq__sqlite_copy(stmt, COLUMN_BODY, out, &job->body))
         return jobq__error_nomem();
@@ -109,6 +113,8 @@ static int take_job(reservation *state, index_scan *scan, jobq_slice queue)
     job->version = sqlite3_column_int(stmt, COLUMN_VERSION);
     job->was_rescued = scan->is_rescued;
     job->cancel = (uint8_t)sqlite3_column_int(stmt, COLUMN_CANCEL);
+    job->admission = (uint8_t)sqlite3_column_int(stmt, COLUMN_ADMISSION);
+    job->journaled = sqlite3_column_int(stmt, COLUMN_JOURNALED);
     jobq__sql_read_counters(&counters.base, COLUMN_COUNTERS, job);
     /* The stored delivery count and fence (a delivery number that is never reset) are incremented
      * only when the reservation ends. */
@@ -180,5 +186,5 @@ int jobq__sqlite_reserve(sqlite_store *store, jobq_exchange *exchange, sqlite_wo
 
     for (size_t i = 0; i < exchange->queue_count && rc == 0 && wants_more(&state); i++)
         rc = reserve_from_queue(&state, exchange->queues[i]);
-    return rc;
+    return rc ? rc : jobq__sqlite_report_status(store, exchange, state.count);
 }

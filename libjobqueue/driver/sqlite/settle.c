@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
  * Applies settlements, the outcomes that a worker reports for its reserved jobs: done, retry,
- * requeue (return to the old position) or dead. Each first deletes the reservation that matches its
- * lease token, and changes the job only if that succeeds. A lease token identifies one reservation
- * by the job's primary key (seq) and a random number (nonce).
+ * requeue (return to the old position), block (wait for the coordinator) or dead. Each first
+ * deletes the reservation that matches its lease token, and changes the job only if that succeeds.
+ * A lease token identifies one reservation by the job's primary key (seq) and a random number
+ * (nonce).
  */
 #include "driver/sqlite/sql/queries/settle.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -37,10 +38,14 @@ static int store_details(sqlite_store *store, const jobq_settlement *settlement,
 static int complete(sqlite_store *store, const jobq_settlement *settlement, int64_t seq,
                     int64_t now_ms)
 {
+    const sqlite_change change = {.event = JOBQ_JOB_EVENT_DONE, .data = settlement->stored_result};
     int rc;
 
     if (settlement->keep_ms <= 0)
-        return jobq__sqlite_delete_job(store, seq);
+        return jobq__sqlite_delete_job(store, seq, change.event, change.data);
+    rc = jobq__sqlite_change_job(store, seq, change);
+    if (rc < 0)
+        return rc;
     rc = jobq__sqlite_execute(store, SQL_MARK_DONE,
                               ARGS(INTEGER(seq), INTEGER(adds_detail(settlement)),
                                    INTEGER(now_ms + settlement->keep_ms)));
@@ -53,12 +58,15 @@ static int retry(sqlite_store *store, const jobq_settlement *settlement, int64_t
                  int64_t now_ms)
 {
     int64_t is_delayed = false;
-    const int rc = jobq__sqlite_select_integer(
+    int rc = jobq__sqlite_select_integer(
         store, SQL_RETRY_JOB,
         ARGS(INTEGER(seq), INTEGER(adds_detail(settlement)), COUNTER_ARGS(settlement->counters),
              INTEGER(now_ms), INTEGER(settlement->delay_ms > 0 ? settlement->delay_ms : 0)),
         &is_delayed);
 
+    if (rc == 0)
+        rc = jobq__sqlite_change_job(store, seq,
+                                     (sqlite_change){.kept_flags = JOBQ_ADMISSION_ORDERED});
     return rc ? rc : jobq__sqlite_schedule(store, seq, is_delayed ? ENTRY_DELAYED : ENTRY_READY);
 }
 
@@ -71,16 +79,36 @@ static int requeue(sqlite_store *store, const jobq_settlement *settlement, int64
     return rc ? rc : jobq__sqlite_schedule(store, seq, rescued ? ENTRY_RESCUED : ENTRY_READY);
 }
 
-static int bury(sqlite_store *store, const jobq_settlement *settlement, int64_t seq, int64_t now_ms)
+static int block(sqlite_store *store, const jobq_settlement *settlement, int64_t seq)
 {
-    return jobq__sqlite_execute(store, SQL_MARK_DEAD,
-                                ARGS(INTEGER(seq), INTEGER(adds_detail(settlement)),
-                                     COUNTER_ARGS(settlement->counters), INTEGER(now_ms),
-                                     INTEGER(settlement->reason), INTEGER(settlement->keep_ms)));
+    int64_t has_group = false;
+    const int rc = jobq__sqlite_select_integer(
+        store, SQL_RETURN_TO_GROUP,
+        ARGS(INTEGER(seq), INTEGER(adds_detail(settlement)), STRING(settlement->group)),
+        &has_group);
+
+    if (rc < 0)
+        return rc;
+    return has_group ? jobq__sqlite_block(store, seq)
+                     : jobq__sqlite_schedule(store, seq, ENTRY_READY);
 }
 
-/* Applies JOBQ_OP_FREE_KEY (release the unique key) or JOBQ_OP_PROGRESS, which leave the job
- * reserved. */
+static int bury(sqlite_store *store, const jobq_settlement *settlement, int64_t seq, int64_t now_ms)
+{
+    const int rc = jobq__sqlite_execute(
+        store, SQL_MARK_DEAD,
+        ARGS(INTEGER(seq), INTEGER(adds_detail(settlement)), COUNTER_ARGS(settlement->counters),
+             INTEGER(now_ms), INTEGER(settlement->reason), INTEGER(settlement->keep_ms)));
+
+    return rc ? rc
+              : jobq__sqlite_change_job(store, seq, (sqlite_change){.event = JOBQ_JOB_EVENT_DEAD});
+}
+
+static bool keeps_reservation(uint8_t op)
+{
+    return op == JOBQ_OP_FREE_KEY || op == JOBQ_OP_PROGRESS || op == JOBQ_OP_STARTED;
+}
+
 static int update_reserved(sqlite_store *store, jobq_settlement *settlement, int64_t seq,
                            sqlite_args reservation)
 {
@@ -91,6 +119,10 @@ static int update_reserved(sqlite_store *store, jobq_settlement *settlement, int
         return rc;
     if (settlement->op == JOBQ_OP_FREE_KEY)
         return jobq__sqlite_release_key(store, seq);
+    if (settlement->op == JOBQ_OP_STARTED)
+        return jobq__sqlite_change_job(
+            store, seq,
+            (sqlite_change){.kept_flags = UINT8_MAX, .added_flags = JOBQ_ADMISSION_STARTED});
     rc = store_detail(store, SQL_SET_RESULT, seq, settlement->stored_result);
     return rc ? rc : jobq__sqlite_execute(store, SQL_SET_HAS_DETAIL, ARGS(INTEGER(seq)));
 }
@@ -103,7 +135,7 @@ int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *se
         ARGS(INTEGER(seq), INTEGER(jobq__sql_token_nonce(settlement->token)), INTEGER(worker));
     int rc;
 
-    if (settlement->op == JOBQ_OP_FREE_KEY || settlement->op == JOBQ_OP_PROGRESS)
+    if (keeps_reservation(settlement->op))
         return update_reserved(store, settlement, seq, reservation);
     rc = jobq__sqlite_execute(store, SQL_DELETE_RESERVATION, reservation);
     if (rc < 0)
@@ -125,6 +157,8 @@ int jobq__sqlite_settle(sqlite_store *store, int64_t worker, jobq_settlement *se
     case JOBQ_OP_REQUEUE:
         *notify = true;
         return requeue(store, settlement, seq);
+    case JOBQ_OP_BLOCK:
+        return block(store, settlement, seq);
     default:
         return bury(store, settlement, seq, now_ms);
     }

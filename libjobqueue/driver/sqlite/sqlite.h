@@ -6,6 +6,7 @@
  * An exchange is one transaction that settles jobs (records their outcomes) and reserves new ones.
  * To rescue a job is to make it ready again after its worker's lease has expired. `seq` is a job's
  * primary key. The control version counts pauses, restarts and cancel requests.
+ * doc/internals/coordination.md explains groups, admissions, the journal and rounds.
  */
 #ifndef JOBQ_DRIVER_SQLITE_H
 #define JOBQ_DRIVER_SQLITE_H
@@ -20,7 +21,7 @@
 
 /* STATEMENT_SLOTS, the size of a hash table, is a prime and more than twice the number of
  * queries. */
-enum { STATEMENT_SLOTS = 251, CACHED_QUEUES = 32 };
+enum { STATEMENT_SLOTS = 337, CACHED_QUEUES = 32 };
 
 typedef struct {
     const char *sql; /* NULL: the slot is free */
@@ -158,11 +159,15 @@ int jobq__sqlite_select_once(sqlite_store *store, const char *sql, char *out, si
 void jobq__sqlite_bind(sqlite3_stmt *stmt, int position, const jobq_param *value);
 /* Copies a column into the batch. Returns false if out of memory. */
 bool jobq__sqlite_copy(sqlite3_stmt *stmt, int column, jobq_batch *out, jobq_slice *to);
+/* Copies an array into the batch and frees it. Returns NULL if it is empty. Sets *rc if out of
+ * memory, and copies nothing if *rc is already an error. */
+void *jobq__sqlite_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc);
 void jobq__sqlite_finalize_statements(sqlite_store *store);
 
 /* ---- transaction.c --------------------------------------------------------------------------- */
 
 int jobq__sqlite_begin(sqlite_store *store);        /* takes the write lock */
+int jobq__sqlite_begin_read(sqlite_store *store);   /* takes no lock */
 int jobq__sqlite_begin_schema(sqlite_store *store); /* when there may be no tables yet */
 /* Begins a transaction that defers checkpoints. Without `sync`, the commit also skips the fsync. */
 int jobq__sqlite_begin_low_latency(sqlite_store *store, bool sync);
@@ -195,14 +200,37 @@ int jobq__sqlite_run_migrations(sqlite3 *db, int from_version);
 
 /* Looks up a queue's id, inserting the queue if `create` is set. *id_out is 0 if not found. */
 int jobq__sqlite_queue_id(sqlite_store *store, jobq_slice name, bool create, int64_t *id_out);
-/* Adds or removes the job's entry in jobqueue_ready, jobqueue_rescued or jobqueue_delayed. */
+/* Adds or removes the job's entry in the table of its state. ENTRY_READY blocks a job that has a
+ * group and is not admitted. */
 typedef enum { ENTRY_READY, ENTRY_RESCUED, ENTRY_DELAYED } sqlite_entry;
 int jobq__sqlite_schedule(sqlite_store *store, int64_t seq, sqlite_entry entry);
 int jobq__sqlite_unschedule(sqlite_store *store, int64_t seq);
 int jobq__sqlite_add_history(sqlite_store *store, int64_t seq,
                              jobq_slice entry); /* may be absent */
 int jobq__sqlite_release_key(sqlite_store *store, int64_t seq);
-int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq); /* unschedule the job first */
+/* Deletes a job that is not scheduled. `event` and `data` are as in sqlite_change. */
+int jobq__sqlite_delete_job(sqlite_store *store, int64_t seq, jobq_job_event event,
+                            jobq_slice data);
+#define NO_DATA jobq__slice(NULL, 0)
+
+/* ---- journal.c ------------------------------------------------------------------------------- */
+
+/* A change that the coordinator must know about. By default, the admission flags become 0. */
+typedef struct {
+    uint8_t kept_flags, added_flags; /* flags are added only to a job that has some */
+    jobq_job_event event;            /* ignored unless the job is journaled */
+    jobq_slice data;                 /* the result of JOBQ_JOB_EVENT_DONE */
+    bool is_deletion; /* the job's row is about to be deleted and need not be updated */
+} sqlite_change;
+/* Updates the admission flags and writes the journal entry, if there is anything to report. Call it
+ * before a job is marked as done, and after it is marked as dead. */
+int jobq__sqlite_change_job(sqlite_store *store, int64_t seq, sqlite_change change);
+int jobq__sqlite_block(sqlite_store *store, int64_t seq); /* the job must have a group */
+int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission *admission,
+                       int64_t now_ms);
+int jobq__sqlite_read_journal(sqlite_store *store, int64_t queue, jobq_kv_read *params);
+/* Deletes the commit's entries and arrivals, and appends its messages. */
+int jobq__sqlite_update_journal(sqlite_store *store, int64_t queue, const jobq_kv_commit *commit);
 
 /* ---- parts of one operation that another one calls ------------------------------------------- */
 
@@ -212,11 +240,16 @@ int jobq__sqlite_insert_job(sqlite_store *store, const jobq_push *item, int64_t 
 /* push.c. Inserts the job that runs a dead job's `failed` callback, in the current transaction.
  * Does nothing for NULL. */
 int jobq__sqlite_add_failure_hook(sqlite_store *store, const jobq_push *hook, int64_t now_ms);
+/* push.c. Pushes jobs in the current transaction. */
+int jobq__sqlite_push_all(sqlite_store *store, jobq_push *items, size_t count, int64_t now_ms);
+/* kv.c. Fills exchange->status. `reserved` is the number of jobs that the exchange has reserved. */
+int jobq__sqlite_report_status(sqlite_store *store, jobq_exchange *exchange, size_t reserved);
 /* unique.c. Resolves a key conflict for JOBQ_DUPLICATE_REPLACE and sets the item's output. */
 int jobq__sqlite_replace(sqlite_store *store, jobq_push *item, int64_t queue, int64_t due_ms,
                          int64_t now_ms);
-/* capacity.c. Takes one unit of the queue's capacity. Returns 1, or 0 if the queue is full. */
-int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue);
+/* capacity.c. Takes one unit of the queue's capacity. Returns 1, or 0 if the queue is full and
+ * `force` is not set. */
+int jobq__sqlite_claim_capacity(sqlite_store *store, int64_t queue, bool force);
 /* user_statement.c. Runs the query that is the condition of a push. Returns 1 if it is true. */
 int jobq__sqlite_evaluate_guard(sqlite_store *store, const jobq_statement *guard);
 
@@ -247,9 +280,10 @@ int jobq__sqlite_next_due(sqlite_store *store, bool include_leases, int64_t exce
 /* audit.c. Deletes inconsistent ready and rescued entries in a transaction of its own. */
 int jobq__sqlite_repair_entries(sqlite_store *store, const jobq_slice *queues, size_t count);
 
-/* wait.c. Returns 1 if a queue has a ready job. *due_out is the next due time; 0 = none. */
-int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count, int64_t *due_out,
-                      int64_t *control_version_out);
+/* wait.c. Returns 1 if a queue has a ready job, or with `include_rounds` if it needs a round.
+ * *due_out is the next due time; 0 = none. */
+int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count,
+                      bool include_rounds, int64_t *due_out, int64_t *control_version_out);
 void jobq__sqlite_notify(const sqlite_store *store); /* wakes idle workers; call after the commit */
 void jobq__sqlite_stop_watching(sqlite_store *store);
 
@@ -279,6 +313,8 @@ int jobq__sqlite_add_metrics(void *store, const jobq_metrics_record *records, si
 int jobq__sqlite_read_metrics(void *store, jobq_read_metrics_params *params);
 int jobq__sqlite_audit(void *store, jobq_audit *params);
 int jobq__sqlite_diagnose(void *store, jobq_diagnose_params *report);
+int jobq__sqlite_kv_read(void *store, jobq_kv_read *params);
+int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit);
 int jobq__sqlite_execute_fenced(void *store, jobq_fenced_params *params);
 int jobq__sqlite_tx_statement(void *store, jobq_tx_params *params);
 

@@ -3,6 +3,7 @@
  * Runs the driver's queries, and caches their prepared statements.
  */
 #include <stdio.h>
+#include <string.h>
 
 #include "driver/sqlite/sql/queries/list.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -55,6 +56,18 @@ bool jobq__sqlite_copy(sqlite3_stmt *stmt, int column, jobq_batch *out, jobq_sli
     *to = jobq_batch_copy(out, bytes ? bytes : "",
                           bytes ? (size_t)sqlite3_column_bytes(stmt, column) : 0);
     return to->p != NULL;
+}
+
+void *jobq__sqlite_move_to_batch(jobq__buf *array, jobq_batch *out, int *rc)
+{
+    void *copy = array->n && *rc >= 0 ? jobq_batch_alloc(out, array->n) : NULL;
+
+    if (copy)
+        memcpy(copy, array->p, array->n);
+    if (*rc >= 0 && (array->failed || (array->n && !copy)))
+        *rc = jobq__error_nomem();
+    jobq__buf_free(array);
+    return copy;
 }
 
 int jobq__sqlite_next(sqlite_rows *rows)

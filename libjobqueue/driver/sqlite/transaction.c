@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Write transactions. Each one takes the database's single write lock when it begins.
+ * Transactions. Each one that may write takes the database's single write lock when it begins.
  */
 #include "driver/sqlite/sql/queries/connect.sql.inc"
 #include "driver/sqlite/sqlite.h"
@@ -25,15 +25,26 @@ static void roll_back(sqlite_store *store)
     jobq__error_restore(&saved);
 }
 
+static void reset_transaction_state(sqlite_store *store)
+{
+    store->lock_acquired_us = 0;
+    store->unlimited_queue = 0;
+    store->queue_count = 0;
+}
+
+int jobq__sqlite_begin_read(sqlite_store *store)
+{
+    reset_transaction_state(store);
+    return jobq__sqlite_execute(store, SQL_BEGIN_READ, NO_ARGS);
+}
+
 static int take_lock(sqlite_store *store, bool full_sync, bool defer_checkpoint)
 {
     const int rc =
         full_sync == store->current_full_sync ? 0 : jobq__sqlite_set_sync(store, full_sync);
 
     store->defer_checkpoint = defer_checkpoint;
-    store->lock_acquired_us = 0;
-    store->unlimited_queue = 0;
-    store->queue_count = 0;
+    reset_transaction_state(store);
     return rc ? rc : jobq__sqlite_execute(store, SQL_BEGIN, NO_ARGS);
 }
 

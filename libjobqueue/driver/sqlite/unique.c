@@ -49,7 +49,8 @@ static int replace_waiting(sqlite_store *store, jobq_push *item, const existing_
             store, SQL_REPLACE_JOB,
             ARGS(INTEGER(job->seq), STRING(item->name), INTEGER(item->version),
                  INTEGER(JOBQ__TOP_PRIORITY - item->priority), BLOB(item->header), BLOB(item->body),
-                 INTEGER(due_ms), INTEGER(now_ms)));
+                 INTEGER(due_ms), INTEGER(now_ms), STRING(item->group)));
+    rc = rc ? rc : jobq__sqlite_change_job(store, job->seq, (sqlite_change){0});
     rc = rc ? rc : jobq__sqlite_execute(store, SQL_DELETE_RESULT, ARGS(INTEGER(job->seq)));
     /* The job keeps its old id. An alias (a done job with the new id) lets a repeated push find
      * it. */
@@ -68,7 +69,7 @@ static int add_successor(sqlite_store *store, jobq_push *item, int64_t queue, in
                          int64_t now_ms)
 {
     /* This precedes the insert, because a successor's row counts against the capacity. */
-    int rc = jobq__sqlite_claim_capacity(store, queue);
+    int rc = jobq__sqlite_claim_capacity(store, queue, /* force */ false);
 
     if (rc == 0)
         item->result = JOBQ_EFULL;

@@ -38,27 +38,31 @@ enum { MAX_RECHECK_INTERVAL_US = 1000000, RECHECK_PERIOD_US = 10000000 };
 
 /* ---- checking for jobs ----------------------------------------------------------------------- */
 
-static int check_queue(sqlite_store *store, jobq_slice queue, int64_t *due_out,
+static int check_queue(sqlite_store *store, jobq_slice queue, bool include_rounds, int64_t *due_out,
                        int64_t *control_version_out)
 {
-    enum { HAS_READY_JOB, NEXT_DUE, CONTROL_VERSION, COLUMNS };
+    enum { HAS_WORK, NEXT_DUE, CONTROL_VERSION, COLUMNS };
     int64_t row[COLUMNS];
-    const int rc = jobq__sqlite_select(store, SQL_POLL_QUEUE, ARGS(STRING(queue)), row, COLUMNS);
+    const int rc = jobq__sqlite_select(
+        store, SQL_POLL_QUEUE,
+        ARGS(STRING(queue), INTEGER(include_rounds), INTEGER(jobq__clock_wall_ms())), row, COLUMNS);
 
     if (rc <= 0)
         return rc;
     *due_out = row[NEXT_DUE];
     *control_version_out = row[CONTROL_VERSION];
-    return row[HAS_READY_JOB] != 0;
+    return row[HAS_WORK] != 0;
 }
 
-int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count, int64_t *due_out,
-                      int64_t *control_version_out)
+int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count,
+                      bool include_rounds, int64_t *due_out, int64_t *control_version_out)
 {
-    int rc = count ? 0 : check_queue(store, jobq__slice(NULL, 0), due_out, control_version_out);
+    int rc = count ? 0
+                   : check_queue(store, jobq__slice(NULL, 0), include_rounds, due_out,
+                                 control_version_out);
 
     for (size_t i = 0; i < count && rc == 0; i++)
-        rc = check_queue(store, queues[i], due_out, control_version_out);
+        rc = check_queue(store, queues[i], include_rounds, due_out, control_version_out);
     return rc;
 }
 
@@ -138,8 +142,8 @@ static int check_store(sqlite_store *store, wait_state *state)
     int rc;
 
     store->deadline_us = now_us + store->timeout_ms * 1000;
-    rc = jobq__sqlite_poll(store, state->params->queues, state->params->queue_count, &due_ms,
-                           &control_version);
+    rc = jobq__sqlite_poll(store, state->params->queues, state->params->queue_count,
+                           /* include_rounds */ true, &due_ms, &control_version);
     rc = rc ? rc : check_job(store, state->params->job);
     if (rc != 0)
         return rc < 0 ? rc : JOBQ_WAIT_JOBS;

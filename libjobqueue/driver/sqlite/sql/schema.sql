@@ -13,14 +13,21 @@ CREATE TABLE jobqueue_queue(
     -- A lower bound of the free capacity. The jobs are counted again when it reaches 0.
     remaining INTEGER NOT NULL DEFAULT 0,
     -- When maintenance next checks whether the queue is unused.
-    check_at INTEGER NOT NULL DEFAULT 0
+    check_at INTEGER NOT NULL DEFAULT 0,
+    -- The coordinator's lock: its token (0: none), length and end (doc/internals/coordination.md).
+    claim INTEGER NOT NULL DEFAULT 0,
+    claim_ms INTEGER NOT NULL DEFAULT 0,
+    claimed_until INTEGER NOT NULL DEFAULT 0,
+    -- When the coordinator must next run (0: never), and its JOBQ_QUEUE_* flags.
+    wake_at INTEGER NOT NULL DEFAULT 0,
+    flags INTEGER NOT NULL DEFAULT 0
 );
 CREATE INDEX jobqueue_queue_check ON jobqueue_queue(check_at);
 
 CREATE TABLE jobqueue_job(
     seq INTEGER PRIMARY KEY,
     queue INTEGER NOT NULL,
-    -- LIVE (ready, delayed or reserved), DONE or DEAD.
+    -- LIVE (ready, delayed, blocked or reserved), DONE or DEAD.
     state INTEGER NOT NULL DEFAULT {LIVE},
     -- KEY_OWNED, KEY_RELEASED, or KEY_AWAITED for a successor, which waits for its unique key.
     key_state INTEGER NOT NULL DEFAULT {KEY_OWNED},
@@ -55,6 +62,11 @@ CREATE TABLE jobqueue_job(
     died_at INTEGER,
     -- When a done or dead job is deleted. NULL: never.
     keep_until INTEGER,
+    -- The JOBQ_ADMISSION_* flags. A job that has a group is blocked until it is admitted.
+    admission INTEGER NOT NULL DEFAULT 0,
+    -- 1: the end of the job is reported in jobqueue_journal.
+    journaled INTEGER NOT NULL DEFAULT 0,
+    group_name TEXT,
     id TEXT NOT NULL,
     name TEXT NOT NULL,
     unique_key TEXT,
@@ -71,7 +83,7 @@ CREATE INDEX jobqueue_job_queue_dead ON jobqueue_job(queue, died_at, seq, state)
 CREATE INDEX jobqueue_job_dead ON jobqueue_job(died_at, seq, state) WHERE state = {DEAD};
 CREATE INDEX jobqueue_job_expiry ON jobqueue_job(keep_until) WHERE keep_until IS NOT NULL;
 
--- A live job that is not a successor has a row in exactly one of the next four tables.
+-- A live job that is not a successor has a row in exactly one of the next five tables.
 -- Reserving a job therefore never rewrites the row that contains its payload.
 
 CREATE TABLE jobqueue_ready(
@@ -99,6 +111,17 @@ CREATE TABLE jobqueue_delayed(
     PRIMARY KEY(due, seq)
 ) WITHOUT ROWID;
 CREATE INDEX jobqueue_delayed_queue ON jobqueue_delayed(queue, due, seq, rank);
+
+-- Jobs that wait for the coordinator to admit them.
+CREATE TABLE jobqueue_blocked(
+    queue INTEGER NOT NULL,
+    group_name TEXT NOT NULL,
+    -- The job's rank, minus FRONT_OF_GROUP if it goes ahead of the other jobs of its group.
+    rank INTEGER NOT NULL,
+    available_at INTEGER NOT NULL,
+    seq INTEGER NOT NULL,
+    PRIMARY KEY(queue, group_name, rank, available_at, seq)
+) WITHOUT ROWID;
 
 CREATE TABLE jobqueue_reserved(
     seq INTEGER PRIMARY KEY,
@@ -170,6 +193,48 @@ CREATE TABLE jobqueue_metric(
     PRIMARY KEY(minute, queue, slot)
 ) WITHOUT ROWID;
 CREATE INDEX jobqueue_metric_queue ON jobqueue_metric(queue, minute);
+
+-- The coordinator's data: schedules, limits and flows. Values can be large, so they are not stored
+-- in the index.
+CREATE TABLE jobqueue_key(
+    queue INTEGER NOT NULL,
+    key BLOB NOT NULL,
+    value BLOB NOT NULL
+);
+CREATE UNIQUE INDEX jobqueue_key_queue ON jobqueue_key(queue, key);
+
+-- What has happened since the coordinator last ran. The columns are those of jobq_journal_entry.
+CREATE TABLE jobqueue_journal(
+    seq INTEGER PRIMARY KEY,
+    queue INTEGER NOT NULL,
+    kind INTEGER NOT NULL,
+    old_admission INTEGER NOT NULL DEFAULT 0,
+    new_admission INTEGER NOT NULL DEFAULT 0,
+    event INTEGER NOT NULL DEFAULT 0,
+    reason INTEGER NOT NULL DEFAULT 0,
+    job_count INTEGER NOT NULL DEFAULT 0,
+    mark INTEGER NOT NULL DEFAULT 0,
+    group_name TEXT,
+    job_id TEXT,
+    header BLOB,
+    data BLOB
+);
+CREATE INDEX jobqueue_journal_queue ON jobqueue_journal(queue);
+
+-- The rest of the journal: how many jobs of each group have become blocked. SQLite has one writer
+-- at a time, so sharing a row delays nobody.
+CREATE TABLE jobqueue_arrival(
+    queue INTEGER NOT NULL,
+    group_name TEXT NOT NULL,
+    job_count INTEGER NOT NULL,
+    PRIMARY KEY(queue, group_name)
+) WITHOUT ROWID;
+
+CREATE TRIGGER jobqueue_job_blocked AFTER INSERT ON jobqueue_blocked
+BEGIN
+    INSERT INTO jobqueue_arrival(queue, group_name, job_count) VALUES(new.queue, new.group_name, 1)
+    ON CONFLICT(queue, group_name) DO UPDATE SET job_count = job_count + 1;
+END;
 
 -- One row with the variables of the trigger jobqueue_push_insert. The caller reads job_id and
 -- result.

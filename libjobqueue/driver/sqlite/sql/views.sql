@@ -29,6 +29,7 @@ SELECT j.id, q.name AS queue, j.name,
         WHEN j.available_at > (SELECT now FROM jobqueue_clock) AND EXISTS(
             SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq = j.seq
         ) THEN 'delayed'
+        WHEN j.group_name IS NOT NULL AND NOT j.admission & {ADMITTED} THEN 'blocked'
         ELSE 'ready'
     END AS state,
     w.id AS reserved_by, {TOP_PRIORITY} - j.rank AS priority, j.version,
@@ -55,7 +56,7 @@ SELECT j.id, q.name AS queue, j.name,
         WHEN 12 THEN 'released_too_often'
         ELSE CAST(j.reason AS TEXT)
     END AS reason,
-    j.unique_key,
+    j.unique_key, j.group_name,
     -- The header's second byte is 'j' for JSON. MessagePack is shown in hexadecimal.
     CASE WHEN substr(j.header, 2, 1) = x'6a' THEN CAST(j.body AS TEXT) ELSE hex(j.body) END
         AS payload
@@ -73,6 +74,7 @@ SELECT q.id AS queue,
     (SELECT count(*) FROM jobqueue_ready WHERE queue = q.id)
     + (SELECT count(*) FROM jobqueue_rescued WHERE queue = q.id)
     + (SELECT count(*) FROM jobqueue_delayed WHERE queue = q.id)
+    + (SELECT count(*) FROM jobqueue_blocked WHERE queue = q.id)
     + (SELECT count(*) FROM jobqueue_worker w
        CROSS JOIN jobqueue_reserved r ON r.worker = w.key AND r.queue = q.id)
     + (SELECT count(*) FROM jobqueue_job WHERE queue = q.id AND state = {DEAD})
@@ -86,7 +88,7 @@ FROM jobqueue_queue q;
 DROP VIEW IF EXISTS jobqueue_push;
 CREATE VIEW jobqueue_push AS
 SELECT id, '' AS queue, name, version, 0 AS priority, 0 AS delay_ms, 0 AS at_ms, unique_key,
-    header, body, 0 AS on_duplicate, 0 AS max_wait_ms, 0 AS deduplicate_ms
+    header, body, 0 AS on_duplicate, 0 AS max_wait_ms, 0 AS deduplicate_ms, group_name, journaled
 FROM jobqueue_job WHERE 0;
 
 CREATE TRIGGER jobqueue_push_insert INSTEAD OF INSERT ON jobqueue_push
@@ -95,6 +97,9 @@ BEGIN
     INSERT OR REPLACE INTO jobqueue_push_result(id, seq) VALUES(1, (
         SELECT seq FROM jobqueue_job
         WHERE id = new.id AND keep_until <= (SELECT now FROM jobqueue_clock)));
+    INSERT INTO jobqueue_journal(queue, kind, group_name, event, job_id, header)
+    SELECT queue, {JOURNAL_CHANGE}, group_name, {EVENT_DEAD_DELETED}, id, header FROM jobqueue_job
+    WHERE seq = (SELECT seq FROM jobqueue_push_result) AND state = {DEAD} AND journaled;
     DELETE FROM jobqueue_error WHERE seq = (SELECT seq FROM jobqueue_push_result);
     DELETE FROM jobqueue_history WHERE seq = (SELECT seq FROM jobqueue_push_result);
     DELETE FROM jobqueue_result WHERE seq = (SELECT seq FROM jobqueue_push_result);
@@ -160,11 +165,21 @@ BEGIN
     DELETE FROM jobqueue_delayed WHERE (due, seq) = (
         SELECT available_at, seq FROM jobqueue_job
         WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced'));
+    DELETE FROM jobqueue_blocked WHERE (queue, group_name, rank, available_at, seq) = (
+        SELECT b.queue, b.group_name, b.rank, b.available_at, b.seq
+        FROM jobqueue_job j CROSS JOIN jobqueue_blocked b
+        WHERE j.seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced')
+            AND b.queue = j.queue AND b.group_name = j.group_name
+            AND b.rank IN (j.rank, j.rank - {FRONT_OF_GROUP})
+            AND b.available_at = j.available_at AND b.seq = j.seq);
+    INSERT INTO jobqueue_journal(queue, kind, group_name, old_admission)
+    SELECT queue, {JOURNAL_CHANGE}, group_name, admission FROM jobqueue_job
+    WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced') AND admission <> 0;
     DELETE FROM jobqueue_result
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result = 'replaced');
     UPDATE jobqueue_job SET
         name = new.name, version = new.version, rank = {TOP_PRIORITY} - new.priority,
-        body = new.body,
+        body = new.body, group_name = ifnull(group_name, new.group_name), admission = 0,
         -- Keep the deduplication window and the `track` flag, which are in bytes 4 to 17 of the old
         -- header if it has the marker a169d3 (see driver/retention_flags.h).
         header = CASE
@@ -192,9 +207,9 @@ BEGIN
 
     -- Store a new job.
     INSERT INTO jobqueue_job(queue, rank, version, available_at, enqueued_at, deadline_base,
-        id, name, unique_key, header, body, key_state)
+        id, name, unique_key, header, body, group_name, journaled, key_state)
     SELECT queue, {TOP_PRIORITY} - new.priority, new.version, due, now, now, new.id, new.name,
-        new.unique_key, new.header, new.body,
+        new.unique_key, new.header, new.body, new.group_name, ifnull(new.journaled, 0),
         CASE result WHEN 'successor' THEN {KEY_AWAITED} ELSE {KEY_OWNED} END
     FROM jobqueue_push_result, jobqueue_clock WHERE result IN ('stored', 'successor');
     UPDATE jobqueue_queue SET remaining = max(remaining - 1, 0)
@@ -211,7 +226,13 @@ BEGIN
     INSERT INTO jobqueue_ready(queue, rank, available_at, seq)
     SELECT queue, rank, available_at, seq FROM jobqueue_job
     WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result IN ('stored', 'replaced'))
-        AND key_state = {KEY_OWNED} AND available_at <= (SELECT now FROM jobqueue_clock);
+        AND key_state = {KEY_OWNED} AND available_at <= (SELECT now FROM jobqueue_clock)
+        AND group_name IS NULL;
+    INSERT INTO jobqueue_blocked(queue, group_name, rank, available_at, seq)
+    SELECT queue, group_name, rank, available_at, seq FROM jobqueue_job
+    WHERE seq = (SELECT seq FROM jobqueue_push_result WHERE result IN ('stored', 'replaced'))
+        AND key_state = {KEY_OWNED} AND available_at <= (SELECT now FROM jobqueue_clock)
+        AND group_name IS NOT NULL;
 
     -- 'successor' is only used within this trigger. The application sees it as 'replaced'.
     UPDATE jobqueue_push_result SET result = 'replaced' WHERE result = 'successor';
@@ -231,6 +252,14 @@ BEGIN
     WHERE NOT EXISTS(SELECT 1 FROM jobqueue_reserved WHERE seq = new.seq AND nonce = new.nonce);
     DELETE FROM jobqueue_reserved WHERE seq = new.seq;
 
+    -- Tell the coordinator that the job's slot is free, and report the end of a journaled job.
+    INSERT INTO jobqueue_journal(queue, kind, group_name, old_admission, event, job_id, header,
+        data)
+    SELECT queue, {JOURNAL_CHANGE}, group_name, admission, journaled * {EVENT_DONE},
+        CASE WHEN journaled THEN id END, CASE WHEN journaled THEN header END,
+        CASE WHEN journaled THEN new.result END
+    FROM jobqueue_job WHERE seq = new.seq AND (admission <> 0 OR journaled);
+
     -- Keep the job as done if keep_ms is positive.
     INSERT OR REPLACE INTO jobqueue_result(seq, result)
     SELECT new.seq, new.result WHERE new.keep_ms > 0 AND new.result IS NOT NULL;
@@ -243,7 +272,7 @@ BEGIN
         SELECT max(position) - {HISTORY_MAX} FROM jobqueue_history WHERE seq = new.seq);
     UPDATE jobqueue_job SET
         state = {DONE}, cancel = 0, rescued = 0, fence = fence + 1, deliveries = deliveries + 1,
-        keep_until = (SELECT now FROM jobqueue_clock) + new.keep_ms,
+        admission = 0, keep_until = (SELECT now FROM jobqueue_clock) + new.keep_ms,
         has_detail = max(has_detail, new.result IS NOT NULL OR new.history IS NOT NULL),
         body = CASE WHEN new.tombstone THEN x'' ELSE body END
     WHERE seq = new.seq AND new.keep_ms > 0;

@@ -5,8 +5,9 @@
 -- jobq__sql_read_audit. Names in braces are defined here or in common.sql.
 --
 -- An index entry is a job's row in one of the tables that record its state: ready, rescued (ready
--- again after its worker's lease expired), delayed or reserved. A live job is one that is neither
--- done nor dead. A successor is a job that waits for a reserved job to release its unique key.
+-- again after its worker's lease expired), delayed, blocked or reserved. A live job is one that is
+-- neither done nor dead. A successor is a job that waits for a reserved job to release its unique
+-- key.
 
 -- fragment: has_entry(table, job)
 EXISTS (
@@ -23,16 +24,16 @@ EXISTS (SELECT 1 FROM jobqueue_reserved x WHERE x.seq = j.seq)
 -- name: audit_jobs
 -- params: queue, limit, after_rank, after_time, after_seq
 SELECT 0, 0, seq, id,
-    ready + delayed + reserved + (state <> {LIVE}) = 1 AND NOT is_ownerless,
+    ready + delayed + blocked + reserved + (state <> {LIVE}) = 1 AND NOT is_ownerless,
     ((ready > 0) << {READY}) | ((delayed > 0) << {DELAYED}) | (reserved << {RESERVED})
-        | ((state <> {LIVE}) << state),
+        | (blocked << {BLOCKED}) | ((state <> {LIVE}) << state),
     is_ownerless
 FROM (
     SELECT j.seq, j.id, j.state, {ready_entry_count} AS ready,
         -- A successor counts as delayed, but only while another job owns its key.
         {has_delayed_entry} + ({is_successor(j)} AND EXISTS ({key_owner(j.queue, j.unique_key)}))
             AS delayed,
-        r.seq IS NOT NULL AS reserved,
+        {has_blocked_entry} AS blocked, r.seq IS NOT NULL AS reserved,
         r.seq IS NOT NULL AND w.key IS NULL AS is_ownerless
     FROM jobqueue_job j
     LEFT JOIN jobqueue_reserved r ON r.seq = j.seq
@@ -42,25 +43,26 @@ FROM (
 )
 ORDER BY seq;
 
--- fragment: check_entries(table, state, matches_job)
+-- fragment: check_entries(table, state, matches_job, group)
 -- Checks that each entry e belongs to a live job j. The columns are the job's id, whether the entry
--- is valid, a bit mask of states, and is_ownerless (always false here). The mask has the bit of the
--- entry's table and, if the job does not match the entry, the bits of the states that the job is
--- really in.
+-- is valid, a bit mask of states, is_ownerless (always false here) and the entry's group. The mask
+-- has the bit of the entry's table and, if the job does not match the entry, the bits of the states
+-- that the job is really in.
 j.id, j.state = {LIVE} AND j.queue = e.queue AND {matches_job},
 (1 << {state}) | CASE
     WHEN j.state <> {LIVE} THEN 1 << j.state
     WHEN NOT ({matches_job}) THEN (({ready_entry_count} > 0) << {READY})
         | ({has_delayed_entry} << {DELAYED}) | ({is_reserved} << {RESERVED})
+        | ({has_blocked_entry} << {BLOCKED})
     ELSE 0
 END,
-false
+false, {group}
 FROM {table} e
 LEFT JOIN jobqueue_job j ON j.seq = e.seq
 
 -- fragment: audit_ready_entries(table)
 SELECT e.rank, e.available_at, e.seq,
-    {check_entries({table}, {READY}, j.rank = e.rank AND j.available_at = e.available_at)}
+    {check_entries({table}, {READY}, j.rank = e.rank AND j.available_at = e.available_at, NULL)}
 WHERE e.queue = :queue AND (e.rank, e.available_at, e.seq) > (:after_rank, :after_time, :after_seq)
 ORDER BY e.rank, e.available_at, e.seq LIMIT :limit
 
@@ -75,13 +77,22 @@ ORDER BY e.rank, e.available_at, e.seq LIMIT :limit
 -- name: audit_delayed
 -- params: queue, limit, after_rank, after_time, after_seq
 SELECT 0, e.due, e.seq,
-    {check_entries(jobqueue_delayed, {DELAYED}, j.rank = e.rank AND j.available_at = e.due)}
+    {check_entries(jobqueue_delayed, {DELAYED}, j.rank = e.rank AND j.available_at = e.due, NULL)}
 WHERE e.queue = :queue AND (e.due, e.seq) > (:after_time, :after_seq)
 ORDER BY e.due, e.seq LIMIT :limit;
 
+-- name: audit_blocked
+-- The rank is offset, because the audit's cursor cannot hold a negative one.
+-- params: queue, limit, after_rank, after_time, after_seq, after_group
+SELECT e.rank + {FRONT_OF_GROUP}, e.available_at, e.seq,
+    {check_entries(jobqueue_blocked, {BLOCKED}, ifnull({is_blocked_entry(e, j)}, 0), e.group_name)}
+WHERE e.queue = :queue AND (e.group_name, e.rank, e.available_at, e.seq)
+    > (ifnull(:after_group, ''), :after_rank - {FRONT_OF_GROUP}, :after_time, :after_seq)
+ORDER BY e.group_name, e.rank, e.available_at, e.seq LIMIT :limit;
+
 -- name: audit_reserved
 -- params: queue, limit, after_rank, after_time, after_seq
-SELECT 0, 0, e.seq, {check_entries(jobqueue_reserved, {RESERVED}, true)}
+SELECT 0, 0, e.seq, {check_entries(jobqueue_reserved, {RESERVED}, true, NULL)}
 WHERE e.seq IN (SELECT r.seq FROM {queue_reservations} WHERE r.seq > :after_seq)
 ORDER BY e.seq LIMIT :limit;
 

@@ -6,13 +6,15 @@
 -- Common parameters: :queue is an id from jobqueue_queue and :now is the wall clock. Leases use
 -- :uptime, the milliseconds since the boot whose id is :boot. A CROSS JOIN fixes the join order.
 
--- jobqueue_job.state is LIVE, DONE or DEAD. A live job is reported as READY, DELAYED or RESERVED.
+-- jobqueue_job.state is LIVE, DONE or DEAD. A live job is reported as READY, DELAYED, RESERVED or
+-- BLOCKED.
 -- constant: LIVE = 0
 -- constant: READY = 0
 -- constant: DELAYED = 1
 -- constant: RESERVED = 2
 -- constant: DONE = 3
 -- constant: DEAD = 4
+-- constant: BLOCKED = 5
 
 -- jobqueue_job.key_state: the job owns its unique key, has released it, or waits for it. A job that
 -- waits for the key is called the successor.
@@ -22,6 +24,20 @@
 
 -- constant: TOP_PRIORITY = 9
 -- constant: HISTORY_MAX = 10
+
+-- Subtracted from the rank in jobqueue_blocked to put a job ahead of all priorities.
+-- constant: FRONT_OF_GROUP = 10
+
+-- Values from <jobqueue/sys/driver.h>.
+-- constant: ADMITTED = 1
+-- constant: HAS_RUNNABLE = 1
+-- constant: JOURNAL_ARRIVAL = 0
+-- constant: JOURNAL_CHANGE = 1
+-- constant: JOURNAL_SHORTFALL = 2
+-- constant: JOURNAL_MESSAGE = 3
+-- constant: EVENT_DONE = 1
+-- constant: EVENT_DEAD = 2
+-- constant: EVENT_DEAD_DELETED = 5
 
 -- Limits a corrupt counter, so that arithmetic on it cannot overflow.
 -- constant: MAX_COUNTER = 2305843009213693951
@@ -54,6 +70,25 @@ EXISTS (SELECT 1 FROM jobqueue_reserved r WHERE r.worker = {worker}.key)
 -- fragment: has_delayed_entry
 -- Whether the job j is in jobqueue_delayed.
 EXISTS (SELECT 1 FROM jobqueue_delayed d WHERE d.due = j.available_at AND d.seq = j.seq)
+
+-- fragment: is_blocked_entry(entry, job)
+-- Whether a row of jobqueue_blocked is the entry of the job.
+{entry}.queue = {job}.queue AND {entry}.group_name = {job}.group_name
+    AND {entry}.rank IN ({job}.rank, {job}.rank - {FRONT_OF_GROUP})
+    AND {entry}.available_at = {job}.available_at AND {entry}.seq = {job}.seq
+
+-- fragment: has_blocked_entry
+-- Whether the job j is in jobqueue_blocked.
+EXISTS (SELECT 1 FROM jobqueue_blocked b WHERE {is_blocked_entry(b, j)})
+
+-- fragment: has_journal(queue)
+(EXISTS (SELECT 1 FROM jobqueue_journal WHERE queue = {queue}.id)
+    OR EXISTS (SELECT 1 FROM jobqueue_arrival WHERE queue = {queue}.id))
+
+-- fragment: is_claimed(queue)
+-- Whether the coordinator's claim is in force. Without the upper bound, the claim of a dead process
+-- would last for as long as the clock was set back.
+({queue}.claimed_until - :now BETWEEN 1 AND 2 * {queue}.claim_ms)
 
 -- fragment: reset_counters
 rescued = 0, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, exceptions = 0,

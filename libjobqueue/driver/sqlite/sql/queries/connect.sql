@@ -23,6 +23,9 @@ PRAGMA synchronous = NORMAL;
 -- name: begin
 BEGIN IMMEDIATE;
 
+-- name: begin_read
+BEGIN;
+
 -- name: commit
 COMMIT;
 

@@ -57,6 +57,7 @@ FROM (
     SELECT seq FROM jobqueue_ready WHERE queue = :queue
     UNION ALL SELECT seq FROM jobqueue_rescued WHERE queue = :queue
     UNION ALL SELECT seq FROM jobqueue_delayed WHERE queue = :queue
+    UNION ALL SELECT seq FROM jobqueue_blocked WHERE queue = :queue
     UNION ALL SELECT seq FROM jobqueue_job s WHERE queue = :queue AND {is_successor(s)}
 ) e
 CROSS JOIN jobqueue_job j ON j.seq = e.seq

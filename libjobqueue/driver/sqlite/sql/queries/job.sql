@@ -2,8 +2,8 @@
 --
 -- Steps that several operations share: looking up a queue, adding and removing a job's index entry,
 -- storing its details, and deleting it. Names in braces are defined here or in common.sql. A job's
--- index entry is its row in jobqueue_ready, jobqueue_rescued or jobqueue_delayed. Its details are
--- its error, history and result. `seq` is its primary key.
+-- index entry is its row in jobqueue_ready, jobqueue_rescued, jobqueue_delayed or jobqueue_blocked.
+-- Its details are its error, history and result. `seq` is its primary key.
 -- `key_state` says whether it owns its unique key, has released it, or waits for it.
 
 -- name: find_queue
@@ -18,8 +18,10 @@ INSERT INTO jobqueue_queue (name) VALUES (:name);
 SELECT queue, rank, available_at, seq FROM jobqueue_job WHERE seq = :seq
 
 -- name: schedule_ready
+-- Inserts nothing if the job must be blocked instead.
 -- params: seq
-INSERT INTO jobqueue_ready (queue, rank, available_at, seq) {entry_of_job};
+INSERT INTO jobqueue_ready (queue, rank, available_at, seq)
+{entry_of_job} AND (group_name IS NULL OR admission & {ADMITTED});
 
 -- name: schedule_rescued
 -- params: seq
@@ -42,6 +44,13 @@ DELETE FROM jobqueue_rescued WHERE (queue, rank, available_at, seq) = ({entry_of
 DELETE FROM jobqueue_delayed
 WHERE (due, seq) = (SELECT available_at, seq FROM jobqueue_job WHERE seq = :seq);
 
+-- name: unschedule_blocked
+-- params: seq
+DELETE FROM jobqueue_blocked WHERE (queue, group_name, rank, available_at, seq) = (
+    SELECT b.queue, b.group_name, b.rank, b.available_at, b.seq
+    FROM jobqueue_job j CROSS JOIN jobqueue_blocked b
+    WHERE j.seq = :seq AND {is_blocked_entry(b, j)});
+
 -- name: append_history
 -- params: seq, entry
 INSERT INTO jobqueue_history (seq, position, entry)
@@ -59,8 +68,11 @@ WHERE seq = :seq
 UPDATE jobqueue_job AS j SET key_state = {KEY_RELEASED} WHERE seq = :seq AND {claims_key(j)};
 
 -- name: delete_simple_job
--- params: seq
-DELETE FROM jobqueue_job WHERE seq = :seq AND NOT has_detail AND unique_key IS NULL;
+-- :is_reported says that the deletion is already in the journal, if it belongs there.
+-- params: seq, is_reported
+DELETE FROM jobqueue_job
+WHERE seq = :seq AND NOT has_detail AND unique_key IS NULL
+    AND (:is_reported OR NOT (admission OR journaled));
 
 -- name: delete_job
 -- params: seq

@@ -23,6 +23,7 @@ CASE
     WHEN r.seq IS NOT NULL THEN {READY}
     WHEN j.key_state = {KEY_AWAITED} THEN {DELAYED}
     WHEN j.available_at > :now AND {has_delayed_entry} THEN {DELAYED}
+    WHEN j.group_name IS NOT NULL AND {has_blocked_entry} THEN {BLOCKED}
     ELSE {READY}
 END,
 j.rank, j.available_at, j.id, j.name, j.version, j.unique_key,
@@ -36,7 +37,7 @@ CASE WHEN NOT :keys_only THEN j.body END,
 {detail((SELECT error FROM jobqueue_error WHERE seq = j.seq))},
 {detail(j.seq)},
 {detail((SELECT result FROM jobqueue_result WHERE seq = j.seq))},
-j.keep_until, NULL, 0, 0
+j.keep_until, j.group_name, j.admission, j.journaled
 
 -- fragment: job_joins
 -- w is NULL unless the lease is valid. Leases use :uptime, the time since the boot whose id is
@@ -113,6 +114,18 @@ WITH keys (rank, time, tiebreaker, seq) AS (
     WHERE state = {DONE} AND queue = :queue AND seq > :after_seq
     ORDER BY seq LIMIT :limit
 ) {page};
+
+-- name: list_blocked
+-- Lists the groups from :after_group to :group_name. Every string sorts before the blob x''.
+-- params: boot, uptime, now, keys_only, queue, limit, after_rank, after_time, after_seq
+-- params: name, reason, min_age, group_name, after_group
+SELECT {job_columns}, b.rank, b.available_at, b.seq
+FROM jobqueue_blocked b
+CROSS JOIN jobqueue_job j ON j.seq = b.seq {job_joins}
+WHERE b.queue = :queue AND b.group_name <= ifnull(:group_name, x'')
+    AND (b.group_name, b.rank, b.available_at, b.seq)
+        > (:after_group, :after_rank, :after_time, :after_seq)
+ORDER BY b.group_name, b.rank, b.available_at, b.seq LIMIT :limit;
 
 -- fragment: dead_page(queue_condition)
 -- The sort key is negated to list the newest job first.

@@ -23,10 +23,17 @@ WHERE key <> :except_worker AND {needs_rescue_on_expiry};
 -- fragment: due_entries
 jobqueue_delayed WHERE due <= :now ORDER BY due, seq LIMIT :limit
 
+-- fragment: has_group
+EXISTS (SELECT 1 FROM jobqueue_job j WHERE j.seq = e.seq AND j.group_name IS NOT NULL)
+
+-- name: due_jobs_with_group
+-- params: now, limit
+SELECT seq FROM (SELECT seq FROM {due_entries}) e WHERE {has_group};
+
 -- name: promote_due
 -- params: now, limit
 INSERT OR IGNORE INTO jobqueue_ready (queue, rank, available_at, seq)
-SELECT queue, rank, due, seq FROM {due_entries};
+SELECT * FROM (SELECT queue, rank, due, seq FROM {due_entries}) e WHERE NOT {has_group};
 
 -- name: delete_promoted
 -- params: now, limit
@@ -114,6 +121,8 @@ UPDATE jobqueue_queue AS q SET check_at = CASE
     WHEN capacity IS NOT NULL
         OR EXISTS (SELECT 1 FROM jobqueue_job WHERE queue = q.id)
         OR EXISTS (SELECT 1 FROM jobqueue_metric WHERE queue = q.id)
+        OR EXISTS (SELECT 1 FROM jobqueue_key WHERE queue = q.id)
+        OR {has_journal(q)} OR {is_claimed(q)} OR wake_at <> 0 OR flags <> 0
     THEN :next_check
     ELSE {QUEUE_UNUSED}
 END

@@ -1,18 +1,19 @@
 -- SPDX-License-Identifier: MIT
 --
 -- Inserting jobs and their index entries. Names in braces are defined in common.sql. An index entry
--- is a job's row in jobqueue_ready or jobqueue_delayed. `rank` is 9 minus the priority, and `seq`
--- is the job's primary key.
+-- is a job's row in jobqueue_ready, jobqueue_delayed or jobqueue_blocked. `rank` is 9 minus the
+-- priority, and `seq` is the job's primary key.
 -- `deadline_base` is the time from which relative deadlines, such as the expiry, count. `key_state`
 -- says whether the job owns its unique key or waits for another job to release it.
 
 -- name: insert_job
 -- params: queue, rank, version, due, now, id, name, unique_key, header, body, key_state
+-- params: group_name, journaled
 INSERT INTO jobqueue_job (
     queue, rank, version, available_at, enqueued_at, deadline_base, id, name, unique_key, header,
-    body, key_state
+    body, key_state, group_name, journaled
 ) VALUES (:queue, :rank, :version, :due, :now, :now, :id, :name, :unique_key, :header, :body,
-    :key_state);
+    :key_state, :group_name, :journaled);
 
 -- name: insert_ready_entry
 -- params: queue, rank, due, seq
@@ -31,6 +32,12 @@ INSERT INTO jobqueue_delayed (queue, rank, due, seq) VALUES (:queue, :rank, :due
 -- params: queue, rank, due, first_seq, last_seq
 INSERT INTO jobqueue_delayed (queue, rank, due, seq)
 SELECT :queue, :rank, :due, seq FROM jobqueue_job WHERE seq BETWEEN :first_seq AND :last_seq;
+
+-- name: insert_blocked_range
+-- params: queue, rank, due, first_seq, last_seq
+INSERT INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
+SELECT :queue, group_name, :rank, :due, seq FROM jobqueue_job
+WHERE seq BETWEEN :first_seq AND :last_seq;
 
 -- name: find_id
 -- params: id, now

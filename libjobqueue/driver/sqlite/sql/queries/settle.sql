@@ -1,8 +1,8 @@
 -- SPDX-License-Identifier: MIT
 --
--- Recording the outcome of reserved jobs: done, retry, requeue or dead. `seq` is the job's primary
--- key, and :nonce is the random number that identifies its reservation. has_detail says that the
--- job has an error, history or result. Names in braces are defined here or in common.sql.
+-- Recording the outcome of reserved jobs: done, retry, requeue, block or dead. `seq` is the job's
+-- primary key, and :nonce is the random number that identifies its reservation. has_detail says
+-- that the job has an error, history or result. Names in braces are defined here or in common.sql.
 
 -- name: delete_reservation
 -- params: seq, nonce, worker
@@ -46,6 +46,12 @@ WHERE seq = :seq;
 -- from a worker whose lease expired.
 -- params: seq, adds_detail
 UPDATE jobqueue_job SET {end_delivery} WHERE seq = :seq RETURNING rescued;
+
+-- name: return_to_group
+-- params: seq, adds_detail, group_name
+UPDATE jobqueue_job SET group_name = ifnull(group_name, :group_name), rescued = 0, {end_delivery}
+WHERE seq = :seq
+RETURNING group_name IS NOT NULL;
 
 -- name: retry_job
 -- A job with a cancel request skips the delay, so that a worker cancels it promptly.

@@ -36,7 +36,8 @@ SELECT :now,
         SELECT j.available_at FROM {queue_reservations} CROSS JOIN jobqueue_job j ON j.seq = r.seq
         WHERE NOT {is_alive(w)}
     )) AS oldest_ready_at,
-    (SELECT capacity FROM jobqueue_queue WHERE id = :queue) AS capacity, 0 AS blocked;
+    (SELECT capacity FROM jobqueue_queue WHERE id = :queue) AS capacity,
+    (SELECT count(*) FROM jobqueue_blocked WHERE queue = :queue) AS blocked;
 
 -- name: get_capacity
 -- `remaining` is a lower bound of the free capacity. The jobs are counted again when it is 0.

@@ -19,10 +19,11 @@ ORDER BY j.key_state DESC
 LIMIT 1;
 
 -- name: replace_job
--- params: seq, name, version, rank, header, body, due, now
+-- params: seq, name, version, rank, header, body, due, now, group_name
 UPDATE jobqueue_job SET
     name = :name, version = :version, rank = :rank, body = :body, available_at = :due,
-    deadline_base = :now, cancel = 0, {reset_counters},
+    deadline_base = :now, cancel = 0, group_name = ifnull(group_name, :group_name),
+    {reset_counters},
     -- Keep the deduplication window and the `track` flag, which are in bytes 4 to 17 of the old
     -- header if it has the marker a169d3 (see driver/retention_flags.h).
     header = CASE

@@ -3,14 +3,18 @@
 -- The checks of a client that waits for jobs. Names in braces are defined in common.sql.
 
 -- name: poll_queue
--- Checks for a ready job, the next due time, and the control version (a counter of pauses, restarts
--- and cancel requests). As one statement, it needs only one read transaction.
--- params: queue_name
+-- Checks for work, the next due time, and the control version (a counter of pauses, restarts and
+-- cancel requests). As one statement, it needs only one read transaction. Work is a ready job, or
+-- with :include_rounds a reason to run the coordinator.
+-- params: queue_name, include_rounds, now
 SELECT (
         SELECT EXISTS (SELECT 1 FROM jobqueue_ready WHERE queue = q.id)
             OR EXISTS (SELECT 1 FROM jobqueue_rescued WHERE queue = q.id)
+            OR CASE WHEN :include_rounds AND NOT {is_claimed(q)} THEN
+                q.wake_at BETWEEN 1 AND :now OR q.flags & {HAS_RUNNABLE} OR {has_journal(q)}
+            ELSE false END
         FROM jobqueue_queue q WHERE q.name = :queue_name
-    ) AS has_ready_job,
+    ) AS has_work,
     (SELECT due FROM jobqueue_delayed ORDER BY due LIMIT 1) AS next_due,
     {control_version};
 

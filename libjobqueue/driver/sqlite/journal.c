@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The journal and blocked jobs (doc/internals/coordination.md). A job that has a group is blocked
+ * until the coordinator admits it. The journal tells the coordinator what has happened to jobs. An
+ * arrival is an entry that counts jobs that became blocked, and a shortfall reports that an
+ * admission found too few. `seq` is a job's primary key.
+ */
+#include "driver/sqlite/sql/queries/journal.sql.inc"
+#include "driver/sqlite/sqlite.h"
+
+_Static_assert(SQL_JOURNAL_ARRIVAL == JOBQ_JOURNAL_ARRIVAL &&
+                   SQL_JOURNAL_CHANGE == JOBQ_JOURNAL_CHANGE &&
+                   SQL_JOURNAL_SHORTFALL == JOBQ_JOURNAL_SHORTFALL &&
+                   SQL_JOURNAL_MESSAGE == JOBQ_JOURNAL_MESSAGE &&
+                   SQL_EVENT_DONE == JOBQ_JOB_EVENT_DONE && SQL_EVENT_DEAD == JOBQ_JOB_EVENT_DEAD &&
+                   SQL_EVENT_DEAD_DELETED == JOBQ_JOB_EVENT_DEAD_DELETED &&
+                   SQL_ADMITTED == JOBQ_ADMISSION_ADMITTED &&
+                   SQL_HAS_RUNNABLE == JOBQ_QUEUE_HAS_RUNNABLE,
+               "sql/queries/common.sql repeats these constants");
+
+/* ---- changing jobs --------------------------------------------------------------------------- */
+
+int jobq__sqlite_change_job(sqlite_store *store, int64_t seq, sqlite_change change)
+{
+    const sqlite_args args =
+        ARGS(INTEGER(seq), INTEGER(change.kept_flags), INTEGER(change.added_flags),
+             INTEGER(change.event), BLOB(change.data));
+    const int rc = jobq__sqlite_execute(store, SQL_INSERT_CHANGE, args);
+
+    if (rc < 0 || change.is_deletion || sqlite3_changes(store->db) == 0)
+        return rc;
+    return jobq__sqlite_execute(store, SQL_SET_ADMISSION, args);
+}
+
+int jobq__sqlite_block(sqlite_store *store, int64_t seq)
+{
+    const int rc = jobq__sqlite_execute(store, SQL_BLOCK_JOB, ARGS(INTEGER(seq)));
+
+    return rc ? rc : jobq__sqlite_change_job(store, seq, (sqlite_change){0});
+}
+
+/* Removes the first entry of the group from jobqueue_blocked, and adds 1 to *admitted if its job
+ * became ready. Returns 1, or 0 if the group has no entry. */
+static int admit_first(sqlite_store *store, int64_t queue, const jobq_admission *admission,
+                       int64_t now_ms, int64_t *admitted)
+{
+    enum { RANK, AVAILABLE_AT, SEQ, COLUMNS };
+    int64_t entry[COLUMNS];
+    sqlite_args args;
+    int rc = jobq__sqlite_select(store, SQL_FIRST_BLOCKED,
+                                 ARGS(INTEGER(queue), STRING(admission->group)), entry, COLUMNS);
+
+    if (rc <= 0)
+        return rc;
+    args = ARGS(INTEGER(queue), STRING(admission->group), INTEGER(entry[RANK]),
+                INTEGER(entry[AVAILABLE_AT]), INTEGER(entry[SEQ]), INTEGER(admission->flags),
+                INTEGER(now_ms));
+    rc = jobq__sqlite_execute(store, SQL_DELETE_BLOCKED, args);
+    rc = rc ? rc : jobq__sqlite_execute(store, SQL_ADMIT_JOB, args);
+    if (rc == 0 && sqlite3_changes(store->db) > 0) {
+        *admitted += 1;
+        rc = jobq__sqlite_schedule(store, entry[SEQ], ENTRY_READY);
+    }
+    return rc < 0 ? rc : 1;
+}
+
+int jobq__sqlite_admit(sqlite_store *store, int64_t queue, const jobq_admission *admission,
+                       int64_t now_ms)
+{
+    int64_t admitted = 0;
+    int rc = 1;
+
+    while (rc > 0 && admitted < admission->count)
+        rc = admit_first(store, queue, admission, now_ms, &admitted);
+    if (rc != 0)
+        return rc < 0 ? rc : 0;
+    return jobq__sqlite_execute(
+        store, SQL_INSERT_SHORTFALL,
+        ARGS(INTEGER(queue), STRING(admission->group), INTEGER(admission->flags),
+             INTEGER(admission->count - admitted), INTEGER(admission->mark)));
+}
+
+/* ---- reading and updating the journal -------------------------------------------------------- */
+
+static bool copy_entry(sqlite3_stmt *stmt, jobq_batch *out, jobq_journal_entry *entry)
+{
+    enum { SEQ, KIND, GROUP, COUNT, OLD, NEW, EVENT, REASON, MARK, ID, HEADER, DATA };
+
+    *entry = (jobq_journal_entry){.position = {sqlite3_column_int64(stmt, SEQ)},
+                                  .kind = (uint8_t)sqlite3_column_int(stmt, KIND),
+                                  .old_admission = (uint8_t)sqlite3_column_int(stmt, OLD),
+                                  .new_admission = (uint8_t)sqlite3_column_int(stmt, NEW),
+                                  .event = (uint8_t)sqlite3_column_int(stmt, EVENT),
+                                  .reason = (uint8_t)sqlite3_column_int(stmt, REASON),
+                                  .count = sqlite3_column_int64(stmt, COUNT),
+                                  .mark = sqlite3_column_int64(stmt, MARK)};
+    return jobq__sqlite_copy(stmt, GROUP, out, &entry->group) &&
+           jobq__sqlite_copy(stmt, ID, out, &entry->id) &&
+           jobq__sqlite_copy(stmt, HEADER, out, &entry->header) &&
+           jobq__sqlite_copy(stmt, DATA, out, &entry->data);
+}
+
+static int read_entries(sqlite_rows rows, const jobq_kv_read *params,
+                        jobq_journal_entry **entries_out, size_t *count_out)
+{
+    jobq__buf entries = {0};
+    size_t bytes = 0;
+    int rc = 0;
+
+    while (rc >= 0 && (bytes == 0 || bytes < params->max_bytes) &&
+           (rc = jobq__sqlite_next(&rows)) > 0) {
+        jobq_journal_entry entry;
+
+        if (!copy_entry(rows.stmt, params->out, &entry))
+            rc = jobq__error_nomem();
+        jobq__buf_add(&entries, &entry, sizeof(entry));
+        bytes += entry.header.n + entry.data.n;
+    }
+    *count_out = entries.n / sizeof(**entries_out);
+    *entries_out = jobq__sqlite_move_to_batch(&entries, params->out, &rc);
+    return jobq__sqlite_end_query(&rows, rc < 0 ? rc : 0);
+}
+
+int jobq__sqlite_read_journal(sqlite_store *store, int64_t queue, jobq_kv_read *params)
+{
+    int rc = 0;
+
+    if (params->max_entries > 0)
+        rc = read_entries(
+            jobq__sqlite_query(store, SQL_GET_JOURNAL,
+                               ARGS(INTEGER(queue), INTEGER((int64_t)params->max_entries))),
+            params, &params->entries, &params->entry_count);
+    if (rc == 0 && params->max_arrivals > 0)
+        rc = read_entries(
+            jobq__sqlite_query(store, SQL_GET_ARRIVALS,
+                               ARGS(INTEGER(queue), INTEGER((int64_t)params->max_arrivals),
+                                    STRING(params->arrivals_after))),
+            params, &params->arrivals, &params->arrival_count);
+    return rc;
+}
+
+/* A group has one row for all its arrivals. If more jobs have arrived since the row was read, it
+ * stays, with the count of those. */
+static int delete_arrival(sqlite_store *store, int64_t queue, const jobq_journal_entry *arrival)
+{
+    const sqlite_args args = ARGS(INTEGER(queue), STRING(arrival->group), INTEGER(arrival->count));
+    const int rc = jobq__sqlite_execute(store, SQL_DELETE_ARRIVAL, args);
+
+    return rc || sqlite3_changes(store->db) ? rc
+                                            : jobq__sqlite_execute(store, SQL_REDUCE_ARRIVAL, args);
+}
+
+int jobq__sqlite_update_journal(sqlite_store *store, int64_t queue, const jobq_kv_commit *commit)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < commit->entry_count && rc == 0; i++)
+        rc = jobq__sqlite_execute(store, SQL_DELETE_JOURNAL_ENTRY,
+                                  ARGS(INTEGER(queue), INTEGER(commit->entries[i].position[0])));
+    for (size_t i = 0; i < commit->arrival_count && rc == 0; i++)
+        rc = delete_arrival(store, queue, &commit->arrivals[i]);
+    for (size_t i = 0; i < commit->message_count && rc == 0; i++)
+        rc = jobq__sqlite_execute(store, SQL_INSERT_MESSAGE,
+                                  ARGS(INTEGER(queue), BLOB(commit->messages[i])));
+    return rc;
+}

@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * kv_read and kv_commit, each in one transaction, and the status of a queue
+ * (doc/internals/coordination.md). The claim is a lock with an expiry, whose token a commit must
+ * present. A round is one run of the coordinator: a read that takes the claim, and a commit.
+ */
+#include "driver/sqlite/sql/queries/kv.sql.inc"
+#include "driver/sqlite/sqlite.h"
+
+/* ---- the status ------------------------------------------------------------------------------ */
+
+typedef struct {
+    int64_t id; /* 0: the queue has no row */
+    int64_t claim, wake_at_ms;
+    jobq_queue_status status;
+} queue_state;
+
+static int read_state(sqlite_store *store, jobq_slice name, bool create, int64_t now_ms,
+                      queue_state *queue)
+{
+    enum { CLAIM, CLAIMED_UNTIL, WAKE_AT, FLAGS, HAS_JOURNAL, COLUMNS };
+    int64_t row[COLUMNS] = {0};
+    int rc = jobq__sqlite_queue_id(store, name, create, &queue->id);
+
+    if (rc == 0 && queue->id)
+        rc = jobq__sqlite_select(store, SQL_GET_STATUS, ARGS(INTEGER(queue->id), INTEGER(now_ms)),
+                                 row, COLUMNS);
+    queue->claim = row[CLAIM];
+    queue->wake_at_ms = row[WAKE_AT];
+    queue->status = (jobq_queue_status){.reported = true,
+                                        .flags = (uint8_t)row[FLAGS],
+                                        .due_at_ms = row[WAKE_AT],
+                                        .claimed_until_ms = row[CLAIMED_UNTIL]};
+    if (row[HAS_JOURNAL] && (row[WAKE_AT] == 0 || row[WAKE_AT] > now_ms))
+        queue->status.due_at_ms = now_ms;
+    return rc < 0 ? rc : 0;
+}
+
+int jobq__sqlite_report_status(sqlite_store *store, jobq_exchange *exchange, size_t reserved)
+{
+    const bool has_enough = reserved > 0 && reserved == exchange->want;
+
+    for (size_t i = 0; exchange->status && i < exchange->queue_count; i++) {
+        queue_state queue;
+        const int rc =
+            read_state(store, exchange->queues[i], /* create */ false, exchange->now_ms, &queue);
+
+        if (rc < 0)
+            return rc;
+        exchange->status[i] = queue.status;
+        if (has_enough && jobq__slice_equal(exchange->queues[i], exchange->out->last->queue))
+            break;
+    }
+    return 0;
+}
+
+/* ---- kv_read --------------------------------------------------------------------------------- */
+
+static int read_key(sqlite_store *store, int64_t queue, jobq_kv *item, jobq_batch *out)
+{
+    sqlite_rows rows =
+        jobq__sqlite_query(store, SQL_GET_KEY, ARGS(INTEGER(queue), BLOB(item->key)));
+    int rc = jobq__sqlite_next(&rows);
+
+    item->value = jobq__slice(NULL, 0);
+    if (rc > 0)
+        rc = jobq__sqlite_copy(rows.stmt, 0, out, &item->value) ? 0 : jobq__error_nomem();
+    return jobq__sqlite_end_query(&rows, rc);
+}
+
+static int read_range(sqlite_store *store, int64_t queue, const jobq_kv_read *params,
+                      jobq_kv_range *range)
+{
+    enum { KEY, VALUE };
+    sqlite_rows rows = jobq__sqlite_query(store, SQL_GET_KEY_RANGE,
+                                          ARGS(INTEGER(queue), BLOB(range->from), BLOB(range->to)));
+    jobq__buf items = {0};
+    size_t bytes = 0;
+    int rc = 1;
+
+    range->count = 0;
+    while (range->count < range->limit && (bytes == 0 || bytes < params->max_bytes) &&
+           (rc = jobq__sqlite_next(&rows)) > 0) {
+        jobq_kv item = {0};
+
+        if (!jobq__sqlite_copy(rows.stmt, KEY, params->out, &item.key) ||
+            !jobq__sqlite_copy(rows.stmt, VALUE, params->out, &item.value)) {
+            rc = jobq__error_nomem();
+            break;
+        }
+        jobq__buf_add(&items, &item, sizeof(item));
+        bytes += item.key.n + item.value.n;
+        range->count++;
+    }
+    range->more = rc > 0;
+    range->items = jobq__sqlite_move_to_batch(&items, params->out, &rc);
+    return jobq__sqlite_end_query(&rows, rc < 0 ? rc : 0);
+}
+
+/* Reads the clock and the queue's state, and sets params->busy. */
+static int check_claim(sqlite_store *store, jobq_kv_read *params, bool create, queue_state *queue)
+{
+    int rc;
+
+    params->now_ms = jobq__clock_wall_ms();
+    rc = read_state(store, params->queue, create, params->now_ms, queue);
+    params->busy = params->claim && !params->force && queue->status.claimed_until_ms;
+    return rc;
+}
+
+static int claim_and_read(sqlite_store *store, jobq_kv_read *params)
+{
+    queue_state queue;
+    int rc = check_claim(store, params, /* create */ params->claim != 0, &queue);
+
+    if (rc < 0 || params->busy)
+        return rc;
+    if (params->claim)
+        rc = jobq__sqlite_execute(store, SQL_TAKE_CLAIM,
+                                  ARGS(INTEGER(queue.id), INTEGER(params->claim),
+                                       INTEGER(params->claim_ms), INTEGER(params->now_ms)));
+    params->wake_at_ms = queue.wake_at_ms;
+    params->flags = queue.status.flags;
+    for (size_t i = 0; i < params->key_count && rc == 0; i++)
+        rc = read_key(store, queue.id, &params->keys[i], params->out);
+    for (size_t i = 0; i < params->range_count && rc == 0; i++)
+        rc = read_range(store, queue.id, params, &params->ranges[i]);
+    return rc ? rc : jobq__sqlite_read_journal(store, queue.id, params);
+}
+
+int jobq__sqlite_kv_read(void *store, jobq_kv_read *params)
+{
+    queue_state queue;
+    int rc = jobq__sqlite_enter(store);
+
+    if (rc < 0)
+        return rc;
+    params->entry_count = params->arrival_count = 0;
+    if (!params->claim) {
+        rc = jobq__sqlite_begin_read(store);
+    } else {
+        /* If the claim is in force, taking the write lock would only delay its holder. */
+        rc = check_claim(store, params, /* create */ false, &queue);
+        if (rc < 0 || params->busy)
+            return jobq__sqlite_leave(store, rc);
+        rc = jobq__sqlite_begin_low_latency(store, /* sync */ false);
+    }
+    return jobq__sqlite_leave_transaction(store, rc ? rc : claim_and_read(store, params),
+                                          /* notify */ false);
+}
+
+/* ---- kv_commit ------------------------------------------------------------------------------- */
+
+/* Returns JOBQ_EFULL without setting the last error if the pushes do not fit but must. */
+static int apply_changes(sqlite_store *store, int64_t queue, jobq_kv_commit *commit)
+{
+    int rc = jobq__sqlite_push_all(store, commit->pushes, commit->push_count, commit->now_ms);
+
+    for (size_t i = 0; i < commit->push_count && rc == 0; i++)
+        if (commit->must_fit && commit->pushes[i].result == JOBQ_EFULL)
+            return commit->result = JOBQ_EFULL;
+    for (size_t i = 0; i < commit->write_count && rc == 0; i++) {
+        const jobq_kv *write = &commit->writes[i];
+
+        rc = jobq__sqlite_execute(store, write->value.p ? SQL_SET_KEY : SQL_DELETE_KEY,
+                                  ARGS(INTEGER(queue), BLOB(write->key), BLOB(write->value)));
+    }
+    rc = rc ? rc : jobq__sqlite_update_journal(store, queue, commit);
+    for (size_t i = 0; i < commit->admission_count && rc == 0; i++)
+        rc = jobq__sqlite_admit(store, queue, &commit->admissions[i], commit->now_ms);
+    return rc;
+}
+
+/* Stores and reports the status. Sets *notify if idle workers must look at it. */
+static int release_claim(sqlite_store *store, const queue_state *before, jobq_kv_commit *commit,
+                         bool *notify)
+{
+    queue_state after = {0};
+    int rc = jobq__sqlite_execute(
+        store, SQL_RELEASE_CLAIM,
+        ARGS(INTEGER(before->id), INTEGER(commit->wake_at_ms), INTEGER(commit->flags)));
+
+    rc = rc ? rc : read_state(store, commit->queue, /* create */ false, commit->now_ms, &after);
+    commit->status = after.status;
+    *notify |= commit->flags & JOBQ_QUEUE_HAS_RUNNABLE;
+    if (after.status.due_at_ms != 0)
+        *notify |= after.status.due_at_ms <= commit->now_ms || before->wake_at_ms == 0 ||
+                   after.wake_at_ms < before->wake_at_ms;
+    return rc;
+}
+
+static int check_and_commit(sqlite_store *store, jobq_kv_commit *commit, bool *notify)
+{
+    queue_state queue;
+    int rc;
+
+    commit->now_ms = jobq__clock_wall_ms();
+    rc = read_state(store, commit->queue, /* create */ !commit->claim, commit->now_ms, &queue);
+    if (rc < 0)
+        return rc;
+    if (commit->claim && commit->claim != queue.claim) {
+        commit->result = JOBQ_COMMIT_CLAIM_LOST;
+        return 0;
+    }
+    *notify = commit->push_count + commit->message_count + commit->admission_count > 0;
+    rc = apply_changes(store, queue.id, commit);
+    return rc || !commit->claim ? rc : release_claim(store, &queue, commit, notify);
+}
+
+int jobq__sqlite_kv_commit(void *store, jobq_kv_commit *commit)
+{
+    const size_t change_count = commit->write_count + commit->entry_count + commit->arrival_count +
+                                commit->message_count + commit->push_count +
+                                commit->admission_count;
+    bool notify = false;
+    int rc = jobq__sqlite_enter(store);
+
+    if (rc < 0)
+        return rc;
+    commit->result = 0;
+    rc = jobq__sqlite_begin_low_latency(store, /* sync */ change_count > 0);
+    rc = jobq__sqlite_finish(store, rc ? rc : check_and_commit(store, commit, &notify));
+    if (rc == 0 && notify)
+        jobq__sqlite_notify(store);
+    /* Returning JOBQ_EFULL has rolled the transaction back. To the caller it is a result. */
+    return jobq__sqlite_leave(store, commit->result == JOBQ_EFULL ? 0 : rc);
+}

@@ -1,0 +1,87 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The journal and blocked jobs (doc/internals/coordination.md). A job that has a group is blocked
+-- until the coordinator admits it. An arrival counts the jobs of a group that became blocked. The
+-- trigger jobqueue_job_blocked records it. Names in braces are defined here or in common.sql.
+-- `rank` is 9 minus the priority, and `seq` is a primary key.
+
+-- fragment: new_admission
+(admission & :kept_flags) | iif(admission, :added_flags, 0)
+
+-- name: insert_change
+-- Writes nothing if the flags stay the same and the job has no event to report. A done job has
+-- reported its last event.
+-- params: seq, kept_flags, added_flags, event, data
+INSERT INTO jobqueue_journal (
+    queue, kind, group_name, old_admission, new_admission, event, reason, job_id, header, data
+)
+SELECT queue, {JOURNAL_CHANGE}, group_name, admission, {new_admission}, journaled * :event,
+    iif(journaled AND :event = {EVENT_DEAD}, reason, 0), iif(journaled AND :event, id, NULL),
+    iif(journaled AND :event, header, NULL), iif(journaled AND :event, :data, NULL)
+FROM jobqueue_job
+WHERE seq = :seq AND state <> {DONE} AND (admission <> ({new_admission}) OR (journaled AND :event));
+
+-- name: set_admission
+-- params: seq, kept_flags, added_flags
+UPDATE jobqueue_job SET admission = {new_admission} WHERE seq = :seq AND admission <> 0;
+
+-- name: block_job
+-- params: seq
+INSERT OR IGNORE INTO jobqueue_blocked (queue, group_name, rank, available_at, seq)
+SELECT queue, group_name, rank - iif(admission, {FRONT_OF_GROUP}, 0), available_at, seq
+FROM jobqueue_job WHERE seq = :seq;
+
+-- name: first_blocked
+-- params: queue, group_name
+SELECT rank, available_at, seq FROM jobqueue_blocked
+WHERE queue = :queue AND group_name = :group_name
+ORDER BY rank, available_at, seq LIMIT 1;
+
+-- name: delete_blocked
+-- params: queue, group_name, rank, available_at, seq
+DELETE FROM jobqueue_blocked
+WHERE queue = :queue AND group_name = :group_name AND rank = :rank
+    AND available_at = :available_at AND seq = :seq;
+
+-- name: admit_job
+-- Changes nothing if the entry in jobqueue_blocked belongs to a job that was deleted by hand.
+-- params: queue, group_name, rank, available_at, seq, flags, now
+UPDATE jobqueue_job SET admission = :flags, available_at = :now
+WHERE seq = :seq AND queue = :queue AND group_name = :group_name AND available_at = :available_at
+    AND state = {LIVE} AND admission = 0;
+
+-- name: insert_shortfall
+-- params: queue, group_name, flags, job_count, mark
+INSERT INTO jobqueue_journal (queue, kind, group_name, old_admission, job_count, mark)
+VALUES (:queue, {JOURNAL_SHORTFALL}, :group_name, :flags, :job_count, :mark);
+
+-- name: insert_message
+-- params: queue, data
+INSERT INTO jobqueue_journal (queue, kind, data) VALUES (:queue, {JOURNAL_MESSAGE}, :data);
+
+-- name: get_journal
+-- params: queue, limit
+SELECT seq, kind, group_name, job_count, old_admission, new_admission, event, reason, mark, job_id,
+    header, data
+FROM jobqueue_journal WHERE queue = :queue ORDER BY seq LIMIT :limit;
+
+-- name: get_arrivals
+-- Returns the same columns as get_journal.
+-- params: queue, limit, after_group
+SELECT 0, {JOURNAL_ARRIVAL}, group_name, job_count, 0, 0, 0, 0, 0, NULL, NULL, NULL
+FROM jobqueue_arrival WHERE queue = :queue AND group_name > ifnull(:after_group, '')
+ORDER BY group_name LIMIT :limit;
+
+-- name: delete_journal_entry
+-- params: queue, seq
+DELETE FROM jobqueue_journal WHERE seq = :seq AND queue = :queue;
+
+-- name: delete_arrival
+-- params: queue, group_name, job_count
+DELETE FROM jobqueue_arrival
+WHERE queue = :queue AND group_name = :group_name AND job_count <= :job_count;
+
+-- name: reduce_arrival
+-- params: queue, group_name, job_count
+UPDATE jobqueue_arrival SET job_count = job_count - :job_count
+WHERE queue = :queue AND group_name = :group_name;
