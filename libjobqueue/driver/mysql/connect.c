@@ -13,10 +13,9 @@ enum { DEFAULT_PORT = 3306 };
 /* A connection used this recently is not checked before reuse, which saves a system call per
  * push. */
 enum { RECENTLY_USED_US = 2000 };
-/* The server closes a silent session after SERVER_IDLE_S, which releases the row locks of a client
- * that vanished in a transaction. The client stops reusing an idle connection earlier, before the
- * server or a NAT gateway drops it. */
-enum { SERVER_IDLE_S = 300, CLIENT_IDLE_S = 200 };
+/* The client stops reusing an idle connection before the server (MYSQL_SERVER_IDLE_S) or a NAT
+ * gateway drops it. */
+enum { CLIENT_IDLE_S = 200 };
 
 void jobq__mysql_disconnect(mysql_store *store)
 {
@@ -29,7 +28,7 @@ void jobq__mysql_disconnect(mysql_store *store)
     jobq__mysql_clear_capacities(store);
     memset(store->scan_starts, 0, sizeof(store->scan_starts));
     store->db = NULL;
-    store->broken = store->in_transaction = store->has_routines = false;
+    store->broken = store->in_transaction = store->is_short = store->has_routines = false;
     store->reserved_count = 0;
     store->schema_version = -1;
     store->server_start_ms = 0;
@@ -52,7 +51,7 @@ static int configure_session(mysql_store *store)
     store->supports_bulk = jobq__mysql_supports_bulk(store->db);
     snprintf(sql, sizeof(sql), SQL_SESSION_CONFIGURE,
              is_mariadb ? "tx_isolation" : "transaction_isolation",
-             jobq__mysql_lock_timeout_s(store), SERVER_IDLE_S);
+             jobq__mysql_lock_timeout_s(store), MYSQL_SERVER_IDLE_S);
     return jobq__mysql_query(store, sql);
 }
 

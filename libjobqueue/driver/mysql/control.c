@@ -44,27 +44,31 @@ int jobq__mysql_control(void *handle, jobq_control *control)
 
 /* The columns of SQL_UNFINISHED_JOB_LOCK. The unique key is NULL unless the job has a successor (a
  * job that waits for that key). */
-enum { JOB_SEQ, JOB_STATE, JOB_HISTORY, JOB_QUEUE, JOB_KEY };
+enum { JOB_SEQ, JOB_STATE, JOB_HISTORY, JOB_KEY, JOB_JOURNAL_COLUMNS };
 
 static int cancel_waiting_job(mysql_store *store, const jobq_cancel_params *params,
                               const jobq__sql_rows *job)
 {
     const mysql_arg seq = int_arg(job->integer(job, JOB_SEQ));
-    jobq_slice history, queue, key;
+    jobq_slice history, key;
+    mysql_journal_job cancelled;
     int rc;
 
     if (!job->copy(job, JOB_HISTORY, &store->scratch, &history) ||
-        !job->copy(job, JOB_QUEUE, &store->scratch, &queue) ||
+        jobq__mysql_read_journal_job(store, job, JOB_JOURNAL_COLUMNS, &cancelled) < 0 ||
         !job->copy(job, JOB_KEY, &store->scratch, &key) ||
         jobq__mysql_append_history(store, &history, params->history) < 0)
         return jobq__error_nomem();
+    jobq__mysql_journal_change(
+        store, &cancelled,
+        (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD, .reason = params->reason});
     rc = jobq__mysql_run(
         store, SQL_WAITING_JOB_CANCEL,
         ARGS(seq, int_arg(params->reason), int_arg(params->keep_ms), bytes_arg(history)));
     if (rc == 0 && params->keep_ms > 0)
         rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, ARGS(seq));
     if (rc == 0 && key.p)
-        rc = jobq__mysql_pass_key(store, queue, key, NULL);
+        rc = jobq__mysql_pass_key(store, cancelled.queue, key, NULL);
     /* The failure hook is the job that runs the application's `failed` callback. */
     return rc ? rc : jobq__mysql_push_failure_hook(store, params->failure_hook);
 }
@@ -106,14 +110,20 @@ typedef struct {
 
 static int lock_waiting_jobs(mysql_store *store, clear_call *call, int state)
 {
-    enum { SEQ, KEY };
+    enum { SEQ, KEY, JOURNAL_COLUMNS };
     const mysql_arg limit = int_arg((int64_t)(call->limit - call->count));
     jobq__sql_rows *rows;
     const int rc = jobq__mysql_select(store, SQL_WAITING_JOBS_LOCK,
                                       ARGS(bytes_arg(call->queue), int_arg(state), limit), &rows);
 
     while (rc == 0 && call->count < call->limit && rows->next(rows)) {
+        mysql_journal_job job;
+
         call->seqs[call->count++] = rows->integer(rows, SEQ);
+        if (jobq__mysql_read_journal_job(store, rows, JOURNAL_COLUMNS, &job) < 0)
+            return jobq__error_nomem();
+        jobq__mysql_journal_change(store, &job,
+                                   (jobq_journal_entry){.event = JOBQ_JOB_EVENT_CLEARED});
         if (!jobq__mysql_is_null(rows, KEY) &&
             !rows->copy(rows, KEY, &store->scratch, &call->keys[call->key_count++]))
             return jobq__error_nomem();
@@ -123,8 +133,8 @@ static int lock_waiting_jobs(mysql_store *store, clear_call *call, int state)
 
 static int clear(mysql_store *store, void *context)
 {
-    static const int states[] = {SQL_STATE_READY, SQL_STATE_RESCUED, SQL_STATE_DELAYED,
-                                 SQL_STATE_SUCCESSOR};
+    static const int states[] = {SQL_STATE_READY, SQL_STATE_RESCUED, SQL_STATE_BLOCKED,
+                                 SQL_STATE_DELAYED, SQL_STATE_SUCCESSOR};
     clear_call *call = context;
     int rc = 0;
 

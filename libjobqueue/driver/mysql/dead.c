@@ -7,10 +7,25 @@
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/control.sql.inc"
 
+enum { SEQ, KEEP_UNTIL, IS_EXPIRED, JOURNAL_COLUMNS }; /* of SQL_DEAD_JOB_GET */
+
+static int journal_update(mysql_store *store, const jobq__sql_rows *row, bool retry)
+{
+    const uint8_t event = retry ? JOBQ_JOB_EVENT_RETRIED : JOBQ_JOB_EVENT_DEAD_DELETED;
+    mysql_journal_job job;
+    const int rc = jobq__mysql_read_journal_job(store, row, JOURNAL_COLUMNS, &job);
+
+    if (rc < 0)
+        return rc;
+    jobq__mysql_journal_change(store, &job, (jobq_journal_entry){.event = event});
+    if (retry)
+        jobq__mysql_journal_available(store, &job);
+    return 0;
+}
+
 static int update_dead_job(mysql_store *store, const jobq_update_dead_params *params, jobq_slice id,
                            int *result_out)
 {
-    enum { SEQ, KEEP_UNTIL, IS_EXPIRED };
     const bool retry = params->action == JOBQ_UPDATE_DEAD_RETRY;
     const char *find = params->dry_run ? SQL_DEAD_JOB_GET : SQL_DEAD_JOB_GET " FOR UPDATE";
     jobq__sql_rows *job;
@@ -38,7 +53,7 @@ static int update_dead_job(mysql_store *store, const jobq_update_dead_params *pa
     }
     if (rc == 0 && keep_until.integer)
         rc = jobq__mysql_run(store, SQL_EXPIRY_DELETE, ARGS(seq, keep_until));
-    return rc;
+    return rc ? rc : journal_update(store, job, retry);
 }
 
 static int update_dead_jobs(mysql_store *store, void *context)

@@ -135,7 +135,7 @@ static const struct {
     {"jobqueue_job", "jobqueue_job_id", "UNIQUE KEY", "id"},
     {"jobqueue_job", "jobqueue_job_unique", "UNIQUE KEY", "queue, unique_key, key_state"},
     {"jobqueue_job", "jobqueue_job_state", "KEY",
-     "state_or_worker, queue, ranking, available_at, seq"},
+     "state_or_worker, queue, block_key, ranking, available_at, seq"},
     {"jobqueue_job", "jobqueue_job_due", "KEY", "due, seq"},
     {"jobqueue_job", "jobqueue_job_queue", "KEY", "queue, died_at, seq"},
     {"jobqueue_worker", "PRIMARY", "PRIMARY KEY", "worker"},
@@ -144,6 +144,10 @@ static const struct {
     {"jobqueue_capacity", "PRIMARY", "PRIMARY KEY", "queue"},
     {"jobqueue_size_delta", "jobqueue_size_delta_queue", "KEY", "queue, added"},
     {"jobqueue_metric", "PRIMARY", "PRIMARY KEY", "queue, minute, slot"},
+    {"jobqueue_coordinator", "PRIMARY", "PRIMARY KEY", "queue"},
+    {"jobqueue_kv", "PRIMARY", "PRIMARY KEY", "queue, name"},
+    {"jobqueue_journal", "PRIMARY", "PRIMARY KEY", "seq"},
+    {"jobqueue_journal", "jobqueue_journal_queue", "KEY", "queue, arrival_group, seq"},
 };
 
 static int check_tables_exist(mysql_store *store, jobq_diagnose_params *report, bool *all_exist_out)

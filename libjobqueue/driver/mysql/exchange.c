@@ -42,6 +42,10 @@ static int settle_and_reserve(mysql_store *store, const exchange_call *call, mys
                              ARGS(int_arg(status->worker), bytes_arg(jobq__running_bytes(x))));
     x->running_stored = rc == 0 && x->running_count && store->matched_rows > 0;
     rc = rc ? rc : jobq__mysql_settle(store, x, status, call->one_by_one);
+    /* The status was read before the settlements. */
+    for (size_t i = 0; x->status && i < x->queue_count && rc == 0; i++)
+        if (jobq__mysql_journal_is_pending(store, x->queues[i]))
+            mark_due(&x->status[i], status->now_ms);
     return rc == 0 && wants_jobs(x) ? jobq__mysql_reserve(store, x, status) : rc;
 }
 
@@ -50,8 +54,8 @@ static int run_slow_path(mysql_store *store, exchange_call *call, mysql_status *
     jobq_exchange *x = call->x;
     const bool must_write = jobq__exchange_must_persist(x);
     /* With nothing to write, check for ready jobs before starting a transaction. */
-    const size_t queues_to_check = !must_write && wants_jobs(x) ? x->queue_count : 0;
-    int rc = jobq__mysql_read_status(store, x->worker, x->queues, queues_to_check, status);
+    const bool check_ready = !must_write && wants_jobs(x);
+    int rc = jobq__mysql_read_status(store, x, check_ready, status);
 
     store->reserved_count = 0;
     if (rc == 0 && (must_write || status->any_ready))
@@ -61,7 +65,7 @@ static int run_slow_path(mysql_store *store, exchange_call *call, mysql_status *
         call->one_by_one = true;
         rc = settle_and_reserve(store, call, status);
     }
-    if (queues_to_check && !status->any_ready)
+    if (check_ready && !status->any_ready)
         x->exhausted = true;
     return rc;
 }
@@ -119,15 +123,14 @@ static int check_skipped_locked(mysql_store *store, const exchange_call *call,
     jobq_exchange *x = call->x;
     const bool is_empty = !has_reserved_jobs(call);
     const bool any_due = status->next_due && status->next_due <= status->now_ms;
-    int64_t due_in_ms, control_version;
-    int rc = status->any_ready;
+    mysql_poll found = {.any_ready = status->any_ready};
+    int rc = 0;
 
     if (is_empty && x->want_skipped_locked && !status->ready_checked)
-        rc =
-            jobq__mysql_poll_queues(store, x->queues, x->queue_count, &due_in_ms, &control_version);
+        rc = jobq__mysql_poll_queues(store, x->queues, x->queue_count, &found);
     if (rc < 0)
         return rc;
-    x->skipped_locked = is_empty && rc > 0;
+    x->skipped_locked = is_empty && found.any_ready;
     x->exhausted &= !x->skipped_locked;
     store->contended = x->skipped_locked || (is_empty && any_due);
     return 0;

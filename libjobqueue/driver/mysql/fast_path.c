@@ -11,9 +11,9 @@
 enum { MAX_QUEUES = 8 };
 
 /* The only outcome that the statement can store is the deletion of a completed job. It cannot
- * retain the job (keep_ms) or push the job for a `failed` callback (failure_hook). It also reserves
- * at most FAST_PATH_MAX_JOBS, so it is not used if the previous exchange reserved that many or more
- * (reserved_count). */
+ * retain the job (keep_ms) or push the job for a `failed` callback (failure_hook), and it does
+ * not write to the coordinator's journal. It also reserves at most FAST_PATH_MAX_JOBS, so it is not
+ * used if the previous exchange reserved that many or more (reserved_count). */
 bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange *x)
 {
     if (!store->supports_compound || store->reserved_count >= FAST_PATH_MAX_JOBS ||
@@ -21,13 +21,13 @@ bool jobq__mysql_can_use_fast_path(const mysql_store *store, const jobq_exchange
         return false;
     for (size_t i = 0; i < x->settle_count; i++)
         if (x->settle[i].op != JOBQ_OP_DONE || x->settle[i].keep_ms > 0 ||
-            x->settle[i].failure_hook)
+            x->settle[i].failure_hook || uses_journal(&x->settle[i]))
             return false;
     return true;
 }
 
 static int send_statement(mysql_store *store, const reservation *r, size_t max_jobs,
-                          jobq__sql_rows **rows_out)
+                          jobq_slice queue_list, jobq__sql_rows **rows_out)
 {
     static const int64_t queue_indexes[MAX_QUEUES] = {0, 1, 2, 3, 4, 5, 6, 7};
     const jobq_exchange *x = r->x;
@@ -40,8 +40,8 @@ static int send_statement(mysql_store *store, const reservation *r, size_t max_j
                      int_list_arg(queue_indexes, queue_count), int_arg((int64_t)max_jobs),
                      int_arg(x->want_bytes ? (int64_t)x->want_bytes : INT64_MAX),
                      int_arg(r->nonce_base), bytes_arg(jobq__running_bytes(x)),
-                     int_list_arg(seqs, x->settle_count), int_list_arg(nonces, x->settle_count),
-                     int_arg((int64_t)x->settle_count)),
+                     bytes_arg(queue_list), int_list_arg(seqs, x->settle_count),
+                     int_list_arg(nonces, x->settle_count), int_arg((int64_t)x->settle_count)),
         .repeat = queue_count};
 
     for (size_t i = 0; i < x->settle_count; i++) {
@@ -79,9 +79,12 @@ static int read_jobs(jobq__sql_rows *rows, reservation *r)
 /* Returns SQL_FAST_PATH_* or an error. */
 static int run_statement(mysql_store *store, reservation *r, size_t max_jobs)
 {
-    jobq__sql_rows *rows;
-    int rc = send_statement(store, r, max_jobs, &rows), result;
+    enum { RESULT, STATUS };
+    jobq__sql_rows *rows = NULL;
+    jobq_slice queue_list;
+    int rc = jobq__mysql_status_queue_list(store, r->x, &queue_list), result;
 
+    rc = rc ? rc : send_statement(store, r, max_jobs, queue_list, &rows);
     /* Result sets of jobs come first. The last one has fewer columns and holds the status. */
     while (rc > 0 && jobq__mysql_column_count(rows) > JOB_COLUMN_COUNT) {
         rc = read_jobs(rows, r);
@@ -89,8 +92,8 @@ static int run_statement(mysql_store *store, reservation *r, size_t max_jobs)
     }
     if (rc <= 0 || !rows->next(rows))
         return rc < 0 ? rc : jobq__mysql_missing_result_error();
-    jobq__mysql_read_status_row(rows, max_jobs > 0, r->status);
-    result = (int)rows->integer(rows, MYSQL_STATUS_COLUMNS);
+    result = (int)rows->integer(rows, RESULT);
+    jobq__mysql_read_status_rows(rows, STATUS, r->x, max_jobs > 0, r->status);
     rc = jobq__mysql_next_result(store, rows);
     if (rc >= 0)
         return result;

@@ -2,13 +2,15 @@
  *
  * Finds and lists jobs without reserving them.
  */
+#include <jobqueue/inspect.h>
+
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/list.sql.inc"
 
 /* The two forms of a listing, indexed by jobq_list_params.keys_only. */
 #define PAGE_QUERIES(from) SQL_PAGE_SELECT " " from, SQL_PAGE_SELECT_WITHOUT_PAYLOAD " " from
 
-enum { DEAD_IN_ALL_QUEUES = JOBQ__SQL_DEAD + 1 };
+enum { DEAD_IN_ALL_QUEUES = JOBQ_STATES, BLOCKED_IN_GROUP };
 
 static const char *const page_queries[][2] = {
     [JOBQ__SQL_READY] = {PAGE_QUERIES(SQL_PAGE_FROM_READY)},
@@ -16,6 +18,8 @@ static const char *const page_queries[][2] = {
     [JOBQ__SQL_RESERVED] = {PAGE_QUERIES(SQL_PAGE_FROM_RESERVED)},
     [JOBQ__SQL_DONE] = {PAGE_QUERIES(SQL_PAGE_FROM_DONE)},
     [JOBQ__SQL_DEAD] = {PAGE_QUERIES(SQL_PAGE_FROM_DEAD)},
+    [JOBQ_BLOCKED] = {PAGE_QUERIES(SQL_PAGE_FROM_BLOCKED)},
+    [BLOCKED_IN_GROUP] = {PAGE_QUERIES(SQL_PAGE_FROM_BLOCKED_IN_GROUP)},
     [DEAD_IN_ALL_QUEUES] = {PAGE_QUERIES(SQL_PAGE_FROM_DEAD_IN_ALL_QUEUES)},
 };
 
@@ -41,19 +45,27 @@ int jobq__mysql_find(void *handle, jobq_slice queue, jobq_slice id, jobq_batch *
                                      &(find_call){id, queue, out});
 }
 
+static int choose_listing(const jobq_list_params *params)
+{
+    if (params->state == JOBQ__SQL_DEAD && !params->queue.p)
+        return DEAD_IN_ALL_QUEUES;
+    return params->state == JOBQ_BLOCKED && params->group.p ? BLOCKED_IN_GROUP : params->state;
+}
+
 static int list(mysql_store *store, void *context)
 {
     jobq_list_params *params = context;
-    const int listing =
-        params->state == JOBQ__SQL_DEAD && !params->queue.p ? DEAD_IN_ALL_QUEUES : params->state;
+    const int listing = choose_listing(params);
+    const jobq_slice after_group = jobq__sql_cursor_group(params->after);
     jobq__sql_sort_key after;
     jobq__sql_rows *rows;
     int rc = jobq__sql_begin_page(params, &after);
-    const mysql_arg *args = ARGS(int_arg(store->server_start_ms), bytes_arg(params->queue),
-                                 int_arg((int64_t)params->limit + 1 /* reveals a next page */),
-                                 int_arg(after.rank), int_arg(after.time), int_arg(after.seq),
-                                 bytes_arg(params->name), int_arg(params->reason),
-                                 int_arg(params->older_than_ms > 0 ? params->older_than_ms : 0));
+    const mysql_arg *args = ARGS(
+        int_arg(store->server_start_ms), bytes_arg(params->queue),
+        int_arg((int64_t)params->limit + 1 /* reveals a next page */), int_arg(after.rank),
+        int_arg(after.time), int_arg(after.seq), bytes_arg(params->name), int_arg(params->reason),
+        int_arg(params->older_than_ms > 0 ? params->older_than_ms : 0),
+        bytes_arg(after_group.p ? after_group : jobq__slice("", 0)), bytes_arg(params->group));
 
     rc = rc ? rc : jobq__mysql_select(store, page_queries[listing][params->keys_only], args, &rows);
     return rc ? rc : jobq__sql_read_page(rows, params);

@@ -17,18 +17,44 @@ enum { REPAIR_EVERY_US = 5000000, MAX_OWNERLESS_JOBS = 100 };
 typedef struct {
     const char *lock, *changes[2];
     bool changes_jobs; /* whether the rows count towards jobq_maintenance.handled */
+    /* Reports the change in the coordinator's journal, for the rows that `lock` has marked. */
+    int (*journal)(mysql_store *store, const int64_t *seqs, size_t count);
 } maintenance_step;
 
-static const maintenance_step promote_due = {SQL_DUE_JOBS_LOCK, {SQL_DUE_JOBS_PROMOTE}, true};
-static const maintenance_step purge_done = {SQL_EXPIRED_DONE_LOCK, {SQL_JOBS_DELETE}, true};
-static const maintenance_step purge_dead = {
-    SQL_EXPIRIES_LOCK, {SQL_EXPIRED_DEAD_DELETE, SQL_EXPIRIES_DELETE}, true};
+static const maintenance_step promote_due = {
+    SQL_DUE_JOBS_LOCK, {SQL_DUE_JOBS_PROMOTE}, true, jobq__mysql_journal_promotions};
+static const maintenance_step purge_done = {SQL_EXPIRED_DONE_LOCK, {SQL_JOBS_DELETE}, true, NULL};
+static const maintenance_step purge_dead = {SQL_EXPIRIES_LOCK,
+                                            {SQL_EXPIRED_DEAD_DELETE, SQL_EXPIRIES_DELETE},
+                                            true,
+                                            jobq__mysql_journal_expiries};
 static const maintenance_step purge_workers = {
-    SQL_OLD_WORKERS_LOCK, {SQL_OLD_WORKERS_DELETE}, false};
+    SQL_OLD_WORKERS_LOCK, {SQL_OLD_WORKERS_DELETE}, false, NULL};
 
 static size_t remaining_limit(const jobq_maintenance *m)
 {
     return (m->limit < MYSQL_MAX_BATCH ? m->limit : MYSQL_MAX_BATCH) - m->handled;
+}
+
+/* Returns the number of rows. */
+static int lock_rows(mysql_store *store, const maintenance_step *step, int64_t now_ms, size_t limit,
+                     int64_t *keys)
+{
+    enum { KEY, USES_JOURNAL };
+    int64_t marked[MYSQL_MAX_BATCH];
+    size_t count = 0, marked_count = 0;
+    jobq__sql_rows *rows;
+    int rc = jobq__mysql_select(store, step->lock, ARGS(int_arg(now_ms), int_arg((int64_t)limit)),
+                                &rows);
+
+    for (; rc == 0 && count < limit && rows->next(rows); count++) {
+        keys[count] = rows->integer(rows, KEY);
+        if (rows->integer(rows, USES_JOURNAL))
+            marked[marked_count++] = keys[count];
+    }
+    if (rc == 0 && marked_count && step->journal)
+        rc = step->journal(store, marked, marked_count);
+    return rc ? rc : (int)count;
 }
 
 static int run_step(mysql_store *store, jobq_maintenance *m, const maintenance_step *step)
@@ -40,8 +66,7 @@ static int run_step(mysql_store *store, jobq_maintenance *m, const maintenance_s
 
     if (rc < 0 || limit == 0)
         return rc;
-    count =
-        jobq__mysql_select_ints(store, step->lock, ARGS(now, int_arg((int64_t)limit)), keys, limit);
+    count = lock_rows(store, step, m->now_ms, limit, keys);
     if (count < 0)
         return count;
     for (int i = 0; i < 2 && step->changes[i] && count > 0 && rc == 0; i++)
@@ -171,7 +196,8 @@ static int read_next_due(mysql_store *store, jobq_maintenance *m)
 {
     mysql_status status;
     /* An empty worker id excludes no worker from the lease expiry times. */
-    const int rc = jobq__mysql_read_status(store, jobq__slice("", 0), NULL, 0, &status);
+    const int rc = jobq__mysql_read_status(store, &(jobq_exchange){.worker = {"", 0}},
+                                           /* check_ready */ false, &status);
 
     if (rc < 0)
         return rc;

@@ -7,7 +7,8 @@
  * Terms used below: an exchange is one store call that settles a worker's finished jobs (records
  * their outcomes) and reserves new ones. A rescued job is one that became ready again because its
  * worker's lease expired. A successor is a job that waits for a reserved job to release its unique
- * key. The control version is a counter of pauses, restarts and cancel requests.
+ * key. The control version is a counter of pauses, restarts and cancel requests. A blocked job
+ * waits for the coordinator, which reads the journal (doc/internals/coordination.md).
  */
 #ifndef JOBQ_DRIVER_MYSQL_H
 #define JOBQ_DRIVER_MYSQL_H
@@ -19,6 +20,8 @@
 #include "util/error.h"
 
 enum { MYSQL_MAX_BATCH = 1024, MYSQL_SCAN_START_COUNT = 4 };
+/* The number of the coordinator's keys in one statement, which thus stays below 256 KiB. */
+enum { MYSQL_KEYS_PER_QUERY = 256 };
 
 typedef struct {
     size_t length;
@@ -68,8 +71,10 @@ struct mysql_store {
     bool should_retry;   /* the last error is transient, such as a deadlock */
     bool was_connected;  /* the connection was already open when the attempt began */
     bool in_transaction;
+    bool is_short;       /* the transaction was started by jobq__mysql_begin_short */
     bool in_doubt;       /* if the connection breaks now, the write may have happened */
     bool report_unknown; /* report a write that is in doubt as JOBQ_EUNKNOWN */
+    jobq__buf journal;   /* the entries that the transaction will write (journal.c) */
 
     /* Reserving and polling. */
     size_t reserved_count; /* by the last exchange */
@@ -116,6 +121,10 @@ static inline int64_t saturating_increment(int64_t value)
 
 /* ---- connect.c, operation.c, server.c -------------------------------------------------------- */
 
+/* The server closes a session that is silent for this long, which releases the row locks of a
+ * client that vanished in a transaction. */
+enum { MYSQL_SERVER_IDLE_S = 300 };
+
 /* Connects, unless the current connection is still usable. */
 int jobq__mysql_connect(mysql_store *store);
 void jobq__mysql_disconnect(mysql_store *store);
@@ -139,7 +148,10 @@ int jobq__mysql_run_query_operation(mysql_store *store, const char *sql, const m
 /* Allows another read_timeout, for operations that execute many statements. */
 void jobq__mysql_restart_deadline(mysql_store *store);
 int jobq__mysql_begin(mysql_store *store); /* does nothing if a transaction is open */
-int jobq__mysql_commit(mysql_store *store);
+/* Starts a transaction that the server rolls back if this process is silent for a few seconds. Use
+ * it for locks that a whole queue depends on, so that a frozen process cannot keep them. */
+int jobq__mysql_begin_short(mysql_store *store);
+int jobq__mysql_commit(mysql_store *store); /* writes the pending journal entries first */
 void jobq__mysql_roll_back(mysql_store *store);
 
 int jobq__mysql_check_server_version(const char *version);
@@ -151,7 +163,7 @@ int jobq__mysql_kill_abandoned_session(mysql_store *store);
 
 /* ---- schema.c -------------------------------------------------------------------------------- */
 
-enum { MYSQL_SCHEMA_VERSION = 1, MYSQL_TABLE_COUNT = 8 };
+enum { MYSQL_SCHEMA_VERSION = 1, MYSQL_TABLE_COUNT = 11 };
 #define PROCEDURES_MISSING \
     "the stored procedures for transactional statements (jobqueue_push, jobqueue_done) are missing"
 #define PROCEDURES_ADVICE \
@@ -168,7 +180,7 @@ int jobq__mysql_create_routines(mysql_store *store); /* as far as the user's pri
 /* ---- push.c, unique.c, capacity.c, user_statement.c ------------------------------------------ */
 
 /* Fills in the parameters of the insert_* queries. */
-enum { MYSQL_JOB_ARG_COUNT = 11 };
+enum { MYSQL_JOB_ARG_COUNT = 13 };
 void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql_arg *args);
 /* Handles a failed INSERT. If it failed because the cached capacities were stale, reloads them and
  * marks the operation for a retry. Returns the error. */
@@ -200,6 +212,18 @@ typedef struct {
     int64_t added;         /* jobs added by this push */
     bool needs_compaction; /* the queue's size deltas (capacity.c) should be compacted */
 } mysql_quota;
+typedef struct {
+    jobq_push *items;
+    size_t count;
+    bool fail_if_oversized; /* an oversized job is an error, and not just that item's result */
+    mysql_quota *quotas;    /* one for each queue in the batch that has a capacity */
+    size_t quota_count;
+} mysql_push_batch;
+/* Stores the jobs, in the current transaction if there is one. After the operation, pass its result
+ * to jobq__mysql_end_push, which frees the quotas. */
+int jobq__mysql_push_batch(mysql_store *store, mysql_push_batch *batch);
+void jobq__mysql_end_push(mysql_store *store, mysql_push_batch *batch, int rc);
+
 bool jobq__mysql_is_limited(const mysql_store *store, jobq_slice queue);
 int jobq__mysql_load_capacities(mysql_store *store);
 void jobq__mysql_clear_capacities(mysql_store *store);
@@ -210,6 +234,44 @@ int jobq__mysql_add_size_delta(mysql_store *store, const mysql_quota *quota);
 /* These run as separate operations. Compaction is only an optimization, so errors are ignored. */
 void jobq__mysql_compact_deltas(mysql_store *store, jobq_slice queue);
 void jobq__mysql_compact_all_deltas(mysql_store *store);
+
+/* ---- journal.c ------------------------------------------------------------------------------- */
+
+/* What the journal needs to know about a job. The slices are in store->scratch. */
+typedef struct {
+    jobq_slice queue, id, group, header;
+    uint8_t admission;
+    bool journaled;
+} mysql_journal_job;
+/* Reads the fragment journal_columns, which starts at the column `first`. */
+int jobq__mysql_read_journal_job(mysql_store *store, const jobq__sql_rows *row, int first,
+                                 mysql_journal_job *out);
+
+/* These add entries to the current transaction. The slices must stay valid until its commit, which
+ * also reports a failed allocation. The job's row must be locked. */
+void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_entry entry);
+/* `change` has the job's new admission flags and any event, reason and data. Adds nothing if the
+ * coordinator does not need to know about the change. Updates job->admission. */
+void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
+                                jobq_journal_entry change);
+void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slice group);
+/* Reports that the fragment make_available was applied to the job and did not delay it. */
+void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job);
+/* Reports the arrival of those jobs that are blocked now. This costs a query, and is for changes
+ * whose outcome depends on the server's clock. */
+int jobq__mysql_journal_if_blocked(mysql_store *store, const jobq_slice *ids, size_t count);
+/* These lock the jobs and report what the caller is about to do: make due jobs available, or delete
+ * dead jobs whose retention has ended. */
+int jobq__mysql_journal_promotions(mysql_store *store, const int64_t *seqs, size_t count);
+int jobq__mysql_journal_expiries(mysql_store *store, const int64_t *seqs, size_t count);
+
+bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue);
+int jobq__mysql_flush_journal(mysql_store *store);
+int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *r);
+int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *c);
+/* Fails an operation in such a way that it is repeated, because data that it was reading has been
+ * deleted. */
+int jobq__mysql_repeat_read(mysql_store *store);
 
 /* ---- status.c, lease.c, history.c, wait.c ---------------------------------------------------- */
 
@@ -225,14 +287,29 @@ typedef struct {
     int64_t next_lease_expiry; /* earliest lease expiry of another worker; 0 = none */
     int64_t control_version;
 } mysql_status;
-int jobq__mysql_read_status(mysql_store *store, jobq_slice worker, const jobq_slice *queues,
-                            size_t queue_count, mysql_status *out);
-enum { MYSQL_STATUS_COLUMNS = 10 };
-void jobq__mysql_read_status_row(const jobq__sql_rows *row, bool ready_checked, mysql_status *out);
-/* Returns 1 if one of the queues has a ready job. *due_in_ms_out receives the time until the next
- * delayed job is due, or -1. */
+/* Uses the exchange's worker and queues, and also fills in x->status. */
+int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *x, bool check_ready,
+                            mysql_status *out);
+/* Reads the status and x->status from a result that is at its first row. The status starts at the
+ * column `first`. */
+void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *x,
+                                  bool ready_checked, mysql_status *out);
+/* Sets the parameter :queue_list, to NULL if the exchange does not ask for x->status. */
+int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *x, jobq_slice *list_out);
+
+typedef struct {
+    bool any_ready, any_needs_round;
+    int64_t due_in_ms; /* of the next delayed job, -1 = none */
+    int64_t control_version;
+} mysql_poll;
 int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t queue_count,
-                            int64_t *due_in_ms_out, int64_t *control_version_out);
+                            mysql_poll *out);
+
+/* Makes the status say that the coordinator has work now. */
+static inline void mark_due(jobq_queue_status *status, int64_t now_ms)
+{
+    keep_earliest(&status->due_at_ms, now_ms);
+}
 
 /* Creates the worker's record, or restarts its lease if it has expired. */
 int jobq__mysql_ensure_worker(mysql_store *store, jobq_slice id, int64_t lease_ms,
@@ -274,6 +351,8 @@ int jobq__mysql_add_metrics(void *handle, const jobq_metrics_record *records, si
 int jobq__mysql_read_metrics(void *handle, jobq_read_metrics_params *params);
 int jobq__mysql_audit(void *handle, jobq_audit *params);
 int jobq__mysql_diagnose(void *handle, jobq_diagnose_params *report);
+int jobq__mysql_kv_read(void *handle, jobq_kv_read *r);
+int jobq__mysql_kv_commit(void *handle, jobq_kv_commit *c);
 int jobq__mysql_execute_fenced(void *handle, jobq_fenced_params *params);
 int jobq__mysql_tx_statement(void *handle, jobq_tx_params *params);
 int jobq__mysql_now(void *handle, int64_t *now_ms_out);

@@ -2,13 +2,15 @@
  *
  * Transactions, and the retry loop around every operation of the driver.
  */
+#include <stdio.h>
 #include <time.h>
 
 #include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/schema.sql.inc"
 #include "util/clock.h"
 #include "util/rng.h"
 
-enum { MAX_RETRIES = 12 };
+enum { MAX_RETRIES = 12, SHORT_TRANSACTION_IDLE_S = 3 };
 
 int jobq__mysql_begin(mysql_store *store)
 {
@@ -18,12 +20,35 @@ int jobq__mysql_begin(mysql_store *store)
     return rc;
 }
 
-int jobq__mysql_commit(mysql_store *store)
+int jobq__mysql_begin_short(mysql_store *store)
 {
+    char sql[sizeof(SQL_SHORT_TRANSACTION_BEGIN) + 16];
+
+    snprintf(sql, sizeof(sql), SQL_SHORT_TRANSACTION_BEGIN, SHORT_TRANSACTION_IDLE_S);
+    store->in_transaction = store->is_short = true; /* a rollback restores the session */
+    return jobq__mysql_query(store, sql);
+}
+
+/* Commits whatever was not rolled back, and restores the session's settings. */
+static int end_short_transaction(mysql_store *store)
+{
+    char sql[sizeof(SQL_SHORT_TRANSACTION_COMMIT) + 16];
     int rc;
 
+    snprintf(sql, sizeof(sql), SQL_SHORT_TRANSACTION_COMMIT, MYSQL_SERVER_IDLE_S);
+    rc = jobq__mysql_query(store, sql);
+    store->is_short = rc < 0;
+    return rc;
+}
+
+int jobq__mysql_commit(mysql_store *store)
+{
+    int rc = jobq__mysql_flush_journal(store);
+
+    if (rc < 0)
+        return rc;
     store->in_doubt = true;
-    rc = jobq__mysql_query(store, "COMMIT");
+    rc = store->is_short ? end_short_transaction(store) : jobq__mysql_query(store, "COMMIT");
     store->in_doubt = false;
     store->in_transaction = rc < 0;
     return rc;
@@ -35,6 +60,7 @@ void jobq__mysql_roll_back(mysql_store *store)
     const bool should_retry = store->should_retry;
     struct jobq_error saved;
 
+    jobq__buf_free(&store->journal);
     if (!store->in_transaction)
         return;
     store->in_transaction = false;
@@ -43,7 +69,8 @@ void jobq__mysql_roll_back(mysql_store *store)
     if (store->broken)
         return;
     jobq__error_save(&saved);
-    if (jobq__mysql_query(store, "ROLLBACK") < 0)
+    if (jobq__mysql_query(store, "ROLLBACK") < 0 ||
+        (store->is_short && end_short_transaction(store) < 0))
         store->broken = true;
     jobq__error_restore(&saved);
     store->should_retry = should_retry;

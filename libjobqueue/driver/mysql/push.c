@@ -17,27 +17,18 @@
 #include "util/clock.h"
 
 enum {
-    MAX_ROWS_WITHOUT_BULK = 256,
-    MAX_STATEMENT_BYTES = 4 << 20,
     MAX_HEADROOM_BYTES = 256 << 10,
     ROW_OVERHEAD_BYTES = 512,
     MAX_CONFLICT_ATTEMPTS = 5,
     VALIDATE_EVERY_US = 10000
 };
 
-typedef struct {
-    jobq_push *items;
-    size_t count;
-    mysql_quota *quotas; /* one for each queue in the batch that has a capacity */
-    size_t quota_count;
-} push_batch;
-
 /* ---- splitting a batch into statements ------------------------------------------------------- */
 
 static int64_t job_bytes(const jobq_push *item)
 {
     return (int64_t)(item->id.n + item->queue.n + item->name.n + item->unique.n + item->header.n +
-                     item->body.n + ROW_OVERHEAD_BYTES);
+                     item->body.n + item->group.n + ROW_OVERHEAD_BYTES);
 }
 
 /* Leaves headroom below max_allowed_packet for the error and history that a job may get later. */
@@ -46,7 +37,7 @@ int64_t jobq__mysql_max_job_bytes(int64_t max_packet)
     return max_packet - (max_packet / 4 < MAX_HEADROOM_BYTES ? max_packet / 4 : MAX_HEADROOM_BYTES);
 }
 
-static mysql_quota *find_quota(const push_batch *batch, jobq_slice queue)
+static mysql_quota *find_quota(const mysql_push_batch *batch, jobq_slice queue)
 {
     for (size_t i = 0; i < batch->quota_count; i++)
         if (jobq__slice_equal(batch->quotas[i].queue, queue))
@@ -59,31 +50,29 @@ static bool is_replacing(const jobq_push *item)
     return item->on_duplicate == JOBQ_DUPLICATE_REPLACE && item->unique.p;
 }
 
-static bool needs_single_push(const push_batch *batch, size_t index)
+static bool needs_single_push(const mysql_push_batch *batch, size_t index)
 {
     const jobq_push *item = &batch->items[index];
     const mysql_quota *quota = find_quota(batch, item->queue);
 
     return item->guard || is_replacing(item) ||
-           (quota && quota->remaining < (int64_t)(batch->count - index));
+           (quota && !item->ignore_capacity && quota->remaining < (int64_t)(batch->count - index));
 }
 
-/* The number of items in the INSERT that starts at `first`. Without bulk execution it is rounded
- * down to a power of four, to limit the number of prepared statements. */
-static size_t chunk_size(const mysql_store *store, const push_batch *batch, size_t first)
+/* The number of items in the INSERT that starts at `first`. */
+static size_t chunk_size(const mysql_store *store, const mysql_push_batch *batch, size_t first)
 {
-    const size_t max_rows = store->supports_bulk ? MYSQL_MAX_BATCH : MAX_ROWS_WITHOUT_BULK;
-    const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet);
+    const size_t max_rows = jobq__mysql_rows_per_insert(store, batch->count - first);
+    const int64_t max_bytes = jobq__mysql_max_statement_bytes(store);
     int64_t bytes = job_bytes(&batch->items[first]);
     size_t size = 1;
 
-    for (; first + size < batch->count && size < max_rows; size++) {
+    for (; size < max_rows; size++) {
         bytes += job_bytes(&batch->items[first + size]);
-        if (bytes > max_bytes || bytes > MAX_STATEMENT_BYTES ||
-            needs_single_push(batch, first + size))
+        if (bytes > max_bytes || needs_single_push(batch, first + size))
             break;
     }
-    return store->supports_bulk ? size : jobq__mysql_padded_length(size + 1) / 4;
+    return jobq__mysql_rows_per_insert(store, size);
 }
 
 /* ---- inserting ------------------------------------------------------------------------------- */
@@ -95,7 +84,8 @@ void jobq__mysql_job_args(const mysql_store *store, const jobq_push *item, mysql
                 int_arg(item->version), int_arg(JOBQ__TOP_PRIORITY - item->priority),
                 bytes_arg(item->unique), bytes_arg(item->header), bytes_arg(item->body),
                 int_arg(item->at_ms), int_arg(item->delay_ms > 0 ? item->delay_ms : 0),
-                int_arg(store->capacity_cache.version)),
+                int_arg(store->capacity_cache.version), bytes_arg(item->group),
+                int_arg(item->journaled)),
            MYSQL_JOB_ARG_COUNT * sizeof(*args));
 }
 
@@ -120,6 +110,35 @@ int jobq__mysql_handle_insert_error(mysql_store *store, int error)
     return error;
 }
 
+static const char *choose_insert(const jobq_push *items, size_t count, bool validate)
+{
+    const char *sql = validate ? SQL_INSERT_READY_VALIDATED : SQL_INSERT_READY;
+
+    for (size_t i = 0; i < count; i++) {
+        if (items[i].group.p || items[i].journaled)
+            return SQL_INSERT_COORDINATED;
+        if (items[i].at_ms > 0 || items[i].delay_ms > 0)
+            sql = validate ? SQL_INSERT_SCHEDULED_VALIDATED : SQL_INSERT_SCHEDULED;
+    }
+    return sql;
+}
+
+/* Reports the inserted jobs that are blocked. Only the server knows whether an absolute due time
+ * has passed. */
+static int journal_arrivals(mysql_store *store, const jobq_push *items, size_t count)
+{
+    jobq_slice timed_ids[MYSQL_MAX_BATCH];
+    size_t timed_count = 0;
+
+    for (size_t i = 0; i < count; i++) {
+        if (items[i].group.p && items[i].at_ms > 0)
+            timed_ids[timed_count++] = items[i].id;
+        else if (items[i].group.p && items[i].delay_ms <= 0)
+            jobq__mysql_journal_arrival(store, items[i].queue, items[i].group);
+    }
+    return timed_count ? jobq__mysql_journal_if_blocked(store, timed_ids, timed_count) : 0;
+}
+
 /* Stores all of the items or none. Returns JOBQ_EEXISTS if an id or a unique key is in use. */
 static int insert(mysql_store *store, jobq_push *items, size_t count)
 {
@@ -128,7 +147,7 @@ static int insert(mysql_store *store, jobq_push *items, size_t count)
         count > 1 || now_us - store->capacity_cache.validated_us > VALIDATE_EVERY_US;
     mysql_arg single_row[MYSQL_JOB_ARG_COUNT];
     mysql_arg *args = count == 1 ? single_row : jobq__alloc(count * sizeof(single_row));
-    mysql_call call = {.sql = validate ? SQL_INSERT_READY_VALIDATED : SQL_INSERT_READY,
+    mysql_call call = {.sql = choose_insert(items, count, validate),
                        .args = args,
                        .repeat = count,
                        .row_size = MYSQL_JOB_ARG_COUNT,
@@ -137,11 +156,8 @@ static int insert(mysql_store *store, jobq_push *items, size_t count)
 
     if (!args)
         return jobq__error_nomem();
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count; i++)
         jobq__mysql_job_args(store, &items[i], args + i * MYSQL_JOB_ARG_COUNT);
-        if (items[i].at_ms > 0 || items[i].delay_ms > 0)
-            call.sql = validate ? SQL_INSERT_SCHEDULED_VALIDATED : SQL_INSERT_SCHEDULED;
-    }
     /* Outside a transaction the INSERT commits by itself, so a lost reply leaves it in doubt. */
     store->in_doubt = !store->in_transaction;
     rc = jobq__mysql_run_call(store, &call);
@@ -154,21 +170,35 @@ static int insert(mysql_store *store, jobq_push *items, size_t count)
         store->capacity_cache.validated_us = now_us;
     for (size_t i = 0; i < count; i++)
         items[i].result = JOBQ__SQL_PUSH_STORED;
-    return 0;
+    return journal_arrivals(store, items, count);
 }
 
 /* ---- conflicts ------------------------------------------------------------------------------- */
 
+/* Leaves no transaction open that it has started, because a guard may still have to choose the
+ * isolation level of the push. */
+static int delete_expired_job(mysql_store *store, int64_t seq, bool uses_journal)
+{
+    const bool own_transaction = uses_journal && !store->in_transaction;
+    int rc = own_transaction ? jobq__mysql_begin(store) : 0;
+
+    if (rc == 0 && uses_journal)
+        rc = jobq__mysql_journal_expiries(store, &seq, 1);
+    rc = rc ? rc : jobq__mysql_run(store, SQL_EXPIRED_JOB_DELETE, ARGS(int_arg(seq)));
+    return rc == 0 && own_transaction ? jobq__mysql_commit(store) : rc;
+}
+
 int jobq__mysql_check_duplicate_id(mysql_store *store, jobq_push *item)
 {
-    int64_t expired_seq = 0;
-    const int rc =
-        jobq__mysql_select_ints(store, SQL_ID_LOOKUP, ARGS(bytes_arg(item->id)), &expired_seq, 1);
+    enum { EXPIRED_SEQ, USES_JOURNAL };
+    jobq__sql_rows *row;
+    const int rc = jobq__mysql_select_row(store, SQL_ID_LOOKUP, ARGS(bytes_arg(item->id)), &row);
 
     if (rc <= 0)
         return rc;
-    if (expired_seq)
-        return jobq__mysql_run(store, SQL_EXPIRED_JOB_DELETE, ARGS(int_arg(expired_seq)));
+    if (row->integer(row, EXPIRED_SEQ))
+        return delete_expired_job(store, row->integer(row, EXPIRED_SEQ),
+                                  row->integer(row, USES_JOURNAL));
     item->result = JOBQ_EEXISTS;
     return 1;
 }
@@ -242,10 +272,10 @@ static int push_replacing(mysql_store *store, jobq_push *item, bool has_capacity
 /* Stores one item. If there are several reasons to reject it, its result is the first of these: its
  * id exists, its guard is false, its unique key is in use, the queue is full. Unless an error is
  * returned, item->result is set. */
-static int push_with_checks(mysql_store *store, const push_batch *batch, jobq_push *item)
+static int push_with_checks(mysql_store *store, const mysql_push_batch *batch, jobq_push *item)
 {
     const mysql_quota *quota = find_quota(batch, item->queue);
-    const bool has_capacity = !quota || quota->remaining > 0;
+    const bool has_capacity = !quota || quota->remaining > 0 || item->ignore_capacity;
     int rc;
 
     if (item->guard && item->result == JOBQ_EEXISTS)
@@ -269,7 +299,7 @@ static int push_with_checks(mysql_store *store, const push_batch *batch, jobq_pu
  * usually overwrites a waiting job, which adds nothing. If the job that owns the unique key is
  * reserved, the item is stored as a new job that waits for the key. That case is recognized by
  * key_owner being the item's own id. */
-static void count_against_quota(const push_batch *batch, const jobq_push *item)
+static void count_against_quota(const mysql_push_batch *batch, const jobq_push *item)
 {
     mysql_quota *quota = find_quota(batch, item->queue);
 
@@ -281,13 +311,13 @@ static void count_against_quota(const push_batch *batch, const jobq_push *item)
     }
 }
 
-/* In a batch, only this item is rejected. A push of a single job fails with a detailed message. */
-static int reject_oversized(const mysql_store *store, const push_batch *batch, jobq_push *item)
+static int reject_oversized(const mysql_store *store, const mysql_push_batch *batch,
+                            jobq_push *item)
 {
     const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet) - ROW_OVERHEAD_BYTES;
 
     item->result = JOBQ_ELIMIT;
-    if (batch->count > 1)
+    if (!batch->fail_if_oversized)
         return 0;
     return jobq__error_set_driver(JOBQ_ELIMIT, 0, "mysql", 0,
                                   "mysql: the payload has %zu bytes, but the server accepts at "
@@ -295,7 +325,7 @@ static int reject_oversized(const mysql_store *store, const push_batch *batch, j
                                   item->body.n, (long long)max_bytes, (long long)store->max_packet);
 }
 
-static int store_batch(mysql_store *store, const push_batch *batch)
+static int store_batch(mysql_store *store, const mysql_push_batch *batch)
 {
     int rc = 0;
 
@@ -321,7 +351,7 @@ static int store_batch(mysql_store *store, const push_batch *batch)
     return rc < 0 ? rc : 0;
 }
 
-static int add_quota(mysql_store *store, push_batch *batch, jobq_slice queue)
+static int add_quota(mysql_store *store, mysql_push_batch *batch, jobq_slice queue)
 {
     if (!jobq__mysql_is_limited(store, queue) || find_quota(batch, queue))
         return 0;
@@ -336,10 +366,9 @@ static int add_quota(mysql_store *store, push_batch *batch, jobq_slice queue)
 
 /* Capacities and the ids of guarded items are read before the transaction, because a transaction
  * with a guard is serializable and locks everything that it reads. */
-static int push(mysql_store *store, void *context)
+int jobq__mysql_push_batch(mysql_store *store, mysql_push_batch *batch)
 {
-    push_batch *batch = context;
-    bool has_guard = false;
+    bool has_guard = false, has_group = false;
     int rc = 0;
 
     batch->quota_count = 0;
@@ -348,6 +377,7 @@ static int push(mysql_store *store, void *context)
 
         item->result = JOBQ__SQL_PUSH_STORED;
         has_guard |= item->guard != NULL;
+        has_group |= item->group.p != NULL;
         if (item->guard && !item->fresh_id)
             rc = jobq__mysql_check_duplicate_id(store, item);
         rc = rc < 0 ? rc : add_quota(store, batch, item->queue);
@@ -355,7 +385,7 @@ static int push(mysql_store *store, void *context)
     /* The rows that a guard reads must not change until the job is stored. */
     if (rc == 0 && has_guard)
         rc = jobq__mysql_query(store, "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE");
-    if (rc == 0 && (batch->count > 1 || batch->quota_count > 0 || has_guard))
+    if (rc == 0 && (batch->count > 1 || batch->quota_count > 0 || has_guard || has_group))
         rc = jobq__mysql_begin(store);
     return rc ? rc : store_batch(store, batch);
 }
@@ -369,22 +399,33 @@ int jobq__mysql_push_failure_hook(mysql_store *store, const jobq_push *hook)
     if (!hook)
         return 0;
     item = *hook;
-    rc = store_batch(store, &(push_batch){.items = &item, .count = 1});
+    rc = store_batch(store,
+                     &(mysql_push_batch){.items = &item, .count = 1, .fail_if_oversized = true});
     if (rc == 0)
         jobq__error_clear(); /* a duplicate failure-hook job is not an error */
     return rc;
 }
 
-int jobq__mysql_push(void *handle, jobq_push *items, size_t count)
+void jobq__mysql_end_push(mysql_store *store, mysql_push_batch *batch, int rc)
 {
-    push_batch batch = {.items = items, .count = count};
-    const int rc = jobq__mysql_run_operation(handle, MYSQL_REPORT_UNKNOWN, push, &batch);
-
-    for (size_t i = 0; i < batch.quota_count && rc == 0; i++)
-        if (batch.quotas[i].needs_compaction)
-            jobq__mysql_compact_deltas(handle, batch.quotas[i].queue);
-    jobq__free(batch.quotas);
+    for (size_t i = 0; i < batch->quota_count && rc == 0; i++)
+        if (batch->quotas[i].needs_compaction)
+            jobq__mysql_compact_deltas(store, batch->quotas[i].queue);
+    jobq__free(batch->quotas);
     if (rc == 0)
         jobq__error_clear(); /* rejections are reported in the items' results */
+}
+
+static int push(mysql_store *store, void *batch)
+{
+    return jobq__mysql_push_batch(store, batch);
+}
+
+int jobq__mysql_push(void *handle, jobq_push *items, size_t count)
+{
+    mysql_push_batch batch = {.items = items, .count = count, .fail_if_oversized = count == 1};
+    const int rc = jobq__mysql_run_operation(handle, MYSQL_REPORT_UNKNOWN, push, &batch);
+
+    jobq__mysql_end_push(handle, &batch, rc);
     return rc;
 }

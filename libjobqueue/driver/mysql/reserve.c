@@ -53,6 +53,7 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
     if (!job || !row->copy(row, JOB_ID, out, &job->id) ||
         !row->copy(row, JOB_NAME, out, &job->name) ||
         !row->copy(row, JOB_UNIQUE_KEY, out, &job->unique) ||
+        !row->copy(row, JOB_GROUP, out, &job->group) ||
         !row->copy(row, JOB_HEADER, out, &job->header) ||
         !row->copy(row, JOB_BODY, out, &job->body))
         return jobq__error_nomem();
@@ -63,12 +64,15 @@ int jobq__mysql_add_reserved_job(reservation *r, const jobq__sql_rows *row, jobq
     job->available_at_ms = row->integer(row, JOB_AVAILABLE_AT);
     job->version = (int32_t)row->integer(row, JOB_VERSION);
     job->cancel = (uint8_t)row->integer(row, JOB_CANCEL);
+    job->admission = (uint8_t)row->integer(row, JOB_ADMISSION);
+    job->journaled = row->integer(row, JOB_JOURNALED);
     jobq__sql_read_counters(row, JOB_COUNTERS, job);
     /* The row was read before the UPDATE that increments the delivery count and the fence (a
      * delivery number that is never reset). */
     job->counters.deliveries = saturating_increment(job->counters.deliveries);
     job->fence = saturating_increment(job->fence);
-    job->token = jobq__sql_token(seq, job->fence, r->nonce_base + seq);
+    job->token = jobq__sql_token(seq, job->fence,
+                                 (r->nonce_base + seq) * (job->group.p || job->journaled ? -1 : 1));
     r->count++;
     r->bytes += (size_t)row->integer(row, JOB_BODY_SIZE);
     r->rescued_count += was_rescued;
@@ -160,6 +164,9 @@ static int merge_scans(reservation *r, chosen_jobs *chosen, jobq_slice queue, jo
             ready_count++;
             start->after = (jobq__sql_sort_key){JOBQ__TOP_PRIORITY - job->priority,
                                                 job->available_at_ms, chosen->seqs[r->count - 1]};
+            /* The coordinator may admit older jobs of a group in the same millisecond. */
+            if (job->admission)
+                start->after.seq = 0;
         }
         scan->has_row = scan->rows->next(scan->rows);
     }

@@ -6,7 +6,8 @@
  * one reservation by the job's primary key (seq) and a random number (nonce).
  *
  * If these statements match fewer rows than expected, the batch is rolled back and repeated one job
- * at a time, with the rows locked and each token checked.
+ * at a time, with the rows locked and each token checked. Settlements that write to the
+ * coordinator's journal always lock their rows, but adjacent ones of a kind share a statement.
  */
 #include <stdlib.h>
 
@@ -18,10 +19,12 @@ enum { MIN_JOBS_PER_RANGE = 64 }; /* each range costs a round trip */
 
 typedef struct {
     int64_t seq, nonce; /* the nonce is 0 once the job is settled */
-    /* Only for locked rows. `queue` and `key` are set only if the job has a successor (a job that
-     * waits for its unique key). */
+    /* Only for locked rows. `key` is set only if the job has a successor (a job that waits for its
+     * unique key). */
     int64_t worker;
-    jobq_slice history, queue, key;
+    jobq_slice history, key;
+    bool is_cancelled;
+    mysql_journal_job journal;
 } delivery;
 
 /* The working state of one batch. Each array has x->settle_count elements. */
@@ -31,6 +34,12 @@ typedef struct {
     delivery *deliveries; /* sorted by seq */
     size_t count;
     int64_t *seqs, *nonces;
+    /* A statement that is yet to be executed for the first `count` elements of `seqs`. */
+    struct {
+        const char *sql;
+        jobq_slice group;
+        size_t count;
+    } shared;
 } settle_batch;
 
 static int compare_seqs(const void *a, const void *b)
@@ -46,7 +55,8 @@ static int compare_seqs(const void *a, const void *b)
 static bool is_plain(const jobq_settlement *s)
 {
     return s->keep_ms <= 0 && !s->failure_hook &&
-           (s->op == JOBQ_OP_DONE || (s->op == JOBQ_OP_REQUEUE && !s->error.p && !s->history.p));
+           ((s->op == JOBQ_OP_DONE && !uses_journal(s)) ||
+            (s->op == JOBQ_OP_REQUEUE && !s->error.p && !s->history.p));
 }
 
 /* Returns the end of the consecutive range that starts at `first`. A repeated seq starts a new
@@ -123,7 +133,7 @@ static int settle_in_bulk(mysql_store *store, settle_batch *batch, int op)
  * batch->deliveries. */
 static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
 {
-    enum { SEQ, WORKER, NONCE, HISTORY, QUEUE, KEY };
+    enum { SEQ, WORKER, NONCE, HISTORY, KEY, CANCEL, JOURNAL_COLUMNS };
     jobq__sql_rows *rows;
     size_t count = 0;
     int rc;
@@ -142,8 +152,9 @@ static int lock_jobs(mysql_store *store, settle_batch *batch, bool all)
         job->seq = rows->integer(rows, SEQ);
         job->worker = rows->integer(rows, WORKER);
         job->nonce = rows->integer(rows, NONCE);
+        job->is_cancelled = rows->integer(rows, CANCEL);
         if (!rows->copy(rows, HISTORY, &store->scratch, &job->history) ||
-            !rows->copy(rows, QUEUE, &store->scratch, &job->queue) ||
+            jobq__mysql_read_journal_job(store, rows, JOURNAL_COLUMNS, &job->journal) < 0 ||
             !rows->copy(rows, KEY, &store->scratch, &job->key))
             return jobq__error_nomem();
     }
@@ -166,39 +177,118 @@ static int update_job(mysql_store *store, const jobq_settlement *s, int64_t seq,
         int_arg(s->keep_ms), int_arg(s->keep_tombstone), int_arg(s->reason), int_arg(s->delay_ms),
         int_arg(c->failures), int_arg(c->crashes), int_arg(c->releases), int_arg(c->stalls),
         int_arg(c->exceptions), int_arg(c->snoozes), int_arg(c->snoozed_since_ms));
-    const bool should_delete = s->op == JOBQ_OP_DONE && s->keep_ms <= 0;
 
-    rc = rc ? rc : jobq__mysql_run(store, should_delete ? SQL_JOB_DELETE : queries[s->op], args);
+    rc = rc ? rc : jobq__mysql_run(store, queries[s->op], args);
     if (rc == 0 && s->op == JOBQ_OP_DEAD && s->keep_ms > 0)
         rc = jobq__mysql_run(store, SQL_EXPIRY_ADD, args);
     return rc;
 }
 
-static int settle_one(mysql_store *store, const settle_batch *batch, jobq_settlement *s,
+static int run_shared_statement(mysql_store *store, settle_batch *batch)
+{
+    const size_t count = batch->shared.count;
+
+    batch->shared.count = 0;
+    if (count == 0)
+        return 0;
+    return jobq__mysql_run(store, batch->shared.sql,
+                           ARGS(int_list_arg(batch->seqs, count), bytes_arg(batch->shared.group)));
+}
+
+/* Returns the statement that can apply this settlement to many locked jobs, or NULL. */
+static const char *shared_statement(const jobq_settlement *s)
+{
+    /* The statement cache, too, identifies a statement by its address. */
+    static const char delete_sql[] = SQL_JOBS_DELETE, start_sql[] = SQL_JOBS_START,
+                      block_sql[] = SQL_JOBS_BLOCK;
+
+    if (s->op == JOBQ_OP_DONE && s->keep_ms <= 0)
+        return delete_sql;
+    if (s->op == JOBQ_OP_STARTED)
+        return start_sql;
+    return s->op == JOBQ_OP_BLOCK ? block_sql : NULL;
+}
+
+/* Executes the settlement, or adds it to the shared statement. A settlement of another kind ends
+ * that statement, which keeps the changes of one job in order. */
+static int apply(mysql_store *store, settle_batch *batch, const jobq_settlement *s,
+                 const delivery *job)
+{
+    const char *sql = shared_statement(s);
+    const jobq_slice group = s->op == JOBQ_OP_BLOCK ? s->group : jobq__slice(NULL, 0);
+    int rc = 0;
+
+    if (sql != batch->shared.sql || !jobq__slice_equal(group, batch->shared.group))
+        rc = run_shared_statement(store, batch);
+    if (rc < 0 || !sql)
+        return rc ? rc : update_job(store, s, job->seq, job->history);
+    batch->shared.sql = sql;
+    batch->shared.group = group;
+    batch->seqs[batch->shared.count++] = job->seq;
+    return 0;
+}
+
+/* Reports what the queries in settle.sql do to the job. */
+static void journal_settlement(mysql_store *store, const jobq_settlement *s, delivery *settled)
+{
+    mysql_journal_job *job = &settled->journal;
+    jobq_journal_entry change = {.new_admission = job->admission};
+
+    if (s->op == JOBQ_OP_BLOCK && !job->group.p)
+        job->group = s->group;
+    if (s->op == JOBQ_OP_BLOCK ||
+        (s->op == JOBQ_OP_RETRY && (s->delay_ms <= 0 || settled->is_cancelled))) {
+        jobq__mysql_journal_available(store, job);
+        return;
+    }
+    if (s->op == JOBQ_OP_DONE)
+        change = (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DONE, .data = s->stored_result};
+    else if (s->op == JOBQ_OP_DEAD)
+        change = (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD, .reason = s->reason};
+    else if (s->op == JOBQ_OP_RETRY)
+        change.new_admission &= JOBQ_ADMISSION_ORDERED;
+    else if (s->op == JOBQ_OP_STARTED && job->admission)
+        change.new_admission |= JOBQ_ADMISSION_STARTED;
+    jobq__mysql_journal_change(store, job, change);
+}
+
+static int release_key(mysql_store *store, settle_batch *batch, const jobq_settlement *s,
+                       delivery *job, int64_t *next_due)
+{
+    const jobq_slice key = job->key;
+    int rc;
+
+    if (!key.p || (s->op != JOBQ_OP_DONE && s->op != JOBQ_OP_DEAD && s->op != JOBQ_OP_FREE_KEY))
+        return 0;
+    job->key.p = NULL;
+    rc = run_shared_statement(store, batch); /* the owner must be gone first */
+    return rc ? rc : jobq__mysql_pass_key(store, job->journal.queue, key, next_due);
+}
+
+static int settle_one(mysql_store *store, settle_batch *batch, jobq_settlement *s,
                       int64_t *next_due)
 {
-    const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet);
     delivery *job = bsearch(&(delivery){.seq = jobq__sql_token_seq(s->token)}, batch->deliveries,
                             batch->count, sizeof(delivery), compare_seqs);
+    int64_t max_bytes;
     int rc;
 
     s->result = JOBQ_ELEASE;
     if (!job || job->worker != batch->worker || job->nonce == 0 ||
         job->nonce != jobq__sql_token_nonce(s->token))
         return 0;
+    /* A journal entry holds both the result and the header. */
+    max_bytes = jobq__mysql_max_job_bytes(store->max_packet) - (int64_t)job->journal.header.n;
     if ((int64_t)s->stored_result.n > max_bytes)
         return jobq__error_set_driver(JOBQ_EINVAL, 0, "mysql", 0,
                                       "mysql: the result has %zu bytes, but the server accepts at "
                                       "most %lld (see max_allowed_packet)",
                                       s->stored_result.n, (long long)max_bytes);
     s->result = 0;
-    rc = update_job(store, s, job->seq, job->history);
-    if (rc == 0 && job->key.p &&
-        (s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD || s->op == JOBQ_OP_FREE_KEY)) {
-        rc = jobq__mysql_pass_key(store, job->queue, job->key, next_due);
-        job->key.p = NULL;
-    }
-    if (s->op != JOBQ_OP_FREE_KEY && s->op != JOBQ_OP_PROGRESS)
+    journal_settlement(store, s, job);
+    rc = apply(store, batch, s, job);
+    rc = rc ? rc : release_key(store, batch, s, job, next_due);
+    if (s->op != JOBQ_OP_FREE_KEY && s->op != JOBQ_OP_PROGRESS && s->op != JOBQ_OP_STARTED)
         job->nonce = 0;
     return rc ? rc : jobq__mysql_push_failure_hook(store, s->failure_hook);
 }
@@ -225,6 +315,7 @@ static int settle_one_by_one(mysql_store *store, settle_batch *batch, bool all, 
         rc = settle_one(store, batch, s, next_due);
         any_rejected |= s->result != 0;
     }
+    rc = rc ? rc : run_shared_statement(store, batch);
     return rc == 0 && any_rejected && any_in_bulk ? SETTLE_MISMATCH : rc;
 }
 

@@ -2,60 +2,129 @@
  *
  * Reads, in one query, what is needed before acknowledging and reserving jobs or running
  * maintenance: the time, the worker's record, the next due time and whether jobs are ready. It also
- * reads the control version, a counter of pauses, restarts and cancel requests.
+ * reads the control version, a counter of pauses, restarts and cancel requests, and whether the
+ * coordinator of each queue has work to do (doc/internals/coordination.md).
  */
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
 #include "driver/mysql/sql/queries/exchange.sql.inc"
 
-void jobq__mysql_read_status_row(const jobq__sql_rows *row, bool ready_checked, mysql_status *out)
+/* Formats the names as a JSON array of hexadecimal strings. An empty list gets one empty name, so
+ * that a join with it still has a row. */
+static int format_queue_list(mysql_store *store, const jobq_slice *queues, size_t count,
+                             jobq_slice *list_out)
 {
-    enum { NOW, WORKER, LEASE_VALID, ANY_RESCUED, NEXT_DELAYED, NEXT_DONE, NEXT_DEAD };
-    enum { NEXT_LEASE_EXPIRY = NEXT_DEAD + 1, CONTROL_VERSION, ANY_READY };
+    static const char digits[] = "0123456789abcdef";
+    jobq__buf list = {0};
 
-    *out = (mysql_status){.now_ms = row->integer(row, NOW),
-                          .worker = row->integer(row, WORKER),
-                          .lease_valid = row->integer(row, LEASE_VALID),
-                          .any_rescued = row->integer(row, ANY_RESCUED),
-                          .any_ready = ready_checked && row->integer(row, ANY_READY),
-                          .ready_checked = ready_checked,
-                          .next_lease_expiry = row->integer(row, NEXT_LEASE_EXPIRY),
-                          .control_version = row->integer(row, CONTROL_VERSION)};
-    for (int column = NEXT_DELAYED; column <= NEXT_DEAD; column++)
-        if (!jobq__mysql_is_null(row, column))
-            keep_earliest(&out->next_due, row->integer(row, column));
+    jobq__buf_adds(&list, "[\"");
+    for (size_t i = 0; i < count; i++) {
+        const unsigned char *name = queues[i].p;
+
+        jobq__buf_adds(&list, i ? "\",\"" : "");
+        for (size_t k = 0; k < queues[i].n; k++) {
+            jobq__buf_addc(&list, digits[name[k] >> 4]);
+            jobq__buf_addc(&list, digits[name[k] & 15]);
+        }
+    }
+    jobq__buf_adds(&list, "\"]");
+    *list_out =
+        list.failed ? jobq__slice(NULL, 0) : jobq_batch_copy(&store->scratch, list.p, list.n);
+    jobq__buf_free(&list);
+    return list_out->p ? 0 : jobq__error_nomem();
 }
 
-int jobq__mysql_read_status(mysql_store *store, jobq_slice worker, const jobq_slice *queues,
-                            size_t queue_count, mysql_status *out)
+static bool wants_queue_status(const jobq_exchange *x)
 {
-    jobq__sql_rows *row;
-    const int rc = jobq__mysql_select_row(store, queue_count ? SQL_STATUS_WITH_QUEUES : SQL_STATUS,
-                                          ARGS(int_arg(store->server_start_ms), bytes_arg(worker),
-                                               bytes_list_arg(queues, queue_count)),
-                                          &row);
+    return x->status && x->queue_count > 0;
+}
 
+int jobq__mysql_status_queue_list(mysql_store *store, const jobq_exchange *x, jobq_slice *list_out)
+{
+    *list_out = jobq__slice(NULL, 0);
+    return wants_queue_status(x) ? format_queue_list(store, x->queues, x->queue_count, list_out)
+                                 : 0;
+}
+
+static void read_queue_status(const jobq__sql_rows *row, int first, const jobq_exchange *x,
+                              int64_t now_ms)
+{
+    enum { NUMBER, FLAGS, WAKE_AT, CLAIMED_UNTIL, HAS_JOURNAL };
+    const size_t index = (size_t)row->integer(row, first + NUMBER) - 1;
+
+    if (index >= x->queue_count)
+        return;
+    x->status[index] =
+        (jobq_queue_status){.reported = true,
+                            .flags = (uint8_t)row->integer(row, first + FLAGS),
+                            .due_at_ms = row->integer(row, first + WAKE_AT),
+                            .claimed_until_ms = row->integer(row, first + CLAIMED_UNTIL)};
+    if (row->integer(row, first + HAS_JOURNAL))
+        mark_due(&x->status[index], now_ms);
+}
+
+void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_exchange *x,
+                                  bool ready_checked, mysql_status *out)
+{
+    enum { NOW, WORKER, LEASE_VALID, ANY_RESCUED, NEXT_DELAYED, NEXT_DONE, NEXT_DEAD };
+    enum { NEXT_LEASE_EXPIRY = NEXT_DEAD + 1, CONTROL_VERSION, ANY_READY, QUEUE_STATUS };
+
+    *out = (mysql_status){.now_ms = rows->integer(rows, first + NOW),
+                          .worker = rows->integer(rows, first + WORKER),
+                          .lease_valid = rows->integer(rows, first + LEASE_VALID),
+                          .any_rescued = rows->integer(rows, first + ANY_RESCUED),
+                          .any_ready = ready_checked && rows->integer(rows, first + ANY_READY),
+                          .ready_checked = ready_checked,
+                          .next_lease_expiry = rows->integer(rows, first + NEXT_LEASE_EXPIRY),
+                          .control_version = rows->integer(rows, first + CONTROL_VERSION)};
+    for (int column = first + NEXT_DELAYED; column <= first + NEXT_DEAD; column++)
+        if (!jobq__mysql_is_null(rows, column))
+            keep_earliest(&out->next_due, rows->integer(rows, column));
+    for (bool has_row = wants_queue_status(x); has_row; has_row = rows->next(rows))
+        read_queue_status(rows, first + QUEUE_STATUS, x, out->now_ms);
+}
+
+int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *x, bool check_ready,
+                            mysql_status *out)
+{
+    static const char *const queries[2][2] = {
+        {SQL_STATUS, SQL_STATUS_WITH_QUEUES},
+        {SQL_STATUS_AND_COORDINATORS, SQL_STATUS_WITH_QUEUES_AND_COORDINATORS}};
+    const mysql_arg queues = bytes_list_arg(x->queues, check_ready ? x->queue_count : 0);
+    jobq__sql_rows *rows = NULL;
+    jobq_slice list;
+    int rc = jobq__mysql_status_queue_list(store, x, &list);
+
+    rc = rc ? rc
+            : jobq__mysql_select_row(store, queries[wants_queue_status(x)][check_ready],
+                                     ARGS(int_arg(store->server_start_ms), bytes_arg(x->worker),
+                                          queues, bytes_arg(list)),
+                                     &rows);
     if (rc <= 0)
         return rc ? rc : jobq__mysql_missing_result_error();
-    jobq__mysql_read_status_row(row, queue_count > 0, out);
+    jobq__mysql_read_status_rows(rows, 0, x, check_ready, out);
     return out->control_version == SQL_CONTROL_READ_ONLY ? jobq__mysql_fail_read_only(store) : 0;
 }
 
 int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t queue_count,
-                            int64_t *due_in_ms_out, int64_t *control_version_out)
+                            mysql_poll *out)
 {
-    enum { ANY_READY, DUE_IN, CONTROL_VERSION };
-    jobq__sql_rows *row;
+    enum { ANY_READY, ANY_NEEDS_ROUND, DUE_IN, CONTROL_VERSION };
+    jobq__sql_rows *row = NULL;
+    jobq_slice list;
     int64_t due_in_ms;
-    const int rc = jobq__mysql_select_row(store, SQL_QUEUES_POLL,
-                                          ARGS(bytes_list_arg(queues, queue_count)), &row);
+    int rc = format_queue_list(store, queues, queue_count, &list);
 
+    rc = rc ? rc
+            : jobq__mysql_select_row(store, SQL_QUEUES_POLL,
+                                     ARGS(bytes_list_arg(queues, queue_count), bytes_arg(list)),
+                                     &row);
     if (rc <= 0)
         return rc ? rc : jobq__mysql_missing_result_error();
-    due_in_ms = row->integer(row, DUE_IN);
-    *due_in_ms_out = jobq__mysql_is_null(row, DUE_IN) ? -1 : due_in_ms > 0 ? due_in_ms : 0;
-    *control_version_out = row->integer(row, CONTROL_VERSION);
-    if (*control_version_out == SQL_CONTROL_READ_ONLY)
-        return jobq__mysql_fail_read_only(store);
-    return row->integer(row, ANY_READY) != 0;
+    due_in_ms = row->integer(row, DUE_IN) > 0 ? row->integer(row, DUE_IN) : 0;
+    *out = (mysql_poll){.any_ready = row->integer(row, ANY_READY),
+                        .any_needs_round = row->integer(row, ANY_NEEDS_ROUND),
+                        .due_in_ms = jobq__mysql_is_null(row, DUE_IN) ? -1 : due_in_ms,
+                        .control_version = row->integer(row, CONTROL_VERSION)};
+    return out->control_version == SQL_CONTROL_READ_ONLY ? jobq__mysql_fail_read_only(store) : 0;
 }

@@ -74,6 +74,8 @@ static int build_push(const mysql_store *store, jobq_tx_params *params)
         jobq__sql_integer(item->on_duplicate == JOBQ_DUPLICATE_ERROR),
         jobq__sql_integer(item->max_wait_ms),
         jobq__sql_integer(item->idempotent),
+        jobq__sql_blob(item->group),
+        jobq__sql_integer(item->journaled),
         jobq__sql_blob(item->header),
         jobq__sql_blob(item->body),
     };

@@ -9,6 +9,7 @@
 
 #include "driver/mysql/mysql.h"
 #include "driver/mysql/sql/queries/common.sql.inc"
+#include "driver/mysql/sql/queries/journal.sql.inc"
 #include "driver/mysql/sql/queries/push.sql.inc"
 #include "driver/retention_flags.h"
 #include "util/rng.h"
@@ -18,6 +19,7 @@ enum { MAX_LOOKUPS = 8, MAX_YIELD_MS = 20, YIELD_DIVISOR = 8 };
 typedef struct {
     int64_t seq; /* 0 = no such job */
     int64_t state, enqueued_at_ms, ready_for_ms;
+    bool has_group;
     char id[129];
 } keyed_job;
 
@@ -26,7 +28,7 @@ typedef struct {
 static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job *owner,
                            keyed_job *successor)
 {
-    enum { SEQ, KEY_STATE, STATE, ID, ENQUEUED_AT, READY_FOR };
+    enum { SEQ, KEY_STATE, STATE, ID, ENQUEUED_AT, HAS_GROUP, READY_FOR };
     jobq__sql_rows *rows;
     const int rc = jobq__mysql_select(store, SQL_KEY_JOBS_GET,
                                       ARGS(bytes_arg(item->queue), bytes_arg(item->unique)), &rows);
@@ -37,6 +39,7 @@ static int find_keyed_jobs(mysql_store *store, const jobq_push *item, keyed_job 
         job->seq = rows->integer(rows, SEQ);
         job->state = rows->integer(rows, STATE);
         job->enqueued_at_ms = rows->integer(rows, ENQUEUED_AT);
+        job->has_group = rows->integer(rows, HAS_GROUP);
         job->ready_for_ms = rows->integer(rows, READY_FOR);
         jobq__mysql_read_string(rows, ID, job->id, sizeof(job->id));
     }
@@ -63,6 +66,39 @@ static void yield_to_workers(const mysql_store *store, const keyed_job *job)
         nanosleep(&(struct timespec){0, (long)(jobq__rng_unit() * (double)max_ms * 1e6)}, NULL);
 }
 
+/* Executes the replacement of a job that has or gets a group, and reports it in the journal.
+ * Returns like overwrite(). */
+static int update_with_journal(mysql_store *store, int64_t seq, const char *sql,
+                               const mysql_arg *args)
+{
+    mysql_journal_job job;
+    jobq__sql_rows *row = NULL;
+    int rc = jobq__mysql_begin(store);
+
+    rc = rc ? rc
+            : jobq__mysql_select_row(store, SQL_JOURNAL_JOBS_LOCK, ARGS(int_list_arg(&seq, 1)),
+                                     &row);
+    if (rc <= 0)
+        return rc;
+    rc = jobq__mysql_read_journal_job(store, row, 0, &job);
+    rc = rc ? rc : jobq__mysql_run(store, sql, args);
+    if (rc < 0 || store->matched_rows == 0)
+        return rc;
+    jobq__mysql_journal_change(store, &job, (jobq_journal_entry){.new_admission = 0});
+    rc = jobq__mysql_journal_if_blocked(store, &job.id, 1);
+    return rc < 0 ? rc : 1;
+}
+
+static int update_without_journal(mysql_store *store, const char *sql, const mysql_arg *args)
+{
+    int rc;
+
+    store->in_doubt = !store->in_transaction;
+    rc = jobq__mysql_run(store, sql, args);
+    store->in_doubt = false;
+    return rc < 0 ? rc : store->matched_rows > 0;
+}
+
 /* Returns 1 if the job was replaced, 0 if its state has changed since the lookup, or an error. */
 static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, const char *sql)
 {
@@ -71,17 +107,18 @@ static int overwrite(mysql_store *store, jobq_push *item, const keyed_job *job, 
                     ranking = int_arg(JOBQ__TOP_PRIORITY - item->priority),
                     at = int_arg(item->at_ms), max_wait = int_arg(item->max_wait_ms),
                     delay = int_arg(item->delay_ms > 0 ? item->delay_ms : 0);
+    const bool uses_journal = job->has_group || item->group.p;
+    const mysql_arg *args = ARGS(int_arg(job->seq), name, version, ranking, bytes_arg(item->header),
+                                 bytes_arg(item->body), at, delay, max_wait, bytes_arg(item->group),
+                                 int_arg(uses_journal));
     int rc;
 
     yield_to_workers(store, job);
     if (dedup_ms > 0 && (rc = jobq__mysql_begin(store)) < 0)
         return rc;
-    store->in_doubt = !store->in_transaction;
-    rc = jobq__mysql_run(store, sql,
-                         ARGS(int_arg(job->seq), name, version, ranking, bytes_arg(item->header),
-                              bytes_arg(item->body), at, delay, max_wait));
-    store->in_doubt = false;
-    if (rc < 0 || store->matched_rows == 0)
+    rc = uses_journal ? update_with_journal(store, job->seq, sql, args)
+                      : update_without_journal(store, sql, args);
+    if (rc <= 0)
         return rc;
     /* An alias row keeps this push's id, so that a repeated push is detected. */
     if (dedup_ms > 0)
@@ -149,9 +186,25 @@ int jobq__mysql_replace(mysql_store *store, jobq_push *item, bool has_capacity)
     return rc ? rc : request_retry(store);
 }
 
+/* A successor without a group needs one statement. That statement skips any other. */
+static int promote_successor(mysql_store *store, int64_t seq, jobq_slice id)
+{
+    int rc = jobq__mysql_run(store, SQL_SUCCESSOR_PROMOTE,
+                             ARGS(int_arg(seq), int_arg(/* uses_journal */ false)));
+
+    if (rc < 0 || store->matched_rows > 0)
+        return rc;
+    rc = jobq__mysql_begin(store);
+    rc = rc ? rc
+            : jobq__mysql_run(store, SQL_SUCCESSOR_PROMOTE,
+                              ARGS(int_arg(seq), int_arg(/* uses_journal */ true)));
+    return rc < 0 || store->matched_rows == 0 ? rc : jobq__mysql_journal_if_blocked(store, &id, 1);
+}
+
 int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, int64_t *next_due)
 {
-    enum { SEQ, AVAILABLE_AT };
+    enum { SEQ, AVAILABLE_AT, ID };
+    jobq_slice id;
     jobq__sql_rows *row;
     const int rc = jobq__mysql_select_row(store, SQL_SUCCESSOR_GET,
                                           ARGS(bytes_arg(queue), bytes_arg(key)), &row);
@@ -160,7 +213,9 @@ int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, i
         return rc;
     if (next_due)
         keep_earliest(next_due, row->integer(row, AVAILABLE_AT));
-    return jobq__mysql_run(store, SQL_SUCCESSOR_PROMOTE, ARGS(int_arg(row->integer(row, SEQ))));
+    if (!row->copy(row, ID, &store->scratch, &id))
+        return jobq__error_nomem();
+    return promote_successor(store, row->integer(row, SEQ), id);
 }
 
 /* JOBQ_EEXISTS means that a new job has taken the key in the meantime. */

@@ -32,22 +32,20 @@ static int poll_once(mysql_store *store, void *context)
 {
     poll_state *state = context;
     const jobq_wait *w = state->w;
-    int64_t control_version = 0;
-    int rc = jobq__mysql_poll_queues(store, w->queues, w->queue_count, &state->due_in_ms,
-                                     &control_version);
-    bool has_jobs = rc > 0;
+    mysql_poll found = {0};
+    int rc = jobq__mysql_poll_queues(store, w->queues, w->queue_count, &found);
+    bool has_jobs = found.any_ready || found.any_needs_round;
 
-    if (rc == 0 && w->job.p) {
+    if (rc == 0 && !has_jobs && w->job.p) {
         rc = jobq__mysql_select_row(store, SQL_JOB_IS_UNFINISHED, ARGS(bytes_arg(w->job)), NULL);
         has_jobs = rc == 0;
     }
     if (rc < 0)
         return rc;
-    if (w->queue_count == 0)
-        state->due_in_ms = -1; /* no queues are being watched */
+    state->due_in_ms = w->queue_count > 0 ? found.due_in_ms : -1;
     if (has_jobs || state->due_in_ms == 0)
         state->result = JOBQ_WAIT_JOBS;
-    else if (w->control_version && control_version != *w->control_version)
+    else if (w->control_version && found.control_version != *w->control_version)
         state->result = JOBQ_WAIT_CONTROL;
     return 0;
 }
@@ -67,6 +65,15 @@ static uint64_t hash_queues(const jobq_slice *queues, size_t count)
     return hash;
 }
 
+static bool reported_pending_round(const jobq_exchange *x)
+{
+    for (size_t i = 0; x->status && i < x->queue_count; i++)
+        if (x->status[i].flags & JOBQ_QUEUE_HAS_RUNNABLE ||
+            (x->status[i].due_at_ms && x->status[i].due_at_ms <= x->now_ms))
+            return true;
+    return false;
+}
+
 void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int rc, bool active)
 {
     const int64_t now_us = jobq__clock_mono_us();
@@ -77,7 +84,7 @@ void jobq__mysql_record_exchange(mysql_store *store, const jobq_exchange *x, int
         return; /* an exchange on internal queues does not invalidate the result */
     store->found_empty.at_us = 0;
     if (rc < 0 || !x->exhausted || x->skipped_locked || x->want == 0 || x->queue_count == 0 ||
-        (x->next_due_ms && x->next_due_ms <= x->now_ms))
+        (x->next_due_ms && x->next_due_ms <= x->now_ms) || reported_pending_round(x))
         return;
     store->found_empty.at_us = now_us;
     store->found_empty.queues_hash = hash_queues(x->queues, x->queue_count);

@@ -108,6 +108,15 @@ typedef struct {
 /* These execute a write and set store->matched_rows and store->insert_id. */
 int jobq__mysql_run_call(mysql_store *store, const mysql_call *call);
 int jobq__mysql_run(mysql_store *store, const char *sql, const mysql_arg *args);
+/* Executes an INSERT with a [repeated section] for `count` rows of `row_size` arguments. It uses as
+ * many statements as max_allowed_packet requires, so it must be called in a transaction. */
+int jobq__mysql_insert_rows(mysql_store *store, const char *sql, const mysql_arg *args,
+                            size_t row_size, size_t count);
+/* Returns how many of `count` rows the next INSERT should have. Without bulk execution this is a
+ * power of four, to limit the number of prepared statements. */
+size_t jobq__mysql_rows_per_insert(const mysql_store *store, size_t count);
+/* The size up to which rows are combined in one statement. */
+int64_t jobq__mysql_max_statement_bytes(const mysql_store *store);
 /* Rounds up to a power of four. Each list length needs its own prepared statement, so lists are
  * padded to such a length to keep the number of statements small. */
 size_t jobq__mysql_padded_length(size_t length);

@@ -231,3 +231,51 @@ int jobq__mysql_run(mysql_store *store, const char *sql, const mysql_arg *args)
 {
     return jobq__mysql_run_call(store, &(mysql_call){.sql = sql, .args = args});
 }
+
+/* ---- multi-row inserts ----------------------------------------------------------------------- */
+
+enum { MAX_ROWS_WITHOUT_BULK = 256, MAX_STATEMENT_BYTES = 4 << 20, ARG_OVERHEAD_BYTES = 16 };
+
+size_t jobq__mysql_rows_per_insert(const mysql_store *store, size_t count)
+{
+    const size_t max_rows = store->supports_bulk ? MYSQL_MAX_BATCH : MAX_ROWS_WITHOUT_BULK;
+
+    if (count >= max_rows)
+        return max_rows;
+    return store->supports_bulk ? count : jobq__mysql_padded_length(count + 1) / 4;
+}
+
+int64_t jobq__mysql_max_statement_bytes(const mysql_store *store)
+{
+    const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet);
+
+    return max_bytes < MAX_STATEMENT_BYTES ? max_bytes : MAX_STATEMENT_BYTES;
+}
+
+/* Returns how many of the rows fit into one statement, but at least 1. */
+static size_t count_fitting_rows(const mysql_store *store, const mysql_call *call, size_t count)
+{
+    int64_t bytes = 0;
+
+    for (size_t i = 0; i < count * call->row_size; i++) {
+        bytes += (int64_t)call->args[i].count + ARG_OVERHEAD_BYTES;
+        if (bytes > jobq__mysql_max_statement_bytes(store) && i >= call->row_size)
+            return i / call->row_size;
+    }
+    return count;
+}
+
+int jobq__mysql_insert_rows(mysql_store *store, const char *sql, const mysql_arg *args,
+                            size_t row_size, size_t count)
+{
+    mysql_call call = {.sql = sql, .row_size = row_size, .bulk = store->supports_bulk};
+    int rc = 0;
+
+    for (size_t first = 0; first < count && rc == 0; first += call.repeat) {
+        call.args = args + first * row_size;
+        call.repeat =
+            jobq__mysql_rows_per_insert(store, count_fitting_rows(store, &call, count - first));
+        rc = jobq__mysql_run_call(store, &call);
+    }
+    return rc;
+}

@@ -8,7 +8,8 @@
 CREATE TABLE IF NOT EXISTS jobqueue_job (
     seq             BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
     -- 0 ready, 1 ready after a rescue (see `rescued`), 2 delayed, 3 done, 4 dead, 5 waiting for its
-    -- unique key. From 16 up: reserved, and the value is jobqueue_worker.worker.
+    -- unique key, 6 blocked until the coordinator admits it. From 16 up: reserved, and the value is
+    -- jobqueue_worker.worker.
     state_or_worker BIGINT NOT NULL DEFAULT 0,
     -- 9 - priority, so that ascending index order is delivery order.
     ranking         TINYINT NOT NULL DEFAULT 9,
@@ -21,8 +22,14 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     cancel          TINYINT NOT NULL DEFAULT 0,
     -- Why the job is dead. views.sql lists the values.
     reason          TINYINT NOT NULL DEFAULT 0,
+    -- The JOBQ_ADMISSION_* flags. They are 0 unless the job occupies a slot of its group.
+    admission       TINYINT NOT NULL DEFAULT 0,
+    -- 1 if the end of the job is reported in jobqueue_journal.
+    journaled       TINYINT NOT NULL DEFAULT 0,
     version         INT NOT NULL DEFAULT 1,
-    -- A random number that identifies the current reservation; 0 unless the job is reserved.
+    -- A random number that identifies the current reservation; 0 unless the job is reserved. It is
+    -- negative if the job has a group or is journaled, so that the lease token tells whether
+    -- settling the job writes to the journal.
     nonce           BIGINT NOT NULL DEFAULT 0,
     -- Counts reservations like `deliveries`, but is never reset. Handlers use it as a fencing
     -- token.
@@ -53,6 +60,11 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     queue           VARBINARY(129) NOT NULL,
     name            VARBINARY(255) NOT NULL,
     unique_key      VARBINARY(1024),
+    group_name      VARBINARY(128),
+    -- Empty unless the job is blocked. Then it is the group's name followed by a zero byte, or the
+    -- name alone if the job goes ahead of the rest of its group. With this column, blocked jobs
+    -- need no index of their own, which all other jobs would have to update too.
+    block_key       VARBINARY(129) NOT NULL DEFAULT '',
     header          LONGBLOB,
     body            LONGBLOB,
     error           LONGBLOB,
@@ -62,7 +74,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_job (
     result          LONGBLOB,
     UNIQUE KEY jobqueue_job_id (id),
     UNIQUE KEY jobqueue_job_unique (queue, unique_key, key_state),
-    KEY jobqueue_job_state (state_or_worker, queue, ranking, available_at, seq),
+    KEY jobqueue_job_state (state_or_worker, queue, block_key, ranking, available_at, seq),
     KEY jobqueue_job_due (due, seq),
     KEY jobqueue_job_queue (queue, died_at, seq)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
@@ -136,4 +148,47 @@ CREATE TABLE IF NOT EXISTS jobqueue_metric (
     amount BIGINT NOT NULL,
     PRIMARY KEY (queue, minute, slot),
     KEY jobqueue_metric_age (minute)
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
+-- The state of a queue's coordinator, which implements schedules, limits and flows
+-- (doc/internals/coordination.md). The first claim of the queue creates the row.
+CREATE TABLE IF NOT EXISTS jobqueue_coordinator (
+    queue         VARBINARY(128) NOT NULL PRIMARY KEY,
+    -- The token of the process that may commit the next round, or 0.
+    claim         BIGINT NOT NULL,
+    claimed_until BIGINT NOT NULL,
+    -- When the next round is due; 0 means never.
+    wake_at       BIGINT NOT NULL DEFAULT 0,
+    -- JOBQ_QUEUE_*.
+    flags         SMALLINT NOT NULL DEFAULT 0
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
+-- The coordinator's data, which the driver does not interpret.
+CREATE TABLE IF NOT EXISTS jobqueue_kv (
+    queue VARBINARY(128) NOT NULL,
+    name  VARBINARY(512) NOT NULL,
+    value LONGBLOB NOT NULL,
+    PRIMARY KEY (queue, name)
+) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
+
+-- Events that the coordinator has not processed yet. The columns are those of jobq_journal_entry.
+CREATE TABLE IF NOT EXISTS jobqueue_journal (
+    seq           BIGINT NOT NULL AUTO_INCREMENT PRIMARY KEY,
+    queue         VARBINARY(129) NOT NULL,
+    -- 0 arrival, 1 change, 2 shortfall, 3 message.
+    kind          TINYINT NOT NULL,
+    -- An arrival has its group here instead of in group_name. The index therefore sorts arrivals
+    -- by group, and all other entries by age.
+    arrival_group VARBINARY(128) NOT NULL DEFAULT '',
+    group_name    VARBINARY(128),
+    old_admission TINYINT NOT NULL DEFAULT 0,
+    new_admission TINYINT NOT NULL DEFAULT 0,
+    event         TINYINT NOT NULL DEFAULT 0,
+    reason        TINYINT NOT NULL DEFAULT 0,
+    job_count     BIGINT NOT NULL DEFAULT 0,
+    mark          BIGINT NOT NULL DEFAULT 0,
+    job_id        VARBINARY(128),
+    header        LONGBLOB,
+    data          LONGBLOB,
+    KEY jobqueue_journal_queue (queue, arrival_group, seq)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;

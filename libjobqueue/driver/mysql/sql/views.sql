@@ -12,6 +12,7 @@ SELECT
         WHEN j.state_or_worker = 3 THEN 'done'
         WHEN j.state_or_worker = 4 THEN 'dead'
         WHEN j.state_or_worker = 5 THEN 'delayed'
+        WHEN j.state_or_worker = 6 THEN 'blocked'
         WHEN j.state_or_worker = 2 AND j.available_at >
             TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000 THEN 'delayed'
         ELSE 'ready'
@@ -41,6 +42,7 @@ SELECT
         ELSE CAST(j.reason AS CHAR)
     END AS reason,
     CONVERT(j.unique_key USING utf8mb4) COLLATE utf8mb4_bin AS unique_key,
+    CONVERT(j.group_name USING utf8mb4) COLLATE utf8mb4_bin AS group_name,
     -- The second byte of the header is "j" for JSON. MessagePack is shown in hexadecimal.
     CASE
         WHEN SUBSTRING(j.header, 2, 1) = X'6A'

@@ -43,8 +43,8 @@ UPDATE jobqueue_capacity SET remaining = :remaining WHERE queue = :queue;
 
 -- fragment: queue_size
 (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
- WHERE queue = :queue AND state_or_worker IN
-    ({STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED}, {STATE_DEAD}, {STATE_SUCCESSOR}))
+ WHERE queue = :queue AND state_or_worker IN ({STATE_READY}, {STATE_RESCUED}, {STATE_DELAYED},
+    {STATE_DEAD}, {STATE_SUCCESSOR}, {STATE_BLOCKED}))
 + (SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
    WHERE queue = :queue AND state_or_worker >= {FIRST_WORKER})
 

@@ -8,12 +8,14 @@
 -- The values of jobqueue_job.state_or_worker. From FIRST_WORKER up, the job is reserved, and the
 -- value is its worker's key. A rescued job is one that became ready again because its worker's
 -- lease expired. A successor is a job that waits for a reserved job to release its unique key.
+-- A blocked job belongs to a group, and waits for the coordinator to admit it.
 -- constant: STATE_READY = 0
 -- constant: STATE_RESCUED = 1
 -- constant: STATE_DELAYED = 2
 -- constant: STATE_DONE = 3
 -- constant: STATE_DEAD = 4
 -- constant: STATE_SUCCESSOR = 5
+-- constant: STATE_BLOCKED = 6
 -- constant: FIRST_WORKER = 16
 
 -- The values of jobqueue_job.key_state: the job owns its unique key, or waits for it.
@@ -33,10 +35,19 @@
 -- constant: API_RESERVED = 2
 -- constant: API_DONE = 3
 -- constant: API_DEAD = 4
+-- constant: API_BLOCKED = 5
+
+-- Flags of jobqueue_job.admission (JOBQ_ADMISSION_*) and jobqueue_coordinator.flags (JOBQ_QUEUE_*).
+-- constant: ADMISSION_ORDERED = 2
+-- constant: ADMISSION_STARTED = 8
+-- constant: QUEUE_HAS_RUNNABLE = 1
 
 -- Returned instead of the control version (a counter of pauses, restarts and cancel requests) if
 -- the server accepts no writes.
 -- constant: CONTROL_READ_ONLY = -1
+
+-- Queries that read many of the coordinator's values or journal entries omit data above this size.
+-- constant: MAX_INLINE_BYTES = 4096
 
 -- fragment: now
 -- The server's clock in milliseconds, whatever the session's time zone is.
@@ -83,9 +94,43 @@ enqueued_at, deadline_base
 deadline_base = {now}, deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0,
 exceptions = 0, snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0
 
+-- fragment: in_queue(queue)
+-- Selects a queue's jobs that are not blocked. The server can only read them in the order of
+-- jobqueue_job_state if block_key is given, because that column precedes the ranking.
+queue = {queue} AND block_key = X''
+
+-- fragment: in_group(name)
+-- Selects the blocked jobs of a group. Names contain no zero byte, so no other group is in between.
+block_key BETWEEN {name} AND CONCAT({name}, X'00')
+
+-- fragment: available_state(is_delayed)
+CASE WHEN {is_delayed} THEN {STATE_DELAYED}
+     WHEN group_name IS NULL THEN {STATE_READY} ELSE {STATE_BLOCKED} END
+
+-- fragment: new_block_key
+-- A job that was admitted before goes ahead of the rest of its group.
+IF(state_or_worker = {STATE_BLOCKED}, CONCAT(group_name, IF(admission, X'', X'00')), X'')
+
+-- fragment: make_available(is_delayed)
+-- Makes a job ready, or blocked if it has a group, unless the condition says to delay it until
+-- available_at. Each assignment sees the results of those before it. The caller must report a job
+-- with a group in the journal (journal.c).
+state_or_worker = {available_state({is_delayed})},
+due = IF(state_or_worker = {STATE_DELAYED}, available_at, NULL), block_key = {new_block_key},
+admission = IF(state_or_worker = {STATE_BLOCKED}, 0, admission)
+
+-- fragment: journal_columns
+-- The columns that jobq__mysql_read_journal_job() reads.
+queue, id, group_name, admission, journaled, IF(journaled, header, NULL)
+
+-- fragment: has_journal(queue)
+((SELECT 1 FROM jobqueue_journal entry FORCE INDEX (jobqueue_journal_queue)
+  WHERE entry.queue = {queue} LIMIT 1) IS NOT NULL)
+
 -- fragment: mark_dead
 -- A :retention of 0 keeps the job forever. Otherwise the caller must also run expiry_add.
 state_or_worker = {STATE_DEAD}, key_state = NULL, rescued = 0, cancel = 0, reason = :reason,
+admission = 0, block_key = X'',
 died_at = {now}, due = {now} - {DUE_DEAD}, keep_until = IF(:retention > 0, {now} + :retention, NULL)
 
 -- fragment: for_each_ranking(query, condition)

@@ -31,10 +31,8 @@ DELETE FROM jobqueue_pause WHERE queue = :queue;
 
 -- name: unfinished_job_lock
 -- params: id
-SELECT seq, state_or_worker, history, queue, IF(has_successor, unique_key, NULL)
-FROM jobqueue_job
-WHERE id = :id AND (state_or_worker <= {STATE_DELAYED} OR state_or_worker = {STATE_SUCCESSOR}
-    OR state_or_worker >= {FIRST_WORKER})
+SELECT seq, state_or_worker, history, IF(has_successor, unique_key, NULL), {journal_columns}
+FROM jobqueue_job WHERE id = :id AND state_or_worker NOT IN ({STATE_DONE}, {STATE_DEAD})
 FOR UPDATE;
 
 -- name: waiting_job_cancel
@@ -48,13 +46,15 @@ UPDATE jobqueue_job SET cancel = GREATEST(cancel, :cancel) WHERE seq = :seq;
 -- name: waiting_jobs_lock
 -- Locked rows are skipped, because another transaction is reserving or changing them.
 -- params: queue, state, limit
-SELECT seq, IF(has_successor, unique_key, NULL) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-WHERE state_or_worker = :state AND queue = :queue ORDER BY ranking, available_at, seq LIMIT :limit
+SELECT seq, IF(has_successor, unique_key, NULL), {journal_columns}
+FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+WHERE state_or_worker = :state AND queue = :queue
+ORDER BY block_key, ranking, available_at, seq LIMIT :limit
 FOR UPDATE SKIP LOCKED;
 
 -- name: dead_job_get
 -- params: id
-SELECT seq, keep_until, keep_until <= {now}
+SELECT seq, keep_until, keep_until <= {now}, {journal_columns}
 FROM jobqueue_job WHERE id = :id AND state_or_worker = {STATE_DEAD};
 
 -- name: dead_job_key_in_use
@@ -64,8 +64,8 @@ SELECT 1 FROM jobqueue_job j WHERE j.seq = :seq AND {key_has_owner(j)};
 -- name: dead_job_retry
 -- params: seq
 UPDATE jobqueue_job
-SET state_or_worker = {STATE_READY}, key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}),
-    {reset_counters}, available_at = {now}, due = NULL, reason = 0, died_at = 0, keep_until = NULL
+SET key_state = IF(unique_key IS NULL, NULL, {KEY_OWNER}), {reset_counters}, available_at = {now},
+    {make_available(FALSE)}, reason = 0, died_at = 0, keep_until = NULL
 WHERE seq = :seq;
 
 -- name: expiry_delete

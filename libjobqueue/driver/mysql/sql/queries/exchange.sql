@@ -22,7 +22,7 @@ IF({is_read_only}, {CONTROL_READ_ONLY},
     IFNULL((SELECT control_version FROM jobqueue_control WHERE id = 1), 0))
 
 -- fragment: status_columns
--- The columns that jobq__mysql_read_status_row() reads:
+-- The columns that jobq__mysql_read_status_rows() reads:
 -- - the current time
 -- - the key of this worker's record, or 0 if it has none
 -- - whether its lease is valid
@@ -46,6 +46,28 @@ EXISTS (SELECT 1 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
 -- fragment: this_worker
 (SELECT 1 AS one) single_row LEFT JOIN jobqueue_worker me ON me.id = :worker_id
 
+-- fragment: coordinators
+-- One row for each queue in :queue_list, with the state of its coordinator (which runs in rounds,
+-- one process at a time, under a claim). The list is a JSON array of hexadecimal names, so that one
+-- prepared statement serves any number of queues.
+JSON_TABLE(CONVERT(:queue_list USING utf8mb4),
+    '$[*]' COLUMNS (number FOR ORDINALITY, hex_name VARCHAR(258) PATH '$')) listed
+LEFT JOIN jobqueue_coordinator c FORCE INDEX (PRIMARY) ON c.queue = UNHEX(listed.hex_name)
+
+-- fragment: listed_has_journal
+{has_journal(UNHEX(listed.hex_name))}
+
+-- fragment: coordinator_columns
+-- The columns that read_queue_status() in status.c reads.
+listed.number, c.flags, c.wake_at, IF(c.claimed_until > {now}, c.claimed_until, 0),
+{listed_has_journal}
+
+-- fragment: any_needs_round
+(SELECT 1 FROM {coordinators}
+ WHERE IFNULL(c.claimed_until, 0) <= {now} AND (c.flags & {QUEUE_HAS_RUNNABLE}
+    OR c.wake_at BETWEEN 1 AND {now} OR {listed_has_journal})
+ LIMIT 1) IS NOT NULL
+
 -- name: status
 -- params: server_start, worker_id
 SELECT {status_columns} FROM {this_worker};
@@ -54,9 +76,18 @@ SELECT {status_columns} FROM {this_worker};
 -- params: server_start, worker_id, queues
 SELECT {status_columns}, {any_ready} FROM {this_worker};
 
+-- name: status_and_coordinators
+-- params: server_start, worker_id, queues, queue_list
+SELECT {status_columns}, NULL, {coordinator_columns} FROM {this_worker} CROSS JOIN {coordinators};
+
+-- name: status_with_queues_and_coordinators
+-- params: server_start, worker_id, queues, queue_list
+SELECT {status_columns}, {any_ready}, {coordinator_columns}
+FROM {this_worker} CROSS JOIN {coordinators};
+
 -- name: queues_poll
--- params: queues
-SELECT {any_ready}, {next_delayed_due} - {now}, {control_version};
+-- params: queues, queue_list
+SELECT {any_ready}, {any_needs_round}, {next_delayed_due} - {now}, {control_version};
 
 -- name: job_is_unfinished
 -- params: id
@@ -69,14 +100,14 @@ UPDATE jobqueue_worker SET running = :running WHERE worker = :worker AND rescued
 
 -- fragment: job_columns(include_body)
 -- The columns listed in exchange.h.
-seq, ranking, available_at, id, name, version, unique_key, {counter_columns}, cancel, header,
-IF({include_body}, body, NULL), OCTET_LENGTH(body)
+seq, ranking, available_at, id, name, version, unique_key, {counter_columns}, cancel, group_name,
+admission, journaled, header, IF({include_body}, body, NULL), OCTET_LENGTH(body)
 
 -- fragment: lock_jobs(condition)
 -- Large bodies are left out, because some of these jobs may not be reserved after all.
 SELECT {job_columns(OCTET_LENGTH(body) <= 8192)}
 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-WHERE queue = :queue AND {condition}
+WHERE {in_queue(:queue)} AND {condition}
 ORDER BY ranking, available_at, seq LIMIT :limit
 FOR UPDATE SKIP LOCKED
 
@@ -99,7 +130,7 @@ FOR UPDATE SKIP LOCKED
     AND (available_at > :available_at OR (available_at = :available_at AND seq > :seq))
     AND (SELECT 1 FROM jobqueue_job e FORCE INDEX (jobqueue_job_state)
          WHERE e.state_or_worker = {STATE_READY} AND e.queue = :queue
-             AND e.ranking IN (:earlier_rankings)
+             AND e.block_key = X'' AND e.ranking IN (:earlier_rankings)
          LIMIT 1) IS NULL
 )};
 
@@ -107,11 +138,15 @@ FOR UPDATE SKIP LOCKED
 -- params: seqs
 SELECT seq, body FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs);
 
+-- fragment: new_nonce(job)
+-- ../schema.sql explains the sign.
+(:nonce_base + {job}.seq) * IF({job}.group_name IS NOT NULL OR {job}.journaled, -1, 1)
+
 -- fragment: mark_reserved(condition)
 -- The shared lock keeps maintenance from deleting the worker's record before the commit, which
 -- could happen if this process is suspended for a long time.
 UPDATE jobqueue_job FORCE INDEX (PRIMARY)
-SET state_or_worker = :worker, nonce = :nonce_base + seq, {increment(fence)},
+SET state_or_worker = :worker, nonce = {new_nonce(jobqueue_job)}, {increment(fence)},
     {increment(deliveries)}
 WHERE {condition}
     AND EXISTS (SELECT 1 FROM jobqueue_worker w WHERE w.worker = :worker LOCK IN SHARE MODE)
@@ -138,7 +173,7 @@ v_next_dead_expiry, v_next_lease_expiry, v_control_version, v_any_ready
 -- fragment: fast_path(must_write, settle)
 -- Deletes the finished jobs and reserves new ones. `must_write` is the condition for starting a
 -- transaction, and `settle` is the SQL that deletes the finished jobs. Returns one result set of
--- jobs per queue, and then the status.
+-- jobs per queue, and then the status, with a row for each queue in :queue_list if that is given.
 BEGIN NOT ATOMIC
     DECLARE {status_variables} BIGINT;
     DECLARE v_result, v_in_transaction, v_wanted INT DEFAULT 0;
@@ -171,7 +206,7 @@ BEGIN NOT ATOMIC
                         (@jobqueue_bytes := @jobqueue_bytes + IFNULL(OCTET_LENGTH(body), 0)) >= 0),
                     :queue_indexes
                 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-                WHERE state_or_worker = {STATE_READY} AND queue = :queues
+                WHERE state_or_worker = {STATE_READY} AND {in_queue(:queues)}
                 ORDER BY ranking, available_at, seq LIMIT v_wanted
                 FOR UPDATE SKIP LOCKED;
                 SET v_wanted = IF(@jobqueue_bytes < :max_bytes, v_wanted - FOUND_ROWS(), 0);
@@ -180,13 +215,17 @@ BEGIN NOT ATOMIC
                 UPDATE JSON_TABLE(CONCAT('[', SUBSTRING(@jobqueue_seqs, 2), ']'),
                     '$[*]' COLUMNS (seq BIGINT PATH '$')) chosen
                 STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = chosen.seq
-                SET j.state_or_worker = v_worker, j.nonce = :nonce_base + j.seq,
+                SET j.state_or_worker = v_worker, j.nonce = {new_nonce(j)},
                     {increment(j.fence)}, {increment(j.deliveries)};
             END IF;
         END IF;
     END IF;
 
-    SELECT {status_variables}, v_result;
+    IF :queue_list IS NULL THEN
+        SELECT v_result, {status_variables};
+    ELSE
+        SELECT v_result, {status_variables}, {coordinator_columns} FROM {coordinators};
+    END IF;
     IF v_in_transaction AND v_result = {FAST_PATH_OK} THEN COMMIT;
     ELSEIF v_in_transaction THEN ROLLBACK;
     END IF;
@@ -194,11 +233,12 @@ END
 
 -- name: fast_reserve
 -- params: server_start, worker_id, queues, queue_indexes, max_jobs, max_bytes, nonce_base, running
+-- params: queue_list
 {fast_path(:running IS NOT NULL OR v_wanted > 0 AND v_any_ready, )};
 
 -- name: fast_complete_and_reserve
 -- params: server_start, worker_id, queues, queue_indexes, max_jobs, max_bytes, nonce_base, running
--- params: done_seqs, done_nonces, done_count
+-- params: queue_list, done_seqs, done_nonces, done_count
 {fast_path(TRUE,
     DELETE j FROM jobqueue_job j FORCE INDEX (PRIMARY)
     WHERE seq IN (:done_seqs) AND nonce IN (:done_nonces) AND has_successor = 0

@@ -9,6 +9,7 @@
 CASE WHEN j.state_or_worker >= {FIRST_WORKER} THEN {API_RESERVED}
      WHEN j.state_or_worker IN ({STATE_READY}, {STATE_RESCUED}) THEN {API_READY}
      WHEN j.state_or_worker IN ({STATE_DELAYED}, {STATE_SUCCESSOR}) THEN {API_DELAYED}
+     WHEN j.state_or_worker = {STATE_BLOCKED} THEN {API_BLOCKED}
      WHEN j.state_or_worker = {STATE_DONE} THEN {API_DONE}
      WHEN j.state_or_worker = {STATE_DEAD} THEN {API_DEAD} END
 
@@ -28,7 +29,7 @@ j.ranking, j.available_at, j.id, j.name, j.version, j.unique_key, {counter_colum
 j.reason, j.rescued, w.id, {lease_expiry(w)}, j.cancel, {payload_columns},
 CASE j.state_or_worker WHEN {STATE_DONE} THEN j.due - {DUE_DONE}
                        WHEN {STATE_DEAD} THEN j.keep_until END,
-NULL, 0, 0
+j.group_name, j.admission, j.journaled
 
 -- fragment: join_live_worker
 LEFT JOIN jobqueue_worker w ON w.worker = j.state_or_worker AND {lease_expiry(w)} > {now}
@@ -68,7 +69,7 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
 
 -- fragment: ready(source, condition)
 (SELECT {sort_key(ranking, available_at, seq)} FROM {source}
- WHERE queue = :queue AND {condition}
+ WHERE {in_queue(:queue)} AND {condition}
     AND (ranking > :after_rank OR (ranking = :after_rank AND {is_after_cursor}))
  ORDER BY ranking, available_at, seq LIMIT :limit)
 
@@ -87,7 +88,8 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
 
 -- fragment: delayed(condition)
 (SELECT {sort_key(0, available_at, seq)} FROM {by_state}
- WHERE queue = :queue AND {condition} AND {is_after_cursor} ORDER BY available_at, seq LIMIT :limit)
+ WHERE {in_queue(:queue)} AND {condition} AND {is_after_cursor}
+ ORDER BY available_at, seq LIMIT :limit)
 
 -- name: page_from_delayed
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
@@ -95,6 +97,32 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
     {for_each_ranking(delayed, state_or_worker = {STATE_DELAYED} AND available_at > {now})}
     UNION ALL {delayed(state_or_worker = {STATE_SUCCESSOR})}
 )};
+
+-- fragment: cursor_block_key
+CONCAT(:after_group, IF(:after_rank < 10, X'', X'00'))
+
+-- fragment: page_from_blocked(condition)
+-- The sort rank is the ranking, plus 10 unless the job goes ahead of the rest of its group.
+FROM (
+    SELECT {sort_key(ranking + IF(RIGHT(block_key, 1) = X'00', 10, 0), available_at, seq)}
+    FROM {by_state}
+    WHERE state_or_worker = {STATE_BLOCKED} AND queue = :queue AND {condition}
+        AND (block_key > {cursor_block_key} OR (block_key = {cursor_block_key}
+            AND (ranking > :after_rank % 10 OR (ranking = :after_rank % 10 AND {is_after_cursor}))))
+    ORDER BY block_key, ranking, available_at, seq LIMIT :limit
+) page
+STRAIGHT_JOIN jobqueue_job j FORCE INDEX (PRIMARY) ON j.seq = page.seq {join_live_worker}
+ORDER BY j.group_name, sort_rank, sort_time, sort_seq
+
+-- name: page_from_blocked
+-- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
+-- params: after_group
+{page_from_blocked(TRUE)};
+
+-- name: page_from_blocked_in_group
+-- params: server_start, queue, limit, after_rank, after_time, after_seq, name, reason, min_age
+-- params: after_group, group
+{page_from_blocked({in_group(:group)})};
 
 -- name: page_from_reserved
 -- params: server_start, queue, limit, after_rank, after_time, after_seq
@@ -133,8 +161,9 @@ jobqueue_worker w STRAIGHT_JOIN {by_state} ON state_or_worker = w.worker
 -- name: audit_page
 -- state_mask has one bit for the state that state_or_worker implies, and one for the state that
 -- `due` implies. In a consistent job these are the same bit, or `due` is NULL and sets none. The
--- mask is 0 for a job that is stuck: it lacks a required due time, or it waits for a key that has
--- no owner. An ownerless job is reserved by a worker that has no record.
+-- mask is 0 for a job that is stuck: it lacks a required due time, its block_key does not match its
+-- state, or it waits for a key that has no owner. An ownerless job is reserved by a worker that has
+-- no record.
 -- params: queue, after_died_at, after_seq, limit
 SELECT 0, died_at, seq, id,
     BIT_COUNT(state_mask) = 1 AND NOT is_ownerless, state_mask, is_ownerless
@@ -143,6 +172,8 @@ FROM (
         j.state_or_worker >= {FIRST_WORKER} AND w.worker IS NULL AS is_ownerless,
         CASE WHEN j.state_or_worker IN ({STATE_DELAYED}, {STATE_DONE}, {STATE_DEAD})
                  AND j.due IS NULL THEN 0
+             WHEN IF(j.state_or_worker = {STATE_BLOCKED},
+                 ({in_group(j.group_name)}) IS NOT TRUE, j.block_key <> X'') THEN 0
              WHEN j.state_or_worker = {STATE_SUCCESSOR}
                  AND NOT (j.key_state <=> {KEY_SUCCESSOR} AND {key_has_owner(j)}) THEN 0
              ELSE IFNULL(1 << {api_state}, 0) | IFNULL(1 << CASE

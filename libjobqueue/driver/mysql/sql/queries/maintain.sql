@@ -10,26 +10,29 @@
 -- How long a worker's record is kept after its lease has expired.
 -- constant: WORKER_RETENTION_MS = 3600000
 
+-- The queries named *_lock that take :now and :limit return a key, and whether changing that row
+-- must be reported in the coordinator's journal.
+
 -- name: due_jobs_lock
 -- params: now, limit
-SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
+SELECT seq, group_name IS NOT NULL FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
 WHERE due >= 0 AND due <= :now ORDER BY due, seq LIMIT :limit
 FOR UPDATE SKIP LOCKED;
 
 -- name: due_jobs_promote
 -- params: seqs
-UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET state_or_worker = {STATE_READY}, due = NULL
-WHERE seq IN (:seqs);
+UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {make_available(FALSE)} WHERE seq IN (:seqs);
 
 -- name: expired_done_lock
 -- params: now, limit
-SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
+SELECT seq, FALSE FROM jobqueue_job FORCE INDEX (jobqueue_job_due)
 WHERE due >= {DUE_DONE} AND due <= :now + {DUE_DONE} ORDER BY due, seq LIMIT :limit
 FOR UPDATE SKIP LOCKED;
 
 -- name: expiries_lock
 -- params: now, limit
-SELECT seq FROM jobqueue_expiry WHERE keep_until <= :now ORDER BY keep_until, seq LIMIT :limit
+SELECT seq, (SELECT j.journaled FROM jobqueue_job j WHERE j.seq = e.seq)
+FROM jobqueue_expiry e WHERE keep_until <= :now ORDER BY keep_until, seq LIMIT :limit
 FOR UPDATE SKIP LOCKED;
 
 -- name: expired_dead_delete
@@ -98,7 +101,7 @@ SELECT 1 FROM jobqueue_worker WHERE lease_expires_at + {WORKER_RETENTION_MS} < :
 
 -- name: old_workers_lock
 -- params: now, limit
-SELECT worker FROM jobqueue_worker WHERE lease_expires_at + {WORKER_RETENTION_MS} < :now
+SELECT worker, FALSE FROM jobqueue_worker WHERE lease_expires_at + {WORKER_RETENTION_MS} < :now
 LIMIT :limit FOR UPDATE SKIP LOCKED;
 
 -- name: old_workers_delete

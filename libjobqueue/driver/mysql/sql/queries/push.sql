@@ -52,11 +52,21 @@ VALUES [({job_values}, {new_key_state}, {due_time},
     {validated(IF(available_at > enqueued_at, {STATE_DELAYED}, {STATE_READY}))},
     IF(available_at > enqueued_at, available_at, NULL)),];
 
+-- name: insert_coordinated
+-- For jobs that have a group or are journaled. Other jobs are spared these columns.
+-- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
+-- params: group, journaled
+INSERT INTO jobqueue_job ({job_columns}, group_name, journaled, state_or_worker, due, block_key)
+VALUES [({job_values}, {new_key_state}, {due_time}, :group, :journaled,
+    {validated({available_state(available_at > enqueued_at)})},
+    IF(available_at > enqueued_at, available_at, NULL), {new_block_key}),];
+
 -- name: insert_successor
 -- The INSERT fails, like those that use `validated`, if the cached capacities are stale.
 -- params: id, queue, name, version, ranking, key, header, body, at, delay, capacity_version
-INSERT INTO jobqueue_job ({job_columns}, state_or_worker)
-VALUES ({job_values}, {KEY_SUCCESSOR}, {due_time},
+-- params: group
+INSERT INTO jobqueue_job ({job_columns}, group_name, state_or_worker)
+VALUES ({job_values}, {KEY_SUCCESSOR}, {due_time}, :group,
     IF({capacity_version} = :capacity_version, {STATE_SUCCESSOR}, NULL));
 
 -- fragment: is_expired
@@ -65,9 +75,11 @@ VALUES ({job_values}, {KEY_SUCCESSOR}, {due_time},
 (IF(state_or_worker = {STATE_DONE}, due - {DUE_DONE}, keep_until) <= {now} IS TRUE)
 
 -- name: id_lookup
--- Returns no row if the id is unused, the seq of an expired job, or 0 for any other job.
+-- Returns no row if the id is unused, the seq of an expired job, or 0 for any other job. The second
+-- column tells whether deleting the job must be reported in the journal.
 -- params: id
-SELECT IF({is_expired}, seq, 0) FROM jobqueue_job WHERE id = :id;
+SELECT IF({is_expired}, seq, 0), journaled AND state_or_worker = {STATE_DEAD}
+FROM jobqueue_job WHERE id = :id;
 
 -- name: expired_job_delete
 -- params: seq
@@ -80,7 +92,7 @@ SELECT id FROM jobqueue_job WHERE queue = :queue AND unique_key = :key AND key_s
 -- name: key_jobs_get
 -- The owner and the successor of a key. The last column is how long the job has been ready.
 -- params: queue, key
-SELECT seq, key_state, state_or_worker, id, enqueued_at,
+SELECT seq, key_state, state_or_worker, id, enqueued_at, group_name IS NOT NULL,
     IF(state_or_worker < {STATE_SUCCESSOR}, {now} - available_at, 0)
 FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
 WHERE queue = :queue AND unique_key = :key AND key_state IN ({KEY_OWNER}, {KEY_SUCCESSOR})
@@ -111,22 +123,25 @@ IF(SUBSTRING(header, 4, 3) = X'a169d3' AND SUBSTRING({new}, 4, 3) = X'a169d3',
 -- fragment: replace_payload
 name = :name, version = :version, ranking = :ranking, body = :body, result = NULL,
 header = {merged_header(CAST(:header AS BINARY))}, available_at = {replaced_due_time},
-{reset_counters}
+group_name = IFNULL(group_name, :group), admission = 0, {reset_counters}
 
--- fragment: mark_ready_or_delayed
-state_or_worker = IF(available_at > {now}, {STATE_DELAYED}, {STATE_READY}),
-due = IF(available_at > {now}, available_at, NULL)
+-- fragment: group_is_expected
+-- A concurrent replacement may give the job a group. The statement must then not change the job,
+-- unless the caller is prepared to report that in the journal.
+(group_name IS NULL OR :uses_journal)
 
 -- name: key_owner_replace
 -- Matches no row if the owner is no longer waiting.
--- params: seq, name, version, ranking, header, body, at, delay, max_wait
-UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {replace_payload}, {mark_ready_or_delayed}
-WHERE seq = :seq AND key_state = {KEY_OWNER} AND state_or_worker <= {STATE_DELAYED};
+-- params: seq, name, version, ranking, header, body, at, delay, max_wait, group, uses_journal
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET {replace_payload}, {make_available(available_at > {now})}
+WHERE seq = :seq AND key_state = {KEY_OWNER} AND state_or_worker < {FIRST_WORKER}
+    AND {group_is_expected};
 
 -- name: successor_replace
--- params: seq, name, version, ranking, header, body, at, delay, max_wait
+-- params: seq, name, version, ranking, header, body, at, delay, max_wait, group, uses_journal
 UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET {replace_payload}
-WHERE seq = :seq AND key_state = {KEY_SUCCESSOR};
+WHERE seq = :seq AND key_state = {KEY_SUCCESSOR} AND {group_is_expected};
 
 -- name: alias_add
 -- A replaced job keeps its old id. An alias is a done row that stores the id of the replacing push
@@ -140,13 +155,14 @@ SET id = :id, queue = :queue, name = :name, version = :version, ranking = :ranki
 
 -- name: successor_get
 -- params: queue, key
-SELECT seq, available_at FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
+SELECT seq, available_at, id FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
 WHERE queue = :queue AND unique_key = :key AND key_state = {KEY_SUCCESSOR};
 
 -- name: successor_promote
--- params: seq
-UPDATE jobqueue_job FORCE INDEX (PRIMARY) SET key_state = {KEY_OWNER}, {mark_ready_or_delayed}
-WHERE seq = :seq AND key_state = {KEY_SUCCESSOR};
+-- params: seq, uses_journal
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET key_state = {KEY_OWNER}, {make_available(available_at > {now})}
+WHERE seq = :seq AND key_state = {KEY_SUCCESSOR} AND {group_is_expected};
 
 -- name: successors_without_owner
 SELECT s.queue, s.unique_key FROM jobqueue_job s FORCE INDEX (jobqueue_job_state)

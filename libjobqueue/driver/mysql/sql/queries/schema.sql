@@ -9,6 +9,13 @@ SET SESSION %s = 'READ-COMMITTED', sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBST
     time_zone = '+00:00', autocommit = 1, completion_type = 0, sql_safe_updates = 0,
     sql_select_limit = DEFAULT, innodb_lock_wait_timeout = %d, wait_timeout = %d;
 
+-- name: short_transaction_begin
+-- These two start and commit a transaction, and change wait_timeout in the same round trips.
+SET SESSION autocommit = 0, wait_timeout = %d;
+
+-- name: short_transaction_commit
+SET SESSION autocommit = 1, wait_timeout = %d;
+
 -- name: session_exists
 SELECT COUNT(*) FROM information_schema.processlist WHERE id = %lld;
 
@@ -95,10 +102,11 @@ SELECT keep_until, seq FROM jobqueue_job WHERE keep_until IS NOT NULL;
 -- LIMIT makes the server materialize the derived table, so the function runs only once.
 SELECT CONVERT(SUBSTRING(reply, LOCATE(' ', reply) + 1) USING utf8mb4) AS id,
     CONVERT(SUBSTRING_INDEX(reply, ' ', 1) USING utf8mb4) AS result
-FROM (SELECT ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) AS reply LIMIT 1) pushed;
+FROM (SELECT ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?) AS reply
+      LIMIT 1) pushed;
 
 -- name: tx_push_with_procedure
-CALL ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?);
+CALL ~.jobqueue_push(?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?);
 
 -- name: tx_done
 CALL ~.jobqueue_done(?, ?, ?, ?, ?, ?);

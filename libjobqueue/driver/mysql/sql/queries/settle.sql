@@ -34,8 +34,8 @@ WHERE seq IN (:seqs) AND nonce IN (:nonces) AND state_or_worker = :worker;
 
 -- name: settled_jobs_lock
 -- params: seqs
-SELECT seq, state_or_worker, nonce, history, IF(has_successor, queue, NULL),
-    IF(has_successor, unique_key, NULL)
+SELECT seq, state_or_worker, nonce, history, IF(has_successor, unique_key, NULL), cancel,
+    {journal_columns}
 FROM jobqueue_job FORCE INDEX (PRIMARY) WHERE seq IN (:seqs) ORDER BY seq
 FOR UPDATE;
 
@@ -45,6 +45,17 @@ error = IFNULL(:error, error), history = IFNULL(:history, history), nonce = 0
 -- fragment: set_counters
 failures = :failures, crashes = :crashes, releases = :releases, stalls = :stalls,
 exceptions = :exceptions, snoozes = :snoozes, snoozed_since = :snoozed_since
+
+-- name: jobs_start
+-- params: seqs
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET admission = IF(admission, admission | {ADMISSION_STARTED}, 0) WHERE seq IN (:seqs);
+
+-- name: jobs_block
+-- params: seqs, group
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET group_name = IFNULL(group_name, :group), rescued = 0, nonce = 0, {make_available(FALSE)}
+WHERE seq IN (:seqs);
 
 -- name: job_release_key
 -- params: seq
@@ -65,7 +76,7 @@ UPDATE jobqueue_job SET {requeue}, {end_delivery} WHERE seq = :seq;
 UPDATE jobqueue_job
 SET state_or_worker = {STATE_DONE}, due = {now} + :retention + {DUE_DONE}, key_state = NULL,
     rescued = 0, cancel = 0, result = IFNULL(:result, result), body = IF(:drop_body, '', body),
-    {end_delivery}
+    admission = 0, {end_delivery}
 WHERE seq = :seq;
 
 -- name: job_retry
@@ -73,10 +84,9 @@ WHERE seq = :seq;
 -- params: seq, result, error, history, retention, drop_body, reason, delay
 -- params: failures, crashes, releases, stalls, exceptions, snoozes, snoozed_since
 UPDATE jobqueue_job
-SET {set_counters}, {end_delivery}, rescued = 0,
-    state_or_worker = IF(:delay > 0 AND cancel = 0, {STATE_DELAYED}, {STATE_READY}),
+SET {set_counters}, {end_delivery}, rescued = 0, admission = admission & {ADMISSION_ORDERED},
     available_at = {now} + IF(:delay > 0 AND cancel = 0, :delay, 0),
-    due = IF(:delay > 0 AND cancel = 0, {now} + :delay, NULL)
+    {make_available(:delay > 0 AND cancel = 0)}
 WHERE seq = :seq;
 
 -- name: job_bury

@@ -30,12 +30,12 @@ SELECT {now},
     {count(state_or_worker = {STATE_DEAD})},
     NULL, -- filled in by oldest_ready
     (SELECT capacity FROM jobqueue_capacity WHERE queue = :queue),
-    0
+    {count(state_or_worker = {STATE_BLOCKED})}
 FROM (SELECT COUNT(*) AS total FROM {reserved_jobs} WHERE {lease_expiry(w)} > {now}) leased;
 
 -- fragment: oldest(condition)
 SELECT MIN(available_at) AS ready_at FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-WHERE queue = :queue AND {condition}
+WHERE {in_queue(:queue)} AND {condition}
 
 -- name: oldest_ready
 -- params: server_start, queue
@@ -47,10 +47,15 @@ SELECT MIN(ready_at) FROM (
 ) candidates;
 
 -- fragment: queues_after(distinct, limit)
--- The queues that have jobs, recent metrics or a capacity.
+-- The queues that have jobs, recent metrics, a capacity, or keys or journal entries of the
+-- coordinator.
 (SELECT {distinct} queue FROM jobqueue_job FORCE INDEX (jobqueue_job_queue)
  WHERE queue > :previous ORDER BY queue LIMIT {limit})
 UNION (SELECT {distinct} queue FROM jobqueue_metric FORCE INDEX (PRIMARY)
+       WHERE queue > :previous ORDER BY queue LIMIT {limit})
+UNION (SELECT {distinct} queue FROM jobqueue_kv FORCE INDEX (PRIMARY)
+       WHERE queue > :previous ORDER BY queue LIMIT {limit})
+UNION (SELECT {distinct} queue FROM jobqueue_journal FORCE INDEX (jobqueue_journal_queue)
        WHERE queue > :previous ORDER BY queue LIMIT {limit})
 UNION (SELECT queue FROM jobqueue_capacity
        WHERE queue > :previous AND capacity > 0 ORDER BY queue LIMIT {limit})

@@ -17,6 +17,7 @@ BEGIN
     DECLARE STATE_READY INT DEFAULT 0;
     DECLARE STATE_DELAYED INT DEFAULT 2;
     DECLARE STATE_DONE INT DEFAULT 3;
+    DECLARE STATE_BLOCKED INT DEFAULT 6;
     -- A reserved job has its worker's key, which is at least this value, in state_or_worker.
     DECLARE FIRST_WORKER INT DEFAULT 16;
     -- The values of key_state: the job owns its unique key, or waits for it.
@@ -25,12 +26,18 @@ BEGIN
     -- For a done job, `due` is its expiry time plus this offset.
     DECLARE DUE_DONE BIGINT DEFAULT 1 << 61;
     DECLARE HISTORY_MAX INT DEFAULT 10;
+    -- Values of `kind` and `event` in the coordinator's journal.
+    DECLARE JOURNAL_ARRIVAL INT DEFAULT 0;
+    DECLARE JOURNAL_CHANGE INT DEFAULT 1;
+    DECLARE EVENT_DONE INT DEFAULT 1;
 
     DECLARE v_now BIGINT DEFAULT
         TIMESTAMPDIFF(MICROSECOND, '1970-01-01', UTC_TIMESTAMP(3)) DIV 1000;
-    DECLARE v_own_transaction, v_has_successor BOOLEAN;
+    DECLARE v_own_transaction, v_has_successor, v_journaled BOOLEAN;
     DECLARE v_queue, v_key VARBINARY(1024);
-    DECLARE v_history LONGBLOB;
+    DECLARE v_id, v_group, v_successor_group VARBINARY(128);
+    DECLARE v_admission, v_successor_state INT;
+    DECLARE v_history, v_header LONGBLOB;
     DECLARE v_entries INT DEFAULT 0;
     DECLARE v_offset, v_second_entry BIGINT DEFAULT 1;
 
@@ -42,7 +49,10 @@ BEGIN
 
     CALL jobqueue_begin(v_own_transaction);
 
-    SELECT has_successor, queue, unique_key, history INTO v_has_successor, v_queue, v_key, v_history
+    SELECT has_successor, queue, unique_key, history, group_name, admission, journaled,
+        IF(journaled, id, NULL), IF(journaled, header, NULL)
+    INTO v_has_successor, v_queue, v_key, v_history, v_group, v_admission, v_journaled, v_id,
+        v_header
     FROM jobqueue_job
     WHERE seq = p_seq AND nonce = p_nonce AND state_or_worker >= FIRST_WORKER
     FOR UPDATE;
@@ -68,7 +78,7 @@ BEGIN
         UPDATE jobqueue_job
         SET state_or_worker = STATE_DONE, key_state = NULL, rescued = 0, cancel = 0, nonce = 0,
             due = v_now + p_keep_ms + DUE_DONE, result = IFNULL(p_result, result),
-            history = v_history, body = IF(p_drop_body, '', body)
+            admission = 0, history = v_history, body = IF(p_drop_body, '', body)
         WHERE seq = p_seq;
     ELSE
         DELETE FROM jobqueue_job WHERE seq = p_seq;
@@ -76,11 +86,32 @@ BEGIN
 
     -- Pass the unique key to the job that waits for it (the successor).
     IF v_has_successor THEN
+        SELECT group_name, CASE WHEN available_at > v_now THEN STATE_DELAYED
+                                WHEN group_name IS NULL THEN STATE_READY ELSE STATE_BLOCKED END
+        INTO v_successor_group, v_successor_state
+        FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
+        WHERE queue = v_queue AND unique_key = v_key AND key_state = KEY_SUCCESSOR
+        FOR UPDATE;
+    END IF;
+    IF v_successor_state IS NOT NULL THEN
         UPDATE jobqueue_job FORCE INDEX (jobqueue_job_unique)
-        SET key_state = KEY_OWNER,
-            state_or_worker = IF(available_at > v_now, STATE_DELAYED, STATE_READY),
-            due = IF(available_at > v_now, available_at, NULL)
+        SET key_state = KEY_OWNER, state_or_worker = v_successor_state,
+            due = IF(v_successor_state = STATE_DELAYED, available_at, NULL),
+            block_key = IF(v_successor_state = STATE_BLOCKED, CONCAT(group_name, X'00'), X'')
         WHERE queue = v_queue AND unique_key = v_key AND key_state = KEY_SUCCESSOR;
+    END IF;
+
+    -- Tell the coordinator. These inserts lock no row that another transaction needs.
+    IF v_admission <> 0 OR v_journaled THEN
+        INSERT INTO jobqueue_journal
+        SET queue = v_queue, kind = JOURNAL_CHANGE, group_name = v_group,
+            old_admission = v_admission, event = IF(v_journaled, EVENT_DONE, 0), job_id = v_id,
+            header = v_header, data = IF(v_journaled, p_result, NULL);
+    END IF;
+    IF v_successor_state = STATE_BLOCKED THEN
+        INSERT INTO jobqueue_journal
+        SET queue = v_queue, kind = JOURNAL_ARRIVAL, arrival_group = v_successor_group,
+            job_count = 1;
     END IF;
 
     CALL jobqueue_end(v_own_transaction, TRUE);

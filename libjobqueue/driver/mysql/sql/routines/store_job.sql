@@ -30,6 +30,10 @@ CREATE PROCEDURE jobqueue_store_job(
     p_max_wait_ms BIGINT,
     -- Selects the result if a job with p_id exists: 'conflict' if true, and 'duplicate' if false.
     p_idempotent BOOLEAN,
+    -- The job's group or NULL. A job in a group is blocked until the coordinator admits it.
+    p_group VARBINARY(128),
+    -- Whether the end of the job is reported in the coordinator's journal.
+    p_journaled BOOLEAN,
     p_header LONGBLOB,
     p_body LONGBLOB,
     -- p_id, or the id of the job that has the same unique key.
@@ -52,6 +56,7 @@ BEGIN
     DECLARE STATE_DONE INT DEFAULT 3;
     DECLARE STATE_DEAD INT DEFAULT 4;
     DECLARE STATE_SUCCESSOR INT DEFAULT 5;
+    DECLARE STATE_BLOCKED INT DEFAULT 6;
     -- A reserved job has its worker's key, which is at least this value, in state_or_worker.
     DECLARE FIRST_WORKER INT DEFAULT 16;
     -- The values of key_state: the job owns its unique key, or waits for it.
@@ -59,6 +64,10 @@ BEGIN
     DECLARE KEY_SUCCESSOR INT DEFAULT 2;
     -- For a done job, `due` is its expiry time plus this offset.
     DECLARE DUE_DONE BIGINT DEFAULT 1 << 61;
+    -- Values of `kind` and `event` in the journal.
+    DECLARE JOURNAL_ARRIVAL INT DEFAULT 0;
+    DECLARE JOURNAL_CHANGE INT DEFAULT 1;
+    DECLARE EVENT_DEAD_DELETED INT DEFAULT 5;
     DECLARE MAX_ATTEMPTS INT DEFAULT 5;
     -- Bytes 4 to 6 of a header that has retention flags (driver/retention_flags.h). Bytes 7 to 14
     -- are then the deduplication window, and byte 17 is the flag for keeping the job's result.
@@ -74,9 +83,15 @@ BEGIN
     DECLARE v_result VARBINARY(16) DEFAULT IF(p_idempotent, 'conflict', 'duplicate');
     -- The row that has the same id.
     DECLARE v_old_seq, v_old_keep_until, v_old_expires_at BIGINT;
+    DECLARE v_old_needs_entry BOOLEAN;
+    DECLARE v_old_queue, v_old_group VARBINARY(129);
+    DECLARE v_old_header LONGBLOB;
     -- The job that has the same unique key.
-    DECLARE v_other_id VARBINARY(128);
-    DECLARE v_other_seq, v_other_state, v_other_enqueued_at BIGINT;
+    DECLARE v_other_id, v_other_group VARBINARY(128);
+    DECLARE v_other_seq, v_other_state, v_other_enqueued_at, v_other_admission BIGINT;
+    -- The job that the push creates or overwrites.
+    DECLARE v_job_state BIGINT;
+    DECLARE v_job_group, v_block_key VARBINARY(129);
     -- The row to write.
     DECLARE v_state, v_key_state, v_enqueued_at, v_available_at, v_due BIGINT;
     DECLARE v_snapshot_seq, v_capacity, v_remaining BIGINT;
@@ -103,15 +118,17 @@ BEGIN
             FROM jobqueue_expiry WHERE keep_until = v_old_keep_until AND seq = v_snapshot_seq
             FOR UPDATE;
         END IF;
-        SELECT seq, IF(state_or_worker = STATE_DONE, due - DUE_DONE, keep_until)
-        INTO v_old_seq, v_old_expires_at
+        SELECT seq, IF(state_or_worker = STATE_DONE, due - DUE_DONE, keep_until),
+            journaled AND state_or_worker = STATE_DEAD, queue, group_name, header
+        INTO v_old_seq, v_old_expires_at, v_old_needs_entry, v_old_queue, v_old_group, v_old_header
         FROM jobqueue_job WHERE seq = v_snapshot_seq
         FOR UPDATE;
     END IF;
 
     attempts: WHILE v_old_seq IS NULL OR v_old_expires_at <= v_now DO
         SET v_attempt = v_attempt + 1, v_stale = v_attempt > 1, v_conflict = FALSE, v_capacity = 0,
-            v_snapshot_seq = NULL, v_other_id = NULL, v_other_seq = NULL, v_other_state = NULL;
+            v_snapshot_seq = NULL, v_other_id = NULL, v_other_seq = NULL, v_other_state = NULL,
+            v_other_group = NULL;
         IF v_attempt > MAX_ATTEMPTS THEN
             SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT =
                 'jobqueue: too many concurrent changes to the unique key; retry the transaction';
@@ -129,17 +146,19 @@ BEGIN
                 -- has gained a successor. In both cases the lookup is repeated below, with a
                 -- locking read.
                 SET v_stale = TRUE;
-                SELECT seq, state_or_worker, id, enqueued_at,
+                SELECT seq, state_or_worker, id, enqueued_at, group_name, admission,
                     has_successor AND key_state = KEY_OWNER
-                INTO v_other_seq, v_other_state, v_other_id, v_other_enqueued_at, v_stale
+                INTO v_other_seq, v_other_state, v_other_id, v_other_enqueued_at, v_other_group,
+                    v_other_admission, v_stale
                 FROM jobqueue_job FORCE INDEX (PRIMARY)
                 WHERE seq = v_snapshot_seq
                     AND queue = p_queue AND unique_key = p_key AND key_state IS NOT NULL
                 FOR UPDATE;
             END IF;
             IF v_stale THEN
-                SELECT seq, state_or_worker, id, enqueued_at
-                INTO v_other_seq, v_other_state, v_other_id, v_other_enqueued_at
+                SELECT seq, state_or_worker, id, enqueued_at, group_name, admission
+                INTO v_other_seq, v_other_state, v_other_id, v_other_enqueued_at, v_other_group,
+                    v_other_admission
                 FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
                 WHERE queue = p_queue AND unique_key = p_key
                     AND key_state IN (KEY_OWNER, KEY_SUCCESSOR)
@@ -174,17 +193,23 @@ BEGIN
         -- duration of the deduplication window.
         SET v_overwrite = (v_other_state < FIRST_WORKER) IS TRUE,
             v_available_at = GREATEST(v_now, IF(p_at > 0, p_at, v_now + p_delay_ms));
+        IF v_overwrite AND p_max_wait_ms > 0 THEN
+            SET v_available_at =
+                GREATEST(v_now, LEAST(v_available_at, v_other_enqueued_at + p_max_wait_ms));
+        END IF;
+        SET v_job_group = IF(v_overwrite, IFNULL(v_other_group, p_group), p_group),
+            v_job_state = CASE
+                WHEN v_other_state = STATE_SUCCESSOR OR v_other_state >= FIRST_WORKER
+                    THEN STATE_SUCCESSOR
+                WHEN v_available_at > v_now THEN STATE_DELAYED
+                WHEN v_job_group IS NULL THEN STATE_READY
+                ELSE STATE_BLOCKED END,
+            v_block_key = IF(v_job_state = STATE_BLOCKED, CONCAT(v_job_group, X'00'), X'');
         IF v_overwrite THEN
-            IF p_max_wait_ms > 0 THEN
-                SET v_available_at =
-                    GREATEST(v_now, LEAST(v_available_at, v_other_enqueued_at + p_max_wait_ms));
-            END IF;
             SET v_state = STATE_DONE, v_key_state = NULL, v_enqueued_at = v_other_enqueued_at,
                 v_due = v_available_at + v_window_ms + DUE_DONE;
         ELSE
-            SET v_state = CASE WHEN v_other_seq IS NOT NULL THEN STATE_SUCCESSOR
-                               WHEN v_available_at > v_now THEN STATE_DELAYED
-                               ELSE STATE_READY END,
+            SET v_state = v_job_state,
                 v_key_state = CASE WHEN v_other_seq IS NOT NULL THEN KEY_SUCCESSOR
                                    WHEN p_key IS NOT NULL THEN KEY_OWNER END,
                 v_enqueued_at = v_now,
@@ -201,8 +226,9 @@ BEGIN
             IF v_remaining <= 0 THEN
                 SELECT v_capacity - COUNT(*) INTO v_remaining
                 FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
-                WHERE queue = p_queue AND (state_or_worker >= FIRST_WORKER OR state_or_worker IN
-                    (STATE_READY, STATE_RESCUED, STATE_DELAYED, STATE_DEAD, STATE_SUCCESSOR));
+                WHERE queue = p_queue AND (state_or_worker >= FIRST_WORKER OR state_or_worker IN (
+                    STATE_READY, STATE_RESCUED, STATE_DELAYED, STATE_DEAD, STATE_SUCCESSOR,
+                    STATE_BLOCKED));
             END IF;
             IF v_remaining <= 0 THEN
                 SET v_result = 'full';
@@ -218,7 +244,9 @@ BEGIN
                     ranking = p_ranking,
                     state_or_worker = v_state, key_state = v_key_state, due = v_due,
                     enqueued_at = v_enqueued_at, available_at = v_available_at,
-                    deadline_base = v_now,
+                    deadline_base = v_now, journaled = p_journaled,
+                    group_name = IF(v_overwrite, NULL, p_group),
+                    block_key = IF(v_overwrite, X'', v_block_key),
                     unique_key = IF(v_overwrite, NULL, p_key),
                     header = IF(v_overwrite, NULL, p_header),
                     body = IF(v_overwrite, v_other_id, p_body);
@@ -227,7 +255,9 @@ BEGIN
                 SET queue = p_queue, name = p_name, version = p_version, ranking = p_ranking,
                     state_or_worker = v_state, key_state = v_key_state, due = v_due,
                     enqueued_at = v_enqueued_at, available_at = v_available_at,
-                    deadline_base = v_now,
+                    deadline_base = v_now, journaled = p_journaled,
+                    group_name = IF(v_overwrite, NULL, p_group),
+                    block_key = IF(v_overwrite, X'', v_block_key),
                     unique_key = IF(v_overwrite, NULL, p_key),
                     header = IF(v_overwrite, NULL, p_header),
                     body = IF(v_overwrite, v_other_id, p_body),
@@ -259,10 +289,8 @@ BEGIN
                     INSERT(p_header, 4, 14, CONCAT(SUBSTRING(header, 4, 13),
                         GREATEST(SUBSTRING(header, 17, 1), SUBSTRING(p_header, 17, 1)))),
                     p_header),
-                state_or_worker = CASE WHEN v_other_state = STATE_SUCCESSOR THEN STATE_SUCCESSOR
-                                       WHEN v_available_at > v_now THEN STATE_DELAYED
-                                       ELSE STATE_READY END,
-                due = IF(state_or_worker = STATE_DELAYED, v_available_at, NULL),
+                state_or_worker = v_job_state, group_name = v_job_group, block_key = v_block_key,
+                admission = 0, due = IF(v_job_state = STATE_DELAYED, v_available_at, NULL),
                 available_at = v_available_at, deadline_base = v_now,
                 deliveries = 0, failures = 0, crashes = 0, releases = 0, stalls = 0, exceptions = 0,
                 snoozes = 0, snoozed_since = 0, rescued = 0, cancel = 0, result = NULL
@@ -273,6 +301,22 @@ BEGIN
         END IF;
         IF v_capacity > 0 THEN
             INSERT INTO jobqueue_size_delta (queue, added) VALUES (p_queue, 1);
+        END IF;
+
+        -- Step 6: tell the coordinator. These inserts lock no row that another transaction needs.
+        IF v_old_needs_entry AND (NOT v_overwrite OR v_window_ms > 0) THEN
+            INSERT INTO jobqueue_journal
+            SET queue = v_old_queue, kind = JOURNAL_CHANGE, group_name = v_old_group,
+                event = EVENT_DEAD_DELETED, job_id = p_id, header = v_old_header;
+        END IF;
+        IF v_overwrite AND v_other_admission <> 0 THEN
+            INSERT INTO jobqueue_journal
+            SET queue = p_queue, kind = JOURNAL_CHANGE, group_name = v_job_group,
+                old_admission = v_other_admission;
+        END IF;
+        IF v_job_state = STATE_BLOCKED THEN
+            INSERT INTO jobqueue_journal
+            SET queue = p_queue, kind = JOURNAL_ARRIVAL, arrival_group = v_job_group, job_count = 1;
         END IF;
         SET v_result = IF(v_other_seq IS NULL, 'stored', 'replaced');
         LEAVE attempts;

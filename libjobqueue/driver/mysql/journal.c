@@ -1,0 +1,328 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The journal, which tells a queue's coordinator what has happened to its jobs
+ * (doc/internals/coordination.md). An arrival is an entry that reports blocked jobs: jobs that have
+ * a group and wait to be admitted. A journaled job is one whose end must be reported.
+ *
+ * A transaction collects its entries in memory and inserts them just before it commits. That takes
+ * one statement for any number of jobs. It also numbers the entries while the jobs are locked, so
+ * the entries of one job are always in order.
+ */
+#include <stdlib.h>
+
+#include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/journal.sql.inc"
+
+typedef struct {
+    jobq_slice queue;
+    jobq_journal_entry entry;
+    size_t number; /* the order in which the entries were added */
+} pending_entry;
+
+/* ---- adding entries -------------------------------------------------------------------------- */
+
+int jobq__mysql_read_journal_job(mysql_store *store, const jobq__sql_rows *row, int first,
+                                 mysql_journal_job *out)
+{
+    enum { QUEUE, ID, GROUP, ADMISSION, JOURNALED, HEADER };
+
+    *out = (mysql_journal_job){.admission = (uint8_t)row->integer(row, first + ADMISSION),
+                               .journaled = row->integer(row, first + JOURNALED)};
+    if (!row->copy(row, first + QUEUE, &store->scratch, &out->queue) ||
+        !row->copy(row, first + ID, &store->scratch, &out->id) ||
+        !row->copy(row, first + GROUP, &store->scratch, &out->group) ||
+        !row->copy(row, first + HEADER, &store->scratch, &out->header))
+        return jobq__error_nomem();
+    return 0;
+}
+
+static size_t count_pending(const mysql_store *store)
+{
+    return store->journal.n / sizeof(pending_entry);
+}
+
+void jobq__mysql_journal_add(mysql_store *store, jobq_slice queue, jobq_journal_entry entry)
+{
+    const pending_entry pending = {queue, entry, count_pending(store)};
+
+    jobq__buf_add(&store->journal, &pending, sizeof(pending));
+    store->found_empty.at_us = 0; /* the next wait must poll, because a round is due */
+}
+
+void jobq__mysql_journal_change(mysql_store *store, mysql_journal_job *job,
+                                jobq_journal_entry change)
+{
+    if (job->journaled && change.event != JOBQ_JOB_EVENT_NONE) {
+        change.id = job->id;
+        change.header = job->header;
+    } else if (change.new_admission != job->admission) {
+        change = (jobq_journal_entry){.new_admission = change.new_admission};
+    } else {
+        return;
+    }
+    change.kind = JOBQ_JOURNAL_CHANGE;
+    change.group = job->group;
+    change.old_admission = job->admission;
+    job->admission = change.new_admission;
+    jobq__mysql_journal_add(store, job->queue, change);
+}
+
+void jobq__mysql_journal_arrival(mysql_store *store, jobq_slice queue, jobq_slice group)
+{
+    jobq__mysql_journal_add(
+        store, queue,
+        (jobq_journal_entry){.kind = JOBQ_JOURNAL_ARRIVAL, .group = group, .count = 1});
+}
+
+void jobq__mysql_journal_available(mysql_store *store, mysql_journal_job *job)
+{
+    if (!job->group.p)
+        return;
+    jobq__mysql_journal_change(store, job, (jobq_journal_entry){.new_admission = 0});
+    jobq__mysql_journal_arrival(store, job->queue, job->group);
+}
+
+static void journal_dead_deleted(mysql_store *store, mysql_journal_job *job)
+{
+    jobq__mysql_journal_change(store, job,
+                               (jobq_journal_entry){.event = JOBQ_JOB_EVENT_DEAD_DELETED});
+}
+
+static int journal_selected(mysql_store *store, const char *sql, mysql_arg list,
+                            void (*report)(mysql_store *, mysql_journal_job *))
+{
+    jobq__sql_rows *rows;
+    int rc = jobq__mysql_select(store, sql, ARGS(list), &rows);
+
+    while (rc == 0 && rows->next(rows)) {
+        mysql_journal_job job;
+
+        rc = jobq__mysql_read_journal_job(store, rows, 0, &job);
+        if (rc == 0)
+            report(store, &job);
+    }
+    return rc;
+}
+
+int jobq__mysql_journal_if_blocked(mysql_store *store, const jobq_slice *ids, size_t count)
+{
+    return journal_selected(store, SQL_BLOCKED_JOBS_GET, bytes_list_arg(ids, count),
+                            jobq__mysql_journal_available);
+}
+
+int jobq__mysql_journal_promotions(mysql_store *store, const int64_t *seqs, size_t count)
+{
+    return journal_selected(store, SQL_JOURNAL_JOBS_LOCK, int_list_arg(seqs, count),
+                            jobq__mysql_journal_available);
+}
+
+int jobq__mysql_journal_expiries(mysql_store *store, const int64_t *seqs, size_t count)
+{
+    return journal_selected(store, SQL_EXPIRED_DEAD_LOCK, int_list_arg(seqs, count),
+                            journal_dead_deleted);
+}
+
+bool jobq__mysql_journal_is_pending(const mysql_store *store, jobq_slice queue)
+{
+    const pending_entry *pending = (const void *)store->journal.p;
+
+    for (size_t i = 0; i < count_pending(store); i++)
+        if (jobq__slice_equal(pending[i].queue, queue))
+            return true;
+    return false;
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+enum { ENTRY_ARG_COUNT = 13 };
+
+static bool is_arrival(const jobq_journal_entry *entry)
+{
+    return entry->kind == JOBQ_JOURNAL_ARRIVAL;
+}
+
+/* Only arrivals of the same group compare as equal. Other entries keep their order. */
+static int compare_pending(const void *a, const void *b)
+{
+    const pending_entry *left = a, *right = b;
+    int order = is_arrival(&left->entry) - is_arrival(&right->entry);
+
+    if (order != 0)
+        return order;
+    if (!is_arrival(&left->entry))
+        return (left->number > right->number) - (left->number < right->number);
+    order = compare_bytes(left->queue, right->queue);
+    return order ? order : compare_bytes(left->entry.group, right->entry.group);
+}
+
+/* Returns the new number of entries. */
+static size_t merge_arrivals(pending_entry *pending, size_t count)
+{
+    size_t last = 0;
+
+    qsort(pending, count, sizeof(*pending), compare_pending);
+    for (size_t i = 1; i < count; i++) {
+        if (compare_pending(&pending[last], &pending[i]) == 0)
+            pending[last].entry.count += pending[i].entry.count;
+        else
+            pending[++last] = pending[i];
+    }
+    return last + 1;
+}
+
+static void set_entry_args(const pending_entry *pending, mysql_arg *args)
+{
+    const jobq_journal_entry *e = &pending->entry;
+
+    memcpy(args,
+           ARGS(bytes_arg(pending->queue), int_arg(e->kind),
+                bytes_arg(is_arrival(e) ? e->group : jobq__slice("", 0)),
+                bytes_arg(is_arrival(e) ? jobq__slice(NULL, 0) : e->group),
+                int_arg(e->old_admission), int_arg(e->new_admission), int_arg(e->event),
+                int_arg(e->reason), int_arg(e->count), int_arg(e->mark), bytes_arg(e->id),
+                bytes_arg(e->header), bytes_arg(e->data)),
+           ENTRY_ARG_COUNT * sizeof(*args));
+}
+
+int jobq__mysql_flush_journal(mysql_store *store)
+{
+    pending_entry *pending = (void *)store->journal.p;
+    size_t count = count_pending(store);
+    mysql_arg *args;
+
+    if (store->journal.failed)
+        return jobq__error_nomem();
+    if (count == 0)
+        return 0;
+    count = merge_arrivals(pending, count);
+    args = jobq_batch_alloc(&store->scratch, count * ENTRY_ARG_COUNT * sizeof(*args));
+    if (!args)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < count; i++)
+        set_entry_args(&pending[i], args + i * ENTRY_ARG_COUNT);
+    jobq__buf_reset(&store->journal);
+    return jobq__mysql_insert_rows(store, SQL_JOURNAL_ADD, args, ENTRY_ARG_COUNT, count);
+}
+
+int jobq__mysql_delete_entries(mysql_store *store, const jobq_kv_commit *c)
+{
+    const size_t total = c->entry_count + c->arrival_count;
+    int64_t seqs[MYSQL_MAX_BATCH];
+    size_t count = 0;
+    int rc = 0;
+
+    for (size_t i = 0; i < total && rc == 0; i++) {
+        seqs[count++] = i < c->entry_count ? c->entries[i].position[0]
+                                           : c->arrivals[i - c->entry_count].position[0];
+        if (count == MYSQL_MAX_BATCH || i + 1 == total) {
+            rc = jobq__mysql_run(store, SQL_JOURNAL_DELETE, ARGS(int_list_arg(seqs, count)));
+            count = 0;
+        }
+    }
+    return rc;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* The columns of SQL_JOURNAL_GET. */
+enum {
+    ENTRY_SEQ,
+    ENTRY_KIND,
+    ENTRY_GROUP,
+    ENTRY_OLD_ADMISSION,
+    ENTRY_NEW_ADMISSION,
+    ENTRY_EVENT,
+    ENTRY_REASON,
+    ENTRY_COUNT,
+    ENTRY_MARK,
+    ENTRY_ID,
+    ENTRY_HEADER,
+    ENTRY_DATA,
+    ENTRY_DATA_SIZE
+};
+
+static int read_entry(const jobq__sql_rows *row, jobq_batch *out, jobq_journal_entry *entry)
+{
+    *entry = (jobq_journal_entry){.position = {row->integer(row, ENTRY_SEQ)},
+                                  .kind = (uint8_t)row->integer(row, ENTRY_KIND),
+                                  .old_admission = (uint8_t)row->integer(row, ENTRY_OLD_ADMISSION),
+                                  .new_admission = (uint8_t)row->integer(row, ENTRY_NEW_ADMISSION),
+                                  .event = (uint8_t)row->integer(row, ENTRY_EVENT),
+                                  .reason = (uint8_t)row->integer(row, ENTRY_REASON),
+                                  .count = row->integer(row, ENTRY_COUNT),
+                                  .mark = row->integer(row, ENTRY_MARK)};
+    if (!row->copy(row, ENTRY_GROUP, out, &entry->group) ||
+        !row->copy(row, ENTRY_ID, out, &entry->id) ||
+        !row->copy(row, ENTRY_HEADER, out, &entry->header) ||
+        !row->copy(row, ENTRY_DATA, out, &entry->data))
+        return jobq__error_nomem();
+    return 0;
+}
+
+int jobq__mysql_repeat_read(mysql_store *store)
+{
+    store->should_retry = true;
+    return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, "mysql", 0,
+                                  "mysql: the coordinator's data kept changing while it was read");
+}
+
+/* Fetches the data that SQL_JOURNAL_GET left out of these entries. */
+static int read_large_data(mysql_store *store, jobq_kv_read *r, const int64_t *seqs, size_t count)
+{
+    enum { SEQ, DATA };
+    jobq__sql_rows *rows;
+    const int rc =
+        jobq__mysql_select(store, SQL_JOURNAL_DATA_GET, ARGS(int_list_arg(seqs, count)), &rows);
+
+    if (rc < 0)
+        return rc;
+    for (; rows->next(rows); count--)
+        for (size_t i = 0; i < r->entry_count; i++)
+            if (r->entries[i].position[0] == rows->integer(rows, SEQ) &&
+                !rows->copy(rows, DATA, r->out, &r->entries[i].data))
+                return jobq__error_nomem();
+    return count > 0 ? jobq__mysql_repeat_read(store) : 0;
+}
+
+static int read_entries(mysql_store *store, jobq__sql_rows *rows, jobq_kv_read *r)
+{
+    int64_t large[JOBQ_KV_MAX_ITEMS];
+    size_t large_count = 0, bytes = 0;
+    int rc = 0;
+
+    while (rc == 0 && rows->next(rows)) {
+        const size_t data_size = (size_t)rows->integer(rows, ENTRY_DATA_SIZE);
+
+        if (rows->integer(rows, ENTRY_KIND) == JOBQ_JOURNAL_ARRIVAL) {
+            if (r->arrival_count < r->max_arrivals)
+                rc = read_entry(rows, r->out, &r->arrivals[r->arrival_count++]);
+        } else if (r->entry_count < r->max_entries && (bytes == 0 || bytes < r->max_bytes)) {
+            jobq_journal_entry *entry = &r->entries[r->entry_count++];
+
+            rc = read_entry(rows, r->out, entry);
+            bytes += entry->header.n + data_size;
+            if (data_size > entry->data.n)
+                large[large_count++] = entry->position[0];
+        }
+    }
+    return rc == 0 && large_count ? read_large_data(store, r, large, large_count) : rc;
+}
+
+int jobq__mysql_read_journal(mysql_store *store, jobq_kv_read *r)
+{
+    const jobq_slice after = r->arrivals_after.p ? r->arrivals_after : jobq__slice("", 0);
+    jobq__sql_rows *rows;
+    int rc;
+
+    if (r->max_entries == 0 && r->max_arrivals == 0)
+        return 0;
+    r->entries = jobq_batch_alloc(r->out, (r->max_entries + r->max_arrivals) * sizeof(*r->entries));
+    if (!r->entries)
+        return jobq__error_nomem();
+    r->arrivals = r->entries + r->max_entries;
+    rc = jobq__mysql_select(store, SQL_JOURNAL_GET,
+                            ARGS(bytes_arg(r->queue), int_arg((int64_t)r->max_entries),
+                                 int_arg((int64_t)r->max_arrivals), bytes_arg(after)),
+                            &rows);
+    return rc ? rc : read_entries(store, rows, r);
+}

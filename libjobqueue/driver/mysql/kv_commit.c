@@ -1,0 +1,350 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * kv_commit: stores the outcome of a round of the coordinator in one transaction
+ * (doc/internals/coordination.md). The transaction begins by releasing the queue's claim, a lock
+ * that expires. That checks the claim's token, and the row lock makes the next round wait for the
+ * commit. To admit a blocked job is to make it ready.
+ *
+ * All rows are locked by their primary key. A commit therefore never waits for the jobs and journal
+ * entries that an open transaction of the application has inserted.
+ */
+#include <stdlib.h>
+#include <time.h>
+
+#include "driver/mysql/mysql.h"
+#include "driver/mysql/sql/queries/kv.sql.inc"
+
+enum { GROUPS_PER_QUERY = 64, MAX_PAUSE_MS = 16 };
+
+/* ---- keys and messages ----------------------------------------------------------------------- */
+
+/* The server would close the connection without saying which value was too large. */
+static int check_size(const mysql_store *store, const char *what, jobq_slice value)
+{
+    const int64_t max_bytes = jobq__mysql_max_job_bytes(store->max_packet);
+
+    if ((int64_t)value.n <= max_bytes)
+        return 0;
+    return jobq__error_set_driver(JOBQ_ELIMIT, 0, "mysql", 0,
+                                  "mysql: a %s for the coordinator has %zu bytes, but the server "
+                                  "accepts at most %lld (max_allowed_packet is %lld)",
+                                  what, value.n, (long long)max_bytes,
+                                  (long long)store->max_packet);
+}
+
+static int set_keys(mysql_store *store, const jobq_kv_commit *c)
+{
+    enum { ROW_SIZE = 3 };
+    mysql_arg *args =
+        jobq_batch_alloc(&store->scratch, (c->write_count + 1) * ROW_SIZE * sizeof(*args));
+    size_t count = 0;
+    int rc = 0;
+
+    if (!args)
+        return jobq__error_nomem();
+    for (size_t i = 0; i < c->write_count && rc == 0; i++) {
+        const jobq_kv *write = &c->writes[i];
+
+        if (write->value.p)
+            memcpy(args + count++ * ROW_SIZE,
+                   ARGS(bytes_arg(c->queue), bytes_arg(write->key), bytes_arg(write->value)),
+                   ROW_SIZE * sizeof(*args));
+        rc = check_size(store, "value", write->value);
+    }
+    return rc ? rc : jobq__mysql_insert_rows(store, SQL_KEYS_SET, args, ROW_SIZE, count);
+}
+
+static int delete_keys(mysql_store *store, const jobq_kv_commit *c)
+{
+    jobq_slice names[MYSQL_KEYS_PER_QUERY];
+    size_t count = 0;
+    int rc = 0;
+
+    for (size_t i = 0; i < c->write_count && rc == 0; i++) {
+        if (!c->writes[i].value.p)
+            names[count++] = c->writes[i].key;
+        if (count == MYSQL_KEYS_PER_QUERY || (count > 0 && i + 1 == c->write_count)) {
+            rc = jobq__mysql_run(store, SQL_KEYS_DELETE,
+                                 ARGS(bytes_arg(c->queue), bytes_list_arg(names, count)));
+            count = 0;
+        }
+    }
+    return rc;
+}
+
+static int add_messages(mysql_store *store, const jobq_kv_commit *c)
+{
+    int rc = 0;
+
+    for (size_t i = 0; i < c->message_count && rc == 0; i++) {
+        rc = check_size(store, "message", c->messages[i]);
+        jobq__mysql_journal_add(
+            store, c->queue,
+            (jobq_journal_entry){.kind = JOBQ_JOURNAL_MESSAGE, .data = c->messages[i]});
+    }
+    return rc;
+}
+
+/* ---- admissions ------------------------------------------------------------------------------ */
+
+typedef struct {
+    int64_t admitted;
+    bool is_held_up; /* another transaction has locked or removed the group's next job */
+} group_progress;
+
+typedef struct {
+    const jobq_kv_commit *c;
+    group_progress *groups; /* one for each admission */
+    /* The candidates: the first blocked jobs of each group, in order. */
+    int64_t seqs[JOBQ_KV_MAX_ITEMS];
+    size_t owners[JOBQ_KV_MAX_ITEMS]; /* indexes of admissions */
+    size_t count;
+} admission_call;
+
+static int compare_integers(const void *a, const void *b)
+{
+    const int64_t left = *(const int64_t *)a, right = *(const int64_t *)b;
+
+    return (left > right) - (left < right);
+}
+
+/* Adds the candidates of `count` admissions. The query is padded with groups of limit 0. */
+static int find_candidates(mysql_store *store, admission_call *call, size_t first, size_t count)
+{
+    enum { ROW_SIZE = 4, OWNER = 0, SEQ = 1 };
+    const jobq_kv_commit *c = call->c;
+    mysql_arg args[GROUPS_PER_QUERY * ROW_SIZE];
+    const mysql_call query = {.sql = SQL_FIRST_BLOCKED_GET,
+                              .args = args,
+                              .repeat = jobq__mysql_padded_length(count),
+                              .row_size = ROW_SIZE};
+    jobq__sql_rows *rows = NULL;
+    int rc;
+
+    for (size_t i = 0; i < query.repeat; i++) {
+        const size_t owner = first + (i < count ? i : 0);
+
+        memcpy(args + i * ROW_SIZE,
+               ARGS(bytes_arg(c->queue), int_arg((int64_t)owner),
+                    bytes_arg(c->admissions[owner].group),
+                    int_arg(i < count ? c->admissions[owner].count : 0)),
+               ROW_SIZE * sizeof(*args));
+    }
+    rc = jobq__mysql_first_result(store, &query, &rows);
+    while (rc > 0 && call->count < JOBQ_KV_MAX_ITEMS && rows->next(rows)) {
+        call->owners[call->count] = (size_t)rows->integer(rows, OWNER);
+        call->seqs[call->count++] = rows->integer(rows, SEQ);
+    }
+    return rc < 0 ? rc : 0;
+}
+
+/* Locks the candidates that are still blocked and that no other transaction has locked. Keeps only
+ * those that precede the first other candidate of their group, so that no job is overtaken. Returns
+ * 1 if that removed a candidate. */
+static int lock_candidates(mysql_store *store, admission_call *call)
+{
+    int64_t locked[JOBQ_KV_MAX_ITEMS];
+    const size_t total = call->count;
+    const int locked_count = jobq__mysql_select_ints(
+        store, SQL_BLOCKED_LOCK, ARGS(int_list_arg(call->seqs, total)), locked, total);
+
+    if (locked_count < 0 || (size_t)locked_count == total)
+        return locked_count < 0 ? locked_count : 0;
+    call->count = 0;
+    for (size_t i = 0; i < total; i++) {
+        group_progress *group = &call->groups[call->owners[i]];
+
+        group->is_held_up |= !bsearch(&call->seqs[i], locked, (size_t)locked_count, sizeof(*locked),
+                                      compare_integers);
+        if (!group->is_held_up) {
+            call->seqs[call->count] = call->seqs[i];
+            call->owners[call->count++] = call->owners[i];
+        }
+    }
+    return 1;
+}
+
+/* Returns 1 if a group is held up by a job that could not be locked. */
+static int choose_jobs(mysql_store *store, admission_call *call)
+{
+    const size_t total = call->c->admission_count;
+    int rc = 0;
+
+    call->count = 0;
+    memset(call->groups, 0, total * sizeof(*call->groups));
+    for (size_t first = 0; first < total && rc == 0; first += GROUPS_PER_QUERY)
+        rc = find_candidates(store, call, first,
+                             total - first < GROUPS_PER_QUERY ? total - first : GROUPS_PER_QUERY);
+    return rc == 0 && call->count > 0 ? lock_candidates(store, call) : rc;
+}
+
+/* Uses one statement for each value of the flags. */
+static int admit_candidates(mysql_store *store, admission_call *call)
+{
+    bool is_done[UINT8_MAX + 1] = {false};
+    int64_t seqs[JOBQ_KV_MAX_ITEMS];
+    int rc = 0;
+
+    for (size_t first = 0; first < call->count && rc == 0; first++) {
+        const uint8_t flags = call->c->admissions[call->owners[first]].flags;
+        size_t count = 0;
+
+        call->groups[call->owners[first]].admitted++;
+        if (is_done[flags])
+            continue;
+        is_done[flags] = true;
+        for (size_t i = first; i < call->count; i++)
+            if (call->c->admissions[call->owners[i]].flags == flags)
+                seqs[count++] = call->seqs[i];
+        rc = jobq__mysql_run(store, SQL_BLOCKED_ADMIT,
+                             ARGS(int_list_arg(seqs, count), int_arg(flags)));
+    }
+    return rc;
+}
+
+/* A shortfall tells the coordinator that the group has no more jobs. The jobs of a group that is
+ * held up therefore arrive again, and a later round tries to admit them. */
+static int report_shortfall(mysql_store *store, jobq_slice queue, const jobq_admission *admission,
+                            const group_progress *group)
+{
+    jobq_journal_entry arrival = {.kind = JOBQ_JOURNAL_ARRIVAL, .group = admission->group};
+    int rc = 0;
+
+    jobq__mysql_journal_add(store, queue,
+                            (jobq_journal_entry){.kind = JOBQ_JOURNAL_SHORTFALL,
+                                                 .group = admission->group,
+                                                 .old_admission = admission->flags,
+                                                 .count = admission->count - group->admitted,
+                                                 .mark = admission->mark});
+    if (group->is_held_up)
+        rc = jobq__mysql_select_ints(store, SQL_BLOCKED_COUNT,
+                                     ARGS(bytes_arg(queue), bytes_arg(admission->group)),
+                                     &arrival.count, 1);
+    if (arrival.count > 0)
+        jobq__mysql_journal_add(store, queue, arrival);
+    return rc < 0 ? rc : 0;
+}
+
+/* An open transaction of the application locks a blocked job if it has pushed the job's unique key.
+ * Waiting for that lock would stop the whole queue. The commit therefore tries again for 31 ms,
+ * which is enough for the driver's own transactions, and then leaves that group for later. */
+static int admit(mysql_store *store, const jobq_kv_commit *c)
+{
+    admission_call call = {
+        .c = c,
+        .groups = jobq_batch_alloc(&store->scratch, c->admission_count * sizeof(group_progress))};
+    int rc;
+
+    if (!call.groups)
+        return jobq__error_nomem();
+    rc = choose_jobs(store, &call);
+    for (long pause_ms = 1; rc > 0 && pause_ms <= MAX_PAUSE_MS; pause_ms *= 2) {
+        nanosleep(&(struct timespec){0, pause_ms * 1000000}, NULL);
+        rc = choose_jobs(store, &call);
+    }
+    rc = rc < 0 ? rc : admit_candidates(store, &call);
+    for (size_t i = 0; i < c->admission_count && rc == 0; i++)
+        if (call.groups[i].admitted < c->admissions[i].count)
+            rc = report_shortfall(store, c->queue, &c->admissions[i], &call.groups[i]);
+    return rc;
+}
+
+/* ---- the commit ------------------------------------------------------------------------------ */
+
+typedef struct {
+    jobq_kv_commit *c;
+    mysql_push_batch pushes;
+} commit_call;
+
+static bool has_changes(const jobq_kv_commit *c)
+{
+    return c->write_count + c->entry_count + c->arrival_count + c->message_count + c->push_count +
+               c->admission_count >
+           0;
+}
+
+/* Starts the transaction, unless the release is all there is to do. */
+static int release_claim(mysql_store *store, jobq_kv_commit *c)
+{
+    int rc = has_changes(c) ? jobq__mysql_begin_short(store) : 0;
+
+    if (rc < 0)
+        return rc;
+    store->in_doubt = !store->in_transaction;
+    rc = jobq__mysql_run(
+        store, SQL_CLAIM_RELEASE,
+        ARGS(bytes_arg(c->queue), int_arg(c->claim), int_arg(c->wake_at_ms), int_arg(c->flags)));
+    store->in_doubt = false;
+    if (rc == 0 && store->matched_rows == 0)
+        c->result = JOBQ_COMMIT_CLAIM_LOST;
+    return rc;
+}
+
+static int push_jobs(mysql_store *store, commit_call *call)
+{
+    jobq_kv_commit *c = call->c;
+    const int rc = jobq__mysql_push_batch(store, &call->pushes);
+
+    for (size_t i = 0; i < c->push_count && c->must_fit && rc == 0; i++)
+        if (c->pushes[i].result == JOBQ_EFULL)
+            c->result = JOBQ_EFULL;
+    return rc;
+}
+
+static int read_status(mysql_store *store, jobq_kv_commit *c)
+{
+    enum { NOW, HAS_JOURNAL };
+    jobq__sql_rows *row;
+    const int rc =
+        jobq__mysql_select_row(store, SQL_COMMIT_STATUS, ARGS(bytes_arg(c->queue)), &row);
+
+    if (rc <= 0)
+        return rc ? rc : jobq__mysql_missing_result_error();
+    c->now_ms = row->integer(row, NOW);
+    if (!c->claim || c->result != 0)
+        return 0;
+    c->status =
+        (jobq_queue_status){.reported = true, .flags = c->flags, .due_at_ms = c->wake_at_ms};
+    if (row->integer(row, HAS_JOURNAL) || jobq__mysql_journal_is_pending(store, c->queue))
+        mark_due(&c->status, c->now_ms);
+    return 0;
+}
+
+static int apply_changes(mysql_store *store, const jobq_kv_commit *c)
+{
+    int rc = set_keys(store, c);
+
+    rc = rc ? rc : delete_keys(store, c);
+    rc = rc ? rc : jobq__mysql_delete_entries(store, c);
+    rc = rc ? rc : add_messages(store, c);
+    return rc == 0 && c->admission_count ? admit(store, c) : rc;
+}
+
+static int commit(mysql_store *store, void *context)
+{
+    commit_call *call = context;
+    jobq_kv_commit *c = call->c;
+    int rc;
+
+    c->result = 0;
+    rc = c->claim ? release_claim(store, c) : jobq__mysql_begin(store);
+    if (rc == 0 && c->result == 0)
+        rc = push_jobs(store, call);
+    if (rc == 0 && c->result == 0)
+        rc = apply_changes(store, c);
+    if (c->result != 0)
+        jobq__mysql_roll_back(store);
+    return rc ? rc : read_status(store, c);
+}
+
+int jobq__mysql_kv_commit(void *handle, jobq_kv_commit *c)
+{
+    mysql_store *store = handle;
+    commit_call call = {
+        c, {.items = c->pushes, .count = c->push_count, .fail_if_oversized = c->must_fit}};
+    const int rc = jobq__mysql_run_operation(store, MYSQL_REPORT_UNKNOWN, commit, &call);
+
+    jobq__mysql_end_push(store, &call.pushes, rc);
+    store->found_empty.at_us = 0; /* the next wait must poll, because the queue has changed */
+    return rc;
+}

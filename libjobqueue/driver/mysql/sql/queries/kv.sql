@@ -1,0 +1,80 @@
+-- SPDX-License-Identifier: MIT
+--
+-- The claim, the keys and the admissions of a queue's coordinator (kv.c, kv_commit.c). The claim is
+-- a lock that expires. To admit a blocked job is to make it ready. ../schema.sql describes the
+-- columns, and common.sql defines the other names in braces.
+
+-- name: claim_take
+-- The row lock makes this statement wait for a commit that is in progress.
+-- params: queue, claim, duration, force
+INSERT INTO jobqueue_coordinator (queue, claim, claimed_until)
+VALUES (:queue, :claim, {now} + :duration)
+ON DUPLICATE KEY UPDATE claim = IF(:force OR claimed_until <= {now}, :claim, claim),
+    claimed_until = IF(claim = :claim, {now} + :duration, claimed_until);
+
+-- name: claim_release
+-- params: queue, claim, wake_at, flags
+UPDATE jobqueue_coordinator SET claim = 0, claimed_until = 0, wake_at = :wake_at, flags = :flags
+WHERE queue = :queue AND claim = :claim;
+
+-- name: commit_status
+-- params: queue
+SELECT {now}, {has_journal(:queue)};
+
+-- The first column of keys_get is the index of a range, or one of these.
+-- constant: PART_STATUS = -2
+-- constant: PART_KEY = -1
+
+-- name: keys_get
+-- The ranges omit large values, because those may not fit into the caller's limit.
+-- params: queue, names, range_indexes, range_starts, range_ends, range_limits
+SELECT {PART_STATUS}, NULL, NULL, NULL, {now}, c.claim, c.wake_at, c.flags
+FROM (SELECT 1 AS one) single_row LEFT JOIN jobqueue_coordinator c ON c.queue = :queue
+UNION ALL
+SELECT {PART_KEY}, name, value, NULL, NULL, NULL, NULL, NULL
+FROM jobqueue_kv FORCE INDEX (PRIMARY) WHERE queue = :queue AND name IN (:names)
+[ UNION ALL (
+    SELECT CAST(:range_indexes AS SIGNED), name,
+        IF(OCTET_LENGTH(value) <= {MAX_INLINE_BYTES}, value, NULL), OCTET_LENGTH(value),
+        NULL, NULL, NULL, NULL
+    FROM jobqueue_kv FORCE INDEX (PRIMARY)
+    WHERE queue = :queue AND name >= :range_starts AND name < :range_ends
+    ORDER BY name LIMIT :range_limits
+)];
+
+-- name: keys_set
+-- params: queue, name, value
+INSERT INTO jobqueue_kv (queue, name, value) VALUES [(:queue, :name, :value),]
+ON DUPLICATE KEY UPDATE value = VALUES(value);
+
+-- name: keys_delete
+-- params: queue, names
+DELETE kv FROM jobqueue_kv kv FORCE INDEX (PRIMARY) WHERE queue = :queue AND name IN (:names);
+
+-- name: first_blocked_get
+-- Returns the first blocked jobs of each group. This query locks nothing, because SKIP LOCKED
+-- could not tell a locked job, which must keep its turn, from one whose push is not committed yet.
+-- params: queue, index, group, limit
+SELECT 0, 0 FROM DUAL WHERE FALSE
+[ UNION ALL (
+    SELECT CAST(:index AS SIGNED), seq FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+    WHERE state_or_worker = {STATE_BLOCKED} AND queue = :queue AND {in_group(:group)}
+    ORDER BY block_key, ranking, available_at, seq LIMIT :limit
+)];
+
+-- name: blocked_lock
+-- params: seqs
+SELECT seq FROM jobqueue_job FORCE INDEX (PRIMARY)
+WHERE seq IN (:seqs) AND state_or_worker = {STATE_BLOCKED} ORDER BY seq
+FOR UPDATE SKIP LOCKED;
+
+-- name: blocked_admit
+-- params: seqs, flags
+UPDATE jobqueue_job FORCE INDEX (PRIMARY)
+SET state_or_worker = {STATE_READY}, block_key = X'', admission = :flags, available_at = {now}
+WHERE seq IN (:seqs);
+
+-- name: blocked_count
+-- params: queue, group
+SELECT COUNT(*) FROM jobqueue_job FORCE INDEX (jobqueue_job_state)
+WHERE state_or_worker = {STATE_BLOCKED} AND queue = :queue AND {in_group(:group)};
