@@ -207,6 +207,22 @@ static int64_t retry_dead_jobs(fixture *f)
                                    NULL);
 }
 
+/* The rate changes with every call, so that there is always something to write. */
+static int64_t change_and_list_limits(fixture *f)
+{
+    static int64_t rate;
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
+    jobq_limits *limits = NULL;
+    int rc = conf ? jobq_conf_set_int(conf, "rate", ++rate) : JOBQ_ENOMEM;
+
+    rc = rc ? rc : jobq_queue_limit(f->queue, "limited", 7, "a*", 2, conf);
+    rc = rc ? rc : jobq_queue_limit(f->queue, "limited", 7, "a", 1, conf);
+    rc = rc ? rc : jobq_queue_limits(f->queue, NULL, 0, &limits);
+    jobq_limits_free(limits);
+    jobq_conf_free(conf);
+    return rc;
+}
+
 static const struct {
     const char *name;
     int64_t (*call)(fixture *f);
@@ -220,6 +236,7 @@ static const struct {
     {"retry_dead", retry_dead_jobs},
     {"guard", push_guarded},
     {"capacity", push_with_capacity},
+    {"limits", change_and_list_limits},
     {"track", run_tracked_job},
     {"metrics", read_metrics_and_audit},
 };
