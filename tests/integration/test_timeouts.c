@@ -16,6 +16,7 @@
 #include "integration/pool.h"
 
 #include "util/clock.h"
+#include "util/process.h"
 
 /* Returns how often the handler of that name began the job. */
 static int count_starts(const pool *p, const char *name, const char *id)
@@ -134,6 +135,7 @@ static void test_waiting_for_a_stalled_child_is_not_timed(void **state)
     pool_start(p, "processes=1");
     wait_until(pool_ledger_count(p, "end noop") == 1 && pool_stat(p, JOBQ_STAT_BACKLOG) == 0, 30);
     assert_true((child = pool_ledger_pid(p, "end noop")) > 0);
+    wait_until(jobq__process_state(child) == 'S', 30); /* it is waiting for its next job */
     assert_int_equal(kill(child, SIGSTOP), 0);
     strcpy(id, pool_push(p, "sleep", 30000, "timeout=0.3 backoff=100"));
     wait_until(strcmp(pool_job_summary(p, id), "ready failures=0 crashes=0 deliveries=1") == 0, 30);
