@@ -27,6 +27,8 @@ static const struct {
     {JOBQ_SCOPE_LIMIT, "Limit",
      "Set these with `limit`, for a queue or for groups of its jobs. See "
      "[Limits and fairness](../guides/limits.md)."},
+    {JOBQ_SCOPE_FLOW, "Flow",
+     "Set these when creating a chain, batch or graph. See [Flows](../guides/flows.md)."},
 };
 
 /* Prints a table cell, escaping `|`. */

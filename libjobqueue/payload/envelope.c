@@ -11,6 +11,7 @@
  *   x  expiry, as Unix time (X: likewise relative)
  *   d  true to drop the job when it expires
  *   c  context, a map of strings
+ *   f  the job's flow, as [id, home queue] or [id, home queue, key of the member]
  *   k  true to keep the result
  *   s  true to release the unique key when the job first starts
  *   i  how long the id is deduplicated after the job finishes
@@ -43,6 +44,7 @@ typedef enum {
     F_UNTIL_STARTED,
     F_IDEMPOTENT,
     F_CONTEXT,
+    F_FLOW,
     F_COUNT
 } field;
 _Static_assert(F_COUNT < 16,
@@ -67,6 +69,7 @@ static unsigned present_fields(const jobq__header *h)
     present |= (unsigned)h->drop_expired << F_DROP | (unsigned)h->track << F_TRACK;
     present |= (unsigned)h->until_started << F_UNTIL_STARTED;
     present |= (unsigned)(h->idempotent_for_ms > 0) << F_IDEMPOTENT;
+    present |= (unsigned)(h->flow.id.p != NULL) << F_FLOW;
     return present | (unsigned)(h->context_count > 0) << F_CONTEXT;
 }
 
@@ -93,13 +96,22 @@ static void put_context(msgpack_packer *packer, const jobq__header *h)
     }
 }
 
+static void put_flow(msgpack_packer *packer, const jobq__flow_link *flow)
+{
+    msgpack_pack_array(packer, flow->key.p ? 3 : 2);
+    put_string(packer, flow->id);
+    put_string(packer, flow->home);
+    if (flow->key.p)
+        put_string(packer, flow->key);
+}
+
 static size_t backoff_entries(const jobq__header *h)
 {
     return h->backoff_count < JOBQ__ENVELOPE_BACKOFF_MAX ? h->backoff_count
                                                          : JOBQ__ENVELOPE_BACKOFF_MAX;
 }
 
-static const char letters[F_COUNT + 1] = "toberRxXdksic"; /* indexed by `field` */
+static const char letters[F_COUNT + 1] = "toberRxXdksicf"; /* indexed by `field` */
 
 static void put_key(msgpack_packer *packer, field f)
 {
@@ -137,6 +149,9 @@ static void put_field(msgpack_packer *packer, const jobq__header *h, field f)
         break;
     case F_IDEMPOTENT:
         msgpack_pack_int64(packer, h->idempotent_for_ms);
+        break;
+    case F_FLOW:
+        put_flow(packer, &h->flow);
         break;
     default:
         put_context(packer, h);
@@ -304,6 +319,28 @@ static int read_context(header_reader *in, const jobq_token *map)
     return 0;
 }
 
+static int read_flow(header_reader *in, const jobq_token *list)
+{
+    static const char message[] = "\"f\" (flow) must be a list of two or three short strings";
+    jobq_slice *const fields[] = {&in->h.flow.id, &in->h.flow.home, &in->h.flow.key};
+    jobq_token t;
+
+    if (list->kind != JOBQ_LIST || list->as.count < 2 || list->as.count > 3)
+        return malformed(message);
+    for (size_t i = 0; i < list->as.count; i++) {
+        const int rc = next_token(in, &t);
+
+        if (rc < 0)
+            return rc;
+        if (t.kind != JOBQ_STR || t.as.text.n == 0 || t.as.text.n > UINT8_MAX)
+            return malformed(message);
+        *fields[i] = jobq__arena_slice(in->arena, t.as.text.p, t.as.text.n);
+        if (!fields[i]->p)
+            return jobq__error_nomem();
+    }
+    return 0;
+}
+
 static int read_flag(const jobq_token *t, bool *out, const char *message)
 {
     if (t->kind != JOBQ_BOOL)
@@ -386,6 +423,8 @@ static int read_field(header_reader *in, field f, const jobq_token *t)
                            "\"i\" (idempotent) must be a number of ms >= 0");
     case F_CONTEXT:
         return read_context(in, t);
+    case F_FLOW:
+        return read_flow(in, t);
     default:
         return skip_value(in, t);
     }

@@ -24,6 +24,13 @@ typedef struct {
     jobq_slice key, value;
 } jobq__pair;
 
+/* Ties a job to its flow (jobqueue/flow.h). Decoded strings are NUL-terminated. */
+typedef struct {
+    jobq_slice id;   /* absent if the job is not in a flow */
+    jobq_slice home; /* the queue that holds the flow's data */
+    jobq_slice key;  /* absent unless the job is a member of a graph */
+} jobq__flow_link;
+
 /* A has_ flag is set if the option was given when the job was pushed. */
 typedef struct {
     int format; /* JOBQ_FORMAT_* */
@@ -37,6 +44,7 @@ typedef struct {
     int64_t backoff_ms[JOBQ__ENVELOPE_BACKOFF_MAX];
     const jobq__pair *context;
     size_t context_count;
+    jobq__flow_link flow;
 } jobq__header;
 
 /* Appends the encoded header, which is empty for the defaults. Returns 0 or JOBQ_ENOMEM. */

@@ -3,6 +3,7 @@
  * Lists, retries and deletes dead jobs. Each job is changed atomically, so an interrupted bulk
  * operation can safely be repeated.
  */
+#include "core/admin/flows.h"
 #include "core/admin/list.h"
 #include "core/job/retry.h"
 #include "util/alloc.h"
@@ -151,6 +152,30 @@ static id_entry *mark_duplicates(const char *const *ids, size_t n)
     return list;
 }
 
+static bool is_flow(const id_entry *entry)
+{
+    return jobq_id_is_flow(entry->id, strlen(entry->id));
+}
+
+/* A flow id stands for the dead jobs of that flow. */
+static int apply_to_flows(bulk_action *bulk, const id_entry *list, size_t n, int *results)
+{
+    for (size_t i = 0; i < n; i++) {
+        int64_t affected;
+
+        if (list[i].duplicate || !is_flow(&list[i]))
+            continue;
+        affected = jobq__flow_resolve_dead(bulk->queue, jobq__slice_text(list[i].id), bulk->action,
+                                           bulk->dry_run);
+        if (affected < 0)
+            return (int)affected;
+        bulk->done += affected;
+        if (results)
+            results[i] = affected > 0 ? 0 : JOBQ_ENOTFOUND;
+    }
+    return 0;
+}
+
 /* Processes one page of ids starting at *position, and advances *position. */
 static int apply_to_next_ids(bulk_action *bulk, const id_entry *list, size_t n, size_t *position,
                              int *results)
@@ -161,7 +186,7 @@ static int apply_to_next_ids(bulk_action *bulk, const id_entry *list, size_t n, 
     int rc;
 
     for (; *position < n && count < PAGE_LIMIT; ++*position) {
-        if (!list[*position].duplicate) {
+        if (!list[*position].duplicate && !is_flow(&list[*position])) {
             indexes[count] = *position;
             ids[count++] = jobq__slice_text(list[*position].id);
         } else if (results) {
@@ -192,6 +217,7 @@ int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, const char *c
         return jobq__error_nomem();
     for (size_t position = 0; position < n && rc == 0;)
         rc = apply_to_next_ids(&bulk, list, n, &position, results);
+    rc = rc < 0 ? rc : apply_to_flows(&bulk, list, n, results);
     jobq__free(list);
     return rc < 0 ? rc : bulk.done;
 }

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "core/admin/list.h"
+#include "core/txn/outbox.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
@@ -297,6 +298,26 @@ static void check_capacity(doctor *d, const char *name, const int64_t *stats)
             total, jobq__plural(total), stats[JOBQ_STAT_DEAD], stats[JOBQ_STAT_CAPACITY]);
 }
 
+/* Flows that span several queues rely on numbered messages between those queues. */
+static void check_flow_messages(doctor *d, const char *name)
+{
+    jobq__outbox_health health;
+
+    if (jobq__outbox_inspect(d->queue->store, jobq__slice_text(name), &health) < 0)
+        return; /* the other checks report a store that cannot be read */
+    if (health.lost > 0)
+        report_finding(d, JOBQ_FINDING_PROBLEM, "flows",
+                       "the store has lost writes, for example in a failover; run \"jobqueue "
+                       "flows\" and look for flows that do not finish",
+                       "queue \"%s\" never received %" PRId64 " message%s from other queues", name,
+                       health.lost, jobq__plural(health.lost));
+    if (health.undelivered_ms > WAIT_TOO_LONG_MS)
+        report_finding(d, JOBQ_FINDING_PROBLEM, "flows",
+                       "start a worker for this queue, and check that the store accepts writes",
+                       "queue \"%s\" has had a message for another queue for %" PRId64 " s", name,
+                       health.undelivered_ms / 1000);
+}
+
 static int check_queue(doctor *d, const char *name)
 {
     int64_t stats[JOBQ_STATS], age, waiting;
@@ -312,6 +333,7 @@ static int check_queue(doctor *d, const char *name)
                        "queue \"%s\" is paused with %" PRId64 " waiting job%s", name, waiting,
                        jobq__plural(waiting));
     check_capacity(d, name, stats);
+    check_flow_messages(d, name);
     if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
         !is_served(d->workers, name, stats[JOBQ_STAT_RESERVED] > 0))
         report_finding(d, JOBQ_FINDING_PROBLEM, "workers",

@@ -250,6 +250,7 @@ static void fill_header(const jobq_message *m, int format, jobq__header *h)
     const jobq_conf *o = m->options;
 
     *h = (jobq__header){.format = format, .context = m->context, .context_count = m->context_count};
+    h->flow = m->flow;
     h->has_tries = jobq__conf_is_set(o, tries);
     h->tries = o->s.tries;
     h->has_timeout = jobq__conf_is_set(o, timeout_ms);

@@ -113,7 +113,7 @@ void jobq__reservation_settlement(jobq__reservation *res, const char *worker, jo
         jobq__job_error_write(&res->error, &job->job_error);
         ended.error = jobq__job_error_bytes(&res->error);
     }
-    if (job->has_progress_or_result) {
+    if (jobq__job_has_stored_result(job)) {
         jobq__job_encode_result(job, /* with_result */ true, &res->result);
         ended.result = jobq__slice(res->result.p, res->result.n);
     }

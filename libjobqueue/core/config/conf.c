@@ -108,7 +108,7 @@ const char *jobq__conf_next_name(void *user_data, size_t i)
 static const char *scope_name(int scope)
 {
     static const char *const names[] = {"the connection", "the worker", "the handler", "push",
-                                        "a limit"};
+                                        "a limit",        "a schedule", "a flow"};
 
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (scope & 1 << i)

@@ -14,6 +14,7 @@
 #define H JOBQ_SCOPE_HANDLER
 #define P JOBQ_SCOPE_PUSH
 #define L JOBQ_SCOPE_LIMIT
+#define F JOBQ_SCOPE_FLOW
 
 #define FIELD(field) offsetof(jobq__settings, field)
 /* These macros expand to min, max and a description. RANGE_0 also explains the value 0. */
@@ -26,6 +27,7 @@ static const char *const error_keywords[] = {"full", "class", NULL};
 static const char *const expire_keywords[] = {"dead", "drop", NULL};
 static const char *const scope_keywords[] = {"until_done", "until_started", NULL};
 static const char *const duplicate_keywords[] = {"keep", "replace", "error", NULL};
+static const char *const failure_keywords[] = {"continue", "cancel", NULL};
 static const char *const map_keywords[] = {"array", "object", NULL};
 static const char *const synchronous_keywords[] = {"full", "normal", NULL};
 
@@ -233,6 +235,13 @@ const jobq__option jobq__options[] = {
      "a group's share of the job starts, relative to the other groups that have waiting jobs"},
     {"ordered", JOBQ__TYPE_BOOL, L, FIELD(ordered), FORMAT("true or false"), "false", NULL, NULL,
      "run a group's jobs one at a time, and let no job overtake one that waits for a retry"},
+
+    /* flow */
+    {"on_failure", JOBQ__TYPE_ENUM, F, FIELD(on_failure), FORMAT("continue or cancel"), "continue",
+     failure_keywords, NULL,
+     "when a member fails: continue with the members that do not depend on it, or cancel the flow"},
+    {"keep_for", JOBQ__TYPE_SECONDS, F, FIELD(keep_for_ms), RANGE(1, 315619200), "86400", NULL,
+     NULL, "how long a finished flow is retained, once none of its jobs is waiting or dead"},
 };
 const size_t jobq__option_count = sizeof(jobq__options) / sizeof(jobq__options[0]);
 _Static_assert(sizeof(jobq__options) / sizeof(jobq__options[0]) <= JOBQ__OPTIONS_MAX,

@@ -13,6 +13,7 @@
 enum { JOBQ__ERRORS_FULL, JOBQ__ERRORS_CLASS };
 enum { JOBQ__MAPS_ARRAY, JOBQ__MAPS_OBJECT };
 enum { JOBQ__ON_EXPIRE_DEAD, JOBQ__ON_EXPIRE_DROP };
+enum { JOBQ__ON_FAILURE_CONTINUE, JOBQ__ON_FAILURE_CANCEL };
 enum { JOBQ__UNIQUE_UNTIL_DONE, JOBQ__UNIQUE_UNTIL_STARTED };
 
 /* The maximum of any duration: ten years, including three leap days. */
@@ -88,6 +89,9 @@ typedef struct {
     /* limit */
     int64_t concurrency, rate, per_ms, weight;
     bool ordered;
+    /* flow */
+    int on_failure; /* JOBQ__ON_FAILURE_* */
+    int64_t keep_for_ms;
 } jobq__settings;
 
 enum { JOBQ__OPTIONS_MAX = 192 };

@@ -6,11 +6,15 @@
  */
 #include "core/coordinator/round.h"
 
+#include "core/coordinator/delivery.h"
+#include "core/flows/advance.h"
 #include "core/limits/admission.h"
 #include "core/txn/round.h"
 #include "util/clock.h"
+#include "util/error.h"
+#include "util/fd.h"
 
-enum { MAX_ENTRIES = 500, MAX_ARRIVALS = 500, MAX_TIMERS = 100 };
+enum { MAX_ENTRIES = 500, MAX_ARRIVALS = 500, MAX_TIMERS = 100, CATCH_UP_PAUSE_MS = 5 };
 
 /* A claim must outlast its round, or processes would keep invalidating each other's work. It must
  * also be short, because the queue waits for it to expire if its process dies. */
@@ -68,7 +72,9 @@ static int begin_round(jobq__round *round, jobq__round_params *params)
         return claimed;
     rotate_arrivals(txn, cursor_key, &read);
     round->entries = txn->commit.entries = read.entries;
-    round->entry_count = txn->commit.entry_count = read.entry_count;
+    round->has_backlog = read.entry_count == MAX_ENTRIES;
+    round->entry_count = txn->commit.entry_count =
+        jobq__flows_limit_entries(read.entries, read.entry_count, &round->has_backlog);
     round->arrivals = txn->commit.arrivals = read.arrivals;
     round->arrival_count = txn->commit.arrival_count = read.arrival_count;
     round->timers = due_timers;
@@ -98,18 +104,41 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     jobq__txn txn;
     jobq__round round = {.txn = &txn, .demand = params->demand};
     jobq_kv_range next_groups;
+    jobq__outbox outbox;
     int rc;
 
     params->committed = false;
     params->added = 0;
+    params->nested_rounds = 0;
     jobq__txn_init(&txn, store, params->queue);
     jobq__limits_prefetch(&round, &next_groups);
+    jobq__outbox_init(&outbox, &txn);
     rc = begin_round(&round, params);
     if (rc > 0) {
+        jobq__flows_run(&round, &outbox);
+        jobq__outbox_store(&outbox);
         jobq__limits_run(&round, &next_groups);
         rc = commit_round(&txn, params);
         params->duration_ms = jobq__clock_mono_ms() - started_ms;
     }
+    params->unfinished = round.has_backlog || (txn.wake_at_ms > 0 && txn.wake_at_ms <= txn.now_ms);
+    if (params->committed)
+        jobq__outbox_deliver(&outbox, params);
+    jobq__outbox_free(&outbox);
     jobq__txn_free(&txn);
     return rc;
+}
+
+void jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t timeout_ms)
+{
+    const int64_t until_ms = jobq__clock_mono_ms() + timeout_ms;
+    jobq__round_params round = {.queue = queue};
+
+    while (jobq__coordinator_run_round(store, &round) == 0 &&
+           (!round.committed || round.unfinished) && jobq__clock_mono_ms() < until_ms) {
+        /* Another process has this queue's claim, or that of a queue to which it sends. */
+        if (!round.committed || round.status.due_at_ms > round.now_ms)
+            jobq__fd_wait(/* only sleep */ -1, CATCH_UP_PAUSE_MS);
+    }
+    jobq__error_clear();
 }

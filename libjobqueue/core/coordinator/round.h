@@ -8,21 +8,30 @@
 
 #include "driver/driver.h"
 
-typedef struct {
+typedef struct jobq__round_params {
     jobq_slice queue;
     size_t demand; /* the maximum number of blocked jobs to admit */
     /* How long this process's last round for the queue took, or 0. The claim is sized from it, and
      * the round updates it. */
     int64_t duration_ms;
+    /* For delivery.c, which runs the rounds of other queues after this one: the round that led to
+     * this one, or NULL, and the number of rounds that this one has led to. */
+    struct jobq__round_params *sender;
+    int nested_rounds;
     /* Output: */
-    bool committed;           /* false if another process had the claim or took it */
-    size_t added;             /* jobs that were admitted or pushed */
-    int64_t now_ms;           /* the store's clock */
+    bool unfinished; /* the round left work that could be done now, here or in another queue */
+    bool committed;  /* false if another process had the claim or took it */
+    size_t added;    /* jobs that were admitted or pushed, and messages that were sent */
+    int64_t now_ms;  /* the store's clock */
     jobq_queue_status status; /* set if the round was committed */
 } jobq__round_params;
 
 /* Runs one round, which does a bounded amount of work. `status` says when the next one is due.
  * Returns 0 or an error code. It is always safe to run another round after an error. */
 int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params);
+/* For API calls whose effect should be visible when they return: runs rounds until one leaves no
+ * work or the timeout expires, but at least one. Errors are ignored; workers do the same work. */
+void jobq__coordinator_catch_up(jobq__store *store, jobq_slice queue, int64_t timeout_ms);
+enum { JOBQ__CATCH_UP_MS = 1000 };
 
 #endif

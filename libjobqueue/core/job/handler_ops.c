@@ -63,7 +63,7 @@ int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n)
 
 bool jobq_job_is_kept(const jobq_job *job)
 {
-    return job && job->ops && job->policy.keep_done_ms > 0 &&
+    return job && job->ops && (job->policy.keep_done_ms > 0 || job->policy.in_flow) &&
            !jobq__queue_is_internal(job->queue); /* jobs that run `failed` callbacks are not kept */
 }
 
@@ -123,13 +123,14 @@ void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *o
     if (with_result && job->has_result_error)
         stored.error = result;
     jobq__buf_reset(out);
-    if (stored.has_percent || stored.body.p || stored.error.p)
+    /* A flow is told even that there is no result, so that it can recognize one that was lost. */
+    if (stored.has_percent || stored.body.p || stored.error.p || job->policy.in_flow)
         jobq__stored_result_write(out, &stored);
 }
 
 /* ---- statements ------------------------------------------------------------------------------ */
 
-static int acquire_store(jobq_job *job, jobq__job_store_access *access)
+int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access)
 {
     int rc = check_reserved(job);
 
@@ -145,7 +146,7 @@ static int acquire_store(jobq_job *job, jobq__job_store_access *access)
     return job->ops->acquire_store(job, access);
 }
 
-static int release_store(jobq_job *job, jobq__job_store_access *access, bool for_done, int rc)
+int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool for_done, int rc)
 {
     access->result = rc;
     if (job->ops->release_store)
@@ -163,7 +164,7 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
     if (!statement)
         return jobq__error_set(JOBQ_EINVAL, "statement must not be NULL");
     if ((rc = jobq__statement_check("execute_fenced", statement)) < 0 ||
-        (rc = acquire_store(job, &access)) < 0)
+        (rc = jobq__job_acquire_store(job, &access)) < 0)
         return rc;
     params = (jobq_fenced_params){.worker = access.worker,
                                   .id = jobq__slice_text(job->id),
@@ -176,7 +177,7 @@ int jobq_job_execute_fenced(jobq_job *job, const jobq_statement *statement, jobq
         rc = jobq__error_set_subject(JOBQ_ELEASE, job->id, strlen(job->id),
                                      "the lease of job \"%s\" is lost; nothing was executed",
                                      job->id);
-    rc = release_store(job, &access, /* for_done */ false, rc);
+    rc = jobq__job_release_store(job, &access, /* for_done */ false, rc);
     if (rc == 0 && value_out)
         *value_out = params.value;
     return rc;
@@ -193,7 +194,7 @@ static void build_done_settlement(jobq_job *job, jobq_settlement *s)
     jobq__retry_decide(&job->policy, &job->counters, &end, jobq__job_store_now(job), /* random */ 0,
                        &disposition);
     jobq__job_settlement(job, &disposition, s);
-    if (!job->has_progress_or_result || s->keep_ms <= 0 || s->keep_tombstone)
+    if (!job->has_progress_or_result || !disposition.has_result)
         return;
     jobq__job_encode_result(job, /* with_result */ true, &buf);
     if (buf.n)
@@ -209,7 +210,8 @@ static int get_done_statement(jobq_job *job, int placeholders, const jobq_statem
     const jobq_statement *statement = NULL;
     int rc;
 
-    if ((rc = jobq__placeholders_check(placeholders)) < 0 || (rc = acquire_store(job, &access)) < 0)
+    if ((rc = jobq__placeholders_check(placeholders)) < 0 ||
+        (rc = jobq__job_acquire_store(job, &access)) < 0)
         return rc;
     params.worker = access.worker;
     params.out = &job->scratch;
@@ -220,8 +222,8 @@ static int get_done_statement(jobq_job *job, int placeholders, const jobq_statem
         statement = jobq_batch_copy(&job->scratch, &params.statement, sizeof(*statement)).p;
     if (statement)
         *statement_out = statement;
-    return release_store(job, &access, /* for_done */ true,
-                         rc < 0 || statement ? rc : jobq__error_nomem());
+    return jobq__job_release_store(job, &access, /* for_done */ true,
+                                   rc < 0 || statement ? rc : jobq__error_nomem());
 }
 
 /* The statement includes the job's result, which is then cleared from the job. If the caller rolls

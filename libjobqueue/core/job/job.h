@@ -89,6 +89,15 @@ int jobq__job_interruption(const jobq_job *job);
 /* Encodes the latest progress and, optionally, the result. Call this only if one of them was set.
  * `out` is empty if there is nothing to store or memory ran out. */
 void jobq__job_encode_result(const jobq_job *job, bool with_result, jobq__buf *out);
+/* Whether the job has anything for jobq__job_encode_result to encode when it is settled. */
+static inline bool jobq__job_has_stored_result(const jobq_job *job)
+{
+    return job->has_progress_or_result || job->policy.in_flow;
+}
+/* Borrow the store from the job's owner, and give it back. The first empties job->scratch, and
+ * returns 0 or an error code. The second returns `rc`, the result of the operation. */
+int jobq__job_acquire_store(jobq_job *job, jobq__job_store_access *access);
+int jobq__job_release_store(jobq_job *job, jobq__job_store_access *access, bool for_done, int rc);
 /* Clears the job for reuse, keeping its buffers and its owner. */
 void jobq__job_reset(jobq_job *job);
 void jobq__job_release_memory(jobq_job *job);

@@ -97,6 +97,7 @@ static void apply_push_options(jobq__policy *policy, const jobq__header *header,
             resolve_deadline(header->expires_ms, header->expires_relative, deadline_base_ms);
     policy->drop_expired = header->drop_expired;
     policy->tracked = header->track;
+    policy->in_flow = header->flow.id.p != NULL;
     policy->until_started = header->until_started;
     policy->dedup_ms = header->idempotent_for_ms;
     if (policy->tracked)
@@ -189,6 +190,7 @@ static void set_done(const jobq__policy *policy, jobq__disposition *out)
     out->keep_ms = max_ms(policy->keep_done_ms, policy->dedup_ms);
     /* A tombstone is a done job without a body, kept only to detect a repeated push of its id. */
     out->keep_tombstone = policy->keep_done_ms == 0 && out->keep_ms > 0;
+    out->has_result = policy->keep_done_ms > 0 || policy->in_flow;
 }
 
 /* A finite dead_retention is extended so that the job is kept at least as long as its options

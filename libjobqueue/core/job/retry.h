@@ -43,6 +43,7 @@ typedef struct {
     int64_t retry_until_at_ms, expires_at_ms; /* store clock, 0 = none */
     bool fail_on_timeout, drop_expired, tries_given;
     bool tracked, until_started; /* the options track and unique_scope=until_started */
+    bool in_flow;                /* the flow needs the result, even if the job is not retained */
     bool unresolved; /* provisional: the handler is not known yet (worker/scheduler/resolve.h) */
     jobq__backoff backoff;
     double jitter;
@@ -61,6 +62,7 @@ typedef struct {
     uint8_t op, reason; /* JOBQ_OP_*, JOBQ__REASON_* */
     int64_t delay_ms, keep_ms;
     bool keep_tombstone;    /* keep only the job's id, for deduplication */
+    bool has_result;        /* DONE: the settlement includes the result */
     jobq_counters counters; /* the updated counters */
 } jobq__disposition;
 

@@ -79,8 +79,7 @@ static jobq_slice select_result(const jobq__ended_delivery *ended,
 
     if (disposition->op == JOBQ_OP_DEAD)
         result = ended->progress;
-    else if (disposition->op == JOBQ_OP_DONE && disposition->keep_ms > 0 &&
-             !disposition->keep_tombstone)
+    else if (disposition->op == JOBQ_OP_DONE && disposition->has_result)
         result = ended->result;
     return result.n > 0 ? result : jobq__slice(NULL, 0);
 }

@@ -19,7 +19,8 @@ typedef struct {
     const jobq_journal_entry *arrivals; /* jobs that became blocked */
     const jobq__timer *timers;          /* those that are due, earliest first */
     size_t entry_count, arrival_count, timer_count;
-    size_t demand; /* how many blocked jobs the worker would like to have admitted; may be 0 */
+    bool has_backlog; /* the journal may have more entries than these */
+    size_t demand;    /* how many blocked jobs the worker would like to have admitted; may be 0 */
 } jobq__round;
 
 #endif

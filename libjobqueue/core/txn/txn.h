@@ -29,7 +29,12 @@ typedef enum {
     /* schedules/ */
     JOBQ__KEY_SCHEDULE = 's',
     /* flows/ */
-    JOBQ__KEY_FLOW = 'f'
+    JOBQ__KEY_FLOW = 'f',
+    JOBQ__KEY_FLOW_DATA = 'F',
+    /* txn/outbox.c */
+    JOBQ__KEY_OUTBOX = 'o',
+    JOBQ__KEY_LAST_SENT = 'O',
+    JOBQ__KEY_LAST_RECEIVED = 'I'
 } jobq__key_kind;
 
 typedef struct {

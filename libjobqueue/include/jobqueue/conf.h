@@ -18,7 +18,8 @@ enum {
     JOBQ_SCOPE_WORKER = 2,     /* Worker constructor, run(), `work` command */
     JOBQ_SCOPE_HANDLER = 4,    /* handle() */
     JOBQ_SCOPE_PUSH = 8,       /* push() */
-    JOBQ_SCOPE_LIMIT = 16      /* limit() */
+    JOBQ_SCOPE_LIMIT = 16,     /* limit() */
+    JOBQ_SCOPE_FLOW = 64       /* chain(), batch(), flow() */
 };
 
 /* The naming convention in which option names are accepted and shown in errors. */

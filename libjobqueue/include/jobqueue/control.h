@@ -44,7 +44,10 @@ enum { JOBQ_CANCELLED = 0, JOBQ_CANCEL_PENDING = 1 };
  * Returns JOBQ_CANCEL_PENDING if the job is running. jobq_job_is_cancelled becomes true within a
  * second. The job still completes if its handler returns normally, and is dead if it throws.
  *
- * Fails with JOBQ_ENOTFOUND if no waiting or running job has this id. @since 0.1 */
+ * If `id` is that of a flow, its members are cancelled and no others are enqueued. The call waits
+ * up to a second for that, and returns JOBQ_CANCEL_PENDING if the flow has not finished yet.
+ *
+ * Fails with JOBQ_ENOTFOUND if no waiting or running job or flow has this id. @since 0.1 */
 JOBQ_API int jobq_queue_cancel(jobq_queue *queue, const char *id, size_t n, bool hard);
 
 /* Deletes all ready and delayed jobs of a queue, page by page. Reserved and dead jobs are kept.

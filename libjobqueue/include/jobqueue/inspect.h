@@ -170,7 +170,8 @@ JOBQ_API int jobq_selection_check(bool has_ids, size_t id_count, bool has_filter
  *     JOBQ_EEXISTS    another job owns its unique key
  *     JOBQ_ELIMIT     it cannot be retried because its dead_retention has expired
  *
- * Returns the number of affected jobs or an error code. */
+ * The id of a flow stands for all of its dead jobs. Returns the number of affected jobs or an error
+ * code. */
 JOBQ_API int64_t jobq_queue_resolve_dead_ids(jobq_queue *queue, int action, const char *const *ids,
                                              size_t n, bool dry_run, int *results);
 /* Summarises the `results` of jobq_queue_resolve_dead_ids as one error, whose message gives the

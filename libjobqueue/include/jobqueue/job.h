@@ -123,7 +123,8 @@ JOBQ_API bool jobq_job_is_stopping(const jobq_job *job);
  * Returns 0, JOBQ_EINVAL if `percent` is not between 0 and 100, JOBQ_ELEASE or a store error.
  * @since 0.1 */
 JOBQ_API int jobq_job_progress(jobq_job *job, double percent, const char *note, size_t n);
-/* Returns true if the job's result will be retained (options track and keep_done). @since 0.1 */
+/* Returns true if the job's result will be retained, because of the options track and keep_done or
+ * because the job is in a flow. @since 0.1 */
 JOBQ_API bool jobq_job_is_kept(const jobq_job *job);
 /* Sets the result to store if the job completes. `body` is encoded in `format` (JOBQ_FORMAT_*) and
  * is copied. Does nothing if the result will not be retained.

@@ -11,6 +11,7 @@
 #include <jobqueue/error.h>
 #include <jobqueue/events.h>
 #include <jobqueue/fields.h>
+#include <jobqueue/flow.h>
 #include <jobqueue/inspect.h>
 #include <jobqueue/job.h>
 #include <jobqueue/limits.h>

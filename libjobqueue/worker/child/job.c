@@ -172,7 +172,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
         jobq__job_error_write(&child->job_error, &job->job_error);
         result.job_error_n = (uint32_t)child->job_error.n;
     }
-    if (job->has_progress_or_result && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
+    if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job))
         jobq__child_encode_result(worker, job, &result);
     write_result(worker, &result);
     jobq__slot_end(slot, delivery_number);

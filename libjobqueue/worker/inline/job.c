@@ -220,7 +220,7 @@ static int settle_job(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
     outcome = jobq__worker_adjust_outcome(worker, job, outcome);
     if (!jobq__job_error_is_empty(&job->job_error))
         jobq__inflight_set_error(state->current, &job->job_error);
-    if (job->has_progress_or_result && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {
+    if (jobq__job_has_stored_result(job) && outcome == JOBQ_OUTCOME_DONE && jobq_job_is_kept(job)) {
         jobq__job_encode_result(job, /* with_result */ true, &state->result_data);
         jobq__inflight_set_result(state->current,
                                   jobq__slice(state->result_data.p, state->result_data.n));

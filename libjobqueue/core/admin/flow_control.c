@@ -1,0 +1,132 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Cancels flows, and retries or deletes their dead jobs. These calls also run the coordinator, so
+ * that their effect is visible when they return, even if no worker is running.
+ */
+#include <jobqueue/control.h>
+#include <string.h>
+
+#include "core/admin/flows.h"
+#include "core/coordinator/round.h"
+#include "core/txn/outbox.h"
+#include "util/error.h"
+
+enum { DEAD_PAGE = 500 };
+
+int jobq__flow_send(jobq__store *store, const jobq__flow_event *event)
+{
+    jobq__event_list list = {.count = 1};
+    jobq__txn txn;
+    int rc;
+
+    jobq__txn_init(&txn, store, event->to);
+    jobq__flow_event_encode(&list.events, event);
+    jobq__event_list_append(&list, &txn);
+    rc = jobq__txn_commit(&txn);
+    jobq__buf_free(&list.events);
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard)
+{
+    jobq_flow_status status = {0};
+    jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_CANCEL, .flow = id, .count = hard};
+    int rc = jobq__flow_find(queue, id, &status);
+
+    if (rc < 0)
+        return rc;
+    event.to = jobq__slice_text(status.queue);
+    if (status.finished_at_ms > 0)
+        return jobq__error_set_subject(JOBQ_ENOTFOUND, id.p, id.n,
+                                       "flow \"%s\" has already finished (%s)", status.id,
+                                       jobq_flow_state_name(status.state));
+    if ((rc = jobq__flow_send(queue->store, &event)) < 0)
+        return jobq__count_if_failed(queue, rc);
+    jobq__coordinator_catch_up(queue->store, event.to, JOBQ__CATCH_UP_MS);
+    rc = jobq__flow_find(queue, id, &status);
+    jobq__error_clear(); /* the request is stored, even if its effect cannot be read */
+    return rc == 0 && status.finished_at_ms > 0 ? JOBQ_CANCELLED : JOBQ_CANCEL_PENDING;
+}
+
+/* ---- dead jobs ------------------------------------------------------------------------------- */
+
+typedef struct {
+    jobq__store *store;
+    jobq_slice id, home;
+    jobq_update_dead_params update;
+    char last_id[JOBQ__MEMBER_ID_SIZE]; /* the last job of the previous page, or "" */
+    int64_t affected;
+} dead_walk;
+
+/* Returns 1 if another page follows, 0 or an error code. */
+static int update_page(dead_walk *walk, jobq__txn *txn)
+{
+    const jobq_slice prefix = jobq__member_dead_key(txn, walk->id, jobq__slice(NULL, 0));
+    jobq_kv_range range = jobq__txn_prefix_range(txn, prefix, DEAD_PAGE);
+    jobq_update_dead_params update = walk->update;
+    jobq_slice ids[DEAD_PAGE];
+    int results[DEAD_PAGE];
+    int rc;
+
+    if (walk->last_id[0]) /* with the NUL, the range begins just after that job */
+        range.from =
+            jobq__member_dead_key(txn, walk->id, jobq__slice(walk->last_id, sizeof(walk->last_id)));
+    jobq__txn_prefetch_range(txn, &range);
+    if ((rc = jobq__txn_fetch(txn)) < 0 || range.count == 0)
+        return rc;
+    for (size_t i = 0; i < range.count; i++)
+        ids[i] = jobq__slice((const char *)range.items[i].key.p + prefix.n,
+                             range.items[i].key.n - prefix.n);
+    update.ids = ids;
+    update.count = range.count;
+    update.results = results;
+    if ((rc = jobq__store_update_dead(walk->store, &update)) < 0)
+        return rc;
+    for (size_t i = 0; i < range.count; i++)
+        walk->affected += results[i] == 0;
+    memcpy(walk->last_id, ids[range.count - 1].p, sizeof(walk->last_id) - 1);
+    return range.more;
+}
+
+/* The journals of the members' queues report the changes to the flow. */
+static void catch_up_queues(const dead_walk *walk)
+{
+    jobq__flow_summary summary;
+    jobq_slice queue;
+    jobq__txn txn;
+
+    jobq__txn_init(&txn, walk->store, walk->home);
+    if (jobq__flow_summary_get(&txn, walk->id, &summary))
+        while (jobq__flow_next_queue(&summary.queues, &queue))
+            jobq__coordinator_catch_up(walk->store, queue, JOBQ__CATCH_UP_MS);
+    jobq__txn_free(&txn);
+    jobq__error_clear();
+}
+
+int64_t jobq__flow_resolve_dead(jobq_queue *queue, jobq_slice id, int action, bool dry_run)
+{
+    jobq_flow_status status = {0};
+    dead_walk walk = {.store = queue->store, .id = id, .update = {.dry_run = dry_run}};
+    int rc = jobq__flow_find(queue, id, &status);
+
+    if (rc == JOBQ_ENOTFOUND)
+        jobq__error_clear();
+    if (rc < 0)
+        return rc == JOBQ_ENOTFOUND ? 0 : rc;
+    walk.home = jobq__slice_text(status.queue);
+    walk.update.action =
+        action == JOBQ_DEAD_RETRY ? JOBQ_UPDATE_DEAD_RETRY : JOBQ_UPDATE_DEAD_DELETE;
+    do {
+        jobq__txn txn;
+
+        jobq__txn_init(&txn, queue->store, walk.home);
+        rc = update_page(&walk, &txn);
+        jobq__txn_free(&txn);
+    } while (rc > 0);
+    if (rc < 0)
+        return jobq__count_if_failed(queue, rc);
+    if (walk.affected > 0 && !dry_run)
+        catch_up_queues(&walk);
+    return walk.affected;
+}

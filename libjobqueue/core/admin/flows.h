@@ -1,0 +1,31 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Finds and controls flows, for the functions that also accept job ids and for core/client. A
+ * flow's home queue is the one that holds its keys.
+ */
+#ifndef JOBQ_CORE_ADMIN_FLOWS_H
+#define JOBQ_CORE_ADMIN_FLOWS_H
+
+#include "core/flows/format.h"
+#include "core/queue.h"
+
+/* ---- flows.c --------------------------------------------------------------------------------- */
+
+/* Finds a flow's home queue and reads its status. Returns 0, JOBQ_ENOTFOUND or a store error. */
+int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out);
+/* Implements jobq_queue_flow_result in a transaction on the home queue. `reader` is the index of
+ * the member that asks, or -1. The result is copied to `out`. */
+int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64_t reader,
+                           jobq_batch *out, jobq_flow_result *result_out);
+
+/* ---- flow_control.c -------------------------------------------------------------------------- */
+
+/* Appends one event to the journal of the queue `event->to`. Returns 0 or an error code. */
+int jobq__flow_send(jobq__store *store, const jobq__flow_event *event);
+/* Implements jobq_queue_cancel for a flow id. */
+int jobq__flow_cancel(jobq_queue *queue, jobq_slice id, bool hard);
+/* Applies a JOBQ_DEAD_* action to the dead jobs of a flow. Returns the number of affected jobs,
+ * which is 0 if there is no such flow, or an error code. */
+int64_t jobq__flow_resolve_dead(jobq_queue *queue, jobq_slice id, int action, bool dry_run);
+
+#endif

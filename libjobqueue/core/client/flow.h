@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Turns a message into a job of a flow, for the flow's creator and for members that add members.
+ */
+#ifndef JOBQ_CORE_CLIENT_FLOW_H
+#define JOBQ_CORE_CLIENT_FLOW_H
+
+#include "core/client/message.h"
+
+/* Validates and encodes a member or callback like jobq__message_prepare. `push` borrows from the
+ * message. Its id is that of `index`. */
+int jobq__member_prepare(const jobq__store *store, jobq_message *m, const char *default_queue,
+                         int64_t max_payload, jobq__flow_link link, int64_t index, jobq_push *push);
+
+#endif

@@ -1,0 +1,130 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Delivers the messages in a queue's outbox (txn/outbox.h) to other queues.
+ *
+ * A destination may have no worker, so the sender also runs its rounds of the coordinator. If it
+ * cannot finish them, it leaves a reminder in the outbox: an empty message, which is not delivered
+ * but makes the sender's later rounds try again.
+ */
+#include "core/coordinator/delivery.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "util/error.h"
+
+enum {
+    ROUNDS_PER_DESTINATION = 4,
+    MAX_NESTED_ROUNDS = 16 /* for all destinations, and for the destinations of those */
+};
+
+/* Queue names contain no NUL, so the name in the key is a C string. */
+static jobq_slice destination_of(const jobq_kv *item)
+{
+    return jobq__slice_text((const char *)item->key.p + 1);
+}
+
+static int compare_keys(const void *a, const void *b)
+{
+    const jobq_slice x = ((const jobq_kv *)a)->key, y = ((const jobq_kv *)b)->key;
+
+    return memcmp(x.p, y.p, x.n < y.n ? x.n : y.n); /* neither can be a prefix of the other */
+}
+
+/* Returns the number of messages that were appended to the journal, or an error code. */
+static int append_messages(jobq__store *store, const jobq_kv *items, size_t count)
+{
+    jobq__txn txn;
+    int rc = 0;
+
+    jobq__txn_init(&txn, store, destination_of(items));
+    for (size_t i = 0; i < count; i++)
+        if (items[i].value.n > 0)
+            jobq__txn_append(&txn, items[i].value);
+    if (txn.commit.message_count > 0)
+        rc = jobq__txn_commit(&txn);
+    jobq__txn_free(&txn);
+    return rc < 0 ? rc : (int)txn.commit.message_count;
+}
+
+/* Runs rounds for `queue`. Returns true if the sender no longer has to look after it. */
+static bool run_rounds(jobq__store *store, jobq__round_params *sender, jobq_slice queue)
+{
+    jobq__round_params round = {.queue = queue, .sender = sender}, *first = sender;
+
+    /* If a round of that queue led to this one, its caller runs the next. Two queues that send to
+     * each other would otherwise keep their reminders forever. */
+    for (jobq__round_params *caller = sender; caller; caller = caller->sender) {
+        if (jobq__slice_equal(caller->queue, queue)) {
+            caller->unfinished = true;
+            caller->status.due_at_ms = caller->now_ms;
+            return true;
+        }
+        first = caller;
+    }
+    for (int i = 0; i < ROUNDS_PER_DESTINATION && first->nested_rounds < MAX_NESTED_ROUNDS; i++) {
+        first->nested_rounds++;
+        if (jobq__coordinator_run_round(store, &round) < 0 || !round.committed)
+            return false;
+        if (!round.unfinished)
+            return true;
+    }
+    return false;
+}
+
+/* Delivers the messages for one destination, and adds the changes of their keys to `cleanup`. */
+static void deliver_to(jobq__txn *cleanup, jobq__round_params *round, const jobq_kv *items,
+                       size_t count)
+{
+    const int appended = append_messages(cleanup->store, items, count);
+    const jobq_kv *last = &items[count - 1];
+
+    if (appended < 0) {
+        round->unfinished = true;
+        return;
+    }
+    round->added += (size_t)appended; /* the worker may also serve the destination */
+    for (const jobq_kv *item = items; item < last; item++)
+        jobq__txn_delete(cleanup, item->key);
+    if (run_rounds(cleanup->store, round, destination_of(items))) {
+        jobq__txn_delete(cleanup, last->key);
+        return;
+    }
+    round->unfinished = true;
+    if (last->value.n > 0)
+        jobq__txn_put(cleanup, last->key, jobq__slice_text(""));
+}
+
+void jobq__outbox_deliver(jobq__outbox *outbox, jobq__round_params *round)
+{
+    jobq__buf *all = &outbox->written;
+    jobq__txn cleanup;
+    jobq_kv *items;
+    size_t count;
+
+    /* New messages must not overtake stored ones that this round has not read. */
+    if (outbox->stored.more) {
+        jobq__buf_reset(all);
+        round->unfinished = true;
+    }
+    if (outbox->stored.count > 0)
+        jobq__buf_add(all, outbox->stored.items, outbox->stored.count * sizeof(*items));
+    round->unfinished |= all->failed;
+    if (all->n == 0 || all->failed)
+        return;
+    items = (void *)all->p;
+    count = all->n / sizeof(*items);
+    qsort(items, count, sizeof(*items), compare_keys);
+    /* Removing a delivered message needs no claim. A round that still sees it merely repeats it. */
+    jobq__txn_init(&cleanup, outbox->txn->store, outbox->txn->queue);
+    for (size_t start = 0, end = 0; start < count; start = end) {
+        while (end < count &&
+               jobq__slice_equal(destination_of(&items[start]), destination_of(&items[end])))
+            end++;
+        deliver_to(&cleanup, round, &items[start], end - start);
+    }
+    if (cleanup.commit.write_count > 0)
+        jobq__txn_commit(&cleanup);
+    jobq__txn_free(&cleanup);
+    jobq__error_clear(); /* an unreachable destination must not stop the work on this queue */
+}

@@ -1,0 +1,251 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes and decodes the ids, keys, values and events of flows. format.h explains them.
+ */
+#include "core/flows/format.h"
+
+#include <inttypes.h>
+#include <stddef.h>
+#include <stdio.h>
+
+#include "core/job/id.h"
+#include "driver/queue_tag.h"
+#include "util/str.h"
+
+/* ---- ids ------------------------------------------------------------------------------------- */
+
+/* A flow id contains a generated job id with the tag (a hash) of the home queue. A member's id is
+ * that job id with the tag of its own queue, and with its index added to the last 32 bits. */
+#define ID_PREFIX "flow~"
+enum { PREFIX_LENGTH = sizeof(ID_PREFIX) - 1, NUMBER_OFFSET = JOBQ__TAG_OFFSET + JOBQ__TAG_LENGTH };
+
+bool jobq_id_is_flow(const char *id, size_t n)
+{
+    return id && n == JOBQ_FLOW_ID_SIZE - 1 && memcmp(id, ID_PREFIX, PREFIX_LENGTH) == 0;
+}
+
+static const char *uuid_of(jobq_slice flow)
+{
+    return (const char *)flow.p + PREFIX_LENGTH;
+}
+
+static uint32_t number_of(const char *uuid)
+{
+    uint32_t number = 0;
+
+    for (int i = NUMBER_OFFSET; i < JOBQ__TAGGED_ID_LENGTH; i++)
+        number = number << 4 | ((uint32_t)jobq__hex_digit(uuid[i]) & 15);
+    return number;
+}
+
+void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE])
+{
+    memcpy(out, ID_PREFIX, sizeof(ID_PREFIX));
+    jobq__id_new_job(out + PREFIX_LENGTH);
+    jobq__queue_tag(home, out + PREFIX_LENGTH + JOBQ__TAG_OFFSET);
+}
+
+bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue)
+{
+    return jobq__id_has_queue_tag(jobq__slice(uuid_of(flow), JOBQ__TAGGED_ID_LENGTH), queue);
+}
+
+void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
+                     char out[JOBQ__MEMBER_ID_SIZE])
+{
+    memcpy(out, uuid_of(flow), JOBQ__TAG_OFFSET);
+    jobq__queue_tag(queue, out + JOBQ__TAG_OFFSET);
+    snprintf(out + NUMBER_OFFSET, JOBQ__MEMBER_ID_SIZE - NUMBER_OFFSET, "%08" PRIx32,
+             number_of(uuid_of(flow)) + (uint32_t)index);
+}
+
+int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id)
+{
+    if (!jobq_id_is_flow(flow.p, flow.n) || job_id.n != JOBQ__TAGGED_ID_LENGTH ||
+        memcmp(job_id.p, uuid_of(flow), JOBQ__TAG_OFFSET) != 0)
+        return -1;
+    return (uint32_t)(number_of(job_id.p) - number_of(uuid_of(flow)));
+}
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow)
+{
+    unsigned char inverted[JOBQ__TAGGED_ID_LENGTH];
+
+    /* Ranges are read in ascending order, and a UUID begins with its creation time. */
+    for (size_t i = 0; i < sizeof(inverted); i++)
+        inverted[i] = (unsigned char)~uuid_of(flow)[i];
+    return jobq__txn_key(txn, JOBQ__KEY_FLOW, jobq__slice(inverted, sizeof(inverted)));
+}
+
+jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow)
+{
+    return jobq__txn_key(txn, JOBQ__KEY_FLOW_DATA,
+                         jobq__slice(uuid_of(flow), JOBQ__TAGGED_ID_LENGTH));
+}
+
+static jobq__buf *begin_data_key(jobq__txn *txn, jobq_slice flow, char kind)
+{
+    jobq__buf *key = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(key, JOBQ__KEY_FLOW_DATA);
+    jobq__buf_add(key, uuid_of(flow), JOBQ__TAGGED_ID_LENGTH);
+    jobq__buf_addc(key, kind);
+    return key;
+}
+
+jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__encode_int(begin_data_key(txn, flow, 'n'), index);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__encode_int(begin_data_key(txn, flow, 'u'), index);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id)
+{
+    jobq__buf *key = begin_data_key(txn, flow, 'd');
+
+    if (job_id.p)
+        jobq__buf_add(key, job_id.p, job_id.n);
+    return jobq__txn_encoded(txn);
+}
+
+jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index)
+{
+    jobq__buf *out = begin_data_key(txn, flow, 'r');
+
+    if (key.p)
+        jobq__buf_add(out, key.p, key.n);
+    else if (index < JOBQ__FIRST_ADDED_INDEX)
+        jobq__buf_addf(out, "%" PRId64, index);
+    else
+        jobq__buf_addf(out, "#%" PRId64, index - JOBQ__FIRST_ADDED_INDEX);
+    return jobq__txn_encoded(txn);
+}
+
+/* ---- the summary ----------------------------------------------------------------------------- */
+
+/* The fields from `kind` to the end are all of type int64_t, and are stored in that order. */
+enum { NUMBERS_OFFSET = offsetof(jobq__flow_summary, kind) };
+
+bool jobq__flow_summary_decode(jobq_slice value, jobq__flow_summary *out)
+{
+    jobq__decoder in = jobq__decoder_of(value);
+
+    out->id = jobq__decode_bytes(&in);
+    out->name = jobq__decode_bytes(&in);
+    out->queues = jobq__decode_bytes(&in);
+    for (size_t offset = NUMBERS_OFFSET; offset < sizeof(*out); offset += sizeof(int64_t)) {
+        const int64_t number = jobq__decode_int(&in);
+
+        memcpy((char *)out + offset, &number, sizeof(number));
+    }
+    return !in.failed && jobq_id_is_flow(out->id.p, out->id.n);
+}
+
+bool jobq__flow_summary_get(jobq__txn *txn, jobq_slice flow, jobq__flow_summary *out)
+{
+    return jobq__flow_summary_decode(jobq__txn_get(txn, jobq__flow_summary_key(txn, flow)), out);
+}
+
+void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary)
+{
+    jobq__buf *value = jobq__txn_encoder(txn);
+
+    jobq__encode_bytes(value, summary->id);
+    jobq__encode_bytes(value, summary->name);
+    jobq__encode_bytes(value, summary->queues);
+    for (size_t offset = NUMBERS_OFFSET; offset < sizeof(*summary); offset += sizeof(int64_t)) {
+        int64_t number;
+
+        memcpy(&number, (const char *)summary + offset, sizeof(number));
+        jobq__encode_int(value, number);
+    }
+    jobq__txn_put(txn, jobq__flow_summary_key(txn, summary->id), jobq__txn_encoded(txn));
+}
+
+bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out)
+{
+    const char *end = list->n > 0 ? memchr(list->p, '\n', list->n) : NULL;
+
+    if (!end)
+        return false;
+    *queue_out = jobq__slice(list->p, (size_t)(end - (const char *)list->p));
+    *list = jobq__slice(end + 1, list->n - queue_out->n - 1);
+    return true;
+}
+
+/* ---- nodes ----------------------------------------------------------------------------------- */
+
+jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__decoder in =
+        jobq__decoder_of(jobq__txn_get(txn, jobq__member_node_key(txn, flow, index)));
+    jobq__node node;
+
+    node.successors = jobq__decode_bytes(&in);
+    node.push = jobq__decode_rest(&in);
+    return node;
+}
+
+void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node node)
+{
+    const jobq_slice key = jobq__member_node_key(txn, flow, index);
+    jobq__buf *value = jobq__txn_encoder(txn);
+
+    if (node.successors.n == 0 && node.push.n == 0) {
+        jobq__txn_delete(txn, key);
+        return;
+    }
+    jobq__encode_bytes(value, node.successors);
+    if (node.push.n > 0)
+        jobq__buf_add(value, node.push.p, node.push.n);
+    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+}
+
+void jobq__successor_encode(jobq__buf *out, jobq__successor successor)
+{
+    jobq__encode_int(out, successor.index);
+    jobq__encode_int(out, successor.bytes);
+}
+
+jobq__successor jobq__successor_at(jobq_slice successors, int64_t i)
+{
+    const char *entry = (const char *)successors.p + i * JOBQ__SUCCESSOR_SIZE;
+    jobq__decoder in = jobq__decoder_of(jobq__slice(entry, JOBQ__SUCCESSOR_SIZE));
+    jobq__successor successor;
+
+    successor.index = jobq__decode_int(&in);
+    successor.bytes = jobq__decode_int(&in);
+    return successor;
+}
+
+/* ---- events ---------------------------------------------------------------------------------- */
+
+void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event)
+{
+    const jobq_slice strings[] = {event->to, event->flow, event->job_id, event->key, event->data};
+
+    jobq__buf_addc(out, (char)event->type);
+    jobq__encode_int(out, event->index);
+    jobq__encode_int(out, event->count);
+    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+        jobq__encode_bytes(out, strings[i]);
+}
+
+void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out)
+{
+    jobq_slice *const strings[] = {&out->to, &out->flow, &out->job_id, &out->key, &out->data};
+
+    out->type = jobq__decode_byte(in);
+    out->index = jobq__decode_int(in);
+    out->count = jobq__decode_int(in);
+    for (size_t i = 0; i < sizeof(strings) / sizeof(strings[0]); i++)
+        *strings[i] = jobq__decode_bytes(in);
+}

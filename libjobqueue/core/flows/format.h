@@ -1,0 +1,137 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * How flows are stored (doc/internals/flows.md). A flow's data is in the keys of its home queue,
+ * which is the queue of its first member. Each member and callback has an index, from which its job
+ * id is derived. An event is an item of a journal message that concerns a flow.
+ */
+#ifndef JOBQ_CORE_FLOWS_FORMAT_H
+#define JOBQ_CORE_FLOWS_FORMAT_H
+
+#include <jobqueue/flow.h>
+
+#include "core/txn/txn.h"
+
+/* ---- ids ------------------------------------------------------------------------------------- */
+
+/* The creator numbers its members from 0. Running members may add others at the same time, so those
+ * are numbered separately. */
+#define JOBQ__FIRST_ADDED_INDEX INT64_C(0x80000000)
+#define JOBQ__FIRST_CALLBACK_INDEX INT64_C(0xfffffff0)
+
+void jobq__flow_id_new(jobq_slice home, char out[JOBQ_FLOW_ID_SIZE]);
+/* Whether `queue` has the hash that is part of the id. Several queues may have it. */
+bool jobq__flow_may_be_in(jobq_slice flow, jobq_slice queue);
+enum { JOBQ__MEMBER_ID_SIZE = 37 };
+void jobq__member_id(jobq_slice flow, int64_t index, jobq_slice queue,
+                     char out[JOBQ__MEMBER_ID_SIZE]);
+/* The inverse. Returns -1 if either id is malformed. */
+int64_t jobq__member_index(jobq_slice flow, jobq_slice job_id);
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+/* Summaries sort from the newest flow to the oldest. */
+jobq_slice jobq__flow_summary_key(jobq__txn *txn, jobq_slice flow);
+
+/* All keys of a flow other than its summary start with this prefix. */
+jobq_slice jobq__flow_data_prefix(jobq__txn *txn, jobq_slice flow);
+/* The key of a jobq__node, which exists until the node's successors have been notified. */
+jobq_slice jobq__member_node_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* The key of a member's number of unfinished dependencies. If it is absent, that number is 1. */
+jobq_slice jobq__member_unmet_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* An empty key that exists while a job is dead. An absent `job_id` gives their common prefix. */
+jobq_slice jobq__member_dead_key(jobq__txn *txn, jobq_slice flow, jobq_slice job_id);
+/* Returns the key of a member's result. `key` is the member's key; if that is absent, the default
+ * key of `index` is used. The value is the settlement's stored_result, or one of these strings. */
+jobq_slice jobq__member_result_key(jobq__txn *txn, jobq_slice flow, jobq_slice key, int64_t index);
+#define JOBQ__RESULT_OF_FAILED "failed"
+#define JOBQ__RESULT_UNKNOWN "unknown" /* the settlement had no stored_result */
+#define JOBQ__MSGPACK_NIL "\xc0"
+
+/* ---- the summary ----------------------------------------------------------------------------- */
+
+typedef struct {
+    jobq_slice id, name;
+    jobq_slice queues; /* the queues of all members, each followed by a newline */
+    int64_t kind, state;
+    int64_t cancels_on_failure, keep_for_ms;
+    int64_t dead_retention_ms, cancels_hard; /* for cancelling the members */
+    int64_t is_sealed;                       /* the creator will store no more members */
+    int64_t created, added;                  /* the members of the creator, and the others */
+    int64_t started, done, failed;           /* a member is started when it is enqueued */
+    int64_t dead;                            /* includes callbacks */
+    int64_t notifying;      /* done members whose successors have not all been notified */
+    int64_t open_callbacks; /* callbacks that were triggered, and are not done or deleted */
+    int64_t callback_bytes[JOBQ_FLOW_CALLBACKS]; /* the size of each node; 0 = no callback */
+    int64_t triggered;                           /* a bit for each callback */
+    int64_t created_at_ms, last_chunk_at_ms, finished_at_ms, expires_at_ms;
+} jobq__flow_summary;
+
+/* Returns false if the flow does not exist. The slices live as long as the transaction. */
+bool jobq__flow_summary_get(jobq__txn *txn, jobq_slice flow, jobq__flow_summary *out);
+bool jobq__flow_summary_decode(jobq_slice value, jobq__flow_summary *out);
+void jobq__flow_summary_put(jobq__txn *txn, const jobq__flow_summary *summary);
+
+/* Removes the first name from a list such as `queues`. Returns false if the list is empty. */
+bool jobq__flow_next_queue(jobq_slice *list, jobq_slice *queue_out);
+
+/* A stopped flow enqueues no more members. */
+static inline bool jobq__flow_is_stopped(const jobq__flow_summary *summary)
+{
+    return summary->state == JOBQ_FLOW_CANCELLED || summary->state == JOBQ_FLOW_ABANDONED;
+}
+
+/* Whether any member is waiting in a queue or running. */
+static inline bool jobq__flow_has_active_members(const jobq__flow_summary *summary)
+{
+    return summary->started > summary->done + summary->failed;
+}
+
+/* ---- nodes ----------------------------------------------------------------------------------- */
+
+/* A node is what the flow keeps of a callback, or of a member of a chain or graph. */
+typedef struct {
+    jobq_slice successors; /* the encoded jobq__successor entries */
+    jobq_slice push;       /* the encoded job; empty once it has been enqueued */
+} jobq__node;
+
+/* A member that depends on the node. `bytes` is the size of that member's node, which lets a round
+ * bound the amount of data that it reads. */
+typedef struct {
+    int64_t index, bytes;
+} jobq__successor;
+enum { JOBQ__SUCCESSOR_SIZE = 16 };
+
+jobq__node jobq__node_get(jobq__txn *txn, jobq_slice flow, int64_t index);
+/* Deletes the key if the node is empty. */
+void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node node);
+void jobq__successor_encode(jobq__buf *out, jobq__successor successor);
+jobq__successor jobq__successor_at(jobq_slice successors, int64_t i);
+
+/* ---- events ---------------------------------------------------------------------------------- */
+
+/* The types below 16 are the jobq_job_event values. Their `data` is the stored_result. */
+enum {
+    /* For the home queue: */
+    JOBQ__FLOW_EVENT_CHUNK = 16, /* `index` members exist, and `count` more were started */
+    JOBQ__FLOW_EVENT_SEAL,       /* like CHUNK, for the last chunk */
+    JOBQ__FLOW_EVENT_ABANDON,
+    JOBQ__FLOW_EVENT_CANCEL, /* `count` is 1 for a hard cancellation */
+    JOBQ__FLOW_EVENT_ADD,    /* `data` is the encoded job */
+    /* For the queue of a member: */
+    JOBQ__FLOW_EVENT_PUSH, /* `data` is the encoded job */
+    JOBQ__FLOW_EVENT_SWEEP /* `data` is the subject of a timer (sweep.c) */
+};
+
+typedef struct {
+    uint8_t type;
+    jobq_slice to; /* the queue that must handle the event; other queues forward it */
+    jobq_slice flow;
+    int64_t index, count;
+    jobq_slice job_id, key; /* job events: the job's id, and its key if the header has one */
+    jobq_slice data;        /* CHUNK, SEAL: the summary's `queues` */
+} jobq__flow_event;
+
+void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event);
+void jobq__flow_event_decode(jobq__decoder *in, jobq__flow_event *out);
+
+#endif

@@ -1,0 +1,90 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The state that the files of core/flows share during one round of the coordinator. advance.c
+ * updates the counters of flows from their events. That takes a bounded amount of work per event.
+ * Everything else is a task (tasks.c), which continues in a later round if the commit is full.
+ */
+#ifndef JOBQ_CORE_FLOWS_PASS_H
+#define JOBQ_CORE_FLOWS_PASS_H
+
+#include "core/flows/format.h"
+#include "core/txn/outbox.h"
+
+/* A flow that this round has loaded. Its summary is stored at the end. */
+typedef struct jobq__live_flow {
+    struct jobq__live_flow *next;
+    jobq_slice id;
+    bool exists;
+    jobq__flow_summary summary;
+} jobq__live_flow;
+
+/* The type of a task, and the first byte of the subject of its timer. */
+typedef enum {
+    JOBQ__TASK_NOTIFY = 'n',   /* tell the successors of member `index` that it is done */
+    JOBQ__TASK_CALLBACK = 'c', /* enqueue the callback that has this `index` */
+    JOBQ__TASK_STOP = 's',     /* start a sweep in each queue of a stopped flow */
+    JOBQ__TASK_ABANDON = 'a',  /* check whether the creator is still storing chunks */
+    JOBQ__TASK_EXPIRE = 'e',   /* delete the flow */
+    JOBQ__TASK_SWEEP = 'w'     /* see sweep.c; its subject has a different format */
+} jobq__task_type;
+
+typedef struct jobq__task {
+    struct jobq__task *next;
+    jobq__task_type type;
+    jobq__live_flow *flow;
+    int64_t index;
+    int64_t position, end; /* the next successor, and the first that was not prefetched */
+} jobq__task;
+
+typedef struct {
+    jobq__txn *txn;
+    jobq__outbox *outbox;
+    bool has_backlog; /* the journal may have entries that this round has not read */
+    jobq__live_flow *flows;
+    jobq__task *tasks, **tasks_end;
+    size_t read_nodes, read_bytes; /* what the tasks have prefetched */
+    int64_t slow_work_until_ms;    /* see jobq__pass_has_time */
+} jobq__flow_pass;
+
+/* ---- advance.c ------------------------------------------------------------------------------- */
+
+/* Finds the flow, or adds it and prefetches its summary. Returns NULL after an error, and for an
+ * invalid id. */
+jobq__live_flow *jobq__pass_flow(jobq__flow_pass *pass, jobq_slice id);
+/* Executes a PUSH or SWEEP event, or forwards any event that is meant for another queue. */
+void jobq__pass_send(jobq__flow_pass *pass, const jobq__flow_event *event);
+/* Stops a flow whose creator has given up. Does nothing if the flow is sealed. */
+void jobq__pass_abandon(jobq__flow_pass *pass, jobq__live_flow *flow);
+
+/* ---- tasks.c --------------------------------------------------------------------------------- */
+
+/* Adds a task for jobq__tasks_run. */
+void jobq__task_add(jobq__flow_pass *pass, jobq__task task);
+/* Stores a task in a timer, and adds the task of a timer that is due. */
+void jobq__task_defer(jobq__flow_pass *pass, const jobq__task *task, int64_t at_ms);
+void jobq__task_resume(jobq__flow_pass *pass, jobq_slice subject);
+/* Runs or defers all tasks, including those that are added meanwhile. */
+void jobq__tasks_run(jobq__flow_pass *pass);
+/* Whether the round may make another store call for cancelling or deleting. It spends at most 50 ms
+ * on those, because the worker does not fetch jobs meanwhile. The first call returns true. */
+bool jobq__pass_has_time(jobq__flow_pass *pass);
+
+/* ---- sweep.c --------------------------------------------------------------------------------- */
+
+/* Makes each queue of a stopped flow cancel the members that it has. */
+void jobq__sweeps_start(jobq__flow_pass *pass, const jobq__flow_summary *summary);
+/* Continues the sweep of a timer that is due. Call it after the summaries have been stored. */
+void jobq__sweep_continue(jobq__flow_pass *pass, jobq_slice subject);
+
+/* ---- retention ------------------------------------------------------------------------------- */
+
+/* A finished flow is deleted after keep_for, unless one of its jobs may still need it. */
+static inline bool jobq__flow_may_expire(const jobq__flow_summary *summary)
+{
+    return summary->finished_at_ms > 0 && summary->dead <= 0 && summary->open_callbacks <= 0;
+}
+
+/* How long a flow may remain unsealed without a new chunk. */
+enum { JOBQ__ABANDON_AFTER_MS = 3600 * 1000 };
+
+#endif

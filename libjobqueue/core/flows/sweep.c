@@ -1,0 +1,95 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Cancels the members of a stopped flow. The flow keeps no list of its jobs, so each of its queues
+ * runs a sweep, which derives the id of every member and cancels the job if the queue has it. A
+ * sweep is stored in a timer, and continues in each round of the coordinator until it is complete.
+ */
+#include "core/flows/pass.h"
+#include "core/job/cancel.h"
+#include "util/error.h"
+
+typedef struct {
+    jobq_slice flow;
+    int64_t created, added; /* as in the summary */
+    int64_t position, end;  /* modulo the number of members */
+    int64_t is_hard, dead_retention_ms;
+} sweep;
+
+static jobq_slice encode_sweep(jobq__txn *txn, const sweep *s)
+{
+    const int64_t numbers[] = {s->created, s->added,   s->position,
+                               s->end,     s->is_hard, s->dead_retention_ms};
+    jobq__buf *out = jobq__txn_encoder(txn);
+
+    jobq__buf_addc(out, JOBQ__TASK_SWEEP);
+    jobq__encode_bytes(out, s->flow);
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        jobq__encode_int(out, numbers[i]);
+    return jobq__txn_encoded(txn);
+}
+
+static bool decode_sweep(jobq_slice subject, sweep *s)
+{
+    int64_t *const numbers[] = {&s->created, &s->added,   &s->position,
+                                &s->end,     &s->is_hard, &s->dead_retention_ms};
+    jobq__decoder in = jobq__decoder_of(subject);
+
+    jobq__decode_byte(&in); /* JOBQ__TASK_SWEEP */
+    s->flow = jobq__decode_bytes(&in);
+    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
+        *numbers[i] = jobq__decode_int(&in);
+    return !in.failed && jobq_id_is_flow(s->flow.p, s->flow.n) && s->created + s->added > 0;
+}
+
+void jobq__sweeps_start(jobq__flow_pass *pass, const jobq__flow_summary *summary)
+{
+    /* Members run roughly in order, so the sweep begins with those that are about to start. */
+    const int64_t finished = summary->done + summary->failed;
+    const sweep s = {.flow = summary->id,
+                     .created = summary->created,
+                     .added = summary->added,
+                     .position = finished,
+                     .end = finished + summary->created + summary->added,
+                     .is_hard = summary->cancels_hard,
+                     .dead_retention_ms = summary->dead_retention_ms};
+    jobq__flow_event event = {.type = JOBQ__FLOW_EVENT_SWEEP, .data = encode_sweep(pass->txn, &s)};
+    jobq_slice queues = summary->queues;
+
+    while (jobq__flow_has_active_members(summary) && jobq__flow_next_queue(&queues, &event.to))
+        jobq__pass_send(pass, &event);
+}
+
+static void cancel_member(jobq__txn *txn, const sweep *s)
+{
+    const int64_t n = s->position % (s->created + s->added);
+    char id[JOBQ__MEMBER_ID_SIZE];
+    int rc;
+
+    jobq__member_id(s->flow, n < s->created ? n : JOBQ__FIRST_ADDED_INDEX + n - s->created,
+                    txn->queue, id);
+    /* This is not part of the commit, but repeating it after a lost commit does no harm. */
+    rc = jobq__cancel_job(txn->store, txn->queue, jobq__slice_text(id), s->is_hard,
+                          s->dead_retention_ms);
+    if (rc == JOBQ_ENOTFOUND)
+        jobq__error_clear();
+    else
+        jobq__txn_fail(txn, rc);
+}
+
+void jobq__sweep_continue(jobq__flow_pass *pass, jobq_slice subject)
+{
+    jobq__txn *txn = pass->txn;
+    jobq__flow_summary summary;
+    sweep s;
+
+    /* Only the home queue has the summary, and can tell that the rest of the sweep is needless. */
+    if (!decode_sweep(subject, &s) ||
+        (jobq__flow_summary_get(txn, s.flow, &summary) && !jobq__flow_has_active_members(&summary)))
+        return;
+    for (; s.position < s.end && jobq__pass_has_time(pass); s.position++)
+        cancel_member(txn, &s);
+    if (s.position < s.end)
+        jobq__timer_set(txn, (jobq__timer){txn->now_ms, JOBQ__OWNER_FLOWS, encode_sweep(txn, &s)});
+    else
+        jobq__txn_wake_by(txn, txn->now_ms); /* the journal now has entries for the dead jobs */
+}

@@ -1,0 +1,255 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Tasks: the work on flows whose size is unbounded, such as enqueueing the successors of a member.
+ * A round of the coordinator does as much of it as its commit has room for, and stores the rest in
+ * timers. A node is the stored form of a job that has not been enqueued yet (format.h).
+ */
+#include "core/flows/pass.h"
+#include "util/clock.h"
+
+enum {
+    MAX_READ_NODES = 500,
+    MAX_READ_BYTES = 2 << 20,
+    SLOW_WORK_MS = 50,
+    DELETE_PAGE = 500,
+    ABANDON_RECHECK_MS = 60000
+};
+
+void jobq__task_add(jobq__flow_pass *pass, jobq__task task)
+{
+    jobq__task *copy = jobq__txn_alloc(pass->txn, sizeof(*copy));
+
+    if (!copy)
+        return;
+    *copy = task;
+    *pass->tasks_end = copy;
+    pass->tasks_end = &copy->next;
+}
+
+void jobq__task_defer(jobq__flow_pass *pass, const jobq__task *task, int64_t at_ms)
+{
+    jobq__buf *subject = jobq__txn_encoder(pass->txn);
+
+    jobq__buf_addc(subject, (char)task->type);
+    jobq__encode_bytes(subject, task->flow->id);
+    jobq__encode_int(subject, task->index);
+    jobq__encode_int(subject, task->position);
+    jobq__timer_set(pass->txn,
+                    (jobq__timer){at_ms, JOBQ__OWNER_FLOWS, jobq__txn_encoded(pass->txn)});
+}
+
+void jobq__task_resume(jobq__flow_pass *pass, jobq_slice subject)
+{
+    jobq__decoder in = jobq__decoder_of(subject);
+    jobq__task task = {.type = (jobq__task_type)jobq__decode_byte(&in)};
+
+    task.flow = jobq__pass_flow(pass, jobq__decode_bytes(&in));
+    task.index = jobq__decode_int(&in);
+    task.position = jobq__decode_int(&in);
+    if (task.flow && !in.failed)
+        jobq__task_add(pass, task);
+}
+
+bool jobq__pass_has_time(jobq__flow_pass *pass)
+{
+    const int64_t now_ms = jobq__clock_mono_ms();
+
+    if (pass->slow_work_until_ms == 0)
+        pass->slow_work_until_ms = now_ms + SLOW_WORK_MS;
+    return !pass->txn->error && now_ms < pass->slow_work_until_ms;
+}
+
+/* ---- enqueueing ------------------------------------------------------------------------------ */
+
+/* Returns false if the round has already read as many nodes as it may. */
+static bool prefetch_node(jobq__flow_pass *pass, const jobq__live_flow *flow, jobq__successor node)
+{
+    if (pass->read_nodes >= MAX_READ_NODES || pass->read_bytes >= MAX_READ_BYTES)
+        return false;
+    pass->read_nodes++;
+    pass->read_bytes += (size_t)node.bytes;
+    jobq__txn_prefetch(pass->txn, jobq__member_node_key(pass->txn, flow->id, node.index));
+    if (flow->summary.kind == JOBQ_FLOW_GRAPH)
+        jobq__txn_prefetch(pass->txn, jobq__member_unmet_key(pass->txn, flow->id, node.index));
+    return true;
+}
+
+/* Returns false if there is no job to enqueue. */
+static bool enqueue_node(jobq__flow_pass *pass, const jobq__live_flow *flow, int64_t index)
+{
+    const jobq__node node = jobq__node_get(pass->txn, flow->id, index);
+    jobq__decoder in = jobq__decoder_of(node.push);
+    jobq_push push;
+
+    jobq__decode_push(&in, &push);
+    if (in.failed)
+        return false;
+    jobq__pass_send(pass, &(jobq__flow_event){
+                              .type = JOBQ__FLOW_EVENT_PUSH, .to = push.queue, .data = node.push});
+    jobq__node_put(pass->txn, flow->id, index, (jobq__node){.successors = node.successors});
+    return true;
+}
+
+/* Counts one finished dependency of a member. Returns true if that was the last. */
+static bool meet_dependency(jobq__txn *txn, const jobq__live_flow *flow, int64_t index)
+{
+    jobq_slice key;
+    jobq__decoder in;
+    int64_t unmet;
+
+    if (flow->summary.kind != JOBQ_FLOW_GRAPH)
+        return true;
+    key = jobq__member_unmet_key(txn, flow->id, index);
+    in = jobq__decoder_of(jobq__txn_get(txn, key));
+    unmet = jobq__decode_int(&in) - 1;
+    if (unmet <= 0) {
+        jobq__txn_delete(txn, key);
+        return true;
+    }
+    jobq__encode_int(jobq__txn_encoder(txn), unmet);
+    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+    return false;
+}
+
+static jobq_slice successors_of(jobq__txn *txn, const jobq__task *task)
+{
+    if (jobq__flow_is_stopped(&task->flow->summary))
+        return jobq__slice(NULL, 0);
+    return jobq__node_get(txn, task->flow->id, task->index).successors;
+}
+
+/* Prefetches the nodes that the task will enqueue, and sets its `end`. */
+static void prefetch_task(jobq__flow_pass *pass, jobq__task *task)
+{
+    const jobq__live_flow *flow = task->flow;
+
+    task->end = task->position;
+    if (task->type == JOBQ__TASK_CALLBACK) {
+        const int64_t which = task->index - JOBQ__FIRST_CALLBACK_INDEX;
+
+        task->end += prefetch_node(
+            pass, flow, (jobq__successor){task->index, flow->summary.callback_bytes[which]});
+    } else if (task->type == JOBQ__TASK_NOTIFY) {
+        const jobq_slice successors = successors_of(pass->txn, task);
+
+        while ((size_t)task->end < successors.n / JOBQ__SUCCESSOR_SIZE &&
+               prefetch_node(pass, flow, jobq__successor_at(successors, task->end)))
+            task->end++;
+    }
+}
+
+/* The functions that run a task return false if it must continue in the next round. */
+
+static bool notify_successors(jobq__flow_pass *pass, jobq__task *task)
+{
+    jobq__live_flow *flow = task->flow;
+    const jobq_slice successors = successors_of(pass->txn, task);
+
+    for (; (size_t)task->position < successors.n / JOBQ__SUCCESSOR_SIZE; task->position++) {
+        const int64_t index = jobq__successor_at(successors, task->position).index;
+
+        if (task->position >= task->end || !jobq__txn_has_room(pass->txn))
+            return false;
+        if (meet_dependency(pass->txn, flow, index))
+            flow->summary.started += enqueue_node(pass, flow, index);
+    }
+    jobq__node_put(pass->txn, flow->id, task->index, (jobq__node){0});
+    flow->summary.notifying--;
+    return true;
+}
+
+static bool enqueue_callback(jobq__flow_pass *pass, const jobq__task *task)
+{
+    if (task->end == task->position)
+        return false;
+    enqueue_node(pass, task->flow, task->index);
+    return true;
+}
+
+/* ---- abandoning and deleting ----------------------------------------------------------------- */
+
+static void check_creator(jobq__flow_pass *pass, const jobq__task *task)
+{
+    const int64_t deadline_ms = task->flow->summary.last_chunk_at_ms + JOBQ__ABANDON_AFTER_MS;
+
+    if (task->flow->summary.is_sealed)
+        return;
+    if (deadline_ms > pass->txn->now_ms)
+        jobq__task_defer(pass, task, deadline_ms);
+    else if (pass->has_backlog) /* the next chunk may be among the unread entries */
+        jobq__task_defer(pass, task, pass->txn->now_ms + ABANDON_RECHECK_MS);
+    else
+        jobq__pass_abandon(pass, task->flow);
+}
+
+/* The summary is deleted first, so that no reader sees a flow whose results are missing. */
+static bool delete_flow(jobq__flow_pass *pass, jobq__live_flow *flow)
+{
+    jobq__txn *txn = pass->txn;
+    jobq_kv_range range;
+
+    if (flow->exists && !jobq__flow_may_expire(&flow->summary)) {
+        flow->summary.expires_at_ms = 0;
+        return true;
+    }
+    flow->exists = false;
+    jobq__txn_delete(txn, jobq__flow_summary_key(txn, flow->id));
+    if (pass->read_bytes >= MAX_READ_BYTES || !jobq__pass_has_time(pass))
+        return false;
+    range = jobq__txn_prefix_range(txn, jobq__flow_data_prefix(txn, flow->id), DELETE_PAGE);
+    jobq__txn_prefetch_range(txn, &range);
+    jobq__txn_fetch(txn);
+    for (size_t i = 0; i < range.count; i++) {
+        pass->read_bytes += range.items[i].value.n;
+        jobq__txn_delete(txn, range.items[i].key);
+    }
+    return !range.more;
+}
+
+/* ---- running --------------------------------------------------------------------------------- */
+
+static bool run_task(jobq__flow_pass *pass, jobq__task *task)
+{
+    if (!task->flow->exists && task->type != JOBQ__TASK_EXPIRE)
+        return true;
+    if (!jobq__txn_has_room(pass->txn))
+        return false;
+    switch (task->type) {
+    case JOBQ__TASK_NOTIFY:
+        return notify_successors(pass, task);
+    case JOBQ__TASK_CALLBACK:
+        return enqueue_callback(pass, task);
+    case JOBQ__TASK_STOP:
+        jobq__sweeps_start(pass, &task->flow->summary);
+        return true;
+    case JOBQ__TASK_ABANDON:
+        check_creator(pass, task);
+        return true;
+    case JOBQ__TASK_EXPIRE:
+        return delete_flow(pass, task->flow);
+    default:
+        return true;
+    }
+}
+
+void jobq__tasks_run(jobq__flow_pass *pass)
+{
+    jobq__txn *txn = pass->txn;
+
+    while (pass->tasks) {
+        jobq__task *const first = pass->tasks;
+
+        pass->tasks = NULL;
+        pass->tasks_end = &pass->tasks;
+        /* One read fetches the lists of successors, and another one the successors. */
+        for (const jobq__task *task = first; task; task = task->next)
+            if (task->type == JOBQ__TASK_NOTIFY)
+                jobq__txn_prefetch(txn, jobq__member_node_key(txn, task->flow->id, task->index));
+        for (jobq__task *task = first; task; task = task->next)
+            if (task->flow->exists)
+                prefetch_task(pass, task);
+        for (jobq__task *task = first; task; task = task->next)
+            if (!run_task(pass, task))
+                jobq__task_defer(pass, task, txn->now_ms);
+    }
+}

@@ -1,0 +1,85 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Cancels one job. A waiting job becomes dead, and a running job is asked to stop.
+ */
+#include "core/job/cancel.h"
+
+#include <jobqueue/control.h>
+
+#include "core/job/failure_hook.h"
+#include "core/job/job_error.h"
+#include "core/job/retry.h"
+#include "driver/retention_flags.h"
+#include "util/clock.h"
+#include "util/error.h"
+
+static void write_history_entry(jobq__buf *out)
+{
+    const int64_t now_ms = jobq__clock_wall_ms();
+    const jobq__history_entry entry = {.started_at_ms = now_ms,
+                                       .ended_at_ms = now_ms,
+                                       .outcome = jobq__slice_text("stopped"),
+                                       .message = jobq__slice_text(JOBQ__CANCELLED_TEXT)};
+
+    jobq__history_entry_write(out, &entry);
+}
+
+static int64_t get_retention_ms(const jobq_record *record, jobq__arena *arena,
+                                int64_t dead_retention_ms)
+{
+    jobq__header header = {0};
+
+    if (jobq__envelope_read(record->header, arena, &header) < 0)
+        jobq__error_clear(); /* an unreadable header gets the default retention */
+    return jobq__retry_keep_cancelled_ms(&header, dead_retention_ms);
+}
+
+/* Loads the job to compute its retention and build its failure hook (the job that runs its `failed`
+ * callback) in the batch's arena. This read is not atomic with the cancellation. If a push with
+ * on_duplicate=replace replaces the job in between, the retention and the hook are still those of
+ * the old job. Returns JOBQ_ENOTFOUND for an unknown id or a hook job. */
+static int prepare_cancel(jobq__store *store, jobq_slice queue, int64_t dead_retention_ms,
+                          jobq_batch *batch, jobq_cancel_params *c)
+{
+    const jobq_record *record = NULL;
+    jobq__dead_job dead_job = {.reason = c->reason};
+    int rc;
+
+    rc = jobq__store_resolve(store, queue, c->id, batch, &record);
+    if (rc < 0)
+        return rc;
+    if (jobq__queue_is_internal(record->queue))
+        return JOBQ_ENOTFOUND;
+    /* Use the stored job's id. The caller's id may be an alias: the id of a push with
+     * on_duplicate=replace, which refers to the existing job that the push replaced. */
+    dead_job.id = c->id = record->id;
+    dead_job.queue = record->queue;
+    dead_job.name = record->name;
+    dead_job.header = record->header;
+    dead_job.version = record->version;
+    dead_job.died_at_ms = jobq__clock_wall_ms();
+    c->keep_ms = get_retention_ms(record, &batch->arena, dead_retention_ms);
+    c->failure_hook = jobq__failure_hook_build(&batch->arena, &dead_job);
+    return c->failure_hook ? 0 : jobq__error_nomem();
+}
+
+int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
+                     int64_t dead_retention_ms)
+{
+    jobq_cancel_params c = {.id = id, .hard = hard, .reason = JOBQ__REASON_CANCELLED};
+    jobq_batch batch = {0};
+    jobq__buf entry = {0};
+    int rc = prepare_cancel(store, queue, dead_retention_ms, &batch, &c);
+
+    if (rc == 0) {
+        write_history_entry(&entry);
+        if (!entry.failed)
+            c.history = jobq__slice(entry.p, entry.n);
+        rc = jobq__store_cancel(store, &c);
+    }
+    jobq__buf_free(&entry);
+    jobq__batch_free(&batch);
+    if (rc < 0 || c.result == JOBQ_ENOTFOUND)
+        return rc < 0 ? rc : JOBQ_ENOTFOUND;
+    return c.result == JOBQ_EEXISTS /* the job is running */ ? JOBQ_CANCEL_PENDING : JOBQ_CANCELLED;
+}

@@ -1,0 +1,15 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Cancels one job, for callers that have a store but no queue handle.
+ */
+#ifndef JOBQ_CORE_JOB_CANCEL_H
+#define JOBQ_CORE_JOB_CANCEL_H
+
+#include "driver/driver.h"
+
+/* Returns what jobq_queue_cancel returns, but JOBQ_ENOTFOUND may leave the last error unset. If
+ * `queue` is absent, all queues are searched. `dead_retention_ms` is the connection's option. */
+int jobq__cancel_job(jobq__store *store, jobq_slice queue, jobq_slice id, bool hard,
+                     int64_t dead_retention_ms);
+
+#endif
