@@ -1,0 +1,633 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Chains, batches and graphs on the memory store (rules V1 to V9 in doc/reference/behaviour.md).
+ *
+ * The tests run jobs with jobq_queue_reserve, which also runs the coordinator. A job is written as
+ * "name" or "name@queue". The trace lists the names of the jobs that ran, in order.
+ */
+#include "harness/harness.h"
+
+#include <jobqueue/jobqueue.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "core/queue.h"
+#include "core/txn/outbox.h"
+#include "driver/store.h"
+
+enum { HOUR_MS = 3600 * 1000, DAY_MS = 24 * HOUR_MS };
+
+static jobq_queue *queue;
+static jobq_flow *flow;
+static char id[JOBQ_FLOW_ID_SIZE], trace[256];
+static const char *failing; /* jobs with this name fail */
+
+static int set_up(void **state)
+{
+    (void)state;
+    failing = "bad";
+    flow = NULL;
+    return jobq_queue_new("memory:", NULL, &queue);
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    jobq_flow_free(flow);
+    jobq_queue_free(queue);
+    return 0;
+}
+
+/* ---- creating -------------------------------------------------------------------------------- */
+
+static jobq_message *fill(jobq_message *m, const char *job)
+{
+    const char *at = strchr(job, '@');
+
+    assert_ok(jobq_message_set_name(m, job, at ? (size_t)(at - job) : strlen(job)));
+    if (at)
+        assert_ok(jobq_conf_set(jobq_message_options(m), "queue", at + 1, strlen(at + 1)));
+    return m;
+}
+
+/* Begins a flow that has all three callbacks. */
+static void begin_with(jobq_flow_kind kind, const char *on_failure)
+{
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_FLOW, JOBQ_STYLE_SNAKE);
+
+    jobq_flow_free(flow);
+    assert_ok(jobq_conf_set(conf, "on_failure", on_failure, strlen(on_failure)));
+    assert_ok(jobq_flow_new(queue, kind, conf, &flow));
+    fill(jobq_flow_callback(flow, JOBQ_FLOW_THEN), "then");
+    fill(jobq_flow_callback(flow, JOBQ_FLOW_CATCH), "catch");
+    fill(jobq_flow_callback(flow, JOBQ_FLOW_FINALLY), "finally");
+    jobq_conf_free(conf);
+}
+
+static void begin(jobq_flow_kind kind)
+{
+    begin_with(kind, "continue");
+}
+
+static int try_add(const char *job, const char *key, const char *first, const char *second)
+{
+    const char *const after[] = {first, second};
+    jobq_message *m = fill(jobq_message_new(), job);
+    const int rc = jobq_flow_add(flow, m, key, after, (size_t)(!!first + !!second));
+
+    jobq_message_free(m);
+    if (rc == 0)
+        strcpy(id, jobq_flow_id(flow));
+    return rc;
+}
+
+static void add(const char *job, int count)
+{
+    while (count-- > 0)
+        assert_ok(try_add(job, NULL, NULL, NULL));
+}
+
+static void commit(void)
+{
+    assert_ok(jobq_flow_commit(flow));
+    strcpy(id, jobq_flow_id(flow));
+}
+
+/* ---- running --------------------------------------------------------------------------------- */
+
+static jobq_job *reserve_from(const char *const *queues, size_t count)
+{
+    jobq_job *job = NULL;
+
+    assert_true(jobq_queue_reserve(queue, queues, count, 30000, &job) >= 0);
+    return job;
+}
+
+static jobq_job *reserve(const char *name)
+{
+    return reserve_from(&name, 1);
+}
+
+static void finish(jobq_job *job, const char *json)
+{
+    if (json)
+        assert_ok(jobq_job_set_result(job, JOBQ_FORMAT_JSON, json, strlen(json)));
+    assert_ok(jobq_job_done(job));
+    jobq_job_free(job);
+}
+
+/* Runs jobs until the queues are empty, and returns their number. */
+static int run_queues(const char *const *queues, size_t count)
+{
+    jobq_job *job;
+    int ran = 0;
+
+    trace[0] = '\0';
+    for (; (job = reserve_from(queues, count)) != NULL; ran++) {
+        const char *name = jobq_job_name(job, NULL);
+        const size_t used = strlen(trace);
+
+        snprintf(trace + used, sizeof(trace) - used, "%s%s", used ? " " : "", name);
+        assert_ok(strcmp(name, failing) == 0 ? jobq_job_fail(job) : jobq_job_done(job));
+        jobq_job_free(job);
+    }
+    return ran;
+}
+
+static int run(void)
+{
+    return run_queues((const char *[]){"default", "a", "b"}, 3);
+}
+
+static void assert_runs(const char *expected)
+{
+    run();
+    assert_string_equal(trace, expected);
+}
+
+static void advance(int64_t ms)
+{
+    assert_ok(jobq_queue_advance_time(queue, ms));
+}
+
+/* ---- inspecting ------------------------------------------------------------------------------ */
+
+/* The counts are pending, done, failed and skipped. */
+static void assert_status(const char *expected)
+{
+    jobq_flow_status s;
+    char text[128];
+
+    assert_ok(jobq_queue_find_flow(queue, id, strlen(id), &s));
+    snprintf(text, sizeof(text), "%s %d %d %d %d", jobq_flow_state_name(s.state), (int)s.pending,
+             (int)s.done, (int)s.failed, (int)s.skipped);
+    assert_string_equal(text, expected);
+}
+
+static void assert_result(jobq_job *job, const char *key, const char *json)
+{
+    jobq_flow_result result;
+
+    assert_ok(jobq_job_result_of(job, key, &result));
+    assert_int_equal(result.n, strlen(json));
+    assert_memory_equal(result.body, json, result.n);
+}
+
+static void assert_error(int rc, int code, const char *text)
+{
+    assert_int_equal(rc, code);
+    if (!strstr(jobq_error_message(jobq_error_last()), text))
+        fail_msg("\"%s\" is not in: %s", text, jobq_error_message(jobq_error_last()));
+}
+
+static size_t count_keys(const char *name, jobq__key_kind kind)
+{
+    jobq_kv_range range;
+    jobq__txn txn;
+
+    jobq__txn_init(&txn, queue->store, jobq__slice_text(name));
+    range = jobq__txn_prefix_range(&txn, jobq__txn_key(&txn, kind, jobq__slice(NULL, 0)), 1000);
+    jobq__txn_prefetch_range(&txn, &range);
+    assert_ok(jobq__txn_fetch(&txn));
+    jobq__txn_free(&txn);
+    return range.count;
+}
+
+static int64_t resolve_dead(int action)
+{
+    return jobq_queue_resolve_dead_ids(queue, action, &(const char *){id}, 1, false, NULL);
+}
+
+/* ---- order and results ----------------------------------------------------------------------- */
+
+static void test_v1_chain_passes_results_across_queues(void **state)
+{
+    jobq_flow_result result;
+    jobq_job *job;
+
+    (void)state;
+    begin(JOBQ_FLOW_CHAIN);
+    add("one@a", 1);
+    add("two@b", 1);
+    commit();
+    assert_null(reserve("b"));
+    job = reserve("a");
+    assert_string_equal(jobq_job_flow_id(job), id);
+    assert_error(jobq_job_result_of(job, NULL, &result), JOBQ_EINVAL, "key of a member");
+    finish(job, "11");
+    assert_status("running 1 1 0 0");
+    job = reserve("b");
+    assert_result(job, NULL, "11");
+    assert_result(job, "0", "11");
+    assert_error(jobq_job_result_of(job, "1", &result), JOBQ_ENOTFOUND, "is not done");
+    finish(job, "22");
+    assert_status("done 0 2 0 0"); /* nothing has reserved from the home queue since */
+    job = reserve("default");
+    assert_result(job, NULL, "22");
+    finish(job, NULL);
+    assert_runs("finally");
+    assert_int_equal(count_keys("a", JOBQ__KEY_OUTBOX) + count_keys("b", JOBQ__KEY_OUTBOX), 0);
+}
+
+static void test_v1_member_waits_for_all_dependencies(void **state)
+{
+    (void)state;
+    begin(JOBQ_FLOW_GRAPH);
+    assert_ok(try_add("join", "join", "left", "right"));
+    assert_ok(try_add("right@b", "right", "root", "root"));
+    assert_ok(try_add("left", "left", "root", NULL));
+    assert_ok(try_add("root@a", "root", NULL, NULL));
+    commit();
+    assert_runs("root left right join then finally");
+}
+
+static void test_v1_wide_graph_takes_several_rounds(void **state)
+{
+    char key[16];
+
+    (void)state;
+    begin(JOBQ_FLOW_GRAPH);
+    assert_ok(try_add("root", "root", NULL, NULL));
+    for (int i = 0; i < 4500; i++) {
+        snprintf(key, sizeof(key), "k%d", i);
+        assert_ok(try_add(i % 2 ? "leaf" : "leaf@a", key, "root", NULL));
+    }
+    commit();
+    assert_int_equal(run(), 4503);
+    assert_status("done 0 4501 0 0");
+}
+
+static void test_v2_invalid_flows_store_nothing(void **state)
+{
+    const char *const options[][2] = {{"id", "x"}, {"unique", "x"}, {"on_expire", "drop"}};
+    jobq_flow_status list[1];
+
+    (void)state;
+    begin(JOBQ_FLOW_GRAPH);
+    assert_ok(try_add("x", "tail", "b", NULL));
+    assert_ok(try_add("x", "root", NULL, NULL));
+    assert_ok(try_add("x", "a", "root", "b"));
+    assert_ok(try_add("x", "b", "a", NULL));
+    assert_error(jobq_flow_commit(flow), JOBQ_EINVAL, "cycle: \"a\" after \"b\" after \"a\"");
+    begin(JOBQ_FLOW_GRAPH);
+    assert_error(try_add("x", "#0", NULL, NULL), JOBQ_EINVAL, "#0");
+    assert_ok(try_add("x", "a", "typo", NULL));
+    assert_error(jobq_flow_commit(flow), JOBQ_EINVAL, "\"a\" runs after \"typo\"");
+    begin(JOBQ_FLOW_GRAPH);
+    assert_ok(try_add("x", "a", NULL, NULL));
+    assert_ok(try_add("x", "a", NULL, NULL));
+    assert_error(jobq_flow_commit(flow), JOBQ_EINVAL, "two members");
+    begin(JOBQ_FLOW_BATCH);
+    for (size_t i = 0; i < 3; i++) {
+        jobq_message *m = fill(jobq_message_new(), "x");
+
+        assert_ok(jobq_conf_set(jobq_message_options(m), options[i][0], options[i][1],
+                                strlen(options[i][1])));
+        assert_error(jobq_flow_add(flow, m, NULL, NULL, 0), JOBQ_EINVAL, options[i][0]);
+        jobq_message_free(m);
+    }
+    assert_int_equal(jobq_queue_flows(queue, NULL, NULL, 1, list), 0);
+    assert_runs("");
+}
+
+static void test_v2_capacity_refuses_producers_but_not_successors(void **state)
+{
+    const char *const members[] = {"x", "x@a"};
+
+    (void)state;
+    assert_ok(jobq_queue_set_capacity(queue, "default", 7, 1));
+    assert_ok(jobq_queue_set_capacity(queue, "a", 1, 1));
+    for (size_t i = 0; i < 2; i++) {
+        begin(JOBQ_FLOW_BATCH);
+        add("x", 1);
+        add(members[i], 2);
+        assert_error(jobq_flow_commit(flow), JOBQ_EFULL, "is full");
+    }
+    begin(JOBQ_FLOW_GRAPH);
+    assert_ok(try_add("root", "root", NULL, NULL));
+    assert_ok(try_add("x", "1", "root", NULL));
+    assert_ok(try_add("y", "2", "root", NULL));
+    commit();
+    assert_runs("root x y then finally");
+}
+
+static void test_v3_missing_result_is_not_nil(void **state)
+{
+    jobq_flow_result result;
+    jobq_job *job;
+
+    (void)state;
+    begin(JOBQ_FLOW_BATCH);
+    add("x", 2);
+    add("bad", 1);
+    commit();
+    finish(reserve("default"), NULL);
+    job = reserve("default");
+    jobq_job_set_result_error(job, "too odd", 7);
+    finish(job, NULL);
+    assert_runs("bad catch finally");
+    assert_ok(jobq_queue_flow_result(queue, id, strlen(id), "0", &result));
+    assert_memory_equal(result.body, "\xc0", 1);
+    assert_error(jobq_queue_flow_result(queue, id, strlen(id), "1", &result), JOBQ_EPAYLOAD,
+                 "too odd");
+    assert_error(jobq_queue_flow_result(queue, id, strlen(id), "2", &result), JOBQ_ENOTFOUND,
+                 "has failed");
+    assert_error(jobq_queue_flow_result(queue, id, strlen(id), "3", &result), JOBQ_ENOTFOUND,
+                 "does not exist");
+}
+
+/* ---- failures -------------------------------------------------------------------------------- */
+
+static void test_v4_empty_batch_succeeds(void **state)
+{
+    (void)state;
+    begin(JOBQ_FLOW_BATCH);
+    commit();
+    assert_status("done 0 0 0 0");
+    assert_runs("then finally");
+}
+
+static void test_v5_retry_resumes_a_failed_flow(void **state)
+{
+    jobq_flow_status status;
+
+    (void)state;
+    begin(JOBQ_FLOW_GRAPH);
+    assert_ok(try_add("other", "other", NULL, NULL));
+    assert_ok(try_add("bad@a", "bad", NULL, NULL));
+    assert_ok(try_add("child", "child", "bad", NULL));
+    assert_ok(try_add("unrelated@b", "unrelated", "other", NULL));
+    commit();
+    assert_error(jobq_queue_wait_flow(queue, id, strlen(id), 0, &status), JOBQ_EPENDING, id);
+    assert_runs("other bad catch unrelated finally");
+    assert_error(jobq_queue_wait_flow(queue, id, strlen(id), 0, &status), JOBQ_EDEAD,
+                 "failed: 2 done, 1 failed, 1 skipped");
+    assert_int_equal(resolve_dead(JOBQ_DEAD_RETRY), 1);
+    assert_status("running 2 2 0 0");
+    assert_runs("bad");
+    failing = "";
+    assert_int_equal(resolve_dead(JOBQ_DEAD_RETRY), 1);
+    assert_runs("bad child then");
+    assert_ok(jobq_queue_wait_flow(queue, id, strlen(id), 0, &status));
+}
+
+static void test_v5_cleared_members_fail(void **state)
+{
+    (void)state;
+    begin(JOBQ_FLOW_BATCH);
+    add("x", 3);
+    commit();
+    assert_int_equal(jobq_queue_clear(queue, "default", 7, NULL, NULL), 3);
+    assert_runs("catch finally");
+    assert_status("failed 0 0 3 0");
+}
+
+static void test_v6_cancellation_is_final(void **state)
+{
+    jobq_job *running;
+
+    (void)state;
+    begin(JOBQ_FLOW_GRAPH);
+    assert_ok(try_add("running", "running", NULL, NULL));
+    assert_ok(try_add("waiting", "waiting", NULL, NULL));
+    assert_ok(try_add("remote@a", "remote", NULL, NULL));
+    assert_ok(try_add("child", "child", "running", NULL));
+    commit();
+    running = reserve("default");
+    assert_int_equal(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_CANCEL_PENDING);
+    assert_status("cancelled 1 0 2 1");
+    assert_runs("");
+    finish(running, NULL);
+    assert_runs("finally");
+    assert_error(jobq_queue_cancel(queue, id, strlen(id), false), JOBQ_ENOTFOUND, "finished");
+    assert_int_equal(resolve_dead(JOBQ_DEAD_RETRY), 2);
+    assert_runs("waiting remote");
+    assert_status("cancelled 0 3 0 1");
+}
+
+static void test_v6_failure_can_cancel_the_flow(void **state)
+{
+    jobq_job *job;
+
+    (void)state;
+    begin_with(JOBQ_FLOW_BATCH, "cancel");
+    add("bad", 1);
+    add("x@a", 20);
+    commit();
+    job = reserve("default");
+    assert_ok(jobq_job_fail(job));
+    jobq_job_free(job);
+    assert_runs("catch finally");
+    assert_status("cancelled 0 0 21 0");
+}
+
+/* ---- growing flows --------------------------------------------------------------------------- */
+
+static void test_v7_large_batch_stores_nothing_per_member(void **state)
+{
+    (void)state;
+    begin(JOBQ_FLOW_BATCH);
+    add("x", 700);
+    assert_int_equal(run(), 500);
+    assert_status("running 0 500 0 0"); /* the batch is not sealed */
+    add("x@a", 700);
+    commit();
+    assert_int_equal(run(), 902);
+    assert_status("done 0 1400 0 0");
+    assert_int_equal(count_keys("default", JOBQ__KEY_FLOW_DATA), 1); /* the unused callback */
+}
+
+static void test_v7_unfinished_batch_is_abandoned(void **state)
+{
+    (void)state;
+    begin(JOBQ_FLOW_BATCH);
+    add("x", 501);
+    assert_int_equal(run(), 500);
+    advance(HOUR_MS / 2);
+    add("x", 500);
+    assert_int_equal(run(), 500);
+    advance(HOUR_MS * 3 / 4);
+    assert_runs("");
+    advance(HOUR_MS / 2);
+    assert_runs("catch finally");
+    assert_status("abandoned 0 1000 0 0");
+    assert_error(jobq_flow_commit(flow), JOBQ_ENOTFOUND, "abandoned");
+
+    begin(JOBQ_FLOW_BATCH);
+    add("x", 501);
+    jobq_flow_free(flow);
+    flow = NULL;
+    assert_true(run() >= 2);
+    assert_string_equal(trace, "catch finally");
+    assert_status("abandoned 0 0 500 0");
+}
+
+static void test_v8_running_member_adds_members(void **state)
+{
+    jobq_message *added[] = {fill(jobq_message_new(), "near"), fill(jobq_message_new(), "far@b")};
+    jobq_job *job;
+
+    (void)state;
+    begin(JOBQ_FLOW_CHAIN);
+    add("first", 1);
+    add("adder@a", 1);
+    commit();
+    finish(reserve("default"), NULL);
+    job = reserve("a");
+    assert_ok(jobq_job_add_members(job, added, 2));
+    finish(job, NULL);
+    assert_status("running 2 2 0 0");
+    finish(reserve("b"), "77");
+    assert_null(reserve("default"));
+    finish(reserve("a"), NULL);
+    job = reserve("default");
+    assert_result(job, "#1", "77");
+    assert_error(jobq_job_add_members(job, added, 2), JOBQ_EINVAL, "not a member");
+    finish(job, NULL);
+    jobq_message_free(added[0]);
+    jobq_message_free(added[1]);
+}
+
+/* ---- retention and listing ------------------------------------------------------------------- */
+
+static void test_v9_flow_is_kept_while_a_job_needs_it(void **state)
+{
+    jobq_flow_status status;
+
+    (void)state;
+    begin(JOBQ_FLOW_CHAIN);
+    add("bad", 1);
+    add("x", 600);
+    commit();
+    assert_runs("bad catch finally");
+    advance(2 * DAY_MS);
+    assert_runs("");
+    assert_int_equal(resolve_dead(JOBQ_DEAD_FORGET), 1);
+    advance(DAY_MS - HOUR_MS);
+    assert_runs("");
+    assert_status("failed 0 0 1 600");
+    advance(2 * HOUR_MS);
+    assert_runs("");
+    assert_error(jobq_queue_find_flow(queue, id, strlen(id), &status), JOBQ_ENOTFOUND, id);
+    assert_int_equal(count_keys("default", JOBQ__KEY_FLOW_DATA), 0);
+    assert_int_equal(count_keys("default", JOBQ__KEY_TIMER), 0);
+}
+
+static void test_flows_are_listed_newest_first(void **state)
+{
+    const char *const jobs[] = {"one@a", "two@b", "three@a"};
+    jobq_flow_status list[2], rest[2];
+
+    (void)state;
+    for (size_t i = 0; i < 3; i++) {
+        begin(JOBQ_FLOW_CHAIN);
+        add(jobs[i], 1);
+        commit();
+    }
+    assert_int_equal(jobq_queue_flows(queue, NULL, NULL, 2, list), 2);
+    assert_string_equal(list[0].name, "three");
+    assert_string_equal(list[1].queue, "b");
+    assert_int_equal(jobq_queue_flows(queue, NULL, list[1].id, 2, rest), 1);
+    assert_string_equal(rest[0].name, "one");
+    assert_int_equal(jobq_queue_flows(queue, "b", NULL, 2, list), 1);
+}
+
+/* ---- messages between queues ----------------------------------------------------------------- */
+
+static int (*real_commit)(void *store, jobq_kv_commit *commit);
+static int commits_until_failure;
+
+/* Simulates a process that dies: the chosen commit and all later ones fail. */
+static int failing_commit(void *store, jobq_kv_commit *c)
+{
+    return --commits_until_failure < 0 ? JOBQ_EIO : real_commit(store, c);
+}
+
+static void test_v4_sender_may_die_at_any_commit(void **state)
+{
+    const jobq_driver *real = queue->store->driver;
+    jobq_driver faulty = *real;
+
+    (void)state;
+    real_commit = real->kv_commit;
+    faulty.kv_commit = failing_commit;
+    for (int survived = 0; survived < 14; survived++) {
+        jobq_job *job;
+
+        begin(JOBQ_FLOW_CHAIN);
+        add("one@home", 1);
+        add("two@a", 1);
+        add("three@b", 1);
+        commit();
+        finish(reserve("home"), NULL);
+        job = reserve("a");
+        commits_until_failure = survived;
+        queue->store->driver = &faulty;
+        finish(job, NULL);
+        queue->store->driver = real;
+        for (int i = 0; i < 3; i++) { /* the claims of the dead process expire */
+            advance(1000);
+            assert_null(reserve("a"));
+        }
+        assert_runs("three then finally");
+        assert_status("done 0 3 0 0");
+    }
+}
+
+static void count_flow_findings(void *count, const jobq_finding *finding)
+{
+    *(int *)count += strcmp(finding->check, "flows") == 0;
+}
+
+static void skip_message_number(jobq__txn *txn, void *unused)
+{
+    (void)unused;
+    jobq__encode_int(jobq__txn_encoder(txn), 5);
+    jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_LAST_SENT, jobq__slice_text("a")),
+                  jobq__txn_encoded(txn));
+}
+
+static void test_doctor_reports_lost_messages(void **state)
+{
+    int findings = 0;
+
+    (void)state;
+    assert_ok(jobq__txn_run(queue->store, jobq__slice_text("default"), skip_message_number, NULL));
+    begin(JOBQ_FLOW_CHAIN);
+    add("one", 1);
+    add("two@a", 1);
+    commit();
+    jobq_queue_doctor(queue, count_flow_findings, &findings);
+    assert_int_equal(findings, 0);
+    assert_runs("one two then finally");
+    jobq_queue_doctor(queue, count_flow_findings, &findings);
+    assert_int_equal(findings, 1);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(test_v1_chain_passes_results_across_queues),
+        TEST(test_v1_member_waits_for_all_dependencies),
+        TEST(test_v1_wide_graph_takes_several_rounds),
+        TEST(test_v2_invalid_flows_store_nothing),
+        TEST(test_v2_capacity_refuses_producers_but_not_successors),
+        TEST(test_v3_missing_result_is_not_nil),
+        TEST(test_v4_empty_batch_succeeds),
+        TEST(test_v5_retry_resumes_a_failed_flow),
+        TEST(test_v5_cleared_members_fail),
+        TEST(test_v6_cancellation_is_final),
+        TEST(test_v6_failure_can_cancel_the_flow),
+        TEST(test_v7_large_batch_stores_nothing_per_member),
+        TEST(test_v7_unfinished_batch_is_abandoned),
+        TEST(test_v8_running_member_adds_members),
+        TEST(test_v9_flow_is_kept_while_a_job_needs_it),
+        TEST(test_flows_are_listed_newest_first),
+        TEST(test_v4_sender_may_die_at_any_commit),
+        TEST(test_doctor_reports_lost_messages),
+    };
+
+    return cmocka_run_group_tests_name("core/flows", tests, NULL, NULL);
+}
