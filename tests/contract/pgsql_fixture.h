@@ -137,6 +137,25 @@ static inline const char *run_tx_statement(PGconn *client, const jobq_statement 
     return row[0] ? row : NULL;
 }
 
+/* Counts the pages that an operation reads with a cached plan, and rolls it back. */
+static inline int64_t count_pages(PGconn *client, const char *operation)
+{
+    static const char fetched[] = "SELECT sum(pg_stat_get_xact_blocks_fetched(oid)) FROM pg_class "
+                                  "WHERE relnamespace = current_schema()::regnamespace";
+    int64_t pages = 0;
+    char sql[400];
+
+    snprintf(sql, sizeof(sql), "SELECT * FROM %s", operation);
+    for (int run = 0; run < 2; run++) {
+        run_sql(client, "BEGIN");
+        pages = -atoll(query_string(client, fetched));
+        run_sql(client, sql);
+        pages += atoll(query_string(client, fetched));
+        run_sql(client, "ROLLBACK");
+    }
+    return pages;
+}
+
 /* Checks that every job that is neither done nor dead (state 0) is in exactly one of the tables
  * ready, rescued, delayed, blocked and reserved, and that no row refers to a missing job or worker. `seq` is
  * a job's primary key. */

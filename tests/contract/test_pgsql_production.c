@@ -336,25 +336,6 @@ static const char *const operations[] = {
 };
 enum { OPERATIONS = sizeof(operations) / sizeof(operations[0]) };
 
-/* Counts the pages that an operation reads with a cached plan, and rolls it back. */
-static int64_t count_pages(PGconn *client, const char *operation)
-{
-    static const char fetched[] = "SELECT sum(pg_stat_get_xact_blocks_fetched(oid)) FROM pg_class "
-                                  "WHERE relnamespace = current_schema()::regnamespace";
-    int64_t pages = 0;
-    char sql[400];
-
-    snprintf(sql, sizeof(sql), "SELECT * FROM %s", operation);
-    for (int run = 0; run < 2; run++) {
-        run_sql(client, "BEGIN");
-        pages = -atoll(query_string(client, fetched));
-        run_sql(client, sql);
-        pages += atoll(query_string(client, fetched));
-        run_sql(client, "ROLLBACK");
-    }
-    return pages;
-}
-
 /* Each operation may read about three times as many pages as on the small store, because the
  * indexes grow from one level to at most three. */
 static void expect_similar_costs(PGconn *client, const int64_t *baseline, const char *condition)

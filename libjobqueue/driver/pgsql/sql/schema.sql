@@ -124,6 +124,18 @@ CREATE TABLE @.blocked (
     PRIMARY KEY (queue, group_name, place, available_at, seq)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 10000);
 
+-- Scans of a group skip its rows of `blocked` that have this place and sort before this position,
+-- because they are all deleted. See functions/gaps.sql.
+CREATE TABLE @.blocked_gap (
+    available_at bigint NOT NULL,
+    seq bigint NOT NULL,
+    expires_at bigint NOT NULL,
+    place smallint NOT NULL,
+    queue text COLLATE "C" NOT NULL,
+    group_name bytea NOT NULL,
+    PRIMARY KEY (queue, group_name)
+) WITH (fillfactor = 50);
+
 -- `nonce` is a random number per fetch, which the worker must present to acknowledge the job.
 CREATE TABLE @.reserved (
     seq bigint PRIMARY KEY,
@@ -215,6 +227,8 @@ CREATE TABLE @.journal (
     seq bigint GENERATED ALWAYS AS IDENTITY,
     job_count bigint,
     mark bigint,
+    -- For an arrival, the earliest available_at of its jobs.
+    first_available_at bigint,
     kind smallint NOT NULL,
     old_admission smallint,
     new_admission smallint,
@@ -250,6 +264,9 @@ CREATE TABLE @.coordinator (
     queue text COLLATE "C" NOT NULL,
     pending_txids bigint[],
     recount_groups bytea[],
+    -- Ranges that have no keys in `kv`. See functions/gaps.sql.
+    gap_starts bytea[],
+    gap_ends bytea[],
     PRIMARY KEY (queue, version)
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 2000);
 

@@ -49,9 +49,10 @@ BEGIN
     WITH merged AS (
         DELETE FROM @.journal e WHERE e.queue = queue_name AND e.is_arrival = true
             AND e.txid = txid_current()
-        RETURNING e.group_name, e.job_count)
-    INSERT INTO @.journal (queue, kind, is_arrival, group_name, job_count)
-    SELECT queue_name, {JOURNAL_ARRIVAL}, true, m.group_name, sum(m.job_count)
+        RETURNING e.group_name, e.job_count, e.first_available_at)
+    INSERT INTO @.journal (queue, kind, is_arrival, group_name, job_count, first_available_at)
+    SELECT queue_name, {JOURNAL_ARRIVAL}, true, m.group_name, sum(m.job_count),
+        min(m.first_available_at)
     FROM merged m GROUP BY m.group_name;
 END $$;
 
@@ -71,8 +72,8 @@ BEGIN
             j.available_at, j.seq
         FROM jobs j ON CONFLICT DO NOTHING
     ), arrivals AS (
-        INSERT INTO @.journal (queue, kind, is_arrival, group_name, job_count)
-        SELECT j.queue, {JOURNAL_ARRIVAL}, true, j.group_name, count(*)
+        INSERT INTO @.journal (queue, kind, is_arrival, group_name, job_count, first_available_at)
+        SELECT j.queue, {JOURNAL_ARRIVAL}, true, j.group_name, count(*), min(j.available_at)
         FROM jobs j GROUP BY j.queue, j.group_name
     )
     SELECT array_agg(j.seq) INTO admitted FROM jobs j WHERE j.admission <> 0;
@@ -93,7 +94,7 @@ LANGUAGE sql STABLE AS $$
     SELECT coalesce(c.version, 0), c.txid, coalesce(c.claim, 0), coalesce(c.claimed_until, 0),
         coalesce(c.wake_at, 0), c.recount_at, CASE WHEN c.is_local THEN c.floor_txid ELSE 0 END,
         coalesce(c.flags, 0), queue_name, CASE WHEN c.is_local THEN c.pending_txids END,
-        c.recount_groups
+        c.recount_groups, c.gap_starts, c.gap_ends
     FROM (SELECT) one_row LEFT JOIN (
         SELECT x.*, x.xmin::text::bigint = x.txid % 4294967296 AS is_local
         FROM @.coordinator x WHERE x.queue = queue_name ORDER BY x.version DESC LIMIT 1

@@ -3,7 +3,7 @@
 -- The coordinator's reads and commits (doc/internals/coordination.md). A round is one run of the
 -- coordinator, and its claim is a lock that expires. To admit a blocked job is to make it ready. A
 -- shortfall reports that a group had too few jobs to admit, and an arrival that jobs became
--- blocked. journal.sql explains the floor.
+-- blocked. journal.sql explains the floor, and gaps.sql the gaps.
 --
 -- Only these functions take a queue's advisory lock or write its row of `coordinator`, and they do
 -- not wait for locked jobs. Pushes, settlements, cancel and clear therefore cannot deadlock with an
@@ -36,7 +36,8 @@ END $$;
 
 -- Returns the queue's state afterwards. The claim was taken if state.claim equals new_claim.
 CREATE OR REPLACE FUNCTION @.take_claim(
-    queue_name text, new_claim bigint, claim_ms bigint, by_force boolean, OUT state @.coordinator
+    queue_name text, new_claim bigint, claim_ms bigint, by_force boolean,
+    range_starts bytea[], range_ends bytea[], OUT state @.coordinator
 ) LANGUAGE plpgsql AS $$
 BEGIN
     state := @.lock_coordinator(queue_name);
@@ -49,6 +50,7 @@ BEGIN
         state.recount_at := NULL;
         state.recount_groups := NULL;
     END IF;
+    state := @.find_key_gaps(state, range_starts, range_ends);
     state.claim := new_claim;
     state.claimed_until := @.now_ms() + claim_ms;
     PERFORM @.save_coordinator(state);
@@ -81,11 +83,8 @@ BEGIN
                 SELECT array_agg(f.seq) AS seqs, array_agg(f.row_id) AS row_ids,
                     count(*) AS job_count
                 FROM (
-                    SELECT e.* FROM (
-                        SELECT x.ctid AS row_id, x.available_at, x.seq FROM @.blocked x
-                        WHERE x.queue = queue_name AND x.group_name = a.group_name
-                        ORDER BY x.place, x.available_at, x.seq
-                        LIMIT CASE WHEN a.flags & {ADMISSION_ORDERED} <> 0 THEN a.wanted END) e
+                    SELECT e.* FROM @.scan_blocked(queue_name, a.group_name,
+                        CASE WHEN a.flags & {ADMISSION_ORDERED} <> 0 THEN a.wanted END) e
                     -- As everywhere, the job's row is locked before its row in `blocked`. The
                     -- conditions reject a job that was cancelled or replaced in the meantime.
                     WHERE EXISTS (
@@ -108,7 +107,7 @@ BEGIN
             array_agg(c.group_name) FILTER (WHERE c.left_jobs) AS short_groups
         FROM (
             SELECT x.*, x.missing > 0 AND EXISTS (
-                SELECT FROM @.blocked e WHERE e.queue = queue_name AND e.group_name = x.group_name
+                SELECT FROM @.scan_blocked(queue_name, x.group_name, NULL)
                 OFFSET x.wanted - x.missing) AS left_jobs
             FROM chosen x OFFSET 0
         ) c LEFT JOIN unnest(c.seqs) u(seq) ON true
@@ -130,13 +129,11 @@ END $$;
 CREATE OR REPLACE FUNCTION @.recount_blocked(queue_name text, job_group bytea) RETURNS void
 LANGUAGE plpgsql AS $$
 BEGIN
-    DELETE FROM @.blocked e WHERE e.queue = queue_name AND e.group_name = job_group AND (
-        SELECT j.state = {LIVE} AND j.available_at = e.available_at FROM @.job j WHERE j.seq = e.seq
-    ) IS NOT TRUE
-        -- Only the first rows can be in the way, and checking all of them would take too long.
-        AND e.ctid = ANY (ARRAY(
-            SELECT x.ctid FROM @.blocked x WHERE x.queue = queue_name AND x.group_name = job_group
-            ORDER BY x.place, x.available_at, x.seq LIMIT 1000));
+    -- Only the first rows can be in the way, and checking all of them would take too long.
+    DELETE FROM @.blocked e WHERE e.ctid = ANY (ARRAY(
+        SELECT x.row_id FROM @.scan_blocked(queue_name, job_group, 1000) x
+        WHERE (SELECT j.state = {LIVE} AND j.available_at = x.available_at
+            FROM @.job j WHERE j.seq = x.seq) IS NOT TRUE));
     INSERT INTO @.journal (queue, kind, is_arrival, group_name, job_count)
     SELECT queue_name, {JOURNAL_ARRIVAL}, true, job_group, count(*)
     FROM @.blocked e WHERE e.queue = queue_name AND e.group_name = job_group HAVING count(*) > 0;
@@ -155,9 +152,10 @@ LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     state @.coordinator;
     is_busy boolean;
+    first_key bytea;
 BEGIN
     IF new_claim <> 0 THEN
-        state := @.take_claim(queue_name, new_claim, claim_ms, by_force);
+        state := @.take_claim(queue_name, new_claim, claim_ms, by_force, range_starts, range_ends);
     ELSE
         SELECT * INTO state FROM @.get_coordinator(queue_name);
     END IF;
@@ -177,6 +175,7 @@ BEGIN
 
     -- A row with a NULL key follows a range that has more keys than were returned.
     FOR i IN 1 .. cardinality(range_limits) LOOP
+        first_key := @.skip_key_gap(state, range_starts[i]);
         RETURN QUERY SELECT {KV_RANGE}, ARRAY[i::bigint], CASE WHEN r.fits THEN r.key END,
             CASE WHEN r.fits THEN r.value END, NULL::text, NULL::bytea
         FROM (
@@ -184,7 +183,7 @@ BEGIN
                 AND sum(k.size) OVER w - k.size < greatest(max_bytes, 1) AS fits
             FROM (
                 SELECT x.key, x.value, length(x.key) + length(x.value) AS size FROM @.kv x
-                WHERE x.queue = queue_name AND x.key >= range_starts[i] AND x.key < range_ends[i]
+                WHERE x.queue = queue_name AND x.key >= first_key AND x.key < range_ends[i]
                 ORDER BY x.key LIMIT range_limits[i] + 1) k
             WINDOW w AS (ORDER BY k.key ROWS UNBOUNDED PRECEDING)) r;
     END LOOP;
@@ -245,7 +244,7 @@ CREATE OR REPLACE FUNCTION @.kv_commit(
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     recount_delay_ms CONSTANT int := 250;
-    has_lock boolean := own_claim <> 0 OR admit_groups <> '{}';
+    has_lock boolean := own_claim <> 0 OR admit_groups <> '{}' OR entry_seqs <> '{}';
     state @.coordinator;
     old_wake_at bigint;
     admitted record;
@@ -253,6 +252,9 @@ DECLARE
     now_ms bigint;
     wakeups bigint := 0;
 BEGIN
+    IF NOT has_lock AND keys <> '{}' THEN
+        has_lock := @.has_key_in_gap(queue_name, keys);
+    END IF;
     IF has_lock THEN
         state := @.lock_coordinator(queue_name);
         old_wake_at := state.wake_at;
@@ -267,6 +269,12 @@ BEGIN
         RETURN;
     END IF;
 
+    IF keys <> '{}' AND state.gap_starts IS NOT NULL THEN
+        state.gap_ends := @.shrink_key_gaps(state, keys, new_values);
+    END IF;
+    IF {JOURNAL_ARRIVAL} = ANY (entry_kinds) OR admit_groups <> '{}' THEN
+        PERFORM @.shrink_blocked_gaps(state);
+    END IF;
     PERFORM @.write_keys_and_journal(
         queue_name, keys, new_values, entry_kinds, entry_txids, entry_seqs, messages);
     IF ids <> '{}' THEN
@@ -275,6 +283,7 @@ BEGIN
             bodies, max_waits, group_names, push_flags) p;
     END IF;
     IF admit_groups <> '{}' THEN
+        PERFORM @.find_blocked_gaps(queue_name, admit_groups);
         admitted := @.admit(queue_name, admit_groups, admit_counts, admit_marks, admit_flags);
         wakeups := admitted.admitted_count;
         IF admitted.recount_groups IS NOT NULL THEN

@@ -65,6 +65,7 @@ FROM (VALUES
     ('delayed', 'PRIMARY KEY', NULL, 'due, seq', NULL),
     ('delayed', 'INDEX', 'delayed_queue', 'queue, due, seq', '(queue IS NOT NULL)'),
     ('blocked', 'PRIMARY KEY', NULL, 'queue, group_name, place, available_at, seq', NULL),
+    ('blocked_gap', 'PRIMARY KEY', NULL, 'queue, group_name', NULL),
     ('reserved', 'PRIMARY KEY', NULL, 'seq', NULL),
     ('reserved', 'INDEX', 'reserved_worker', 'worker, queue', NULL),
     ('worker', 'PRIMARY KEY', NULL, 'key', NULL),

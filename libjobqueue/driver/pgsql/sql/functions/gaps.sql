@@ -1,0 +1,164 @@
+-- SPDX-License-Identifier: MIT
+--
+-- Lets the coordinator's scans skip deleted rows. While an old snapshot is open, vacuum cannot
+-- remove them, and they pile up at the start of a range of keys and of a group's blocked jobs. A
+-- scan that was slow therefore records a gap: a part of the index that has no live rows. Later
+-- scans start after the gap, and new rows shrink it. Deleting a gap is always safe.
+--
+-- Gaps are changed only under the queue's lock (lock_coordinator() in kv.sql). An arrival is a
+-- journal entry that counts the jobs of a group that have become blocked. The claim is the lock
+-- that a run of the coordinator takes.
+--
+-- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
+
+-- Returns whether scans took much longer than finding the first live row should.
+CREATE OR REPLACE FUNCTION @.were_scans_slow(started timestamptz, scan_count int) RETURNS boolean
+LANGUAGE sql VOLATILE AS $$
+    SELECT @.microseconds_since(started) > 250 + 30 * scan_count
+$$;
+
+-- ---- keys ---------------------------------------------------------------------------------------
+
+-- The gap of index i in the queue's row of `coordinator` reaches from gap_starts[i] (inclusive) to
+-- gap_ends[i] (exclusive). Returns the key at which a scan from `first_key` can start.
+CREATE OR REPLACE FUNCTION @.skip_key_gap(state @.coordinator, first_key bytea) RETURNS bytea
+LANGUAGE sql IMMUTABLE AS $$
+    SELECT greatest(first_key, state.gap_ends[array_position(state.gap_starts, first_key)])
+$$;
+
+-- Returns the state with a gap at the start of each range whose first key was slow to find.
+CREATE OR REPLACE FUNCTION @.find_key_gaps(
+    INOUT state @.coordinator, range_starts bytea[], range_ends bytea[]
+) LANGUAGE plpgsql AS $$
+DECLARE
+    max_gaps CONSTANT int := 8;
+    started timestamptz;
+    first_key bytea;
+    gap int;
+BEGIN
+    FOR i IN 1 .. cardinality(range_starts) LOOP
+        started := clock_timestamp();
+        PERFORM @.first_key(state, range_starts[i], range_ends[i]);
+        -- The search that counts must see the keys of all commits that did not check the new gap.
+        -- That needs their lock (has_key_in_gap()) and a snapshot taken after it.
+        CONTINUE WHEN NOT @.were_scans_slow(started, 1)
+            OR current_setting('transaction_isolation') <> 'read committed';
+        CONTINUE WHEN NOT pg_try_advisory_xact_lock(hashtextextended('@.kv ' || state.queue, 0));
+        first_key := coalesce(@.first_key(state, range_starts[i], range_ends[i]), range_ends[i]);
+        gap := coalesce(array_position(state.gap_starts, range_starts[i]),
+            least(coalesce(cardinality(state.gap_starts), 0) + 1, max_gaps));
+        state.gap_starts := state.gap_starts[:gap - 1] || range_starts[i]
+            || state.gap_starts[gap + 1:];
+        state.gap_ends := state.gap_ends[:gap - 1] || first_key || state.gap_ends[gap + 1:];
+    END LOOP;
+END $$;
+
+CREATE OR REPLACE FUNCTION @.first_key(state @.coordinator, range_start bytea, range_end bytea)
+RETURNS bytea LANGUAGE plpgsql AS $$
+BEGIN
+    range_start := @.skip_key_gap(state, range_start);
+    RETURN (SELECT k.key FROM @.kv k
+        WHERE k.queue = state.queue AND k.key >= range_start AND k.key < range_end
+        ORDER BY k.key LIMIT 1);
+END $$;
+
+-- Returns the ends of the gaps after these keys have been written. A NULL value deletes its key.
+CREATE OR REPLACE FUNCTION @.shrink_key_gaps(state @.coordinator, keys bytea[], new_values bytea[])
+RETURNS bytea[] LANGUAGE plpgsql AS $$
+BEGIN
+    RETURN ARRAY(
+        SELECT least(g.gap_end, (
+            SELECT u.key FROM unnest(keys, new_values) u(key, value)
+            WHERE u.value IS NOT NULL AND u.key >= g.gap_start ORDER BY u.key LIMIT 1))
+        FROM unnest(state.gap_starts, state.gap_ends) g(gap_start, gap_end));
+END $$;
+
+-- Returns whether a commit without a claim needs the queue's lock, because it may have to shrink a
+-- gap. The shared lock prevents new gaps until the commit ends.
+CREATE OR REPLACE FUNCTION @.has_key_in_gap(queue_name text, keys bytea[]) RETURNS boolean
+LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM pg_advisory_xact_lock_shared(hashtextextended('@.kv ' || queue_name, 0));
+    RETURN current_setting('transaction_isolation') <> 'read committed' OR EXISTS (
+        SELECT FROM @.get_coordinator(queue_name) c,
+            unnest(c.gap_starts, c.gap_ends) g(gap_start, gap_end), unnest(keys) k
+        WHERE k >= g.gap_start AND k < g.gap_end);
+END $$;
+
+-- ---- blocked jobs -------------------------------------------------------------------------------
+
+-- Returns the first max_rows (NULL for all) rows of `blocked` of a group, in order. The planner
+-- inlines this function.
+CREATE OR REPLACE FUNCTION @.scan_blocked(queue_name text, job_group bytea, max_rows bigint)
+RETURNS TABLE (row_id tid, place smallint, available_at bigint, seq bigint)
+LANGUAGE sql STABLE AS $$
+    SELECT e.* FROM (SELECT) one_row
+    LEFT JOIN LATERAL (
+        SELECT * FROM @.blocked_gap x WHERE x.queue = queue_name AND x.group_name = job_group
+        LIMIT 1) gap ON true,
+    LATERAL (
+        (SELECT x.ctid, x.place, x.available_at, x.seq FROM @.blocked x
+            WHERE x.queue = queue_name AND x.group_name = job_group
+                AND x.place < coalesce(gap.place, {RANKS})
+            ORDER BY x.place, x.available_at, x.seq)
+        UNION ALL
+        (SELECT x.ctid, x.place, x.available_at, x.seq FROM @.blocked x
+            WHERE x.queue = queue_name AND x.group_name = job_group
+                AND (x.place, x.available_at, x.seq) >= (gap.place, gap.available_at, gap.seq)
+            ORDER BY x.place, x.available_at, x.seq)
+        OFFSET 0) e
+    LIMIT max_rows
+$$;
+
+-- Ends the gap of each group at its first blocked job, if those jobs were slow to find.
+CREATE OR REPLACE FUNCTION @.find_blocked_gaps(queue_name text, group_names bytea[]) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    retention_ms CONSTANT int := 600000;
+    now_ms bigint := @.now_ms();
+    started timestamptz := clock_timestamp();
+BEGIN
+    PERFORM count(e.seq) FROM unnest(group_names) g, @.scan_blocked(queue_name, g, 1) e;
+    IF @.were_scans_slow(started, cardinality(group_names)) THEN
+        DELETE FROM @.blocked_gap x WHERE x.queue = queue_name AND x.expires_at <= now_ms;
+        INSERT INTO @.blocked_gap (queue, group_name, place, available_at, seq, expires_at)
+        SELECT queue_name, g, e.place, e.available_at, e.seq, now_ms + retention_ms
+        FROM unnest(group_names) g, @.scan_blocked(queue_name, g, 1) e
+        ON CONFLICT (queue, group_name) DO UPDATE SET
+            place = excluded.place, available_at = excluded.available_at, seq = excluded.seq,
+            expires_at = excluded.expires_at;
+    END IF;
+END $$;
+
+-- Shrinks the gaps in which jobs have become blocked. The transactions that block jobs cannot do
+-- so, because they must not lock shared rows. Their arrivals tell where the jobs are, so a commit
+-- calls this before it deletes arrivals or admits jobs. If there are too many arrivals to read, the
+-- gaps are deleted.
+CREATE OR REPLACE FUNCTION @.shrink_blocked_gaps(state @.coordinator) RETURNS void
+LANGUAGE plpgsql AS $$
+DECLARE
+    max_arrivals CONSTANT int := 2000;
+    arrival record;
+BEGIN
+    IF NOT EXISTS (SELECT FROM @.blocked_gap x WHERE x.queue = state.queue) THEN
+        RETURN;
+    END IF;
+    FOR arrival IN
+        SELECT a.* FROM (
+            SELECT e.group_name, min(e.first_available_at) AS available_at,
+                sum(count(*)) OVER () >= max_arrivals AS is_incomplete
+            FROM @.scan_journal(
+                state.queue, true, state.floor_txid, state.pending_txids, max_arrivals) e
+            GROUP BY e.group_name) a
+        WHERE a.is_incomplete OR a.available_at <= (
+            SELECT x.available_at FROM @.blocked_gap x
+            WHERE x.queue = state.queue AND x.group_name = a.group_name)
+    LOOP
+        IF arrival.is_incomplete THEN
+            DELETE FROM @.blocked_gap x WHERE x.queue = state.queue;
+            RETURN;
+        END IF;
+        UPDATE @.blocked_gap x SET available_at = arrival.available_at, seq = 0
+        WHERE x.queue = state.queue AND x.group_name = arrival.group_name;
+    END LOOP;
+END $$;
