@@ -6,45 +6,11 @@
 #include <string.h>
 
 #include "payload/json_text.h"
+#include "util/calendar.h"
 
 /* ---- RFC 3339 (proleptic Gregorian calendar, UTC) -------------------------------------------- */
 
-enum { DAY_SECONDS = 86400, YEAR_DIGITS = 12 };
-
-/* Days since 1970-01-01, counting years from March so that leap days come last. This and the next
- * function are Howard Hinnant's days_from_civil and civil_from_days. An era is 400 years (146097
- * days), and 719468 is the number of days from 0000-03-01 to 1970-01-01. */
-static int64_t date_to_days(int64_t year, int month, int day)
-{
-    int64_t y = year - (month <= 2);
-    int64_t era = (y >= 0 ? y : y - 399) / 400;
-    int64_t of_era = y - era * 400;
-    int64_t of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-
-    return era * 146097 + of_era * 365 + of_era / 4 - of_era / 100 + of_year - 719468;
-}
-
-static void days_to_date(int64_t days, int64_t *year, int *month, int *day)
-{
-    int64_t z = days + 719468;
-    int64_t era = (z >= 0 ? z : z - 146096) / 146097;
-    int64_t of_era = z - era * 146097;
-    int64_t y = (of_era - of_era / 1460 + of_era / 36524 - of_era / 146096) / 365;
-    int64_t of_year = of_era - (365 * y + y / 4 - y / 100);
-    int64_t m = (5 * of_year + 2) / 153;
-
-    *day = (int)(of_year - (153 * m + 2) / 5 + 1);
-    *month = (int)(m < 10 ? m + 3 : m - 9);
-    *year = y + era * 400 + (*month <= 2);
-}
-
-static int month_length(int64_t year, int month)
-{
-    static const char lengths[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    bool leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-
-    return lengths[month - 1] + (month == 2 && leap);
-}
+enum { YEAR_DIGITS = 12 };
 
 typedef struct {
     const char *p, *end;
@@ -112,14 +78,14 @@ static int64_t scan_offset(scanner *s)
     return (hours * 60 + minutes) * (sign == '-' ? -60 : 60);
 }
 
-/* Computes days * DAY_SECONDS + rest without intermediate overflow. False if out of range. */
+/* Computes days * JOBQ__DAY_SECONDS + rest without intermediate overflow. False if out of range. */
 static bool join_seconds(int64_t days, int64_t rest, int64_t *out)
 {
     if (days < 0) {
         days++;
-        rest -= DAY_SECONDS;
+        rest -= JOBQ__DAY_SECONDS;
     }
-    return !__builtin_mul_overflow(days, (int64_t)DAY_SECONDS, out) &&
+    return !__builtin_mul_overflow(days, (int64_t)JOBQ__DAY_SECONDS, out) &&
            !__builtin_add_overflow(*out, rest, out);
 }
 
@@ -142,9 +108,10 @@ bool jobq__rfc3339_parse(const char *p, size_t n, int64_t *seconds_out, uint32_t
     nanoseconds = scan_fraction(&s);
     offset = scan_offset(&s);
     if (s.bad || s.p != s.end || month < 1 || month > 12 || day < 1 ||
-        day > month_length(year, (int)month) || clock[0] > 23 || clock[1] > 59 || clock[2] > 59)
+        day > jobq__month_length(year, (int)month) || clock[0] > 23 || clock[1] > 59 ||
+        clock[2] > 59)
         return false;
-    if (!join_seconds(date_to_days(year, (int)month, (int)day),
+    if (!join_seconds(jobq__date_to_days(year, (int)month, (int)day),
                       clock[0] * 3600 + clock[1] * 60 + clock[2] - offset, &seconds))
         return false;
     *seconds_out = seconds;
@@ -154,11 +121,13 @@ bool jobq__rfc3339_parse(const char *p, size_t n, int64_t *seconds_out, uint32_t
 
 void jobq__rfc3339_add(jobq__buf *out, int64_t seconds, uint32_t nanoseconds)
 {
-    int64_t days = seconds / DAY_SECONDS - (seconds % DAY_SECONDS < 0),
-            rest = seconds % DAY_SECONDS + (seconds % DAY_SECONDS < 0 ? DAY_SECONDS : 0), year;
+    int64_t days = seconds / JOBQ__DAY_SECONDS - (seconds % JOBQ__DAY_SECONDS < 0),
+            rest = seconds % JOBQ__DAY_SECONDS +
+                   (seconds % JOBQ__DAY_SECONDS < 0 ? JOBQ__DAY_SECONDS : 0),
+            year;
     int month, day;
 
-    days_to_date(days, &year, &month, &day);
+    jobq__days_to_date(days, &year, &month, &day);
     if (year < 0 || year > 9999)
         jobq__buf_addc(out, year < 0 ? '-' : '+');
     jobq__buf_addf(out, "%04lld-%02d-%02dT%02d:%02d:%02d", (long long)(year < 0 ? -year : year),
