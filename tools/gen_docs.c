@@ -24,6 +24,10 @@ static const struct {
     {JOBQ_SCOPE_PUSH, "Push",
      "Set these when pushing a job. `tries`, `timeout` and `backoff` are stored with the job and "
      "override the options of the handler and the worker."},
+    {JOBQ_SCOPE_SCHEDULE, "Schedule",
+     "Set these when creating a [schedule](../guides/schedules.md). It needs either `cron` or "
+     "`every`. The push options apply to each of its jobs.\n`retry_until` and `expires` must be "
+     "given in seconds."},
     {JOBQ_SCOPE_LIMIT, "Limit",
      "Set these with `limit`, for a queue or for groups of its jobs. See "
      "[Limits and fairness](../guides/limits.md)."},

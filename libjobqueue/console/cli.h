@@ -45,6 +45,8 @@ typedef struct {
     jobq_state state;
     bool json, quiet, no_color, help, all, dry_run, daemon, man, raw, hard, force, reload, audit;
     bool remove;
+    bool pause_schedule, resume_schedule, run_schedule;
+    int64_t next_runs; /* 0: not given */
 } jobq__cli_args;
 
 typedef struct {

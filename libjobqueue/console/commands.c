@@ -202,6 +202,28 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_limits,
     },
     {
+        .name = "schedule",
+        .arguments = "[NAME [JOB [JSON]]]",
+        .summary = "create, control or preview a periodic job",
+        .details = "With JOB and either --cron or --every, creates or updates the schedule NAME. "
+                   "JSON is the payload. With only NAME, prints the next runs in local time. "
+                   "Without NAME, prints the next runs of --cron or --every and stores nothing.",
+        .options = JOBQ__OPTS_SCHEDULE | JOBQ__OPTS_CONTEXT,
+        .scope = JOBQ_SCOPE_SCHEDULE,
+        .max_args = 3,
+        .if_missing = JOBQ__IF_MISSING_WARN,
+        .exit_codes = "0 success, 1 the schedule was not found, or --run found the queue full",
+        .run = jobq__cmd_schedule,
+    },
+    {
+        .name = "schedules",
+        .arguments = "[QUEUE]",
+        .summary = "list periodic jobs with their last and next runs",
+        .max_args = 1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .run = jobq__cmd_schedules,
+    },
+    {
         .name = "pause",
         .arguments = "[QUEUE...]",
         .summary = "stop workers from fetching jobs from queues",

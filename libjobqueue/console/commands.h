@@ -30,7 +30,8 @@ enum {
     JOBQ__OPTS_MINUTES = 1 << 18,
     JOBQ__OPTS_WAIT = 1 << 19,
     JOBQ__OPTS_AUDIT = 1 << 20,
-    JOBQ__OPTS_REMOVE_LIMIT = 1 << 21
+    JOBQ__OPTS_REMOVE_LIMIT = 1 << 21,
+    JOBQ__OPTS_SCHEDULE = 1 << 22
 };
 
 typedef struct jobq__command {
@@ -67,6 +68,8 @@ int jobq__cmd_wait(jobq__cli *cli);
 int jobq__cmd_capacity(jobq__cli *cli);
 int jobq__cmd_limit(jobq__cli *cli);
 int jobq__cmd_limits(jobq__cli *cli);
+int jobq__cmd_schedule(jobq__cli *cli);
+int jobq__cmd_schedules(jobq__cli *cli);
 int jobq__cmd_dead(jobq__cli *cli);
 int jobq__cmd_retry(jobq__cli *cli);
 int jobq__cmd_forget(jobq__cli *cli);

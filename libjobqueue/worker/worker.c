@@ -112,6 +112,8 @@ void jobq_worker_free(jobq_worker *worker)
         jobq_conf_free(worker->handlers[i].conf);
     }
     jobq__free(worker->handlers);
+    jobq__buf_free(&worker->schedules);
+    jobq__arena_free(&worker->schedule_strings);
     free_queues(worker);
     jobq_conf_free(worker->conf);
     jobq_conf_free(worker->resolved_conf);

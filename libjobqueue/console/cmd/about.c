@@ -16,9 +16,13 @@
 static const struct {
     int scope;
     const char *name;
-} scopes[] = {{JOBQ_SCOPE_CONNECTION, "connection"}, {JOBQ_SCOPE_WORKER, "worker"},
-              {JOBQ_SCOPE_HANDLER, "handler"},       {JOBQ_SCOPE_PUSH, "push"},
-              {JOBQ_SCOPE_LIMIT, "limit"},           {JOBQ_SCOPE_FLOW, "flow"}};
+} scopes[] = {{JOBQ_SCOPE_CONNECTION, "connection"},
+              {JOBQ_SCOPE_WORKER, "worker"},
+              {JOBQ_SCOPE_HANDLER, "handler"},
+              {JOBQ_SCOPE_PUSH, "push"},
+              {JOBQ_SCOPE_LIMIT, "limit"},
+              {JOBQ_SCOPE_SCHEDULE, "schedule"},
+              {JOBQ_SCOPE_FLOW, "flow"}};
 enum { SCOPE_COUNT = sizeof(scopes) / sizeof(scopes[0]) };
 
 typedef struct {

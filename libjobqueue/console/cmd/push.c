@@ -2,6 +2,8 @@
  *
  * The push command for a single job. push_stdin.c handles bulk input.
  */
+#include "console/cmd/push.h"
+
 #include <string.h>
 
 #include "console/cmd/push_guard.h"
@@ -23,6 +25,13 @@ static int add_contexts(jobq__cli *cli, jobq_message *m)
             return -1;
     }
     return 0;
+}
+
+int jobq__cli_fill_message(jobq__cli *cli, jobq_message *m, const char *name, const char *json)
+{
+    if (jobq_message_set_name(m, name, strlen(name)) < 0 || add_contexts(cli, m) < 0)
+        return jobq__error_code();
+    return json ? jobq_payload_from_json(jobq_message_payload(m), json, strlen(json)) : 0;
 }
 
 /* Reads an encoded body from standard input, as written by "show --raw". */
@@ -53,20 +62,16 @@ static int build_message(jobq__cli *cli, jobq_message *m)
 {
     const jobq__arg_list *args = &cli->parsed.args;
 
-    if (jobq_message_set_name(m, args->items[0], strlen(args->items[0])) < 0 ||
-        add_contexts(cli, m) < 0 || jobq_conf_merge(jobq_message_options(m), cli->conf) < 0)
+    if (jobq__cli_fill_message(cli, m, args->items[0], args->count > 1 ? args->items[1] : NULL) <
+            0 ||
+        jobq_conf_merge(jobq_message_options(m), cli->conf) < 0)
         return -1;
     /* A guard is a query that must be true for the job to be stored. */
     if (cli->parsed.guard &&
         jobq__guard_from_args(cli->parsed.guard, cli->parsed.guard_params.items,
                               cli->parsed.guard_params.count, &cli->arena, m) < 0)
         return -1;
-    if (cli->parsed.raw)
-        return read_body(m);
-    if (args->count > 1)
-        return jobq_payload_from_json(jobq_message_payload(m), args->items[1],
-                                      strlen(args->items[1]));
-    return 0;
+    return cli->parsed.raw ? read_body(m) : 0;
 }
 
 static const char *explain_result(const jobq__cli *cli, int result)

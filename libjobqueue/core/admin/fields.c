@@ -5,6 +5,7 @@
  */
 #include <jobqueue/fields.h>
 #include <jobqueue/limits.h>
+#include <jobqueue/schedule.h>
 #include <string.h>
 
 #include "util/str.h"
@@ -236,6 +237,25 @@ void jobq_limit_fields(const jobq_limit *limit, const jobq_field_visitor *v)
          .integer = limit->ordered);
     emit_int_from(v, "concurrency_used", limit->concurrency_used, 0);
     emit_int_from(v, "rate_used", limit->rate_used, 0);
+}
+
+/* ---- schedules ------------------------------------------------------------------------------- */
+
+void jobq_schedule_fields(const jobq_schedule_info *schedule, const jobq_field_visitor *v)
+{
+    emit_string(v, "name", schedule->name);
+    emit_string(v, "queue", schedule->queue);
+    emit_string(v, "job", schedule->job);
+    emit_string(v, "cron", schedule->cron);
+    emit_string(v, "timezone", schedule->timezone);
+    emit_seconds(v, "every", schedule->cron ? -1 : schedule->every_ms);
+    emit_string(v, "missed", schedule->missed);
+    emit_string(v, "overlap", schedule->overlap);
+    emit_bool(v, "declared", schedule->declared);
+    emit_bool(v, "paused", schedule->paused);
+    emit_string(v, "held", schedule->held);
+    emit_time(v, "next_run_at", schedule->next_run_at_ms);
+    emit_time(v, "last_run_at", schedule->last_run_at_ms);
 }
 
 /* ---- workers and findings -------------------------------------------------------------------- */

@@ -158,15 +158,16 @@ static int fail_without_suggestion(jobq_conf *conf, const char *name)
 static const struct {
     int scope;
     const char *name;
-} binding_options[] = {
-    {JOBQ_SCOPE_HANDLER, "failed"}, {JOBQ_SCOPE_PUSH, "context"}, {JOBQ_SCOPE_PUSH, "guard"}};
+} binding_options[] = {{JOBQ_SCOPE_HANDLER, "failed"},
+                       {JOBQ_SCOPE_PUSH | JOBQ_SCOPE_SCHEDULE, "context"},
+                       {JOBQ_SCOPE_PUSH, "guard"}};
 
 static const char *next_binding_option(void *user_data, size_t i)
 {
     const jobq_conf *conf = user_data;
 
     for (size_t k = 0; k < sizeof(binding_options) / sizeof(binding_options[0]); k++)
-        if (conf->scope == binding_options[k].scope && i-- == 0)
+        if (conf->scope & binding_options[k].scope && i-- == 0)
             return binding_options[k].name;
     return NULL;
 }
@@ -422,22 +423,29 @@ void jobq_conf_reset(jobq_conf *conf)
     jobq__arena_reset(&conf->strings);
 }
 
+int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides)
+{
+    conf->merged_style = overrides->merged_style;
+    conf->check_queue_names |= overrides->check_queue_names;
+    for (size_t i = 0; i < overrides->set_count; i++) {
+        const jobq__option *o = &jobq__options[overrides->set_rows[i]];
+
+        if (!(o->scopes & conf->scope))
+            continue;
+        if (jobq__option_copy(o, &conf->s, &conf->strings, &overrides->s) < 0)
+            return jobq__error_nomem();
+        mark_set(conf, o);
+    }
+    return 0;
+}
+
 int jobq_conf_merge(jobq_conf *conf, const jobq_conf *overrides)
 {
     jobq__error_clear();
     if (!conf || !overrides || conf->scope != overrides->scope)
         return jobq__error_set(JOBQ_EINVAL,
                                "cannot merge option sets that are NULL or differ in scope");
-    conf->merged_style = overrides->merged_style;
-    conf->check_queue_names |= overrides->check_queue_names;
-    for (size_t i = 0; i < overrides->set_count; i++) {
-        const jobq__option *o = &jobq__options[overrides->set_rows[i]];
-
-        if (jobq__option_copy(o, &conf->s, &conf->strings, &overrides->s) < 0)
-            return jobq__error_nomem();
-        mark_set(conf, o);
-    }
-    return 0;
+    return jobq__conf_merge_shared(conf, overrides);
 }
 
 jobq_conf *jobq__conf_copy(const jobq_conf *conf)

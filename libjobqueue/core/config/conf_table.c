@@ -13,6 +13,7 @@
 #define W JOBQ_SCOPE_WORKER
 #define H JOBQ_SCOPE_HANDLER
 #define P JOBQ_SCOPE_PUSH
+#define S JOBQ_SCOPE_SCHEDULE
 #define L JOBQ_SCOPE_LIMIT
 #define F JOBQ_SCOPE_FLOW
 
@@ -28,6 +29,8 @@ static const char *const expire_keywords[] = {"dead", "drop", NULL};
 static const char *const scope_keywords[] = {"until_done", "until_started", NULL};
 static const char *const duplicate_keywords[] = {"keep", "replace", "error", NULL};
 static const char *const failure_keywords[] = {"continue", "cancel", NULL};
+static const char *const missed_keywords[] = {"once", "skip", "all", NULL};
+static const char *const overlap_keywords[] = {"allow", "skip", NULL};
 static const char *const map_keywords[] = {"array", "object", NULL};
 static const char *const synchronous_keywords[] = {"full", "normal", NULL};
 
@@ -41,7 +44,7 @@ static const char *const synchronous_keywords[] = {"full", "normal", NULL};
 /* name, type, scopes, field, range, default, keywords, validator, description */
 const jobq__option jobq__options[] = {
     /* connection */
-    {"queue", JOBQ__TYPE_TEXT, C | P, FIELD(queue), FORMAT(JOBQ__QUEUE_FORMAT), "default", NULL,
+    {"queue", JOBQ__TYPE_TEXT, C | P | S, FIELD(queue), FORMAT(JOBQ__QUEUE_FORMAT), "default", NULL,
      jobq__check_queue, "default queue for pushing and processing jobs"},
     {"max_payload", JOBQ__TYPE_BYTES, C, FIELD(max_payload), RANGE(1, 67108864), "1048576", NULL,
      NULL, "maximum payload size in bytes"},
@@ -78,12 +81,12 @@ const jobq__option jobq__options[] = {
      "TLS: verify the certificate and host name of the server"},
 
     /* retry policy: push options override handler options, which override worker options */
-    {"tries", JOBQ__TYPE_INT, W | H | P, FIELD(tries), RANGE_0(0, 1000000, "no limit"), "3", NULL,
-     NULL, "maximum number of attempts; both failures and crashes count"},
-    {"timeout", JOBQ__TYPE_SECONDS, W | H | P, FIELD(timeout_ms), RANGE_0(0, 31536000, "no limit"),
-     "60", NULL, NULL, "maximum run time of one attempt"},
-    {"backoff", JOBQ__TYPE_BACKOFF, W | H | P, FIELD(backoff), FORMAT(BACKOFF_FORMAT), "10,60,300",
-     NULL, NULL, "delay before each retry; the last entry of a list repeats"},
+    {"tries", JOBQ__TYPE_INT, W | H | P | S, FIELD(tries), RANGE_0(0, 1000000, "no limit"), "3",
+     NULL, NULL, "maximum number of attempts; both failures and crashes count"},
+    {"timeout", JOBQ__TYPE_SECONDS, W | H | P | S, FIELD(timeout_ms),
+     RANGE_0(0, 31536000, "no limit"), "60", NULL, NULL, "maximum run time of one attempt"},
+    {"backoff", JOBQ__TYPE_BACKOFF, W | H | P | S, FIELD(backoff), FORMAT(BACKOFF_FORMAT),
+     "10,60,300", NULL, NULL, "delay before each retry; the last entry of a list repeats"},
     {"max_crashes", JOBQ__TYPE_INT, C | W | H, FIELD(max_crashes), RANGE_0(0, 1000000, "no limit"),
      "3", NULL, NULL, "number of process crashes after which the job is marked dead"},
     {"max_exceptions", JOBQ__TYPE_INT, W | H, FIELD(max_exceptions),
@@ -184,26 +187,41 @@ const jobq__option jobq__options[] = {
      NULL, NULL, jobq__check_path,
      "file that exists only while the worker accepts jobs, for readiness probes"},
 
+    /* schedule; the cron expression and the time zone are validated by schedules/timing.c */
+    {"cron", JOBQ__TYPE_TEXT, S, FIELD(cron),
+     FORMAT("five fields (minute, hour, day, month, weekday) in at most 255 bytes"), NULL, NULL,
+     jobq__check_label, "cron expression that says when the job is pushed, such as 30 2 * * *"},
+    {"every", JOBQ__TYPE_SECONDS, S, FIELD(every_ms), RANGE(1, 315619200), NULL, NULL, NULL,
+     "interval at which the job is pushed, instead of a cron expression"},
+    {"timezone", JOBQ__TYPE_TEXT, S, FIELD(timezone), FORMAT("an IANA name such as Europe/Berlin"),
+     "UTC", NULL, jobq__check_label, "time zone of the cron expression"},
+    {"missed", JOBQ__TYPE_ENUM, S, FIELD(missed), FORMAT("once, skip or all"), "once",
+     missed_keywords, NULL,
+     "after runs were missed: push one job for all of them, none, or one for each (at most 100)"},
+    {"overlap", JOBQ__TYPE_ENUM, S, FIELD(overlap), FORMAT("allow or skip"), "allow",
+     overlap_keywords, NULL,
+     "whether a job is pushed while the previous one is waiting or running"},
+
     /* push */
-    {"delay", JOBQ__TYPE_SECONDS, P, FIELD(delay_ms), RANGE_0(0, 315619200, "immediately"), "0",
+    {"delay", JOBQ__TYPE_SECONDS, P | S, FIELD(delay_ms), RANGE_0(0, 315619200, "immediately"), "0",
      NULL, NULL, "delay before the job becomes ready, measured by the store"},
     {"at", JOBQ__TYPE_TIME, P, FIELD(at_ms), FORMAT("an RFC 3339 time or @SECONDS since 1970"),
      NULL, NULL, NULL,
      "time at which the job becomes ready on the store clock; a past time means immediately"},
-    {"priority", JOBQ__TYPE_INT, P, FIELD(priority), RANGE(0, 9), "0", NULL, NULL,
+    {"priority", JOBQ__TYPE_INT, P | S, FIELD(priority), RANGE(0, 9), "0", NULL, NULL,
      "jobs with a higher priority run first within their queue"},
     {"id", JOBQ__TYPE_TEXT, P, FIELD(id), FORMAT(JOBQ__ID_FORMAT), NULL, NULL, jobq__check_id,
      "job id; a UUIDv7 is generated by default"},
-    {"version", JOBQ__TYPE_INT, P, FIELD(version), RANGE(1, 2147483647), "1", NULL, NULL,
+    {"version", JOBQ__TYPE_INT, P | S, FIELD(version), RANGE(1, 2147483647), "1", NULL, NULL,
      "version of the payload format, used to select the handler"},
-    {"group", JOBQ__TYPE_TEXT, P, FIELD(group), FORMAT(JOBQ__GROUP_FORMAT), NULL, NULL,
+    {"group", JOBQ__TYPE_TEXT, P | S, FIELD(group), FORMAT(JOBQ__GROUP_FORMAT), NULL, NULL,
      jobq__check_group,
      "tenant or resource that the job belongs to; groups take turns and can have limits"},
-    {"unique", JOBQ__TYPE_TEXT, P, FIELD(unique), FORMAT("1 to 255 bytes of UTF-8 without NUL"),
+    {"unique", JOBQ__TYPE_TEXT, P | S, FIELD(unique), FORMAT("1 to 255 bytes of UTF-8 without NUL"),
      NULL, NULL, jobq__check_unique,
      "deduplication key; only one waiting or running job per queue can have it"},
-    {"unique_scope", JOBQ__TYPE_ENUM, P, FIELD(unique_scope), FORMAT("until_done or until_started"),
-     "until_done", scope_keywords, NULL,
+    {"unique_scope", JOBQ__TYPE_ENUM, P | S, FIELD(unique_scope),
+     FORMAT("until_done or until_started"), "until_done", scope_keywords, NULL,
      "release the unique key when the job finishes, or when it first starts"},
     {"on_duplicate", JOBQ__TYPE_ENUM, P, FIELD(on_duplicate), FORMAT("keep, replace or error"),
      "keep", duplicate_keywords, NULL,
@@ -215,13 +233,13 @@ const jobq__option jobq__options[] = {
     {"idempotent_for", JOBQ__TYPE_SECONDS, P, FIELD(idempotent_for_ms),
      RANGE_0(0, 315619200, "none"), "3600", NULL, NULL,
      "how long an idempotent id is remembered after the job has finished"},
-    {"track", JOBQ__TYPE_BOOL, P, FIELD(track), FORMAT("true or false"), "false", NULL, NULL,
+    {"track", JOBQ__TYPE_BOOL, P | S, FIELD(track), FORMAT("true or false"), "false", NULL, NULL,
      "retain the result for keep_done seconds, and for at least one hour"},
-    {"retry_until", JOBQ__TYPE_DEADLINE, P, FIELD(retry_until), FORMAT(DEADLINE_FORMAT), NULL, NULL,
-     NULL, "deadline for retries; attempts are unlimited until then unless tries is set"},
-    {"expires", JOBQ__TYPE_DEADLINE, P, FIELD(expires), FORMAT(DEADLINE_FORMAT), NULL, NULL, NULL,
-     "deadline for starting the job; an expired job is not run"},
-    {"on_expire", JOBQ__TYPE_ENUM, P, FIELD(on_expire), FORMAT("dead or drop"), "dead",
+    {"retry_until", JOBQ__TYPE_DEADLINE, P | S, FIELD(retry_until), FORMAT(DEADLINE_FORMAT), NULL,
+     NULL, NULL, "deadline for retries; attempts are unlimited until then unless tries is set"},
+    {"expires", JOBQ__TYPE_DEADLINE, P | S, FIELD(expires), FORMAT(DEADLINE_FORMAT), NULL, NULL,
+     NULL, "deadline for starting the job; an expired job is not run"},
+    {"on_expire", JOBQ__TYPE_ENUM, P | S, FIELD(on_expire), FORMAT("dead or drop"), "dead",
      expire_keywords, NULL, "whether an expired job is marked dead or dropped"},
 
     /* limit */

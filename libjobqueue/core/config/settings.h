@@ -12,6 +12,8 @@
 /* Values of options that take a keyword, in the order of their names in conf_table.c. */
 enum { JOBQ__ERRORS_FULL, JOBQ__ERRORS_CLASS };
 enum { JOBQ__MAPS_ARRAY, JOBQ__MAPS_OBJECT };
+enum { JOBQ__MISSED_ONCE, JOBQ__MISSED_SKIP, JOBQ__MISSED_ALL };
+enum { JOBQ__OVERLAP_ALLOW, JOBQ__OVERLAP_SKIP };
 enum { JOBQ__ON_EXPIRE_DEAD, JOBQ__ON_EXPIRE_DROP };
 enum { JOBQ__ON_FAILURE_CONTINUE, JOBQ__ON_FAILURE_CANCEL };
 enum { JOBQ__UNIQUE_UNTIL_DONE, JOBQ__UNIQUE_UNTIL_STARTED };
@@ -77,6 +79,10 @@ typedef struct {
     char *shared_sockets;
     int errors; /* JOBQ__ERRORS_* */
     char *name, *output, *ready_file;
+    /* schedule */
+    char *cron, *timezone;
+    int64_t every_ms;
+    int missed, overlap; /* JOBQ__MISSED_*, JOBQ__OVERLAP_* */
     /* push */
     int64_t delay_ms, at_ms, priority, version;
     char *id, *unique, *group;
@@ -116,6 +122,8 @@ bool jobq__conf_is_set_at(const jobq_conf *conf, size_t offset);
 #define jobq__conf_is_set(conf, field) jobq__conf_is_set_at((conf), offsetof(jobq__settings, field))
 
 jobq_conf *jobq__conf_copy(const jobq_conf *conf);
+/* Like jobq_conf_merge for sets of different scopes. It skips the options that `conf` lacks. */
+int jobq__conf_merge_shared(jobq_conf *conf, const jobq_conf *overrides);
 void jobq__settings_default(jobq__settings *s);
 /* Helpers for callers that have additional options. The first checks for an option of any scope.
  * The second iterates over the options of the conf's scope, for jobq__str_nearest. */

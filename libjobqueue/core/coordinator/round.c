@@ -9,6 +9,7 @@
 #include "core/coordinator/delivery.h"
 #include "core/flows/advance.h"
 #include "core/limits/admission.h"
+#include "core/schedules/tick.h"
 #include "core/txn/round.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -110,6 +111,7 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     params->committed = false;
     params->added = 0;
     params->nested_rounds = 0;
+    params->warning[0] = '\0';
     jobq__txn_init(&txn, store, params->queue);
     jobq__limits_prefetch(&round, &next_groups);
     jobq__outbox_init(&outbox, &txn);
@@ -117,6 +119,7 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     if (rc > 0) {
         jobq__flows_run(&round, &outbox);
         jobq__outbox_store(&outbox);
+        jobq__schedules_tick(&round, params->warning, sizeof(params->warning));
         jobq__limits_run(&round, &next_groups);
         rc = commit_round(&txn, params);
         params->duration_ms = jobq__clock_mono_ms() - started_ms;

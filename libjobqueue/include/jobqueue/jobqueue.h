@@ -18,6 +18,7 @@
 #include <jobqueue/payload.h>
 #include <jobqueue/persistent.h>
 #include <jobqueue/queue.h>
+#include <jobqueue/schedule.h>
 #include <jobqueue/statement.h>
 #include <jobqueue/worker.h>
 

@@ -41,6 +41,8 @@ struct jobq_worker {
     jobq_conf *run_conf; /* effective options: `conf` with run()'s overrides */
     jobq__handler *handlers;
     size_t handler_count;
+    jobq__buf schedules; /* an array that common/schedules.c manages */
+    jobq__arena schedule_strings;
     bool expects_resolved_options; /* set by jobq_worker_expect_resolved_options */
     jobq_conf *resolved_conf; /* options of the handler that the resolver found last, or NULL */
     bool has_resolver, runs_hooks; /* runs_hooks: the binding handles JOBQ_STEP_HOOK */

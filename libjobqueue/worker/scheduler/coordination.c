@@ -222,6 +222,8 @@ static int run_round(jobq__scheduler *scheduler, size_t i)
     if (rc < 0)
         return rc;
     jobq__scheduler_set_clock(scheduler, round.now_ms);
+    if (round.warning[0] && jobq__scheduler_should_log(scheduler, "round", round.queue))
+        jobq__logger_error(scheduler->logger, "%s", round.warning);
     if (!round.committed) {
         queue->status.claimed_until_ms = round.now_ms + CLAIM_RETRY_MS;
         return 0;

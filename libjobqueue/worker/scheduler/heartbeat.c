@@ -11,6 +11,7 @@
 
 #include "util/str.h"
 #include "worker/common/handlers.h"
+#include "worker/common/schedules.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
@@ -35,6 +36,7 @@ void jobq__heartbeat_init(jobq__scheduler *scheduler)
                   : 0,
              name);
     jobq__worker_list_handlers(scheduler->worker, &scheduler->heartbeat->handlers);
+    jobq__worker_list_schedules(scheduler->worker, &scheduler->heartbeat->handlers);
     jobq__worker_list_queues(scheduler->worker, &scheduler->heartbeat->queues);
 }
 

@@ -11,6 +11,7 @@
 #include "util/error.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"
+#include "worker/scheduler/declarations.h"
 #include "worker/scheduler/demand.h"
 #include "worker/scheduler/event_queue.h"
 #include "worker/scheduler/exchange.h"
@@ -37,6 +38,7 @@ typedef struct {
     jobq__scheduler common;
     jobq__control control;
     jobq__coordination coordination;
+    jobq__declarations declarations;
     jobq__demand demand;
     jobq__event_queue events;
     jobq__heartbeat heartbeat;
@@ -61,6 +63,7 @@ static jobq__scheduler *allocate(void)
         return NULL;
     all->common.control = &all->control;
     all->common.coordination = &all->coordination;
+    all->common.declarations = &all->declarations;
     all->common.demand = &all->demand;
     all->common.events = &all->events;
     all->common.heartbeat = &all->heartbeat;
@@ -291,6 +294,7 @@ static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
         renew(scheduler);
     if (!scheduler->registered)
         return;
+    jobq__declarations_store(scheduler);
     if (scheduler->reconcile->needed && !jobq__outage_is_backing_off(scheduler))
         jobq__reconcile_run(scheduler);
     if (actions->control && !jobq__outage_is_backing_off(scheduler))

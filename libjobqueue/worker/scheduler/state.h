@@ -30,6 +30,7 @@ typedef struct {
 
     struct jobq__control *control;
     struct jobq__coordination *coordination;
+    struct jobq__declarations *declarations;
     struct jobq__demand *demand;
     struct jobq__event_queue *events;
     struct jobq__heartbeat *heartbeat;

@@ -1,0 +1,216 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The schedule command, which creates, controls or previews one schedule, and the schedules
+ * command, which lists them.
+ */
+#include <jobqueue/schedule.h>
+#include <string.h>
+
+#include "console/cmd/push.h"
+#include "console/commands.h"
+#include "console/format/json.h"
+#include "console/format/print.h"
+#include "console/format/table.h"
+#include "core/config/settings.h"
+#include "util/clock.h"
+
+enum { DEFAULT_RUNS = 5 };
+
+/* ---- schedule -------------------------------------------------------------------------------- */
+
+static int print_outcome(jobq__cli *cli, const char *name, const char *outcome)
+{
+    if (jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
+        jobq__json_string(&j, "name", name);
+        jobq__json_string(&j, "result", outcome);
+        jobq__json_close(&j, '}');
+    }
+    if (jobq__cli_prints_text(cli))
+        printf("%s: %s\n", jobq__cli_sanitize(cli, name), outcome);
+    return JOBQ__EXIT_OK;
+}
+
+static int store_schedule(jobq__cli *cli, const char *name)
+{
+    static const char *const outcomes[] = {[JOBQ_SCHEDULE_UNCHANGED] = "unchanged",
+                                           [JOBQ_SCHEDULE_CREATED] = "created",
+                                           [JOBQ_SCHEDULE_UPDATED] = "updated"};
+    const jobq__arg_list *args = &cli->parsed.args;
+    jobq_message *message = jobq_message_new();
+    int rc, code;
+
+    if (!message)
+        return jobq__cli_out_of_memory(cli);
+    rc = jobq__cli_fill_message(cli, message, args->items[1],
+                                args->count > 2 ? args->items[2] : NULL);
+    rc = rc ? rc : jobq_queue_schedule(cli->queue, name, strlen(name), message, cli->conf);
+    code = rc < 0 ? jobq__cli_fail(cli) : print_outcome(cli, name, outcomes[rc]);
+    jobq_message_free(message);
+    return code;
+}
+
+static int run_now(jobq__cli *cli, const char *name)
+{
+    char id[JOBQ_SCHEDULE_ID_SIZE];
+    const int rc = jobq_queue_run_schedule(cli->queue, name, strlen(name), id);
+
+    if (rc < 0)
+        return jobq__cli_fail(cli);
+    if (jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
+        jobq__json_string(&j, "id", id);
+        jobq__json_bool(&j, "stored", rc == JOBQ__PUSH_STORED);
+        jobq__json_close(&j, '}');
+    }
+    if (jobq__cli_prints_text(cli))
+        puts(jobq__cli_sanitize(cli, id));
+    if (jobq__cli_prints_text(cli) && rc != JOBQ__PUSH_STORED)
+        jobq__cli_notice(cli, "not stored: the previous job is still waiting or running");
+    return JOBQ__EXIT_OK;
+}
+
+/* Prints the next runs of the stored schedule, or of the timing options if `name` is NULL. */
+static int print_runs(jobq__cli *cli, const char *name)
+{
+    const int64_t wanted = cli->parsed.next_runs ? cli->parsed.next_runs : DEFAULT_RUNS;
+    int64_t runs[JOBQ_SCHEDULE_MAX_RUNS];
+    const int count = name ? jobq_queue_next_runs(cli->queue, name, strlen(name), wanted, runs)
+                           : jobq_schedule_preview(cli->conf, jobq__clock_wall_ms(), wanted, runs);
+
+    if (count < 0)
+        return jobq__cli_fail(cli);
+    if (jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
+        jobq__json_open(&j, "runs", '[');
+        for (int i = 0; i < count; i++)
+            jobq__json_time(&j, NULL, runs[i]);
+        jobq__json_close(&j, ']');
+        jobq__json_close(&j, '}');
+    }
+    for (int i = 0; i < count && jobq__cli_prints_text(cli); i++)
+        puts(jobq__cli_time(cli, runs[i]));
+    if (count == 0 && jobq__cli_prints_text(cli))
+        jobq__cli_notice(cli, "the schedule is paused");
+    return JOBQ__EXIT_OK;
+}
+
+static int control_schedule(jobq__cli *cli, const char *name)
+{
+    const struct {
+        bool is_requested;
+        int (*call)(jobq_queue *queue, const char *name, size_t n);
+        const char *outcome;
+    } actions[] = {{cli->parsed.pause_schedule, jobq_queue_pause_schedule, "paused"},
+                   {cli->parsed.resume_schedule, jobq_queue_resume_schedule, "resumed"},
+                   {cli->parsed.remove, jobq_queue_remove_schedule, "removed"}};
+
+    for (size_t i = 0; i < sizeof(actions) / sizeof(actions[0]); i++)
+        if (actions[i].is_requested)
+            return actions[i].call(cli->queue, name, strlen(name)) < 0
+                       ? jobq__cli_fail(cli)
+                       : print_outcome(cli, name, actions[i].outcome);
+    return cli->parsed.run_schedule ? run_now(cli, name) : print_runs(cli, name);
+}
+
+int jobq__cmd_schedule(jobq__cli *cli)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    const bool has_job = parsed->args.count > 1;
+    const bool has_options = cli->conf->set_count > 0 || parsed->contexts.count > 0;
+    const int controls =
+        parsed->pause_schedule + parsed->resume_schedule + parsed->run_schedule + parsed->remove;
+    int code;
+
+    if (controls + has_job + (parsed->next_runs > 0) > 1)
+        return jobq__cli_usage(
+            cli, "schedule accepts only one of JOB, --pause, --resume, --run, --remove and --next");
+    if (parsed->args.count == 0)
+        return controls == 0 && has_options
+                   ? print_runs(cli, NULL)
+                   : jobq__cli_usage(cli, "schedule needs NAME, or --cron or --every to preview");
+    if (has_options && !has_job)
+        return jobq__cli_usage(cli, "to create or change a schedule, give both NAME and JOB");
+    if (!has_job)
+        cli->if_missing = JOBQ__IF_MISSING_EMPTY;
+    if ((code = jobq__cli_open(cli)) != 0)
+        return code;
+    return has_job ? store_schedule(cli, parsed->args.items[0])
+                   : control_schedule(cli, parsed->args.items[0]);
+}
+
+/* ---- schedules ------------------------------------------------------------------------------- */
+
+static const char *format_timing(jobq__cli *cli, const jobq_schedule_info *schedule)
+{
+    if (!schedule->cron)
+        return jobq__cli_format(cli, "every %.13g s", (double)schedule->every_ms / 1000);
+    return jobq__cli_sanitize(cli,
+                              jobq__cli_format(cli, "%s (%s)", schedule->cron, schedule->timezone));
+}
+
+static const char *format_status(jobq__cli *cli, const jobq_schedule_info *schedule)
+{
+    if (schedule->paused)
+        return "paused";
+    return schedule->held ? jobq__cli_format(cli, "held: %s", schedule->held) : "active";
+}
+
+static void print_table(jobq__cli *cli, const jobq_schedules *schedules)
+{
+    const jobq_schedule_info *schedule;
+    jobq__table t;
+
+    jobq__table_begin(&t, cli, "NAME", "JOB", "QUEUE", "TIMING", "LAST RUN", "NEXT RUN", "STATUS",
+                      (char *)NULL);
+    for (size_t i = 0; (schedule = jobq_schedules_at(schedules, i)) != NULL; i++) {
+        const int64_t last_ms = schedule->last_run_at_ms, next_ms = schedule->next_run_at_ms;
+
+        jobq__table_add(&t, jobq__cli_sanitize(cli, schedule->name));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, schedule->job));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, schedule->queue));
+        jobq__table_add(&t, format_timing(cli, schedule));
+        jobq__table_add(&t, last_ms ? jobq__cli_time(cli, last_ms) : "-");
+        jobq__table_add(&t, next_ms ? jobq__cli_time(cli, next_ms) : "-");
+        jobq__table_add(&t, format_status(cli, schedule));
+    }
+    jobq__table_end(&t);
+}
+
+static void print_json(const jobq_schedules *schedules)
+{
+    const jobq_schedule_info *schedule;
+    jobq__json j = jobq__json_begin(stdout);
+
+    jobq__json_open(&j, "schedules", '[');
+    for (size_t i = 0; (schedule = jobq_schedules_at(schedules, i)) != NULL; i++) {
+        jobq__json_open(&j, NULL, '{');
+        jobq_schedule_fields(schedule, JOBQ__JSON_FIELDS(&j));
+        jobq__json_close(&j, '}');
+    }
+    jobq__json_close(&j, ']');
+    jobq__json_close(&j, '}');
+}
+
+int jobq__cmd_schedules(jobq__cli *cli)
+{
+    const char *queue = cli->parsed.args.count ? cli->parsed.args.items[0] : NULL;
+    jobq_schedules *schedules;
+    const int code = jobq__cli_open(cli);
+
+    if (code)
+        return code;
+    if (jobq_queue_schedules(cli->queue, queue, queue ? strlen(queue) : 0, &schedules) < 0)
+        return jobq__cli_fail(cli);
+    if (jobq__cli_prints_json(cli))
+        print_json(schedules);
+    else if (jobq__cli_prints_text(cli) && jobq_schedules_at(schedules, 0))
+        print_table(cli, schedules);
+    else
+        jobq__cli_notice(cli, "no schedules");
+    jobq_schedules_free(schedules);
+    return JOBQ__EXIT_OK;
+}

@@ -1,0 +1,136 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Lists schedules. The list keeps only their descriptions, not their payloads.
+ */
+#include <jobqueue/schedule.h>
+
+#include "core/queue.h"
+#include "core/schedules/schedule.h"
+#include "util/alloc.h"
+#include "util/error.h"
+
+enum { KEYS_PER_PAGE = 200 };
+
+struct jobq_schedules {
+    jobq__buf items; /* an array of jobq_schedule_info */
+    jobq__arena strings;
+    bool is_out_of_memory;
+};
+
+static const char *copy_string(jobq_schedules *list, jobq_slice string)
+{
+    const char *copy = string.p ? jobq__arena_copy(&list->strings, string.p, string.n) : NULL;
+
+    list->is_out_of_memory |= string.p && !copy;
+    return copy;
+}
+
+static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule)
+{
+    static const char *const missed_names[] = {
+        [JOBQ__MISSED_ONCE] = "once", [JOBQ__MISSED_SKIP] = "skip", [JOBQ__MISSED_ALL] = "all"};
+    static const char *const held_names[JOBQ__HELD_REASONS] = {
+        [JOBQ__HELD_QUEUE_PAUSED] = "queue_paused",
+        [JOBQ__HELD_QUEUE_FULL] = "queue_full",
+        [JOBQ__HELD_NOT_DECLARED] = "not_declared",
+        [JOBQ__HELD_UNKNOWN_TIMEZONE] = "unknown_timezone"};
+    const jobq_schedule_info info = {.name = copy_string(list, schedule->name),
+                                     .queue = copy_string(list, schedule->job.queue),
+                                     .job = copy_string(list, schedule->job.name),
+                                     .cron = copy_string(list, schedule->timing.cron),
+                                     .timezone = copy_string(list, schedule->timing.timezone),
+                                     .every_ms = schedule->timing.every_ms,
+                                     .missed = missed_names[schedule->missed],
+                                     .overlap =
+                                         schedule->overlap == JOBQ__OVERLAP_SKIP ? "skip" : "allow",
+                                     .declared = schedule->is_declared,
+                                     .paused = schedule->is_paused,
+                                     .held = held_names[schedule->held],
+                                     .next_run_at_ms = schedule->is_paused ? 0 : schedule->next_ms,
+                                     .last_run_at_ms = schedule->last_ms};
+
+    jobq__buf_add(&list->items, &info, sizeof(info));
+}
+
+static int add_queue(jobq_schedules *list, jobq__store *store, jobq_slice queue)
+{
+    jobq__txn txn;
+    jobq_kv_range page;
+    int rc;
+
+    jobq__txn_init(&txn, store, queue);
+    page = jobq__txn_prefix_range(
+        &txn, jobq__txn_key(&txn, JOBQ__KEY_SCHEDULE, jobq__slice(NULL, 0)), KEYS_PER_PAGE);
+    for (;;) {
+        jobq__schedule schedule;
+        jobq__buf *next_key;
+
+        jobq__txn_prefetch_range(&txn, &page);
+        if ((rc = jobq__txn_fetch(&txn)) < 0)
+            break;
+        for (size_t i = 0; i < page.count; i++)
+            if (jobq__schedule_decode(page.items[i].value, &schedule))
+                add_schedule(list, &schedule);
+        if (!page.more || page.count == 0)
+            break;
+        /* The smallest key after the last one is that key followed by a zero byte. */
+        next_key = jobq__txn_encoder(&txn);
+        jobq__buf_add(next_key, page.items[page.count - 1].key.p, page.items[page.count - 1].key.n);
+        jobq__buf_addc(next_key, '\0');
+        page = (jobq_kv_range){.from = jobq__txn_encoded(&txn), .to = page.to, .limit = page.limit};
+    }
+    jobq__txn_free(&txn);
+    return rc;
+}
+
+static int add_all_queues(jobq_schedules *list, jobq__store *store)
+{
+    jobq_batch queues = {0};
+    int rc = jobq__store_queues(store, &queues);
+
+    for (const jobq_record *record = queues.first; record && rc == 0; record = record->next)
+        rc = add_queue(list, store, record->queue);
+    jobq__batch_free(&queues);
+    return rc;
+}
+
+int jobq_queue_schedules(jobq_queue *queue, const char *name, size_t n,
+                         jobq_schedules **schedules_out)
+{
+    jobq_schedules *list;
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !schedules_out)
+        return jobq__error_set(JOBQ_EINVAL, "queue and schedules_out must not be NULL");
+    if (name && (rc = jobq__check_queue(name, n)) < 0)
+        return rc;
+    list = jobq__zalloc(sizeof(*list));
+    if (!list)
+        return jobq__error_nomem();
+    rc = jobq__count_if_failed(queue, name ? add_queue(list, queue->store, jobq__slice(name, n))
+                                           : add_all_queues(list, queue->store));
+    if (rc == 0 && (list->is_out_of_memory || list->items.failed))
+        rc = jobq__error_nomem();
+    if (rc < 0)
+        jobq_schedules_free(list);
+    else
+        *schedules_out = list;
+    return rc;
+}
+
+const jobq_schedule_info *jobq_schedules_at(const jobq_schedules *schedules, size_t i)
+{
+    if (!schedules || i >= schedules->items.n / sizeof(jobq_schedule_info))
+        return NULL;
+    return (const jobq_schedule_info *)(const void *)schedules->items.p + i;
+}
+
+void jobq_schedules_free(jobq_schedules *schedules)
+{
+    if (!schedules)
+        return;
+    jobq__buf_free(&schedules->items);
+    jobq__arena_free(&schedules->strings);
+    jobq__free(schedules);
+}

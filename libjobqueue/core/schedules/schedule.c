@@ -1,0 +1,115 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes schedules, and builds the job for a tick (a time at which a schedule pushes its job).
+ */
+#include "core/schedules/schedule.h"
+
+#include <string.h>
+
+#include "core/job/id.h"
+#include "driver/queue_tag.h"
+#include "payload/envelope.h"
+#include "payload/json_text.h"
+
+void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule)
+{
+    const uint8_t bytes[] = {schedule->missed, schedule->overlap, schedule->is_declared,
+                             schedule->is_paused, schedule->held};
+
+    jobq__encode_bytes(out, schedule->name);
+    jobq__encode_push(out, &schedule->job);
+    jobq__encode_bytes(out, schedule->timing.cron);
+    jobq__encode_bytes(out, schedule->timing.timezone);
+    jobq__encode_int(out, schedule->timing.every_ms);
+    jobq__buf_add(out, bytes, sizeof(bytes));
+    jobq__encode_int(out, schedule->next_ms);
+    jobq__encode_int(out, schedule->last_ms);
+}
+
+static bool is_valid(const jobq__schedule *schedule)
+{
+    const int64_t every_ms = schedule->timing.every_ms;
+
+    return schedule->name.p && schedule->job.name.p &&
+           (schedule->timing.cron.p ? every_ms == 0
+                                    : every_ms > 0 && every_ms <= JOBQ__TEN_YEARS_MS) &&
+           schedule->missed <= JOBQ__MISSED_ALL && schedule->held < JOBQ__HELD_REASONS &&
+           schedule->next_ms >= 0 && schedule->next_ms <= JOBQ__NEVER_MS;
+}
+
+bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out)
+{
+    jobq__decoder in = jobq__decoder_of(value);
+    jobq__schedule schedule = {.name = jobq__decode_bytes(&in)};
+
+    jobq__decode_push(&in, &schedule.job);
+    schedule.timing.cron = jobq__decode_bytes(&in);
+    schedule.timing.timezone = jobq__decode_bytes(&in);
+    schedule.timing.every_ms = jobq__decode_int(&in);
+    schedule.missed = jobq__decode_byte(&in);
+    schedule.overlap = jobq__decode_byte(&in);
+    schedule.is_declared = jobq__decode_byte(&in);
+    schedule.is_paused = jobq__decode_byte(&in);
+    schedule.held = jobq__decode_byte(&in);
+    schedule.next_ms = jobq__decode_int(&in);
+    schedule.last_ms = jobq__decode_int(&in);
+    if (in.failed || !is_valid(&schedule))
+        return false;
+    *schedule_out = schedule;
+    return true;
+}
+
+bool jobq__schedule_get(jobq__txn *txn, jobq_slice name, jobq__schedule *schedule_out)
+{
+    return jobq__schedule_decode(jobq__txn_get(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, name)),
+                                 schedule_out);
+}
+
+void jobq__schedule_put(jobq__txn *txn, const jobq__schedule *schedule)
+{
+    const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, schedule->name);
+
+    jobq__schedule_encode(jobq__txn_encoder(txn), schedule);
+    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+}
+
+jobq__timer jobq__schedule_timer(jobq_slice name, int64_t at_ms)
+{
+    return (jobq__timer){.at_ms = at_ms, .owner = JOBQ__OWNER_SCHEDULES, .subject = name};
+}
+
+/* Returns the job's header with the schedule's name and the tick added to its context. */
+static jobq_slice build_header(jobq__txn *txn, const jobq__schedule *schedule, int64_t tick_ms)
+{
+    jobq__header header = {0};
+    jobq__pair *context;
+
+    jobq__txn_fail(txn, jobq__envelope_read(schedule->job.header, &txn->batch.arena, &header));
+    context = jobq__txn_alloc(txn, (header.context_count + 2) * sizeof(*context));
+    if (!context)
+        return jobq__slice(NULL, 0);
+    if (header.context_count > 0)
+        memcpy(context, header.context, header.context_count * sizeof(*context));
+    jobq__rfc3339_add(jobq__txn_encoder(txn), tick_ms / 1000, (uint32_t)(tick_ms % 1000) * 1000000);
+    context[header.context_count++] =
+        (jobq__pair){jobq__slice_text(JOBQ__CONTEXT_SCHEDULE), schedule->name};
+    context[header.context_count++] =
+        (jobq__pair){jobq__slice_text(JOBQ__CONTEXT_SCHEDULED_AT), jobq__txn_encoded(txn)};
+    header.context = context;
+    header.replaceable = schedule->job.unique.p != NULL;
+    if (!txn->error)
+        jobq__txn_fail(txn, jobq__envelope_write(jobq__txn_encoder(txn), &header));
+    return jobq__txn_encoded(txn);
+}
+
+jobq_push jobq__schedule_job(jobq__txn *txn, const jobq__schedule *schedule, int64_t tick_ms)
+{
+    jobq_push job = schedule->job;
+    char id[JOBQ__UUID_SIZE];
+
+    jobq__id_new_job(id);
+    jobq__queue_tag(job.queue, id + JOBQ__TAG_OFFSET);
+    job.id = jobq__txn_copy(txn, jobq__slice_text(id));
+    job.header = build_header(txn, schedule, tick_ms);
+    return job;
+}

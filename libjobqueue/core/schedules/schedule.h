@@ -1,0 +1,60 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A stored schedule. It is one key in the queue of its job, and holds the job to push and the next
+ * tick (the time at which to push it). Unless the schedule is paused, a timer makes the coordinator
+ * look at it no later than that.
+ *
+ * A schedule is "declared" if it comes from a worker's code instead of an API call. Such a worker
+ * lists NAME@schedule among its handlers, and the schedule runs only while a live worker does so.
+ */
+#ifndef JOBQ_CORE_SCHEDULES_SCHEDULE_H
+#define JOBQ_CORE_SCHEDULES_SCHEDULE_H
+
+#include "core/schedules/timing.h"
+#include "core/txn/timers.h"
+
+enum { JOBQ__SCHEDULE_NAME_MAX = 200 }; /* bytes; leaves room in a unique key */
+
+#define JOBQ__DECLARATION_SUFFIX "@schedule"
+/* The keys that are added to the context of each job. */
+#define JOBQ__CONTEXT_SCHEDULE "schedule"
+#define JOBQ__CONTEXT_SCHEDULED_AT "scheduled_at"
+
+/* Why a tick that is due has not been pushed. */
+typedef enum {
+    JOBQ__HELD_NO,
+    JOBQ__HELD_QUEUE_PAUSED,
+    JOBQ__HELD_QUEUE_FULL,
+    JOBQ__HELD_NOT_DECLARED,
+    JOBQ__HELD_UNKNOWN_TIMEZONE,
+    JOBQ__HELD_REASONS
+} jobq__held_reason;
+
+typedef struct {
+    /* The definition: */
+    jobq_slice name;
+    jobq_push job; /* has no id; job.queue is the schedule's queue */
+    jobq__timing_spec timing;
+    uint8_t missed, overlap; /* JOBQ__MISSED_*, JOBQ__OVERLAP_* */
+    bool is_declared;
+    /* The state: */
+    bool is_paused;
+    uint8_t held;    /* a jobq__held_reason */
+    int64_t next_ms; /* the next tick; meaningless while the schedule is paused */
+    int64_t last_ms; /* the last tick for which a job was pushed, or 0 */
+} jobq__schedule;
+
+void jobq__schedule_encode(jobq__buf *out, const jobq__schedule *schedule);
+/* Returns false if the value is absent or damaged. The schedule points into the value. */
+bool jobq__schedule_decode(jobq_slice value, jobq__schedule *schedule_out);
+
+/* Returns false if the transaction's queue has no such schedule. */
+bool jobq__schedule_get(jobq__txn *txn, jobq_slice name, jobq__schedule *schedule_out);
+/* Stores the schedule, but does not set its timer. */
+void jobq__schedule_put(jobq__txn *txn, const jobq__schedule *schedule);
+jobq__timer jobq__schedule_timer(jobq_slice name, int64_t at_ms);
+/* Returns the job for one tick, with a new id and the schedule's context. The transaction owns its
+ * memory, and records any error. */
+jobq_push jobq__schedule_job(jobq__txn *txn, const jobq__schedule *schedule, int64_t tick_ms);
+
+#endif

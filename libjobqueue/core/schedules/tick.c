@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Pushes a job for each tick (due time) of a schedule. The same commit stores the next tick, so no
+ * tick is pushed twice, however many workers run rounds.
+ *
+ * A tick that cannot be pushed now is "held": the schedule keeps it as its next tick, and a new
+ * timer tries again. The option `missed` then decides about the ticks that have piled up.
+ */
+#include "core/schedules/tick.h"
+
+#include <stdio.h>
+
+#include "core/pauses.h"
+#include "core/schedules/schedule.h"
+#include "util/error.h"
+
+enum {
+    MAX_MISSED_JOBS = 100,   /* for missed=all */
+    MISSED_AFTER_MS = 60000, /* for missed=skip */
+    MIN_RETRY_MS = 1000,
+    MAX_RETRY_MS = 30000
+};
+
+/* What the round has read about the queue and the workers. Each part is read when first needed. */
+typedef struct {
+    jobq__txn *txn;
+    bool knows_queue, knows_workers;
+    bool is_queue_paused;
+    int64_t free_capacity;
+    const jobq_worker_record *workers;
+    char *warning;
+    size_t warning_size;
+} tick_state;
+
+static void read_queue(tick_state *state)
+{
+    jobq__txn *txn = state->txn;
+    jobq_control control = {.action = JOBQ_CONTROL_READ, .out = &txn->batch};
+    jobq_capacity_params capacity = {.queue = txn->queue, .read = true};
+    jobq_counts counts = {0};
+    int rc;
+
+    if (state->knows_queue || txn->error)
+        return;
+    rc = jobq__store_control(txn->store, &control);
+    rc = rc ? rc : jobq__store_capacity(txn->store, &capacity);
+    if (rc == 0 && capacity.capacity > 0)
+        rc = jobq__store_counts(txn->store, txn->queue, &counts);
+    jobq__txn_fail(txn, rc);
+    if (rc < 0)
+        return;
+    state->knows_queue = true;
+    state->is_queue_paused = jobq__pause_is_active(
+        jobq__pause_until(control.pauses, txn->queue, /* ignore_global */ false), control.now_ms);
+    state->free_capacity = (capacity.capacity > 0 ? capacity.capacity : INT64_MAX) - counts.ready -
+                           counts.delayed - counts.blocked - counts.reserved - counts.dead;
+}
+
+static bool has_declaring_worker(tick_state *state, jobq_slice name)
+{
+    jobq__txn *txn = state->txn;
+    jobq__buf *line = jobq__txn_encoder(txn);
+    jobq_slice declaration;
+
+    jobq__buf_add(line, name.p, name.n);
+    jobq__buf_adds(line, JOBQ__DECLARATION_SUFFIX);
+    declaration = jobq__txn_encoded(txn);
+    if (!state->knows_workers && !txn->error) {
+        jobq__txn_fail(txn, jobq__store_workers(txn->store, &txn->batch));
+        state->workers = txn->batch.first_worker;
+        state->knows_workers = true;
+    }
+    for (const jobq_worker_record *worker = state->workers; worker && !txn->error;
+         worker = worker->next)
+        if (jobq__lines_contain(worker->handlers, declaration.p, declaration.n))
+            return true;
+    return false;
+}
+
+static jobq__held_reason reason_to_hold(tick_state *state, const jobq__schedule *schedule)
+{
+    if (schedule->is_declared && !has_declaring_worker(state, schedule->name))
+        return JOBQ__HELD_NOT_DECLARED;
+    read_queue(state);
+    if (state->is_queue_paused)
+        return JOBQ__HELD_QUEUE_PAUSED;
+    return state->free_capacity <= 0 ? JOBQ__HELD_QUEUE_FULL : JOBQ__HELD_NO;
+}
+
+/* The cause may be permanent, so the retries slow down. A paused queue is the exception, because
+ * its schedules should continue as soon as it is resumed. */
+static void hold(jobq__txn *txn, const jobq__schedule *schedule)
+{
+    int64_t retry_ms = txn->now_ms - schedule->next_ms;
+
+    if (retry_ms < MIN_RETRY_MS || schedule->held == JOBQ__HELD_QUEUE_PAUSED)
+        retry_ms = MIN_RETRY_MS;
+    if (retry_ms > MAX_RETRY_MS)
+        retry_ms = MAX_RETRY_MS;
+    jobq__timer_set(txn, jobq__schedule_timer(schedule->name, txn->now_ms + retry_ms));
+}
+
+/* Pushes the due ticks that the option `missed` selects, as far as there is room for them. */
+static void push_due_ticks(tick_state *state, jobq__schedule *schedule, const jobq__timing *timing)
+{
+    jobq__txn *txn = state->txn;
+    int64_t tick_ms =
+        jobq__timing_skip_to_last(timing, schedule->next_ms, txn->now_ms,
+                                  schedule->missed == JOBQ__MISSED_ALL ? MAX_MISSED_JOBS : 1);
+
+    if (schedule->missed == JOBQ__MISSED_SKIP && txn->now_ms - tick_ms > MISSED_AFTER_MS)
+        tick_ms = jobq__timing_next(timing, tick_ms);
+    while (tick_ms <= txn->now_ms && state->free_capacity > 0 && jobq__txn_has_room(txn)) {
+        jobq_push job = jobq__schedule_job(txn, schedule, tick_ms);
+
+        /* A producer may fill the queue before the commit. The tick would then be lost. */
+        job.ignore_capacity = true;
+        jobq__txn_push(txn, &job);
+        state->free_capacity--;
+        schedule->last_ms = tick_ms;
+        tick_ms = jobq__timing_next(timing, tick_ms);
+    }
+    schedule->next_ms = tick_ms;
+    jobq__timer_set(txn, jobq__schedule_timer(schedule->name, tick_ms));
+}
+
+static void run_schedule(tick_state *state, jobq__schedule *schedule)
+{
+    jobq__timing timing;
+    int rc;
+
+    schedule->held = (uint8_t)reason_to_hold(state, schedule);
+    if (schedule->held != JOBQ__HELD_NO || state->txn->error)
+        return;
+    rc = jobq__timing_load(&schedule->timing, &timing);
+    if (rc == 0) {
+        push_due_ticks(state, schedule, &timing);
+        jobq__timing_free(&timing);
+    } else if (rc == JOBQ_EINVAL) {
+        /* This host lacks the time zone. A worker on another host may have it. */
+        schedule->held = JOBQ__HELD_UNKNOWN_TIMEZONE;
+        snprintf(state->warning, state->warning_size, "cannot run schedule \"%.*s\": %s",
+                 (int)schedule->name.n, (const char *)schedule->name.p,
+                 jobq_error_message(jobq_error_last()));
+        jobq__error_clear();
+    } else {
+        jobq__txn_fail(state->txn, rc);
+    }
+}
+
+static void handle_timer(tick_state *state, jobq__timer timer)
+{
+    jobq__txn *txn = state->txn;
+    jobq__schedule schedule;
+
+    /* The timer of a held tick becomes obsolete if the schedule is changed in the meantime. */
+    if (!jobq__schedule_get(txn, timer.subject, &schedule) || schedule.is_paused ||
+        schedule.next_ms > txn->now_ms)
+        return;
+    if (!jobq__txn_has_room(txn)) {
+        jobq__timer_set(txn, timer);
+        return;
+    }
+    run_schedule(state, &schedule);
+    if (schedule.held != JOBQ__HELD_NO)
+        hold(txn, &schedule);
+    jobq__schedule_put(txn, &schedule);
+}
+
+void jobq__schedules_tick(const jobq__round *round, char *warning, size_t size)
+{
+    jobq__txn *txn = round->txn;
+    tick_state state = {.txn = txn, .warning = warning, .warning_size = size};
+
+    for (size_t i = 0; i < round->timer_count; i++)
+        if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
+            jobq__txn_prefetch(txn,
+                               jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, round->timers[i].subject));
+    for (size_t i = 0; i < round->timer_count; i++)
+        if (round->timers[i].owner == JOBQ__OWNER_SCHEDULES)
+            handle_timer(&state, round->timers[i]);
+}

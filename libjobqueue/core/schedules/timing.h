@@ -1,0 +1,38 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Computes a schedule's ticks, the times at which it pushes a job. They follow either a fixed
+ * interval or a cron expression in a time zone. All times are Unix times in milliseconds.
+ */
+#ifndef JOBQ_CORE_SCHEDULES_TIMING_H
+#define JOBQ_CORE_SCHEDULES_TIMING_H
+
+#include "core/schedules/cron.h"
+#include "core/schedules/zone.h"
+
+/* 9999-12-31T23:59:59Z. It is the next tick of a schedule that has no more ticks. */
+#define JOBQ__NEVER_MS INT64_C(253402300799000)
+
+/* The timing as the user wrote it. Either `cron` is present or `every_ms` is positive. */
+typedef struct {
+    jobq_slice cron, timezone;
+    int64_t every_ms;
+} jobq__timing_spec;
+
+typedef struct {
+    int64_t every_ms; /* 0 for a cron expression */
+    jobq__cron cron;
+    jobq__zone zone;
+} jobq__timing;
+
+/* Parses the expression and loads the zone. Returns 0, JOBQ_EINVAL or JOBQ_ENOMEM. Only a timing
+ * that was loaded successfully must be freed. */
+int jobq__timing_load(const jobq__timing_spec *spec, jobq__timing *timing_out);
+void jobq__timing_free(jobq__timing *timing);
+/* Returns the first tick after `after_ms`, which is not negative. An interval counts from there. */
+int64_t jobq__timing_next(const jobq__timing *timing, int64_t after_ms);
+/* Of the ticks from `first_ms` (a tick) to `now_ms`, returns the earliest of the last `count`. The
+ * cost grows only logarithmically with the number of ticks that it skips. */
+int64_t jobq__timing_skip_to_last(const jobq__timing *timing, int64_t first_ms, int64_t now_ms,
+                                  int count);
+
+#endif

@@ -1,0 +1,18 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The schedules that a worker declares in its code (jobq_worker_schedule).
+ */
+#ifndef JOBQ_WORKER_COMMON_SCHEDULES_H
+#define JOBQ_WORKER_COMMON_SCHEDULES_H
+
+#include "worker/common/worker_state.h"
+
+size_t jobq__worker_schedule_count(const jobq_worker *worker);
+/* Creates or updates the i-th schedule in the store. Returns a jobq_schedule_change or an error
+ * code. */
+int jobq__worker_store_schedule(const jobq_worker *worker, size_t i);
+/* Appends "NAME@schedule\n" per schedule to the handlers in the worker's record. The coordinator
+ * runs a declared schedule only while a live worker has this line. */
+void jobq__worker_list_schedules(const jobq_worker *worker, jobq__buf *out);
+
+#endif
