@@ -279,6 +279,11 @@ enum {
     PHP_JOBQ_AS_VERSION,
     PHP_JOBQ_AS_UNIQUE,
     PHP_JOBQ_AS_GROUP,
+    PHP_JOBQ_AS_CRON,
+    PHP_JOBQ_AS_EVERY,
+    PHP_JOBQ_AS_TIMEZONE,
+    PHP_JOBQ_AS_MISSED,
+    PHP_JOBQ_AS_OVERLAP,
     PHP_JOBQ_AS_FIELDS
 };
 
@@ -295,6 +300,9 @@ bool php_jobq_is_job_class(const zend_class_entry *ce);
 zend_long php_jobq_as_job_version(const php_jobq_as_job *entry);
 /* Returns the attribute's handler options, which the caller frees, or NULL after throwing. */
 jobq_conf *php_jobq_as_job_options(const php_jobq_as_job *entry);
+/* Declares the schedule of a job class with the worker, if its attribute has one. */
+zend_result php_jobq_as_job_declare(jobq_worker *worker, const zend_class_entry *ce,
+                                    const php_jobq_as_job *entry);
 /* Converts a job object to its payload. May run user code. On failure, there is nothing to free. */
 zend_result php_jobq_as_job_flatten(zend_object *object, zval *out);
 /* Constructs a job object from its payload. On failure, *mismatch_out is true if the payload does

@@ -13,6 +13,7 @@ const METHODS = [
     'Worker::__construct' => ['Worker', []],
     'Worker::run' => ['Worker', []],
     'Worker::handle' => ['Handler', ['failed' => ['?callable', '(callable(JobInfo, ?\Throwable): mixed)|null', 'the failure hook, called when a job of this handler becomes dead']]],
+    'Queue::schedule' => ['Schedule', ['context' => ['array', 'array<string, string>', 'string metadata stored with each job', '[]']]],
     'Queue::push' => ['Push', ['guard' => GUARD]],
     'Queue::limit' => ['Limit', []],
     'Queue::pushStatement' => ['Push', ['guard' => GUARD, 'placeholders' => ['string', "'?'|'$'", '"?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)', '"?"']]],

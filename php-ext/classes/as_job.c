@@ -12,8 +12,8 @@
 zend_class_entry *php_jobq_ce_as_job;
 
 static const char *const field_names[PHP_JOBQ_AS_FIELDS] = {
-    "name",  "queue",   "tries",   "timeout", "backoff", "priority",
-    "delay", "expires", "version", "unique",  "group"};
+    "name",    "queue",  "tries", "timeout", "backoff", "priority", "delay",  "expires",
+    "version", "unique", "group", "cron",    "every",   "timezone", "missed", "overlap"};
 
 /* These options are stored with the job. The others are read when it runs. */
 static const int fixed_at_push[] = {PHP_JOBQ_AS_QUEUE, PHP_JOBQ_AS_DELAY, PHP_JOBQ_AS_PRIORITY,
@@ -225,6 +225,61 @@ zend_result php_jobq_as_job_fill(jobq_message *m, zend_object *object)
     zend_result result = fill_message(m, object->ce, entry, &payload);
     zval_ptr_dtor(&payload);
     return result;
+}
+
+/* ---- schedules ------------------------------------------------------------------------------- */
+
+static const int schedule_fields[] = {PHP_JOBQ_AS_CRON, PHP_JOBQ_AS_EVERY, PHP_JOBQ_AS_TIMEZONE,
+                                      PHP_JOBQ_AS_MISSED, PHP_JOBQ_AS_OVERLAP};
+enum { SCHEDULE_FIELD_COUNT = sizeof(schedule_fields) / sizeof(schedule_fields[0]) };
+
+static bool has_schedule(const php_jobq_as_job *entry)
+{
+    for (int i = 0; i < SCHEDULE_FIELD_COUNT; i++) {
+        if (Z_TYPE(entry->fields[schedule_fields[i]]) > IS_NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The payload is empty, so that the constructor's defaults are evaluated anew for each job. */
+static zend_result fill_scheduled_message(jobq_message *m, const zend_class_entry *ce,
+                                          const php_jobq_as_job *entry)
+{
+    zval payload;
+    if ((ce->constructor && ce->constructor->common.required_num_args > 0) ||
+        Z_TYPE(entry->fields[PHP_JOBQ_AS_UNIQUE]) > IS_NULL ||
+        Z_TYPE(entry->fields[PHP_JOBQ_AS_GROUP]) > IS_NULL) {
+        return php_jobq_throw_usage(
+            "#[AsJob] of class %s: a declared schedule passes no arguments, so the class cannot "
+            "have required constructor parameters, unique or group; use Queue::schedule() instead",
+            ZSTR_VAL(ce->name));
+    }
+    object_init(&payload);
+    zend_result result = fill_message(m, ce, entry, &payload);
+    zval_ptr_dtor(&payload);
+    return result;
+}
+
+zend_result php_jobq_as_job_declare(jobq_worker *worker, const zend_class_entry *ce,
+                                    const php_jobq_as_job *entry)
+{
+    if (!has_schedule(entry)) {
+        return SUCCESS;
+    }
+    jobq_message *m = jobq_message_new();
+    if (!m) {
+        return php_jobq_throw_last();
+    }
+    jobq_conf *conf = php_jobq_conf_new(JOBQ_SCOPE_SCHEDULE, NULL, NULL);
+    if (conf && set_options(conf, entry, schedule_fields, SCHEDULE_FIELD_COUNT) == SUCCESS &&
+        fill_scheduled_message(m, ce, entry) == SUCCESS) {
+        php_jobq_check(jobq_worker_schedule(worker, m, conf));
+    }
+    jobq_conf_free(conf);
+    jobq_message_free(m);
+    return EG(exception) ? FAILURE : SUCCESS;
 }
 
 void php_jobq_register_as_job(void)

@@ -16,6 +16,10 @@ namespace JobQueue;
  * queue, priority, delay, expires and version are fixed when the job is pushed. tries, timeout and
  * backoff are read when it runs.
  *
+ * $cron or $every declares a schedule with the job's name (see Queue::schedule()). A worker stores
+ * it when it starts, if the class was passed to Worker::register(). It pushes jobs only while such a
+ * worker is running. The constructor must not have required parameters.
+ *
  * @strict-properties
  */
 final class AsJob
@@ -32,11 +36,16 @@ final class AsJob
     public readonly int $version;
     public readonly ?string $unique;
     public readonly ?string $group;
+    public readonly ?string $cron;
+    public readonly int|float|null $every;
+    public readonly ?string $timezone;
+    public readonly ?string $missed;
+    public readonly ?string $overlap;
 
     /**
-     * The arguments have the same meaning as in Queue::push(). Durations are in seconds.
+     * The arguments have the same meaning as in Queue::push() and schedule(). Durations are in seconds.
      *
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
      */
-    public function __construct(string $name, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $priority = null, int|float|null $delay = null, int|float|string|null $expires = null, int $version = 1, ?string $unique = null, ?string $group = null) {}
+    public function __construct(string $name, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $priority = null, int|float|null $delay = null, int|float|string|null $expires = null, int $version = 1, ?string $unique = null, ?string $group = null, ?string $cron = null, int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null) {}
 }

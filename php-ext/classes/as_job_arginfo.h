@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: db9d854c9bc64bfda8d60c4c575cc7fc9747cfa4 */
+ * Stub hash: eedcef210682b6694103edb77f229ccbba1eb65b */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_AsJob___construct, 0, 0, 1)
 	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
@@ -13,6 +13,11 @@ ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_AsJob___construct, 0, 0, 1)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, version, IS_LONG, 0, "1")
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, unique, IS_STRING, 1, "null")
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, group, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, cron, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_MASK(0, every, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, timezone, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, missed, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, overlap, IS_STRING, 1, "null")
 ZEND_END_ARG_INFO()
 
 
@@ -97,6 +102,36 @@ static zend_class_entry *register_class_JobQueue_AsJob(void)
 	zend_string *property_group_name = zend_string_init("group", sizeof("group") - 1, 1);
 	zend_declare_typed_property(class_entry, property_group_name, &property_group_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
 	zend_string_release(property_group_name);
+
+	zval property_cron_default_value;
+	ZVAL_UNDEF(&property_cron_default_value);
+	zend_string *property_cron_name = zend_string_init("cron", sizeof("cron") - 1, 1);
+	zend_declare_typed_property(class_entry, property_cron_name, &property_cron_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_cron_name);
+
+	zval property_every_default_value;
+	ZVAL_UNDEF(&property_every_default_value);
+	zend_string *property_every_name = zend_string_init("every", sizeof("every") - 1, 1);
+	zend_declare_typed_property(class_entry, property_every_name, &property_every_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL));
+	zend_string_release(property_every_name);
+
+	zval property_timezone_default_value;
+	ZVAL_UNDEF(&property_timezone_default_value);
+	zend_string *property_timezone_name = zend_string_init("timezone", sizeof("timezone") - 1, 1);
+	zend_declare_typed_property(class_entry, property_timezone_name, &property_timezone_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_timezone_name);
+
+	zval property_missed_default_value;
+	ZVAL_UNDEF(&property_missed_default_value);
+	zend_string *property_missed_name = zend_string_init("missed", sizeof("missed") - 1, 1);
+	zend_declare_typed_property(class_entry, property_missed_name, &property_missed_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_missed_name);
+
+	zval property_overlap_default_value;
+	ZVAL_UNDEF(&property_overlap_default_value);
+	zend_string *property_overlap_name = zend_string_init("overlap", sizeof("overlap") - 1, 1);
+	zend_declare_typed_property(class_entry, property_overlap_name, &property_overlap_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_overlap_name);
 
 	return class_entry;
 }

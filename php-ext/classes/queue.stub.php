@@ -254,6 +254,76 @@ final class Queue
     public function limits(?string $queue = null): array {}
 
     /**
+     * Creates or updates a schedule, which pushes a job periodically. The workers of the job's queue
+     * push it once for each run. An existing schedule stays paused if it was, and keeps its next run
+     * unless cron, every or timezone has changed.
+     *
+     * @param string $name 1 to 200 bytes; unique in the store
+     * @param string|object $job the job's name, or an object of a class with #[AsJob]
+     * @param mixed $payload as in push(); at most 64 KiB
+     * @param mixed $options cron or every (seconds), timezone, missed (once, skip, all), overlap (allow, skip), and the push options
+     *     queue, group, priority, context and others; see doc/reference/configuration.md
+     * @return bool false if the schedule already existed with this definition
+     * @throws \ValueError the cron expression is invalid or the time zone is unknown
+     */
+    public function schedule(string $name, string|object $job, mixed $payload = null, mixed ...$options): bool {}
+
+    /**
+     * Stops a schedule from pushing jobs. The runs that fall into the pause are not made up.
+     *
+     * @throws NotFound there is no such schedule
+     */
+    public function pauseSchedule(string $name): void {}
+
+    /**
+     * Makes a paused schedule continue with its next run.
+     *
+     * @throws NotFound there is no such schedule
+     */
+    public function resumeSchedule(string $name): void {}
+
+    /**
+     * Pushes a schedule's job now, even if the schedule is paused, and returns its id. If overlap: "skip"
+     * prevents the push, returns the id of the existing job. The next run does not change.
+     *
+     * @throws NotFound there is no such schedule
+     * @throws QueueFull the queue's capacity is reached
+     */
+    public function runSchedule(string $name): string {}
+
+    /** Removes a schedule, but not the jobs that it has pushed. Returns false if there was none. */
+    public function removeSchedule(string $name): bool {}
+
+    /**
+     * Returns the schedules of one queue or of all queues. every is in seconds. held says why a run that
+     * is due has not been pushed.
+     *
+     * @return array
+     * @phpstan-return list<array{name: string, queue: string, job: string, cron: ?string, timezone: ?string, every: ?float, missed: 'once'|'skip'|'all', overlap: 'allow'|'skip', declared: bool, paused: bool, held: 'queue_paused'|'queue_full'|'not_declared'|'unknown_timezone'|null, nextRunAt: ?\DateTimeImmutable, lastRunAt: ?\DateTimeImmutable}>
+     */
+    public function schedules(?string $queue = null): array {}
+
+    /**
+     * Returns the times of a schedule's next runs in UTC, or [] if it is paused.
+     *
+     * @param int $count 1 to 1000
+     * @return array
+     * @phpstan-return list<\DateTimeImmutable>
+     * @throws NotFound there is no such schedule
+     */
+    public function nextRuns(string $name, int $count = 5): array {}
+
+    /**
+     * Returns the times, in UTC, at which a schedule with these options would run. It needs no store.
+     *
+     * @param int $count 1 to 1000
+     * @param \DateTimeInterface|null $after the runs come after this time; defaults to now
+     * @return array
+     * @phpstan-return list<\DateTimeImmutable>
+     */
+    public static function previewSchedule(?string $cron = null, int|float|null $every = null, ?string $timezone = null, int $count = 5, ?\DateTimeInterface $after = null): array {}
+
+    /**
      * Stops workers from reserving jobs of the queue. Jobs can still be pushed.
      *
      * @param string|null $queue null sets a global pause, independent of per-queue pauses

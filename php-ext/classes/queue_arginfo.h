@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 307d213c5d3d30d71365bcbdf827b8d79de14d23 */
+ * Stub hash: 16726c01528fbfa2d998186fbac780f705fac8d4 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Queue___construct, 0, 0, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dsn, IS_STRING, 1, "null")
@@ -137,6 +137,42 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_limits, 0, 
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, queue, IS_STRING, 1, "null")
 ZEND_END_ARG_INFO()
 
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_schedule, 0, 2, _IS_BOOL, 0)
+	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
+	ZEND_ARG_TYPE_MASK(0, job, MAY_BE_STRING|MAY_BE_OBJECT, NULL)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, payload, IS_MIXED, 0, "null")
+	ZEND_ARG_VARIADIC_TYPE_INFO(0, options, IS_MIXED, 0)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_pauseSchedule, 0, 1, IS_VOID, 0)
+	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
+ZEND_END_ARG_INFO()
+
+#define arginfo_class_JobQueue_Queue_resumeSchedule arginfo_class_JobQueue_Queue_pauseSchedule
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_runSchedule, 0, 1, IS_STRING, 0)
+	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_removeSchedule, 0, 1, _IS_BOOL, 0)
+	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
+ZEND_END_ARG_INFO()
+
+#define arginfo_class_JobQueue_Queue_schedules arginfo_class_JobQueue_Queue_limits
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_nextRuns, 0, 1, IS_ARRAY, 0)
+	ZEND_ARG_TYPE_INFO(0, name, IS_STRING, 0)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, count, IS_LONG, 0, "5")
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_previewSchedule, 0, 0, IS_ARRAY, 0)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, cron, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_MASK(0, every, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, timezone, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, count, IS_LONG, 0, "5")
+	ZEND_ARG_OBJ_INFO_WITH_DEFAULT_VALUE(0, after, DateTimeInterface, 1, "null")
+ZEND_END_ARG_INFO()
+
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_pause, 0, 0, IS_VOID, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, queue, IS_STRING, 1, "null")
 	ZEND_ARG_TYPE_MASK(0, ttl, MAY_BE_LONG|MAY_BE_DOUBLE, "0")
@@ -193,6 +229,14 @@ ZEND_METHOD(JobQueue_Queue, setCapacity);
 ZEND_METHOD(JobQueue_Queue, limit);
 ZEND_METHOD(JobQueue_Queue, removeLimit);
 ZEND_METHOD(JobQueue_Queue, limits);
+ZEND_METHOD(JobQueue_Queue, schedule);
+ZEND_METHOD(JobQueue_Queue, pauseSchedule);
+ZEND_METHOD(JobQueue_Queue, resumeSchedule);
+ZEND_METHOD(JobQueue_Queue, runSchedule);
+ZEND_METHOD(JobQueue_Queue, removeSchedule);
+ZEND_METHOD(JobQueue_Queue, schedules);
+ZEND_METHOD(JobQueue_Queue, nextRuns);
+ZEND_METHOD(JobQueue_Queue, previewSchedule);
 ZEND_METHOD(JobQueue_Queue, pause);
 ZEND_METHOD(JobQueue_Queue, resume);
 ZEND_METHOD(JobQueue_Queue, restartWorkers);
@@ -228,6 +272,14 @@ static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME(JobQueue_Queue, limit, arginfo_class_JobQueue_Queue_limit, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, removeLimit, arginfo_class_JobQueue_Queue_removeLimit, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, limits, arginfo_class_JobQueue_Queue_limits, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, schedule, arginfo_class_JobQueue_Queue_schedule, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, pauseSchedule, arginfo_class_JobQueue_Queue_pauseSchedule, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, resumeSchedule, arginfo_class_JobQueue_Queue_resumeSchedule, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, runSchedule, arginfo_class_JobQueue_Queue_runSchedule, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, removeSchedule, arginfo_class_JobQueue_Queue_removeSchedule, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, schedules, arginfo_class_JobQueue_Queue_schedules, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, nextRuns, arginfo_class_JobQueue_Queue_nextRuns, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, previewSchedule, arginfo_class_JobQueue_Queue_previewSchedule, ZEND_ACC_PUBLIC|ZEND_ACC_STATIC)
 	ZEND_ME(JobQueue_Queue, pause, arginfo_class_JobQueue_Queue_pause, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, resume, arginfo_class_JobQueue_Queue_resume, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, restartWorkers, arginfo_class_JobQueue_Queue_restartWorkers, ZEND_ACC_PUBLIC)

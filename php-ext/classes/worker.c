@@ -260,8 +260,11 @@ static zend_result register_class(php_jobq_worker *worker, zend_string *class_na
     }
     zval name;
     ZVAL_STR(&name, ce->name);
-    return add_handler(worker, Z_STR(entry->fields[PHP_JOBQ_AS_NAME]),
-                       php_jobq_as_job_version(entry), &name, ce, conf);
+    if (add_handler(worker, Z_STR(entry->fields[PHP_JOBQ_AS_NAME]), php_jobq_as_job_version(entry),
+                    &name, ce, conf) == FAILURE) {
+        return FAILURE;
+    }
+    return php_jobq_as_job_declare(worker->worker, ce, entry);
 }
 
 ZEND_METHOD(JobQueue_Worker, register)
@@ -284,6 +287,16 @@ ZEND_METHOD(JobQueue_Worker, register)
         }
     }
     RETURN_OBJ_COPY(Z_OBJ_P(ZEND_THIS));
+}
+
+ZEND_METHOD(JobQueue_Worker, storeSchedules)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+    php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
+    if (!worker) {
+        RETURN_THROWS();
+    }
+    php_jobq_check(jobq_worker_store_schedules(worker->worker));
 }
 
 ZEND_METHOD(JobQueue_Worker, resolver)

@@ -34,11 +34,17 @@ final class Worker
     public function handle(string $name, callable|string $handler, int $version = 1, mixed ...$options): static {}
 
     /**
-     * Registers job classes that have the #[AsJob] attribute.
+     * Registers job classes that have the #[AsJob] attribute, and the schedules that they declare.
      *
      * @phpstan-param class-string ...$classes
      */
     public function register(string ...$classes): static {}
+
+    /**
+     * Stores the schedules of the registered classes now. run() and runNext() do this by themselves,
+     * but a test must call it before it advances the store's clock.
+     */
+    public function storeSchedules(): void {}
 
     /**
      * Sets the resolver, which supplies instances of handler classes and handlers for unregistered

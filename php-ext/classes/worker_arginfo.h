@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 202c22eb699ba69c3435dd4a658245b95e2968fd */
+ * Stub hash: 26fc4731a4b944698de032547630eecc9271a7ab */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Worker___construct, 0, 0, 1)
 	ZEND_ARG_OBJ_INFO(0, queue, JobQueue\\Queue, 0)
@@ -15,6 +15,9 @@ ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Worker_register, 0, 0, IS_STATIC, 0)
 	ZEND_ARG_VARIADIC_TYPE_INFO(0, classes, IS_STRING, 0)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Worker_storeSchedules, 0, 0, IS_VOID, 0)
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Worker_resolver, 0, 1, IS_STATIC, 0)
@@ -56,6 +59,7 @@ ZEND_END_ARG_INFO()
 ZEND_METHOD(JobQueue_Worker, __construct);
 ZEND_METHOD(JobQueue_Worker, handle);
 ZEND_METHOD(JobQueue_Worker, register);
+ZEND_METHOD(JobQueue_Worker, storeSchedules);
 ZEND_METHOD(JobQueue_Worker, resolver);
 ZEND_METHOD(JobQueue_Worker, middleware);
 ZEND_METHOD(JobQueue_Worker, on);
@@ -71,6 +75,7 @@ static const zend_function_entry class_JobQueue_Worker_methods[] = {
 	ZEND_ME(JobQueue_Worker, __construct, arginfo_class_JobQueue_Worker___construct, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, handle, arginfo_class_JobQueue_Worker_handle, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, register, arginfo_class_JobQueue_Worker_register, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Worker, storeSchedules, arginfo_class_JobQueue_Worker_storeSchedules, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, resolver, arginfo_class_JobQueue_Worker_resolver, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, middleware, arginfo_class_JobQueue_Worker_middleware, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, on, arginfo_class_JobQueue_Worker_on, ZEND_ACC_PUBLIC)

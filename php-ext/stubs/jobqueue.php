@@ -32,6 +32,10 @@ final class ArrayOf
  * queue, priority, delay, expires and version are fixed when the job is pushed. tries, timeout and
  * backoff are read when it runs.
  *
+ * $cron or $every declares a schedule with the job's name (see Queue::schedule()). A worker stores
+ * it when it starts, if the class was passed to Worker::register(). It pushes jobs only while such a
+ * worker is running. The constructor must not have required parameters.
+ *
  * @strict-properties
  */
 #[\Attribute(\Attribute::TARGET_CLASS)]
@@ -49,13 +53,18 @@ final class AsJob
     public readonly int $version;
     public readonly ?string $unique;
     public readonly ?string $group;
+    public readonly ?string $cron;
+    public readonly int|float|null $every;
+    public readonly ?string $timezone;
+    public readonly ?string $missed;
+    public readonly ?string $overlap;
 
     /**
-     * The arguments have the same meaning as in Queue::push(). Durations are in seconds.
+     * The arguments have the same meaning as in Queue::push() and schedule(). Durations are in seconds.
      *
      * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
      */
-    public function __construct(string $name, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $priority = null, int|float|null $delay = null, int|float|string|null $expires = null, int $version = 1, ?string $unique = null, ?string $group = null) {}
+    public function __construct(string $name, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $priority = null, int|float|null $delay = null, int|float|string|null $expires = null, int $version = 1, ?string $unique = null, ?string $group = null, ?string $cron = null, int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null) {}
 }
 
 /**
@@ -819,6 +828,100 @@ final class Queue
     public function limits(?string $queue = null): array {}
 
     /**
+     * Creates or updates a schedule, which pushes a job periodically. The workers of the job's queue
+     * push it once for each run. An existing schedule stays paused if it was, and keeps its next run
+     * unless cron, every or timezone has changed.
+     *
+     * @param string $name 1 to 200 bytes; unique in the store
+     * @param string|object $job the job's name, or an object of a class with #[AsJob]
+     * @param mixed $payload as in push(); at most 64 KiB
+     * @param ?string $queue default queue for pushing and processing jobs (default default)
+     * @param ?int $tries maximum number of attempts; both failures and crashes count (default 3)
+     * @param int|float|null $timeout maximum run time of one attempt (default 60)
+     * @param int|float|array|string|null $backoff delay before each retry; the last entry of a list repeats (default 10,60,300)
+     * @phpstan-param int|float|non-empty-list<int|float>|string|null $backoff
+     * @param ?string $cron cron expression that says when the job is pushed, such as 30 2 * * *
+     * @param int|float|null $every interval at which the job is pushed, instead of a cron expression
+     * @param ?string $timezone time zone of the cron expression (default UTC)
+     * @param ?string $missed after runs were missed: push one job for all of them, none, or one for each (at most 100) (default once)
+     * @phpstan-param 'once'|'skip'|'all'|null $missed
+     * @param ?string $overlap whether a job is pushed while the previous one is waiting or running (default allow)
+     * @phpstan-param 'allow'|'skip'|null $overlap
+     * @param int|float|null $delay delay before the job becomes ready, measured by the store (default 0)
+     * @param ?int $priority jobs with a higher priority run first within their queue (default 0)
+     * @param ?int $version version of the payload format, used to select the handler (default 1)
+     * @param ?string $group tenant or resource that the job belongs to; groups take turns and can have limits
+     * @param ?string $unique deduplication key; only one waiting or running job per queue can have it
+     * @param ?string $uniqueScope release the unique key when the job finishes, or when it first starts (default until_done)
+     * @phpstan-param 'until_done'|'until_started'|null $uniqueScope
+     * @param ?bool $track retain the result for keep_done seconds, and for at least one hour (default false)
+     * @param \DateTimeInterface|int|float|string|null $retryUntil deadline for retries; attempts are unlimited until then unless tries is set
+     * @param \DateTimeInterface|int|float|string|null $expires deadline for starting the job; an expired job is not run
+     * @param ?string $onExpire whether an expired job is marked dead or dropped (default dead)
+     * @phpstan-param 'dead'|'drop'|null $onExpire
+     * @param array $context string metadata stored with each job
+     * @phpstan-param array<string, string> $context
+     * @return bool false if the schedule already existed with this definition
+     * @throws \ValueError the cron expression is invalid or the time zone is unknown
+     */
+    public function schedule(string $name, string|object $job, mixed $payload = null, ?string $queue = null, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?string $cron = null, int|float|null $every = null, ?string $timezone = null, ?string $missed = null, ?string $overlap = null, int|float|null $delay = null, ?int $priority = null, ?int $version = null, ?string $group = null, ?string $unique = null, ?string $uniqueScope = null, ?bool $track = null, \DateTimeInterface|int|float|string|null $retryUntil = null, \DateTimeInterface|int|float|string|null $expires = null, ?string $onExpire = null, array $context = []): bool {}
+
+    /**
+     * Stops a schedule from pushing jobs. The runs that fall into the pause are not made up.
+     *
+     * @throws NotFound there is no such schedule
+     */
+    public function pauseSchedule(string $name): void {}
+
+    /**
+     * Makes a paused schedule continue with its next run.
+     *
+     * @throws NotFound there is no such schedule
+     */
+    public function resumeSchedule(string $name): void {}
+
+    /**
+     * Pushes a schedule's job now, even if the schedule is paused, and returns its id. If overlap: "skip"
+     * prevents the push, returns the id of the existing job. The next run does not change.
+     *
+     * @throws NotFound there is no such schedule
+     * @throws QueueFull the queue's capacity is reached
+     */
+    public function runSchedule(string $name): string {}
+
+    /** Removes a schedule, but not the jobs that it has pushed. Returns false if there was none. */
+    public function removeSchedule(string $name): bool {}
+
+    /**
+     * Returns the schedules of one queue or of all queues. every is in seconds. held says why a run that
+     * is due has not been pushed.
+     *
+     * @return array
+     * @phpstan-return list<array{name: string, queue: string, job: string, cron: ?string, timezone: ?string, every: ?float, missed: 'once'|'skip'|'all', overlap: 'allow'|'skip', declared: bool, paused: bool, held: 'queue_paused'|'queue_full'|'not_declared'|'unknown_timezone'|null, nextRunAt: ?\DateTimeImmutable, lastRunAt: ?\DateTimeImmutable}>
+     */
+    public function schedules(?string $queue = null): array {}
+
+    /**
+     * Returns the times of a schedule's next runs in UTC, or [] if it is paused.
+     *
+     * @param int $count 1 to 1000
+     * @return array
+     * @phpstan-return list<\DateTimeImmutable>
+     * @throws NotFound there is no such schedule
+     */
+    public function nextRuns(string $name, int $count = 5): array {}
+
+    /**
+     * Returns the times, in UTC, at which a schedule with these options would run. It needs no store.
+     *
+     * @param int $count 1 to 1000
+     * @param \DateTimeInterface|null $after the runs come after this time; defaults to now
+     * @return array
+     * @phpstan-return list<\DateTimeImmutable>
+     */
+    public static function previewSchedule(?string $cron = null, int|float|null $every = null, ?string $timezone = null, int $count = 5, ?\DateTimeInterface $after = null): array {}
+
+    /**
      * Stops workers from reserving jobs of the queue. Jobs can still be pushed.
      *
      * @param string|null $queue null sets a global pause, independent of per-queue pauses
@@ -1029,11 +1132,17 @@ final class Worker
     public function handle(string $name, callable|string $handler, int $version = 1, ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, ?string $maps = null, int|float|null $jitter = null, ?callable $failed = null): static {}
 
     /**
-     * Registers job classes that have the #[AsJob] attribute.
+     * Registers job classes that have the #[AsJob] attribute, and the schedules that they declare.
      *
      * @phpstan-param class-string ...$classes
      */
     public function register(string ...$classes): static {}
+
+    /**
+     * Stores the schedules of the registered classes now. run() and runNext() do this by themselves,
+     * but a test must call it before it advances the store's clock.
+     */
+    public function storeSchedules(): void {}
 
     /**
      * Sets the resolver, which supplies instances of handler classes and handlers for unregistered

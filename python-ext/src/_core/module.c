@@ -2,6 +2,7 @@
  *
  * Defines the extension module jobqueue._core: its state, imports, functions and constants.
  */
+#include "classes/schedules.h"
 #include "classes/worker.h"
 #include "codec/codec.h"
 
@@ -156,6 +157,7 @@ static PyMethodDef functions[] = {
      "drivers()\n--\n\nReturns the names of the built-in drivers."},
     {"suggest_event", suggest_event, METH_O, NULL},
     {"outcome_name", outcome_name, METH_O, NULL},
+    {"preview_schedule", core_preview_schedule, METH_VARARGS, NULL},
     {"validate_task", core_validate_task, METH_VARARGS, NULL},
     {"interrupt", core_interrupt, METH_VARARGS, NULL},
     {"interrupt_handler", core_interrupt_handler, METH_NOARGS, NULL},

@@ -8,7 +8,7 @@ import os
 import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from typing import Any, Concatenate, ParamSpec, TypeVar, Union
 
 from . import _core
@@ -265,6 +265,44 @@ class Queue(_core.Queue):
             deliver(sent)
         return results
 
+    # ---- schedules ---------------------------------------------------------------------------
+
+    def schedule(self, name: str, job: str | Message, payload: Any = None, **options: Any) -> bool:
+        """Creates or updates a schedule: schedule("nightly", "report.make", cron="30 2 * * *").
+
+        The workers of the job's queue push the job once for each run. `name` is unique in the
+        store. `job` is a job name, or task.message(...) without a separate payload.
+
+        The options are either cron or every (seconds or a timedelta), timezone, missed ("once",
+        "skip" or "all"), overlap ("allow" or "skip"), and push options such as queue, group and
+        context. An invalid expression or unknown time zone raises ValueError.
+
+        An existing schedule stays paused if it was, and keeps its next run unless cron, every or
+        timezone has changed. Returns False if it already had this definition.
+        """
+        parts: tuple[Any, ...] = job if isinstance(job, tuple) else (job, payload)
+        if not 1 <= len(parts) <= 3 or (parts is job and payload is not None):
+            raise TypeError("schedule(): expected a job name and a payload, or task.message(...)")
+        job_name, payload, push_options = parts + (None, {})[len(parts) - 1 :]
+        if "context" in options:
+            push_options = {**push_options, "context": options.pop("context")}
+        return self._schedule(name, (job_name, payload, push_options), options)
+
+    @staticmethod
+    def preview_schedule(
+        cron: str | None = None,
+        every: Seconds | None = None,
+        timezone: str | None = None,
+        count: int = 5,
+        after: datetime | None = None,
+    ) -> list[datetime]:
+        """Returns the next `count` times (1 to 1000, in UTC) at which such a schedule would run.
+
+        `after` defaults to now. This needs no store.
+        """
+        options = {"cron": cron, "every": every, "timezone": timezone}
+        return _core.preview_schedule(options, datetime.now(UTC) if after is None else after, count)
+
     # ---- asyncio -----------------------------------------------------------------------------
 
     def _thread(self, purpose: str) -> CallThread:
@@ -299,6 +337,13 @@ class Queue(_core.Queue):
     arestart_workers = _async_variant(_core.Queue.restart_workers)
     acancel = _async_variant(_core.Queue.cancel)
     aclear = _async_variant(_core.Queue.clear)
+    aschedule = _async_variant(schedule)
+    apause_schedule = _async_variant(_core.Queue.pause_schedule)
+    aresume_schedule = _async_variant(_core.Queue.resume_schedule)
+    arun_schedule = _async_variant(_core.Queue.run_schedule)
+    aremove_schedule = _async_variant(_core.Queue.remove_schedule)
+    aschedules = _async_variant(_core.Queue.schedules)
+    anext_runs = _async_variant(_core.Queue.next_runs)
     aworkers = _async_variant(_core.Queue.workers)
     adoctor = _async_variant(_core.Queue.doctor)
     amigrate = _async_variant(_core.Queue.migrate)

@@ -7,6 +7,7 @@ import functools
 import inspect
 import typing
 from collections.abc import Callable
+from datetime import UTC, datetime
 from inspect import Parameter
 from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, overload
 
@@ -34,6 +35,7 @@ _PUSH_OPTIONS = (
     "on_duplicate",
     "max_wait",
 )
+_SCHEDULE_OPTIONS = ("cron", "every", "timezone", "missed", "overlap")
 _default: Queue | Callable[[], Queue] | None = None
 
 
@@ -119,6 +121,9 @@ class Task(Generic[P, R]):
         self._paramstyle: str | None = None
         options = dict(options or {})
         self.group: str | None = options.pop("group", None)
+        self.schedule_options = {
+            key: value for key in _SCHEDULE_OPTIONS if (value := options.pop(key, None)) is not None
+        }
         self.push_options = {
             key: options[key] for key in _PUSH_OPTIONS if options.get(key) is not None
         }
@@ -130,6 +135,8 @@ class Task(Generic[P, R]):
             handler_options,
         )
         self._read_signature()
+        if self.schedule_options:
+            self._check_schedule()
         functools.update_wrapper(self, function)
 
     def _read_signature(self) -> None:
@@ -155,6 +162,14 @@ class Task(Generic[P, R]):
         for option, name in (("unique", self.unique), ("group", self.group)):
             if name is not None and not self._accepts_any_name and name not in self._names:
                 raise ValueError(f'{option}: the task "{self.name}" has no parameter "{name}"')
+
+    def _check_schedule(self) -> None:
+        _core.preview_schedule(self.schedule_options, datetime.now(UTC), 1)  # validates them
+        if self._required or self.unique is not None or self.group is not None:
+            raise ValueError(
+                f'a declared schedule passes no arguments, so the task "{self.name}" cannot have '
+                "required parameters, unique or group; use Queue.schedule() instead"
+            )
 
     def __call__(self, *args: Any, **kwargs: Any) -> R:
         return self.function(*args, **kwargs)
@@ -287,6 +302,10 @@ def task(name: str, *, version: int = 1, unique: str | None = None, **options: A
     job is pushed: queue, delay, priority, expires, on_expire, retry_until, track, version, unique,
     group, unique_scope, on_duplicate and max_wait. Handler options, such as tries, timeout and
     backoff, are read when it runs.
+
+    `cron` or `every` declares a schedule with the task's name; `timezone`, `missed` and `overlap`
+    are as in Queue.schedule(). A worker that has registered the task stores the schedule when it
+    starts. The schedule pushes jobs only while such a worker is running.
 
     If the function's first parameter is annotated as Job, it receives the running job. The other
     arguments form the payload. An invalid name or option raises ValueError or TypeError when the

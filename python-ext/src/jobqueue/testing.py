@@ -118,8 +118,10 @@ class JobTester:
     def advance(self, seconds: Seconds) -> None:
         """Moves the store's clock forward, so that delays, backoffs and deadlines elapse.
 
-        This runs no jobs, and does not affect time.time(), datetime.now() or handler timeouts.
+        Schedules come due too, including those of the registered tasks. This runs no jobs, and
+        does not affect time.time(), datetime.now() or handler timeouts.
         """
+        self.worker.store_schedules()
         self.queue._advance_time(seconds)
 
     def run_pending(self, *, raise_errors: bool = True) -> int:

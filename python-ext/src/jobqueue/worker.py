@@ -96,10 +96,21 @@ class Worker:
         failed, concurrent, options = split_options(name, function, options)
         self._core.handle(name, version, options)
         self._handlers.append(_Handler(name, call, failed, concurrent, is_async(function)))
+        if isinstance(handler, Task):
+            self._declare_schedule(handler, name, version)
         return self
 
+    def _declare_schedule(self, task: Task[..., Any], name: str, version: int) -> None:
+        if task.schedule_options:
+            job = (name, {}, {**task.push_options, "version": version})
+            self._core.schedule(job, task.schedule_options)
+
+    def store_schedules(self) -> None:
+        """Stores the schedules of the registered tasks now. run() does this by itself."""
+        self._core.store_schedules()
+
     def register(self, *tasks: Task[..., Any]) -> Worker:
-        """Registers functions decorated with @task."""
+        """Registers functions decorated with @task, and the schedules that they declare."""
         for task in tasks:
             if not isinstance(task, Task):
                 raise TypeError("register(): expected a @task; use handle() for a plain function")

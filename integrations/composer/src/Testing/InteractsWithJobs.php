@@ -72,9 +72,10 @@ trait InteractsWithJobs
         return $attempts;
     }
 
-    /** Moves the queue's clock forward, so that delays and backoffs elapse. PHP's own clock is not affected. */
+    /** Moves the queue's clock forward, so that delays and backoffs elapse and schedules come due. PHP's own clock is not affected. */
     protected function advanceTime(int|float $seconds): void
     {
+        $this->jobWorker()->storeSchedules();
         $this->jobQueue()->advanceTime($seconds);
     }
 

@@ -8,6 +8,7 @@
  */
 #include "classes/queue.h"
 #include "classes/queue_doc.h"
+#include "classes/schedules.h"
 
 /* ---- locking --------------------------------------------------------------------------------- */
 
@@ -311,6 +312,13 @@ static PyMethodDef methods[] = {
     {"restart_workers", METHOD(core_queue_restart_workers), METH_NOARGS, DOC_RESTART_WORKERS},
     {"cancel", METHOD(core_queue_cancel), KEYWORDS, DOC_CANCEL},
     {"clear", METHOD(core_queue_clear), KEYWORDS, DOC_CLEAR},
+    {"_schedule", METHOD(core_queue_schedule), METH_VARARGS, NULL},
+    {"pause_schedule", METHOD(core_queue_pause_schedule), KEYWORDS, DOC_PAUSE_SCHEDULE},
+    {"resume_schedule", METHOD(core_queue_resume_schedule), KEYWORDS, DOC_RESUME_SCHEDULE},
+    {"run_schedule", METHOD(core_queue_run_schedule), KEYWORDS, DOC_RUN_SCHEDULE},
+    {"remove_schedule", METHOD(core_queue_remove_schedule), KEYWORDS, DOC_REMOVE_SCHEDULE},
+    {"schedules", METHOD(core_queue_schedules), KEYWORDS, DOC_SCHEDULES},
+    {"next_runs", METHOD(core_queue_next_runs), KEYWORDS, DOC_NEXT_RUNS},
     {"_generation", METHOD(core_queue_generation), METH_NOARGS, NULL},
     {"workers", METHOD(core_queue_workers), METH_NOARGS, DOC_WORKERS},
     {"doctor", METHOD(core_queue_doctor), KEYWORDS, DOC_DOCTOR},

@@ -143,6 +143,31 @@
     "A waiting job becomes dead with the reason 'cancelled'. For a running job,\n"          \
     "Job.is_cancelled() starts to return True; hard=True also interrupts it, in the same\n" \
     "way as a timeout."
+#define DOC_PAUSE_SCHEDULE                                                                     \
+    "pause_schedule($self, /, name)\n--\n\n"                                                   \
+    "Stops a schedule from pushing jobs. The runs that fall into the pause are not made up.\n" \
+    "Raises NotFound if there is no such schedule."
+#define DOC_RESUME_SCHEDULE                   \
+    "resume_schedule($self, /, name)\n--\n\n" \
+    "Makes a paused schedule continue with its next run. Raises NotFound if there is none."
+#define DOC_RUN_SCHEDULE                                                                        \
+    "run_schedule($self, /, name)\n--\n\n"                                                      \
+    "Pushes a schedule's job now, even if the schedule is paused, and returns its id. If\n"     \
+    "overlap='skip' prevents the push, returns the id of the existing job. The next run does\n" \
+    "not change. Raises NotFound or QueueFull."
+#define DOC_REMOVE_SCHEDULE                   \
+    "remove_schedule($self, /, name)\n--\n\n" \
+    "Removes a schedule, but not the jobs that it has pushed. Returns False if there was none."
+#define DOC_SCHEDULES                                                                              \
+    "schedules($self, /, queue=None)\n--\n\n"                                                      \
+    "Returns a dict for each schedule of one queue or of all queues, with the keys name, queue,\n" \
+    "job, cron, timezone, every (seconds), missed, overlap, declared, paused, next_run_at,\n"      \
+    "last_run_at and held. held is None, or why a run that is due has not been pushed:\n"          \
+    "'queue_paused', 'queue_full', 'not_declared' or 'unknown_timezone'."
+#define DOC_NEXT_RUNS                                                                          \
+    "next_runs($self, /, name, count=5)\n--\n\n"                                               \
+    "Returns the times of a schedule's next runs (1 to 1000) in UTC, or [] if it is paused.\n" \
+    "Raises NotFound if there is no such schedule."
 #define DOC_CLEAR \
     "clear($self, /, queue)\n--\n\nDeletes every waiting job of a queue and returns their number."
 #define DOC_WORKERS                                                                               \

@@ -7,6 +7,8 @@
  */
 #include "classes/worker.h"
 
+#include "classes/schedules.h"
+
 /* ---- the object ------------------------------------------------------------------------------ */
 
 /* Creates the library's worker with its own connection to the store, if the driver allows one. */
@@ -277,6 +279,8 @@ static PyObject *worker_fd(core_worker *self, PyObject *Py_UNUSED(args))
 static PyMethodDef methods[] = {
     {"handle", METHOD(worker_handle), METH_VARARGS, NULL},
     {"set_resolved_options", METHOD(worker_set_resolved_options), METH_O, NULL},
+    {"schedule", METHOD(core_worker_schedule), METH_VARARGS, NULL},
+    {"store_schedules", METHOD(core_worker_store_schedules), METH_NOARGS, NULL},
     {"enable_resolver", METHOD(worker_enable_resolver), METH_NOARGS, NULL},
     {"set_generation", METHOD(worker_set_generation), METH_O, NULL},
     {"listen", METHOD(worker_listen), METH_O, NULL},

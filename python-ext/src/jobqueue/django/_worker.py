@@ -62,6 +62,7 @@ class DjangoWorker(Worker):
             if is_async(options.get("failed")):
                 options["failed"] = _with_own_connections(options["failed"])
             self.handle(task.name, handler, task.version, **options)
+            self._declare_schedule(task, task.name, task.version)
         for name, django_task in declared.items():
             runner = _TaskRunner(django_task, backend, self._core.id)
             handler = runner.run
