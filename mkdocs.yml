@@ -63,6 +63,7 @@ nav:
       - Command line: guides/command-line.md
       - Limits and fairness: guides/limits.md
       - Weighted queues and autoscaling: guides/scaling.md
+      - Periodic jobs: guides/schedules.md
       - Forking: guides/forking.md
       - Errors and traces: guides/observability.md
       - Making a job take effect once: guides/exactly-once.md
