@@ -42,6 +42,31 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_push,
     },
     {
+        .name = "flow",
+        .arguments = "chain|batch|graph",
+        .summary = "create a chain, batch or graph of jobs and print its id",
+        .details = "Reads one job per line from standard input, like \"push -\". In a graph, each "
+                   "line also has a \"key\", and may have \"after\", a list of the keys that it "
+                   "waits for. A line whose \"callback\" is then, catch or finally defines that "
+                   "callback, and must precede the other lines.",
+        .scope = JOBQ_SCOPE_FLOW,
+        .min_args = 1,
+        .max_args = 1,
+        .exit_codes = "0 success, 1 a job was rejected",
+        .run = jobq__cmd_flow,
+    },
+    {
+        .name = "flows",
+        .arguments = "[QUEUE]",
+        .summary = "list flows and their progress, newest first",
+        .details = "A flow is listed under the queue of its first job. The commands show, wait, "
+                   "cancel, retry and forget accept the id of a flow.",
+        .options = JOBQ__OPTS_PAGE,
+        .max_args = 1,
+        .if_missing = JOBQ__IF_MISSING_EMPTY,
+        .run = jobq__cmd_flows,
+    },
+    {
         .name = "stats",
         .aliases = {"status"},
         .arguments = "[QUEUE...]",
@@ -65,7 +90,7 @@ static const jobq__command commands[] = {
     {
         .name = "show",
         .arguments = "ID",
-        .summary = "show the details of a job",
+        .summary = "show the details of a job or flow",
         .options = JOBQ__OPTS_RAW,
         .min_args = 1,
         .max_args = 1,
@@ -77,8 +102,9 @@ static const jobq__command commands[] = {
         .name = "wait",
         .arguments = "ID",
         .summary = "wait for a job to finish and print its result as JSON",
-        .details = "The job must have been pushed with --track. With --json, the output is the "
-                   "same as for \"show --json\".",
+        .details =
+            "The job must have been pushed with --track. With --json, the output is the "
+            "same as for \"show --json\". For a flow, the output is always that of \"show\".",
         .options = JOBQ__OPTS_WAIT,
         .min_args = 1,
         .max_args = 1,

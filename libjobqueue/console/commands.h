@@ -65,6 +65,8 @@ int jobq__cmd_stats(jobq__cli *cli);
 int jobq__cmd_jobs(jobq__cli *cli);
 int jobq__cmd_show(jobq__cli *cli);
 int jobq__cmd_wait(jobq__cli *cli);
+int jobq__cmd_flow(jobq__cli *cli);
+int jobq__cmd_flows(jobq__cli *cli);
 int jobq__cmd_capacity(jobq__cli *cli);
 int jobq__cmd_limit(jobq__cli *cli);
 int jobq__cmd_limits(jobq__cli *cli);

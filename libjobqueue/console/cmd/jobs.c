@@ -5,6 +5,7 @@
  */
 #include <string.h>
 
+#include "console/cmd/flows.h"
 #include "console/format/job.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
@@ -176,6 +177,8 @@ int jobq__cmd_show(jobq__cli *cli)
 
     if (code)
         return code;
+    if (jobq_id_is_flow(id, strlen(id)))
+        return jobq__flow_show(cli, id);
     if (jobq_queue_find(cli->queue, id, strlen(id), &info) < 0)
         return jobq__cli_fail(cli);
     if (cli->parsed.raw && cli->parsed.json) {

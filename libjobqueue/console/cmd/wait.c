@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "console/cmd/flows.h"
 #include "console/commands.h"
 #include "console/format/job.h"
 #include "console/format/print.h"
@@ -39,14 +40,15 @@ static int report_dead(jobq__cli *cli, const jobq_info *info)
 int jobq__cmd_wait(jobq__cli *cli)
 {
     const char *id = cli->parsed.args.items[0];
-    const int64_t timeout_ms = cli->parsed.wait_ms;
+    const int64_t timeout_ms = cli->parsed.wait_ms < 0 ? FOREVER_MS : cli->parsed.wait_ms;
     jobq_info *info = NULL;
     int rc, code = jobq__cli_open(cli);
 
     if (code)
         return code;
-    rc = jobq_queue_wait(cli->queue, id, strlen(id), timeout_ms < 0 ? FOREVER_MS : timeout_ms,
-                         &info);
+    if (jobq_id_is_flow(id, strlen(id)))
+        return jobq__flow_wait(cli, id, timeout_ms);
+    rc = jobq_queue_wait(cli->queue, id, strlen(id), timeout_ms, &info);
     if (rc < 0 && !info)
         return jobq__cli_fail(cli);
     if (rc < 0)

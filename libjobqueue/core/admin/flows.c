@@ -209,7 +209,8 @@ int jobq_queue_flows(jobq_queue *queue, const char *name, const char *after, siz
     if (!queue || !list_out)
         return jobq__error_set(JOBQ_EINVAL, "queue and list_out must not be NULL");
     if (limit < 1 || limit > MAX_LIST)
-        return jobq__error_invalid("limit", "limit must be 1 to %d, got %zu", MAX_LIST, limit);
+        return jobq__error_invalid("limit", "limit must be 1 to %d, got %td", MAX_LIST,
+                                   (ptrdiff_t)limit);
     if (after && !jobq_id_is_flow(after, strlen(after)))
         return jobq__error_invalid("after", "after must be the id of a flow, got \"%.128s\"",
                                    after);

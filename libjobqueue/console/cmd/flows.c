@@ -1,0 +1,241 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Creates, lists and shows flows: chains, batches and graphs of jobs, which are called members. A
+ * table title that starts with '>' is aligned to the right.
+ */
+#include "console/cmd/flows.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include "console/cmd/ndjson.h"
+#include "console/commands.h"
+#include "console/format/json.h"
+#include "console/format/print.h"
+#include "console/format/table.h"
+#include "util/error.h"
+
+/* ---- flow ------------------------------------------------------------------------------------ */
+
+typedef struct {
+    jobq_flow *flow;
+    jobq_message *message;
+    jobq__buf line;
+    jobq__flow_fields fields;
+} flow_input;
+
+static int add_callback(flow_input *in)
+{
+    static const char *const names[JOBQ_FLOW_CALLBACKS] = {"then", "catch", "finally"};
+
+    for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++) {
+        jobq_message *m;
+
+        if (strcmp(names[which], in->fields.callback) != 0)
+            continue;
+        if (!(m = jobq_flow_callback(in->flow, (jobq_flow_callback_kind)which)))
+            return jobq__error_code();
+        jobq_message_reset(m);
+        return jobq__ndjson_parse_member(in->line.p, in->line.n, m, &in->fields);
+    }
+    return jobq__error_set(JOBQ_EINVAL,
+                           "\"callback\" must be then, catch or finally, got \"%.64s\"",
+                           in->fields.callback);
+}
+
+static int add_line(flow_input *in)
+{
+    const jobq__flow_fields *fields = &in->fields;
+    int rc;
+
+    if (in->line.failed)
+        return jobq__error_nomem();
+    if (strspn(jobq__buf_text(&in->line), " \t\r") == in->line.n)
+        return 0;
+    jobq_message_reset(in->message);
+    if ((rc = jobq__ndjson_parse_member(in->line.p, in->line.n, in->message, &in->fields)) < 0)
+        return rc;
+    if (fields->callback)
+        return add_callback(in);
+    return jobq_flow_add(in->flow, in->message, fields->key, fields->after, fields->after_count);
+}
+
+/* Returns 0, or prints an error and returns the exit code. */
+static int read_members(jobq__cli *cli, flow_input *in)
+{
+    int c = 0;
+
+    for (int64_t line_number = 1; c != EOF; line_number++) {
+        jobq__buf_reset(&in->line);
+        while ((c = getchar()) != EOF && c != '\n')
+            jobq__buf_addc(&in->line, (char)c);
+        if (ferror(stdin)) {
+            jobq__cli_error(cli, "could not read standard input: %s", strerror(errno));
+            return JOBQ__EXIT_FAILED;
+        }
+        if (add_line(in) < 0) {
+            jobq__cli_error(cli, "line %" PRId64 ": %s", line_number,
+                            jobq_error_message(jobq_error_last()));
+            return jobq__cli_exit_code(jobq_error_last());
+        }
+    }
+    return 0;
+}
+
+static void print_id(const jobq__cli *cli, const char *id)
+{
+    if (jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
+        jobq__json_string(&j, "id", id);
+        jobq__json_close(&j, '}');
+    } else if (jobq__cli_prints_text(cli)) {
+        puts(id);
+    }
+}
+
+int jobq__cmd_flow(jobq__cli *cli)
+{
+    const char *kind_name = cli->parsed.args.items[0];
+    int code, kind = JOBQ_FLOW_CHAIN;
+    flow_input in = {0};
+
+    while (kind <= JOBQ_FLOW_GRAPH && strcmp(jobq_flow_kind_name(kind), kind_name) != 0)
+        kind++;
+    if (kind > JOBQ_FLOW_GRAPH)
+        return jobq__cli_usage(cli, "the kind of flow must be chain, batch or graph, got \"%s\"",
+                               jobq__cli_sanitize(cli, kind_name));
+    if ((code = jobq__cli_open(cli)) != 0)
+        return code;
+    if (!(in.message = jobq_message_new()) ||
+        jobq_flow_new(cli->queue, kind, cli->conf, &in.flow) < 0)
+        code = jobq__cli_fail(cli);
+    code = code ? code : read_members(cli, &in);
+    if (code == 0 && jobq_flow_commit(in.flow) < 0)
+        code = jobq__cli_fail(cli);
+    if (code == 0)
+        print_id(cli, jobq_flow_id(in.flow));
+    jobq_flow_free(in.flow);
+    jobq_message_free(in.message);
+    jobq__buf_free(&in.line);
+    jobq__arena_free(&in.fields.arena);
+    return code;
+}
+
+/* ---- flows ----------------------------------------------------------------------------------- */
+
+static void print_table(jobq__cli *cli, const jobq_flow_status *list, size_t count)
+{
+    jobq__table t;
+
+    jobq__table_begin(&t, cli, "ID", "KIND", "STATE", ">PENDING", ">DONE", ">FAILED", ">SKIPPED",
+                      "CREATED", "QUEUE", "NAME", (char *)NULL);
+    for (const jobq_flow_status *s = list; s < list + count; s++) {
+        jobq__table_add(&t, jobq__cli_sanitize(cli, s->id));
+        jobq__table_add(&t, jobq_flow_kind_name(s->kind));
+        jobq__table_add(&t, jobq_flow_state_name(s->state));
+        jobq__table_add_int(&t, s->pending);
+        jobq__table_add_int(&t, s->done);
+        jobq__table_add_int(&t, s->failed);
+        jobq__table_add_int(&t, s->skipped);
+        jobq__table_add(&t, jobq__cli_time(cli, s->created_at_ms));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, s->queue));
+        jobq__table_add(&t, jobq__cli_sanitize(cli, s->name));
+    }
+    jobq__table_end(&t);
+}
+
+static void print_list_json(const jobq_flow_status *list, size_t count, const char *next)
+{
+    jobq__json j = jobq__json_begin(stdout);
+
+    jobq__json_open(&j, "flows", '[');
+    for (size_t i = 0; i < count; i++) {
+        jobq__json_open(&j, NULL, '{');
+        jobq_flow_fields(&list[i], JOBQ__JSON_FIELDS(&j));
+        jobq__json_close(&j, '}');
+    }
+    jobq__json_close(&j, ']');
+    jobq__json_string(&j, "next", next);
+    jobq__json_close(&j, '}');
+}
+
+int jobq__cmd_flows(jobq__cli *cli)
+{
+    const jobq__cli_args *parsed = &cli->parsed;
+    const size_t limit = (size_t)parsed->limit;
+    jobq_flow_status *list = jobq__arena_alloc(&cli->arena, limit * sizeof(*list));
+    const char *next;
+    int count;
+    const int code = jobq__cli_open(cli);
+
+    if (code || !list)
+        return code ? code : jobq__cli_out_of_memory(cli);
+    count = jobq_queue_flows(cli->queue, parsed->args.count ? parsed->args.items[0] : NULL,
+                             parsed->after, limit, list);
+    if (count < 0)
+        return jobq__cli_fail(cli);
+    next = (size_t)count == limit ? list[count - 1].id : NULL;
+    if (jobq__cli_prints_json(cli))
+        print_list_json(list, (size_t)count, next);
+    if (!jobq__cli_prints_text(cli))
+        return JOBQ__EXIT_OK;
+    if (count > 0)
+        print_table(cli, list, (size_t)count);
+    else
+        jobq__cli_notice(cli, "no flows");
+    if (next)
+        jobq__cli_notice(cli, "for the next page, use --after=%s", next);
+    return JOBQ__EXIT_OK;
+}
+
+/* ---- show, wait ------------------------------------------------------------------------------ */
+
+static void print_status(jobq__cli *cli, const jobq_flow_status *s)
+{
+    if (jobq__cli_prints_json(cli)) {
+        jobq__json j = jobq__json_begin(stdout);
+
+        jobq_flow_fields(s, JOBQ__JSON_FIELDS(&j));
+        jobq__json_close(&j, '}');
+    }
+    if (!jobq__cli_prints_text(cli))
+        return;
+    printf("%-10s %s\n", "id", jobq__cli_sanitize(cli, s->id));
+    printf("%-10s %s\n", "kind", jobq_flow_kind_name(s->kind));
+    printf("%-10s %s\n", "name", jobq__cli_sanitize(cli, s->name));
+    printf("%-10s %s\n", "queue", jobq__cli_sanitize(cli, s->queue));
+    printf("%-10s %s\n", "state", jobq_flow_state_name(s->state));
+    printf("%-10s %" PRId64 " (%" PRId64 " pending, %" PRId64 " done, %" PRId64 " failed, %" PRId64
+           " skipped)\n",
+           "members", s->total, s->pending, s->done, s->failed, s->skipped);
+    if (s->dead > 0)
+        printf("%-10s %" PRId64 "\n", "dead jobs", s->dead);
+    printf("%-10s %s\n", "created", jobq__cli_time(cli, s->created_at_ms));
+    if (s->finished_at_ms > 0)
+        printf("%-10s %s\n", "finished", jobq__cli_time(cli, s->finished_at_ms));
+}
+
+int jobq__flow_show(jobq__cli *cli, const char *id)
+{
+    jobq_flow_status status;
+
+    if (cli->parsed.raw)
+        return jobq__cli_usage(cli, "--raw needs the id of a job, not that of a flow");
+    if (jobq_queue_find_flow(cli->queue, id, strlen(id), &status) < 0)
+        return jobq__cli_fail(cli);
+    print_status(cli, &status);
+    return JOBQ__EXIT_OK;
+}
+
+int jobq__flow_wait(jobq__cli *cli, const char *id, int64_t timeout_ms)
+{
+    jobq_flow_status status;
+    const int rc = jobq_queue_wait_flow(cli->queue, id, strlen(id), timeout_ms, &status);
+    const int code = rc < 0 ? jobq__cli_fail(cli) : JOBQ__EXIT_OK;
+
+    if (rc == 0 || rc == JOBQ_EDEAD)
+        print_status(cli, &status);
+    return code;
+}

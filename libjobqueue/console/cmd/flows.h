@@ -1,0 +1,16 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * What the commands "show" and "wait" do if they are given the id of a flow.
+ */
+#ifndef JOBQ_CONSOLE_CMD_FLOWS_H
+#define JOBQ_CONSOLE_CMD_FLOWS_H
+
+#include <jobqueue/flow.h>
+
+#include "console/cli.h"
+
+/* The store must be open. Both return the exit code. */
+int jobq__flow_show(jobq__cli *cli, const char *id);
+int jobq__flow_wait(jobq__cli *cli, const char *id, int64_t timeout_ms);
+
+#endif

@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: MIT
+#
+# The commands flow and flows, and flow ids in other commands (rules V1, V2, V5, V6).
+# The first argument of run_jobqueue is the expected exit status (see helpers.bash).
+# Rule numbers refer to doc/reference/behaviour.md.
+
+load helpers
+
+# create KIND LINE...: creates a flow and sets $id
+create() {
+    local kind=$1
+    shift
+    id=$(printf '%s\n' "$@" | "$JOBQUEUE_BIN" flow "$kind")
+}
+
+@test "a graph fails, is retried by its id and finishes" {
+    create graph '{"callback": "then", "name": "end"}' '' \
+        '{"key": "b", "name": "second", "after": ["a"]}' '{"key": "a", "name": "first", "tries": 1}'
+    run_jobqueue 1 wait "$id" --timeout=0
+    run_jobqueue 0 work --exec=false --stop-when-empty
+    run_jobqueue 0 show "$id"
+    assert_stdout_contains 'state      failed' '2 (0 pending, 0 done, 1 failed, 1 skipped)'
+    run_jobqueue 1 wait "$id"
+    run_jobqueue 0 retry "$id"
+    assert_stdout '1 retried'
+    run_jobqueue 0 work --exec=true --stop-when-empty
+    assert_stdout_contains first second end
+    run_jobqueue 0 wait "$id" --json
+    assert_stdout_contains '"kind":"graph","name":"second","queue":"default","state":"done"'
+}
+
+@test "flows lists pages, and cancel takes a flow id" {
+    create chain '{"name": "old"}'
+    create batch '{"name": "new", "queue": "mail"}'
+    run_jobqueue 0 cancel "$id"
+    run_jobqueue 0 flows --limit=1
+    assert_stdout_contains "$id" batch cancelled mail
+    run_jobqueue 0 flows --after="$id" --json
+    assert_stdout_contains '"name":"old"' '"next":null'
+    run_jobqueue 0 flows other --json
+    assert_stdout '{"flows":[],"next":null}'
+}
+
+@test "flow rejects invalid input and stores nothing" {
+    assert_error 2 'must be chain, batch or graph' flow tree </dev/null
+    assert_error 2 'cycle: "a" after "a"' flow graph <<<'{"key": "a", "name": "x", "after": ["a"]}'
+    assert_error 2 'line 2: the members of a chain' flow chain <<<$'{"name": "x"}\n{"name": "x", "key": "k"}'
+    assert_error 2 'precede the members' flow batch <<<$'{"name": "x"}\n{"name": "x", "callback": "then"}'
+    assert_error 2 '"after" must be a list' flow graph <<<'{"key": "a", "name": "x", "after": "b"}'
+    run_jobqueue 0 flows --json
+    assert_stdout '{"flows":[],"next":null}'
+}
