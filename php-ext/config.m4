@@ -87,6 +87,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     classes/queue_dead.c classes/queue_health.c classes/queue_push.c classes/queue_push_many.c \
     classes/queue_limits.c \
     classes/queue_schedules.c \
+    classes/flow_info.c classes/queue_flows.c \
     classes/state.c classes/stats.c classes/value_types.c classes/worker.c \
     codec/fields.c codec/result.c codec/statement.c codec/value_read.c codec/value_write.c \
     worker/attempt.c worker/callback.c worker/cwd.c worker/events.c worker/failure_hook.c \

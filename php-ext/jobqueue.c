@@ -66,6 +66,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_job();
     php_jobq_register_job_info();
     php_jobq_register_stats();
+    php_jobq_register_flow_info();
     php_jobq_register_event();
     php_jobq_register_queue();
     php_jobq_register_next();

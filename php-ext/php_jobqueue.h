@@ -72,6 +72,7 @@ void php_jobq_register_next(void);
 void php_jobq_register_job(void);
 void php_jobq_register_job_info(void);
 void php_jobq_register_stats(void);
+void php_jobq_register_flow_info(void);
 void php_jobq_register_event(void);
 void php_jobq_register_console(void);
 void php_jobq_register_value_types(void);
@@ -257,6 +258,8 @@ void php_jobq_names_free(php_jobq_names *names);
 
 /* Fills a message from a name and payload, or from a job object. */
 zend_result php_jobq_message_fill(jobq_message *m, zval *job, zval *payload);
+/* Fills a message from an item like those of pushMany() (classes/queue_push_many.c). */
+zend_result php_jobq_message_fill_item(php_jobq_queue *queue, jobq_message *m, zval *item);
 /* Sets a named push option, including context and guard. Call php_jobq_extras_begin() first. */
 zend_result php_jobq_message_option(php_jobq_queue *queue, jobq_message *m, zend_string *name,
                                     zval *value);
@@ -264,6 +267,15 @@ zend_result php_jobq_message_option(php_jobq_queue *queue, jobq_message *m, zend
 zend_result php_jobq_extras_begin(php_jobq_queue *queue);
 zend_result php_jobq_extras_end(php_jobq_queue *queue, jobq_message *m);
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *job);
+
+/* ---- classes/queue_flows.c, flow_info.c ------------------------------------------------------ */
+
+void php_jobq_flow_info_make(zval *out, const jobq_flow_status *status);
+/* Converts a string or int to the key of a flow's member, which the caller must release. */
+zend_result php_jobq_member_key(zval *value, const char *argument, zend_string **key_out);
+/* Decodes the result, or throws the library's error if `rc` is negative. */
+void php_jobq_return_flow_result(int rc, const jobq_flow_result *result, zval *return_value);
+void php_jobq_add_members(php_jobq_queue *queue, php_jobq_job *job, HashTable *items);
 
 /* ---- classes/as_job.c, as_job_flatten.c, as_job_build.c -------------------------------------- */
 

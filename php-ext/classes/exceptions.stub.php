@@ -56,7 +56,10 @@ final class GuardFailed extends QueueException
 {
 }
 
-/** The job that Queue::wait() waited for is dead: it failed permanently or was cancelled. */
+/**
+ * The job that Queue::wait() waited for is dead: it failed permanently or was cancelled. For a flow, $reason is its state and
+ * $info is null.
+ */
 final class JobDead extends QueueException
 {
     public string $id = "";

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 15f4a11bb2fb3a3c887ec0face200ba5ca25030e */
+ * Stub hash: c7740cf2c6ade0f81c5fbecc1ccfb8afe6ee3b88 */
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_QueueException_isRetryable, 0, 0, _IS_BOOL, 0)
 ZEND_END_ARG_INFO()

@@ -27,7 +27,8 @@ enum {
     P_FENCE,
     P_PAYLOAD,
     P_CONTEXT,
-    P_ENQUEUED_AT
+    P_ENQUEUED_AT,
+    P_FLOW_ID
 };
 static const jobq_job_number integer_fields[] = {
     JOBQ_JOB_VERSION,  JOBQ_JOB_ATTEMPT,    JOBQ_JOB_FAILURES, JOBQ_JOB_CRASHES,
@@ -88,6 +89,11 @@ static void init_strings(zend_object *object, const jobq_job *job)
     string = jobq_job_queue(job, &n);
     ZVAL_STRINGL(&value, string, n);
     php_jobq_init_property(object, P_QUEUE, &value);
+    ZVAL_NULL(&value);
+    if ((string = jobq_job_flow_id(job))) {
+        ZVAL_STRING(&value, string);
+    }
+    php_jobq_init_property(object, P_FLOW_ID, &value);
 }
 
 static bool context_pair(const void *job, size_t i, php_jobq_pair *pair)
@@ -454,6 +460,44 @@ ZEND_METHOD(JobQueue_Job, doneStatement)
         RETURN_THROWS();
     }
     php_jobq_statement_make(return_value, statement);
+}
+
+/* ---- flows ----------------------------------------------------------------------------------- */
+
+ZEND_METHOD(JobQueue_Job, resultOf)
+{
+    zval *key_value = NULL;
+    zend_string *key = NULL;
+    jobq_flow_result result;
+    ZEND_PARSE_PARAMETERS_START(0, 1)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_ZVAL_OR_NULL(key_value)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_active(ZEND_THIS, "resultOf");
+    if (!job || (key_value && php_jobq_member_key(key_value, "key", &key) == FAILURE)) {
+        RETURN_THROWS();
+    }
+    int rc = jobq_job_result_of(job->job, key ? ZSTR_VAL(key) : NULL, &result);
+    php_jobq_return_flow_result(rc, &result, return_value);
+    zend_tmp_string_release(key);
+}
+
+ZEND_METHOD(JobQueue_Job, addMembers)
+{
+    HashTable *items;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_ARRAY_HT(items)
+    ZEND_PARSE_PARAMETERS_END();
+    php_jobq_job *job = require_active(ZEND_THIS, "addMembers");
+    if (!job) {
+        RETURN_THROWS();
+    }
+    if (job->kind != PHP_JOBQ_RESERVED && !JQG(attempt)) {
+        php_jobq_throw_logic("addMembers() cannot be called after the handler has ended");
+        RETURN_THROWS();
+    }
+    zval *queue = job->kind == PHP_JOBQ_RESERVED ? &job->queue : &JQG(attempt)->worker->queue;
+    php_jobq_add_members(php_jobq_queue_from(Z_OBJ_P(queue)), job, items);
 }
 
 void php_jobq_register_job(void)

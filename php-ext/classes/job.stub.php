@@ -52,6 +52,8 @@ final class Job
     public readonly array $context;
     /** When the job was first pushed, by the store's clock. */
     public readonly \DateTimeImmutable $enqueuedAt;
+    /** The id of the flow of which the job is a member or callback, or null. */
+    public readonly ?string $flowId;
 
     private function __construct() {}
 
@@ -128,6 +130,25 @@ final class Job
     public function progress(int|float $percent, ?string $note = null): void {}
 
     /**
+     * Returns the result of another member of this job's flow. Each call reads from the store.
+     *
+     * @param string|int|null $key the member's key in flow(), or its position in chain() or batch(). In a chain, null means the
+     *     previous member, or the last member if this job is a callback.
+     * @throws NotFound the member does not exist or is not done
+     * @throws PayloadException the result could not be stored
+     */
+    public function resultOf(string|int|null $key = null): mixed {}
+
+    /**
+     * Adds independent members to this job's flow, which does not finish before they do. Their default queue is this job's queue.
+     * As with push(), a job that is attempted again adds them again.
+     *
+     * @param array $jobs items as in Queue::batch()
+     * @phpstan-param array<array<mixed>|object|string> $jobs
+     */
+    public function addMembers(array $jobs): void {}
+
+    /**
      * Executes a statement in the store, atomically with a check that this attempt still owns the
      * job. Even after its lease has expired, the attempt owns the job until the job has been
      * recovered or has timed out.
@@ -148,7 +169,7 @@ final class Job
      * return from the handler as usual.
      *
      * @param string $placeholders "?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)
-     * @param mixed $result stored if the track or keepDone option is set; the handler's return value is ignored
+     * @param mixed $result stored if the track or keepDone option is set or the job is in a flow; the handler's return value is ignored
      * @throws PayloadException the result cannot be stored
      * @return array
      * @phpstan-return array{string, list<int|float|string|null>}
@@ -158,7 +179,7 @@ final class Job
     /**
      * Completes a job obtained from Queue::reserve().
      *
-     * @param mixed $result stored if the track or keepDone option is set
+     * @param mixed $result stored if the track or keepDone option is set or the job is in a flow
      * @throws LeaseLost
      * @throws PayloadException the result cannot be stored; the job stays reserved
      */

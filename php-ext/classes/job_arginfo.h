@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 772cdbd9562f687fed5a383c26eefe49e3deed82 */
+ * Stub hash: e7782bd0f759b5fed111553c7f73b267fd150f37 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -46,6 +46,14 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_progress, 0, 
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, note, IS_STRING, 1, "null")
 ZEND_END_ARG_INFO()
 
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_resultOf, 0, 0, IS_MIXED, 0)
+	ZEND_ARG_TYPE_MASK(0, key, MAY_BE_STRING|MAY_BE_LONG|MAY_BE_NULL, "null")
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_addMembers, 0, 1, IS_VOID, 0)
+	ZEND_ARG_TYPE_INFO(0, jobs, IS_ARRAY, 0)
+ZEND_END_ARG_INFO()
+
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_executeFenced, 0, 1, IS_MIXED, 0)
 	ZEND_ARG_TYPE_INFO(0, statement, IS_ARRAY, 0)
 ZEND_END_ARG_INFO()
@@ -79,6 +87,8 @@ ZEND_METHOD(JobQueue_Job, age);
 ZEND_METHOD(JobQueue_Job, remaining);
 ZEND_METHOD(JobQueue_Job, fingerprint);
 ZEND_METHOD(JobQueue_Job, progress);
+ZEND_METHOD(JobQueue_Job, resultOf);
+ZEND_METHOD(JobQueue_Job, addMembers);
 ZEND_METHOD(JobQueue_Job, executeFenced);
 ZEND_METHOD(JobQueue_Job, doneStatement);
 ZEND_METHOD(JobQueue_Job, done);
@@ -100,6 +110,8 @@ static const zend_function_entry class_JobQueue_Job_methods[] = {
 	ZEND_ME(JobQueue_Job, remaining, arginfo_class_JobQueue_Job_remaining, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, fingerprint, arginfo_class_JobQueue_Job_fingerprint, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, progress, arginfo_class_JobQueue_Job_progress, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, resultOf, arginfo_class_JobQueue_Job_resultOf, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, addMembers, arginfo_class_JobQueue_Job_addMembers, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, executeFenced, arginfo_class_JobQueue_Job_executeFenced, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, doneStatement, arginfo_class_JobQueue_Job_doneStatement, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, done, arginfo_class_JobQueue_Job_done, ZEND_ACC_PUBLIC)
@@ -199,6 +211,12 @@ static zend_class_entry *register_class_JobQueue_Job(void)
 	zend_string *property_enqueuedAt_name = zend_string_init("enqueuedAt", sizeof("enqueuedAt") - 1, 1);
 	zend_declare_typed_property(class_entry, property_enqueuedAt_name, &property_enqueuedAt_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_CLASS(property_enqueuedAt_class_DateTimeImmutable, 0, 0));
 	zend_string_release(property_enqueuedAt_name);
+
+	zval property_flowId_default_value;
+	ZVAL_UNDEF(&property_flowId_default_value);
+	zend_string *property_flowId_name = zend_string_init("flowId", sizeof("flowId") - 1, 1);
+	zend_declare_typed_property(class_entry, property_flowId_name, &property_flowId_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_flowId_name);
 
 	return class_entry;
 }

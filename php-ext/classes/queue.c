@@ -296,7 +296,8 @@ static void run_interrupts(zend_execute_data *execute_data)
 /* Waits for at most a second at a time. A signal that arrives just before a wait starts does not
  * interrupt that wait, so its PHP handler would otherwise be delayed until the timeout. */
 static int wait_for(php_jobq_queue *queue, zend_string *id, int64_t timeout_ms,
-                    zend_execute_data *execute_data, jobq_info **info_out)
+                    zend_execute_data *execute_data, jobq_info **info_out,
+                    jobq_flow_status *flow_out)
 {
     const double deadline = php_jobq_now() + (double)timeout_ms / 1000.0;
     for (;;) {
@@ -304,7 +305,10 @@ static int wait_for(php_jobq_queue *queue, zend_string *id, int64_t timeout_ms,
         int64_t interval_ms = remaining <= 0  ? 0
                               : remaining > 1 ? 1000
                                               : (int64_t)(remaining * 1000) + 1;
-        int rc = jobq_queue_wait(queue->queue, ZSTR_VAL(id), ZSTR_LEN(id), interval_ms, info_out);
+        int rc = flow_out ? jobq_queue_wait_flow(queue->queue, ZSTR_VAL(id), ZSTR_LEN(id),
+                                                 interval_ms, flow_out)
+                          : jobq_queue_wait(queue->queue, ZSTR_VAL(id), ZSTR_LEN(id), interval_ms,
+                                            info_out);
         if ((rc != JOBQ_EPENDING || remaining <= 0) && rc != JOBQ_EINTR) {
             return rc;
         }
@@ -333,8 +337,9 @@ static void return_result(const jobq_info *info, zval *return_value)
 /* Reports the total timeout, because the library's message covers only the last interval. */
 static void set_wait_timeout_message(const zend_string *id, double timeout)
 {
-    zend_string *message = zend_strpprintf_unchecked(0, "job \"%s\" did not finish within %.3H s",
-                                                     ZSTR_VAL(id), timeout);
+    zend_string *message = zend_strpprintf_unchecked(
+        0, "%s \"%s\" did not finish within %.3H s",
+        jobq_id_is_flow(ZSTR_VAL(id), ZSTR_LEN(id)) ? "flow" : "job", ZSTR_VAL(id), timeout);
     zend_update_property_str(zend_ce_exception, EG(exception), ZEND_STRL("message"), message);
     zend_string_release(message);
 }
@@ -353,12 +358,19 @@ ZEND_METHOD(JobQueue_Queue, wait)
     if (!queue || php_jobq_seconds(timeout, "timeout", &timeout_ms) == FAILURE) {
         RETURN_THROWS();
     }
-    int rc = wait_for(queue, id, timeout_ms, execute_data, &info);
+    jobq_flow_status flow = {0};
+    const bool is_flow = jobq_id_is_flow(ZSTR_VAL(id), ZSTR_LEN(id));
+    int rc = wait_for(queue, id, timeout_ms, execute_data, &info, is_flow ? &flow : NULL);
     if (rc < 0 && !EG(exception)) {
         php_jobq_throw_wait(rc, ZSTR_VAL(id), info);
         if (rc == JOBQ_EPENDING) {
             set_wait_timeout_message(id, timeout);
+        } else if (rc == JOBQ_EDEAD && is_flow) {
+            zend_update_property_string(php_jobq_ce_job_dead, EG(exception), ZEND_STRL("reason"),
+                                        jobq_flow_state_name(flow.state));
         }
+    } else if (rc == 0 && is_flow) {
+        php_jobq_flow_info_make(return_value, &flow);
     } else if (rc == 0) {
         return_result(info, return_value);
     }

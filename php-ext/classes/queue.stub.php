@@ -99,6 +99,73 @@ final class Queue
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array {}
 
     /**
+     * Creates a flow whose jobs (its members) run independently, and returns its id. A generator is consumed in constant memory.
+     *
+     * Members and callbacks are job names, job objects or [name, payload, option => value, ...]. They cannot have the options id,
+     * unique, guard or onExpire: "drop". Up to 500 members are stored atomically. If an exception interrupts a larger batch,
+     * the flow is abandoned and the members that were stored are cancelled.
+     *
+     * @param string|array|object|null $then a job to enqueue when all members are done
+     * @param string|array|object|null $catch a job to enqueue when the first member fails
+     * @param string|array|object|null $finally a job to enqueue when no more members can run
+     * @param string|null $onFailure "cancel" cancels the flow when a member fails (default "continue")
+     * @param int|float|null $keepFor seconds for which the finished flow is retained (default 86400)
+     * @throws QueueFull
+     * @phpstan-param iterable<array<mixed>|object|string> $jobs
+     * @phpstan-param array<mixed>|object|string|null $then
+     * @phpstan-param array<mixed>|object|string|null $catch
+     * @phpstan-param array<mixed>|object|string|null $finally
+     * @phpstan-param 'continue'|'cancel'|null $onFailure
+     */
+    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null): string {}
+
+    /**
+     * Creates a flow in which each job runs after the previous one is done, and returns its id. See batch() for the arguments.
+     *
+     * @phpstan-param iterable<array<mixed>|object|string> $jobs
+     * @phpstan-param array<mixed>|object|string|null $then
+     * @phpstan-param array<mixed>|object|string|null $catch
+     * @phpstan-param array<mixed>|object|string|null $finally
+     * @phpstan-param 'continue'|'cancel'|null $onFailure
+     */
+    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null): string {}
+
+    /**
+     * Creates a flow from a map of keys to jobs, and returns its id. A job such as ['merge', null, 'after' => ['a', 'b']] runs
+     * after the jobs with those keys are done. See batch() for the other arguments.
+     *
+     * @throws \ValueError for a cycle or an unknown key; nothing is stored
+     * @phpstan-param iterable<array<mixed>|object|string> $jobs
+     * @phpstan-param array<mixed>|object|string|null $then
+     * @phpstan-param array<mixed>|object|string|null $catch
+     * @phpstan-param array<mixed>|object|string|null $finally
+     * @phpstan-param 'continue'|'cancel'|null $onFailure
+     */
+    public function flow(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null): string {}
+
+    /** Returns the status of a flow, or null if it does not exist. */
+    public function findFlow(string $id): ?FlowInfo {}
+
+    /**
+     * Returns a page of flows, newest first.
+     *
+     * @param string|null $queue only flows whose first member is in this queue
+     * @param int $limit 1 to 1000
+     * @param string|null $after the id of the last flow of the previous page
+     * @phpstan-return list<FlowInfo>
+     */
+    public function flows(?string $queue = null, int $limit = 50, ?string $after = null): array {}
+
+    /**
+     * Returns the result of a member of a flow.
+     *
+     * @param string|int|null $key the member's key in flow(), or its position in chain() or batch(); null means the end of a chain
+     * @throws NotFound the flow or member does not exist, or the member is not done
+     * @throws PayloadException the result could not be stored
+     */
+    public function flowResult(string $id, string|int|null $key = null): mixed {}
+
+    /**
      * Reserves one job, or returns null if none is ready. Finish the job with done(), retry(), release() or fail(), and renew
      * its lease with extend(). The call also makes delayed jobs ready when they are due, and recovers the jobs of workers
      * whose lease has expired. Before it recovers jobs, it can block for up to ten seconds.
@@ -150,6 +217,8 @@ final class Queue
      * Waits for a job that was pushed with track: true to finish, and returns its result. Uses
      * notifications if the store supports them.
      *
+     * For the id of a flow, waits until no more members can run and returns a FlowInfo. Throws JobDead unless all are done.
+     *
      * @param int|float $timeout seconds; 0 checks once without waiting
      * @throws JobDead the job is dead
      * @throws WaitTimeout the job did not finish in time
@@ -181,7 +250,7 @@ final class Queue
     /**
      * Requeues dead jobs, selected by id or by filter, and resets their counters.
      *
-     * @param array|string|null $ids one id or a non-empty list of ids
+     * @param array|string|null $ids one id or a non-empty list of ids; the id of a flow stands for its dead jobs
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
      * @param bool $dryRun only count the jobs; $queue, $name, $reason and $olderThan filter as in dead()
@@ -213,7 +282,7 @@ final class Queue
 
     /**
      * Cancels a job. A waiting job becomes dead with the reason "cancelled". For a running job,
-     * Job::isCancelled() starts to return true.
+     * Job::isCancelled() starts to return true. The id of a flow cancels all of its members.
      *
      * @param bool $hard also interrupt a running job, in the same way as a timeout
      * @return bool false if no waiting or running job has this id

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 16726c01528fbfa2d998186fbac780f705fac8d4 */
+ * Stub hash: f3adbfb638aa9e1c2084da86a1ba41895e025459 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Queue___construct, 0, 0, 0)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, dsn, IS_STRING, 1, "null")
@@ -43,6 +43,34 @@ ZEND_END_ARG_INFO()
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_pushMany, 0, 1, IS_ARRAY, 0)
 	ZEND_ARG_OBJ_TYPE_MASK(0, jobs, Traversable, MAY_BE_ARRAY, NULL)
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, onChunk, IS_CALLABLE, 1, "null")
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_batch, 0, 1, IS_STRING, 0)
+	ZEND_ARG_OBJ_TYPE_MASK(0, jobs, Traversable, MAY_BE_ARRAY, NULL)
+	ZEND_ARG_TYPE_MASK(0, then, MAY_BE_STRING|MAY_BE_ARRAY|MAY_BE_OBJECT|MAY_BE_NULL, "null")
+	ZEND_ARG_TYPE_MASK(0, catch, MAY_BE_STRING|MAY_BE_ARRAY|MAY_BE_OBJECT|MAY_BE_NULL, "null")
+	ZEND_ARG_TYPE_MASK(0, finally, MAY_BE_STRING|MAY_BE_ARRAY|MAY_BE_OBJECT|MAY_BE_NULL, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, onFailure, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_MASK(0, keepFor, MAY_BE_LONG|MAY_BE_DOUBLE|MAY_BE_NULL, "null")
+ZEND_END_ARG_INFO()
+
+#define arginfo_class_JobQueue_Queue_chain arginfo_class_JobQueue_Queue_batch
+
+#define arginfo_class_JobQueue_Queue_flow arginfo_class_JobQueue_Queue_batch
+
+ZEND_BEGIN_ARG_WITH_RETURN_OBJ_INFO_EX(arginfo_class_JobQueue_Queue_findFlow, 0, 1, JobQueue\\FlowInfo, 1)
+	ZEND_ARG_TYPE_INFO(0, id, IS_STRING, 0)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_flows, 0, 0, IS_ARRAY, 0)
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, queue, IS_STRING, 1, "null")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, limit, IS_LONG, 0, "50")
+	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, after, IS_STRING, 1, "null")
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Queue_flowResult, 0, 1, IS_MIXED, 0)
+	ZEND_ARG_TYPE_INFO(0, id, IS_STRING, 0)
+	ZEND_ARG_TYPE_MASK(0, key, MAY_BE_STRING|MAY_BE_LONG|MAY_BE_NULL, "null")
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_WITH_RETURN_OBJ_INFO_EX(arginfo_class_JobQueue_Queue_reserve, 0, 0, JobQueue\\Job, 1)
@@ -210,6 +238,12 @@ ZEND_METHOD(JobQueue_Queue, __construct);
 ZEND_METHOD(JobQueue_Queue, push);
 ZEND_METHOD(JobQueue_Queue, pushStatement);
 ZEND_METHOD(JobQueue_Queue, pushMany);
+ZEND_METHOD(JobQueue_Queue, batch);
+ZEND_METHOD(JobQueue_Queue, chain);
+ZEND_METHOD(JobQueue_Queue, flow);
+ZEND_METHOD(JobQueue_Queue, findFlow);
+ZEND_METHOD(JobQueue_Queue, flows);
+ZEND_METHOD(JobQueue_Queue, flowResult);
 ZEND_METHOD(JobQueue_Queue, reserve);
 ZEND_METHOD(JobQueue_Queue, stats);
 ZEND_METHOD(JobQueue_Queue, allStats);
@@ -253,6 +287,12 @@ static const zend_function_entry class_JobQueue_Queue_methods[] = {
 	ZEND_ME(JobQueue_Queue, push, arginfo_class_JobQueue_Queue_push, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, pushStatement, arginfo_class_JobQueue_Queue_pushStatement, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, pushMany, arginfo_class_JobQueue_Queue_pushMany, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, batch, arginfo_class_JobQueue_Queue_batch, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, chain, arginfo_class_JobQueue_Queue_chain, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, flow, arginfo_class_JobQueue_Queue_flow, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, findFlow, arginfo_class_JobQueue_Queue_findFlow, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, flows, arginfo_class_JobQueue_Queue_flows, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Queue, flowResult, arginfo_class_JobQueue_Queue_flowResult, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, reserve, arginfo_class_JobQueue_Queue_reserve, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, stats, arginfo_class_JobQueue_Queue_stats, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Queue, allStats, arginfo_class_JobQueue_Queue_allStats, ZEND_ACC_PUBLIC)

@@ -147,6 +147,11 @@ static bool is_job(zval *item)
     return false;
 }
 
+zend_result php_jobq_message_fill_item(php_jobq_queue *queue, jobq_message *m, zval *item)
+{
+    return is_job(item) ? fill_item(queue, m, item) : FAILURE;
+}
+
 static jobq_message *next_message(bulk *b)
 {
     if (b->message_count == b->messages_allocated) {

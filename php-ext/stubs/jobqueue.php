@@ -185,7 +185,10 @@ final class GuardFailed extends QueueException
 {
 }
 
-/** The job that Queue::wait() waited for is dead: it failed permanently or was cancelled. */
+/**
+ * The job that Queue::wait() waited for is dead: it failed permanently or was cancelled. For a flow, $reason is its state and
+ * $info is null.
+ */
 final class JobDead extends QueueException
 {
     public string $id = "";
@@ -247,6 +250,42 @@ class RetryAfter extends QueueException
 }
 
 /**
+ * The status of a flow: a chain, batch or graph of jobs, which are called its members.
+ *
+ * @strict-properties
+ */
+final class FlowInfo
+{
+    public readonly string $id;
+    /** "chain", "batch" or "graph" */
+    public readonly string $kind;
+    /** The job name of the first member. */
+    public readonly string $name;
+    /** The queue of the first member. */
+    public readonly string $queue;
+    /** "running", "done", "failed", "cancelled" or "abandoned" */
+    public readonly string $state;
+    /** pending + done + failed + skipped */
+    public readonly int $total;
+    /** Members that are running, waiting in a queue or waiting for other members. */
+    public readonly int $pending;
+    public readonly int $done;
+    /** Members that are dead or were deleted. */
+    public readonly int $failed;
+    /** Members that were never enqueued. This is 0 while the flow is running. */
+    public readonly int $skipped;
+    /** Members and callbacks that are dead and can be retried. */
+    public readonly int $dead;
+    /** The percentage of members that are not pending. */
+    public readonly float $progress;
+    public readonly \DateTimeImmutable $createdAt;
+    /** Null while any member can still run. */
+    public readonly ?\DateTimeImmutable $finishedAt;
+
+    private function __construct() {}
+}
+
+/**
  * A reserved job, passed to a handler or returned by Queue::reserve().
  *
  * In a handler, release(), fail() and delete() take effect when the handler ends. After
@@ -294,6 +333,8 @@ final class Job
     public readonly array $context;
     /** When the job was first pushed, by the store's clock. */
     public readonly \DateTimeImmutable $enqueuedAt;
+    /** The id of the flow of which the job is a member or callback, or null. */
+    public readonly ?string $flowId;
 
     private function __construct() {}
 
@@ -370,6 +411,25 @@ final class Job
     public function progress(int|float $percent, ?string $note = null): void {}
 
     /**
+     * Returns the result of another member of this job's flow. Each call reads from the store.
+     *
+     * @param string|int|null $key the member's key in flow(), or its position in chain() or batch(). In a chain, null means the
+     *     previous member, or the last member if this job is a callback.
+     * @throws NotFound the member does not exist or is not done
+     * @throws PayloadException the result could not be stored
+     */
+    public function resultOf(string|int|null $key = null): mixed {}
+
+    /**
+     * Adds independent members to this job's flow, which does not finish before they do. Their default queue is this job's queue.
+     * As with push(), a job that is attempted again adds them again.
+     *
+     * @param array $jobs items as in Queue::batch()
+     * @phpstan-param array<array<mixed>|object|string> $jobs
+     */
+    public function addMembers(array $jobs): void {}
+
+    /**
      * Executes a statement in the store, atomically with a check that this attempt still owns the
      * job. Even after its lease has expired, the attempt owns the job until the job has been
      * recovered or has timed out.
@@ -390,7 +450,7 @@ final class Job
      * return from the handler as usual.
      *
      * @param string $placeholders "?" (PDO, mysqli, SQLite3) or "$" (pg_query_params)
-     * @param mixed $result stored if the track or keepDone option is set; the handler's return value is ignored
+     * @param mixed $result stored if the track or keepDone option is set or the job is in a flow; the handler's return value is ignored
      * @throws PayloadException the result cannot be stored
      * @return array
      * @phpstan-return array{string, list<int|float|string|null>}
@@ -400,7 +460,7 @@ final class Job
     /**
      * Completes a job obtained from Queue::reserve().
      *
-     * @param mixed $result stored if the track or keepDone option is set
+     * @param mixed $result stored if the track or keepDone option is set or the job is in a flow
      * @throws LeaseLost
      * @throws PayloadException the result cannot be stored; the job stays reserved
      */
@@ -670,6 +730,73 @@ final class Queue
     public function pushMany(iterable $jobs, ?callable $onChunk = null): array {}
 
     /**
+     * Creates a flow whose jobs (its members) run independently, and returns its id. A generator is consumed in constant memory.
+     *
+     * Members and callbacks are job names, job objects or [name, payload, option => value, ...]. They cannot have the options id,
+     * unique, guard or onExpire: "drop". Up to 500 members are stored atomically. If an exception interrupts a larger batch,
+     * the flow is abandoned and the members that were stored are cancelled.
+     *
+     * @param string|array|object|null $then a job to enqueue when all members are done
+     * @param string|array|object|null $catch a job to enqueue when the first member fails
+     * @param string|array|object|null $finally a job to enqueue when no more members can run
+     * @param string|null $onFailure "cancel" cancels the flow when a member fails (default "continue")
+     * @param int|float|null $keepFor seconds for which the finished flow is retained (default 86400)
+     * @throws QueueFull
+     * @phpstan-param iterable<array<mixed>|object|string> $jobs
+     * @phpstan-param array<mixed>|object|string|null $then
+     * @phpstan-param array<mixed>|object|string|null $catch
+     * @phpstan-param array<mixed>|object|string|null $finally
+     * @phpstan-param 'continue'|'cancel'|null $onFailure
+     */
+    public function batch(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null): string {}
+
+    /**
+     * Creates a flow in which each job runs after the previous one is done, and returns its id. See batch() for the arguments.
+     *
+     * @phpstan-param iterable<array<mixed>|object|string> $jobs
+     * @phpstan-param array<mixed>|object|string|null $then
+     * @phpstan-param array<mixed>|object|string|null $catch
+     * @phpstan-param array<mixed>|object|string|null $finally
+     * @phpstan-param 'continue'|'cancel'|null $onFailure
+     */
+    public function chain(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null): string {}
+
+    /**
+     * Creates a flow from a map of keys to jobs, and returns its id. A job such as ['merge', null, 'after' => ['a', 'b']] runs
+     * after the jobs with those keys are done. See batch() for the other arguments.
+     *
+     * @throws \ValueError for a cycle or an unknown key; nothing is stored
+     * @phpstan-param iterable<array<mixed>|object|string> $jobs
+     * @phpstan-param array<mixed>|object|string|null $then
+     * @phpstan-param array<mixed>|object|string|null $catch
+     * @phpstan-param array<mixed>|object|string|null $finally
+     * @phpstan-param 'continue'|'cancel'|null $onFailure
+     */
+    public function flow(iterable $jobs, string|array|object|null $then = null, string|array|object|null $catch = null, string|array|object|null $finally = null, ?string $onFailure = null, int|float|null $keepFor = null): string {}
+
+    /** Returns the status of a flow, or null if it does not exist. */
+    public function findFlow(string $id): ?FlowInfo {}
+
+    /**
+     * Returns a page of flows, newest first.
+     *
+     * @param string|null $queue only flows whose first member is in this queue
+     * @param int $limit 1 to 1000
+     * @param string|null $after the id of the last flow of the previous page
+     * @phpstan-return list<FlowInfo>
+     */
+    public function flows(?string $queue = null, int $limit = 50, ?string $after = null): array {}
+
+    /**
+     * Returns the result of a member of a flow.
+     *
+     * @param string|int|null $key the member's key in flow(), or its position in chain() or batch(); null means the end of a chain
+     * @throws NotFound the flow or member does not exist, or the member is not done
+     * @throws PayloadException the result could not be stored
+     */
+    public function flowResult(string $id, string|int|null $key = null): mixed {}
+
+    /**
      * Reserves one job, or returns null if none is ready. Finish the job with done(), retry(), release() or fail(), and renew
      * its lease with extend(). The call also makes delayed jobs ready when they are due, and recovers the jobs of workers
      * whose lease has expired. Before it recovers jobs, it can block for up to ten seconds.
@@ -721,6 +848,8 @@ final class Queue
      * Waits for a job that was pushed with track: true to finish, and returns its result. Uses
      * notifications if the store supports them.
      *
+     * For the id of a flow, waits until no more members can run and returns a FlowInfo. Throws JobDead unless all are done.
+     *
      * @param int|float $timeout seconds; 0 checks once without waiting
      * @throws JobDead the job is dead
      * @throws WaitTimeout the job did not finish in time
@@ -752,7 +881,7 @@ final class Queue
     /**
      * Requeues dead jobs, selected by id or by filter, and resets their counters.
      *
-     * @param array|string|null $ids one id or a non-empty list of ids
+     * @param array|string|null $ids one id or a non-empty list of ids; the id of a flow stands for its dead jobs
      * @phpstan-param non-empty-list<string>|string|null $ids
      * @param bool $all needed when neither ids nor a filter are given
      * @param bool $dryRun only count the jobs; $queue, $name, $reason and $olderThan filter as in dead()
@@ -784,7 +913,7 @@ final class Queue
 
     /**
      * Cancels a job. A waiting job becomes dead with the reason "cancelled". For a running job,
-     * Job::isCancelled() starts to return true.
+     * Job::isCancelled() starts to return true. The id of a flow cancels all of its members.
      *
      * @param bool $hard also interrupt a running job, in the same way as a timeout
      * @return bool false if no waiting or running job has this id

@@ -1,0 +1,41 @@
+<?php
+
+/** @generate-class-entries */
+
+namespace JobQueue;
+
+/**
+ * The status of a flow: a chain, batch or graph of jobs, which are called its members.
+ *
+ * @strict-properties
+ */
+final class FlowInfo
+{
+    public readonly string $id;
+    /** "chain", "batch" or "graph" */
+    public readonly string $kind;
+    /** The job name of the first member. */
+    public readonly string $name;
+    /** The queue of the first member. */
+    public readonly string $queue;
+    /** "running", "done", "failed", "cancelled" or "abandoned" */
+    public readonly string $state;
+    /** pending + done + failed + skipped */
+    public readonly int $total;
+    /** Members that are running, waiting in a queue or waiting for other members. */
+    public readonly int $pending;
+    public readonly int $done;
+    /** Members that are dead or were deleted. */
+    public readonly int $failed;
+    /** Members that were never enqueued. This is 0 while the flow is running. */
+    public readonly int $skipped;
+    /** Members and callbacks that are dead and can be retried. */
+    public readonly int $dead;
+    /** The percentage of members that are not pending. */
+    public readonly float $progress;
+    public readonly \DateTimeImmutable $createdAt;
+    /** Null while any member can still run. */
+    public readonly ?\DateTimeImmutable $finishedAt;
+
+    private function __construct() {}
+}
