@@ -31,13 +31,14 @@ from .errors import (
     WaitTimeout,
 )
 from .queue import Queue
-from .records import Event, JobInfo, State, Stats
+from .records import Event, FlowInfo, JobInfo, State, Stats
 from .tasks import Task, set_default, task
 from .worker import Worker
 
 __all__ = [
     "DuplicateJob",
     "Event",
+    "FlowInfo",
     "GuardFailed",
     "Job",
     "JobDead",

@@ -49,7 +49,8 @@ class GuardFailed(QueueError):
 class JobDead(QueueError):
     """Raised by Queue.wait() if the job failed permanently or was cancelled.
 
-    `reason` is the same as JobInfo.reason, and `info` is the dead job.
+    `reason` is the same as JobInfo.reason, and `info` is the dead job. For a flow, `reason` is its
+    state and `info` is None.
     """
 
     id: str = ""

@@ -6,10 +6,10 @@ import asyncio
 import functools
 import os
 import time
-from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
+from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
-from typing import Any, Concatenate, ParamSpec, TypeVar, Union
+from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, Union
 
 from . import _core
 from ._call_thread import CallThread
@@ -31,6 +31,15 @@ Value = Union[None, bool, int, float, str, bytes]
 # "SQL", or [SQL (on Redis: a script), parameters]
 Statement = Union[str, tuple[str], tuple[str, Sequence[Value]], list[Any]]
 
+
+class _TaskWithoutArguments(Protocol):
+    def message(self) -> Message:
+        ...
+
+
+Member = Union[Message, str, _TaskWithoutArguments]  # a job or callback of a flow
+
+_CHAIN, _BATCH, _GRAPH = range(3)  # jobq_flow_kind
 _MAX_IDLE_HANDLES = 4  # spare connections (native Queue objects) kept for the next wait()
 _MEMORY_POLL_SECONDS = 0.01  # the memory store has no notifications
 _MIN_POLL_SECONDS, _MAX_POLL_SECONDS = 0.01, 1.0  # between two checks by await_()
@@ -47,7 +56,8 @@ def _deadline(timeout: Seconds) -> float:
 
 
 def _wait_timeout(id: str, seconds: float) -> WaitTimeout:
-    error = WaitTimeout(f'job "{id}" did not finish within {max(0.0, seconds):.3g} s')
+    kind = "flow" if id.startswith("flow~") else "job"
+    error = WaitTimeout(f'{kind} "{id}" did not finish within {max(0.0, seconds):.3g} s')
     error.id, error.error_code, error._retryable = id, "pending", True
     return error
 
@@ -69,6 +79,23 @@ def _chunks(jobs: Iterable[Message]) -> Iterator[list[Message]]:
     finally:
         if chunk:
             yield chunk
+
+
+def _members(jobs: Iterable[Member]) -> Iterable[Member]:
+    """Rejects arguments whose elements would be mistaken for job names."""
+    if isinstance(jobs, (str, Mapping)):
+        raise TypeError(f"jobs: expected a list or generator of jobs, got {type(jobs).__name__}")
+    return jobs
+
+
+def _graph_member(key: str, job: Any) -> tuple[Any, str, list[str]]:
+    """Separates the keys of a job's dependencies from its push options."""
+    job = job.message() if hasattr(job, "message") else job
+    if not (isinstance(job, tuple) and len(job) == 3 and isinstance(job[2], dict)):
+        return job, key, []
+    options = dict(job[2])
+    after = options.pop("after", [])
+    return (job[0], job[1], options), key, [after] if isinstance(after, str) else list(after)
 
 
 def _release(job: _core.Job | None) -> None:
@@ -173,6 +200,9 @@ class Queue(_core.Queue):
         Raises JobDead if the job failed permanently or was cancelled, WaitTimeout if it did not
         finish in time, NotFound if it does not exist or was not retained, and PayloadError if its
         result could not be stored.
+
+        For the id of a flow, waits until no more members can run and returns a FlowInfo. Raises
+        JobDead unless all of them are done.
         """
         deadline = _deadline(timeout)
         seconds = deadline - time.monotonic()
@@ -303,6 +333,68 @@ class Queue(_core.Queue):
         options = {"cron": cron, "every": every, "timezone": timezone}
         return _core.preview_schedule(options, datetime.now(UTC) if after is None else after, count)
 
+    # ---- flows -------------------------------------------------------------------------------
+
+    def batch(
+        self,
+        jobs: Iterable[Member],
+        *,
+        then: Member | None = None,
+        catch: Member | None = None,
+        finally_: Member | None = None,
+        on_failure: str | None = None,
+        keep_for: Seconds | None = None,
+    ) -> str:
+        """Creates a flow whose jobs (its members) run independently, and returns its id.
+
+        Members and callbacks are task.message(...), (name, payload, {option: value}), or a task or
+        name without arguments. They cannot have the options id, unique, guard or on_expire="drop".
+
+        `then` is enqueued when all members are done, `catch` when the first one fails, and
+        `finally_` when no more can run. on_failure="cancel" cancels the flow when a member fails.
+        The finished flow is retained for `keep_for`, which is a day by default.
+
+        A generator is consumed in constant memory. Up to 500 members are stored atomically. If an
+        exception interrupts a larger batch, the flow is abandoned and its members are cancelled.
+        """
+        options = {"on_failure": on_failure, "keep_for": keep_for}
+        return self._create_flow(_BATCH, _members(jobs), then, catch, finally_, options)
+
+    def chain(
+        self,
+        jobs: Iterable[Member],
+        *,
+        then: Member | None = None,
+        catch: Member | None = None,
+        finally_: Member | None = None,
+        on_failure: str | None = None,
+        keep_for: Seconds | None = None,
+    ) -> str:
+        """Like batch(), but each job runs after the previous one is done."""
+        options = {"on_failure": on_failure, "keep_for": keep_for}
+        return self._create_flow(_CHAIN, _members(jobs), then, catch, finally_, options)
+
+    def flow(
+        self,
+        jobs: Mapping[str, Member],
+        *,
+        then: Member | None = None,
+        catch: Member | None = None,
+        finally_: Member | None = None,
+        on_failure: str | None = None,
+        keep_for: Seconds | None = None,
+    ) -> str:
+        """Like batch(), but each job has a key and can wait for the jobs with other keys.
+
+        Give those keys as the option `after`: ("merge", None, {"after": ["a", "b"]}) or
+        merge.using(after=["a", "b"]).message(). A cycle or an unknown key raises ValueError.
+        """
+        if not isinstance(jobs, Mapping):
+            raise TypeError(f"jobs: expected a dict of keys and jobs, got {type(jobs).__name__}")
+        members = (_graph_member(key, job) for key, job in jobs.items())
+        options = {"on_failure": on_failure, "keep_for": keep_for}
+        return self._create_flow(_GRAPH, members, then, catch, finally_, options)
+
     # ---- asyncio -----------------------------------------------------------------------------
 
     def _thread(self, purpose: str) -> CallThread:
@@ -324,6 +416,12 @@ class Queue(_core.Queue):
     alimit = _async_variant(_core.Queue.limit)
     aremove_limit = _async_variant(_core.Queue.remove_limit)
     alimits = _async_variant(_core.Queue.limits)
+    abatch = _async_variant(batch)
+    achain = _async_variant(chain)
+    aflow = _async_variant(flow)
+    afind_flow = _async_variant(_core.Queue.find_flow)
+    aflows = _async_variant(_core.Queue.flows)
+    aflow_result = _async_variant(_core.Queue.flow_result)
     aqueues = _async_variant(_core.Queue.queues)
     afind = _async_variant(_core.Queue.find)
     ajobs = _async_variant(_core.Queue.jobs)

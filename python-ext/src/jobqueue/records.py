@@ -98,6 +98,26 @@ class Stats:
 
 
 @dataclass(frozen=True, slots=True)
+class FlowInfo:
+    """The status of a flow: a chain, batch or graph of jobs, which are called its members."""
+
+    id: str
+    kind: str  # chain, batch or graph
+    name: str  # the job name of the first member
+    queue: str  # the queue of the first member
+    state: str  # running, done, failed, cancelled or abandoned
+    total: int  # pending + done + failed + skipped
+    pending: int  # running, waiting in a queue or waiting for other members
+    done: int
+    failed: int  # dead or deleted
+    skipped: int  # never enqueued; 0 while the flow is running
+    dead: int  # members and callbacks that can be retried
+    progress: float  # the percentage of members that are not pending
+    created_at: datetime
+    finished_at: datetime | None  # None while any member can still run
+
+
+@dataclass(frozen=True, slots=True)
 class Event:
     """The argument passed to listeners.
 

@@ -210,7 +210,7 @@ class Task(Generic[P, R]):
         return value
 
     def message(self, *args: P.args, **kwargs: P.kwargs) -> Message:
-        """Returns the job as an item for Queue.push_many()."""
+        """Returns the job as an item for Queue.push_many(), batch(), chain() or flow()."""
         payload = self._payload(args, kwargs)
         options = dict(self.push_options)
         if self.version != 1:
@@ -252,13 +252,14 @@ class Task(Generic[P, R]):
     def using(self, **options: Any) -> Task[P, R]:
         """Returns a copy with other push options: using(queue="mail", delay=10).push(...).
 
-        `paramstyle` is also accepted. It affects only push_statement().
+        `paramstyle` is also accepted. It affects only push_statement(). So is `after`, for a
+        member of Queue.flow().
         """
         other = copy.copy(self)
         other._paramstyle = options.pop("paramstyle", self._paramstyle)
         other.push_options = {**self.push_options, **options}
         validated = {
-            key: value for key, value in options.items() if key not in ("context", "guard")
+            key: value for key, value in options.items() if key not in ("context", "guard", "after")
         }
         _core.validate_task(self.name, validated, {})
         return other

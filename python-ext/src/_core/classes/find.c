@@ -2,6 +2,7 @@
  *
  * Queue.find(), and the native part of Queue.wait().
  */
+#include "classes/flows.h"
 #include "classes/job.h"
 #include "codec/codec.h"
 
@@ -34,28 +35,28 @@ static int64_t now_ms(void)
 
 /* Resumes the wait after a signal, unless the signal's Python handler raises an exception. */
 static int wait_through_signals(core_queue *self, const char *id, size_t n, int64_t timeout_ms,
-                                jobq_info **info_out)
+                                jobq_info **info_out, jobq_flow_status *flow_out)
 {
     const int64_t deadline = now_ms() + timeout_ms;
     for (;;) {
-        const int64_t remaining = deadline - now_ms();
+        const int64_t left = deadline - now_ms(), remaining = left > 0 ? left : 0;
         int rc = 0;
         CORE_CALL(self, rc,
-                  jobq_queue_wait(self->queue, id, n, remaining > 0 ? remaining : 0, info_out));
+                  flow_out ? jobq_queue_wait_flow(self->queue, id, n, remaining, flow_out)
+                           : jobq_queue_wait(self->queue, id, n, remaining, info_out));
         if (PyErr_Occurred() || rc != JOBQ_EINTR || PyErr_CheckSignals() < 0) {
             return rc;
         }
     }
 }
 
-/* Raises JobDead with the job's JobInfo and reason attached. */
-static void raise_dead(core_queue *self, const jobq_info *info)
+/* Raises JobDead. `info` is NULL for a flow. */
+static void raise_dead(core_queue *self, const jobq_info *info, const char *reason)
 {
     PyObject *exception = core_error_make(self->state, NULL);
-    if (exception && info &&
-        !(core_attribute_set(exception, "info", core_info_make(self->state, info)) &&
-          core_attribute_set(exception, "reason",
-                             core_str_or_none(jobq_info_text(info, JOBQ_INFO_REASON, NULL))))) {
+    if (exception &&
+        !((!info || core_attribute_set(exception, "info", core_info_make(self->state, info))) &&
+          core_attribute_set(exception, "reason", core_str_or_none(reason)))) {
         Py_CLEAR(exception);
     }
     core_raise(exception);
@@ -89,14 +90,18 @@ PyObject *core_queue_wait(core_queue *self, PyObject *args)
         !core_read_duration(timeout, "timeout", &timeout_ms)) {
         return NULL;
     }
-    const int rc = wait_through_signals(self, id.p, id.n, timeout_ms, &info);
+    jobq_flow_status flow = {0};
+    const int rc = wait_through_signals(self, id.p, id.n, timeout_ms, &info,
+                                        jobq_id_is_flow(id.p, id.n) ? &flow : NULL);
     if (rc == JOBQ_EDEAD) {
-        raise_dead(self, info);
+        raise_dead(self, info,
+                   info ? jobq_info_text(info, JOBQ_INFO_REASON, NULL)
+                        : jobq_flow_state_name(flow.state));
     } else if (rc == JOBQ_ENOTFOUND) {
         PyObject *message = core_str_or_none(jobq_error_message(jobq_error_last()));
         core_raise_not_found(self->state, Py_BuildValue("[s]", id.p), message);
     } else if (core_check(self->state, rc)) {
-        result = result_of(self, info);
+        result = info ? result_of(self, info) : core_flow_info_make(self->state, &flow);
     }
     jobq_info_free(info);
     return result;

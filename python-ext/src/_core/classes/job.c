@@ -55,13 +55,15 @@ PyObject *core_job_make(core_queue *queue, jobq_job *job, core_job_kind kind, Py
     self->name = core_str(name, n);
     name = jobq_job_queue(job, &n);
     self->queue_name = core_str(name, n);
+    self->flow_id = core_str_or_none(jobq_job_flow_id(job));
     self->context = core_context_make(context_entry, job);
     for (size_t i = 0; i < CORE_JOB_COUNTERS; i++) {
         self->counters[i] = jobq_job_get(job, counter_fields[i]);
     }
     self->enqueued_at_ms = jobq_job_get(job, JOBQ_JOB_ENQUEUED_AT_MS);
     PyObject_GC_Track(self);
-    if (!self->payload || !self->id || !self->name || !self->queue_name || !self->context) {
+    if (!self->payload || !self->id || !self->name || !self->queue_name || !self->flow_id ||
+        !self->context) {
         self->kind = CORE_JOB_EVENT; /* the caller keeps ownership of `job` */
         Py_DECREF(self);
         return NULL;
@@ -113,6 +115,7 @@ static void job_dealloc(core_job *self)
     Py_XDECREF(self->id);
     Py_XDECREF(self->name);
     Py_XDECREF(self->queue_name);
+    Py_XDECREF(self->flow_id);
     Py_XDECREF((PyObject *)self->queue);
     Py_XDECREF(self->module);
     PyObject_GC_Del(self);
@@ -157,6 +160,8 @@ static PyMemberDef members[] = {
     {"name", T_OBJECT_EX, offsetof(core_job, name), READONLY, "The name that selects the handler."},
     {"queue", T_OBJECT_EX, offsetof(core_job, queue_name), READONLY,
      "The name of the job's queue."},
+    {"flow_id", T_OBJECT_EX, offsetof(core_job, flow_id), READONLY,
+     "The id of the flow of which the job is a member or callback, or None."},
     {"payload", T_OBJECT_EX, offsetof(core_job, payload), READONLY, "The decoded payload."},
     {"context", T_OBJECT_EX, offsetof(core_job, context), READONLY,
      "The dict of strings that was pushed as `context`."},

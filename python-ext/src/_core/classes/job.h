@@ -32,7 +32,7 @@ typedef struct {
     jobq_outcome outcome;
     int64_t delay_ms, enqueued_at_ms;
     int64_t counters[CORE_JOB_COUNTERS]; /* copied, so that they stay readable without `job` */
-    PyObject *id, *name, *queue_name, *payload, *context;
+    PyObject *id, *name, *queue_name, *flow_id, *payload, *context;
     PyObject *cleanups; /* list of callables from defer(), or NULL */
     core_queue *queue;  /* the Queue that the job belongs to */
 } core_job;

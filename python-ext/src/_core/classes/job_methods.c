@@ -6,6 +6,7 @@
  * is the library connection of the job's Queue. An interrupt is a timeout or a hard stop. A delay
  * of -1 means that none was given.
  */
+#include "classes/flows.h"
 #include "classes/worker.h"
 #include "codec/codec.h"
 
@@ -326,6 +327,72 @@ static PyObject *job_fingerprint(core_job *self, PyObject *Py_UNUSED(args))
     return digest ? PyUnicode_FromString(digest) : core_raise_last(self->state);
 }
 
+/* ---- flows ----------------------------------------------------------------------------------- */
+
+static PyObject *job_result_of(core_job *self, PyObject *args, PyObject *kwargs)
+{
+    static char *keys[] = {"key", NULL};
+    PyObject *key_object = Py_None, *owner, *value = NULL;
+    jobq_flow_result result = {0};
+    const char *key;
+    int rc = 0;
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O:result_of", keys, &key_object) ||
+        !require_active(self, "result_of") || !(owner = core_member_key(key_object, &key))) {
+        return NULL;
+    }
+    self->used_store = true;
+    /* Another thread's call would overwrite the result, so the lock is held until it is decoded. */
+    if (begin_call(self, /* lock */ true)) {
+        JOB_CALL(self, /* always_lock */ false, rc, jobq_job_result_of(self->job, key, &result));
+        value = core_flow_result_make(self->state, rc, &result);
+        core_queue_unlock(self->queue);
+    }
+    Py_DECREF(owner);
+    return value;
+}
+
+static void add_items(core_job *self, PyObject *items, jobq_message **messages, size_t count)
+{
+    int rc = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (!(messages[i] = jobq_message_new())) {
+            core_raise_last(self->state);
+            return;
+        }
+        if (!core_member_fill(self->state, messages[i], PyTuple_GetItem(items, (Py_ssize_t)i))) {
+            return;
+        }
+    }
+    self->used_store = true;
+    JOB_CALL(self, /* always_lock */ true, rc, jobq_job_add_members(self->job, messages, count));
+    core_check(self->state, rc);
+}
+
+static PyObject *job_add_members(core_job *self, PyObject *jobs)
+{
+    if (PyUnicode_Check(jobs)) { /* it would be taken for a sequence of one-letter names */
+        core_reject_type("jobs", jobs, "an iterable of jobs");
+        return NULL;
+    }
+    PyObject *items = require_active(self, "add_members") ? PySequence_Tuple(jobs) : NULL;
+    if (!items) {
+        return NULL;
+    }
+    const size_t count = (size_t)PyTuple_Size(items);
+    jobq_message **messages = PyMem_Calloc(count + 1, sizeof(jobq_message *));
+    if (messages) {
+        add_items(self, items, messages, count);
+    } else {
+        PyErr_NoMemory();
+    }
+    for (size_t i = 0; messages && i < count; i++) {
+        jobq_message_free(messages[i]);
+    }
+    PyMem_Free(messages);
+    Py_DECREF(items);
+    return PyErr_Occurred() ? NULL : Py_NewRef(Py_None);
+}
+
 /* ---- cleanups, leases and cancellation ------------------------------------------------------- */
 
 static PyObject *job_defer(core_job *self, PyObject *callable)
@@ -526,6 +593,18 @@ PyMethodDef core_job_methods[] = {
      "commit, return from the handler as usual.\n\n"
      "See Queue.push_statement() for paramstyle. `result` is stored if track or keep_done is\n"
      "set; the handler's return value is ignored."},
+    {"result_of", METHOD(job_result_of), KEYWORDS,
+     "result_of($self, /, key=None)\n--\n\n"
+     "Reads the result of another member of this job's flow from the store. `key` is the\n"
+     "member's key in flow(), or its position in chain() or batch(). In a chain, None means\n"
+     "the previous member, or the last member if this job is a callback.\n\n"
+     "Raises NotFound if the member does not exist or is not done, and PayloadError if its\n"
+     "result could not be stored."},
+    {"add_members", METHOD(job_add_members), METH_O,
+     "add_members($self, jobs, /)\n--\n\n"
+     "Adds independent members to this job's flow, which does not finish before they do. The\n"
+     "items are as in Queue.batch(), and their default queue is this job's queue. As with\n"
+     "push(), a job that is attempted again adds them again."},
     {"fingerprint", METHOD(job_fingerprint), METH_NOARGS,
      "fingerprint($self, /)\n--\n\n"
      "Returns the hexadecimal SHA-256 of the name, version and payload, without the id."},

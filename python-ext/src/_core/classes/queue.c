@@ -7,6 +7,7 @@
  * call holds the lock. The fork generation is a counter that increases in every forked process.
  */
 #include "classes/queue.h"
+#include "classes/flows.h"
 #include "classes/queue_doc.h"
 #include "classes/schedules.h"
 
@@ -299,6 +300,10 @@ static PyMethodDef methods[] = {
     {"queues", METHOD(core_queue_queues), METH_NOARGS, DOC_QUEUES},
     {"counters", METHOD(queue_counters), METH_NOARGS, DOC_COUNTERS},
     {"find", METHOD(core_queue_find), KEYWORDS, DOC_FIND},
+    {"_create_flow", METHOD(core_queue_create_flow), METH_VARARGS, NULL},
+    {"find_flow", METHOD(core_queue_find_flow), KEYWORDS, DOC_FIND_FLOW},
+    {"flows", METHOD(core_queue_flows), KEYWORDS, DOC_FLOWS},
+    {"flow_result", METHOD(core_queue_flow_result), KEYWORDS, DOC_FLOW_RESULT},
     {"_wait", METHOD(core_queue_wait), METH_VARARGS, NULL},
     {"_clone", METHOD(queue_clone), METH_NOARGS, NULL},
     {"jobs", METHOD(core_queue_jobs), KEYWORDS, DOC_JOBS},

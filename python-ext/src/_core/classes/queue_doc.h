@@ -91,6 +91,19 @@
 #define DOC_REMOVE_LIMIT                                \
     "remove_limit($self, /, queue, group=None)\n--\n\n" \
     "Removes the limit that was set for this queue and group. Returns False if there was none."
+#define DOC_FIND_FLOW                 \
+    "find_flow($self, /, id)\n--\n\n" \
+    "Returns the FlowInfo of a flow, or None if it does not exist."
+#define DOC_FLOWS                                                                                \
+    "flows($self, /, queue=None, limit=50, after=None)\n--\n\n"                                  \
+    "Returns up to `limit` (1 to 1000) flows, newest first. `queue` selects those whose first\n" \
+    "member is in that queue. `after` is the id of the last flow of the previous page."
+#define DOC_FLOW_RESULT                                                                       \
+    "flow_result($self, /, id, key=None)\n--\n\n"                                             \
+    "Returns the result of a member of a flow. `key` is the member's key in flow(), or its\n" \
+    "position in chain() or batch(). None means the end of a chain.\n\n"                      \
+    "Raises NotFound if the member does not exist or is not done, and PayloadError if its\n"  \
+    "result could not be stored."
 #define DOC_LIMITS                                                                               \
     "limits($self, /, queue=None)\n--\n\n"                                                       \
     "Returns a dict for each limit of one queue or of all queues, with the keys queue, group,\n" \

@@ -1,0 +1,154 @@
+# SPDX-License-Identifier: MIT
+"""Tests chain(), batch(), flow() and the flow methods of Job (rules V1 to V8).
+
+Rule numbers refer to doc/reference/behaviour.md.
+"""
+from __future__ import annotations
+
+import asyncio
+import subprocess
+import sys
+from collections.abc import Iterator
+from decimal import Decimal
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from jobqueue import Job, JobDead, NotFound, PayloadError, Queue, WaitTimeout, Worker, task
+
+seen: list[Any] = []
+
+
+@task("price")
+def price(amount: Decimal) -> int:
+    return int(amount * 100)
+
+
+@task("total", queue="other")
+def total(job: Job) -> int:
+    return int(job.result_of("a") + job.result_of("b"))
+
+
+@task("note")
+def note(job: Job) -> None:
+    seen.append(job.flow_id)
+
+
+@task("split")
+def split(job: Job) -> None:
+    job.add_members(price.message(amount=Decimal(n)) for n in (1, 2))
+
+
+@task("bad", tries=1, failed=lambda info, error: seen.append("hook"))
+def bad() -> None:
+    raise RuntimeError("no")
+
+
+@task("odd")
+def odd() -> object:
+    return object()
+
+
+@pytest.fixture
+def store() -> Queue:
+    seen.clear()
+    return Queue("memory:")
+
+
+def work(store: Queue) -> None:
+    worker = Worker(store, tasks=[price, total, note, split, bad, odd], processes=0, output="quiet")
+    assert worker.run(["default", "other"], stop_when_empty=True) == 0
+
+
+def test_graph_passes_results_and_runs_its_callback(store: Queue) -> None:
+    id = store.flow(
+        {
+            "a": price.message(amount=Decimal("1.5")),
+            "sum": total.using(after=["a", "b"]).message(),
+            "b": price.message(amount=Decimal(2)),
+        },
+        then=note,
+    )
+    with pytest.raises(WaitTimeout, match="^flow "):
+        store.wait(id, 0)
+    work(store)
+    info = store.wait(id, 0)
+    assert (info.kind, info.state, info.done, info.progress) == ("graph", "done", 3, 100)
+    assert store.flows() == [info] == [store.find_flow(id)]
+    assert (store.flow_result(id, "sum"), seen) == (350, [id])
+    with pytest.raises(NotFound, match='"typo"'):
+        store.flow_result(id, "typo")
+
+
+def test_failed_chain_runs_the_failure_hook_and_can_be_retried(store: Queue) -> None:
+    id = store.chain([bad, "note"], finally_="note")
+    work(store)
+    assert sorted(seen) == [id, "hook"]
+    with pytest.raises(JobDead, match="1 failed, 1 skipped") as caught:
+        store.wait(id, 0)
+    assert (caught.value.id, caught.value.reason) == (id, "failed")
+    assert store.retry(id) == 1
+    assert store.cancel(id) and not store.cancel(id)
+    assert store.flows()[0].state == "cancelled"
+
+
+def test_added_members_and_results_that_cannot_be_stored(store: Queue) -> None:
+    id = asyncio.run(store.abatch([split, odd]))
+    work(store)
+    assert store.wait(id, 0).total == 4
+    assert (store.flow_result(id, 0), store.flow_result(id, "#1")) == (None, 200)
+    with pytest.raises(PayloadError, match="could not be stored"):
+        store.flow_result(id, 1)
+
+
+def test_generator_that_raises_abandons_the_batch(store: Queue) -> None:
+    def jobs() -> Iterator[str]:
+        yield from ["note"] * 501
+        assert store.stats("default").ready == 500
+        raise KeyError("source")
+
+    with pytest.raises(KeyError):
+        store.batch(jobs())
+    assert [(flow.state, flow.total) for flow in store.flows()] == [("abandoned", 500)]
+
+
+@pytest.mark.parametrize(
+    "method, jobs, options, error, text",
+    [
+        ("flow", {"a": ("x", None, {"after": "a"})}, {}, ValueError, 'cycle: "a" after "a"'),
+        ("flow", ["x"], {}, TypeError, "expected a dict"),
+        ("flow", {1: "x"}, {}, TypeError, "key"),
+        ("batch", "name", {}, TypeError, "got str"),
+        ("batch", ["x", 5], {}, TypeError, "got int"),
+        ("batch", [price], {}, TypeError, "amount"),
+        ("chain", [("x", None, {"unique": "k"})], {}, ValueError, "unique"),
+        ("chain", ["x"], {"then": ("y", None, {"id": "k"})}, ValueError, '"id"'),
+        ("chain", ["x"], {"on_failure": "stop"}, ValueError, "continue or cancel"),
+    ],
+)
+def test_invalid_flows_store_nothing(
+    store: Queue, method: str, jobs: Any, options: Any, error: type[Exception], text: str
+) -> None:
+    with pytest.raises(error, match=text):
+        getattr(store, method)(jobs, **options)
+    assert store.flows() == [] and store.stats("default").backlog == 0
+
+
+POOL = """
+import sys
+from jobqueue import Job, Queue, Worker
+
+queue = Queue(sys.argv[1])
+worker = Worker(queue, processes=2, output="quiet")
+worker.handle("first", lambda job, payload: "x" * 300_000)
+worker.handle("second", lambda job, payload: len(job.result_of()))
+id = queue.chain(["first", "second"])
+worker.run(stop_when_empty=True)
+print(queue.flow_result(id))
+"""
+
+
+def test_child_processes_pass_on_large_results(tmp_path: Path) -> None:
+    command = [sys.executable, "-c", POOL, f"sqlite:{tmp_path}/queue.db"]
+    assert subprocess.run(command, capture_output=True, text=True, timeout=60).stdout == "300000\n"
