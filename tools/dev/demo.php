@@ -1,8 +1,8 @@
 <?php
 /* SPDX-License-Identifier: MIT
  *
- * The PHP half of ./dev demo: demo.php push DSN | work DSN LEDGER | remaining DSN. LEDGER is a file that gets a line for
- * each job that succeeded.
+ * The PHP half of ./dev demo: demo.php push DSN | work DSN LEDGER | remaining DSN | flow DSN | flow-work DSN |
+ * flow-result DSN ID. LEDGER is a file that gets a line for each job that succeeded.
  */
 use JobQueue\{Job, Queue, Worker};
 
@@ -32,6 +32,27 @@ switch ($command) {
         $worker = new Worker($queue, processes: 2);
         $worker->handle('greeting', fn (Job $job, array $payload) => greet($argv[3], $job, $payload));
         exit($worker->run(stopWhenEmptyFor: 1.5));
+
+    case 'flow':
+        echo $queue->flow([
+            'first' => ['words.count', ['text' => 'to be or not to be'], 'queue' => 'python'],
+            'second' => ['words.count', ['text' => 'that is the question'], 'queue' => 'python'],
+            'sum' => ['words.add', 'queue' => 'php', 'after' => ['first', 'second']],
+        ], then: ['words.report', 'queue' => 'python']), "\n";
+        break;
+
+    case 'flow-work':
+        $worker = new Worker($queue, output: 'quiet');
+        $worker->handle('words.add', function (Job $job): int {
+            [$first, $second] = [$job->resultOf('first'), $job->resultOf('second')];
+            echo "  PHP adds the results $first and $second\n";
+            return $first + $second;
+        });
+        exit($worker->run('php', stopWhenEmpty: true));
+
+    case 'flow-result':
+        echo $queue->wait($argv[3], 0)->state, ' ', $queue->flowResult($argv[3], 'sum'), "\n";
+        break;
 
     case 'remaining':
         $stats = $queue->stats('default');

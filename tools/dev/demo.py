@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-"""The Python half of ./dev demo: demo.py push DSN | work DSN LEDGER.
+"""The Python half of ./dev demo: demo.py push DSN | work DSN LEDGER | flow-work DSN.
 
 The ledger is a file that gets a line for each job that succeeded.
 """
@@ -25,9 +25,23 @@ async def greet(job: Job, to: str) -> None:
     os.close(ledger)
 
 
+@task("words.count")
+def count_words(text: str) -> int:
+    print(f'  Python counts the words in "{text}"')
+    return len(text.split())
+
+
+@task("words.report")
+def report(job: Job) -> None:
+    print(f"  Python reports that there are {job.result_of('sum')} words")
+
+
 if command == "push":
     print(" ", greet.push(queue, to="Guido"))
     for id in queue.push_many(greet.message(to=name) for name in ("Margaret", "Frances", "Hedy")):
         print(" ", id, "(bulk push)")
+elif command == "flow-work":
+    worker = Worker(queue, tasks=[count_words, report], output="quiet")
+    sys.exit(worker.run("python", stop_when_empty=True))
 else:
     sys.exit(Worker(queue, tasks=[greet], processes=2).run(stop_when_empty_for=1.5))

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: MIT
-# ./dev demo: jobs pushed from PHP and C into one SQLite file and processed by Python, then the reverse.
+# ./dev demo: jobs pushed from PHP and C into one SQLite file and processed by Python, then the reverse, and one flow
+# with members in both languages.
 # shellcheck shell=bash
 
 demo() {
-    local directory dsn php python pushed=11 runs jobs remaining
+    local directory dsn php python pushed=11 runs jobs remaining flow
     directory=$(mktemp -d)
     # shellcheck disable=SC2064 # expand the directory name now
     trap "rm -rf '$directory'" EXIT
@@ -32,10 +33,18 @@ demo() {
     say "== 6. A PHP worker with two processes runs them"
     "${php[@]}" work "$dsn" "$directory/ledger"
     say
+    say "== 7. PHP creates a flow: two Python jobs, a PHP job that waits for their results, and a Python callback"
+    flow=$("${php[@]}" flow "$dsn")
+    "${python[@]}" flow-work "$dsn"
+    "${php[@]}" flow-work "$dsn"
+    "${python[@]}" flow-work "$dsn"
+    "$BUILD/.libs/jobqueue" flows --dsn="$dsn"
+    say
+    [ "$("${php[@]}" flow-result "$dsn" "$flow")" = "done 10" ] || die "demo: the flow did not count 10 words"
     runs=$(wc -l <"$directory/ledger")
     jobs=$(sort -u "$directory/ledger" | wc -l)
     remaining=$("${php[@]}" remaining "$dsn")
     [ "$runs" = "$pushed" ] && [ "$jobs" = "$pushed" ] && [ "$remaining" = 0 ] ||
         die "demo: $pushed jobs were pushed, $jobs were completed in $runs runs, and $remaining remain"
-    say "== Done: $pushed jobs pushed from PHP, C and Python, each completed exactly once. The queue is empty."
+    say "== Done: $pushed jobs pushed from PHP, C and Python, each completed exactly once, and one flow. The queues are empty."
 }

@@ -67,7 +67,7 @@ fresh_dsns() {
 
 # run_demo DSN: repeats ./dev demo with the installed programs; each of the eleven jobs must run once
 run_demo() {
-    local demo=$PWD/tools/dev ledger
+    local demo=$PWD/tools/dev ledger flow
     ledger=$(mktemp)
     echo "$1"
     php "$demo/demo.php" push "$1"
@@ -75,6 +75,10 @@ run_demo() {
     python3 -B "$demo/demo.py" work "$1" "$ledger"
     python3 -B "$demo/demo.py" push "$1"
     php "$demo/demo.php" work "$1" "$ledger"
+    flow=$(php "$demo/demo.php" flow "$1")
+    python3 -B "$demo/demo.py" flow-work "$1"
+    php "$demo/demo.php" flow-work "$1"
+    [ "$(php "$demo/demo.php" flow-result "$1" "$flow")" = "done 10" ] || return 1
     [ "$(wc -l <"$ledger")" = 11 ] && [ "$(sort -u "$ledger" | wc -l)" = 11 ] && [ "$(php "$demo/demo.php" remaining "$1")" = 0 ]
 }
 
