@@ -62,6 +62,7 @@ nav:
       - Composer: composer.md
       - Command line: guides/command-line.md
       - Limits and fairness: guides/limits.md
+      - Chains, batches and graphs: guides/flows.md
       - Weighted queues and autoscaling: guides/scaling.md
       - Periodic jobs: guides/schedules.md
       - Forking: guides/forking.md
@@ -95,5 +96,6 @@ nav:
       - Mechanisms: internals/mechanisms.md
       - Writing a driver: internals/driver-contract.md
       - Coordination: internals/coordination.md
+      - Flows: internals/flows.md
       - Failure cases: internals/cases.md
       - Performance: internals/performance.md
