@@ -19,12 +19,13 @@ require __DIR__ . '/throughput.php';
 require __DIR__ . '/scheduling.php';
 require __DIR__ . '/laravel.php';
 require __DIR__ . '/store_workloads.php';
+require __DIR__ . '/orchestration.php';
 require __DIR__ . '/compare_builds.php';
 
 const OPTIONS = ['--json', '--markdown', '--quick', '--against'];
 /* Groups of measurements that can be selected by name. All of them run by default. */
 const GROUPS = ['throughput' => Throughput::class, 'scheduling' => Scheduling::class, 'laravel' => Laravel::class,
-    'stores' => StoreWorkloads::class];
+    'stores' => StoreWorkloads::class, 'orchestration' => Orchestration::class];
 /* name => [class, driver name] */
 const STORES = ['sqlite' => [SqliteStore::class, 'sqlite'], 'redis' => [RedisStore::class, 'redis'],
     'postgres' => [PostgresStore::class, 'pgsql'], 'mariadb' => [MariadbStore::class, 'mysql']];
@@ -105,6 +106,12 @@ const TARGETS = [
     'aged_settle' => ['aged store against small: acknowledge', 'ms', 'small_settle', '<= ratio', 2],
     'aged_retry' => ['aged store against small: retry a dead job', 'ms', 'small_retry', '<= ratio', 2],
     'aged_forget' => ['aged store against small: forget a dead job', 'ms', 'small_forget', '<= ratio', 2],
+    'batch_drain' => ['drain of batch members, against plain', '/s', 'unlimited_drain', '>= ratio', 0.25],
+    'limited_drain' => ['drain under a limit not reached, against plain', '/s', 'unlimited_drain', '>= ratio', 0.25],
+    'many_blocked_latency' => ['latency behind 1,000,000 blocked, against 1,000', 'ms', 'few_blocked_latency', '<= ratio', 2],
+    'rate_share' => ['rate-limited backlog: share of the configured rate', '', null, 'up to 1 from', 0.95],
+    'chain_link' => ['one link of a chain, against push to start', 'ms', 'plain_latency', '<= ratio', 4],
+    'large_batch_memory' => ['memory to create a batch of 1,000,000, against 10,000', 'MB', 'small_batch_memory', '<= ratio', 1.5],
 ];
 
 function median(array $values): float
@@ -136,6 +143,7 @@ function evaluate(array $results, string $store): array
             '<= ratio' => $ratio <= $target,
             '>=' => $value >= $target,
             '<=' => $value <= $target,
+            'up to 1 from' => $value >= $target && $value <= 1,
             '<' => $value < $target,
             null => null,
         };

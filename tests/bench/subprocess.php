@@ -106,6 +106,24 @@ function push_backlog(string $dsn, string $n, string $options): array
     return ['pushed' => (int) $n];
 }
 
+function push_batch(string $dsn, string $n): array
+{
+    (new Queue($dsn))->batch(jobs((int) $n));
+    return ['peak_kb' => getrusage()['ru_maxrss']];
+}
+
+function push_chain(string $dsn, string $n): array
+{
+    (new Queue($dsn))->chain(iterator_to_array(jobs((int) $n)));
+    return ['pushed' => (int) $n];
+}
+
+function limit_group(string $dsn, string $group, string $options): array
+{
+    (new Queue($dsn))->limit(QUEUE, $group, ...json_decode($options, true));
+    return [];
+}
+
 function await_workers(string $dsn, string $count): array
 {
     $queue = new Queue($dsn);
@@ -216,13 +234,13 @@ function bare(): array
 }
 
 /* Pushes timestamped jobs at a fixed interval. Returns percentiles of the push duration in milliseconds. */
-function push_paced(string $dsn, string $n, string $pause_ms): array
+function push_paced(string $dsn, string $n, string $pause_ms, string $group = ''): array
 {
     $queue = new Queue($dsn);
     $durations = [];
     for ($i = 0; $i < $n; $i++) {
         $at = hrtime(true);
-        $queue->push('noop', ['at' => $at] + payload($i), queue: QUEUE);
+        $queue->push('noop', ['at' => $at] + payload($i), queue: QUEUE, group: $group ?: null);
         $durations[] = (hrtime(true) - $at) / 1e6;
         usleep((int) $pause_ms * 1000);
     }
