@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: MIT
+"""Limits, schedules and flows keep their guarantees while workers are killed and frozen at random.
+
+application.py runs the workload and writes a ledger. The checks below use only that ledger, and
+not the library's own counters. JOBQUEUE_TEST_FAULTS sets the number of faults per store.
+"""
+from __future__ import annotations
+
+import json
+import os
+import random
+import subprocess
+import sys
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from itertools import accumulate
+from pathlib import Path
+from typing import Any
+
+import application
+import pytest
+from cluster import redis_cluster
+from stores import STORES, fresh_store
+
+FAULTS = int(os.environ.get("JOBQUEUE_TEST_FAULTS", 200))
+Entry = dict[str, Any]
+
+
+class Ledger:
+    def __init__(self, path: Path) -> None:
+        self.events: dict[str, list[Entry]] = defaultdict(list)
+        for entry in map(json.loads, path.read_text().splitlines()):
+            self.events[entry["event"]].append(entry)
+        self.cancelled = {entry["id"] for entry in self.events["cancel"]}
+        self.cancelled_flows = {
+            flow["flow"] for flow in self.events["flow"] if flow["id"] in self.cancelled
+        }
+        self.starts = self.events["start"]
+
+    def completed_attempts(self) -> list[Entry]:
+        """Returns the attempts whose outcome the store accepted, with their `end` times.
+
+        These had a valid lease from start to end. Limits cannot restrain the others, because a
+        frozen worker may resume a handler after its job was given to another worker.
+        """
+        ends = {(end["id"], end["fence"]): end["time"] for end in self.events["end"]}
+        by_job = defaultdict(list)
+        for start in sorted(self.starts, key=lambda start: start["fence"]):
+            by_job[start["id"]].append(start)
+        completed = []
+        for attempts in by_job.values():
+            for attempt, following in zip(attempts, [*attempts[1:], None]):
+                if following:
+                    is_accepted = following["failures"] > attempt["failures"]
+                else:
+                    is_accepted = (
+                        attempt["id"] not in self.cancelled
+                        and attempt.get("flow") not in self.cancelled_flows
+                    )
+                if is_accepted and (end := ends.get((attempt["id"], attempt["fence"]))):
+                    completed.append(attempt | {"end": end})
+        return sorted(completed, key=lambda attempt: attempt["time"])
+
+    def was_recently_frozen(self, attempt: Entry) -> bool:
+        return any(
+            thaw["worker"] == attempt["worker"] and abs(attempt["time"] - thaw["time"]) < 0.5
+            for thaw in self.events["thaw"]
+        )
+
+
+def peak_concurrency(attempts: list[Entry]) -> int:
+    changes = [(a["time"], 1) for a in attempts] + [(a["end"], -1) for a in attempts]
+    return max(accumulate(change for _, change in sorted(changes)))
+
+
+def check_limits(ledger: Ledger) -> None:
+    by_limit = defaultdict(list)
+    for attempt in ledger.completed_attempts():
+        by_limit[attempt.get("limit")].append(attempt)
+    slots = dict.fromkeys(application.SHOPS, application.SHOP_CONCURRENCY)
+    slots |= {"capped": application.QUEUE_CONCURRENCY, "ordered": 1}
+    for limit, allowed in slots.items():
+        assert peak_concurrency(by_limit[limit]) <= allowed, limit
+    numbers = [attempt["number"] for attempt in by_limit["ordered"]]
+    assert numbers == sorted(numbers)
+    # No slot has leaked: at the end, each limit let all of its probes run at once.
+    assert Counter(probe["limit"] for probe in ledger.events["probed"]) >= Counter(slots)
+
+    # A start is counted just before the handler is called. A freeze or a busy processor can delay
+    # the handler after that, so frozen workers are left out and a tenth of the period is allowed.
+    starts = [a["time"] for a in by_limit["api"] if not ledger.was_recently_frozen(a)]
+    gaps = [later - earlier for earlier, later in zip(starts, starts[application.RATE :])]
+    assert min(gaps) > 0.9 * application.RATE_SECONDS
+
+
+def count_enqueues(starts: list[Entry]) -> int:
+    """Counts the jobs behind these deliveries. A job pushed again under its id has a new time."""
+    return len({(start["id"], start["enqueued"]) for start in starts})
+
+
+def check_ticks(ledger: Ledger) -> None:
+    ticks = defaultdict(list)
+    for start in ledger.starts:
+        if start["kind"] == "tick":
+            ticks[json.dumps(start["context"], sort_keys=True)].append(start)  # schedule and time
+    assert len(ticks) > FAULTS * application.SECONDS_PER_FAULT
+    assert {count_enqueues(starts) for starts in ticks.values()} == {1}
+
+
+def check_flows(ledger: Ledger) -> None:
+    for flow in ledger.events["flow"]:
+        starts = [start for start in ledger.starts if start.get("flow") == flow["flow"]]
+        counts = {
+            kind: count_enqueues([start for start in starts if start["kind"] == kind])
+            for kind in ("member", "then", "catch", "finally")
+        }
+        if flow["flow"] in ledger.cancelled_flows:
+            assert counts["member"] <= 4 and counts["then"] <= 1 and counts["catch"] <= 1, flow
+            assert counts["finally"] == 1, flow
+        else:
+            assert counts == {
+                "member": 4,
+                "then": 1,
+                "catch": int(flow["has_failure"]),
+                "finally": 1,
+            }, flow
+
+
+@pytest.fixture(params=[*STORES, "redis-cluster"])
+def dsn(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
+    store = request.param
+    yield from redis_cluster() if store == "redis-cluster" else fresh_store(store, tmp_path)
+
+
+@pytest.mark.slow
+def test_guarantees_hold_under_kills_and_freezes(dsn: str, tmp_path: Path) -> None:
+    seed = random.randrange(2**32)
+    print("seed", seed)
+    command = [sys.executable, application.__file__, dsn, str(tmp_path), str(FAULTS), str(seed)]
+    subprocess.run(command, check=True)
+    ledger = Ledger(tmp_path / "ledger")
+    print({event: len(entries) for event, entries in ledger.events.items()})
+
+    assert len(ledger.events["kill"]) + len(ledger.events["freeze"]) == FAULTS
+    pushed = {entry["id"] for entry in ledger.events["pushed"]}
+    assert pushed - ledger.cancelled <= {end["id"] for end in ledger.events["end"]}
+    check_limits(ledger)
+    check_ticks(ledger)
+    check_flows(ledger)
