@@ -165,7 +165,7 @@ class Application:
 
         def is_idle() -> bool:
             retried = self.retry_dead_members(queue)
-            busy = [flow for flow in queue.flows() if flow["finished_at"] is None]
+            busy = [flow for flow in queue.flows(limit=1000) if flow.finished_at is None]
             return (
                 not retried and not busy and not any(queue.stats(name).backlog for name in QUEUES)
             )
