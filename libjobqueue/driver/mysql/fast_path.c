@@ -84,7 +84,9 @@ static int run_statement(mysql_store *store, reservation *r, size_t max_jobs)
     jobq_slice queue_list;
     int rc = jobq__mysql_status_queue_list(store, r->x, &queue_list), result;
 
-    rc = rc ? rc : send_statement(store, r, max_jobs, queue_list, &rows);
+    if (rc < 0)
+        return rc;
+    rc = send_statement(store, r, max_jobs, queue_list, &rows);
     /* Result sets of jobs come first. The last one has fewer columns and holds the status. */
     while (rc > 0 && jobq__mysql_column_count(rows) > JOB_COLUMN_COUNT) {
         rc = read_jobs(rows, r);

@@ -95,11 +95,12 @@ int jobq__mysql_read_status(mysql_store *store, const jobq_exchange *x, bool che
     jobq_slice list;
     int rc = jobq__mysql_status_queue_list(store, x, &list);
 
-    rc = rc ? rc
-            : jobq__mysql_select_row(store, queries[wants_queue_status(x)][check_ready],
-                                     ARGS(int_arg(store->server_start_ms), bytes_arg(x->worker),
-                                          queues, bytes_arg(list)),
-                                     &rows);
+    if (rc < 0)
+        return rc;
+    rc = jobq__mysql_select_row(
+        store, queries[wants_queue_status(x)][check_ready],
+        ARGS(int_arg(store->server_start_ms), bytes_arg(x->worker), queues, bytes_arg(list)),
+        &rows);
     if (rc <= 0)
         return rc ? rc : jobq__mysql_missing_result_error();
     jobq__mysql_read_status_rows(rows, 0, x, check_ready, out);
@@ -115,10 +116,10 @@ int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t
     int64_t due_in_ms;
     int rc = format_queue_list(store, queues, queue_count, &list);
 
-    rc = rc ? rc
-            : jobq__mysql_select_row(store, SQL_QUEUES_POLL,
-                                     ARGS(bytes_list_arg(queues, queue_count), bytes_arg(list)),
-                                     &row);
+    if (rc < 0)
+        return rc;
+    rc = jobq__mysql_select_row(store, SQL_QUEUES_POLL,
+                                ARGS(bytes_list_arg(queues, queue_count), bytes_arg(list)), &row);
     if (rc <= 0)
         return rc ? rc : jobq__mysql_missing_result_error();
     due_in_ms = row->integer(row, DUE_IN) > 0 ? row->integer(row, DUE_IN) : 0;
