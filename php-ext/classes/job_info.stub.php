@@ -47,6 +47,8 @@ final class JobInfo
     public readonly ?string $blockedBy;
     /** When the rate limit that blocks the job next lets a job start, if that is known. */
     public readonly ?\DateTimeImmutable $blockedUntil;
+    /** The id of the flow of which the job is a member or callback, or null. */
+    public readonly ?string $flowId;
     /** The decoded payload, or null if $payloadError is set. */
     public readonly mixed $payload;
     /** The reason why the payload is not available. */

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 94c6a08b33e858288f383836e11f7bf3a4c1abff */
+ * Stub hash: 2d0c444452c71b72bb3749efa326afba55be6f96 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_JobInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -118,6 +118,12 @@ static zend_class_entry *register_class_JobQueue_JobInfo(void)
 	zend_string *property_blockedUntil_name = zend_string_init("blockedUntil", sizeof("blockedUntil") - 1, 1);
 	zend_declare_typed_property(class_entry, property_blockedUntil_name, &property_blockedUntil_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_CLASS(property_blockedUntil_class_DateTimeImmutable, 0, MAY_BE_NULL));
 	zend_string_release(property_blockedUntil_name);
+
+	zval property_flowId_default_value;
+	ZVAL_UNDEF(&property_flowId_default_value);
+	zend_string *property_flowId_name = zend_string_init("flowId", sizeof("flowId") - 1, 1);
+	zend_declare_typed_property(class_entry, property_flowId_name, &property_flowId_default_value, ZEND_ACC_PUBLIC|ZEND_ACC_READONLY, NULL, (zend_type) ZEND_TYPE_INIT_MASK(MAY_BE_STRING|MAY_BE_NULL));
+	zend_string_release(property_flowId_name);
 
 	zval property_payload_default_value;
 	ZVAL_UNDEF(&property_payload_default_value);

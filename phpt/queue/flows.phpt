@@ -37,7 +37,7 @@ $worker->handle('split', fn (Job $job) => $job->addMembers([new Square(5), ['not
 $worker->handle('note', function (Job $job, mixed $text) use (&$id) {
     echo $text ?? 'no payload', ' ', var_export($job->flowId === $id, true), "\n";
 });
-$worker->handle('bad', fn (Job $job) => $job->fail('no'), failed: fn () => print "hook\n");
+$worker->handle('bad', fn (Job $job) => $job->fail('no'), failed: fn ($info) => print 'hook ' . substr($info->flowId, 0, 5) . "\n");
 $work = fn () => $worker->run(['default', 'other'], stopWhenEmpty: true);
 
 echo "-- graph\n";
@@ -90,7 +90,7 @@ NULL
 int(6)
 int(4)
 Queue job bad %s failed permanently: no
-hook
+hook flow~
 JobQueue\JobDead: flow "flow~%s" was cancelled: 0 done, 1 failed, 1 skipped (cancelled)
 -- batch
 added true

@@ -88,6 +88,7 @@ def test_failed_chain_runs_the_failure_hook_and_can_be_retried(store: Queue) -> 
     with pytest.raises(JobDead, match="1 failed, 1 skipped") as caught:
         store.wait(id, 0)
     assert (caught.value.id, caught.value.reason) == (id, "failed")
+    assert store.dead()[0].flow_id == id
     assert store.retry(id) == 1
     assert store.cancel(id) and not store.cancel(id)
     assert store.flows()[0].state == "cancelled"

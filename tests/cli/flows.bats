@@ -21,6 +21,8 @@ create() {
     run_jobqueue 0 show "$id"
     assert_stdout_contains 'state      failed' '2 (0 pending, 0 done, 1 failed, 1 skipped)'
     run_jobqueue 1 wait "$id"
+    run_jobqueue 0 dead --json
+    assert_stdout_contains "\"flow_id\":\"$id\""
     run_jobqueue 0 retry "$id"
     assert_stdout '1 retried'
     run_jobqueue 0 work --exec=true --stop-when-empty

@@ -362,6 +362,7 @@ static void print_details(jobq__cli *cli, const jobq_info *info)
     print_field("died", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_DIED_AT_MS)));
     print_field("kept until", jobq__cli_time(cli, jobq_info_number(info, JOBQ_INFO_KEPT_UNTIL_MS)));
     print_field("unique", jobq__job_string(cli, info, JOBQ_INFO_UNIQUE));
+    print_field("flow", jobq__job_string(cli, info, JOBQ_INFO_FLOW_ID));
     print_field("group", jobq__job_string(cli, info, JOBQ_INFO_GROUP));
     print_options_and_context(cli, info);
     print_decoded(cli, "payload", decode_payload(cli, info));

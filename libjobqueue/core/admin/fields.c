@@ -155,6 +155,7 @@ void jobq_info_fields(const jobq_info *info, const jobq_field_visitor *v)
     emit_info_string(v, "group", info, JOBQ_INFO_GROUP, NULL);
     emit_info_string(v, "blocked_by", info, JOBQ_INFO_BLOCKED_BY, NULL);
     emit_time(v, "blocked_until", jobq_info_number(info, JOBQ_INFO_BLOCKED_UNTIL_MS));
+    emit_info_string(v, "flow_id", info, JOBQ_INFO_FLOW_ID, NULL);
     emit_options(v, info);
     /* Never null, because the bindings declare it as required. */
     EMIT(v, .name = "enqueued_at", .type = JOBQ_FIELD_TIME,

@@ -22,6 +22,18 @@ struct jobq__info_option {
 
 /* ---- fields ---------------------------------------------------------------------------------- */
 
+/* Decodes the header on first use. An unreadable header is treated as empty. */
+static jobq_info *decode_header(const jobq_info *const_info)
+{
+    jobq_info *info = (jobq_info *)const_info;
+
+    if (info->header_read)
+        return info;
+    info->header_read = true;
+    jobq__envelope_read(info->record->header, &info->arena, &info->header);
+    return info;
+}
+
 const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, size_t *n_out)
 {
     const jobq_record *r = info->record;
@@ -37,6 +49,8 @@ const char *jobq_info_text(const jobq_info *info, jobq_info_text_field which, si
         [JOBQ_INFO_GROUP] = is_default_group ? jobq__slice(NULL, 0) : r->group,
         [JOBQ_INFO_CURSOR] = r->cursor,
         [JOBQ_INFO_BLOCKED_BY] = jobq__slice_text(info->blocked_by),
+        [JOBQ_INFO_FLOW_ID] =
+            which == JOBQ_INFO_FLOW_ID ? decode_header(info)->header.flow.id : (jobq_slice){0},
     };
     const jobq_slice s =
         (size_t)which < sizeof(values) / sizeof(values[0]) ? values[which] : (jobq_slice){0};
@@ -76,18 +90,6 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
 }
 
 /* ---- the header ------------------------------------------------------------------------------ */
-
-/* Decodes the header on first use. An unreadable header is treated as empty. */
-static jobq_info *decode_header(const jobq_info *const_info)
-{
-    jobq_info *info = (jobq_info *)const_info;
-
-    if (info->header_read)
-        return info;
-    info->header_read = true;
-    jobq__envelope_read(info->record->header, &info->arena, &info->header);
-    return info;
-}
 
 const void *jobq_info_body(const jobq_info *info, size_t *n_out, int *format_out)
 {

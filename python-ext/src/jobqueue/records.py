@@ -62,6 +62,7 @@ class JobInfo:
     # "queue_rate", "ordered_retry" (the retry of an earlier job in its ordered group) or "turn".
     blocked_by: str | None = None
     blocked_until: datetime | None = None  # when that rate limit next lets a job start, if known
+    flow_id: str | None = None  # the flow of which the job is a member or callback
     # Set by Queue.jobs() and dead(). Pass it as `after`, on any Queue, to get the following jobs.
     cursor: str | None = field(default=None, compare=False)
 
