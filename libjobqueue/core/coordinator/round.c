@@ -117,10 +117,10 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
     jobq__outbox_init(&outbox, &txn);
     rc = begin_round(&round, params);
     if (rc > 0) {
+        jobq__limits_run(&round, &next_groups); /* first, because it cannot postpone its writes */
         jobq__flows_run(&round, &outbox);
         jobq__outbox_store(&outbox);
         jobq__schedules_tick(&round, params->warning, sizeof(params->warning));
-        jobq__limits_run(&round, &next_groups);
         rc = commit_round(&txn, params);
         params->duration_ms = jobq__clock_mono_ms() - started_ms;
     }
