@@ -6,8 +6,9 @@
  * reply to their commit, or freeze while everything else continues. Workers lose their leases.
  *
  * A ledger that shares no code with the coordinator checks every start against the limits (rules U2
- * to U6 in doc/reference/behaviour.md). At the end every job must have finished, and the store must
- * have no state left. JOBQUEUE_TEST_SEEDS=N runs N seeds instead of the default number.
+ * to U6 in doc/reference/behaviour.md). It also counts the jobs that a schedule and flows push
+ * (rules T1, V1, V4). At the end every job must have finished, and the store must have no state
+ * left. JOBQUEUE_TEST_SEEDS=N runs N seeds instead of the default number.
  */
 #include <stdlib.h>
 
@@ -24,6 +25,7 @@
 
 enum { DEFAULT_SEEDS = 40, STEPS = 2500, MAX_JOBS = 4000, MAX_STARTS = 20000 };
 enum { WORKERS = 4, MAX_HELD = 4, LEASE_MS = 2000 };
+enum { TICK_MS = 1000, MAX_FLOWS = 100, MEMBERS = 3, KEEP_FLOW_S = 2 };
 
 /* Rules 0 to GROUPS - 1 are for single groups. NO_GROUP is also the index of the queue's rule. */
 enum { ORDERED_GROUP = 4, GROUPS = 5, NO_GROUP = GROUPS, PREFIX_RULE, RULES };
@@ -34,7 +36,16 @@ typedef struct {
     int concurrency, rate, per_ms;
 } limit_values;
 
+/* The jobs of a flow are named "flow.F.J", where J is the index in `pushes`. */
 typedef struct {
+    bool is_chain;
+    int pushes[MEMBERS + JOBQ_FLOW_CALLBACKS]; /* of each member, then of each callback */
+    int done;                                  /* members */
+} flow_entry;
+
+typedef struct {
+    char id[JOBQ__ID_SIZE];
+    flow_entry *member_of;
     int group;
     bool is_finished;
     int running_on; /* the number of the worker plus 1, or 0; only counts under a valid lease */
@@ -47,7 +58,6 @@ typedef struct {
 } start_entry;
 
 typedef struct {
-    char id[129];
     job_entry *job;
     jobq_lease_token token;
     uint8_t admission;
@@ -75,12 +85,14 @@ static struct {
     int64_t changed_ms[GROUPS + 1]; /* when the limits of each group and the queue last changed */
     job_entry jobs[MAX_JOBS];
     start_entry starts[MAX_STARTS];
-    int job_count, start_count;
+    flow_entry flows[MAX_FLOWS];
+    int job_count, start_count, flow_count, tick_count;
+    int64_t first_tick_ms;
 } sim;
 
 /* Totals over all seeds, which show that the simulation reaches the cases that it is meant for. */
 static struct {
-    int lost_claims, lost_leases, at_concurrency, at_rate;
+    int lost_claims, lost_leases, at_concurrency, at_rate, then_callbacks, catch_callbacks;
 } reached;
 
 #define check(condition)                                                                  \
@@ -171,6 +183,71 @@ static void record_start(const worker *w, const held_job *held)
         check(earlier->group != ORDERED_GROUP || earlier->is_finished);
 }
 
+static job_entry *record_push(jobq_slice id, jobq_slice group)
+{
+    job_entry *job = &sim.jobs[sim.job_count];
+
+    check(++sim.job_count < MAX_JOBS);
+    memcpy(job->id, id.p, id.n);
+    while (job->group < NO_GROUP &&
+           !jobq__slice_equal(group, jobq__slice_text(rule_names[job->group])))
+        job->group++;
+    return job;
+}
+
+static job_entry *find_job(jobq_slice id)
+{
+    int i = sim.job_count - 1;
+
+    while (i > 0 && !jobq__slice_equal(id, jobq__slice_text(sim.jobs[i].id)))
+        i--;
+    check(jobq__slice_equal(id, jobq__slice_text(sim.jobs[i].id)));
+    return &sim.jobs[i];
+}
+
+static int count_due_ticks(void)
+{
+    return (int)((now() - sim.first_tick_ms + TICK_MS) / TICK_MS);
+}
+
+/* Records a job that a commit has stored, which is either a tick or part of a flow. */
+static void record_committed_push(const jobq_push *push)
+{
+    job_entry *job = record_push(push->id, push->group);
+    flow_entry *flow;
+    char name[32];
+    int flow_index, index;
+
+    snprintf(name, sizeof(name), "%.*s", (int)push->name.n, (const char *)push->name.p);
+    check(push->result == 0);
+    if (sscanf(name, "flow.%d.%d", &flow_index, &index) != 2) {
+        check(++sim.tick_count <= count_due_ticks());
+        return;
+    }
+    flow = &sim.flows[flow_index];
+    check(++flow->pushes[index] == 1);
+    if (index < MEMBERS) {
+        check(!flow->is_chain || flow->done == index);
+        job->member_of = flow;
+    } else if (index == MEMBERS + JOBQ_FLOW_FINALLY) {
+        for (const job_entry *other = sim.jobs; other < job; other++)
+            check(other->member_of != flow || other->is_finished);
+    }
+}
+
+static void check_callbacks(void)
+{
+    for (const flow_entry *flow = sim.flows; flow < sim.flows + sim.flow_count; flow++) {
+        const int *callbacks = flow->pushes + MEMBERS;
+
+        check(callbacks[JOBQ_FLOW_THEN] == (flow->done == MEMBERS));
+        check(callbacks[JOBQ_FLOW_CATCH] == (flow->done < MEMBERS));
+        check(callbacks[JOBQ_FLOW_FINALLY] == 1);
+        reached.then_callbacks += callbacks[JOBQ_FLOW_THEN];
+        reached.catch_callbacks += callbacks[JOBQ_FLOW_CATCH];
+    }
+}
+
 static int count_unfinished(void)
 {
     int count = 0;
@@ -241,6 +318,8 @@ static int faulty_commit(void *store, jobq_kv_commit *commit)
         return jobq__error_set(JOBQ_EUNKNOWN, "the commit was not sent");
     rc = sim.memory->kv_commit(store, commit);
     reached.lost_claims += commit->result == JOBQ_COMMIT_CLAIM_LOST;
+    for (size_t i = 0; rc == 0 && commit->result == 0 && i < commit->push_count; i++)
+        record_committed_push(&commit->pushes[i]);
     return fault == 1 ? jobq__error_set(JOBQ_EUNKNOWN, "the reply was lost") : rc;
 }
 
@@ -267,8 +346,7 @@ static void hold_job(worker *w, const jobq_record *record, uint8_t queue_flags)
                        .admission = record->admission,
                        .admitted_ms = record->available_at_ms,
                        .must_block = jobq__job_must_block(record, queue_flags)};
-    snprintf(held->id, sizeof(held->id), "%.*s", (int)record->id.n, (const char *)record->id.p);
-    held->job = &sim.jobs[atoi(held->id)];
+    held->job = find_job(record->id);
     check(held->admission || held->must_block ||
           !(queue_limits->concurrency || queue_limits->rate));
 }
@@ -306,7 +384,7 @@ static void fetch_jobs(worker *w)
 static bool send_settlement(const worker *w, const held_job *held, uint8_t op)
 {
     jobq_settlement settlement = {.token = held->token,
-                                  .id = jobq__slice_text(held->id),
+                                  .id = jobq__slice_text(held->job->id),
                                   .queue = queue_name,
                                   .op = op,
                                   .reason = op == JOBQ_OP_DEAD,
@@ -327,6 +405,8 @@ static void settle_job(worker *w, held_job *held, uint8_t op)
     if (send_settlement(w, held, op)) {
         held->job->running_on = 0;
         held->job->is_finished = op == JOBQ_OP_DONE || op == JOBQ_OP_DEAD;
+        if (op == JOBQ_OP_DONE && held->job->member_of)
+            held->job->member_of->done++;
     }
     *held = w->held[--w->held_count];
 }
@@ -376,36 +456,100 @@ static void run_worker(worker *w)
 
 /* ---- the application ------------------------------------------------------------------------- */
 
-/* A job's id is its index in the ledger. */
 static jobq_slice job_id(int index)
 {
-    static char id[16];
+    return jobq__slice_text(sim.jobs[index].id);
+}
 
-    snprintf(id, sizeof(id), "%d", index);
-    return jobq__slice_text(id);
+static void fill_message(jobq_message *m, const char *name, int group)
+{
+    const char *group_name = rule_names[group];
+
+    assert_ok(jobq_message_set_name(m, name, strlen(name)));
+    assert_ok(jobq_writer_int(jobq_message_payload(m), 0));
+    assert_ok(jobq_conf_set(jobq_message_options(m), "queue", "q", 1));
+    if (group_name)
+        assert_ok(jobq_conf_set(jobq_message_options(m), "group", group_name, strlen(group_name)));
 }
 
 static void push_jobs(int group, int count)
 {
     for (; count > 0; count--) {
-        const jobq_slice id = job_id(sim.job_count);
-        jobq_message *m = message("job", group == NO_GROUP ? NULL : "group", rule_names[group]);
+        jobq_message *m = jobq_message_new();
 
-        check(sim.job_count < MAX_JOBS);
-        assert_ok(jobq_conf_set(jobq_message_options(m), "id", id.p, id.n));
+        fill_message(m, "job", group);
         assert_ok(jobq_queue_push(sim.queue, m));
-        sim.jobs[sim.job_count++].group = group;
+        record_push(jobq__slice_text(jobq_message_id(m)), jobq__slice_text(rule_names[group]));
         jobq_message_free(m);
     }
+}
+
+/* With missed=all, there must be exactly one job for each tick. */
+static void create_schedule(void)
+{
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_SCHEDULE, JOBQ_STYLE_SNAKE);
+    jobq_message *m = jobq_message_new();
+
+    fill_message(m, "tick", random_below(GROUPS + 1));
+    assert_ok(jobq_conf_set_int(conf, "every", TICK_MS / 1000));
+    assert_ok(jobq_conf_set(conf, "missed", "all", 3));
+    assert_ok(jobq_queue_schedule(sim.queue, "s", 1, m, conf));
+    assert_int_equal(jobq_queue_next_runs(sim.queue, "s", 1, 1, &sim.first_tick_ms), 1);
+    jobq_message_free(m);
+    jobq_conf_free(conf);
+}
+
+static void remove_schedule(void)
+{
+    jobq__round_params round;
+
+    do {
+        round = run_round(0, /* with_faults */ false);
+    } while (!round.committed || round.unfinished);
+    check(sim.tick_count == count_due_ticks());
+    assert_ok(jobq_queue_remove_schedule(sim.queue, "s", 1));
+}
+
+static void fill_flow_message(jobq_message *m, int index)
+{
+    char name[32];
+
+    snprintf(name, sizeof(name), "flow.%d.%d", sim.flow_count - 1, index);
+    fill_message(m, name, random_below(GROUPS + 1));
+}
+
+static void create_flow(void)
+{
+    jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_FLOW, JOBQ_STYLE_SNAKE);
+    const bool is_chain = random_below(2);
+    jobq_flow *flow;
+
+    check(sim.flow_count < MAX_FLOWS);
+    sim.flows[sim.flow_count++].is_chain = is_chain;
+    assert_ok(jobq_conf_set_int(conf, "keep_for", KEEP_FLOW_S));
+    assert_ok(jobq_flow_new(sim.queue, is_chain ? JOBQ_FLOW_CHAIN : JOBQ_FLOW_BATCH, conf, &flow));
+    for (int i = 0; i < JOBQ_FLOW_CALLBACKS; i++)
+        fill_flow_message(jobq_flow_callback(flow, (jobq_flow_callback_kind)i), MEMBERS + i);
+    for (int i = 0; i < MEMBERS; i++) {
+        jobq_message *m = jobq_message_new();
+
+        fill_flow_message(m, i);
+        assert_ok(jobq_flow_add(flow, m, NULL, NULL, 0));
+        jobq_message_free(m);
+    }
+    assert_ok(jobq_flow_commit(flow));
+    jobq_flow_free(flow);
+    jobq_conf_free(conf);
 }
 
 static void cancel_job(void)
 {
     const int index = sim.job_count - 1 - random_below(40);
-    jobq_cancel_params cancel = {.id = job_id(index), .reason = 1};
+    jobq_cancel_params cancel = {.reason = 1};
 
     if (index < 0)
         return;
+    cancel.id = job_id(index);
     assert_ok(jobq__store_cancel(sim.queue->store, &cancel));
     sim.jobs[index].is_finished |= cancel.result == 0;
 }
@@ -468,8 +612,10 @@ static void disturb(void)
 {
     const int choice = random_below(100);
 
-    if (choice < 55)
+    if (choice < 45)
         push_jobs(random_below(GROUPS + 1), 1 + random_below(5));
+    else if (choice < 55)
+        create_flow();
     else if (choice < 75)
         cancel_job();
     else if (choice < 85)
@@ -498,13 +644,15 @@ static void step(void)
 static void finish_all_jobs(void)
 {
     sim.has_failures = false;
-    for (int steps = 0; steps % 50 > 0 || count_unfinished() > 0; steps++) {
+    /* A flow may have more jobs to push, so the queue must stay empty for a while. */
+    for (int steps = 0, idle_steps = 0; idle_steps < 200; steps++) {
         check(steps < 100 * STEPS);
         step();
+        idle_steps = count_unfinished() > 0 ? 0 : idle_steps + 1;
     }
 }
 
-/* Only the limits themselves may remain once all permits have returned. */
+/* Only the limits themselves may remain once all permits have returned and all flows expired. */
 static void check_nothing_is_left(void)
 {
     jobq_batch batch = {0};
@@ -517,6 +665,8 @@ static void check_nothing_is_left(void)
                          .max_bytes = 1 << 20,
                          .out = &batch};
 
+    assert_ok(jobq_queue_resolve_dead(sim.queue, JOBQ_DEAD_FORGET, NULL, /* dry_run */ false, NULL,
+                                      NULL, NULL));
     for (int i = 0; i < 40; i++) {
         pass_time(200);
         run_round(MAX_HELD, /* with_faults */ false);
@@ -575,10 +725,13 @@ static void simulate(uint64_t seed)
     pass_time(1);
     for (int rule = 0; rule < RULES; rule++)
         change_rule(rule);
+    create_schedule();
     sim.has_failures = true;
     for (int i = 0; i < STEPS; i++)
         step();
+    remove_schedule();
     finish_all_jobs();
+    check_callbacks();
     check_nothing_is_left();
     check_fair_shares();
     check_nothing_is_left();
@@ -598,6 +751,7 @@ static void coordinator_keeps_its_guarantees(void **state)
         reached.lost_claims, reached.lost_leases, reached.at_concurrency, reached.at_rate);
     assert_true(reached.lost_claims && reached.lost_leases);
     assert_true(reached.at_concurrency && reached.at_rate);
+    assert_true(reached.then_callbacks && reached.catch_callbacks);
 }
 
 int main(void)
