@@ -297,7 +297,9 @@ class Queue(_core.Queue):
 
     # ---- schedules ---------------------------------------------------------------------------
 
-    def schedule(self, name: str, job: str | Message, payload: Any = None, **options: Any) -> bool:
+    def schedule(
+        self, /, name: str, job: str | Message, payload: Any = None, **options: Any
+    ) -> bool:
         """Creates or updates a schedule: schedule("nightly", "report.make", cron="30 2 * * *").
 
         The workers of the job's queue push the job once for each run. `name` is unique in the

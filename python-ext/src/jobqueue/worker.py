@@ -25,7 +25,7 @@ from ._core import Job
 from ._reload import watch_loaded_modules
 from ._reporting import log_exception, log_killed_attempt
 from ._runner import Runner, is_loop_running
-from .queue import Listener, Queue
+from .queue import Listener, Message, Queue
 from .records import Event
 from .tasks import Task, as_handler, split_options
 
@@ -102,7 +102,7 @@ class Worker:
 
     def _declare_schedule(self, task: Task[..., Any], name: str, version: int) -> None:
         if task.schedule_options:
-            job = (name, {}, {**task.push_options, "version": version})
+            job: Message = (name, {}, {**task.push_options, "version": version})
             self._core.schedule(job, task.schedule_options)
 
     def store_schedules(self) -> None:
