@@ -39,9 +39,9 @@ load helpers
 
 @test "config lists options with their scopes and defaults" {
     run_jobqueue 0 config
-    assert_stdout_contains 'max_time (worker)' 'default 60' 'queue (connection, push)'
+    assert_stdout_contains 'max_time (worker)' 'default 60' 'queue (connection, push, schedule)'
     run_jobqueue 0 config --json
-    assert_stdout_contains '{"options":[{"name":"queue"' '"scopes":["worker","handler","push"]'
+    assert_stdout_contains '{"options":[{"name":"queue"' '"scopes":["worker","handler","push","schedule"]'
 }
 
 @test "the manual page passes mandoc's lint" {
