@@ -245,6 +245,8 @@ static int commit_chunk(jobq_flow *flow)
     flow->is_stored |= rc == 0 || jobq__queue_error_is_ambiguous(rc);
     if (rc == JOBQ_EFULL)
         return jobq__capacity_error(queue, flow->txn.queue, &(jobq__full_queue){0});
+    if (rc == JOBQ_ENOMEM) /* validating a later job may have cleared the last error */
+        return jobq__error_nomem();
     if (rc == 0) {
         queue->counters[JOBQ__COUNT_PUSHED] += (int64_t)flow->chunk_jobs;
         return 0;

@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Chains, batches and graphs on the memory store (rules V1 to V9 in doc/reference/behaviour.md).
+ * Chains, batches and graphs on the memory store (rules V1, V2, V3, V4, V5, V6, V7, V8, V9).
+ * Rule numbers refer to doc/reference/behaviour.md.
  *
  * The tests run jobs with jobq_queue_reserve, which also runs the coordinator. A job is written as
  * "name" or "name@queue". The trace lists the names of the jobs that ran, in order.
@@ -14,6 +15,7 @@
 #include "core/queue.h"
 #include "core/txn/outbox.h"
 #include "driver/store.h"
+#include "util/alloc.h"
 
 enum { HOUR_MS = 3600 * 1000, DAY_MS = 24 * HOUR_MS };
 
@@ -574,6 +576,31 @@ static void test_v4_sender_may_die_at_any_commit(void **state)
     }
 }
 
+/* The n-th allocation of the commit or of the rounds after it fails. */
+static void test_v4_allocation_failure_loses_nothing(void **state)
+{
+    bool is_reached = true;
+
+    (void)state;
+    for (int64_t n = 1; is_reached; n++) {
+        int64_t count_before;
+        int rc;
+
+        begin(JOBQ_FLOW_GRAPH);
+        assert_ok(try_add("join", "join", "left", "right"));
+        assert_ok(try_add("left@a", "left", NULL, NULL));
+        assert_ok(try_add("right@b", "right", NULL, NULL));
+        count_before = jobq__alloc_count();
+        jobq__alloc_fail_at(n, /* sticky */ 0);
+        rc = jobq_flow_commit(flow);
+        is_reached = jobq__alloc_count() - count_before >= n;
+        jobq__alloc_fail_at(0, /* sticky */ 0);
+        assert_true(rc == 0 || rc == JOBQ_ENOMEM);
+        advance(1000); /* a failed round keeps its claim */
+        assert_int_equal(run(), rc == 0 ? 5 : 0);
+    }
+}
+
 static void count_flow_findings(void *count, const jobq_finding *finding)
 {
     *(int *)count += strcmp(finding->check, "flows") == 0;
@@ -626,6 +653,7 @@ int main(void)
         TEST(test_v9_flow_is_kept_while_a_job_needs_it),
         TEST(test_flows_are_listed_newest_first),
         TEST(test_v4_sender_may_die_at_any_commit),
+        TEST(test_v4_allocation_failure_loses_nothing),
         TEST(test_doctor_reports_lost_messages),
     };
 
