@@ -3221,22 +3221,23 @@ static void test_coordination_locked_job_holds_up_only_its_group(void **state)
     reserve_one("w", "q", "locked");
 }
 
-/* Returns a process that is stopped in the middle of a commit that deletes the journal. */
-static pid_t freeze_in_commit(const jobq_kv_read *read)
+/* Returns a process that is stopped in the middle of a commit that deletes journal entries or
+ * keys. */
+static pid_t freeze_in_commit(jobq_kv_commit commit)
 {
     MYSQL *client = connect_client(database);
-    jobq_kv_commit commit = commit_for(read);
     pid_t child;
 
     run_sql(client, "START TRANSACTION");
     run_sql(client, "SELECT * FROM jobqueue_journal FOR UPDATE");
+    run_sql(client, "SELECT * FROM jobqueue_kv FOR UPDATE");
     child = fork();
     if (child == 0) {
         commit.queue = TEXT("q");
         _exit(jobq__store_kv_commit(contract_open(dsn), &commit) == 0 && commit.result == 0);
     }
     while (query_int("SELECT COUNT(*) FROM information_schema.processlist "
-                     "WHERE info LIKE 'DELETE entry%' AND command = 'Execute'") == 0)
+                     "WHERE info LIKE 'DELETE %' AND command = 'Execute'") == 0)
         usleep(10000);
     kill(child, SIGSTOP);
     run_sql(client, "COMMIT");
@@ -3255,7 +3256,7 @@ static void test_coordination_frozen_commit_is_rolled_back(void **state)
     (void)state;
     append_message("m");
     read = take_claim();
-    child = freeze_in_commit(&read);
+    child = freeze_in_commit(commit_for(&read));
     do {
         read = journal_read();
         read.claim = read.claim_ms = 1000;
@@ -3269,6 +3270,27 @@ static void test_coordination_frozen_commit_is_rolled_back(void **state)
     assert_false(read.busy);
     assert_int_equal(status, 0); /* its commit failed */
     expect_journal("", "", "m:message");
+}
+
+/* Every round repeats an outbox message that still has its key, and then deletes that key too. */
+static void test_coordination_frozen_key_deletion_is_rolled_back(void **state)
+{
+    const jobq_kv write = {TEXT("outbox"), TEXT("m")}, deletion = {.key = TEXT("outbox")};
+    jobq_kv_commit commit = {.queue = TEXT("q"), .writes = &write, .write_count = 1};
+    const int64_t deadline_ms = jobq__clock_mono_ms() + 20000;
+    pid_t child;
+    int rc;
+
+    (void)state;
+    assert_int_equal(run_commit(&commit), 0);
+    commit.writes = &deletion;
+    child = freeze_in_commit(commit);
+    do
+        rc = jobq__store_kv_commit(store, &commit);
+    while (rc < 0 && jobq__clock_mono_ms() < deadline_ms);
+    kill(child, SIGKILL);
+    assert_int_equal(waitpid(child, NULL, 0), child);
+    assert_ok(rc);
 }
 
 /* Jobs that are admitted in the same millisecond need not have ascending primary keys. */
@@ -3532,6 +3554,7 @@ int main(void)
         cmocka_unit_test(test_cost_is_independent_of_other_queues),
         cmocka_unit_test(test_coordination_locked_job_holds_up_only_its_group),
         cmocka_unit_test(test_coordination_frozen_commit_is_rolled_back),
+        cmocka_unit_test(test_coordination_frozen_key_deletion_is_rolled_back),
         cmocka_unit_test(test_coordination_resumed_scan_finds_admitted_jobs),
         cmocka_unit_test(test_coordination_packet_limit),
         cmocka_unit_test(test_coordination_expired_id_is_reused),

@@ -35,7 +35,7 @@ enum {
 typedef struct {
     jobq_exchange *x;
     mysql_status *status;
-    int64_t nonce_base; /* a job's nonce is this value plus its primary key (seq), but see below */
+    int64_t nonce_base; /* a job's nonce is this value plus its primary key (seq), up to its sign */
     size_t count, bytes, rescued_count;
     bool more_ready; /* more jobs may be ready */
 } reservation;

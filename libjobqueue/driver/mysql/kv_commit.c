@@ -138,9 +138,8 @@ static int find_candidates(mysql_store *store, admission_call *call, size_t firs
     return rc < 0 ? rc : 0;
 }
 
-/* Locks the candidates that are still blocked and that no other transaction has locked. Keeps only
- * those that precede the first other candidate of their group, so that no job is overtaken. Returns
- * 1 if that removed a candidate. */
+/* Locks the candidates. One that is locked elsewhere or no longer blocked is dropped, along with
+ * the later candidates of its group, so that no job is overtaken. Returns 1 if any was dropped. */
 static int lock_candidates(mysql_store *store, admission_call *call)
 {
     int64_t locked[JOBQ_KV_MAX_ITEMS];
@@ -280,6 +279,15 @@ static int release_claim(mysql_store *store, jobq_kv_commit *c)
     return rc;
 }
 
+/* A commit that only changes keys is removing outbox messages that it has delivered. Later rounds
+ * would try to remove them too, so a frozen process must not keep them locked. */
+static int begin_without_claim(mysql_store *store, const jobq_kv_commit *c)
+{
+    const bool only_changes_keys = c->push_count == 0 && c->message_count == 0;
+
+    return only_changes_keys ? jobq__mysql_begin_short(store) : jobq__mysql_begin(store);
+}
+
 static int push_jobs(mysql_store *store, commit_call *call)
 {
     jobq_kv_commit *c = call->c;
@@ -327,7 +335,7 @@ static int commit(mysql_store *store, void *context)
     int rc;
 
     c->result = 0;
-    rc = c->claim ? release_claim(store, c) : jobq__mysql_begin(store);
+    rc = c->claim ? release_claim(store, c) : begin_without_claim(store, c);
     if (rc == 0 && c->result == 0)
         rc = push_jobs(store, call);
     if (rc == 0 && c->result == 0)
@@ -340,8 +348,11 @@ static int commit(mysql_store *store, void *context)
 int jobq__mysql_kv_commit(void *handle, jobq_kv_commit *c)
 {
     mysql_store *store = handle;
-    commit_call call = {
-        c, {.items = c->pushes, .count = c->push_count, .fail_if_oversized = c->must_fit}};
+    commit_call call = {c,
+                        {.items = c->pushes,
+                         .count = c->push_count,
+                         .fail_if_oversized = c->must_fit,
+                         .check_keys_first = true}};
     const int rc = jobq__mysql_run_operation(store, MYSQL_REPORT_UNKNOWN, commit, &call);
 
     jobq__mysql_end_push(store, &call.pushes, rc);

@@ -216,7 +216,10 @@ typedef struct {
     jobq_push *items;
     size_t count;
     bool fail_if_oversized; /* an oversized job is an error, and not just that item's result */
-    mysql_quota *quotas;    /* one for each queue in the batch that has a capacity */
+    /* An INSERT waits for a transaction that is changing the owner of its unique key, such as one
+     * that has executed a doneStatement. With this flag, the item conflicts with it at once. */
+    bool check_keys_first;
+    mysql_quota *quotas; /* one for each queue in the batch that has a capacity */
     size_t quota_count;
 } mysql_push_batch;
 /* Stores the jobs, in the current transaction if there is one. After the operation, pass its result

@@ -55,7 +55,7 @@ static bool needs_single_push(const mysql_push_batch *batch, size_t index)
     const jobq_push *item = &batch->items[index];
     const mysql_quota *quota = find_quota(batch, item->queue);
 
-    return item->guard || is_replacing(item) ||
+    return item->guard || is_replacing(item) || (batch->check_keys_first && item->unique.p) ||
            (quota && !item->ignore_capacity && quota->remaining < (int64_t)(batch->count - index));
 }
 
@@ -287,10 +287,11 @@ static int push_with_checks(mysql_store *store, const mysql_push_batch *batch, j
     }
     if (is_replacing(item))
         return push_replacing(store, item, has_capacity);
-    if (has_capacity)
+    if (has_capacity && !batch->check_keys_first)
         return push_one(store, item);
     item->result = JOBQ_EFULL;
-    return find_conflict(store, item);
+    rc = find_conflict(store, item);
+    return rc == 0 && has_capacity ? push_one(store, item) : rc;
 }
 
 /* ---- the batch ------------------------------------------------------------------------------- */
