@@ -697,6 +697,36 @@ static void test_coordination_open_transaction_blocks_nothing(void **state)
     expect_journal("", "g:1>0", "a:done");
 }
 
+/* Commits a round that pushes the unique key of job "a", and another job. */
+static void push_the_same_key(void)
+{
+    jobq_push items[] = {job_item("tick", "q"), job_item("other", "q")};
+    jobq_kv_commit commit = {.claim = take_claim().claim, .pushes = items, .push_count = 2};
+
+    items[0].unique = TEXT("key");
+    assert_int_equal(run_commit(&commit), 0);
+    assert_string_equal(items[0].key_owner, "a");
+    assert_int_equal(items[1].result, 0);
+}
+
+/* A schedule with overlap=skip comes due while the handler of its previous job is between its
+ * doneStatement and its COMMIT. If the round waited, so would every worker of the queue. */
+static void test_coordination_round_does_not_wait_for_a_key_owner(void **state)
+{
+    jobq_push item = job_item("a", "q");
+    jobq_settlement done;
+
+    (void)state;
+    need_feature(JOBQ_FEATURE_TX_STATEMENT, "statements for the application's transaction");
+    if (contract_has(JOBQ_FEATURE_FILE))
+        skip_because("a database file has one writer at a time");
+    item.unique = TEXT("key");
+    assert_int_equal(push_item(&item), 0);
+    done = settlement(reserve_one("w", "q", "a"), JOBQ_OP_DONE);
+    run_statement((jobq_tx_params){.done = &done}, push_the_same_key, /* commit */ true);
+    assert_int_equal(count_jobs("q").ready, 1);
+}
+
 const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_plain_jobs_write_nothing),
     cmocka_unit_test(test_coordination_push_blocks),
@@ -721,5 +751,6 @@ const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_push_statement),
     cmocka_unit_test(test_coordination_done_statement),
     cmocka_unit_test(test_coordination_open_transaction_blocks_nothing),
+    cmocka_unit_test(test_coordination_round_does_not_wait_for_a_key_owner),
     {0},
 };

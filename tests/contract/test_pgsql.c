@@ -15,6 +15,7 @@
  * Ids such as N6 in test names and comments are rules in doc/reference/behaviour.md. Cases such as
  * B039 are listed in doc/internals/cases.md.
  */
+#include "contract/coordination.h"
 #include "contract/pgsql_fixture.h"
 
 #include <netinet/in.h>
@@ -1120,6 +1121,27 @@ static void run_guard_and_fenced_statement(void)
     assert_int_equal(e.value.integer, 5);
 }
 
+/* Consecutive calls use different handles, so a lock that belonged to a session would show. */
+static void run_rounds(jobq__store **stores, int count)
+{
+    for (int i = 0; i < count; i++) {
+        jobq_kv_read read;
+        jobq_kv_commit commit;
+
+        store = stores[i];
+        push_grouped("grouped", "g");
+        read = take_claim();
+        assert_int_equal(read.arrival_count, 1);
+        commit = commit_for(&read);
+        store = stores[(i + 1) % count];
+        assert_int_equal(run_commit(&commit), 0);
+        admit("g", 1, ADMITTED);
+        assert_int_equal(settle_op("w", reserve_one("w", "q", "grouped"), JOBQ_OP_DONE), 0);
+        expect_journal("", "g:1>0", "");
+    }
+    assert_int_equal(query_int("SELECT count(*) FROM coordinator"), 1);
+}
+
 static void work_through_pooler(const char *address)
 {
     jobq__store *direct = store, *stores[4];
@@ -1141,6 +1163,7 @@ static void work_through_pooler(const char *address)
         reserve_one("w", "q", id);
         assert_int_equal(settle_op("w", got.first, JOBQ_OP_DONE), 0);
     }
+    run_rounds(stores, 4);
     store = stores[0];
     run_guard_and_fenced_statement();
     {

@@ -136,6 +136,23 @@ static void test_round_does_not_wait_for_a_replacing_push(void **state)
     reserve_one("w", "q", "a");
 }
 
+/* The server keeps the queue's lock while it sends a large reply to a frozen process, for example.
+ * Other workers must then go on with their jobs, instead of waiting and reporting an outage. */
+static void test_stuck_round_makes_the_claim_busy(void **state)
+{
+    jobq_kv_read read = journal_read();
+
+    (void)state;
+    read.claim = read.claim_ms = 1000;
+    read.force = true;
+    run_sql(application, "BEGIN; SELECT lock_coordinator('q')");
+    assert_ok(jobq__store_kv_read(store, &read));
+    assert_true(read.busy);
+    run_sql(application, "COMMIT");
+    assert_ok(jobq__store_kv_read(store, &read));
+    assert_false(read.busy);
+}
+
 static void test_deleted_job_does_not_stop_an_ordered_group(void **state)
 {
     (void)state;
@@ -313,6 +330,7 @@ int main(void)
         TEST(test_many_arrivals_are_read_by_group),
         TEST(test_restored_floor_is_ignored),
         TEST(test_round_does_not_wait_for_a_replacing_push),
+        TEST(test_stuck_round_makes_the_claim_busy),
         TEST(test_deleted_job_does_not_stop_an_ordered_group),
         TEST(test_session_settings),
         TEST(test_key_in_a_gap_is_found),

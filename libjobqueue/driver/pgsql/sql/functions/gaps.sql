@@ -19,8 +19,8 @@ $$;
 
 -- ---- keys ---------------------------------------------------------------------------------------
 
--- The gap of index i in the queue's row of `coordinator` reaches from gap_starts[i] (inclusive) to
--- gap_ends[i] (exclusive). Returns the key at which a scan from `first_key` can start.
+-- Returns the key at which a scan from `first_key` can start. The queue's row of `coordinator`
+-- lists the gaps: there is no key from gap_starts[i] (inclusive) to gap_ends[i] (exclusive).
 CREATE OR REPLACE FUNCTION @.skip_key_gap(state @.coordinator, first_key bytea) RETURNS bytea
 LANGUAGE sql IMMUTABLE AS $$
     SELECT greatest(first_key, state.gap_ends[array_position(state.gap_starts, first_key)])
@@ -39,8 +39,9 @@ BEGIN
     FOR i IN 1 .. cardinality(range_starts) LOOP
         started := clock_timestamp();
         PERFORM @.first_key(state, range_starts[i], range_ends[i]);
-        -- The search that counts must see the keys of all commits that did not check the new gap.
-        -- That needs their lock (has_key_in_gap()) and a snapshot taken after it.
+        -- A commit without a claim may be adding a key where the gap would be. The search is
+        -- therefore repeated under a lock that excludes such commits (has_key_in_gap()). Only READ
+        -- COMMITTED gives that second search a new snapshot.
         CONTINUE WHEN NOT @.were_scans_slow(started, 1)
             OR current_setting('transaction_isolation') <> 'read committed';
         CONTINUE WHEN NOT pg_try_advisory_xact_lock(hashtextextended('@.kv ' || state.queue, 0));
@@ -110,7 +111,8 @@ LANGUAGE sql STABLE AS $$
     LIMIT max_rows
 $$;
 
--- Ends the gap of each group at its first blocked job, if those jobs were slow to find.
+-- Looks up the first blocked job of each group. If that was slow, records that the group's later
+-- scans can start at that job.
 CREATE OR REPLACE FUNCTION @.find_blocked_gaps(queue_name text, group_names bytea[]) RETURNS void
 LANGUAGE plpgsql AS $$
 DECLARE

@@ -6,11 +6,13 @@
 -- it takes.
 --
 -- Writers only insert, so they never wait for each other or for a round. Entries are read in the
--- order of `seq`, but can commit in any order, so no `seq` marks the end of the processed entries.
--- Yet reads must skip those entries, because they stay in the indexes for as long as an old
--- snapshot is open. Each round therefore stores a floor and a list of pending transactions. Every
--- entry that still exists or will ever be committed has a transaction id that is at least the floor
--- or is in that list. A long transaction stays in the list and does not hold the floor back.
+-- order of `seq`, and deleted once they are processed.
+--
+-- Deleted entries stay in the indexes for as long as an old snapshot is open, so reads need a way
+-- to skip them. Remembering the last `seq` would lose entries, because a smaller one can commit
+-- later. Each round therefore stores a transaction id, the floor, and a list of older transactions
+-- that are pending: they are still open or have unprocessed entries. Reads look only at the entries
+-- of pending transactions and of those from the floor onwards.
 --
 -- template.c replaces `@.` with the store's schema and table prefix, and {NAME} with a constant.
 

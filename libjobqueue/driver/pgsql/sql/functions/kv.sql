@@ -23,6 +23,16 @@ BEGIN
     SELECT * INTO state FROM @.get_coordinator(queue_name);
 END $$;
 
+-- Like lock_coordinator(), but returns NULL if the holder of the lock seems to be stuck. It may be
+-- sending its reply to a frozen process, for example. That must not stop the other workers.
+CREATE OR REPLACE FUNCTION @.try_lock_coordinator(queue_name text) RETURNS @.coordinator
+LANGUAGE plpgsql SET lock_timeout = '250ms' AS $$
+BEGIN
+    RETURN @.lock_coordinator(queue_name);
+EXCEPTION WHEN lock_not_available THEN
+    RETURN NULL;
+END $$;
+
 -- Replaces the row that lock_coordinator() returned. Above READ COMMITTED that row may be out of
 -- date. The statements then raise a serialization failure, and the driver repeats the call.
 CREATE OR REPLACE FUNCTION @.save_coordinator(state @.coordinator) RETURNS void
@@ -34,14 +44,15 @@ BEGIN
     INSERT INTO @.coordinator SELECT (state).* ON CONFLICT DO NOTHING;
 END $$;
 
--- Returns the queue's state afterwards. The claim was taken if state.claim equals new_claim.
+-- Returns the queue's state afterwards, or NULL if it could not be locked. The claim was taken if
+-- state.claim equals new_claim.
 CREATE OR REPLACE FUNCTION @.take_claim(
     queue_name text, new_claim bigint, claim_ms bigint, by_force boolean,
     range_starts bytea[], range_ends bytea[], OUT state @.coordinator
 ) LANGUAGE plpgsql AS $$
 BEGIN
-    state := @.lock_coordinator(queue_name);
-    IF state.claimed_until > @.now_ms() AND NOT by_force THEN
+    state := @.try_lock_coordinator(queue_name);
+    IF state IS NULL OR (state.claimed_until > @.now_ms() AND NOT by_force) THEN
         RETURN;
     END IF;
     SET LOCAL synchronous_commit = off;
@@ -159,7 +170,7 @@ BEGIN
     ELSE
         SELECT * INTO state FROM @.get_coordinator(queue_name);
     END IF;
-    is_busy := new_claim NOT IN (0, state.claim);
+    is_busy := new_claim <> 0 AND state.claim IS DISTINCT FROM new_claim;
     part := {KV_SUMMARY};
     numbers := ARRAY[is_busy::int, @.now_ms(), state.wake_at, state.flags];
     RETURN NEXT;
@@ -244,6 +255,7 @@ CREATE OR REPLACE FUNCTION @.kv_commit(
 LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     recount_delay_ms CONSTANT int := 250;
+    -- A commit without a claim usually needs no lock, so that producers do not wait for rounds.
     has_lock boolean := own_claim <> 0 OR admit_groups <> '{}' OR entry_seqs <> '{}';
     state @.coordinator;
     old_wake_at bigint;
@@ -280,7 +292,7 @@ BEGIN
     IF ids <> '{}' THEN
         RETURN QUERY SELECT p.result, p.owner_id, p.item, NULL::bigint[]
         FROM @.push_items(ids, queues, names, versions, ranks, delays, times, unique_keys, headers,
-            bodies, max_waits, group_names, push_flags) p;
+            bodies, max_waits, group_names, push_flags, check_keys_first => true) p;
     END IF;
     IF admit_groups <> '{}' THEN
         PERFORM @.find_blocked_gaps(queue_name, admit_groups);

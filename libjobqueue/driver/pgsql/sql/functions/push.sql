@@ -133,10 +133,14 @@ END $$;
 -- Stores a batch atomically. Returns a row for each item whose result is not PUSH_STORED.
 -- An array with one element applies to all items. `delays` and `times` may be empty, and
 -- `max_waits` is NULL unless an item replaces. `flags` holds the ITEM_* bits.
+--
+-- An INSERT waits for a transaction that is changing the owner of its unique key, such as one that
+-- has executed a doneStatement. With check_keys_first, the item conflicts with that owner at once.
+-- The coordinator needs this, because its whole queue would wait with it.
 CREATE OR REPLACE FUNCTION @.push_items(
     ids text[], queues text[], names text[], versions int[], ranks smallint[], delays bigint[],
     times bigint[], keys bytea[], headers bytea[], bodies bytea[], max_waits bigint[],
-    group_names bytea[], flags smallint[]
+    group_names bytea[], flags smallint[], check_keys_first boolean DEFAULT false
 ) RETURNS TABLE (item int, result int, owner_id text) LANGUAGE plpgsql {ENTRY_POINT} AS $$
 DECLARE
     now_ms bigint := @.now_ms();
@@ -155,7 +159,8 @@ DECLARE
     item_flags smallint;
     limited_queues text[] := ARRAY(
         SELECT c.queue FROM @.capacity c WHERE c.queue = ANY (queues) AND c.value > 0);
-    one_by_one boolean := limited_queues <> '{}' OR max_waits IS NOT NULL;
+    one_by_one boolean := limited_queues <> '{}' OR max_waits IS NOT NULL
+        OR (check_keys_first AND num_nonnulls(VARIADIC keys) > 0);
     remaining bigint[];
     initially_remaining bigint[];
     limited_index int;
@@ -206,6 +211,13 @@ BEGIN
             SELECT @.remaining_capacity(q, cardinality(ids)) FROM unnest(limited_queues) q);
         initially_remaining := remaining;
         FOR i IN 1 .. cardinality(ids) LOOP
+            IF check_keys_first THEN
+                RETURN QUERY SELECT i, {PUSH_CONFLICT}, j.id FROM @.job j
+                WHERE j.queue = coalesce(common_queue, queues[i])
+                    AND j.unique_key = coalesce(common_key, keys[i])
+                    AND j.state = {LIVE} AND j.predecessor IS NULL;
+                CONTINUE WHEN FOUND;
+            END IF;
             limited_index := array_position(limited_queues, coalesce(common_queue, queues[i]));
             item_flags := coalesce(common_flags, flags[i]);
             SELECT i, p.result, p.owner_id INTO item, result, owner_id
