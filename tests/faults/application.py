@@ -4,7 +4,7 @@
 Usage: application.py DSN DIRECTORY FAULTS SEED
 
 It writes everything that it does or observes to DIRECTORY/ledger, one JSON object per line, and
-test_orchestration.py judges that file. Times are on the host's monotonic clock. The main process
+test_orchestration.py judges that file. An entry's `time` is monotonic. The main process
 only forks and signals, so it never has a store connection.
 """
 from __future__ import annotations
@@ -47,6 +47,10 @@ class Application:
     def handle(self, job: Job, payload: dict[str, Any]) -> None:
         attempt = {"id": job.id, "fence": job.fence, "failures": job.failures}
         enqueued = job.enqueued_at.timestamp()
+        if payload.get("limit") == "api":
+            payload["started"] = time.time()
+            info = Queue(self.dsn).find(job.id)
+            payload["ready"] = info.available_at.timestamp() if info else None
         self.log(
             "start",
             **attempt,

@@ -61,12 +61,6 @@ class Ledger:
                     completed.append(attempt | {"end": end})
         return sorted(completed, key=lambda attempt: attempt["time"])
 
-    def was_recently_frozen(self, attempt: Entry) -> bool:
-        return any(
-            thaw["worker"] == attempt["worker"] and abs(attempt["time"] - thaw["time"]) < 0.5
-            for thaw in self.events["thaw"]
-        )
-
 
 def peak_concurrency(attempts: list[Entry]) -> int:
     changes = [(a["time"], 1) for a in attempts] + [(a["end"], -1) for a in attempts]
@@ -86,11 +80,13 @@ def check_limits(ledger: Ledger) -> None:
     # No slot has leaked: at the end, each limit let all of its probes run at once.
     assert Counter(probe["limit"] for probe in ledger.events["probed"]) >= Counter(slots)
 
-    # A start is counted just before the handler is called. A freeze or a busy processor can delay
-    # the handler after that, so frozen workers are left out and a tenth of the period is allowed.
-    starts = [a["time"] for a in by_limit["api"] if not ledger.was_recently_frozen(a)]
-    gaps = [later - earlier for earlier, later in zip(starts, starts[application.RATE :])]
-    assert min(gaps) > 0.9 * application.RATE_SECONDS
+    # A freeze can delay a handler for any time after its start was counted. The count must have
+    # been made between the moment when the job became ready and the handler's first statement.
+    started = sorted(by_limit["api"], key=lambda attempt: attempt["ready"])
+    assert len(started) > application.RATE
+    for i in range(len(started) - application.RATE):
+        window = started[i : i + application.RATE + 1]
+        assert max(a["started"] for a in window) - window[0]["ready"] >= application.RATE_SECONDS
 
 
 def count_enqueues(starts: list[Entry]) -> int:
