@@ -121,6 +121,16 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $this->native->resume($queue);
     }
 
+    /** Adds the group that onGroup() or messageGroup() sets. It is part of the payload so that queue:retry keeps it. */
+    protected function createObjectPayload($job, $queue)
+    {
+        $payload = parent::createObjectPayload($job, $queue);
+        $group = $job->messageGroup ?? (method_exists($job, 'messageGroup') ? $job->messageGroup() : null);
+        $group = (string) ($group instanceof \UnitEnum ? $group->value ?? $group->name : $group);
+
+        return $group === '' ? $payload : $payload + ['messageGroup' => $group];
+    }
+
     private function delayOf(mixed $job): mixed
     {
         return is_object($job) && method_exists($this, 'getAttributeValue')
@@ -148,6 +158,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             'job' => self::name($fields['displayName'] ?? null),
             'payload' => $payload,
             'queue' => $this->getQueue($queue),
+            'group' => $fields['messageGroup'] ?? null,
             'delay' => $delay > 0 ? $delay : null,
             'tries' => 0, // Unlimited: only Laravel may give up on a job.
             'timeout' => is_numeric($timeout) ? min(max((int) $timeout, 0), self::MAX_TIMEOUT_SECONDS) : null,

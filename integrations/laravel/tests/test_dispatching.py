@@ -9,7 +9,7 @@ a database row to app.entries().
 import os
 
 import pytest
-from application import VERSION, differential
+from application import DRIVER, POOL, VERSION, differential
 
 
 @differential
@@ -157,3 +157,19 @@ def test_looping_listener_can_roll_back_a_leaked_transaction(app):
     )
     app.work()
     assert app.entries() == ["kept"]
+
+
+@pytest.mark.parametrize("worker", [DRIVER, POOL])
+def test_message_groups_are_limited_separately(make_app, worker):
+    with make_app(worker) as app:
+        app.php(
+            r"""
+            Queue::connection()->native()->limit(Queue::getQueue(), 'shop:*', rate: 1, per: 3600);
+            dispatch(job('first', messageGroup: 'shop:1'));
+            dispatch(job('over the limit', messageGroup: 'shop:1'));
+            Queue::bulk([job('other', messageGroup: 'shop:2'), job('over', messageGroup: 'shop:2')]);
+            dispatch(job('integer', messageGroup: 7));
+            """
+        )
+        app.work()
+        assert sorted(app.notes()) == ["first 1", "integer 1", "other 1"]
