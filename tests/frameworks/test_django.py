@@ -455,3 +455,40 @@ def test_weights_follow_the_order_of_the_queues_setting(project):
         assert (notes().count("default"), notes().count("mail")) == (12, 4), notes()
         """
     )
+
+
+def test_groups_schedules_and_flows(project):
+    project.options["TASK_OPTIONS"] = {
+        "shop.tasks.sync_shop": {"group": "shop", "cron": "@yearly", "tries": 1}
+    }
+    project.run(
+        """
+        queue = backend.queue
+        queue.limit("default", "shop:*", rate=1, per=3600)
+        first, second, other = sync_shop.enqueue(1), sync_shop.enqueue(shop=1), sync_shop.enqueue()
+        assert [queue.find(r.id).group for r in (second, other)] == ["shop:1", "shop:0"]
+        with pytest.raises(TypeError, match='argument "shop"'):
+            sync_shop.enqueue(None)
+        flow = queue.chain([backend.message(sync_shop, 2), backend.message(sync_shop, shop=3)])
+        queue.schedule("four", backend.message(sync_shop, 4), cron="@yearly")
+        scheduled = queue.run_schedule("four")
+        assert queue.find(scheduled).group == "shop:4"
+        misplaced = queue.push("shop.tasks.sync_shop", {"shop": 5})
+        work()
+        statuses = [refreshed(r).status for r in (first, second, other)]
+        assert statuses == ["SUCCESSFUL", "READY", "SUCCESSFUL"]
+        assert queue.flow_result(flow) == 3
+        assert 'unknown key "shop"' in queue.find(misplaced).last_error["message"]
+        assert {s["name"] for s in queue.schedules()} == {"four", "shop.tasks.sync_shop"}
+        """
+    )
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    "options, message",
+    [({"group": "shp"}, 'no parameter "shp"'), ({"cron": "61 * * * *"}, 'invalid minute "61"')],
+)
+def test_check_rejects_a_bad_group_or_schedule(project, options, message):
+    project.options["TASK_OPTIONS"] = {"shop.tasks.sync_shop": options}
+    assert message in project.manage("check", code=1)

@@ -45,12 +45,11 @@ def message_of(result: Any) -> tuple[str, dict[str, Any], dict[str, Any]]:
         "run_after": run_after,
     }
     options = {
-        "id": result.id,
         "queue": task.queue_name,
         "priority": bisect_right(_PRIORITY_STEPS, task.priority),
-        "at": run_after,
-        "track": True,
     }
+    if run_after:
+        options["at"] = run_after
     return task.module_path, payload, options
 
 
@@ -88,6 +87,12 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
             args, kwargs, payload = [], {}, {}
         case _:
             raise _mismatch('a Django task requires a map with a list "args" and a map "kwargs"')
+    # Ignoring such a key would run the task with its default arguments.
+    if unknown := payload.keys() - {"args", "kwargs", "priority", "run_after"}:
+        raise _mismatch(
+            f'the payload of a Django task has the unknown key "{min(map(str, unknown))}"; '
+            'put arguments into "args" or "kwargs"'
+        )
     # using() would reject a job in a queue that has since been removed from the settings.
     task = update(
         copy(task),

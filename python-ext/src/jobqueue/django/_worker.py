@@ -27,6 +27,7 @@ from ..records import JobInfo
 from ..worker import Worker
 from ._discovery import declared, discover
 from ._results import result_of_info, result_of_job, update
+from ._task_options import split_options
 
 if TYPE_CHECKING:
     from .backend import Backend
@@ -68,7 +69,10 @@ class DjangoWorker(Worker):
             handler = runner.run
             if is_async(django_task.func):
                 handler = _with_own_connections(runner.arun)
-            self.handle(name, handler, failed=runner.failed, **overrides.get(name, {}))
+            options, schedule = split_options(django_task, overrides.get(name, {}))
+            self.handle(name, handler, failed=runner.failed, **options)
+            if schedule:
+                self._core.schedule(backend.message(django_task), schedule)
 
     def _run(self, queues: Any, overrides: Any, output: Any) -> int:
         connection_created.connect(_enable_connection_check)

@@ -24,6 +24,7 @@ from ..worker import Worker
 from ._discovery import declare, declared, discover
 from ._dsn import dsn_of
 from ._results import message_of, new_result, result_of_info, update
+from ._task_options import group_of
 from ._worker import DjangoWorker
 
 _OPTIONS = ("DATABASE", "DSN", "ENQUEUE", "IMPORTS", "TASK_OPTIONS", "WORKER")
@@ -45,6 +46,8 @@ class Backend(BaseTaskBackend):
       ignores transactions.
     - WORKER: worker options, such as {"processes": 4}.
     - TASK_OPTIONS: handler options by task name, such as {"shop.tasks.charge": {"tries": 1}}.
+      A Django task also accepts group, cron, every, timezone, missed and overlap, which have the
+      same meaning as in @jobqueue.task.
     - IMPORTS: modules with tasks, in addition to each application's `tasks` module.
 
     An unknown key or ENQUEUE mode raises ImproperlyConfigured.
@@ -105,8 +108,23 @@ class Backend(BaseTaskBackend):
             update(result, enqueued_at=timezone.now())
             task_enqueued.send(type(self), task_result=result)
 
-        self._push(*message_of(result), stored)
+        name, payload, options = self._message_of(result)
+        self._push(name, payload, {**options, "id": result.id, "track": True}, stored)
         return result
+
+    def message(self, task: Any, /, *args: Any, **kwargs: Any) -> tuple[str, Any, dict[str, Any]]:
+        """Describes a call of a Django task, for use in a flow or a schedule. Stores nothing.
+
+        Returns (name, payload, options). Raises TypeError for arguments that are not JSON.
+        """
+        self.validate_task(task)
+        return self._message_of(new_result(task, "", args, kwargs, self.alias))
+
+    def _message_of(self, result: Any) -> tuple[str, Any, dict[str, Any]]:
+        name, payload, options = message_of(result)
+        if parameter := self.options.get("TASK_OPTIONS", {}).get(name, {}).get("group"):
+            options["group"] = group_of(result, parameter)
+        return name, payload, options
 
     def push(self, name: str, payload: Any = None, options: dict[str, Any] | None = None) -> None:
         """Pushes any job as ENQUEUE specifies: push(*native_task.message(invoice=7)).

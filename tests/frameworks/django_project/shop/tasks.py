@@ -170,3 +170,8 @@ async def concurrent_note(text: str):
     await Note.objects.acreate(text=text)
     while await Note.objects.acount() < 3:
         await asyncio.sleep(0.01)
+
+
+@task(takes_context=True)
+def sync_shop(context, shop=0):
+    return shop
