@@ -367,7 +367,6 @@ int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r)
 {
     int rc = check_length("queue", r->queue, 1, QUEUE_MAX_BYTES);
 
-    rc = rc ? rc : check_feature(store->driver, !store->driver->kv_read, 0, "coordination");
     rc = rc ? rc : check_keys(r->keys, r->key_count);
     rc = rc ? rc : check_count("ranges", r->range_count, JOBQ_KV_MAX_RANGES);
     rc = rc ? rc : check_count("journal entries", r->max_entries, JOBQ_KV_MAX_ITEMS);
@@ -384,7 +383,6 @@ int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c)
 
     for (size_t i = 0; i < c->admission_count; i++)
         admitted += (size_t)c->admissions[i].count;
-    rc = rc ? rc : check_feature(store->driver, !store->driver->kv_read, 0, "coordination");
     rc = rc ? rc : check_keys(c->writes, c->write_count);
     rc = rc ? rc : check_count("messages", c->message_count, JOBQ_KV_MAX_ITEMS);
     rc = rc ? rc : check_count("pushes", c->push_count, JOBQ_KV_MAX_ITEMS);

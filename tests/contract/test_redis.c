@@ -33,6 +33,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "core/txn/txn.h"
 #include "driver/redis/redis.h"
 #include "harness/proxy.h"
 #include "harness/server.h"
@@ -1501,6 +1502,12 @@ static void test_k2_planned_sentinel_failover(void **state)
     server_remove(replica);
 }
 
+static void put_key(jobq__txn *txn, void *user_data)
+{
+    (void)user_data;
+    jobq__txn_put(txn, TEXT("key"), TEXT("value"));
+}
+
 static void test_wait_replicas(void **state)
 {
     server *master = server_start("redis", /* shiftable_clock */ false), *replica;
@@ -1512,6 +1519,7 @@ static void test_wait_replicas(void **state)
     jobq__store_free(store);
     store = contract_open(text);
     assert_code(jobq__store_kv_commit(store, &(jobq_kv_commit){.queue = TEXT("q")}), JOBQ_EUNKNOWN);
+    assert_code(jobq__txn_run(store, TEXT("q"), put_key, NULL), JOBQ_EUNKNOWN);
     redis_admit("g", 1);                            /* a round does not wait */
     for (int attempt = 0; attempt < 2; attempt++) { /* a retry that finds the id must wait too */
         assert_code(jobq__store_push(store, &item, 1), JOBQ_EUNKNOWN);

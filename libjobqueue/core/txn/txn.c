@@ -269,6 +269,8 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
     change(txn, user_data);
     if (txn->error)
         release_claim(txn, &read);
+    txn->commit.wait_for_replicas =
+        true; /* unlike a round, nothing repeats a change that is lost */
     return jobq__txn_commit(txn);
 }
 

@@ -267,7 +267,8 @@ int jobq__redis_kv_commit(void *handle, jobq_kv_commit *commit)
         rc = register_and_commit(store, commit);
     /* Rounds do not wait, so that workers continue while a replica is down. A round that a failover
      * loses is run again, because the journal entries and timers that caused it reappear. */
-    if (rc == 0 && commit->result == 0 && commit->claim == 0 && store->wait_replicas > 0)
+    if (rc == 0 && commit->result == 0 && store->wait_replicas > 0 &&
+        (commit->claim == 0 || commit->wait_for_replicas))
         return jobq__redis_wait_for_replicas(store, commit->queue);
     return rc;
 }

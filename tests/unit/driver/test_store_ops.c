@@ -151,6 +151,20 @@ static int fake_add_metrics(void *store, const jobq_metrics_record *records, siz
     return 0;
 }
 
+static int fake_kv_read(void *store, jobq_kv_read *read)
+{
+    (void)store;
+    (void)read;
+    return 0;
+}
+
+static int fake_kv_commit(void *store, jobq_kv_commit *commit)
+{
+    (void)store;
+    (void)commit;
+    return 0;
+}
+
 static int fake_now(void *store, int64_t *now_ms_out)
 {
     (void)store;
@@ -191,6 +205,8 @@ static const jobq_driver fake = {
     .read_metrics = fake_read_metrics,
     .audit = fake_audit,
     .diagnose = fake_diagnose,
+    .kv_read = fake_kv_read,
+    .kv_commit = fake_kv_commit,
     .now = fake_now,
 };
 

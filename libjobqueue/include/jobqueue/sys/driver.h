@@ -590,6 +590,8 @@ typedef struct {
     bool must_fit; /* change nothing if the pushes would exceed the queue's capacity */
     const jobq_admission *admissions; /* the groups are distinct */
     size_t admission_count;
+    /* Wait for replicas if a push would. A commit without a claim does so in any case. */
+    bool wait_for_replicas;
     /* Output: */
     int result; /* 0, or with nothing changed JOBQ_COMMIT_CLAIM_LOST or JOBQ_EFULL */
     int64_t now_ms;
@@ -690,11 +692,11 @@ typedef struct jobq_driver {
     int (*audit)(void *store, jobq_audit *a);
     /* Reports problems as findings. Fails only if the store cannot be queried at all. */
     int (*diagnose)(void *store, jobq_diagnose_params *e);
+    int (*kv_read)(void *store, jobq_kv_read *r);
+    int (*kv_commit)(void *store, jobq_kv_commit *c);
     int (*now)(void *store, int64_t *now_ms_out);
 
     /* --- optional --- */
-    int (*kv_read)(void *store, jobq_kv_read *r);
-    int (*kv_commit)(void *store, jobq_kv_commit *c);
     int (*execute_fenced)(void *store, jobq_fenced_params *e); /* JOBQ_FEATURE_USER_STATEMENT */
     int (*tx_statement)(void *store, jobq_tx_params *r);       /* JOBQ_FEATURE_TX_STATEMENT */
     /* Returns whether the connection may stay open between web requests. NULL means always. */
