@@ -26,6 +26,8 @@ void jobq__demand_measure(const jobq_exchange *exchange, jobq__queue_demand *out
             out[i].unadmitted += !record->admission;
         }
         total += out[i].fetched;
+        /* A queue that could not fill the fetch admits enough jobs for the next two. Otherwise it
+         * admits one per job without a group, so that those cannot starve the groups. */
         if (total < exchange->want)
             out[i].demand = 2 * exchange->want;
         else if (!(exchange->status[i].flags & JOBQ_QUEUE_LIMITED))

@@ -16,7 +16,9 @@ enum {
     STATUS_POLL_MS = 1000, /* the maximum age of a queue's status in a busy worker */
     /* When to try again if another process has the claim. Usually its commit wakes this worker, or
      * the next exchange reports the release, long before that. */
-    CLAIM_RETRY_MS = 50
+    CLAIM_RETRY_MS = 50,
+    /* The longest that a worker's later queues wait for another process's claim to end. */
+    MAX_CLAIM_WAIT_MS = 1000
 };
 
 int jobq__coordination_init(jobq__scheduler *scheduler)
@@ -113,22 +115,35 @@ bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name
     return queue && queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE;
 }
 
+/* Whether the queues after this one must wait, so that they do not overtake its blocked jobs. They
+ * do not wait for a long claim, because the process that has it may be frozen. */
+static bool holds_up_later_queues(jobq__scheduler *scheduler, jobq_slice name)
+{
+    const jobq__coordinated_queue *queue = find_queue(scheduler, name);
+
+    return queue && queue->status.flags & JOBQ_QUEUE_HAS_RUNNABLE &&
+           queue->status.claimed_until_ms <=
+               jobq__scheduler_store_now(scheduler) + MAX_CLAIM_WAIT_MS;
+}
+
 void jobq__coordination_prepare(jobq__scheduler *scheduler, jobq_exchange *exchange)
 {
     jobq__coordination *state = scheduler->coordination;
     const int64_t poll_at_ms = scheduler->input.status_at_ms;
 
-    state->omitted_queues = false;
-    /* Fetches that are satisfied by the first queues never report the later ones. */
+    /* A fetch that the first queues satisfy does not report the later ones. If a status is still
+     * too old after a fetch, this exchange therefore fetches nothing and reports all queues. */
     if (poll_at_ms > 0 && state->last_fetch_ms >= poll_at_ms)
         exchange->want = 0;
     if (exchange->want > 0 && !scheduler->input.fetched_hooks) {
         state->last_fetch_ms = scheduler->now_ms;
         exchange->status = state->reports;
-        for (size_t i = 0; i + 1 < exchange->queue_count && !state->omitted_queues; i++)
-            if ((state->omitted_queues =
-                     jobq__coordination_has_runnable(scheduler, exchange->queues[i])))
+        state->omitted_queues = false;
+        for (size_t i = 0; i + 1 < exchange->queue_count; i++)
+            if (holds_up_later_queues(scheduler, exchange->queues[i])) {
                 exchange->queue_count = i + 1;
+                state->omitted_queues = true;
+            }
     } else if (exchange->want == 0 && poll_at_ms > 0 && scheduler->now_ms >= poll_at_ms) {
         exchange->status = state->reports;
         exchange->queues = scheduler->control->served_queues;
@@ -144,7 +159,8 @@ void jobq__coordination_record_settlement(jobq__scheduler *scheduler,
     const bool is_journaled = inflight->delivery->is_coordinated || settlement->op == JOBQ_OP_BLOCK;
     jobq__coordinated_queue *queue = is_journaled ? find_queue(scheduler, settlement->queue) : NULL;
 
-    /* The exchange may not report this queue, and its journal entries wake no other worker. */
+    /* The settlement wrote to the journal without waking another worker, so this one must run the
+     * next round, even if the exchange did not report the queue's status. */
     if (queue)
         queue->status.due_at_ms = jobq__scheduler_store_now(scheduler);
 }
@@ -172,8 +188,8 @@ bool jobq__coordination_record_exchange(jobq__scheduler *scheduler, const jobq_e
                                          state->demands[i].unadmitted > 0 &&
                                          exchange->out->count == exchange->want;
     }
-    return state->omitted_queues &&
-           !jobq__coordination_has_runnable(scheduler, exchange->queues[exchange->queue_count - 1]);
+    return exchange->want > 0 && state->omitted_queues &&
+           !holds_up_later_queues(scheduler, exchange->queues[exchange->queue_count - 1]);
 }
 
 bool jobq__coordination_must_block(jobq__scheduler *scheduler, const jobq_record *record)

@@ -9,6 +9,7 @@
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/error.h"
+#include "util/fd.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/declarations.h"
@@ -254,6 +255,13 @@ void jobq__scheduler_wait_store(jobq__scheduler *scheduler, int64_t timeout_ms, 
                                                : &scheduler->control->seen_version};
     int rc;
 
+    /* The store would at once report the jobs of queues that the last fetch omitted, and the loop
+     * would spin until another process has finished its round of the coordinator. */
+    if (scheduler->coordination->omitted_queues) {
+        jobq__fd_wait(wake_fd, timeout_ms < POLL_MIN_MS ? timeout_ms : POLL_MIN_MS);
+        scheduler->input.may_have_jobs = true;
+        return;
+    }
     params.queues =
         jobq__hooks_watch(scheduler, scheduler->control->served_queues, &params.queue_count);
     params.poll_ms =

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "core/coordinator/round.h"
 #include "util/alloc.h"
 #include "util/clock.h"
 #include "util/rng.h"
@@ -22,6 +23,7 @@
 #include "worker/scheduler/heartbeat.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/scheduler.h"
+#include "worker/scheduler/weights.h"
 #include "worker/worker.h"
 
 enum { A, B, C, QUEUES, DELIVERIES = 256 };
@@ -273,6 +275,47 @@ static void test_invalid_weights_are_rejected(void **state)
     assert_error_contains("weights has 2 values, but the worker serves 3 queues");
 }
 
+/* Starts a worker whose first queue has jobs that await an admission, while a frozen process has
+ * that queue's claim. The second queue has a ready job. */
+static void start_behind_frozen_process(int64_t claim_ms)
+{
+    jobq_kv_read claim = {.queue = jobq__slice_text("a"), .claim = 1, .claim_ms = claim_ms};
+    jobq_batch batch = {0};
+
+    push_to_group(A, 1, "g");
+    jobq__coordinator_catch_up(queue->store, claim.queue, /* timeout_ms */ 0);
+    claim.out = &batch;
+    assert_ok(jobq__store_kv_read(queue->store, &claim));
+    jobq__batch_free(&batch);
+    start_worker("1000,1,1");
+    assert_ok(jobq__exchange_run(scheduler, /* want */ 1, /* want_rescued */ 0));
+    scheduler->weights->used[A] = -2; /* it goes first, whichever queue was drawn */
+    push(0, 1, 0);
+}
+
+static void test_long_claim_does_not_hold_up_other_queues(void **state)
+{
+    (void)state;
+    start_behind_frozen_process(10000);
+    run_jobs(1, /* want */ 1);
+    assert_ran(0, 1, 0, 0);
+}
+
+static void test_waiting_for_a_short_claim_does_not_spin(void **state)
+{
+    int64_t started_ms;
+
+    (void)state;
+    start_behind_frozen_process(1000);
+    assert_ok(jobq__exchange_run(scheduler, /* want */ 1, /* want_rescued */ 0));
+    assert_null(scheduler->jobs->prefetched.first);
+    jobq__clock_freeze(false);
+    started_ms = jobq__clock_mono_ms();
+    jobq__scheduler_wait_store(scheduler, /* timeout_ms */ 1000, /* wake_fd */ -1);
+    assert_true(jobq__clock_mono_ms() - started_ms >= 5);
+    assert_true(scheduler->input.may_have_jobs);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -287,6 +330,8 @@ int main(void)
         TEST(test_unstarted_jobs_are_not_charged),
         TEST(test_grouped_jobs_follow_the_weights),
         TEST(test_workers_that_run_one_job_follow_the_weights),
+        TEST(test_long_claim_does_not_hold_up_other_queues),
+        TEST(test_waiting_for_a_short_claim_does_not_spin),
         TEST(test_invalid_weights_are_rejected),
     };
 
