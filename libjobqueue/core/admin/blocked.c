@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds the limit that a blocked job is waiting for. inspect.h lists the causes.
+ * Finds the limit that a blocked job is waiting for. inspect.h lists the causes. Also detects
+ * blocked jobs that wait only because their queue has no worker.
  */
 #include "core/admin/blocked.h"
 
@@ -47,4 +48,40 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
     rc = txn.error;
     jobq__txn_free(&txn);
     return jobq__count_if_failed(queue, rc);
+}
+
+bool jobq__is_served(const jobq_workers *workers, jobq_slice queue, bool has_reserved)
+{
+    for (size_t i = 0; i < jobq_workers_count(workers); i++) {
+        const char *name;
+
+        if (has_reserved && !jobq_workers_queue(workers, i, 0))
+            return true;
+        for (size_t k = 0; (name = jobq_workers_queue(workers, i, k)) != NULL; k++)
+            if (jobq__slice_equal(jobq__slice_text(name), queue))
+                return true;
+    }
+    return false;
+}
+
+/* Only the first job of the first group is read. Another group may have an older job, but without a
+ * worker this one grows old too. */
+int jobq__add_unserved_age(jobq_queue *queue, jobq_slice name, const jobq_counts *counts,
+                           int64_t *age_ms)
+{
+    jobq_batch batch = {0};
+    jobq_list_params list = {.queue = name, .state = JOBQ_BLOCKED, .limit = 1, .out = &batch};
+    jobq_workers *workers = NULL;
+    int rc;
+
+    if (counts->blocked == 0)
+        return 0;
+    rc = jobq_queue_workers(queue, &workers);
+    if (rc == 0 && !jobq__is_served(workers, name, counts->reserved > 0))
+        rc = jobq__count_if_failed(queue, jobq__store_list(queue->store, &list));
+    if (rc == 0 && batch.first && counts->now_ms - batch.first->available_at_ms > *age_ms)
+        *age_ms = counts->now_ms - batch.first->available_at_ms;
+    jobq_workers_free(workers);
+    jobq__batch_free(&batch);
+    return rc;
 }

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/admin/blocked.h"
 #include "core/admin/list.h"
 #include "core/txn/outbox.h"
 #include "util/clock.h"
@@ -226,17 +227,6 @@ static bool worker_has(const jobq_workers *workers, size_t i,
     return false;
 }
 
-/* Returns true if a live worker serves the queue. Callers of jobq_queue_reserve list no queues, so
- * they count only if this queue has reserved jobs. */
-static bool is_served(const jobq_workers *workers, const char *queue, bool has_reserved)
-{
-    for (size_t i = 0; i < jobq_workers_count(workers); i++)
-        if ((has_reserved && !jobq_workers_queue(workers, i, 0)) ||
-            worker_has(workers, i, jobq_workers_queue, queue))
-            return true;
-    return false;
-}
-
 static bool has_handler(const jobq_workers *workers, const char *queue, const jobq_info *info)
 {
     char handler[300];
@@ -335,7 +325,7 @@ static int check_queue(doctor *d, const char *name)
     check_capacity(d, name, stats);
     check_flow_messages(d, name);
     if (stats[JOBQ_STAT_READY] && age > WAIT_TOO_LONG_MS &&
-        !is_served(d->workers, name, stats[JOBQ_STAT_RESERVED] > 0))
+        !jobq__is_served(d->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
         report_finding(d, JOBQ_FINDING_PROBLEM, "workers",
                        "start a worker with this queue in its --queue list",
                        "queue \"%s\" has %" PRId64
@@ -343,7 +333,7 @@ static int check_queue(doctor *d, const char *name)
                        name, stats[JOBQ_STAT_READY], jobq__plural(stats[JOBQ_STAT_READY]),
                        age / 1000);
     else if (stats[JOBQ_STAT_BLOCKED] &&
-             !is_served(d->workers, name, stats[JOBQ_STAT_RESERVED] > 0))
+             !jobq__is_served(d->workers, jobq__slice_text(name), stats[JOBQ_STAT_RESERVED] > 0))
         report_finding(d, JOBQ_FINDING_PROBLEM, "workers",
                        "start a worker with this queue in its --queue list",
                        "queue \"%s\" has %" PRId64 " blocked job%s and no live worker", name,

@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "core/admin/blocked.h"
 #include "core/admin/list.h"
 #include "util/alloc.h"
 #include "util/error.h"
@@ -31,7 +32,9 @@ int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *val
     values_out[JOBQ_STAT_BACKLOG] = c.ready + c.delayed + c.blocked + c.reserved;
     values_out[JOBQ_STAT_OLDEST_READY_AGE_MS] =
         c.ready && c.oldest_ready_at_ms ? c.now_ms - c.oldest_ready_at_ms : -1;
-    rc = jobq_queue_is_paused(queue, name, n, NULL);
+    rc = jobq__add_unserved_age(queue, jobq__slice(name, n), &c,
+                                &values_out[JOBQ_STAT_OLDEST_READY_AGE_MS]);
+    rc = rc < 0 ? rc : jobq_queue_is_paused(queue, name, n, NULL);
     values_out[JOBQ_STAT_PAUSED] = rc > 0;
     return rc < 0 ? rc : 0;
 }

@@ -218,10 +218,11 @@ typedef enum {
     JOBQ_STAT_BLOCKED,
     JOBQ_STAT_RESERVED,
     JOBQ_STAT_DEAD,
-    JOBQ_STAT_BACKLOG,             /* ready + delayed + blocked + reserved */
-    JOBQ_STAT_OLDEST_READY_AGE_MS, /* -1 if no job is ready */
-    JOBQ_STAT_CAPACITY,            /* 0: no limit */
-    JOBQ_STAT_PAUSED,              /* 1 if paused individually or globally */
+    JOBQ_STAT_BACKLOG, /* ready + delayed + blocked + reserved */
+    /* -1 if no job is ready. In a queue with no live worker, the first blocked job counts too. */
+    JOBQ_STAT_OLDEST_READY_AGE_MS,
+    JOBQ_STAT_CAPACITY, /* 0: no limit */
+    JOBQ_STAT_PAUSED,   /* 1 if paused individually or globally */
     JOBQ_STATS
 } jobq_stat;
 /* Fills `values_out`, an array of JOBQ_STATS elements indexed by jobq_stat. An unknown queue is

@@ -460,6 +460,20 @@ static void test_u7_lists_limits_with_their_usage(void **state)
     finish(job);
 }
 
+static void test_u7_blocked_jobs_age_only_without_a_worker(void **state)
+{
+    jobq_job *job;
+
+    limit(*state, "a", "concurrency=1");
+    push_jobs(*state, "a", 2);
+    assert_ok(jobq_queue_advance_time(*state, 5000));
+    assert_int_equal(stat(*state, JOBQ_STAT_OLDEST_READY_AGE_MS), 5000);
+    job = reserve(*state);
+    assert_int_equal(stat(*state, JOBQ_STAT_BLOCKED), 1);
+    assert_int_equal(stat(*state, JOBQ_STAT_OLDEST_READY_AGE_MS), -1);
+    finish(job);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -485,6 +499,7 @@ int main(void)
         on_memory(test_u6_shorter_period_applies_at_once),
         on_memory(test_u6_new_limit_counts_running_jobs),
         on_memory(test_u6_unchanged_limit_writes_nothing),
+        on_memory(test_u7_blocked_jobs_age_only_without_a_worker),
         on_memory(test_u7_lists_limits_with_their_usage),
     };
 
