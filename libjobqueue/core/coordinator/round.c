@@ -17,7 +17,7 @@
 
 /* Each of these may concern another group and change several keys, which must all fit into one
  * commit (JOBQ_KV_MAX_KEYS). */
-enum { MAX_ENTRIES = 500, MAX_ARRIVALS = 200, MAX_TIMERS = 100 };
+enum { MAX_ENTRIES = 500, MAX_ARRIVALS = 500, MAX_TIMERS = 100 };
 enum { CATCH_UP_PAUSE_MS = 5 };
 
 /* A claim must outlast its round, or processes would keep invalidating each other's work. It must

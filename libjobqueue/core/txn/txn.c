@@ -352,7 +352,7 @@ void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission)
 
 bool jobq__txn_has_room(const jobq__txn *txn)
 {
-    return txn->commit.write_count < JOBQ_KV_MAX_KEYS / 2 &&
+    return txn->commit.write_count < JOBQ_KV_MAX_KEYS / 4 &&
            txn->commit.push_count < JOBQ_KV_MAX_ITEMS / 2 &&
            txn->commit.message_count < JOBQ_KV_MAX_ITEMS / 2 && txn->bytes < COMMIT_BYTES / 2;
 }

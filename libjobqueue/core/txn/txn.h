@@ -109,8 +109,8 @@ void jobq__txn_delete(jobq__txn *txn, jobq_slice key);
 void jobq__txn_push(jobq__txn *txn, const jobq_push *push);
 void jobq__txn_append(jobq__txn *txn, jobq_slice message); /* to the queue's journal */
 void jobq__txn_admit(jobq__txn *txn, const jobq_admission *admission);
-/* Returns false once the commit has reached half of any size limit. Work of unbounded size must
- * then continue in a later transaction. */
+/* Returns false once the commit is large, well before any size limit. Work of unbounded size
+ * must then continue in a later transaction. */
 bool jobq__txn_has_room(const jobq__txn *txn);
 
 /* Returns 0, JOBQ_COMMIT_CLAIM_LOST, JOBQ_EFULL (see must_fit; the last error is not set) or an

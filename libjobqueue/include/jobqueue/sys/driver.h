@@ -476,7 +476,7 @@ typedef struct {
 /* The limits that the store layer enforces for one call. */
 enum {
     JOBQ_KV_MAX_KEY = 512,    /* bytes */
-    JOBQ_KV_MAX_KEYS = 8192,  /* keys read, or keys written */
+    JOBQ_KV_MAX_KEYS = 16384, /* keys read, or keys written */
     JOBQ_KV_MAX_RANGES = 8,   /* ranges read */
     JOBQ_KV_MAX_ITEMS = 1000, /* any other list or limit, and the total of admitted jobs */
     JOBQ_GROUP_MAX = 128      /* bytes in the name of a group */
