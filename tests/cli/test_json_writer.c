@@ -10,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "console/format/json.h"
+#include "server/json.h"
 
 typedef struct {
     const char *input;

@@ -5,10 +5,10 @@
  */
 #include <string.h>
 
-#include "console/format/json.h"
 #include "console/format/print.h"
 #include "console/help/generate.h"
 #include "console/options.h"
+#include "server/json.h"
 
 /* ---- config ---------------------------------------------------------------------------------- */
 

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "console/commands.h"
-#include "console/format/json.h"
 #include "console/format/print.h"
+#include "server/json.h"
 #include "util/str.h"
 
 #define CAPACITY_MAX INT64_C(1000000000000)

@@ -8,9 +8,9 @@
 #include <unistd.h>
 
 #include "console/commands.h"
-#include "console/format/json.h"
 #include "console/format/print.h"
 #include "core/queue.h"
+#include "server/json.h"
 #include "util/str.h"
 
 /* ---- pause, resume --------------------------------------------------------------------------- */

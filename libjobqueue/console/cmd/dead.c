@@ -5,9 +5,9 @@
  */
 #include <string.h>
 
-#include "console/format/json.h"
 #include "console/format/print.h"
 #include "console/options.h"
+#include "server/json.h"
 
 typedef struct {
     int operation;          /* JOBQ_DEAD_* */

@@ -4,8 +4,8 @@
  */
 
 #include "console/commands.h"
-#include "console/format/json.h"
 #include "console/format/print.h"
+#include "server/json.h"
 
 typedef struct {
     jobq__cli *cli;

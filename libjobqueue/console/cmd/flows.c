@@ -11,9 +11,9 @@
 
 #include "console/cmd/ndjson.h"
 #include "console/commands.h"
-#include "console/format/json.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
+#include "server/json.h"
 #include "util/error.h"
 
 /* ---- flow ------------------------------------------------------------------------------------ */

@@ -7,10 +7,10 @@
 #include <string.h>
 
 #include "console/commands.h"
-#include "console/format/json.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
 #include "core/config/settings.h"
+#include "server/json.h"
 
 static size_t length_of(const char *string)
 {

@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "console/commands.h"
-#include "console/format/json.h"
 #include "console/format/print.h"
+#include "server/json.h"
 #include "util/str.h"
 
 typedef struct {

@@ -8,9 +8,9 @@
 
 #include "console/cmd/push_guard.h"
 #include "console/commands.h"
-#include "console/format/json.h"
 #include "console/format/print.h"
 #include "core/config/settings.h"
+#include "server/json.h"
 #include "util/error.h"
 
 static int add_contexts(jobq__cli *cli, jobq_message *m)

@@ -8,10 +8,10 @@
 
 #include "console/cmd/push.h"
 #include "console/commands.h"
-#include "console/format/json.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
 #include "core/config/settings.h"
+#include "server/json.h"
 #include "util/clock.h"
 
 enum { DEFAULT_RUNS = 5 };

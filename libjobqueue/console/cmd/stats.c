@@ -10,9 +10,9 @@
 #include <time.h>
 
 #include "console/commands.h"
-#include "console/format/json.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
+#include "server/json.h"
 #include "util/clock.h"
 #include "util/platform.h"
 

@@ -4,8 +4,8 @@
  */
 
 #include "console/commands.h"
-#include "console/format/json.h"
 #include "console/format/print.h"
+#include "server/json.h"
 
 static void begin_store_json(const jobq__cli *cli, jobq__json *j)
 {

@@ -6,9 +6,9 @@
 
 #include "console/cmd/pauses.h"
 #include "console/commands.h"
-#include "console/format/json.h"
 #include "console/format/print.h"
 #include "console/format/table.h"
+#include "server/json.h"
 
 typedef const char *(*item_getter)(const jobq_workers *workers, size_t i, size_t k);
 

@@ -19,6 +19,7 @@
 #include <jobqueue/persistent.h>
 #include <jobqueue/queue.h>
 #include <jobqueue/schedule.h>
+#include <jobqueue/server.h>
 #include <jobqueue/statement.h>
 #include <jobqueue/worker.h>
 

@@ -3,18 +3,38 @@
  * A streaming JSON writer. To keep the output safe on a terminal, it escapes all control
  * characters, including C1 (U+0080 to U+009F), and replaces invalid UTF-8 with U+FFFD.
  */
-#include "console/format/json.h"
+#include "server/json.h"
 
 #include <math.h>
 #include <string.h>
 #include <time.h>
 
-#include "util/str.h"
-
 jobq__json jobq__json_begin(FILE *out)
 {
     fputc('{', out);
     return (jobq__json){.out = out, .depth = 1};
+}
+
+/* Returns the length of the well-formed UTF-8 sequence at p (RFC 3629), or 0 if there is none. */
+static size_t measure_character(const char *p, size_t n)
+{
+    static const uint32_t smallest[] = {0, 0, 0x80, 0x800, 0x10000}; /* for each length */
+    unsigned char first = (unsigned char)*p;
+    size_t length = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
+    uint32_t code = first & (0x7fU >> length);
+
+    if (first < 0x80)
+        return 1;
+    if (first < 0xc0 || first > 0xf4 || length > n)
+        return 0;
+    for (size_t i = 1; i < length; i++) {
+        if (((unsigned char)p[i] & 0xc0) != 0x80)
+            return 0;
+        code = code << 6 | ((unsigned char)p[i] & 0x3f);
+    }
+    if (code < smallest[length] || code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff))
+        return 0;
+    return length;
 }
 
 static bool is_c1_control(const char *p, size_t length)
@@ -45,7 +65,7 @@ static void put_string(FILE *out, const char *p, size_t n)
 {
     fputc('"', out);
     for (size_t i = 0; i < n;) {
-        size_t length = jobq__utf8_step(p + i, n - i);
+        size_t length = measure_character(p + i, n - i);
 
         put_character(out, p + i, length);
         i += length ? length : 1;
@@ -99,13 +119,23 @@ void jobq__json_int(jobq__json *j, const char *key, int64_t value)
     fprintf(j->out, "%lld", (long long)value);
 }
 
+void jobq__json_print_real(FILE *out, double value)
+{
+    static const char number[] = "0123456789+-e";
+    char string[48];
+    const char *point;
+
+    snprintf(string, sizeof(string), "%.15g", isfinite(value) ? value : 0.0);
+    /* The host program's locale may have another decimal point, even one of several bytes. */
+    point = string + strspn(string, number);
+    fprintf(out, "%.*s%s%s", (int)(point - string), string, *point ? "." : "",
+            point + strcspn(point, number));
+}
+
 void jobq__json_real(jobq__json *j, const char *key, double value)
 {
-    char string[40];
-
     begin_value(j, key);
-    jobq__str_put_double(string, /* digits */ 15, isfinite(value) ? value : 0.0);
-    fputs(string, j->out);
+    jobq__json_print_real(j->out, value);
 }
 
 void jobq__json_bool(jobq__json *j, const char *key, bool value)

@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * A streaming JSON writer for the output of --json.
+ * A streaming JSON writer for the API's replies. The command line uses it for --json, so that both
+ * format a record in the same way.
  */
-#ifndef JOBQ_CONSOLE_FORMAT_JSON_H
-#define JOBQ_CONSOLE_FORMAT_JSON_H
+#ifndef JOBQ_SERVER_JSON_H
+#define JOBQ_SERVER_JSON_H
 
 #include <jobqueue/fields.h>
 #include <stdio.h>
@@ -35,6 +36,8 @@ void jobq__json_limit(jobq__json *j, const char *key, int64_t value); /* null fo
 void jobq__json_time(jobq__json *j, const char *key, int64_t at_ms);
 /* Writes a value that is already encoded as JSON, escaping control characters. */
 void jobq__json_raw(jobq__json *j, const char *key, const char *p, size_t n);
+/* Prints a number in any locale. Prints 0 if it is not finite. */
+void jobq__json_print_real(FILE *out, double value);
 /* Prints JSON with control characters replaced, so that it is safe on a terminal. */
 void jobq__json_print_safe(FILE *out, const char *p, size_t n);
 

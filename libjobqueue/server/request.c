@@ -1,0 +1,203 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Parses and validates a request's query parameters, and records its error reply.
+ */
+#include "server/request.h"
+
+#include <jobqueue/payload.h>
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+
+int jobq__request_fail(jobq__request *request, int status, const char *code, const char *fmt, ...)
+{
+    va_list args;
+
+    if (request->error_code)
+        return JOBQ_EINVAL;
+    request->status = status;
+    request->error_code = code;
+    va_start(args, fmt);
+    vsnprintf(request->error_message, sizeof(request->error_message), fmt, args);
+    va_end(args);
+    return JOBQ_EINVAL;
+}
+
+static int status_of_error(int rc)
+{
+    static const struct {
+        int rc, status;
+    } statuses[] = {
+        {JOBQ_EINVAL, 400},   {JOBQ_ELIMIT, 400}, {JOBQ_ENOTFOUND, 404},    {JOBQ_EEXISTS, 409},
+        {JOBQ_EFULL, 409},    {JOBQ_ELEASE, 409}, {JOBQ_ECONNECT, 503},     {JOBQ_EIO, 503},
+        {JOBQ_ETIMEOUT, 503}, {JOBQ_EPROTO, 503}, {JOBQ_EBUSY, 503},        {JOBQ_EUNKNOWN, 503},
+        {JOBQ_EINTR, 503},    {JOBQ_ECONF, 503},  {JOBQ_EUNSUPPORTED, 501},
+    };
+
+    for (size_t i = 0; i < sizeof(statuses) / sizeof(statuses[0]); i++)
+        if (statuses[i].rc == rc)
+            return statuses[i].status;
+    return 500;
+}
+
+int jobq__request_fail_library(jobq__request *request, int rc)
+{
+    const jobq_error *error = jobq_error_last();
+    bool described = jobq_error_code(error) == rc;
+    int status = status_of_error(rc);
+
+    /* JOBQ_ECONF is also the code for an invalid option, which then is the error's subject. */
+    if (rc == JOBQ_ECONF && described && *jobq_error_subject(error) && !*jobq_error_driver(error))
+        status = 400;
+    jobq__request_fail(request, status, status == 503 ? "store_unavailable" : jobq_error_name(rc),
+                       "%s", described ? jobq_error_message(error) : jobq_error_name(rc));
+    return rc;
+}
+
+bool jobq__percent_decode(char *text)
+{
+    char *out = text;
+
+    for (const char *p = text; *p; out++) {
+        if (*p != '%') {
+            *out = *p++;
+            continue;
+        }
+        if (!isxdigit((unsigned char)p[1]) || !isxdigit((unsigned char)p[2]))
+            return false;
+        *out = (char)strtol((const char[]){p[1], p[2], '\0'}, NULL, 16);
+        if (*out == '\0')
+            return false;
+        p += 3;
+    }
+    *out = '\0';
+    return true;
+}
+
+static const char *find_param(const jobq__request *request, const char *name)
+{
+    for (size_t i = 0; i < request->param_count; i++)
+        if (strcmp(request->params[i].name, name) == 0)
+            return request->params[i].value;
+    return NULL;
+}
+
+int jobq__request_parse_query(jobq__request *request, char *query)
+{
+    char *rest = NULL;
+
+    for (char *plus = strchr(query, '+'); plus; plus = strchr(plus, '+'))
+        *plus = ' ';
+    for (char *name = strtok_r(query, "&", &rest); name; name = strtok_r(NULL, "&", &rest)) {
+        char *value = name + strcspn(name, "=");
+
+        if (*value)
+            *value++ = '\0';
+        if (!jobq__percent_decode(name) || !jobq__percent_decode(value))
+            return jobq__request_fail(request, 400, "invalid_argument",
+                                      "the query string has an invalid %%XX escape or a NUL byte");
+        if (find_param(request, name))
+            return jobq__request_fail(request, 400, "invalid_argument",
+                                      "parameter \"%.100s\" is given more than once", name);
+        if (request->param_count == JOBQ__REQUEST_MAX_PARAMS)
+            return jobq__request_fail(request, 400, "invalid_argument",
+                                      "the query string has more than %d parameters",
+                                      JOBQ__REQUEST_MAX_PARAMS);
+        request->params[request->param_count].name = name;
+        request->params[request->param_count++].value = value;
+    }
+    return 0;
+}
+
+const char *jobq__request_string(const jobq__request *request, const char *name)
+{
+    const char *value = find_param(request, name);
+
+    return value && *value ? value : NULL;
+}
+
+int jobq__request_required(jobq__request *request, const char *name, const char **value_out)
+{
+    const char *value = jobq__request_string(request, name);
+
+    if (!value) {
+        jobq__request_fail(request, 400, "invalid_argument", "parameter \"%s\" is required", name);
+        return JOBQ_EINVAL;
+    }
+    *value_out = value;
+    return 0;
+}
+
+int jobq__request_int(jobq__request *request, const char *name, int64_t min, int64_t max,
+                      int64_t *value)
+{
+    const char *text = jobq__request_string(request, name);
+    char *end;
+    long long n;
+
+    if (!text)
+        return 0;
+    errno = 0;
+    n = strtoll(text, &end, 10);
+    if (!strchr("-0123456789", *text) || *end || errno || n < min || n > max)
+        return jobq__request_fail(
+            request, 400, "invalid_argument",
+            "parameter \"%s\" must be an integer from %lld to %lld, got \"%.100s\"", name,
+            (long long)min, (long long)max, text);
+    *value = n;
+    return 0;
+}
+
+/* Uses the library's JSON reader, because strtod depends on the host program's locale. */
+static bool parse_real(const char *text, double *value_out)
+{
+    jobq_reader *reader = jobq_reader_new();
+    jobq_token token, end;
+    bool valid;
+
+    if (!reader)
+        return false;
+    jobq_reader_open(reader, JOBQ_FORMAT_JSON, text, strlen(text));
+    valid = jobq_reader_next(reader, &token) == 1 && jobq_reader_next(reader, &end) == 0 &&
+            (token.kind == JOBQ_INT || token.kind == JOBQ_DOUBLE);
+    if (valid)
+        *value_out = token.kind == JOBQ_INT ? (double)token.as.integer : token.as.number;
+    jobq_reader_free(reader);
+    return valid;
+}
+
+int jobq__request_real(jobq__request *request, const char *name, double min, double max,
+                       double *value)
+{
+    const char *text = jobq__request_string(request, name);
+    double n;
+
+    if (!text)
+        return 0;
+    if (!parse_real(text, &n) || !(n >= min && n <= max))
+        return jobq__request_fail(request, 400, "invalid_argument",
+                                  "parameter \"%s\" must be a number from %g to %g, got \"%.100s\"",
+                                  name, min, max, text);
+    *value = n;
+    return 0;
+}
+
+int jobq__request_bool(jobq__request *request, const char *name, bool *value)
+{
+    const char *text = jobq__request_string(request, name);
+
+    if (!text)
+        return 0;
+    if (strcmp(text, "true") == 0 || strcmp(text, "1") == 0)
+        *value = true;
+    else if (strcmp(text, "false") == 0 || strcmp(text, "0") == 0)
+        *value = false;
+    else
+        return jobq__request_fail(request, 400, "invalid_argument",
+                                  "parameter \"%s\" must be true or false, got \"%.100s\"", name,
+                                  text);
+    return 0;
+}

@@ -1,0 +1,80 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The interface between the router and the handlers. A module exports a table of routes, which
+ * routes.c lists. The router has checked the token, the origin and read-only mode before it calls a
+ * handler, and it logs every change. All parameters are in the query string, also for POST.
+ */
+#ifndef JOBQ_SERVER_REQUEST_H
+#define JOBQ_SERVER_REQUEST_H
+
+#include "server/json.h"
+#include "server/server.h"
+
+enum { JOBQ__REQUEST_MAX_PARAMS = 16 };
+
+typedef struct {
+    jobq__server *server;
+    jobq_queue *queue; /* server->queue */
+    /* The path segment that matched "{...}" in the route, or NULL. Like the values of parameters,
+     * it is percent-decoded, not empty and contains no NUL byte, but may be invalid UTF-8. */
+    const char *segment;
+
+    /* The reply. The router opens the outermost JSON object before the handler runs and closes it
+     * afterwards. If the route has a `content_type`, the handler writes to `out` instead. */
+    jobq__json *json;
+    FILE *out;
+    int status; /* 200, unless the handler sets another status for its reply */
+
+    /* The remaining fields belong to request.c and the router. */
+    struct {
+        const char *name, *value;
+    } params[JOBQ__REQUEST_MAX_PARAMS];
+    size_t param_count;
+    const char *error_code; /* NULL unless the request has failed */
+    char error_message[1024];
+} jobq__request;
+
+typedef struct {
+    const char *method; /* "GET", which includes HEAD, or "POST"; NULL ends a table */
+    const char *path;   /* with at most one placeholder, as in "/api/jobs/{id}/retry" */
+    /* Returns a negative value on failure, and the router discards what the handler has written. It
+     * sends the error from jobq__request_fail, or else translates the library's last error: 400 for
+     * an invalid argument, 404 for JOBQ_ENOTFOUND, 409 for a conflict, 503 for a store error. */
+    int (*handle)(jobq__request *request);
+    bool changes;             /* refused in read-only mode, and logged */
+    bool no_token;            /* anyone may call it */
+    const char *content_type; /* NULL for JSON */
+} jobq__route;
+
+/* Returns the i-th table of routes, or NULL past the end. */
+const jobq__route *jobq__routes_at(size_t i);
+
+/* Records an error reply and returns JOBQ_EINVAL. `code` is a static string, such as "not_found".
+ * If a request fails several times, the first error is sent. */
+int jobq__request_fail(jobq__request *request, int status, const char *code, const char *fmt, ...)
+    JOBQ_PRINTF(4, 5);
+/* Records the error reply for the result `rc` of a library call and returns `rc`. It is needed only
+ * before another library call, which would clear the last error. */
+int jobq__request_fail_library(jobq__request *request, int rc);
+
+/* Returns the value of a query parameter, or NULL if it is missing or empty. */
+const char *jobq__request_string(const jobq__request *request, const char *name);
+
+/* These functions return 0, or record a 400 reply and return a negative value. */
+
+/* Fails if the parameter is missing or empty. */
+int jobq__request_required(jobq__request *request, const char *name, const char **value_out);
+/* These three leave *value unchanged if the parameter is missing or empty. */
+int jobq__request_int(jobq__request *request, const char *name, int64_t min, int64_t max,
+                      int64_t *value);
+int jobq__request_real(jobq__request *request, const char *name, double min, double max,
+                       double *value);
+int jobq__request_bool(jobq__request *request, const char *name,
+                       bool *value); /* true, false, 1, 0 */
+
+/* For the router: decodes %XX in place. Returns false for an invalid escape or a NUL byte. */
+bool jobq__percent_decode(char *text);
+/* For the router: splits and decodes a query string in place. Fails like the functions above. */
+int jobq__request_parse_query(jobq__request *request, char *query);
+
+#endif

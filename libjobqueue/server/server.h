@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The state that all requests share. One thread runs the event loop and every handler. The sampler
+ * is a second thread, which keeps a snapshot of all queues so that requests need not count jobs.
+ */
+#ifndef JOBQ_SERVER_SERVER_H
+#define JOBQ_SERVER_SERVER_H
+
+#include <jobqueue/server.h>
+
+enum { JOBQ__TOKEN_MAX = 256 };
+
+typedef struct jobq__sampler jobq__sampler;
+
+typedef struct {
+    jobq_queue *queue; /* for the handlers only; the sampler has a clone */
+    jobq_server_options options;
+    jobq__sampler *sampler;
+    char token[JOBQ__TOKEN_MAX + 1]; /* padded with NUL bytes */
+    size_t prefix_length;            /* of options.path_prefix without a trailing slash */
+} jobq__server;
+
+/* Passes a line to the `report` callback. Call it only on the event loop's thread. */
+void jobq__server_report(const jobq__server *server, jobq_server_event event, const char *fmt, ...)
+    JOBQ_PRINTF(3, 4);
+/* Reports JOBQ_SERVER_ERROR and evaluates to `code`. */
+#define jobq__server_fail(server, code, ...) \
+    (jobq__server_report((server), JOBQ_SERVER_ERROR, __VA_ARGS__), (code))
+
+#endif
