@@ -145,7 +145,7 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue,
     cell->counts[JOBQ_METRIC_RETRIED] +=
         (kind & (IS_FAILURE | IS_CRASH)) && disposition->op == JOBQ_OP_RETRY;
     if (duration_us >= 0)
-        cell->run_ms[histogram_bucket(duration_us)]++;
+        cell->buckets[histogram_bucket(duration_us)]++;
 }
 
 /* ---- flushing -------------------------------------------------------------------------------- */

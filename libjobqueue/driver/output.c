@@ -57,7 +57,7 @@ void jobq__metrics_record_set(jobq_metrics_record *minute, int64_t metric_id, in
         minute->counts[metric_id] = n;
     else if (metric_id >= JOBQ__METRIC_BUCKETS_OFFSET &&
              metric_id < JOBQ__METRIC_BUCKETS_OFFSET + JOBQ_METRIC_BUCKETS)
-        minute->run_ms[metric_id - JOBQ__METRIC_BUCKETS_OFFSET] = n;
+        minute->buckets[metric_id - JOBQ__METRIC_BUCKETS_OFFSET] = n;
 }
 
 jobq_param jobq__tx_conflict_id(const jobq_push *item)

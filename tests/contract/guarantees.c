@@ -486,7 +486,7 @@ static size_t read_metrics(const char *queue, int64_t from, jobq_read_metrics_pa
     return n;
 }
 
-/* `counts` is indexed by JOBQ_METRIC_*, and `run_ms` by histogram bucket. Additions accumulate. */
+/* `counts` is indexed by JOBQ_METRIC_*, and `buckets` by histogram bucket. Additions accumulate. */
 void test_n1_metrics(void **state)
 {
     const int64_t now = store_now() / 60000;
@@ -496,7 +496,7 @@ void test_n1_metrics(void **state)
     jobq_read_metrics_params m;
 
     (void)state;
-    metrics[0].run_ms[3] = 4;
+    metrics[0].buckets[3] = 4;
     assert_ok(jobq__store_add_metrics(store, metrics, 3));
     assert_ok(jobq__store_add_metrics(store, metrics, 1));
     assert_int_equal(read_metrics("q", now - 10, &m), 2);
@@ -504,7 +504,7 @@ void test_n1_metrics(void **state)
     assert_int_equal(m.records->counts[6], 2);
     assert_int_equal(m.records->next->counts[0], 10);
     assert_int_equal(m.records->next->counts[3], 2);
-    assert_int_equal(m.records->next->run_ms[3], 8);
+    assert_int_equal(m.records->next->buckets[3], 8);
     assert_int_equal(read_metrics("q", now, &m), 1);
     assert_int_equal(read_metrics("none", 0, &m), 0);
 }

@@ -71,7 +71,8 @@ static int copy_metrics(const jobq_read_metrics_params *m, jobq_metrics **list_o
             continue;
         list[n].at_ms = record->minute * MINUTE_MS;
         memcpy(list[n].counts, record->counts, sizeof(list[n].counts));
-        memcpy(list[n++].runs, record->run_ms, sizeof(list[0].runs));
+        memcpy(list[n].runs, record->buckets, sizeof(list[0].runs));
+        memcpy(list[n++].waits, record->buckets + JOBQ_RUN_BUCKETS, sizeof(list[0].waits));
     }
     *list_out = list;
     *count_out = n;
@@ -87,7 +88,7 @@ int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t mi
     int rc;
 
     _Static_assert((int)JOBQ_METRIC_COUNTERS == JOBQ_METRICS &&
-                       (int)JOBQ_METRIC_BUCKETS == JOBQ_RUN_BUCKETS,
+                       (int)JOBQ_METRIC_BUCKETS == 2 * JOBQ_RUN_BUCKETS,
                    "the driver's metrics layout must match the public one");
     jobq__error_clear();
     rc = jobq__check_queue(name, n);

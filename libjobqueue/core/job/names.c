@@ -1,6 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * The names of job states, of the reasons why a job is dead, and of the outcomes of an attempt.
+ * The names of job states, of the reasons why a job is dead, and of the outcomes of an attempt, and
+ * the name under which a job is displayed.
  */
 #include <jobqueue/inspect.h>
 
@@ -65,4 +66,18 @@ const char *jobq_outcome_display_name(jobq_outcome outcome)
                        outcome == JOBQ_OUTCOME_NOT_RETRYABLE || outcome == JOBQ_OUTCOME_UNDECODABLE;
 
     return jobq_outcome_name(final ? JOBQ_OUTCOME_FAILED : outcome);
+}
+
+const char *jobq_display_name(const char *name)
+{
+    /* Other prefixes stay, because a name such as "mail:send" would lose its meaning. */
+    static const char *const prefixes[] = {"laravel:", "symfony:"};
+
+    for (size_t i = 0; name && i < sizeof(prefixes) / sizeof(prefixes[0]); i++) {
+        const size_t n = strlen(prefixes[i]);
+
+        if (strncmp(name, prefixes[i], n) == 0 && name[n])
+            return name + n;
+    }
+    return name;
 }

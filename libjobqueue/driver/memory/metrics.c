@@ -53,7 +53,7 @@ int jobq__memory_add_metrics(void *handle, const jobq_metrics_record *records, s
         for (size_t k = 0; k < JOBQ_METRIC_COUNTERS; k++)
             minute->sums.counts[k] += records[i].counts[k];
         for (size_t k = 0; k < JOBQ_METRIC_BUCKETS; k++)
-            minute->sums.run_ms[k] += records[i].run_ms[k];
+            minute->sums.buckets[k] += records[i].buckets[k];
     }
     return 0;
 }

@@ -21,7 +21,7 @@ int jobq__pgsql_add_metrics(void *store, const jobq_metrics_record *records, siz
         for (int counter = 0; counter < JOBQ_METRIC_COUNTERS; counter++)
             jobq__pgsql_append_int(&args, records[i].counts[counter]);
         for (int bucket = 0; bucket < JOBQ_METRIC_BUCKETS; bucket++)
-            jobq__pgsql_append_int(&args, records[i].run_ms[bucket]);
+            jobq__pgsql_append_int(&args, records[i].buckets[bucket]);
     }
     return jobq__pgsql_call_integers(store, SQL_ADD_METRICS, &args, PG_REPORT_UNKNOWN, NULL, 0);
 }
@@ -43,7 +43,7 @@ static int read_records(const PGresult *res, jobq_read_metrics_params *params)
         for (int counter = 0; counter < JOBQ_METRIC_COUNTERS; counter++)
             record->counts[counter] = jobq__pgsql_array_int(&values);
         for (int bucket = 0; bucket < JOBQ_METRIC_BUCKETS; bucket++)
-            record->run_ms[bucket] = jobq__pgsql_array_int(&values);
+            record->buckets[bucket] = jobq__pgsql_array_int(&values);
     }
     return 0;
 }

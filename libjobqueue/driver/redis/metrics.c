@@ -13,7 +13,7 @@ static size_t count_args(const jobq_metrics_record *record)
     for (int i = 0; i < JOBQ_METRIC_COUNTERS; i++)
         argc += record->counts[i] ? 2 : 0;
     for (int i = 0; i < JOBQ_METRIC_BUCKETS; i++)
-        argc += record->run_ms[i] ? 2 : 0;
+        argc += record->buckets[i] ? 2 : 0;
     return argc;
 }
 
@@ -32,7 +32,7 @@ static void add_metrics_script(rds_store *store, const jobq_metrics_record *reco
     for (int i = 0; i < JOBQ_METRIC_COUNTERS; i++)
         add_count(&store->conn, i, record->counts[i]);
     for (int i = 0; i < JOBQ_METRIC_BUCKETS; i++)
-        add_count(&store->conn, JOBQ__METRIC_BUCKETS_OFFSET + i, record->run_ms[i]);
+        add_count(&store->conn, JOBQ__METRIC_BUCKETS_OFFSET + i, record->buckets[i]);
 }
 
 int jobq__redis_add_metrics(void *handle, const jobq_metrics_record *records, size_t n)

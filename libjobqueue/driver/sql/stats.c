@@ -95,7 +95,7 @@ int jobq__sql_read_control(jobq__sql_rows *rows, jobq_control *control)
 int64_t jobq__sql_metric_slot(const jobq_metrics_record *metrics, int slot)
 {
     if (slot >= JOBQ__METRIC_BUCKETS_OFFSET)
-        return metrics->run_ms[slot - JOBQ__METRIC_BUCKETS_OFFSET];
+        return metrics->buckets[slot - JOBQ__METRIC_BUCKETS_OFFSET];
     return slot < JOBQ_METRIC_COUNTERS ? metrics->counts[slot] : 0;
 }
 

@@ -24,6 +24,11 @@ JOBQ_API const char *jobq_state_name(jobq_state state);
 /* Parses a state name. Returns 0 or JOBQ_EINVAL. */
 JOBQ_API int jobq_state_parse(const char *name, jobq_state *state_out);
 
+/* Returns the part of a job's name that people know it by. The Laravel and Symfony adapters name a
+ * job "laravel:" or "symfony:" followed by its class, and this skips that prefix. Any other name,
+ * such as that of a Django task, is returned unchanged, as is NULL. @since 0.1 */
+JOBQ_API const char *jobq_display_name(const char *name);
+
 /* ---- job snapshots (returned pointers are borrowed from the jobq_info) ----------------------- */
 
 typedef struct jobq_info jobq_info;
@@ -229,7 +234,10 @@ typedef enum {
  * reported as empty. Returns 0 or an error code. */
 JOBQ_API int jobq_queue_stats(jobq_queue *queue, const char *name, size_t n, int64_t *values_out);
 
-/* Per-minute counters of a queue. The store keeps them for 24 hours. */
+/* Per-minute counters of a queue. The store keeps them for 24 hours. Past backlogs are not stored,
+ * because workers would have to count the jobs. To estimate them, go back from the current backlog:
+ * each minute added PUSHED jobs and removed DONE + FAILED + CRASHED - RETRIED. The estimate misses
+ * jobs that were never delivered, such as those still waiting, and retries of dead jobs. */
 typedef enum {
     JOBQ_METRIC_PUSHED, /* counted on first delivery, in the minute of the push */
     JOBQ_METRIC_DONE,
@@ -247,6 +255,10 @@ typedef struct {
     /* Histogram of handler run times. Bucket i counts runs longer than 2^(i-1) ms and up to 2^i ms.
      * The last bucket has no upper bound. */
     int64_t runs[JOBQ_RUN_BUCKETS];
+    /* Histogram of wait times, with the same buckets: from when a job became ready until its attempt
+     * started. Time spent delayed or blocked is not included. As in `runs`, an attempt is counted
+     * in the minute in which it ended. */
+    int64_t waits[JOBQ_RUN_BUCKETS];
 } jobq_metrics;
 /* Returns the counter's name as a static string, such as "timed_out", or "unknown". */
 JOBQ_API const char *jobq_metric_name(jobq_metric field);
@@ -278,9 +290,20 @@ typedef enum {
     JOBQ_WORKERS_STARTED_AT_MS,
     JOBQ_WORKERS_LEASE_EXPIRES_AT_MS, /* when the lease expires unless it is renewed */
     JOBQ_WORKERS_LEASE_MS,
-    JOBQ_WORKERS_RUNNING, /* jobs recorded as running, which count as crashed if the worker dies */
-    JOBQ_WORKERS_RESERVED /* reserved jobs, including running ones */
+    JOBQ_WORKERS_RUNNING,  /* jobs recorded as running, which count as crashed if the worker dies */
+    JOBQ_WORKERS_RESERVED, /* reserved jobs, including running ones */
+    /* Resident memory of the worker and its children at the last heartbeat; 0 = unknown. Memory
+     * that they share is counted once for each process. */
+    JOBQ_WORKERS_MEMORY_BYTES
 } jobq_workers_number_field;
+
+/* A job that a worker was running at its last heartbeat. */
+typedef struct {
+    const char *id, *name, *queue;
+    int64_t started_at_ms;
+} jobq_running_job;
+/* A worker reports at most this many running jobs. */
+#define JOBQ_MAX_RUNNING_JOBS 32
 
 /* Lists the live workers. Free *workers_out with jobq_workers_free. Returns 0 or an error code.
  * @since 0.1 */
@@ -297,6 +320,9 @@ JOBQ_API int64_t jobq_workers_number(const jobq_workers *workers, size_t i,
  * an index is out of range. */
 JOBQ_API const char *jobq_workers_queue(const jobq_workers *workers, size_t i, size_t k);
 JOBQ_API const char *jobq_workers_handler(const jobq_workers *workers, size_t i, size_t k);
+/* Returns the i-th worker's k-th running job (borrowed), or NULL if an index is out of range. A
+ * worker sends three heartbeats per lease period, so the job may have ended since. @since 0.1 */
+JOBQ_API const jobq_running_job *jobq_workers_job(const jobq_workers *workers, size_t i, size_t k);
 JOBQ_API void jobq_workers_free(jobq_workers *workers);
 
 /* ---- doctor ---------------------------------------------------------------------------------- */

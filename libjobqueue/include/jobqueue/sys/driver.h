@@ -274,7 +274,8 @@ typedef struct {
     const jobq_lease_token *running;
     size_t running_count;
     /* Describes the worker. If `host` is absent, the stored description is kept. Each entry in
-     * `queues` and `handlers` (as "name@version") ends with a newline. */
+     * `queues` and `handlers` (as "name@version") ends with a newline. `handlers` also has lines
+     * that change with every renewal (core/worker_status.h). Drivers do not interpret them. */
     jobq_slice host, queues, handlers;
     int64_t pid, processes;
     /* Output: */
@@ -356,7 +357,7 @@ typedef struct {
 } jobq_capacity_params;
 
 /* The metrics of one queue for one minute. add_metrics adds them to the stored values. */
-enum { JOBQ_METRIC_COUNTERS = 7, JOBQ_METRIC_BUCKETS = 24 };
+enum { JOBQ_METRIC_COUNTERS = 7, JOBQ_METRIC_BUCKETS = 48 };
 typedef struct jobq_metrics_record {
     struct jobq_metrics_record *next;
     jobq_slice queue;
@@ -364,7 +365,8 @@ typedef struct jobq_metrics_record {
     /* In order: pushed, done, failed, retried, crashed, released, timed out. A push is counted at
      * the job's first delivery, under the minute of its enqueue. */
     int64_t counts[JOBQ_METRIC_COUNTERS];
-    int64_t run_ms[JOBQ_METRIC_BUCKETS]; /* run time histogram; bucket i is up to 2^i ms */
+    /* The histogram of run times, then that of wait times (see jobq_metrics). */
+    int64_t buckets[JOBQ_METRIC_BUCKETS];
 } jobq_metrics_record;
 
 /* Reads a queue's metrics, oldest first. Stores retain them for 24 hours. */
