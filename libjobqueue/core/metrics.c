@@ -128,7 +128,7 @@ static size_t histogram_bucket(int64_t duration_us)
 
 void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t now_ms,
                                  jobq_outcome outcome, const jobq__disposition *disposition,
-                                 int64_t duration_us)
+                                 int64_t duration_us, int64_t wait_ms)
 {
     const unsigned kind = kinds[outcome];
     jobq_metrics_record *cell = kind || duration_us >= 0
@@ -144,8 +144,20 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue,
     cell->counts[JOBQ_METRIC_TIMED_OUT] += (kind & IS_TIMEOUT) != 0;
     cell->counts[JOBQ_METRIC_RETRIED] +=
         (kind & (IS_FAILURE | IS_CRASH)) && disposition->op == JOBQ_OP_RETRY;
-    if (duration_us >= 0)
-        cell->buckets[histogram_bucket(duration_us)]++;
+    if (duration_us < 0)
+        return;
+    cell->buckets[histogram_bucket(duration_us)]++;
+    cell->buckets[JOBQ_RUN_BUCKETS + histogram_bucket(wait_ms * 1000)]++;
+}
+
+int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms)
+{
+    /* A job that was pushed with a due time in the past has waited only since the push. */
+    const int64_t ready_at_ms = record->available_at_ms > record->enqueued_at_ms
+                                    ? record->available_at_ms
+                                    : record->enqueued_at_ms;
+
+    return ready_at_ms > 0 && ready_at_ms < now_ms ? now_ms - ready_at_ms : 0;
 }
 
 /* ---- flushing -------------------------------------------------------------------------------- */

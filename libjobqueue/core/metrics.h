@@ -26,10 +26,13 @@ typedef struct {
 void jobq__metrics_count_push(jobq__metrics_buffer *buffer, jobq_slice queue,
                               int64_t enqueued_at_ms, int64_t now_ms);
 /* Counts an outcome that the store has confirmed. `disposition` is the retry policy's decision.
- * `duration_us` is -1 if the handler never started. */
+ * `duration_us` is -1 if the handler never started. Otherwise `wait_ms` is how long the job had
+ * been ready at the start. */
 void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue, int64_t now_ms,
                                  jobq_outcome outcome, const jobq__disposition *disposition,
-                                 int64_t duration_us);
+                                 int64_t duration_us, int64_t wait_ms);
+/* Returns how long a job had been ready when it was delivered at `now_ms`. */
+int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms);
 /* Returns the monotonic time of the next flush, or 0 if the buffer is empty. */
 int64_t jobq__metrics_next_flush(jobq__metrics_buffer *buffer, int64_t mono_ms);
 bool jobq__metrics_flush_is_due(jobq__metrics_buffer *buffer, int64_t mono_ms);

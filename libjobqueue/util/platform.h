@@ -158,6 +158,8 @@ uint64_t jobq__os_tag_get(pid_t pid);
  * Fallback: the second returns the peak resident size, and the first its growth since the fork. */
 int64_t jobq__os_private_kb(void);
 int64_t jobq__os_resident_kb(void);
+/* Returns the resident memory of another process, or 0 if it has exited. Fallback: 0. */
+int64_t jobq__os_resident_kb_of(pid_t pid);
 
 /* ---- C library ------------------------------------------------------------------------------- */
 

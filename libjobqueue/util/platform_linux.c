@@ -294,12 +294,25 @@ int64_t jobq__os_private_kb(void)
     return sum;
 }
 
-int64_t jobq__os_resident_kb(void)
+static int64_t read_resident_kb(const char *statm_path)
 {
     char text[128];
 
-    jobq__read_file("/proc/self/statm", text, sizeof(text));
+    jobq__read_file(statm_path, text, sizeof(text));
     return find_number(text, " ") * (sysconf(_SC_PAGESIZE) / 1024); /* the second field */
+}
+
+int64_t jobq__os_resident_kb(void)
+{
+    return read_resident_kb("/proc/self/statm");
+}
+
+int64_t jobq__os_resident_kb_of(pid_t pid)
+{
+    char path[32];
+
+    snprintf(path, sizeof(path), "/proc/%d/statm", (int)pid);
+    return read_resident_kb(path);
 }
 
 #endif

@@ -385,6 +385,12 @@ int64_t jobq__os_resident_kb(void)
 #endif
 }
 
+int64_t jobq__os_resident_kb_of(pid_t pid)
+{
+    (void)pid;
+    return 0;
+}
+
 /* ---- process.h ------------------------------------------------------------------------------- */
 
 int jobq__process_each_fd(jobq__process_visitor visit, void *user_data)

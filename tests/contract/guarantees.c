@@ -497,6 +497,7 @@ void test_n1_metrics(void **state)
 
     (void)state;
     metrics[0].buckets[3] = 4;
+    metrics[0].buckets[JOBQ_METRIC_BUCKETS - 1] = 3;
     assert_ok(jobq__store_add_metrics(store, metrics, 3));
     assert_ok(jobq__store_add_metrics(store, metrics, 1));
     assert_int_equal(read_metrics("q", now - 10, &m), 2);
@@ -505,6 +506,7 @@ void test_n1_metrics(void **state)
     assert_int_equal(m.records->next->counts[0], 10);
     assert_int_equal(m.records->next->counts[3], 2);
     assert_int_equal(m.records->next->buckets[3], 8);
+    assert_int_equal(m.records->next->buckets[JOBQ_METRIC_BUCKETS - 1], 6);
     assert_int_equal(read_metrics("q", now, &m), 1);
     assert_int_equal(read_metrics("none", 0, &m), 0);
 }

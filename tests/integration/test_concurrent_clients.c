@@ -19,6 +19,7 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
+#include <time.h>
 
 #include "util/clock.h"
 
@@ -458,18 +459,20 @@ static void sum_metrics(pool *p, jobq_metrics *sum)
         assert_int_equal(list[i].at_ms % 60000, 0);
         for (int k = 0; k < JOBQ_METRICS; k++)
             sum->counts[k] += list[i].counts[k];
-        for (int k = 0; k < JOBQ_RUN_BUCKETS; k++)
+        for (int k = 0; k < JOBQ_RUN_BUCKETS; k++) {
             sum->runs[k] += list[i].runs[k];
+            sum->waits[k] += list[i].waits[k];
+        }
     }
     jobq_metrics_free(list);
 }
 
-static int64_t total_runs(const jobq_metrics *sum)
+static int64_t sum_buckets(const int64_t *buckets)
 {
     int64_t n = 0;
 
     for (int k = 0; k < JOBQ_RUN_BUCKETS; k++)
-        n += sum->runs[k];
+        n += buckets[k];
     return n;
 }
 
@@ -508,11 +511,66 @@ static void test_n1_metrics_match_ledger(void **state)
     assert_int_equal(sum.counts[JOBQ_METRIC_RELEASED], pool_ledger_count(p, "released"));
     assert_int_equal(sum.counts[JOBQ_METRIC_CRASHED], crashed);
     assert_int_equal(sum.counts[JOBQ_METRIC_TIMED_OUT], 0);
-    assert_int_equal(total_runs(&sum), pool_ledger_count(p, "run"));
+    assert_int_equal(sum_buckets(sum.runs), pool_ledger_count(p, "run"));
+    assert_int_equal(sum_buckets(sum.waits), pool_ledger_count(p, "run"));
     assert_true(sum.counts[JOBQ_METRIC_RETRIED] > 0);
     assert_true(crashed > 0);
     assert_int_equal(sum.counts[JOBQ_METRIC_FAILED] + crashed,
                      sum.counts[JOBQ_METRIC_RETRIED] + pool_stat(p, JOBQ_STAT_DEAD));
+}
+
+/* Copies the id of the running job that the only worker reports, or "" if there is none. */
+static bool read_running_job(pool *p, char id[129])
+{
+    const jobq_running_job *job;
+    jobq_workers *workers;
+
+    assert_ok(jobq_queue_workers(p->queue, &workers));
+    job = jobq_workers_job(workers, 0, 0);
+    snprintf(id, 129, "%s", job ? job->id : "");
+    if (job) {
+        const int64_t age_ms = (int64_t)time(NULL) * 1000 - job->started_at_ms;
+
+        assert_string_equal(job->name, "wait_for_gate");
+        assert_string_equal(job->queue, "default");
+        assert_true(age_ms > -5000 && age_ms < 120000);
+        assert_null(jobq_workers_job(workers, 0, 1));
+        assert_true(jobq_workers_number(workers, 0, JOBQ_WORKERS_MEMORY_BYTES) > 100000);
+        for (size_t k = 0; jobq_workers_handler(workers, 0, k); k++)
+            assert_null(strchr(jobq_workers_handler(workers, 0, k), '\t'));
+    }
+    jobq_workers_free(workers);
+    return id[0] != '\0';
+}
+
+/* The job waits for more than 256 ms, which is where bucket 8 ends. */
+static void check_worker_status(pool *p, const char *options)
+{
+    const char *id = pool_push(p, "wait_for_gate", 0, NULL);
+    char reported[129];
+    jobq_metrics sum;
+
+    usleep(400000);
+    pool_start(p, options);
+    wait_until(read_running_job(p, reported), 60);
+    assert_string_equal(reported, id);
+    pool_open_gate(p);
+    wait_until(!read_running_job(p, reported), 60);
+    pool_stop(p, 30);
+    sum_metrics(p, &sum);
+    assert_int_equal(sum_buckets(sum.waits), 1);
+    for (int k = 0; k <= 8; k++)
+        assert_int_equal(sum.waits[k], 0);
+}
+
+static void test_n1_pool_reports_running_job_and_wait(void **state)
+{
+    check_worker_status(*state, "processes=2 lease=6");
+}
+
+static void test_n1_inline_worker_reports_running_job_and_wait(void **state)
+{
+    check_worker_status(*state, "processes=0");
 }
 
 /* ---- retention (rule F4) --------------------------------------------------------------------- */
@@ -678,6 +736,8 @@ int main(void)
         STORE_TEST(test_b6_debounce_runs_last_payload),
         STORE_TEST(test_b6_key_is_released_before_start),
         STORE_TEST(test_n1_metrics_match_ledger),
+        STORE_TEST(test_n1_pool_reports_running_job_and_wait),
+        STORE_TEST(test_n1_inline_worker_reports_running_job_and_wait),
         STORE_TEST(test_f4_retention_set_on_burial),
         STORE_TEST(test_f4_expired_dead_jobs_are_deleted),
         STORE_TEST(test_f4_dead_jobs_are_deleted_while_paused),

@@ -85,7 +85,7 @@ static jobq_flow_status describe(const jobq__flow_summary *summary, jobq_slice h
     return s;
 }
 
-static int fail_no_flow(jobq_slice id)
+int jobq__flow_not_found(jobq_slice id)
 {
     return jobq__error_set_subject(JOBQ_ENOTFOUND, id.p, id.n,
                                    "no flow has the id \"%.*s\"; a finished flow is deleted after "
@@ -103,7 +103,7 @@ static int read_status(jobq__store *store, jobq_slice home, jobq_slice id, jobq_
     if (jobq__flow_summary_get(&txn, id, &summary))
         *out = describe(&summary, home);
     else
-        rc = txn.error ? txn.error : fail_no_flow(id);
+        rc = txn.error ? txn.error : jobq__flow_not_found(id);
     jobq__txn_free(&txn);
     return rc;
 }
@@ -114,7 +114,7 @@ static int search_queues(jobq__store *store, jobq_slice id, jobq_flow_status *ou
     jobq_batch queues = {0};
     int rc = jobq__store_queues(store, &queues);
 
-    rc = rc < 0 ? rc : fail_no_flow(id);
+    rc = rc < 0 ? rc : jobq__flow_not_found(id);
     for (const jobq_record *r = queues.first; r && rc == JOBQ_ENOTFOUND; r = r->next)
         if (jobq__flow_may_be_in(id, r->queue))
             rc = read_status(store, r->queue, id, out);
@@ -128,7 +128,7 @@ int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out)
     int rc = JOBQ_ENOTFOUND;
 
     if (!jobq_id_is_flow(id.p, id.n))
-        return fail_no_flow(id.p ? id : jobq__slice_text(""));
+        return jobq__flow_not_found(id.p ? id : jobq__slice_text(""));
     if (jobq__flow_may_be_in(id, likely))
         rc = read_status(queue->store, likely, id, out);
     if (rc == JOBQ_ENOTFOUND)
@@ -339,7 +339,7 @@ int jobq__flow_read_result(jobq__txn *txn, jobq_slice id, const char *key, int64
         jobq__txn_prefetch(txn,
                            jobq__member_result_key(txn, id, jobq__slice_text(key), reader - 1));
     if (!jobq__flow_summary_get(txn, id, &summary))
-        return txn->error ? txn->error : fail_no_flow(id);
+        return txn->error ? txn->error : jobq__flow_not_found(id);
     if (!key) {
         const int64_t position = (is_step ? reader : summary.created) - 1;
 

@@ -11,6 +11,8 @@
 
 /* ---- flows.c --------------------------------------------------------------------------------- */
 
+/* Sets and returns JOBQ_ENOTFOUND. */
+int jobq__flow_not_found(jobq_slice id);
 /* Finds a flow's home queue and reads its status. Returns 0, JOBQ_ENOTFOUND or a store error. */
 int jobq__flow_find(jobq_queue *queue, jobq_slice id, jobq_flow_status *out);
 /* Implements jobq_queue_flow_result in a transaction on the home queue. `reader` is the index of

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "core/admin/list.h"
+#include "core/worker_status.h"
 #include "util/alloc.h"
 #include "util/error.h"
 
@@ -17,6 +18,7 @@ typedef struct {
     const jobq_worker_record *record;
     const char *id, *host, *label;
     string_list queues, handlers;
+    jobq__worker_status status;
 } worker_row;
 
 struct jobq_workers {
@@ -45,8 +47,10 @@ static int split_host(jobq_workers *w, worker_row *r, jobq_slice string)
                             jobq__slice(space + strlen(" ("), string.n - host_n - strlen(" ()")));
 }
 
-/* Splits a copy of a newline-terminated list, such as "high\ndefault\n", into C strings. */
-static int split_lines(jobq_workers *w, string_list *out, jobq_slice string)
+/* Splits a copy of a newline-terminated list, such as "high\ndefault\n", into C strings. Status
+ * lines go to `status` instead. */
+static int split_lines(jobq_workers *w, string_list *out, jobq__worker_status *status,
+                       jobq_slice string)
 {
     char *p = string.p ? jobq__arena_copy(&w->batch.arena, string.p, string.n) : NULL, *newline;
     size_t count = 0;
@@ -60,7 +64,8 @@ static int split_lines(jobq_workers *w, string_list *out, jobq_slice string)
         return jobq__error_nomem();
     for (; (newline = strchr(p, '\n')) != NULL && out->count < count; p = newline + 1) {
         *newline = '\0';
-        out->items[out->count++] = p;
+        if (!jobq__worker_status_read_line(status, p))
+            out->items[out->count++] = p;
     }
     return 0;
 }
@@ -78,8 +83,10 @@ static int fill_rows(jobq_workers *w)
         row->record = r;
         rc = copy_string(w, &row->id, r->id);
         rc = rc ? rc : split_host(w, row, r->host);
-        rc = rc ? rc : split_lines(w, &row->queues, r->queues);
-        rc = rc ? rc : split_lines(w, &row->handlers, r->handlers);
+        rc = rc ? rc : split_lines(w, &row->queues, &row->status, r->queues);
+        rc = rc ? rc : split_lines(w, &row->handlers, &row->status, r->handlers);
+        if (r->reserved == 0) /* the jobs of the last heartbeat have ended since */
+            row->status.job_count = 0;
     }
     return rc;
 }
@@ -129,6 +136,7 @@ int64_t jobq_workers_number(const jobq_workers *workers, size_t i, jobq_workers_
         [JOBQ_WORKERS_LEASE_MS] = r->lease_ms,
         [JOBQ_WORKERS_RUNNING] = r->running,
         [JOBQ_WORKERS_RESERVED] = r->reserved,
+        [JOBQ_WORKERS_MEMORY_BYTES] = r == &none ? 0 : workers->rows[i].status.memory_bytes,
     };
 
     return (size_t)which < sizeof(values) / sizeof(values[0]) ? values[which] : 0;
@@ -147,6 +155,13 @@ const char *jobq_workers_queue(const jobq_workers *workers, size_t i, size_t k)
 const char *jobq_workers_handler(const jobq_workers *workers, size_t i, size_t k)
 {
     return i < jobq_workers_count(workers) ? string_at(&workers->rows[i].handlers, k) : NULL;
+}
+
+const jobq_running_job *jobq_workers_job(const jobq_workers *workers, size_t i, size_t k)
+{
+    if (i >= jobq_workers_count(workers) || k >= workers->rows[i].status.job_count)
+        return NULL;
+    return &workers->rows[i].status.jobs[k];
 }
 
 void jobq_workers_free(jobq_workers *workers)

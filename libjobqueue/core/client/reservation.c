@@ -71,7 +71,8 @@ static void count_outcome(jobq__reservation *res, jobq_outcome outcome,
 
     jobq__metrics_count_outcome(
         &queue->metrics, res->job.queue, now_ms, outcome, disposition,
-        jobq__outcome_was_started(outcome) ? (now_ms - res->job.delivered_at_ms) * 1000 : -1);
+        jobq__outcome_was_started(outcome) ? (now_ms - res->job.delivered_at_ms) * 1000 : -1,
+        res->waited_ms);
     jobq__queue_flush_due_metrics(queue);
     queue->counters[counter_of[outcome]]++;
     if (disposition->op == JOBQ_OP_DEAD)

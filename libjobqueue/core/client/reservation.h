@@ -18,6 +18,7 @@ typedef struct {
     jobq_queue *queue;
     char worker_id[JOBQ__WORKER_ID_SIZE]; /* empty until the job is delivered to the caller */
     int64_t lease_ms, until_mono_ms;
+    int64_t waited_ms;      /* how long the job had been ready when it was delivered */
     bool lost;              /* the lease was lost */
     uint8_t cancel;         /* pending cancel request (JOBQ_CANCEL_*) */
     uint8_t admission;      /* JOBQ_ADMISSION_* */

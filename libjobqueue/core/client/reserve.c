@@ -216,6 +216,7 @@ static int fetch_job(reserve_context *ctx)
     ctx->res->admission = queue->batch.first->admission;
     ctx->res->is_coordinated = queue->batch.first->group.p || queue->batch.first->journaled;
     ctx->res->cancel = queue->batch.first->cancel;
+    ctx->res->waited_ms = jobq__metrics_wait_ms(queue->batch.first, exchange.now_ms);
     if (queue->batch.first->fence == 1) /* the fence counts deliveries, so this is the first */
         jobq__metrics_count_push(&queue->metrics, queue->batch.first->queue,
                                  queue->batch.first->enqueued_at_ms, exchange.now_ms);

@@ -226,6 +226,36 @@ jobq__successor jobq__successor_at(jobq_slice successors, int64_t i)
     return successor;
 }
 
+/* ---- the outline ----------------------------------------------------------------------------- */
+
+jobq_slice jobq__outline_key(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__encode_int(begin_data_key(txn, flow, 'o'), index / JOBQ__OUTLINE_PAGE);
+    return jobq__txn_encoded(txn);
+}
+
+void jobq__outline_encode(jobq__buf *out, const jobq__outline_entry *entry)
+{
+    jobq__encode_bytes(out, entry->key);
+    jobq__encode_bytes(out, entry->name);
+    jobq__encode_bytes(out, entry->queue);
+    jobq__encode_bytes(out, entry->dependencies);
+}
+
+jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t index)
+{
+    jobq__decoder in = jobq__decoder_of(jobq__txn_get(txn, jobq__outline_key(txn, flow, index)));
+    jobq__outline_entry entry = {0};
+
+    for (int64_t i = 0; i <= index % JOBQ__OUTLINE_PAGE; i++) {
+        entry.key = jobq__decode_bytes(&in);
+        entry.name = jobq__decode_bytes(&in);
+        entry.queue = jobq__decode_bytes(&in);
+        entry.dependencies = jobq__decode_bytes(&in);
+    }
+    return entry;
+}
+
 /* ---- events ---------------------------------------------------------------------------------- */
 
 void jobq__flow_event_encode(jobq__buf *out, const jobq__flow_event *event)

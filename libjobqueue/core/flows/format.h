@@ -107,6 +107,23 @@ void jobq__node_put(jobq__txn *txn, jobq_slice flow, int64_t index, jobq__node n
 void jobq__successor_encode(jobq__buf *out, jobq__successor successor);
 jobq__successor jobq__successor_at(jobq_slice successors, int64_t i);
 
+/* ---- the outline ----------------------------------------------------------------------------- */
+
+/* Nodes disappear as a chain or graph runs. Its outline keeps what is needed to list the members,
+ * and never changes. One key holds the entries of JOBQ__OUTLINE_PAGE consecutive members. */
+typedef struct {
+    jobq_slice key; /* absent in a chain */
+    jobq_slice name, queue;
+    jobq_slice dependencies; /* the encoded indexes of up to JOBQ__OUTLINE_DEPENDENCIES members */
+} jobq__outline_entry;
+enum { JOBQ__OUTLINE_PAGE = 64, JOBQ__OUTLINE_DEPENDENCIES = 100 };
+
+/* The key of the page that has the entry of the member `index`. */
+jobq_slice jobq__outline_key(jobq__txn *txn, jobq_slice flow, int64_t index);
+void jobq__outline_encode(jobq__buf *out, const jobq__outline_entry *entry);
+/* The entry's slices are absent if it has not been stored. */
+jobq__outline_entry jobq__outline_get(jobq__txn *txn, jobq_slice flow, int64_t index);
+
 /* ---- events ---------------------------------------------------------------------------------- */
 
 /* The types below 16 are the jobq_job_event values. Their `data` is the stored_result. */

@@ -239,11 +239,36 @@ int jobq__graph_link(jobq__graph *graph)
 
 /* ---- storing --------------------------------------------------------------------------------- */
 
+static void store_outline_page(jobq__graph *graph, size_t first, jobq__txn *txn, jobq_slice flow)
+{
+    const jobq_slice key = jobq__outline_key(txn, flow, (int64_t)first);
+    jobq__buf *page = jobq__txn_encoder(txn), *dependencies = &graph->scratch;
+
+    for (size_t i = first; i < graph->count && i < first + JOBQ__OUTLINE_PAGE; i++) {
+        const jobq__graph_member *member = &graph->members[i];
+        jobq__decoder in = jobq__decoder_of(member->push);
+        jobq_push push;
+
+        jobq__decode_push(&in, &push);
+        jobq__buf_reset(dependencies);
+        for (size_t k = 0; k < member->dependency_count && k < JOBQ__OUTLINE_DEPENDENCIES; k++)
+            jobq__encode_int(dependencies, (int64_t)member->dependencies[k]);
+        if (dependencies->failed)
+            jobq__txn_fail(txn, jobq__error_nomem());
+        jobq__outline_encode(
+            page, &(jobq__outline_entry){jobq__slice_text(member->key), push.name, push.queue,
+                                         jobq__slice(dependencies->p, dependencies->n)});
+    }
+    jobq__txn_put(txn, key, jobq__txn_encoded(txn));
+}
+
 size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jobq_slice flow)
 {
     const jobq__graph_member *member = &graph->members[i];
     jobq__node node = {0};
 
+    if (i % JOBQ__OUTLINE_PAGE == 0)
+        store_outline_page(graph, i, txn, flow);
     jobq__buf_reset(&graph->scratch);
     for (size_t k = 0; k < member->successor_count; k++) {
         const jobq__graph_member *next = &graph->members[member->successors[k]];

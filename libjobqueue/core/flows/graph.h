@@ -36,8 +36,8 @@ int jobq__graph_add(jobq__graph *graph, const jobq_push *push, const char *key,
 /* Resolves the dependencies. Returns 0, JOBQ_ENOMEM, or JOBQ_EINVAL for a duplicate key, an unknown
  * key or a cycle. */
 int jobq__graph_link(jobq__graph *graph);
-/* Writes the keys of the i-th member. Its job is included unless it has no dependencies. Returns
- * the number of bytes. */
+/* Writes the keys of the i-th member, and the page of the outline that begins with it, if any. Its
+ * job is included unless it has no dependencies. Returns the size of its node. */
 size_t jobq__graph_store_member(jobq__graph *graph, size_t i, jobq__txn *txn, jobq_slice flow);
 
 #endif

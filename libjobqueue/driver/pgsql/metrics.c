@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Per-minute metrics. Each queue and minute has one array: the counters, then the histogram.
+ * Per-minute metrics. Each queue and minute has one array: the counters, then the histograms.
  */
 #include "driver/output.h"
 #include "driver/pgsql/pgsql.h"

@@ -177,6 +177,7 @@ typedef struct {
     jobq_counters counters;
     jobq__policy policy;
     int64_t fence, enqueued_at_ms, deadline_base_ms, delivered_at_ms, delivered_mono_ms;
+    int64_t waited_ms;             /* how long the job had been ready when it was delivered */
     int32_t version, handler;      /* index of the registered handler, or -1 */
     uint8_t priority, is_hook_job; /* a hook job runs a dead job's `failed` callback */
     uint8_t write_ahead;           /* JOBQ__WRITE_AHEAD_* */

@@ -9,16 +9,19 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "core/worker_status.h"
+#include "util/platform.h"
 #include "util/str.h"
 #include "worker/common/handlers.h"
 #include "worker/common/schedules.h"
+#include "worker/scheduler/children.h"
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/reconcile.h"
 #include "worker/scheduler/write_ahead.h"
 
-enum { HOST_MAX = 64 };
+enum { HOST_MAX = 64, MEMORY_MAX_AGE_MS = 1000 };
 
 /* Prepares the strings for the worker's record. The host is stored as "host (name)", with the name
  * truncated to fit the column. */
@@ -37,6 +40,7 @@ void jobq__heartbeat_init(jobq__scheduler *scheduler)
              name);
     jobq__worker_list_handlers(scheduler->worker, &scheduler->heartbeat->handlers);
     jobq__worker_list_schedules(scheduler->worker, &scheduler->heartbeat->handlers);
+    scheduler->heartbeat->handlers_n = scheduler->heartbeat->handlers.n;
     jobq__worker_list_queues(scheduler->worker, &scheduler->heartbeat->queues);
 }
 
@@ -50,6 +54,71 @@ static jobq_slice slice_of(const jobq__buf *buf)
 {
     return jobq__slice(buf->p ? buf->p : "", buf->n);
 }
+
+/* ---- the status (core/worker_status.h) ------------------------------------------------------- */
+
+/* An inline worker sends a heartbeat for every job, so a recent measurement is reused. */
+static int64_t measure_memory(const jobq__scheduler *scheduler)
+{
+    jobq__heartbeat *heartbeat = scheduler->heartbeat;
+    int64_t kb;
+
+    if (heartbeat->memory_bytes > 0 &&
+        scheduler->now_ms - heartbeat->memory_measured_ms < MEMORY_MAX_AGE_MS)
+        return heartbeat->memory_bytes;
+    kb = jobq__os_resident_kb();
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        if (atomic_load(&scheduler->children[i].slot->state) == JOBQ__SLOT_LIVE)
+            kb += jobq__os_resident_kb_of(atomic_load(&scheduler->children[i].slot->pid));
+    heartbeat->memory_measured_ms = scheduler->now_ms;
+    heartbeat->memory_bytes = kb * 1024;
+    return heartbeat->memory_bytes;
+}
+
+/* `started_ms` is on the monotonic clock. A handler can corrupt it, as it is in shared memory. */
+static void add_running_job(const jobq__scheduler *scheduler, jobq__worker_status *status,
+                            const jobq__delivery *delivery, int64_t started_ms)
+{
+    if (delivery->is_hook_job || status->job_count == JOBQ_MAX_RUNNING_JOBS)
+        return;
+    if (started_ms < delivery->delivered_mono_ms || started_ms > scheduler->now_ms)
+        started_ms = scheduler->now_ms;
+    status->jobs[status->job_count++] = (jobq_running_job){
+        .id = delivery->id,
+        .name = delivery->name,
+        .queue = delivery->queue,
+        .started_at_ms = delivery->delivered_at_ms + (started_ms - delivery->delivered_mono_ms)};
+}
+
+static void add_jobs_of_child(const jobq__scheduler *scheduler, jobq__worker_status *status,
+                              const jobq__child_state *child)
+{
+    for (const jobq__inflight *inflight = child->assigned.first; inflight;
+         inflight = inflight->next) {
+        const uint64_t number = inflight->delivery->number;
+        const jobq__run *run = jobq__slot_delivery_state(child->slot, number) == JOBQ__RUNNING
+                                   ? jobq__slot_find(child->slot, number)
+                                   : NULL;
+
+        if (run)
+            add_running_job(scheduler, status, inflight->delivery, atomic_load(&run->started_ms));
+    }
+}
+
+static void update_status(jobq__scheduler *scheduler, const jobq__inflight *current)
+{
+    jobq__worker_status status = {.memory_bytes = measure_memory(scheduler)};
+
+    if (current) /* an inline worker starts a job as soon as it is delivered */
+        add_running_job(scheduler, &status, current->delivery,
+                        current->delivery->delivered_mono_ms);
+    for (size_t i = 0; i < scheduler->child_count; i++)
+        add_jobs_of_child(scheduler, &status, &scheduler->children[i]);
+    scheduler->heartbeat->handlers.n = scheduler->heartbeat->handlers_n;
+    jobq__worker_status_write(&status, &scheduler->heartbeat->handlers);
+}
+
+/* ---- renewing -------------------------------------------------------------------------------- */
 
 /* The worker's lease expired and its jobs were requeued for other workers, so it can no longer
  * acknowledge any of them. */
@@ -97,6 +166,7 @@ int jobq__heartbeat_send(jobq__scheduler *scheduler, int64_t lease_ms,
     renewal.running_count = jobq__write_ahead_list_running(scheduler);
     if (current && renewal.running_count < scheduler->jobs->capacity)
         scheduler->write_ahead->running[renewal.running_count++] = current->delivery->token;
+    update_status(scheduler, current);
     renewal.host = jobq__slice_text(scheduler->heartbeat->host);
     renewal.queues = slice_of(&scheduler->heartbeat->queues);
     renewal.handlers = slice_of(&scheduler->heartbeat->handlers);

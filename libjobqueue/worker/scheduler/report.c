@@ -37,11 +37,14 @@ static bool is_failure(jobq_outcome outcome)
 static void count_outcome(jobq__scheduler *scheduler, const jobq__inflight *inflight)
 {
     const jobq__delivery *delivery = inflight->delivery;
+    const int64_t prefetched_ms =
+        inflight->ended_mono_ms - inflight->ran_us / 1000 - delivery->delivered_mono_ms;
     int counter = counter_of[inflight->outcome];
 
     jobq__metrics_count_outcome(scheduler->metrics, jobq__slice(delivery->queue, delivery->queue_n),
                                 jobq__scheduler_store_now(scheduler), inflight->outcome,
-                                &inflight->disposition, inflight->ran_us);
+                                &inflight->disposition, inflight->ran_us,
+                                delivery->waited_ms + (prefetched_ms > 0 ? prefetched_ms : 0));
     if (counter >= 0)
         jobq__scheduler_count(scheduler, counter, 1);
     if (inflight->disposition.op == JOBQ_OP_DEAD)

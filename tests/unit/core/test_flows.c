@@ -631,6 +631,94 @@ static void test_doctor_reports_lost_messages(void **state)
     assert_int_equal(findings, 1);
 }
 
+/* ---- listing members ------------------------------------------------------------------------- */
+
+/* A member is written as key=name@queue:state, followed by <key for each dependency. */
+static void assert_members(int64_t offset, size_t limit, const char *expected)
+{
+    const jobq_flow_member *m;
+    jobq_flow_members *members;
+    jobq__buf text = {0};
+
+    assert_ok(jobq_queue_flow_members(queue, id, strlen(id), offset, limit, &members));
+    for (size_t i = 0; (m = jobq_flow_members_get(members, i)) != NULL; i++) {
+        jobq__buf_addf(&text, "%s%s=%s@%s:%s", i ? " " : "", m->key, m->name ? m->name : "?",
+                       m->queue ? m->queue : "?", m->state);
+        for (size_t k = 0; k < m->after_count; k++)
+            jobq__buf_addf(&text, "<%s", m->after[k]);
+    }
+    assert_string_equal(jobq__buf_text(&text), expected);
+    jobq__buf_free(&text);
+    jobq_flow_members_free(members);
+}
+
+static void test_members_of_a_graph_keep_their_dependencies(void **state)
+{
+    jobq_flow_members *members;
+    jobq_job *job;
+
+    (void)state;
+    begin(JOBQ_FLOW_GRAPH);
+    assert_ok(try_add("root@a", "r", NULL, NULL));
+    assert_ok(try_add("join", "j", "x", "y"));
+    assert_ok(try_add("good", "x", "r", NULL));
+    assert_ok(try_add("bad@b", "y", "r", NULL));
+    commit();
+    assert_members(0, 2, "r=root@a:ready j=join@default:waiting<x<y");
+    job = reserve("a");
+    assert_members(0, 1, "r=root@a:reserved");
+    assert_ok(jobq_queue_flow_members(queue, id, strlen(id), 0, 1, &members));
+    assert_string_equal(jobq_flow_members_get(members, 0)->job_id, jobq_job_id(job));
+    jobq_flow_members_free(members);
+    finish(job, NULL);
+    run();
+    assert_members(0, 9,
+                   "r=root@a:done j=join@default:skipped<x<y x=good@default:done<r y=bad@b:dead<r");
+    assert_int_equal(resolve_dead(JOBQ_DEAD_FORGET), 1);
+    assert_members(3, 9, "y=bad@b:deleted<r");
+}
+
+static void test_members_are_listed_in_pages(void **state)
+{
+    jobq_flow_members *members;
+
+    (void)state;
+    begin(JOBQ_FLOW_CHAIN);
+    add("step", 64);
+    add("last@a", 66);
+    commit();
+    assert_members(63, 2, "63=step@default:waiting<62 64=last@a:waiting<63");
+    assert_members(130, 1, "");
+    assert_ok(jobq_queue_flow_members(queue, id, strlen(id), 1, 1000, &members));
+    assert_string_equal(jobq_flow_members_get(members, 128)->key, "129");
+    assert_null(jobq_flow_members_get(members, 129));
+    jobq_flow_members_free(members);
+    assert_error(jobq_queue_flow_members(queue, id, strlen(id), -1, 1, &members), JOBQ_EINVAL,
+                 "offset must be");
+    assert_error(jobq_queue_flow_members(queue, id, strlen(id), 0, 1001, &members), JOBQ_EINVAL,
+                 "limit must be");
+    assert_error(jobq_queue_flow_members(queue, "x", 1, 0, 1, &members), JOBQ_ENOTFOUND, "no flow");
+}
+
+static void test_members_of_a_batch_are_found_by_their_jobs(void **state)
+{
+    jobq_message *added = fill(jobq_message_new(), "extra@b");
+    jobq_job *job;
+
+    (void)state;
+    begin(JOBQ_FLOW_BATCH);
+    add("good", 1);
+    add("bad@a", 1);
+    commit();
+    job = reserve("default");
+    assert_ok(jobq_job_add_members(job, &added, 1));
+    jobq_message_free(added);
+    finish(job, NULL);
+    assert_members(0, 9, "0=?@?:done 1=bad@a:ready #0=extra@b:ready");
+    run();
+    assert_members(0, 9, "0=?@?:done 1=bad@a:dead #0=?@?:done");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 
 int main(void)
@@ -655,6 +743,9 @@ int main(void)
         TEST(test_v4_sender_may_die_at_any_commit),
         TEST(test_v4_allocation_failure_loses_nothing),
         TEST(test_doctor_reports_lost_messages),
+        TEST(test_members_of_a_graph_keep_their_dependencies),
+        TEST(test_members_are_listed_in_pages),
+        TEST(test_members_of_a_batch_are_found_by_their_jobs),
     };
 
     return cmocka_run_group_tests_name("core/flows", tests, NULL, NULL);

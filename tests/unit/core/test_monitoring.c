@@ -15,6 +15,7 @@
 #include <sqlite3.h>
 
 #include "core/queue.h"
+#include "core/worker_status.h"
 #include "store.h"
 #include "util/clock.h"
 #include "util/error.h"
@@ -90,6 +91,28 @@ static void counts_by_minute(void **state)
     assert_code(jobq_queue_metrics(queue, "a,b", 3, 1, &list, &n), JOBQ_EINVAL);
     assert_string_equal(jobq_metric_name(JOBQ_METRIC_TIMED_OUT), "timed_out");
     assert_string_equal(jobq_metric_name((jobq_metric)99), "unknown");
+}
+
+/* The job is delayed for an hour, and is then ready for 100 s: between 2^16 and 2^17 ms. */
+static void counts_wait_from_due_time(void **state)
+{
+    jobq_queue *queue = *state;
+    jobq_metrics *list;
+    jobq_job *job;
+    size_t n;
+
+    push(queue, "n", "delay", "3600", NULL);
+    assert_ok(jobq_queue_advance_time(queue, 3700 * 1000));
+    job = reserve(queue);
+    assert_non_null(job);
+    assert_ok(jobq_job_done(job));
+    jobq_job_free(job);
+    jobq__queue_flush_metrics(queue);
+    assert_ok(jobq_queue_metrics(queue, "q", 1, 10, &list, &n));
+    assert_int_equal(n, 1);
+    for (int k = 0; k < JOBQ_RUN_BUCKETS; k++)
+        assert_int_equal(list[0].waits[k], k == 17);
+    jobq_metrics_free(list);
 }
 
 /* Closing a handle flushes its buffered metrics. */
@@ -253,13 +276,49 @@ static void flags_schema_mismatch(void **state)
     jobq_queue_free(other);
 }
 
+/* ---- names and worker status ----------------------------------------------------------------- */
+
+static void display_name_omits_adapter_prefix(void **state)
+{
+    (void)state;
+    assert_string_equal(jobq_display_name("laravel:App\\Jobs\\Send"), "App\\Jobs\\Send");
+    assert_string_equal(jobq_display_name("symfony:App\\Send"), "App\\Send");
+    assert_string_equal(jobq_display_name("mail:send"), "mail:send");
+    assert_string_equal(jobq_display_name("laravel:"), "laravel:");
+    assert_null(jobq_display_name(NULL));
+}
+
+static void worker_status_survives_hostile_names(void **state)
+{
+    const jobq__worker_status written = {
+        .memory_bytes = 7, .jobs = {{"id", "a\nmail@1", "\xff", 5}}, .job_count = 1};
+    char handler[] = "mail@1", truncated[] = "\tjob\t5\tid", empty[] = "\t";
+    jobq__worker_status parsed = {0};
+    jobq__buf lines = {0};
+
+    (void)state;
+    jobq__worker_status_write(&written, &lines);
+    assert_string_equal(jobq__buf_text(&lines), "\tmemory\t7\n\tjob\t5\tid\t?\t?\n");
+    jobq__buf_free(&lines);
+    assert_false(jobq__worker_status_read_line(&parsed, handler));
+    assert_true(jobq__worker_status_read_line(&parsed, truncated));
+    assert_true(jobq__worker_status_read_line(&parsed, empty));
+    assert_int_equal(parsed.job_count, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        on_both(counts_by_minute),           cmocka_unit_test(flushes_metrics_on_close),
-        on_both(audit_counts_jobs_by_state), on_sqlite(audit_reports_orphaned_jobs),
-        on_both(doctor_reports_full_queue),  on_both(invalid_id_is_not_found),
+        on_both(counts_by_minute),
+        cmocka_unit_test(flushes_metrics_on_close),
+        on_both(audit_counts_jobs_by_state),
+        on_sqlite(audit_reports_orphaned_jobs),
+        on_both(doctor_reports_full_queue),
+        on_both(invalid_id_is_not_found),
         on_sqlite(flags_schema_mismatch),
+        on_memory(counts_wait_from_due_time),
+        cmocka_unit_test(worker_status_survives_hostile_names),
+        cmocka_unit_test(display_name_omits_adapter_prefix),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

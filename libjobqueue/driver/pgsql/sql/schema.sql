@@ -202,7 +202,7 @@ CREATE UNLOGGED TABLE @.size_delta (
 ) WITH (autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 2000);
 CREATE INDEX {PREFIX}size_delta_queue ON @.size_delta (queue);
 
--- `counters` holds the counts of a jobq_metrics_record, followed by its histogram.
+-- `counters` holds the counts of a jobq_metrics_record, followed by its histograms.
 CREATE TABLE @.metric (
     minute bigint NOT NULL,
     queue text COLLATE "C" NOT NULL,

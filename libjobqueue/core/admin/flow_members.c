@@ -1,0 +1,256 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Lists the members of a flow. A flow stores no state for each member, so the state is derived from
+ * three sources: the member's result, its node (which holds its job until that is enqueued), and
+ * the job itself. Keys, names and dependencies come from the outline (flows/format.h).
+ */
+#include <string.h>
+
+#include "core/admin/flows.h"
+#include "util/alloc.h"
+#include "util/error.h"
+#include "util/str.h"
+
+enum { MAX_LIST = 1000 };
+
+struct jobq_flow_members {
+    jobq__arena arena;
+    size_t count;
+    jobq_flow_member items[];
+};
+
+typedef struct {
+    jobq__txn txn;
+    const jobq__flow_summary *summary;
+    jobq_flow_members *out;
+} listing;
+
+/* A position counts the creator's members first, and then the added ones. */
+static int64_t index_at(const jobq__flow_summary *summary, int64_t position)
+{
+    return position < summary->created ? position
+                                       : JOBQ__FIRST_ADDED_INDEX + position - summary->created;
+}
+
+/* Returns NULL for an absent slice, or after recording that memory ran out. */
+static const char *copy_text(listing *list, jobq_slice text)
+{
+    const char *copy = text.p ? jobq__arena_copy(&list->out->arena, text.p, text.n) : NULL;
+
+    if (text.p && !copy)
+        jobq__txn_fail(&list->txn, jobq__error_nomem());
+    return copy;
+}
+
+static jobq__outline_entry read_outline(listing *list, int64_t index)
+{
+    if (list->summary->kind == JOBQ_FLOW_BATCH || index >= JOBQ__FIRST_ADDED_INDEX)
+        return (jobq__outline_entry){0};
+    return jobq__outline_get(&list->txn, list->summary->id, index);
+}
+
+static const char *copy_key(listing *list, int64_t index, jobq_slice key)
+{
+    const bool is_added = index >= JOBQ__FIRST_ADDED_INDEX;
+    char position[24];
+
+    jobq__format(position, sizeof(position), "%s%lld", is_added ? "#" : "",
+                 (long long)(is_added ? index - JOBQ__FIRST_ADDED_INDEX : index));
+    return copy_text(list, key.p ? key : jobq__slice_text(position));
+}
+
+static void set_queue(listing *list, jobq_flow_member *member, int64_t index, jobq_slice queue)
+{
+    char id[JOBQ__MEMBER_ID_SIZE];
+
+    jobq__member_id(list->summary->id, index, queue, id);
+    member->queue = copy_text(list, queue);
+    member->job_id = copy_text(list, jobq__slice_text(id));
+}
+
+static void describe_member(listing *list, jobq_flow_member *member, int64_t index)
+{
+    const jobq__outline_entry entry = read_outline(list, index);
+    const size_t count = entry.dependencies.n / sizeof(int64_t);
+    const char **after = jobq__arena_alloc(&list->out->arena, (count + 1) * sizeof(*after));
+    jobq__decoder dependencies = jobq__decoder_of(entry.dependencies);
+
+    if (!after) {
+        jobq__txn_fail(&list->txn, jobq__error_nomem());
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const int64_t dependency = jobq__decode_int(&dependencies);
+
+        after[i] = copy_key(list, dependency, read_outline(list, dependency).key);
+    }
+    member->after = after;
+    member->after_count = count;
+    member->key = copy_key(list, index, entry.key);
+    member->name = copy_text(list, entry.name);
+    if (entry.queue.p)
+        set_queue(list, member, index, entry.queue);
+}
+
+/* Returns whether the queue has the member's job, and then takes the member's state from it. */
+static bool find_in_queue(listing *list, jobq_flow_member *member, int64_t index, jobq_slice queue)
+{
+    char id[JOBQ__MEMBER_ID_SIZE];
+    jobq_batch batch = {0};
+    bool is_found;
+    int rc;
+
+    if (list->txn.error)
+        return false;
+    jobq__member_id(list->summary->id, index, queue, id);
+    rc = jobq__store_find(list->txn.store, queue, jobq__slice_text(id), &batch);
+    is_found = rc >= 0 && batch.first;
+    if (is_found) {
+        member->state = jobq_state_name((jobq_state)batch.first->state);
+        member->name = copy_text(list, batch.first->name);
+        set_queue(list, member, index, queue);
+    } else if (rc != JOBQ_ENOTFOUND) {
+        jobq__txn_fail(&list->txn, rc);
+    }
+    jobq__batch_free(&batch);
+    return is_found;
+}
+
+static bool find_job(listing *list, jobq_flow_member *member, int64_t index)
+{
+    jobq_slice queues = list->summary->queues, queue;
+
+    if (member->queue)
+        return find_in_queue(list, member, index, jobq__slice_text(member->queue));
+    while (jobq__flow_next_queue(&queues, &queue))
+        if (find_in_queue(list, member, index, queue))
+            return true;
+    return false;
+}
+
+/* Decides for a member that has no job, result or node. A batch starts its members in order and
+ * records no empty results. In other flows, the next round will record the member's result. */
+static bool was_started(const jobq__flow_summary *summary, int64_t position)
+{
+    if (summary->kind == JOBQ_FLOW_BATCH)
+        return position < summary->started;
+    return summary->is_sealed && summary->finished_at_ms == 0;
+}
+
+static jobq_slice result_key(listing *list, const jobq_flow_member *member, int64_t index)
+{
+    return jobq__member_result_key(&list->txn, list->summary->id, jobq__slice_text(member->key),
+                                   index);
+}
+
+static void read_state(listing *list, jobq_flow_member *member, int64_t position)
+{
+    const jobq__flow_summary *summary = list->summary;
+    const int64_t index = index_at(summary, position);
+    const jobq_slice result = jobq__txn_get(&list->txn, result_key(list, member, index));
+    const bool has_failed = jobq__slice_equal(result, jobq__slice_text(JOBQ__RESULT_OF_FAILED));
+    const bool is_done = result.p && !has_failed;
+    const bool is_held = jobq__node_get(&list->txn, summary->id, index).push.n > 0;
+
+    /* The job of a done member is needed only for its name. */
+    if (!is_held && !(is_done && member->name) && find_job(list, member, index))
+        return;
+    if (has_failed)
+        member->state = "deleted";
+    else if (is_done || (!is_held && was_started(summary, position)))
+        member->state = "done";
+    else
+        member->state = summary->state == JOBQ_FLOW_RUNNING ? "waiting" : "skipped";
+}
+
+/* Appends `count` members. Their results and nodes are read in one round trip. */
+static void read_members(listing *list, int64_t first_position, size_t count)
+{
+    jobq_flow_member *members = list->out->items + list->out->count;
+
+    for (size_t i = 0; i < count; i++)
+        describe_member(list, &members[i], index_at(list->summary, first_position + (int64_t)i));
+    for (size_t i = 0; i < count; i++) {
+        const int64_t index = index_at(list->summary, first_position + (int64_t)i);
+
+        jobq__txn_prefetch(&list->txn, result_key(list, &members[i], index));
+        jobq__txn_prefetch(&list->txn, jobq__member_node_key(&list->txn, list->summary->id, index));
+    }
+    for (size_t i = 0; i < count; i++)
+        read_state(list, &members[i], first_position + (int64_t)i);
+    list->out->count += count;
+}
+
+/* Results and nodes can be large, so each transaction holds those of only a few members. */
+static int read_page(jobq__txn *home, const jobq__flow_summary *summary, int64_t offset,
+                     size_t limit, jobq_flow_members *out)
+{
+    const int64_t available = summary->created + summary->added - offset;
+    const size_t count = available <= 0               ? 0
+                         : available < (int64_t)limit ? (size_t)available
+                                                      : limit;
+    int rc = 0;
+
+    while (out->count < count && rc == 0) {
+        const size_t left = count - out->count;
+        listing list = {.summary = summary, .out = out};
+
+        jobq__txn_init(&list.txn, home->store, home->queue);
+        read_members(&list, offset + (int64_t)out->count,
+                     left < JOBQ__OUTLINE_PAGE ? left : JOBQ__OUTLINE_PAGE);
+        rc = list.txn.error;
+        jobq__txn_free(&list.txn);
+    }
+    return rc;
+}
+
+int jobq_queue_flow_members(jobq_queue *queue, const char *id, size_t n, int64_t offset,
+                            size_t limit, jobq_flow_members **members_out)
+{
+    jobq_flow_status status = {0};
+    jobq__flow_summary summary;
+    jobq_flow_members *members;
+    jobq__txn txn;
+    int rc;
+
+    jobq__error_clear();
+    if (!queue || !members_out)
+        return jobq__error_set(JOBQ_EINVAL, "queue and members_out must not be NULL");
+    if (offset < 0)
+        return jobq__error_invalid("offset", "offset must be 0 or more, got %lld",
+                                   (long long)offset);
+    if (limit < 1 || limit > MAX_LIST)
+        return jobq__error_invalid("limit", "limit must be 1 to %d, got %td", MAX_LIST,
+                                   (ptrdiff_t)limit);
+    if ((rc = jobq__flow_find(queue, jobq__slice(id, n), &status)) < 0)
+        return rc;
+    members = jobq__zalloc(sizeof(*members) + limit * sizeof(members->items[0]));
+    if (!members)
+        return jobq__error_nomem();
+    jobq__txn_init(&txn, queue->store, jobq__slice_text(status.queue));
+    if (jobq__flow_summary_get(&txn, jobq__slice(id, n), &summary))
+        rc = read_page(&txn, &summary, offset, limit, members);
+    else
+        rc = txn.error ? txn.error : jobq__flow_not_found(jobq__slice(id, n));
+    jobq__txn_free(&txn);
+    if (rc < 0) {
+        jobq_flow_members_free(members);
+        return jobq__count_if_failed(queue, rc);
+    }
+    jobq__error_clear(); /* a job that was not found is not an error */
+    *members_out = members;
+    return 0;
+}
+
+const jobq_flow_member *jobq_flow_members_get(const jobq_flow_members *members, size_t i)
+{
+    return members && i < members->count ? &members->items[i] : NULL;
+}
+
+void jobq_flow_members_free(jobq_flow_members *members)
+{
+    if (!members)
+        return;
+    jobq__arena_free(&members->arena);
+    jobq__free(members);
+}

@@ -1,0 +1,59 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Encodes and decodes the status lines of a worker's record. worker_status.h gives their format.
+ */
+#include "core/worker_status.h"
+
+#include <string.h>
+
+#include "core/config/validate.h"
+#include "util/str.h"
+
+/* Other programs can insert jobs with any bytes in their names. Such a name must not add lines to
+ * the record, or make the store reject the heartbeat as invalid text. */
+static const char *printable(const char *text)
+{
+    return jobq__check_label(text, strlen(text)) == 0 ? text : "?";
+}
+
+void jobq__worker_status_write(const jobq__worker_status *status, jobq__buf *out)
+{
+    const size_t length_before = out->n;
+
+    jobq__buf_addf(out, "\tmemory\t%lld\n", (long long)status->memory_bytes);
+    for (size_t i = 0; i < status->job_count; i++) {
+        const jobq_running_job *job = &status->jobs[i];
+
+        jobq__buf_addf(out, "\tjob\t%lld\t%s\t%s\t%s\n", (long long)job->started_at_ms,
+                       printable(job->id), printable(job->queue), printable(job->name));
+    }
+    if (out->failed)
+        out->n = length_before;
+    out->failed = false;
+}
+
+bool jobq__worker_status_read_line(jobq__worker_status *status, char *line)
+{
+    enum { KIND, NUMBER, ID, QUEUE, NAME, FIELDS };
+    const char *fields[FIELDS] = {0};
+    char *tab = line;
+    int64_t number;
+
+    if (line[0] != '\t')
+        return false;
+    for (size_t i = 0; i < FIELDS && tab; i++, tab = strchr(tab + 1, '\t')) {
+        *tab = '\0';
+        fields[i] = tab + 1;
+    }
+    if (!fields[NUMBER] || !jobq__str_int(fields[NUMBER], strlen(fields[NUMBER]), &number))
+        return true;
+    if (strcmp(fields[KIND], "memory") == 0)
+        status->memory_bytes = number;
+    else if (strcmp(fields[KIND], "job") == 0 && fields[NAME] &&
+             status->job_count < JOBQ_MAX_RUNNING_JOBS)
+        status->jobs[status->job_count++] = (jobq_running_job){.id = fields[ID],
+                                                               .name = fields[NAME],
+                                                               .queue = fields[QUEUE],
+                                                               .started_at_ms = number};
+    return true;
+}

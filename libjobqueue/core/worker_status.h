@@ -1,0 +1,29 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A worker's status: its memory and running jobs. Each heartbeat stores the status as extra lines
+ * after the worker's list of handlers, so it needs no store call or column of its own. These lines
+ * start with a tab, which no handler's name contains, and tabs also separate their fields:
+ *
+ *     memory  BYTES
+ *     job     STARTED_AT_MS  ID  QUEUE  NAME
+ */
+#ifndef JOBQ_CORE_WORKER_STATUS_H
+#define JOBQ_CORE_WORKER_STATUS_H
+
+#include <jobqueue/inspect.h>
+
+#include "util/buf.h"
+
+typedef struct {
+    int64_t memory_bytes;
+    jobq_running_job jobs[JOBQ_MAX_RUNNING_JOBS];
+    size_t job_count;
+} jobq__worker_status;
+
+/* Appends the status lines. If memory runs out, it appends nothing and `out` remains usable. */
+void jobq__worker_status_write(const jobq__worker_status *status, jobq__buf *out);
+/* Returns false if `line`, which has no newline, is not a status line. Otherwise adds its content
+ * to `status`, whose strings then point into the modified line. Malformed lines are ignored. */
+bool jobq__worker_status_read_line(jobq__worker_status *status, char *line);
+
+#endif
