@@ -510,7 +510,7 @@ static void test_coordination_most_and_longest_keys(void **state)
     for (int i = 0; i < JOBQ_KV_MAX_KEYS; i++) { /* the keys differ only at their end */
         char *number = keys[i] + JOBQ_KV_MAX_KEY - 5;
 
-        snprintf(number, 5, "%04d", i);
+        snprintf(number, 5, "%04u", (unsigned)i % 10000);
         items[i] = (jobq_kv){{keys[i], JOBQ_KV_MAX_KEY}, {number, 4}};
     }
     write_keys(items, JOBQ_KV_MAX_KEYS);
