@@ -1,0 +1,264 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The JSON routes that are served from the sampler's snapshot: the overview, the list of queues and
+ * the health check. A "minute" is a number of minutes since the Unix epoch.
+ */
+#include <jobqueue/error.h>
+#include <string.h>
+#include <strings.h>
+
+#include "server/sampler.h"
+
+enum { MAX_POINTS = 120, DEFAULT_LIMIT = 50, MAX_LIMIT = 200 };
+
+/* Returns the locked snapshot. If the store is down, fails the request and returns NULL. */
+static const jobq__snapshot *lock_snapshot(jobq__request *request)
+{
+    const jobq__snapshot *snapshot =
+        jobq__sampler_lock(request->server->sampler, JOBQ__SAMPLE_QUEUES);
+
+    if (snapshot->store_error[0] == '\0')
+        return snapshot;
+    jobq__request_fail(request, 503, "store_unavailable", "%s", snapshot->store_error);
+    jobq__sampler_unlock(request->server->sampler);
+    return NULL;
+}
+
+static void write_sample_time(jobq__json *json, const jobq__snapshot *snapshot)
+{
+    const int64_t at_ms = snapshot->sampled_at_ms;
+
+    jobq__json_time(json, "sampled_at", at_ms);
+    jobq__json_seconds(json, "sample_age", at_ms ? jobq__sampler_now_ms() - at_ms : -1);
+}
+
+/* ---- the overview ---------------------------------------------------------------------------- */
+
+/* The time axis: `points` intervals of `step` minutes. */
+typedef struct {
+    int64_t first_minute, current_minute, step, points;
+} period;
+
+/* Intervals start at multiples of the step, so that past points do not change between requests. */
+static period choose_period(int64_t minutes)
+{
+    period p = {.current_minute = jobq__sampler_now_ms() / JOBQ__MINUTE_MS,
+                .step = (minutes + MAX_POINTS - 1) / MAX_POINTS};
+
+    p.points = minutes / p.step;
+    p.first_minute = (p.current_minute / p.step - p.points + 1) * p.step;
+    return p;
+}
+
+/* Interpolates within a bucket, as Prometheus does. Returns -1 for an empty histogram. */
+static double estimate_percentile_ms(const int64_t *buckets, double fraction)
+{
+    double rank = 0, lower_ms = 0, upper_ms = 1;
+
+    for (size_t i = 0; i < JOBQ_RUN_BUCKETS; i++)
+        rank += (double)buckets[i] * fraction;
+    if (rank <= 0)
+        return -1;
+    for (size_t i = 0; i + 1 < JOBQ_RUN_BUCKETS; i++) {
+        if (rank <= (double)buckets[i])
+            return lower_ms + (upper_ms - lower_ms) * rank / (double)buckets[i];
+        rank -= (double)buckets[i];
+        lower_ms = upper_ms;
+        upper_ms *= 2;
+    }
+    return lower_ms; /* the last bucket has no upper bound */
+}
+
+static void write_percentile(jobq__json *json, const char *key, const int64_t *buckets,
+                             double fraction)
+{
+    const double ms = estimate_percentile_ms(buckets, fraction);
+
+    /* The histogram does not resolve less than a millisecond, so this rounds up. */
+    jobq__json_seconds(json, key, ms < 0 ? -1 : (int64_t)(ms + 0.999));
+}
+
+static void write_activity(jobq__json *json, const jobq_metrics *metrics)
+{
+    jobq__json_int(json, "done", metrics->counts[JOBQ_METRIC_DONE]);
+    jobq__json_int(json, "failed", metrics->counts[JOBQ_METRIC_FAILED]);
+    write_percentile(json, "wait_p50", metrics->waits, 0.50);
+    write_percentile(json, "wait_p95", metrics->waits, 0.95);
+    write_percentile(json, "wait_p99", metrics->waits, 0.99);
+    write_percentile(json, "run_p50", metrics->runs, 0.50);
+    write_percentile(json, "run_p95", metrics->runs, 0.95);
+    write_percentile(json, "run_p99", metrics->runs, 0.99);
+}
+
+/* The data behind a series: per-minute metrics in any order, and the backlog (may be NULL). */
+typedef struct {
+    const jobq_metrics *minutes;
+    size_t count;
+    const jobq__backlog_history *backlog;
+} series_source;
+
+/* Writes one point and adds its metrics to `total`. Its backlog is the last that was sampled. */
+static void write_point(jobq__json *json, const series_source *source, int64_t first_minute,
+                        int64_t last_minute, jobq_metrics *total)
+{
+    const int64_t from_ms = first_minute * JOBQ__MINUTE_MS, to_ms = last_minute * JOBQ__MINUTE_MS;
+    jobq_metrics sum = {0};
+    int64_t backlog = -1;
+
+    for (size_t i = 0; i < source->count; i++)
+        if (source->minutes[i].at_ms >= from_ms && source->minutes[i].at_ms <= to_ms)
+            jobq__metrics_sum(&sum, &source->minutes[i]);
+    for (int64_t m = last_minute; source->backlog && backlog < 0 && m >= first_minute; m--)
+        backlog = jobq__backlog_at(source->backlog, m);
+    jobq__metrics_sum(total, &sum);
+
+    jobq__json_open(json, NULL, '{');
+    jobq__json_time(json, "at", from_ms);
+    if (backlog < 0)
+        jobq__json_null(json, "backlog");
+    else
+        jobq__json_int(json, "backlog", backlog);
+    write_activity(json, &sum);
+    jobq__json_close(json, '}');
+}
+
+static void write_overview(jobq__json *json, const jobq__snapshot *snapshot, const char *name,
+                           const series_source *source, int64_t minutes)
+{
+    const period p = choose_period(minutes);
+    jobq_metrics total = {0};
+    int64_t stats[JOBQ_STATS];
+
+    write_sample_time(json, snapshot);
+    jobq__json_int(json, "minutes", minutes);
+    jobq__json_seconds(json, "step", p.step * JOBQ__MINUTE_MS);
+    jobq__json_open(json, "series", '[');
+    for (int64_t first = p.first_minute; first <= p.current_minute; first += p.step)
+        write_point(json, source, first, first + p.step - 1, &total);
+    jobq__json_close(json, ']');
+
+    jobq__json_open(json, "totals", '{');
+    jobq__json_int(json, "queues", jobq__snapshot_totals(snapshot, name, stats));
+    jobq__json_int(json, "ready", stats[JOBQ_STAT_READY]);
+    jobq__json_int(json, "delayed", stats[JOBQ_STAT_DELAYED]);
+    jobq__json_int(json, "blocked", stats[JOBQ_STAT_BLOCKED]);
+    jobq__json_int(json, "reserved", stats[JOBQ_STAT_RESERVED]);
+    jobq__json_int(json, "dead", stats[JOBQ_STAT_DEAD]);
+    jobq__json_int(json, "backlog", stats[JOBQ_STAT_BACKLOG]);
+    jobq__json_seconds(json, "oldest_ready_age", stats[JOBQ_STAT_OLDEST_READY_AGE_MS]);
+    write_activity(json, &total);
+    jobq__json_close(json, '}');
+}
+
+static int get_overview(jobq__request *request)
+{
+    const char *name = jobq__request_string(request, "queue");
+    const jobq__snapshot *snapshot;
+    jobq_metrics *list = NULL;
+    size_t count = 0;
+    int64_t minutes = JOBQ__HOUR_MINUTES;
+    int rc = jobq__request_int(request, "minutes", JOBQ__HOUR_MINUTES, JOBQ__DAY_MINUTES, &minutes);
+
+    if (rc == 0 && minutes != 60 && minutes != 360 && minutes != 1440)
+        rc = jobq__request_fail(request, 400, "invalid_argument",
+                                "minutes must be 60, 360 or 1440, got %lld", (long long)minutes);
+    /* A day of histograms for each queue would take too much memory. Reading those of one queue
+     * takes the same time however many jobs it has. */
+    if (rc == 0 && name)
+        rc = jobq_queue_metrics(request->queue, name, strlen(name), minutes, &list, &count);
+    if (rc < 0)
+        return rc;
+    snapshot = lock_snapshot(request);
+    if (snapshot) {
+        const jobq__queue_sample *queue = name ? jobq__snapshot_find(snapshot, name) : NULL;
+        const series_source all = {snapshot->minutes, JOBQ__DAY_MINUTES, &snapshot->backlog};
+        const series_source one = {list, count, queue ? &queue->backlog : NULL};
+
+        write_overview(request->json, snapshot, name, name ? &one : &all, minutes);
+        jobq__sampler_unlock(request->server->sampler);
+    }
+    jobq_metrics_free(list);
+    return snapshot ? 0 : JOBQ_ECONNECT;
+}
+
+/* ---- the list of queues ---------------------------------------------------------------------- */
+
+static void write_queue(jobq__json *json, const jobq__queue_sample *queue)
+{
+    const int64_t hour_ago = jobq__sampler_now_ms() / JOBQ__MINUTE_MS - JOBQ__HOUR_MINUTES;
+    int64_t done = 0, failed = 0;
+
+    for (size_t i = 0; i < JOBQ__HOUR_MINUTES; i++)
+        if (queue->last_hour[i].minute > hour_ago) {
+            done += queue->last_hour[i].done;
+            failed += queue->last_hour[i].failed;
+        }
+    jobq__json_open(json, NULL, '{');
+    jobq_stats_fields(queue->name, strlen(queue->name), queue->stats, JOBQ__JSON_FIELDS(json));
+    jobq__json_int(json, "done", done);
+    jobq__json_int(json, "failed", failed);
+    jobq__json_close(json, '}');
+}
+
+static bool contains_ignoring_case(const char *text, const char *part)
+{
+    for (const size_t n = strlen(part); *text; text++)
+        if (strncasecmp(text, part, n) == 0)
+            return true;
+    return false;
+}
+
+static int list_queues(jobq__request *request)
+{
+    const char *search = jobq__request_string(request, "search");
+    const char *after = jobq__request_string(request, "after");
+    const char *last = NULL;
+    const jobq__snapshot *snapshot;
+    int64_t limit = DEFAULT_LIMIT, total = 0, remaining = 0;
+
+    if (jobq__request_int(request, "limit", 1, MAX_LIMIT, &limit) < 0)
+        return JOBQ_EINVAL;
+    snapshot = lock_snapshot(request);
+    if (!snapshot)
+        return JOBQ_ECONNECT;
+    jobq__json_open(request->json, "queues", '[');
+    for (size_t i = 0; i < snapshot->count; i++) {
+        const jobq__queue_sample *queue = snapshot->queues[i];
+
+        if (!queue->has_stats || (search && !contains_ignoring_case(queue->name, search)))
+            continue;
+        total++;
+        if ((after && strcmp(queue->name, after) <= 0) || ++remaining > limit)
+            continue;
+        write_queue(request->json, queue);
+        last = queue->name;
+    }
+    jobq__json_close(request->json, ']');
+    jobq__json_int(request->json, "total", total);
+    jobq__json_string(request->json, "next", remaining > limit ? last : NULL);
+    write_sample_time(request->json, snapshot);
+    jobq__sampler_unlock(request->server->sampler);
+    return 0;
+}
+
+/* ---- the health check ------------------------------------------------------------------------ */
+
+/* Anyone may call this, so it neither queries the store nor repeats the store's error message. */
+static int get_health(jobq__request *request)
+{
+    jobq__sampler *sampler = request->server->sampler;
+    const bool is_up = jobq__sampler_lock(sampler, JOBQ__SAMPLE_HEALTH)->is_store_up;
+
+    jobq__sampler_unlock(sampler);
+    if (!is_up)
+        return jobq__request_fail(request, 503, "store_unavailable", "the store is not reachable");
+    jobq__json_string(request->json, "status", "ok");
+    return 0;
+}
+
+const jobq__route jobq__overview_routes[] = {
+    {.method = "GET", .path = "/api/overview", .handle = get_overview},
+    {.method = "GET", .path = "/api/queues", .handle = list_queues},
+    {.method = "GET", .path = "/health", .handle = get_health, .no_token = true},
+    {0},
+};

@@ -1,0 +1,212 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Serves /metrics in Prometheus's text format from the sampler's snapshot. The metrics are listed
+ * in doc/operations/prometheus.md. The format requires the samples of one metric to be adjacent.
+ */
+#include <inttypes.h>
+
+#include "server/sampler.h"
+
+static void print_header(FILE *out, const char *metric, const char *type, const char *help)
+{
+    fprintf(out, "# HELP jobqueue_%s %s\n# TYPE jobqueue_%s %s\n", metric, help, metric, type);
+}
+
+/* Unlike "%f", this does not depend on the locale. */
+static void print_seconds(FILE *out, int64_t ms)
+{
+    ms = ms > 0 ? ms : 0;
+    fprintf(out, "%" PRId64 ".%03" PRId64, ms / 1000, ms % 1000);
+}
+
+/* Prints a sample up to the end of its `queue` label. The caller closes the braces. */
+static void begin_sample(FILE *out, const char *metric, const char *suffix,
+                         const jobq__queue_sample *queue)
+{
+    fprintf(out, "jobqueue_%s%s{queue=\"", metric, suffix);
+    /* The library has validated the name: it is UTF-8 and contains no newline. */
+    for (const char *c = queue->name; *c; c++) {
+        if (*c == '\\' || *c == '"')
+            fputc('\\', out);
+        fputc(*c, out);
+    }
+    fputc('"', out);
+}
+
+static void print_sample(FILE *out, const char *metric, const jobq__queue_sample *queue,
+                         int64_t value)
+{
+    begin_sample(out, metric, "", queue);
+    fprintf(out, "} %" PRId64 "\n", value);
+}
+
+/* ---- the samples of one queue ---------------------------------------------------------------- */
+
+typedef struct queue_metric {
+    const char *name, *type;
+    void (*print)(FILE *out, const struct queue_metric *metric, const jobq__queue_sample *queue);
+    int field; /* a jobq_stat or jobq_metric, if `print` needs one */
+    const char *help;
+} queue_metric;
+
+static void print_states(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
+{
+    static const struct {
+        jobq_state state;
+        jobq_stat stat;
+    } states[] = {{JOBQ_READY, JOBQ_STAT_READY},
+                  {JOBQ_DELAYED, JOBQ_STAT_DELAYED},
+                  {JOBQ_BLOCKED, JOBQ_STAT_BLOCKED},
+                  {JOBQ_RESERVED, JOBQ_STAT_RESERVED},
+                  {JOBQ_DEAD, JOBQ_STAT_DEAD}};
+
+    for (size_t i = 0; i < sizeof(states) / sizeof(states[0]); i++) {
+        begin_sample(out, metric->name, "", queue);
+        fprintf(out, ",state=\"%s\"} %" PRId64 "\n", jobq_state_name(states[i].state),
+                queue->stats[states[i].stat]);
+    }
+}
+
+static void print_age(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
+{
+    begin_sample(out, metric->name, "", queue);
+    fputs("} ", out);
+    print_seconds(out, queue->stats[JOBQ_STAT_OLDEST_READY_AGE_MS]);
+    fputc('\n', out);
+}
+
+static void print_stat(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
+{
+    print_sample(out, metric->name, queue, queue->stats[metric->field]);
+}
+
+static void print_workers(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
+{
+    print_sample(out, metric->name, queue, queue->workers);
+}
+
+static void print_counter(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
+{
+    print_sample(out, metric->name, queue, queue->counters.counts[metric->field]);
+}
+
+/* There is no _sum, because the store records only the buckets. An empty histogram is omitted, so
+ * that idle queues do not add 50 time series each. */
+static void print_histogram(FILE *out, const char *metric, const jobq__queue_sample *queue,
+                            const int64_t *buckets)
+{
+    int64_t total = 0, cumulative = 0;
+
+    for (size_t i = 0; i < JOBQ_RUN_BUCKETS; i++)
+        total += buckets[i];
+    if (total == 0)
+        return;
+    for (size_t i = 0; i < JOBQ_RUN_BUCKETS; i++) {
+        cumulative += buckets[i];
+        begin_sample(out, metric, "_bucket", queue);
+        fputs(",le=\"", out);
+        if (i + 1 < JOBQ_RUN_BUCKETS)
+            print_seconds(out, (int64_t)1 << i);
+        else
+            fputs("+Inf", out);
+        fprintf(out, "\"} %" PRId64 "\n", cumulative);
+    }
+    begin_sample(out, metric, "_count", queue);
+    fprintf(out, "} %" PRId64 "\n", total);
+}
+
+static void print_runs(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
+{
+    print_histogram(out, metric->name, queue, queue->counters.runs);
+}
+
+static void print_waits(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
+{
+    print_histogram(out, metric->name, queue, queue->counters.waits);
+}
+
+/* JOBQ_METRIC_PUSHED is missing because it is added to past minutes, which are not read again. */
+static const queue_metric queue_metrics[] = {
+    {"jobs", "gauge", print_states, 0, "Jobs in the queue, by state."},
+    {"oldest_ready_age_seconds", "gauge", print_age, 0,
+     "How long the oldest ready job has waited; 0 if no job is ready."},
+    {"queue_paused", "gauge", print_stat, JOBQ_STAT_PAUSED, "1 if the queue is paused."},
+    {"queue_capacity", "gauge", print_stat, JOBQ_STAT_CAPACITY,
+     "The capacity of the queue in jobs; 0 if unlimited."},
+    {"queue_workers", "gauge", print_workers, 0, "Live workers that serve the queue."},
+    {"jobs_done_total", "counter", print_counter, JOBQ_METRIC_DONE, "Jobs that completed."},
+    {"attempts_failed_total", "counter", print_counter, JOBQ_METRIC_FAILED,
+     "Attempts that failed or timed out, whether or not they were retried."},
+    {"attempts_timed_out_total", "counter", print_counter, JOBQ_METRIC_TIMED_OUT,
+     "Attempts that exceeded their timeout."},
+    {"attempts_crashed_total", "counter", print_counter, JOBQ_METRIC_CRASHED,
+     "Attempts whose process died."},
+    {"attempts_released_total", "counter", print_counter, JOBQ_METRIC_RELEASED,
+     "Attempts whose handler released the job."},
+    {"retries_total", "counter", print_counter, JOBQ_METRIC_RETRIED,
+     "Retries scheduled after a failure or crash."},
+    {"run_duration_seconds", "histogram", print_runs, 0, "Run time of attempts."},
+    {"wait_duration_seconds", "histogram", print_waits, 0,
+     "Time from when a job was due until its attempt started."},
+};
+
+/* ---- the whole store ------------------------------------------------------------------------- */
+
+static void print_value(FILE *out, const char *metric, const char *type, const char *help,
+                        int64_t value)
+{
+    print_header(out, metric, type, help);
+    fprintf(out, "jobqueue_%s %" PRId64 "\n", metric, value);
+}
+
+static void print_duration(FILE *out, const char *metric, const char *help, int64_t ms)
+{
+    print_header(out, metric, "gauge", help);
+    fprintf(out, "jobqueue_%s ", metric);
+    print_seconds(out, ms);
+    fputc('\n', out);
+}
+
+static void print_store(FILE *out, const jobq__snapshot *snapshot)
+{
+    print_value(out, "store_up", "gauge", "1 if the store answered the last check.",
+                snapshot->is_store_up);
+    print_value(out, "sample_complete", "gauge", "1 once every queue has been sampled.",
+                snapshot->sampled_at_ms != 0);
+    print_value(out, "sample_errors_total", "counter", "Reads from the store that failed.",
+                snapshot->errors);
+    if (snapshot->sampled_at_ms == 0)
+        return;
+    print_duration(out, "sample_age_seconds", "Time since the last complete sample began.",
+                   jobq__sampler_now_ms() - snapshot->sampled_at_ms);
+    print_duration(out, "sample_duration_seconds", "How long the last complete sample took.",
+                   snapshot->pass_ms);
+    print_value(out, "workers", "gauge", "Live workers.", snapshot->workers);
+}
+
+/* During an outage the queues keep their last values, so that their alerts do not resolve. */
+static int get_metrics(jobq__request *request)
+{
+    const jobq__snapshot *snapshot =
+        jobq__sampler_lock(request->server->sampler, JOBQ__SAMPLE_QUEUES);
+
+    print_store(request->out, snapshot);
+    for (size_t i = 0; i < sizeof(queue_metrics) / sizeof(queue_metrics[0]); i++) {
+        const queue_metric *metric = &queue_metrics[i];
+
+        print_header(request->out, metric->name, metric->type, metric->help);
+        for (size_t k = 0; k < snapshot->count; k++)
+            if (snapshot->queues[k]->has_stats)
+                metric->print(request->out, metric, snapshot->queues[k]);
+    }
+    jobq__sampler_unlock(request->server->sampler);
+    return 0;
+}
+
+const jobq__route jobq__prometheus_routes[] = {
+    {.method = "GET",
+     .path = "/metrics",
+     .handle = get_metrics,
+     .content_type = "text/plain; version=0.0.4; charset=utf-8"},
+    {0},
+};

@@ -1,0 +1,386 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The sampler thread (sampler.h) works in rounds. A round checks that the store is up and counts
+ * the queues that requests have changed. If the time budget allows, it continues with a "pass",
+ * which reads the counts and the recent metrics of every queue.
+ *
+ * Only this thread adds, removes or updates queues in the snapshot. It therefore takes the lock to
+ * write them but not to read them, and it never holds the lock while it uses the store.
+ */
+#include "server/sampler.h"
+
+#include <jobqueue/control.h>
+#include <jobqueue/error.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+enum {
+    ROUND_INTERVAL_MS = 2000,
+    /* Passes may take 1/50 of the time. Up to a second of unused budget is saved, so that a single
+     * slow query does not freeze the dashboard of a small store. */
+    BUDGET_DIVISOR = 50,
+    SAVED_BUDGET_MS = 1000,
+    /* The sampler is idle if no request has used it for this long. */
+    IDLE_AFTER_MS = 2 * JOBQ__MINUTE_MS,
+    /* An idle sampler still makes a pass at this interval, for the history of the backlog. */
+    MAX_PAUSE_MS = JOBQ__SAMPLE_GAP_MINUTES * JOBQ__MINUTE_MS,
+    /* A requested round delays requests, and with them the event loop, by at most this long. */
+    REQUEST_WAIT_MS = 1000
+};
+
+struct jobq__sampler {
+    jobq_queue *queue;
+    pthread_t thread;
+    pthread_mutex_t lock; /* guards all fields below */
+    pthread_cond_t condition;
+    jobq__snapshot snapshot;
+    bool is_stopping;
+    bool has_changed_queues;
+    /* Requests wait until the thread has finished the round that they asked for. */
+    uint64_t rounds_requested, rounds_served;
+
+    /* These times are on the monotonic clock. */
+    int64_t wait_until_ms;
+    int64_t active_until_ms[JOBQ__SAMPLE_QUEUES + 1]; /* for each jobq__sample_kind */
+    int64_t round_ended_ms;
+    int64_t pass_allowed_ms; /* when the budget allows the next pass */
+    int64_t pass_forced_ms;  /* when the next pass is due even if idle or over budget */
+};
+
+static int64_t read_clock_ms(clockid_t clock)
+{
+    struct timespec now;
+
+    clock_gettime(clock, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+int64_t jobq__sampler_now_ms(void)
+{
+    return read_clock_ms(CLOCK_REALTIME);
+}
+
+/* Waits for the condition or a time on the monotonic clock. Not every system lets a condition
+ * variable use that clock, so the time is converted. */
+static void wait_until(jobq__sampler *sampler, int64_t mono_ms)
+{
+    const int64_t at_ms = jobq__sampler_now_ms() + mono_ms - read_clock_ms(CLOCK_MONOTONIC) + 1;
+    const struct timespec until = {(time_t)(at_ms / 1000), (long)(at_ms % 1000) * 1000000};
+
+    pthread_cond_timedwait(&sampler->condition, &sampler->lock, &until);
+}
+
+/* ---- reading the store ----------------------------------------------------------------------- */
+
+/* Makes one small read and records whether it succeeded. */
+static bool check_store(jobq__sampler *sampler)
+{
+    jobq__snapshot *snapshot = &sampler->snapshot;
+    const bool is_up = jobq_queue_generation(sampler->queue) >= 0;
+
+    pthread_mutex_lock(&sampler->lock);
+    snapshot->is_store_up = is_up;
+    snapshot->errors += !is_up;
+    snprintf(snapshot->store_error, sizeof(snapshot->store_error), "%s",
+             is_up ? "" : jobq_error_message(jobq_error_last()));
+    pthread_mutex_unlock(&sampler->lock);
+    return is_up;
+}
+
+/* Counts a failed read. Returns true if the store is still up, so that the round can go on. */
+static bool note_failure(jobq__sampler *sampler)
+{
+    pthread_mutex_lock(&sampler->lock);
+    sampler->snapshot.errors++;
+    pthread_mutex_unlock(&sampler->lock);
+    return check_store(sampler);
+}
+
+static int read_names(jobq__sampler *sampler)
+{
+    const int64_t now_ms = jobq__sampler_now_ms();
+    char **names;
+    size_t count;
+    int rc = jobq_queue_names(sampler->queue, &names, &count);
+
+    if (rc < 0)
+        return rc;
+    pthread_mutex_lock(&sampler->lock);
+    rc = jobq__snapshot_set_names(&sampler->snapshot, names, count, now_ms);
+    pthread_mutex_unlock(&sampler->lock);
+    jobq_names_free(names, count);
+    return rc;
+}
+
+static int read_workers(jobq__sampler *sampler)
+{
+    jobq_workers *workers;
+    const int rc = jobq_queue_workers(sampler->queue, &workers);
+
+    if (rc < 0)
+        return rc;
+    pthread_mutex_lock(&sampler->lock);
+    jobq__snapshot_set_workers(&sampler->snapshot, workers);
+    pthread_mutex_unlock(&sampler->lock);
+    jobq_workers_free(workers);
+    return 0;
+}
+
+static int read_stats(jobq__sampler *sampler, jobq__queue_sample *queue)
+{
+    int64_t stats[JOBQ_STATS];
+    const int rc = jobq_queue_stats(sampler->queue, queue->name, strlen(queue->name), stats);
+
+    if (rc < 0)
+        return rc;
+    pthread_mutex_lock(&sampler->lock);
+    memcpy(queue->stats, stats, sizeof(stats));
+    queue->has_stats = true;
+    pthread_mutex_unlock(&sampler->lock);
+    return 0;
+}
+
+/* Reads the minutes since the previous read, which is the whole day the first time. */
+static int read_metrics(jobq__sampler *sampler, jobq__queue_sample *queue)
+{
+    const int64_t now_ms = jobq__sampler_now_ms();
+    const int64_t elapsed_ms =
+        now_ms > queue->metrics_read_at_ms ? now_ms - queue->metrics_read_at_ms : 0;
+    const int64_t minutes = elapsed_ms / JOBQ__MINUTE_MS + JOBQ__OPEN_MINUTES;
+    jobq_metrics *list;
+    size_t count;
+    const int rc = jobq_queue_metrics(sampler->queue, queue->name, strlen(queue->name),
+                                      minutes < JOBQ__DAY_MINUTES ? minutes : JOBQ__DAY_MINUTES,
+                                      &list, &count);
+
+    if (rc < 0)
+        return rc;
+    pthread_mutex_lock(&sampler->lock);
+    jobq__snapshot_merge_metrics(&sampler->snapshot, queue, list, count, now_ms);
+    pthread_mutex_unlock(&sampler->lock);
+    jobq_metrics_free(list);
+    return 0;
+}
+
+/* ---- rounds ---------------------------------------------------------------------------------- */
+
+/* Counts the queues that requests have changed. Returns false if the round must end, because the
+ * store is down or the server is stopping. */
+static bool read_changed_queues(jobq__sampler *sampler)
+{
+    bool can_continue = true;
+    size_t count;
+
+    pthread_mutex_lock(&sampler->lock);
+    count = sampler->has_changed_queues ? sampler->snapshot.count : 0;
+    sampler->has_changed_queues = false;
+    for (size_t i = 0; i < count && can_continue; i++) {
+        jobq__queue_sample *queue = sampler->snapshot.queues[i];
+
+        if (!queue->is_changed)
+            continue;
+        queue->is_changed = false;
+        pthread_mutex_unlock(&sampler->lock);
+        can_continue = read_stats(sampler, queue) == 0 || note_failure(sampler);
+        pthread_mutex_lock(&sampler->lock);
+    }
+    can_continue = can_continue && !sampler->is_stopping;
+    pthread_mutex_unlock(&sampler->lock);
+    return can_continue;
+}
+
+/* Returns true if the pass reached the last queue. A queue that cannot be read keeps its previous
+ * values and does not hold up the others. */
+static bool read_all_queues(jobq__sampler *sampler)
+{
+    if (read_names(sampler) < 0 || read_workers(sampler) < 0) {
+        note_failure(sampler);
+        return false;
+    }
+    for (size_t i = 0; i < sampler->snapshot.count; i++) {
+        jobq__queue_sample *queue = sampler->snapshot.queues[i];
+
+        if (!read_changed_queues(sampler))
+            return false;
+        if ((read_metrics(sampler, queue) < 0 || read_stats(sampler, queue) < 0) &&
+            !note_failure(sampler))
+            return false;
+    }
+    return true;
+}
+
+static void run_pass(jobq__sampler *sampler)
+{
+    jobq__snapshot *snapshot = &sampler->snapshot;
+    const int64_t started_at_ms = jobq__sampler_now_ms();
+    const int64_t start_ms = read_clock_ms(CLOCK_MONOTONIC);
+    const bool is_complete = read_all_queues(sampler);
+    const int64_t end_ms = read_clock_ms(CLOCK_MONOTONIC);
+    const int64_t saved_since_ms = start_ms - (int64_t)SAVED_BUDGET_MS * BUDGET_DIVISOR;
+
+    pthread_mutex_lock(&sampler->lock);
+    /* The first pass is not charged, because it reads a day of history. Neither is a timeout during
+     * an outage, which would delay the recovery. */
+    if (snapshot->sampled_at_ms != 0 && snapshot->is_store_up) {
+        if (sampler->pass_allowed_ms < saved_since_ms)
+            sampler->pass_allowed_ms = saved_since_ms;
+        /* The debt of a forced pass must not accumulate. */
+        if (sampler->pass_allowed_ms > start_ms)
+            sampler->pass_allowed_ms = start_ms;
+        sampler->pass_allowed_ms += (end_ms - start_ms) * BUDGET_DIVISOR;
+    }
+    if (is_complete) {
+        sampler->pass_forced_ms = end_ms + MAX_PAUSE_MS;
+        snapshot->sampled_at_ms = started_at_ms;
+        snapshot->pass_ms = end_ms - start_ms;
+        jobq__snapshot_record_backlogs(snapshot, jobq__sampler_now_ms());
+    }
+    pthread_mutex_unlock(&sampler->lock);
+}
+
+static int64_t next_round_ms(const jobq__sampler *sampler, int64_t now_ms)
+{
+    if (sampler->rounds_served != sampler->rounds_requested)
+        return now_ms;
+    if (now_ms < sampler->active_until_ms[JOBQ__SAMPLE_HEALTH] ||
+        now_ms < sampler->active_until_ms[JOBQ__SAMPLE_QUEUES])
+        return sampler->round_ended_ms + ROUND_INTERVAL_MS;
+    /* An overdue pass has failed. Nobody is waiting for it, so it is not retried sooner. */
+    return sampler->pass_forced_ms > sampler->round_ended_ms
+               ? sampler->pass_forced_ms
+               : sampler->round_ended_ms + MAX_PAUSE_MS;
+}
+
+static void *run_sampler(void *argument)
+{
+    jobq__sampler *sampler = argument;
+
+    pthread_mutex_lock(&sampler->lock);
+    while (!sampler->is_stopping) {
+        const int64_t now_ms = read_clock_ms(CLOCK_MONOTONIC);
+        const int64_t due_ms = next_round_ms(sampler, now_ms);
+        const uint64_t requested = sampler->rounds_requested;
+        const bool is_pass_due = now_ms >= sampler->pass_forced_ms ||
+                                 (now_ms >= sampler->pass_allowed_ms &&
+                                  now_ms < sampler->active_until_ms[JOBQ__SAMPLE_QUEUES]);
+
+        if (now_ms < due_ms) {
+            wait_until(sampler, due_ms);
+            continue;
+        }
+        pthread_mutex_unlock(&sampler->lock);
+        if (check_store(sampler) && read_changed_queues(sampler) && is_pass_due)
+            run_pass(sampler);
+        pthread_mutex_lock(&sampler->lock);
+        sampler->round_ended_ms = read_clock_ms(CLOCK_MONOTONIC);
+        sampler->rounds_served = requested;
+        pthread_cond_broadcast(&sampler->condition);
+    }
+    pthread_mutex_unlock(&sampler->lock);
+    return NULL;
+}
+
+/* ---- the event loop's side ------------------------------------------------------------------- */
+
+static void request_round(jobq__sampler *sampler)
+{
+    sampler->rounds_requested++;
+    sampler->wait_until_ms = read_clock_ms(CLOCK_MONOTONIC) + REQUEST_WAIT_MS;
+    pthread_cond_broadcast(&sampler->condition);
+}
+
+void jobq__sampler_note_change(jobq__sampler *sampler, const char *name)
+{
+    jobq__queue_sample *queue;
+
+    pthread_mutex_lock(&sampler->lock);
+    queue = name ? jobq__snapshot_find(&sampler->snapshot, name) : NULL;
+    if (queue) {
+        queue->is_changed = true;
+        sampler->has_changed_queues = true;
+    }
+    request_round(sampler);
+    pthread_mutex_unlock(&sampler->lock);
+}
+
+const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_kind kind)
+{
+    const int64_t now_ms = read_clock_ms(CLOCK_MONOTONIC);
+
+    pthread_mutex_lock(&sampler->lock);
+    if (now_ms >= sampler->active_until_ms[kind])
+        request_round(sampler);
+    sampler->active_until_ms[kind] = now_ms + IDLE_AFTER_MS;
+    while (sampler->rounds_served != sampler->rounds_requested &&
+           read_clock_ms(CLOCK_MONOTONIC) < sampler->wait_until_ms)
+        wait_until(sampler, sampler->wait_until_ms);
+    return &sampler->snapshot;
+}
+
+void jobq__sampler_unlock(jobq__sampler *sampler)
+{
+    pthread_mutex_unlock(&sampler->lock);
+}
+
+static void free_sampler(jobq__sampler *sampler)
+{
+    jobq__snapshot_free(&sampler->snapshot);
+    jobq_queue_free(sampler->queue);
+    pthread_cond_destroy(&sampler->condition);
+    pthread_mutex_destroy(&sampler->lock);
+    free(sampler);
+}
+
+/* The thread blocks all signals, because the event loop and the host interpreter handle them. */
+static int start_thread(jobq__sampler *sampler)
+{
+    sigset_t all, previous;
+    int error;
+
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &previous);
+    error = pthread_create(&sampler->thread, NULL, run_sampler, sampler);
+    pthread_sigmask(SIG_SETMASK, &previous, NULL);
+    return error;
+}
+
+int jobq__sampler_start(jobq__server *server)
+{
+    jobq__sampler *sampler = calloc(1, sizeof(*sampler));
+    int rc;
+
+    if (!sampler)
+        return jobq__server_fail(server, JOBQ_ENOMEM, "cannot start the sampler: out of memory");
+    pthread_mutex_init(&sampler->lock, NULL);
+    pthread_cond_init(&sampler->condition, NULL);
+    /* The monotonic clock may have started only moments ago, so 0 would not be long past. */
+    sampler->pass_allowed_ms = INT64_MIN;
+    request_round(sampler);
+    rc = jobq_queue_clone(server->queue, &sampler->queue);
+    if (rc < 0)
+        rc = jobq__server_fail(server, rc, "cannot open a second connection to the store: %s",
+                               jobq_error_message(jobq_error_last()));
+    else if (start_thread(sampler) != 0)
+        rc = jobq__server_fail(server, JOBQ_ENOMEM,
+                               "cannot start the sampler: no more threads can be created");
+    if (rc < 0)
+        free_sampler(sampler);
+    else
+        server->sampler = sampler;
+    return rc;
+}
+
+void jobq__sampler_stop(jobq__sampler *sampler)
+{
+    if (!sampler)
+        return;
+    pthread_mutex_lock(&sampler->lock);
+    sampler->is_stopping = true;
+    pthread_cond_broadcast(&sampler->condition);
+    pthread_mutex_unlock(&sampler->lock);
+    pthread_join(sampler->thread, NULL);
+    free_sampler(sampler);
+}

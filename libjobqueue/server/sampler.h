@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The sampler is a thread with its own connection that keeps the snapshot (snapshot.h) up to date.
+ * Counting a queue's jobs takes time in proportion to their number on the SQL stores, so requests
+ * read the snapshot instead. The load on the store then does not depend on the number of clients.
+ */
+#ifndef JOBQ_SERVER_SAMPLER_H
+#define JOBQ_SERVER_SAMPLER_H
+
+#include "server/request.h"
+#include "server/snapshot.h"
+
+/* Starts the thread and sets server->sampler. It succeeds even if the store is down. Returns 0, or
+ * reports the error and returns its code. */
+int jobq__sampler_start(jobq__server *server);
+/* Waits for the thread's current store operation and frees the sampler. Accepts NULL. */
+void jobq__sampler_stop(jobq__sampler *sampler);
+
+/* Announces that a request has changed the store. The queue `name` (may be NULL) is counted again
+ * at once, and the other queues as soon as the time budget allows. */
+void jobq__sampler_note_change(jobq__sampler *sampler, const char *name);
+
+typedef enum {
+    JOBQ__SAMPLE_HEALTH, /* the caller only needs to know whether the store is up */
+    JOBQ__SAMPLE_QUEUES
+} jobq__sample_kind;
+
+/* Locks the snapshot and keeps the sampler active. After a change or an idle period, it first waits
+ * up to a second for new data. Do not use the store before jobq__sampler_unlock. */
+const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_kind kind);
+void jobq__sampler_unlock(jobq__sampler *sampler);
+
+/* Returns the time on the clock of the snapshot's timestamps: milliseconds since the Unix epoch. */
+int64_t jobq__sampler_now_ms(void);
+
+/* The routes that are served from the snapshot. */
+extern const jobq__route jobq__overview_routes[], jobq__prometheus_routes[];
+
+#endif

@@ -1,0 +1,218 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Maintains the snapshot of all queues (snapshot.h). Nothing here uses the store or takes a lock.
+ */
+#include "server/snapshot.h"
+
+#include <jobqueue/error.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* ---- queues ---------------------------------------------------------------------------------- */
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+static int compare_name_to_queue(const void *name, const void *queue)
+{
+    return strcmp(name, (*(jobq__queue_sample *const *)queue)->name);
+}
+
+jobq__queue_sample *jobq__snapshot_find(const jobq__snapshot *snapshot, const char *name)
+{
+    jobq__queue_sample **found = snapshot->count
+                                     ? bsearch(name, snapshot->queues, snapshot->count,
+                                               sizeof(jobq__queue_sample *), compare_name_to_queue)
+                                     : NULL;
+
+    return found ? *found : NULL;
+}
+
+static jobq__queue_sample *create_queue(const jobq__snapshot *snapshot, const char *name)
+{
+    const size_t size = strlen(name) + 1;
+    jobq__queue_sample *queue = calloc(1, sizeof(*queue) + size);
+
+    if (!queue)
+        return NULL;
+    memcpy(queue->name, name, size);
+    /* A queue that was missing from the previous listing had no activity before it. */
+    queue->metrics_read_at_ms = snapshot->listed_at_ms;
+    return queue;
+}
+
+int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t count, int64_t now_ms)
+{
+    jobq__queue_sample **queues = calloc(count + 1, sizeof(jobq__queue_sample *));
+    size_t old = 0, kept = 0;
+
+    if (!queues)
+        return JOBQ_ENOMEM;
+    /* The store's order may depend on its collation. */
+    qsort(names, count, sizeof(*names), compare_names);
+    for (size_t i = 0; i < count; i++) {
+        while (old < snapshot->count && strcmp(snapshot->queues[old]->name, names[i]) < 0)
+            free(snapshot->queues[old++]);
+        if (old < snapshot->count && strcmp(snapshot->queues[old]->name, names[i]) == 0)
+            queues[kept] = snapshot->queues[old++];
+        else
+            queues[kept] = create_queue(snapshot, names[i]);
+        kept += queues[kept] != NULL;
+    }
+    while (old < snapshot->count)
+        free(snapshot->queues[old++]);
+    free(snapshot->queues);
+    snapshot->queues = queues;
+    snapshot->count = kept;
+    snapshot->listed_at_ms = now_ms;
+    return kept == count ? 0 : JOBQ_ENOMEM;
+}
+
+void jobq__snapshot_set_workers(jobq__snapshot *snapshot, const jobq_workers *workers)
+{
+    snapshot->workers = (int64_t)jobq_workers_count(workers);
+    for (size_t i = 0; i < snapshot->count; i++)
+        snapshot->queues[i]->workers = 0;
+    for (size_t i = 0; i < jobq_workers_count(workers); i++)
+        for (size_t k = 0; jobq_workers_queue(workers, i, k); k++) {
+            jobq__queue_sample *queue =
+                jobq__snapshot_find(snapshot, jobq_workers_queue(workers, i, k));
+
+            if (queue)
+                queue->workers++;
+        }
+}
+
+int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, int64_t *stats_out)
+{
+    int64_t queues = 0;
+
+    memset(stats_out, 0, JOBQ_STATS * sizeof(*stats_out));
+    stats_out[JOBQ_STAT_OLDEST_READY_AGE_MS] = -1;
+    for (size_t i = 0; i < snapshot->count; i++) {
+        const jobq__queue_sample *queue = snapshot->queues[i];
+
+        if (!queue->has_stats || (name && strcmp(queue->name, name) != 0))
+            continue;
+        queues++;
+        for (int stat = 0; stat < JOBQ_STATS; stat++)
+            if (stat != JOBQ_STAT_OLDEST_READY_AGE_MS)
+                stats_out[stat] += stat == JOBQ_STAT_CAPACITY ? 0 : queue->stats[stat];
+            else if (queue->stats[stat] > stats_out[stat])
+                stats_out[stat] = queue->stats[stat];
+    }
+    return queues;
+}
+
+void jobq__snapshot_free(jobq__snapshot *snapshot)
+{
+    for (size_t i = 0; i < snapshot->count; i++)
+        free(snapshot->queues[i]);
+    free(snapshot->queues);
+}
+
+/* ---- metrics --------------------------------------------------------------------------------- */
+
+void jobq__metrics_sum(jobq_metrics *sum, const jobq_metrics *part)
+{
+    for (size_t i = 0; i < JOBQ_METRICS; i++)
+        sum->counts[i] += part->counts[i];
+    for (size_t i = 0; i < JOBQ_RUN_BUCKETS; i++) {
+        sum->runs[i] += part->runs[i];
+        sum->waits[i] += part->waits[i];
+    }
+}
+
+/* Returns the element for the minute `at_ms`, or NULL if a later minute has replaced it. */
+static jobq_metrics *claim_minute(jobq_metrics *ring, int64_t length, int64_t at_ms)
+{
+    jobq_metrics *element = &ring[at_ms / JOBQ__MINUTE_MS % length];
+
+    if (element->at_ms < at_ms)
+        *element = (jobq_metrics){.at_ms = at_ms};
+    return element->at_ms == at_ms ? element : NULL;
+}
+
+/* A value can decrease if the store loses data, but a Prometheus counter must not. */
+static void subtract_values(int64_t *values, const int64_t *previous, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        values[i] = values[i] > previous[i] ? values[i] - previous[i] : 0;
+}
+
+static void merge_minute(jobq__snapshot *snapshot, jobq__queue_sample *queue,
+                         const jobq_metrics *current)
+{
+    const int64_t minute = current->at_ms / JOBQ__MINUTE_MS;
+    jobq_metrics *previous = claim_minute(queue->open_minutes, JOBQ__OPEN_MINUTES, current->at_ms);
+    jobq_metrics increase = *current, *sum;
+
+    if (!previous)
+        return;
+    subtract_values(increase.counts, previous->counts, JOBQ_METRICS);
+    subtract_values(increase.runs, previous->runs, JOBQ_RUN_BUCKETS);
+    subtract_values(increase.waits, previous->waits, JOBQ_RUN_BUCKETS);
+    *previous = *current;
+
+    sum = claim_minute(snapshot->minutes, JOBQ__DAY_MINUTES, current->at_ms);
+    if (sum)
+        jobq__metrics_sum(sum, &increase);
+    /* Counters start at 0. If they included the history, Prometheus would take it for new activity
+     * after every restart of the server. */
+    if (queue->metrics_read_at_ms != 0)
+        jobq__metrics_sum(&queue->counters, &increase);
+    queue->last_hour[minute % JOBQ__HOUR_MINUTES] = (jobq__minute_outcomes){
+        minute, current->counts[JOBQ_METRIC_DONE], current->counts[JOBQ_METRIC_FAILED]};
+}
+
+void jobq__snapshot_merge_metrics(jobq__snapshot *snapshot, jobq__queue_sample *queue,
+                                  const jobq_metrics *list, size_t count, int64_t read_at_ms)
+{
+    for (size_t i = 0; i < count; i++)
+        if (list[i].at_ms > 0)
+            merge_minute(snapshot, queue, &list[i]);
+    queue->metrics_read_at_ms = read_at_ms;
+}
+
+/* ---- backlog --------------------------------------------------------------------------------- */
+
+int64_t jobq__backlog_at(const jobq__backlog_history *history, int64_t minute)
+{
+    const int64_t age = history->last_minute - minute;
+
+    if (age < -JOBQ__SAMPLE_GAP_MINUTES || age >= JOBQ__DAY_MINUTES)
+        return -1;
+    /* The last sample stands for the minutes until the next one is due. */
+    return history->values[(age < 0 ? history->last_minute : minute) % JOBQ__DAY_MINUTES];
+}
+
+static void record_backlog(jobq__backlog_history *history, int64_t minute, int64_t backlog)
+{
+    const int64_t last = history->last_minute;
+    const int32_t previous = history->values[last % JOBQ__DAY_MINUTES];
+
+    for (int64_t skipped = minute - 1; skipped > last && skipped > minute - JOBQ__DAY_MINUTES;
+         skipped--)
+        history->values[skipped % JOBQ__DAY_MINUTES] =
+            skipped - last <= JOBQ__SAMPLE_GAP_MINUTES ? previous : -1;
+    history->values[minute % JOBQ__DAY_MINUTES] =
+        backlog < INT32_MAX ? (int32_t)backlog : INT32_MAX;
+    history->last_minute = minute;
+}
+
+void jobq__snapshot_record_backlogs(jobq__snapshot *snapshot, int64_t now_ms)
+{
+    int64_t total = 0;
+
+    for (size_t i = 0; i < snapshot->count; i++) {
+        jobq__queue_sample *queue = snapshot->queues[i];
+
+        if (!queue->has_stats)
+            continue;
+        record_backlog(&queue->backlog, now_ms / JOBQ__MINUTE_MS, queue->stats[JOBQ_STAT_BACKLOG]);
+        total += queue->stats[JOBQ_STAT_BACKLOG];
+    }
+    record_backlog(&snapshot->backlog, now_ms / JOBQ__MINUTE_MS, total);
+}

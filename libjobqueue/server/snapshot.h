@@ -1,0 +1,84 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The snapshot is the server's copy of every queue's counts and metrics. The sampler (sampler.h)
+ * fills it and guards it with a lock. It takes about 10 kB per queue, however many jobs there are.
+ *
+ * A "minute" is a number of minutes since the Unix epoch. Arrays that hold one element per minute
+ * are ring buffers, indexed by the minute modulo their length.
+ */
+#ifndef JOBQ_SERVER_SNAPSHOT_H
+#define JOBQ_SERVER_SNAPSHOT_H
+
+#include <jobqueue/inspect.h>
+
+enum {
+    JOBQ__MINUTE_MS = 60000,
+    JOBQ__HOUR_MINUTES = 60,
+    JOBQ__DAY_MINUTES = 1440,
+    /* Workers write a minute's metrics with a delay, so the latest minutes are read repeatedly. */
+    JOBQ__OPEN_MINUTES = 4,
+    /* The longest time between two samples while the store is up. */
+    JOBQ__SAMPLE_GAP_MINUTES = 5
+};
+
+/* The store does not record past backlogs, so this is the only history of them. */
+typedef struct {
+    int64_t last_minute;               /* 0 before the first sample */
+    int32_t values[JOBQ__DAY_MINUTES]; /* -1 if not sampled */
+} jobq__backlog_history;
+
+typedef struct {
+    int64_t minute, done, failed;
+} jobq__minute_outcomes;
+
+typedef struct {
+    int64_t stats[JOBQ_STATS];
+    bool has_stats;  /* false until the queue has been counted; replies omit it until then */
+    bool is_changed; /* a request has changed the queue since it was counted */
+    int64_t workers;
+    int64_t metrics_read_at_ms; /* 0 if the queue's history has not been read yet */
+    jobq_metrics counters;      /* the increase since the server started */
+    jobq_metrics open_minutes[JOBQ__OPEN_MINUTES]; /* as last read, to compute the increase */
+    jobq__minute_outcomes last_hour[JOBQ__HOUR_MINUTES];
+    jobq__backlog_history backlog;
+    char name[];
+} jobq__queue_sample;
+
+typedef struct {
+    jobq__queue_sample **queues; /* sorted by name, as by strcmp */
+    size_t count;
+    int64_t listed_at_ms; /* when the names were read; 0 = never */
+    int64_t workers;
+    jobq_metrics minutes[JOBQ__DAY_MINUTES]; /* the sum of all queues */
+    jobq__backlog_history backlog;           /* likewise */
+
+    int64_t sampled_at_ms; /* the start of the last complete pass over the queues; 0 = none */
+    int64_t pass_ms;       /* the duration of that pass */
+    int64_t errors;        /* failed reads since the server started */
+    bool is_store_up;
+    char store_error[512]; /* why the store is down; empty until the first attempt has ended */
+} jobq__snapshot;          /* zero-initialise */
+
+/* Adds and removes queues to match `names`, which it sorts. Returns 0 or JOBQ_ENOMEM, in which case
+ * some new queues are missing. */
+int jobq__snapshot_set_names(jobq__snapshot *snapshot, char **names, size_t count, int64_t now_ms);
+/* Returns NULL if there is no such queue. */
+jobq__queue_sample *jobq__snapshot_find(const jobq__snapshot *snapshot, const char *name);
+void jobq__snapshot_set_workers(jobq__snapshot *snapshot, const jobq_workers *workers);
+/* Merges the result of a jobq_queue_metrics call that began at `read_at_ms`. Minutes that were
+ * merged before are not counted twice. */
+void jobq__snapshot_merge_metrics(jobq__snapshot *snapshot, jobq__queue_sample *queue,
+                                  const jobq_metrics *list, size_t count, int64_t read_at_ms);
+/* Fills JOBQ_STATS values with the sum of the counts and the largest age. Returns the number of
+ * queues. If `name` is not NULL, only that queue is included. */
+int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, int64_t *stats_out);
+/* Appends the current backlogs to their histories. */
+void jobq__snapshot_record_backlogs(jobq__snapshot *snapshot, int64_t now_ms);
+void jobq__snapshot_free(jobq__snapshot *snapshot);
+
+/* Returns the backlog in a minute, or -1 if it was not sampled. */
+int64_t jobq__backlog_at(const jobq__backlog_history *history, int64_t minute);
+/* Adds the counters and histograms of `part` to `sum`. */
+void jobq__metrics_sum(jobq_metrics *sum, const jobq_metrics *part);
+
+#endif
