@@ -1,0 +1,116 @@
+// Chooses the screen for the current URL, and surrounds it with the sidebar and global notices.
+import { SearchX } from "lucide-preact";
+import { useEffect, useRef } from "preact/hooks";
+import { closeDialog, DialogHost } from "./components/dialog";
+import { PageHeader } from "./components/page";
+import { Sidebar } from "./components/sidebar";
+import { Empty, Loaded, Notice } from "./components/states";
+import { ToastHost } from "./components/toast";
+import { get, serverInfo } from "./lib/api";
+import { ONCE, outage, useResource } from "./lib/poll";
+import { route, type Route } from "./lib/router";
+import { token } from "./lib/session";
+import type { Info } from "./lib/types";
+import { DeadScreen } from "./screens/dead";
+import { DeadGroupScreen } from "./screens/dead-group";
+import { DoctorScreen } from "./screens/doctor";
+import { FlowScreen } from "./screens/flow";
+import { FlowsScreen } from "./screens/flows";
+import { JobScreen } from "./screens/job";
+import { JobsScreen } from "./screens/jobs";
+import { OverviewScreen } from "./screens/overview";
+import { QueueScreen } from "./screens/queue";
+import { QueuesScreen } from "./screens/queues";
+import { SchedulesScreen } from "./screens/schedules";
+import { SignInScreen } from "./screens/sign-in";
+import { WorkersScreen } from "./screens/workers";
+
+function screenFor({ section, item }: Route) {
+    switch (section) {
+        case "":
+            return <OverviewScreen />;
+        case "queues":
+            return item ? <QueueScreen name={item} /> : <QueuesScreen />;
+        case "jobs":
+            return item ? <JobScreen id={item} /> : <JobsScreen />;
+        case "dead":
+            return item ? <DeadGroupScreen groupKey={item} /> : <DeadScreen />;
+        case "workers":
+            return <WorkersScreen />;
+        case "schedules":
+            return <SchedulesScreen />;
+        case "flows":
+            return item ? <FlowScreen id={item} /> : <FlowsScreen />;
+        case "doctor":
+            return <DoctorScreen />;
+        default:
+            return (
+                <>
+                    <PageHeader title="Page not found" />
+                    <Empty icon={SearchX} title="There is no page at this address" />
+                </>
+            );
+    }
+}
+
+function Notices() {
+    const error = outage.value;
+    const subject = error?.code === "store_unavailable" ? "store" : "dashboard server";
+    return (
+        <>
+            {error && (
+                <Notice tone="danger" title={`The ${subject} is unavailable.`}>
+                    The data below may be out of date. Reconnecting automatically.
+                    <div>
+                        <code>{error.message}</code>
+                    </div>
+                </Notice>
+            )}
+            {serverInfo.value?.read_only && (
+                <Notice tone="info" title="Read-only mode.">
+                    Actions are disabled on this server.
+                </Notice>
+            )}
+        </>
+    );
+}
+
+function Shell() {
+    const main = useRef<HTMLElement>(null);
+    const info = useResource(
+        "info",
+        async () => (serverInfo.value = await get<Info>("info")),
+        ONCE,
+    );
+    const { section, item, query } = route.value;
+
+    // This does what a browser does when it loads another page. The cleanup function runs on each
+    // change but not on the first render, where the focus should stay at the top of the document.
+    useEffect(
+        () => () => {
+            closeDialog();
+            main.current?.focus({ preventScroll: true });
+            scrollTo(0, 0);
+        },
+        [section, item, query.after],
+    );
+
+    return (
+        <div class="shell">
+            <button class="button skip-link" onClick={() => main.current?.focus()}>
+                Skip to content
+            </button>
+            <Sidebar />
+            <main ref={main} class="stack" tabIndex={-1}>
+                <Notices />
+                <Loaded resource={info}>{() => screenFor(route.value)}</Loaded>
+            </main>
+            <DialogHost />
+            <ToastHost />
+        </div>
+    );
+}
+
+export function App() {
+    return token.value ? <Shell key={token.value} /> : <SignInScreen />;
+}

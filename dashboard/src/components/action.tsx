@@ -1,0 +1,60 @@
+// Buttons that change something in the store. They are disabled if the server is read-only.
+import type { LucideIcon } from "lucide-preact";
+import type { ComponentChildren, VNode } from "preact";
+import { useState } from "preact/hooks";
+import { serverInfo } from "../lib/api";
+import { refreshAll } from "../lib/poll";
+import { openDialog } from "./dialog";
+import { showToast } from "./toast";
+
+interface ButtonProps {
+    label: string;
+    icon?: LucideIcon;
+    variant?: "primary" | "caution";
+    disabled?: boolean;
+}
+
+function ChangeButton(props: ButtonProps & { busy?: boolean; onClick: () => void }) {
+    const { label, icon: Icon, variant = "", disabled, busy, onClick } = props;
+    const readOnly = serverInfo.value?.read_only;
+    // A busy button uses aria-disabled, because a disabled one would lose the keyboard focus.
+    return (
+        <button
+            type="button"
+            class={`button ${variant}`}
+            disabled={readOnly || disabled}
+            aria-disabled={busy || undefined}
+            title={readOnly ? "The dashboard is read-only" : undefined}
+            onClick={busy ? undefined : onClick}
+        >
+            {Icon && <Icon />}
+            {label}
+        </button>
+    );
+}
+
+/** Calls `run` without a confirmation, and shows the message that it returns. */
+export function ActionButton({
+    run,
+    ...button
+}: ButtonProps & { run: () => Promise<ComponentChildren> }) {
+    const [busy, setBusy] = useState(false);
+
+    async function click() {
+        setBusy(true);
+        try {
+            showToast("success", await run());
+        } catch (error) {
+            showToast("danger", (error as Error).message);
+        }
+        setBusy(false);
+        refreshAll();
+    }
+
+    return <ChangeButton {...button} busy={busy} onClick={click} />;
+}
+
+/** Opens a dialog that confirms and performs the action. */
+export function DialogButton({ dialog, ...button }: ButtonProps & { dialog: VNode }) {
+    return <ChangeButton {...button} onClick={() => openDialog(dialog)} />;
+}

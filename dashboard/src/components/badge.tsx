@@ -1,0 +1,36 @@
+// Colored labels for the states of jobs, attempts, flows and findings.
+import type { ComponentChildren } from "preact";
+import { label } from "../lib/format";
+
+/** A set of matching colors; see theme.css. */
+export type Tone = "neutral" | "success" | "danger" | "warning" | "info" | "accent";
+
+const STATE_TONES: Record<string, Tone> = {
+    ready: "info",
+    note: "info",
+    reserved: "accent",
+    running: "accent",
+    done: "success",
+    active: "success",
+    ok: "success",
+    blocked: "warning",
+    paused: "warning",
+    held: "warning",
+    abandoned: "warning",
+    dead: "danger",
+    failed: "danger",
+    crashed: "danger",
+    timed_out: "danger",
+    full: "danger",
+    problem: "danger",
+};
+
+export const toneOf = (state: string): Tone => STATE_TONES[state] ?? "neutral";
+
+export function Badge({ tone, children }: { tone: Tone; children: ComponentChildren }) {
+    return <span class={`badge tone-${tone}`}>{children}</span>;
+}
+
+export function StateBadge({ state }: { state: string }) {
+    return <Badge tone={toneOf(state)}>{state === "ok" ? "OK" : label(state)}</Badge>;
+}

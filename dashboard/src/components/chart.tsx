@@ -1,0 +1,134 @@
+// A card with a time series chart, drawn by uPlot. The legend shows the values under the pointer.
+import { useEffect, useRef, useState } from "preact/hooks";
+import uPlot from "uplot";
+import { clock, NONE } from "../lib/format";
+import { theme } from "../lib/theme";
+import type { Tone } from "./badge";
+import { Card } from "./page";
+
+export interface Series {
+    label: string;
+    tone: Tone;
+    values: (number | null)[];
+    filled?: boolean;
+}
+
+interface ChartProps {
+    title: string;
+    /** Seconds since the Unix epoch, one for each value of a series. */
+    times: number[];
+    series: Series[];
+    format: (value: number) => string;
+}
+
+/** Reads a series' color from theme.css, because a canvas cannot use CSS variables. */
+function solidColor(container: HTMLElement, tone: Tone): string {
+    const probe = container.appendChild(document.createElement("span"));
+    probe.className = `tone-${tone}`;
+    const color = getComputedStyle(probe).getPropertyValue("--tone-solid").trim();
+    probe.remove();
+    return color;
+}
+
+/** Returns the indexes of values that have no neighbor, which a line alone would not show. */
+function isolatedPoints(plot: uPlot, seriesIndex: number): number[] {
+    const values = Array.from(plot.data[seriesIndex] ?? []);
+    return values.flatMap((value, i) =>
+        value != null && values[i - 1] == null && values[i + 1] == null ? [i] : [],
+    );
+}
+
+function plotOptions(container: HTMLElement, { series, format }: ChartProps): uPlot.Options {
+    const { color, fontFamily } = getComputedStyle(container);
+    const axis = { stroke: color, font: `11px ${fontFamily}`, ticks: { show: false } };
+    return {
+        width: container.clientWidth,
+        height: container.clientHeight,
+        padding: [12, 16, 0, 0],
+        legend: { show: false },
+        cursor: { y: false, drag: { x: false }, sync: { key: "charts" } },
+        scales: { y: { range: (_plot, _min, max) => [0, max ? max * 1.1 : 1] } },
+        axes: [
+            {
+                ...axis,
+                size: 28,
+                space: 70,
+                grid: { show: false },
+                values: (_plot, ticks) => ticks.map(clock),
+            },
+            {
+                ...axis,
+                size: 68,
+                space: 36,
+                grid: { stroke: "#8791a52e", width: 1 },
+                values: (_plot, ticks) => ticks.map(format),
+            },
+        ],
+        series: [
+            {},
+            ...series.map(({ tone, filled }) => {
+                const stroke = solidColor(container, tone);
+                return {
+                    stroke,
+                    width: 1.75,
+                    fill: filled ? `${stroke}22` : undefined,
+                    points: { show: false, filter: isolatedPoints, size: 5, fill: stroke },
+                };
+            }),
+        ],
+    };
+}
+
+function Legend({ times, series, format, index }: ChartProps & { index: number | null }) {
+    const time = index === null ? undefined : times[index];
+    return (
+        <ul class="row legend">
+            {time !== undefined && <li>{clock(time)}</li>}
+            {series.map(({ label, tone, values }) => {
+                const value = index === null ? values.findLast((v) => v !== null) : values[index];
+                return (
+                    <li key={label} class={`tone-${tone}`}>
+                        {label} <strong>{value == null ? NONE : format(value)}</strong>
+                    </li>
+                );
+            })}
+        </ul>
+    );
+}
+
+export function Chart(props: ChartProps) {
+    const { title, times, series, format } = props;
+    const container = useRef<HTMLDivElement>(null);
+    const plot = useRef<uPlot>(null);
+    const [index, setIndex] = useState<number | null>(null);
+    const data: uPlot.AlignedData = [times, ...series.map(({ values }) => values)];
+    const peak = Math.max(0, ...series.flatMap(({ values }) => values.map((value) => value ?? 0)));
+
+    useEffect(() => {
+        const element = container.current!;
+        const hooks = { setCursor: [({ cursor }: uPlot) => setIndex(cursor.idx ?? null)] };
+        const created = new uPlot({ ...plotOptions(element, props), hooks }, data, element);
+        const observer = new ResizeObserver(() =>
+            created.setSize({ width: element.clientWidth, height: element.clientHeight }),
+        );
+        observer.observe(element);
+        plot.current = created;
+        return () => {
+            observer.disconnect();
+            created.destroy();
+        };
+    }, [theme.value]);
+
+    useEffect(() => plot.current?.setData(data), [times, series]);
+
+    return (
+        <Card title={title} aside={<Legend {...props} index={index} />}>
+            <div
+                ref={container}
+                class="chart"
+                role="img"
+                aria-label={`${title} chart. The highest value is ${format(peak)}.`}
+            />
+        </Card>
+    );
+}

@@ -1,0 +1,31 @@
+// Blocks of preformatted text: stack traces and JSON values.
+import type { ComponentChildren } from "preact";
+
+/** Longer JSON is not highlighted, because each token becomes an element. */
+const MAX_HIGHLIGHTED_LENGTH = 50_000;
+const JSON_TOKEN = /("(?:[^"\\]|\\.)*":?|-?\d[\d.e+-]*|true|false|null)/;
+
+export function Code({ label, children }: { label: string; children: ComponentChildren }) {
+    // The block is focusable so that it can be scrolled with the keyboard.
+    return (
+        <pre class="code" role="group" aria-label={label} tabIndex={0}>
+            {children}
+        </pre>
+    );
+}
+
+function highlight(json: string): ComponentChildren {
+    // Splitting on a capturing group puts the tokens at the odd indexes.
+    return json.split(JSON_TOKEN).map((part, index) => {
+        if (index % 2 === 0) return part;
+        const tone = part.endsWith(":") ? "accent" : part.startsWith('"') ? "success" : "warning";
+        return <span class={`tone-${tone}`}>{part}</span>;
+    });
+}
+
+export function Json({ label, value }: { label: string; value: unknown }) {
+    const json = JSON.stringify(value ?? null, null, 2);
+    return (
+        <Code label={label}>{json.length > MAX_HIGHLIGHTED_LENGTH ? json : highlight(json)}</Code>
+    );
+}

@@ -1,0 +1,146 @@
+// Form fields, and the filters and tabs that keep their values in the URL.
+import { Search } from "lucide-preact";
+import type { ComponentChildren } from "preact";
+import { useId, useLayoutEffect, useRef } from "preact/hooks";
+import { ONCE, refreshAll, usePoll } from "../lib/poll";
+import { linkWith, navigate, route } from "../lib/router";
+import type { QueueList } from "../lib/types";
+
+/** Prevents the browser from submitting the form, and returns the values of its fields. */
+export function readForm(event: SubmitEvent): Record<string, string> {
+    event.preventDefault();
+    const data = new FormData(event.currentTarget as HTMLFormElement);
+    return Object.fromEntries([...data].map(([name, value]) => [name, String(value)]));
+}
+
+interface FieldProps {
+    label: string;
+    hint?: string;
+    /** Renders the input with the attributes that connect it to the label and the hint. */
+    children: (attributes: { id: string; "aria-describedby"?: string }) => ComponentChildren;
+}
+
+export function Field({ label, hint, children }: FieldProps) {
+    const id = useId();
+    return (
+        <div class="field">
+            <label for={id}>{label}</label>
+            {children({ id, "aria-describedby": hint && `${id}-hint` })}
+            {hint && <small id={`${id}-hint`}>{hint}</small>}
+        </div>
+    );
+}
+
+interface NumberFieldProps extends Omit<FieldProps, "children"> {
+    name: string;
+    value: number | null | undefined;
+    min?: number;
+    step?: "any";
+}
+
+export function NumberField({ label, hint, value, min = 1, ...input }: NumberFieldProps) {
+    return (
+        <Field label={label} hint={hint}>
+            {(field) => (
+                <input
+                    {...field}
+                    {...input}
+                    type="number"
+                    min={min}
+                    defaultValue={String(value ?? "")}
+                />
+            )}
+        </Field>
+    );
+}
+
+interface Filter {
+    /** The URL parameter. */
+    name: string;
+    label: string;
+    placeholder: string;
+    suggestions?: string[];
+}
+
+function FilterInput({ name, label, placeholder, suggestions }: Filter) {
+    const input = useRef<HTMLInputElement>(null);
+    const listId = useId();
+    const value = route.value.query[name] ?? "";
+
+    // Setting the value only when the URL changes keeps polling from overwriting what is typed.
+    useLayoutEffect(() => {
+        if (input.current) input.current.value = value;
+    }, [value]);
+
+    return (
+        <>
+            <input
+                ref={input}
+                type="search"
+                name={name}
+                aria-label={label}
+                placeholder={placeholder}
+                autocomplete="off"
+                list={suggestions && listId}
+            />
+            {suggestions && (
+                <datalist id={listId}>
+                    {suggestions.map((suggestion) => (
+                        <option key={suggestion} value={suggestion} />
+                    ))}
+                </datalist>
+            )}
+        </>
+    );
+}
+
+/** Returns the filter for the `queue` parameter, with the names of the first queues as suggestions. */
+export function useQueueFilter(): Filter {
+    const { data } = usePoll<QueueList>("queues", { limit: 200 }, ONCE);
+    const suggestions = data?.queues.map(({ queue }) => queue) ?? [];
+    return { name: "queue", label: "Queue", placeholder: "All queues", suggestions };
+}
+
+export function Filters({ filters }: { filters: Filter[] }) {
+    function submit(event: SubmitEvent) {
+        const href = linkWith(readForm(event));
+        if (href === location.hash) refreshAll();
+        else navigate(href);
+    }
+
+    return (
+        <form class="row filters" role="search" onSubmit={submit}>
+            {filters.map((filter) => (
+                <FilterInput key={filter.name} {...filter} />
+            ))}
+            <button class="button">
+                <Search />
+                Search
+            </button>
+        </form>
+    );
+}
+
+interface TabsProps {
+    label: string;
+    /** The URL parameter that the tabs set. */
+    param: string;
+    current: string;
+    tabs: { value: string; label: string }[];
+}
+
+export function Tabs({ label, param, current, tabs }: TabsProps) {
+    return (
+        <nav class="segmented" aria-label={label}>
+            {tabs.map(({ value, label }) => (
+                <a
+                    key={value}
+                    href={linkWith({ [param]: value })}
+                    aria-current={value === current || undefined}
+                >
+                    {label}
+                </a>
+            ))}
+        </nav>
+    );
+}

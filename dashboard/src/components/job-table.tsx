@@ -1,0 +1,100 @@
+// The table of jobs, and the descriptions of a job's state that other screens also use.
+import type { ComponentChildren } from "preact";
+import { label, number } from "../lib/format";
+import { jobLink, queueLink } from "../lib/router";
+import type { JobSummary } from "../lib/types";
+import { StateBadge } from "./badge";
+import { Progress } from "./progress";
+import { Table, type Column } from "./table";
+import { Time } from "./time";
+
+const BLOCKED_BY = {
+    group_concurrency: "its group's concurrency limit",
+    group_rate: "its group's rate limit",
+    queue_concurrency: "the queue's concurrency limit",
+    queue_rate: "the queue's rate limit",
+    ordered_retry: "the retry of an earlier job in its group",
+    turn: "its turn",
+};
+
+/** Explains why a job is in its state. Returns null if the state needs no explanation. */
+export function explainState(job: JobSummary): ComponentChildren {
+    switch (job.state) {
+        case "delayed":
+            return (
+                <>
+                    Due <Time at={job.available_at} />
+                </>
+            );
+        case "blocked":
+            return job.blocked_by && `Waiting for ${BLOCKED_BY[job.blocked_by]}`;
+        case "dead":
+            return job.reason && label(job.reason);
+        default:
+            return null;
+    }
+}
+
+export function errorText(errorClass: string | null, message: string | null): string {
+    return [errorClass, message].filter(Boolean).join(": ");
+}
+
+export function JobProgress({ progress }: { progress: NonNullable<JobSummary["progress"]> }) {
+    return (
+        <>
+            <Progress
+                label="Job progress"
+                total={100}
+                parts={[{ value: progress.percent, tone: "accent" }]}
+            />
+            <div class="detail">
+                {number(progress.percent)}%{progress.note && ` · ${progress.note}`}
+            </div>
+        </>
+    );
+}
+
+function details(job: JobSummary): ComponentChildren {
+    if (job.state === "reserved" && job.progress) return <JobProgress progress={job.progress} />;
+    const explanation = explainState(job);
+    const error = job.last_error && errorText(job.last_error.class, job.last_error.message);
+    return (
+        <>
+            {explanation}
+            {error && <div class="detail">{error}</div>}
+        </>
+    );
+}
+
+const COLUMNS: Column<JobSummary>[] = [
+    {
+        title: "Job",
+        kind: "text",
+        cell: (job) => (
+            <>
+                <a href={jobLink(job.id)}>{job.display_name || "(no name)"}</a>
+                <div class="detail">
+                    <code>{job.id}</code>
+                </div>
+            </>
+        ),
+    },
+    { title: "State", cell: (job) => <StateBadge state={job.state} /> },
+    {
+        title: "Queue",
+        cell: (job) => (
+            <div class="name">
+                <a href={queueLink(job.queue)}>{job.queue}</a>
+                {job.group && <div class="detail">{job.group}</div>}
+            </div>
+        ),
+    },
+    { title: "Enqueued", cell: (job) => <Time at={job.enqueued_at} /> },
+    { title: "Details", kind: "text", cell: details },
+];
+
+export function JobTable({ jobs, empty }: { jobs: JobSummary[]; empty: ComponentChildren }) {
+    return (
+        <Table label="Jobs" columns={COLUMNS} rows={jobs} rowKey={(job) => job.id} empty={empty} />
+    );
+}

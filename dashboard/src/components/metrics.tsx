@@ -1,0 +1,108 @@
+// The period selector and the charts, which the overview and a queue's screen share.
+import { compact, duration, percent, secondsBetween } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { route } from "../lib/router";
+import type { Overview } from "../lib/types";
+import { Chart, type Series } from "./chart";
+import { Tabs } from "./form";
+import type { Stat } from "./page";
+
+const PERIODS = [
+    { value: "60", label: "1 hour" },
+    { value: "360", label: "6 hours" },
+    { value: "1440", label: "24 hours" },
+];
+
+/** A rate over fewer seconds than this varies too much to be drawn. */
+const MIN_RATE_SECONDS = 10;
+
+function currentPeriod() {
+    return PERIODS.find(({ value }) => value === route.value.query.minutes) ?? PERIODS[0]!;
+}
+
+export function PeriodTabs() {
+    return <Tabs label="Period" param="minutes" current={currentPeriod().value} tabs={PERIODS} />;
+}
+
+/** Polls the totals and series of one queue, or of all queues, for the selected period. */
+export function useOverview(queue?: string) {
+    return usePoll<Overview>("overview", { minutes: currentPeriod().value, queue });
+}
+
+function failureRate({ done, failed }: { done: number; failed: number }): number | null {
+    return done + failed > 0 ? failed / (done + failed) : null;
+}
+
+/** Returns the statistics that summarize the period. */
+export function periodStats({ totals }: Overview): Stat[] {
+    return [
+        { label: "Jobs done", value: compact(totals.done), note: `in ${currentPeriod().label}` },
+        {
+            label: "Failure rate",
+            value: percent(failureRate(totals) ?? 0),
+            note: `${compact(totals.failed)} failed attempts`,
+        },
+        {
+            label: "Wait time (p95)",
+            value: duration(totals.wait_p95),
+            note: `median ${duration(totals.wait_p50)}`,
+        },
+        {
+            label: "Run time (p95)",
+            value: duration(totals.run_p95),
+            note: `median ${duration(totals.run_p50)}`,
+        },
+    ];
+}
+
+export function MetricsCharts({ overview }: { overview: Overview }) {
+    const { series: points, step, sampled_at } = overview;
+    const times = points.map((point) => Date.parse(point.at) / 1000);
+
+    // The last interval has not ended, so its count is divided by the time that has passed.
+    const perMinute = (field: "done" | "failed") =>
+        points.map((point) => {
+            const seconds = Math.min(step, secondsBetween(point.at, sampled_at ?? point.at));
+            return seconds < MIN_RATE_SECONDS ? null : (60 * point[field]) / seconds;
+        });
+    const percentiles = (kind: "wait" | "run"): Series[] => [
+        {
+            label: "p50",
+            tone: "info",
+            values: points.map((point) => point[`${kind}_p50`]),
+            filled: true,
+        },
+        { label: "p95", tone: "accent", values: points.map((point) => point[`${kind}_p95`]) },
+        { label: "p99", tone: "warning", values: points.map((point) => point[`${kind}_p99`]) },
+    ];
+    const throughput: Series[] = [
+        { label: "Done", tone: "success", values: perMinute("done"), filled: true },
+        { label: "Failed", tone: "danger", values: perMinute("failed"), filled: true },
+    ];
+    const failures: Series[] = [
+        { label: "Failed attempts", tone: "danger", values: points.map(failureRate), filled: true },
+    ];
+    const backlog: Series[] = [
+        {
+            label: "Jobs",
+            tone: "accent",
+            values: points.map((point) => point.backlog),
+            filled: true,
+        },
+    ];
+
+    return (
+        <div class="charts">
+            <Chart
+                title="Throughput per minute"
+                times={times}
+                series={throughput}
+                format={compact}
+            />
+            <Chart title="Backlog" times={times} series={backlog} format={compact} />
+            <Chart title="Failure rate" times={times} series={failures} format={percent} />
+            <Chart title="Wait time" times={times} series={percentiles("wait")} format={duration} />
+            <Chart title="Run time" times={times} series={percentiles("run")} format={duration} />
+        </div>
+    );
+}

@@ -1,0 +1,44 @@
+// A progress bar with one or more colored parts.
+import { number } from "../lib/format";
+import type { Flow } from "../lib/types";
+import type { Tone } from "./badge";
+
+interface ProgressProps {
+    label: string;
+    total: number;
+    parts: { value: number; tone: Tone }[];
+}
+
+export function Progress({ label, total, parts }: ProgressProps) {
+    const share = (value: number) => (total > 0 ? Math.min(100, (100 * value) / total) : 0);
+    const sum = parts.reduce((result, part) => result + part.value, 0);
+    // Preact sets a style object through the DOM, which the Content Security Policy permits.
+    return (
+        <div
+            class="progress"
+            role="progressbar"
+            aria-label={label}
+            aria-valuenow={Math.round(share(sum))}
+        >
+            {parts.map(({ value, tone }) => (
+                <div class={`tone-${tone}`} style={{ width: `${share(value)}%` }} />
+            ))}
+        </div>
+    );
+}
+
+export function FlowProgress({ flow: { total, done, failed, skipped } }: { flow: Flow }) {
+    const parts: ProgressProps["parts"] = [
+        { value: done, tone: "success" },
+        { value: failed, tone: "danger" },
+        { value: skipped, tone: "neutral" },
+    ];
+    return (
+        <>
+            <Progress label="Flow progress" total={total} parts={parts} />
+            <div class="detail">
+                {number(done)} of {number(total)} done{failed > 0 && `, ${number(failed)} failed`}
+            </div>
+        </>
+    );
+}

@@ -1,0 +1,22 @@
+// Shows the age of a sample. The server counts the jobs of all queues in the background, and does
+// so less often if counting is slow.
+import { relative } from "../lib/format";
+import { Badge } from "./badge";
+import { useNow } from "./time";
+
+const STALE_AFTER_MS = 60_000;
+
+export function SampleStatus({ sampledAt }: { sampledAt: string | null | undefined }) {
+    const now = useNow();
+    if (sampledAt === undefined) return null;
+    if (sampledAt === null) return <Badge tone="neutral">Waiting for the first sample</Badge>;
+
+    const at = Date.parse(sampledAt);
+    const age = relative(sampledAt, Math.max(now, at));
+    if (now - at > STALE_AFTER_MS) return <Badge tone="warning">Stale: sampled {age}</Badge>;
+    return (
+        <span title={`Sampled ${age}`}>
+            <Badge tone="success">Live</Badge>
+        </span>
+    );
+}

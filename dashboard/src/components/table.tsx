@@ -1,0 +1,103 @@
+// Tables and their pagination.
+import { ChevronRight, ChevronsLeft } from "lucide-preact";
+import type { ComponentChildren } from "preact";
+import { number } from "../lib/format";
+import { linkWith, route } from "../lib/router";
+
+export interface Column<Row> {
+    title: string;
+    /** "text" wraps long values. "number" and "actions" are aligned to the right. */
+    kind?: "text" | "number" | "actions";
+    cell: (row: Row) => ComponentChildren;
+}
+
+interface TableProps<Row> {
+    /** The table's name for screen readers. */
+    label: string;
+    columns: Column<Row>[];
+    rows: Row[];
+    rowKey: (row: Row) => string;
+    /** Shown instead of the table if there are no rows. */
+    empty?: ComponentChildren;
+}
+
+export function Table<Row>({ label, columns, rows, rowKey, empty }: TableProps<Row>) {
+    if (rows.length === 0) return <>{empty}</>;
+    return (
+        <div class="table-scroll">
+            <table class="table" aria-label={label}>
+                <thead>
+                    <tr>
+                        {columns.map(({ title, kind }) => (
+                            <th scope="col" class={kind}>
+                                {kind === "actions" ? (
+                                    <span class="visually-hidden">{title}</span>
+                                ) : (
+                                    title
+                                )}
+                            </th>
+                        ))}
+                    </tr>
+                </thead>
+                <tbody>
+                    {rows.map((row) => (
+                        <tr key={rowKey(row)}>
+                            {columns.map(({ title, kind, cell }) => (
+                                <td class={kind} data-label={title}>
+                                    {kind === "actions" ? (
+                                        <div class="row">{cell(row)}</div>
+                                    ) : (
+                                        cell(row)
+                                    )}
+                                </td>
+                            ))}
+                        </tr>
+                    ))}
+                </tbody>
+            </table>
+        </div>
+    );
+}
+
+/** A number in a table. Zero is dimmed and is not a link. */
+export function Count({ value, href, danger }: { value: number; href?: string; danger?: boolean }) {
+    if (value === 0) return <span class="muted">0</span>;
+    const Tag = href ? "a" : "span";
+    return (
+        <Tag href={href} class={danger ? "danger" : undefined}>
+            {number(value)}
+        </Tag>
+    );
+}
+
+interface PagerProps {
+    /** The cursor of the next page, which becomes the URL's `after` parameter. */
+    next: string | null;
+    nextLabel?: string;
+    /** A summary of the current page. */
+    children?: ComponentChildren;
+}
+
+export function Pager({ next, nextLabel = "Next page", children }: PagerProps) {
+    const isFirst = !route.value.query.after;
+    if (isFirst && !next && !children) return null;
+    return (
+        <div class="card-footer">
+            <p>{children}</p>
+            <div class="row">
+                {!isFirst && (
+                    <a class="button" href={linkWith({})}>
+                        <ChevronsLeft />
+                        First page
+                    </a>
+                )}
+                {next && (
+                    <a class="button" href={linkWith({ after: next })}>
+                        {nextLabel}
+                        <ChevronRight />
+                    </a>
+                )}
+            </div>
+        </div>
+    );
+}

@@ -1,0 +1,22 @@
+// A relative time such as "3 min ago", which keeps itself up to date.
+import { signal } from "@preact/signals";
+import { absolute, NONE, relative } from "../lib/format";
+
+const ticks = signal(0);
+setInterval(() => document.hidden || ticks.value++, 1000);
+
+/** Returns the current time, and renders the calling component again every second. */
+export function useNow(): number {
+    void ticks.value;
+    return Date.now();
+}
+
+export function Time({ at }: { at: string | null | undefined }) {
+    const now = useNow();
+    if (!at) return <span class="muted">{NONE}</span>;
+    return (
+        <time dateTime={at} title={absolute(at)}>
+            {relative(at, now)}
+        </time>
+    );
+}

@@ -1,0 +1,106 @@
+// The history of a job, newest first: its current state, its attempts, and when it was enqueued.
+import type { ComponentChildren } from "preact";
+import { duration, label, secondsBetween } from "../lib/format";
+import type { Attempt, Job } from "../lib/types";
+import { StateBadge, toneOf } from "./badge";
+import { JobError } from "./job-error";
+import { explainState } from "./job-table";
+import { Time } from "./time";
+
+/** The store keeps this many attempts. If the history is full, earlier ones may be missing. */
+const MAX_HISTORY = 10;
+
+interface EntryProps {
+    state: string;
+    title: ComponentChildren;
+    at?: string | null;
+    children?: ComponentChildren;
+}
+
+function Entry({ state, title, at, children }: EntryProps) {
+    return (
+        <li class={`tone-${toneOf(state)}`}>
+            <div class="row">
+                {title}
+                {at && <Time at={at} />}
+            </div>
+            {children}
+        </li>
+    );
+}
+
+function AttemptEntry({
+    attempt,
+    title,
+    error,
+}: {
+    attempt: Attempt;
+    title: string;
+    error: Job["last_error"];
+}) {
+    const { started, ended, worker, shared } = attempt;
+    const outcome = attempt.outcome ?? "unknown";
+    return (
+        <Entry
+            state={outcome}
+            at={ended ?? started}
+            title={
+                <>
+                    <h3>{title}</h3>
+                    <StateBadge state={outcome} />
+                </>
+            }
+        >
+            <p class="muted">
+                Ran{started && ended && ` for ${duration(secondsBetween(started, ended))}`}
+                {worker && (
+                    <>
+                        {" "}
+                        on <code>{worker}</code>
+                    </>
+                )}
+            </p>
+            <JobError {...(error ?? attempt)} />
+            {shared && (
+                <p class="muted">Another job in the same process may have caused the crash.</p>
+            )}
+        </Entry>
+    );
+}
+
+export function Timeline({ job }: { job: Job }) {
+    const { history, last_error: error } = job;
+    const numbered = history.length < MAX_HISTORY;
+    const explanation = explainState(job);
+    // Only the last error has a stack trace. It is shown with the attempt that raised it.
+    const errorIndex = history.findLastIndex(
+        (attempt) => (attempt.class || attempt.message) && attempt.class === error?.class,
+    );
+
+    return (
+        <ol class="card-body timeline" aria-label="Attempts">
+            <Entry state={job.state} at={job.died_at} title={<h3>{label(job.state)}</h3>}>
+                {explanation && <p class="muted">{explanation}</p>}
+                {job.state === "reserved" && job.reserved_by && (
+                    <p class="muted">
+                        By <code>{job.reserved_by}</code>
+                    </p>
+                )}
+                {error && errorIndex < 0 && <JobError {...error} />}
+            </Entry>
+            {history
+                .map((attempt, index) => (
+                    <AttemptEntry
+                        key={index}
+                        attempt={attempt}
+                        title={numbered ? `Attempt ${index + 1}` : "Attempt"}
+                        error={index === errorIndex ? error : null}
+                    />
+                ))
+                .reverse()}
+            <Entry state="enqueued" at={job.enqueued_at} title={<h3>Enqueued</h3>}>
+                {!numbered && <p class="muted">Only the last {MAX_HISTORY} attempts are kept.</p>}
+            </Entry>
+        </ol>
+    );
+}

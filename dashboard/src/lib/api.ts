@@ -1,0 +1,57 @@
+// The client of the JSON API, which libjobqueue/server/openapi.json describes.
+import { signal } from "@preact/signals";
+import { signOut, token } from "./session";
+import type { Info } from "./types";
+import { withQuery, type Params } from "./url";
+
+const TIMEOUT_MS = 60_000;
+
+/** The server's version and settings. They are loaded before any screen is shown. */
+export const serverInfo = signal<Info | null>(null);
+
+export class ApiError extends Error {
+    constructor(
+        /** The server's error code, or "unreachable" if it sent no valid reply. */
+        readonly code: string,
+        message: string,
+        readonly status = 0,
+    ) {
+        super(message);
+    }
+
+    /** Whether the error affects the whole dashboard and not only one request. */
+    get isOutage(): boolean {
+        return this.code === "store_unavailable" || this.code === "unreachable";
+    }
+}
+
+async function request<T>(method: string, url: string): Promise<T> {
+    const sentToken = token.peek();
+    let response: Response;
+    try {
+        // The URL is relative, so that the dashboard works under a path prefix.
+        response = await fetch(`api/${url}`, {
+            method,
+            headers: { Authorization: `Bearer ${sentToken}` },
+            cache: "no-store",
+            signal: AbortSignal.timeout(TIMEOUT_MS),
+        });
+    } catch {
+        throw new ApiError("unreachable", "The server did not respond.");
+    }
+    if (response.status === 401 && sentToken === token.peek()) signOut({ rejected: true });
+
+    const body = await response.json().catch(() => null);
+    if (response.ok && body) return body as T;
+    throw new ApiError(
+        body?.error?.code ?? "unreachable",
+        body?.error?.message ?? `The reply was not valid (HTTP status ${response.status}).`,
+        response.status,
+    );
+}
+
+export const get = <T>(path: string, params: Params = {}) =>
+    request<T>("GET", withQuery(path, params));
+
+export const post = <T>(path: string, params: Params = {}) =>
+    request<T>("POST", withQuery(path, params));

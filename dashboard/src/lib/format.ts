@@ -1,0 +1,76 @@
+// Formats numbers, durations and times for display. Durations are in seconds, as in the API.
+
+export const NONE = "–";
+
+const decimal = new Intl.NumberFormat("en", { maximumFractionDigits: 1 });
+const small = new Intl.NumberFormat("en", { maximumSignificantDigits: 2 });
+const short = new Intl.NumberFormat("en", { notation: "compact", maximumFractionDigits: 1 });
+
+export function number(value: number): string {
+    return (Math.abs(value) < 1 ? small : decimal).format(value);
+}
+
+/** Abbreviates large numbers: "9,999", "12.3K". */
+export function compact(value: number): string {
+    return value < 10_000 ? number(value) : short.format(value);
+}
+
+/** "1 job", "1,200 jobs". */
+export function plural(count: number, singular: string, many = `${singular}s`): string {
+    return `${number(count)} ${count === 1 ? singular : many}`;
+}
+
+export function percent(fraction: number): string {
+    return `${number(fraction * 100)}%`;
+}
+
+/** "250 ms", "1.5 s", "3 min 20 s", "2 h 5 min", "3 d 4 h". */
+export function duration(seconds: number | null | undefined): string {
+    if (seconds == null) return NONE;
+    if (seconds === 0) return "0 s";
+    if (seconds < 0.01) return `${number(seconds * 1000)} ms`;
+    if (seconds < 1) return `${Math.round(seconds * 1000)} ms`;
+    if (seconds < 60) return `${number(seconds)} s`;
+    if (seconds < 3600) return twoUnits(seconds, 60, "min", "s");
+    if (seconds < 86_400) return twoUnits(seconds / 60, 60, "h", "min");
+    return twoUnits(seconds / 3600, 24, "d", "h");
+}
+
+function twoUnits(value: number, ratio: number, major: string, minor: string): string {
+    const rest = Math.floor(value % ratio);
+    return `${Math.floor(value / ratio)} ${major}${rest > 0 ? ` ${rest} ${minor}` : ""}`;
+}
+
+export function secondsBetween(from: string, to: string): number {
+    return (Date.parse(to) - Date.parse(from)) / 1000;
+}
+
+/** "just now", "3 min ago", "in 2 h". */
+export function relative(time: string, now: number): string {
+    const seconds = Math.trunc((Date.parse(time) - now) / 1000);
+    if (seconds === 0) return "just now";
+    const text = duration(Math.abs(seconds)).split(" ").slice(0, 2).join(" ");
+    return seconds < 0 ? `${text} ago` : `in ${text}`;
+}
+
+const dateAndTime = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "long" });
+const timeOfDay = new Intl.DateTimeFormat("en", { timeStyle: "short", hourCycle: "h23" });
+
+export const absolute = (time: string) => dateAndTime.format(new Date(time));
+export const clock = (epochSeconds: number) => timeOfDay.format(epochSeconds * 1000);
+
+export function bytes(value: number | null | undefined): string {
+    if (!value) return NONE;
+    const mebibytes = value / 2 ** 20;
+    return mebibytes < 1024 ? `${number(mebibytes)} MiB` : `${number(mebibytes / 1024)} GiB`;
+}
+
+/** Turns an identifier such as "attempts_exhausted" into "Attempts exhausted". */
+export function label(identifier: string): string {
+    return identifier.charAt(0).toUpperCase() + identifier.slice(1).replaceAll("_", " ");
+}
+
+export function truncate(text: string, length: number): string {
+    const characters = [...text];
+    return characters.length > length ? `${characters.slice(0, length - 1).join("")}…` : text;
+}

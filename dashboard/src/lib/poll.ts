@@ -1,0 +1,119 @@
+// Keeps the data on the screen up to date. Polling stops while the tab is hidden, and the next
+// request for a resource is sent only after the previous one has finished.
+import { computed, signal } from "@preact/signals";
+import { useEffect, useState } from "preact/hooks";
+import { get, type ApiError } from "./api";
+import { withQuery, type Params } from "./url";
+
+const DEFAULT_INTERVAL_MS = 3000;
+const RETRY_INTERVAL_MS = 5000;
+
+/** Pass this as the interval to load a resource once, and again only after an action. */
+export const ONCE = Infinity;
+
+/** The interval is at least this many times the duration of a request, to spare a slow store. */
+const SLOW_REQUEST_FACTOR = 10;
+const MAX_SLOW_INTERVAL_MS = 60_000;
+
+/** `data` is the last successful reply, and remains available while `error` is set. */
+export interface Resource<T> {
+    data?: T;
+    error?: ApiError;
+}
+
+/** Maps the `refresh` function of each resource on the screen to its current error. */
+const active = new Map<() => void, ApiError | undefined>();
+const errors = signal<(ApiError | undefined)[]>([]);
+
+/** Set while any resource on the screen cannot reach the server or the store. */
+export const outage = computed(() => errors.value.find((error) => error?.isOutage));
+
+/** Reloads everything on the screen now. */
+export function refreshAll() {
+    for (const refresh of active.keys()) refresh();
+}
+
+/** Calls `load` repeatedly and reports each outcome. Returns a function that stops it. */
+function startPolling<T>(
+    load: (stopped: AbortSignal) => Promise<T>,
+    intervalMs: number,
+    report: (resource: Resource<T>) => void,
+) {
+    const stopped = new AbortController();
+    let resource: Resource<T> = {};
+    let timer: number | undefined;
+    let loading = false;
+    let due = false;
+
+    function refresh() {
+        due = true;
+        void loadIfDue();
+    }
+
+    async function loadIfDue() {
+        if (!due || loading || document.hidden) return;
+        clearTimeout(timer);
+        due = false;
+        loading = true;
+        const started = performance.now();
+        resource = await load(stopped.signal).then(
+            (data) => ({ data }),
+            (error: ApiError) => ({
+                data: error.status === 404 ? undefined : resource.data,
+                error,
+            }),
+        );
+        loading = false;
+        if (stopped.signal.aborted) return;
+
+        active.set(refresh, resource.error);
+        errors.value = [...active.values()];
+        report(resource);
+        scheduleNext(performance.now() - started);
+    }
+
+    function scheduleNext(elapsedMs: number) {
+        const delay = resource.error?.isOutage
+            ? RETRY_INTERVAL_MS
+            : Math.max(intervalMs, Math.min(elapsedMs * SLOW_REQUEST_FACTOR, MAX_SLOW_INTERVAL_MS));
+        if (due) void loadIfDue();
+        else if (delay !== ONCE) timer = setTimeout(refresh, delay);
+    }
+
+    active.set(refresh, undefined);
+    document.addEventListener("visibilitychange", loadIfDue);
+    refresh();
+
+    return () => {
+        stopped.abort();
+        clearTimeout(timer);
+        document.removeEventListener("visibilitychange", loadIfDue);
+        active.delete(refresh);
+        errors.value = [...active.values()];
+    };
+}
+
+/** Polls `load` while the component is shown. `key` must change whenever `load` does. */
+export function useResource<T>(
+    key: string,
+    load: (stopped: AbortSignal) => Promise<T>,
+    intervalMs: number,
+): Resource<T> {
+    const [latest, setLatest] = useState<Resource<T> & { key?: string }>({});
+
+    useEffect(
+        () => startPolling(load, intervalMs, (resource) => setLatest({ ...resource, key })),
+        [key, intervalMs],
+    );
+    // The data of an earlier key is never shown, because it would not match the filters.
+    return latest.key === key ? latest : {};
+}
+
+/** Polls a GET endpoint of the API while the component is shown. */
+export function usePoll<T>(
+    path: string,
+    params: Params = {},
+    intervalMs = DEFAULT_INTERVAL_MS,
+): Resource<T> {
+    return useResource(withQuery(path, params), () => get<T>(path, params), intervalMs);
+}

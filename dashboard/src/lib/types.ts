@@ -1,0 +1,33 @@
+// The types of the API's replies. `npm run types` generates schema.d.ts from openapi.json.
+import type { components } from "./schema";
+
+type Schemas = components["schemas"];
+
+export type Attempt = Schemas["Attempt"];
+export type BulkResult = Schemas["BulkResult"];
+export type Cancelled = Schemas["Cancelled"];
+export type Cleared = Schemas["Cleared"];
+export type DeadGroup = Schemas["DeadGroup"];
+export type DeadGroups = Schemas["DeadGroups"];
+export type Doctor = Schemas["Doctor"];
+export type Finding = Schemas["Finding"];
+export type Flow = Schemas["Flow"];
+export type FlowDetails = Schemas["FlowDetails"];
+export type FlowList = Schemas["FlowList"];
+export type FlowMember = Schemas["FlowMember"];
+export type Info = Schemas["Info"];
+export type Job = Schemas["Job"];
+export type JobList = Schemas["JobList"];
+export type JobSummary = Schemas["JobSummary"];
+export type Limit = Schemas["Limit"];
+export type Overview = Schemas["Overview"];
+export type Queue = Schemas["Queue"];
+export type QueueList = Schemas["QueueList"];
+export type QueueSummary = Schemas["QueueSummary"];
+export type Retried = Schemas["Retried"];
+export type Schedule = Schemas["Schedule"];
+export type ScheduleList = Schemas["ScheduleList"];
+export type ScheduleRun = Schemas["ScheduleRun"];
+export type State = Schemas["State"];
+export type Worker = Schemas["Worker"];
+export type WorkerList = Schemas["WorkerList"];

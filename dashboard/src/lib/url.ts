@@ -1,0 +1,17 @@
+// Builds URLs for both the router and the API.
+
+export type Params = Record<string, string | number | boolean | null | undefined>;
+
+/** Appends the parameters that are neither empty nor missing. */
+export function withQuery(path: string, params: Params): string {
+    const query = new URLSearchParams();
+    for (const [name, value] of Object.entries(params)) {
+        if (value != null && value !== "") query.set(name, String(value));
+    }
+    return query.size > 0 ? `${path}?${query.toString().replaceAll("+", "%20")}` : path;
+}
+
+/** A template tag that percent-encodes each value: path`queues/${name}/pause`. */
+export function path(parts: TemplateStringsArray, ...values: string[]): string {
+    return String.raw(parts, ...values.map(encodeURIComponent));
+}

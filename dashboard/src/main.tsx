@@ -1,0 +1,5 @@
+// The entry point of app.js.
+import { render } from "preact";
+import { App } from "./app";
+
+render(<App />, document.getElementById("app")!);

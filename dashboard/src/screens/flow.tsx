@@ -1,0 +1,166 @@
+// One flow: its progress, and its members as a graph and as a table.
+import { Ban, RotateCcw } from "lucide-preact";
+import { DialogButton } from "../components/action";
+import { StateBadge } from "../components/badge";
+import { Dialog } from "../components/dialog";
+import { FlowGraph } from "../components/flow-graph";
+import { Card, PageHeader, Stats, type Stat } from "../components/page";
+import { FlowProgress } from "../components/progress";
+import { Loaded, Notice } from "../components/states";
+import { Table, type Column } from "../components/table";
+import { Time } from "../components/time";
+import { post } from "../lib/api";
+import { compact, label, NONE, number, percent, plural, truncate } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { jobLink, link } from "../lib/router";
+import type { Cancelled, Flow, FlowDetails, FlowMember, Retried } from "../lib/types";
+import { path } from "../lib/url";
+
+function RetryDialog({ flow }: { flow: Flow }) {
+    async function retry(_values: unknown, closed: AbortSignal) {
+        let affected = 0;
+        let reply: Retried;
+        // The count ends the loop even if the retried jobs die again at once.
+        do {
+            reply = await post<Retried>(path`flows/${flow.id}/retry`);
+            affected += reply.affected;
+        } while (!reply.complete && reply.affected > 0 && affected < flow.dead && !closed.aborted);
+        return `Retried ${plural(affected, "job")}.`;
+    }
+    return (
+        <Dialog
+            title={`Retry ${plural(flow.dead, "dead job")}?`}
+            submitLabel={`Retry ${plural(flow.dead, "job")}`}
+            onSubmit={retry}
+        >
+            <p>
+                The dead jobs of this flow will be enqueued again. Members that are done do not run
+                again.
+            </p>
+        </Dialog>
+    );
+}
+
+function CancelDialog({ flow }: { flow: Flow }) {
+    async function cancel() {
+        const { pending } = await post<Cancelled>(path`flows/${flow.id}/cancel`);
+        return `Cancelled the flow.${pending ? " Its running jobs have been asked to stop." : ""}`;
+    }
+    return (
+        <Dialog
+            title="Cancel this flow?"
+            submitLabel="Cancel flow"
+            dismissLabel="Keep flow"
+            destructive
+            onSubmit={cancel}
+        >
+            <p>
+                This cancels <strong>{plural(flow.pending, "pending job")}</strong>. A cancelled
+                flow cannot be resumed.
+            </p>
+        </Dialog>
+    );
+}
+
+function flowStats(flow: Flow): Stat[] {
+    return [
+        { label: "Progress", value: percent(flow.progress / 100) },
+        { label: "Members", value: compact(flow.total) },
+        { label: "Done", value: compact(flow.done) },
+        { label: "Pending", value: compact(flow.pending) },
+        { label: "Failed", value: compact(flow.failed), tone: flow.failed > 0 && "danger" },
+        { label: "Skipped", value: compact(flow.skipped) },
+    ];
+}
+
+const COLUMNS: Column<FlowMember>[] = [
+    { title: "Key", kind: "text", cell: ({ key }) => <strong>{key}</strong> },
+    {
+        title: "Job",
+        kind: "text",
+        cell: ({ name, job_id }) =>
+            job_id ? <a href={jobLink(job_id)}>{name ?? job_id}</a> : (name ?? NONE),
+    },
+    { title: "State", cell: ({ state }) => <StateBadge state={state} /> },
+    {
+        title: "Depends on",
+        kind: "text",
+        cell: ({ after }) => truncate(after.join(", "), 200) || NONE,
+    },
+];
+
+function Body({ flow }: { flow: FlowDetails }) {
+    const { members } = flow;
+    return (
+        <>
+            <Stats stats={flowStats(flow)} />
+            {!flow.members_complete && (
+                <Notice tone="info">
+                    Only {number(members.length)} of {plural(flow.total, "member")} are shown.
+                </Notice>
+            )}
+            {members.length > 0 && (
+                <>
+                    <Card
+                        title="Graph"
+                        aside={
+                            <div>
+                                <FlowProgress flow={flow} />
+                            </div>
+                        }
+                    >
+                        <FlowGraph members={members} />
+                    </Card>
+                    <Card title="Members">
+                        <Table
+                            label="Members"
+                            columns={COLUMNS}
+                            rows={members}
+                            rowKey={({ key }) => key}
+                        />
+                    </Card>
+                </>
+            )}
+        </>
+    );
+}
+
+export function FlowScreen({ id }: { id: string }) {
+    const resource = usePoll<FlowDetails>(path`flows/${id}`);
+    const flow = resource.data;
+    return (
+        <>
+            <PageHeader
+                title={flow?.name || "Flow"}
+                back={{ label: "Flows", href: link("flows") }}
+                badge={flow && <StateBadge state={flow.state} />}
+                subtitle={
+                    flow && (
+                        <>
+                            {label(flow.kind)} created <Time at={flow.created_at} /> ·{" "}
+                            <code>{id}</code>
+                        </>
+                    )
+                }
+            >
+                {flow && flow.dead > 0 && (
+                    <DialogButton
+                        label="Retry dead jobs"
+                        icon={RotateCcw}
+                        variant="primary"
+                        dialog={<RetryDialog flow={flow} />}
+                    />
+                )}
+                {flow?.state === "running" && (
+                    <DialogButton
+                        label="Cancel flow"
+                        icon={Ban}
+                        variant="caution"
+                        dialog={<CancelDialog flow={flow} />}
+                    />
+                )}
+            </PageHeader>
+            <Loaded resource={resource}>{(data) => <Body flow={data} />}</Loaded>
+        </>
+    );
+}

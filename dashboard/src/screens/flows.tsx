@@ -1,0 +1,71 @@
+// The list of flows: chains, batches and graphs of jobs.
+import { Workflow } from "lucide-preact";
+import { StateBadge } from "../components/badge";
+import { Filters, useQueueFilter } from "../components/form";
+import { Card, PageHeader } from "../components/page";
+import { FlowProgress } from "../components/progress";
+import { Empty, Loaded } from "../components/states";
+import { Pager, Table, type Column } from "../components/table";
+import { Time } from "../components/time";
+import { duration, label, NONE, secondsBetween } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { flowLink, route } from "../lib/router";
+import type { Flow, FlowList } from "../lib/types";
+
+const COLUMNS: Column<Flow>[] = [
+    {
+        title: "Flow",
+        kind: "text",
+        cell: ({ id, name }) => (
+            <>
+                <a href={flowLink(id)}>{name || "(no name)"}</a>
+                <div class="detail">
+                    <code>{id}</code>
+                </div>
+            </>
+        ),
+    },
+    { title: "State", cell: ({ state }) => <StateBadge state={state} /> },
+    { title: "Kind", cell: ({ kind }) => label(kind) },
+    { title: "Created", cell: ({ created_at }) => <Time at={created_at} /> },
+    { title: "Progress", kind: "text", cell: (flow) => <FlowProgress flow={flow} /> },
+    {
+        title: "Duration",
+        kind: "number",
+        cell: ({ created_at, finished_at }) =>
+            finished_at ? duration(secondsBetween(created_at, finished_at)) : NONE,
+    },
+];
+
+export function FlowsScreen() {
+    const { queue, after } = route.value.query;
+    const list = usePoll<FlowList>("flows", { queue, after }, 5000);
+    const empty = (
+        <Empty icon={Workflow} title="No flows">
+            Chains, batches and graphs of jobs appear here.
+        </Empty>
+    );
+    return (
+        <>
+            <PageHeader title="Flows">
+                <Filters filters={[useQueueFilter()]} />
+            </PageHeader>
+            <Card>
+                <Loaded resource={list}>
+                    {({ flows, next }) => (
+                        <>
+                            <Table
+                                label="Flows"
+                                columns={COLUMNS}
+                                rows={flows}
+                                rowKey={({ id }) => id}
+                                empty={empty}
+                            />
+                            <Pager next={next} />
+                        </>
+                    )}
+                </Loaded>
+            </Card>
+        </>
+    );
+}

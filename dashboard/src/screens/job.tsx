@@ -1,0 +1,222 @@
+// One job: its attempts, payload, result and properties.
+import { Ban, EyeOff, RotateCcw, Trash2 } from "lucide-preact";
+import { ActionButton, DialogButton } from "../components/action";
+import { StateBadge } from "../components/badge";
+import { Json } from "../components/code";
+import { Dialog } from "../components/dialog";
+import { JobProgress } from "../components/job-table";
+import { Card, PageHeader, Properties } from "../components/page";
+import { FlowProgress } from "../components/progress";
+import { Empty, Loaded, Notice } from "../components/states";
+import { Time } from "../components/time";
+import { Timeline } from "../components/timeline";
+import { post } from "../lib/api";
+import { plural } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { flowLink, link, navigate, queueLink } from "../lib/router";
+import type { Cancelled, Job } from "../lib/types";
+import { path } from "../lib/url";
+
+function DeleteDialog({ job }: { job: Job }) {
+    async function remove() {
+        await post(path`jobs/${job.id}/delete`);
+        navigate(link("dead"));
+        return "Deleted the job.";
+    }
+    return (
+        <Dialog title="Delete this job?" submitLabel="Delete job" destructive onSubmit={remove}>
+            <p>
+                The job <strong>{job.display_name}</strong> and its history will be deleted
+                permanently.
+            </p>
+        </Dialog>
+    );
+}
+
+function CancelDialog({ job }: { job: Job }) {
+    async function cancel() {
+        const { pending } = await post<Cancelled>(path`jobs/${job.id}/cancel`);
+        return pending ? "Asked the running job to stop." : "Cancelled the job.";
+    }
+    return (
+        <Dialog
+            title="Cancel this job?"
+            submitLabel="Cancel job"
+            dismissLabel="Keep job"
+            destructive
+            onSubmit={cancel}
+        >
+            <p>
+                The job <strong>{job.display_name}</strong> will not run. If it is running, it will
+                be asked to stop.
+            </p>
+        </Dialog>
+    );
+}
+
+function Actions({ job }: { job: Job }) {
+    async function retry() {
+        await post(path`jobs/${job.id}/retry`);
+        return "Retried the job.";
+    }
+
+    if (job.state === "done") return null;
+    if (job.state !== "dead") {
+        return (
+            <DialogButton
+                label="Cancel job"
+                icon={Ban}
+                variant="caution"
+                dialog={<CancelDialog job={job} />}
+            />
+        );
+    }
+    return (
+        <>
+            <ActionButton label="Retry" icon={RotateCcw} variant="primary" run={retry} />
+            <DialogButton
+                label="Delete"
+                icon={Trash2}
+                variant="caution"
+                dialog={<DeleteDialog job={job} />}
+            />
+        </>
+    );
+}
+
+function ValueCard({
+    title,
+    value,
+    error,
+}: {
+    title: string;
+    value: unknown;
+    error: string | null;
+}) {
+    return (
+        <Card title={title}>
+            {error ? (
+                <p class="card-body muted">{error}</p>
+            ) : (
+                <Json label={`${title} as JSON`} value={value} />
+            )}
+        </Card>
+    );
+}
+
+function UserData({ job }: { job: Job }) {
+    if (job.payload_hidden) {
+        return (
+            <Card title="Payload">
+                <Empty icon={EyeOff} title="Payloads are hidden">
+                    The server was started with --hide-payloads.
+                </Empty>
+            </Card>
+        );
+    }
+    return (
+        <>
+            <ValueCard title="Payload" value={job.payload} error={job.payload_error} />
+            {(job.result !== null || job.result_error) && (
+                <ValueCard title="Result" value={job.result} error={job.result_error} />
+            )}
+        </>
+    );
+}
+
+function Details({ job }: { job: Job }) {
+    const { queue, group } = job;
+    return (
+        <Card title="Details">
+            <Properties
+                entries={[
+                    ["Queue", <a href={queueLink(queue)}>{queue}</a>],
+                    ["Handler", `${job.name}@${job.version}`],
+                    ["Group", group && <a href={link("jobs", { queue, group })}>{group}</a>],
+                    ["Unique key", job.unique],
+                    ["Priority", job.priority],
+                    ["Attempt", job.attempt],
+                    ["Failures", job.failures],
+                    ["Crashes", job.crashes > 0 && job.crashes],
+                    ["Releases", job.releases > 0 && job.releases],
+                    ["Expired leases", job.stalls > 0 && job.stalls],
+                    ["Payload size", plural(job.payload_size, "byte")],
+                    ["Enqueued", <Time at={job.enqueued_at} />],
+                    ["Unblocked", job.blocked_until && <Time at={job.blocked_until} />],
+                    ["Expires", job.kept_until && <Time at={job.kept_until} />],
+                ]}
+            />
+        </Card>
+    );
+}
+
+function MapCard({ title, map }: { title: string; map: object | null }) {
+    const entries = Object.entries(map ?? {});
+    if (entries.length === 0) return null;
+    return (
+        <Card title={title}>
+            <Properties entries={entries.map(([name, value]) => [name, String(value)])} />
+        </Card>
+    );
+}
+
+function Body({ job }: { job: Job }) {
+    return (
+        <div class="with-aside">
+            <div class="stack">
+                {job.cancel_requested && (
+                    <Notice tone="warning">This job has been asked to stop.</Notice>
+                )}
+                {job.progress && (
+                    <Card title="Progress">
+                        <div class="card-body">
+                            <JobProgress progress={job.progress} />
+                        </div>
+                    </Card>
+                )}
+                <Card title="Timeline">
+                    <Timeline job={job} />
+                </Card>
+                <UserData job={job} />
+            </div>
+            <div class="stack">
+                <Details job={job} />
+                {job.flow && (
+                    <Card title="Flow" aside={<a href={flowLink(job.flow.id)}>View flow</a>}>
+                        <div class="card-body">
+                            <FlowProgress flow={job.flow} />
+                        </div>
+                    </Card>
+                )}
+                <MapCard title="Options" map={job.options} />
+                <MapCard title="Context" map={job.context} />
+            </div>
+        </div>
+    );
+}
+
+export function JobScreen({ id }: { id: string }) {
+    const resource = usePoll<Job>(path`jobs/${id}`, {}, 2000);
+    const job = resource.data;
+    return (
+        <>
+            <PageHeader
+                title={job?.display_name || "Job"}
+                subtitle={<code>{id}</code>}
+                back={{
+                    label: "Jobs",
+                    href: link("jobs", { queue: job?.queue, state: job?.state }),
+                }}
+                badge={job && <StateBadge state={job.state} />}
+            >
+                {job && <Actions job={job} />}
+            </PageHeader>
+            <Loaded
+                resource={resource}
+                notFound="The job may have finished or been deleted. Finished jobs are removed unless they are tracked."
+            >
+                {(data) => <Body job={data} />}
+            </Loaded>
+        </>
+    );
+}

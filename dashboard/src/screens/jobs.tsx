@@ -1,0 +1,82 @@
+// Lists and searches jobs. A request examines a bounded number of jobs, so a search may be partial.
+import { Inbox, SearchX } from "lucide-preact";
+import { Filters, Tabs, useQueueFilter } from "../components/form";
+import { JobTable } from "../components/job-table";
+import { Card, PageHeader } from "../components/page";
+import { Empty, Loaded, Notice } from "../components/states";
+import { Pager } from "../components/table";
+import { serverInfo } from "../lib/api";
+import { label, plural } from "../lib/format";
+import { ONCE, usePoll } from "../lib/poll";
+import { route } from "../lib/router";
+import type { JobList, State } from "../lib/types";
+
+const INTERVAL_MS = 5000;
+const STATES: State[] = ["ready", "delayed", "blocked", "reserved", "done", "dead"];
+const TABS = [
+    { value: "", label: "All" },
+    ...STATES.map((value) => ({ value, label: label(value) })),
+];
+
+function NoJobs({ list, searching }: { list: JobList; searching: boolean }) {
+    const { state } = route.value.query;
+    if (!list.complete) return <Empty icon={SearchX} title="No matches so far" />;
+    if (searching) return <Empty icon={SearchX} title="No jobs match" />;
+    return (
+        <Empty icon={Inbox} title={state ? `No ${state} jobs` : "No jobs"}>
+            {state === "done" &&
+                "Finished jobs are listed only while the store keeps them (see keep_done)."}
+        </Empty>
+    );
+}
+
+export function JobsScreen() {
+    const { state = "", queue, search, group, after } = route.value.query;
+    const searching = Boolean(search || group);
+    // A search is not repeated automatically, because it reads many jobs.
+    const list = usePoll<JobList>(
+        "jobs",
+        { state, queue, search, group, after },
+        searching ? ONCE : INTERVAL_MS,
+    );
+    const fields = serverInfo.value?.hide_payloads ? "group or error" : "group, error or payload";
+    const filters = [
+        { name: "search", label: "Search jobs", placeholder: `Id, name, ${fields}` },
+        useQueueFilter(),
+        { name: "group", label: "Group", placeholder: "All groups" },
+    ];
+
+    return (
+        <>
+            <PageHeader title="Jobs">
+                <Tabs label="Job state" param="state" current={state} tabs={TABS} />
+            </PageHeader>
+            <Filters filters={filters} />
+            {searching && list.data?.complete === false && (
+                <Notice tone="info" title="Partial results.">
+                    This page covers {plural(list.data.scanned, "job")}. More jobs may match;
+                    continue the search below.
+                </Notice>
+            )}
+            <Card>
+                <Loaded resource={list}>
+                    {(data) => (
+                        <>
+                            <JobTable
+                                jobs={data.jobs}
+                                empty={<NoJobs list={data} searching={searching} />}
+                            />
+                            <Pager
+                                next={data.next}
+                                nextLabel={searching ? "Continue search" : undefined}
+                            >
+                                {searching &&
+                                    `Searched ${plural(data.scanned, "job")} and found ${data.jobs.length}.`}
+                            </Pager>
+                        </>
+                    )}
+                </Loaded>
+            </Card>
+        </>
+    );
+}

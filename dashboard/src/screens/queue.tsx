@@ -1,0 +1,157 @@
+// One queue: its counts, limits and charts, and the actions that change it.
+import { Gauge, Trash2 } from "lucide-preact";
+import { DialogButton } from "../components/action";
+import { Dialog } from "../components/dialog";
+import { NumberField } from "../components/form";
+import { LimitsCard } from "../components/limits";
+import { MetricsCharts, PeriodTabs, useOverview } from "../components/metrics";
+import { PageHeader, Stats, type Stat } from "../components/page";
+import { PauseQueueButton, QueueBadge } from "../components/queue-table";
+import { SampleStatus } from "../components/sample";
+import { Loaded } from "../components/states";
+import { post } from "../lib/api";
+import { compact, duration, label, number, plural } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { link } from "../lib/router";
+import type { Cleared, Queue } from "../lib/types";
+import { path } from "../lib/url";
+
+const waitingJobs = (queue: Queue) => queue.ready + queue.delayed + queue.blocked;
+
+function ClearDialog({ queue }: { queue: Queue }) {
+    const jobs = plural(waitingJobs(queue), "job");
+
+    async function clear(_values: unknown, closed: AbortSignal) {
+        let deleted = 0;
+        let reply: Cleared;
+        do {
+            reply = await post<Cleared>(path`queues/${queue.queue}/clear`);
+            deleted += reply.deleted;
+        } while (!reply.complete && !closed.aborted);
+        return `Deleted ${plural(deleted, "job")}.${reply.complete ? "" : " Stopped before the end."}`;
+    }
+
+    return (
+        <Dialog
+            title={`Clear the queue ${queue.queue}?`}
+            submitLabel={`Delete ${jobs}`}
+            destructive
+            onSubmit={clear}
+        >
+            <p>
+                This permanently deletes <strong>{jobs}</strong> ({number(queue.ready)} ready,{" "}
+                {number(queue.delayed)} delayed and {number(queue.blocked)} blocked), and any that
+                are pushed in the meantime. Reserved and dead jobs are kept.
+            </p>
+        </Dialog>
+    );
+}
+
+function CapacityDialog({ queue: { queue, capacity } }: { queue: Queue }) {
+    async function save({ value }: Record<string, string>) {
+        await post(path`queues/${queue}/capacity`, { value: value || 0 });
+        return Number(value)
+            ? `Set the capacity to ${plural(Number(value), "job")}.`
+            : "Removed the capacity.";
+    }
+
+    return (
+        <Dialog title="Set capacity" submitLabel="Save capacity" onSubmit={save}>
+            <NumberField
+                name="value"
+                label="Capacity"
+                hint="Pushes are refused while the backlog has this many jobs. Leave it empty for no limit."
+                value={capacity}
+                min={0}
+            />
+        </Dialog>
+    );
+}
+
+function queueStats(queue: Queue): Stat[] {
+    const stateStat = (
+        state: "ready" | "delayed" | "blocked" | "reserved",
+        note: string,
+    ): Stat => ({
+        label: label(state),
+        value: compact(queue[state]),
+        note,
+        href: link("jobs", { queue: queue.queue, state }),
+    });
+    const oldest = queue.oldest_ready_age;
+    return [
+        {
+            label: "Backlog",
+            value: compact(queue.backlog),
+            note: queue.capacity ? `capacity ${number(queue.capacity)}` : "unlimited capacity",
+        },
+        stateStat("ready", oldest === null ? "waiting for a worker" : `oldest ${duration(oldest)}`),
+        stateStat("delayed", "due later"),
+        stateStat("blocked", "waiting for a limit"),
+        stateStat("reserved", "held by workers"),
+        {
+            label: "Dead",
+            value: compact(queue.dead),
+            note: queue.dead > 0 ? "Review and retry →" : "nothing to review",
+            href: link("dead", { queue: queue.queue }),
+            tone: queue.dead > 0 && "danger",
+        },
+    ];
+}
+
+function History({ name }: { name: string }) {
+    const overview = useOverview(name);
+    return (
+        <>
+            <div class="page-header">
+                <div class="row">
+                    <h2>History</h2>
+                    <SampleStatus sampledAt={overview.data?.sampled_at} />
+                </div>
+                <PeriodTabs />
+            </div>
+            <Loaded resource={overview}>{(data) => <MetricsCharts overview={data} />}</Loaded>
+        </>
+    );
+}
+
+export function QueueScreen({ name }: { name: string }) {
+    const resource = usePoll<Queue>(path`queues/${name}`);
+    const queue = resource.data;
+    return (
+        <>
+            <PageHeader
+                title={name}
+                back={{ label: "Queues", href: link("queues") }}
+                badge={queue && <QueueBadge queue={queue} />}
+            >
+                {queue && (
+                    <>
+                        <PauseQueueButton queue={queue} />
+                        <DialogButton
+                            label="Set capacity"
+                            icon={Gauge}
+                            dialog={<CapacityDialog queue={queue} />}
+                        />
+                        <DialogButton
+                            label="Clear"
+                            icon={Trash2}
+                            variant="caution"
+                            disabled={waitingJobs(queue) === 0}
+                            dialog={<ClearDialog queue={queue} />}
+                        />
+                    </>
+                )}
+            </PageHeader>
+            <Loaded resource={resource}>
+                {(data) => (
+                    <>
+                        <Stats stats={queueStats(data)} />
+                        <LimitsCard queue={data} />
+                        <History name={name} />
+                    </>
+                )}
+            </Loaded>
+        </>
+    );
+}

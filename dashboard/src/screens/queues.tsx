@@ -1,0 +1,39 @@
+// The list of queues.
+import { Filters } from "../components/form";
+import { Card, PageHeader } from "../components/page";
+import { QueueTable } from "../components/queue-table";
+import { SampleStatus } from "../components/sample";
+import { Loaded } from "../components/states";
+import { Pager } from "../components/table";
+import { plural } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { route } from "../lib/router";
+import type { QueueList } from "../lib/types";
+
+export function QueuesScreen() {
+    const { search, after } = route.value.query;
+    const list = usePoll<QueueList>("queues", { search, after });
+    return (
+        <>
+            <PageHeader title="Queues" badge={<SampleStatus sampledAt={list.data?.sampled_at} />}>
+                <Filters
+                    filters={[
+                        { name: "search", label: "Search queues", placeholder: "Queue name" },
+                    ]}
+                />
+            </PageHeader>
+            <Card>
+                <Loaded resource={list}>
+                    {(data) => (
+                        <>
+                            <QueueTable list={data} filtered={!!search} />
+                            <Pager next={data.next}>
+                                {data.total > 0 && plural(data.total, "queue")}
+                            </Pager>
+                        </>
+                    )}
+                </Loaded>
+            </Card>
+        </>
+    );
+}

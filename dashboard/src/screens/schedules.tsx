@@ -1,0 +1,140 @@
+// The schedules, which push a job periodically, and their next runs.
+import { CalendarClock, Pause, Play, Zap } from "lucide-preact";
+import { ActionButton } from "../components/action";
+import { StateBadge } from "../components/badge";
+import { Filters, useQueueFilter } from "../components/form";
+import { Card, PageHeader } from "../components/page";
+import { Empty, Loaded } from "../components/states";
+import { Pager, Table, type Column } from "../components/table";
+import { Time } from "../components/time";
+import { post } from "../lib/api";
+import { absolute, duration } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { jobLink, route } from "../lib/router";
+import type { Schedule, ScheduleList, ScheduleRun } from "../lib/types";
+import { path } from "../lib/url";
+
+const HELD = {
+    queue_paused: "The queue is paused",
+    queue_full: "The queue is full",
+    not_declared: "No worker declares it",
+    unknown_timezone: "Unknown time zone",
+};
+
+function NextRuns({ schedule: { next_run_at, next_runs } }: { schedule: Schedule }) {
+    if (next_runs.length === 0) return <Time at={next_run_at} />;
+    return (
+        <details>
+            <summary>
+                <Time at={next_run_at} />
+            </summary>
+            <ol class="muted" aria-label="Next runs">
+                {next_runs.map((at) => (
+                    <li key={at}>{absolute(at)}</li>
+                ))}
+            </ol>
+        </details>
+    );
+}
+
+function Actions({ schedule: { name, paused } }: { schedule: Schedule }) {
+    async function runNow() {
+        const { id, pushed } = await post<ScheduleRun>(path`schedules/${name}/run`);
+        return (
+            <>
+                {pushed
+                    ? `Pushed the job of ${name}.`
+                    : "Nothing was pushed, because an earlier job still exists."}{" "}
+                <a href={jobLink(id)}>View job</a>
+            </>
+        );
+    }
+
+    async function toggle() {
+        await post(path`schedules/${name}/${paused ? "resume" : "pause"}`);
+        return `${paused ? "Resumed" : "Paused"} the schedule ${name}.`;
+    }
+
+    return (
+        <>
+            <ActionButton label="Run now" icon={Zap} run={runNow} />
+            <ActionButton
+                label={paused ? "Resume" : "Pause"}
+                icon={paused ? Play : Pause}
+                run={toggle}
+            />
+        </>
+    );
+}
+
+const COLUMNS: Column<Schedule>[] = [
+    {
+        title: "Schedule",
+        kind: "text",
+        cell: ({ name, job, queue }) => (
+            <>
+                <strong>{name}</strong>
+                <div class="detail">
+                    Pushes {job} to {queue}
+                </div>
+            </>
+        ),
+    },
+    {
+        title: "Status",
+        cell: ({ paused, held }) => (
+            <>
+                <StateBadge state={paused ? "paused" : held ? "held" : "active"} />
+                {held && <div class="detail">{HELD[held]}</div>}
+            </>
+        ),
+    },
+    {
+        title: "Timing",
+        cell: ({ cron, timezone, every }) =>
+            cron ? (
+                <>
+                    <code>{cron}</code>
+                    <div class="detail">{timezone}</div>
+                </>
+            ) : (
+                `Every ${duration(every)}`
+            ),
+    },
+    { title: "Next run", cell: (schedule) => <NextRuns schedule={schedule} /> },
+    { title: "Last run", cell: ({ last_run_at }) => <Time at={last_run_at} /> },
+    { title: "Actions", kind: "actions", cell: (schedule) => <Actions schedule={schedule} /> },
+];
+
+export function SchedulesScreen() {
+    const { queue, after } = route.value.query;
+    const list = usePoll<ScheduleList>("schedules", { queue, after }, 5000);
+    const empty = (
+        <Empty icon={CalendarClock} title="No schedules">
+            A schedule pushes a job at an interval or by a cron expression.
+        </Empty>
+    );
+    return (
+        <>
+            <PageHeader title="Schedules">
+                <Filters filters={[useQueueFilter()]} />
+            </PageHeader>
+            <Card>
+                <Loaded resource={list}>
+                    {({ schedules, next }) => (
+                        <>
+                            <Table
+                                label="Schedules"
+                                columns={COLUMNS}
+                                rows={schedules}
+                                rowKey={({ name }) => name}
+                                empty={empty}
+                            />
+                            <Pager next={next} />
+                        </>
+                    )}
+                </Loaded>
+            </Card>
+        </>
+    );
+}

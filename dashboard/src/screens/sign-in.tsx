@@ -1,0 +1,44 @@
+// Asks for the access token.
+import { useEffect } from "preact/hooks";
+import { Field, readForm } from "../components/form";
+import { Brand } from "../components/sidebar";
+import { Notice } from "../components/states";
+import { signIn, tokenRejected } from "../lib/session";
+
+export function SignInScreen() {
+    useEffect(() => {
+        document.title = "Sign in · jobqueue";
+    }, []);
+
+    return (
+        <main class="sign-in">
+            <form
+                class="card stack"
+                onSubmit={(event) => signIn((readForm(event).token ?? "").trim())}
+            >
+                <Brand />
+                <h1>Sign in</h1>
+                {tokenRejected.value && (
+                    <Notice tone="danger">The server did not accept the token.</Notice>
+                )}
+                <Field
+                    label="Token"
+                    hint="The contents of the server's --token-file. It is kept until you close this tab."
+                >
+                    {(field) => (
+                        <input
+                            {...field}
+                            type="password"
+                            name="token"
+                            autocomplete="current-password"
+                            pattern="[ -~]+"
+                            required
+                            autofocus
+                        />
+                    )}
+                </Field>
+                <button class="button primary">Sign in</button>
+            </form>
+        </main>
+    );
+}

@@ -1,0 +1,96 @@
+// The live workers and the jobs that they are running.
+import { ServerOff } from "lucide-preact";
+import { Card, PageHeader } from "../components/page";
+import { Empty, Loaded } from "../components/states";
+import { Count, Pager, Table, type Column } from "../components/table";
+import { Time } from "../components/time";
+import { bytes, NONE, plural } from "../lib/format";
+import { usePoll } from "../lib/poll";
+import { jobLink, queueLink, route } from "../lib/router";
+import type { Worker, WorkerList } from "../lib/types";
+
+function RunningJobs({ worker: { jobs, reserved } }: { worker: Worker }) {
+    // A worker's heartbeat omits short jobs, so an empty list does not mean that it is idle.
+    if (jobs.length === 0)
+        return <span class="muted">{reserved > 0 ? "None reported" : "Idle"}</span>;
+    return (
+        <ul class="lines">
+            {jobs.map(({ id, name, started_at }) => (
+                <li key={id}>
+                    <a href={jobLink(id)}>{name ?? id}</a>
+                    {started_at && (
+                        <span class="muted">
+                            started <Time at={started_at} />
+                        </span>
+                    )}
+                </li>
+            ))}
+        </ul>
+    );
+}
+
+const COLUMNS: Column<Worker>[] = [
+    {
+        title: "Worker",
+        kind: "text",
+        cell: ({ id, name, host, pid }) => (
+            <>
+                <strong title={id}>{name ?? host ?? id}</strong>
+                <div class="detail">{host ? `${host}, pid ${pid}` : "Reserves jobs manually"}</div>
+            </>
+        ),
+    },
+    {
+        title: "Queues",
+        kind: "text",
+        cell: ({ queues }) =>
+            queues.map((queue, i) => (
+                <>
+                    {i > 0 && ", "}
+                    <a href={queueLink(queue)}>{queue}</a>
+                </>
+            )),
+    },
+    { title: "Running jobs", kind: "text", cell: (worker) => <RunningJobs worker={worker} /> },
+    { title: "Reserved", kind: "number", cell: ({ reserved }) => <Count value={reserved} /> },
+    {
+        title: "Processes",
+        kind: "number",
+        cell: ({ processes, host }) => processes || (host ? "Inline" : NONE),
+    },
+    { title: "Memory", kind: "number", cell: ({ memory }) => bytes(memory) },
+    { title: "Started", cell: ({ started_at }) => <Time at={started_at} /> },
+];
+
+export function WorkersScreen() {
+    const list = usePoll<WorkerList>("workers", { after: route.value.query.after });
+    const empty = (
+        <Empty icon={ServerOff} title="No workers are running">
+            Jobs wait in their queues until a worker starts.
+        </Empty>
+    );
+    return (
+        <>
+            <PageHeader
+                title="Workers"
+                subtitle="Running jobs and memory are as of each worker's last heartbeat."
+            />
+            <Card>
+                <Loaded resource={list}>
+                    {({ workers, total, next }) => (
+                        <>
+                            <Table
+                                label="Workers"
+                                columns={COLUMNS}
+                                rows={workers}
+                                rowKey={({ id }) => id}
+                                empty={empty}
+                            />
+                            <Pager next={next}>{total > 0 && plural(total, "worker")}</Pager>
+                        </>
+                    )}
+                </Loaded>
+            </Card>
+        </>
+    );
+}
