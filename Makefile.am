@@ -54,6 +54,12 @@ $(libjobqueue_core_la_OBJECTS): | $(EMBEDDED_LUA)
 $(EMBEDDED_LUA): $(LIBRARY_LUA) libjobqueue/embed-lua.sh
 	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-lua.sh embedded
 
+# The server includes its static files. The dashboard is among them only if it has been built.
+EMBEDDED_ASSETS = embedded/server/assets.inc
+$(libjobqueue_core_la_OBJECTS): | $(EMBEDDED_ASSETS)
+$(EMBEDDED_ASSETS): libjobqueue/embed-assets.sh libjobqueue/server/openapi.json $(wildcard $(srcdir)/dashboard/dist/*)
+	$(AM_V_GEN)$(SHELL) $(srcdir)/libjobqueue/embed-assets.sh embedded
+
 # The numbers are libtool's current:revision:age; current - age is the soname's number.
 lib_LTLIBRARIES = libjobqueue.la
 libjobqueue_la_SOURCES =
@@ -159,11 +165,12 @@ phpt/%.store:
 	@$(MKDIR_P) phpt && touch $@
 .PRECIOUS: phpt/%.store
 
-CLEANFILES = $(EXTRA_PROGRAMS) $(EMBEDDED_SQL) $(EMBEDDED_LUA) $(GENERATED_HELP)
+CLEANFILES = $(EXTRA_PROGRAMS) $(EMBEDDED_SQL) $(EMBEDDED_LUA) $(EMBEDDED_ASSETS) $(GENERATED_HELP)
 DISTCLEANFILES = .srcdir
 EXTRA_DIST = autogen.sh dev .ci README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE composer.json mkdocs.yml sources.am \
     MANIFEST.in pyproject.toml setup.py \
-    libjobqueue/libjobqueue.sym libjobqueue/embed-sql.sh $(LIBRARY_SQL) libjobqueue/embed-lua.sh $(LIBRARY_LUA)
+    libjobqueue/libjobqueue.sym libjobqueue/embed-sql.sh $(LIBRARY_SQL) libjobqueue/embed-lua.sh $(LIBRARY_LUA) \
+    libjobqueue/embed-assets.sh libjobqueue/server/openapi.json
 
 # Copies whole directories. EXTRA_DIST would also include the build directories of the same names.
 dist-hook:

@@ -85,6 +85,11 @@ AM_CONDITIONAL([CROSS_COMPILING], [test "x$cross_compiling" = xyes])
 
 AC_SEARCH_LIBS([pow], [m])
 
+# The server loads libevent at run time, so only its headers are needed here.
+AC_SEARCH_LIBS([dlopen], [dl])
+AC_CHECK_HEADER([event2/http.h], [],
+    [AC_MSG_NOTICE([omitting the serve command: it needs libevent 2.1 (Debian: apt-get install libevent-dev)])], [ ])
+
 # ---- flags -------------------------------------------------------------------------------------
 AX_APPEND_COMPILE_FLAGS([-Wall -Wextra -Wshadow -Wstrict-prototypes -Wmissing-prototypes dnl
     -Wformat=2 -Wvla -Wundef], [JOBQ_CFLAGS])

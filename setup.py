@@ -161,6 +161,7 @@ class BuildExtension(build_ext):
         embedded = Path(self.build_temp, "embedded")
         subprocess.run(["sh", LIBRARY / "embed-sql.sh", embedded], check=True)
         subprocess.run(["sh", LIBRARY / "embed-lua.sh", embedded], check=True)
+        subprocess.run(["sh", LIBRARY / "embed-assets.sh", embedded], check=True)
         self.force = True  # an earlier build may have had other drivers or headers
         ext.include_dirs += [str(LIBRARY), str(LIBRARY / "include"), str(embedded)]
         ext.extra_compile_args += pkg_config("--cflags", *modules.split())

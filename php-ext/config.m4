@@ -165,6 +165,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     jobqueue_embedded=$abs_builddir/PHP_EXT_BUILDDIR([jobqueue])/embedded
     $SHELL "$jobqueue_core/embed-sql.sh" "$jobqueue_embedded" || AC_MSG_ERROR([jobqueue: cannot embed the SQL files])
     $SHELL "$jobqueue_core/embed-lua.sh" "$jobqueue_embedded" || AC_MSG_ERROR([jobqueue: cannot embed the Lua scripts])
+    $SHELL "$jobqueue_core/embed-assets.sh" "$jobqueue_embedded" || AC_MSG_ERROR([jobqueue: cannot embed the static files of the server])
     PHP_ADD_INCLUDE([$jobqueue_embedded])
     PHP_ADD_INCLUDE([$jobqueue_core])
     PHP_ADD_INCLUDE([$jobqueue_core/include])

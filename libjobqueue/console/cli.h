@@ -47,6 +47,9 @@ typedef struct {
     bool remove;
     bool pause_schedule, resume_schedule, run_schedule;
     int64_t next_runs; /* 0: not given */
+    const char *listen, *token_file, *path_prefix, *assets;
+    jobq__arg_list allowed_hosts;
+    bool read_only, hide_payloads;
 } jobq__cli_args;
 
 typedef struct {

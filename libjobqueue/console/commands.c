@@ -298,6 +298,16 @@ static const jobq__command commands[] = {
         .run = jobq__cmd_top,
     },
     {
+        .name = "serve",
+        .arguments = "",
+        .summary = "serve the web dashboard, its JSON API and Prometheus metrics",
+        .details = "Prints the dashboard's URL, then one line for each change made through it. The "
+                   "server has no TLS; use a reverse proxy to reach it from other hosts.",
+        .options = JOBQ__OPTS_SERVE,
+        .if_missing = JOBQ__IF_MISSING_WARN,
+        .run = jobq__cmd_serve,
+    },
+    {
         .name = "monitor",
         .arguments = "QUEUE:MAX...",
         .summary = "check queues against size and age thresholds",

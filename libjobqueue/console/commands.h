@@ -31,7 +31,8 @@ enum {
     JOBQ__OPTS_WAIT = 1 << 19,
     JOBQ__OPTS_AUDIT = 1 << 20,
     JOBQ__OPTS_REMOVE_LIMIT = 1 << 21,
-    JOBQ__OPTS_SCHEDULE = 1 << 22
+    JOBQ__OPTS_SCHEDULE = 1 << 22,
+    JOBQ__OPTS_SERVE = 1 << 23
 };
 
 typedef struct jobq__command {
@@ -84,6 +85,7 @@ int jobq__cmd_resume(jobq__cli *cli);
 int jobq__cmd_restart(jobq__cli *cli);
 int jobq__cmd_workers(jobq__cli *cli);
 int jobq__cmd_top(jobq__cli *cli);
+int jobq__cmd_serve(jobq__cli *cli);
 int jobq__cmd_monitor(jobq__cli *cli);
 int jobq__cmd_doctor(jobq__cli *cli);
 int jobq__cmd_migrate(jobq__cli *cli);

@@ -8,7 +8,7 @@
 
 #include <jobqueue/server.h>
 
-enum { JOBQ__TOKEN_MAX = 256 };
+enum { JOBQ__TOKEN_MAX = 256, JOBQ__HOST_MAX = 255, JOBQ__PREFIX_MAX = 255 };
 
 typedef struct jobq__sampler jobq__sampler;
 
@@ -16,8 +16,9 @@ typedef struct {
     jobq_queue *queue; /* for the handlers only; the sampler has a clone */
     jobq_server_options options;
     jobq__sampler *sampler;
-    char token[JOBQ__TOKEN_MAX + 1]; /* padded with NUL bytes */
-    size_t prefix_length;            /* of options.path_prefix without a trailing slash */
+    char token[JOBQ__TOKEN_MAX + 1];   /* padded with NUL bytes */
+    char prefix[JOBQ__PREFIX_MAX + 1]; /* options.path_prefix without a trailing slash */
+    char listen_host[JOBQ__HOST_MAX + 1];
 } jobq__server;
 
 /* Passes a line to the `report` callback. Call it only on the event loop's thread. */

@@ -61,6 +61,7 @@ lint() {
     mkdir -p "$BUILD/logs"
     sh "$ROOT/libjobqueue/embed-sql.sh" "$BUILD/embedded"
     sh "$ROOT/libjobqueue/embed-lua.sh" "$BUILD/embedded"
+    sh "$ROOT/libjobqueue/embed-assets.sh" "$BUILD/embedded"
     for tool in check-lists check-includes check-budgets; do lint_step "$tool" "$ROOT/tools/$tool"; done
     lint_step check-rules "$ROOT/tools/check-rules" --strict
     lint_step clang-format check_c_format

@@ -17,7 +17,7 @@ listed_sources() {
     for name; do sed -n "/^$name = /,/[^\\\\]\$/p" "$ROOT/sources.am"; done | grep -oE '[^ ]+\.(c|sql)\b'
 }
 
-# platform_prepare DIRECTORY: embeds the SQL and Lua files, and links the client libraries' headers without the host's
+# platform_prepare DIRECTORY: embeds the SQL, Lua and static files, and links the client libraries' headers without the host's
 # C library headers
 platform_prepare() {
     local file
@@ -25,7 +25,7 @@ platform_prepare() {
     for file in $(listed_sources LIBRARY_SQL); do
         sh "$ROOT/libjobqueue/embed-sql.sh" embedded "${file#libjobqueue/}" || return
     done
-    sh "$ROOT/libjobqueue/embed-lua.sh" embedded &&
+    sh "$ROOT/libjobqueue/embed-lua.sh" embedded && sh "$ROOT/libjobqueue/embed-assets.sh" embedded &&
         ln -sf /usr/include/{msgpack,msgpack.h,sqlite3.h,hiredis,postgresql,mariadb} include/ &&
         ln -sf /usr/include/openssl/* /usr/include/*-linux-*/openssl/* include/openssl/
 }

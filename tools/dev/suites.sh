@@ -4,7 +4,7 @@
 # shellcheck shell=bash
 
 # Listed roughly by duration, so that the longest files start first.
-DEFAULT_SUITES=(contract laravel symfony phpt interop integration python examples docs cli unit fpm tools fuzz)
+DEFAULT_SUITES=(contract laravel symfony phpt interop integration python examples docs cli server unit fpm tools fuzz)
 # These three run only on request. The fault tests are slow, the frameworks suite needs micromamba, and the packaging
 # tests compile the whole project several times.
 SUITES=(faults frameworks "${DEFAULT_SUITES[@]}" package)
@@ -35,7 +35,7 @@ suite_files() (
         integration) source_list INTEGRATION_TESTS ;;
         cli) source_list CLI_TESTS && ls tests/cli/*.bats ;;
         tools | fuzz | examples | package) ls tests/"$1"/*.bats ;;
-        docs | interop | faults | fpm | frameworks) ls tests/"$1"/test_*.py ;;
+        docs | interop | faults | fpm | frameworks | server) ls tests/"$1"/test_*.py ;;
         python) ls python-ext/tests/test_*.py ;;
         laravel | symfony) ls integrations/"$1"/tests/test_*.py ;;
         phpt) for driver in $(built_drivers); do echo "phpt/${SERVER_OF[$driver]:-sqlite}.store"; done ;;

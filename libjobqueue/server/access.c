@@ -1,0 +1,152 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The token is the only credential. The Host check additionally stops DNS rebinding, where a
+ * hostile site points its own name at this server. The Origin check stops other sites' scripts.
+ */
+#include "server/access.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <netinet/in.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/socket.h>
+
+enum { TOKEN_MIN = 16, GENERATED_TOKEN_BYTES = 24 };
+
+/* Reads up to `size` bytes. Returns 0 or an errno value. */
+static int read_file(const char *path, void *buffer, size_t size, size_t *n_out)
+{
+    FILE *file = fopen(path, "rb");
+    int error;
+
+    if (!file)
+        return errno;
+    *n_out = fread(buffer, 1, size, file);
+    error = ferror(file) ? errno : 0;
+    fclose(file);
+    return error;
+}
+
+int jobq__access_read_token(jobq__server *server)
+{
+    const char *path = server->options.token_file;
+    char text[JOBQ__TOKEN_MAX + sizeof("\r\n")] = "";
+    size_t n = 0, printable = 0;
+    int error = read_file(path, text, sizeof(text), &n);
+
+    if (error)
+        return jobq__server_fail(server, JOBQ_ECONF, "cannot read the token file \"%s\": %s", path,
+                                 strerror(error));
+    while (n > 0 && (text[n - 1] == '\n' || text[n - 1] == '\r'))
+        n--;
+    while (printable < n && text[printable] > ' ' && text[printable] < 0x7f)
+        printable++;
+    if (printable < n || n < TOKEN_MIN || n > JOBQ__TOKEN_MAX)
+        return jobq__server_fail(server, JOBQ_ECONF,
+                                 "the token file \"%s\" must contain %d to %d printable ASCII "
+                                 "characters without spaces; create it with: openssl rand -hex 24",
+                                 path, TOKEN_MIN, JOBQ__TOKEN_MAX);
+    memcpy(server->token, text, n);
+    return 0;
+}
+
+int jobq__access_generate_token(jobq__server *server)
+{
+    unsigned char bytes[GENERATED_TOKEN_BYTES] = {0};
+    size_t n = 0;
+
+    if (read_file("/dev/urandom", bytes, sizeof(bytes), &n) != 0 || n != sizeof(bytes))
+        return jobq__server_fail(server, JOBQ_EIO,
+                                 "cannot read /dev/urandom to generate a token; use --token-file");
+    for (size_t i = 0; i < n; i++)
+        snprintf(server->token + 2 * i, sizeof("ff"), "%02x", bytes[i]);
+    return 0;
+}
+
+bool jobq__access_has_token(const jobq__server *server, const char *authorization)
+{
+    static const char scheme[] = "Bearer ";
+    char given[sizeof(server->token)] = "";
+    volatile unsigned char difference = 0;
+
+    if (!authorization || strncasecmp(authorization, scheme, strlen(scheme)) != 0)
+        return false;
+    authorization += strlen(scheme);
+    /* Both tokens are padded, so the time reveals neither a matching prefix nor the length. */
+    memcpy(given, authorization, strnlen(authorization, sizeof(given)));
+    for (size_t i = 0; i < sizeof(given); i++)
+        difference |= (unsigned char)(given[i] ^ server->token[i]);
+    return difference == 0;
+}
+
+bool jobq__address_split(const char *address, char host_out[JOBQ__HOST_MAX + 1],
+                         const char **port_out)
+{
+    const bool bracketed = *address == '[';
+    const char *host = address + bracketed;
+    const size_t n = strcspn(host, bracketed ? "]" : ":");
+    const char *port = host + n;
+
+    if (n == 0 || n > JOBQ__HOST_MAX || (bracketed && *port++ != ']'))
+        return false;
+    if (*port && (*port++ != ':' || !*port || port[strspn(port, "0123456789")]))
+        return false;
+    memcpy(host_out, host, n);
+    host_out[n] = '\0';
+    *port_out = port;
+    return true;
+}
+
+static bool is_listed(const jobq__server *server, const char *name)
+{
+    char allowed[JOBQ__HOST_MAX + 1];
+    const char *port;
+
+    for (size_t i = 0; i < server->options.allowed_host_count; i++)
+        if (jobq__address_split(server->options.allowed_hosts[i], allowed, &port) &&
+            strcasecmp(allowed, name) == 0)
+            return true;
+    return false;
+}
+
+/* An attacker's DNS server cannot redefine an IP address or "localhost". */
+static bool is_own_name(const jobq__server *server, const char *name)
+{
+    struct in6_addr address;
+
+    return strcasecmp(name, "localhost") == 0 || strcasecmp(name, server->listen_host) == 0 ||
+           inet_pton(AF_INET, name, &address) == 1 || inet_pton(AF_INET6, name, &address) == 1;
+}
+
+/* A reverse proxy may have replaced the Host header, so a listed name is accepted as well. */
+static bool is_allowed_origin(const jobq__server *server, const char *host, const char *origin)
+{
+    const char *address = strstr(origin, "://"), *port;
+    char name[JOBQ__HOST_MAX + 1];
+
+    if (!address)
+        return false;
+    address += strlen("://");
+    return strcasecmp(address, host) == 0 ||
+           (jobq__address_split(address, name, &port) && is_listed(server, name));
+}
+
+int jobq__access_check_site(jobq__request *request, const char *host, const char *origin)
+{
+    char name[JOBQ__HOST_MAX + 1];
+    const char *port;
+
+    if (!host || !jobq__address_split(host, name, &port))
+        return jobq__request_fail(request, 400, "invalid_argument",
+                                  "the Host header is missing or invalid");
+    if (!is_own_name(request->server, name) && !is_listed(request->server, name))
+        return jobq__request_fail(request, 403, "forbidden_host",
+                                  "the host \"%s\" is not allowed; add it with --allow-host", name);
+    if (origin && !is_allowed_origin(request->server, host, origin))
+        return jobq__request_fail(request, 403, "forbidden_origin",
+                                  "requests from \"%.300s\" are not allowed; if that is your "
+                                  "reverse proxy, add its host name with --allow-host",
+                                  origin);
+    return 0;
+}

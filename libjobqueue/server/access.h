@@ -1,0 +1,24 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Decides who may use the server: the access token, and the Host and Origin headers.
+ */
+#ifndef JOBQ_SERVER_ACCESS_H
+#define JOBQ_SERVER_ACCESS_H
+
+#include "server/request.h"
+
+/* Splits "HOST", "HOST:PORT" or "[IPV6]:PORT". *port_out is "" if there is no port. Returns false
+ * if the address is malformed. */
+bool jobq__address_split(const char *address, char host_out[JOBQ__HOST_MAX + 1],
+                         const char **port_out);
+
+/* These two set server->token. They return 0, or report an error and return its code. */
+int jobq__access_read_token(jobq__server *server);
+int jobq__access_generate_token(jobq__server *server);
+
+/* The header arguments are NULL for a missing header. */
+bool jobq__access_has_token(const jobq__server *server, const char *authorization);
+/* Returns 0, or records an error reply and returns a negative value. */
+int jobq__access_check_site(jobq__request *request, const char *host, const char *origin);
+
+#endif

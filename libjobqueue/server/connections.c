@@ -1,0 +1,99 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Tracks the open connections. evhttp does not report when it closes one, so the list holds a
+ * reference to each socket object and checks whether evhttp has released it.
+ */
+#include "server/connections.h"
+
+#include "server/libevent.h"
+
+#if JOBQ__HAVE_LIBEVENT
+
+#include <string.h>
+#include <sys/socket.h>
+
+enum { FIRST_REQUEST_SECONDS = 10, NEXT_REQUEST_SECONDS = 75, MAX_INPUT_BYTES = 64 * 1024 };
+
+/* evhttp then reads the end of the stream and frees the connection. */
+static void disconnect(struct bufferevent *socket)
+{
+    shutdown(jobq__ev.bufferevent_getfd(socket), SHUT_RDWR);
+}
+
+static void close_at(jobq__connections *connections, size_t i)
+{
+    disconnect(connections->list[i].socket);
+    jobq__ev.bufferevent_decref(connections->list[i].socket);
+    connections->count--;
+    memmove(connections->list + i, connections->list + i + 1,
+            (connections->count - i) * sizeof(connections->list[0]));
+}
+
+/* bufferevent_free clears the callbacks, even if other references remain. */
+static bool is_released(struct bufferevent *socket)
+{
+    bufferevent_event_cb on_event = NULL;
+
+    jobq__ev.bufferevent_getcb(socket, NULL, NULL, &on_event, NULL);
+    return !on_event;
+}
+
+static void close_finished(jobq__connections *connections)
+{
+    for (size_t i = connections->count; i-- > 0;)
+        if (connections->list[i].seconds_left < 0 || is_released(connections->list[i].socket))
+            close_at(connections, i);
+}
+
+/* evhttp's size limits do not cover what a client sends while a reply is being written. */
+static void limit_input(struct evbuffer *input, const struct evbuffer_cb_info *change, void *socket)
+{
+    (void)change;
+    if (jobq__ev.evbuffer_get_length(input) > MAX_INPUT_BYTES)
+        disconnect(socket);
+}
+
+struct bufferevent *jobq__connections_add(jobq__connections *connections, struct event_base *base)
+{
+    struct bufferevent *socket = jobq__ev.bufferevent_socket_new(base, -1, BEV_OPT_CLOSE_ON_FREE);
+
+    if (!socket)
+        return NULL;
+    close_finished(connections);
+    if (connections->count == JOBQ__MAX_CONNECTIONS) {
+        size_t next_to_expire = 0;
+
+        for (size_t i = 1; i < connections->count; i++)
+            if (connections->list[i].seconds_left < connections->list[next_to_expire].seconds_left)
+                next_to_expire = i;
+        close_at(connections, next_to_expire);
+    }
+    jobq__ev.evbuffer_add_cb(jobq__ev.bufferevent_get_input(socket), limit_input, socket);
+    jobq__ev.bufferevent_incref(socket);
+    connections->list[connections->count].socket = socket;
+    connections->list[connections->count++].seconds_left = FIRST_REQUEST_SECONDS;
+    return socket;
+}
+
+void jobq__connections_renew(jobq__connections *connections, const struct bufferevent *socket)
+{
+    for (size_t i = 0; i < connections->count; i++)
+        if (connections->list[i].socket == socket)
+            connections->list[i].seconds_left = NEXT_REQUEST_SECONDS;
+}
+
+/* Counting ticks instead of reading a clock does not charge clients for a slow handler. */
+void jobq__connections_tick(jobq__connections *connections)
+{
+    for (size_t i = 0; i < connections->count; i++)
+        connections->list[i].seconds_left--;
+    close_finished(connections);
+}
+
+void jobq__connections_close_all(jobq__connections *connections)
+{
+    while (connections->count > 0)
+        close_at(connections, connections->count - 1);
+}
+
+#endif

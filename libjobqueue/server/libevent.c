@@ -1,0 +1,65 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Loads libevent. It is never unloaded, because the host program may use it as well.
+ */
+#include "server/libevent.h"
+
+#if JOBQ__HAVE_LIBEVENT
+
+#include <dlfcn.h>
+#include <string.h>
+
+jobq__libevent jobq__ev;
+
+static const char *const file_names[] = {
+#ifdef JOBQ_BUNDLED_CLIENTS
+    "$ORIGIN/_libevent/libevent-2.1.so.7", /* the copy in the self-contained wheel */
+#endif
+#ifdef __APPLE__
+    "libevent-2.1.7.dylib",
+#else
+    "libevent-2.1.so.6", /* before libevent 2.1.11 */
+    "libevent-2.1.so.7",
+#endif
+};
+
+#define FUNCTION_ROW(name) {#name, offsetof(jobq__libevent, name)},
+static const struct {
+    const char *name;
+    size_t offset;
+} functions[] = {JOBQ__LIBEVENT_FUNCTIONS(FUNCTION_ROW)};
+
+int jobq__libevent_load(const jobq__server *server)
+{
+    void *library = NULL;
+
+    for (size_t i = 0; !library && i < sizeof(file_names) / sizeof(file_names[0]); i++)
+        library = dlopen(file_names[i], RTLD_NOW | RTLD_LOCAL);
+    if (!library)
+        return jobq__server_fail(
+            server, JOBQ_EUNSUPPORTED,
+            "the server needs libevent 2.1 (Debian: apt-get install libevent-2.1-7): %s",
+            dlerror());
+    for (size_t i = 0; i < sizeof(functions) / sizeof(functions[0]); i++) {
+        void *function = dlsym(library, functions[i].name);
+
+        if (!function)
+            return jobq__server_fail(server, JOBQ_EUNSUPPORTED,
+                                     "the installed libevent has no function %s; install "
+                                     "libevent 2.1.8 or a later 2.1 release",
+                                     functions[i].name);
+        memcpy((char *)&jobq__ev + functions[i].offset, (const void *)&function, sizeof(function));
+    }
+    return 0;
+}
+
+#else
+
+int jobq__libevent_load(const jobq__server *server)
+{
+    return jobq__server_fail(server, JOBQ_EUNSUPPORTED,
+                             "this build has no server, because libevent's headers were missing; "
+                             "install them (Debian: apt-get install libevent-dev) and build again");
+}
+
+#endif

@@ -1,0 +1,239 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Checks a request, finds its route or static file, runs the handler and logs changes.
+ */
+#include "server/router.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "server/access.h"
+#include "server/assets.h"
+#include "server/request.h"
+
+enum { MAX_TARGET_BYTES = 8192, MAX_LOGGED_BYTES = 4096 };
+
+static const char json_type[] = "application/json";
+
+/* One request and its reply. */
+typedef struct {
+    const jobq__http_request *http;
+    jobq__http_reply *reply;
+    jobq__request request;
+    char target[MAX_TARGET_BYTES + 1]; /* a copy that is split and decoded in place */
+    char *path, *query;                /* the path does not include the prefix */
+    bool is_change;
+} exchange;
+
+static void add_header(jobq__http_reply *reply, const char *name, const char *value)
+{
+    reply->header_name = name;
+    snprintf(reply->header_value, sizeof(reply->header_value), "%s", value);
+}
+
+static int split_target(exchange *x)
+{
+    const jobq__server *server = x->request.server;
+    const size_t length = strlen(x->http->target), prefix = strlen(server->prefix);
+
+    if (length > MAX_TARGET_BYTES)
+        return jobq__request_fail(&x->request, 414, "limit", "the URL is longer than %d bytes",
+                                  MAX_TARGET_BYTES);
+    if (x->http->target[0] != '/')
+        return jobq__request_fail(&x->request, 400, "invalid_argument",
+                                  "the request target must be a path that starts with \"/\"");
+    memcpy(x->target, x->http->target, length + 1);
+    x->query = x->target + strcspn(x->target, "?");
+    if (*x->query)
+        *x->query++ = '\0';
+    x->path = x->target + prefix;
+    if (strncmp(x->target, server->prefix, prefix) != 0 || (*x->path && *x->path != '/'))
+        return jobq__request_fail(&x->request, 404, "not_found", "all paths start with %s/",
+                                  server->prefix);
+    return 0;
+}
+
+static bool matches(const char *pattern, const char *path)
+{
+    const size_t start = strcspn(pattern, "{");
+    size_t length;
+
+    if (!pattern[start])
+        return strcmp(pattern, path) == 0;
+    if (strncmp(pattern, path, start) != 0)
+        return false;
+    length = strcspn(path + start, "/");
+    return length > 0 && strcmp(pattern + strcspn(pattern, "}") + 1, path + start + length) == 0;
+}
+
+/* If the path has no route for this method, returns one for another method, or else NULL. */
+static const jobq__route *find_route(const char *method, const char *path)
+{
+    const jobq__route *other = NULL;
+
+    for (size_t i = 0; jobq__routes_at(i); i++)
+        for (const jobq__route *route = jobq__routes_at(i); route->method; route++) {
+            if (!matches(route->path, path))
+                continue;
+            if (strcmp(route->method, method) == 0)
+                return route;
+            other = route;
+        }
+    return other;
+}
+
+/* The segment is decoded after matching, so that a name may contain an encoded slash. */
+static int decode_segment(exchange *x, const jobq__route *route)
+{
+    const size_t start = strcspn(route->path, "{");
+    char *segment = x->path + start;
+
+    if (!route->path[start])
+        return 0;
+    segment[strcspn(segment, "/")] = '\0';
+    if (!jobq__percent_decode(segment))
+        return jobq__request_fail(&x->request, 400, "invalid_argument",
+                                  "the path has an invalid %%XX escape or a NUL byte");
+    x->request.segment = segment;
+    return 0;
+}
+
+static int require_method(exchange *x, const char *method)
+{
+    if (strcmp(x->http->method, method) == 0)
+        return 0;
+    add_header(x->reply, "Allow", strcmp(method, "GET") == 0 ? "GET, HEAD" : method);
+    return jobq__request_fail(&x->request, 405, "method_not_allowed", "this path requires %s",
+                              method);
+}
+
+static int require_token(exchange *x)
+{
+    if (jobq__access_has_token(x->request.server, x->http->authorization))
+        return 0;
+    add_header(x->reply, "WWW-Authenticate", "Bearer realm=\"jobqueue\"");
+    return jobq__request_fail(&x->request, 401, "unauthorized",
+                              "the access token is missing or wrong; send it in the header "
+                              "\"Authorization: Bearer TOKEN\"");
+}
+
+static int run_route(exchange *x, const jobq__route *route)
+{
+    jobq__request *request = &x->request;
+    int rc;
+
+    if ((!route->no_token && require_token(x) < 0) || require_method(x, route->method) < 0)
+        return JOBQ_EINVAL;
+    x->is_change = route->changes;
+    if (route->changes && request->server->options.read_only)
+        return jobq__request_fail(request, 403, "read_only",
+                                  "the server was started with --read-only");
+    if (decode_segment(x, route) < 0 || jobq__request_parse_query(request, x->query) < 0)
+        return JOBQ_EINVAL;
+    x->reply->content_type = route->content_type ? route->content_type : json_type;
+    if (!route->content_type)
+        *request->json = jobq__json_begin(request->out);
+    rc = route->handle(request);
+    if (rc < 0)
+        return jobq__request_fail_library(request, rc);
+    if (!route->content_type)
+        jobq__json_close(request->json, '}');
+    return 0;
+}
+
+/* The dashboard uses relative URLs, which only work if the prefix ends with a slash. */
+static int redirect_to_dashboard(exchange *x)
+{
+    x->request.status = 302;
+    x->reply->content_type = "text/plain";
+    x->reply->header_name = "Location";
+    snprintf(x->reply->header_value, sizeof(x->reply->header_value), "%s/",
+             x->request.server->prefix);
+    return 0;
+}
+
+static int dispatch(exchange *x)
+{
+    const jobq__route *route;
+
+    if (jobq__access_check_site(&x->request, x->http->host, x->http->origin) < 0 ||
+        split_target(x) < 0)
+        return JOBQ_EINVAL;
+    if (!*x->path)
+        return redirect_to_dashboard(x);
+    route = find_route(x->http->method, x->path);
+    if (route)
+        return run_route(x, route);
+    if (strncmp(x->path, "/api/", strlen("/api/")) == 0 && require_token(x) < 0)
+        return JOBQ_EINVAL;
+    x->reply->content_type = jobq__assets_write(x->request.server, x->path, x->request.out);
+    if (!x->reply->content_type)
+        return jobq__request_fail(&x->request, 404, "not_found", "there is nothing at this path");
+    return require_method(x, "GET");
+}
+
+/* The target stays percent-encoded and comes last. It cannot contain a space or a control
+ * character, so a hostile name can forge neither a line nor a field. */
+static void log_change(const exchange *x)
+{
+    const unsigned char *p = (const unsigned char *)x->http->target;
+    char target[MAX_LOGGED_BYTES + sizeof("%XX")] = "";
+
+    for (size_t n = 0; *p && n < MAX_LOGGED_BYTES; p++)
+        n += (size_t)snprintf(target + n, sizeof(target) - n,
+                              *p > ' ' && *p < 0x7f ? "%c" : "%%%02X", *p);
+    jobq__server_report(x->request.server, JOBQ_SERVER_CHANGE, "client=%s status=%d %s %s%s",
+                        x->http->client, x->request.status, x->http->method, target,
+                        *p ? " (truncated)" : "");
+}
+
+static bool close_body(FILE *out)
+{
+    const bool complete = !ferror(out);
+
+    return fclose(out) == 0 && complete;
+}
+
+/* Replaces the body with the request's error. */
+static bool write_error(const jobq__request *request, jobq__http_reply *reply)
+{
+    jobq__json json;
+    FILE *out;
+
+    free(reply->body);
+    reply->body = NULL;
+    reply->content_type = json_type;
+    out = open_memstream(&reply->body, &reply->length);
+    if (!out)
+        return false;
+    json = jobq__json_begin(out);
+    jobq__json_open(&json, "error", '{');
+    jobq__json_string(&json, "code", request->error_code);
+    jobq__json_string(&json, "message", request->error_message);
+    jobq__json_close(&json, '}');
+    jobq__json_close(&json, '}');
+    return close_body(out);
+}
+
+bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
+                         jobq__http_reply *reply_out)
+{
+    jobq__json json = {0};
+    exchange x = {
+        .http = http,
+        .reply = reply_out,
+        .request = {.server = server, .queue = server->queue, .json = &json, .status = 200},
+    };
+    bool complete;
+
+    *reply_out = (jobq__http_reply){0};
+    x.request.out = open_memstream(&reply_out->body, &reply_out->length);
+    if (!x.request.out)
+        return false;
+    dispatch(&x);
+    complete = close_body(x.request.out);
+    if (x.is_change)
+        log_change(&x);
+    reply_out->status = x.request.status;
+    return x.request.error_code ? write_error(&x.request, reply_out) : complete;
+}

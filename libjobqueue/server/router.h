@@ -1,0 +1,30 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Turns an HTTP request into its reply, independently of the HTTP library.
+ */
+#ifndef JOBQ_SERVER_ROUTER_H
+#define JOBQ_SERVER_ROUTER_H
+
+#include "server/server.h"
+
+typedef struct {
+    const char *method; /* "GET" (also for HEAD), "POST", or "" for any other */
+    const char *target; /* the path and the query string, as received */
+    const char *client; /* the peer's address */
+    const char *host, *origin, *authorization; /* headers; NULL if missing */
+} jobq__http_request;
+
+typedef struct {
+    int status;
+    const char *content_type;
+    const char *header_name; /* of one additional header, or NULL */
+    char header_value[JOBQ__PREFIX_MAX + 2];
+    char *body;
+    size_t length;
+} jobq__http_reply;
+
+/* Returns false if out of memory. In either case, the caller frees reply_out->body. */
+bool jobq__router_handle(jobq__server *server, const jobq__http_request *http,
+                         jobq__http_reply *reply_out);
+
+#endif
