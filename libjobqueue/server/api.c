@@ -1,0 +1,73 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Deadlines, parameters and replies that several handlers use.
+ */
+#include "server/api.h"
+
+#include <jobqueue/control.h>
+
+#include <string.h>
+#include <time.h>
+
+enum { DEFAULT_LIMIT = 50 };
+
+static int64_t read_clock_ms(void)
+{
+    struct timespec now = {0};
+
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
+}
+
+int64_t jobq__api_deadline(void)
+{
+    return read_clock_ms() + JOBQ__API_BUDGET_MS;
+}
+
+bool jobq__api_is_past(int64_t deadline_ms)
+{
+    return read_clock_ms() >= deadline_ms;
+}
+
+int jobq__api_limit(jobq__request *request)
+{
+    int64_t limit = DEFAULT_LIMIT;
+    const int rc = jobq__request_int(request, "limit", 1, JOBQ__API_MAX_ITEMS, &limit);
+
+    return rc < 0 ? rc : (int)limit;
+}
+
+int jobq__api_fail_after(jobq__request *request)
+{
+    return jobq__request_fail(request, 400, "invalid_argument",
+                              "parameter \"after\" must be the \"next\" of an earlier reply");
+}
+
+int jobq__api_reply_ok(jobq__request *request, int rc)
+{
+    if (rc < 0)
+        return rc;
+    jobq__json_bool(request->json, "ok", true);
+    return 0;
+}
+
+int jobq__api_cancel(jobq__request *request)
+{
+    const char *id = request->segment;
+    const int rc = jobq_queue_cancel(request->queue, id, strlen(id), /* hard */ false);
+
+    if (rc < 0)
+        return rc;
+    jobq__json_bool(request->json, "pending", rc == JOBQ_CANCEL_PENDING);
+    return 0;
+}
+
+size_t jobq__api_message_length(const char *message)
+{
+    size_t n = message ? strnlen(message, JOBQ__API_MAX_MESSAGE) : 0;
+
+    /* A character has at most three continuation bytes. */
+    while (n > JOBQ__API_MAX_MESSAGE - 3 && ((unsigned char)message[n] & 0xc0) == 0x80)
+        n--;
+    return n;
+}

@@ -1,0 +1,39 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * What the handlers in api_*.c share. openapi.json describes their parameters and replies.
+ *
+ * One thread serves all requests. A handler whose work grows with the number of jobs therefore
+ * stops at a deadline and tells the client how to continue.
+ */
+#ifndef JOBQ_SERVER_API_H
+#define JOBQ_SERVER_API_H
+
+#include "server/request.h"
+
+extern const jobq__route jobq__api_dead_routes[], jobq__api_flow_routes[], jobq__api_job_routes[],
+    jobq__api_queue_routes[], jobq__api_schedule_routes[], jobq__api_status_routes[];
+
+enum {
+    JOBQ__API_BUDGET_MS = 100,  /* no further page of jobs is loaded after this time */
+    JOBQ__API_MAX_ITEMS = 200,  /* in any list of a reply */
+    JOBQ__API_MAX_MESSAGE = 300 /* bytes of an error message in a list */
+};
+
+/* Returns the time, on a monotonic clock, at which work that starts now must stop. */
+int64_t jobq__api_deadline(void);
+bool jobq__api_is_past(int64_t deadline_ms);
+
+/* Reads the parameter `limit`. Returns its value or the default, or fails like jobq__request_int. */
+int jobq__api_limit(jobq__request *request);
+/* Records a 400 reply for a malformed parameter `after`, and returns a negative value. */
+int jobq__api_fail_after(jobq__request *request);
+/* Writes the reply of an action, unless the result `rc` of its library call is an error. */
+int jobq__api_reply_ok(jobq__request *request, int rc);
+/* Cancels the job or flow whose id is the request's segment, and writes the reply. */
+int jobq__api_cancel(jobq__request *request);
+
+/* Returns the length of `message` (may be NULL) after cutting it to JOBQ__API_MAX_MESSAGE bytes
+ * at a character boundary. */
+size_t jobq__api_message_length(const char *message);
+
+#endif

@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The handlers for flows: chains, batches and graphs of jobs, which are called their members.
+ */
+#include <jobqueue/flow.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "server/api.h"
+
+/* The library retries all dead jobs of a flow in one call, which cannot stop at a deadline. */
+enum { MAX_RETRIED_JOBS = 5000 };
+
+static int list_flows(jobq__request *request)
+{
+    const int limit = jobq__api_limit(request);
+    jobq__json *json = request->json;
+    jobq_flow_status *flows;
+    int count;
+
+    if (limit < 0)
+        return limit;
+    /* The extra flow shows whether there is another page. */
+    flows = calloc((size_t)limit + 1, sizeof(*flows));
+    if (!flows)
+        return JOBQ_ENOMEM;
+    count = jobq_queue_flows(request->queue, jobq__request_string(request, "queue"),
+                             jobq__request_string(request, "after"), (size_t)limit + 1, flows);
+    jobq__json_open(json, "flows", '[');
+    for (int i = 0; i < count && i < limit; i++) {
+        jobq__json_open(json, NULL, '{');
+        jobq_flow_fields(&flows[i], JOBQ__JSON_FIELDS(json));
+        jobq__json_close(json, '}');
+    }
+    jobq__json_close(json, ']');
+    jobq__json_string(json, "next", count > limit ? flows[limit - 1].id : NULL);
+    free(flows);
+    return count < 0 ? count : 0;
+}
+
+static void write_member(jobq__json *json, const jobq_flow_member *member)
+{
+    jobq__json_open(json, NULL, '{');
+    jobq__json_string(json, "key", member->key);
+    jobq__json_string(json, "name", jobq_display_name(member->name));
+    jobq__json_string(json, "state", strcmp(member->state, "deleted") ? member->state : "failed");
+    jobq__json_string(json, "job_id", member->job_id);
+    jobq__json_open(json, "after", '[');
+    for (size_t i = 0; i < member->after_count; i++)
+        jobq__json_string(json, NULL, member->after[i]);
+    jobq__json_close(json, ']');
+    jobq__json_close(json, '}');
+}
+
+static int find_flow(jobq__request *request, jobq_flow_status *status_out)
+{
+    return jobq_queue_find_flow(request->queue, request->segment, strlen(request->segment),
+                                status_out);
+}
+
+static int get_flow(jobq__request *request)
+{
+    jobq__json *json = request->json;
+    const jobq_flow_member *member;
+    jobq_flow_members *members;
+    jobq_flow_status status;
+    int rc = find_flow(request, &status);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq_queue_flow_members(request->queue, status.id, strlen(status.id), /* offset */ 0,
+                                 JOBQ__API_MAX_ITEMS, &members);
+    if (rc < 0)
+        return rc;
+    jobq_flow_fields(&status, JOBQ__JSON_FIELDS(json));
+    jobq__json_open(json, "members", '[');
+    for (size_t i = 0; (member = jobq_flow_members_get(members, i)) != NULL; i++)
+        write_member(json, member);
+    jobq__json_close(json, ']');
+    jobq__json_bool(json, "members_complete", status.total <= JOBQ__API_MAX_ITEMS);
+    jobq_flow_members_free(members);
+    return 0;
+}
+
+static int cancel_flow(jobq__request *request)
+{
+    jobq_flow_status status;
+    const int rc = find_flow(request, &status);
+
+    if (rc < 0)
+        return rc;
+    if (status.finished_at_ms > 0)
+        return jobq__request_fail(request, 409, "conflict",
+                                  "cannot cancel flow \"%s\": it has already finished", status.id);
+    return jobq__api_cancel(request);
+}
+
+static int retry_flow(jobq__request *request)
+{
+    jobq_flow_status status;
+    int64_t rc = find_flow(request, &status);
+
+    if (rc < 0)
+        return (int)rc;
+    if (status.dead > MAX_RETRIED_JOBS)
+        return jobq__request_fail(request, 409, "conflict",
+                                  "cannot retry more than %d dead jobs of a flow at once; retry "
+                                  "them as a group of dead jobs, or run \"jobqueue retry %s\"",
+                                  MAX_RETRIED_JOBS, status.id);
+    rc = jobq_queue_resolve_dead_ids(request->queue, JOBQ_DEAD_RETRY, &request->segment, 1,
+                                     /* dry_run */ false, /* results */ NULL);
+    if (rc < 0)
+        return (int)rc;
+    jobq__json_int(request->json, "affected", rc);
+    jobq__json_bool(request->json, "complete", true);
+    return 0;
+}
+
+const jobq__route jobq__api_flow_routes[] = {
+    {"GET", "/api/flows", .handle = list_flows},
+    {"GET", "/api/flows/{id}", .handle = get_flow},
+    {"POST", "/api/flows/{id}/cancel", .handle = cancel_flow, .changes = true},
+    {"POST", "/api/flows/{id}/retry", .handle = retry_flow, .changes = true},
+    {0},
+};

@@ -1,0 +1,346 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The handlers for listing and searching jobs, and for one job.
+ */
+#include <jobqueue/flow.h>
+
+#include <string.h>
+
+#include "server/scan.h"
+#include "server/search.h"
+
+enum { MAX_SEARCH_BYTES = 256 };
+
+static void write_display_name(jobq__json *json, const jobq_info *job)
+{
+    jobq__json_string(json, "display_name",
+                      jobq_display_name(jobq_info_text(job, JOBQ_INFO_NAME, NULL)));
+}
+
+/* ---- summaries ------------------------------------------------------------------------------- */
+
+/* A field visitor that passes on only the fields of a summary. */
+typedef struct {
+    jobq__json *json;
+    int depth;
+    bool is_wanted; /* applies to the current top-level field and everything in it */
+} summary_filter;
+
+static bool is_summary_field(const char *name)
+{
+    static const char *const names[] = {"id",      "name",        "queue",        "state",
+                                        "attempt", "priority",    "group",        "blocked_by",
+                                        "flow_id", "enqueued_at", "available_at", "died_at",
+                                        "reason",  "reserved_by", "progress"};
+
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+        if (strcmp(names[i], name) == 0)
+            return true;
+    return false;
+}
+
+static void visit_summary_field(void *user_data, const jobq_field *field)
+{
+    summary_filter *filter = user_data;
+
+    if (filter->depth == 0)
+        filter->is_wanted = is_summary_field(field->name);
+    if (filter->is_wanted)
+        jobq__json_field(filter->json, field);
+    filter->depth += field->type == JOBQ_FIELD_LIST || field->type == JOBQ_FIELD_MAP;
+    filter->depth -= field->type == JOBQ_FIELD_LIST_END || field->type == JOBQ_FIELD_MAP_END;
+}
+
+static void write_summary(jobq__json *json, const jobq_info *job)
+{
+    summary_filter filter = {.json = json};
+    const char *class_name, *message;
+
+    jobq__json_open(json, NULL, '{');
+    jobq_info_fields(job, &(jobq_field_visitor){visit_summary_field, &filter});
+    write_display_name(json, job);
+    if (jobq_info_error(job, &class_name, &message, NULL, NULL)) {
+        jobq__json_open(json, "last_error", '{');
+        jobq__json_string(json, "class", class_name);
+        jobq__json_string_n(json, "message", message, jobq__api_message_length(message));
+        jobq__json_close(json, '}');
+    } else {
+        jobq__json_null(json, "last_error");
+    }
+    jobq__json_close(json, '}');
+}
+
+/* ---- listing and searching ------------------------------------------------------------------- */
+
+typedef struct {
+    const char *text, *group, *failure_key; /* NULL matches any job */
+    int state;                              /* a jobq_state or JOBQ__SCAN_ALL_STATES */
+    int limit;
+    jobq_reader *reader; /* NULL unless payloads are searched */
+} job_query;
+
+static int parse_query(jobq__request *request, job_query *query)
+{
+    const char *state_name = jobq__request_string(request, "state");
+    jobq_state state = JOBQ_DEAD;
+
+    *query = (job_query){.text = jobq__request_string(request, "search"),
+                         .group = jobq__request_string(request, "group"),
+                         .failure_key = jobq__request_string(request, "key"),
+                         .limit = jobq__api_limit(request)};
+    if (query->limit < 0 || (state_name && jobq_state_parse(state_name, &state) < 0))
+        return JOBQ_EINVAL;
+    if (query->failure_key && state != JOBQ_DEAD)
+        return jobq__request_fail(request, 400, "invalid_argument",
+                                  "parameter \"key\" applies only to dead jobs");
+    if (query->text && strlen(query->text) > MAX_SEARCH_BYTES)
+        return jobq__request_fail(request, 400, "invalid_argument",
+                                  "parameter \"search\" must have at most %d bytes",
+                                  MAX_SEARCH_BYTES);
+    query->state = state_name || query->failure_key ? (int)state : JOBQ__SCAN_ALL_STATES;
+    return 0;
+}
+
+static bool query_matches(const job_query *query, const jobq_info *job)
+{
+    const char *group = jobq_info_text(job, JOBQ_INFO_GROUP, NULL);
+
+    if (query->group && (!group || strcmp(group, query->group) != 0))
+        return false;
+    if (query->failure_key && !jobq__failure_key_matches(job, query->failure_key))
+        return false;
+    return !query->text || jobq__search_matches(job, query->text, query->reader);
+}
+
+/* Replies with the job `id` alone. Returns JOBQ_ENOTFOUND without writing if there is none. */
+static int list_job_with_id(jobq__request *request, const char *id)
+{
+    jobq__json *json = request->json;
+    jobq_info *job;
+    const int rc = jobq_queue_find(request->queue, id, strlen(id), &job);
+
+    if (rc < 0)
+        return rc;
+    jobq__json_open(json, "jobs", '[');
+    write_summary(json, job);
+    jobq__json_close(json, ']');
+    jobq__json_int(json, "scanned", 1);
+    jobq__json_bool(json, "complete", true);
+    jobq__json_null(json, "next");
+    jobq_info_free(job);
+    return 0;
+}
+
+static int list_matching_jobs(jobq__request *request, const job_query *query)
+{
+    jobq__scan scan = {.state = query->state, .group = query->group};
+    const jobq_info *job;
+    int count = 0, rc;
+
+    /* The scan stops at the first match that does not fit, so that the last page has no `next`. */
+    if (!query->text && !query->failure_key)
+        scan.page_size = (size_t)query->limit + 1;
+    if ((rc = jobq__scan_start(&scan, request)) < 0)
+        return rc;
+    jobq__json_open(request->json, "jobs", '[');
+    for (; (job = jobq__scan_current(&scan)) != NULL; jobq__scan_advance(&scan)) {
+        if (!query_matches(query, job))
+            continue;
+        if (count++ == query->limit)
+            break;
+        write_summary(request->json, job);
+    }
+    jobq__json_close(request->json, ']');
+    return jobq__scan_finish(&scan);
+}
+
+static int list_jobs(jobq__request *request)
+{
+    job_query query;
+    int rc = parse_query(request, &query);
+
+    if (rc < 0)
+        return rc;
+    if (query.text && !jobq__request_string(request, "after") &&
+        (rc = list_job_with_id(request, query.text)) != JOBQ_ENOTFOUND)
+        return rc;
+    /* Searching hidden payloads would reveal them one character at a time. */
+    if (query.text && !request->server->options.hide_payloads) {
+        query.reader = jobq_reader_new();
+        if (!query.reader)
+            return JOBQ_ENOMEM;
+    }
+    rc = list_matching_jobs(request, &query);
+    jobq_reader_free(query.reader);
+    return rc;
+}
+
+/* ---- one job --------------------------------------------------------------------------------- */
+
+/* Writes an encoded payload or result as JSON, or null if `p` is NULL. Returns NULL, or why it
+ * could not be decoded; that message is valid until the next library call. */
+static const char *write_body(jobq__json *json, const char *key, int format, const void *p,
+                              size_t n)
+{
+    char *text = NULL;
+    size_t length = 0;
+
+    if (!p || jobq_payload_to_json(format, p, n, &text, &length) < 0) {
+        jobq__json_null(json, key);
+        return p ? jobq_error_message(jobq_error_last()) : NULL;
+    }
+    jobq__json_raw(json, key, text, length);
+    jobq_text_free(text);
+    return NULL;
+}
+
+static void write_context(jobq__json *json, const jobq_info *job)
+{
+    const char *key, *value;
+    size_t key_n, value_n;
+    char name[256]; /* the writer needs a terminated key */
+
+    jobq__json_open(json, "context", '{');
+    for (size_t i = 0; jobq_info_context(job, i, &key, &key_n, &value, &value_n); i++) {
+        snprintf(name, sizeof(name), "%.*s", (int)key_n, key);
+        jobq__json_string_n(json, name, value, value_n);
+    }
+    jobq__json_close(json, '}');
+}
+
+static void write_application_data(jobq__json *json, const jobq_info *job)
+{
+    const char *error, *storage_error;
+    size_t n;
+    int format;
+    const void *body = jobq_info_body(job, &n, &format);
+
+    if (jobq_info_check(job) < 0) {
+        jobq__json_null(json, "payload");
+        error = jobq_error_message(jobq_error_last());
+    } else {
+        error = write_body(json, "payload", format, body, n);
+    }
+    jobq__json_string(json, "payload_error", error);
+    body = jobq_info_result(job, &n, &format, &storage_error);
+    error = write_body(json, "result", format, body, n);
+    jobq__json_string(json, "result_error", error ? error : storage_error);
+    write_context(json, job);
+}
+
+/* The two errors are hidden too, because they can quote the data. */
+static void write_hidden_data(jobq__json *json)
+{
+    jobq__json_null(json, "payload");
+    jobq__json_null(json, "payload_error");
+    jobq__json_null(json, "result");
+    jobq__json_null(json, "result_error");
+    jobq__json_null(json, "context");
+}
+
+static int write_flow(jobq__request *request, const jobq_info *job)
+{
+    jobq_flow_status status;
+    size_t n;
+    const char *id = jobq_info_text(job, JOBQ_INFO_FLOW_ID, &n);
+    const int rc = id ? jobq_queue_find_flow(request->queue, id, n, &status) : JOBQ_ENOTFOUND;
+
+    if (rc < 0) { /* a dead job can outlive its flow */
+        jobq__json_null(request->json, "flow");
+        return rc == JOBQ_ENOTFOUND ? 0 : rc;
+    }
+    jobq__json_open(request->json, "flow", '{');
+    jobq_flow_fields(&status, JOBQ__JSON_FIELDS(request->json));
+    jobq__json_close(request->json, '}');
+    return 0;
+}
+
+static int get_job(jobq__request *request)
+{
+    const bool is_hidden = request->server->options.hide_payloads;
+    jobq__json *json = request->json;
+    jobq_info *job;
+    size_t size;
+    int rc = jobq_queue_find(request->queue, request->segment, strlen(request->segment), &job);
+
+    if (rc < 0)
+        return rc;
+    jobq_info_fields(job, JOBQ__JSON_FIELDS(json));
+    write_display_name(json, job);
+    jobq__json_bool(json, "cancel_requested", jobq_info_number(job, JOBQ_INFO_CANCEL) != 0);
+    jobq_info_body(job, &size, NULL);
+    jobq__json_int(json, "payload_size", (int64_t)size);
+    jobq__json_bool(json, "payload_hidden", is_hidden);
+    if (is_hidden)
+        write_hidden_data(json);
+    else
+        write_application_data(json, job);
+    rc = write_flow(request, job);
+    jobq_info_free(job);
+    return rc;
+}
+
+/* ---- actions --------------------------------------------------------------------------------- */
+
+/* Returns the state of the request's job, or an error code. The library's actions also accept the
+ * id of a flow, which this rejects. */
+static int find_state(jobq__request *request)
+{
+    jobq_info *job;
+    int rc = jobq_queue_find(request->queue, request->segment, strlen(request->segment), &job);
+
+    if (rc < 0)
+        return rc;
+    rc = (int)jobq_info_number(job, JOBQ_INFO_STATE);
+    jobq_info_free(job);
+    return rc;
+}
+
+static int resolve_dead_job(jobq__request *request, int action)
+{
+    const char *id = request->segment, *verb = action == JOBQ_DEAD_RETRY ? "retry" : "delete";
+    const int state = find_state(request);
+    int result = 0;
+    int64_t rc;
+
+    if (state < 0)
+        return state;
+    rc = jobq_queue_resolve_dead_ids(request->queue, action, &id, 1, /* dry_run */ false, &result);
+    if (rc < 0 || result == 0)
+        return jobq__api_reply_ok(request, (int)rc);
+    /* jobq_queue_partial_error is not used, because it scans the queue for the key's owner. */
+    return jobq__request_fail(request, 409, "conflict", "cannot %s job \"%s\": %s", verb, id,
+                              result == JOBQ_EEXISTS  ? "another job has its unique key"
+                              : result == JOBQ_ELIMIT ? "its dead_retention has expired"
+                                                      : "it is not dead");
+}
+
+static int retry_job(jobq__request *request)
+{
+    return resolve_dead_job(request, JOBQ_DEAD_RETRY);
+}
+
+static int delete_job(jobq__request *request)
+{
+    return resolve_dead_job(request, JOBQ_DEAD_FORGET);
+}
+
+static int cancel_job(jobq__request *request)
+{
+    const int state = find_state(request);
+
+    if (state == JOBQ_DONE || state == JOBQ_DEAD)
+        return jobq__request_fail(request, 409, "conflict",
+                                  "cannot cancel job \"%s\": it is already %s", request->segment,
+                                  jobq_state_name((jobq_state)state));
+    return state < 0 ? state : jobq__api_cancel(request);
+}
+
+const jobq__route jobq__api_job_routes[] = {
+    {"GET", "/api/jobs", .handle = list_jobs},
+    {"GET", "/api/jobs/{id}", .handle = get_job},
+    {"POST", "/api/jobs/{id}/retry", .handle = retry_job, .changes = true},
+    {"POST", "/api/jobs/{id}/delete", .handle = delete_job, .changes = true},
+    {"POST", "/api/jobs/{id}/cancel", .handle = cancel_job, .changes = true},
+    {0},
+};

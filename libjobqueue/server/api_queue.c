@@ -1,0 +1,170 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The handlers for one queue, whose name is the request's segment.
+ */
+#include <jobqueue/control.h>
+#include <jobqueue/limits.h>
+
+#include <string.h>
+
+#include "server/api.h"
+#include "server/sampler.h"
+
+/* Counting takes time in proportion to the number of jobs on the SQL stores. */
+enum { MAX_COUNTED_JOBS = 10000 };
+
+/* Copies the sampler's counts and returns true if the queue is too large to count in a request. */
+static bool read_sampled_stats(const jobq__request *request, int64_t *stats_out)
+{
+    jobq__sampler *sampler = request->server->sampler;
+    const jobq__snapshot *snapshot = jobq__sampler_lock(sampler, JOBQ__SAMPLE_QUEUES);
+    const jobq__queue_sample *sample = jobq__snapshot_find(snapshot, request->segment);
+    const bool is_large =
+        snapshot->is_store_up && sample && sample->has_stats &&
+        sample->stats[JOBQ_STAT_BACKLOG] + sample->stats[JOBQ_STAT_DEAD] > MAX_COUNTED_JOBS;
+
+    if (is_large)
+        memcpy(stats_out, sample->stats, sizeof(sample->stats));
+    jobq__sampler_unlock(sampler);
+    return is_large;
+}
+
+static int write_limits(jobq__request *request)
+{
+    const char *name = request->segment;
+    jobq__json *json = request->json;
+    jobq_limits *limits;
+    size_t count;
+    const int rc = jobq_queue_limits(request->queue, name, strlen(name), &limits);
+
+    if (rc < 0)
+        return rc;
+    count = jobq_limits_count(limits);
+    jobq__json_open(json, "limits", '[');
+    for (size_t i = 0; i < count && i < JOBQ__API_MAX_ITEMS; i++) {
+        jobq__json_open(json, NULL, '{');
+        jobq_limit_fields(jobq_limits_get(limits, i), JOBQ__JSON_FIELDS(json));
+        jobq__json_close(json, '}');
+    }
+    jobq__json_close(json, ']');
+    jobq__json_bool(json, "limits_complete", count <= JOBQ__API_MAX_ITEMS);
+    jobq_limits_free(limits);
+    return 0;
+}
+
+static int get_queue(jobq__request *request)
+{
+    const char *name = request->segment;
+    int64_t stats[JOBQ_STATS];
+    int rc;
+
+    if (read_sampled_stats(request, stats)) {
+        rc = jobq_queue_is_paused(request->queue, name, strlen(name), NULL);
+        stats[JOBQ_STAT_PAUSED] = rc > 0;
+    } else {
+        rc = jobq_queue_stats(request->queue, name, strlen(name), stats);
+    }
+    if (rc < 0)
+        return rc;
+    jobq_stats_fields(name, strlen(name), stats, JOBQ__JSON_FIELDS(request->json));
+    return write_limits(request);
+}
+
+static int pause_queue(jobq__request *request)
+{
+    const char *name = request->segment;
+
+    return jobq__api_reply_ok(request,
+                              jobq_queue_pause(request->queue, name, strlen(name), /* ttl */ 0));
+}
+
+static int resume_queue(jobq__request *request)
+{
+    const char *name = request->segment;
+    int rc = jobq_queue_resume(request->queue, name, strlen(name));
+
+    rc = rc < 0 ? rc : jobq_queue_is_paused(request->queue, name, strlen(name), NULL);
+    if (rc > 0)
+        return jobq__request_fail(request, 409, "conflict",
+                                  "queue \"%s\" is still paused, because all queues are; run "
+                                  "\"jobqueue resume --all\"",
+                                  name);
+    return jobq__api_reply_ok(request, rc);
+}
+
+typedef struct {
+    int64_t deadline_ms, deleted;
+} clear_progress;
+
+static int stop_at_deadline(void *user_data, int64_t deleted)
+{
+    clear_progress *progress = user_data;
+
+    progress->deleted = deleted;
+    return jobq__api_is_past(progress->deadline_ms);
+}
+
+static int clear_queue(jobq__request *request)
+{
+    const char *name = request->segment;
+    clear_progress progress = {.deadline_ms = jobq__api_deadline()};
+    const int64_t rc =
+        jobq_queue_clear(request->queue, name, strlen(name), stop_at_deadline, &progress);
+
+    if (rc < 0 && rc != JOBQ_ECALLBACK)
+        return (int)rc;
+    jobq__json_int(request->json, "deleted", progress.deleted);
+    jobq__json_bool(request->json, "complete", rc >= 0);
+    return 0;
+}
+
+static int set_capacity(jobq__request *request)
+{
+    const char *name = request->segment, *text;
+    int64_t capacity = 0;
+
+    if (jobq__request_required(request, "value", &text) < 0 ||
+        jobq__request_int(request, "value", 0, INT64_MAX, &capacity) < 0)
+        return JOBQ_EINVAL;
+    return jobq__api_reply_ok(
+        request, jobq_queue_set_capacity(request->queue, name, strlen(name), capacity));
+}
+
+static int set_limit(jobq__request *request)
+{
+    static const char *const option_names[] = {"concurrency", "rate", "per", "weight", "ordered"};
+    const char *name = request->segment, *group = jobq__request_string(request, "group");
+    jobq_conf *options = jobq_conf_new(JOBQ_SCOPE_LIMIT, JOBQ_STYLE_SNAKE);
+    int rc = options ? 0 : JOBQ_ENOMEM;
+
+    for (size_t i = 0; rc == 0 && i < sizeof(option_names) / sizeof(option_names[0]); i++) {
+        const char *value = jobq__request_string(request, option_names[i]);
+
+        if (value)
+            rc = jobq_conf_set(options, option_names[i], value, strlen(value));
+    }
+    if (rc == 0)
+        rc = jobq_queue_limit(request->queue, name, strlen(name), group, group ? strlen(group) : 0,
+                              options);
+    jobq_conf_free(options);
+    return jobq__api_reply_ok(request, rc);
+}
+
+static int remove_limit(jobq__request *request)
+{
+    const char *name = request->segment, *group = jobq__request_string(request, "group");
+
+    return jobq__api_reply_ok(request, jobq_queue_remove_limit(request->queue, name, strlen(name),
+                                                               group, group ? strlen(group) : 0));
+}
+
+const jobq__route jobq__api_queue_routes[] = {
+    {"GET", "/api/queues/{name}", .handle = get_queue},
+    {"POST", "/api/queues/{name}/pause", .handle = pause_queue, .changes = true},
+    {"POST", "/api/queues/{name}/resume", .handle = resume_queue, .changes = true},
+    {"POST", "/api/queues/{name}/clear", .handle = clear_queue, .changes = true},
+    {"POST", "/api/queues/{name}/capacity", .handle = set_capacity, .changes = true},
+    {"POST", "/api/queues/{name}/limit", .handle = set_limit, .changes = true},
+    {"POST", "/api/queues/{name}/remove-limit", .handle = remove_limit, .changes = true},
+    {0},
+};

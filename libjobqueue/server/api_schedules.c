@@ -1,0 +1,168 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The handlers for schedules. The store keeps schedules by queue, so the list visits the queues in
+ * turn until its deadline. Its position is "QUEUE,N": the first N schedules of QUEUE were listed.
+ */
+#include <jobqueue/schedule.h>
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "server/api.h"
+
+enum { NEXT_RUNS = 5, QUEUE_SIZE = 129 };
+
+typedef struct {
+    char queue[QUEUE_SIZE];
+    size_t listed;
+    int room; /* how many more schedules fit into the reply */
+} list_position;
+
+/* Computes the runs after the next one. jobq_queue_next_runs would search the queues for every
+ * schedule. Returns 0 if this host does not know the time zone. */
+static int preview_later_runs(const jobq_schedule_info *schedule, int64_t *runs_out)
+{
+    jobq_conf *timing = jobq_conf_new(JOBQ_SCOPE_SCHEDULE, JOBQ_STYLE_SNAKE);
+    const char *cron = schedule->cron, *zone = schedule->timezone;
+    int rc;
+
+    if (!timing)
+        return 0;
+    rc = cron ? jobq_conf_set(timing, "cron", cron, strlen(cron))
+              : jobq_conf_set_double(timing, "every", (double)schedule->every_ms / 1000);
+    if (rc == 0 && zone)
+        rc = jobq_conf_set(timing, "timezone", zone, strlen(zone));
+    if (rc == 0)
+        rc = jobq_schedule_preview(timing, schedule->next_run_at_ms, NEXT_RUNS - 1, runs_out);
+    jobq_conf_free(timing);
+    return rc < 0 ? 0 : rc;
+}
+
+static void write_schedule(jobq__json *json, const jobq_schedule_info *schedule)
+{
+    int64_t runs[NEXT_RUNS] = {schedule->next_run_at_ms};
+    const int count = runs[0] > 0 ? 1 + preview_later_runs(schedule, runs + 1) : 0;
+
+    jobq__json_open(json, NULL, '{');
+    jobq_schedule_fields(schedule, JOBQ__JSON_FIELDS(json));
+    jobq__json_open(json, "next_runs", '[');
+    for (int i = 0; i < count; i++)
+        jobq__json_time(json, NULL, runs[i]);
+    jobq__json_close(json, ']');
+    jobq__json_close(json, '}');
+}
+
+/* Returns 1 if the queue has more schedules than fit, 0 or an error code. */
+static int write_queue(jobq__request *request, const char *name, list_position *position)
+{
+    const jobq_schedule_info *schedule;
+    jobq_schedules *schedules;
+    const int rc = jobq_queue_schedules(request->queue, name, strlen(name), &schedules);
+
+    if (rc < 0)
+        return rc;
+    if (strcmp(position->queue, name) != 0) {
+        snprintf(position->queue, sizeof(position->queue), "%s", name);
+        position->listed = 0;
+    }
+    while ((schedule = jobq_schedules_at(schedules, position->listed)) && position->room > 0) {
+        write_schedule(request->json, schedule);
+        position->listed++;
+        position->room--;
+    }
+    jobq_schedules_free(schedules);
+    return schedule ? 1 : 0;
+}
+
+/* Returns like write_queue, and also 1 at the deadline. */
+static int write_all_queues(jobq__request *request, list_position *position)
+{
+    const int64_t deadline_ms = jobq__api_deadline();
+    char **names;
+    size_t count;
+    int rc = jobq_queue_names(request->queue, &names, &count);
+
+    if (rc < 0)
+        return rc;
+    for (size_t i = 0; i < count && rc == 0; i++) {
+        if (strcmp(names[i], position->queue) < 0)
+            continue;
+        rc = write_queue(request, names[i], position);
+        if (rc == 0 && i + 1 < count && jobq__api_is_past(deadline_ms)) {
+            snprintf(position->queue, sizeof(position->queue), "%s", names[i + 1]);
+            position->listed = 0;
+            rc = 1;
+        }
+    }
+    jobq_names_free(names, count);
+    return rc;
+}
+
+static bool parse_position(const char *text, list_position *position)
+{
+    const char *comma = strchr(text, ',');
+    char *end;
+
+    if (!comma || comma - text >= QUEUE_SIZE || comma[1] < '0' || comma[1] > '9')
+        return false;
+    snprintf(position->queue, sizeof(position->queue), "%.*s", (int)(comma - text), text);
+    position->listed = strtoul(comma + 1, &end, 10);
+    return *end == '\0';
+}
+
+static int list_schedules(jobq__request *request)
+{
+    const char *name = jobq__request_string(request, "queue");
+    const char *after = jobq__request_string(request, "after");
+    list_position position = {.room = jobq__api_limit(request)};
+    char next[QUEUE_SIZE + 24];
+    int rc;
+
+    if (position.room < 0)
+        return position.room;
+    if (after && !parse_position(after, &position))
+        return jobq__api_fail_after(request);
+    jobq__json_open(request->json, "schedules", '[');
+    rc = name ? write_queue(request, name, &position) : write_all_queues(request, &position);
+    jobq__json_close(request->json, ']');
+    snprintf(next, sizeof(next), "%s,%zu", position.queue, position.listed);
+    jobq__json_string(request->json, "next", rc > 0 ? next : NULL);
+    return rc < 0 ? rc : 0;
+}
+
+static int pause_schedule(jobq__request *request)
+{
+    const char *name = request->segment;
+
+    return jobq__api_reply_ok(request,
+                              jobq_queue_pause_schedule(request->queue, name, strlen(name)));
+}
+
+static int resume_schedule(jobq__request *request)
+{
+    const char *name = request->segment;
+
+    return jobq__api_reply_ok(request,
+                              jobq_queue_resume_schedule(request->queue, name, strlen(name)));
+}
+
+static int run_schedule(jobq__request *request)
+{
+    const char *name = request->segment;
+    char id[JOBQ_SCHEDULE_ID_SIZE];
+    const int rc = jobq_queue_run_schedule(request->queue, name, strlen(name), id);
+
+    if (rc < 0)
+        return rc;
+    jobq__json_string(request->json, "id", id);
+    jobq__json_bool(request->json, "pushed", rc == 0);
+    return 0;
+}
+
+const jobq__route jobq__api_schedule_routes[] = {
+    {"GET", "/api/schedules", .handle = list_schedules},
+    {"POST", "/api/schedules/{name}/pause", .handle = pause_schedule, .changes = true},
+    {"POST", "/api/schedules/{name}/resume", .handle = resume_schedule, .changes = true},
+    {"POST", "/api/schedules/{name}/run", .handle = run_schedule, .changes = true},
+    {0},
+};

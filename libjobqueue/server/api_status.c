@@ -1,0 +1,106 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * The handlers that describe the server, the workers and the health of the store.
+ */
+#include "server/api.h"
+
+/* This does not contact the store, so that the dashboard can load while the store is down. */
+static int get_info(jobq__request *request)
+{
+    const jobq_server_options *options = &request->server->options;
+    jobq__json *json = request->json;
+
+    jobq__json_string(json, "version", jobq_version());
+    jobq__json_string(json, "driver", jobq_queue_driver(request->queue));
+    jobq__json_string(json, "dsn", jobq_queue_dsn(request->queue));
+    jobq__json_string(json, "default_queue", jobq_queue_default(request->queue));
+    jobq__json_bool(json, "read_only", options->read_only);
+    jobq__json_bool(json, "hide_payloads", options->hide_payloads);
+    return 0;
+}
+
+/* ---- workers --------------------------------------------------------------------------------- */
+
+static void write_worker(jobq__json *json, const jobq_workers *workers, size_t i)
+{
+    const jobq_running_job *job;
+
+    jobq__json_open(json, NULL, '{');
+    jobq_workers_fields(workers, i, JOBQ__JSON_FIELDS(json));
+    jobq__json_limit(json, "memory", jobq_workers_number(workers, i, JOBQ_WORKERS_MEMORY_BYTES));
+    jobq__json_open(json, "jobs", '[');
+    for (size_t k = 0; (job = jobq_workers_job(workers, i, k)) != NULL; k++) {
+        jobq__json_open(json, NULL, '{');
+        jobq__json_string(json, "id", job->id);
+        jobq__json_string(json, "name", jobq_display_name(job->name));
+        jobq__json_string(json, "queue", job->queue);
+        jobq__json_time(json, "started_at", job->started_at_ms);
+        jobq__json_close(json, '}');
+    }
+    jobq__json_close(json, ']');
+    jobq__json_close(json, '}');
+}
+
+/* The position is the number of workers that were already listed. */
+static int list_workers(jobq__request *request)
+{
+    const int limit = jobq__api_limit(request);
+    jobq__json *json = request->json;
+    jobq_workers *workers;
+    int64_t listed = 0;
+    size_t total, end;
+    char next[24];
+    int rc;
+
+    if (limit < 0 || jobq__request_int(request, "after", 0, INT32_MAX, &listed) < 0)
+        return JOBQ_EINVAL;
+    if ((rc = jobq_queue_workers(request->queue, &workers)) < 0)
+        return rc;
+    total = jobq_workers_count(workers);
+    end = (size_t)listed + (size_t)limit;
+    jobq__json_open(json, "workers", '[');
+    for (size_t i = (size_t)listed; i < end && i < total; i++)
+        write_worker(json, workers, i);
+    jobq__json_close(json, ']');
+    jobq__json_int(json, "total", (int64_t)total);
+    snprintf(next, sizeof(next), "%zu", end);
+    jobq__json_string(json, "next", end < total ? next : NULL);
+    jobq_workers_free(workers);
+    return 0;
+}
+
+/* ---- doctor ---------------------------------------------------------------------------------- */
+
+typedef struct {
+    jobq__json *json;
+    int64_t problems;
+} doctor_report;
+
+static void write_finding(void *user_data, const jobq_finding *finding)
+{
+    doctor_report *report = user_data;
+
+    report->problems += finding->severity == JOBQ_FINDING_PROBLEM;
+    jobq__json_open(report->json, NULL, '{');
+    jobq_finding_fields(finding, JOBQ__JSON_FIELDS(report->json));
+    jobq__json_close(report->json, '}');
+}
+
+/* An unusable store is not an error here, because the findings explain it. */
+static int get_doctor(jobq__request *request)
+{
+    doctor_report report = {.json = request->json};
+
+    jobq__json_open(request->json, "findings", '[');
+    jobq_queue_doctor(request->queue, write_finding, &report);
+    jobq__json_close(request->json, ']');
+    jobq__json_int(request->json, "problems", report.problems);
+    return 0;
+}
+
+const jobq__route jobq__api_status_routes[] = {
+    {"GET", "/api/info", .handle = get_info},
+    {"GET", "/api/workers", .handle = list_workers},
+    {"GET", "/api/doctor", .handle = get_doctor},
+    {0},
+};

@@ -1,0 +1,164 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Resumable scans over jobs (see scan.h). Clients receive the position as "STEP,QUEUE,CURSOR",
+ * which is unambiguous because a queue's name contains no comma.
+ */
+#include "server/scan.h"
+
+#include <string.h>
+
+/* Pages start small and then double, so that a page of large payloads ends near the deadline. */
+enum { FIRST_PAGE = 25, LARGEST_PAGE = 400 };
+
+static const jobq_state state_order[JOBQ_STATES] = {JOBQ_DEAD,    JOBQ_RESERVED, JOBQ_READY,
+                                                    JOBQ_BLOCKED, JOBQ_DELAYED,  JOBQ_DONE};
+
+static bool parse_position(jobq__scan *scan, const char *text)
+{
+    const size_t step = (size_t)(text[0] - '0');
+    const char *queue, *comma;
+
+    if (step >= JOBQ_STATES || text[1] != ',')
+        return false;
+    if (scan->state != JOBQ__SCAN_ALL_STATES && step != scan->step)
+        return false;
+    queue = text + 2;
+    comma = strchr(queue, ',');
+    if (!comma || (size_t)(comma - queue) >= sizeof(scan->queue) ||
+        strlen(comma + 1) >= sizeof(scan->cursor))
+        return false;
+    scan->step = step;
+    snprintf(scan->queue, sizeof(scan->queue), "%.*s", (int)(comma - queue), queue);
+    snprintf(scan->cursor, sizeof(scan->cursor), "%s", comma + 1);
+    return true;
+}
+
+int jobq__scan_start(jobq__scan *scan, jobq__request *request)
+{
+    const char *after = jobq__request_string(request, "after");
+
+    scan->request = request;
+    scan->only_queue = jobq__request_string(request, "queue");
+    scan->deadline_ms = jobq__api_deadline();
+    if (scan->page_size == 0)
+        scan->page_size = FIRST_PAGE;
+    for (size_t i = 0; i < JOBQ_STATES; i++)
+        if ((int)state_order[i] == scan->state)
+            scan->step = i;
+    if (after && !parse_position(scan, after))
+        return jobq__api_fail_after(request);
+    return 0;
+}
+
+/* ---- moving between listings ----------------------------------------------------------------- */
+
+static bool iterates_queues(const jobq__scan *scan)
+{
+    return !scan->only_queue && state_order[scan->step] != JOBQ_DEAD;
+}
+
+/* Moves to the start of the next queue, or else of the next state. The queue "" comes before all
+ * others and has no jobs. */
+static void start_next_listing(jobq__scan *scan)
+{
+    scan->cursor[0] = '\0';
+    for (size_t i = 0; iterates_queues(scan) && i < scan->name_count; i++) {
+        if (strcmp(scan->names[i], scan->queue) > 0) {
+            snprintf(scan->queue, sizeof(scan->queue), "%s", scan->names[i]);
+            return;
+        }
+    }
+    scan->queue[0] = '\0';
+    if (scan->state != JOBQ__SCAN_ALL_STATES || scan->step + 1 == JOBQ_STATES)
+        scan->is_complete = true;
+    else
+        scan->step++;
+}
+
+/* Leaves scan->page NULL for the queue "". */
+static int load_page(jobq__scan *scan)
+{
+    jobq_queue *handle = scan->request->queue;
+    const jobq_state state = state_order[scan->step];
+    const char *name = scan->only_queue ? scan->only_queue : scan->queue;
+    const char *after = scan->cursor[0] ? scan->cursor : NULL;
+    const size_t limit = scan->page_size;
+    int rc;
+
+    if (state == JOBQ_DEAD) {
+        const jobq_filter filter = {.size = sizeof(filter), .queue = scan->only_queue};
+
+        return jobq_queue_dead(handle, &filter, limit, after, &scan->page);
+    }
+    if (iterates_queues(scan) && !scan->names &&
+        (rc = jobq_queue_names(handle, &scan->names, &scan->name_count)) < 0)
+        return rc;
+    if (!name[0])
+        return 0;
+    if (state == JOBQ_BLOCKED && scan->group)
+        return jobq_queue_blocked(handle, name, strlen(name), scan->group, limit, after,
+                                  &scan->page);
+    return jobq_queue_jobs(handle, name, strlen(name), state, limit, after, &scan->page);
+}
+
+static void leave_page(jobq__scan *scan)
+{
+    const char *next = jobq_list_next(scan->page);
+
+    if (next) {
+        snprintf(scan->cursor, sizeof(scan->cursor), "%s", next);
+        scan->page_size = 2 * scan->page_size < LARGEST_PAGE ? 2 * scan->page_size : LARGEST_PAGE;
+    } else {
+        start_next_listing(scan);
+    }
+    jobq_list_free(scan->page);
+    scan->page = NULL;
+    scan->index = 0;
+}
+
+/* ---- iterating ------------------------------------------------------------------------------- */
+
+const jobq_info *jobq__scan_current(jobq__scan *scan)
+{
+    while (scan->index >= jobq_list_count(scan->page)) {
+        int rc;
+
+        if (scan->page)
+            leave_page(scan);
+        /* Every request loads at least one page, so that a slow store still makes progress. */
+        if (scan->is_complete || scan->error ||
+            (scan->has_loaded && jobq__api_is_past(scan->deadline_ms)))
+            return NULL;
+        if ((rc = load_page(scan)) < 0)
+            scan->error = jobq__request_fail_library(scan->request, rc);
+        else if (scan->page)
+            scan->has_loaded = true;
+        else
+            start_next_listing(scan);
+    }
+    return jobq_list_get(scan->page, scan->index);
+}
+
+void jobq__scan_advance(jobq__scan *scan)
+{
+    const jobq_info *job = jobq_list_get(scan->page, scan->index++);
+    size_t n;
+    const char *cursor = jobq_info_text(job, JOBQ_INFO_CURSOR, &n);
+
+    snprintf(scan->cursor, sizeof(scan->cursor), "%.*s", (int)n, cursor ? cursor : "");
+    scan->scanned++;
+}
+
+int jobq__scan_finish(jobq__scan *scan)
+{
+    jobq__json *json = scan->request->json;
+    char next[JOBQ__SCAN_QUEUE_SIZE + JOBQ__SCAN_CURSOR_SIZE + 32];
+
+    snprintf(next, sizeof(next), "%zu,%s,%s", scan->step, scan->queue, scan->cursor);
+    jobq__json_int(json, "scanned", scan->scanned);
+    jobq__json_bool(json, "complete", scan->is_complete);
+    jobq__json_string(json, "next", scan->is_complete ? NULL : next);
+    jobq_list_free(scan->page);
+    jobq_names_free(scan->names, scan->name_count);
+    return scan->error;
+}

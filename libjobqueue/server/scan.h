@@ -1,0 +1,48 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * A scan iterates over jobs until a deadline, and a later request can resume it. It visits the
+ * states in turn, and for each state the queues in the order of their names. Dead jobs come first,
+ * as one listing for all queues, newest first.
+ *
+ * A job that changes its state during a scan may be missed or visited twice.
+ */
+#ifndef JOBQ_SERVER_SCAN_H
+#define JOBQ_SERVER_SCAN_H
+
+#include "server/api.h"
+
+enum { JOBQ__SCAN_ALL_STATES = -1, JOBQ__SCAN_QUEUE_SIZE = 129, JOBQ__SCAN_CURSOR_SIZE = 256 };
+
+/* Zero-initialise it and set the first three fields. */
+typedef struct {
+    int state;         /* a jobq_state or JOBQ__SCAN_ALL_STATES */
+    const char *group; /* may be NULL; lets the store skip the blocked jobs of other groups */
+    size_t page_size;  /* of the first page; 0 for the default */
+
+    jobq__request *request;
+    const char *only_queue; /* NULL for all queues */
+    char **names;           /* of all queues; loaded when first needed */
+    size_t name_count;
+    int64_t deadline_ms, scanned;
+    int error;
+
+    /* The position: an index into the order of states, a queue, and the last job visited. */
+    size_t step;
+    char queue[JOBQ__SCAN_QUEUE_SIZE], cursor[JOBQ__SCAN_CURSOR_SIZE];
+    bool has_loaded, is_complete;
+    jobq_list *page;
+    size_t index; /* of the current job in the page */
+} jobq__scan;
+
+/* Reads the parameters `queue` and `after`. Returns 0, after which the caller must call
+ * jobq__scan_finish, or records a 400 reply and returns a negative value. */
+int jobq__scan_start(jobq__scan *scan, jobq__request *request);
+/* Returns the current job, which is valid until the next call on the scan. Returns NULL at the end,
+ * after the deadline and after an error. */
+const jobq_info *jobq__scan_current(jobq__scan *scan);
+/* Moves past the current job. A scan that stops without this call resumes at that job. */
+void jobq__scan_advance(jobq__scan *scan);
+/* Writes `scanned`, `complete` and `next`, and frees the scan. Returns 0 or the scan's error. */
+int jobq__scan_finish(jobq__scan *scan);
+
+#endif

@@ -1,0 +1,156 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Text search in jobs, and failure keys (see search.h). Nothing here depends on the locale of the
+ * host program.
+ */
+#include "server/search.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+static unsigned char to_lower(char c)
+{
+    return (unsigned char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
+}
+
+/* ---- text search ----------------------------------------------------------------------------- */
+
+static bool bytes_contain(const char *p, size_t n, const char *text)
+{
+    const size_t length = strlen(text);
+
+    for (size_t start = 0; start + length <= n; start++) {
+        size_t i = 0;
+
+        while (i < length && to_lower(p[start + i]) == to_lower(text[i]))
+            i++;
+        if (i == length)
+            return true;
+    }
+    return false;
+}
+
+static bool string_contains(const char *string, const char *text)
+{
+    return string && bytes_contain(string, strlen(string), text);
+}
+
+static bool token_contains(const jobq_token *token, const char *text)
+{
+    char digits[24] = "";
+
+    if (token->kind == JOBQ_STR || token->kind == JOBQ_BYTES)
+        return bytes_contain(token->as.text.p, token->as.text.n, text);
+    if (token->kind == JOBQ_INT)
+        snprintf(digits, sizeof(digits), "%" PRId64, token->as.integer);
+    else if (token->kind == JOBQ_UINT)
+        snprintf(digits, sizeof(digits), "%" PRIu64, token->as.unsigned_integer);
+    return string_contains(digits, text);
+}
+
+/* A corrupt body is searched up to the first error. */
+static bool body_contains(jobq_reader *reader, int format, const void *p, size_t n,
+                          const char *text)
+{
+    jobq_token token;
+
+    if (!p)
+        return false;
+    jobq_reader_open(reader, format, p, n);
+    while (jobq_reader_next(reader, &token) == 1)
+        if (token_contains(&token, text))
+            return true;
+    return false;
+}
+
+bool jobq__search_matches(const jobq_info *job, const char *text, jobq_reader *reader)
+{
+    static const jobq_info_text_field fields[] = {JOBQ_INFO_ID, JOBQ_INFO_NAME, JOBQ_INFO_GROUP};
+    const char *class_name, *message;
+    const void *body;
+    size_t n;
+    int format;
+
+    for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+        if (string_contains(jobq_info_text(job, fields[i], NULL), text))
+            return true;
+    if (jobq_info_error(job, &class_name, &message, NULL, NULL) &&
+        (string_contains(class_name, text) || string_contains(message, text)))
+        return true;
+    if (!reader)
+        return false;
+    body = jobq_info_body(job, &n, &format);
+    if (body_contains(reader, format, body, n, text))
+        return true;
+    body = jobq_info_result(job, &n, &format, NULL);
+    return body_contains(reader, format, body, n, text);
+}
+
+/* ---- failure keys ---------------------------------------------------------------------------- */
+
+/* The parameters of the 64-bit FNV-1a hash. */
+#define HASH_START UINT64_C(0xcbf29ce484222325)
+#define HASH_PRIME UINT64_C(0x100000001b3)
+
+static uint64_t hash_bytes(uint64_t hash, const char *p, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        hash = (hash ^ (unsigned char)p[i]) * HASH_PRIME;
+    return hash;
+}
+
+/* Includes the NUL byte, which separates the string from the next one. */
+static uint64_t hash_string(uint64_t hash, const char *string)
+{
+    return string ? hash_bytes(hash, string, strlen(string) + 1) : hash_bytes(hash, "", 1);
+}
+
+static bool is_digit(char c)
+{
+    return c >= '0' && c <= '9';
+}
+
+/* The hyphen keeps a UUID in one word. */
+static bool is_word_character(char c)
+{
+    return is_digit(c) || c == '-' || (to_lower(c) >= 'a' && to_lower(c) <= 'z');
+}
+
+static uint64_t hash_message(uint64_t hash, const char *message)
+{
+    while (*message) {
+        bool has_digit = false;
+        size_t n = 0;
+
+        for (; is_word_character(message[n]); n++)
+            has_digit |= is_digit(message[n]);
+        n = n ? n : 1;
+        hash = has_digit ? hash_bytes(hash, "0", 1) : hash_bytes(hash, message, n);
+        message += n;
+    }
+    return hash;
+}
+
+void jobq__failure_key(const jobq_info *job, char key_out[JOBQ__FAILURE_KEY_SIZE])
+{
+    const char *name = jobq_display_name(jobq_info_text(job, JOBQ_INFO_NAME, NULL));
+    const char *class_name, *message;
+    uint64_t hash = hash_string(HASH_START, name);
+
+    if (jobq_info_error(job, &class_name, &message, NULL, NULL))
+        hash = hash_message(hash_string(hash, class_name), message ? message : "");
+    else
+        hash = hash_string(hash, jobq_info_text(job, JOBQ_INFO_REASON, NULL));
+    snprintf(key_out, JOBQ__FAILURE_KEY_SIZE, "%016" PRIx64, hash);
+}
+
+bool jobq__failure_key_matches(const jobq_info *job, const char *key)
+{
+    char own[JOBQ__FAILURE_KEY_SIZE];
+
+    if (strcmp(key, "all") == 0)
+        return true;
+    jobq__failure_key(job, own);
+    return strcmp(own, key) == 0;
+}
