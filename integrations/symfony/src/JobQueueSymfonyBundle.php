@@ -8,15 +8,31 @@ use Doctrine\DBAL\Driver\Middleware;
 use JobQueue\Symfony\Pool\DisconnectCheck;
 use JobQueue\Symfony\Pool\DoctrineConnections;
 use JobQueue\Symfony\Pool\WorkerMode;
+use Symfony\Component\DependencyInjection\Compiler\CompilerPassInterface;
 use Symfony\Component\DependencyInjection\ContainerBuilder;
 use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
 use Symfony\Component\HttpKernel\Bundle\AbstractBundle;
+use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
 
 use function Symfony\Component\DependencyInjection\Loader\Configurator\service;
 
 /** Registers the `jobqueue:` Messenger transport and the jobqueue:work command. It has no configuration of its own. */
-final class JobQueueSymfonyBundle extends AbstractBundle
+final class JobQueueSymfonyBundle extends AbstractBundle implements CompilerPassInterface
 {
+    public function build(ContainerBuilder $container): void
+    {
+        $container->addCompilerPass($this);
+    }
+
+    /** Gives FailureListener the failure transports of Messenger's own listener, which exists only if there are any. */
+    public function process(ContainerBuilder $container): void
+    {
+        $stockListener = 'messenger.failure.send_failed_message_to_failure_transport_listener';
+        if ($container->hasDefinition($stockListener)) {
+            $container->getDefinition('jobqueue.failure_listener')->setArgument(0, $container->getDefinition($stockListener)->getArgument(0));
+        }
+    }
+
     /** @param array<array-key, mixed> $config */
     public function loadExtension(array $config, ContainerConfigurator $container, ContainerBuilder $builder): void
     {
@@ -28,6 +44,9 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             ->set('jobqueue.doctrine_connections', DoctrineConnections::class)
                 ->args([service('doctrine')->nullOnInvalid(), service('logger')])
                 ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->set('jobqueue.failure_listener', FailureListener::class)
+                // It runs after the listeners that decide whether the message is retried.
+                ->tag('kernel.event_listener', ['event' => WorkerMessageFailedEvent::class, 'priority' => -200])
             ->set('jobqueue.worker_mode', WorkerMode::class)
             ->set('jobqueue.work_command', WorkCommand::class)
                 ->args([

@@ -13,6 +13,9 @@ final class JobStamp implements NonSendableStampInterface
     /** @internal whether the transport has acknowledged or rejected the message */
     public bool $settled = false;
 
+    /** @internal the error with which a rejected message becomes a dead job (see FailureListener) */
+    public ?\Throwable $failure = null;
+
     /**
      * @param Job|null $job for progress(), isCancelled() and the like; do not call its release(), delete() or fail().
      *     It is null if the envelope comes from all() or find(), which do not reserve the job.

@@ -107,7 +107,11 @@ final class Transport implements
         }
         $this->call(function () use ($stamp): void {
             try {
-                $stamp->job ? $stamp->job->delete() : $this->deleteWaiting($stamp->id);
+                match (true) {
+                    $stamp->job === null => $this->deleteWaiting($stamp->id),
+                    $stamp->failure === null => $stamp->job->delete(),
+                    default => $stamp->job->fail($stamp->failure),
+                };
             } catch (LeaseLost) {
                 $this->logger->warning('Message {id} ran longer than redeliver_timeout and was delivered again.', ['id' => $stamp->id]);
             }
@@ -115,7 +119,7 @@ final class Transport implements
         $stamp->settled = true;
     }
 
-    /** Deletes the message. Messenger has already sent a copy for the retry, or to the failure transport. */
+    /** Deletes the message, whose copy Messenger has sent for a retry or to the failure transport. Without one, it becomes a dead job. */
     public function reject(Envelope $envelope): void
     {
         $this->ack($envelope);
