@@ -10,6 +10,7 @@
 #include "server/access.h"
 #include "server/assets.h"
 #include "server/request.h"
+#include "server/sampler.h"
 
 enum { MAX_TARGET_BYTES = 8192, MAX_LOGGED_BYTES = 4096 };
 
@@ -117,6 +118,14 @@ static int require_token(exchange *x)
                               "\"Authorization: Bearer TOKEN\"");
 }
 
+/* Returns the queue that a request refers to, or NULL if it names none. */
+static const char *find_queue_name(const jobq__request *request, const jobq__route *route)
+{
+    if (strncmp(route->path, "/api/queues/", strlen("/api/queues/")) == 0)
+        return request->segment;
+    return jobq__request_string(request, "queue");
+}
+
 static int run_route(exchange *x, const jobq__route *route)
 {
     jobq__request *request = &x->request;
@@ -134,6 +143,9 @@ static int run_route(exchange *x, const jobq__route *route)
     if (!route->content_type)
         *request->json = jobq__json_begin(request->out);
     rc = route->handle(request);
+    /* A request that fails may still have made a part of its change. */
+    if (route->changes)
+        jobq__sampler_note_change(request->server->sampler, find_queue_name(request, route));
     if (rc < 0)
         return jobq__request_fail_library(request, rc);
     if (!route->content_type)

@@ -17,6 +17,7 @@
 #include "server/access.h"
 #include "server/http.h"
 #include "server/libevent.h"
+#include "server/sampler.h"
 
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._"
 
@@ -136,11 +137,19 @@ static int serve(jobq__server *server, struct addrinfo *address)
 {
     const int listener = open_listener(server, address);
     char url[1024];
+    int rc;
 
     if (listener < 0)
         return listener;
+    rc = jobq__sampler_start(server);
+    if (rc < 0) {
+        close(listener);
+        return rc;
+    }
     format_url(server, address, url, sizeof(url));
-    return jobq__http_run(server, listener, url);
+    rc = jobq__http_run(server, listener, url);
+    jobq__sampler_stop(server->sampler);
+    return rc;
 }
 
 int jobq_server_run(jobq_queue *queue, const jobq_server_options *options)
