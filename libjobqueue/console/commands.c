@@ -301,8 +301,7 @@ static const jobq__command commands[] = {
         .name = "serve",
         .arguments = "",
         .summary = "serve the web dashboard, its JSON API and Prometheus metrics",
-        .details = "Prints the dashboard's URL, then one line for each change made through it. The "
-                   "server has no TLS; use a reverse proxy to reach it from other hosts.",
+        .details = "Prints the URL, then one line for each change that is made through the server.",
         .options = JOBQ__OPTS_SERVE,
         .if_missing = JOBQ__IF_MISSING_WARN,
         .run = jobq__cmd_serve,
