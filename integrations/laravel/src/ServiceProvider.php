@@ -9,7 +9,7 @@ use Illuminate\Queue\Events\QueueResumed;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Support\ServiceProvider as Base;
 
-/** Registers the `jobqueue` queue driver and the jobqueue:work command. */
+/** Registers the `jobqueue` queue driver and the jobqueue:work and jobqueue:serve commands. */
 final class ServiceProvider extends Base
 {
     public function register(): void
@@ -30,7 +30,7 @@ final class ServiceProvider extends Base
             fn (QueueResumed $event) => $this->driver($event->connection)?->resumeInStore($event->queue));
 
         if ($this->app->runningInConsole()) {
-            $this->commands([WorkCommand::class]);
+            $this->commands([WorkCommand::class, ServeCommand::class]);
         }
     }
 
