@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: MIT
+"""What the router does around a handler: parameters, read-only mode and the log of changes."""
+import json
+import re
+import socket
+from urllib.parse import quote
+
+import pytest
+from serving import ROOT, TIMEOUT
+
+
+def documented_routes():
+    paths = json.loads((ROOT / "libjobqueue/server/openapi.json").read_text())["paths"]
+    return [
+        (method.upper(), re.sub(r"{\w+}", "x", path))
+        for path, item in paths.items()
+        for method in ("get", "post")
+        if method in item
+    ]
+
+
+def changes(server):
+    return [line.split(" ", 2)[2] for line in server.output().splitlines() if " change " in line]
+
+
+def test_every_api_route_requires_the_token(server):
+    for method, path in documented_routes():
+        if path.startswith("/api/"):
+            reply = server.request(method, path, {"Authorization": None})
+            assert reply.error == (401, "unauthorized"), path
+    assert changes(server) == []
+
+
+def test_read_only_mode_refuses_every_change(serve, queue):
+    queue.push("a", queue="x")
+    server = serve("--read-only")
+    for method, path in documented_routes():
+        if method == "POST":
+            assert server.request("POST", path).error == (403, "read_only"), path
+            assert server.request("GET", path).status in (400, 404, 405), path
+    assert len(server.get("/api/jobs", queue="x", state="ready")["jobs"]) == 1
+
+
+def test_each_change_is_logged_without_the_token(server):
+    server.get("/api/info")
+    server.post("/api/queues/mail/capacity", value=5)
+    server.request("POST", "/api/queues/mail/capacity", value="x")
+    assert changes(server) == [
+        "change client=127.0.0.1 status=200 POST /api/queues/mail/capacity?value=5",
+        "change client=127.0.0.1 status=400 POST /api/queues/mail/capacity?value=x",
+    ]
+
+
+def test_a_hostile_name_cannot_forge_a_log_line(server):
+    name = quote("a\n2026-01-01 00:00:00 change client=10.0.0.1\x1b[2J", safe="")
+    server.request("POST", f"/api/queues/{name}/pause")
+    with socket.create_connection(("127.0.0.1", server.port), TIMEOUT) as connection:
+        connection.sendall(
+            b"POST /api/queues/a/pause?\x1b[2J\xc2\x9b\tstatus=500 HTTP/1.1\r\nHost: localhost\r\n"
+            + f"Authorization: Bearer {server.token}\r\n\r\n".encode()
+        )
+        connection.recv(1)
+    first, second = changes(server)
+    assert first.endswith(f" POST /api/queues/{name}/pause")
+    assert second.endswith(" POST /api/queues/a/pause?%1B[2J%C2%9B%09status=500")
+
+
+@pytest.mark.parametrize(
+    "path, message",
+    [
+        ("/api/jobs/%zz", "invalid %XX escape"),
+        ("/api/jobs/a%00", "NUL byte"),
+        ("/api/jobs?queue=%", "invalid %XX escape"),
+        ("/api/jobs?limit=1&limit=2", "more than once"),
+        ("/api/jobs?limit=99999999999999999999", "must be an integer"),
+        ("/api/jobs?limit=%ff%3Cscript%3E", 'got "\ufffd<script>"'),
+        ("/api/jobs?" + "&".join(f"p{i}=1" for i in range(17)), "more than 16 parameters"),
+    ],
+)
+def test_an_invalid_parameter_is_explained(server, path, message):
+    reply = server.request("GET", path)
+    assert reply.error == (400, "invalid_argument")
+    assert reply.headers["Content-Type"] == "application/json"
+    assert message in reply.json["error"]["message"]
