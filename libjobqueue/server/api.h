@@ -10,8 +10,9 @@
 
 #include "server/request.h"
 
-extern const jobq__route jobq__api_dead_routes[], jobq__api_flow_routes[], jobq__api_job_routes[],
-    jobq__api_queue_routes[], jobq__api_schedule_routes[], jobq__api_status_routes[];
+extern const jobq__route jobq__api_dead_routes[], jobq__api_doctor_routes[],
+    jobq__api_flow_routes[], jobq__api_job_routes[], jobq__api_queue_routes[],
+    jobq__api_schedule_routes[], jobq__api_status_routes[];
 
 enum {
     JOBQ__API_BUDGET_MS = 100,  /* no further page of jobs is loaded after this time */
@@ -31,6 +32,9 @@ int jobq__api_fail_after(jobq__request *request);
 int jobq__api_reply_ok(jobq__request *request, int rc);
 /* Cancels the job or flow whose id is the request's segment, and writes the reply. */
 int jobq__api_cancel(jobq__request *request);
+
+/* Waits for the health checks of /api/doctor, if any were started, and discards their result. */
+void jobq__api_stop_doctor(jobq__server *server);
 
 /* Returns the length of `message` (may be NULL) after cutting it to JOBQ__API_MAX_MESSAGE bytes
  * at a character boundary. */

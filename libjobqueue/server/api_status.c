@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * The handlers that describe the server, the workers and the health of the store.
+ * The handlers that describe the server and the workers.
  */
 #include "server/api.h"
 
@@ -69,38 +69,8 @@ static int list_workers(jobq__request *request)
     return 0;
 }
 
-/* ---- doctor ---------------------------------------------------------------------------------- */
-
-typedef struct {
-    jobq__json *json;
-    int64_t problems;
-} doctor_report;
-
-static void write_finding(void *user_data, const jobq_finding *finding)
-{
-    doctor_report *report = user_data;
-
-    report->problems += finding->severity == JOBQ_FINDING_PROBLEM;
-    jobq__json_open(report->json, NULL, '{');
-    jobq_finding_fields(finding, JOBQ__JSON_FIELDS(report->json));
-    jobq__json_close(report->json, '}');
-}
-
-/* An unusable store is not an error here, because the findings explain it. */
-static int get_doctor(jobq__request *request)
-{
-    doctor_report report = {.json = request->json};
-
-    jobq__json_open(request->json, "findings", '[');
-    jobq_queue_doctor(request->queue, write_finding, &report);
-    jobq__json_close(request->json, ']');
-    jobq__json_int(request->json, "problems", report.problems);
-    return 0;
-}
-
 const jobq__route jobq__api_status_routes[] = {
     {"GET", "/api/info", .handle = get_info},
     {"GET", "/api/workers", .handle = list_workers},
-    {"GET", "/api/doctor", .handle = get_doctor},
     {0},
 };

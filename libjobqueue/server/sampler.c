@@ -12,10 +12,11 @@
 #include <jobqueue/control.h>
 #include <jobqueue/error.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+
+#include "server/thread.h"
 
 enum {
     ROUND_INTERVAL_MS = 2000,
@@ -334,19 +335,6 @@ static void free_sampler(jobq__sampler *sampler)
     free(sampler);
 }
 
-/* The thread blocks all signals, because the event loop and the host interpreter handle them. */
-static int start_thread(jobq__sampler *sampler)
-{
-    sigset_t all, previous;
-    int error;
-
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &previous);
-    error = pthread_create(&sampler->thread, NULL, run_sampler, sampler);
-    pthread_sigmask(SIG_SETMASK, &previous, NULL);
-    return error;
-}
-
 int jobq__sampler_start(jobq__server *server)
 {
     jobq__sampler *sampler = calloc(1, sizeof(*sampler));
@@ -363,7 +351,7 @@ int jobq__sampler_start(jobq__server *server)
     if (rc < 0)
         rc = jobq__server_fail(server, rc, "cannot open a second connection to the store: %s",
                                jobq_error_message(jobq_error_last()));
-    else if (start_thread(sampler) != 0)
+    else if (jobq__server_start_thread(&sampler->thread, run_sampler, sampler) != 0)
         rc = jobq__server_fail(server, JOBQ_ENOMEM,
                                "cannot start the sampler: no more threads can be created");
     if (rc < 0)

@@ -11,11 +11,13 @@
 enum { JOBQ__TOKEN_MAX = 256, JOBQ__HOST_MAX = 255, JOBQ__PREFIX_MAX = 255 };
 
 typedef struct jobq__sampler jobq__sampler;
+typedef struct jobq__doctor_run jobq__doctor_run;
 
 typedef struct {
     jobq_queue *queue; /* for the handlers only; the sampler has a clone */
     jobq_server_options options;
     jobq__sampler *sampler;
+    jobq__doctor_run *doctor_run;      /* NULL unless health checks were started (api_doctor.c) */
     char token[JOBQ__TOKEN_MAX + 1];   /* padded with NUL bytes */
     char prefix[JOBQ__PREFIX_MAX + 1]; /* options.path_prefix without a trailing slash */
     char listen_host[JOBQ__HOST_MAX + 1];

@@ -27,6 +27,16 @@ const COLUMNS: Column<Finding>[] = [
     },
 ];
 
+const POLL_INTERVAL_MS = 250;
+
+async function runChecks(stopped: AbortSignal): Promise<Doctor> {
+    for (;;) {
+        const report = await get<Doctor>("doctor");
+        if (report.complete || stopped.aborted) return report;
+        await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
+    }
+}
+
 function Report({ report: { findings, problems } }: { report: Doctor }) {
     const sorted = findings.toSorted(
         (a, b) => SEVERITY_ORDER[a.severity] - SEVERITY_ORDER[b.severity],
@@ -53,7 +63,7 @@ function Report({ report: { findings, problems } }: { report: Doctor }) {
 export function DoctorScreen() {
     // The checks are expensive, so they run only when the user asks for them.
     const [run, setRun] = useState(0);
-    const report = useResource(`${run}`, () => get<Doctor>("doctor"), ONCE);
+    const report = useResource(`${run}`, runChecks, ONCE);
     const running = !report.data && !report.error;
     return (
         <>

@@ -7,9 +7,9 @@ import { Card, PageHeader } from "../components/page";
 import { Empty, Loaded } from "../components/states";
 import { Pager, Table, type Column } from "../components/table";
 import { Time } from "../components/time";
-import { post } from "../lib/api";
+import { get, post } from "../lib/api";
 import { absolute, duration } from "../lib/format";
-import { usePoll } from "../lib/poll";
+import { useResource } from "../lib/poll";
 import { jobLink, route } from "../lib/router";
 import type { Schedule, ScheduleList, ScheduleRun } from "../lib/types";
 import { path } from "../lib/url";
@@ -106,9 +106,23 @@ const COLUMNS: Column<Schedule>[] = [
     { title: "Actions", kind: "actions", cell: (schedule) => <Actions schedule={schedule} /> },
 ];
 
+const PAGE_SIZE = 50;
+
+/** With many queues, the server stops before a page is full, so this asks for the rest. */
+async function loadPage(queue?: string, after?: string): Promise<ScheduleList> {
+    const list: ScheduleList = { schedules: [], next: after ?? null };
+    do {
+        const limit = PAGE_SIZE - list.schedules.length;
+        const part = await get<ScheduleList>("schedules", { queue, after: list.next, limit });
+        list.schedules.push(...part.schedules);
+        list.next = part.next;
+    } while (list.next && list.schedules.length < PAGE_SIZE);
+    return list;
+}
+
 export function SchedulesScreen() {
     const { queue, after } = route.value.query;
-    const list = usePoll<ScheduleList>("schedules", { queue, after }, 5000);
+    const list = useResource(`${queue},${after}`, () => loadPage(queue, after), 5000);
     const empty = (
         <Empty icon={CalendarClock} title="No schedules">
             A schedule pushes a job at an interval or by a cron expression.
