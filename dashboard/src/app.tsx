@@ -1,6 +1,6 @@
 // Chooses the screen for the current URL, and surrounds it with the sidebar and global notices.
 import { SearchX } from "lucide-preact";
-import { useEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { closeDialog, DialogHost } from "./components/dialog";
 import { PageHeader } from "./components/page";
 import { Sidebar } from "./components/sidebar";
@@ -86,7 +86,7 @@ function Shell() {
 
     // This does what a browser does when it loads another page. The cleanup function runs on each
     // change but not on the first render, where the focus should stay at the top of the document.
-    useEffect(
+    useLayoutEffect(
         () => () => {
             closeDialog();
             main.current?.focus({ preventScroll: true });

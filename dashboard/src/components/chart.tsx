@@ -21,6 +21,9 @@ interface ChartProps {
     format: (value: number) => string;
 }
 
+/** The possible distances between labels on the time axis, in seconds. */
+const TIME_TICKS = [1, 2, 5, 10, 15, 30, 60, 120, 180, 360, 720].map((minutes) => minutes * 60);
+
 /** Reads a series' color from theme.css, because a canvas cannot use CSS variables. */
 function solidColor(container: HTMLElement, tone: Tone): string {
     const probe = container.appendChild(document.createElement("span"));
@@ -38,6 +41,11 @@ function isolatedPoints(plot: uPlot, seriesIndex: number): number[] {
     );
 }
 
+/** Estimates the width of the value axis. uPlot passes null before it has computed the labels. */
+function axisWidth(labels: string[] | null): number {
+    return 22 + 6.5 * Math.max(3, ...(labels ?? []).map((label) => label.length));
+}
+
 function plotOptions(container: HTMLElement, { series, format }: ChartProps): uPlot.Options {
     const { color, fontFamily } = getComputedStyle(container);
     const axis = { stroke: color, font: `11px ${fontFamily}`, ticks: { show: false } };
@@ -52,14 +60,15 @@ function plotOptions(container: HTMLElement, { series, format }: ChartProps): uP
             {
                 ...axis,
                 size: 28,
-                space: 70,
+                space: 60,
                 grid: { show: false },
                 values: (_plot, ticks) => ticks.map(clock),
+                incrs: TIME_TICKS,
             },
             {
                 ...axis,
-                size: 68,
-                space: 36,
+                size: (_plot, labels) => axisWidth(labels),
+                space: 28,
                 grid: { stroke: "#8791a52e", width: 1 },
                 values: (_plot, ticks) => ticks.map(format),
             },
@@ -85,7 +94,8 @@ function Legend({ times, series, format, index }: ChartProps & { index: number |
         <ul class="row legend">
             {time !== undefined && <li>{clock(time)}</li>}
             {series.map(({ label, tone, values }) => {
-                const value = index === null ? values.findLast((v) => v !== null) : values[index];
+                // The last interval may have just begun and have no value yet.
+                const value = index === null ? (values.at(-1) ?? values.at(-2)) : values[index];
                 return (
                     <li key={label} class={`tone-${tone}`}>
                         {label} <strong>{value == null ? NONE : format(value)}</strong>

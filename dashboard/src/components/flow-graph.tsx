@@ -17,6 +17,9 @@ const NODE = { width: 176, height: 54 };
 const GAP = { x: 48, y: 18 };
 const GRID_COLUMNS = 5;
 
+/** More dependencies would be unreadable, and their layout would block the page. */
+const MAX_EDGES = 600;
+
 interface Layout {
     width: number;
     height: number;
@@ -93,7 +96,8 @@ function curve(points: Point[]): string {
 }
 
 function Member({ member, position }: { member: FlowMember; position: Point }) {
-    const name = member.name ?? member.key;
+    // The store forgets the name of a batch's member once it is done.
+    const name = member.name ?? `Member ${member.key}`;
     const description = `${member.key}: ${name}, ${member.state}`;
     const box = (
         <g
@@ -106,7 +110,8 @@ function Member({ member, position }: { member: FlowMember; position: Point }) {
                 {truncate(name, 20)}
             </text>
             <text x={13} y={41}>
-                <tspan>{label(member.state)}</tspan> · {truncate(member.key, 14)}
+                <tspan>{label(member.state)}</tspan>
+                {member.name && ` · ${truncate(member.key, 14)}`}
             </text>
         </g>
     );
@@ -124,14 +129,16 @@ export function FlowGraph({ members }: { members: FlowMember[] }) {
     // key such as "__proto__" is not safe.
     const indexes = new Map(members.map(({ key }, i) => [key, i]));
     const dependencies = members.map(({ after }) => after.flatMap((key) => indexes.get(key) ?? []));
+    const edgeCount = dependencies.flat().length;
+    const drawEdges = edgeCount > 0 && edgeCount <= MAX_EDGES;
     const { width, height, positions, edges } = useMemo(
-        () =>
-            dependencies.flat().length > 0 ? graphLayout(dependencies) : gridLayout(members.length),
+        () => (drawEdges ? graphLayout(dependencies) : gridLayout(members.length)),
         [JSON.stringify(dependencies)],
     );
 
     return (
         <div class="graph" role="group" aria-label="Flow graph" tabIndex={0}>
+            {edgeCount > MAX_EDGES && <p class="muted">There are too many dependencies to draw.</p>}
             <svg width={width} height={height}>
                 <marker
                     id="arrow"

@@ -73,9 +73,7 @@ const COLUMNS: Column<JobSummary>[] = [
         cell: (job) => (
             <>
                 <a href={jobLink(job.id)}>{job.display_name || "(no name)"}</a>
-                <div class="detail">
-                    <code>{job.id}</code>
-                </div>
+                <code class="id">{job.id}</code>
             </>
         ),
     },

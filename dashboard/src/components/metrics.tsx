@@ -15,6 +15,7 @@ const PERIODS = [
 
 /** A rate over fewer seconds than this varies too much to be drawn. */
 const MIN_RATE_SECONDS = 10;
+const MIN_POINTS = 10;
 
 function currentPeriod() {
     return PERIODS.find(({ value }) => value === route.value.query.minutes) ?? PERIODS[0]!;
@@ -55,8 +56,17 @@ export function periodStats({ totals }: Overview): Stat[] {
     ];
 }
 
+/** Drops the intervals before the first data, so that a short history fills the chart. */
+function recordedPoints({ series }: Overview) {
+    const first = series.findIndex(
+        ({ done, failed, backlog }) => done + failed > 0 || backlog !== null,
+    );
+    return series.slice(Math.max(0, Math.min(first, series.length - MIN_POINTS)));
+}
+
 export function MetricsCharts({ overview }: { overview: Overview }) {
-    const { series: points, step, sampled_at } = overview;
+    const { step, sampled_at } = overview;
+    const points = recordedPoints(overview);
     const times = points.map((point) => Date.parse(point.at) / 1000);
 
     // The last interval has not ended, so its count is divided by the time that has passed.

@@ -1,6 +1,7 @@
 // Shows the age of a sample. The server counts the jobs of all queues in the background, and does
 // so less often if counting is slow.
 import { relative } from "../lib/format";
+import { outage } from "../lib/poll";
 import { Badge } from "./badge";
 import { useNow } from "./time";
 
@@ -10,6 +11,8 @@ export function SampleStatus({ sampledAt }: { sampledAt: string | null | undefin
     const now = useNow();
     if (sampledAt === undefined) return null;
     if (sampledAt === null) return <Badge tone="neutral">Waiting for the first sample</Badge>;
+
+    if (outage.value) return <Badge tone="danger">Disconnected</Badge>;
 
     const at = Date.parse(sampledAt);
     const age = relative(sampledAt, Math.max(now, at));

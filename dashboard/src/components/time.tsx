@@ -1,5 +1,6 @@
 // A relative time such as "3 min ago", which keeps itself up to date.
 import { signal } from "@preact/signals";
+import { serverNow } from "../lib/api";
 import { absolute, NONE, relative } from "../lib/format";
 
 const ticks = signal(0);
@@ -8,7 +9,7 @@ setInterval(() => document.hidden || ticks.value++, 1000);
 /** Returns the current time, and renders the calling component again every second. */
 export function useNow(): number {
     void ticks.value;
-    return Date.now();
+    return serverNow();
 }
 
 export function Time({ at }: { at: string | null | undefined }) {

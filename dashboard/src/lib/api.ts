@@ -1,10 +1,15 @@
 // The client of the JSON API, which libjobqueue/server/openapi.json describes.
 import { signal } from "@preact/signals";
+import { parseReply } from "./json";
 import { signOut, token } from "./session";
 import type { Info } from "./types";
 import { withQuery, type Params } from "./url";
 
 const TIMEOUT_MS = 60_000;
+
+/** Smaller differences are ignored, because the Date header has a resolution of one second. */
+const MAX_CLOCK_ERROR_MS = 5000;
+let clockOffsetMs = 0;
 
 /** The server's version and settings. They are loaded before any screen is shown. */
 export const serverInfo = signal<Info | null>(null);
@@ -25,6 +30,15 @@ export class ApiError extends Error {
     }
 }
 
+/** Ages and the staleness of samples would be wrong in a browser whose clock is off. */
+function noteServerTime(response: Response) {
+    const difference = Date.parse(response.headers.get("Date") ?? "") - Date.now();
+    clockOffsetMs = Math.abs(difference) > MAX_CLOCK_ERROR_MS ? difference : 0;
+}
+
+/** Returns the current time by the server's clock, in milliseconds since the Unix epoch. */
+export const serverNow = () => Date.now() + clockOffsetMs;
+
 async function request<T>(method: string, url: string): Promise<T> {
     const sentToken = token.peek();
     let response: Response;
@@ -41,7 +55,12 @@ async function request<T>(method: string, url: string): Promise<T> {
     }
     if (response.status === 401 && sentToken === token.peek()) signOut({ rejected: true });
 
-    const body = await response.json().catch(() => null);
+    noteServerTime(response);
+
+    const body = await response
+        .text()
+        .then(parseReply)
+        .catch(() => null);
     if (response.ok && body) return body as T;
     throw new ApiError(
         body?.error?.code ?? "unreachable",

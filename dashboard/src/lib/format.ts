@@ -12,7 +12,8 @@ export function number(value: number): string {
 
 /** Abbreviates large numbers: "9,999", "12.3K". */
 export function compact(value: number): string {
-    return value < 10_000 ? number(value) : short.format(value);
+    if (value >= 10_000) return short.format(value);
+    return number(value < 10 ? value : Math.round(value));
 }
 
 /** "1 job", "1,200 jobs". */

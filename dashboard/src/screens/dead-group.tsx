@@ -1,6 +1,6 @@
 // One group of dead jobs: the stack trace of the latest job, the bulk actions, and the jobs.
 import { CircleCheck, SearchX } from "lucide-preact";
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { Badge } from "../components/badge";
 import { BulkActions } from "../components/bulk-actions";
 import { JobError } from "../components/job-error";
@@ -20,8 +20,13 @@ const PAGE_SIZE = 20;
 
 function SampleError({ group }: { group: DeadGroup }) {
     // The job is not reloaded for each newer one, which would disturb someone reading the trace.
-    const [id] = useState(group.latest_id);
+    const [id, setId] = useState(group.latest_id);
     const job = usePoll<Job>(path`jobs/${id}`, {}, ONCE);
+    const isGone = job.error?.status === 404;
+    useEffect(() => {
+        if (isGone) setId(group.latest_id);
+    }, [isGone, group.latest_id]);
+
     return (
         <Card title="Error" aside={<a href={jobLink(id)}>View this job</a>}>
             <Loaded resource={job}>

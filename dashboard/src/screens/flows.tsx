@@ -19,9 +19,7 @@ const COLUMNS: Column<Flow>[] = [
         cell: ({ id, name }) => (
             <>
                 <a href={flowLink(id)}>{name || "(no name)"}</a>
-                <div class="detail">
-                    <code>{id}</code>
-                </div>
+                <code class="id">{id}</code>
             </>
         ),
     },

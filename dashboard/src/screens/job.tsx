@@ -135,7 +135,7 @@ function Details({ job }: { job: Job }) {
                     ["Group", group && <a href={link("jobs", { queue, group })}>{group}</a>],
                     ["Unique key", job.unique],
                     ["Priority", job.priority],
-                    ["Attempt", job.attempt],
+                    ["Deliveries", job.deliveries],
                     ["Failures", job.failures],
                     ["Crashes", job.crashes > 0 && job.crashes],
                     ["Releases", job.releases > 0 && job.releases],
@@ -177,9 +177,9 @@ function Body({ job }: { job: Job }) {
                 <Card title="Timeline">
                     <Timeline job={job} />
                 </Card>
-                <UserData job={job} />
             </div>
             <div class="stack">
+                <UserData job={job} />
                 <Details job={job} />
                 {job.flow && (
                     <Card title="Flow" aside={<a href={flowLink(job.flow.id)}>View flow</a>}>

@@ -3,13 +3,14 @@ import { MetricsCharts, periodStats, PeriodTabs, useOverview } from "../componen
 import { Card, PageHeader, Stats, type Stat } from "../components/page";
 import { QueueTable } from "../components/queue-table";
 import { SampleStatus } from "../components/sample";
-import { Loaded, Loading } from "../components/states";
+import { Loaded, Loading, Notice } from "../components/states";
 import { compact, duration } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { link } from "../lib/router";
-import type { Overview, QueueList } from "../lib/types";
+import type { Overview, QueueList, WorkerList } from "../lib/types";
 
 const QUEUES_SHOWN = 8;
+const WORKERS_INTERVAL_MS = 10_000;
 
 function currentStats({ totals }: Overview): Stat[] {
     const oldest = totals.oldest_ready_age;
@@ -18,7 +19,7 @@ function currentStats({ totals }: Overview): Stat[] {
             label: "Backlog",
             value: compact(totals.backlog),
             note: oldest === null ? "no job is ready" : `oldest ${duration(oldest)}`,
-            href: link("jobs"),
+            href: link("queues"),
         },
         {
             label: "Dead jobs",
@@ -28,6 +29,17 @@ function currentStats({ totals }: Overview): Stat[] {
             tone: totals.dead > 0 && "danger",
         },
     ];
+}
+
+/** Mounted only while jobs are ready, so that an idle store is not asked for its workers. */
+function NoWorkersNotice() {
+    const workers = usePoll<WorkerList>("workers", { limit: 1 }, WORKERS_INTERVAL_MS);
+    if (workers.data?.total !== 0) return null;
+    return (
+        <Notice tone="warning" title="No workers are running.">
+            Jobs will wait until a worker starts.
+        </Notice>
+    );
 }
 
 export function OverviewScreen() {
@@ -47,6 +59,7 @@ export function OverviewScreen() {
                         <Loading />
                     ) : (
                         <>
+                            {data.totals.ready > 0 && <NoWorkersNotice />}
                             <Stats stats={[...periodStats(data), ...currentStats(data)]} />
                             <MetricsCharts overview={data} />
                         </>

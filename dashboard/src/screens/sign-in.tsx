@@ -23,7 +23,7 @@ export function SignInScreen() {
                 )}
                 <Field
                     label="Token"
-                    hint="The contents of the server's --token-file. It is kept until you close this tab."
+                    hint="The contents of --token-file, or the token in the URL that the server printed."
                 >
                     {(field) => (
                         <input

@@ -35,8 +35,9 @@ const COLUMNS: Column<Worker>[] = [
         kind: "text",
         cell: ({ id, name, host, pid }) => (
             <>
-                <strong title={id}>{name ?? host ?? id}</strong>
-                <div class="detail">{host ? `${host}, pid ${pid}` : "Reserves jobs manually"}</div>
+                <strong>{name ?? host ?? "Manual consumer"}</strong>
+                <div class="detail">{host && `${name ? `${host}, ` : ""}pid ${pid}`}</div>
+                <code class="id">{id}</code>
             </>
         ),
     },
