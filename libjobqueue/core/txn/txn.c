@@ -263,10 +263,15 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
 {
     jobq_kv_read read = {.claim_ms = RUN_CLAIM_MS, .force = force};
     const int claimed = jobq__txn_try_claim(txn, &read);
+    const int64_t old_wake_at_ms = txn->wake_at_ms;
 
     if (claimed <= 0)
         return claimed < 0 ? claimed : JOBQ_COMMIT_CLAIM_LOST;
     change(txn, user_data);
+    /* An idle worker sleeps until the time that it knows, unless the queue needs a round now. That
+     * round tells it the new time. */
+    if (txn->wake_at_ms != old_wake_at_ms && txn->wake_at_ms > txn->now_ms)
+        txn->wake_at_ms = txn->now_ms;
     if (txn->error)
         release_claim(txn, &read);
     txn->commit.wait_for_replicas =
