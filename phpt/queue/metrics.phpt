@@ -54,7 +54,7 @@ crashed 0
 released 1
 timedOut 0
 now 7
-queue ready delayed reserved dead paused backlog oldest_ready_age capacity per_minute
+queue ready delayed blocked reserved dead paused backlog oldest_ready_age capacity per_minute
 at pushed done failed retried crashed released timed_out runs up_to count
 1 1 [] []
 ValueError: minutes must be between 0 and 1440, 1441 given

@@ -15,7 +15,7 @@ start_top() {
     run_worker false --queue=beta
     terminal new-session -d -x 100 -y 24 \
         "'$JOBQUEUE_BIN' top --watch=0.2 --no-color; echo exited \$?; stty -a; sleep 60"
-    wait_for_screen '> *alpha *1 *0 *0 *0 .* no$'
+    wait_for_screen '> *alpha *1 *0 *0 *0 *0 .* no$'
 }
 
 press() {
@@ -30,9 +30,9 @@ press() {
 @test "top shows job counts and capacities, and refreshes them (rule B4)" {
     start_top
     wait_for_screen 'p: pause or resume'
-    wait_for_screen '^ *beta *0 *1 *0 *1 *- .* no$'
+    wait_for_screen '^ *beta *0 *1 *0 *0 *1 *- .* no$'
     jobqueue capacity alpha 77
-    wait_for_screen '> *alpha *1 *0 *0 *0 *77 '
+    wait_for_screen '> *alpha *1 *0 *0 *0 *0 *77 '
     push a --queue=alpha
     wait_for_screen '> *alpha *2 '
 }
@@ -43,7 +43,7 @@ press() {
     write_blocking_script handler
     start_jobqueue work --exec=./handler --queue=alpha --processes=2 --max-jobs=2
     wait_for_screen "^ *2 .*:$PID:"
-    wait_for_screen '> *alpha *0 *0 *2 '
+    wait_for_screen '> *alpha *0 *0 *0 *2 '
     touch proceed
     wait_for_exit 0
 }
@@ -79,7 +79,7 @@ press() {
     wait_for_screen '^Retry all dead'
     press y
     wait_for_screen '^beta: 1 retried'
-    wait_for_screen '> *beta *1 *1 *0 *0 '
+    wait_for_screen '> *beta *1 *1 *0 *0 *0 '
     press k
     wait_for_screen '> *alpha'
 }
