@@ -9,6 +9,7 @@
 #include "util/alloc.h"
 #include "util/error.h"
 #include "worker/scheduler/control.h"
+#include "worker/scheduler/job_table.h"
 #include "worker/scheduler/outage.h"
 #include "worker/scheduler/reconcile.h"
 
@@ -86,6 +87,12 @@ static void keep_earliest(int64_t *earliest_ms, int64_t at_ms)
         *earliest_ms = at_ms;
 }
 
+bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler)
+{
+    return scheduler->children && scheduler->input.stop == JOBQ__SHUTDOWN_NONE &&
+           scheduler->jobs->prefetched.count > 0;
+}
+
 void jobq__coordination_update_input(jobq__scheduler *scheduler)
 {
     jobq__policy_input *input = &scheduler->input;
@@ -96,9 +103,13 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
     for (size_t i = 0; i < scheduler->worker->queue_count; i++) {
         const jobq__coordinated_queue *queue = &scheduler->coordination->queues[i];
         const int64_t at_ms = next_round_at(scheduler, i, now_ms);
+        const int64_t earliest_ms = queue->round_ended_ms + 2 * queue->round_duration_ms;
+        int64_t at_mono_ms = scheduler->now_ms + (at_ms - now_ms);
 
+        if (at_mono_ms < earliest_ms && jobq__coordination_yields_to_jobs(scheduler))
+            at_mono_ms = earliest_ms;
         if (at_ms > 0)
-            keep_earliest(&input->round_at_ms, scheduler->now_ms + (at_ms - now_ms));
+            keep_earliest(&input->round_at_ms, at_mono_ms);
         if (!scheduler->control->paused[i])
             keep_earliest(&input->status_at_ms, queue->reported_ms + STATUS_POLL_MS);
         input->round_pending |=
@@ -238,6 +249,7 @@ static int run_round(jobq__scheduler *scheduler, size_t i)
     if (rc < 0)
         return rc;
     jobq__scheduler_set_clock(scheduler, round.now_ms);
+    queue->round_ended_ms = scheduler->now_ms;
     if (round.warning[0] && jobq__scheduler_should_log(scheduler, "round", round.queue))
         jobq__logger_error(scheduler->logger, "%s", round.warning);
     if (!round.committed) {

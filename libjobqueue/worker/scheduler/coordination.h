@@ -13,10 +13,10 @@
 #include "worker/scheduler/state.h"
 
 typedef struct {
-    jobq_queue_status status; /* the latest that is known */
-    int64_t reported_ms;      /* monotonic time of that status */
-    size_t demand;            /* blocked jobs to admit in the next round */
-    int64_t round_duration_ms;
+    jobq_queue_status status;                  /* the latest that is known */
+    int64_t reported_ms;                       /* monotonic time of that status */
+    size_t demand;                             /* blocked jobs to admit in the next round */
+    int64_t round_duration_ms, round_ended_ms; /* of the last round; the end is monotonic */
     bool has_unadmitted_backlog; /* the queue has a limit, and ready jobs that must be blocked */
 } jobq__coordinated_queue;
 
@@ -52,6 +52,9 @@ bool jobq__coordination_has_runnable(jobq__scheduler *scheduler, jobq_slice name
 /* Makes the next jobq__coordination_run block the ready jobs of a queue that has a limit. */
 void jobq__coordination_request_blocking(jobq__scheduler *scheduler, jobq_slice name);
 
+/* Whether fetched jobs are waiting to be passed to children. Rounds then get at most a third of the
+ * dispatcher's time, and each one handles the journal entries of several exchanges. */
+bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler);
 /* Runs one round for each queue that needs it. A failure is recorded as a store outage. */
 void jobq__coordination_run(jobq__scheduler *scheduler);
 

@@ -206,8 +206,7 @@ static void decide_coordination(const jobq__policy_input *input, jobq__actions *
     if (is_backing_off(input))
         return;
     out->exchange |= must_poll_status(input) && is_due(input, input->status_at_ms);
-    /* An exchange may reveal or create work for the coordinator. */
-    out->coordinate = out->exchange || (!is_stopping(input) && is_due(input, input->round_at_ms));
+    out->coordinate = !is_stopping(input) && is_due(input, input->round_at_ms);
 }
 
 static void decide_control(const jobq__policy_input *input, jobq__actions *out)

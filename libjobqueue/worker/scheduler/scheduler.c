@@ -293,6 +293,9 @@ static void settle_and_fetch(jobq__scheduler *scheduler, const jobq__actions *ac
     /* Apply new pauses and cancellations before the fetched jobs are assigned. */
     if (jobq__control_is_due(scheduler) && !jobq__outage_is_backing_off(scheduler))
         jobq__control_read(scheduler);
+    /* The exchange may have revealed or created work for the coordinator. */
+    if (!jobq__coordination_yields_to_jobs(scheduler) && !jobq__outage_is_backing_off(scheduler))
+        jobq__coordination_run(scheduler);
 }
 
 static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
@@ -309,10 +312,10 @@ static void call_store(jobq__scheduler *scheduler, const jobq__actions *actions,
         jobq__control_read(scheduler);
     if (actions->maintain && !jobq__outage_is_backing_off(scheduler))
         jobq__maintenance_run(scheduler);
-    if (actions->exchange && !jobq__outage_is_backing_off(scheduler))
-        settle_and_fetch(scheduler, actions, want_rescued);
     if (actions->coordinate && !jobq__outage_is_backing_off(scheduler))
         jobq__coordination_run(scheduler);
+    if (actions->exchange && !jobq__outage_is_backing_off(scheduler))
+        settle_and_fetch(scheduler, actions, want_rescued);
     if (actions->flush_metrics && !jobq__outage_is_backing_off(scheduler))
         jobq__report_flush_metrics(scheduler);
 }
