@@ -508,10 +508,10 @@ static void test_coordination_most_and_longest_keys(void **state)
 
     (void)state;
     for (int i = 0; i < JOBQ_KV_MAX_KEYS; i++) { /* the keys differ only at their end */
-        char *number = keys[i] + JOBQ_KV_MAX_KEY - 5;
+        char *number = keys[i] + JOBQ_KV_MAX_KEY - 6;
 
-        snprintf(number, 5, "%04u", (unsigned)i % 10000);
-        items[i] = (jobq_kv){{keys[i], JOBQ_KV_MAX_KEY}, {number, 4}};
+        snprintf(number, 6, "%05u", (unsigned)i % 100000);
+        items[i] = (jobq_kv){{keys[i], JOBQ_KV_MAX_KEY}, {number, 5}};
     }
     write_keys(items, JOBQ_KV_MAX_KEYS);
     for (size_t i = 0; i < JOBQ_KV_MAX_RANGES; i++)
