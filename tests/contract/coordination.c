@@ -528,7 +528,7 @@ static void test_coordination_most_and_longest_keys(void **state)
         expect_bytes(ranges[i].items[999].key, items[i * 1000 + 999].key);
     }
     for (size_t i = 0; i < JOBQ_KV_MAX_KEYS; i++) {
-        expect_bytes(items[i].value, TEXT(keys[i] + JOBQ_KV_MAX_KEY - 5));
+        expect_bytes(items[i].value, TEXT(keys[i] + JOBQ_KV_MAX_KEY - 6));
         items[i].value = (jobq_slice){0};
     }
     write_keys(items, JOBQ_KV_MAX_KEYS);
