@@ -20,12 +20,14 @@ require __DIR__ . '/scheduling.php';
 require __DIR__ . '/laravel.php';
 require __DIR__ . '/store_workloads.php';
 require __DIR__ . '/orchestration.php';
+require __DIR__ . '/dashboard_client.php';
+require __DIR__ . '/dashboard.php';
 require __DIR__ . '/compare_builds.php';
 
 const OPTIONS = ['--json', '--markdown', '--quick', '--against'];
 /* Groups of measurements that can be selected by name. All of them run by default. */
 const GROUPS = ['throughput' => Throughput::class, 'scheduling' => Scheduling::class, 'laravel' => Laravel::class,
-    'stores' => StoreWorkloads::class, 'orchestration' => Orchestration::class];
+    'stores' => StoreWorkloads::class, 'orchestration' => Orchestration::class, 'dashboard' => Dashboard::class];
 /* name => [class, driver name] */
 const STORES = ['sqlite' => [SqliteStore::class, 'sqlite'], 'redis' => [RedisStore::class, 'redis'],
     'postgres' => [PostgresStore::class, 'pgsql'], 'mariadb' => [MariadbStore::class, 'mysql']];
@@ -112,6 +114,19 @@ const TARGETS = [
     'rate_share' => ['rate-limited backlog: share of the configured rate', '', null, 'up to 1 from', 0.95],
     'chain_link' => ['one link of a chain, against push to start', 'ms', 'plain_latency', '<= ratio', 4],
     'large_batch_memory' => ['memory to create a batch of 1,000,000, against 10,000', 'MB', 'small_batch_memory', '<= ratio', 1.5],
+    'large_page_overview' => ['large store against small: overview', 'ms', 'small_page_overview', '<= ratio', 3],
+    'large_page_queues' => ['large store against small: list of queues', 'ms', 'small_page_queues', '<= ratio', 3],
+    'large_page_queue' => ['large store against small: one queue', 'ms', 'small_page_queue', '<= ratio', 3],
+    'large_page_jobs' => ['large store against small: jobs of one queue', 'ms', 'small_page_jobs', '<= ratio', 3],
+    'large_page_all_jobs' => ['large store against small: jobs of all queues', 'ms', 'small_page_all_jobs', '<= ratio', 3],
+    'large_page_job' => ['large store against small: one job', 'ms', 'small_page_job', '<= ratio', 3],
+    'large_page_dead' => ['large store against small: groups of dead jobs', 'ms', 'small_page_dead', '<= ratio', 3],
+    'large_page_workers' => ['large store against small: workers', 'ms', 'small_page_workers', '<= ratio', 3],
+    'large_page_schedules' => ['large store against small: schedules', 'ms', 'small_page_schedules', '<= ratio', 3],
+    'large_page_flows' => ['large store against small: flows', 'ms', 'small_page_flows', '<= ratio', 3],
+    'large_page_doctor' => ['large store against small: doctor', 'ms', 'small_page_doctor', '<= ratio', 3],
+    'large_page_search' => ['large store against small: one step of a search', 'ms', 'small_page_search', null, null],
+    'watched_drain' => ['drain with ten open dashboards, against none', '/s', 'unwatched_drain', '>= ratio', 0.95],
 ];
 
 function median(array $values): float

@@ -8,6 +8,7 @@
 use JobQueue\{Bytes, Event, Job, Queue, Worker};
 
 require __DIR__ . '/aged.php';
+require __DIR__ . '/dashboard_client.php';
 
 $startedAt = hrtime(true); /* when the interpreter started this script */
 const QUEUE = 'bench';
