@@ -72,6 +72,7 @@ nav:
       - Deployment: operations/deployment.md
       - Troubleshooting: operations/troubleshooting.md
       - Worker output: operations/logging.md
+      - Prometheus metrics: operations/prometheus.md
       - Failover and outages: operations/failover.md
       - SQLite: operations/sqlite.md
       - Redis: operations/redis.md

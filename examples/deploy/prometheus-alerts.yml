@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: MIT
+# Example alert rules for the metrics of `jobqueue serve`. Adjust the thresholds to your queues.
+groups:
+  - name: jobqueue
+    rules:
+      - alert: JobqueueServerDown
+        expr: up{job="jobqueue"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Prometheus cannot scrape {{ $labels.instance }}, so no other jobqueue alert can fire."
+
+      - alert: JobqueueStoreDown
+        expr: jobqueue_store_up == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The store is not reachable from {{ $labels.instance }}."
+
+      # Samples are at most five minutes apart, plus the time that they take.
+      - alert: JobqueueMetricsStale
+        expr: (jobqueue_sample_age_seconds > 600 or jobqueue_sample_complete == 0) and jobqueue_store_up == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The store is up, but its queues cannot be read. Run jobqueue doctor."
+
+      - alert: JobqueueNoWorkers
+        expr: >
+          sum without (state) (jobqueue_jobs{state=~"ready|blocked"}) > 0
+          and jobqueue_queue_workers == 0 and jobqueue_queue_paused == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Queue {{ $labels.queue }} has {{ $value }} waiting jobs and no worker."
+
+      - alert: JobqueueJobsWaiting
+        expr: jobqueue_oldest_ready_age_seconds > 600 and jobqueue_queue_paused == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A job in queue {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}."
+
+      - alert: JobqueueFailureRateHigh
+        expr: >
+          rate(jobqueue_attempts_failed_total[10m])
+          / (rate(jobqueue_attempts_failed_total[10m]) + rate(jobqueue_jobs_done_total[10m])) > 0.1
+          and increase(jobqueue_attempts_failed_total[10m]) >= 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the attempts in queue {{ $labels.queue }} fail."
+
+      - alert: JobqueueCrashes
+        expr: increase(jobqueue_attempts_crashed_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Processes died while running jobs of queue {{ $labels.queue }}."
+
+      - alert: JobqueueNewDeadJobs
+        expr: delta(jobqueue_jobs{state="dead"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue {{ $labels.queue }} has new dead jobs."
+
+      - alert: JobqueueNearCapacity
+        expr: sum without (state) (jobqueue_jobs{state!="dead"}) / (jobqueue_queue_capacity > 0) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue {{ $labels.queue }} is at {{ $value | humanizePercentage }} of its capacity."
+
+      - alert: JobqueuePausedTooLong
+        expr: jobqueue_queue_paused == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue {{ $labels.queue }} has been paused for over an hour."
