@@ -24,7 +24,7 @@ enum {
 int64_t jobq__api_deadline(void);
 bool jobq__api_is_past(int64_t deadline_ms);
 
-/* Reads the parameter `limit`. Returns its value or the default, or fails like jobq__request_int. */
+/* Reads the parameter `limit`. Returns its value, the default or a negative value. */
 int jobq__api_limit(jobq__request *request);
 /* Records a 400 reply for a malformed parameter `after`, and returns a negative value. */
 int jobq__api_fail_after(jobq__request *request);

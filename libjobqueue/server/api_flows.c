@@ -12,32 +12,91 @@
 /* The library retries all dead jobs of a flow in one call, which cannot stop at a deadline. */
 enum { MAX_RETRIED_JOBS = 5000 };
 
+/* ---- listing --------------------------------------------------------------------------------- */
+
+/* The newest flows of the queues that were read so far. */
+typedef struct {
+    size_t count, limit;
+    jobq_flow_status items[]; /* has room for 2 * limit */
+} flow_list;
+
+/* A flow's id begins with the time of its creation. */
+static int compare_newest_first(const void *a, const void *b)
+{
+    const jobq_flow_status *x = a, *y = b;
+
+    return strcmp(y->id, x->id);
+}
+
+static int add_queue(jobq__request *request, const char *name, flow_list *list)
+{
+    const int added = jobq_queue_flows(request->queue, name, jobq__request_string(request, "after"),
+                                       list->limit, list->items + list->count);
+
+    if (added <= 0)
+        return added;
+    list->count += (size_t)added;
+    qsort(list->items, list->count, sizeof(list->items[0]), compare_newest_first);
+    list->count = list->count < list->limit ? list->count : list->limit;
+    return 0;
+}
+
+/* The store keeps flows by queue. This reads queues until the deadline and writes `next_queue`. */
+static int add_all_queues(jobq__request *request, flow_list *list)
+{
+    const char *from = jobq__request_string(request, "from_queue");
+    const int64_t deadline_ms = jobq__api_deadline();
+    char **names;
+    size_t count, i = 0;
+    int rc = jobq_queue_names(request->queue, &names, &count);
+
+    if (rc < 0)
+        return rc;
+    while (from && i < count && strcmp(names[i], from) < 0)
+        i++;
+    while (i < count && rc == 0) {
+        rc = add_queue(request, names[i++], list);
+        if (jobq__api_is_past(deadline_ms))
+            break;
+    }
+    jobq__json_string(request->json, "next_queue", i < count ? names[i] : NULL);
+    jobq_names_free(names, count);
+    return rc;
+}
+
 static int list_flows(jobq__request *request)
 {
-    const int limit = jobq__api_limit(request);
+    const char *name = jobq__request_string(request, "queue");
+    const char *after = jobq__request_string(request, "after");
+    int rc = jobq__api_limit(request);
+    const size_t limit = (size_t)rc;
     jobq__json *json = request->json;
-    jobq_flow_status *flows;
-    int count;
+    flow_list *list;
 
-    if (limit < 0)
-        return limit;
-    /* The extra flow shows whether there is another page. */
-    flows = calloc((size_t)limit + 1, sizeof(*flows));
-    if (!flows)
+    if (rc < 0)
+        return rc;
+    if (after && !jobq_id_is_flow(after, strlen(after)))
+        return jobq__api_fail_after(request);
+    list = calloc(1, sizeof(*list) + 2 * (limit + 1) * sizeof(list->items[0]));
+    if (!list)
         return JOBQ_ENOMEM;
-    count = jobq_queue_flows(request->queue, jobq__request_string(request, "queue"),
-                             jobq__request_string(request, "after"), (size_t)limit + 1, flows);
+    list->limit = limit + 1; /* the extra flow shows whether there is another page */
+    if (name)
+        jobq__json_null(json, "next_queue");
+    rc = name ? add_queue(request, name, list) : add_all_queues(request, list);
     jobq__json_open(json, "flows", '[');
-    for (int i = 0; i < count && i < limit; i++) {
+    for (size_t i = 0; i < list->count && i < limit; i++) {
         jobq__json_open(json, NULL, '{');
-        jobq_flow_fields(&flows[i], JOBQ__JSON_FIELDS(json));
+        jobq_flow_fields(&list->items[i], JOBQ__JSON_FIELDS(json));
         jobq__json_close(json, '}');
     }
     jobq__json_close(json, ']');
-    jobq__json_string(json, "next", count > limit ? flows[limit - 1].id : NULL);
-    free(flows);
-    return count < 0 ? count : 0;
+    jobq__json_string(json, "next", list->count > limit ? list->items[limit - 1].id : NULL);
+    free(list);
+    return rc;
 }
+
+/* ---- one flow -------------------------------------------------------------------------------- */
 
 static void write_member(jobq__json *json, const jobq_flow_member *member)
 {

@@ -213,11 +213,27 @@ def test_schedules(api: Api, queue: Queue) -> None:
     assert run["pushed"] and api.get("jobs/{id}", run["id"])["name"] == "report"
 
 
+def list_flows(api: Api, **query: Any) -> list[str]:
+    """Returns the ids from all parts of one page, newest first."""
+    parts = [api.get("flows", **query)]
+    while parts[-1]["next_queue"] is not None:
+        parts.append(api.get("flows", **{**query, "from_queue": parts[-1]["next_queue"]}))
+    return sorted((flow["id"] for part in parts for flow in part["flows"]), reverse=True)
+
+
+def test_pages_of_flows(api: Api, queue: Queue) -> None:
+    ids = sorted((queue.batch([("a", None)]) for _ in range(5)), reverse=True)
+    assert [flow["id"] for flow in api.items("flows", limit=2)] == ids
+
+
 @every_store
 def test_flows(api: Api, queue: Queue) -> None:
     graph = queue.flow({HOSTILE: ("fetch", None), "last": ("merge", None, {"after": [HOSTILE]})})
     batch = queue.batch([("resize", None, {"queue": "images"})] * 201)
-    assert sorted(flow["id"] for flow in api.items("flows", limit=1)) == sorted([graph, batch])
+    newest, oldest = sorted([graph, batch], reverse=True)
+    assert list_flows(api, limit=1)[0] == newest
+    assert list_flows(api, after=newest) == [oldest]
+    assert list_flows(api, from_queue="images") == list_flows(api, queue="images") == [batch]
     large = api.get("flows/{id}", batch)
     assert (len(large["members"]), large["members_complete"]) == (200, False)
     first, last = api.get("flows/{id}", graph)["members"]

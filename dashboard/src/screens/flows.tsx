@@ -7,8 +7,9 @@ import { FlowProgress } from "../components/progress";
 import { Empty, Loaded } from "../components/states";
 import { Pager, Table, type Column } from "../components/table";
 import { Time } from "../components/time";
+import { get } from "../lib/api";
 import { duration, label, NONE, secondsBetween } from "../lib/format";
-import { usePoll } from "../lib/poll";
+import { useResource } from "../lib/poll";
 import { flowLink, route } from "../lib/router";
 import type { Flow, FlowList } from "../lib/types";
 
@@ -35,9 +36,26 @@ const COLUMNS: Column<Flow>[] = [
     },
 ];
 
+const PAGE_SIZE = 50;
+
+/** With many queues, one request reads only some of them, so this merges several replies. */
+async function loadPage(queue?: string, after?: string) {
+    const found: Flow[] = [];
+    let hasMore = false;
+    let from_queue: string | null = null;
+    do {
+        const part: FlowList = await get("flows", { queue, after, from_queue, limit: PAGE_SIZE });
+        found.push(...part.flows);
+        hasMore ||= part.next !== null;
+        from_queue = part.next_queue;
+    } while (from_queue);
+    const flows = found.toSorted((a, b) => (a.id < b.id ? 1 : -1)).slice(0, PAGE_SIZE);
+    return { flows, next: hasMore || found.length > PAGE_SIZE ? (flows.at(-1)?.id ?? null) : null };
+}
+
 export function FlowsScreen() {
     const { queue, after } = route.value.query;
-    const list = usePoll<FlowList>("flows", { queue, after }, 5000);
+    const list = useResource(`${queue},${after}`, () => loadPage(queue, after), 5000);
     const empty = (
         <Empty icon={Workflow} title="No flows">
             Chains, batches and graphs of jobs appear here.
