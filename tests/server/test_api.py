@@ -165,6 +165,7 @@ def test_job_details_and_actions(api: Api, queue: Queue) -> None:
 
 @every_store
 def test_dead_groups_and_bulk_actions(api: Api, queue: Queue) -> None:
+    """Checks rule X5."""
     orders = [push_dead(queue, "pay", ValueError(f"order {i}7 not found")) for i in range(3)]
     push_dead(queue, "pay", ValueError("card declined"))
     push_dead(queue, "pay", OSError("card declined"))
@@ -372,6 +373,7 @@ def test_more_dead_groups_than_fit_into_a_reply(api: Api, queue: Queue) -> None:
 
 @pytest.mark.slow
 def test_long_operations_stop_at_the_deadline_and_resume(serve: Serve, queue: Queue) -> None:
+    """Checks rule X4."""
     count = 200_000
     queue.push_many((("a", ["padding"] * 20) for _ in range(count)), on_chunk=lambda ids: None)
     last = queue.push("needle", queue="later")
