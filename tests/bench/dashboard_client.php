@@ -56,12 +56,19 @@ function fill_dashboard(string $dsn, string $jobs, string $queues): array
     $queue = new JobQueue\Queue($dsn, ['readTimeout' => 60]);
     $dead = max(100, intdiv((int) $jobs, 50));
     push_backlog($dsn, (string) $dead, '{}');
+    ini_set('error_log', '/dev/null'); /* the worker logs every dead job */
+    $code = (new JobQueue\Worker($queue, output: 'quiet', stopWhenEmpty: true))
+        /* Without an open connection, the child would reconnect to report each dead job. */
+        ->on('child.started', fn () => $queue->ping())
+        ->handle('noop', fn (JobQueue\Job $job) => $job->fail('benchmark'))
+        ->run([QUEUE]);
+    ini_restore('error_log');
     $queue->pushMany((function () use ($jobs, $queues, $dead) {
         for ($i = $dead + 1; $i < $jobs; $i++)
             yield ['noop', payload($i), 'queue' => $i % 2 ? 'orders' : 'tenant' . intdiv($i, 2) % ($queues - 2)];
     })(), fn (array $ids) => null);
     $queue->push('noop', payload(0), queue: 'orders', id: 'sample-job');
-    return fail_all($dsn);
+    return ['code' => $code];
 }
 
 /* Runs in subprocess.php until it is stopped. Each of ten dashboards shows another page and reloads
