@@ -175,4 +175,5 @@ EXTRA_DIST = autogen.sh dev .ci README.md CHANGELOG.md CONTRIBUTING.md SECURITY.
 # Copies whole directories. EXTRA_DIST would also include the build directories of the same names.
 dist-hook:
 	(cd $(srcdir) && tar cf - --exclude='*.o' --exclude='*.lo' --exclude='*.la' --exclude='*.dep' --exclude=.libs \
-	    --exclude=.deps --exclude=.dirstamp --exclude=__pycache__ debian doc examples integrations php-ext phpt python-ext tests tools) | (cd $(distdir) && tar xf -)
+	    --exclude=.deps --exclude=.dirstamp --exclude=__pycache__ --exclude=node_modules \
+	    dashboard debian doc examples integrations php-ext phpt python-ext tests tools) | (cd $(distdir) && tar xf -)

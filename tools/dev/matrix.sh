@@ -70,7 +70,8 @@ matrix_root() {
     debootstrap --variant=minbase "$1" "$2" "$(mirror)" && cp /etc/resolv.conf "$2/etc/" &&
         cp /etc/apt/apt.conf.d/* "$2/etc/apt/apt.conf.d/" && mkdir -p "$2/src/jobqueue" "$2/src/libraries" || return
     [ -z "$(security_mirror)" ] || echo "deb $(security_mirror) $1-security main" >>"$2/etc/apt/sources.list"
-    matrix_tree "$2/src/jobqueue" && cp -R "$ROOT/dist" "$2/src/" && wheel_libraries "$2/src/libraries"
+    matrix_tree "$2/src/jobqueue" && cp -R "$ROOT/dashboard/dist" "$2/src/jobqueue/dashboard/" &&
+        cp -R "$ROOT/dist" "$2/src/" && wheel_libraries "$2/src/libraries"
 }
 
 # wheel_libraries DIRECTORY: copies the client libraries that the wheel needs, for a root that has other versions

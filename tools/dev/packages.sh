@@ -92,6 +92,12 @@ need_packages() {
     step "installing ${#missing[@]} packages: ${missing[*]}" "$BUILD/logs/packages.log" "${install[@]}" "${missing[@]}"
 }
 
+# build_dashboard: builds dashboard/dist, and installs Node.js first if necessary.
+build_dashboard() {
+    command -v npm >/dev/null || need_packages node
+    "$ROOT/tools/build-dashboard"
+}
+
 # conda_environment PREFIX ARGUMENT...: creates an environment from conda-forge, unless it exists with these arguments.
 # An argument is a package, or --file=FILE for an environment.yml.
 conda_environment() {

@@ -142,6 +142,8 @@ run_suites() {
     mkdir -p "$BUILD"
     exec 8>"$BUILD/.suites"
     flock -n 8 || { note "waiting for another test run to finish"; flock 8; }
+    # The release packages contain the dashboard. Building it now keeps it from changing while tests run.
+    [[ " $* " != *' package '* && " $* " != *' frameworks '* ]] || build_dashboard
     locked configure_tree
     build_for_suites "$@"
     [[ " $* " != *' frameworks '* ]] || conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"
