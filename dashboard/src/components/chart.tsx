@@ -92,7 +92,7 @@ function Legend({ times, series, format, index }: ChartProps & { index: number |
     const time = index === null ? undefined : times[index];
     return (
         <ul class="row legend">
-            {time !== undefined && <li>{clock(time)}</li>}
+            {time !== undefined && <li class="legend-time">{clock(time)}</li>}
             {series.map(({ label, tone, values }) => {
                 // The last interval may have just begun and have no value yet.
                 const value = index === null ? (values.at(-1) ?? values.at(-2)) : values[index];

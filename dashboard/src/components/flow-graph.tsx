@@ -17,6 +17,9 @@ const NODE = { width: 176, height: 54 };
 const GAP = { x: 48, y: 18 };
 const GRID_COLUMNS = 5;
 
+/** A wide graph shrinks to this fraction of its size, and scrolls if it is still too wide. */
+const MIN_SCALE = 0.8;
+
 /** More dependencies would be unreadable, and their layout would block the page. */
 const MAX_EDGES = 600;
 
@@ -139,7 +142,11 @@ export function FlowGraph({ members }: { members: FlowMember[] }) {
     return (
         <div class="graph" role="group" aria-label="Flow graph" tabIndex={0}>
             {edgeCount > MAX_EDGES && <p class="muted">There are too many dependencies to draw.</p>}
-            <svg width={width} height={height}>
+            <svg
+                width={width}
+                viewBox={`0 0 ${width} ${height}`}
+                style={{ minWidth: `${width * MIN_SCALE}px` }}
+            >
                 <marker
                     id="arrow"
                     viewBox="0 0 8 8"

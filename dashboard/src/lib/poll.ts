@@ -13,7 +13,7 @@ export const ONCE = Infinity;
 
 /** The interval is at least this many times the duration of a request, to spare a slow store. */
 const SLOW_REQUEST_FACTOR = 10;
-const MAX_SLOW_INTERVAL_MS = 60_000;
+const MAX_SLOW_INTERVAL_MS = 30_000;
 
 /** `data` is the last successful reply, and remains available while `error` is set. */
 export interface Resource<T> {
