@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: MIT
 # ./dev demo: jobs pushed from PHP and C into one SQLite file and processed by Python, then the reverse, and one flow
-# with members in both languages.
+# with members in both languages. With --dashboard, it shows the dashboard instead.
 # shellcheck shell=bash
 
 demo() {
@@ -47,4 +47,25 @@ demo() {
     [ "$runs" = "$pushed" ] && [ "$jobs" = "$pushed" ] && [ "$remaining" = 0 ] ||
         die "demo: $pushed jobs were pushed, $jobs were completed in $runs runs, and $remaining remain"
     say "== Done: $pushed jobs pushed from PHP, C and Python, each completed exactly once, and one flow. The queues are empty."
+}
+
+# demo_dashboard: runs the shop in examples/python/traffic and serves the dashboard, until it is interrupted.
+demo_dashboard() {
+    local directory work=("$PYTHON" -B -m jobqueue work --app=traffic.jobs:worker --drain=1 --lease=9)
+    directory=$(mktemp -d)
+    # shellcheck disable=SC2064 # expand the directory name now
+    trap "kill \$(jobs -p) 2>/dev/null || true; wait; rm -rf '$directory'" EXIT
+    trap 'exit 0' INT TERM
+    LD_LIBRARY_PATH=$(library_path)
+    PYTHONPATH=$(python_path):$ROOT/examples/python
+    export LD_LIBRARY_PATH PYTHONPATH JOBQUEUE_DSN=sqlite:$directory/shop.db
+
+    "$BUILD/.libs/jobqueue" migrate --quiet
+    "${work[@]}" --name=shop --queue=default,mail,webhooks --processes=4 >"$directory/shop.log" 2>&1 &
+    "${work[@]}" --name=media --queue=media,reports --processes=3 >"$directory/media.log" 2>&1 &
+    "$PYTHON" -B -m traffic &
+    say "Two workers are running the jobs of a simulated shop. Their logs are in $directory."
+    say "Open the URL below. The charts gain a point every minute. Press Ctrl-C to stop."
+    "$BUILD/.libs/jobqueue" serve --listen=127.0.0.1:0 --assets="$ROOT/dashboard/dist" &
+    wait $!
 }
