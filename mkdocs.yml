@@ -61,6 +61,7 @@ nav:
       - Symfony: symfony.md
       - Composer: composer.md
       - Command line: guides/command-line.md
+      - Dashboard: guides/dashboard.md
       - Limits and fairness: guides/limits.md
       - Chains, batches and graphs: guides/flows.md
       - Weighted queues and autoscaling: guides/scaling.md
