@@ -19,6 +19,7 @@ declare -A PACKAGES=(
     [valgrind]='valgrind'
     [bench]='strace sqlite3'
     [node]='nodejs npm'
+    [browser]='chromium'
     [fuzz]='clang libclang-rt-dev'
 )
 

@@ -5,9 +5,9 @@
 
 # Listed roughly by duration, so that the longest files start first.
 DEFAULT_SUITES=(contract laravel symfony phpt interop integration python examples docs cli server unit fpm tools fuzz)
-# These three run only on request. The fault tests are slow, the frameworks suite needs micromamba, and the packaging
-# tests compile the whole project several times.
-SUITES=(faults frameworks "${DEFAULT_SUITES[@]}" package)
+# These four run only on request. The fault tests are slow, the frameworks suite needs micromamba, the dashboard suite
+# needs Node.js and Chromium, and the packaging tests compile the whole project several times.
+SUITES=(faults frameworks "${DEFAULT_SUITES[@]}" dashboard package)
 
 # Plain `./dev test` omits these long fault and stress tests, and the Python tests that are marked `slow`.
 SLOW_PROGRAMS='test_chaos|test_clock_skew|test_kill|test_locked_store|test_network_faults|test_server_outage'
@@ -34,7 +34,7 @@ suite_files() (
         contract) driver_lists TESTS && source_list CONTRACT_TESTS ;;
         integration) source_list INTEGRATION_TESTS ;;
         cli) source_list CLI_TESTS && ls tests/cli/*.bats ;;
-        tools | fuzz | examples | package) ls tests/"$1"/*.bats ;;
+        tools | fuzz | examples | dashboard | package) ls tests/"$1"/*.bats ;;
         docs | interop | faults | fpm | frameworks | server) ls tests/"$1"/test_*.py ;;
         python) ls python-ext/tests/test_*.py ;;
         laravel | symfony) ls integrations/"$1"/tests/test_*.py ;;
@@ -48,7 +48,7 @@ selected_files() {
     for file in $(suite_files "$1"); do
         if [[ $file =~ /($SLOW_PROGRAMS)$ ]]; then
             [ "$SPEED" = fast ] || echo "$file"
-        elif [ "$SPEED" != slow ] || [ "$1" = frameworks ] || grep -qs 'mark\.slow' "$ROOT/$file"; then
+        elif [ "$SPEED" != slow ] || [[ $1 =~ ^(frameworks|dashboard)$ ]] || grep -qs 'mark\.slow' "$ROOT/$file"; then
             echo "$file"
         fi
     done
@@ -143,7 +143,8 @@ run_suites() {
     exec 8>"$BUILD/.suites"
     flock -n 8 || { note "waiting for another test run to finish"; flock 8; }
     # The release packages contain the dashboard. Building it now keeps it from changing while tests run.
-    [[ " $* " != *' package '* && " $* " != *' frameworks '* ]] || build_dashboard
+    [[ ! " $* " =~ \ (package|frameworks|dashboard)\  ]] || build_dashboard
+    [[ " $* " != *' dashboard '* ]] || need_packages browser
     locked configure_tree
     build_for_suites "$@"
     [[ " $* " != *' frameworks '* ]] || conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"
@@ -152,11 +153,13 @@ run_suites() {
     servers_for_tests
     export_test_environment
     for suite; do
-        [ "$suite" != package ] || continue
+        [[ ! $suite =~ ^(dashboard|package)$ ]] || continue
         # With --slow, omit the suites that have no slow tests.
         [ "$SPEED" = slow ] && [ -z "$(selected_files "$suite")" ] || concurrent+=("$suite")
     done
     run_together "$TEST_JOBS" "${concurrent[@]}"
+    # The browser keeps the processors busy, which would disturb the tests that measure time.
+    [[ " $* " != *' dashboard '* ]] || run_together 1 dashboard
     [[ " $* " != *' package '* ]] || SPEED=all run_together "$(nproc)" package
 
     note "the tests took $((SECONDS - start)) s"

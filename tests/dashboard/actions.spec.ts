@@ -1,0 +1,252 @@
+// Performs each action in the browser, and checks its effect in the store with the command line.
+import type { Locator, Page } from "@playwright/test";
+import { expect, test } from "./support/dashboard";
+import { copies } from "./support/site";
+
+test("the overview updates while a worker runs jobs", async ({ ui, site, page }) => {
+    site.push(...copies(3, { name: "send" }), { name: "send", payload: { fail: "refused" } });
+    const statistic = (label: string) => ui.main.getByRole("listitem").filter({ hasText: label });
+    await ui.open("");
+    await expect(statistic("Backlog")).toContainText("Backlog 4");
+    site.startWorker("default");
+    await expect(statistic("Jobs done")).toContainText("Jobs done 3");
+    await expect(statistic("Failure rate")).toContainText("25%");
+
+    await ui.link("24 hours").click();
+    await page.reload();
+    await expect(statistic("Jobs done")).toContainText("3 in 24 hours");
+    await expect(ui.main.locator("canvas")).toHaveCount(5);
+});
+
+test("three clicks lead from the overview to the trace and a bulk retry", async ({ ui, site }) => {
+    const payload = { fail: "mail server is down", unless: site.repairFile };
+    site.push(...copies(3, { name: "send", payload }), { name: "pay", payload: { fail: "no" } });
+    site.startWorker("default");
+    await site.expectQueue("default", { dead: 4 });
+    site.repair();
+
+    await ui.open("");
+    await ui.main.getByRole("link", { name: "Dead jobs" }).click();
+    await ui.link("send").click();
+    await expect(ui.main.getByRole("group", { name: "Stack trace" })).toContainText("call_service");
+    await ui.button("Retry all").click();
+    await ui.confirm("Retry 3 jobs");
+    await ui.expectLoaded("No dead jobs in this group");
+    await site.expectQueue("default", { dead: 1, backlog: 0 });
+});
+
+test("a bulk deletion spares jobs that its confirmation did not count", async ({ ui, site }) => {
+    const job = { name: "send", payload: { fail: "refused" } };
+    site.push(job, job, { name: "pay", payload: { fail: "declined" } });
+    site.startWorker("default");
+    await site.expectQueue("default", { dead: 3 });
+
+    await ui.open("dead");
+    await ui.button("Delete", ui.row("declined")).click();
+    await ui.confirm("Cancel");
+    await ui.button("Delete", ui.row("refused")).click();
+    await expect(ui.dialog).toContainText("Delete 2 dead jobs?");
+    const [late] = site.push(job);
+    await site.expectState(late, "dead");
+    await ui.confirm("Delete 2 jobs");
+    await site.expectQueue("default", { dead: 2 });
+    await site.expectState(late, "dead");
+
+    await expect(ui.main).toContainText("2 dead jobs in 2 groups");
+    await ui.button("Delete all").click();
+    await ui.confirm("Delete 2 jobs");
+    await ui.expectLoaded("No dead jobs");
+});
+
+test("a job can be retried, deleted and cancelled", async ({ ui, site }) => {
+    const [failing, crashing, running, waiting] = site.push(
+        { name: "send", track: true, payload: { fail: "no", unless: site.repairFile, result: 42 } },
+        { name: "resize", payload: { crash: true } },
+        { name: "convert", payload: { hold: "halfway" } },
+        { name: "remind", delay: 3600 },
+    );
+    site.startWorker("default");
+    await site.expectQueue("default", { dead: 2, reserved: 1 });
+    site.repair();
+
+    await ui.open(`jobs/${failing}`);
+    await expect(ui.card("Timeline")).toContainText("ConnectionError: no");
+    await ui.button("Retry").click();
+    await expect(ui.card("Result")).toContainText("42");
+
+    await ui.open(`jobs/${crashing}`);
+    await expect(ui.card("Timeline")).toContainText("Crashed");
+    await ui.button("Delete").click();
+    await ui.confirm("Delete job");
+    await site.expectQueue("default", { dead: 0 });
+
+    await ui.open(`jobs/${waiting}`);
+    await expect(ui.heading()).toHaveText("remind");
+    await ui.button("Cancel job").click();
+    await ui.confirm("Cancel job");
+    await site.expectQueue("default", { delayed: 0, reserved: 1 });
+
+    await ui.open("workers");
+    await expect(ui.row("convert")).toContainText("MiB");
+    await ui.link("convert").click();
+    await expect(ui.main).toContainText(running);
+    await expect(ui.card("Progress")).toContainText("40% · halfway");
+    await ui.button("Cancel job").click();
+    await ui.confirm("Cancel job");
+    await site.expectQueue("default", { reserved: 0 });
+});
+
+test("jobs can be filtered, searched and paged through", async ({ ui, site, page }) => {
+    site.push(...copies(60, { name: "index" }));
+    const [id] = site.push(
+        { name: "remind", queue: "mail", delay: 3600, payload: { to: "ada@example.com" } },
+        { name: "sync", queue: "mail", group: "shop:42" },
+    );
+    const names = ui.main.getByRole("link", { name: /^(index|remind|sync)$/ });
+
+    await ui.open("jobs?queue=default");
+    await expect(names).toHaveCount(50);
+    await ui.link("Next page").click();
+    await expect(names).toHaveCount(10);
+
+    await ui.open("jobs");
+    await ui.link("Delayed").click();
+    await expect(names).toHaveText(["remind"]);
+
+    await ui.open("jobs?queue=mail");
+    await expect(names).toHaveCount(2);
+    for (const [search, name] of [
+        ["ada@example", "remind"],
+        ["shop:42", "sync"],
+        [id, "remind"],
+        ["sync", "sync"],
+    ]) {
+        await ui.main.getByLabel("Search jobs").fill(search);
+        await ui.button("Search").click();
+        await expect(names).toHaveText([name]);
+    }
+    await page.reload();
+    await expect(ui.main).toContainText("Searched 2 jobs and found 1.");
+    await page.goBack();
+    await expect(ui.main.getByLabel("Search jobs")).toHaveValue(id);
+});
+
+test("a queue can be paused, resumed, limited and cleared", async ({ ui, site }) => {
+    site.push(...copies(3, { name: "send", queue: "mail" }), { name: "index" });
+    await ui.open("queues");
+    await ui.button("Pause", ui.row("mail")).click();
+    await site.expectQueue("mail", { paused: true });
+    await ui.main.getByLabel("Search queues").fill("mai");
+    await ui.button("Search").click();
+    await expect(ui.main).toContainText("1 queue");
+    await ui.link("mail").click();
+    await expect(ui.heading()).toHaveText("mail");
+    await ui.button("Resume").click();
+    await site.expectQueue("mail", { paused: false });
+
+    await ui.button("Set capacity").click();
+    await ui.dialog.getByLabel("Capacity").fill("500");
+    await ui.confirm("Save capacity");
+    await site.expectQueue("mail", { capacity: 500 });
+
+    await ui.button("Add limit").click();
+    await ui.dialog.getByLabel("Group").fill("*shop");
+    await ui.dialog.getByLabel("Rate").fill("10");
+    await ui.dialog.getByLabel("Period").fill("60");
+    await ui.button("Save limit", ui.dialog).click();
+    await expect(ui.dialog.getByRole("alert")).toContainText("*shop");
+    await ui.dialog.getByLabel("Group").fill("shop:*");
+    await ui.confirm("Save limit");
+    await site.expectOnly("limits", { queue: "mail", group: "shop:*", rate: 10, per: 60 });
+    await ui.button("Remove", ui.row("shop:*")).click();
+    await ui.confirm("Remove limit");
+    await ui.expectLoaded("No limits");
+
+    await ui.button("Clear").click();
+    await ui.confirm("Delete 3 jobs");
+    await site.expectQueue("mail", { backlog: 0 });
+    await site.expectQueue("default", { backlog: 1 });
+});
+
+test("a schedule can be paused, resumed and run", async ({ ui, site }) => {
+    site.run(["schedule", "leap-day", "report", "--cron=0 3 29 2 *"]);
+    await ui.open("schedules");
+    await ui.row("leap-day").locator("summary").click();
+    await expect(ui.main.getByRole("list", { name: "Next runs" })).toContainText("Feb 29");
+    await ui.button("Pause").click();
+    await site.expectOnly("schedules", { paused: true });
+    await ui.button("Resume").click();
+    await site.expectOnly("schedules", { paused: false });
+    await ui.button("Run now").click();
+    await site.expectQueue("default", { ready: 1 });
+});
+
+test("a flow is drawn, and can be retried or cancelled", async ({ ui, site }) => {
+    const failed = site.flow(
+        "graph",
+        { key: "eu", name: "fetch" },
+        { key: "us", name: "fetch", payload: { fail: "refused", unless: site.repairFile } },
+        { key: "__proto__", name: "merge", after: ["eu", "us"] },
+    );
+    const waiting = site.flow("batch", ...copies(2, { name: "resize", queue: "unserved" }));
+    site.startWorker("default");
+    await site.expectState(failed, "failed");
+    site.repair();
+
+    await ui.open("flows");
+    await ui.link("fetch").click();
+    const graph = ui.main.getByRole("group", { name: "Flow graph" });
+    await expect(graph.locator(".edge")).toHaveCount(2);
+    await ui.link("us: fetch, dead", graph).click();
+    await expect(ui.card("Timeline")).toContainText("refused");
+    await ui.link("View flow").click();
+    await ui.button("Retry dead jobs").click();
+    await ui.confirm("Retry 1 job");
+    await site.expectState(failed, "done");
+
+    await ui.open(`flows/${waiting}`);
+    await ui.button("Cancel flow").click();
+    await ui.confirm("Cancel flow");
+    await site.expectState(waiting, "cancelled");
+});
+
+test("doctor runs again on request", async ({ ui, site }) => {
+    await ui.open("doctor");
+    await ui.expectLoaded("is reachable");
+    site.startWorker("default");
+    await site.expectOnly("workers", { processes: 2 });
+    await ui.button("Run again").click();
+    await expect(ui.main).toContainText("1 live");
+});
+
+async function tabTo(page: Page, target: Locator) {
+    await target.waitFor();
+    for (let presses = 0; presses < 40; presses++) {
+        if (await target.evaluate((element) => element === document.activeElement)) break;
+        await page.keyboard.press("Tab");
+    }
+    await expect(target).toBeFocused();
+    await expect(target).not.toHaveCSS("outline-style", "none");
+}
+
+test("dead jobs can be deleted with the keyboard alone", async ({ ui, site, page }) => {
+    site.push({ name: "send", payload: { fail: "refused" } });
+    site.startWorker("default");
+    await site.expectQueue("default", { dead: 1 });
+    await ui.open("");
+
+    await tabTo(page, ui.section("Dead jobs"));
+    await page.keyboard.press("Enter");
+    await expect(ui.main).toBeFocused();
+    await tabTo(page, ui.button("Delete all"));
+    await page.keyboard.press("Enter");
+    await expect(ui.button("Cancel", ui.dialog)).toBeFocused();
+    await page.keyboard.press("Escape");
+    await expect(page.locator("dialog")).toHaveCount(0);
+    await expect(ui.button("Delete all")).toBeFocused();
+
+    await page.keyboard.press("Space");
+    await tabTo(page, ui.button("Delete 1 job", ui.dialog));
+    await page.keyboard.press("Enter");
+    await site.expectQueue("default", { dead: 0 });
+});

@@ -1,0 +1,83 @@
+// Checks that apply to every screen: accessibility, small displays, hostile data and empty states.
+import { expect, test } from "./support/dashboard";
+import { populate, visitDialogs, visitScreens } from "./support/screens";
+
+const PHONE = { width: 375, height: 720 };
+const HOSTILE = `"'></script><img src=x onerror=alert(1)><svg/onload=alert(2)>/../%2F?a=b&c+#{{7}}`;
+
+test("every screen is accessible in both themes", async ({ ui, site, page }) => {
+    async function checkThemes(screen: string) {
+        for (const colorScheme of ["light", "dark"] as const) {
+            await page.emulateMedia({ colorScheme });
+            await expect(page.locator("html")).toHaveAttribute("data-theme", colorScheme);
+            await ui.expectAccessible(`${screen}, ${colorScheme} theme`);
+        }
+    }
+
+    const data = await populate(site);
+    await visitScreens(ui, data, checkThemes);
+    await visitDialogs(ui, data, checkThemes);
+    await page.keyboard.press("Escape");
+    await page.getByRole("button", { name: "Sign out" }).click();
+    await expect(ui.heading()).toHaveText("Sign in");
+    await checkThemes("sign-in");
+});
+
+test("hostile names, payloads and errors are shown as text", async ({ ui, site, page }) => {
+    async function check(screen: string) {
+        await expect(page.locator("[onerror], [onload], body script"), screen).toHaveCount(0);
+        await ui.expectNoSidewaysScrolling(screen);
+    }
+
+    const data = await populate(site, HOSTILE);
+    await visitScreens(ui, data, check);
+    await visitDialogs(ui, data, check);
+
+    // The names also have to survive the way back to the server.
+    await ui.dialog.getByLabel("Concurrency").fill("7");
+    await ui.confirm("Save limit");
+    await site.expectOnly("limits", { group: data.text("tenant"), concurrency: 7 });
+    await ui.button("Pause").click();
+    await site.expectQueue(data.text("mail"), { paused: true });
+    await ui.open(`jobs?search=${encodeURIComponent(data.text("remind"))}`);
+    await expect(ui.link(data.text("remind"))).toBeVisible();
+    await ui.open(`jobs/${encodeURIComponent(HOSTILE)}`);
+    await expect(ui.main).toContainText(HOSTILE);
+});
+
+test("every screen fits a phone, even with long names", async ({ ui, site, page }) => {
+    await page.setViewportSize(PHONE);
+    const data = await populate(site, "_W".repeat(40));
+    await visitScreens(ui, data, (screen) => ui.expectNoSidewaysScrolling(screen));
+    await ui.section("Dead jobs").click();
+    await ui.expectLoaded(data.text("refused"));
+    await ui.expectAccessible("dead jobs on a phone");
+});
+
+test("an empty store and a wrong address are explained", async ({ ui }) => {
+    await ui.open("");
+    for (const [section, text] of [
+        ["Jobs", "No jobs"],
+        ["Dead jobs", "No dead jobs"],
+        ["Workers", "No workers are running"],
+        ["Schedules", "No schedules"],
+        ["Flows", "No flows"],
+        ["Queues", "No queues yet"],
+    ]) {
+        await ui.section(section).click();
+        await ui.expectLoaded(text);
+    }
+    await ui.expectAccessible("an empty screen");
+    await ui.open("jobs/unknown");
+    await ui.expectLoaded("Not found");
+    await ui.open("nowhere");
+    await expect(ui.heading()).toHaveText("Page not found");
+});
+
+test("the chosen theme overrides the system's and survives a reload", async ({ ui, page }) => {
+    await ui.open("doctor");
+    await page.getByRole("button", { name: "Dark theme" }).click();
+    await page.reload();
+    await expect(ui.heading()).toHaveText("Doctor");
+    await expect(page.locator("html")).toHaveAttribute("data-theme", "dark");
+});

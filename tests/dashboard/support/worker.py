@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: MIT
+"""The worker of the browser tests. A job's payload says what its handler does:
+
+    fail       raise an error with this message, unless the file named by `unless` exists
+    hold       report progress with this note, and run until the job is cancelled
+    crash      kill the process
+    result     return this value
+"""
+import logging
+import os
+import signal
+import sys
+import time
+
+from jobqueue import Job, Queue, Worker
+
+
+def call_service(message):
+    raise ConnectionError(message)
+
+
+def handle(job: Job, payload):
+    payload = payload or {}
+    if "fail" in payload and not os.path.exists(payload.get("unless", "")):
+        call_service(payload["fail"])
+    if "crash" in payload:
+        os.kill(os.getpid(), signal.SIGKILL)
+    if "hold" in payload:
+        job.progress(40, payload["hold"])
+        while not job.is_cancelled() and not job.is_stopping():
+            time.sleep(0.1)
+    return payload.get("result")
+
+
+logging.getLogger("jobqueue").disabled = True
+# The dashboard learns of running jobs from heartbeats, which a shorter lease makes more frequent.
+worker = Worker(
+    Queue(), processes=2, tries=1, backoff=0, timeout=0, lease=12, drain=0.1, output="quiet"
+)
+worker.resolver(lambda name: handle)
+sys.exit(worker.run(sys.argv[1:]))
