@@ -82,7 +82,9 @@ const COLUMNS: Column<JobSummary>[] = [
         title: "Queue",
         cell: (job) => (
             <div class="name">
-                <a href={queueLink(job.queue)}>{job.queue}</a>
+                <div>
+                    <a href={queueLink(job.queue)}>{job.queue}</a>
+                </div>
                 {job.group && <div class="detail">{job.group}</div>}
             </div>
         ),
