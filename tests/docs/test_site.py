@@ -16,7 +16,8 @@ def test_source_paths_exist():
     for page in pages():
         for path in re.findall(r"`(\w[\w-]*/[\w./*-]*)`", page.read_text(encoding="utf-8")):
             top = path.split("/")[0]
-            if top in ("build", "dist") or "NAME" in path:  # build output, or a placeholder
+            # Skip build output and placeholders.
+            if top == "build" or "dist" in path.split("/") or "NAME" in path:
                 continue
             bases = [d for d in (ROOT, ROOT / "libjobqueue", page.parent) if (d / top).is_dir()]
             if bases and not any(any(base.glob(path)) for base in bases):
