@@ -157,8 +157,8 @@ static inline int64_t count_pages(PGconn *client, const char *operation)
 }
 
 /* Checks that every job that is neither done nor dead (state 0) is in exactly one of the tables
- * ready, rescued, delayed, blocked and reserved, and that no row refers to a missing job or worker. `seq` is
- * a job's primary key. */
+ * ready, rescued, delayed, blocked and reserved, and that no row refers to a missing job or
+ * worker. `seq` is a job's primary key. */
 static inline void check_job_states(void)
 {
     static const char sql[] =

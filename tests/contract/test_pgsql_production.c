@@ -324,8 +324,8 @@ static const char *const operations[] = {
     "maintain(100, 10, true, NULL, NULL, -1)",
     "rescue_orphans(100, 0)",
     "poll('{q}', '{}', '{}', '{}', '{}', NULL, 0, -1)",
-    ("exchange('w', 3600000, '{2}', '{1}', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, '{q}', '{}', '{}', "
-     "'{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}')"),
+    ("exchange('w', 3600000, '{2}', '{1}', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, "
+     "'{q}', '{}', '{}', '{}', '{}', 10, 10, 0, 2, -1, NULL, false, '{}', '{}', '{}')"),
     "generate_series(0, 5) phase, audit(phase, 'q', 100, -1, -1, -1, NULL)",
     LIST("0", "'q'"),
     LIST("1", "'q'"),

@@ -173,9 +173,9 @@ static void audit_counts_jobs_by_state(void **state)
     jobq_job_free(job);
     job = reserve(queue);
     assert_int_equal(assert_ok(jobq_queue_audit(queue, record_finding, NULL, &r)), 0);
-    if (!strstr(
-            r.text,
-            "queue \"q\": 1201 ready, 1 delayed, 0 blocked, 1 reserved, 0 done, 1 dead; all consistent"))
+    if (!strstr(r.text,
+                "queue \"q\": 1201 ready, 1 delayed, 0 blocked, 1 reserved, 0 done, 1 dead; "
+                "all consistent"))
         fail_msg("%s", r.text);
     assert_code(jobq_queue_audit(queue, record_finding, abort_audit, &r), JOBQ_ECALLBACK);
     assert_code(jobq_queue_audit(queue, NULL, NULL, NULL), JOBQ_EINVAL);

@@ -76,17 +76,17 @@
     "Limits the queue to n waiting, running and dead jobs in total; 0 removes the limit. A\n"  \
     "push beyond the limit raises QueueFull. Existing jobs are not removed. stats() reports\n" \
     "the limit."
-#define DOC_LIMIT                                                                                   \
-    "limit($self, /, queue, group=None, *, concurrency=None, rate=None, per=None, "                 \
-    "weight=None, ordered=None)\n--\n\n"                                                            \
-    "Sets a limit that applies to all workers together.\n\n"                                        \
-    "group=None limits the total of the queue's jobs, 'shop:42' one group, and 'shop:*' each\n"     \
-    "group with that prefix separately. Each option comes from the longest match that sets it.\n\n" \
-    "concurrency is the number of jobs that may run at once, and rate the number that may\n"        \
-    "start in any `per` seconds (default 1). weight is a group's share of the starts (default\n"    \
-    "1). An ordered group runs one job at a time, and no job overtakes a retry.\n\n"                \
-    "The call replaces all options of an earlier limit for the same queue and group, and writes\n"  \
-    "nothing if they are unchanged. Raises ValueError if no option is given or the options\n"       \
+#define DOC_LIMIT                                                                                  \
+    "limit($self, /, queue, group=None, *, concurrency=None, rate=None, per=None, "                \
+    "weight=None, ordered=None)\n--\n\n"                                                           \
+    "Sets a limit that applies to all workers together.\n\n"                                       \
+    "group=None limits the total of the queue's jobs, 'shop:42' one group, and 'shop:*' each\n"    \
+    "group with that prefix separately. Each option comes from the longest match setting it.\n\n"  \
+    "concurrency is the number of jobs that may run at once, and rate the number that may\n"       \
+    "start in any `per` seconds (default 1). weight is a group's share of the starts (default\n"   \
+    "1). An ordered group runs one job at a time, and no job overtakes a retry.\n\n"               \
+    "The call replaces all options of an earlier limit for the same queue and group, and writes\n" \
+    "nothing if they are unchanged. Raises ValueError if no option is given or the options\n"      \
     "contradict each other."
 #define DOC_REMOVE_LIMIT                                \
     "remove_limit($self, /, queue, group=None)\n--\n\n" \
