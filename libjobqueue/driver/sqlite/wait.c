@@ -38,10 +38,17 @@ enum { MAX_RECHECK_INTERVAL_US = 1000000, RECHECK_PERIOD_US = 10000000 };
 
 /* ---- checking for jobs ----------------------------------------------------------------------- */
 
+/* 0 means never. */
+static void keep_earliest(int64_t *earliest_ms, int64_t at_ms)
+{
+    if (at_ms > 0 && (*earliest_ms == 0 || at_ms < *earliest_ms))
+        *earliest_ms = at_ms;
+}
+
 static int check_queue(sqlite_store *store, jobq_slice queue, bool include_rounds, int64_t *due_out,
                        int64_t *control_version_out)
 {
-    enum { HAS_WORK, NEXT_DUE, CONTROL_VERSION, COLUMNS };
+    enum { HAS_WORK, NEXT_DUE, CONTROL_VERSION, NEXT_ROUND, COLUMNS };
     int64_t row[COLUMNS];
     const int rc = jobq__sqlite_select(
         store, SQL_POLL_QUEUE,
@@ -49,7 +56,8 @@ static int check_queue(sqlite_store *store, jobq_slice queue, bool include_round
 
     if (rc <= 0)
         return rc;
-    *due_out = row[NEXT_DUE];
+    keep_earliest(due_out, row[NEXT_DUE]);
+    keep_earliest(due_out, row[NEXT_ROUND]);
     *control_version_out = row[CONTROL_VERSION];
     return row[HAS_WORK] != 0;
 }
@@ -57,10 +65,11 @@ static int check_queue(sqlite_store *store, jobq_slice queue, bool include_round
 int jobq__sqlite_poll(sqlite_store *store, const jobq_slice *queues, size_t count,
                       bool include_rounds, int64_t *due_out, int64_t *control_version_out)
 {
-    int rc = count ? 0
-                   : check_queue(store, jobq__slice(NULL, 0), include_rounds, due_out,
-                                 control_version_out);
+    int rc = 0;
 
+    *due_out = 0;
+    if (count == 0)
+        rc = check_queue(store, jobq__slice(NULL, 0), include_rounds, due_out, control_version_out);
     for (size_t i = 0; i < count && rc == 0; i++)
         rc = check_queue(store, queues[i], include_rounds, due_out, control_version_out);
     return rc;
@@ -123,7 +132,7 @@ enum { FD_WAKE, FD_NOTIFY, FD_CHANGE, FD_COUNT };
 typedef struct {
     const jobq_wait *params;
     int64_t end_us;        /* INT64_MAX = none */
-    int64_t due_us;        /* when the next delayed job is due */
+    int64_t due_us;        /* when the next delayed job or timer is due */
     int64_t next_check_us; /* time of the next scheduled check */
     int64_t last_check_us;
     int64_t changed_us; /* time of the WAL write that started the rechecks, 0 = none */
