@@ -243,7 +243,7 @@ static bool has_schedule(const php_jobq_as_job *entry)
     return false;
 }
 
-/* The payload is empty, so that the constructor's defaults are evaluated anew for each job. */
+/* The payload is empty, so that the constructor's defaults are evaluated for each job. */
 static zend_result fill_scheduled_message(jobq_message *m, const zend_class_entry *ce,
                                           const php_jobq_as_job *entry)
 {

@@ -169,7 +169,7 @@ def test_dead_groups_and_bulk_actions(api: Api, queue: Queue) -> None:
     orders = [push_dead(queue, "pay", ValueError(f"order {i}7 not found")) for i in range(3)]
     push_dead(queue, "pay", ValueError("card declined"))
     push_dead(queue, "pay", OSError("card declined"))
-    push_dead(queue, "ship", ValueError("card declined"), queue="other", unique="parcel")
+    push_dead(queue, "ship", ValueError("card declined"), queue="other", unique="order-7")
     assert sorted(count_dead(api).values()) == [1, 1, 1, 3]
     assert list(count_dead(api, queue="other").values()) == [1]
     counted = api.get("dead/groups")
@@ -187,7 +187,7 @@ def test_dead_groups_and_bulk_actions(api: Api, queue: Queue) -> None:
     assert apply("retry", key=group["key"]) == [3, 0]
     assert sorted(api.job_ids(state="ready")) == sorted(orders)
 
-    queue.push("ship", queue="other", unique="parcel")
+    queue.push("ship", queue="other", unique="order-7")
     assert apply("retry", key="all", queue="other") == [0, 1]
     assert apply("delete", key="all") == [3, 0]
     assert api.job_ids(state="dead") == [late]

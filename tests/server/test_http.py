@@ -175,7 +175,7 @@ def test_head_has_no_body(server):
 def test_malformed_requests_get_a_client_error(server):
     host = b" HTTP/1.1\r\nHost: localhost\r\n"
     for request, status in [
-        (b"nonsense\r\n", 400),
+        (b"invalid\r\n", 400),
         (b"\x16\x03\x01\x00\xff\r\n", 400),
         (b"GET / HTTP/1.1\r\n", 400),
         (b"GET / HTTP/1.1\r\nHost: [::1\r\n", 400),

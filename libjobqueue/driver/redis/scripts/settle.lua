@@ -182,7 +182,7 @@ for _, settlement in ipairs(settlements) do
     end
 end
 
--- Most calls end here. Redis creates a script's functions anew on every call, so returning before
+-- Most calls end here. Redis creates a script's functions again on every call, so returning before
 -- those of step 3 saves time.
 if #remaining == 0 and not has_delivery_data and not ARGV[arg] and not wants_next_due then
     return reply
