@@ -200,7 +200,9 @@ static int delete_group(jobq__request *request)
 
 const jobq__route jobq__api_dead_routes[] = {
     {"GET", "/api/dead/groups", .handle = list_groups},
-    {"POST", "/api/dead/retry", .handle = retry_group, .changes = true},
-    {"POST", "/api/dead/delete", .handle = delete_group, .changes = true},
+    {"POST", "/api/dead/retry", .handle = retry_group, .changes = true,
+     .parameters = "key, until, queue, after"},
+    {"POST", "/api/dead/delete", .handle = delete_group, .changes = true,
+     .parameters = "key, until, queue, after"},
     {0},
 };

@@ -112,6 +112,33 @@ int jobq__request_parse_query(jobq__request *request, char *query)
     return 0;
 }
 
+static bool list_contains(const char *list, const char *name)
+{
+    while (*list) {
+        const size_t n = strcspn(list, ",");
+
+        if (strlen(name) == n && strncmp(list, name, n) == 0)
+            return true;
+        list += n + strspn(list + n, ", ");
+    }
+    return false;
+}
+
+int jobq__request_check_change(jobq__request *request, const jobq__route *route)
+{
+    const char *allowed = route->parameters, *queue = find_param(request, "queue");
+
+    for (size_t i = 0; i < request->param_count; i++)
+        if (!allowed || !list_contains(allowed, request->params[i].name))
+            return jobq__request_fail(request, 400, "invalid_argument",
+                                      "unknown parameter \"%.100s\"; this action accepts %s",
+                                      request->params[i].name, allowed ? allowed : "none");
+    if (queue && !*queue)
+        return jobq__request_fail(request, 400, "invalid_argument",
+                                  "parameter \"queue\" is empty; omit it to select all queues");
+    return 0;
+}
+
 const char *jobq__request_string(const jobq__request *request, const char *name)
 {
     const char *value = find_param(request, name);

@@ -44,6 +44,8 @@ typedef struct {
     bool changes;             /* refused in read-only mode, and logged */
     bool no_token;            /* anyone may call it */
     const char *content_type; /* NULL for JSON */
+    /* The parameters that a change accepts, separated by ", "; NULL if it has none. */
+    const char *parameters;
 } jobq__route;
 
 /* Returns the i-th table of routes, or NULL past the end. */
@@ -76,5 +78,8 @@ int jobq__request_bool(jobq__request *request, const char *name,
 bool jobq__percent_decode(char *text);
 /* For the router: splits and decodes a query string in place. Fails like the functions above. */
 int jobq__request_parse_query(jobq__request *request, char *query);
+/* For the router: fails if a change has a parameter that `route` does not list, or an empty
+ * `queue`. Ignoring a mistyped filter would apply the change to more jobs than intended. */
+int jobq__request_check_change(jobq__request *request, const jobq__route *route);
 
 #endif

@@ -139,6 +139,8 @@ static int run_route(exchange *x, const jobq__route *route)
                                   "the server was started with --read-only");
     if (decode_segment(x, route) < 0 || jobq__request_parse_query(request, x->query) < 0)
         return JOBQ_EINVAL;
+    if (route->changes && jobq__request_check_change(request, route) < 0)
+        return JOBQ_EINVAL;
     x->reply->content_type = route->content_type ? route->content_type : json_type;
     if (!route->content_type)
         *request->json = jobq__json_begin(request->out);

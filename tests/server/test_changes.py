@@ -82,3 +82,31 @@ def test_an_invalid_parameter_is_explained(server, path, message):
     assert reply.error == (400, "invalid_argument")
     assert reply.headers["Content-Type"] == "application/json"
     assert message in reply.json["error"]["message"]
+
+
+def test_a_mistyped_filter_does_not_widen_a_change(server, queue):
+    queue.cancel(queue.push("a", queue="x"))
+    queue.push("b", queue="x")
+    selection = f"key=all&until={server.get('/api/dead/groups')['until']}"
+    for path, message in [
+        (f"/api/dead/delete?{selection}&queu=mail", "accepts key, until, queue, after"),
+        (f"/api/dead/retry?{selection}&dry_run=1", 'unknown parameter "dry_run"'),
+        (f"/api/dead/delete?{selection}&queue=", '"queue" is empty'),
+        ("/api/queues/x/clear?state=delayed", "accepts none"),
+    ]:
+        reply = server.request("POST", path)
+        assert reply.error == (400, "invalid_argument"), path
+        assert message in reply.json["error"]["message"]
+    stats = server.get("/api/queues/x")
+    assert (stats["ready"], stats["dead"]) == (1, 1)
+
+
+def test_every_documented_parameter_of_a_change_is_accepted(server):
+    document = json.loads((ROOT / "libjobqueue/server/openapi.json").read_text())
+    shared = document["components"]["parameters"]
+    for path, item in document["paths"].items():
+        listed = item.get("post", {}).get("parameters", [])
+        listed = [shared[p["$ref"].split("/")[-1]] if "$ref" in p else p for p in listed]
+        if query := {p["name"]: 1 for p in listed if p["in"] == "query"}:
+            reply = server.request("POST", re.sub(r"{\w+}", "x", path), **query)
+            assert "unknown parameter" not in reply.text, path
