@@ -117,14 +117,36 @@ static bool is_word_character(char c)
     return is_digit(c) || c == '-' || (to_lower(c) >= 'a' && to_lower(c) <= 'z');
 }
 
+static bool introduces_status(const char *word, size_t n)
+{
+    static const char *const words[] = {"http", "status", "code", "error"};
+
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+        if (strlen(words[i]) == n && bytes_contain(word, n, words[i]))
+            return true;
+    return false;
+}
+
+/* The "/" and "." of a URL or a version can be followed by three digits that are no status. */
+static bool looks_like_status(const char *word, size_t n)
+{
+    return n == 3 && strspn(word, "0123456789") == n && word[-1] != '/' && word[-1] != '.';
+}
+
 static uint64_t hash_message(uint64_t hash, const char *message)
 {
+    bool expects_status = false; /* stays set across the version in "HTTP/1.1 404" */
+
     while (*message) {
         bool has_digit = false;
         size_t n = 0;
 
         for (; is_word_character(message[n]); n++)
             has_digit |= is_digit(message[n]);
+        if (expects_status && looks_like_status(message, n))
+            has_digit = false;
+        if (n > 0 && !has_digit)
+            expects_status = introduces_status(message, n);
         n = n ? n : 1;
         hash = has_digit ? hash_bytes(hash, "0", 1) : hash_bytes(hash, message, n);
         message += n;

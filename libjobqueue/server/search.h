@@ -14,7 +14,8 @@ bool jobq__search_matches(const jobq_info *job, const char *text, jobq_reader *r
 
 /* A failure key consists of 16 hexadecimal digits. Dead jobs have the same key if their display
  * name, error class and error message are the same. Words that contain a digit are ignored in the
- * message, because they are usually ids. A job without an error contributes its reason instead. */
+ * message, because they are usually ids. The exception is a three-digit number after "HTTP",
+ * "status", "code" or "error". A job without an error contributes its reason instead. */
 enum { JOBQ__FAILURE_KEY_SIZE = 17 };
 void jobq__failure_key(const jobq_info *job, char key_out[JOBQ__FAILURE_KEY_SIZE]);
 /* Returns true if the job has this failure key, or if `key` is "all". */

@@ -193,6 +193,16 @@ def test_dead_groups_and_bulk_actions(api: Api, queue: Queue) -> None:
     assert api.job_ids(state="dead") == [late]
 
 
+def test_status_codes_separate_dead_groups(api: Api, queue: Queue) -> None:
+    """Checks rule X5."""
+    separate = ["HTTP {}", "HTTP/1.1 {} returned", "status_code={}", "HTTP Error {}: no"]
+    together = ["{} failed", "error in order {}", "http://10.0.0.{0}/{0}", "code {}123"]
+    for template in separate + together:
+        for number in (404, 500):
+            push_dead(queue, "call", OSError(template.format(number)))
+    assert sorted(count_dead(api).values()) == [1] * 2 * len(separate) + [2] * len(together)
+
+
 @every_store
 def test_schedules(api: Api, queue: Queue) -> None:
     queue.schedule(HOSTILE, "report", cron="30 2 * * *", timezone="UTC", queue="a")
