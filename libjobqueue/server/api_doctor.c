@@ -115,6 +115,6 @@ static int get_doctor(jobq__request *request)
 }
 
 const jobq__route jobq__api_doctor_routes[] = {
-    {"GET", "/api/doctor", .handle = get_doctor},
+    {"GET", "/api/doctor", .handle = get_doctor, .never_blocks = true},
     {0},
 };

@@ -70,7 +70,7 @@ static int list_workers(jobq__request *request)
 }
 
 const jobq__route jobq__api_status_routes[] = {
-    {"GET", "/api/info", .handle = get_info},
+    {"GET", "/api/info", .handle = get_info, .never_blocks = true},
     {"GET", "/api/workers", .handle = list_workers},
     {0},
 };

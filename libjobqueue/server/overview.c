@@ -258,7 +258,11 @@ static int get_health(jobq__request *request)
 
 const jobq__route jobq__overview_routes[] = {
     {.method = "GET", .path = "/api/overview", .handle = get_overview},
-    {.method = "GET", .path = "/api/queues", .handle = list_queues},
-    {.method = "GET", .path = "/health", .handle = get_health, .no_token = true},
+    {.method = "GET", .path = "/api/queues", .handle = list_queues, .never_blocks = true},
+    {.method = "GET",
+     .path = "/health",
+     .handle = get_health,
+     .never_blocks = true,
+     .no_token = true},
     {0},
 };

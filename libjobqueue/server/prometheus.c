@@ -207,6 +207,7 @@ const jobq__route jobq__prometheus_routes[] = {
     {.method = "GET",
      .path = "/metrics",
      .handle = get_metrics,
+     .never_blocks = true,
      .content_type = "text/plain; version=0.0.4; charset=utf-8"},
     {0},
 };

@@ -43,6 +43,7 @@ typedef struct {
     int (*handle)(jobq__request *request);
     bool changes;             /* refused in read-only mode, and logged */
     bool no_token;            /* anyone may call it */
+    bool never_blocks;        /* the handler does not use the event loop's store connection */
     const char *content_type; /* NULL for JSON */
     /* The parameters that a change accepts, separated by ", "; NULL if it has none. */
     const char *parameters;

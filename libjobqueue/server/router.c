@@ -141,6 +141,8 @@ static int run_route(exchange *x, const jobq__route *route)
         return JOBQ_EINVAL;
     if (route->changes && jobq__request_check_change(request, route) < 0)
         return JOBQ_EINVAL;
+    if (!route->never_blocks && jobq__sampler_check_timeout(request->server->sampler, request) < 0)
+        return JOBQ_EINVAL;
     x->reply->content_type = route->content_type ? route->content_type : json_type;
     if (!route->content_type)
         *request->json = jobq__json_begin(request->out);

@@ -29,7 +29,9 @@ enum {
     /* An idle sampler still makes a pass at this interval, for the history of the backlog. */
     MAX_PAUSE_MS = JOBQ__SAMPLE_GAP_MINUTES * JOBQ__MINUTE_MS,
     /* A requested round delays requests, and with them the event loop, by at most this long. */
-    REQUEST_WAIT_MS = 1000
+    REQUEST_WAIT_MS = 1000,
+    /* A check that takes this long to fail has run into a timeout. */
+    SLOW_FAILURE_MS = 1000
 };
 
 struct jobq__sampler {
@@ -40,6 +42,7 @@ struct jobq__sampler {
     jobq__snapshot snapshot;
     bool is_stopping;
     bool has_changed_queues;
+    bool has_timed_out; /* the last check of the store failed slowly */
     /* Requests wait until the thread has finished the round that they asked for. */
     uint64_t rounds_requested, rounds_served;
 
@@ -80,9 +83,12 @@ static void wait_until(jobq__sampler *sampler, int64_t mono_ms)
 static bool check_store(jobq__sampler *sampler)
 {
     jobq__snapshot *snapshot = &sampler->snapshot;
+    const int64_t start_ms = read_clock_ms(CLOCK_MONOTONIC);
     const bool is_up = jobq_queue_generation(sampler->queue) >= 0;
+    const int64_t elapsed_ms = read_clock_ms(CLOCK_MONOTONIC) - start_ms;
 
     pthread_mutex_lock(&sampler->lock);
+    sampler->has_timed_out = !is_up && elapsed_ms >= SLOW_FAILURE_MS;
     snapshot->is_store_up = is_up;
     snapshot->errors += !is_up;
     snprintf(snapshot->store_error, sizeof(snapshot->store_error), "%s",
@@ -242,12 +248,17 @@ static void run_pass(jobq__sampler *sampler)
     pthread_mutex_unlock(&sampler->lock);
 }
 
+static bool is_active(const jobq__sampler *sampler, int64_t now_ms)
+{
+    return now_ms < sampler->active_until_ms[JOBQ__SAMPLE_HEALTH] ||
+           now_ms < sampler->active_until_ms[JOBQ__SAMPLE_QUEUES];
+}
+
 static int64_t next_round_ms(const jobq__sampler *sampler, int64_t now_ms)
 {
     if (sampler->rounds_served != sampler->rounds_requested)
         return now_ms;
-    if (now_ms < sampler->active_until_ms[JOBQ__SAMPLE_HEALTH] ||
-        now_ms < sampler->active_until_ms[JOBQ__SAMPLE_QUEUES])
+    if (is_active(sampler, now_ms))
         return sampler->round_ended_ms + ROUND_INTERVAL_MS;
     /* An overdue pass has failed. Nobody is waiting for it, so it is not retried sooner. */
     return sampler->pass_forced_ms > sampler->round_ended_ms
@@ -305,6 +316,19 @@ void jobq__sampler_note_change(jobq__sampler *sampler, const char *name)
     }
     request_round(sampler);
     pthread_mutex_unlock(&sampler->lock);
+}
+
+int jobq__sampler_check_timeout(jobq__sampler *sampler, jobq__request *request)
+{
+    int rc = 0;
+
+    pthread_mutex_lock(&sampler->lock);
+    /* The last check of an idle sampler can be minutes old. */
+    if (sampler->has_timed_out && is_active(sampler, read_clock_ms(CLOCK_MONOTONIC)))
+        rc = jobq__request_fail(request, 503, "store_unavailable",
+                                "the store is not responding: %s", sampler->snapshot.store_error);
+    pthread_mutex_unlock(&sampler->lock);
+    return rc;
 }
 
 const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_kind kind)

@@ -20,6 +20,10 @@ void jobq__sampler_stop(jobq__sampler *sampler);
  * at once, and the other queues as soon as the time budget allows. */
 void jobq__sampler_note_change(jobq__sampler *sampler, const char *name);
 
+/* Fails the request with 503 if the sampler's last check of the store has timed out. The request
+ * would otherwise block the event loop, and with it /metrics and /health, for its own timeout. */
+int jobq__sampler_check_timeout(jobq__sampler *sampler, jobq__request *request);
+
 typedef enum {
     JOBQ__SAMPLE_HEALTH, /* the caller only needs to know whether the store is up */
     JOBQ__SAMPLE_QUEUES

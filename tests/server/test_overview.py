@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import socket
 import subprocess
 import tempfile
 import time
@@ -153,6 +154,17 @@ def test_store_that_is_down_from_the_start(serve, tmp_path):
     for path in ["/api/overview", "/api/queues", "/health"]:
         assert server.request("GET", path).error == (503, "store_unavailable")
     assert str(tmp_path) not in server.request("GET", "/health").text
+
+
+@pytest.mark.skipif(not os.environ.get("JOBQUEUE_TEST_REDIS"), reason="Redis is not available")
+def test_requests_do_not_wait_for_a_store_that_hangs(serve):
+    """rule X3"""
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        server = serve(dsn=f"redis://127.0.0.1:{silent.getsockname()[1]}?read_timeout=1.2")
+        eventually(lambda: scrape(server)["sample_errors_total"])
+        eventually(lambda: "not responding" in server.request("GET", "/api/workers").text)
+        assert scrape(server)["store_up"] == 0
+        assert server.get("/api/info")["driver"] == "redis"
 
 
 @pytest.mark.skipif(not os.environ.get("JOBQUEUE_TEST_REDIS"), reason="Redis is not available")
