@@ -126,10 +126,10 @@ static const char *find_queue_name(const jobq__request *request, const jobq__rou
     return jobq__request_string(request, "queue");
 }
 
-static int run_route(exchange *x, const jobq__route *route)
+/* Returns 0 if the handler may run, or records an error reply. */
+static int check_request(exchange *x, const jobq__route *route)
 {
     jobq__request *request = &x->request;
-    int rc;
 
     if ((!route->no_token && require_token(x) < 0) || require_method(x, route->method) < 0)
         return JOBQ_EINVAL;
@@ -142,6 +142,16 @@ static int run_route(exchange *x, const jobq__route *route)
     if (route->changes && jobq__request_check_change(request, route) < 0)
         return JOBQ_EINVAL;
     if (!route->never_blocks && jobq__sampler_check_timeout(request->server->sampler, request) < 0)
+        return JOBQ_EINVAL;
+    return 0;
+}
+
+static int run_route(exchange *x, const jobq__route *route)
+{
+    jobq__request *request = &x->request;
+    int rc;
+
+    if (check_request(x, route) < 0)
         return JOBQ_EINVAL;
     x->reply->content_type = route->content_type ? route->content_type : json_type;
     if (!route->content_type)
