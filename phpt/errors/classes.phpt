@@ -52,7 +52,7 @@ ValueError: seconds must be a number of seconds, 0 or more
 ValueError: seconds must be a number of seconds, 0 or more
 ValueError: seconds must be a number of seconds, 0 or more
 bool(true)
-ready delayed reserved done dead
+ready delayed blocked reserved done dead
 classes
 string(1) "x"
 string(1) "q"
