@@ -9,6 +9,7 @@
 
 /* Pages start small and then double, so that a page of large payloads ends near the deadline. */
 enum { FIRST_PAGE = 25, LARGEST_PAGE = 400 };
+enum { MIN_PAGES = 32 }; /* see is_out_of_time */
 
 static const jobq_state state_order[JOBQ_STATES] = {JOBQ_DEAD,    JOBQ_RESERVED, JOBQ_READY,
                                                     JOBQ_BLOCKED, JOBQ_DELAYED,  JOBQ_DONE};
@@ -118,6 +119,14 @@ static void leave_page(jobq__scan *scan)
 
 /* ---- iterating ------------------------------------------------------------------------------- */
 
+/* The deadline applies only after FIRST_PAGE jobs or MIN_PAGES store calls. A search of a few jobs
+ * is therefore complete even if the store is slow or the server pauses briefly. */
+static bool is_out_of_time(const jobq__scan *scan)
+{
+    return (scan->scanned >= FIRST_PAGE || scan->pages_loaded >= MIN_PAGES) &&
+           jobq__api_is_past(scan->deadline_ms);
+}
+
 const jobq_info *jobq__scan_current(jobq__scan *scan)
 {
     while (scan->index >= jobq_list_count(scan->page)) {
@@ -125,14 +134,12 @@ const jobq_info *jobq__scan_current(jobq__scan *scan)
 
         if (scan->page)
             leave_page(scan);
-        /* Every request loads at least one page, so that a slow store still makes progress. */
-        if (scan->is_complete || scan->error ||
-            (scan->has_loaded && jobq__api_is_past(scan->deadline_ms)))
+        if (scan->is_complete || scan->error || is_out_of_time(scan))
             return NULL;
         if ((rc = load_page(scan)) < 0)
             scan->error = jobq__request_fail_library(scan->request, rc);
         else if (scan->page)
-            scan->has_loaded = true;
+            scan->pages_loaded++;
         else
             start_next_listing(scan);
     }

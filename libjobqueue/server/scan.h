@@ -29,7 +29,8 @@ typedef struct {
     /* The position: an index into the order of states, a queue, and the last job visited. */
     size_t step;
     char queue[JOBQ__SCAN_QUEUE_SIZE], cursor[JOBQ__SCAN_CURSOR_SIZE];
-    bool has_loaded, is_complete;
+    bool is_complete;
+    int pages_loaded;
     jobq_list *page;
     size_t index; /* of the current job in the page */
 } jobq__scan;

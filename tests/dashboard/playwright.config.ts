@@ -9,8 +9,6 @@ export default defineConfig({
     workers: 1,
     timeout: 240_000,
     expect: { timeout: 45_000 },
-    // A search returns partial results if the machine stalls for 100 ms during the request.
-    retries: 1,
     maxFailures: 5,
     reporter: "list",
     use: {
