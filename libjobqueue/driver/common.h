@@ -31,6 +31,13 @@ int jobq__add_finding(jobq_diagnose_params *e, int severity, const char *check, 
  * backoff state; set it to 0 to restart. */
 int64_t jobq__poll_backoff(int64_t *interval_ms, int64_t max_ms);
 
+/* Sets *earliest_ms to the earlier of itself and `at_ms`. 0 in *earliest_ms means no time yet. */
+static inline void jobq__keep_earliest(int64_t *earliest_ms, int64_t at_ms)
+{
+    if (*earliest_ms == 0 || at_ms < *earliest_ms)
+        *earliest_ms = at_ms;
+}
+
 /* An exchange is one store call that records the outcomes of finished jobs and the list of running
  * jobs, and reserves new jobs. The outcomes and the list must survive a power failure. A
  * reservation alone need not wait for the disk, because losing it only leaves the jobs ready. */

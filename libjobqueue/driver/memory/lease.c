@@ -274,25 +274,19 @@ static int purge_expired(mem_store *store, jobq_maintenance *m)
     return 0;
 }
 
-static void keep_earliest(int64_t *due, int64_t candidate)
-{
-    if (*due == 0 || candidate < *due)
-        *due = candidate;
-}
-
 int64_t jobq__memory_next_due(const mem_store *store, bool with_workers, const mem_worker *except)
 {
     int64_t due = 0, wall_minus_boot = jobq__memory_now_ms(store) - jobq__clock_boot_ms();
 
     for (const mem_job *job = store->first; job; job = job->next) {
         if (job->state == MEM_DELAYED && !job->is_successor)
-            keep_earliest(&due, job->available_at_ms);
+            jobq__keep_earliest(&due, job->available_at_ms);
         if (jobq__memory_has_ended(job) && job->keep_until_ms > 0)
-            keep_earliest(&due, job->keep_until_ms);
+            jobq__keep_earliest(&due, job->keep_until_ms);
     }
     for (const mem_worker *worker = store->workers; worker && with_workers; worker = worker->next)
         if (worker != except && !worker->lost_jobs)
-            keep_earliest(&due, worker->lease_expires_at_boot_ms + wall_minus_boot);
+            jobq__keep_earliest(&due, worker->lease_expires_at_boot_ms + wall_minus_boot);
     return due;
 }
 

@@ -143,14 +143,14 @@ static void report_status(jobq_exchange *x, const mysql_status *status)
     x->control_version = status->control_version;
     x->next_due_ms = status->next_due;
     if (status->next_lease_expiry)
-        keep_earliest(&x->next_due_ms, status->next_lease_expiry);
+        jobq__keep_earliest(&x->next_due_ms, status->next_lease_expiry);
     for (size_t i = 0; i < x->settle_count; i++) {
         const jobq_settlement *s = &x->settle[i];
 
         if (s->op == JOBQ_OP_RETRY && s->delay_ms > 0)
-            keep_earliest(&x->next_due_ms, status->now_ms + s->delay_ms);
+            jobq__keep_earliest(&x->next_due_ms, status->now_ms + s->delay_ms);
         if ((s->op == JOBQ_OP_DONE || s->op == JOBQ_OP_DEAD) && s->keep_ms > 0)
-            keep_earliest(&x->next_due_ms, status->now_ms + s->keep_ms);
+            jobq__keep_earliest(&x->next_due_ms, status->now_ms + s->keep_ms);
     }
 }
 

@@ -204,7 +204,7 @@ static int read_next_due(mysql_store *store, jobq_maintenance *m)
     m->now_ms = status.now_ms;
     m->next_due_ms = status.next_due;
     if (m->allow_rescue && status.next_lease_expiry)
-        keep_earliest(&m->next_due_ms, status.next_lease_expiry);
+        jobq__keep_earliest(&m->next_due_ms, status.next_lease_expiry);
     return 0;
 }
 

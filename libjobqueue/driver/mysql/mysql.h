@@ -98,13 +98,6 @@ struct mysql_store {
     int64_t last_cleanup_minute; /* the minute in which old metrics were last deleted */
 };
 
-/* Lowers *earliest to the candidate. 0 in *earliest means that there is no time yet. */
-static inline void keep_earliest(int64_t *earliest, int64_t candidate)
-{
-    if (*earliest == 0 || candidate < *earliest)
-        *earliest = candidate;
-}
-
 /* Compares like the server sorts VARBINARY values. */
 static inline int compare_bytes(jobq_slice a, jobq_slice b)
 {
@@ -311,7 +304,7 @@ int jobq__mysql_poll_queues(mysql_store *store, const jobq_slice *queues, size_t
 /* Makes the status say that the coordinator has work now. */
 static inline void mark_due(jobq_queue_status *status, int64_t now_ms)
 {
-    keep_earliest(&status->due_at_ms, now_ms);
+    jobq__keep_earliest(&status->due_at_ms, now_ms);
 }
 
 /* Creates the worker's record, or restarts its lease if it has expired. */

@@ -79,7 +79,7 @@ void jobq__mysql_read_status_rows(jobq__sql_rows *rows, int first, const jobq_ex
                           .control_version = rows->integer(rows, first + CONTROL_VERSION)};
     for (int column = first + NEXT_DELAYED; column <= first + NEXT_DEAD; column++)
         if (!jobq__mysql_is_null(rows, column))
-            keep_earliest(&out->next_due, rows->integer(rows, column));
+            jobq__keep_earliest(&out->next_due, rows->integer(rows, column));
     for (bool has_row = wants_queue_status(x); has_row; has_row = rows->next(rows))
         read_queue_status(rows, first + QUEUE_STATUS, x, out->now_ms);
 }

@@ -212,7 +212,7 @@ int jobq__mysql_pass_key(mysql_store *store, jobq_slice queue, jobq_slice key, i
     if (rc <= 0)
         return rc;
     if (next_due)
-        keep_earliest(next_due, row->integer(row, AVAILABLE_AT));
+        jobq__keep_earliest(next_due, row->integer(row, AVAILABLE_AT));
     if (!row->copy(row, ID, &store->scratch, &id))
         return jobq__error_nomem();
     return promote_successor(store, row->integer(row, SEQ), id);

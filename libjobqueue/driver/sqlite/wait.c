@@ -38,13 +38,6 @@ enum { MAX_RECHECK_INTERVAL_US = 1000000, RECHECK_PERIOD_US = 10000000 };
 
 /* ---- checking for jobs ----------------------------------------------------------------------- */
 
-/* 0 means never. */
-static void keep_earliest(int64_t *earliest_ms, int64_t at_ms)
-{
-    if (at_ms > 0 && (*earliest_ms == 0 || at_ms < *earliest_ms))
-        *earliest_ms = at_ms;
-}
-
 static int check_queue(sqlite_store *store, jobq_slice queue, bool include_rounds, int64_t *due_out,
                        int64_t *control_version_out)
 {
@@ -56,8 +49,10 @@ static int check_queue(sqlite_store *store, jobq_slice queue, bool include_round
 
     if (rc <= 0)
         return rc;
-    keep_earliest(due_out, row[NEXT_DUE]);
-    keep_earliest(due_out, row[NEXT_ROUND]);
+    if (row[NEXT_DUE] > 0)
+        jobq__keep_earliest(due_out, row[NEXT_DUE]);
+    if (row[NEXT_ROUND] > 0)
+        jobq__keep_earliest(due_out, row[NEXT_ROUND]);
     *control_version_out = row[CONTROL_VERSION];
     return row[HAS_WORK] != 0;
 }

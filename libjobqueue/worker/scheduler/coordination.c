@@ -6,6 +6,7 @@
 #include "worker/scheduler/coordination.h"
 
 #include "core/coordinator/round.h"
+#include "driver/common.h"
 #include "util/alloc.h"
 #include "util/error.h"
 #include "worker/scheduler/control.h"
@@ -81,12 +82,6 @@ static int64_t next_round_at(const jobq__scheduler *scheduler, size_t i, int64_t
     return at_ms > 0 && at_ms < status->claimed_until_ms ? status->claimed_until_ms : at_ms;
 }
 
-static void keep_earliest(int64_t *earliest_ms, int64_t at_ms)
-{
-    if (*earliest_ms == 0 || at_ms < *earliest_ms)
-        *earliest_ms = at_ms;
-}
-
 bool jobq__coordination_yields_to_jobs(const jobq__scheduler *scheduler)
 {
     return scheduler->children && scheduler->input.stop == JOBQ__SHUTDOWN_NONE &&
@@ -109,9 +104,9 @@ void jobq__coordination_update_input(jobq__scheduler *scheduler)
         if (at_mono_ms < earliest_ms && jobq__coordination_yields_to_jobs(scheduler))
             at_mono_ms = earliest_ms;
         if (at_ms > 0)
-            keep_earliest(&input->round_at_ms, at_mono_ms);
+            jobq__keep_earliest(&input->round_at_ms, at_mono_ms);
         if (!scheduler->control->paused[i])
-            keep_earliest(&input->status_at_ms, queue->reported_ms + STATUS_POLL_MS);
+            jobq__keep_earliest(&input->status_at_ms, queue->reported_ms + STATUS_POLL_MS);
         input->round_pending |=
             jobq__round_has_work(&queue->status, current_demand(scheduler, i), now_ms);
     }
