@@ -7,7 +7,8 @@
 
 #include <string.h>
 
-/* Pages start small and then double, so that a page of large payloads ends near the deadline. */
+/* The number of jobs to load per store call, which doubles after each full page. The deadline is
+ * checked only between calls, so a large first page of large payloads would overrun it. */
 enum { FIRST_PAGE = 25, LARGEST_PAGE = 400 };
 enum { MIN_PAGES = 32 }; /* see is_out_of_time */
 

@@ -13,7 +13,8 @@
 
 enum { JOBQ__SCAN_ALL_STATES = -1, JOBQ__SCAN_QUEUE_SIZE = 129, JOBQ__SCAN_CURSOR_SIZE = 256 };
 
-/* Zero-initialise it and set the first three fields. */
+/* The state of a scan. The caller zeroes it and sets `state`, `group` and `page_size` before
+ * jobq__scan_start. */
 typedef struct {
     int state;         /* a jobq_state or JOBQ__SCAN_ALL_STATES */
     const char *group; /* may be NULL; lets the store skip the blocked jobs of other groups */

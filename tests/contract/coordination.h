@@ -9,7 +9,7 @@
 
 #include "contract/contract.h"
 
-/* Each list ends with an element that has no name. */
+/* The test cases of each coordination*.c file. An element whose name is NULL ends each array. */
 extern const struct CMUnitTest coordination_tests[], coordination_job_tests[],
     coordination_process_tests[], coordination_replay_tests[];
 

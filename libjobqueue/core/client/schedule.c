@@ -187,7 +187,7 @@ int jobq_queue_remove_schedule(jobq_queue *queue, const char *name, size_t n)
               : count_failure(queue, jobq__schedule_remove(queue->store, jobq__slice(name, n)));
 }
 
-/* The schedule is valid until the handle's next call. */
+/* The strings in *schedule_out point into queue->batch, which the next call on `queue` reuses. */
 static int find_schedule(jobq_queue *queue, const char *name, size_t n,
                          jobq__schedule *schedule_out)
 {

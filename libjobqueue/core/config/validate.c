@@ -87,7 +87,7 @@ int jobq__check_unique(const char *p, size_t n)
     return n >= 1 && n <= 255 && jobq__utf8_valid(p, n) && !memchr(p, '\0', n) ? 0 : JOBQ_EINVAL;
 }
 
-/* An asterisk is reserved for the patterns of limits. */
+/* A group name cannot contain "*", because a limit uses it as a wildcard, as in "shop:*". */
 int jobq__check_group(const char *p, size_t n)
 {
     return is_label(p, n, 128) && !memchr(p, '*', n) ? 0 : JOBQ_EINVAL;

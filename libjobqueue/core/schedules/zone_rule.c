@@ -140,7 +140,8 @@ static void narrow_period(jobq__zone_period *period, int64_t at, int64_t local_c
 
     if (change > at && change < period->end)
         period->end = change;
-    /* Of two simultaneous changes the later year's wins. That is how permanent DST is written. */
+    /* A zone with daylight saving time all year is written as one whose daylight saving time ends
+     * at the instant when next year's begins. `>=` lets next year's change take effect. */
     if (change <= at && change >= period->start) {
         period->start = change;
         period->offset = new_offset;

@@ -49,7 +49,7 @@ void jobq__jobs_lose_lease(jobq__scheduler *scheduler, jobq__inflight *inflight)
 /* Frees the entry, in any phase. */
 void jobq__jobs_drop(jobq__scheduler *scheduler, jobq__inflight *inflight);
 
-/* Counts the job towards the number of jobs after which the worker exits. */
+/* Records that the job has run, for the options max_jobs and `once`, which stop the worker. */
 void jobq__jobs_count_run(jobq__scheduler *scheduler, jobq__inflight *inflight);
 /* Applies the retry policy to an ended job, once. */
 void jobq__jobs_decide(jobq__scheduler *scheduler, jobq__inflight *inflight);

@@ -352,7 +352,7 @@ def _atomic_depth(connection: Any) -> int:
 
 
 def _in_manual_transaction(connection: Any) -> bool:
-    """Whether statements have run since set_autocommit(False) or the last commit after it."""
+    """Whether code has turned off Django's autocommit and left a transaction uncommitted."""
     if connection.autocommit or connection.in_atomic_block:
         return False
     return connection.settings_dict["AUTOCOMMIT"] and any(

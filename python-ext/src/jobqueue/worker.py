@@ -106,7 +106,10 @@ class Worker:
             self._core.schedule(job, task.schedule_options)
 
     def store_schedules(self) -> None:
-        """Stores the schedules of the registered tasks now. run() does this by itself."""
+        """Saves the schedules declared with @task(cron=...) or @task(every=...) in the store.
+
+        run() does this when it starts, so call it only to save them without running a worker.
+        """
         self._core.store_schedules()
 
     def register(self, *tasks: Task[..., Any]) -> Worker:

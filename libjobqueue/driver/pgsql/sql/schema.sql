@@ -113,8 +113,8 @@ CREATE TABLE @.delayed (
 -- no condition on `queue`.
 CREATE INDEX {PREFIX}delayed_queue ON @.delayed (queue, due, seq) WHERE queue IS NOT NULL;
 
--- Jobs that wait for the coordinator to admit them. `place` is the job's rank, or its rank minus
--- RANKS for a job that goes ahead of the rest of its group.
+-- Jobs that wait for a concurrency limit, a rate limit or their group's turn. `place` is the job's
+-- rank, or its rank minus RANKS for a job that goes ahead of the rest of its group.
 CREATE TABLE @.blocked (
     available_at bigint NOT NULL,
     seq bigint NOT NULL,

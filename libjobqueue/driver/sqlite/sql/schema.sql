@@ -112,7 +112,7 @@ CREATE TABLE jobqueue_delayed(
 ) WITHOUT ROWID;
 CREATE INDEX jobqueue_delayed_queue ON jobqueue_delayed(queue, due, seq, rank);
 
--- Jobs that wait for the coordinator to admit them.
+-- Jobs that wait for a concurrency limit, a rate limit or their group's turn.
 CREATE TABLE jobqueue_blocked(
     queue INTEGER NOT NULL,
     group_name TEXT NOT NULL,
