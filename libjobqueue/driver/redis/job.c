@@ -139,7 +139,7 @@ static bool read_strings(const rds_stored_job *stored, bool keys_only, jobq_batc
  * number that is never reset). */
 static void read_metadata(const rds_stored_job *stored, jobq_record *record)
 {
-    int64_t sequence; /* only the scripts use it */
+    int64_t sequence = 0; /* only the scripts use it */
     int64_t *const fields[] = {&record->counters.deliveries,      &record->fence,
                                &record->enqueued_at_ms,           &record->deadline_base_ms,
                                &record->available_at_ms,          &sequence,
