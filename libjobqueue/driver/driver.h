@@ -80,6 +80,7 @@ int jobq__store_audit(jobq__store *store, jobq_audit *a);
 int jobq__store_diagnose(jobq__store *store, jobq_diagnose_params *e);
 int jobq__store_execute_fenced(jobq__store *store, jobq_fenced_params *e);
 int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r);
+int jobq__store_is_key_locked(jobq__store *store, jobq_slice queue, jobq_slice key);
 int jobq__store_kv_read(jobq__store *store, jobq_kv_read *r);
 int jobq__store_kv_commit(jobq__store *store, jobq_kv_commit *c);
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out);

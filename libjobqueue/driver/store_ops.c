@@ -598,6 +598,11 @@ int jobq__store_tx_statement(jobq__store *store, jobq_tx_params *r)
     return rc ? rc : CALL_DRIVER(store, tx_statement, r);
 }
 
+int jobq__store_is_key_locked(jobq__store *store, jobq_slice queue, jobq_slice key)
+{
+    return store->driver->is_key_locked ? CALL_DRIVER(store, is_key_locked, queue, key) : 0;
+}
+
 int jobq__store_now(jobq__store *store, int64_t *now_ms_out)
 {
     return CALL_DRIVER(store, now, now_ms_out);

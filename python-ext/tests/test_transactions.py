@@ -291,3 +291,36 @@ def test_handler_completes_its_job_in_a_transaction(
 
     assert Worker(program.queue, processes=0).handle("a", inline).run_next()
     assert program.queue.find("inline") is None and db.committed_values()[-1] == 9
+
+
+@pytest.mark.parametrize("ending", ["commit", "rollback"])
+@pytest.mark.parametrize("dsn", ["postgres", "mariadb"], indirect=True)
+def test_an_uncommitted_unique_key_postpones_only_its_schedule(
+    db: Database, queue: Queue, ending: str
+) -> None:
+    """rule T6: the queue's other schedules and its flows continue, and the tick is not lost."""
+
+    def locked() -> dict[str, Any]:
+        return next(s for s in queue.schedules() if s["name"] == "locked")
+
+    jobs = []
+
+    def reserve() -> list[str]:
+        """Jobs with a unique key stay reserved, so that their schedules push no others."""
+        if job := queue.reserve(lease=600):
+            jobs.append(job)
+            if job.name == "first":
+                job.delete()
+        return [job.name for job in jobs]
+
+    push(db, queue, "pushed", unique="key")
+    queue.schedule("locked", "tick", every=1, unique="key")
+    queue.schedule("free", "other tick", every=1, overlap="skip")
+    wait_for(lambda: "other tick" in reserve(), "the other schedule")
+    queue.chain(["first", "second"])
+    wait_for(lambda: "second" in reserve(), "the chain")
+    assert (locked()["held"], locked()["last_run_at"]) == ("key_locked", None)
+
+    getattr(db.connection, ending)()
+    wait_for(lambda: len(reserve()) > 3 and not locked()["held"], "the held tick", timeout=60)
+    assert reserve()[3:] == ["pushed" if ending == "commit" else "tick"]

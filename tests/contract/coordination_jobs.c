@@ -727,6 +727,35 @@ static void test_coordination_round_does_not_wait_for_a_key_owner(void **state)
     assert_int_equal(count_jobs("q").ready, 1);
 }
 
+static void check_locked_key(void)
+{
+    jobq_push item = job_item("tick", "q");
+    jobq_kv_commit commit = {.claim = take_claim().claim, .pushes = &item, .push_count = 1};
+
+    item.unique = TEXT("key");
+    assert_int_equal(jobq__store_is_key_locked(store, TEXT("q"), TEXT("key")), 1);
+    assert_int_equal(jobq__store_is_key_locked(store, TEXT("q"), TEXT("other")), 0);
+    assert_int_equal(jobq__store_is_key_locked(store, TEXT("other"), TEXT("key")), 0);
+    /* A round that checked the key too early must not wait for the transaction to end. */
+    commit.queue = TEXT("q");
+    assert_code(jobq__store_kv_commit(store, &commit), JOBQ_EBUSY);
+}
+
+static void test_coordination_uncommitted_push_locks_its_key(void **state)
+{
+    jobq_push item = job_item("a", "q");
+
+    (void)state;
+    need_feature(JOBQ_FEATURE_TX_STATEMENT, "statements for the application's transaction");
+    if (contract_has(JOBQ_FEATURE_FILE))
+        skip_because("a database file has one writer at a time");
+    item.unique = TEXT("key");
+    run_statement((jobq_tx_params){.push = &item}, check_locked_key, /* commit */ true);
+    assert_int_equal(jobq__store_is_key_locked(store, TEXT("q"), TEXT("key")), 0);
+    assert_int_equal(count_jobs("q").ready, 1);
+    contract_check();
+}
+
 const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_plain_jobs_write_nothing),
     cmocka_unit_test(test_coordination_push_blocks),
@@ -752,5 +781,6 @@ const struct CMUnitTest coordination_job_tests[] = {
     cmocka_unit_test(test_coordination_done_statement),
     cmocka_unit_test(test_coordination_open_transaction_blocks_nothing),
     cmocka_unit_test(test_coordination_round_does_not_wait_for_a_key_owner),
+    cmocka_unit_test(test_coordination_uncommitted_push_locks_its_key),
     {0},
 };

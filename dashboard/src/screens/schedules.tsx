@@ -19,6 +19,7 @@ const HELD = {
     queue_full: "The queue is full",
     not_declared: "No worker declares it",
     unknown_timezone: "Unknown time zone",
+    key_locked: "An open transaction has its unique key",
 };
 
 function NextRuns({ schedule: { next_run_at, next_runs } }: { schedule: Schedule }) {

@@ -33,7 +33,8 @@ static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule)
         [JOBQ__HELD_QUEUE_PAUSED] = "queue_paused",
         [JOBQ__HELD_QUEUE_FULL] = "queue_full",
         [JOBQ__HELD_NOT_DECLARED] = "not_declared",
-        [JOBQ__HELD_UNKNOWN_TIMEZONE] = "unknown_timezone"};
+        [JOBQ__HELD_UNKNOWN_TIMEZONE] = "unknown_timezone",
+        [JOBQ__HELD_KEY_LOCKED] = "key_locked"};
     const jobq_schedule_info info = {.name = copy_string(list, schedule->name),
                                      .queue = copy_string(list, schedule->job.queue),
                                      .job = copy_string(list, schedule->job.name),

@@ -27,6 +27,7 @@ typedef enum {
     JOBQ__HELD_QUEUE_FULL,
     JOBQ__HELD_NOT_DECLARED,
     JOBQ__HELD_UNKNOWN_TIMEZONE,
+    JOBQ__HELD_KEY_LOCKED,
     JOBQ__HELD_REASONS
 } jobq__held_reason;
 

@@ -77,6 +77,17 @@ static bool has_declaring_worker(tick_state *state, jobq_slice name)
     return false;
 }
 
+/* The commit would wait for the application's transaction, and the whole queue with it. */
+static bool is_key_locked(jobq__txn *txn, jobq_slice key)
+{
+    const int rc =
+        key.p && !txn->error ? jobq__store_is_key_locked(txn->store, txn->queue, key) : 0;
+
+    if (rc < 0)
+        jobq__txn_fail(txn, rc);
+    return rc > 0;
+}
+
 static jobq__held_reason reason_to_hold(tick_state *state, const jobq__schedule *schedule)
 {
     if (schedule->is_declared && !has_declaring_worker(state, schedule->name))
@@ -84,7 +95,9 @@ static jobq__held_reason reason_to_hold(tick_state *state, const jobq__schedule 
     read_queue(state);
     if (state->is_queue_paused)
         return JOBQ__HELD_QUEUE_PAUSED;
-    return state->free_capacity <= 0 ? JOBQ__HELD_QUEUE_FULL : JOBQ__HELD_NO;
+    if (state->free_capacity <= 0)
+        return JOBQ__HELD_QUEUE_FULL;
+    return is_key_locked(state->txn, schedule->job.unique) ? JOBQ__HELD_KEY_LOCKED : JOBQ__HELD_NO;
 }
 
 /* The cause may be permanent, so the retries slow down. A paused queue is the exception, because

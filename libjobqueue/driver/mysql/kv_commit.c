@@ -293,6 +293,10 @@ static int push_jobs(mysql_store *store, commit_call *call)
     jobq_kv_commit *c = call->c;
     const int rc = jobq__mysql_push_batch(store, &call->pushes);
 
+    /* An application may have locked a unique key since the round checked it. A retry would wait
+     * for the same transaction, whereas the next round postpones that push. */
+    if (rc < 0 && c->claim && jobq__mysql_last_error_is(MYSQL_LOCK_WAIT_TIMEOUT))
+        store->should_retry = false;
     for (size_t i = 0; i < c->push_count && c->must_fit && rc == 0; i++)
         if (c->pushes[i].result == JOBQ_EFULL)
             c->result = JOBQ_EFULL;

@@ -399,6 +399,7 @@ int jobq__pgsql_diagnose(void *store, jobq_diagnose_params *report);
 int jobq__pgsql_kv_read(void *store, jobq_kv_read *read);
 int jobq__pgsql_kv_commit(void *store, jobq_kv_commit *commit);
 int jobq__pgsql_execute_fenced(void *store, jobq_fenced_params *params);
+int jobq__pgsql_is_key_locked(void *store, jobq_slice queue, jobq_slice key);
 int jobq__pgsql_tx_statement(void *store, jobq_tx_params *params);
 
 #endif

@@ -248,3 +248,16 @@ int jobq__pgsql_push(void *store, jobq_push *items, size_t count)
         rc = count == 1 ? push_single(store, items) : push_batch(store, items, count);
     return jobq__pgsql_leave(store, rc);
 }
+
+int jobq__pgsql_is_key_locked(void *store, jobq_slice queue, jobq_slice key)
+{
+    pgsql_params args = {0};
+    int64_t is_locked = 0;
+    int rc;
+
+    jobq__pgsql_add_text(&args, queue);
+    jobq__pgsql_add_bytes(&args, key);
+    rc =
+        jobq__pgsql_call_integers(store, SQL_IS_KEY_LOCKED, &args, PG_SAFE_TO_RETRY, &is_locked, 1);
+    return rc < 0 ? rc : is_locked != 0;
+}

@@ -45,7 +45,8 @@ enum {
     MYSQL_READ_ONLY = 1290,
     MYSQL_CANNOT_PREPARE = 1295,
     MYSQL_ROUTINE_EXISTS = 1304,
-    MYSQL_FUNCTION_NEEDS_SUPER = 1419
+    MYSQL_FUNCTION_NEEDS_SUPER = 1419,
+    MYSQL_LOCK_NOWAIT = 3572 /* MariaDB reports MYSQL_LOCK_WAIT_TIMEOUT instead */
 };
 bool jobq__mysql_last_error_is(int mysql_code);
 /* These convert a MySQL error to a library error and update the connection's flags. */

@@ -704,6 +704,9 @@ typedef struct jobq_driver {
     /* Returns whether the connection may stay open between web requests. NULL means always. */
     bool (*can_persist)(void *store);
     int (*advance_time)(void *store, int64_t ms); /* see jobq_queue_advance_time */
+    /* Returns 1 if an open transaction has pushed a new job with this unique key, so that another
+     * push would wait for it. Otherwise returns 0 or an error. NULL means never. */
+    int (*is_key_locked)(void *store, jobq_slice queue, jobq_slice key);
 } jobq_driver;
 
 JOBQ_END_DECLS

@@ -89,6 +89,12 @@ DELETE FROM jobqueue_job WHERE seq = :seq AND {is_expired};
 -- params: queue, key
 SELECT id FROM jobqueue_job WHERE queue = :queue AND unique_key = :key AND key_state = {KEY_OWNER};
 
+-- name: key_owner_try_lock
+-- A locking read also finds a row that is not committed, and then fails at once.
+-- params: queue, key
+SELECT seq FROM jobqueue_job FORCE INDEX (jobqueue_job_unique)
+WHERE queue = :queue AND unique_key = :key AND key_state = {KEY_OWNER} FOR UPDATE NOWAIT;
+
 -- name: key_jobs_get
 -- The owner and the successor of a key. The last column is how long the job has been ready.
 -- params: queue, key

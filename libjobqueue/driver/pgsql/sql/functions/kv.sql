@@ -290,6 +290,10 @@ BEGIN
     PERFORM @.write_keys_and_journal(
         queue_name, keys, new_values, entry_kinds, entry_txids, entry_seqs, messages);
     IF ids <> '{}' THEN
+        -- An application may have locked a unique key since the round called is_key_locked().
+        IF num_nonnulls(VARIADIC unique_keys) > 0 THEN
+            SET LOCAL lock_timeout = '1s';
+        END IF;
         RETURN QUERY SELECT p.result, p.owner_id, p.item, NULL::bigint[]
         FROM @.push_items(ids, queues, names, versions, ranks, delays, times, unique_keys, headers,
             bodies, max_waits, group_names, push_flags, check_keys_first => true) p;

@@ -290,6 +290,28 @@ BEGIN
     RETURN EXISTS (SELECT FROM @.job j WHERE j.id = job_id);
 END $$;
 
+-- Checks whether an open transaction has pushed a new job with this unique key. No query can see
+-- that job, so the function tries to insert the key itself, and then undoes the insert.
+CREATE OR REPLACE FUNCTION @.is_key_locked(queue_name text, key bytea) RETURNS boolean
+LANGUAGE plpgsql {ENTRY_POINT} SET lock_timeout = '10ms' AS $$
+BEGIN
+    IF EXISTS (SELECT FROM @.job j WHERE j.queue = queue_name AND j.unique_key = key
+        AND j.state = {LIVE} AND j.predecessor IS NULL)
+    THEN
+        RETURN false;
+    END IF;
+    -- Nothing is stored, so the transaction need not wait for the disk.
+    SET LOCAL synchronous_commit = off;
+    BEGIN
+        INSERT INTO @.job (queue, rank, version, available_at, enqueued_at, id, name, unique_key)
+        VALUES (queue_name, 0, 1, 0, 0, @.new_id(), '', key);
+        RAISE unique_violation;
+    EXCEPTION
+        WHEN unique_violation THEN RETURN false;
+        WHEN lock_not_available THEN RETURN true;
+    END;
+END $$;
+
 -- Pushes an encoded job in the application's transaction. Returns the same row as push().
 CREATE OR REPLACE FUNCTION @.push_message(
     message_id text, queue text, name text, version bigint, priority bigint, due bigint, key bytea,
