@@ -267,6 +267,8 @@ zend_result php_jobq_message_option(php_jobq_queue *queue, jobq_message *m, zend
 zend_result php_jobq_extras_begin(php_jobq_queue *queue);
 zend_result php_jobq_extras_end(php_jobq_queue *queue, jobq_message *m);
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *job);
+/* Fires job.pushed for the members that the flow has stored since the last call. */
+void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow);
 
 /* ---- classes/queue_flows.c, flow_info.c ------------------------------------------------------ */
 

@@ -427,7 +427,8 @@ final class Queue
     public function doctor(bool $audit = false): array {}
 
     /**
-     * Adds a listener for job.pushed, called with an Event after each push of this object.
+     * Adds a listener for job.pushed, called with an Event after each push of this object, and for each
+     * member of a flow that it creates.
      *
      * @phpstan-param callable(Event): mixed $listener
      */

@@ -89,6 +89,7 @@ static void add_member(builder *b, zval *key, zval *item)
     } else if (php_jobq_message_fill_item(b->queue, b->message, item) == SUCCESS) {
         php_jobq_check(jobq_flow_add(b->flow, b->message, NULL, NULL, 0));
     }
+    php_jobq_fire_stored_members(b->queue, b->flow);
 }
 
 static int apply_member(zend_object_iterator *iterator, void *argument)
@@ -140,6 +141,9 @@ static zend_result begin_flow(builder *b, zval *on_failure, zval *keep_for)
         php_jobq_check(jobq_flow_new(b->queue->queue, b->kind, conf, &b->flow));
     }
     jobq_conf_free(conf);
+    if (Z_TYPE(b->queue->listeners) == IS_ARRAY) {
+        jobq_flow_track_members(b->flow);
+    }
     return b->flow ? SUCCESS : FAILURE;
 }
 
@@ -180,6 +184,7 @@ static void create_flow(INTERNAL_FUNCTION_PARAMETERS, jobq_flow_kind kind)
     }
     if (!EG(exception) && php_jobq_check(jobq_flow_commit(b.flow)) == SUCCESS) {
         RETVAL_STRING(jobq_flow_id(b.flow));
+        php_jobq_fire_stored_members(b.queue, b.flow);
     }
     jobq_flow_free(b.flow);
     jobq_message_free(b.message);

@@ -53,13 +53,28 @@ static zend_result add_context(jobq_message *m, HashTable *context)
     return SUCCESS;
 }
 
+/* Releases `data`. */
+static void fire(php_jobq_queue *queue, const char *queue_name, zval *data)
+{
+    int status = 0;
+    php_jobq_call_status call_status = php_jobq_fire(
+        &queue->listeners, "job.pushed", NULL, queue_name, strlen(queue_name),
+        jobq_queue_connection(queue->queue), data, /* stop_on_error */ false, &status);
+    zval_ptr_dtor(data);
+    if (call_status == PHP_JOBQ_FATAL) {
+        zend_bailout();
+    } else if (call_status == PHP_JOBQ_EXITED) {
+        EG(exit_status) = status;
+        zend_throw_unwind_exit();
+    }
+}
+
 void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *job)
 {
     zval data;
     if (Z_TYPE(queue->listeners) != IS_ARRAY) {
         return;
     }
-    const char *queue_name = jobq_message_queue(m, queue->queue);
     array_init_size(&data, 2);
     add_assoc_string(&data, "id", jobq_message_id(m));
     /* The attribute lookup cannot fail, because the push has already cached it. */
@@ -68,16 +83,21 @@ void php_jobq_fire_pushed(php_jobq_queue *queue, const jobq_message *m, zval *jo
                     : php_jobq_as_job_of(Z_OBJCE_P(job))->fields[PHP_JOBQ_AS_NAME];
     Z_TRY_ADDREF(name);
     add_assoc_zval(&data, "name", &name);
-    int status = 0;
-    php_jobq_call_status call_status = php_jobq_fire(
-        &queue->listeners, "job.pushed", NULL, queue_name, strlen(queue_name),
-        jobq_queue_connection(queue->queue), &data, /* stop_on_error */ false, &status);
-    zval_ptr_dtor(&data);
-    if (call_status == PHP_JOBQ_FATAL) {
-        zend_bailout();
-    } else if (call_status == PHP_JOBQ_EXITED) {
-        EG(exit_status) = status;
-        zend_throw_unwind_exit();
+    fire(queue, jobq_message_queue(m, queue->queue), &data);
+}
+
+void php_jobq_fire_stored_members(php_jobq_queue *queue, jobq_flow *flow)
+{
+    jobq_info *member;
+    while (!EG(exception) && (member = jobq_flow_next_stored(flow))) {
+        zval data, info;
+        array_init_size(&data, 3);
+        add_assoc_string(&data, "id", jobq_info_text(member, JOBQ_INFO_ID, NULL));
+        add_assoc_string(&data, "name", jobq_info_text(member, JOBQ_INFO_NAME, NULL));
+        php_jobq_job_info_make(&info, member, /* with_payload */ true);
+        add_assoc_zval(&data, "info", &info);
+        fire(queue, jobq_info_text(member, JOBQ_INFO_QUEUE, NULL), &data);
+        jobq_info_free(member);
     }
 }
 

@@ -153,3 +153,32 @@ print(queue.flow_result(id))
 def test_child_processes_pass_on_large_results(tmp_path: Path) -> None:
     command = [sys.executable, "-c", POOL, f"sqlite:{tmp_path}/queue.db"]
     assert subprocess.run(command, capture_output=True, text=True, timeout=60).stdout == "300000\n"
+
+
+def test_job_pushed_reports_each_member_once_it_is_stored() -> None:
+    """rule M1: a large batch reports a chunk at a time, so that it needs constant memory."""
+    queue, ids, counts = Queue("memory:"), [], []
+    queue.on("job.pushed", lambda event: ids.append(event.data["id"]))
+
+    def jobs() -> Iterator[str]:
+        for _ in range(1100):
+            counts.append(len(ids))
+            yield "a"
+
+    with pytest.raises(ValueError, match="cycle|itself"):
+        queue.flow({"a": "a", "b": ("b", None, {"after": "b"})})
+    queue.batch(jobs(), then="b")
+    assert sorted(set(counts)) == [0, 500, 1000]
+    assert len(set(ids)) == len(ids) == 1100 and all(map(queue.find, ids))
+
+
+def test_added_members_continue_the_trace() -> None:
+    queue, contexts = Queue("memory:"), []
+    trace = {"traceparent": "parent", "tracestate": "state"}
+    added = ["added", ("added", None, {"context": {"traceparent": "own"}})]
+    worker = Worker(queue, processes=0, output="quiet")
+    worker.handle("adds", lambda job, payload: job.add_members(added))
+    worker.handle("added", lambda job, payload: contexts.append(job.context))
+    queue.batch([("adds", None, {"context": {"tenant": "a", **trace}})])
+    worker.run(stop_when_empty=True)
+    assert contexts == [trace, {"traceparent": "own"}]

@@ -39,6 +39,21 @@ def run(request, job_tester):
     return lambda **options: asyncio.run(job_tester.arun_pending(**options))
 
 
+def test_the_members_of_a_flow_count_as_pushed(job_tester) -> None:
+    """This includes members that wait for others, but not callbacks, which may never run."""
+    jobs = [add.message(1), add.using(priority=3).message(2), "other"]
+    id = job_tester.queue.chain(jobs, catch=broken)
+
+    assert [job.name for job in job_tester.pushed()] == ["add", "add", "other"]
+    assert job_tester.assert_pushed(add, a=1).state is State.READY
+    second = job_tester.assert_pushed(add, a=2)
+    assert (second.state, second.queue, second.priority) == (State.BLOCKED, "math", 3)
+    assert second.flow_id == id
+    job_tester.worker.register(add).handle("other", lambda job, payload: None)
+    job_tester.run_pending()
+    assert job_tester.queue.find(second.id).result == 2
+
+
 def test_assertions(job_tester) -> None:
     job_tester.assert_not_pushed()
     id = add.using(priority=3).delay(1, b=2)

@@ -114,6 +114,17 @@ def test_other_ways_to_push(peers, language, method, span, jobs):
 
 
 @both_languages
+@pytest.mark.parametrize("method", ["chain", "batch", "flow"])
+def test_members_and_callbacks_continue_the_trace(peers, language, method):
+    peers.run(language, "push", method, "works")
+    peers.run(language, "work", "0")
+    producer = peers.one("send")
+    assert producer["parent"] == peers.one("request")["id"]
+    assert producer["attributes"]["messaging.batch.message_count"] == 2
+    assert [span["parent"] for span in peers.all("process mail")] == [producer["id"]] * 3
+
+
+@both_languages
 def test_rejected_push(peers, language):
     peers.run(language, "push", "push", "")
     span = peers.one("send")

@@ -48,6 +48,19 @@ final class InteractsWithJobsTest extends TestCase
         $this->assertSame(['remind', 'remind', 'other'], array_column($this->pushedJobs(), 'name'));
     }
 
+    public function testMembersOfFlowsCountAsPushedButCallbacksDoNot(): void
+    {
+        $id = $this->jobQueue()->chain([new Remind(1), new Remind(2), 'other'], catch: 'alert');
+        $this->jobQueue()->batch(array_fill(0, 600, 'many'));
+        $this->jobQueue()->flow(['a' => 'first', 'b' => ['second', 'after' => 'a']]);
+
+        $this->assertJobPushed(new Remind(2), fn (JobInfo $job) => $job->queue === 'mail' && $job->flowId === $id, times: 1);
+        $this->assertJobPushed('many', times: 600);
+        $this->assertJobPushed('second', times: 1);
+        $this->assertJobNotPushed('alert');
+        $this->assertCount(605, $this->pushedJobs());
+    }
+
     public function testFailedAssertionsListThePushedJobs(): void
     {
         $this->jobQueue()->push('a', ['n' => 1]);

@@ -10,6 +10,7 @@
 #include "driver/common.h"
 #include "driver/retention_flags.h"
 #include "util/alloc.h"
+#include "util/clock.h"
 #include "util/error.h"
 #include "util/str.h"
 
@@ -73,6 +74,31 @@ void jobq_list_free(jobq_list *list)
     jobq__free(list->infos);
     release_page(list->page);
     jobq__free(list);
+}
+
+jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state)
+{
+    jobq__page *p = new_page();
+    jobq_record *r = p ? jobq_batch_alloc(&p->batch, sizeof(*r)) : NULL;
+    jobq_info *info = NULL;
+
+    if (r && jobq__batch_copy_slice(&p->batch, &r->id, push->id) &&
+        jobq__batch_copy_slice(&p->batch, &r->queue, push->queue) &&
+        jobq__batch_copy_slice(&p->batch, &r->name, push->name) &&
+        jobq__batch_copy_slice(&p->batch, &r->header, push->header) &&
+        jobq__batch_copy_slice(&p->batch, &r->body, push->body) &&
+        jobq__batch_copy_slice(&p->batch, &r->group, push->group)) {
+        r->version = push->version;
+        r->priority = push->priority;
+        r->state = (uint8_t)state;
+        r->enqueued_at_ms = r->deadline_base_ms = jobq__clock_wall_ms();
+        r->available_at_ms = push->at_ms ? push->at_ms : r->enqueued_at_ms + push->delay_ms;
+        info = new_info(p, r);
+    } else {
+        jobq__error_nomem();
+    }
+    release_page(p);
+    return info;
 }
 
 /* ---- finding --------------------------------------------------------------------------------- */

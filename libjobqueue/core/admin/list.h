@@ -42,6 +42,10 @@ int jobq__info_for_failure_hook(jobq_queue *queue, const jobq_record *hook, jobq
 int jobq__info_find(jobq_queue *queue, jobq_slice queue_name, const char *id, size_t n,
                     jobq_info **info_out);
 
+/* Describes a job from a copy of its push, without contacting the store. Returns NULL if there is
+ * no memory. */
+jobq_info *jobq__info_from_push(const jobq_push *push, jobq_state state);
+
 /* Loads one page of 1 to 1000 jobs. The caller owns *list_out. */
 int jobq__list_load(jobq_queue *queue, const jobq_list_params *params, jobq_list **list_out);
 /* Calls `visit` for each page of a listing until it returns a value other than 0. Returns that

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "core/admin/flows.h"
+#include "core/admin/list.h"
 #include "core/client/capacity.h"
 #include "core/coordinator/round.h"
 #include "core/flows/graph.h"
@@ -31,6 +32,11 @@ typedef struct {
     int64_t in_chunk; /* the members that the current chunk starts in this queue */
 } used_queue;
 
+typedef struct tracked_member {
+    struct tracked_member *next;
+    jobq_info *info;
+} tracked_member;
+
 struct jobq_flow {
     jobq_queue *queue;
     jobq__flow_summary summary;
@@ -46,6 +52,11 @@ struct jobq_flow {
     int64_t chunk_began_ms;
     bool is_stored; /* a chunk may have been stored */
     bool is_closed, is_committed;
+    bool is_dry_run, tracks_members;
+    char given_id[JOBQ_FLOW_ID_SIZE]; /* empty unless jobq_flow_set_id was called */
+    /* The members for jobq_flow_next_stored, oldest first. The first `tracked_stored` are stored. */
+    tracked_member *first_tracked, *last_tracked;
+    size_t tracked_count, tracked_stored;
 };
 
 /* ---- validation ------------------------------------------------------------------------------ */
@@ -266,7 +277,7 @@ static int check_capacities(jobq_flow *flow)
     return rc;
 }
 
-static int store_chunk(jobq_flow *flow, bool is_last)
+static int write_chunk(jobq_flow *flow, bool is_last)
 {
     const bool is_first = !flow->is_stored;
     int rc = is_first ? add_summary(flow, is_last) : check_still_wanted(flow);
@@ -285,6 +296,16 @@ static int store_chunk(jobq_flow *flow, bool is_last)
     rc = jobq__count_if_failed(flow->queue, rc < 0 ? rc : commit_chunk(flow));
     if (rc == 0 && (needs_round || (is_last && !is_first)))
         jobq__coordinator_catch_up(flow->queue->store, flow->txn.queue, /* timeout_ms */ 0);
+    return rc;
+}
+
+static int store_chunk(jobq_flow *flow, bool is_last)
+{
+    /* Encoding the summary validates the callbacks. */
+    const int rc = flow->is_dry_run ? add_summary(flow, is_last) : write_chunk(flow, is_last);
+
+    if (rc == 0 && !flow->is_dry_run && (is_last || flow->summary.kind == JOBQ_FLOW_BATCH))
+        flow->tracked_stored = flow->tracked_count;
     flow->is_closed |= rc < 0;
     begin_chunk(flow);
     return rc;
@@ -381,13 +402,81 @@ jobq_message *jobq_flow_callback(jobq_flow *flow, jobq_flow_callback_kind which)
     return flow->callbacks[which];
 }
 
-static void choose_home(jobq_flow *flow, const char *queue, const char *name)
+void jobq_flow_set_dry_run(jobq_flow *flow)
+{
+    if (flow && flow->summary.created == 0)
+        flow->is_dry_run = true;
+}
+
+int jobq_flow_set_id(jobq_flow *flow, const char *id)
+{
+    jobq__error_clear();
+    if (check_open(flow) < 0)
+        return JOBQ_EINVAL;
+    if (!id || !jobq_id_is_flow(id, strlen(id)) || flow->summary.created > 0)
+        return jobq__error_invalid("id", "expected the id of a flow, before the first member");
+    memcpy(flow->given_id, id, sizeof(flow->given_id));
+    return 0;
+}
+
+void jobq_flow_track_members(jobq_flow *flow)
+{
+    if (flow)
+        flow->tracks_members = true;
+}
+
+static int track_member(jobq_flow *flow, const jobq_push *push, size_t after_count)
+{
+    const bool waits =
+        after_count > 0 || (flow->summary.kind == JOBQ_FLOW_CHAIN && flow->summary.created > 0);
+    const jobq_state own_state = push->delay_ms > 0 || push->at_ms > 0 ? JOBQ_DELAYED : JOBQ_READY;
+    tracked_member *member = jobq__zalloc(sizeof(*member));
+
+    if (!member || !(member->info = jobq__info_from_push(push, waits ? JOBQ_BLOCKED : own_state))) {
+        jobq__free(member);
+        flow->is_closed = true; /* the member was added, but is not counted */
+        return jobq__error_nomem();
+    }
+    if (flow->tracked_count++ > 0)
+        flow->last_tracked->next = member;
+    else
+        flow->first_tracked = member;
+    flow->last_tracked = member;
+    return 0;
+}
+
+static jobq_info *take_tracked(jobq_flow *flow)
+{
+    tracked_member *member = flow->first_tracked;
+    jobq_info *info = member->info;
+
+    flow->first_tracked = member->next;
+    flow->tracked_count--;
+    jobq__free(member);
+    return info;
+}
+
+jobq_info *jobq_flow_next_stored(jobq_flow *flow)
+{
+    if (!flow || flow->tracked_stored == 0)
+        return NULL;
+    flow->tracked_stored--;
+    return take_tracked(flow);
+}
+
+static int choose_home(jobq_flow *flow, const char *queue, const char *name)
 {
     jobq__format(flow->home, sizeof(flow->home), "%s", queue);
     jobq__format(flow->name, sizeof(flow->name), "%s", name);
-    jobq__flow_id_new(jobq__slice_text(flow->home), flow->id);
+    if (!flow->given_id[0])
+        jobq__flow_id_new(jobq__slice_text(flow->home), flow->id);
+    else if (jobq__flow_may_be_in(jobq__slice_text(flow->given_id), jobq__slice_text(flow->home)))
+        memcpy(flow->id, flow->given_id, sizeof(flow->id));
+    else
+        return jobq__error_invalid("id", "the flow's id was not made for the queue \"%s\"", queue);
     flow->summary.id = jobq__slice_text(flow->id);
     begin_chunk(flow);
+    return 0;
 }
 
 static int add_to_batch(jobq_flow *flow, const jobq_push *push)
@@ -413,8 +502,8 @@ int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key, const char 
     if ((rc = check_open(flow)) < 0 || (rc = check_member(flow, key, after, after_count)) < 0)
         return rc;
     if (flow->summary.created == 0)
-        choose_home(flow, jobq_message_queue(m, flow->queue), jobq__buf_text(&m->name));
-    if ((rc = prepare_job(flow, m, key, flow->summary.created, &push)) < 0)
+        rc = choose_home(flow, jobq_message_queue(m, flow->queue), jobq__buf_text(&m->name));
+    if (rc < 0 || (rc = prepare_job(flow, m, key, flow->summary.created, &push)) < 0)
         return rc;
     if (!use_queue(flow, push.queue))
         return JOBQ_ELIMIT;
@@ -422,6 +511,8 @@ int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key, const char 
         rc = add_to_batch(flow, &push);
     else
         rc = jobq__graph_add(&flow->graph, &push, key, after, after_count);
+    if (rc == 0 && flow->tracks_members)
+        rc = track_member(flow, &push, after_count);
     flow->summary.created += rc == 0;
     return rc;
 }
@@ -434,8 +525,8 @@ int jobq_flow_commit(jobq_flow *flow)
     if ((rc = check_open(flow)) < 0)
         return rc;
     if (flow->summary.created == 0)
-        choose_home(flow, jobq_queue_default(flow->queue), /* name */ "");
-    if (flow->summary.kind != JOBQ_FLOW_BATCH)
+        rc = choose_home(flow, jobq_queue_default(flow->queue), /* name */ "");
+    if (rc == 0 && flow->summary.kind != JOBQ_FLOW_BATCH)
         rc = store_graph(flow);
     rc = rc < 0 ? rc : store_chunk(flow, /* is_last */ true);
     flow->is_closed = true;
@@ -471,6 +562,8 @@ void jobq_flow_free(jobq_flow *flow)
         abandon(flow);
     for (int which = 0; which < JOBQ_FLOW_CALLBACKS; which++)
         jobq_message_free(flow->callbacks[which]);
+    while (flow->first_tracked)
+        jobq_info_free(take_tracked(flow));
     jobq__graph_free(&flow->graph);
     jobq__txn_free(&flow->txn);
     jobq__buf_free(&flow->events.events);

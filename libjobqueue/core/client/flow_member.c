@@ -40,6 +40,27 @@ int jobq_job_result_of(jobq_job *job, const char *key, jobq_flow_result *result_
     return jobq__job_release_store(job, &access, /* for_done */ false, rc);
 }
 
+static bool is_named(const jobq__pair *pair, const char *key)
+{
+    return jobq__slice_equal(pair->key, jobq__slice_text(key));
+}
+
+/* Copies the job's W3C trace context, so that all members of a flow belong to one trace. It is left
+ * out if the message's context has no room for it. */
+static void inherit_trace(const jobq_job *job, jobq_message *m)
+{
+    for (size_t i = 0; i < m->context_count; i++)
+        if (is_named(&m->context[i], "traceparent"))
+            return;
+    for (size_t i = 0; i < job->header.context_count; i++) {
+        const jobq__pair *pair = &job->header.context[i];
+
+        if (is_named(pair, "traceparent") || is_named(pair, "tracestate"))
+            jobq_message_add_context(m, pair->key.p, pair->key.n, pair->value.p, pair->value.n);
+    }
+    jobq__error_clear();
+}
+
 /* The flow assigns the member's index and id later. */
 static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_message *m,
                          jobq_push *push)
@@ -49,6 +70,7 @@ static int prepare_added(const jobq_job *job, const jobq__store *store, jobq_mes
 
     if (!m)
         return jobq__error_set(JOBQ_EINVAL, "a message is NULL");
+    inherit_trace(job, m);
     rc = jobq__member_prepare(store, m, job->queue.p, job->max_result, link, /* index */ 0, push);
     m->id[0] = '\0';
     return rc;

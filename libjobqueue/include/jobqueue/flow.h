@@ -72,6 +72,19 @@ JOBQ_API int jobq_flow_add(jobq_flow *flow, jobq_message *m, const char *key,
 JOBQ_API int jobq_flow_commit(jobq_flow *flow);
 /* Returns the flow's id (borrowed), or NULL before the first member or the commit. */
 JOBQ_API const char *jobq_flow_id(const jobq_flow *flow);
+/* Makes the flow validate its members and callbacks without contacting the store. A dry run and
+ * jobq_flow_set_id let a caller report errors and the id at once, but store the flow after its own
+ * database transaction. Has no effect after the first member. @since 0.1 */
+JOBQ_API void jobq_flow_set_dry_run(jobq_flow *flow);
+/* Gives the flow the id of a dry run with the same members. Use each id only once. Returns 0, or
+ * JOBQ_EINVAL if `id` is not a flow id or a member was already added. @since 0.1 */
+JOBQ_API int jobq_flow_set_id(jobq_flow *flow, const char *id);
+/* Keeps a copy of each member that is added from now on, for jobq_flow_next_stored. @since 0.1 */
+JOBQ_API void jobq_flow_track_members(jobq_flow *flow);
+/* Returns the next tracked member that has been stored, or NULL. Call it until it returns NULL
+ * after each jobq_flow_add and after the commit. The result describes the member as it was added;
+ * its state is JOBQ_BLOCKED if it has dependencies. Free it with jobq_info_free. @since 0.1 */
+JOBQ_API jobq_info *jobq_flow_next_stored(jobq_flow *flow);
 /* Frees the flow. If only a part of it was stored, the flow becomes abandoned and its members are
  * cancelled. The last error is preserved. */
 JOBQ_API void jobq_flow_free(jobq_flow *flow);
@@ -179,7 +192,7 @@ JOBQ_API int jobq_job_result_of(jobq_job *job, const char *key, jobq_flow_result
 /* Adds `n` independent members to the flow of a running member. The flow does not finish before
  * they do, but no other member waits for them. Their default queue is the job's own, capacities do
  * not apply, and their keys are "#0", "#1" and so on. As with a push, a job that is attempted again
- * adds them again.
+ * adds them again. A message without the context key `traceparent` gets the job's trace context.
  *
  * All messages are validated first. They are then stored in chunks of 500. Returns 0, JOBQ_EINVAL
  * if the job is not a member, or an error of jobq_flow_add. @since 0.1 */

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import atexit
 import functools
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from typing import Any
@@ -21,7 +21,7 @@ from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapProp
 
 from ._core import Job, version
 from ._reporting import class_name, message_of
-from .queue import Queue
+from .queue import Queue, _Flow
 from .records import Event
 from .worker import Worker
 
@@ -34,10 +34,10 @@ _push_span: ContextVar[Span] = ContextVar("push_span", default=trace.INVALID_SPA
 
 
 def instrument_queue(queue: Queue, tracer_provider: TracerProvider | None = None) -> Queue:
-    """Traces the queue's push(), push_many() and push_statement(), and returns the queue.
+    """Traces the queue's push(), push_many(), push_statement() and flows, and returns the queue.
 
-    This includes their asyncio variants and pushes through a task. Each push, or each chunk of a
-    bulk push, creates a producer span. Its trace context is stored with the job unless the job's
+    This includes their asyncio variants and pushes through a task. Each push, flow or chunk of a
+    bulk push creates a producer span. Its trace context is stored with each job unless the job's
     context has a traceparent. `tracer_provider` defaults to the global one. Call this once for each
     Queue.
     """
@@ -46,6 +46,7 @@ def instrument_queue(queue: Queue, tracer_provider: TracerProvider | None = None
         push=_traced_push(tracer, "send", queue.push),
         push_statement=_traced_push(tracer, "create", queue.push_statement),
         _push_chunk=functools.partial(_traced_chunk, tracer, queue._push_chunk),
+        _create_flow=functools.partial(_traced_flow, tracer, queue._create_flow),
     )
     return queue.on("job.pushed", _describe_pushed_job)
 
@@ -141,6 +142,16 @@ def _traced_chunk(tracer: Tracer, push_chunk: Callable[[list[Any]], Any], jobs: 
     with _producer_span(tracer, "send") as span:
         span.set_attribute("messaging.batch.message_count", len(jobs))
         return push_chunk([_traced_job(job) for job in jobs])
+
+
+def _traced_flow(tracer: Tracer, create_flow: Callable[[_Flow], str], flow: _Flow) -> str:
+    def counted(members: Iterable[Any]) -> Iterator[Any]:
+        for count, member in enumerate(members, 1):
+            span.set_attribute("messaging.batch.message_count", count)
+            yield member
+
+    with _producer_span(tracer, "send") as span:
+        return create_flow(flow._replace(members=counted(flow.members)).map_jobs(_traced_job))
 
 
 def _traced_job(job: Any) -> Any:

@@ -9,14 +9,14 @@ import time
 from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime, timedelta
-from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar, Union
+from typing import Any, Concatenate, NamedTuple, ParamSpec, Protocol, TypeVar, Union
 
 from . import _core
 from ._call_thread import CallThread
 from ._callbacks import check_listener, synchronous
 from ._reporting import log_exception
 from .errors import StoreError, WaitTimeout
-from .records import Event
+from .records import Event, JobInfo
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -98,6 +98,28 @@ def _graph_member(key: str, job: Any) -> tuple[Any, str, list[str]]:
     return (job[0], job[1], options), key, [after] if isinstance(after, str) else list(after)
 
 
+class _Flow(NamedTuple):
+    """The arguments of batch(), chain() or flow()."""
+
+    kind: int
+    members: Iterable[Any]  # in a graph, the results of _graph_member()
+    callbacks: tuple[Any, ...]
+    options: dict[str, Any]
+
+    def map_jobs(self, change: Callable[[Any], Any]) -> _Flow:
+        """Applies `change` to each callback, and lazily to each member, as a Message if valid."""
+
+        def apply(job: Any) -> Any:
+            job = job.message() if hasattr(job, "message") and not isinstance(job, tuple) else job
+            return change((job,) if isinstance(job, str) else job)
+
+        def apply_to_member(member: Any) -> Any:
+            return (apply(member[0]), *member[1:]) if self.kind == _GRAPH else apply(member)
+
+        callbacks = tuple(None if job is None else apply(job) for job in self.callbacks)
+        return self._replace(members=map(apply_to_member, self.members), callbacks=callbacks)
+
+
 def _release(job: _core.Job | None) -> None:
     if job is not None:
         job.release()
@@ -170,7 +192,8 @@ class Queue(_core.Queue):
         """Adds listener(Event) for "job.pushed", the only event of a Queue. Returns self.
 
         The listener runs in the pushing thread after each job that this object has stored. It
-        cannot be async, and its exceptions are logged.
+        cannot be async, and its exceptions are logged. The event's data has `id` and `name`. For a
+        member of a flow, which may not be enqueued yet, it also has a JobInfo as `info`.
         """
         check_listener(event, listener, "Queue")
         if not hasattr(self, "_listeners"):
@@ -179,10 +202,9 @@ class Queue(_core.Queue):
         self._listeners.append(synchronous(listener, "a listener of job.pushed"))
         return self
 
-    def _fire_pushed(self, id: str, name: str, queue: str) -> None:
-        event = Event(
-            "job.pushed", queue=queue, connection=self.connection, data={"id": id, "name": name}
-        )
+    def _fire_pushed(self, id: str, name: str, queue: str, info: JobInfo | None = None) -> None:
+        data: dict[str, Any] = {"id": id, "name": name, **({"info": info} if info else {})}
+        event = Event("job.pushed", queue=queue, connection=self.connection, data=data)
         for listener in list(self._listeners):
             try:
                 listener(event)
@@ -360,7 +382,7 @@ class Queue(_core.Queue):
         exception interrupts a larger batch, the flow is abandoned and its members are cancelled.
         """
         options = {"on_failure": on_failure, "keep_for": keep_for}
-        return self._create_flow(_BATCH, _members(jobs), then, catch, finally_, options)
+        return self._create_flow(_Flow(_BATCH, _members(jobs), (then, catch, finally_), options))
 
     def chain(
         self,
@@ -374,7 +396,7 @@ class Queue(_core.Queue):
     ) -> str:
         """Like batch(), but each job runs after the previous one is done."""
         options = {"on_failure": on_failure, "keep_for": keep_for}
-        return self._create_flow(_CHAIN, _members(jobs), then, catch, finally_, options)
+        return self._create_flow(_Flow(_CHAIN, _members(jobs), (then, catch, finally_), options))
 
     def flow(
         self,
@@ -395,7 +417,11 @@ class Queue(_core.Queue):
             raise TypeError(f"jobs: expected a dict of keys and jobs, got {type(jobs).__name__}")
         members = (_graph_member(key, job) for key, job in jobs.items())
         options = {"on_failure": on_failure, "keep_for": keep_for}
-        return self._create_flow(_GRAPH, members, then, catch, finally_, options)
+        return self._create_flow(_Flow(_GRAPH, members, (then, catch, finally_), options))
+
+    def _create_flow(self, flow: _Flow) -> str:
+        """The tracing and the Django backend extend this method."""
+        return self._store_flow(*flow, None, False)
 
     # ---- asyncio -----------------------------------------------------------------------------
 

@@ -77,7 +77,8 @@ class JobTester:
         """Returns the jobs pushed so far, oldest first, as they were right after the push.
 
         `task` is a task or a job name. Keyword arguments select the jobs whose payload has these
-        values; the payload may have other keys too.
+        values; the payload may have other keys too. The members of a flow count as pushed as soon
+        as it is created, but its callbacks do not.
         """
         name = task.name if isinstance(task, Task) else task
         if name is not None and not isinstance(name, str):
@@ -110,7 +111,8 @@ class JobTester:
             raise AssertionError(f"unexpected jobs were pushed:{_list(jobs)}")
 
     def _record_push(self, event: Event) -> None:
-        if job := self.queue.find(event.data["id"]):
+        # A member of a flow cannot be found while it waits for other members.
+        if job := self.queue.find(event.data["id"]) or event.data.get("info"):
             self._pushed.append(job)
 
     # ---- running jobs ------------------------------------------------------------------------

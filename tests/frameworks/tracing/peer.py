@@ -57,6 +57,10 @@ def push(method, name):
         asyncio.run(task(name)(lambda: None).apush(queue))
     elif method == "async_many":
         asyncio.run(queue.apush_many([(name,), (name, 1)]))
+    elif method in ("chain", "batch"):
+        getattr(queue, method)([name, (name, 1)], then=task(name)(lambda: None))
+    elif method == "flow":
+        asyncio.run(queue.aflow({"a": name, "b": (name, None, {"after": "a"})}, finally_=(name, 1)))
     elif method == "statement":
         queue.migrate()
         statement = queue.push_statement(name)

@@ -16,8 +16,8 @@ use OpenTelemetry\API\Trace\SpanKind;
 use OpenTelemetry\API\Trace\TracerProviderInterface;
 
 /**
- * Wraps the push methods of a Queue. Each call creates a producer span, and stores its W3C trace
- * context with the job unless the job's context has a traceparent.
+ * Wraps the push and flow methods of a Queue. Each call creates a producer span, and stores its W3C
+ * trace context with each job unless the job's context has a traceparent.
  *
  * The methods take the arguments of the Queue's methods. Options must be passed by name.
  */
@@ -80,6 +80,53 @@ final class TracedQueue
     }
 
     /**
+     * Queue::chain() in one "send" span.
+     *
+     * @param iterable<mixed> $jobs
+     */
+    public function chain(iterable $jobs, mixed ...$options): string
+    {
+        return $this->createFlow($this->queue->chain(...), $jobs, $options);
+    }
+
+    /**
+     * Queue::batch() in one "send" span.
+     *
+     * @param iterable<mixed> $jobs
+     */
+    public function batch(iterable $jobs, mixed ...$options): string
+    {
+        return $this->createFlow($this->queue->batch(...), $jobs, $options);
+    }
+
+    /**
+     * Queue::flow() in one "send" span.
+     *
+     * @param iterable<mixed> $jobs
+     */
+    public function flow(iterable $jobs, mixed ...$options): string
+    {
+        return $this->createFlow($this->queue->flow(...), $jobs, $options);
+    }
+
+    /**
+     * @param iterable<mixed> $jobs
+     * @param array<mixed> $options
+     */
+    private function createFlow(\Closure $create, iterable $jobs, array $options): string
+    {
+        return $this->inSpan('send', static function (SpanInterface $span) use ($create, $jobs, $options): string {
+            foreach (array_intersect_key($options, array_flip(['then', 'catch', 'finally'])) as $name => $callback) {
+                $options[$name] = self::tracedJob($callback);
+            }
+            $id = $create(self::tracedJobs($span, $jobs), ...$options);
+            assert(is_string($id));
+
+            return $id;
+        });
+    }
+
+    /**
      * @template T
      * @param 'create'|'send' $operation
      * @param callable(SpanInterface): T $push
@@ -108,11 +155,17 @@ final class TracedQueue
     private static function tracedJobs(SpanInterface $span, iterable $jobs): \Generator
     {
         $count = 0;
-        foreach ($jobs as $job) {
+        foreach ($jobs as $key => $job) {
             $span->setAttribute('messaging.batch.message_count', ++$count);
-            $item = is_object($job) || is_string($job) ? [$job] : $job;
-            yield is_array($item) ? self::withTraceContext($item) : $item;
+            yield $key => self::tracedJob($job);
         }
+    }
+
+    private static function tracedJob(mixed $job): mixed
+    {
+        $item = is_object($job) || is_string($job) ? [$job] : $job;
+
+        return is_array($item) ? self::withTraceContext($item) : $item;
     }
 
     /**

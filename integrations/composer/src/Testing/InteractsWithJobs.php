@@ -34,8 +34,9 @@ trait InteractsWithJobs
     {
         return $this->jobQueue ??= (new Queue('memory:'))->on('job.pushed', function (Event $event): void {
             assert(is_string($event->data['id']));
-            $job = $this->jobQueue()->find($event->data['id']);
-            assert($job !== null);
+            // A member of a flow cannot be found while it waits for other members.
+            $job = $this->jobQueue()->find($event->data['id']) ?? $event->data['info'];
+            assert($job instanceof JobInfo);
             $this->pushedJobs[] = $job;
         });
     }
@@ -81,7 +82,8 @@ trait InteractsWithJobs
 
     /**
      * Returns the matching jobs in push order, even if they have run since. A push that stored no new
-     * job, because its unique key was in use, is not included.
+     * job, because its unique key was in use, is not included. The members of a flow are included as
+     * soon as it is created, but its callbacks are not.
      *
      * @param (callable(JobInfo): bool)|null $where
      * @return list<JobInfo>

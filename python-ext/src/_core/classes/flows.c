@@ -5,6 +5,7 @@
  */
 #include "classes/flows.h"
 
+#include "classes/job.h"
 #include "codec/codec.h"
 
 enum { MAX_LIST = 1000 };
@@ -82,6 +83,23 @@ static bool add_member(builder *b, PyObject *member)
     return ok;
 }
 
+/* Fires job.pushed for the members that have been stored since the last call. */
+static void fire_stored(builder *b)
+{
+    jobq_info *member;
+    while (!PyErr_Occurred() && (member = jobq_flow_next_stored(b->flow))) {
+        PyObject *info = core_info_make(b->queue->state, member);
+        if (info) {
+            Py_XDECREF(PyObject_CallFunction(b->queue->on_pushed, "sssO",
+                                             jobq_info_text(member, JOBQ_INFO_ID, NULL),
+                                             jobq_info_text(member, JOBQ_INFO_NAME, NULL),
+                                             jobq_info_text(member, JOBQ_INFO_QUEUE, NULL), info));
+        }
+        Py_XDECREF(info);
+        jobq_info_free(member);
+    }
+}
+
 /* The handle is locked for one member at a time, because the iterator may run any code. */
 static PyObject *store_members(builder *b, PyObject *members)
 {
@@ -90,12 +108,16 @@ static PyObject *store_members(builder *b, PyObject *members)
     while (iterator && !PyErr_Occurred() && (member = PyIter_Next(iterator))) {
         add_member(b, member);
         Py_DECREF(member);
+        fire_stored(b);
     }
     Py_XDECREF(iterator);
     if (!PyErr_Occurred()) {
         CORE_CALL(b->queue, rc, jobq_flow_commit(b->flow));
     }
-    return core_check(b->queue->state, rc) ? PyUnicode_FromString(jobq_flow_id(b->flow)) : NULL;
+    if (core_check(b->queue->state, rc)) {
+        fire_stored(b);
+    }
+    return PyErr_Occurred() ? NULL : PyUnicode_FromString(jobq_flow_id(b->flow));
 }
 
 static int free_flow(builder *b)
@@ -117,14 +139,17 @@ static void end_flow(builder *b)
     jobq_message_free(b->message);
 }
 
-/* Queue._create_flow(kind, members, then, catch, finally, options): returns the flow's id. */
-PyObject *core_queue_create_flow(core_queue *self, PyObject *args)
+/* Queue._store_flow(kind, members, (then, catch, finally), options, id, dry_run): returns the
+ * flow's id. `id` is None, or the result of a dry run. */
+PyObject *core_queue_store_flow(core_queue *self, PyObject *args)
 {
     PyObject *members, *callbacks[JOBQ_FLOW_CALLBACKS], *options, *id = NULL;
     builder b = {.queue = self};
-    if (!PyArg_ParseTuple(args, "iOOOOO!", &b.kind, &members, &callbacks[JOBQ_FLOW_THEN],
+    const char *given_id;
+    int is_dry_run;
+    if (!PyArg_ParseTuple(args, "iO(OOO)O!zp", &b.kind, &members, &callbacks[JOBQ_FLOW_THEN],
                           &callbacks[JOBQ_FLOW_CATCH], &callbacks[JOBQ_FLOW_FINALLY], &PyDict_Type,
-                          &options) ||
+                          &options, &given_id, &is_dry_run) ||
         !core_queue_check_initialized(self)) {
         return NULL;
     }
@@ -133,9 +158,15 @@ PyObject *core_queue_create_flow(core_queue *self, PyObject *args)
         return NULL;
     }
     if (!(b.message = jobq_message_new()) ||
-        jobq_flow_new(self->queue, (jobq_flow_kind)b.kind, conf, &b.flow) < 0) {
+        jobq_flow_new(self->queue, (jobq_flow_kind)b.kind, conf, &b.flow) < 0 ||
+        (given_id && jobq_flow_set_id(b.flow, given_id) < 0)) {
         core_raise_last(self->state);
     } else if (set_callbacks(&b, callbacks)) {
+        if (is_dry_run) {
+            jobq_flow_set_dry_run(b.flow);
+        } else if (self->on_pushed) {
+            jobq_flow_track_members(b.flow);
+        }
         id = store_members(&b, members);
     }
     jobq_conf_free(conf);

@@ -15,7 +15,7 @@ PyObject *core_flow_info_make(core_state *state, const jobq_flow_status *status)
 /* Decodes the result, or raises the library's error if `rc` is negative. */
 PyObject *core_flow_result_make(core_state *state, int rc, const jobq_flow_result *result);
 
-PyObject *core_queue_create_flow(core_queue *self, PyObject *args);
+PyObject *core_queue_store_flow(core_queue *self, PyObject *args);
 PyObject *core_queue_find_flow(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_flows(core_queue *self, PyObject *args, PyObject *kwargs);
 PyObject *core_queue_flow_result(core_queue *self, PyObject *args, PyObject *kwargs);

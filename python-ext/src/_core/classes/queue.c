@@ -300,7 +300,7 @@ static PyMethodDef methods[] = {
     {"queues", METHOD(core_queue_queues), METH_NOARGS, DOC_QUEUES},
     {"counters", METHOD(queue_counters), METH_NOARGS, DOC_COUNTERS},
     {"find", METHOD(core_queue_find), KEYWORDS, DOC_FIND},
-    {"_create_flow", METHOD(core_queue_create_flow), METH_VARARGS, NULL},
+    {"_store_flow", METHOD(core_queue_store_flow), METH_VARARGS, NULL},
     {"find_flow", METHOD(core_queue_find_flow), KEYWORDS, DOC_FIND_FLOW},
     {"flows", METHOD(core_queue_flows), KEYWORDS, DOC_FLOWS},
     {"flow_result", METHOD(core_queue_flow_result), KEYWORDS, DOC_FLOW_RESULT},

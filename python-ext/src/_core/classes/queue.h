@@ -19,7 +19,7 @@ struct core_queue {
     _Atomic unsigned long owner; /* the thread that holds the lock, or 0 */
     unsigned depth;              /* recursion depth; a worker's log callback can re-enter */
     jobq_worker *idle_worker;    /* inline worker to wake after the handle is used, or NULL */
-    PyObject *on_pushed;         /* callable (id, name, queue), or NULL */
+    PyObject *on_pushed;         /* callable (id, name, queue[, info]), or NULL */
 };
 
 PyTypeObject *core_queue_type(PyObject *module);
