@@ -203,6 +203,68 @@ def test_transactions(project, options, visible, expected):
     )
 
 
+@pytest.mark.parametrize("options", [{}, {"DSN": "sqlite:queue.db?queue=mail"}], ids=["own", "dsn"])
+def test_a_flow_starts_after_the_commit(project, options):
+    project.options = options
+    project.run(
+        """
+        queue = backend.queue
+        def create_all(text):
+            job = backend.message(note, text)
+            ids = queue.chain([job]), queue.batch(iter([job])), queue.flow({"a": job}, then=job)
+            job[1]["args"][0] = "changed"
+            return ids
+
+        with transaction.atomic():
+            note.func("data")
+            ids = create_all("committed")
+            ids += (async_to_sync(queue.achain)([("missing", None, {"delay": 600})]),)
+            with transaction.atomic():
+                create_all("savepoint")
+                transaction.set_rollback(True)
+            assert not queue.flows() and not queue.stats("default").backlog
+            pytest.raises(jobqueue.PayloadError, queue.batch, ["a"], then=("b", "x" * 2**21))
+            pytest.raises(ValueError, queue.flow, {"a": ("a", None, {"after": "a"})})
+        with transaction.atomic():
+            create_all("rolled back")
+            queue.batch(["a"] * 600)
+            transaction.set_rollback(True)
+        work()
+        assert notes() == ["data"] + ["committed"] * 4, notes()
+        assert [queue.find_flow(id).done for id in ids] == [1, 1, 1, 0] and len(queue.flows()) == 4
+        """
+    )
+
+
+@on_sqlite
+def test_a_flow_can_start_immediately(project):
+    project.options = {"DSN": "sqlite:queue.db", "ENQUEUE": "immediately"}
+    project.run(
+        "with transaction.atomic(): assert backend.queue.find_flow(backend.queue.chain(['a']))"
+    )
+
+
+@pytest.mark.parametrize("autocommit", [True, False])
+def test_a_manual_transaction_has_no_commit_to_wait_for(project, autocommit):
+    project.options = {"DSN": "sqlite:queue.db"}
+    project.run(
+        f"""
+        transaction.get_connection().settings_dict["AUTOCOMMIT"] = {autocommit}
+        transaction.set_autocommit(False)
+        calls = lambda: backend.queue.chain(["a"]), lambda: note.enqueue("a")
+        note.func("data")
+        for call in calls:
+            pytest.raises(transaction.TransactionManagementError, call)
+            if not {autocommit}:
+                pytest.raises(transaction.TransactionManagementError, transaction.atomic(call))
+        transaction.commit()
+        for call in calls:
+            call()
+        assert backend.queue.stats("default").ready == 2
+        """
+    )
+
+
 @on_sqlite
 def test_retries_crashes_and_timeouts(project):
     project.options["TASK_OPTIONS"] = {
@@ -369,6 +431,16 @@ def test_a_task_that_returns_inside_a_transaction_fails(project, processes):
         assert notes() == ["commit=True"]
         """
     )
+
+
+@pytest.mark.parametrize("processes", [0, 1])
+def test_without_autocommit_each_attempt_is_a_transaction(project, processes):
+    project.run('write_and_fail.enqueue(), note.enqueue("sync"), anote.enqueue("async")')
+    database = project.database
+    project.database = {**database, "AUTOCOMMIT": False, "CONN_MAX_AGE": 600}
+    project.manage("jobqueue", "work", "--stop-when-empty", "--tries=1", f"--processes={processes}")
+    project.database = database
+    project.run('assert sorted(notes()) == ["async", "sync"], notes()')
 
 
 def test_native_async_tasks_use_the_orm_concurrently(project):

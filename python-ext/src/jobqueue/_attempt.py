@@ -80,6 +80,8 @@ class Attempt:
         if worker._on_attempt_end is not None:
             worker._on_attempt_end(self)
         self.error = self.handler = None  # run finalizers before the job is settled
+        if failed:
+            _process.roll_back_django_writes()
         if failed and worker._is_child and _process.in_transaction():
             self.core.abandon_transaction()
         _process.close_old_django_connections(worker._is_child)
@@ -273,7 +275,7 @@ class Attempt:
                 ok, value = self.runner.complete(value, context)
             if ok:
                 try:
-                    _process.reject_open_django_transactions(depths)
+                    _process.end_django_transactions(depths)
                 except Exception as error:
                     ok, value = False, error
             self._finish_handler(ok, value)

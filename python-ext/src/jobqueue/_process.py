@@ -324,10 +324,11 @@ def django_atomic_depths() -> dict[str, int]:
     return {connection.alias: _atomic_depth(connection) for connection in _django_connections()}
 
 
-def reject_open_django_transactions(depths: dict[str, int]) -> None:
+def end_django_transactions(depths: dict[str, int]) -> None:
     """Rolls back the transactions that a handler left open, and raises RuntimeError if it did.
 
     `depths` is the result of django_atomic_depths() before the handler. Those blocks stay open.
+    With the setting AUTOCOMMIT=False, any query begins a transaction. That one is committed instead.
     """
     aliases = []
     for connection in _django_connections():
@@ -337,7 +338,7 @@ def reject_open_django_transactions(depths: dict[str, int]) -> None:
             atomic = _loaded("django.db.transaction", "atomic")(connection.alias)
             while _atomic_depth(connection) > depth:
                 atomic.__exit__(RuntimeError, None, None)
-        if _in_manual_transaction(connection):
+        if connection.settings_dict["AUTOCOMMIT"] and in_manual_django_transaction(connection):
             aliases.append(connection.alias)
             connection.rollback()
     if aliases:
@@ -345,21 +346,49 @@ def reject_open_django_transactions(depths: dict[str, int]) -> None:
             f'the handler returned inside a transaction on the Django database "{aliases[0]}", so '
             "its writes were rolled back; commit or roll back before returning"
         )
+    for connection in _django_connections_without_autocommit():
+        connection.commit()
+
+
+def roll_back_django_writes() -> None:
+    """Keeps the next job from committing a failed job's writes, if AUTOCOMMIT is False."""
+    with _logging_errors("rolling back Django's transaction"):
+        for connection in _django_connections_without_autocommit():
+            connection.rollback()
+
+
+def _django_connections_without_autocommit() -> list[Any]:
+    return [
+        connection
+        for connection in _django_connections()
+        if not connection.settings_dict["AUTOCOMMIT"] and in_manual_django_transaction(connection)
+    ]
 
 
 def _atomic_depth(connection: Any) -> int:
     return 1 + len(connection.savepoint_ids) if connection.in_atomic_block else 0
 
 
-def _in_manual_transaction(connection: Any) -> bool:
-    """Whether code has turned off Django's autocommit and left a transaction uncommitted."""
-    if connection.autocommit or connection.in_atomic_block:
+def in_manual_django_transaction(connection: Any) -> bool:
+    """Whether autocommit is off and a transaction is open outside of atomic()."""
+    if connection.autocommit or connection.in_atomic_block or connection.connection is None:
         return False
-    return connection.settings_dict["AUTOCOMMIT"] and any(
+    if connection.vendor == "mysql":
+        return _in_mysql_transaction(connection.connection)
+    return any(
         isinstance(connection.connection, _loaded(module, name) or ())
         and test(connection.connection)
         for module, name, test in _TRANSACTION_TESTS
     )
+
+
+def _in_mysql_transaction(db: Any) -> bool:
+    """mysqlclient does not report the status, but this statement fails during a transaction."""
+    try:
+        db.cursor().execute("SET TRANSACTION READ WRITE")
+    except db.Error:  # a lost connection may have had a transaction too
+        return True
+    return False
 
 
 def in_transaction() -> bool:

@@ -22,7 +22,7 @@ from django.utils.json import normalize_json
 
 from .._callbacks import is_async
 from .._core import Job
-from .._process import django_atomic_depths, reject_open_django_transactions
+from .._process import django_atomic_depths, end_django_transactions
 from ..records import JobInfo
 from ..worker import Worker
 from ._discovery import declared, discover
@@ -106,7 +106,7 @@ def _with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:
         async with ThreadSensitiveContext():
             try:
                 value = await function(*args)
-                await sync_to_async(reject_open_django_transactions)({})
+                await sync_to_async(end_django_transactions)({})
                 return value
             finally:
                 await sync_to_async(connections.close_all)()
@@ -131,13 +131,13 @@ class _TaskRunner:
         result, args = self._start(job, payload)
         depths = django_atomic_depths()
         value = self.task.func(*args, **result.kwargs)
-        reject_open_django_transactions(depths)  # before task_finished reports a success
+        end_django_transactions(depths)  # before task_finished reports a success
         return self._finish(job, result, value)
 
     async def arun(self, job: Job, payload: Any) -> Any:
         result, args = await sync_to_async(self._start)(job, payload)
         value = await self.task.func(*args, **result.kwargs)
-        await sync_to_async(reject_open_django_transactions)({})
+        await sync_to_async(end_django_transactions)({})
         return await sync_to_async(self._finish)(job, result, value)
 
     def failed(self, info: JobInfo, error: BaseException | None) -> None:

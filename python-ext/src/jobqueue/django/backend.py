@@ -25,13 +25,15 @@ from ._discovery import declare, declared, discover
 from ._dsn import dsn_of
 from ._results import message_of, new_result, result_of_info, update
 from ._task_options import group_of
+from ._transactions import TransactionAwareQueue, must_wait_for_commit
 from ._worker import DjangoWorker
 
 _OPTIONS = ("DATABASE", "DSN", "ENQUEUE", "IMPORTS", "TASK_OPTIONS", "WORKER")
 _ENQUEUE_MODES = ("in_transaction", "on_commit", "immediately")
 
-# By DSN. Django creates a backend per thread and per async context, but a process needs one Queue.
-_queues: dict[str, Queue] = {}
+# By DSN and by the database whose transactions it follows. Django creates a backend per thread and
+# per async context, but a process needs one Queue.
+_queues: dict[tuple[str, str | None], Queue] = {}
 
 
 class Backend(BaseTaskBackend):
@@ -76,9 +78,17 @@ class Backend(BaseTaskBackend):
 
     @property
     def queue(self) -> Queue:
-        """The Queue that holds this backend's jobs. It connects on first use."""
+        """The Queue that holds this backend's jobs. It connects on first use.
+
+        Unless ENQUEUE is "immediately", a flow that is created inside atomic() is stored after the
+        commit. The Queue's other methods take effect at once.
+        """
         dsn = self.options.get("DSN") or dsn_of(connections[self.database])
-        return _queues.get(dsn) or _queues.setdefault(dsn, Queue(dsn))
+        database = None if self._mode == "immediately" else self.database
+        if queue := _queues.get((dsn, database)):
+            return queue
+        queue = Queue(dsn) if database is None else TransactionAwareQueue(dsn, database)
+        return _queues.setdefault((dsn, database), queue)
 
     @property
     def in_transaction(self) -> bool:
@@ -130,7 +140,8 @@ class Backend(BaseTaskBackend):
         """Pushes any job as ENQUEUE specifies: push(*native_task.message(invoice=7)).
 
         Raises the errors of Queue.push(). With "in_transaction", a database failure raises Django's
-        DatabaseError. With "on_commit", the store's errors are raised when the transaction ends.
+        DatabaseError. With "on_commit", the store's errors are raised when the transaction ends,
+        and a transaction without autocommit raises TransactionManagementError.
         """
         self._push(name, payload, options or {}, lambda: None)
 
@@ -148,7 +159,7 @@ class Backend(BaseTaskBackend):
             self.queue.push(name, _core.decode(body), **options)
             stored()
 
-        if self._mode != "immediately" and connections[self.database].in_atomic_block:
+        if self._mode != "immediately" and must_wait_for_commit(self.database):
             transaction.on_commit(push, using=self.database)
         else:
             push()

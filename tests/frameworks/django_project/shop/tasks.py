@@ -123,6 +123,12 @@ def write_without_autocommit(commit):
         transaction.commit()
 
 
+@task
+def write_and_fail():
+    Note.objects.create(text="failed")
+    raise LookupError
+
+
 @jobqueue.task("leave_atomic_open.native")
 def native_leave_atomic_open():
     leave_atomic_open.func()
