@@ -51,18 +51,20 @@ def sentinel(action, options=""):
     return group.dsn + options, fault
 
 
-def cluster_own_master(action):
-    cluster = servers.RedisCluster()
+def cluster_own_master(action, wait_replicas=0):
+    # The promoted replica needs a replica of its own to acknowledge pushes.
+    cluster = servers.RedisCluster(replicas=1 + wait_replicas)
 
     def fault():
         [master] = cluster.masters_with_keys(f"{{jobqueue:{QUEUE}}}*")
-        replica = cluster.replica_of(master)
+        replicas = cluster.replicas_of(master)
         master.control(action)
         servers.wait_for(
-            "the promotion", lambda: replica.reports("role:master") and cluster.is_up(replica)
+            "the promotion",
+            lambda: any(node.reports("role:master") and cluster.is_up(node) for node in replicas),
         )
 
-    return cluster.dsn, fault
+    return f"{cluster.dsn}?wait_replicas={wait_replicas}", fault
 
 
 def cluster_unrelated_master():
@@ -76,8 +78,8 @@ def cluster_unrelated_master():
     return cluster.dsn, fault
 
 
-def mariadb(action):
-    pair = servers.MariaDBPair()
+def mariadb(action, semisynchronous=False):
+    pair = servers.MariaDBPair(semisynchronous)
 
     def fault():
         if action == "demote":
@@ -172,6 +174,12 @@ SCENARIOS = [
         lossless=False,
     ),
     Scenario(
+        "cluster-crash-wait",
+        "The queue's master is killed; the DSN has `wait_replicas=1`",
+        partial(cluster_own_master, "kill", wait_replicas=1),
+        lossless=True,
+    ),
+    Scenario(
         "cluster-frozen",
         "The queue's master stops responding",
         partial(cluster_own_master, "freeze"),
@@ -188,6 +196,12 @@ SCENARIOS = [
         "The primary is killed; an asynchronous replica is promoted",
         partial(mariadb, "kill"),
         lossless=False,
+    ),
+    Scenario(
+        "mariadb-semisync",
+        "The primary is killed; a semisynchronous replica is promoted",
+        partial(mariadb, "kill", semisynchronous=True),
+        lossless=True,
     ),
     Scenario(
         "mariadb-frozen",

@@ -141,12 +141,16 @@ class MovableAddress(socketserver.ThreadingTCPServer):
 
 
 class MariaDBPair:
-    """A primary and an asynchronous replica behind one address, used by an unprivileged user."""
+    """A primary and a replica behind one address, used by an unprivileged user."""
 
-    def __init__(self):
+    def __init__(self, semisynchronous):
         logging = ("--log-bin=binlog", "--binlog-format=ROW")
         self.primary = MariaDB(*logging, "--server-id=1")
         self.replica = MariaDB(*logging, "--server-id=2", "--read-only")
+        if semisynchronous:
+            self.primary.query("SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC")
+            self.primary.query("SET GLOBAL rpl_semi_sync_master_enabled = ON")
+            self.replica.query("SET GLOBAL rpl_semi_sync_slave_enabled = ON")
         self.replica.query(
             f"CHANGE MASTER TO master_host='{HOST}', master_port={self.primary.port},"
             " master_user='jobqueue', master_use_gtid=slave_pos"
@@ -231,21 +235,24 @@ class SentinelGroup:
 
 
 class RedisCluster:
-    """Three masters with one replica each, which detect a failure after 15 seconds."""
+    """Three masters with `replicas` replicas each, which detect a failure after 15 seconds."""
 
-    def __init__(self, *arguments):
+    def __init__(self, *arguments, replicas=1):
         # A replica that has never received anything from its master cannot be promoted. A ping
         # every second ensures that it has, even if the master gets no writes.
         arguments += ("--cluster-enabled", "yes", "--repl-ping-replica-period", 1)
-        self.nodes = [Redis(*arguments, "--cluster-port", unused_port()) for _ in range(6)]
+        self.nodes = [
+            Redis(*arguments, "--cluster-port", unused_port()) for _ in range(3 + 3 * replicas)
+        ]
         run(
             *("redis-cli", "--cluster", "create", *addresses(self.nodes)),
-            *("--cluster-replicas", 1, "--cluster-yes"),
+            *("--cluster-replicas", replicas, "--cluster-yes"),
         )
         wait_for("the cluster", lambda: all(self.is_up(node) for node in self.nodes))
         wait_for(
             "replication",
-            lambda: sum(node.reports("master_link_status:up") for node in self.nodes) == 3,
+            lambda: sum(node.reports("master_link_status:up") for node in self.nodes)
+            == 3 * replicas,
         )
         self.masters = [node for node in self.nodes if node.reports("role:master")]
         self.dsn = f"redis-cluster://{','.join(addresses(self.nodes))}"
@@ -257,5 +264,5 @@ class RedisCluster:
     def masters_with_keys(self, pattern):
         return [node for node in self.masters if any(redis_cli(node, "KEYS", pattern))]
 
-    def replica_of(self, master):
-        return next(node for node in self.nodes if node.reports(f"master_port:{master.port}"))
+    def replicas_of(self, master):
+        return [node for node in self.nodes if node.reports(f"master_port:{master.port}")]
