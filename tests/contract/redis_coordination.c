@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/coordinator/round.h"
+#include "core/txn/outbox.h"
 #include "driver/queue_tag.h"
 
 enum { BATCH = JOBQ_KV_MAX_ITEMS, ID_SIZE = 40 };
@@ -78,6 +80,27 @@ jobq_kv_read redis_admit(const char *group, int64_t count)
         .group = TEXT(group), .count = count, .flags = JOBQ_ADMISSION_ADMITTED};
 
     return redis_run_round(&(jobq_kv_commit){.admissions = &admission, .admission_count = 1});
+}
+
+void redis_add_outbox_message(jobq__txn *txn, void *user_data)
+{
+    jobq__outbox outbox;
+
+    (void)user_data;
+    jobq__outbox_init(&outbox, txn);
+    assert_non_null(jobq__outbox_add(&outbox, TEXT("destination")));
+    jobq__outbox_store(&outbox);
+    assert_ok(jobq__txn_fetch(txn));
+    jobq__outbox_free(&outbox);
+}
+
+bool redis_deliver_outbox(jobq__store *handle)
+{
+    jobq__round_params round = {.queue = TEXT("q")};
+
+    assert_ok(jobq__coordinator_run_round(handle, &round));
+    assert_true(round.committed);
+    return !round.unfinished;
 }
 
 /* As Lua numbers, the two tokens would be equal and the mark would be rounded. */

@@ -7,6 +7,7 @@
 #define JOBQ_TESTS_REDIS_COORDINATION_H
 
 #include "contract/contract.h"
+#include "core/txn/txn.h"
 
 void test_tokens_and_marks_keep_all_bits(void **state);
 void test_largest_commit(void **state);
@@ -21,6 +22,10 @@ void redis_push_grouped(const char *group, size_t count);
 jobq_kv_read redis_run_round(jobq_kv_commit *commit);
 /* Runs a round that admits jobs of a group. */
 jobq_kv_read redis_admit(const char *group, int64_t count);
+/* For jobq__txn_run: stores a message for the queue "destination" in the outbox. */
+void redis_add_outbox_message(jobq__txn *txn, void *user_data);
+/* Runs the coordinator for "q" through `handle`. Returns whether that emptied the outbox. */
+bool redis_deliver_outbox(jobq__store *handle);
 
 #define REDIS_COORDINATION_TESTS                                                                  \
     cmocka_unit_test(test_tokens_and_marks_keep_all_bits), cmocka_unit_test(test_largest_commit), \

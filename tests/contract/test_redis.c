@@ -1502,12 +1502,6 @@ static void test_k2_planned_sentinel_failover(void **state)
     server_remove(replica);
 }
 
-static void put_key(jobq__txn *txn, void *user_data)
-{
-    (void)user_data;
-    jobq__txn_put(txn, TEXT("key"), TEXT("value"));
-}
-
 static void test_wait_replicas(void **state)
 {
     server *master = server_start("redis", /* shiftable_clock */ false), *replica;
@@ -1519,8 +1513,9 @@ static void test_wait_replicas(void **state)
     jobq__store_free(store);
     store = contract_open(text);
     assert_code(jobq__store_kv_commit(store, &(jobq_kv_commit){.queue = TEXT("q")}), JOBQ_EUNKNOWN);
-    assert_code(jobq__txn_run(store, TEXT("q"), put_key, NULL), JOBQ_EUNKNOWN);
-    redis_admit("g", 1);                            /* a round does not wait */
+    /* One server replicates all queues in order, so rounds and their messages need not wait. */
+    assert_code(jobq__txn_run(store, TEXT("q"), redis_add_outbox_message, NULL), JOBQ_EUNKNOWN);
+    assert_true(redis_deliver_outbox(store));
     for (int attempt = 0; attempt < 2; attempt++) { /* a retry that finds the id must wait too */
         assert_code(jobq__store_push(store, &item, 1), JOBQ_EUNKNOWN);
         assert_error_contains("0 of 1 replicas");

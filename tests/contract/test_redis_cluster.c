@@ -608,6 +608,29 @@ static void test_wait_replicas_uses_the_queues_master(void **state)
     jobq__store_free(other);
 }
 
+/* rule V4: a failover could undo the round that wrote a message. The repeated round would use its
+ * number for other events, which the destination would ignore if it had received the first. */
+static void test_v4_unreplicated_message_is_not_delivered(void **state)
+{
+    jobq_batch batch = {0};
+    jobq_kv_read destination = {
+        .queue = TEXT("destination"), .max_entries = 1, .max_bytes = 1000, .out = &batch};
+    char text[500];
+    jobq__store *waiting;
+
+    (void)state;
+    snprintf(text, sizeof(text), "%s?prefix=test%d&wait_replicas=1&read_timeout=5", redis.dsn,
+             prefix_count);
+    waiting = contract_open(text);
+    assert_ok(jobq__txn_run(store, TEXT("q"), redis_add_outbox_message, NULL));
+    assert_false(redis_deliver_outbox(waiting)); /* this cluster has no replicas */
+    assert_ok(jobq__store_kv_read(store, &destination));
+    assert_int_equal(destination.entry_count, 0);
+    assert_true(redis_deliver_outbox(store));
+    jobq__store_free(waiting);
+    jobq__batch_free(&batch);
+}
+
 /* Queues that an exchange does not reach are still reported if it reserves fewer jobs than it
  * wants, which here is because of its byte limit. */
 static void test_status_of_queues_on_other_nodes(void **state)
@@ -661,6 +684,7 @@ int main(void)
         cmocka_unit_test(test_n5_diagnose_server_settings),
         cmocka_unit_test(test_k2_unrelated_master_is_not_needed),
         cmocka_unit_test(test_wait_replicas_uses_the_queues_master),
+        cmocka_unit_test(test_v4_unreplicated_message_is_not_delivered),
         cmocka_unit_test(test_status_of_queues_on_other_nodes),
         REDIS_COMMON_TESTS,
         REDIS_COORDINATION_TESTS,

@@ -31,7 +31,8 @@ static int compare_keys(const void *a, const void *b)
     return memcmp(x.p, y.p, x.n < y.n ? x.n : y.n); /* neither can be a prefix of the other */
 }
 
-/* Returns the number of messages that were appended to the journal, or an error code. */
+/* Returns the number of messages that were appended to the journal. The result is negative if the
+ * destination may not have them or a failover could lose them, so that the sender must keep them. */
 static int append_messages(jobq__store *store, const jobq_kv *items, size_t count)
 {
     jobq__txn txn;
@@ -41,10 +42,11 @@ static int append_messages(jobq__store *store, const jobq_kv *items, size_t coun
     for (size_t i = 0; i < count; i++)
         if (items[i].value.n > 0)
             jobq__txn_append(&txn, items[i].value);
+    txn.commit.replicas = JOBQ_REPLICAS_BEFORE_OTHER_QUEUES;
     if (txn.commit.message_count > 0)
         rc = jobq__txn_commit(&txn);
     jobq__txn_free(&txn);
-    return rc < 0 ? rc : (int)txn.commit.message_count;
+    return rc < 0 || txn.commit.unreplicated ? -1 : (int)txn.commit.message_count;
 }
 
 /* Runs rounds for `queue`. Returns true if the sender no longer has to look after it. */
@@ -64,7 +66,8 @@ static bool run_rounds(jobq__store *store, jobq__round_params *sender, jobq_slic
     }
     for (int i = 0; i < ROUNDS_PER_DESTINATION && first->nested_rounds < MAX_NESTED_ROUNDS; i++) {
         first->nested_rounds++;
-        if (jobq__coordinator_run_round(store, &round) < 0 || !round.committed)
+        if (jobq__coordinator_run_round(store, &round) < 0 || !round.committed ||
+            round.unreplicated)
             return false;
         if (!round.unfinished)
             return true;
@@ -117,6 +120,7 @@ void jobq__outbox_deliver(jobq__outbox *outbox, jobq__round_params *round)
     qsort(items, count, sizeof(*items), compare_keys);
     /* Removing a delivered message needs no claim. A round that still sees it merely repeats it. */
     jobq__txn_init(&cleanup, outbox->txn->store, outbox->txn->queue);
+    cleanup.commit.replicas = JOBQ_REPLICAS_NO_WAIT;
     for (size_t start = 0, end = 0; start < count; start = end) {
         while (end < count &&
                jobq__slice_equal(destination_of(&items[start]), destination_of(&items[end])))

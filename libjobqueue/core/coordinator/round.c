@@ -86,11 +86,17 @@ static int begin_round(jobq__round *round, jobq__round_params *params)
     return 1;
 }
 
-static int commit_round(jobq__txn *txn, jobq__round_params *params)
+/* A round that a failover loses is run again, because its journal entries and timers reappear. That
+ * is not enough if another queue has acted on it. The destination of a message would ignore a
+ * different message with the same number, and a sender would have deleted its reminder. */
+static int commit_round(const jobq__outbox *outbox, jobq__round_params *params)
 {
-    const jobq_kv_commit *commit = &txn->commit;
-    const int rc = jobq__txn_commit(txn);
+    jobq_kv_commit *commit = &outbox->txn->commit;
+    const bool is_local = !params->sender && jobq__outbox_is_empty(outbox);
+    int rc;
 
+    commit->replicas = is_local ? JOBQ_REPLICAS_NO_WAIT : JOBQ_REPLICAS_BEFORE_OTHER_QUEUES;
+    rc = jobq__txn_commit(outbox->txn);
     if (rc != 0)
         return rc == JOBQ_COMMIT_CLAIM_LOST ? 0 : rc;
     params->committed = true;
@@ -124,11 +130,13 @@ int jobq__coordinator_run_round(jobq__store *store, jobq__round_params *params)
         jobq__flows_run(&round, &outbox);
         jobq__outbox_store(&outbox);
         jobq__schedules_tick(&round, params->warning, sizeof(params->warning));
-        rc = commit_round(&txn, params);
+        rc = commit_round(&outbox, params);
         params->duration_ms = jobq__clock_mono_ms() - started_ms;
     }
-    params->unfinished = round.has_backlog || (txn.wake_at_ms > 0 && txn.wake_at_ms <= txn.now_ms);
-    if (params->committed)
+    params->unreplicated = txn.commit.unreplicated;
+    params->unfinished = round.has_backlog || params->unreplicated ||
+                         (txn.wake_at_ms > 0 && txn.wake_at_ms <= txn.now_ms);
+    if (params->committed && !params->unreplicated)
         jobq__outbox_deliver(&outbox, params);
     jobq__outbox_free(&outbox);
     jobq__txn_free(&txn);

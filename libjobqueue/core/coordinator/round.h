@@ -19,10 +19,11 @@ typedef struct jobq__round_params {
     struct jobq__round_params *sender;
     int nested_rounds;
     /* Output: */
-    bool unfinished; /* the round left work that could be done now, here or in another queue */
-    bool committed;  /* false if another process had the claim or took it */
-    size_t added;    /* jobs that were admitted or pushed, and messages that were sent */
-    int64_t now_ms;  /* the store's clock */
+    bool unfinished;   /* the round left work that could be done now, here or in another queue */
+    bool committed;    /* false if another process had the claim or took it */
+    bool unreplicated; /* other queues cannot rely on the commit yet; implies `unfinished` */
+    size_t added;      /* jobs that were admitted or pushed, and messages that were sent */
+    int64_t now_ms;    /* the store's clock */
     jobq_queue_status status; /* set if the round was committed */
     char warning[512];        /* a problem of this host that should be logged, or "" */
 } jobq__round_params;

@@ -180,8 +180,13 @@ void jobq__outbox_store(jobq__outbox *outbox)
     for (destination *to = outbox->destinations; to; to = to->next)
         store_message(outbox, to);
     /* This process may die before it has delivered the messages. */
-    if (outbox->stored.count > 0 || outbox->destinations)
+    if (!jobq__outbox_is_empty(outbox))
         jobq__txn_wake_by(outbox->txn, outbox->txn->now_ms + RETRY_MS);
+}
+
+bool jobq__outbox_is_empty(const jobq__outbox *outbox)
+{
+    return outbox->stored.count == 0 && !outbox->destinations;
 }
 
 /* ---- diagnosis ------------------------------------------------------------------------------- */

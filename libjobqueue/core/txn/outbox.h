@@ -57,6 +57,8 @@ void jobq__outbox_free(jobq__outbox *outbox);
 jobq__buf *jobq__outbox_add(jobq__outbox *outbox, jobq_slice queue);
 /* Adds the events to the transaction. Call it once, after the last event. */
 void jobq__outbox_store(jobq__outbox *outbox);
+/* Whether there are neither stored messages nor new events. */
+bool jobq__outbox_is_empty(const jobq__outbox *outbox);
 
 /* ---- diagnosis ------------------------------------------------------------------------------- */
 

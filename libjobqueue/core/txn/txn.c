@@ -249,7 +249,8 @@ static void release_claim(jobq__txn *txn, const jobq_kv_read *read)
     jobq_kv_commit release = {.queue = txn->queue,
                               .claim = read->claim,
                               .flags = read->flags,
-                              .wake_at_ms = read->wake_at_ms};
+                              .wake_at_ms = read->wake_at_ms,
+                              .replicas = JOBQ_REPLICAS_NO_WAIT};
     struct jobq_error cause;
 
     jobq__error_save(&cause);
@@ -274,8 +275,6 @@ static int run_once(jobq__txn *txn, bool force, void (*change)(jobq__txn *, void
         txn->wake_at_ms = txn->now_ms;
     if (txn->error)
         release_claim(txn, &read);
-    txn->commit.wait_for_replicas =
-        true; /* unlike a round, nothing repeats a change that is lost */
     return jobq__txn_commit(txn);
 }
 

@@ -254,6 +254,24 @@ static int register_and_commit(rds_store *store, jobq_kv_commit *commit)
     return rc == RDS_NOT_STORED ? jobq__redis_protocol_error(store) : rc;
 }
 
+/* A single server replicates the commits of all queues in order, but each master of a Cluster fails
+ * over by itself. A worker waits for less time than a push, because it starts no jobs meanwhile and
+ * a later round tries again. */
+static int replicate_commit(rds_store *store, jobq_kv_commit *commit)
+{
+    enum { WORKER_WAIT_DIVISOR = 20 };
+    const int64_t timeout_ms = store->config->read_timeout_ms;
+
+    if (commit->replicas == JOBQ_REPLICAS_LIKE_PUSH)
+        return jobq__redis_wait_for_replicas(store, commit->queue, timeout_ms / 2);
+    if (commit->replicas == JOBQ_REPLICAS_BEFORE_OTHER_QUEUES && store->cluster &&
+        jobq__redis_wait_for_replicas(store, commit->queue, timeout_ms / WORKER_WAIT_DIVISOR) < 0) {
+        commit->unreplicated = true;
+        jobq__error_clear();
+    }
+    return 0;
+}
+
 int jobq__redis_kv_commit(void *handle, jobq_kv_commit *commit)
 {
     rds_store *store = handle;
@@ -265,10 +283,7 @@ int jobq__redis_kv_commit(void *handle, jobq_kv_commit *commit)
                                                 : run_commit(store, commit, /* registered */ false);
     if (rc == RDS_NOT_STORED)
         rc = register_and_commit(store, commit);
-    /* Rounds do not wait, so that workers continue while a replica is down. A round that a failover
-     * loses is run again, because the journal entries and timers that caused it reappear. */
-    if (rc == 0 && commit->result == 0 && store->wait_replicas > 0 &&
-        (commit->claim == 0 || commit->wait_for_replicas))
-        return jobq__redis_wait_for_replicas(store, commit->queue);
+    if (rc == 0 && commit->result == 0 && store->wait_replicas > 0)
+        return replicate_commit(store, commit);
     return rc;
 }

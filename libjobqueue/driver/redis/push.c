@@ -272,7 +272,7 @@ static int push_on_cluster(rds_store *store, jobq_push *items, size_t n)
 /* WAIT covers the replication stream only up to the connection's last write. A repeated push that
  * found its id already stored has written nothing, so WAIT could succeed before the job is
  * replicated. A dummy write before each WAIT prevents that. */
-int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue)
+int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue, int64_t timeout_ms)
 {
     const uint32_t connection_count = store->connection_count;
     rds_conn *conn = &store->conn;
@@ -285,7 +285,7 @@ int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue)
     jobq__redis_add_string(conn, "");
     jobq__redis_begin_command(conn, "WAIT", 2);
     jobq__redis_add_int(conn, store->wait_replicas);
-    jobq__redis_add_int(conn, store->config->read_timeout_ms / 2 + 1); /* 0 would wait forever */
+    jobq__redis_add_int(conn, timeout_ms + 1); /* 0 would wait forever */
     rc = jobq__redis_flush(store, &replies, RDS_IDEMPOTENT);
     if (rc == 0 && store->connection_count != connection_count)
         rc = jobq__error_set(JOBQ_EIO,
@@ -304,7 +304,8 @@ static int wait_for_all_replicas(rds_store *store, const jobq_push *items, size_
 
     for (size_t i = 0; i < n && rc == 0; i++)
         if (i == 0 || !share_script(store, &items[i], &items[i - 1]))
-            rc = jobq__redis_wait_for_replicas(store, items[i].queue);
+            rc = jobq__redis_wait_for_replicas(store, items[i].queue,
+                                               store->config->read_timeout_ms / 2);
     return rc;
 }
 

@@ -355,7 +355,7 @@ enum { RDS_NOT_STORED = 1 };
 int jobq__redis_read_push_results(rds_store *store, const rds_reply *reply, jobq_push *const *items,
                                   size_t n);
 /* Waits until the option wait_replicas is satisfied for the server that has the queue. */
-int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue);
+int jobq__redis_wait_for_replicas(rds_store *store, jobq_slice queue, int64_t timeout_ms);
 /* user_statement.c: pipelines push_checked.lua with the items and their guards (the conditions that
  * the application attached to them). */
 void jobq__redis_add_checked_push(rds_store *store, jobq_push *const *items, size_t n,

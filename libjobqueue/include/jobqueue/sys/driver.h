@@ -570,6 +570,15 @@ typedef struct {
 
 enum { JOBQ_COMMIT_CLAIM_LOST = 1 };
 
+/* When a commit waits for replicas. Drivers whose server decides that ignore it. */
+enum {
+    JOBQ_REPLICAS_LIKE_PUSH, /* if a push would */
+    JOBQ_REPLICAS_NO_WAIT,   /* a failover that loses the commit also restores its causes */
+    /* Commits of other queues will depend on this one. If a push would wait, and a failover could
+     * keep those commits and lose this one, wait briefly and set `unreplicated` on failure. */
+    JOBQ_REPLICAS_BEFORE_OTHER_QUEUES
+};
+
 /* Changes one queue atomically. */
 typedef struct {
     jobq_slice queue;
@@ -592,10 +601,10 @@ typedef struct {
     bool must_fit; /* change nothing if the pushes would exceed the queue's capacity */
     const jobq_admission *admissions; /* the groups are distinct */
     size_t admission_count;
-    /* Wait for replicas if a push would. A commit without a claim does so in any case. */
-    bool wait_for_replicas;
+    uint8_t replicas; /* JOBQ_REPLICAS_* */
     /* Output: */
-    int result; /* 0, or with nothing changed JOBQ_COMMIT_CLAIM_LOST or JOBQ_EFULL */
+    int result;        /* 0, or with nothing changed JOBQ_COMMIT_CLAIM_LOST or JOBQ_EFULL */
+    bool unreplicated; /* initially false; see JOBQ_REPLICAS_BEFORE_OTHER_QUEUES */
     int64_t now_ms;
     jobq_queue_status status; /* after a successful commit that had a claim */
 } jobq_kv_commit;
