@@ -216,6 +216,18 @@ static size_t slots_to_fill(const jobq__child_state *child)
     return child_concurrency - count < count + 1 ? child_concurrency - count : count + 1;
 }
 
+/* Every write-ahead needs a store call, so prefetching uses those calls instead of adding its own.
+ * If each of them refilled the prefetched jobs, jobs would be fetched a few at a time. To fetch in
+ * larger batches, wait until the dispatcher's stock has fallen to half of prefetch_left. */
+static bool postpones_prefetch(const jobq__scheduler *scheduler, int64_t prefetch_left)
+{
+    const jobq__inflight_list *stock = &scheduler->jobs->prefetched;
+
+    if (scheduler->write_ahead->pending == 0)
+        return stock->first && stock->first->delivery->write_ahead;
+    return (int64_t)stock->count > scheduler->input.demand + prefetch_left / 2;
+}
+
 /* Sets `demand`, the number of jobs that the dispatcher should hold, and `idle_children`. */
 static void compute_demand(jobq__scheduler *scheduler)
 {
@@ -235,13 +247,9 @@ static void compute_demand(jobq__scheduler *scheduler)
         input->idle_children += slots_to_fill(child) > 0;
         any_fast |= !jobq__demand_is_slow(scheduler, child);
     }
-    /* Every write-ahead needs a store call. If each of those calls also refilled the prefetched
-     * jobs, jobs would be fetched a few at a time. To fetch in larger batches, add no prefetch
-     * demand until the dispatcher's stock has fallen to half of prefetch_left. */
-    if (scheduler->write_ahead->pending > 0 &&
-        (int64_t)scheduler->jobs->prefetched.count > input->demand + prefetch_left / 2)
-        return;
-    if (any_fast && prefetch_left > 0 && scheduler->demand->prefetched_bytes < JOBQ__PREFETCH_BYTES)
+    if (any_fast && prefetch_left > 0 &&
+        scheduler->demand->prefetched_bytes < JOBQ__PREFETCH_BYTES &&
+        !postpones_prefetch(scheduler, prefetch_left))
         input->demand += prefetch_left;
 }
 

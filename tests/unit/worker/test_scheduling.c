@@ -291,6 +291,19 @@ static void test_c5_one_exchange_settles_and_starts(void **state)
     assert_rescue_counts(f, CHILDREN, /* others */ 16);
 }
 
+/* A fetch of its own would double the commits per job. */
+static void test_c13_prefetch_waits_for_the_next_write_ahead(void **state)
+{
+    fixture *f = *state;
+
+    start_final_attempts(f, 20);
+    assert_int_equal(f->scheduler->input.demand, 0);
+    finish_job(f, start_job(f, 0));
+    record_short_jobs(f, 100);
+    assign(f);
+    assert_true(f->scheduler->input.demand > (int64_t)f->scheduler->jobs->prefetched.count);
+}
+
 static void test_c5_finished_job_stays_listed_until_settled(void **state)
 {
     fixture *f = *state;
@@ -539,6 +552,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(test_c5_lists_one_job_per_slot),
         TEST(test_c5_one_exchange_settles_and_starts),
+        TEST(test_c13_prefetch_waits_for_the_next_write_ahead),
         TEST(test_c5_finished_job_stays_listed_until_settled),
         TEST(test_c5_revoked_job_leaves_running_list),
         TEST(test_c5_no_start_after_a_lost_reply),
