@@ -8,19 +8,18 @@
 #include "core/limits/state.h"
 
 /* The group's own limits come first, because they are the more specific explanation. */
-static void explain(jobq_info *info, const jobq__usage *group, const jobq__usage *queue,
-                    int64_t now_ms)
+static void explain(jobq_info *info, const jobq__usage *group, const jobq__usage *queue)
 {
     if (!jobq__usage_has_slot(group)) {
         info->blocked_by = group->retrying > 0 ? "ordered_retry" : "group_concurrency";
     } else if (!jobq__usage_has_permit(group)) {
         info->blocked_by = "group_rate";
-        info->blocked_until_ms = jobq__usage_next_permit_at(group, now_ms);
+        info->blocked_until_ms = jobq__usage_next_permit_at(group);
     } else if (!jobq__usage_has_slot(queue)) {
         info->blocked_by = "queue_concurrency";
     } else if (!jobq__usage_has_permit(queue)) {
         info->blocked_by = "queue_rate";
-        info->blocked_until_ms = jobq__usage_next_permit_at(queue, now_ms);
+        info->blocked_until_ms = jobq__usage_next_permit_at(queue);
     } else {
         info->blocked_by = "turn";
     }
@@ -43,7 +42,7 @@ int jobq__explain_blocked_jobs(jobq_queue *queue, jobq_info *const *infos, size_
         const jobq__group_state group =
             jobq__group_state_load(&txn, &state, infos[i]->record->group);
 
-        explain(infos[i], &group.usage, &state.usage, txn.now_ms);
+        explain(infos[i], &group.usage, &state.usage);
     }
     rc = txn.error;
     jobq__txn_free(&txn);

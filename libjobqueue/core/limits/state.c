@@ -34,7 +34,7 @@ void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
     const jobq_slice key = queue_key(txn);
     jobq__buf *value;
 
-    jobq__usage_update_timer(txn, &queue->usage, jobq__slice_text(""), queue->runnable_groups > 0);
+    jobq__usage_end_round(txn, &queue->usage, jobq__slice_text(""), queue->runnable_groups > 0);
     if (queue->active_groups <= 0 && jobq__usage_is_zero(&queue->usage)) {
         jobq__txn_delete(txn, key);
         return;
@@ -44,7 +44,7 @@ void jobq__queue_state_save(jobq__txn *txn, jobq__queue_state *queue)
     jobq__encode_int(value, queue->active_groups);
     jobq__encode_int(value, queue->runnable_groups);
     jobq__encode_bytes(value, queue->scan_from);
-    jobq__usage_encode(value, &queue->usage, txn->now_ms);
+    jobq__usage_encode(value, &queue->usage);
     jobq__txn_put(txn, key, jobq__txn_encoded(txn));
 }
 
@@ -136,7 +136,7 @@ void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__grou
     jobq__buf *value;
 
     update_runnable_key(txn, queue, group);
-    jobq__usage_update_timer(txn, &group->usage, group->name, has_waiting);
+    jobq__usage_end_round(txn, &group->usage, group->name, has_waiting);
     queue->active_groups += is_active - group->was_active;
     if (!is_active) {
         jobq__txn_delete(txn, key);
@@ -147,6 +147,6 @@ void jobq__group_state_save(jobq__txn *txn, jobq__queue_state *queue, jobq__grou
     jobq__encode_int(value, group->taken);
     jobq__encode_int(value, group->turn);
     jobq__encode_int(value, group->runnable_turn);
-    jobq__usage_encode(value, &group->usage, txn->now_ms);
+    jobq__usage_encode(value, &group->usage);
     jobq__txn_put(txn, key, jobq__txn_encoded(txn));
 }

@@ -27,8 +27,8 @@ typedef struct {
 
 /* Reads the rest of `in`, and drops the starts whose permits have returned by `now_ms`. */
 jobq__usage jobq__usage_decode(jobq__decoder *in, const jobq__rule *rule, int64_t now_ms);
-/* Must be the last part of a value. */
-void jobq__usage_encode(jobq__buf *out, const jobq__usage *usage, int64_t now_ms);
+/* Must be the last part of a value. Call jobq__usage_end_round first. */
+void jobq__usage_encode(jobq__buf *out, const jobq__usage *usage);
 
 /* Records that the JOBQ_ADMISSION_* flags of `count` jobs have changed. */
 void jobq__usage_change(jobq__usage *usage, uint8_t old_flags, uint8_t new_flags, int64_t count);
@@ -38,11 +38,11 @@ bool jobq__usage_has_permit(const jobq__usage *usage);
 bool jobq__usage_is_zero(const jobq__usage *usage);
 /* For a usage without a free permit: returns when it will have one, or 0 if that depends on when
  * the admitted jobs start. */
-int64_t jobq__usage_next_permit_at(const jobq__usage *usage, int64_t now_ms);
+int64_t jobq__usage_next_permit_at(const jobq__usage *usage);
 
-/* Sets a timer if the passing of time alone will let a waiting job start, or will make the usage
- * zero. `subject` is the group's name, or empty for the queue. */
-void jobq__usage_update_timer(jobq__txn *txn, jobq__usage *usage, jobq_slice subject,
-                              bool has_waiting);
+/* Assigns times to the new starts. Then sets a timer if the passing of time alone will let a waiting
+ * job start, or will make the usage zero. `subject` is the group's name, or empty for the queue. */
+void jobq__usage_end_round(jobq__txn *txn, jobq__usage *usage, jobq_slice subject,
+                           bool has_waiting);
 
 #endif

@@ -185,6 +185,7 @@ static void store_read_results(jobq__txn *txn, const jobq_kv_read *read)
     txn->unread_range_count = 0;
     if (txn->now_ms == 0)
         txn->now_ms = read->now_ms;
+    txn->last_read_ms = read->now_ms;
 }
 
 /* Adds the prefetched keys and ranges to `read` and executes it. */

@@ -39,9 +39,10 @@ typedef enum {
 
 typedef struct {
     jobq__store *store;
-    jobq_slice queue; /* borrowed */
-    int error;        /* 0, or the first error code; the thread's last error describes it */
-    int64_t now_ms;   /* the store's clock at the first read */
+    jobq_slice queue;     /* borrowed */
+    int error;            /* 0, or the first error code; the thread's last error describes it */
+    int64_t now_ms;       /* the store's clock at the first read */
+    int64_t last_read_ms; /* and at the latest read */
     /* Set when the claim is taken, and stored by the commit: */
     uint8_t flags;      /* JOBQ_QUEUE_* */
     int64_t wake_at_ms; /* 0 = never */

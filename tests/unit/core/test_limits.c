@@ -240,11 +240,57 @@ static void test_u4_permit_returns_one_period_after_the_start(void **state)
     assert_string_equal(run_jobs(*state, 1), "a");
     assert_ok(jobq_queue_advance_time(*state, 40000));
     assert_string_equal(run_jobs(*state, 9), "a");
-    assert_int_equal(assert_blocked_by(*state, id, "group_rate"), 20100);
+    assert_int_equal(assert_blocked_by(*state, id, "group_rate"), 20001);
     assert_ok(jobq_queue_advance_time(*state, 20000));
     assert_string_equal(run_jobs(*state, 9), "");
-    assert_ok(jobq_queue_advance_time(*state, 100));
+    assert_ok(jobq_queue_advance_time(*state, 1));
     assert_string_equal(run_jobs(*state, 9), "a");
+}
+
+/* The handler of a job that has not ended may not have begun when its start is counted. */
+static void test_u4_running_job_counts_with_a_margin(void **state)
+{
+    jobq_job *running;
+    const char *id;
+
+    limit(*state, "a", "rate=2 per=5");
+    id = push_jobs(*state, "a", 9);
+    running = reserve(*state);
+    assert_string_equal(run_jobs(*state, 9), "a");
+    assert_ok(jobq_queue_advance_time(*state, 1000));
+    finish(running);
+    assert_ok(jobq_queue_advance_time(*state, 4001));
+    assert_string_equal(run_jobs(*state, 9), "a");
+    assert_int_equal(assert_blocked_by(*state, id, "group_rate"), 99);
+}
+
+static const jobq_driver *real_driver;
+
+static int read_with_early_clock(void *handle, jobq_kv_read *read)
+{
+    const int rc = real_driver->kv_read(handle, read);
+
+    read->now_ms -= read->claim ? 500 : 0;
+    return rc;
+}
+
+/* The parts of a read are not one snapshot, so the journal may have starts that are later than the
+ * time which the same read reports. */
+static void test_u4_start_is_not_counted_before_it_happened(void **state)
+{
+    jobq_queue *queue = *state;
+    jobq_driver driver;
+    const char *id;
+
+    limit(queue, "a", "rate=1 per=60");
+    id = push_jobs(queue, "a", 2);
+    real_driver = jobq__store_driver(queue->store);
+    driver = *real_driver;
+    driver.kv_read = read_with_early_clock;
+    queue->store->driver = &driver;
+    run_jobs(queue, 1);
+    queue->store->driver = real_driver;
+    assert_int_equal(assert_blocked_by(queue, id, "group_rate"), 60001);
 }
 
 static void test_u4_retries_count_towards_the_queue_rate(void **state)
@@ -261,7 +307,7 @@ static void test_u4_retries_count_towards_the_queue_rate(void **state)
         jobq_job_free(job);
     }
     assert_null(reserve(*state));
-    assert_int_equal(assert_blocked_by(*state, id, "queue_rate"), 10100);
+    assert_int_equal(assert_blocked_by(*state, id, "queue_rate"), 10001);
 }
 
 static void test_u4_backlog_reaches_the_rate(void **state)
@@ -274,7 +320,7 @@ static void test_u4_backlog_reaches_the_rate(void **state)
         starts += strlen(run_jobs(*state, 1));
         assert_ok(jobq_queue_advance_time(*state, 5));
     }
-    assert_in_range(starts, 570, 600);
+    assert_in_range(starts, 590, 600);
 }
 
 /* ---- ordered groups -------------------------------------------------------------------------- */
@@ -491,6 +537,8 @@ int main(void)
         on_memory(test_u3_backoff_frees_the_slot),
         on_memory(test_u3_cleared_jobs_leave_no_slot_in_use),
         on_memory(test_u4_permit_returns_one_period_after_the_start),
+        on_memory(test_u4_running_job_counts_with_a_margin),
+        on_memory(test_u4_start_is_not_counted_before_it_happened),
         on_memory(test_u4_retries_count_towards_the_queue_rate),
         on_memory(test_u4_backlog_reaches_the_rate),
         on_memory(test_u5_nothing_overtakes_a_retry),
