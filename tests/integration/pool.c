@@ -215,16 +215,12 @@ static int do_mixed_outcomes(jobq_job *job, int arg)
 
     snprintf(attempt, sizeof(attempt), "%lld", (long long)jobq_job_get(job, JOBQ_JOB_ATTEMPT));
     pool_ledger_record("attempt", attempt, jobq_job_id(job));
-    switch (jobq_job_get(job, JOBQ_JOB_DELIVERIES)) {
-    case 1:
+    /* Deliveries do not number the runs, because a worker may return a job without starting it. */
+    if (jobq_job_get(job, JOBQ_JOB_FAILURES) == 0)
         return do_fail(job, arg);
-    case 2:
+    if (jobq_job_get(job, JOBQ_JOB_CRASHES) == 0)
         return do_crash(job, SIGKILL);
-    case 3:
-        return do_release(job, 1);
-    default:
-        return JOBQ_OUTCOME_DONE;
-    }
+    return do_release(job, 1);
 }
 
 static int do_slow_fail(jobq_job *job, int arg)

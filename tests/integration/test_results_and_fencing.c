@@ -158,7 +158,7 @@ static int do_complete_in_tx(jobq_job *job, int arg)
     if (!ok)
         pool_ledger_record("no", "statement", jobq_error_message(jobq_error_last()));
     ok = ok && app_db_try_execute(db, done);
-    if (scenario == DIES_BEFORE_COMMIT && jobq_job_get(job, JOBQ_JOB_DELIVERIES) == 1)
+    if (scenario == DIES_BEFORE_COMMIT && jobq_job_get(job, JOBQ_JOB_CRASHES) == 0)
         raise(SIGKILL);
     app_db_execute(db, ok && scenario != ROLLS_BACK ? "COMMIT" : "ROLLBACK");
     if (scenario == DIES_AFTER_COMMIT)
