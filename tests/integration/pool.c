@@ -12,7 +12,6 @@
  */
 #include "integration/pool.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sched.h>
@@ -1071,8 +1070,9 @@ void pool_print_logs(const pool *p)
 {
     char *output = read_file(p->output), *ledger = read_file(p->ledger);
 
-    /* cmocka's print_message() would truncate long output. */
-    fprintf(stderr, "--- output\n%s--- ledger\n%s---\n", output, ledger);
+    /* cmocka's print_message() would truncate long output. The worker's output comes last, because
+     * ./dev test shows only the end of a log. */
+    fprintf(stderr, "--- ledger\n%s--- output\n%s---\n", ledger, output);
     free(output);
     free(ledger);
 }
@@ -1120,31 +1120,44 @@ static void record_pid(pool *p, pid_t pid)
         p->known[p->known_count++] = pid;
 }
 
-/* Lists the dispatcher or the children. Only the dispatcher shares the master's process group. */
+/* Returns the process group of `pid`, or 0 if the process has exited. */
+static pid_t live_process_group(int pid)
+{
+    char path[64], state = 'Z';
+    int group = 0;
+    FILE *f;
+
+    snprintf(path, sizeof(path), "/proc/%d/stat", pid);
+    if (!(f = fopen(path, "r")))
+        return 0;
+    if (fscanf(f, "%*d (%*[^)]) %c %*d %d", &state, &group) != 2 || state == 'Z')
+        group = 0;
+    fclose(f);
+    return group;
+}
+
+/* Lists the dispatcher or the children. Only the dispatcher shares the master's process group.
+ * Dozens of tests poll this at once, so it must be cheap: scanning all of /proc instead would leave
+ * their workers almost no processor time. */
 static size_t find_processes(pool *p, bool want_dispatcher, pid_t *out, size_t max)
 {
-    DIR *directory = opendir("/proc");
-    const struct dirent *entry;
+    char path[64];
     size_t n = 0;
+    FILE *children;
+    int pid;
 
-    while (directory && (entry = readdir(directory))) {
-        char path[64], state;
-        int pid, parent, group;
-        FILE *f;
+    snprintf(path, sizeof(path), "/proc/%d/task/%d/children", (int)p->pid, (int)p->pid);
+    if (!(children = fopen(path, "r")))
+        return 0;
+    while (fscanf(children, "%d", &pid) == 1) {
+        const pid_t group = live_process_group(pid);
 
-        snprintf(path, sizeof(path), "/proc/%.20s/stat", entry->d_name);
-        if (atoi(entry->d_name) <= 0 || !(f = fopen(path, "r")))
-            continue;
-        if (fscanf(f, "%d (%*[^)]) %c %d %d", &pid, &state, &parent, &group) == 4 &&
-            parent == p->pid && state != 'Z') {
+        if (group != 0)
             record_pid(p, pid);
-            if ((group == p->pid) == want_dispatcher && n < max)
-                out[n++] = pid;
-        }
-        fclose(f);
+        if (group != 0 && (group == p->pid) == want_dispatcher && n < max)
+            out[n++] = pid;
     }
-    if (directory)
-        closedir(directory);
+    fclose(children);
     return n;
 }
 
