@@ -104,11 +104,15 @@ int64_t jobq_test_deadline(int seconds)
     return now_ms() + (int64_t)seconds * 1000;
 }
 
+void (*jobq_test_on_timeout)(void);
+
 void jobq_test_pause(int64_t deadline, const char *condition, const char *file, int line)
 {
     struct timespec interval = {0, 2000000};
 
     if (now_ms() > deadline) {
+        if (jobq_test_on_timeout)
+            jobq_test_on_timeout();
         print_error("timed out waiting for: %s\n", condition);
         _fail(file, line);
     }

@@ -41,5 +41,7 @@ bool jobq_test_comma_locale(void);
 /* Used by wait_until(). jobq_test_pause() sleeps for 2 ms, or fails the test after the deadline. */
 int64_t jobq_test_deadline(int seconds);
 void jobq_test_pause(int64_t deadline, const char *condition, const char *file, int line);
+/* If set, wait_until() calls this function to print diagnostics before it fails the test. */
+extern void (*jobq_test_on_timeout)(void);
 
 #endif

@@ -939,8 +939,17 @@ static void restore_signals(void)
         signal(signals[i], SIG_DFL);
 }
 
+static pool last_started; /* a copy, because the test's own struct may be gone */
+
+static void print_logs_of_last_started(void)
+{
+    pool_print_logs(&last_started);
+}
+
 void pool_start(pool *p, const char *options)
 {
+    last_started = *p;
+    jobq_test_on_timeout = print_logs_of_last_started;
     jobq_queue_disconnect(p->queue);
     p->known_count = 0;
     p->pid = fork();
@@ -956,13 +965,26 @@ void pool_start(pool *p, const char *options)
     setpgid(p->pid, p->pid);
 }
 
-int pool_wait(pool *p, int seconds)
+static off_t ledger_size(const pool *p)
 {
-    const int64_t end_ms = jobq__clock_mono_ms() + seconds * 1000;
+    struct stat info;
+
+    return stat(p->ledger, &info) == 0 ? info.st_size : 0;
+}
+
+/* With `since_progress`, the timeout starts again whenever a handler writes to the ledger. */
+static int wait_for_exit(pool *p, int seconds, bool since_progress)
+{
+    int64_t end_ms = jobq__clock_mono_ms() + seconds * 1000;
+    off_t seen_size = 0;
     int status = 0;
 
     while (waitpid(p->pid, &status, WNOHANG) == 0) {
         pool_dispatcher(p); /* updates p->known */
+        if (since_progress && ledger_size(p) != seen_size) {
+            seen_size = ledger_size(p);
+            end_ms = jobq__clock_mono_ms() + seconds * 1000;
+        }
         if (jobq__clock_mono_ms() > end_ms) {
             pool_print_logs(p);
             fail_msg("the worker did not exit within %d s", seconds);
@@ -973,10 +995,15 @@ int pool_wait(pool *p, int seconds)
     return WIFSIGNALED(status) ? 1000 + WTERMSIG(status) : WEXITSTATUS(status);
 }
 
+int pool_wait(pool *p, int seconds)
+{
+    return wait_for_exit(p, seconds, /* since_progress */ false);
+}
+
 int pool_run(pool *p, const char *options)
 {
     pool_start(p, options);
-    return pool_wait(p, 60);
+    return wait_for_exit(p, 60, /* since_progress */ true);
 }
 
 void pool_signal(pool *p, int signal_number)

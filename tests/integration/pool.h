@@ -140,7 +140,10 @@ void pool_start(pool *p, const char *options);
 /* Waits for the master and returns its exit code, or 1000 plus the signal that killed it. If the
  * worker returned an error, the exit code is 100 minus that (negative) error code. */
 int pool_wait(pool *p, int seconds);
-int pool_run(pool *p, const char *options); /* pool_start(), then pool_wait() */
+/* Starts the worker and returns what pool_wait() would. Fails if the worker hangs, that is, if it
+ * neither exits nor writes to the ledger for 60 s. It does not limit the total time, which depends
+ * on the machine's load. */
+int pool_run(pool *p, const char *options);
 void pool_signal(pool *p, int signal_number);
 /* Sends SIGTERM and asserts that the worker exits with 0 within `seconds`. */
 void pool_stop(pool *p, int seconds);
