@@ -48,7 +48,7 @@ static int add_all_queues(jobq__request *request, flow_list *list)
     const int64_t deadline_ms = jobq__api_deadline();
     char **names;
     size_t count, i = 0;
-    int rc = jobq_queue_names(request->queue, &names, &count);
+    int rc = jobq_queue_names_using(request->queue, JOBQ_USES_FLOWS, &names, &count);
 
     if (rc < 0)
         return rc;

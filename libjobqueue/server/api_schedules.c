@@ -18,8 +18,8 @@ typedef struct {
     int room; /* how many more schedules fit into the reply */
 } list_position;
 
-/* Computes the runs after the next one. jobq_queue_next_runs would search the queues for every
- * schedule. Returns 0 if this host does not know the time zone. */
+/* Computes the runs after the next one. jobq_queue_next_runs would read each schedule again.
+ * Returns 0 if this host does not know the time zone. */
 static int preview_later_runs(const jobq_schedule_info *schedule, int64_t *runs_out)
 {
     jobq_conf *timing = jobq_conf_new(JOBQ_SCOPE_SCHEDULE, JOBQ_STYLE_SNAKE);
@@ -80,7 +80,7 @@ static int write_all_queues(jobq__request *request, list_position *position)
     const int64_t deadline_ms = jobq__api_deadline();
     char **names;
     size_t count;
-    int rc = jobq_queue_names(request->queue, &names, &count);
+    int rc = jobq_queue_names_using(request->queue, JOBQ_USES_SCHEDULES, &names, &count);
 
     if (rc < 0)
         return rc;

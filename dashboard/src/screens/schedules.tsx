@@ -20,6 +20,7 @@ const HELD = {
     not_declared: "No worker declares it",
     unknown_timezone: "Unknown time zone",
     key_locked: "An open transaction has its unique key",
+    moving: "Moving to another queue",
 };
 
 function NextRuns({ schedule: { next_run_at, next_runs } }: { schedule: Schedule }) {

@@ -8,6 +8,7 @@
 #include "core/admin/flows.h"
 #include "core/coordinator/round.h"
 #include "core/job/result.h"
+#include "core/txn/index.h"
 #include "util/clock.h"
 #include "util/error.h"
 #include "util/fd.h"
@@ -112,7 +113,7 @@ static int read_status(jobq__store *store, jobq_slice home, jobq_slice id, jobq_
 static int search_queues(jobq__store *store, jobq_slice id, jobq_flow_status *out)
 {
     jobq_batch queues = {0};
-    int rc = jobq__store_queues(store, &queues);
+    int rc = jobq__index_queues(store, JOBQ__KEY_FLOW, &queues);
 
     rc = rc < 0 ? rc : jobq__flow_not_found(id);
     for (const jobq_record *r = queues.first; r && rc == JOBQ_ENOTFOUND; r = r->next)
@@ -217,7 +218,7 @@ int jobq_queue_flows(jobq_queue *queue, const char *name, const char *after, siz
     if (name && (rc = jobq__check_queue(name, strlen(name))) < 0)
         return rc;
     rc = name ? list_queue(queue->store, jobq__slice_text(name), &list)
-              : jobq__store_queues(queue->store, &queues);
+              : jobq__index_queues(queue->store, JOBQ__KEY_FLOW, &queues);
     for (const jobq_record *r = queues.first; r && rc == 0; r = r->next)
         rc = list_queue(queue->store, r->queue, &list);
     jobq__batch_free(&queues);

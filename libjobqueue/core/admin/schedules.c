@@ -6,6 +6,7 @@
 
 #include "core/queue.h"
 #include "core/schedules/schedule.h"
+#include "core/txn/index.h"
 #include "util/alloc.h"
 #include "util/error.h"
 
@@ -34,7 +35,8 @@ static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule)
         [JOBQ__HELD_QUEUE_FULL] = "queue_full",
         [JOBQ__HELD_NOT_DECLARED] = "not_declared",
         [JOBQ__HELD_UNKNOWN_TIMEZONE] = "unknown_timezone",
-        [JOBQ__HELD_KEY_LOCKED] = "key_locked"};
+        [JOBQ__HELD_KEY_LOCKED] = "key_locked",
+        [JOBQ__HELD_MOVING] = "moving"};
     const jobq_schedule_info info = {.name = copy_string(list, schedule->name),
                                      .queue = copy_string(list, schedule->job.queue),
                                      .job = copy_string(list, schedule->job.name),
@@ -55,6 +57,7 @@ static void add_schedule(jobq_schedules *list, const jobq__schedule *schedule)
 
 static int add_queue(jobq_schedules *list, jobq__store *store, jobq_slice queue)
 {
+    jobq__schedule schedule;
     jobq__txn txn;
     jobq_kv_range page;
     int rc;
@@ -62,24 +65,11 @@ static int add_queue(jobq_schedules *list, jobq__store *store, jobq_slice queue)
     jobq__txn_init(&txn, store, queue);
     page = jobq__txn_prefix_range(
         &txn, jobq__txn_key(&txn, JOBQ__KEY_SCHEDULE, jobq__slice(NULL, 0)), KEYS_PER_PAGE);
-    for (;;) {
-        jobq__schedule schedule;
-        jobq__buf *next_key;
-
-        jobq__txn_prefetch_range(&txn, &page);
-        if ((rc = jobq__txn_fetch(&txn)) < 0)
-            break;
+    while (jobq__txn_next_page(&txn, &page))
         for (size_t i = 0; i < page.count; i++)
             if (jobq__schedule_decode(page.items[i].value, &schedule))
                 add_schedule(list, &schedule);
-        if (!page.more || page.count == 0)
-            break;
-        /* The smallest key after the last one is that key followed by a zero byte. */
-        next_key = jobq__txn_encoder(&txn);
-        jobq__buf_add(next_key, page.items[page.count - 1].key.p, page.items[page.count - 1].key.n);
-        jobq__buf_addc(next_key, '\0');
-        page = (jobq_kv_range){.from = jobq__txn_encoded(&txn), .to = page.to, .limit = page.limit};
-    }
+    rc = txn.error;
     jobq__txn_free(&txn);
     return rc;
 }
@@ -87,7 +77,7 @@ static int add_queue(jobq_schedules *list, jobq__store *store, jobq_slice queue)
 static int add_all_queues(jobq_schedules *list, jobq__store *store)
 {
     jobq_batch queues = {0};
-    int rc = jobq__store_queues(store, &queues);
+    int rc = jobq__index_queues(store, JOBQ__KEY_SCHEDULE, &queues);
 
     for (const jobq_record *record = queues.first; record && rc == 0; record = record->next)
         rc = add_queue(list, store, record->queue);

@@ -8,6 +8,7 @@
 
 #include "core/admin/blocked.h"
 #include "core/admin/list.h"
+#include "core/txn/index.h"
 #include "util/alloc.h"
 #include "util/error.h"
 
@@ -138,6 +139,23 @@ int jobq_queue_names(jobq_queue *queue, char ***names_out, size_t *count_out)
 
     jobq__error_clear();
     rc = jobq__count_if_failed(queue, jobq__store_queues(queue->store, &batch));
+    if (rc == 0)
+        rc = copy_names(&batch, names_out, count_out);
+    jobq__batch_free(&batch);
+    return rc;
+}
+
+int jobq_queue_names_using(jobq_queue *queue, jobq_queue_use use, char ***names_out,
+                           size_t *count_out)
+{
+    const jobq__key_kind kind = use == JOBQ_USES_FLOWS ? JOBQ__KEY_FLOW : JOBQ__KEY_SCHEDULE;
+    jobq_batch batch = {0};
+    int rc;
+
+    jobq__error_clear();
+    if ((unsigned)use > JOBQ_USES_FLOWS)
+        return jobq__error_invalid("use", "use must be a JOBQ_USES_* value, got %d", (int)use);
+    rc = jobq__count_if_failed(queue, jobq__index_queues(queue->store, kind, &batch));
     if (rc == 0)
         rc = copy_names(&batch, names_out, count_out);
     jobq__batch_free(&batch);

@@ -14,6 +14,7 @@
 #include "core/client/capacity.h"
 #include "core/coordinator/round.h"
 #include "core/flows/graph.h"
+#include "core/txn/index.h"
 #include "core/txn/outbox.h"
 #include "util/alloc.h"
 #include "util/str.h"
@@ -252,6 +253,9 @@ static int commit_chunk(jobq_flow *flow)
     int rc;
 
     jobq__event_list_append(&flow->events, &flow->txn);
+    if (!flow->is_stored && !flow->txn.error)
+        jobq__txn_fail(&flow->txn,
+                       jobq__index_add_queue(queue->store, JOBQ__KEY_FLOW, flow->txn.queue));
     rc = jobq__txn_commit(&flow->txn);
     flow->is_stored |= rc == 0 || jobq__queue_error_is_ambiguous(rc);
     if (rc == JOBQ_EFULL)

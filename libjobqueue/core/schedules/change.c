@@ -3,12 +3,46 @@
  * Changes schedules on behalf of API calls and of workers that declare them. Each change takes the
  * claim (lock) of the schedule's queue, so that it cannot interleave with a tick, which is a time
  * at which the schedule pushes its job.
+ *
+ * The index (txn/index.h) has a "location" for each name, which decides where the schedule belongs.
+ * doc/internals/coordination.md explains why a move cannot repeat or lose a tick.
  */
 #include "core/schedules/change.h"
 
+#include "core/txn/index.h"
 #include "util/error.h"
+#include "util/rng.h"
 
-/* ---- finding --------------------------------------------------------------------------------- */
+enum {
+    LOCATION_CHANGED = 100, /* a result that differs from every jobq_schedule_change */
+    MAX_ATTEMPTS = 100      /* an attempt fails only if another process has made progress */
+};
+
+typedef struct {
+    jobq_slice queue; /* absent if the schedule does not exist or is being removed */
+    /* These are set until a move or removal is complete: */
+    jobq_slice old_queue;
+    jobq_slice definition; /* the encoded schedule to store in `queue` */
+    int64_t nonce;         /* distinguishes this move from a later one between the same queues */
+} schedule_location;
+
+/* The state of one call. */
+typedef struct change {
+    jobq__store *store;
+    jobq_slice name;
+    jobq_batch *memory;
+    jobq_slice entry; /* the encoded location, as it was last read or written */
+    schedule_location location;
+    /* The arguments of the current step, and whether it found another location: */
+    void (*step)(jobq__txn *txn, struct change *c);
+    bool is_outdated;
+    const jobq__schedule *wanted;
+    bool paused;
+    jobq_slice new_entry;
+    jobq__schedule found; /* output of jobq__schedule_find */
+} change;
+
+/* ---- reading --------------------------------------------------------------------------------- */
 
 static int fail_not_found(jobq_slice name)
 {
@@ -16,80 +50,116 @@ static int fail_not_found(jobq_slice name)
                                    (int)name.n, (const char *)name.p);
 }
 
-/* Reads without the claim. Returns 1, 0 if the queue has no such schedule, or an error code. */
-static int read_from_queue(jobq__store *store, jobq_slice queue, jobq_slice name,
-                           jobq_batch *memory, jobq__schedule *schedule_out)
+/* Reads the key for the schedule's name without the claim. An absent queue has no keys. */
+static int read_key(const change *c, jobq_slice queue, jobq__key_kind kind, jobq_slice *value_out)
 {
-    jobq_slice value = {0};
     jobq__txn txn;
     int rc;
 
-    jobq__txn_init(&txn, store, queue);
-    if (!jobq__batch_copy_slice(memory, &value,
-                                jobq__txn_get(&txn, jobq__txn_key(&txn, JOBQ__KEY_SCHEDULE, name))))
+    *value_out = jobq__slice(NULL, 0);
+    if (!queue.p)
+        return 0;
+    jobq__txn_init(&txn, c->store, queue);
+    if (!jobq__batch_copy_slice(c->memory, value_out,
+                                jobq__txn_get(&txn, jobq__txn_key(&txn, kind, c->name))))
         jobq__txn_fail(&txn, jobq__error_nomem());
     rc = txn.error;
     jobq__txn_free(&txn);
+    return rc;
+}
+
+/* Returns 1, 0 if the queue has no such schedule, or an error code. */
+static int read_schedule(const change *c, jobq_slice queue, jobq__schedule *schedule_out)
+{
+    jobq_slice value;
+    const int rc = read_key(c, queue, JOBQ__KEY_SCHEDULE, &value);
+
     return rc < 0 ? rc : jobq__schedule_decode(value, schedule_out);
 }
 
-/* Like read_from_queue, for the first queue that has the schedule, other than `except`. */
-static int search_queues(jobq__store *store, jobq_slice name, jobq_slice except, jobq_batch *memory,
-                         jobq__schedule *schedule_out)
-{
-    jobq_batch queues = {0};
-    int rc = jobq__store_queues(store, &queues);
+/* ---- locations ------------------------------------------------------------------------------- */
 
-    for (const jobq_record *record = queues.first; record && rc == 0; record = record->next)
-        if (!jobq__slice_equal(record->queue, except))
-            rc = read_from_queue(store, record->queue, name, memory, schedule_out);
-    jobq__batch_free(&queues);
+static int read_location(change *c)
+{
+    const int rc = read_key(c, JOBQ__INDEX_QUEUE, JOBQ__KEY_SCHEDULE_LOCATION, &c->entry);
+    jobq__decoder in = jobq__decoder_of(c->entry);
+
+    c->location.queue = jobq__decode_bytes(&in);
+    c->location.old_queue = jobq__decode_bytes(&in);
+    c->location.definition = jobq__decode_bytes(&in);
+    c->location.nonce = jobq__decode_int(&in);
     return rc;
 }
 
-int jobq__schedule_find(jobq__store *store, jobq_slice name, jobq_batch *memory,
-                        jobq__schedule *schedule_out)
+/* Returns 0 if the location is still the one in `c`, LOCATION_CHANGED or an error code. */
+static int check_location(const change *c)
 {
-    const int rc = search_queues(store, name, jobq__slice(NULL, 0), memory, schedule_out);
+    jobq_slice entry;
+    const int rc = read_key(c, JOBQ__INDEX_QUEUE, JOBQ__KEY_SCHEDULE_LOCATION, &entry);
 
-    return rc == 0 ? fail_not_found(name) : rc < 0 ? rc : 0;
+    return rc < 0 || jobq__slice_equal(entry, c->entry) ? rc : LOCATION_CHANGED;
 }
 
-/* ---- removing -------------------------------------------------------------------------------- */
-
-typedef struct {
-    jobq_slice name;
-    jobq_batch *memory;
-    jobq_slice removed; /* the encoded schedule as it was under the claim, copied to `memory` */
-} removal;
-
-static void remove_in_txn(jobq__txn *txn, void *user_data)
+static void run_step_in_txn(jobq__txn *txn, void *user_data)
 {
-    removal *request = user_data;
-    const jobq_slice key = jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, request->name);
-    const jobq_slice value = jobq__txn_get(txn, key);
-    jobq__schedule schedule;
+    change *c = user_data;
+    const int rc = check_location(c);
 
-    if (jobq__schedule_decode(value, &schedule))
-        jobq__timer_cancel(txn, jobq__schedule_timer(request->name, schedule.next_ms));
-    if (!jobq__batch_copy_slice(request->memory, &request->removed, value))
-        jobq__txn_fail(txn, jobq__error_nomem());
-    jobq__txn_delete(txn, key);
+    jobq__txn_fail(txn, rc);
+    c->is_outdated = rc == LOCATION_CHANGED;
+    if (rc == 0)
+        c->step(txn, c);
 }
 
-int jobq__schedule_remove(jobq__store *store, jobq_slice name)
+/* Runs `step` in a transaction on `queue`, unless the location has changed. It may still change
+ * before the commit, but whoever acts on that takes the same claim, which makes this commit fail.
+ * Returns like check_location. */
+static int run_step(change *c, jobq_slice queue, void (*step)(jobq__txn *txn, change *c))
 {
-    jobq_batch memory = {0};
-    removal request = {.name = name, .memory = &memory};
-    jobq__schedule schedule = {0};
-    int rc = jobq__schedule_find(store, name, &memory, &schedule);
+    int rc;
 
-    rc = rc ? rc : jobq__txn_run(store, schedule.job.queue, remove_in_txn, &request);
-    jobq__batch_free(&memory);
+    c->step = step;
+    rc = jobq__txn_run(c->store, queue, run_step_in_txn, c);
+    return rc == 0 && c->is_outdated ? LOCATION_CHANGED : rc;
+}
+
+static void put_location(jobq__txn *txn, change *c)
+{
+    jobq__txn_put(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE_LOCATION, c->name), c->new_entry);
+}
+
+/* Copies what was encoded to the call's memory, and frees the buffer. */
+static int keep_encoded(change *c, jobq__buf *encoded, jobq_slice *copy_out)
+{
+    *copy_out =
+        encoded->failed ? jobq__slice(NULL, 0) : jobq_batch_copy(c->memory, encoded->p, encoded->n);
+    jobq__buf_free(encoded);
+    return copy_out->p ? 0 : jobq__error_nomem();
+}
+
+/* Replaces the location that was read. One without queues is deleted. Returns like run_step. */
+static int replace_location(change *c, schedule_location location)
+{
+    jobq__buf encoded = {0};
+    int rc = 0;
+
+    c->new_entry = jobq__slice(NULL, 0);
+    if (location.queue.p || location.old_queue.p) {
+        jobq__encode_bytes(&encoded, location.queue);
+        jobq__encode_bytes(&encoded, location.old_queue);
+        jobq__encode_bytes(&encoded, location.definition);
+        jobq__encode_int(&encoded, location.nonce);
+        rc = keep_encoded(c, &encoded, &c->new_entry);
+    }
+    rc = rc ? rc : run_step(c, JOBQ__INDEX_QUEUE, put_location);
+    if (rc == 0) {
+        c->entry = c->new_entry;
+        c->location = location;
+    }
     return rc;
 }
 
-/* ---- pausing --------------------------------------------------------------------------------- */
+/* ---- steps in the schedule's queue ----------------------------------------------------------- */
 
 /* Makes the schedule continue with the first tick after now. */
 static void restart_timing(jobq__txn *txn, jobq__schedule *schedule)
@@ -115,44 +185,24 @@ static void put_with_timer(jobq__txn *txn, jobq__schedule *schedule, int64_t old
         jobq__timer_set(txn, jobq__schedule_timer(schedule->name, schedule->next_ms));
 }
 
-typedef struct {
-    jobq_slice name;
-    bool paused;
-} pause_request;
-
-static void set_paused_in_txn(jobq__txn *txn, void *user_data)
+static void set_paused(jobq__txn *txn, change *c)
 {
-    const pause_request *request = user_data;
     jobq__schedule schedule;
     int64_t old_next_ms;
 
-    if (!jobq__schedule_get(txn, request->name, &schedule)) {
+    if (!jobq__schedule_get(txn, c->name, &schedule)) {
         if (!txn->error)
-            jobq__txn_fail(txn, fail_not_found(request->name));
+            jobq__txn_fail(txn, fail_not_found(c->name));
         return;
     }
-    if (schedule.is_paused == request->paused)
+    if (schedule.is_paused == c->paused)
         return;
     old_next_ms = schedule.next_ms;
-    schedule.is_paused = request->paused;
-    if (!request->paused && schedule.next_ms <= txn->now_ms)
+    schedule.is_paused = c->paused;
+    if (!c->paused && schedule.next_ms <= txn->now_ms)
         restart_timing(txn, &schedule);
     put_with_timer(txn, &schedule, old_next_ms);
 }
-
-int jobq__schedule_set_paused(jobq__store *store, jobq_slice name, bool paused)
-{
-    jobq_batch memory = {0};
-    pause_request request = {name, paused};
-    jobq__schedule schedule = {0};
-    int rc = jobq__schedule_find(store, name, &memory, &schedule);
-
-    rc = rc ? rc : jobq__txn_run(store, schedule.job.queue, set_paused_in_txn, &request);
-    jobq__batch_free(&memory);
-    return rc;
-}
-
-/* ---- storing --------------------------------------------------------------------------------- */
 
 static bool has_same_timing(const jobq__schedule *a, const jobq__schedule *b)
 {
@@ -172,18 +222,17 @@ static bool has_same_definition(const jobq__schedule *a, const jobq__schedule *b
            a->job.priority == b->job.priority && a->job.delay_ms == b->job.delay_ms;
 }
 
-typedef struct {
-    const jobq__schedule *wanted;
-    jobq_slice moved; /* the encoded schedule that was removed from another queue, or absent */
-} store_request;
-
-static void store_in_txn(jobq__txn *txn, void *user_data)
+/* The state comes from the schedule in this queue, or else from the one in the old queue. */
+static void put_definition(jobq__txn *txn, const change *c, jobq__schedule schedule)
 {
-    const store_request *request = user_data;
-    jobq__schedule schedule = *request->wanted, old = {0};
-    const bool existed =
-        jobq__schedule_get(txn, schedule.name, &old) || jobq__schedule_decode(request->moved, &old);
+    jobq__schedule old = {0};
+    int existed = jobq__schedule_get(txn, c->name, &old);
 
+    if (!existed && !txn->error)
+        existed = read_schedule(c, c->location.old_queue, &old);
+    jobq__txn_fail(txn, existed);
+    if (txn->error)
+        return;
     schedule.is_paused = old.is_paused;
     schedule.next_ms = old.next_ms;
     schedule.last_ms = old.last_ms;
@@ -192,57 +241,191 @@ static void store_in_txn(jobq__txn *txn, void *user_data)
     put_with_timer(txn, &schedule, old.next_ms);
 }
 
-/* Two processes may have created the name in different queues at the same time. Each looks again
- * after its commit, so at least one sees both. If both do, they remove the same one. */
-static int remove_duplicate(jobq__store *store, const jobq__schedule *wanted, jobq_batch *memory)
+static void put_wanted(jobq__txn *txn, change *c)
 {
-    removal request = {.name = wanted->name, .memory = memory};
-    jobq__schedule first = {0}, second = {0};
-    int rc = search_queues(store, wanted->name, jobq__slice(NULL, 0), memory, &first);
-
-    if (rc > 0)
-        rc = search_queues(store, wanted->name, first.job.queue, memory, &second);
-    return rc > 0 ? jobq__txn_run(store, second.job.queue, remove_in_txn, &request) : rc;
+    put_definition(txn, c, *c->wanted);
 }
 
-/* Stores a schedule that its queue does not have yet. No commit spans two queues, so a schedule
- * that moves is first removed from its old queue. Otherwise both could push the same tick. */
-static int create_or_move(jobq__store *store, const jobq__schedule *wanted, jobq_batch *memory)
+static void put_moved(jobq__txn *txn, change *c)
 {
-    removal old_queue = {.name = wanted->name, .memory = memory};
-    store_request request = {.wanted = wanted};
-    jobq__schedule old = {0};
-    int rc = search_queues(store, wanted->name, wanted->job.queue, memory, &old);
+    jobq__schedule schedule;
 
-    if (rc > 0)
-        rc = jobq__txn_run(store, old.job.queue, remove_in_txn, &old_queue);
-    request.moved = old_queue.removed;
-    rc = rc ? rc : jobq__txn_run(store, wanted->job.queue, store_in_txn, &request);
-    rc = rc ? rc : remove_duplicate(store, wanted, memory);
-    return rc ? rc : request.moved.p ? JOBQ_SCHEDULE_UPDATED : JOBQ_SCHEDULE_CREATED;
+    if (jobq__schedule_decode(c->location.definition, &schedule))
+        put_definition(txn, c, schedule);
 }
 
-static int update(jobq__store *store, const jobq__schedule *wanted, const jobq__schedule *stored)
+static void stop_ticks(jobq__txn *txn, change *c)
 {
-    store_request request = {.wanted = wanted};
-    const bool is_unchanged = has_same_definition(wanted, stored);
+    jobq__schedule schedule;
+
+    if (!jobq__schedule_get(txn, c->name, &schedule))
+        return;
+    schedule.held = JOBQ__HELD_MOVING;
+    jobq__schedule_put(txn, &schedule);
+}
+
+static void delete_schedule(jobq__txn *txn, change *c)
+{
+    jobq__schedule schedule;
+
+    if (jobq__schedule_get(txn, c->name, &schedule))
+        jobq__timer_cancel(txn, jobq__schedule_timer(c->name, schedule.next_ms));
+    jobq__txn_delete(txn, jobq__txn_key(txn, JOBQ__KEY_SCHEDULE, c->name));
+}
+
+/* ---- moving ---------------------------------------------------------------------------------- */
+
+/* Completes the move or removal that the location describes. Any process may do so, because each
+ * step can be repeated. Returns LOCATION_CHANGED if another process was faster. */
+static int finish_move(change *c)
+{
+    const schedule_location move = c->location;
     int rc = 0;
 
+    if (move.queue.p) {
+        rc = run_step(c, move.old_queue, stop_ticks);
+        rc = rc ? rc : run_step(c, move.queue, put_moved);
+    }
+    rc = rc ? rc : run_step(c, move.old_queue, delete_schedule);
+    return rc ? rc : replace_location(c, (schedule_location){.queue = move.queue});
+}
+
+/* Moves the schedule to the queue of c->wanted, or removes it if that is NULL. Returns 1, 0 if the
+ * old queue did not have the schedule, LOCATION_CHANGED or an error code. */
+static int leave_queue(change *c)
+{
+    schedule_location move = {.old_queue = c->location.queue, .nonce = (int64_t)jobq__rng_u64()};
+    jobq__buf encoded = {0};
+    const int existed = read_schedule(c, move.old_queue, &c->found);
+    int rc = existed < 0 ? existed : 0;
+
+    if (rc == 0 && c->wanted) {
+        move.queue = c->wanted->job.queue;
+        jobq__schedule_encode(&encoded, c->wanted);
+        rc = keep_encoded(c, &encoded, &move.definition);
+    }
+    if (rc < 0 || (rc = replace_location(c, move)) != 0)
+        return rc;
+    rc = finish_move(c);
+    return rc < 0 ? rc : existed;
+}
+
+/* ---- operations ------------------------------------------------------------------------------ */
+
+/* Calls `attempt` with the current location, and again while it returns LOCATION_CHANGED. An
+ * attempt to write first completes a move that is in progress or was interrupted. */
+static int run_attempts(change *c, int (*attempt)(change *c), bool writes)
+{
+    for (int i = 0; i < MAX_ATTEMPTS; i++) {
+        int rc = read_location(c);
+
+        if (rc == 0 && writes && c->location.old_queue.p)
+            rc = finish_move(c);
+        rc = rc ? rc : attempt(c);
+        if (rc != LOCATION_CHANGED)
+            return rc;
+    }
+    return jobq__error_set_driver(JOBQ_EBUSY, JOBQ__RETRYABLE, NULL, 0,
+                                  "cannot access schedule \"%.*s\": other processes keep moving it "
+                                  "between queues",
+                                  (int)c->name.n, (const char *)c->name.p);
+}
+
+static int run_change(change c, int (*attempt)(change *c))
+{
+    jobq_batch memory = {0};
+    int rc;
+
+    c.memory = &memory;
+    rc = run_attempts(&c, attempt, /* writes */ true);
+    jobq__batch_free(&memory);
+    return rc;
+}
+
+static int try_find(change *c)
+{
+    /* The old queue is read first, because it loses the schedule after the new one has got it. */
+    int rc = read_schedule(c, c->location.old_queue, &c->found);
+
+    rc = rc ? rc : read_schedule(c, c->location.queue, &c->found);
+    if (rc != 0)
+        return rc < 0 ? rc : 0;
+    rc = check_location(c);
+    return rc ? rc : fail_not_found(c->name);
+}
+
+int jobq__schedule_find(jobq__store *store, jobq_slice name, jobq_batch *memory,
+                        jobq__schedule *schedule_out)
+{
+    change c = {.store = store, .name = name, .memory = memory};
+    const int rc = run_attempts(&c, try_find, /* writes */ false);
+
+    if (rc == 0)
+        *schedule_out = c.found;
+    return rc;
+}
+
+static int try_remove(change *c)
+{
+    const int rc = c->location.queue.p ? leave_queue(c) : 0;
+
+    return rc == 0 ? fail_not_found(c->name) : rc == 1 ? 0 : rc;
+}
+
+int jobq__schedule_remove(jobq__store *store, jobq_slice name)
+{
+    return run_change((change){.store = store, .name = name}, try_remove);
+}
+
+static int try_set_paused(change *c)
+{
+    return c->location.queue.p ? run_step(c, c->location.queue, set_paused)
+                               : fail_not_found(c->name);
+}
+
+int jobq__schedule_set_paused(jobq__store *store, jobq_slice name, bool paused)
+{
+    return run_change((change){.store = store, .name = name, .paused = paused}, try_set_paused);
+}
+
+/* Stores the schedule in the queue that its location names. */
+static int store_in_place(change *c)
+{
+    const int existed = read_schedule(c, c->location.queue, &c->found);
+    const bool is_unchanged = existed > 0 && has_same_definition(c->wanted, &c->found);
+    int rc = existed < 0 ? existed : 0;
+
     /* A tick that has been waiting for this worker is retried now, because the worker may exit
-     * before the next regular retry. */
-    if (!is_unchanged || stored->held == JOBQ__HELD_NOT_DECLARED)
-        rc = jobq__txn_run(store, wanted->job.queue, store_in_txn, &request);
-    return rc ? rc : is_unchanged ? JOBQ_SCHEDULE_UNCHANGED : JOBQ_SCHEDULE_UPDATED;
+     * before the next regular retry. A schedule is still moving only if a failover has lost the
+     * location of the move. */
+    if (rc == 0 && (!is_unchanged || c->found.held == JOBQ__HELD_NOT_DECLARED ||
+                    c->found.held == JOBQ__HELD_MOVING))
+        rc = run_step(c, c->location.queue, put_wanted);
+    if (rc != 0)
+        return rc;
+    return is_unchanged ? JOBQ_SCHEDULE_UNCHANGED
+           : existed    ? JOBQ_SCHEDULE_UPDATED
+                        : JOBQ_SCHEDULE_CREATED;
+}
+
+static int try_store(change *c)
+{
+    const jobq_slice queue = c->wanted->job.queue;
+    int rc;
+
+    if (jobq__slice_equal(c->location.queue, queue))
+        return store_in_place(c);
+    if ((rc = jobq__index_add_queue(c->store, JOBQ__KEY_SCHEDULE, queue)) < 0)
+        return rc;
+    if (!c->location.queue.p) {
+        rc = replace_location(c, (schedule_location){.queue = queue});
+        return rc ? rc : store_in_place(c);
+    }
+    rc = leave_queue(c);
+    return rc == 0 ? JOBQ_SCHEDULE_CREATED : rc == 1 ? JOBQ_SCHEDULE_UPDATED : rc;
 }
 
 int jobq__schedule_store(jobq__store *store, const jobq__schedule *wanted)
 {
-    jobq_batch memory = {0};
-    jobq__schedule stored = {0};
-    int rc = read_from_queue(store, wanted->job.queue, wanted->name, &memory, &stored);
-
-    if (rc >= 0)
-        rc = rc > 0 ? update(store, wanted, &stored) : create_or_move(store, wanted, &memory);
-    jobq__batch_free(&memory);
-    return rc;
+    return run_change((change){.store = store, .name = wanted->name, .wanted = wanted}, try_store);
 }

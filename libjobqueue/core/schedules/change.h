@@ -1,7 +1,7 @@
 /* SPDX-License-Identifier: MIT
  *
- * Finds, stores, pauses and removes schedules. A name is unique in the whole store, but a schedule
- * is kept in the queue of its job, so finding one takes a read for each queue.
+ * Finds, stores, pauses and removes schedules. A name is unique in the whole store, and a schedule
+ * is kept in the queue of its job.
  */
 #ifndef JOBQ_CORE_SCHEDULES_CHANGE_H
 #define JOBQ_CORE_SCHEDULES_CHANGE_H

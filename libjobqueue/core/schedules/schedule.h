@@ -28,6 +28,7 @@ typedef enum {
     JOBQ__HELD_NOT_DECLARED,
     JOBQ__HELD_UNKNOWN_TIMEZONE,
     JOBQ__HELD_KEY_LOCKED,
+    JOBQ__HELD_MOVING, /* the schedule is leaving this queue, and has no more ticks in it */
     JOBQ__HELD_REASONS
 } jobq__held_reason;
 

@@ -168,7 +168,7 @@ static void handle_timer(tick_state *state, jobq__timer timer)
 
     /* The timer of a held tick becomes obsolete if the schedule is changed in the meantime. */
     if (!jobq__schedule_get(txn, timer.subject, &schedule) || schedule.is_paused ||
-        schedule.next_ms > txn->now_ms)
+        schedule.held == JOBQ__HELD_MOVING || schedule.next_ms > txn->now_ms)
         return;
     if (!jobq__txn_has_room(txn)) {
         jobq__timer_set(txn, timer);

@@ -222,6 +222,24 @@ int jobq__txn_fetch(jobq__txn *txn)
     return execute_read(txn, &read);
 }
 
+bool jobq__txn_next_page(jobq__txn *txn, jobq_kv_range *page)
+{
+    if (page->count > 0) {
+        const jobq_slice last = page->items[page->count - 1].key;
+        jobq__buf *next_key = jobq__txn_encoder(txn);
+
+        if (!page->more)
+            return false;
+        /* The smallest key after the last one is that key followed by a zero byte. */
+        jobq__buf_add(next_key, last.p, last.n);
+        jobq__buf_addc(next_key, '\0');
+        *page =
+            (jobq_kv_range){.from = jobq__txn_encoded(txn), .to = page->to, .limit = page->limit};
+    }
+    jobq__txn_prefetch_range(txn, page);
+    return jobq__txn_fetch(txn) == 0 && page->count > 0;
+}
+
 jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key)
 {
     const item *found = cache_item(txn, key);

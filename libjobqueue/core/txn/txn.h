@@ -28,6 +28,7 @@ typedef enum {
     JOBQ__KEY_SHARED_RULES = 'L',
     /* schedules/ */
     JOBQ__KEY_SCHEDULE = 's',
+    JOBQ__KEY_SCHEDULE_LOCATION = 'n', /* only in the index (txn/index.h) */
     /* flows/ */
     JOBQ__KEY_FLOW = 'f',
     JOBQ__KEY_FLOW_DATA = 'F',
@@ -87,6 +88,9 @@ void jobq__txn_prefetch(jobq__txn *txn, jobq_slice key);
 void jobq__txn_prefetch_range(jobq__txn *txn, jobq_kv_range *range);
 /* Reads what was prefetched, if anything. Returns `error`. */
 int jobq__txn_fetch(jobq__txn *txn);
+/* Reads the first page of a range that has not been read, and otherwise the next one. Returns false
+ * after the last page or an error. */
+bool jobq__txn_next_page(jobq__txn *txn, jobq_kv_range *page);
 /* Returns the key's value, including this transaction's changes, or an absent slice. Calls
  * jobq__txn_fetch if the key has not been read yet. */
 jobq_slice jobq__txn_get(jobq__txn *txn, jobq_slice key);

@@ -274,6 +274,13 @@ JOBQ_API void jobq_metrics_free(jobq_metrics *list);
 JOBQ_API int jobq_queue_names(jobq_queue *queue, char ***names_out, size_t *count_out);
 JOBQ_API void jobq_names_free(char **names, size_t count);
 
+typedef enum { JOBQ_USES_SCHEDULES, JOBQ_USES_FLOWS } jobq_queue_use;
+
+/* Like jobq_queue_names, for the queues that have or once had a schedule, or the first member of a
+ * flow. The time that it takes does not depend on the other queues. @since 0.1 */
+JOBQ_API int jobq_queue_names_using(jobq_queue *queue, jobq_queue_use use, char ***names_out,
+                                    size_t *count_out);
+
 /* ---- workers --------------------------------------------------------------------------------- */
 
 /* A snapshot of the store's live workers. It owns the strings that its accessors return. */

@@ -10,9 +10,11 @@
 
 #include "core/coordinator/round.h"
 #include "core/queue.h"
+#include "driver/store.h"
 #include "payload/json_text.h"
 #include "store.h"
 #include "util/alloc.h"
+#include "util/error.h"
 
 enum { MINUTE = 60, HOUR = 3600, DAY = 86400, MAX_TICKS = 2000 };
 
@@ -153,6 +155,121 @@ static void moves_between_queues_with_its_state(void **state)
     assert_int_equal(run_jobs(queue), 1);
     assert_int_equal(ticks[0], next_ms);
 }
+
+/* ---- interrupted moves ----------------------------------------------------------------------- */
+
+static const jobq_driver *real_driver;
+static int calls_left; /* until the interruption, which is over once this is negative */
+static jobq_queue *interrupted_queue;
+static void (*interruption)(jobq_queue *queue); /* NULL for a crash */
+
+static int interrupt_if_due(void)
+{
+    if (calls_left != 0) {
+        calls_left--;
+        return 0;
+    }
+    if (!interruption)
+        return jobq__error_set(JOBQ_EIO, "the process has crashed");
+    calls_left = -1;
+    advance(interrupted_queue, 2); /* the claims of the frozen call expire */
+    interruption(interrupted_queue);
+    return 0;
+}
+
+static int read_or_interrupt(void *store, jobq_kv_read *read)
+{
+    return interrupt_if_due() < 0 ? JOBQ_EIO : real_driver->kv_read(store, read);
+}
+
+static int commit_or_interrupt(void *store, jobq_kv_commit *commit)
+{
+    return interrupt_if_due() < 0 ? JOBQ_EIO : real_driver->kv_commit(store, commit);
+}
+
+/* Moves the schedule to "b", with an interruption after `calls` store calls. Returns false if the
+ * move needed no more calls than that. */
+static bool move_with_interruption(jobq_queue *queue, int calls, void (*action)(jobq_queue *))
+{
+    jobq_driver driver = *queue->store->driver;
+    int rc;
+
+    real_driver = queue->store->driver;
+    driver.kv_read = read_or_interrupt;
+    driver.kv_commit = commit_or_interrupt;
+    queue->store->driver = &driver;
+    calls_left = calls;
+    interrupted_queue = queue;
+    interruption = action;
+    rc = schedule(queue, "every=3600&missed=all&queue=b");
+    queue->store->driver = real_driver;
+    if (action)
+        assert_ok(rc);
+    return rc < 0 || calls_left < 0;
+}
+
+/* Lets an hour pass in which every queue has a worker. */
+static void run_for_an_hour(jobq_queue *queue)
+{
+    static const char *const names[] = {"a", "b", "c"};
+
+    advance(queue, HOUR);
+    for (size_t i = 0; i < 3; i++) {
+        jobq__round_params round = {.queue = jobq__slice_text(names[i])};
+
+        assert_ok(jobq__coordinator_run_round(queue->store, &round));
+    }
+}
+
+static void move_elsewhere_and_back(jobq_queue *queue)
+{
+    run_for_an_hour(queue);
+    assert_ok(schedule(queue, "every=3600&missed=all&queue=c"));
+    run_for_an_hour(queue);
+    assert_ok(schedule(queue, "every=3600&missed=all&queue=a"));
+}
+
+static void check_interrupted_moves(void (*action)(jobq_queue *))
+{
+    bool was_interrupted = true;
+
+    for (int calls = 0; was_interrupted; calls++) {
+        static const char *const names[] = {"a", "b", "c"};
+        int64_t first_ms, jobs = 0, stats[JOBQ_STATS];
+        jobq_queue *queue;
+
+        assert_ok(jobq_queue_new("memory:", NULL, &queue));
+        assert_ok(schedule(queue, "every=3600&missed=all&queue=a"));
+        first_ms = only_schedule(queue).next_run_at_ms;
+        was_interrupted = move_with_interruption(queue, calls, action);
+        run_for_an_hour(queue);
+        assert_ok(jobq_queue_resume_schedule(queue, "s", 1)); /* any change completes the move */
+        run_for_an_hour(queue);
+        for (size_t i = 0; i < 3; i++) {
+            assert_ok(jobq_queue_stats(queue, names[i], 1, stats));
+            jobs += stats[JOBQ_STAT_READY];
+        }
+        assert_int_equal(jobs, action && was_interrupted ? 4 : 2);
+        assert_int_equal(only_schedule(queue).next_run_at_ms, first_ms + jobs * HOUR * 1000);
+        jobq_queue_free(queue);
+    }
+}
+
+/* Rule T3. */
+static void crash_during_move_neither_loses_nor_repeats_ticks(void **state)
+{
+    (void)state;
+    check_interrupted_moves(NULL);
+}
+
+/* Rule T3. */
+static void concurrent_moves_neither_lose_nor_repeat_ticks(void **state)
+{
+    (void)state;
+    check_interrupted_moves(move_elsewhere_and_back);
+}
+
+/* ---- missed and held ticks ------------------------------------------------------------------- */
 
 /* Rule T4. */
 static void applies_missed_policy(void **state)
@@ -360,6 +477,8 @@ int main(void)
         on_memory(pushes_one_job_per_tick_without_drift),
         on_memory(keeps_next_tick_unless_timing_changes),
         on_memory(moves_between_queues_with_its_state),
+        cmocka_unit_test(crash_during_move_neither_loses_nor_repeats_ticks),
+        cmocka_unit_test(concurrent_moves_neither_lose_nor_repeat_ticks),
         on_memory(applies_missed_policy),
         on_memory(spreads_many_ticks_over_rounds),
         on_memory(skips_overlapping_jobs),
