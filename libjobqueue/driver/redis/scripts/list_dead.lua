@@ -30,9 +30,9 @@ local max_time = math.min(tonumber(after_time or now + 1000), newest_allowed) --
 -- Sets source.id and source.died_at to the queue's next dead job. The id is nil after the last.
 local function advance(source)
     if #source.page == 0 and source.unread > 0 then
-        local first, last = math.max(source.unread - SCAN_SIZE, 0), source.unread - 1
+        local first, last = math.max(source.unread - source.scan_size, 0), source.unread - 1
         source.page = call('ZRANGE', source.queue .. ':dead', first, last, 'WITHSCORES')
-        source.unread = first
+        source.unread, source.scan_size = first, math.min(2 * source.scan_size, SCAN_SIZE)
     end
     source.died_at = tonumber(table.remove(source.page) or 0)
     source.id = table.remove(source.page)
@@ -48,17 +48,26 @@ local function matches_filters(record)
         (job_name == '' or (id_end and record.job:sub(id_end + 1, name_end) == job_name))
 end
 
+-- Most queues have no dead jobs, and this takes one command for all of them.
+local dead_keys = {}
+for i, queue in ipairs(KEYS) do
+    dead_keys[i] = queue .. ':dead'
+end
+if call('EXISTS', unpack(dead_keys)) == 0 then
+    return {}
+end
+
 -- A source reads one queue's dead jobs, newest first. `unread` is the number that it has not
--- fetched yet.
+-- fetched yet. It starts with its share of the page, because most queues contribute little.
 local sources = {}
 for i, name in ipairs({unpack(ARGV, FIRST_NAME_ARG)}) do
-    local key = KEYS[i] .. ':dead'
+    local key = dead_keys[i]
     local unread = math.min(call('ZCOUNT', key, '-inf', max_time),
         after_time and count_before(key, after_time, after_id) or math.huge)
     if unread > 0 then
         sources[#sources + 1] = {
             queue = KEYS[i], name = name, now = now, keys_only = keys_only,
-            page = {}, unread = unread,
+            page = {}, unread = unread, scan_size = math.min(math.ceil(limit / #KEYS), SCAN_SIZE),
         }
         advance(sources[#sources])
     end
