@@ -119,6 +119,9 @@ const TARGETS = [
     'large_page_queue' => ['large store against small: one queue', 'ms', 'small_page_queue', '<= ratio', 3],
     'large_page_jobs' => ['large store against small: jobs of one queue', 'ms', 'small_page_jobs', '<= ratio', 3],
     'large_page_all_jobs' => ['large store against small: jobs of all queues', 'ms', 'small_page_all_jobs', '<= ratio', 3],
+    'large_page_ready_jobs' => ['large store against small: ready jobs', 'ms', 'small_page_ready_jobs', '<= ratio', 3],
+    'large_page_delayed_jobs' => ['large store against small: delayed jobs', 'ms', 'small_page_delayed_jobs', '<= ratio', 3],
+    'large_page_reserved_jobs' => ['large store against small: reserved jobs', 'ms', 'small_page_reserved_jobs', '<= ratio', 3],
     'large_page_job' => ['large store against small: one job', 'ms', 'small_page_job', '<= ratio', 3],
     'large_page_dead' => ['large store against small: groups of dead jobs', 'ms', 'small_page_dead', '<= ratio', 3],
     'large_page_workers' => ['large store against small: workers', 'ms', 'small_page_workers', '<= ratio', 3],
@@ -126,6 +129,8 @@ const TARGETS = [
     'large_page_flows' => ['large store against small: flows', 'ms', 'small_page_flows', '<= ratio', 3],
     'large_page_doctor' => ['large store against small: doctor', 'ms', 'small_page_doctor', '<= ratio', 3],
     'large_page_search' => ['large store against small: one step of a search', 'ms', 'small_page_search', null, null],
+    'large_page_queue_dead' => ['large store against small: dead groups of a queue', 'ms', 'small_page_queue_dead', null, null],
+    'large_page_doctor_again' => ['large store against small: running doctor again', 'ms', 'small_page_doctor_again', null, null],
     'watched_drain' => ['drain with ten open dashboards, against none', '/s', 'unwatched_drain', '>= ratio', 0.95],
 ];
 
