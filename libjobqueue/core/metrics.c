@@ -148,6 +148,8 @@ void jobq__metrics_count_outcome(jobq__metrics_buffer *buffer, jobq_slice queue,
         return;
     cell->buckets[histogram_bucket(duration_us)]++;
     cell->buckets[JOBQ_RUN_BUCKETS + histogram_bucket(wait_ms * 1000)]++;
+    cell->counts[JOBQ__METRIC_RUN_SUM_US] += duration_us;
+    cell->counts[JOBQ__METRIC_WAIT_SUM_US] += wait_ms * 1000;
 }
 
 int64_t jobq__metrics_wait_ms(const jobq_record *record, int64_t now_ms)

@@ -11,6 +11,9 @@
 #include "core/job/retry.h"
 #include "driver/driver.h"
 
+/* The counters of a jobq_metrics_record that follow those of jobq_metric. */
+enum { JOBQ__METRIC_RUN_SUM_US = JOBQ_METRICS, JOBQ__METRIC_WAIT_SUM_US };
+
 typedef struct {
     jobq_metrics_record *cells; /* one per queue and minute; `names` owns the queue names */
     size_t count, capacity;

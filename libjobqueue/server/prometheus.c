@@ -90,10 +90,9 @@ static void print_counter(FILE *out, const queue_metric *metric, const jobq__que
     print_sample(out, metric->name, queue, queue->counters.counts[metric->field]);
 }
 
-/* There is no _sum, because the store records only the buckets. An empty histogram is omitted, so
- * that idle queues do not add 50 time series each. */
+/* An empty histogram is omitted, so that idle queues do not add 50 time series each. */
 static void print_histogram(FILE *out, const char *metric, const jobq__queue_sample *queue,
-                            const int64_t *buckets)
+                            const int64_t *buckets, int64_t sum_us)
 {
     int64_t total = 0, cumulative = 0;
 
@@ -111,18 +110,20 @@ static void print_histogram(FILE *out, const char *metric, const jobq__queue_sam
             fputs("+Inf", out);
         fprintf(out, "\"} %" PRId64 "\n", cumulative);
     }
+    begin_sample(out, metric, "_sum", queue);
+    fprintf(out, "} %" PRId64 ".%06" PRId64 "\n", sum_us / 1000000, sum_us % 1000000);
     begin_sample(out, metric, "_count", queue);
     fprintf(out, "} %" PRId64 "\n", total);
 }
 
 static void print_runs(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
 {
-    print_histogram(out, metric->name, queue, queue->counters.runs);
+    print_histogram(out, metric->name, queue, queue->counters.runs, queue->counters.run_sum_us);
 }
 
 static void print_waits(FILE *out, const queue_metric *metric, const jobq__queue_sample *queue)
 {
-    print_histogram(out, metric->name, queue, queue->counters.waits);
+    print_histogram(out, metric->name, queue, queue->counters.waits, queue->counters.wait_sum_us);
 }
 
 /* JOBQ_METRIC_PUSHED is missing because it is added to past minutes, which are not read again. */

@@ -123,6 +123,8 @@ void jobq__metrics_sum(jobq_metrics *sum, const jobq_metrics *part)
         sum->runs[i] += part->runs[i];
         sum->waits[i] += part->waits[i];
     }
+    sum->run_sum_us += part->run_sum_us;
+    sum->wait_sum_us += part->wait_sum_us;
 }
 
 /* Returns the element for the minute `at_ms`, or NULL if a later minute has replaced it. */
@@ -154,6 +156,8 @@ static void merge_minute(jobq__snapshot *snapshot, jobq__queue_sample *queue,
     subtract_values(increase.counts, previous->counts, JOBQ_METRICS);
     subtract_values(increase.runs, previous->runs, JOBQ_RUN_BUCKETS);
     subtract_values(increase.waits, previous->waits, JOBQ_RUN_BUCKETS);
+    subtract_values(&increase.run_sum_us, &previous->run_sum_us, 1);
+    subtract_values(&increase.wait_sum_us, &previous->wait_sum_us, 1);
     *previous = *current;
 
     sum = claim_minute(snapshot->minutes, JOBQ__DAY_MINUTES, current->at_ms);

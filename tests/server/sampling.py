@@ -12,7 +12,7 @@ from typing import Any
 from serving import PROGRAM, Server
 
 # The slots of SQLite's table of metrics. RUNS and WAITS are the first buckets of the histograms.
-DONE, FAILED, RUNS, WAITS = 1, 2, 16, 40
+DONE, FAILED, RUN_SUM, RUNS, WAITS = 1, 2, 7, 16, 40
 
 
 def eventually(check: Callable[[], Any]) -> Any:

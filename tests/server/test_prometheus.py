@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 from urllib.request import ProxyHandler, build_opener
 
 import pytest
-from sampling import DONE, RUNS, await_sample, current_minute, eventually, scrape, set_metrics, work
+from sampling import DONE, RUN_SUM, RUNS, await_sample, current_minute, eventually, scrape, set_metrics, work
 from serving import PROGRAM, ROOT
 
 DEPLOY = ROOT / "examples/deploy"
@@ -35,6 +35,7 @@ def test_metrics_are_valid_and_documented(dsn, queue, server):
     assert samples['jobs{queue="a\\"} 1 \\\\n {é\\\\",state="ready"}'] == 1
     assert samples['jobs_done_total{queue="mail"}'] == 1
     assert samples['wait_duration_seconds_bucket{queue="mail",le="+Inf"}'] == 1
+    assert samples['run_duration_seconds_sum{queue="mail"}'] > 0
 
     reply = server.request("GET", "/metrics")
     assert reply.headers["Content-Type"].startswith("text/plain; version=0.0.4")
@@ -73,13 +74,14 @@ def test_counters_start_at_zero_and_never_decrease(dsn, queue, serve):
     server = serve()
     assert await_sample(server)['jobs_done_total{queue="a"}'] == 0
     for stored, expected in [(103, 3), (1, 3), (5, 7)]:
-        set_metrics(dsn, "a", now, {DONE: stored, RUNS + 1: 2, RUNS + 10: 1})
+        set_metrics(dsn, "a", now, {DONE: stored, RUNS + 1: 2, RUNS + 10: 1, RUN_SUM: 1_003_500})
         assert await_sample(server)['jobs_done_total{queue="a"}'] == expected
     samples = scrape(server)
     bounds = ["0.001", "0.002", "0.512", "1.024", "+Inf"]
     counts = [samples[f'run_duration_seconds_bucket{{queue="a",le="{le}"}}'] for le in bounds]
     assert counts == [0, 2, 2, 3, 3]
     assert samples['run_duration_seconds_count{queue="a"}'] == 3
+    assert samples['run_duration_seconds_sum{queue="a"}'] == 1.0035
 
 
 def test_alert_rules():

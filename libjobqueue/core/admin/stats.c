@@ -72,6 +72,8 @@ static int copy_metrics(const jobq_read_metrics_params *m, jobq_metrics **list_o
             continue;
         list[n].at_ms = record->minute * MINUTE_MS;
         memcpy(list[n].counts, record->counts, sizeof(list[n].counts));
+        list[n].run_sum_us = record->counts[JOBQ__METRIC_RUN_SUM_US];
+        list[n].wait_sum_us = record->counts[JOBQ__METRIC_WAIT_SUM_US];
         memcpy(list[n].runs, record->buckets, sizeof(list[0].runs));
         memcpy(list[n++].waits, record->buckets + JOBQ_RUN_BUCKETS, sizeof(list[0].waits));
     }
@@ -88,7 +90,7 @@ int jobq_queue_metrics(jobq_queue *queue, const char *name, size_t n, int64_t mi
     int64_t now_ms;
     int rc;
 
-    _Static_assert((int)JOBQ_METRIC_COUNTERS == JOBQ_METRICS &&
+    _Static_assert((int)JOBQ_METRIC_COUNTERS == JOBQ__METRIC_WAIT_SUM_US + 1 &&
                        (int)JOBQ_METRIC_BUCKETS == 2 * JOBQ_RUN_BUCKETS,
                    "the driver's metrics layout must match the public one");
     jobq__error_clear();

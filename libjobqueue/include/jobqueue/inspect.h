@@ -259,6 +259,7 @@ typedef struct {
      * attempt started. Time spent delayed or blocked is not included. As in `runs`, an attempt is
      * counted in the minute in which it ended. */
     int64_t waits[JOBQ_RUN_BUCKETS];
+    int64_t run_sum_us, wait_sum_us; /* the sums of the times in `runs` and `waits` */
 } jobq_metrics;
 /* Returns the counter's name as a static string, such as "timed_out", or "unknown". */
 JOBQ_API const char *jobq_metric_name(jobq_metric field);

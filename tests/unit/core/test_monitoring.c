@@ -112,6 +112,7 @@ static void counts_wait_from_due_time(void **state)
     assert_int_equal(n, 1);
     for (int k = 0; k < JOBQ_RUN_BUCKETS; k++)
         assert_int_equal(list[0].waits[k], k == 17);
+    assert_in_range(list[0].wait_sum_us, 100000000, 131072000);
     jobq_metrics_free(list);
 }
 

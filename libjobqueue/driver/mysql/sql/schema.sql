@@ -139,7 +139,7 @@ CREATE TABLE IF NOT EXISTS jobqueue_size_delta (
     KEY jobqueue_size_delta_queue (queue, added)
 ) ENGINE=InnoDB ROW_FORMAT=DYNAMIC DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin;
 
--- Per-minute metrics of the last day. `slot` numbers the values: 0 to 6 are counters, and the
+-- Per-minute metrics of the last day. `slot` numbers the values: 0 to 8 are counters, and the
 -- buckets of the histograms start at 16.
 CREATE TABLE IF NOT EXISTS jobqueue_metric (
     queue  VARBINARY(129) NOT NULL,

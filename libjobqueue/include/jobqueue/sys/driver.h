@@ -357,13 +357,14 @@ typedef struct {
 } jobq_capacity_params;
 
 /* The metrics of one queue for one minute. add_metrics adds them to the stored values. */
-enum { JOBQ_METRIC_COUNTERS = 7, JOBQ_METRIC_BUCKETS = 48 };
+enum { JOBQ_METRIC_COUNTERS = 9, JOBQ_METRIC_BUCKETS = 48 };
 typedef struct jobq_metrics_record {
     struct jobq_metrics_record *next;
     jobq_slice queue;
     int64_t minute; /* minutes since 1970 by the store's clock */
-    /* In order: pushed, done, failed, retried, crashed, released, timed out. A push is counted at
-     * the job's first delivery, under the minute of its enqueue. */
+    /* In order: pushed, done, failed, retried, crashed, released, timed out, and the sums of the
+     * two histograms. A push is counted at the job's first delivery, under the minute of its
+     * enqueue. */
     int64_t counts[JOBQ_METRIC_COUNTERS];
     /* The histogram of run times, then that of wait times (see jobq_metrics). */
     int64_t buckets[JOBQ_METRIC_BUCKETS];
