@@ -33,8 +33,9 @@ int jobq__api_reply_ok(jobq__request *request, int rc);
 /* Cancels the job or flow whose id is the request's segment, and writes the reply. */
 int jobq__api_cancel(jobq__request *request);
 
-/* Waits for the health checks of /api/doctor, if any were started, and discards their result. */
-void jobq__api_stop_doctor(jobq__server *server);
+/* The handlers of the background tasks (background.h). They do not use request->server. */
+int jobq__api_write_dead_groups(jobq__request *request);
+int jobq__api_write_findings(jobq__request *request);
 
 /* Returns the length of `message` (may be NULL) after cutting it to JOBQ__API_MAX_MESSAGE bytes
  * at a character boundary. */

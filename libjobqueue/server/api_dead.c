@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "server/background.h"
 #include "server/scan.h"
 #include "server/search.h"
 
@@ -95,7 +96,7 @@ static void write_group(jobq__json *json, const dead_group *group)
     jobq__json_close(json, '}');
 }
 
-static int list_groups(jobq__request *request)
+int jobq__api_write_dead_groups(jobq__request *request)
 {
     jobq__scan scan = {.state = JOBQ_DEAD};
     group_table *table = calloc(1, sizeof(*table));
@@ -120,6 +121,14 @@ static int list_groups(jobq__request *request)
     jobq__json_close(request->json, ']');
     free(table);
     return jobq__scan_finish(&scan);
+}
+
+static int list_groups(jobq__request *request)
+{
+    if (!jobq__request_string(request, "queue") && !jobq__request_string(request, "after") &&
+        jobq__background_reply(request, JOBQ__BACKGROUND_DEAD_GROUPS))
+        return 0;
+    return jobq__api_write_dead_groups(request);
 }
 
 /* ---- bulk actions ---------------------------------------------------------------------------- */

@@ -10,9 +10,6 @@
 #include "server/api.h"
 #include "server/sampler.h"
 
-/* Counting takes time in proportion to the number of jobs on the SQL stores. */
-enum { MAX_COUNTED_JOBS = 10000 };
-
 /* Copies the sampler's counts and returns true if the queue is too large to count in a request. */
 static bool read_sampled_stats(const jobq__request *request, int64_t *stats_out)
 {
@@ -21,7 +18,7 @@ static bool read_sampled_stats(const jobq__request *request, int64_t *stats_out)
     const jobq__queue_sample *sample = jobq__snapshot_find(snapshot, request->segment);
     const bool is_large =
         snapshot->is_store_up && sample && sample->has_stats &&
-        sample->stats[JOBQ_STAT_BACKLOG] + sample->stats[JOBQ_STAT_DEAD] > MAX_COUNTED_JOBS;
+        sample->stats[JOBQ_STAT_BACKLOG] + sample->stats[JOBQ_STAT_DEAD] > JOBQ__MANY_JOBS;
 
     if (is_large)
         memcpy(stats_out, sample->stats, sizeof(sample->stats));

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "server/background.h"
 #include "server/sampler.h"
 
 enum { MAX_POINTS = 120, DEFAULT_LIMIT = 50, MAX_LIMIT = 200 };
@@ -178,6 +179,9 @@ static int get_overview(jobq__request *request)
         jobq__sampler_unlock(request->server->sampler);
     }
     jobq_metrics_free(list);
+    /* The dashboard opens with the overview, so the other pages are ready when they are needed. */
+    for (int kind = 0; kind < JOBQ__BACKGROUND_KINDS; kind++)
+        jobq__background_prepare(request->server, (jobq__background_kind)kind);
     return snapshot ? 0 : JOBQ_ECONNECT;
 }
 

@@ -158,8 +158,10 @@ static int run_route(exchange *x, const jobq__route *route)
         *request->json = jobq__json_begin(request->out);
     rc = route->handle(request);
     /* A request that fails may still have made a part of its change. */
-    if (route->changes)
+    if (route->changes) {
+        request->server->changed_at_ms = jobq__sampler_now_ms();
         jobq__sampler_note_change(request->server->sampler, find_queue_name(request, route));
+    }
     if (rc < 0)
         return jobq__request_fail_library(request, rc);
     if (!route->content_type)

@@ -136,16 +136,33 @@ static int read_workers(jobq__sampler *sampler)
     return 0;
 }
 
+/* Returns 1, 0 or an error code. The store does not count done jobs. */
+static int has_done_jobs(jobq__sampler *sampler, const char *name)
+{
+    jobq_list *list;
+    int rc = jobq_queue_jobs(sampler->queue, name, strlen(name), JOBQ_DONE, /* limit */ 1,
+                             /* after */ NULL, &list);
+
+    if (rc < 0)
+        return rc;
+    rc = jobq_list_count(list) > 0;
+    jobq_list_free(list);
+    return rc;
+}
+
 static int read_stats(jobq__sampler *sampler, jobq__queue_sample *queue)
 {
     int64_t stats[JOBQ_STATS];
-    const int rc = jobq_queue_stats(sampler->queue, queue->name, strlen(queue->name), stats);
+    int rc = jobq_queue_stats(sampler->queue, queue->name, strlen(queue->name), stats);
 
+    if (rc == 0)
+        rc = sampler->snapshot.count > JOBQ__MANY_QUEUES ? has_done_jobs(sampler, queue->name) : 1;
     if (rc < 0)
         return rc;
     pthread_mutex_lock(&sampler->lock);
     memcpy(queue->stats, stats, sizeof(stats));
     queue->has_stats = true;
+    queue->has_done_jobs = rc > 0;
     pthread_mutex_unlock(&sampler->lock);
     return 0;
 }
@@ -343,6 +360,34 @@ const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_ki
            read_clock_ms(CLOCK_MONOTONIC) < sampler->wait_until_ms)
         wait_until(sampler, sampler->wait_until_ms);
     return &sampler->snapshot;
+}
+
+const jobq__snapshot *jobq__sampler_peek(jobq__sampler *sampler)
+{
+    const int64_t now_ms = read_clock_ms(CLOCK_MONOTONIC);
+
+    pthread_mutex_lock(&sampler->lock);
+    if (sampler->snapshot.count > JOBQ__MANY_QUEUES) {
+        if (now_ms >= sampler->active_until_ms[JOBQ__SAMPLE_QUEUES])
+            request_round(sampler);
+        sampler->active_until_ms[JOBQ__SAMPLE_QUEUES] = now_ms + IDLE_AFTER_MS;
+    }
+    return &sampler->snapshot;
+}
+
+bool jobq__sampler_is_store_large(jobq__sampler *sampler)
+{
+    const jobq__snapshot *snapshot = &sampler->snapshot;
+    int64_t stats[JOBQ_STATS];
+    bool is_large;
+
+    pthread_mutex_lock(&sampler->lock);
+    is_large = snapshot->is_store_up &&
+               (snapshot->count > JOBQ__MANY_QUEUES ||
+                (jobq__snapshot_totals(snapshot, /* name */ NULL, stats) > 0 &&
+                 stats[JOBQ_STAT_BACKLOG] + stats[JOBQ_STAT_DEAD] > JOBQ__MANY_JOBS));
+    pthread_mutex_unlock(&sampler->lock);
+    return is_large;
 }
 
 void jobq__sampler_unlock(jobq__sampler *sampler)

@@ -32,7 +32,13 @@ typedef enum {
 /* Locks the snapshot and keeps the sampler active. After a change or an idle period, it first waits
  * up to a second for new data. Do not use the store before jobq__sampler_unlock. */
 const jobq__snapshot *jobq__sampler_lock(jobq__sampler *sampler, jobq__sample_kind kind);
+/* Like jobq__sampler_lock, for a caller that needs the snapshot only if it has more than
+ * JOBQ__MANY_QUEUES queues. It never waits for new data. */
+const jobq__snapshot *jobq__sampler_peek(jobq__sampler *sampler);
 void jobq__sampler_unlock(jobq__sampler *sampler);
+
+/* Returns true if the store is up and has more than JOBQ__MANY_QUEUES or JOBQ__MANY_JOBS. */
+bool jobq__sampler_is_store_large(jobq__sampler *sampler);
 
 /* Returns the time on the clock of the snapshot's timestamps: milliseconds since the Unix epoch. */
 int64_t jobq__sampler_now_ms(void);

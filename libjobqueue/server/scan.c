@@ -7,6 +7,8 @@
 
 #include <string.h>
 
+#include "server/sampler.h"
+
 /* The number of jobs to load per store call, which doubles after each full page. The deadline is
  * checked only between calls, so a large first page of large payloads would overrun it. */
 enum { FIRST_PAGE = 25, LARGEST_PAGE = 400 };
@@ -35,6 +37,17 @@ static bool parse_position(jobq__scan *scan, const char *text)
     return true;
 }
 
+/* Returns 0 if the sample is not needed, or does not show the last change by a request yet. */
+static int64_t usable_sample_time(const jobq__server *server)
+{
+    const jobq__snapshot *snapshot = jobq__sampler_peek(server->sampler);
+    const int64_t at_ms =
+        snapshot->is_store_up && snapshot->count > JOBQ__MANY_QUEUES ? snapshot->sampled_at_ms : 0;
+
+    jobq__sampler_unlock(server->sampler);
+    return at_ms > server->changed_at_ms ? at_ms : 0;
+}
+
 int jobq__scan_start(jobq__scan *scan, jobq__request *request)
 {
     const char *after = jobq__request_string(request, "after");
@@ -42,6 +55,8 @@ int jobq__scan_start(jobq__scan *scan, jobq__request *request)
     scan->request = request;
     scan->only_queue = jobq__request_string(request, "queue");
     scan->deadline_ms = jobq__api_deadline();
+    if (scan->may_use_sample && !scan->only_queue && scan->state != JOBQ_DEAD)
+        scan->sampled_at_ms = usable_sample_time(request->server);
     if (scan->page_size == 0)
         scan->page_size = FIRST_PAGE;
     for (size_t i = 0; i < JOBQ_STATES; i++)
@@ -59,17 +74,44 @@ static bool iterates_queues(const jobq__scan *scan)
     return !scan->only_queue && state_order[scan->step] != JOBQ_DEAD;
 }
 
+static bool move_to_next_sampled_queue(jobq__scan *scan)
+{
+    jobq__sampler *sampler = scan->request->server->sampler;
+    const jobq__snapshot *snapshot = jobq__sampler_peek(sampler);
+    bool found = false;
+
+    for (size_t i = 0; i < snapshot->count && !found; i++) {
+        const jobq__queue_sample *queue = snapshot->queues[i];
+
+        found = jobq__sample_may_have_jobs(queue, state_order[scan->step]) &&
+                strcmp(queue->name, scan->queue) > 0;
+        if (found)
+            snprintf(scan->queue, sizeof(scan->queue), "%s", queue->name);
+    }
+    jobq__sampler_unlock(sampler);
+    return found;
+}
+
+static bool move_to_next_queue(jobq__scan *scan)
+{
+    if (scan->sampled_at_ms)
+        return move_to_next_sampled_queue(scan);
+    for (size_t i = 0; i < scan->name_count; i++) {
+        if (strcmp(scan->names[i], scan->queue) > 0) {
+            snprintf(scan->queue, sizeof(scan->queue), "%s", scan->names[i]);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Moves to the start of the next queue, or else of the next state. The queue "" comes before all
  * others and has no jobs. */
 static void start_next_listing(jobq__scan *scan)
 {
     scan->cursor[0] = '\0';
-    for (size_t i = 0; iterates_queues(scan) && i < scan->name_count; i++) {
-        if (strcmp(scan->names[i], scan->queue) > 0) {
-            snprintf(scan->queue, sizeof(scan->queue), "%s", scan->names[i]);
-            return;
-        }
-    }
+    if (iterates_queues(scan) && move_to_next_queue(scan))
+        return;
     scan->queue[0] = '\0';
     if (scan->state != JOBQ__SCAN_ALL_STATES || scan->step + 1 == JOBQ_STATES)
         scan->is_complete = true;
@@ -92,7 +134,7 @@ static int load_page(jobq__scan *scan)
 
         return jobq_queue_dead(handle, &filter, limit, after, &scan->page);
     }
-    if (iterates_queues(scan) && !scan->names &&
+    if (iterates_queues(scan) && !scan->sampled_at_ms && !scan->names &&
         (rc = jobq_queue_names(handle, &scan->names, &scan->name_count)) < 0)
         return rc;
     if (!name[0])
@@ -166,6 +208,8 @@ int jobq__scan_finish(jobq__scan *scan)
     jobq__json_int(json, "scanned", scan->scanned);
     jobq__json_bool(json, "complete", scan->is_complete);
     jobq__json_string(json, "next", scan->is_complete ? NULL : next);
+    if (scan->sampled_at_ms)
+        jobq__json_time(json, "sampled_at", scan->sampled_at_ms);
     jobq_list_free(scan->page);
     jobq_names_free(scan->names, scan->name_count);
     return scan->error;

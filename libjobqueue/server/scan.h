@@ -13,14 +13,17 @@
 
 enum { JOBQ__SCAN_ALL_STATES = -1, JOBQ__SCAN_QUEUE_SIZE = 129, JOBQ__SCAN_CURSOR_SIZE = 256 };
 
-/* The state of a scan. The caller zeroes it and sets `state`, `group` and `page_size` before
+/* The state of a scan. The caller zeroes it and sets the first four fields before
  * jobq__scan_start. */
 typedef struct {
     int state;         /* a jobq_state or JOBQ__SCAN_ALL_STATES */
     const char *group; /* may be NULL; lets the store skip the blocked jobs of other groups */
     size_t page_size;  /* of the first page; 0 for the default */
+    /* If there are many queues, skip those in which the sampler saw no jobs of the state. */
+    bool may_use_sample;
 
     jobq__request *request;
+    int64_t sampled_at_ms;  /* 0 unless the scan uses the sample */
     const char *only_queue; /* NULL for all queues */
     char **names;           /* of all queues; loaded when first needed */
     size_t name_count;
@@ -44,7 +47,8 @@ int jobq__scan_start(jobq__scan *scan, jobq__request *request);
 const jobq_info *jobq__scan_current(jobq__scan *scan);
 /* Moves past the current job. A scan that stops without this call resumes at that job. */
 void jobq__scan_advance(jobq__scan *scan);
-/* Writes `scanned`, `complete` and `next`, and frees the scan. Returns 0 or the scan's error. */
+/* Writes `scanned`, `complete`, `next` and perhaps `sampled_at`, and frees the scan. Returns 0 or
+ * the scan's error. */
 int jobq__scan_finish(jobq__scan *scan);
 
 #endif

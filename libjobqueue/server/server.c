@@ -15,7 +15,7 @@
 #include <unistd.h>
 
 #include "server/access.h"
-#include "server/api.h"
+#include "server/background.h"
 #include "server/http.h"
 #include "server/libevent.h"
 #include "server/sampler.h"
@@ -171,7 +171,7 @@ int jobq_server_run(jobq_queue *queue, const jobq_server_options *options)
         rc = jobq__libevent_load(&server);
     if (rc == 0)
         rc = serve(&server, address);
-    jobq__api_stop_doctor(&server);
+    jobq__background_stop(&server);
     freeaddrinfo(address);
     return rc;
 }

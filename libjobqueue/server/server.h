@@ -11,13 +11,24 @@
 enum { JOBQ__TOKEN_MAX = 256, JOBQ__HOST_MAX = 255, JOBQ__PREFIX_MAX = 255 };
 
 typedef struct jobq__sampler jobq__sampler;
-typedef struct jobq__doctor_run jobq__doctor_run;
+
+/* The tasks of background.h. */
+typedef enum {
+    JOBQ__BACKGROUND_DEAD_GROUPS,
+    JOBQ__BACKGROUND_DOCTOR,
+    JOBQ__BACKGROUND_KINDS
+} jobq__background_kind;
+typedef struct jobq__background_run jobq__background_run;
+typedef struct {
+    jobq__background_run *running, *latest; /* either may be NULL */
+} jobq__background_task;
 
 typedef struct {
     jobq_queue *queue; /* for the handlers only; the sampler has a clone */
     jobq_server_options options;
     jobq__sampler *sampler;
-    jobq__doctor_run *doctor_run;      /* NULL unless health checks were started (api_doctor.c) */
+    jobq__background_task tasks[JOBQ__BACKGROUND_KINDS];
+    int64_t changed_at_ms; /* when a request last changed the store, on the sampler's clock */
     char token[JOBQ__TOKEN_MAX + 1];   /* padded with NUL bytes */
     char prefix[JOBQ__PREFIX_MAX + 1]; /* options.path_prefix without a trailing slash */
     char listen_host[JOBQ__HOST_MAX + 1];

@@ -106,6 +106,19 @@ int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, 
     return queues;
 }
 
+bool jobq__sample_may_have_jobs(const jobq__queue_sample *queue, jobq_state state)
+{
+    static const jobq_stat counts[JOBQ_STATES] = {[JOBQ_READY] = JOBQ_STAT_READY,
+                                                  [JOBQ_DELAYED] = JOBQ_STAT_DELAYED,
+                                                  [JOBQ_BLOCKED] = JOBQ_STAT_BLOCKED,
+                                                  [JOBQ_RESERVED] = JOBQ_STAT_RESERVED,
+                                                  [JOBQ_DEAD] = JOBQ_STAT_DEAD};
+
+    if (!queue->has_stats || (state == JOBQ_RESERVED && queue->workers > 0))
+        return true;
+    return state == JOBQ_DONE ? queue->has_done_jobs : queue->stats[counts[state]] > 0;
+}
+
 void jobq__snapshot_free(jobq__snapshot *snapshot)
 {
     for (size_t i = 0; i < snapshot->count; i++)

@@ -21,6 +21,9 @@ enum {
     JOBQ__SAMPLE_GAP_MINUTES = 5
 };
 
+/* Beyond these sizes, a request takes too long to count the jobs or to visit every queue. */
+enum { JOBQ__MANY_JOBS = 10000, JOBQ__MANY_QUEUES = 100 };
+
 /* The store does not record past backlogs, so this is the only history of them. */
 typedef struct {
     int64_t last_minute;               /* 0 before the first sample */
@@ -33,8 +36,9 @@ typedef struct {
 
 typedef struct {
     int64_t stats[JOBQ_STATS];
-    bool has_stats;  /* false until the queue has been counted; replies omit it until then */
-    bool is_changed; /* a request has changed the queue since it was counted */
+    bool has_stats;     /* false until the queue has been counted; replies omit it until then */
+    bool is_changed;    /* a request has changed the queue since it was counted */
+    bool has_done_jobs; /* assumed, unless there are more than JOBQ__MANY_QUEUES queues */
     int64_t workers;
     int64_t metrics_read_at_ms; /* 0 if the queue's history has not been read yet */
     jobq_metrics counters;      /* the increase since the server started */
@@ -76,6 +80,9 @@ int64_t jobq__snapshot_totals(const jobq__snapshot *snapshot, const char *name, 
 void jobq__snapshot_record_backlogs(jobq__snapshot *snapshot, int64_t now_ms);
 void jobq__snapshot_free(jobq__snapshot *snapshot);
 
+/* Returns false if the queue had no jobs in `state` when it was sampled. A queue with a worker may
+ * always have reserved jobs, because those change too quickly. */
+bool jobq__sample_may_have_jobs(const jobq__queue_sample *queue, jobq_state state);
 /* Returns the backlog in a minute, or -1 if it was not sampled. */
 int64_t jobq__backlog_at(const jobq__backlog_history *history, int64_t minute);
 /* Adds the counters and histograms of `part` to `sum`. */

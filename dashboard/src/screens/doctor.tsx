@@ -5,6 +5,7 @@ import { StateBadge } from "../components/badge";
 import { Card, PageHeader } from "../components/page";
 import { Loaded, Notice } from "../components/states";
 import { Table, type Column } from "../components/table";
+import { Time } from "../components/time";
 import { get } from "../lib/api";
 import { label, plural } from "../lib/format";
 import { ONCE, useResource } from "../lib/poll";
@@ -29,25 +30,24 @@ const COLUMNS: Column<Finding>[] = [
 
 const POLL_INTERVAL_MS = 250;
 
-async function runChecks(stopped: AbortSignal): Promise<Doctor> {
+async function runChecks(refresh: boolean, stopped: AbortSignal): Promise<Doctor> {
     for (;;) {
-        const report = await get<Doctor>("doctor");
+        const report = await get<Doctor>("doctor", { refresh });
         if (report.complete || stopped.aborted) return report;
         await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
     }
 }
 
-function Report({ report: { findings, problems } }: { report: Doctor }) {
+function Report({ report: { findings, problems, sampled_at } }: { report: Doctor }) {
     const sorted = findings.toSorted(
         (a, b) => SEVERITY_ORDER[a.severity] - SEVERITY_ORDER[b.severity],
     );
+    const title = problems > 0 ? `Found ${plural(problems, "problem")}.` : "No problems found.";
     return (
         <>
-            {problems > 0 ? (
-                <Notice tone="warning" title={`Found ${plural(problems, "problem")}.`} />
-            ) : (
-                <Notice tone="success" title="No problems found." />
-            )}
+            <Notice tone={problems > 0 ? "warning" : "success"} title={title}>
+                Checked <Time at={sampled_at} />.
+            </Notice>
             <Card>
                 <Table
                     label="Findings"
@@ -61,9 +61,10 @@ function Report({ report: { findings, problems } }: { report: Doctor }) {
 }
 
 export function DoctorScreen() {
-    // The checks are expensive, so they run only when the user asks for them.
+    // The checks are expensive, so the page is not reloaded. On a large store, it first shows the
+    // findings that the server has prepared.
     const [run, setRun] = useState(0);
-    const report = useResource(`${run}`, runChecks, ONCE);
+    const report = useResource(`${run}`, (stopped) => runChecks(run > 0, stopped), ONCE);
     const running = !report.data && !report.error;
     return (
         <>

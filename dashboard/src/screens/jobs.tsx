@@ -5,6 +5,7 @@ import { JobTable } from "../components/job-table";
 import { Card, PageHeader } from "../components/page";
 import { Empty, Loaded, Notice } from "../components/states";
 import { Pager } from "../components/table";
+import { Time } from "../components/time";
 import { serverInfo } from "../lib/api";
 import { label, plural } from "../lib/format";
 import { ONCE, usePoll } from "../lib/poll";
@@ -56,6 +57,12 @@ export function JobsScreen() {
                 <Notice tone="info" title="Partial results.">
                     This page covers {plural(list.data.scanned, "job")}. More jobs may match;
                     continue the search below.
+                </Notice>
+            )}
+            {list.data?.sampled_at && (
+                <Notice tone="info">
+                    This list skips the queues that had no such jobs{" "}
+                    <Time at={list.data.sampled_at} />. Choose a queue to see all of its jobs.
                 </Notice>
             )}
             <Card>

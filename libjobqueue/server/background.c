@@ -1,0 +1,166 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Runs the background tasks (background.h) and keeps their results.
+ */
+#include "server/background.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "server/api.h"
+#include "server/sampler.h"
+#include "server/thread.h"
+
+enum {
+    POLL_NS = 2000000,
+    MAX_AGE_INTERVALS = 3, /* a result is shared for this many of its task's intervals */
+    COLLECT_MS = 5000      /* how long a new result waits for the client that asked for it */
+};
+
+static const struct {
+    int (*handle)(jobq__request *request);
+    int64_t interval_ms;
+} kinds[JOBQ__BACKGROUND_KINDS] = {
+    [JOBQ__BACKGROUND_DEAD_GROUPS] = {jobq__api_write_dead_groups, 10000},
+    [JOBQ__BACKGROUND_DOCTOR] = {jobq__api_write_findings, 300000},
+};
+
+struct jobq__background_run {
+    pthread_t thread;
+    int64_t started_at_ms;
+    atomic_bool is_finished; /* until then, the remaining fields belong to the thread */
+    int (*handle)(jobq__request *request);
+    jobq__request request;
+    char *text; /* the members of the reply's object */
+    size_t length;
+    bool has_failed, was_sent;
+    int64_t ended_at_ms;
+};
+
+static void *run_handler(void *argument)
+{
+    jobq__background_run *run = argument;
+    jobq__json json = {.out = open_memstream(&run->text, &run->length), .depth = 1};
+
+    run->request.json = &json;
+    run->has_failed = !json.out || run->handle(&run->request) < 0 || ferror(json.out);
+    run->has_failed |= json.out && fclose(json.out) != 0;
+    run->request.json = NULL;
+    jobq_queue_free(run->request.queue);
+    run->ended_at_ms = jobq__sampler_now_ms();
+    atomic_store(&run->is_finished, true);
+    return NULL;
+}
+
+static int start_run(jobq__server *server, jobq__background_kind kind)
+{
+    jobq__background_run *run = calloc(1, sizeof(*run));
+    int rc;
+
+    if (!run)
+        return JOBQ_ENOMEM;
+    run->started_at_ms = jobq__sampler_now_ms();
+    run->handle = kinds[kind].handle;
+    rc = jobq_queue_clone(server->queue, &run->request.queue);
+    if (rc == 0 && jobq__server_start_thread(&run->thread, run_handler, run) != 0) {
+        jobq_queue_free(run->request.queue);
+        rc = JOBQ_ENOMEM;
+    }
+    if (rc == 0)
+        server->tasks[kind].running = run;
+    else
+        free(run);
+    return rc;
+}
+
+static void free_run(jobq__background_run *run)
+{
+    if (!run)
+        return;
+    pthread_join(run->thread, NULL);
+    free(run->text);
+    free(run);
+}
+
+/* Makes a run that has finished the latest one. Returns true if none is running any more. */
+static bool collect_run(jobq__background_task *task)
+{
+    if (task->running && atomic_load(&task->running->is_finished)) {
+        free_run(task->latest);
+        task->latest = task->running;
+        task->running = NULL;
+    }
+    return !task->running;
+}
+
+/* A run seems to end in the future if the clock has been set back. */
+static bool is_younger_than(const jobq__background_run *run, int64_t limit_ms)
+{
+    const int64_t age_ms = run ? jobq__sampler_now_ms() - run->ended_at_ms : -1;
+
+    return age_ms >= 0 && age_ms < limit_ms;
+}
+
+static void write_result(jobq__request *request, jobq__background_run *run)
+{
+    jobq__json_raw(request->json, NULL, run->text, run->length);
+    jobq__json_time(request->json, "sampled_at", run->started_at_ms);
+    run->was_sent = true;
+}
+
+void jobq__background_prepare(jobq__server *server, jobq__background_kind kind)
+{
+    jobq__background_task *task = &server->tasks[kind];
+
+    /* If the task cannot start, requests compute their own replies. */
+    if (collect_run(task) && !is_younger_than(task->latest, kinds[kind].interval_ms) &&
+        jobq__sampler_is_store_large(server->sampler))
+        start_run(server, kind);
+}
+
+bool jobq__background_reply(jobq__request *request, jobq__background_kind kind)
+{
+    jobq__server *server = request->server;
+    jobq__background_run *run;
+
+    jobq__background_prepare(server, kind);
+    run = server->tasks[kind].latest;
+    if (!is_younger_than(run, MAX_AGE_INTERVALS * kinds[kind].interval_ms) || run->has_failed ||
+        run->started_at_ms <= server->changed_at_ms ||
+        !jobq__sampler_is_store_large(server->sampler))
+        return false;
+    write_result(request, run);
+    return true;
+}
+
+int jobq__background_await(jobq__request *request, jobq__background_kind kind)
+{
+    const int64_t deadline_ms = jobq__api_deadline();
+    jobq__background_task *task = &request->server->tasks[kind];
+    int rc;
+
+    if (collect_run(task) &&
+        (!is_younger_than(task->latest, COLLECT_MS) || task->latest->was_sent) &&
+        (rc = start_run(request->server, kind)) < 0)
+        return rc;
+    while (!collect_run(task)) {
+        if (jobq__api_is_past(deadline_ms))
+            return 0;
+        nanosleep(&(struct timespec){.tv_nsec = POLL_NS}, NULL);
+    }
+    if (task->latest->has_failed) {
+        task->latest->was_sent = true;
+        return JOBQ_ENOMEM;
+    }
+    write_result(request, task->latest);
+    return 1;
+}
+
+void jobq__background_stop(jobq__server *server)
+{
+    for (size_t i = 0; i < JOBQ__BACKGROUND_KINDS; i++) {
+        free_run(server->tasks[i].running);
+        free_run(server->tasks[i].latest);
+    }
+}
