@@ -8,6 +8,7 @@ use Illuminate\Container\Container;
 use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\CallQueuedHandler;
 use Illuminate\Queue\Jobs\Job as Base;
+use Illuminate\Queue\TimeoutExceededException;
 use JobQueue\Job as Native;
 use JobQueue\LeaseLost;
 
@@ -16,6 +17,13 @@ final class Job extends Base implements JobContract
 {
     private readonly int $reservedAtNs;
     private bool $settled = false;
+
+    /** Set while the job runs, until it times out. */
+    private ?TransactionGuard $guard = null;
+
+    /** The call of fail() that the job has made inside a transaction. It runs when the job has ended. */
+    private ?\Closure $postponedFailure = null;
+
     private ?\Throwable $failure = null;
     private ?array $decoded = null;
 
@@ -38,14 +46,39 @@ final class Job extends Base implements JobContract
         return $this->native;
     }
 
+    public function fire()
+    {
+        $this->guard = new TransactionGuard($this->container);
+        try {
+            $this->guard->run(parent::fire(...));
+        } catch (\Throwable $e) {
+            // If delete() was rolled back with its transaction, Laravel has to retry or fail the job.
+            $this->deleted = $this->settled && $this->deleted;
+
+            throw $e;
+        } finally {
+            $this->stopGuarding();
+        }
+    }
+
     public function release($delay = 0)
     {
         parent::release($delay);
         $this->settle(fn () => $this->native->release(max(0, $this->secondsUntil($delay))));
     }
 
+    /** Inside a transaction this waits for the end of the job, because a rollback would erase the row in failed_jobs. */
     public function fail($e = null)
     {
+        if ($e instanceof TimeoutExceededException) {
+            $this->stopGuarding(); // The process is about to be killed, so the job will not end.
+        } elseif (! $this->settled && $this->guard?->isInTransaction()) {
+            $this->failed = $this->deleted = true;
+            $this->postponedFailure ??= fn () => $this->fail($e);
+
+            return;
+        }
+        $this->deleted = $this->settled && $this->deleted; // Laravel does not fail a job that it takes for deleted.
         $this->failure = $e instanceof \Throwable ? $e : null;
         parent::fail($e);
     }
@@ -54,7 +87,7 @@ final class Job extends Base implements JobContract
     public function delete()
     {
         parent::delete();
-        $this->settle(fn () => $this->hasFailed() && ! $this->driver->logsFailedJobs()
+        $this->settleAfterCommit(fn () => $this->hasFailed() && ! $this->driver->logsFailedJobs()
             ? $this->native->fail($this->failure ?? 'The job was failed manually.')
             : $this->native->delete());
     }
@@ -102,9 +135,25 @@ final class Job extends Base implements JobContract
         return parent::resolve($isStockHandler ? GuardedCallQueuedHandler::class : $class);
     }
 
+    private function stopGuarding(): void
+    {
+        $this->guard = null;
+        if ($fail = $this->postponedFailure) {
+            $this->postponedFailure = null;
+            $fail();
+        }
+    }
+
+    /** As with the database driver, a rollback of the job's transaction undoes the operation. */
+    private function settleAfterCommit(\Closure $operation): void
+    {
+        $settle = fn () => $this->settle($operation);
+        $this->guard ? $this->guard->afterCommit($settle) : $settle();
+    }
+
     private function settle(\Closure $operation): void
     {
-        if ($this->settled) {
+        if ($this->settled || $this->postponedFailure) {
             return;
         }
         try {

@@ -173,3 +173,36 @@ def test_message_groups_are_limited_separately(make_app, worker):
         )
         app.work()
         assert sorted(app.notes()) == ["first 1", "integer 1", "other 1"]
+
+
+@differential
+def test_a_chain_waits_for_the_commit(app):
+    app.php(
+        r"""
+        foreach (['rollBack', 'commit'] as $end) {
+            DB::beginTransaction();
+            Bus::chain([job("$end first", afterCommit: true), job("$end second")])->dispatch();
+            record(Queue::size());
+            DB::$end();
+        }
+        """
+    )
+    app.work()
+    assert app.notes() == [0, 0, "commit first 1", "commit second 1"]
+
+
+def test_a_batch_waits_for_the_commit(pool):
+    """The database driver stores a batch in the transaction instead, so it cannot be compared."""
+    pool.configure({"queue.connections.tested.after_commit": True})
+    pool.php(
+        r"""
+        foreach (['rollBack', 'commit'] as $end) {
+            DB::beginTransaction();
+            Bus::batch([job($end)])->dispatch();
+            record(Queue::size());
+            DB::$end();
+        }
+        record(Queue::size());
+        """
+    )
+    assert pool.notes() == [0, 0, 1]
