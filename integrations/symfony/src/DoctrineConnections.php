@@ -2,7 +2,7 @@
 /* SPDX-License-Identifier: MIT */
 declare(strict_types=1);
 
-namespace JobQueue\Symfony\Pool;
+namespace JobQueue\Symfony;
 
 use Doctrine\DBAL\Connection;
 use Doctrine\Persistence\ConnectionRegistry;
@@ -58,18 +58,48 @@ final class DoctrineConnections
             if ($connection->getTransactionNestingLevel() <= $level) {
                 continue;
             }
-            try {
-                while ($connection->getTransactionNestingLevel() > $level) {
-                    $connection->rollBack();
-                }
-            } catch (\Exception) {
-                $connection->close(); // The database discards the transaction, if it still exists.
-            }
+            self::rollBack($connection, times: $connection->getTransactionNestingLevel() - $level);
             $this->logger->error('Rolled back a transaction that was left open on the Doctrine connection "{connection}".', ['connection' => $name]);
             $names[] = $name;
         }
 
         return $names;
+    }
+
+    /** Without auto-commit, Doctrine always keeps a transaction open. This commits it, unless others are nested in it. */
+    public function commitImplicit(): void
+    {
+        foreach ($this->inImplicitTransaction() as $connection) {
+            $connection->commit();
+        }
+    }
+
+    /** The opposite of commitImplicit(). Returns whether there was such a transaction. */
+    public function rollBackImplicit(): bool
+    {
+        $connections = $this->inImplicitTransaction();
+        foreach ($connections as $connection) {
+            self::rollBack($connection, times: 1);
+        }
+
+        return $connections !== [];
+    }
+
+    private static function rollBack(Connection $connection, int $times): void
+    {
+        try {
+            for (; $times > 0; $times--) {
+                $connection->rollBack();
+            }
+        } catch (\Exception) {
+            $connection->close(); // The database discards the transaction, if it still exists.
+        }
+    }
+
+    /** @return array<string, Connection> */
+    private function inImplicitTransaction(): array
+    {
+        return array_filter($this->connected(), static fn (Connection $db) => ! $db->isAutoCommit() && $db->getTransactionNestingLevel() === 1);
     }
 
     /** @return array<string, Connection> by name */

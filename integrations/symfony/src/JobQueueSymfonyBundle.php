@@ -6,13 +6,13 @@ namespace JobQueue\Symfony;
 
 use Doctrine\DBAL\Driver\Middleware;
 use JobQueue\Symfony\Pool\DisconnectCheck;
-use JobQueue\Symfony\Pool\DoctrineConnections;
 use JobQueue\Symfony\Pool\WorkerMode;
 use Symfony\Component\DependencyInjection\Compiler\CompilerPassInterface;
 use Symfony\Component\DependencyInjection\ContainerBuilder;
 use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
 use Symfony\Component\HttpKernel\Bundle\AbstractBundle;
 use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
+use Symfony\Component\Messenger\Event\WorkerMessageHandledEvent;
 
 use function Symfony\Component\DependencyInjection\Loader\Configurator\service;
 
@@ -21,6 +21,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle implements CompilerPass
 {
     public function build(ContainerBuilder $container): void
     {
+        $container->addCompilerPass(new MiddlewarePass(), priority: 100);
         $container->addCompilerPass($this);
     }
 
@@ -41,6 +42,10 @@ final class JobQueueSymfonyBundle extends AbstractBundle implements CompilerPass
                 ->args([service('logger')])
                 ->tag('messenger.transport_factory')
                 ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->set('jobqueue.transaction_middleware', TransactionMiddleware::class)
+                ->args([service('jobqueue.doctrine_connections')])
+                ->tag('kernel.event_listener', ['event' => WorkerMessageHandledEvent::class, 'method' => 'afterListeners', 'priority' => -4096])
+                ->tag('kernel.event_listener', ['event' => WorkerMessageFailedEvent::class, 'method' => 'afterListeners', 'priority' => -4096])
             ->set('jobqueue.doctrine_connections', DoctrineConnections::class)
                 ->args([service('doctrine')->nullOnInvalid(), service('logger')])
                 ->tag('monolog.logger', ['channel' => 'messenger'])

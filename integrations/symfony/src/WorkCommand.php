@@ -4,7 +4,6 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
-use JobQueue\Symfony\Pool\DoctrineConnections;
 use JobQueue\Symfony\Pool\Pool;
 use JobQueue\Symfony\Pool\SteppedWorker;
 use JobQueue\Symfony\Pool\WorkerMode;

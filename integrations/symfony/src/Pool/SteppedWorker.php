@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Pool;
 
+use JobQueue\Symfony\DoctrineConnections;
 use JobQueue\Symfony\Transport;
 use Psr\EventDispatcher\EventDispatcherInterface;
 use Psr\Log\LoggerInterface;
@@ -44,7 +45,7 @@ final class SteppedWorker
         private readonly DoctrineConnections $connections,
     ) {
         $this->inboxes = array_map(static fn (Transport $transport) => new Inbox($transport), $transports);
-        $this->bus = new SingleMessageBus($bus, $connections);
+        $this->bus = new SingleMessageBus($bus);
         $this->worker = new Worker($this->inboxes, $this->bus, new StartOnceDispatcher($events), $logger, $rateLimiters);
     }
 

@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace App;
 
+use Doctrine\DBAL\Connection;
 use Symfony\Component\Messenger\Attribute\AsMessageHandler;
 use Symfony\Component\Messenger\Handler\Acknowledger;
 use Symfony\Component\Messenger\Handler\BatchHandlerInterface;
@@ -15,6 +16,10 @@ final class BatchHandler implements BatchHandlerInterface
 {
     use BatchHandlerTrait;
 
+    public function __construct(private readonly Connection $db)
+    {
+    }
+
     public function __invoke(Batched $message, ?Acknowledger $ack = null): mixed
     {
         return $this->handle($message, $ack);
@@ -23,6 +28,9 @@ final class BatchHandler implements BatchHandlerInterface
     private function process(array $jobs): void
     {
         foreach ($jobs as [$message, $ack]) {
+            if ($message->leavesTransactionOpen) {
+                $this->db->beginTransaction();
+            }
             Journal::write('note', $message->note);
             $ack->ack();
         }

@@ -7,7 +7,7 @@ namespace App;
 /** A message for BatchHandler. */
 final class Batched
 {
-    public function __construct(public readonly string $note)
+    public function __construct(public readonly string $note, public readonly bool $leavesTransactionOpen = false)
     {
     }
 }
