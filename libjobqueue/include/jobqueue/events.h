@@ -2,9 +2,9 @@
  *
  * Worker events for a binding's listeners.
  *
- * The binding itself emits worker.*, child.*, job.processing, job.processed, job.released,
- * job.exception and (on JOBQ_STEP_HOOK) job.failed. jobq_worker_next delivers the following events,
- * in order and at most once:
+ * The binding itself emits worker.starting, worker.stopping, child.*, job.processing, job.processed,
+ * job.released, job.exception and (on JOBQ_STEP_HOOK) job.failed. jobq_worker_next delivers the
+ * following events, in order and at most once:
  *
  *     event             job   data
  *     looping           -     none; before each job, and while idle at the interval of the
@@ -18,6 +18,7 @@
  *     store.recovered   -     failures, downtime (length of the outage)
  *     queue.paused      -     none; see jobq_event_queue
  *     queue.resumed     -     none; see jobq_event_queue
+ *     worker.scaled     -     processes (the new number of children), message
  *
  * delay, duration, retry and downtime are in seconds; attempt and failures are counts. Fields with
  * unknown values are omitted.
@@ -51,6 +52,7 @@ JOBQ_BEGIN_DECLS
     X("store.recovered", "next free child") \
     X("queue.paused", "next free child")    \
     X("queue.resumed", "next free child")   \
+    X("worker.scaled", "next free child")   \
     X("job.pushed", "producer")
 
 typedef struct jobq_event jobq_event;

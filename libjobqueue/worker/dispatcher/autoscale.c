@@ -13,6 +13,7 @@
 #include "worker/scheduler/control.h"
 #include "worker/scheduler/coordination.h"
 #include "worker/scheduler/demand.h"
+#include "worker/scheduler/event_queue.h"
 #include "worker/scheduler/scheduler.h"
 
 enum { CHECK_INTERVAL_MS = 1000 };
@@ -24,9 +25,15 @@ static int64_t pool_size(const jobq__scheduler *scheduler)
 
 static void resize(jobq__scheduler *scheduler, int64_t size, const char *reason)
 {
-    jobq__logger_info(scheduler->logger, "Scaling %s to %lld %s: %s",
-                      size > pool_size(scheduler) ? "up" : "down", (long long)size,
-                      size == 1 ? "process" : "processes", reason);
+    char message[160];
+    const jobq__event_field data[] = {{.key = "processes", .number = (double)size},
+                                      {.key = "message", .text = message}};
+
+    jobq__format(message, sizeof(message), "Scaling %s to %lld %s: %s",
+                 size > pool_size(scheduler) ? "up" : "down", (long long)size,
+                 size == 1 ? "process" : "processes", reason);
+    jobq__logger_info(scheduler->logger, "%s", message);
+    jobq__event_queue_add(scheduler, "worker.scaled", jobq__slice(NULL, 0), data, 2);
     atomic_store(&scheduler->control_block->processes, (uint32_t)size);
     jobq__fd_wake(scheduler->worker->shared.master_wakeup[1]);
     scheduler->input.renew_at_ms = scheduler->now_ms; /* the renewal publishes the size */
