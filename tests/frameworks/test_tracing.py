@@ -5,6 +5,7 @@ The programs tracing/peer.php and tracing/peer.py push or run jobs, and export t
 """
 import json
 import os
+import runpy
 import shutil
 import subprocess
 import sys
@@ -142,6 +143,58 @@ def test_failed_attempts_without_a_trace_context(peers, language):
     assert throws["attributes"]["error.type"] in ("DomainException", "LookupError")
     assert sleeps["attributes"]["error.type"].endswith("JobTimeout")
     assert [throws["events"], fails["events"]] == [["exception"], []]
+
+
+def load_adapter_suite(framework, module):
+    """Returns the helper module of the Laravel or Symfony suite, and its installed project."""
+    directory = PEERS.parents[2] / "integrations" / framework / "tests"
+    installer = [directory / "install-app", os.environ["JOBQUEUE_BUILD"]]
+    project = Path(subprocess.check_output(installer, text=True).strip())
+    return runpy.run_path(str(directory / module))["Application"], project
+
+
+def start_sdk(php, peers):
+    return f"$vendor = '{php[-1]}'; $output = '{peers.output}'; require '{PEERS}/sdk.php';"
+
+
+def assert_two_attempts_continue_the_trace(peers, send_name, process_name):
+    request, send = peers.one("request"), peers.one(send_name)
+    first, second = attempts = peers.all(process_name)
+    assert send["parent"] == request["id"]
+    assert [span["parent"] for span in attempts] == [send["id"]] * 2
+    assert [span["attributes"]["jobqueue.job.attempt"] for span in attempts] == [1, 2]
+    assert (first["attributes"]["error.type"], second["status"]) == ("DomainException", "UNSET")
+    assert peers.one("query")["parent"] == second["id"]
+
+
+SPAN = "OpenTelemetry\\API\\Globals::tracerProvider()->getTracer('test')->spanBuilder('{}')->startSpan()"
+IN_REQUEST = f"$span = {SPAN.format('request')}; $scope = $span->activate(); %s; $scope->detach(); $span->end();"
+QUERY = f"{SPAN.format('query')}->end();"
+
+
+@pytest.mark.parametrize("worker, method", [("driver", "push"), ("pool", "bulk")])
+def test_laravel(php, peers, tmp_path, worker, method):
+    application, project = load_adapter_suite("laravel", "application.py")
+    job = f"job('a', function ($job) {{ throw_if($job->attempts() == 1, new DomainException); {QUERY} }})"
+    with application(project, tmp_path / "app", worker) as app:
+        app.configure({"queue.connections.tested.tracing": True})
+        app.on_boot(start_sdk(php, peers))
+        app.php(IN_REQUEST % (f"dispatch({job})" if method == "push" else f"Queue::bulk([{job}])"))
+        app.work("--tries=2")
+        send = f"send {app.queue}" if method == "push" else "send"
+        assert_two_attempts_continue_the_trace(peers, send, f"process {app.queue}")
+
+
+@pytest.mark.parametrize("worker", ["transport", "pool"])
+def test_symfony(php, peers, tmp_path, worker):
+    application, project = load_adapter_suite("symfony", "symfony_app.py")
+    handler = f"if ($this->first()) throw new DomainException(); {QUERY}"
+    dispatch = f"$this->bus->dispatch(new Run(hex2bin('{handler.encode().hex()}')))"
+    with application(project, tmp_path / "app", worker) as app:
+        app.env["TEST_DSN"] = app.env["TEST_DSN"].replace("?", "?tracing=true&")
+        app.console("app:run", IN_REQUEST % dispatch, on_boot=start_sdk(php, peers)).output()
+        app.work("async", "--limit=2", on_boot=start_sdk(php, peers)).output()
+        assert_two_attempts_continue_the_trace(peers, "send async", "process async")
 
 
 def test_php_fatal_error_ends_the_span(peers):

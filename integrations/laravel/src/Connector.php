@@ -6,11 +6,13 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Queue\Connectors\ConnectorInterface;
 use Illuminate\Support\Str;
+use JobQueue\OpenTelemetry\TracedQueue;
+use OpenTelemetry\API\Globals;
 
 /** Creates the driver from a connection in config/queue.php. The README describes the keys. */
 final class Connector implements ConnectorInterface
 {
-    private const CONFIG_KEYS = ['driver', 'dsn', 'queue', 'retry_after', 'after_commit', 'options'];
+    private const CONFIG_KEYS = ['driver', 'dsn', 'queue', 'retry_after', 'after_commit', 'tracing', 'options'];
 
     /** The largest payload that the library supports. */
     private const MAX_PAYLOAD_BYTES = 64 << 20;
@@ -31,12 +33,17 @@ final class Connector implements ConnectorInterface
             throw new \InvalidArgumentException(sprintf(
                 'queue connection: retry_after must be at least 1 second, got %s', var_export($lease, true)));
         }
+        $tracing = (bool) ($config['tracing'] ?? false);
+        if ($tracing && ! (class_exists(TracedQueue::class) && class_exists(Globals::class))) {
+            throw new \InvalidArgumentException('queue connection: tracing needs the packages jobqueue/jobqueue and open-telemetry/sdk');
+        }
 
         return new Queue(
             new \JobQueue\Queue($config['dsn'] ?? null, $this->nativeOptions($config)),
             $config['queue'] ?? 'default',
             (float) $lease,
             (bool) ($config['after_commit'] ?? false),
+            $tracing,
         );
     }
 

@@ -11,6 +11,7 @@ use Illuminate\Queue\Jobs\Job as Base;
 use Illuminate\Queue\TimeoutExceededException;
 use JobQueue\Job as Native;
 use JobQueue\LeaseLost;
+use JobQueue\OpenTelemetry\WorkerTracing;
 
 /** A reserved job. The first call of release(), delete() or fail() settles it: that outcome is stored, and later ones are ignored. */
 final class Job extends Base implements JobContract
@@ -47,6 +48,11 @@ final class Job extends Base implements JobContract
     }
 
     public function fire()
+    {
+        $this->driver->tracing ? WorkerTracing::run($this->native, $this->attempts(), $this->fireGuarded(...)) : $this->fireGuarded();
+    }
+
+    private function fireGuarded(): void
     {
         $this->guard = new TransactionGuard($this->container);
         try {

@@ -14,6 +14,7 @@ use Illuminate\Queue\WorkerStopReason;
 use JobQueue\Event;
 use JobQueue\Job as NativeJob;
 use JobQueue\JobInfo;
+use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\Worker as NativeWorker;
 
 /**
@@ -68,9 +69,10 @@ final class PoolWorker extends Worker
      * Runs the pool until it stops and returns the exit status. Only the master process returns.
      *
      * @param array<string, mixed> $poolOptions options of JobQueue\Worker, including `processes` and `preload`; null values are ignored
+     * @param \Closure(Event): void $onScaled called in a child after autoscaling has changed the number of children
      * @throws \ValueError if an option or the environment is unsuitable
      */
-    public function runPool(array $poolOptions): int
+    public function runPool(array $poolOptions, \Closure $onScaled): int
     {
         if (! extension_loaded('pcntl') || ! extension_loaded('posix')) {
             throw new \ValueError('jobqueue:work needs the pcntl and posix extensions. Install them, or use queue:work.');
@@ -90,8 +92,12 @@ final class PoolWorker extends Worker
             ->on('child.started', fn () => $this->stopOnError(fn () => $this->startChild($connections)))
             ->on('idle', fn () => $this->stopOnError($this->prepareForJob(...)))
             ->on('looping', fn () => $this->stopOnError($this->prepareForJob(...)))
+            ->on('worker.scaled', $onScaled)
             ->on('job.crashed', $this->reportCrash(...))
             ->on('child.stopping', fn () => $this->stopOnError($this->stopChild(...)));
+        if ($this->driver->tracing) {
+            WorkerTracing::flushWith($this->pool);
+        }
         $connections?->closeBeforeFork();
 
         try {

@@ -9,6 +9,7 @@ use Illuminate\Contracts\Queue\Queue as QueueContract;
 use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\Failed\NullFailedJobProvider;
 use Illuminate\Queue\Queue as Base;
+use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue as Native;
 
 /** Laravel's queue driver for a jobqueue store. Laravel's JSON payload is stored unchanged, as a string. */
@@ -22,13 +23,20 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     /** The longest timeout that the store accepts: one year. */
     private const MAX_TIMEOUT_SECONDS = 31_536_000;
 
-    /** @param float $retryAfter seconds from the start of a job until it is delivered again, unless it was deleted or released */
+    private readonly Native|TracedQueue $producer;
+
+    /**
+     * @param float $retryAfter seconds from the start of a job until it is delivered again, unless it was deleted or released
+     * @param bool $tracing whether dispatches and attempts create OpenTelemetry spans
+     */
     public function __construct(
         private readonly Native $native,
         private readonly string $default,
         public readonly float $retryAfter,
         bool $afterCommit,
+        public readonly bool $tracing = false,
     ) {
+        $this->producer = $tracing ? new TracedQueue($native) : $native;
         $this->dispatchAfterCommit = $afterCommit;
     }
 
@@ -55,13 +63,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function pushRaw($payload, $queue = null, array $options = [])
     {
-        return $this->native->push(...$this->message($payload, $queue, delay: 0));
+        return $this->producer->push(...$this->message($payload, $queue, delay: 0));
     }
 
     public function later($delay, $job, $data = '', $queue = null)
     {
         return $this->enqueueUsing($job, $this->createPayload($job, $this->getQueue($queue), $data, $delay), $queue, $delay,
-            fn ($payload, $queue, $delay) => $this->native->push(...$this->message($payload, $queue, $this->secondsUntil($delay))));
+            fn ($payload, $queue, $delay) => $this->producer->push(...$this->message($payload, $queue, $this->secondsUntil($delay))));
     }
 
     /** Pushes the jobs in chunks. A job that is delayed or waits for a commit is pushed separately. */
@@ -79,7 +87,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
                 $immediate[] = [$job, $payload];
             }
         }
-        foreach ($this->native->pushMany($this->items($immediate, $queue)) as $i => $id) {
+        foreach ($this->producer->pushMany($this->items($immediate, $queue)) as $i => $id) {
             if ($id instanceof \Throwable) {
                 throw $id;
             }

@@ -8,6 +8,7 @@ use Illuminate\Contracts\Cache\Repository as Cache;
 use Illuminate\Queue\Console\WorkCommand as Base;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\Str;
+use JobQueue\Event;
 use Symfony\Component\Console\Attribute\AsCommand;
 
 /** `queue:work` on a pool of forked processes. Options, output and failed-job logging are inherited. */
@@ -71,11 +72,18 @@ final class WorkCommand extends Base
                 'timeoutGrace' => $this->option('grace'),
                 'drain' => $this->option('drain'),
                 'readyFile' => $this->option('ready-file'),
-            ]);
+            ], $this->writeScaling(...));
         } catch (\ValueError $e) {
             $this->components->error($e->getMessage());
 
             return self::INVALID;
         }
+    }
+
+    private function writeScaling(Event $event): void
+    {
+        $this->output->writeln($this->hasOption('json') && $this->option('json')
+            ? json_encode(['level' => 'info', 'status' => 'scaled', ...$event->data, 'timestamp' => $this->now()->format('Y-m-d\TH:i:s.uP')])
+            : "  <fg=gray>{$this->now()->format('Y-m-d H:i:s')}</> {$event->data['message']}");
     }
 }

@@ -191,9 +191,11 @@ def test_pool_keeps_working_after_it_has_grown_and_shrunk(pool):
         return int(pool.php("echo Queue::native()->workers()[0]['processes'];"))
 
     pool.php("Queue::bulk(array_fill(0, 2, job('a', fn () => wait_for_gate())));")
-    pool.start_worker("--max-processes=2", "--scale-down-after=2")
+    worker = pool.start_worker("--max-processes=2", "--scale-down-after=2")
     wait_until(lambda: len(pool.notes()) == 2, "a second child")
     pool.open_gate()
     wait_until(lambda: size() == 1 and "WorkerStopping" in str(pool.events()), "a child to exit")
     pool.php("dispatch(job('b'));")
     wait_until(lambda: "b 1" in pool.notes(), "the next job")
+    assert "Scaling up to 2 processes: jobs are waiting" in worker.log.read_text()
+    wait_until(lambda: "Scaling down to 1 process: child" in worker.log.read_text(), "the log line")

@@ -42,6 +42,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle implements CompilerPass
                 ->args([service('logger')])
                 ->tag('messenger.transport_factory')
                 ->tag('monolog.logger', ['channel' => 'messenger'])
+            ->set('jobqueue.tracing_middleware', TracingMiddleware::class)
             ->set('jobqueue.transaction_middleware', TransactionMiddleware::class)
                 ->args([service('jobqueue.doctrine_connections')])
                 ->tag('kernel.event_listener', ['event' => WorkerMessageHandledEvent::class, 'method' => 'afterListeners', 'priority' => -4096])

@@ -19,8 +19,9 @@ final class JobStamp implements NonSendableStampInterface
     /**
      * @param Job|null $job for progress(), isCancelled() and the like; do not call its release(), delete() or fail().
      *     It is null if the envelope comes from all() or find(), which do not reserve the job.
+     * @param bool $tracing the transport's option of that name
      */
-    public function __construct(public readonly string $id, public readonly ?Job $job = null)
+    public function __construct(public readonly string $id, public readonly ?Job $job = null, public readonly bool $tracing = false)
     {
     }
 }

@@ -18,7 +18,8 @@ final class MiddlewarePass implements CompilerPassInterface
     {
         foreach (array_keys($container->findTaggedServiceIds('messenger.bus')) as $bus) {
             if ($container->hasParameter($name = "$bus.middleware")) {
-                $container->setParameter($name, [['id' => 'jobqueue.transaction_middleware'], ...(array) $container->getParameter($name)]);
+                $own = [['id' => 'jobqueue.tracing_middleware'], ['id' => 'jobqueue.transaction_middleware']];
+                $container->setParameter($name, [...$own, ...(array) $container->getParameter($name)]);
             }
         }
     }

@@ -8,6 +8,7 @@ use JobQueue\Job;
 use JobQueue\JobInfo;
 use JobQueue\LeaseLost;
 use JobQueue\NotFound;
+use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue;
 use JobQueue\QueueException;
 use JobQueue\State;
@@ -43,10 +44,13 @@ final class Transport implements
 
     private const PAGE_SIZE = 100;
 
+    private readonly Queue|TracedQueue $producer;
+
     /**
      * @internal use TransportFactory
      * @param string $storeKey equal for transports that have the same DSN and connection options
      * @param float $redeliverTimeout seconds until a message that was neither acknowledged nor rejected is delivered again
+     * @param bool $tracing whether sending and handling a message create OpenTelemetry spans
      */
     public function __construct(
         public readonly Queue $store,
@@ -55,7 +59,9 @@ final class Transport implements
         public readonly float $redeliverTimeout,
         private readonly SerializerInterface $serializer,
         private readonly LoggerInterface $logger,
+        public readonly bool $tracing = false,
     ) {
+        $this->producer = $tracing ? new TracedQueue($store) : $store;
     }
 
     public function send(Envelope $envelope): Envelope
@@ -63,12 +69,16 @@ final class Transport implements
         $encoded = $this->serializer->encode($envelope);
         // The name of an anonymous class contains a NUL byte.
         $class = explode("\0", $envelope->getMessage()::class)[0];
-        $id = $this->call(fn () => $this->store->push(
+        // A retry stays in the trace of the first dispatch, so it needs no span of its own.
+        $context = $envelope->last(JobStamp::class)->job->context ?? [];
+        $producer = isset($context['traceparent']) ? $this->store : $this->producer;
+        $id = $this->call(fn () => $producer->push(
             self::PREFIX.$class,
             ['body' => $encoded['body'], 'headers' => $encoded['headers'] ?? []],
             queue: $this->queue,
             delay: max(0, $envelope->last(DelayStamp::class)?->getDelay() ?? 0) / 1000,
             tries: 0, // Unlimited: Messenger's retry strategy decides.
+            context: $context,
         ));
 
         return $envelope->with(new TransportMessageIdStamp($id));
@@ -196,7 +206,7 @@ final class Transport implements
         /** @var array{body: string, headers?: array<string, string>} $payload */
         return $this->serializer->decode($payload)
             ->withoutAll(TransportMessageIdStamp::class)
-            ->with(new TransportMessageIdStamp($job->id), new JobStamp($job->id, $job instanceof Job ? $job : null));
+            ->with(new TransportMessageIdStamp($job->id), new JobStamp($job->id, $job instanceof Job ? $job : null, $this->tracing));
     }
 
     /** The store deletes only dead jobs by id, and cancelling a waiting job makes it dead. */

@@ -4,7 +4,9 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue;
+use OpenTelemetry\API\Globals;
 use Psr\Log\LoggerInterface;
 use Psr\Log\NullLogger;
 use Symfony\Component\Messenger\Exception\InvalidArgumentException;
@@ -40,7 +42,7 @@ final class TransportFactory implements TransportFactoryInterface
      * Does not connect. Options in the DSN's query string take precedence, as in Messenger's own transports.
      *
      * @param array<mixed> $options `queue` (default: the transport's name), `redeliver_timeout` (seconds, default 3600),
-     *     and the library's connection options, such as `prefix`
+     *     `tracing` (default false), and the library's connection options, such as `prefix`
      * @throws InvalidArgumentException if the DSN or an option is invalid
      */
     public function createTransport(#[\SensitiveParameter] string $dsn, array $options, SerializerInterface $serializer): Transport
@@ -62,8 +64,13 @@ final class TransportFactory implements TransportFactoryInterface
             throw new InvalidArgumentException(sprintf(
                 'The option "redeliver_timeout" must be 1 to %d seconds, got %s.', self::MAX_REDELIVER_SECONDS, json_encode($timeout)));
         }
+        $tracing = filter_var($own['tracing'] ?? false, FILTER_VALIDATE_BOOL, FILTER_NULL_ON_FAILURE)
+            ?? throw new InvalidArgumentException('The option "tracing" must be true or false.');
+        if ($tracing && ! (class_exists(TracedQueue::class) && class_exists(Globals::class))) {
+            throw new InvalidArgumentException('The option "tracing" needs the packages jobqueue/jobqueue and open-telemetry/sdk.');
+        }
 
-        $ownNames = array_flip(['queue', 'redeliver_timeout', 'transport_name']);
+        $ownNames = array_flip(['queue', 'redeliver_timeout', 'tracing', 'transport_name']);
         $storeDsn = self::withParameters($address, array_diff_key($parameters, $ownNames));
         $storeOptions = [];
         foreach (array_diff_key($options + ['max_payload' => self::MAX_PAYLOAD_BYTES], $ownNames, $parameters) as $name => $value) {
@@ -77,7 +84,7 @@ final class TransportFactory implements TransportFactoryInterface
         }
         $storeKey = hash('sha256', serialize([$storeDsn, $storeOptions]));
 
-        return new Transport($store, $storeKey, $queue, (float) $timeout, $serializer, $this->logger);
+        return new Transport($store, $storeKey, $queue, (float) $timeout, $serializer, $this->logger, $tracing);
     }
 
     /**

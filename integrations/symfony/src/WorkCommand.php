@@ -4,6 +4,7 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony;
 
+use JobQueue\Event;
 use JobQueue\Symfony\Pool\Pool;
 use JobQueue\Symfony\Pool\SteppedWorker;
 use JobQueue\Symfony\Pool\WorkerMode;
@@ -108,7 +109,10 @@ final class WorkCommand
                 $this->connections->closeBeforeFork();
             }
 
-            return $pool->run();
+            return $pool->run(static function (Event $event) use ($io): void {
+                assert(is_string($event->data['message']));
+                $io->getErrorStyle()->writeln(date('[Y-m-d H:i:s] ').$event->data['message']);
+            });
         } catch (\ValueError $e) {
             throw new InvalidOptionException(str_replace('--preload=false', '--no-preload', $e->getMessage()));
         }

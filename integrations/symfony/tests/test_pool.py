@@ -40,8 +40,10 @@ def test_the_pool_keeps_working_after_it_has_grown_and_shrunk(pool):
     pool.proceed()
     wait_until(lambda: len(pool.events("Stopped")) == 1)
     pool.send("$this->note(2)")
-    worker.output()
+    output = worker.output()
     assert pool.notes() == [1, 1, 2]
+    assert "Scaling up to 2 processes: jobs are waiting" in output
+    assert "Scaling down to 1 process: child" in output
 
 
 def test_the_worker_does_not_fork_during_a_transaction(pool):

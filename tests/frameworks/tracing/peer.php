@@ -4,43 +4,9 @@
 // The PHP side of test_tracing.py. It appends spans and Sentry's events to the file as JSON lines, like peer.py.
 use JobQueue\{FailureLogger, Job, Queue, Worker};
 use JobQueue\OpenTelemetry\{TracedQueue, WorkerTracing};
-use OpenTelemetry\API\Common\Time\Clock;
-use OpenTelemetry\SDK\Common\Future\{CancellationInterface, CompletedFuture, FutureInterface};
-use OpenTelemetry\SDK\Sdk;
-use OpenTelemetry\SDK\Trace\{SpanExporterInterface, TracerProvider};
-use OpenTelemetry\SDK\Trace\SpanProcessor\BatchSpanProcessor;
 
 [, $vendor, $dsn, $output, $command] = $argv;
-(require "$vendor/autoload.php")->addPsr4('JobQueue\\', __DIR__ . '/../../../integrations/composer/src');
-
-function write(array $record): void
-{
-    file_put_contents($GLOBALS['output'], json_encode($record) . "\n", FILE_APPEND);
-}
-
-final class Exporter implements SpanExporterInterface
-{
-    public function export(iterable $batch, ?CancellationInterface $cancellation = null): FutureInterface
-    {
-        foreach ($batch as $span) {
-            write([
-                'name' => $span->getName(),
-                'kind' => ['INTERNAL', 'CLIENT', 'SERVER', 'PRODUCER', 'CONSUMER'][$span->getKind()],
-                'trace' => $span->getTraceId(),
-                'id' => $span->getSpanId(),
-                'parent' => $span->getParentContext()->isValid() ? $span->getParentSpanId() : null,
-                'links' => array_map(fn ($link) => $link->getSpanContext()->getSpanId(), $span->getLinks()),
-                'status' => strtoupper($span->getStatus()->getCode()),
-                'events' => array_map(fn ($event) => $event->getName(), $span->getEvents()),
-                'attributes' => $span->getAttributes()->toArray(),
-            ]);
-        }
-        return new CompletedFuture(true);
-    }
-
-    public function shutdown(?CancellationInterface $cancellation = null): bool { return true; }
-    public function forceFlush(?CancellationInterface $cancellation = null): bool { return true; }
-}
+$tracer = require __DIR__ . '/sdk.php';
 
 final class Transport implements Sentry\Transport\TransportInterface
 {
@@ -57,10 +23,6 @@ final class Transport implements Sentry\Transport\TransportInterface
     }
 }
 
-// With this delay, spans are exported only by a flush.
-$provider = new TracerProvider(new BatchSpanProcessor(new Exporter(), Clock::getDefault(), scheduledDelayMillis: 600_000));
-Sdk::builder()->setTracerProvider($provider)->setAutoShutdown(true)->buildAndRegisterGlobal();
-$tracer = $provider->getTracer('test');
 $queue = new Queue($dsn, ['queue' => 'mail']);
 
 if ($command === 'push') {

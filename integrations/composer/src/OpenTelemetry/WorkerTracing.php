@@ -8,6 +8,7 @@ declare(strict_types=1);
 namespace JobQueue\OpenTelemetry;
 
 use JobQueue\Event;
+use JobQueue\Job;
 use JobQueue\Worker;
 use OpenTelemetry\API\Globals;
 use OpenTelemetry\API\Trace\Propagation\TraceContextPropagator;
@@ -40,38 +41,81 @@ final class WorkerTracing
     {
         $tracing = new self($tracerProvider ?? Globals::tracerProvider());
 
-        return $worker
-            ->on('job.processing', $tracing->start(...))
+        return $tracing->addFlushListeners($worker)
+            ->on('job.processing', fn (Event $event) => $tracing->startUntilCleanup($event->job))
             ->on('job.processed', $tracing->recordOutcome(...))
             ->on('job.released', $tracing->recordOutcome(...))
-            ->on('job.exception', $tracing->recordOutcome(...))
-            // Otherwise each child process would inherit the buffered spans and export them again.
-            ->on('worker.starting', $tracing->flush(...))
-            // The SDK has no timer, so buffered spans would wait for the next job.
-            ->on('idle', $tracing->flush(...))
-            // A forked child skips the shutdown functions that it inherits, including the one with
-            // which the SDK exports its remaining spans.
-            ->on('child.started', fn () => register_shutdown_function($tracing->shutDown(...)));
+            ->on('job.exception', $tracing->recordOutcome(...));
     }
 
-    private function start(Event $event): void
+    /**
+     * Returns the result of $handler, which runs in a consumer span of the global tracer provider. This is for frameworks, which
+     * count attempts and catch exceptions themselves. If they run in a Worker, also call flushWith().
+     *
+     * @template T
+     * @param callable(): T $handler
+     * @param class-string<\Throwable>|null $wrapper an exception class whose previous exception is recorded in its place
+     * @return T
+     */
+    public static function run(Job $job, int $attempt, callable $handler, ?string $wrapper = null): mixed
     {
-        $job = $event->job;
+        $tracing = new self(Globals::tracerProvider());
+        $span = $tracing->start($job, $attempt);
+        $tracing->hasOutcome = true;
+        try {
+            return $handler();
+        } catch (\Throwable $error) {
+            Spans::recordError($span, $error::class === $wrapper ? $error->getPrevious() : $error);
+            throw $error;
+        } finally {
+            $tracing->end();
+        }
+    }
+
+    /** Flushes the global tracer provider as attach() does, but creates no spans. */
+    public static function flushWith(Worker $worker): void
+    {
+        (new self(Globals::tracerProvider()))->addFlushListeners($worker);
+    }
+
+    private function addFlushListeners(Worker $worker): Worker
+    {
+        return $worker
+            // Otherwise each child process would inherit the buffered spans and export them again.
+            ->on('worker.starting', $this->flush(...))
+            // The SDK has no timer, so buffered spans would wait for the next job.
+            ->on('idle', $this->flush(...))
+            // A forked child skips the shutdown functions that it inherits, including the one with
+            // which the SDK exports its remaining spans.
+            ->on('child.started', fn () => register_shutdown_function($this->shutDown(...)));
+    }
+
+    private function startUntilCleanup(?Job $job): void
+    {
         assert($job !== null);
-        $parent = TraceContextPropagator::getInstance()->extract($job->context, context: Context::getRoot());
+        $this->start($job, $job->attempt);
+        $job->defer($this->end(...)); // cleanups run in reverse order, so the span includes the handler's cleanups
+    }
+
+    private function start(Job $job, int $attempt): SpanInterface
+    {
+        // The current context may hold the global tracer provider, which the handler needs. Only its span is removed.
+        $withoutSpan = Span::getInvalid()->storeInContext(Context::getCurrent());
+        $parent = TraceContextPropagator::getInstance()->extract($job->context, context: $withoutSpan);
         $builder = Spans::builder($this->provider, 'process')
             ->setSpanKind(SpanKind::KIND_CONSUMER)
             ->setParent($parent)
-            ->setAttribute('jobqueue.job.attempt', $job->attempt);
+            ->setAttribute('jobqueue.job.attempt', $attempt);
         $producer = Span::fromContext($parent)->getContext();
         if ($producer->isValid()) {
             $builder->addLink($producer);
         }
-        $this->span = $builder->startSpan();
-        Spans::describeJob($this->span, 'process', $job->queue, $job->id, $job->name);
-        $this->scope = $this->span->storeInContext($parent)->activate();
+        $this->span = $span = $builder->startSpan();
+        Spans::describeJob($span, 'process', $job->queue, $job->id, $job->name);
+        $this->scope = $span->storeInContext($parent)->activate();
         $this->hasOutcome = false;
-        $job->defer($this->end(...)); // cleanups run in reverse order, so the span includes the handler's cleanups
+
+        return $span;
     }
 
     private function recordOutcome(Event $event): void

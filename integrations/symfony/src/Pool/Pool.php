@@ -6,6 +6,7 @@ namespace JobQueue\Symfony\Pool;
 
 use JobQueue\Event;
 use JobQueue\Job;
+use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\Symfony\AttemptAbortedException;
 use JobQueue\Symfony\JobStamp;
 use JobQueue\Symfony\Transport;
@@ -56,9 +57,16 @@ final class Pool
         $this->native = new NativeWorker(reset($transports)->store, ...$options);
     }
 
-    /** Runs the pool until it stops and returns the exit status. Only the master returns. */
-    public function run(): int
+    /**
+     * Runs the pool until it stops and returns the exit status. Only the master returns.
+     *
+     * @param \Closure(Event): void $onScaled called in a child after autoscaling has changed the number of children
+     */
+    public function run(\Closure $onScaled): int
     {
+        if (in_array(true, array_column($this->transports, 'tracing'), true)) {
+            WorkerTracing::flushWith($this->native);
+        }
         $this->restartSignal->onWorkerStarted();
 
         return $this->native
@@ -66,6 +74,7 @@ final class Pool
             ->on('child.started', fn () => $this->step($this->startChild(...)))
             ->on('looping', $this->beforeNextJob(...))
             ->on('child.stopping', $this->messenger->stop(...))
+            ->on('worker.scaled', $onScaled)
             ->on('job.crashed', $this->logCrash(...))
             ->on('job.timed_out', $this->logTimeout(...))
             ->on('store.error', fn (Event $event) => $this->logger->error('The jobqueue store failed: {message}', $event->data))
