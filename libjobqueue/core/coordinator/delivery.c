@@ -32,7 +32,7 @@ static int compare_keys(const void *a, const void *b)
 }
 
 /* Returns the number of messages that were appended to the journal. The result is negative if the
- * destination may not have them or a failover could lose them, so that the sender must keep them. */
+ * sender must keep them, because the append failed or a failover could undo it. */
 static int append_messages(jobq__store *store, const jobq_kv *items, size_t count)
 {
     jobq__txn txn;

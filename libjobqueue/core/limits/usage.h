@@ -40,8 +40,9 @@ bool jobq__usage_is_zero(const jobq__usage *usage);
  * the admitted jobs start. */
 int64_t jobq__usage_next_permit_at(const jobq__usage *usage);
 
-/* Assigns times to the new starts. Then sets a timer if the passing of time alone will let a waiting
- * job start, or will make the usage zero. `subject` is the group's name, or empty for the queue. */
+/* Assigns times to the new starts. Then sets a timer if the passing of time alone will let a
+ * waiting job start, or will make the usage zero. `subject` is the group's name, or empty for the
+ * queue. */
 void jobq__usage_end_round(jobq__txn *txn, jobq__usage *usage, jobq_slice subject,
                            bool has_waiting);
 
