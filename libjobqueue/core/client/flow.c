@@ -55,7 +55,7 @@ struct jobq_flow {
     bool is_closed, is_committed;
     bool is_dry_run, tracks_members;
     char given_id[JOBQ_FLOW_ID_SIZE]; /* empty unless jobq_flow_set_id was called */
-    /* The members for jobq_flow_next_stored, oldest first. The first `tracked_stored` are stored. */
+    /* For jobq_flow_next_stored, oldest first. The first `tracked_stored` members are stored. */
     tracked_member *first_tracked, *last_tracked;
     size_t tracked_count, tracked_stored;
 };

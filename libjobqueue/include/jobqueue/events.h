@@ -2,9 +2,9 @@
  *
  * Worker events for a binding's listeners.
  *
- * The binding itself emits worker.starting, worker.stopping, child.*, job.processing, job.processed,
- * job.released, job.exception and (on JOBQ_STEP_HOOK) job.failed. jobq_worker_next delivers the
- * following events, in order and at most once:
+ * The binding itself emits worker.starting, worker.stopping, child.*, job.processing,
+ * job.processed, job.released, job.exception and (on JOBQ_STEP_HOOK) job.failed. jobq_worker_next
+ * delivers the following events, in order and at most once:
  *
  *     event             job   data
  *     looping           -     none; before each job, and while idle at the interval of the
