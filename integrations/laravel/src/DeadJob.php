@@ -22,7 +22,7 @@ final class DeadJob extends Base implements JobContract
     /** Unlike jobqueue, Laravel counts a release as an attempt. */
     public function attempts(): int
     {
-        return $this->info->attempt + $this->info->releases;
+        return $this->info->failures + $this->info->crashes + $this->info->releases + 1;
     }
 
     public function getJobId(): string

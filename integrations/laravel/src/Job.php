@@ -89,11 +89,11 @@ final class Job extends Base implements JobContract
         parent::fail($e);
     }
 
-    /** A failed job is kept in exactly one place: in failed_jobs if that is enabled, otherwise in the store. */
+    /** A failed job stays in the store as a dead job. FailedJobs ties it to its row in failed_jobs. */
     public function delete()
     {
         parent::delete();
-        $this->settleAfterCommit(fn () => $this->hasFailed() && ! $this->driver->logsFailedJobs()
+        $this->settleAfterCommit(fn () => $this->hasFailed()
             ? $this->native->fail($this->failure ?? 'The job was failed manually.')
             : $this->native->delete());
     }
@@ -109,6 +109,16 @@ final class Job extends Base implements JobContract
     {
         $elapsed = (hrtime(true) - $this->reservedAtNs) / 1e9;
         $this->settle(fn () => $this->native->release(max(0, $this->driver->retryAfter - $elapsed)));
+    }
+
+    /**
+     * Whether the job was dead and has been retried in the store. That resets its deliveries, but not its fence.
+     *
+     * @internal
+     */
+    public function wasDead(): bool
+    {
+        return $this->native->fence > $this->native->deliveries;
     }
 
     /** Unlike the store, Laravel counts a release as an attempt. */

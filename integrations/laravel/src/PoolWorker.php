@@ -15,6 +15,7 @@ use JobQueue\Event;
 use JobQueue\Job as NativeJob;
 use JobQueue\JobInfo;
 use JobQueue\OpenTelemetry\WorkerTracing;
+use JobQueue\State;
 use JobQueue\Worker as NativeWorker;
 
 /**
@@ -288,15 +289,12 @@ final class PoolWorker extends Worker
     /** Fails a job that jobqueue rather than Laravel gave up on, such as a cancelled one, so that its batch and locks are updated. */
     private function handleDeadJob(JobInfo $info, ?\Throwable $cause): void
     {
-        if ($info->reason === 'failed_by_handler' || ! is_string($info->payload)) {
+        if ($info->state !== State::Dead || $info->reason === 'failed_by_handler' || ! is_string($info->payload)) {
             return;
         }
         $this->preparedUntilNs = 0;
         $job = new DeadJob($this->app, $info, $this->connectionName);
         rescue(fn () => $job->fail(new \RuntimeException("The job was removed from its queue: $info->reason.", 0, $cause)));
-        if ($this->driver->logsFailedJobs()) {
-            $this->driver->native()->forget($info->id);
-        }
     }
 
     /** The pool hides a crash from the process supervisor, so the application's log has to show it. */

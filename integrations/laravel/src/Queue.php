@@ -4,10 +4,10 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
 use Illuminate\Queue\Attributes\Delay;
-use Illuminate\Queue\Failed\NullFailedJobProvider;
 use Illuminate\Queue\Queue as Base;
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue as Native;
@@ -38,6 +38,21 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     ) {
         $this->producer = $tracing ? new TracedQueue($native) : $native;
         $this->dispatchAfterCommit = $afterCommit;
+    }
+
+    /**
+     * Returns the driver of a connection, or null for other drivers and under Queue::fake().
+     *
+     * @internal
+     */
+    public static function of(Application $app, string $connection): ?self
+    {
+        if ($app['config']["queue.connections.$connection.driver"] !== 'jobqueue') {
+            return null;
+        }
+        $driver = $app['queue']->connection($connection);
+
+        return $driver instanceof self ? $driver : null;
     }
 
     /** The extension's connection to the store. */
@@ -105,12 +120,6 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function clear($queue = null): int
     {
         return $this->native->clear($this->getQueue($queue));
-    }
-
-    /** Whether Laravel keeps failed jobs itself. */
-    public function logsFailedJobs(): bool
-    {
-        return $this->container->bound('queue.failer') && ! $this->container['queue.failer'] instanceof NullFailedJobProvider;
     }
 
     /** @param \DateTimeInterface|\DateInterval|int|null $ttl null pauses indefinitely; a time in the past ends the pause */

@@ -4,8 +4,12 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
+use Illuminate\Queue\Events\JobFailed;
+use Illuminate\Queue\Events\JobProcessing;
+use Illuminate\Queue\Events\JobRetryRequested;
 use Illuminate\Queue\Events\QueuePaused;
 use Illuminate\Queue\Events\QueueResumed;
+use Illuminate\Queue\Failed\NullFailedJobProvider;
 use Illuminate\Queue\QueueManager;
 use Illuminate\Support\ServiceProvider as Base;
 
@@ -18,6 +22,8 @@ final class ServiceProvider extends Base
             $manager->addConnector('jobqueue', static fn (): Connector => new Connector());
         });
         $this->app->singleton(WorkCommand::class, static fn ($app) => new WorkCommand($app['queue.worker'], $app['cache.store']));
+        $this->app->extend('queue.failer',
+            static fn ($provider, $app) => $provider instanceof NullFailedJobProvider ? $provider : new FailedJobs($provider, $app));
     }
 
     public function boot(): void
@@ -25,23 +31,28 @@ final class ServiceProvider extends Base
         // Laravel keeps pauses in its cache, which the process that fetches jobs for jobqueue:work cannot read.
         // The pause of a single queue is therefore copied to jobqueue's own database.
         $this->app['events']->listen(QueuePaused::class,
-            fn (QueuePaused $event) => $this->driver($event->connection)?->pauseInStore($event->queue, $event->ttl));
+            fn (QueuePaused $event) => Queue::of($this->app, $event->connection)?->pauseInStore($event->queue, $event->ttl));
         $this->app['events']->listen(QueueResumed::class,
-            fn (QueueResumed $event) => $this->driver($event->connection)?->resumeInStore($event->queue));
+            fn (QueueResumed $event) => Queue::of($this->app, $event->connection)?->resumeInStore($event->queue));
+
+        $this->app['events']->listen(JobFailed::class, fn (JobFailed $event) => $this->failedJobs()?->expect($event->job));
+        $this->app['events']->listen(JobRetryRequested::class, fn (JobRetryRequested $event) => $this->failedJobs()?->claim($event->job));
+        $this->app['events']->listen(JobProcessing::class, function (JobProcessing $event): void {
+            if ($event->job instanceof Job && $event->job->wasDead()) {
+                $this->failedJobs()?->forgetRowOf($event->job);
+            }
+        });
 
         if ($this->app->runningInConsole()) {
             $this->commands([WorkCommand::class, ServeCommand::class]);
         }
     }
 
-    /** Returns null for other drivers, and under Queue::fake(). */
-    private function driver(string $connection): ?Queue
+    /** Returns null if Laravel keeps no failed jobs. */
+    private function failedJobs(): ?FailedJobs
     {
-        if ($this->app['config']["queue.connections.$connection.driver"] !== 'jobqueue') {
-            return null;
-        }
-        $driver = $this->app['queue']->connection($connection);
+        $provider = $this->app['queue.failer'];
 
-        return $driver instanceof Queue ? $driver : null;
+        return $provider instanceof FailedJobs ? $provider : null;
     }
 }

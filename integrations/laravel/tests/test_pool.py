@@ -116,18 +116,7 @@ def test_cancelled_job_fails_in_laravel(pool):
     pool.php(f"Queue::native()->cancel('{job_id}', hard: true);")
     assert worker.status() == 0
     assert pool.notes() == ["a 1", "a failed: RuntimeException"]
-    assert (len(pool.failed_jobs()), dead_jobs(pool)) == (1, 0)
-
-
-@pytest.mark.parametrize("worker", [DRIVER, POOL])
-@pytest.mark.parametrize("failer, expected", [("database-uuids", (1, 0)), ("null", (0, 1))])
-def test_failed_job_is_kept_in_one_place(make_app, worker, failer, expected):
-    with make_app(worker) as app:
-        app.configure({"queue.failed.driver": failer})
-        app.php("dispatch(job('a', fn () => throw new DomainException));")
-        app.work()
-        assert app.notes() == ["a 1", "a failed: DomainException"]
-        assert (len(app.failed_jobs()), dead_jobs(app)) == expected
+    assert (len(pool.failed_jobs()), dead_jobs(pool)) == (1, 1)
 
 
 def test_zero_processes_keeps_the_callers_transaction(pool):

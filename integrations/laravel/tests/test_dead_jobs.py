@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: MIT
+"""A failed job is both a row of failed_jobs and a dead job, and a retry of either runs it once."""
+import json
+
+import pytest
+from application import DRIVER, POOL
+
+# The job fails until the test calls open_gate().
+DISPATCH = "dispatch(job('a', fn () => throw_unless(is_file(storage_path('gate')), new DomainException('boom'))));"
+FAILED = ["a 1", "a failed: DomainException"]
+STORE = "Queue::connection()->native()"
+# The dashboard's buttons make the same calls.
+RETRY_IN_STORE = f"{STORE}->retry(queue: Queue::getQueue());"
+DELETE_IN_STORE = f"{STORE}->forget(queue: Queue::getQueue());"
+
+
+def fail_a_job(app):
+    app.php(DISPATCH)
+    app.work()
+
+
+def dead_jobs(app):
+    jobs = f"{STORE}->dead(Queue::getQueue())"
+    return json.loads(app.php(f"echo json_encode(array_column({jobs}, 'lastError', 'id'));")) or {}
+
+
+def assert_runs_once_more(app):
+    app.open_gate()
+    app.work()
+    assert app.notes()[-3:] == [*FAILED, "a 1"]
+    assert app.failed_jobs() == []
+    assert dead_jobs(app) == {}
+
+
+@pytest.mark.parametrize("worker", [DRIVER, pytest.param(POOL, marks=pytest.mark.slow)])
+def test_a_failure_is_a_dead_job_that_can_be_retried_in_the_store(make_app, worker):
+    with make_app(worker) as app:
+        fail_a_job(app)
+        [error] = dead_jobs(app).values()
+        assert (error["class"], error["message"]) == ("DomainException", "boom")
+        assert "TestJob->handle()" in error["trace"]
+        app.php(RETRY_IN_STORE)
+        app.work()
+        assert app.notes() == FAILED * 2
+        assert app.failed_jobs() == ["DomainException"]
+        app.php(RETRY_IN_STORE)
+        assert "Unable to find" in app.artisan("queue:retry", "all")
+        assert_runs_once_more(app)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("before", ["", DELETE_IN_STORE], ids=["dead", "deleted"])
+def test_queue_retry_deletes_the_dead_job(pool, before):
+    fail_a_job(pool)
+    pool.php(before)
+    pool.artisan("queue:retry", "all")
+    assert dead_jobs(pool) == {}
+    assert_runs_once_more(pool)
+
+
+@pytest.mark.slow
+def test_queue_retry_loses_a_race_with_a_retry_in_the_store(pool):
+    fail_a_job(pool)
+    output = pool.php(
+        f"""$row = app('queue.failer')->all()[0];
+        {RETRY_IN_STORE}
+        rescue(fn () => event(new Illuminate\\Queue\\Events\\JobRetryRequested($row)), fn ($e) => print $e->getMessage());"""
+    )
+    assert "has just been retried elsewhere" in output
+    assert_runs_once_more(pool)
+
+
+@pytest.mark.slow
+def test_forget_prune_and_flush_delete_the_dead_jobs_of_their_rows(pool):
+    pool.php(f"{DISPATCH}\n" * 3)
+    pool.work()
+    [forgotten] = pool.query("SELECT uuid FROM failed_jobs WHERE id = 1")
+    pool.artisan("queue:forget", forgotten)
+    assert len(dead_jobs(pool)) == 2
+    pool.php("DB::table('failed_jobs')->where('id', 2)->update(['failed_at' => '2020-01-01']);")
+    assert "1 entries deleted" in pool.artisan("queue:prune-failed")
+    [remaining] = dead_jobs(pool)
+    assert remaining in pool.query("SELECT payload FROM failed_jobs")[0]
+    pool.artisan("queue:flush")
+    assert dead_jobs(pool) == {}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("provider", ["database", "file", "null"])
+def test_other_failed_job_providers(pool, provider):
+    pool.query("ALTER TABLE failed_jobs RENAME uuid TO unused")
+    pool.query("DROP INDEX failed_jobs_uuid_unique")
+    pool.query("ALTER TABLE failed_jobs DROP unused")
+    pool.configure({"queue.failed.driver": provider})
+    count = "echo app('queue.failer')->count();"
+    fail_a_job(pool)
+    assert pool.php(count) == ("0" if provider == "null" else "1")
+    pool.php(RETRY_IN_STORE)
+    assert_runs_once_more(pool)
+    assert pool.php(count) == "0"
