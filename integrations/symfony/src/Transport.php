@@ -129,7 +129,7 @@ final class Transport implements
         $stamp->settled = true;
     }
 
-    /** Deletes the message, whose copy Messenger has sent for a retry or to the failure transport. Without one, it becomes a dead job. */
+    /** Deletes a message whose copy Messenger has sent for a retry. A message that has failed for good becomes a dead job. */
     public function reject(Envelope $envelope): void
     {
         $this->ack($envelope);

@@ -28,13 +28,10 @@ use Symfony\Contracts\Service\ServiceProviderInterface;
 #[AsCommand('jobqueue:work', 'Consume messages in a pool of supervised processes')]
 final class WorkCommand
 {
-    /**
-     * @param ServiceProviderInterface<object> $receivers
-     * @param ServiceProviderInterface<RateLimiterFactoryInterface>|null $rateLimiters
-     */
+    /** @param ServiceProviderInterface<RateLimiterFactoryInterface>|null $rateLimiters */
     public function __construct(
         private readonly RoutableMessageBus $buses,
-        private readonly ServiceProviderInterface $receivers,
+        private readonly Transports $receivers,
         private readonly EventDispatcherInterface $events,
         private readonly LoggerInterface $logger,
         private readonly ResetServicesListener $resetServices,
@@ -126,19 +123,7 @@ final class WorkCommand
     {
         $transports = [];
         foreach (array_unique($names) as $name) {
-            if (! $this->receivers->has($name)) {
-                // The locator also lists each transport under its service id.
-                $known = array_filter(
-                    array_keys($this->receivers->getProvidedServices()),
-                    static fn (string $id) => ! str_starts_with($id, 'messenger.transport.'),
-                );
-
-                throw new InvalidArgumentException(sprintf('The transport "%s" does not exist. Use: %s.', $name, implode(', ', $known)));
-            }
             $transport = $this->receivers->get($name);
-            if (! $transport instanceof Transport) {
-                throw new InvalidArgumentException("The DSN of the transport \"$name\" does not start with \"jobqueue:\". Use messenger:consume.");
-            }
             foreach ($transports as $otherName => $other) {
                 if ($other->storeKey !== $transport->storeKey || $other->queue === $transport->queue) {
                     throw new InvalidArgumentException(

@@ -82,6 +82,7 @@ class Application:
         dsn = "doctrine://messages" if stock else f"jobqueue:{self.store}"
         option = "queue_name" if stock else "queue"
         self.env["TEST_DSN"] = f"{dsn}?redeliver_timeout={redeliver_timeout}&{option}="
+        self.env["TEST_FAILURE_DSN"] = self.env["TEST_DSN"] + "failed"
 
     def console(self, *arguments, on_boot=""):
         extension = f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"

@@ -27,23 +27,6 @@ def test_a_failing_message_is_retried_and_then_sent_to_the_failure_transport(app
     assert "boom" in app.console("messenger:failed:show").output()
 
 
-@pytest.mark.parametrize("worker", [TRANSPORT, POOL])
-def test_without_a_failure_transport_the_last_failure_is_a_dead_job(make_app, worker):
-    """The application has a failure transport, so the test adds a listener that knows of none."""
-    listen = r"""$this->events->addListener(
-        Event\WorkerMessageFailedEvent::class, new JobQueue\Symfony\FailureListener(), -200)"""
-    with make_app(worker) as app:
-        app.send(FAIL)
-        app.work("async", "--limit=3", on_boot=listen).output()
-        [(name, error)] = app.run(
-            """return array_map(fn ($job) => [$job->name, $job->lastError],
-                $this->transports->get('async')->store->dead())"""
-        )
-        assert name == "symfony:App\\Run"
-        assert (error["class"], error["message"]) == ("RuntimeException", "boom")
-        assert "Script" in error["trace"]
-
-
 @differential
 def test_failed_messages_can_be_retried_and_removed(app):
     app.send(f"if ($this->first()) {FAIL_FOR_GOOD}; $this->note('retried')", FAIL_FOR_GOOD)

@@ -28,7 +28,7 @@ framework:
             high: '%env(TEST_DSN)%high'
             limited: { dsn: '%env(TEST_DSN)%limited', rate_limiter: slow }
             failed:
-                dsn: '%env(TEST_DSN)%failed'
+                dsn: '%env(TEST_FAILURE_DSN)%'
                 retry_strategy: { delay: 2000, jitter: 0 }
             plain: 'jobqueue:sqlite:%env(TEST_DIRECTORY)%/plain.db'
             sync: 'sync://'

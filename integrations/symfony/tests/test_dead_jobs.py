@@ -1,0 +1,129 @@
+# SPDX-License-Identifier: MIT
+"""A failed message is both in the failure transport and a dead job, and a retry of either runs it once."""
+import pytest
+from symfony_app import POOL, TRANSPORT
+
+FAIL = "throw new Exception\\UnrecoverableMessageHandlingException('boom')"
+FAIL_ONCE = f"if ($this->first()) {FAIL}; $this->note('retried')"
+# The dashboard's buttons make the same calls.
+STORE = "$this->transports->get('async')->store"
+RETRY_IN_STORE = f"{STORE}->retry(all: true)"
+
+slow = pytest.mark.slow
+
+
+@pytest.fixture(
+    params=[
+        (TRANSPORT, "doctrine"),
+        pytest.param((POOL, "doctrine"), marks=slow),
+        pytest.param((TRANSPORT, "jobqueue"), marks=slow),
+        pytest.param((POOL, "jobqueue"), marks=slow),
+    ],
+    ids="-".join,
+)
+def app(make_app, request):
+    """An application with each worker and each kind of failure transport."""
+    worker, failure_transport = request.param
+    with make_app(worker) as app:
+        if failure_transport == "doctrine":
+            app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
+        yield app
+
+
+def fail(app, handler=FAIL_ONCE):
+    app.send(handler)
+    app.work("async", "--limit=1").output()
+
+
+def assert_nothing_is_left(app):
+    assert (app.count("async"), app.count("failed"), app.dead_reasons()) == (0, 0, [])
+
+
+def test_a_failure_is_a_dead_job_that_can_be_retried_in_the_store(app):
+    fail(app)
+    [error] = app.run(f"return array_column({STORE}->dead(name: 'symfony:App\\Run'), 'lastError')")
+    assert error["class"].endswith("\\UnrecoverableMessageHandlingException")
+    assert error["message"] == "boom"
+    assert "Script" in error["trace"]
+    assert app.count("failed") == 1
+    app.run(RETRY_IN_STORE)
+    app.work("async", "--limit=1").output()
+    assert app.notes() == ["retried"]
+    assert_nothing_is_left(app)
+
+
+@slow
+def test_messenger_skips_a_message_that_was_retried_in_the_store(app):
+    fail(app)
+    app.run(RETRY_IN_STORE)
+    app.console("messenger:failed:retry", "--force", *app.failed_ids()).output()
+    assert app.notes() == []
+    app.work("async", "--limit=1").output()
+    assert app.notes() == ["retried"]
+    assert_nothing_is_left(app)
+
+
+@slow
+@pytest.mark.parametrize("command, notes", [("retry", ["retried"]), ("remove", [])])
+def test_messengers_commands_delete_the_dead_job(app, command, notes):
+    fail(app)
+    assert app.dead_reasons() == ["failed_by_handler"]
+    app.console(f"messenger:failed:{command}", "--force", *app.failed_ids()).output()
+    assert app.notes() == notes
+    assert_nothing_is_left(app)
+
+
+@slow
+def test_a_message_whose_dead_job_was_deleted_can_still_be_consumed(app):
+    fail(app)
+    assert app.run(f"return {STORE}->flush()") == 1
+    app.console("messenger:consume", "failed", "--limit=1").output()
+    assert app.notes() == ["retried"]
+    assert_nothing_is_left(app)
+
+
+@slow
+def test_a_retried_job_gets_all_its_retries_and_fails_into_both_places_again(app):
+    app.send("throw new RuntimeException()")
+    app.work("async", "--limit=3").output()
+    [first_id] = app.failed_ids()
+    app.run(RETRY_IN_STORE)
+    app.work("async", "--limit=3").output()
+    assert [will_retry for _, _, will_retry, _ in app.events("Failed")] == [True, True, False] * 2
+    [second_id] = app.failed_ids()
+    assert second_id != first_id
+    assert app.dead_reasons() == ["failed_by_handler"]
+
+
+@slow
+def test_a_handler_that_succeeded_in_the_last_attempt_does_not_run_again(app):
+    app.send(
+        "$this->note('handled'); $this->state['second handler throws'] = true",
+        stamps="new Stamp\\RedeliveryStamp(2)",
+    )
+    app.work("async", "--limit=1").output()
+    app.run(RETRY_IN_STORE)
+    app.work("async", "--limit=1").output()
+    assert app.notes() == ["handled"]
+    assert_nothing_is_left(app)
+
+
+@slow
+def test_a_failure_transport_that_cannot_find_messages_keeps_the_only_record(make_app):
+    with make_app(TRANSPORT) as app:
+        app.env["TEST_FAILURE_DSN"] = "in-memory://"
+        fail(app)
+        assert app.dead_reasons() == []
+
+
+@pytest.mark.parametrize("worker", [TRANSPORT, pytest.param(POOL, marks=slow)])
+def test_without_a_failure_transport_the_last_failure_is_a_dead_job(make_app, worker):
+    """The application has a failure transport, so the test adds a listener that knows of none."""
+    listen = r"""$this->events->addListener(Event\WorkerMessageFailedEvent::class,
+        (new JobQueue\Symfony\FailureListener($this->transports))->onFailed(...), -200)"""
+    with make_app(worker) as app:
+        app.env["TEST_FAILURE_DSN"] = "in-memory://"
+        app.send("throw new RuntimeException('boom')")
+        app.work("async", "--limit=3", on_boot=listen).output()
+        [error] = app.run(f"return array_column({STORE}->dead(), 'lastError')")
+        assert (error["class"], error["message"]) == ("RuntimeException", "boom")
