@@ -31,6 +31,14 @@ create() {
     assert_stdout_contains '"kind":"graph","name":"second","queue":"default","state":"done"'
 }
 
+@test "retry explains that a cleared flow has no dead jobs" {
+    create chain '{"name": "cleared"}'
+    run_jobqueue 0 clear default --force
+    run_jobqueue 1 retry "$id"
+    assert_stdout '0 retried, 1 flow without dead jobs'
+    assert_stderr_contains "no dead job belongs to flow \"$id\""
+}
+
 @test "flows lists pages, and cancel takes a flow id" {
     create chain '{"name": "old"}'
     create batch '{"name": "new", "queue": "mail"}'

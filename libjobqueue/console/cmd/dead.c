@@ -3,11 +3,13 @@
  * The retry, forget, flush and prune commands, which select dead jobs by id or by filter. Skipped
  * and unknown jobs are reported and result in exit code 1.
  */
+#include <jobqueue/flow.h>
 #include <string.h>
 
 #include "console/format/print.h"
 #include "console/options.h"
 #include "server/json.h"
+#include "util/str.h"
 
 typedef struct {
     int operation;          /* JOBQ_DEAD_* */
@@ -17,7 +19,8 @@ typedef struct {
 
 typedef struct {
     int64_t done, skipped, unknown;
-    int64_t expired; /* skipped because retention expired; only counted for explicit ids */
+    int64_t expired;     /* skipped because retention expired; only counted for explicit ids */
+    int64_t empty_flows; /* those of the unknown ids that name a flow */
 } dead_totals;
 
 static const dead_action retry_action = {JOBQ_DEAD_RETRY, "retried", "retrying"};
@@ -81,6 +84,8 @@ static int apply_to_ids(jobq__cli *cli, const dead_action *action, dead_totals *
     for (size_t i = 0; i < args->count; i++) {
         /* JOBQ_EEXISTS means that the unique key is in use, JOBQ_ELIMIT that retention expired. */
         totals->unknown += results[i] == JOBQ_ENOTFOUND;
+        totals->empty_flows +=
+            results[i] == JOBQ_ENOTFOUND && jobq_id_is_flow(args->items[i], strlen(args->items[i]));
         totals->skipped += results[i] == JOBQ_EEXISTS || results[i] == JOBQ_ELIMIT;
         totals->expired += results[i] == JOBQ_ELIMIT;
         if (jobq_queue_partial_error(cli->queue, &args->items[i], 1, &results[i]) < 0)
@@ -119,8 +124,11 @@ static void print_totals(jobq__cli *cli, const dead_action *action, const dead_t
     if (totals->skipped)
         printf(", %lld %sskipped (%s)", (long long)totals->skipped, dry_run ? "would be " : "",
                skip_reason(cli, totals));
-    if (totals->unknown)
-        printf(", %lld unknown", (long long)totals->unknown);
+    if (totals->empty_flows)
+        printf(", %lld flow%s without dead jobs", (long long)totals->empty_flows,
+               jobq__plural(totals->empty_flows));
+    if (totals->unknown > totals->empty_flows)
+        printf(", %lld unknown", (long long)(totals->unknown - totals->empty_flows));
     putchar('\n');
 }
 

@@ -3,6 +3,7 @@
  * Explains why dead jobs could not be retried or deleted. Drivers cannot look up a job by its
  * unique key, so finding the key's owner (the job that holds it) takes a bounded scan of the queue.
  */
+#include <jobqueue/flow.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -109,7 +110,11 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
         jobq_queue_key_owner(queue, conflicts.first, strlen(conflicts.first), owner) < 0)
         owner[0] = '\0';
     jobq__error_clear();
-    append_clause(message, &unknown, "no dead job has the id \"%s\"", unknown.first);
+    append_clause(message, &unknown,
+                  unknown.first && jobq_id_is_flow(unknown.first, strlen(unknown.first))
+                      ? "no dead job belongs to flow \"%s\"; cleared or deleted jobs are not kept"
+                      : "no dead job has the id \"%s\"",
+                  unknown.first);
     append_clause(message, &expired,
                   "job \"%s\" skipped: its retention (dead_retention) has expired", expired.first);
     append_clause(message, &conflicts, "job \"%s\" skipped: its unique key is in use by %s%s%s",
