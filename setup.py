@@ -92,6 +92,19 @@ def check_tools(compiler: list[str]) -> None:
         )
 
 
+def build_dashboard() -> None:
+    """Builds the dashboard's pages in a clone. The source distribution already contains them.
+
+    A failure does not stop the installation, because only `jobqueue serve` needs the pages. It then
+    serves a page that says how to get them.
+    """
+    script = Path("tools/build-dashboard")
+    # Without network access, npm's retries would delay the installation by minutes.
+    env = {"npm_config_fetch_retries": "0", "npm_config_fetch_timeout": "30000", **os.environ}
+    if script.is_file() and subprocess.run([script], env=env, check=False).returncode != 0:
+        print("jobqueue: omitting the dashboard's pages, which require Node.js and npm")
+
+
 class BuildExtension(build_ext):
     """Bundles or links the C library, and compiles the files in parallel."""
 
@@ -161,6 +174,7 @@ class BuildExtension(build_ext):
         embedded = Path(self.build_temp, "embedded")
         subprocess.run(["sh", LIBRARY / "embed-sql.sh", embedded], check=True)
         subprocess.run(["sh", LIBRARY / "embed-lua.sh", embedded], check=True)
+        build_dashboard()
         subprocess.run(["sh", LIBRARY / "embed-assets.sh", embedded], check=True)
         self.force = True  # an earlier build may have had other drivers or headers
         ext.include_dirs += [str(LIBRARY), str(LIBRARY / "include"), str(embedded)]

@@ -19,9 +19,13 @@ static const char page_without_dashboard[] =
     "<!doctype html>\n<html lang=\"en\">\n<title>jobqueue</title>\n"
     "<h1>This build does not include the dashboard</h1>\n"
     "<p>The JSON API, <code>/metrics</code> and <code>/health</code> are available.</p>\n"
-    "<p>Release packages include the dashboard. In a source checkout, run "
-    "<code>tools/build-dashboard</code>, which needs Node.js. Then build jobqueue again, or start "
-    "the server with <code>--assets=dashboard/dist</code>.</p>\n</html>\n";
+    "<p>It was compiled from a git clone without the dashboard's pages, which need Node.js and "
+    "npm (Debian: <code>apt-get install nodejs npm</code>). Do one of the following:</p>\n<ul>\n"
+    "<li>Install a release package. These contain the pages and do not need Node.js.</li>\n"
+    "<li>If you used pip, install npm, and repeat <code>pip install</code> with "
+    "<code>--force-reinstall --no-cache-dir</code>. Add <code>-v</code> to see errors.</li>\n"
+    "<li>Run <code>tools/build-dashboard</code> in a clone. Then build jobqueue again, or start "
+    "the server with <code>--assets=CLONE/dashboard/dist</code>.</li>\n</ul>\n</html>\n";
 
 static const char *find_content_type(const char *path)
 {

@@ -204,3 +204,8 @@ count = "SELECT count(*) FROM jobqueue_jobs; SELECT count(*) FROM orders; PRAGMA
 subprocess.run(["sqlite3", sys.argv[1], count], check=True)
 """
     assert run(python, "-c", code, tmp_path / "app.db", PYTHONPATH=site) == "100\n100\nok\n"
+
+
+def test_serves_the_dashboard(site, tmp_path):
+    serve = [SYSTEM_PYTHON, "-m", "jobqueue", "serve", f"--dsn=sqlite:{tmp_path}/queue.db"]
+    run(ROOT / "tests/package/check-serve", *serve, PYTHONPATH=site)

@@ -1,11 +1,13 @@
 # SPDX-License-Identifier: MIT
 # Builds the release packages for the packaging tests, and simulates machines that lack build dependencies.
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2034 # the tests use the variables
 load ../helpers
 
 export PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_NO_CACHE_DIR=1 PIP_NO_INDEX=1
 # The tests must use the installed packages, not the development build.
 unset PYTHONPATH LD_LIBRARY_PATH JOBQUEUE_INCDIR JOBQUEUE_LIBDIR JOBQUEUE_SYSTEM MAKEFLAGS MFLAGS MAKELEVEL
+
+CHECK_SERVE=$ROOT/tests/package/check-serve
 
 # release_dir source|php|python: prints the directory that holds the output of tools/package-KIND.
 # Each package is built once per ./dev test run, in $JOBQUEUE_TEST_PACKAGES.

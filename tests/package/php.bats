@@ -55,6 +55,10 @@ bare_php() { "$PHP" -n -d "extension=$INSTALLED" "$@"; }
     output_matches '^hello Ada$'
 }
 
+@test "serve has the dashboard" {
+    "$CHECK_SERVE" "$PHP" -n -d "extension=$INSTALLED" -r 'exit(JobQueue\Console::run($argv));' -- serve --dsn=sqlite:queue.db
+}
+
 @test "the extension exports only get_module" {
     [ "$(nm -D --defined-only "$INSTALLED" | awk '{ print $NF }')" = get_module ]
 }

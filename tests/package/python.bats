@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: MIT
-# The Python package installs offline into new virtual environments: from the source distribution, the wheel and a clone.
+# The Python package installs without PyPI into new virtual environments: from the source distribution, the wheel and a clone.
 load helpers
 
 export CFLAGS=-O0
@@ -19,7 +19,7 @@ pip_install() {
     venv/bin/pip install --no-build-isolation --no-deps "$1"
 }
 
-assert_runs_a_job() {
+assert_runs_a_job_and_serves() {
     run -0 venv/bin/python -c '
 import sys
 from jobqueue import Queue, Worker, task
@@ -32,6 +32,7 @@ sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
     output_matches '^hello Ada$'
     run -0 venv/bin/jobqueue version
     output_matches 'python 3'
+    "$CHECK_SERVE" venv/bin/jobqueue serve --dsn=sqlite:queue.db
 }
 
 @test "the source distribution records no file owners" {
@@ -52,7 +53,7 @@ sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
 
 @test "the source distribution installs and passes its own tests" {
     pip_install "$SDIST"
-    assert_runs_a_job
+    assert_runs_a_job_and_serves
 
     mkdir unpacked
     tar xzf "$SDIST" --strip-components=1 -C unpacked
@@ -63,7 +64,7 @@ sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
 
 @test "the wheel installs without a compiler" {
     CC=false pip_install "$WHEEL"
-    assert_runs_a_job
+    assert_runs_a_job_and_serves
 }
 
 @test "an unprivileged user installs from a git URL, also through a compiler wrapper such as ccache" {
@@ -76,6 +77,9 @@ sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
     git -C repository add .
     git -C repository -c user.name=test -c user.email=test@example.com commit -q -m test
     "$PYTHON" -m venv venv
+    # The repository has no built dashboard. This npm provides one without access to the registry.
+    cp -R "$ROOT/dashboard/dist" built
+    write_script bin/npm "[ \"\$1\" != run ] || cp -R '$ACCOUNT/built' dist"
 
     unprivileged=()
     if [ "$(id -u)" = 0 ]; then
@@ -83,9 +87,9 @@ sys.exit(Worker(queue, tasks=[greet], output="quiet").run(once=True))'
         unprivileged=(setpriv --reuid=nobody --regid=nogroup --clear-groups)
     fi
     # pip's isolated build takes setuptools and wheel from Debian's directory instead of PyPI.
-    "${unprivileged[@]}" env -i HOME="$ACCOUNT" PATH=/usr/bin:/bin CC='env cc' CFLAGS='-O0 -g0' \
+    "${unprivileged[@]}" env -i HOME="$ACCOUNT" PATH="$ACCOUNT/bin:/usr/bin:/bin" CC='env cc' CFLAGS='-O0 -g0' \
         venv/bin/pip install --no-index --find-links /usr/share/python-wheels "git+file://$ACCOUNT/repository"
-    assert_runs_a_job
+    assert_runs_a_job_and_serves
 }
 
 @test "the module exports only PyInit__core and uses only the stable ABI" {

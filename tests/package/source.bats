@@ -44,6 +44,10 @@ configure_fails() {
     [ "${lines[0]}" = "jobqueue $VERSION" ]
 }
 
+@test "the installed program serves the dashboard" {
+    LD_LIBRARY_PATH="$PREFIX/lib" "$CHECK_SERVE" "$PREFIX/bin/jobqueue" serve --dsn=sqlite:queue.db
+}
+
 @test "the C examples build against the installed library" {
     for example in "$ROOT"/examples/c/*.c; do
         cc "$example" $(PKG_CONFIG_PATH=$PREFIX/lib/pkgconfig pkg-config --cflags --libs libjobqueue)
