@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 2d0c444452c71b72bb3749efa326afba55be6f96 */
+ * Stub hash: 2eace7b9d0d04be0ad24bdf78b5e340b40cbb2ed */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_JobInfo___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

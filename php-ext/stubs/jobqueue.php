@@ -491,7 +491,7 @@ final class JobInfo
     /** The payload version, which selects the handler together with the name. */
     public readonly int $version;
     public readonly State $state;
-    /** The number of the current or next attempt: failures + crashes + 1. */
+    /** The number of the current or next attempt: failures + crashes + 1. For a dead job, it is failures + crashes. */
     public readonly int $attempt;
     /** Attempts that threw, timed out or called exit(). */
     public readonly int $failures;
@@ -553,8 +553,9 @@ final class JobInfo
     public readonly ?array $lastError;
     /**
      * Up to 10 attempts, oldest first. "shared" marks a crash of a process that was also running other jobs.
+     * "trace" is the shortened stack trace of an attempt that was retried automatically.
      *
-     * @var list<array{started: \DateTimeImmutable, ended: \DateTimeImmutable, worker: ?string, outcome: ?string, class: ?string, message: ?string, shared?: true}>
+     * @var list<array{started: \DateTimeImmutable, ended: \DateTimeImmutable, worker: ?string, outcome: ?string, class: ?string, message: ?string, trace?: string, shared?: true}>
      */
     public readonly array $history;
     /**

@@ -266,6 +266,25 @@ def test_a_manual_transaction_has_no_commit_to_wait_for(project, autocommit):
 
 
 @on_sqlite
+def test_a_failure_is_a_dead_job_that_the_dashboard_can_retry(project):
+    project.options["TASK_OPTIONS"] = {"shop.tasks.fail": {"tries": 2}}
+    project.run(
+        f"""
+        result = fail.enqueue()
+        work()
+        [dead] = backend.queue.dead()
+        assert (dead.id, dead.name) == (result.id, "shop.tasks.fail")
+        assert "tasks.py" in dead.last_error["trace"]
+        assert ["tasks.py" in error.traceback for error in refreshed(result).errors] == [True, True]
+        backend.queue.retry(dead.id)
+        assert refreshed(result).status == "READY"
+        check = "{HERE.parent}/package/check-serve"
+        subprocess.run([check, sys.executable, sys.argv[0], "jobqueue", "serve"], check=True)
+        """
+    )
+
+
+@on_sqlite
 def test_retries_crashes_and_timeouts(project):
     project.options["TASK_OPTIONS"] = {
         "shop.tasks.succeed_on_retry": {"tries": 2},

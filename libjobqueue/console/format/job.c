@@ -228,10 +228,9 @@ static void print_counters(const jobq_info *info)
                     {"stalls", "stall", JOBQ_INFO_STALLS}};
 
     const int64_t state = jobq_info_number(info, JOBQ_INFO_STATE);
-    const bool dead = state == JOBQ_DEAD; /* a dead job's next attempt is not counted */
 
-    printf("%-10s %lld", dead || state == JOBQ_DONE ? "attempts" : "attempt",
-           (long long)jobq_info_number(info, JOBQ_INFO_ATTEMPT) - dead);
+    printf("%-10s %lld", state == JOBQ_DEAD || state == JOBQ_DONE ? "attempts" : "attempt",
+           (long long)jobq_info_number(info, JOBQ_INFO_ATTEMPT));
     for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++) {
         const long long n = jobq_info_number(info, counters[i].field);
 

@@ -123,6 +123,8 @@ static void emit_history(const jobq_field_visitor *v, const jobq_info *info)
     for (size_t i = 0;
          jobq_info_attempt(info, i, &started, &ended, &worker, &outcome, &class_name, &message);
          i++) {
+        const char *trace = jobq_info_attempt_trace(info, i);
+
         emit_marker(v, NULL, JOBQ_FIELD_MAP);
         emit_time(v, "started", started);
         emit_time(v, "ended", ended);
@@ -130,6 +132,8 @@ static void emit_history(const jobq_field_visitor *v, const jobq_info *info)
         emit_string(v, "outcome", outcome);
         emit_string(v, "class", class_name);
         emit_string(v, "message", message);
+        if (trace)
+            emit_string(v, "trace", trace);
         if (jobq_info_attempt_shared(info, i))
             emit_bool(v, "shared", true); /* other jobs were running in the process that crashed */
         emit_marker(v, NULL, JOBQ_FIELD_MAP_END);

@@ -68,7 +68,7 @@ int64_t jobq_info_number(const jobq_info *info, jobq_info_number_field which)
         [JOBQ_INFO_STATE] = r->state,
         [JOBQ_INFO_VERSION] = r->version,
         [JOBQ_INFO_PRIORITY] = r->priority,
-        [JOBQ_INFO_ATTEMPT] = r->counters.failures + r->counters.crashes + 1,
+        [JOBQ_INFO_ATTEMPT] = r->counters.failures + r->counters.crashes + (r->state != JOBQ_DEAD),
         [JOBQ_INFO_DELIVERIES] = r->counters.deliveries,
         [JOBQ_INFO_FAILURES] = r->counters.failures,
         [JOBQ_INFO_CRASHES] = r->counters.crashes,
@@ -296,6 +296,15 @@ bool jobq_info_attempt_shared(const jobq_info *info, size_t i)
     return i < info->record->history_count &&
            jobq__history_entry_read(info->record->history[i], &mutable_info->arena, &entry) &&
            entry.had_concurrent_jobs;
+}
+
+const char *jobq_info_attempt_trace(const jobq_info *info, size_t i)
+{
+    jobq__history_entry entry = {0};
+
+    if (i < info->record->history_count)
+        jobq__history_entry_read(info->record->history[i], &((jobq_info *)info)->arena, &entry);
+    return entry.trace.p;
 }
 
 bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *started_at_ms,

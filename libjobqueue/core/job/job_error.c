@@ -99,10 +99,34 @@ jobq_slice jobq__job_error_bytes(const jobq__buf *out)
     return out->n ? bytes : (jobq_slice){fallback_error, sizeof(fallback_error) - 1};
 }
 
+/* Keeps the lines at both ends of a long trace, because the innermost frame comes first in PHP and
+ * last in Python. */
+static void put_short_trace(jobq__buf *out, jobq_slice trace)
+{
+    static const char gap[] = "\n[...]\n";
+    char text[JOBQ__HISTORY_TRACE_MAX];
+    const size_t gap_n = sizeof(gap) - 1, half = (sizeof(text) - gap_n) / 2;
+    const char *p = trace.p;
+    size_t head = half, tail = half;
+
+    if (trace.n > sizeof(text)) {
+        while (head > 0 && p[head] != '\n')
+            head--;
+        while (tail > 0 && p[trace.n - tail - 1] != '\n')
+            tail--;
+        memcpy(text, p, head);
+        memcpy(text + head, gap, gap_n);
+        memcpy(text + head + gap_n, p + trace.n - tail, tail);
+        trace = (jobq_slice){text, head + gap_n + tail};
+    }
+    put_string(out, trace, sizeof(text));
+}
+
 void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
 {
     jobq__buf_reset(out);
-    jobq__buf_addc(out, entry->had_concurrent_jobs ? '\x97' : '\x96'); /* list of 7 or 6 */
+    /* a list of 7 or 6 */
+    jobq__buf_addc(out, entry->had_concurrent_jobs || entry->trace.p ? '\x97' : '\x96');
     put_int(out, entry->started_at_ms);
     put_int(out, entry->ended_at_ms);
     put_string(out, entry->worker, WORKER_MAX);
@@ -111,6 +135,8 @@ void jobq__history_entry_write(jobq__buf *out, const jobq__history_entry *entry)
     put_string(out, entry->message, JOBQ__HISTORY_MESSAGE_MAX);
     if (entry->had_concurrent_jobs)
         jobq__buf_addc(out, '\xc3'); /* true */
+    else if (entry->trace.p)
+        put_short_trace(out, entry->trace);
     if (out->failed)
         jobq__buf_reset(out);
 }
@@ -165,33 +191,44 @@ static bool read_strings(jobq_reader *r, jobq__arena *arena, jobq_slice *out, si
     return true;
 }
 
-/* Reads a list of exactly `int_count` integers and `string_count` strings or nils. If `flag` is not
- * NULL, an optional boolean may follow. */
-static bool read_list(jobq_reader *r, jobq_slice bytes, jobq__arena *arena, int64_t *ints,
-                      size_t int_count, jobq_slice *strings, size_t string_count, bool *flag)
+static bool read_seventh_value(jobq_reader *r, jobq__arena *arena, jobq__history_entry *entry)
 {
     jobq_token token;
-    bool flagged;
+
+    if (jobq_reader_next(r, &token) != 1)
+        return false;
+    if (token.kind == JOBQ_STR)
+        entry->trace = jobq__arena_slice(arena, token.as.text.p, token.as.text.n);
+    entry->had_concurrent_jobs = token.kind == JOBQ_BOOL && token.as.boolean;
+    return token.kind == JOBQ_BOOL || entry->trace.p;
+}
+
+/* Reads a list of exactly `int_count` integers and `string_count` strings or nils. If `entry` is not
+ * NULL, the seventh value of a history entry may follow. */
+static bool read_list(jobq_reader *r, jobq_slice bytes, jobq__arena *arena, int64_t *ints,
+                      size_t int_count, jobq_slice *strings, size_t string_count,
+                      jobq__history_entry *entry)
+{
+    jobq_token token;
+    bool has_seventh;
 
     jobq_reader_open(r, JOBQ_FORMAT_MSGPACK, bytes.p, bytes.n);
     if (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_LIST)
         return false;
-    flagged = flag && token.as.count == int_count + string_count + 1;
-    if (token.as.count != int_count + string_count + flagged || !read_ints(r, ints, int_count) ||
-        !read_strings(r, arena, strings, string_count))
+    has_seventh = entry && token.as.count == int_count + string_count + 1;
+    if (token.as.count != int_count + string_count + has_seventh ||
+        !read_ints(r, ints, int_count) || !read_strings(r, arena, strings, string_count))
         return false;
-    if (flagged && (jobq_reader_next(r, &token) != 1 || token.kind != JOBQ_BOOL))
+    if (has_seventh && !read_seventh_value(r, arena, entry))
         return false;
-    if (flag)
-        *flag = flagged && token.as.boolean;
     return jobq_reader_next(r, &token) == 0;
 }
 
 static bool read_record(jobq_slice bytes, jobq__arena *arena, int64_t *ints, size_t int_count,
-                        jobq_slice *strings, size_t string_count, bool *flag)
+                        jobq_slice *strings, size_t string_count, jobq__history_entry *entry)
 {
     jobq_reader *r = bytes.p ? jobq_reader_new() : NULL;
-    bool ok = r && read_list(r, bytes, arena, ints, int_count, strings, string_count, flag);
+    bool ok = r && read_list(r, bytes, arena, ints, int_count, strings, string_count, entry);
 
     jobq_reader_free(r);
     return ok;
@@ -212,12 +249,18 @@ bool jobq__history_entry_read(jobq_slice bytes, jobq__arena *arena, jobq__histor
 {
     jobq_slice strings[4];
     int64_t times[2];
-    bool had_concurrent_jobs = false;
+    jobq__history_entry seventh = {0};
 
     memset(out, 0, sizeof(*out));
-    if (!read_record(bytes, arena, times, 2, strings, 4, &had_concurrent_jobs))
+    if (!read_record(bytes, arena, times, 2, strings, 4, &seventh))
         return false;
-    *out = (jobq__history_entry){times[0],   times[1],   strings[0],         strings[1],
-                                 strings[2], strings[3], had_concurrent_jobs};
+    *out = (jobq__history_entry){times[0],
+                                 times[1],
+                                 strings[0],
+                                 strings[1],
+                                 strings[2],
+                                 strings[3],
+                                 seventh.had_concurrent_jobs,
+                                 seventh.trace};
     return true;
 }

@@ -7,8 +7,8 @@
  *     error    msgpack list [class, message, where, trace], at most 64 KiB
  *     entry    msgpack list [started_ms, ended_ms, worker, outcome, class, message]
  *
- * An entry's message is limited to 1 KiB. A seventh value, true, means that other jobs were running
- * in the process that crashed.
+ * An entry's message is limited to 1 KiB. It may have a seventh value: either true, which means that
+ * other jobs were running in the process that crashed, or a stack trace of at most 2 KiB.
  */
 #ifndef JOBQ_CORE_JOB_JOB_ERROR_H
 #define JOBQ_CORE_JOB_JOB_ERROR_H
@@ -23,7 +23,8 @@ enum {
     JOBQ__JOB_ERROR_MESSAGE_MAX = 32768,
     JOBQ__JOB_ERROR_WHERE_MAX = 1024,
     JOBQ__JOB_ERROR_TRACE_MAX = 30720,
-    JOBQ__HISTORY_MESSAGE_MAX = 1024
+    JOBQ__HISTORY_MESSAGE_MAX = 1024,
+    JOBQ__HISTORY_TRACE_MAX = 2048
 };
 
 typedef struct {
@@ -34,6 +35,7 @@ typedef struct {
     int64_t started_at_ms, ended_at_ms;
     jobq_slice worker, outcome, class_name, message;
     bool had_concurrent_jobs;
+    jobq_slice trace;
 } jobq__history_entry;
 
 bool jobq__job_error_is_empty(const jobq__job_error *error);

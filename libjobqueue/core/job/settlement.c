@@ -56,7 +56,7 @@ static const jobq_push *build_failure_hook(const jobq__ended_delivery *ended, in
     return jobq__failure_hook_build(arena, &dead);
 }
 
-static void encode_history(const jobq__ended_delivery *ended, int reason,
+static void encode_history(const jobq__ended_delivery *ended, const jobq_settlement *settlement,
                            const jobq__job_error *error, jobq__buf *out)
 {
     jobq__history_entry entry = {.started_at_ms = ended->started_at_ms,
@@ -67,7 +67,10 @@ static void encode_history(const jobq__ended_delivery *ended, int reason,
                                  .had_concurrent_jobs = ended->had_concurrent_jobs};
 
     entry.outcome = jobq__slice_text(jobq_outcome_display_name(ended->outcome));
-    if (reason == JOBQ__REASON_CANCELLED && !ended->started)
+    /* The trace of a job's final attempt is stored only once, in its last error. */
+    if (settlement->op != JOBQ_OP_DEAD)
+        entry.trace = error->trace;
+    if (settlement->reason == JOBQ__REASON_CANCELLED && !ended->started)
         entry.message = jobq__slice_text(JOBQ__CANCELLED_TEXT);
     jobq__history_entry_write(out, &entry);
 }
@@ -108,7 +111,7 @@ void jobq__settlement_build(const jobq__ended_delivery *ended, const jobq__dispo
     if (ended->failure_hook && out->op == JOBQ_OP_DEAD)
         out->failure_hook = build_failure_hook(ended, out->reason, &error, arena);
     if (jobq__history_is_recorded(ended->outcome, out)) {
-        encode_history(ended, out->reason, &error, scratch);
+        encode_history(ended, out, &error, scratch);
         out->history = copy_to_arena(arena, scratch);
     } else if (out->op != JOBQ_OP_DEAD) {
         return;

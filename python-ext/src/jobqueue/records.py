@@ -51,7 +51,8 @@ class JobInfo:
     died_at: datetime | None
     reason: str | None  # why the job is dead, such as "attempts_exhausted"
     last_error: dict[str, str | None] | None  # class, message, location, trace
-    history: list[dict[str, Any]]  # per attempt: started, ended, worker, outcome, class, message
+    # Per attempt: started, ended, worker, outcome, class, message and, if it was retried, trace.
+    history: list[dict[str, Any]]
     progress: dict[str, Any] | None = None  # {"percent": 40.0, "note": "page 4"}
     result: Any = None
     result_error: str | None = None  # why the result could not be stored or decoded

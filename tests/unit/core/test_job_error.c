@@ -32,7 +32,8 @@ static void errors_and_history_round_trip(void **state)
                           slice_of("#0 main")},
                     out;
     jobq__history_entry
-        entry = {1, -2, slice_of("host:1:ab"), slice_of("failed"), {0}, slice_of("why"), false},
+        entry = {1,     -2, slice_of("host:1:ab"), slice_of("failed"), {0}, slice_of("why"),
+                 false, {0}},
         decoded;
     jobq__buf buf = {0};
     jobq__arena arena = {0};
@@ -101,7 +102,7 @@ static void truncates_huge_strings(void **state)
     char *huge = malloc(n);
     jobq_slice text = {huge, n};
     jobq__job_error in = {text, text, text, text}, out;
-    jobq__history_entry entry = {1, 2, text, text, text, text, false}, decoded;
+    jobq__history_entry entry = {1, 2, text, text, text, text, false, text}, decoded;
     jobq__buf buf = {0};
     jobq__arena arena = {0};
 
@@ -118,6 +119,7 @@ static void truncates_huge_strings(void **state)
     jobq__history_entry_write(&buf, &entry);
     assert_true(jobq__history_entry_read((jobq_slice){buf.p, buf.n}, &arena, &decoded));
     assert_true(decoded.message.n <= JOBQ__HISTORY_MESSAGE_MAX);
+    assert_true(decoded.trace.n <= JOBQ__HISTORY_TRACE_MAX);
     assert_true(jobq__utf8_valid(decoded.message.p, decoded.message.n));
     jobq__buf_free(&buf);
     jobq__arena_free(&arena);

@@ -57,7 +57,8 @@ static void fails_until_dead(void **state)
     const char *class_name, *message, *outcome, *where, *worker;
     int64_t started, ended;
     jobq_info *info;
-    char id[129];
+    char id[129], trace[6000];
+    const int trace_n = snprintf(trace, sizeof(trace), "first\nsecond\n%5000s\nlast", "long");
 
     push(queue, "n", "backoff", "0", id);
     for (int i = 1; i <= 3; i++) {
@@ -65,7 +66,7 @@ static void fails_until_dead(void **state)
 
         assert_non_null(job);
         assert_int_equal(jobq_job_get(job, JOBQ_JOB_ATTEMPT), i);
-        jobq_job_set_error(job, "Oops", 4, "no\0good", 7, "a.php:7", 7, NULL, 0);
+        jobq_job_set_error(job, "Oops", 4, "no\0good", 7, "a.php:7", 7, trace, (size_t)trace_n);
         assert_ok(jobq_job_retry(job, /* delay_ms */ -1));
         jobq_job_free(job);
     }
@@ -74,6 +75,7 @@ static void fails_until_dead(void **state)
     assert_int_equal(jobq_info_number(info, JOBQ_INFO_STATE), JOBQ_DEAD);
     assert_string_equal(jobq_info_text(info, JOBQ_INFO_REASON, NULL), "attempts_exhausted");
     assert_int_equal(jobq_info_number(info, JOBQ_INFO_FAILURES), 3);
+    assert_int_equal(jobq_info_number(info, JOBQ_INFO_ATTEMPT), 3);
     assert_true(jobq_info_number(info, JOBQ_INFO_DIED_AT_MS) > 0);
     assert_true(jobq_info_error(info, &class_name, &message, &where, NULL));
     assert_string_equal(class_name, "Oops");
@@ -85,6 +87,9 @@ static void fails_until_dead(void **state)
         assert_string_equal(outcome, "failed");
         assert_true(started > 0 && ended >= started && strlen(worker) > 3);
     }
+    assert_string_equal(jobq_info_attempt_trace(info, 1), "first\nsecond\n[...]\nlast");
+    assert_null(jobq_info_attempt_trace(info, 2));
+    assert_null(jobq_info_attempt_trace(info, 3));
     assert_false(jobq_info_attempt(info, 3, NULL, NULL, NULL, NULL, NULL, NULL));
     jobq_info_free(info);
     assert_int_equal(stat(queue, JOBQ_STAT_DEAD), 1);

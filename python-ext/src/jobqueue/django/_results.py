@@ -134,9 +134,9 @@ def result_of_info(task: Any, info: JobInfo, alias: str) -> Any:
 
 
 def _errors(info: JobInfo) -> list[Any]:
-    """One TaskError per failed attempt. The store keeps only the last error's traceback."""
+    """One TaskError per failed attempt. Only the last error's traceback is never shortened."""
     failures = [e for e in info.history if e["outcome"] not in ("done", "released", "stopped")]
-    texts = [(e["class"], e["message"] or e["outcome"]) for e in failures]
+    texts = [(e["class"], e.get("trace") or e["message"] or e["outcome"]) for e in failures]
     if texts and info.last_error and info.last_error["trace"]:
         texts[-1] = (info.last_error["class"], info.last_error["trace"])
     if not texts and info.state is State.DEAD:  # for example, cancelled
