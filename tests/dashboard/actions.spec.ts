@@ -131,6 +131,27 @@ test("jobs can be filtered, searched and paged through", async ({ ui, site, page
     await expect(ui.main.getByLabel("Search jobs")).toHaveValue(id);
 });
 
+test("a partial search says how much it covered, and can be continued", async ({ ui, site }) => {
+    // A search also stops when its page is full, which does not depend on the machine's speed.
+    site.push(...copies(60, { name: "needle" }));
+
+    await ui.open("jobs?search=needle");
+    await expect(ui.main).toContainText(/Partial results\. This page covers [1-5]\d jobs\./);
+    await ui.expectAccessible("a partial search");
+    await ui.link("Continue search").click();
+    await expect(ui.link("First page")).toBeVisible();
+    await expect(ui.link("needle").first()).toBeVisible();
+});
+
+test("every failed attempt shows its stack trace", async ({ ui, site }) => {
+    const [id] = site.push({ name: "send", tries: 3, payload: { fail: "refused" } });
+    site.startWorker("default");
+    await site.expectState(id, "dead");
+    await ui.open(`jobs/${id}`);
+    const traces = ui.card("Timeline").getByRole("group", { name: "Stack trace" });
+    await expect(traces).toHaveText(Array(3).fill(/call_service/));
+});
+
 test("a queue can be paused, resumed, limited and cleared", async ({ ui, site }) => {
     site.push(...copies(3, { name: "send", queue: "mail" }), { name: "index" });
     await ui.open("queues");
@@ -179,6 +200,14 @@ test("a schedule can be paused, resumed and run", async ({ ui, site }) => {
     await site.expectOnly("schedules", { paused: false });
     await ui.button("Run now").click();
     await site.expectQueue("default", { ready: 1 });
+});
+
+test("a schedule is overdue until a worker serves its queue", async ({ ui, site }) => {
+    site.run(["schedule", "often", "report", "--every=1", "--queue=reports"]);
+    await ui.open("schedules");
+    await expect(ui.row("often")).toContainText("OverdueNeeds a worker on the queue reports");
+    site.startWorker("reports");
+    await expect(ui.row("often")).toContainText("Active");
 });
 
 test("a flow is drawn, and can be retried or cancelled", async ({ ui, site }) => {

@@ -27,6 +27,7 @@ const STATE_TONES: Record<string, Tone> = {
     unknown_name: "danger",
     unsupported_version: "danger",
     full: "danger",
+    overdue: "danger",
     problem: "danger",
 };
 

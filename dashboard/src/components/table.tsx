@@ -11,7 +11,7 @@ export interface Column<Row> {
     cell: (row: Row) => ComponentChildren;
 }
 
-interface TableProps<Row> {
+export interface TableProps<Row> {
     /** The table's name for screen readers. */
     label: string;
     columns: Column<Row>[];

@@ -72,7 +72,7 @@ export function Timeline({ job }: { job: Job }) {
     const { history, last_error: error } = job;
     const numbered = history.length < MAX_HISTORY;
     const explanation = explainState(job);
-    // Only the last error has a stack trace. It is shown with the attempt that raised it.
+    // Only the last error has its complete message and stack trace. It is shown with its attempt.
     const errorIndex = history.findLastIndex(
         (attempt) => (attempt.class || attempt.message) && attempt.class === error?.class,
     );

@@ -1,16 +1,14 @@
 // The list of flows: chains, batches and graphs of jobs.
 import { Workflow } from "lucide-preact";
 import { StateBadge } from "../components/badge";
-import { Filters, useQueueFilter } from "../components/form";
-import { Card, PageHeader } from "../components/page";
+import { ListScreen, type Page } from "../components/list-screen";
 import { FlowProgress } from "../components/progress";
-import { Empty, Loaded } from "../components/states";
-import { Pager, Table, type Column } from "../components/table";
+import { Empty } from "../components/states";
+import type { Column } from "../components/table";
 import { Time } from "../components/time";
 import { get } from "../lib/api";
 import { duration, label, NONE, secondsBetween } from "../lib/format";
-import { useResource } from "../lib/poll";
-import { flowLink, route } from "../lib/router";
+import { flowLink } from "../lib/router";
 import type { Flow, FlowList } from "../lib/types";
 
 const COLUMNS: Column<Flow>[] = [
@@ -39,7 +37,7 @@ const COLUMNS: Column<Flow>[] = [
 const PAGE_SIZE = 50;
 
 /** With many queues, one request reads only some of them, so this merges several replies. */
-async function loadPage(queue?: string, after?: string) {
+async function loadPage(queue?: string, after?: string): Promise<Page<Flow>> {
     const found: Flow[] = [];
     let hasMore = false;
     let from_queue: string | null = null;
@@ -49,39 +47,23 @@ async function loadPage(queue?: string, after?: string) {
         hasMore ||= part.next !== null;
         from_queue = part.next_queue;
     } while (from_queue);
-    const flows = found.toSorted((a, b) => (a.id < b.id ? 1 : -1)).slice(0, PAGE_SIZE);
-    return { flows, next: hasMore || found.length > PAGE_SIZE ? (flows.at(-1)?.id ?? null) : null };
+    const rows = found.toSorted((a, b) => (a.id < b.id ? 1 : -1)).slice(0, PAGE_SIZE);
+    return { rows, next: hasMore || found.length > PAGE_SIZE ? (rows.at(-1)?.id ?? null) : null };
 }
 
 export function FlowsScreen() {
-    const { queue, after } = route.value.query;
-    const list = useResource(`${queue},${after}`, () => loadPage(queue, after), 5000);
     const empty = (
         <Empty icon={Workflow} title="No flows">
             Chains, batches and graphs of jobs appear here.
         </Empty>
     );
     return (
-        <>
-            <PageHeader title="Flows">
-                <Filters filters={[useQueueFilter()]} />
-            </PageHeader>
-            <Card>
-                <Loaded resource={list}>
-                    {({ flows, next }) => (
-                        <>
-                            <Table
-                                label="Flows"
-                                columns={COLUMNS}
-                                rows={flows}
-                                rowKey={({ id }) => id}
-                                empty={empty}
-                            />
-                            <Pager next={next} />
-                        </>
-                    )}
-                </Loaded>
-            </Card>
-        </>
+        <ListScreen
+            label="Flows"
+            columns={COLUMNS}
+            rowKey={({ id }) => id}
+            empty={empty}
+            loadPage={loadPage}
+        />
     );
 }

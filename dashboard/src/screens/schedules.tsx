@@ -2,15 +2,13 @@
 import { CalendarClock, Pause, Play, Zap } from "lucide-preact";
 import { ActionButton } from "../components/action";
 import { StateBadge } from "../components/badge";
-import { Filters, useQueueFilter } from "../components/form";
-import { Card, PageHeader } from "../components/page";
-import { Empty, Loaded } from "../components/states";
-import { Pager, Table, type Column } from "../components/table";
+import { ListScreen, type Page } from "../components/list-screen";
+import { Empty } from "../components/states";
+import type { Column } from "../components/table";
 import { Time } from "../components/time";
-import { get, post } from "../lib/api";
+import { get, post, serverNow } from "../lib/api";
 import { absolute, duration } from "../lib/format";
-import { useResource } from "../lib/poll";
-import { jobLink, route } from "../lib/router";
+import { jobLink } from "../lib/router";
 import type { Schedule, ScheduleList, ScheduleRun } from "../lib/types";
 import { path } from "../lib/url";
 
@@ -22,6 +20,21 @@ const HELD = {
     key_locked: "An open transaction has its unique key",
     moving: "Moving to another queue",
 };
+
+/** A worker pushes the job within about a second of its time. The rest allows for older data. */
+const OVERDUE_AFTER_MS = 15_000;
+
+function Status({ schedule: { paused, held, next_run_at, queue } }: { schedule: Schedule }) {
+    const isLate = next_run_at && serverNow() - Date.parse(next_run_at) > OVERDUE_AFTER_MS;
+    const state = paused ? "paused" : held ? "held" : isLate ? "overdue" : "active";
+    return (
+        <>
+            <StateBadge state={state} />
+            {held && <div class="detail">{HELD[held]}</div>}
+            {state === "overdue" && <div class="detail">Needs a worker on the queue {queue}</div>}
+        </>
+    );
+}
 
 function NextRuns({ schedule: { next_run_at, next_runs } }: { schedule: Schedule }) {
     if (next_runs.length === 0) return <Time at={next_run_at} />;
@@ -82,15 +95,7 @@ const COLUMNS: Column<Schedule>[] = [
             </>
         ),
     },
-    {
-        title: "Status",
-        cell: ({ paused, held }) => (
-            <>
-                <StateBadge state={paused ? "paused" : held ? "held" : "active"} />
-                {held && <div class="detail">{HELD[held]}</div>}
-            </>
-        ),
-    },
+    { title: "Status", cell: (schedule) => <Status schedule={schedule} /> },
     {
         title: "Timing",
         cell: ({ cron, timezone, every }) =>
@@ -111,46 +116,30 @@ const COLUMNS: Column<Schedule>[] = [
 const PAGE_SIZE = 50;
 
 /** With many queues, the server stops before a page is full, so this asks for the rest. */
-async function loadPage(queue?: string, after?: string): Promise<ScheduleList> {
-    const list: ScheduleList = { schedules: [], next: after ?? null };
+async function loadPage(queue?: string, after?: string): Promise<Page<Schedule>> {
+    const list: Page<Schedule> = { rows: [], next: after ?? null };
     do {
-        const limit = PAGE_SIZE - list.schedules.length;
+        const limit = PAGE_SIZE - list.rows.length;
         const part = await get<ScheduleList>("schedules", { queue, after: list.next, limit });
-        list.schedules.push(...part.schedules);
+        list.rows.push(...part.schedules);
         list.next = part.next;
-    } while (list.next && list.schedules.length < PAGE_SIZE);
+    } while (list.next && list.rows.length < PAGE_SIZE);
     return list;
 }
 
 export function SchedulesScreen() {
-    const { queue, after } = route.value.query;
-    const list = useResource(`${queue},${after}`, () => loadPage(queue, after), 5000);
     const empty = (
         <Empty icon={CalendarClock} title="No schedules">
             A schedule pushes a job at an interval or by a cron expression.
         </Empty>
     );
     return (
-        <>
-            <PageHeader title="Schedules">
-                <Filters filters={[useQueueFilter()]} />
-            </PageHeader>
-            <Card>
-                <Loaded resource={list}>
-                    {({ schedules, next }) => (
-                        <>
-                            <Table
-                                label="Schedules"
-                                columns={COLUMNS}
-                                rows={schedules}
-                                rowKey={({ name }) => name}
-                                empty={empty}
-                            />
-                            <Pager next={next} />
-                        </>
-                    )}
-                </Loaded>
-            </Card>
-        </>
+        <ListScreen
+            label="Schedules"
+            columns={COLUMNS}
+            rowKey={({ name }) => name}
+            empty={empty}
+            loadPage={loadPage}
+        />
     );
 }
