@@ -11,7 +11,7 @@ import signal
 from pathlib import Path
 
 import pytest
-from application import DRIVER, POOL, wait_until
+from application import wait_until
 
 
 def dead_jobs(app):
