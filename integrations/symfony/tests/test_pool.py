@@ -128,7 +128,7 @@ def test_an_aborted_attempt_follows_the_retry_strategy(pool, code, error):
     wait_until(lambda: len(pool.events("Failed")) == 3 and pool.count("failed") == 1)
     assert pool.notes() == ["started"] * 3
     assert error in pool.console("messenger:failed:show").output()
-    assert pool.dead_reasons() == []
+    wait_until(lambda: pool.dead_reasons() == ["failed_by_handler"])
 
 
 @pytest.mark.slow
