@@ -16,14 +16,17 @@ use Illuminate\Support\ServiceProvider as Base;
 /** Registers the `jobqueue` queue driver and the jobqueue:work and jobqueue:serve commands. */
 final class ServiceProvider extends Base
 {
+    private ?FailedJobs $failedJobs = null;
+
     public function register(): void
     {
         $this->callAfterResolving('queue', static function (QueueManager $manager): void {
             $manager->addConnector('jobqueue', static fn (): Connector => new Connector());
         });
         $this->app->singleton(WorkCommand::class, static fn ($app) => new WorkCommand($app['queue.worker'], $app['cache.store']));
-        $this->app->extend('queue.failer',
-            static fn ($provider, $app) => $provider instanceof NullFailedJobProvider ? $provider : new FailedJobs($provider, $app));
+        $this->app->extend('queue.failer', fn ($provider, $app) => $provider instanceof NullFailedJobProvider
+            ? $provider
+            : $this->failedJobs = new FailedJobs($provider, $app));
     }
 
     public function boot(): void
@@ -51,8 +54,9 @@ final class ServiceProvider extends Base
     /** Returns null if Laravel keeps no failed jobs. */
     private function failedJobs(): ?FailedJobs
     {
-        $provider = $this->app['queue.failer'];
+        // Resolving the provider creates the wrapper. It is not the result if another package wraps it in turn.
+        $this->app->make('queue.failer');
 
-        return $provider instanceof FailedJobs ? $provider : null;
+        return $this->failedJobs;
     }
 }

@@ -71,6 +71,19 @@ def test_queue_retry_loses_a_race_with_a_retry_in_the_store(pool):
 
 
 @pytest.mark.slow
+def test_another_package_can_wrap_the_provider(pool):
+    pool.on_boot(
+        """app()->extend('queue.failer', fn ($inner) => new class($inner) {
+            function __construct(private $inner) {}
+            function __call($method, $arguments) { return $this->inner->$method(...$arguments); }
+        });"""
+    )
+    fail_a_job(pool)
+    pool.php(RETRY_IN_STORE)
+    assert_runs_once_more(pool)
+
+
+@pytest.mark.slow
 def test_forget_prune_and_flush_delete_the_dead_jobs_of_their_rows(pool):
     pool.php(f"{DISPATCH}\n" * 3)
     pool.work()
