@@ -203,8 +203,8 @@ static bool read_seventh_value(jobq_reader *r, jobq__arena *arena, jobq__history
     return token.kind == JOBQ_BOOL || entry->trace.p;
 }
 
-/* Reads a list of exactly `int_count` integers and `string_count` strings or nils. If `entry` is not
- * NULL, the seventh value of a history entry may follow. */
+/* Reads a list of exactly `int_count` integers and `string_count` strings or nils. If `entry` is
+ * not NULL, the seventh value of a history entry may follow. */
 static bool read_list(jobq_reader *r, jobq_slice bytes, jobq__arena *arena, int64_t *ints,
                       size_t int_count, jobq_slice *strings, size_t string_count,
                       jobq__history_entry *entry)

@@ -7,8 +7,8 @@
  *     error    msgpack list [class, message, where, trace], at most 64 KiB
  *     entry    msgpack list [started_ms, ended_ms, worker, outcome, class, message]
  *
- * An entry's message is limited to 1 KiB. It may have a seventh value: either true, which means that
- * other jobs were running in the process that crashed, or a stack trace of at most 2 KiB.
+ * An entry's message is limited to 1 KiB. It may have a seventh value: either true, which means
+ * that other jobs were running in the process that crashed, or a stack trace of at most 2 KiB.
  */
 #ifndef JOBQ_CORE_JOB_JOB_ERROR_H
 #define JOBQ_CORE_JOB_JOB_ERROR_H

@@ -95,8 +95,8 @@ JOBQ_API bool jobq_info_attempt(const jobq_info *info, size_t i, int64_t *starte
 /* Returns true if other jobs were running in the same process when the i-th attempt crashed, so
  * that one of them may have caused the crash. @since 0.1 */
 JOBQ_API bool jobq_info_attempt_shared(const jobq_info *info, size_t i);
-/* Returns the stack trace of the i-th attempt, shortened to 2 KiB, or NULL if it has none. The trace
- * of an attempt after which the job became dead is only in jobq_info_error. @since 0.1 */
+/* Returns the stack trace of the i-th attempt, shortened to 2 KiB, or NULL if it has none. The
+ * trace of an attempt after which the job became dead is only in jobq_info_error. @since 0.1 */
 JOBQ_API const char *jobq_info_attempt_trace(const jobq_info *info, size_t i);
 /* Reads the last reported progress. Both output pointers may be NULL, and *note_out is NULL if
  * there is no note. Returns false if the job has not reported any progress. @since 0.1 */
