@@ -89,6 +89,7 @@ final class Dashboard extends Benchmark
         $times = [];
         for ($end = microtime(true) + ($this->quick ? $seconds / 10 : $seconds); microtime(true) < $end;) {
             $this->call('push_backlog', $dsn, $count, '{}');
+            $this->store->vacuum();
             $times[] = 1 / $this->timeDrain($dsn, processes: 1, maxJobs: 0, minExpected: $count)[0];
         }
         return $times;

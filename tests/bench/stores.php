@@ -22,6 +22,11 @@ abstract class Store
     abstract public function baselineAddress(): string;
     abstract public function close(): void;
 
+    /* Does the cleanup that the server would otherwise start in the middle of a measurement. */
+    public function vacuum(): void
+    {
+    }
+
     /* CPU seconds used by the server, or null if there is no server. */
     public function cpu(): ?float
     {
@@ -225,6 +230,11 @@ final class PostgresStore extends Server
     public function commands(): float
     {
         return (float) $this->query('SELECT sum(calls) FROM pg_stat_statements');
+    }
+
+    public function vacuum(): void
+    {
+        $this->query('VACUUM ANALYZE');
     }
 
     public function analyze(): void
