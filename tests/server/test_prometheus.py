@@ -9,7 +9,17 @@ from urllib.parse import urlencode
 from urllib.request import ProxyHandler, build_opener
 
 import pytest
-from sampling import DONE, RUN_SUM, RUNS, await_sample, current_minute, eventually, scrape, set_metrics, work
+from sampling import (
+    DONE,
+    RUN_SUM,
+    RUNS,
+    await_sample,
+    current_minute,
+    eventually,
+    scrape,
+    set_metrics,
+    work,
+)
 from serving import PROGRAM, ROOT
 
 DEPLOY = ROOT / "examples/deploy"
