@@ -67,14 +67,15 @@ final class Dashboard extends Benchmark
             $worker->stop();
     }
 
-    /* Continues until the server has sampled the store again, which is most of its cost. */
+    /* Continues until the server has sampled the store again, which is much of its cost. On a slow
+     * store that can take five minutes, so this gives up after one. */
     private function watchedDrainTimes(string $dsn, DashboardServer $server): array
     {
         $this->log('a worker beside ten dashboards');
         $browsers = $this->start('watch_dashboards', $server->url, json_encode(array_values(self::PAGES)));
         $sampledAt = $server->sampledAt();
         $times = $this->drainTimes($dsn, seconds: 30);
-        while ($server->sampledAt() === $sampledAt)
+        for ($end = time() + 30; time() < $end && $server->sampledAt() === $sampledAt;)
             array_push($times, ...$this->drainTimes($dsn, seconds: 1));
         if (!$browsers->isRunning())
             throw new RuntimeException('a request of the open dashboards failed');
