@@ -25,6 +25,12 @@ final class DeadJob extends Base implements JobContract
         return $this->info->failures + $this->info->crashes + $this->info->releases + 1;
     }
 
+    /** False if the job was cancelled before a worker had reserved it. */
+    public function wasDelivered(): bool
+    {
+        return $this->info->deliveries > 0;
+    }
+
     public function getJobId(): string
     {
         return $this->info->id;

@@ -44,12 +44,21 @@ final class FailedJobs implements FailedJobProviderInterface, CountableFailedJob
     public function log($connection, $queue, $payload, $exception)
     {
         $job = $this->failing;
-        if ($job?->getRawBody() === $payload && ($fields = json_decode($payload)) instanceof \stdClass) {
-            $fields->{self::ID_KEY} = $job->getJobId();
-            $payload = json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_PRESERVE_ZERO_FRACTION);
+        if ($job?->getRawBody() !== $payload || ! ($fields = json_decode($payload)) instanceof \stdClass) {
+            return $this->rows->log($connection, $queue, $payload, $exception);
+        }
+        if ($job instanceof DeadJob && ! $job->wasDelivered()) {
+            // If this job is retried in the store, the worker cannot tell it from a new job (see Job::wasDead()).
+            // A row would therefore stay, and queue:retry would run the job again.
+            return null;
+        }
+        $fields->{self::ID_KEY} = $job->getJobId();
+        $id = $this->rows->log($connection, $queue, json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_PRESERVE_ZERO_FRACTION), $exception);
+        if ($job instanceof Job && $job->isNoLongerDead()) {
+            $this->forgetRowOf($job); // The worker that runs the retry may have looked for the row too early.
         }
 
-        return $this->rows->log($connection, $queue, $payload, $exception);
+        return $id;
     }
 
     /** A job that is waiting or running is not found, so that queue:retry skips it. */

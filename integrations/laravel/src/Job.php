@@ -12,12 +12,16 @@ use Illuminate\Queue\TimeoutExceededException;
 use JobQueue\Job as Native;
 use JobQueue\LeaseLost;
 use JobQueue\OpenTelemetry\WorkerTracing;
+use JobQueue\State;
 
 /** A reserved job. The first call of release(), delete() or fail() settles it: that outcome is stored, and later ones are ignored. */
 final class Job extends Base implements JobContract
 {
     private readonly int $reservedAtNs;
     private bool $settled = false;
+
+    /** Whether this attempt has left a dead job that only a retry or a deletion can remove. */
+    private bool $leftDeadJob = false;
 
     /** Set while the job runs, until it times out. */
     private ?TransactionGuard $guard = null;
@@ -28,12 +32,16 @@ final class Job extends Base implements JobContract
     private ?\Throwable $failure = null;
     private ?array $decoded = null;
 
-    /** @param bool $previousAttempt true if this object stands for the job's previous attempt, whose timeout is being reported late */
+    /**
+     * @param bool $previousAttempt true if this object stands for the job's previous attempt, whose timeout is being reported late
+     * @param bool $settlesAtOnce false in jobqueue:work, which stores the outcome when the job has ended
+     */
     public function __construct(
         Container $container,
         private readonly Queue $driver,
         private readonly Native $native,
         private readonly bool $previousAttempt = false,
+        private readonly bool $settlesAtOnce = false,
     ) {
         $this->container = $container;
         $this->connectionName = $driver->getConnectionName();
@@ -93,9 +101,7 @@ final class Job extends Base implements JobContract
     public function delete()
     {
         parent::delete();
-        $this->settleAfterCommit(fn () => $this->hasFailed()
-            ? $this->native->fail($this->failure ?? 'The job was failed manually.')
-            : $this->native->delete());
+        $this->settleAfterCommit(fn () => $this->hasFailed() ? $this->failInStore() : $this->native->delete());
     }
 
     /**
@@ -119,6 +125,16 @@ final class Job extends Base implements JobContract
     public function wasDead(): bool
     {
         return $this->native->fence > $this->native->deliveries;
+    }
+
+    /**
+     * Whether the dead job of this attempt has been retried or deleted in the store already. That can happen while failed() runs.
+     *
+     * @internal
+     */
+    public function isNoLongerDead(): bool
+    {
+        return $this->leftDeadJob && $this->driver->native()->find($this->native->id)?->state !== State::Dead;
     }
 
     /** Unlike the store, Laravel counts a release as an attempt. */
@@ -149,6 +165,14 @@ final class Job extends Base implements JobContract
         $isStockHandler = $class === CallQueuedHandler::class && ! $this->container->bound($class);
 
         return parent::resolve($isStockHandler ? GuardedCallQueuedHandler::class : $class);
+    }
+
+    private function failInStore(): void
+    {
+        $this->native->fail($this->failure ?? 'The job was failed manually.');
+        // An error of this lookup must not keep Laravel from calling failed() and writing the row.
+        $info = $this->settlesAtOnce ? rescue(fn () => $this->driver->native()->find($this->native->id)) : null;
+        $this->leftDeadJob = $info !== null && $info->keptUntil === null;
     }
 
     private function stopGuarding(): void

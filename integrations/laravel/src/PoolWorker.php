@@ -276,8 +276,9 @@ final class PoolWorker extends Worker
         }
         $previous = last($this->driver->native()->find($native->id)->history ?? []);
         // A release adds no history entry, so later deliveries see the same timeout. The cache key prevents a second report.
+        // It contains the time, because retrying a dead job resets its counters.
         if (($previous['outcome'] ?? null) !== 'timed_out'
-            || ! $this->cache->add("jobqueue:timeout:$native->id:$native->failures", true, self::TIMEOUT_MARKER_SECONDS)) {
+            || ! $this->cache->add("jobqueue:timeout:$native->id:{$previous['ended']->format('Uv')}", true, self::TIMEOUT_MARKER_SECONDS)) {
             return false;
         }
         $job = new Job($this->app, $this->driver, $native, previousAttempt: true);

@@ -114,7 +114,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     {
         $job = $this->native->reserve($this->getQueue($queue), $this->retryAfter);
 
-        return $job ? new Job($this->container, $this, $job) : null;
+        return $job ? new Job($this->container, $this, $job, settlesAtOnce: true) : null;
     }
 
     public function clear($queue = null): int

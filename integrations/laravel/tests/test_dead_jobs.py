@@ -111,3 +111,50 @@ def test_other_failed_job_providers(pool, provider):
     pool.php(RETRY_IN_STORE)
     assert_runs_once_more(pool)
     assert pool.php(count) == "0"
+
+
+@pytest.mark.slow
+def test_a_job_that_was_cancelled_and_then_retried_in_the_store_runs_once(pool):
+    pool.php(f"{STORE}->cancel(Queue::push(job('a')));")
+    pool.work()
+    pool.php(RETRY_IN_STORE)
+    pool.work()
+    pool.artisan("queue:retry", "all")
+    pool.work()
+    assert pool.notes() == ["a failed: RuntimeException", "a 1"]
+
+
+@pytest.mark.slow
+def test_a_job_that_is_retried_before_its_row_is_written_leaves_no_row(make_app):
+    with make_app(DRIVER) as app:
+        app.on_boot("Queue::failing(function () { record('failing'); wait_for_gate(); });")
+        app.php("dispatch(job('a', fn () => throw_if(@mkdir(storage_path('first')))));")
+        failing = app.start_worker("--once")
+        app.wait_for("failing")
+        app.php(RETRY_IN_STORE)
+        app.work()
+        app.open_gate()
+        failing.output()
+        assert app.notes() == ["a 1", "a failed: RuntimeException", "failing", "a 1"]
+        assert app.failed_jobs() == []
+
+
+@pytest.mark.slow
+def test_the_row_outlives_a_dead_job_whose_retention_has_ended(make_app):
+    with make_app(DRIVER) as app:
+        app.configure({"queue.connections.tested.options": {"deadRetention": 600}})
+        # Deleting the dead job stands in for the end of its retention.
+        app.on_boot(f"Queue::failing(function () {{ {DELETE_IN_STORE} }});")
+        fail_a_job(app)
+        assert (app.failed_jobs(), dead_jobs(app)) == (["DomainException"], {})
+
+
+@pytest.mark.slow
+def test_fail_on_timeout_applies_again_after_a_retry_in_the_store(pool):
+    pool.php(
+        "dispatch(job('a', fn () => exec('sleep 60'), timeout: 2, tries: 3, failOnTimeout: true));"
+    )
+    pool.supervise()
+    pool.php(RETRY_IN_STORE)
+    pool.supervise()
+    assert pool.notes() == ["a 1", "a failed: TimeoutExceededException"] * 2
