@@ -35,7 +35,7 @@ final class FailureListener
     public function onFailed(WorkerMessageFailedEvent $event): void
     {
         $stamp = $event->getEnvelope()->last(JobStamp::class);
-        if (! $stamp || $event->willRetry()) {
+        if (! $stamp?->job || $event->willRetry()) {
             return;
         }
         $failureTransport = $this->failureTransportOf($event->getReceiverName());
@@ -45,6 +45,8 @@ final class FailureListener
         $error = $event->getThrowable();
         // The handler's own exception has the useful class and stack trace.
         $stamp->failure = $error instanceof HandlerFailedException ? $error->getPrevious() ?? $error : $error;
+        $handlers = array_map(static fn (HandledStamp $handled) => $handled->getHandlerName(), $event->getEnvelope()->all(HandledStamp::class));
+        (new FailureNote($stamp->copyId, $handlers))->addTo($stamp->job);
     }
 
     public function onReceived(WorkerMessageReceivedEvent $event): void
@@ -69,10 +71,11 @@ final class FailureListener
     {
         $event->addStamps(new RedeliveryStamp(0));
         $transport = $this->transports->get($event->getReceiverName());
+        $note = FailureNote::of($transport instanceof Transport ? $transport->store->find($job->id) : null);
         $failureTransport = $this->failureTransportOf($event->getReceiverName());
-        if ($transport instanceof Transport && $failureTransport instanceof FailureTransport) {
-            $event->addStamps(...$failureTransport->takeCopyOf($job, $transport->store)?->all(HandledStamp::class) ?? []);
-        }
+        $copy = $failureTransport instanceof FailureTransport ? $failureTransport->takeCopyOf($job, $note) : null;
+        // The copy also has the handlers' results, but Messenger may have deleted it already.
+        $event->addStamps(...$copy?->all(HandledStamp::class) ?? array_map(static fn ($name) => new HandledStamp(null, $name), $note->handlers));
     }
 
     private function failureTransportOf(string $transportName): mixed

@@ -5,7 +5,6 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use JobQueue\Job;
-use JobQueue\LeaseLost;
 use JobQueue\NotFound;
 use JobQueue\Queue;
 use JobQueue\State;
@@ -35,9 +34,6 @@ final class FailureTransport implements TransportInterface, ListableReceiverInte
      * stamp class of this bundle, an application that removes the bundle could no longer decode its failed messages.
      */
     private const STAMP_PREFIX = 'jobqueue:';
-
-    /** The dead job names its copy in its progress note, which is the only data that an attempt can add to a job. */
-    private const NOTE_PREFIX = 'In the failure transport with the id ';
 
     /** Messenger sends the copy before the job becomes dead. A consumer of the copy waits this long for that. */
     private const SETTLE_SECONDS = 5;
@@ -73,28 +69,28 @@ final class FailureTransport implements TransportInterface, ListableReceiverInte
 
     public function send(Envelope $envelope): Envelope
     {
-        $job = $envelope->last(JobStamp::class)?->job;
-        $origin = $envelope->last(SentToFailureTransportStamp::class)?->getOriginalReceiverName();
-        if (! $job || $origin === null) {
+        $stamps = $envelope->all(SentToFailureTransportStamp::class);
+        $origins = array_map(static fn (SentToFailureTransportStamp $stamp) => $stamp->getOriginalReceiverName(), $stamps);
+        $origin = array_pop($origins);
+        // The choice "skip" of messenger:failed:retry repeats the last stamp, and sends the copy again under a new id.
+        if ($origin === end($origins) && ! $this->claim($envelope)) {
+            return $envelope;
+        }
+        $stamp = $envelope->last(JobStamp::class);
+        if (! $stamp?->job || $origin === null) {
             return $this->copies->send($envelope);
         }
-        $link = new SentToFailureTransportStamp(self::STAMP_PREFIX.json_encode([$origin, $job->id]));
-        $stamps = $envelope->all(SentToFailureTransportStamp::class);
+        $link = new SentToFailureTransportStamp(self::STAMP_PREFIX.json_encode([$origin, $stamp->id]));
         $sent = $this->copies->send($envelope->withoutAll(SentToFailureTransportStamp::class)->with($link, ...$stamps));
-        try {
-            $job->progress(0, self::NOTE_PREFIX.json_encode($sent->last(TransportMessageIdStamp::class)?->getId()));
-        } catch (LeaseLost) {
-            // Another worker has the job now, and the transport logs that when it rejects the message.
-        }
+        $stamp->copyId = self::idOf($sent);
 
         return $sent;
     }
 
     /** Deletes the copy of a job that was retried in the store, and returns it if it still existed. */
-    public function takeCopyOf(Job $job, Queue $store): ?Envelope
+    public function takeCopyOf(Job $job, FailureNote $note): ?Envelope
     {
-        $note = $store->find($job->id)->progress['note'] ?? '';
-        $copy = str_starts_with($note, self::NOTE_PREFIX) ? $this->find(json_decode(substr($note, strlen(self::NOTE_PREFIX)))) : null;
+        $copy = $note->copyId === null ? null : $this->find($note->copyId);
         if (! $copy || ($this->deadJobOf($copy)[1] ?? null) !== $job->id) {
             return null;
         }
@@ -110,15 +106,20 @@ final class FailureTransport implements TransportInterface, ListableReceiverInte
             return true;
         }
         [$store, $id] = $deadJob;
-        $deadline = microtime(true) + self::SETTLE_SECONDS;
-        while (($state = $store->find($id)?->state) === State::Reserved && microtime(true) < $deadline) {
-            usleep(20_000);
+        if (! $info = $store->find($id)) {
+            // The job was deleted, or it was retried and has finished. In the second case, its worker has deleted the copy.
+            // A jobqueue transport can only cancel a copy that a consumer has reserved.
+            return $this->find(self::idOf($copy)) !== null && ! $copy->last(JobStamp::class)?->job?->isCancelled();
         }
+        $deadline = microtime(true) + self::SETTLE_SECONDS;
+        while ($info?->state === State::Reserved && microtime(true) < $deadline) {
+            usleep(20_000);
+            $info = $store->find($id);
+        }
+        // A job that was retried and has failed again names a newer copy. Doctrine returns the same id as a string or an integer.
+        $newestId = FailureNote::of($info)->copyId;
 
-        // A job is missing if it was deleted, or if it was retried and has finished. In the second case, the copy is gone too.
-        return $state === null
-            ? $this->find($copy->last(TransportMessageIdStamp::class)?->getId()) !== null
-            : self::deleteDeadJob($store, $id);
+        return ($newestId === null || $newestId == self::idOf($copy)) && self::deleteDeadJob($store, $id);
     }
 
     /** Deletes the copy and its dead job. */
@@ -168,6 +169,11 @@ final class FailureTransport implements TransportInterface, ListableReceiverInte
         $transport = $this->transports->has($origin) ? $this->transports->get($origin) : null;
 
         return $transport instanceof Transport ? [$transport->store, $id] : null;
+    }
+
+    private static function idOf(Envelope $envelope): mixed
+    {
+        return $envelope->last(TransportMessageIdStamp::class)?->getId();
     }
 
     private static function deleteDeadJob(Queue $store, string $id): bool

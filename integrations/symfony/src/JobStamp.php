@@ -16,6 +16,9 @@ final class JobStamp implements NonSendableStampInterface
     /** @internal the error with which a rejected message becomes a dead job (see FailureListener) */
     public ?\Throwable $failure = null;
 
+    /** @internal the id that the failure transport has given to its copy of the message */
+    public mixed $copyId = null;
+
     /**
      * @param Job|null $job for progress(), isCancelled() and the like; do not call its release(), delete() or fail().
      *     It is null if the envelope comes from all() or find(), which do not reserve the job.

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: MIT
 """A failed message is both in the failure transport and a dead job, and a retry of either runs it once."""
 import pytest
-from symfony_app import POOL, TRANSPORT
+from symfony_app import POOL, TRANSPORT, wait_until
 
 FAIL = "throw new Exception\\UnrecoverableMessageHandlingException('boom')"
 FAIL_ONCE = f"if ($this->first()) {FAIL}; $this->note('retried')"
@@ -127,3 +127,63 @@ def test_without_a_failure_transport_the_last_failure_is_a_dead_job(make_app, wo
         app.work("async", "--limit=3", on_boot=listen).output()
         [error] = app.run(f"return array_column({STORE}->dead(), 'lastError')")
         assert (error["class"], error["message"]) == ("RuntimeException", "boom")
+
+
+# Each of these listeners runs between the moment at which Messenger reads the copy and the moment at which it handles it.
+ON_RECEIVED = "$this->events->addListener(Event\\WorkerMessageReceivedEvent::class, function ($event) {{ {} }})"
+PAUSE = ON_RECEIVED.format("$this->note('received'); $this->await();")
+# This is what the choice "skip" of messenger:failed:retry does.
+SKIP = ON_RECEIVED.format(
+    """$this->events->dispatch(new Event\\WorkerMessageSkipEvent($event->getEnvelope(), 'async'));
+    $event->shouldHandle(false);
+    $this->transports->get('failed')->reject($event->getEnvelope());"""
+)
+
+
+def retry_in_store_while_the_copy_is_consumed(app):
+    consumer = app.console("messenger:consume", "failed", "--limit=1", on_boot=PAUSE)
+    wait_until(lambda: "received" in app.notes())
+    app.run(RETRY_IN_STORE)
+    app.work("async", "--limit=1").output()
+    app.proceed()
+    consumer.output()
+
+
+@slow
+def test_a_consumer_drops_its_copy_if_the_job_has_run_in_the_meantime(app):
+    fail(app)
+    retry_in_store_while_the_copy_is_consumed(app)
+    assert app.notes() == ["received", "retried"]
+    assert_nothing_is_left(app)
+
+
+@slow
+def test_a_consumer_drops_its_copy_if_the_job_has_failed_again_in_the_meantime(app):
+    fail(app, f"$this->note('ran'); {FAIL}")
+    retry_in_store_while_the_copy_is_consumed(app)
+    assert app.notes() == ["ran", "received", "ran"]
+    assert (app.count("failed"), app.dead_reasons()) == (1, ["failed_by_handler"])
+
+
+@slow
+@pytest.mark.parametrize("before, copies", [("", 1), (RETRY_IN_STORE, 0)], ids=["dead", "retried"])
+def test_skipping_keeps_a_message_unless_it_was_retried_in_the_store(app, before, copies):
+    fail(app)
+    app.run(before)
+    app.console("messenger:failed:retry", "--force", *app.failed_ids(), on_boot=SKIP).output()
+    assert (app.count("async"), app.count("failed")) == (1 - copies, copies)
+    assert app.dead_reasons() == []
+
+
+@slow
+def test_a_successful_handler_does_not_run_again_after_messenger_has_dropped_the_copy(app):
+    app.send(
+        "$this->note('handled'); $this->state['second handler throws'] = true",
+        stamps="new Stamp\\RedeliveryStamp(2)",
+    )
+    app.work("async", "--limit=1").output()
+    app.run(RETRY_IN_STORE)
+    app.console("messenger:failed:retry", "--force", *app.failed_ids()).output()
+    app.work("async", "--limit=1").output()
+    assert app.notes() == ["handled"]
+    assert_nothing_is_left(app)
