@@ -36,7 +36,7 @@ create() {
     run_jobqueue 0 clear default --force
     run_jobqueue 1 retry "$id"
     assert_stdout '0 retried, 1 flow without dead jobs'
-    assert_stderr_contains "no dead job belongs to flow \"$id\""
+    assert_stderr_contains "flow \"$id\" has no dead jobs"
 }
 
 @test "flows lists pages, and cancel takes a flow id" {

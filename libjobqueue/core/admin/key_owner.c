@@ -112,7 +112,7 @@ int jobq_queue_partial_error(jobq_queue *queue, const char *const *ids, size_t n
     jobq__error_clear();
     append_clause(message, &unknown,
                   unknown.first && jobq_id_is_flow(unknown.first, strlen(unknown.first))
-                      ? "no dead job belongs to flow \"%s\"; cleared or deleted jobs are not kept"
+                      ? "flow \"%s\" has no dead jobs"
                       : "no dead job has the id \"%s\"",
                   unknown.first);
     append_clause(message, &expired,
