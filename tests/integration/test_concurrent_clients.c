@@ -66,18 +66,20 @@ static int choose_outcome(jobq_job *job)
     return JOBQ_OUTCOME_DONE;
 }
 
+/* Tries are unlimited, because the chain would end if a job were killed on each of them. */
+#define CHAIN_OPTIONS "unique=chain unique_scope=until_started backoff=0 tries=0"
+
 /* Pushes the next job of a chain with the same unique key. With unique_scope=until_started, the
  * running job must not hold that key during any attempt (rule B6). */
 static int push_successor(const jobq_job *job)
 {
     const int remaining = pool_argument(job);
-    char id[129], options[64];
+    char id[129];
     pool copy = *current_pool;
     int rc;
 
     if (remaining > 0) {
-        snprintf(options, sizeof(options), "unique=chain unique_scope=until_started backoff=0");
-        rc = client_push(&copy, "push_successor", remaining - 1, options, id);
+        rc = client_push(&copy, "push_successor", remaining - 1, CHAIN_OPTIONS, id);
         if (rc < 0 || (rc == 1 && strcmp(id, jobq_job_id(job)) == 0))
             pool_ledger_record("key-not-released", "push_successor", jobq_job_id(job));
         pool_ledger_record(rc == 0 ? "stored" : "conflict", "push_successor", id);
@@ -417,10 +419,8 @@ static void test_b6_key_is_released_before_start(void **state)
 
     start_worker(p, "processes=2 max_crashes=0");
     clients_start(&clients, p, 1, check_undelivered_invariants);
-    assert_int_equal(client_push(p, "push_successor", CHAIN_LENGTH,
-                                 "unique=chain unique_scope=until_started backoff=0", NULL),
-                     0);
-    pool_push_many(p, "succeed", 1, NULL, 20);
+    assert_int_equal(client_push(p, "push_successor", CHAIN_LENGTH, CHAIN_OPTIONS, NULL), 0);
+    pool_push_many(p, "succeed", 1, "backoff=0 tries=0", 20);
     for (int i = 0;
          pool_ledger_count(p, "done 0 ") == 0 && pool_ledger_count(p, "key-not-released") == 0;
          i++) {
