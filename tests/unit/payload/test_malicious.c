@@ -13,9 +13,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "harness/harness.h"
-#include "util/clock.h"
 
 static size_t memory_in_use(void)
 {
@@ -48,10 +48,11 @@ static void assert_bounded(int format, const jobq__buf *body, int expected)
 {
     size_t peak;
     const int64_t limit = getenv("JOBQUEUE_TEST_SLOW") ? 300000 : 5000;
-    int64_t start = jobq__clock_mono_ms(), elapsed_ms;
+    const clock_t start = clock(); /* CPU time, which other processes do not inflate */
+    int64_t elapsed_ms;
 
     assert_int_equal(read_measured(format, body->p, body->n, &peak), expected);
-    elapsed_ms = jobq__clock_mono_ms() - start;
+    elapsed_ms = (int64_t)(clock() - start) * 1000 / CLOCKS_PER_SEC;
     if (peak > 64 * body->n + 65536 || elapsed_ms > limit)
         print_error("%zu bytes took %zu bytes of memory and %lld ms\n", body->n, peak,
                     (long long)elapsed_ms);
