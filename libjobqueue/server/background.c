@@ -83,7 +83,8 @@ static void free_run(jobq__background_run *run)
     free(run);
 }
 
-/* Makes a run that has finished the latest one. Returns true if none is running any more. */
+/* If the background run has finished, its result replaces the previous one in task->latest.
+ * Returns true if no run is in progress. */
 static bool collect_run(jobq__background_task *task)
 {
     if (task->running && atomic_load(&task->running->is_finished)) {

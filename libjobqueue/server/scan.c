@@ -105,8 +105,8 @@ static bool move_to_next_queue(jobq__scan *scan)
     return false;
 }
 
-/* Moves to the start of the next queue, or else of the next state. The queue "" comes before all
- * others and has no jobs. */
+/* Advances the scan to the next queue. After the last queue, it starts over with the next job
+ * state. An empty queue name stands for the position before the first queue. */
 static void start_next_listing(jobq__scan *scan)
 {
     scan->cursor[0] = '\0';

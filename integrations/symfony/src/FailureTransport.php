@@ -107,7 +107,8 @@ final class FailureTransport implements TransportInterface, ListableReceiverInte
         }
         [$store, $id] = $deadJob;
         if (! $info = $store->find($id)) {
-            // The job was deleted, or it was retried and has finished. In the second case, its worker has deleted the copy.
+            // The job was deleted, or it was retried and has finished. In the second case, the worker that ran it
+            // has deleted its copy from the failure transport.
             // A jobqueue transport can only cancel a copy that a consumer has reserved.
             return $this->find(self::idOf($copy)) !== null && ! $copy->last(JobStamp::class)?->job?->isCancelled();
         }

@@ -22,7 +22,7 @@ slow = pytest.mark.slow
     ids="-".join,
 )
 def app(make_app, request):
-    """An application with each worker and each kind of failure transport."""
+    """Runs a test once for each combination of worker command and failure transport."""
     worker, failure_transport = request.param
     with make_app(worker) as app:
         if failure_transport == "doctrine":

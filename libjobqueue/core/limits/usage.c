@@ -88,7 +88,8 @@ static void write_starts(start_writer *writer, int64_t at_ms, int64_t count)
 static void store_starts(jobq__txn *txn, jobq__usage *usage)
 {
     const int64_t margin_ms = 1 + usage->rule.per_ms / MARGIN_DIVISOR;
-    /* The first read may have seen the clock before the journal. The groups were read later. */
+    /* A start must not be dated before it happened. The time of the round's first read may precede
+     * a start that the same read returned, so this uses the time of the last read. */
     const int64_t now_ms = txn->last_read_ms;
     const int64_t soonest_ms = now_ms + 1; /* the clock is rounded down */
     start_writer writer = {.out = jobq__txn_encoder(txn),

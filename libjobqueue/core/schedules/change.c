@@ -388,7 +388,7 @@ int jobq__schedule_set_paused(jobq__store *store, jobq_slice name, bool paused)
     return run_change((change){.store = store, .name = name, .paused = paused}, try_set_paused);
 }
 
-/* Stores the schedule in the queue that its location names. */
+/* Creates or updates the schedule in c->location.queue, without moving it to another queue. */
 static int store_in_place(change *c)
 {
     const int existed = read_schedule(c, c->location.queue, &c->found);

@@ -20,7 +20,8 @@
 /* Records that `queue` may have keys of this kind. This takes one read, and a write the first time.
  * Returns 0 or an error code. */
 int jobq__index_add_queue(jobq__store *store, jobq__key_kind kind, jobq_slice queue);
-/* Like jobq__store_queues, for the queues that may have keys of this kind. */
+/* Lists the queues that may have schedules or flows, depending on `kind`. The result has the same
+ * form as that of jobq__store_queues. */
 int jobq__index_queues(jobq__store *store, jobq__key_kind kind, jobq_batch *out);
 
 #endif

@@ -575,8 +575,9 @@ enum { JOBQ_COMMIT_CLAIM_LOST = 1 };
 enum {
     JOBQ_REPLICAS_LIKE_PUSH, /* if a push would */
     JOBQ_REPLICAS_NO_WAIT,   /* a failover that loses the commit also restores its causes */
-    /* Commits of other queues will depend on this one. If a push would wait, and a failover could
-     * keep those commits and lose this one, wait briefly and set `unreplicated` on failure. */
+    /* Later commits to other queues depend on this commit. If pushes wait for replicas, and a
+     * failover could lose this commit but keep the later ones, the driver waits briefly for the
+     * replicas. It sets `unreplicated` if they do not confirm the commit. */
     JOBQ_REPLICAS_BEFORE_OTHER_QUEUES
 };
 

@@ -46,7 +46,8 @@ class TransactionAwareQueue(Queue):
         transaction.on_commit(lambda: self._store_flow(*flow, id, False), using=self._database)
         return id
 
-    # The Queue's own thread would not see the transaction of a caller that uses async_to_sync().
+    # Django's transactions belong to a thread. sync_to_async() runs these methods in the thread
+    # that called async_to_sync(), whereas Queue's async methods would use a thread of their own.
     abatch: Any = sync_to_async(Queue.batch)
     achain: Any = sync_to_async(Queue.chain)
     aflow: Any = sync_to_async(Queue.flow)
