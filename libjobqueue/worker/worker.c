@@ -455,17 +455,27 @@ void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 
 /* ---- callable from any process of the worker ------------------------------------------------- */
 
-void jobq_worker_stop(jobq_worker *worker)
+static void request_stop(jobq_worker *worker, uint32_t reason)
 {
     const jobq__shared *shared = &worker->shared;
 
     if (!shared->control_block)
         return;
-    jobq__control_block_stop(shared->control_block, JOBQ__SHUTDOWN_DRAIN, JOBQ__STOP_SIGNAL, 0);
+    jobq__control_block_stop(shared->control_block, JOBQ__SHUTDOWN_DRAIN, reason, 0);
     if (worker->inline_state && !jobq__worker_is_forked(worker))
         jobq__inline_stop(worker);
     jobq__shared_wake(shared->dispatcher_wakeup, &shared->dispatcher_wakeup_id);
     jobq__shared_wake(shared->master_wakeup, &shared->master_wakeup_id);
+}
+
+void jobq_worker_stop(jobq_worker *worker)
+{
+    request_stop(worker, JOBQ__STOP_SIGNAL);
+}
+
+void jobq_worker_restart(jobq_worker *worker)
+{
+    request_stop(worker, JOBQ__STOP_RESTART);
 }
 
 void jobq_worker_stop_with_code(jobq_worker *worker, uint8_t exit_code)

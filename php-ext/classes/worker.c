@@ -437,6 +437,15 @@ ZEND_METHOD(JobQueue_Worker, stop)
     }
 }
 
+ZEND_METHOD(JobQueue_Worker, restart)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+    php_jobq_worker *worker = php_jobq_worker_get(ZEND_THIS);
+    if (worker) {
+        jobq_worker_restart(worker->worker);
+    }
+}
+
 ZEND_METHOD(JobQueue_Worker, ready)
 {
     ZEND_PARSE_PARAMETERS_NONE();

@@ -99,6 +99,14 @@ final class Worker
      */
     public function stop(int $exitCode = 0): void {}
 
+    /**
+     * Acts like `jobqueue restart`, but on this worker only. Handlers and listeners may call it.
+     *
+     * With rollingRestart, the command line is executed again and takes over while the running jobs finish.
+     * Otherwise the worker stops after the running jobs, and run() returns 0.
+     */
+    public function restart(): void {}
+
     /** Returns whether the worker is currently accepting jobs. */
     public function ready(): bool {}
 

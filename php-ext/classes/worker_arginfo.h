@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 26fc4731a4b944698de032547630eecc9271a7ab */
+ * Stub hash: 27106ad05b21dee425b979bc16ada4e27bb15f70 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Worker___construct, 0, 0, 1)
 	ZEND_ARG_OBJ_INFO(0, queue, JobQueue\\Queue, 0)
@@ -46,6 +46,8 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Worker_stop, 0, 0
 	ZEND_ARG_TYPE_INFO_WITH_DEFAULT_VALUE(0, exitCode, IS_LONG, 0, "0")
 ZEND_END_ARG_INFO()
 
+#define arginfo_class_JobQueue_Worker_restart arginfo_class_JobQueue_Worker_storeSchedules
+
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Worker_ready, 0, 0, _IS_BOOL, 0)
 ZEND_END_ARG_INFO()
 
@@ -66,6 +68,7 @@ ZEND_METHOD(JobQueue_Worker, on);
 ZEND_METHOD(JobQueue_Worker, run);
 ZEND_METHOD(JobQueue_Worker, runNext);
 ZEND_METHOD(JobQueue_Worker, stop);
+ZEND_METHOD(JobQueue_Worker, restart);
 ZEND_METHOD(JobQueue_Worker, ready);
 ZEND_METHOD(JobQueue_Worker, id);
 ZEND_METHOD(JobQueue_Worker, statistics);
@@ -82,6 +85,7 @@ static const zend_function_entry class_JobQueue_Worker_methods[] = {
 	ZEND_ME(JobQueue_Worker, run, arginfo_class_JobQueue_Worker_run, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, runNext, arginfo_class_JobQueue_Worker_runNext, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, stop, arginfo_class_JobQueue_Worker_stop, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Worker, restart, arginfo_class_JobQueue_Worker_restart, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, ready, arginfo_class_JobQueue_Worker_ready, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, id, arginfo_class_JobQueue_Worker_id, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Worker, statistics, arginfo_class_JobQueue_Worker_statistics, ZEND_ACC_PUBLIC)

@@ -75,7 +75,7 @@ typedef struct {
     int64_t max_processes, scale_down_after_ms;
     jobq__weight_list weights;
     bool stop_when_empty, once, verbose, force, record_starts, forward_signals;
-    bool preload, check_connections;
+    bool preload, check_connections, rolling_restart;
     char *shared_sockets;
     int errors; /* JOBQ__ERRORS_* */
     char *name, *output, *ready_file;

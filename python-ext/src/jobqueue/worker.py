@@ -169,6 +169,14 @@ class Worker:
         self._stopped = True
         self._core.stop()
 
+    def restart(self) -> None:
+        """Acts like `jobqueue restart`, but on this worker only. Any of its processes may call it.
+
+        With rolling_restart, the command line is executed again and takes over while the running
+        jobs finish. Otherwise the worker stops after the running jobs, and run() returns 0.
+        """
+        self._core.restart()
+
     def ready(self) -> bool:
         """Returns whether the worker is currently accepting jobs."""
         return self._core.ready()

@@ -212,6 +212,16 @@ static PyObject *worker_stop(core_worker *self, PyObject *Py_UNUSED(args))
     Py_RETURN_NONE;
 }
 
+static PyObject *worker_restart(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    if (self->starting) {
+        self->restart_requested = true;
+    } else if (!self->finishing) {
+        jobq_worker_restart(self->worker);
+    }
+    Py_RETURN_NONE;
+}
+
 static PyObject *worker_ready(core_worker *self, PyObject *Py_UNUSED(args))
 {
     return PyBool_FromLong(!self->starting && jobq_worker_ready(self->worker));
@@ -305,6 +315,7 @@ static PyMethodDef methods[] = {
     {"needs_restart", METHOD(worker_needs_restart), METH_NOARGS, NULL},
     {"stop_summary", METHOD(worker_stop_summary), METH_NOARGS, NULL},
     {"stop", METHOD(worker_stop), METH_NOARGS, NULL},
+    {"restart", METHOD(worker_restart), METH_NOARGS, NULL},
     {"ready", METHOD(worker_ready), METH_NOARGS, NULL},
     {"id", METHOD(worker_id), METH_NOARGS, NULL},
     {"statistics", METHOD(worker_statistics), METH_NOARGS, NULL},

@@ -23,6 +23,7 @@ typedef struct {
     bool in_pool;                /* this process is a child in a pool */
     bool starting;               /* the worker is initializing and must not be accessed */
     bool stop_requested;         /* stop() was called while `starting` */
+    bool restart_requested;      /* likewise for restart() */
     bool finishing;              /* the state that stop() uses is being freed */
 } core_worker;
 

@@ -24,6 +24,10 @@ static void mark_started(core_worker *self)
         self->stop_requested = false;
         jobq_worker_stop(self->worker);
     }
+    if (self->restart_requested) {
+        self->restart_requested = false;
+        jobq_worker_restart(self->worker);
+    }
 }
 
 /* Runs before the first fork. If the application has a database connection open, which children
@@ -163,7 +167,7 @@ static int start(core_worker *self, const core_names *names, const jobq_conf *ov
         core_queues_disconnect(self->state);
         jobq_mask_process_title();
     }
-    self->in_pool = self->finishing = self->stop_requested = false;
+    self->in_pool = self->finishing = self->stop_requested = self->restart_requested = false;
     self->starting = true;
     self->saved_thread = PyEval_SaveThread();
     role = single_job
