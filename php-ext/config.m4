@@ -88,9 +88,10 @@ if test "$PHP_JOBQUEUE" != "no"; then
     classes/queue_limits.c \
     classes/queue_schedules.c \
     classes/flow_info.c classes/queue_flows.c \
-    classes/state.c classes/stats.c classes/value_types.c classes/worker.c \
+    classes/state.c classes/stats.c classes/transactions.c classes/value_types.c classes/worker.c \
     codec/fields.c codec/result.c codec/statement.c codec/value_read.c codec/value_write.c \
     worker/attempt.c worker/callback.c worker/cwd.c worker/events.c worker/failure_hook.c \
+    worker/database.c worker/database_list.c \
     worker/handler.c worker/job_error.c worker/output.c worker/process.c worker/reload.c \
     worker/run.c"
   jobqueue_cflags="-std=gnu11 -fvisibility=hidden -Wall -Wno-unused-parameter -Wno-maybe-uninitialized -DZEND_ENABLE_STATIC_TSRMLS_CACHE=1"

@@ -31,6 +31,29 @@ static void interrupt_vm(zend_execute_data *execute_data)
     php_jobq_attempt_interrupt(JQG(attempt));
 }
 
+static zend_internal_function *built_in_function(const char *name)
+{
+    zend_function *f = zend_hash_str_find_ptr(CG(function_table), name, strlen(name));
+    return f && f->type == ZEND_INTERNAL_FUNCTION ? &f->internal_function : NULL;
+}
+
+void php_jobq_wrap_function(const char *name, zif_handler wrapper, zif_handler *original_out)
+{
+    zend_internal_function *f = built_in_function(name);
+    if (f) {
+        *original_out = f->handler;
+        f->handler = wrapper;
+    }
+}
+
+void php_jobq_unwrap_function(const char *name, zif_handler wrapper, zif_handler original)
+{
+    zend_internal_function *f = built_in_function(name);
+    if (f && f->handler == wrapper) {
+        f->handler = original;
+    }
+}
+
 /* The dynamic loader may find a different libjobqueue than the build used, for example in
  * /usr/local/lib. A newer one with the same soname is compatible; an older one may lack
  * functions. */
@@ -72,6 +95,8 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_register_next();
     php_jobq_register_worker();
     php_jobq_register_console();
+    php_jobq_register_transactions();
+    php_jobq_databases_startup();
     php_jobq_fork_startup();
     php_jobq_cwd_startup();
     previous_interrupt = zend_interrupt_function;
@@ -82,6 +107,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
 static PHP_MSHUTDOWN_FUNCTION(jobqueue)
 {
     php_jobq_cwd_shutdown();
+    php_jobq_databases_shutdown();
     if (zend_interrupt_function == interrupt_vm) {
         zend_interrupt_function = previous_interrupt;
     }
@@ -94,6 +120,9 @@ static PHP_GINIT_FUNCTION(jobqueue)
     ZEND_TSRMLS_CACHE_UPDATE();
 #endif
     memset(jobqueue_globals, 0, sizeof(*jobqueue_globals));
+    /* Persistent, because another extension may connect after this one's RSHUTDOWN. */
+    zend_hash_init(&jobqueue_globals->database_handles, 0, NULL, NULL, /* persistent */ true);
+    zend_hash_real_init_mixed(&jobqueue_globals->database_handles);
     if (jobq_version_number() >= JOBQ_VERSION_NUMBER) { /* otherwise MINIT fails next */
         jobqueue_globals->connections = jobq_connection_cache_new();
     }
@@ -101,6 +130,7 @@ static PHP_GINIT_FUNCTION(jobqueue)
 
 static PHP_GSHUTDOWN_FUNCTION(jobqueue)
 {
+    zend_hash_destroy(&jobqueue_globals->database_handles);
     if (jobqueue_globals->connections) {
         jobq_connection_cache_free(jobqueue_globals->connections);
     }
@@ -114,6 +144,7 @@ static PHP_RINIT_FUNCTION(jobqueue)
     JQG(attempt) = NULL;
     JQG(queues) = NULL;
     JQG(worker_running) = false;
+    zend_hash_clean(&JQG(database_handles));
     return SUCCESS;
 }
 
@@ -146,8 +177,25 @@ static PHP_MINFO_FUNCTION(jobqueue)
     php_info_print_table_end();
 }
 
-static const zend_module_dep dependencies[] = {ZEND_MOD_REQUIRED("date") ZEND_MOD_REQUIRED(
-    "standard") ZEND_MOD_OPTIONAL("pcntl") ZEND_MOD_END};
+/* The optional extensions must start first, because their classes and functions are wrapped. */
+/* clang-format off */
+static const zend_module_dep dependencies[] = {
+    ZEND_MOD_REQUIRED("date")
+    ZEND_MOD_REQUIRED("standard")
+    ZEND_MOD_OPTIONAL("mysqli")
+    ZEND_MOD_OPTIONAL("pcntl")
+    ZEND_MOD_OPTIONAL("pdo")
+    ZEND_MOD_OPTIONAL("pdo_dblib")
+    ZEND_MOD_OPTIONAL("pdo_firebird")
+    ZEND_MOD_OPTIONAL("pdo_mysql")
+    ZEND_MOD_OPTIONAL("pdo_odbc")
+    ZEND_MOD_OPTIONAL("pdo_pgsql")
+    ZEND_MOD_OPTIONAL("pdo_sqlite")
+    ZEND_MOD_OPTIONAL("pgsql")
+    ZEND_MOD_OPTIONAL("sqlite3")
+    ZEND_MOD_END
+};
+/* clang-format on */
 
 zend_module_entry jobqueue_module_entry = {STANDARD_MODULE_HEADER_EX,
                                            NULL,

@@ -48,6 +48,7 @@ jobq_connection_cache *connections; /* persistent connections; outlives the requ
 bool worker_running;                /* only one worker may run per process */
 HashTable *as_jobs;                 /* cache: class name -> parsed #[AsJob] */
 uint32_t files_reported;            /* included files already reported to `work --reload` */
+HashTable database_handles;         /* object handles; see worker/database_list.c */
 ZEND_END_MODULE_GLOBALS(jobqueue)
 ZEND_EXTERN_MODULE_GLOBALS(jobqueue)
 #define JQG(v) ZEND_MODULE_GLOBALS_ACCESSOR(jobqueue, v)
@@ -63,7 +64,7 @@ extern zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retry
     *php_jobq_ce_duplicate_job, *php_jobq_ce_lease_lost, *php_jobq_ce_payload_error,
     *php_jobq_ce_not_found, *php_jobq_ce_job_timeout, *php_jobq_ce_job_stop,
     *php_jobq_ce_retry_after, *php_jobq_ce_queue_full, *php_jobq_ce_guard_failed,
-    *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout;
+    *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout, *php_jobq_ce_uncommitted;
 
 void php_jobq_register_exceptions(void);
 void php_jobq_register_queue(void);
@@ -79,6 +80,9 @@ void php_jobq_register_value_types(void);
 void php_jobq_register_as_job(void);
 void php_jobq_register_as_job_types(void);
 void php_jobq_register_state(void);
+void php_jobq_register_transactions(void);
+/* Returns the message of an UncommittedTransaction. */
+zend_string *php_jobq_uncommitted_message(const zend_string *connection);
 
 typedef struct php_jobq_queue {
     jobq_queue *queue;
@@ -184,6 +188,12 @@ static inline void php_jobq_init_property(zend_object *object, uint32_t i, zval 
 {
     ZVAL_COPY_VALUE(OBJ_PROP_NUM(object, i), value);
 }
+
+/* ---- jobqueue.c ------------------------------------------------------------------------------ */
+
+/* Replace and restore the implementation of a built-in function, if it exists. */
+void php_jobq_wrap_function(const char *name, zif_handler wrapper, zif_handler *original_out);
+void php_jobq_unwrap_function(const char *name, zif_handler wrapper, zif_handler original);
 
 /* ---- error.c --------------------------------------------------------------------------------- */
 
@@ -554,6 +564,12 @@ void php_jobq_record_payload_error(jobq_job *job); /* from the library's last er
 void php_jobq_cwd_startup(void);
 void php_jobq_cwd_shutdown(void);
 void php_jobq_cwd_restore(php_jobq_attempt *a);
+
+/* ---- worker/database_list.c ------------------------------------------------------------------ */
+
+/* Start and stop recording the application's database connections. */
+void php_jobq_databases_startup(void);
+void php_jobq_databases_shutdown(void);
 
 /* ---- worker/output.c ------------------------------------------------------------------------- */
 

@@ -13,7 +13,8 @@ zend_class_entry *php_jobq_ce_exception_interface, *php_jobq_ce_not_retryable,
     *php_jobq_ce_duplicate_job, *php_jobq_ce_lease_lost, *php_jobq_ce_payload_error,
     *php_jobq_ce_not_found, *php_jobq_ce_job_timeout, *php_jobq_ce_job_stop,
     *php_jobq_ce_recorded_error, *php_jobq_ce_retry_after, *php_jobq_ce_queue_full,
-    *php_jobq_ce_guard_failed, *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout;
+    *php_jobq_ce_guard_failed, *php_jobq_ce_job_dead, *php_jobq_ce_wait_timeout,
+    *php_jobq_ce_uncommitted;
 
 ZEND_METHOD(JobQueue_QueueException, isRetryable)
 {
@@ -47,6 +48,26 @@ ZEND_METHOD(JobQueue_RetryAfter, __construct)
         zend_update_property_ex(zend_ce_exception, self, ZSTR_KNOWN(ZEND_STR_PREVIOUS), previous);
     }
     php_jobq_set_error_code(self, "retry_after");
+}
+
+zend_string *php_jobq_uncommitted_message(const zend_string *connection)
+{
+    return zend_strpprintf(0,
+                           "a transaction was left open on the connection \"%s\" and has been "
+                           "rolled back; commit or roll back before returning",
+                           ZSTR_VAL(connection));
+}
+
+ZEND_METHOD(JobQueue_UncommittedTransaction, __construct)
+{
+    zend_string *connection;
+    ZEND_PARSE_PARAMETERS_START(1, 1)
+        Z_PARAM_STR(connection)
+    ZEND_PARSE_PARAMETERS_END();
+    zend_string *message = php_jobq_uncommitted_message(connection);
+    zend_update_property_str(zend_ce_exception, Z_OBJ_P(ZEND_THIS), ZEND_STRL("message"), message);
+    zend_string_release(message);
+    php_jobq_set_error_code(Z_OBJ_P(ZEND_THIS), "uncommitted_transaction");
 }
 
 /* Sets the property to null if `string` is NULL. */
@@ -98,5 +119,7 @@ void php_jobq_register_exceptions(void)
     php_jobq_ce_job_stop = register_class_JobQueue_JobStop(php_jobq_ce_queue_exception);
     php_jobq_ce_recorded_error =
         register_class_JobQueue_RecordedException(php_jobq_ce_queue_exception);
+    php_jobq_ce_uncommitted = register_class_JobQueue_UncommittedTransaction(
+        php_jobq_ce_queue_exception, php_jobq_ce_not_retryable);
     php_jobq_ce_retry_after = register_class_JobQueue_RetryAfter(php_jobq_ce_queue_exception);
 }

@@ -101,6 +101,13 @@ final class JobStop extends QueueException
 {
 }
 
+/** The error of a job that left a database transaction with writes open. The transaction was rolled back. */
+final class UncommittedTransaction extends QueueException implements NotRetryable
+{
+    /** @param string $connection the connection's name, for the message */
+    public function __construct(string $connection) {}
+}
+
 /** The last stored error of a dead job. It is passed to the handler's `failed` callback and is never thrown. */
 final class RecordedException extends QueueException
 {

@@ -1,7 +1,11 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: c7740cf2c6ade0f81c5fbecc1ccfb8afe6ee3b88 */
+ * Stub hash: fa4883454f8e858608850a470c768021813e266f */
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_QueueException_isRetryable, 0, 0, _IS_BOOL, 0)
+ZEND_END_ARG_INFO()
+
+ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_UncommittedTransaction___construct, 0, 0, 1)
+	ZEND_ARG_TYPE_INFO(0, connection, IS_STRING, 0)
 ZEND_END_ARG_INFO()
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_RetryAfter___construct, 0, 0, 1)
@@ -12,6 +16,7 @@ ZEND_END_ARG_INFO()
 
 
 ZEND_METHOD(JobQueue_QueueException, isRetryable);
+ZEND_METHOD(JobQueue_UncommittedTransaction, __construct);
 ZEND_METHOD(JobQueue_RetryAfter, __construct);
 
 
@@ -87,6 +92,12 @@ static const zend_function_entry class_JobQueue_JobTimeout_methods[] = {
 
 
 static const zend_function_entry class_JobQueue_JobStop_methods[] = {
+	ZEND_FE_END
+};
+
+
+static const zend_function_entry class_JobQueue_UncommittedTransaction_methods[] = {
+	ZEND_ME(JobQueue_UncommittedTransaction, __construct, arginfo_class_JobQueue_UncommittedTransaction___construct, ZEND_ACC_PUBLIC)
 	ZEND_FE_END
 };
 
@@ -335,6 +346,18 @@ static zend_class_entry *register_class_JobQueue_JobStop(zend_class_entry *class
 	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "JobStop", class_JobQueue_JobStop_methods);
 	class_entry = zend_register_internal_class_ex(&ce, class_entry_JobQueue_QueueException);
 	class_entry->ce_flags |= ZEND_ACC_FINAL;
+
+	return class_entry;
+}
+
+static zend_class_entry *register_class_JobQueue_UncommittedTransaction(zend_class_entry *class_entry_JobQueue_QueueException, zend_class_entry *class_entry_JobQueue_NotRetryable)
+{
+	zend_class_entry ce, *class_entry;
+
+	INIT_NS_CLASS_ENTRY(ce, "JobQueue", "UncommittedTransaction", class_JobQueue_UncommittedTransaction_methods);
+	class_entry = zend_register_internal_class_ex(&ce, class_entry_JobQueue_QueueException);
+	class_entry->ce_flags |= ZEND_ACC_FINAL;
+	zend_class_implements(class_entry, 1, class_entry_JobQueue_NotRetryable);
 
 	return class_entry;
 }

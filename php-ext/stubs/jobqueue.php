@@ -230,6 +230,13 @@ final class JobStop extends QueueException
 {
 }
 
+/** The error of a job that left a database transaction with writes open. The transaction was rolled back. */
+final class UncommittedTransaction extends QueueException implements NotRetryable
+{
+    /** @param string $connection the connection's name, for the message */
+    public function __construct(string $connection) {}
+}
+
 /** The last stored error of a dead job. It is passed to the handler's `failed` callback and is never thrown. */
 final class RecordedException extends QueueException
 {
@@ -1170,6 +1177,31 @@ final class Stats implements \JsonSerializable
      * @phpstan-return array<string, mixed>
      */
     public function jsonSerialize(): array {}
+}
+
+/**
+ * Finds and rolls back the transactions that application code has left open. A Worker does this by itself. Use this class to
+ * do it earlier, in a framework that has to reset its own state or to see the failure.
+ */
+final class Transactions
+{
+    private function __construct() {}
+
+    /**
+     * Returns every PDO, mysqli, PgSql\Connection and SQLite3 object of this process that is in a transaction, including one that
+     * is aborted or whose connection was lost. No statement is sent, except once after a MySQL statement has failed.
+     *
+     * @phpstan-return list<object>
+     */
+    public static function open(): array {}
+
+    /**
+     * Rolls back the connection's transaction and returns whether it counts as written. It does unless it is known to have only
+     * read, which MySQL and MariaDB cannot tell. Returns false if there is no transaction.
+     *
+     * @throws QueueException if the connection is lost or has unread results. Discard it, and count its transaction as written.
+     */
+    public static function rollBack(object $connection): bool {}
 }
 
 /**

@@ -9,12 +9,6 @@
 
 static zif_handler original_chdir;
 
-static zend_internal_function *chdir_function(void)
-{
-    zend_function *f = zend_hash_str_find_ptr(CG(function_table), ZEND_STRL("chdir"));
-    return f && f->type == ZEND_INTERNAL_FUNCTION ? &f->internal_function : NULL;
-}
-
 static ZEND_NAMED_FUNCTION(chdir_wrapper)
 {
     php_jobq_attempt *a = JQG(attempt);
@@ -27,19 +21,12 @@ static ZEND_NAMED_FUNCTION(chdir_wrapper)
 
 void php_jobq_cwd_startup(void)
 {
-    zend_internal_function *f = chdir_function();
-    if (f) {
-        original_chdir = f->handler;
-        f->handler = chdir_wrapper;
-    }
+    php_jobq_wrap_function("chdir", chdir_wrapper, &original_chdir);
 }
 
 void php_jobq_cwd_shutdown(void)
 {
-    zend_internal_function *f = chdir_function();
-    if (f && f->handler == chdir_wrapper) {
-        f->handler = original_chdir;
-    }
+    php_jobq_unwrap_function("chdir", chdir_wrapper, original_chdir);
 }
 
 void php_jobq_cwd_restore(php_jobq_attempt *a)

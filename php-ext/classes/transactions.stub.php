@@ -1,0 +1,30 @@
+<?php
+
+/** @generate-class-entries */
+
+namespace JobQueue;
+
+/**
+ * Finds and rolls back the transactions that application code has left open. A Worker does this by itself. Use this class to
+ * do it earlier, in a framework that has to reset its own state or to see the failure.
+ */
+final class Transactions
+{
+    private function __construct() {}
+
+    /**
+     * Returns every PDO, mysqli, PgSql\Connection and SQLite3 object of this process that is in a transaction, including one that
+     * is aborted or whose connection was lost. No statement is sent, except once after a MySQL statement has failed.
+     *
+     * @phpstan-return list<object>
+     */
+    public static function open(): array {}
+
+    /**
+     * Rolls back the connection's transaction and returns whether it counts as written. It does unless it is known to have only
+     * read, which MySQL and MariaDB cannot tell. Returns false if there is no transaction.
+     *
+     * @throws QueueException if the connection is lost or has unread results. Discard it, and count its transaction as written.
+     */
+    public static function rollBack(object $connection): bool {}
+}
