@@ -104,6 +104,7 @@ void jobq_queue_free(jobq_queue *queue)
         jobq__queue_flush_metrics(queue);
         jobq__queue_release_idle_lease(queue);
     }
+    jobq__heartbeat_list_release(queue->heartbeats);
     jobq__store_free(queue->store);
     jobq__metrics_buffer_free(&queue->metrics);
     jobq__free(queue->capacity_applied.names);

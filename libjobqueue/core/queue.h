@@ -8,6 +8,7 @@
 #include <jobqueue/queue.h>
 
 #include "core/config/validate.h"
+#include "core/heartbeat_thread.h"
 #include "core/job/id.h"
 #include "core/metrics.h"
 #include "core/rescue.h"
@@ -70,6 +71,7 @@ struct jobq_queue {
     jobq_push *items; /* reusable buffer for jobq_queue_push_many */
     size_t item_capacity;
     jobq__idle_lease idle_lease;
+    jobq__heartbeat_list *heartbeats; /* created on first use */
     jobq__pause_cache pauses;
     jobq__metrics_buffer metrics; /* metrics that have not been written yet */
     jobq__capacity_cache capacity_applied;

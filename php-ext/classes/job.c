@@ -326,6 +326,15 @@ ZEND_METHOD(JobQueue_Job, extend)
     }
 }
 
+ZEND_METHOD(JobQueue_Job, keepAlive)
+{
+    ZEND_PARSE_PARAMETERS_NONE();
+    php_jobq_job *job = this_job(ZEND_THIS);
+    if (job && jobq_job_keep_alive(job->job) < 0) {
+        php_jobq_throw_last();
+    }
+}
+
 ZEND_METHOD(JobQueue_Job, isCancelled)
 {
     ZEND_PARSE_PARAMETERS_NONE();

@@ -97,6 +97,15 @@ final class Job
      */
     public function extend(): void {}
 
+    /**
+     * Renews the lease of a job from Queue::reserve() in the background, until you first try to record its outcome or this object
+     * is destroyed. The lease then only determines how soon the end of this process is noticed. The jobs of a Queue share one
+     * thread, which runs no PHP code, and one extra connection. It has no effect in a handler.
+     *
+     * @throws LeaseLost
+     */
+    public function keepAlive(): void {}
+
     /** Returns whether the job was cancelled or its lease was lost. */
     public function isCancelled(): bool {}
 

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: e7782bd0f759b5fed111553c7f73b267fd150f37 */
+ * Stub hash: 5ea0e00d1f7c3efde1347a6c34a697a29c461de4 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Job___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()
@@ -24,6 +24,8 @@ ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_onInterrupt, 
 ZEND_END_ARG_INFO()
 
 #define arginfo_class_JobQueue_Job_extend arginfo_class_JobQueue_Job_delete
+
+#define arginfo_class_JobQueue_Job_keepAlive arginfo_class_JobQueue_Job_delete
 
 ZEND_BEGIN_ARG_WITH_RETURN_TYPE_INFO_EX(arginfo_class_JobQueue_Job_isCancelled, 0, 0, _IS_BOOL, 0)
 ZEND_END_ARG_INFO()
@@ -80,6 +82,7 @@ ZEND_METHOD(JobQueue_Job, delete);
 ZEND_METHOD(JobQueue_Job, defer);
 ZEND_METHOD(JobQueue_Job, onInterrupt);
 ZEND_METHOD(JobQueue_Job, extend);
+ZEND_METHOD(JobQueue_Job, keepAlive);
 ZEND_METHOD(JobQueue_Job, isCancelled);
 ZEND_METHOD(JobQueue_Job, isStopping);
 ZEND_METHOD(JobQueue_Job, checkpoint);
@@ -103,6 +106,7 @@ static const zend_function_entry class_JobQueue_Job_methods[] = {
 	ZEND_ME(JobQueue_Job, defer, arginfo_class_JobQueue_Job_defer, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, onInterrupt, arginfo_class_JobQueue_Job_onInterrupt, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, extend, arginfo_class_JobQueue_Job_extend, ZEND_ACC_PUBLIC)
+	ZEND_ME(JobQueue_Job, keepAlive, arginfo_class_JobQueue_Job_keepAlive, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, isCancelled, arginfo_class_JobQueue_Job_isCancelled, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, isStopping, arginfo_class_JobQueue_Job_isStopping, ZEND_ACC_PUBLIC)
 	ZEND_ME(JobQueue_Job, checkpoint, arginfo_class_JobQueue_Job_checkpoint, ZEND_ACC_PUBLIC)

@@ -167,7 +167,7 @@ final class Queue
 
     /**
      * Reserves one job, or returns null if none is ready. Finish the job with done(), retry(), release() or fail(), and renew
-     * its lease with extend(). The call also makes delayed jobs ready when they are due, and recovers the jobs of workers
+     * its lease with extend() or keepAlive(). The call also makes delayed jobs ready when they are due, and recovers the jobs of workers
      * whose lease has expired. Before it recovers jobs, it can block for up to ten seconds.
      * The lease may have expired only because the store was unreachable, and the wait gives the
      * other worker time to reconnect and renew it.

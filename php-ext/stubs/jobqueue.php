@@ -385,6 +385,15 @@ final class Job
      */
     public function extend(): void {}
 
+    /**
+     * Renews the lease of a job from Queue::reserve() in the background, until you first try to record its outcome or this object
+     * is destroyed. The lease then only determines how soon the end of this process is noticed. The jobs of a Queue share one
+     * thread, which runs no PHP code, and one extra connection. It has no effect in a handler.
+     *
+     * @throws LeaseLost
+     */
+    public function keepAlive(): void {}
+
     /** Returns whether the job was cancelled or its lease was lost. */
     public function isCancelled(): bool {}
 
@@ -808,7 +817,7 @@ final class Queue
 
     /**
      * Reserves one job, or returns null if none is ready. Finish the job with done(), retry(), release() or fail(), and renew
-     * its lease with extend(). The call also makes delayed jobs ready when they are due, and recovers the jobs of workers
+     * its lease with extend() or keepAlive(). The call also makes delayed jobs ready when they are due, and recovers the jobs of workers
      * whose lease has expired. Before it recovers jobs, it can block for up to ten seconds.
      * The lease may have expired only because the store was unreachable, and the wait gives the
      * other worker time to reconnect and renew it.

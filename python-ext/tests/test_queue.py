@@ -288,6 +288,20 @@ def test_acknowledging_after_the_lease_expired_is_rejected(queue: Queue, dsn: st
     redelivered.done()
 
 
+def test_keep_alive_outlasts_the_lease(queue: Queue) -> None:
+    """Rule G8: of two reservations, only the later one expires."""
+    queue.push_many([("kept", None), ("expiring", None)])
+    kept, expiring = queue.reserve(lease=3), queue.reserve(lease=3)
+    assert kept is not None and expiring is not None
+    kept.keep_alive()
+    deadline = time.monotonic() + 60
+    while not (rescued := queue.reserve()):
+        assert time.monotonic() < deadline, "no lease expired"
+        time.sleep(0.1)
+    assert rescued.id == expiring.id
+    kept.done()
+
+
 def test_reserve_follows_queue_order_and_priority(queue: Queue) -> None:
     """Rule C1: earlier queues come first, then higher priorities."""
     queue.push("low", queue="low")

@@ -182,6 +182,12 @@ static void release_worker_record(jobq__reservation *res)
     res->worker_id[0] = '\0';
 }
 
+static void stop_heartbeat(jobq__reservation *res)
+{
+    jobq__heartbeat_stop(res->heartbeat);
+    res->heartbeat = NULL;
+}
+
 static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay_ms)
 {
     jobq__reservation *res = reservation_of(job);
@@ -189,6 +195,8 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     jobq_settlement settlement;
     int rc;
 
+    /* If the settlement fails and the caller gives up, the lease must expire. */
+    stop_heartbeat(res);
     jobq__reservation_decide(res, outcome, delay_ms, &disposition);
     jobq__reservation_settlement(res, res->worker_id, outcome, &disposition, &settlement);
     rc = jobq__reservation_send(res, res->worker_id, &settlement);
@@ -221,6 +229,11 @@ static int settle_reservation(jobq_job *job, jobq_outcome outcome, int64_t delay
     return rc;
 }
 
+static bool is_reservation_lost(const jobq_job *job)
+{
+    return reservation_of(job)->lost || jobq__heartbeat_lost_lease(reservation_of(job)->heartbeat);
+}
+
 /* If the lease has expired and the worker record was deleted, the renewal creates a new record that
  * does not own the job. The reservation is then marked as lost, so that later calls fail instead of
  * renewing that new record. */
@@ -230,7 +243,7 @@ static int extend_reservation(jobq_job *job)
     int64_t now = jobq__clock_mono_ms();
     int rc;
 
-    if (res->lost)
+    if (is_reservation_lost(job))
         return jobq__reservation_error(job, JOBQ_ELEASE);
     rc = jobq__reservation_renew(res->queue, res->worker_id, res->lease_ms, &job->token);
     if (rc == 0)
@@ -241,9 +254,19 @@ static int extend_reservation(jobq_job *job)
     return jobq__reservation_error(job, JOBQ_ELEASE);
 }
 
-static bool is_reservation_lost(const jobq_job *job)
+static int keep_reservation_alive(jobq_job *job)
 {
-    return reservation_of(job)->lost;
+    jobq__reservation *res = reservation_of(job);
+    int rc = 0;
+
+    if (res->heartbeat)
+        return 0;
+    /* The thread's first renewal is a third of the lease away, which could be too late. */
+    if (res->until_mono_ms - jobq__clock_mono_ms() < res->lease_ms * 2 / 3)
+        rc = extend_reservation(job);
+    return rc < 0 ? rc
+                  : jobq__heartbeat_start(res->queue, jobq__slice_text(res->worker_id), job->token,
+                                          res->lease_ms, &res->heartbeat);
 }
 
 enum { CANCEL_POLL_MS = 800 };
@@ -281,6 +304,7 @@ static void free_reservation(jobq_job *job)
 {
     jobq__reservation *res = reservation_of(job);
 
+    stop_heartbeat(res);
     jobq__job_release_memory(job);
     jobq__buf_free(&res->error);
     jobq__buf_free(&res->scratch);
@@ -333,6 +357,7 @@ static void release_store(jobq_job *job, jobq__job_store_access *access, bool fo
 static const jobq__job_ops reservation_ops = {
     .settle = settle_reservation,
     .extend = extend_reservation,
+    .keep_alive = keep_reservation_alive,
     .is_lost = is_reservation_lost,
     .is_cancelled = is_reservation_cancelled,
     .free = free_reservation,

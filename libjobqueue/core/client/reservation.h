@@ -18,14 +18,15 @@ typedef struct {
     jobq_queue *queue;
     char worker_id[JOBQ__WORKER_ID_SIZE]; /* empty until the job is delivered to the caller */
     int64_t lease_ms, until_mono_ms;
-    int64_t waited_ms;      /* how long the job had been ready when it was delivered */
-    bool lost;              /* the lease was lost */
-    uint8_t cancel;         /* pending cancel request (JOBQ_CANCEL_*) */
-    uint8_t admission;      /* JOBQ_ADMISSION_* */
-    bool is_coordinated;    /* settling the job may write to the coordinator's journal */
-    int64_t polled_mono_ms; /* last check for a cancel request */
-    bool reply_lost;        /* a settlement was sent, but its reply was lost */
-    bool done_elsewhere;    /* the caller may have completed the job in its own transaction */
+    jobq__heartbeat *heartbeat; /* after jobq_job_keep_alive, otherwise NULL */
+    int64_t waited_ms;          /* how long the job had been ready when it was delivered */
+    bool lost;                  /* the lease was lost */
+    uint8_t cancel;             /* pending cancel request (JOBQ_CANCEL_*) */
+    uint8_t admission;          /* JOBQ_ADMISSION_* */
+    bool is_coordinated;        /* settling the job may write to the coordinator's journal */
+    int64_t polled_mono_ms;     /* last check for a cancel request */
+    bool reply_lost;            /* a settlement was sent, but its reply was lost */
+    bool done_elsewhere;        /* the caller may have completed the job in its own transaction */
     jobq__buf error, result, scratch; /* for building settlements */
 } jobq__reservation;
 

@@ -283,16 +283,27 @@ int jobq_job_fail(jobq_job *job)
     return jobq_job_settle(job, JOBQ_OUTCOME_FAILED_BY_HANDLER, /* no delay */ -1);
 }
 
-int jobq_job_extend(jobq_job *job)
+static int check_renewable(jobq_job *job)
 {
-    int rc;
-
     jobq__error_clear();
     if (!job || !job->ops)
         return jobq__error_set(JOBQ_EINVAL,
                                "cannot extend the lease of a job that is attached to an event");
-    rc = jobq__job_check_open(job, JOBQ_ELEASE);
+    return jobq__job_check_open(job, JOBQ_ELEASE);
+}
+
+int jobq_job_extend(jobq_job *job)
+{
+    const int rc = check_renewable(job);
+
     return rc < 0 ? rc : job->ops->extend(job);
+}
+
+int jobq_job_keep_alive(jobq_job *job)
+{
+    const int rc = check_renewable(job);
+
+    return rc < 0 || !job->ops->keep_alive ? rc : job->ops->keep_alive(job);
 }
 
 bool jobq_job_is_lost(const jobq_job *job)

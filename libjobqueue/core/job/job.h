@@ -27,6 +27,7 @@ typedef struct {
     int (*settle)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms);
     void (*record_outcome)(jobq_job *job, jobq_outcome outcome, int64_t delay_ms); /* may be NULL */
     int (*extend)(jobq_job *job);
+    int (*keep_alive)(jobq_job *job); /* NULL if a worker renews the lease */
     bool (*is_lost)(const jobq_job *job);
     bool (*is_cancelled)(const jobq_job *job);
     bool (*is_stopping)(const jobq_job *job);

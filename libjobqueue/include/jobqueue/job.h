@@ -105,6 +105,12 @@ JOBQ_API int jobq_job_fail(jobq_job *job);
 /* Renews the job's lease. In a pool's child it only checks the lease, which the dispatcher renews.
  * Returns 0, JOBQ_ELEASE or a store error. */
 JOBQ_API int jobq_job_extend(jobq_job *job);
+/* Renews the lease of a job from jobq_queue_reserve in the background, until the first attempt to
+ * settle it or until it is freed. The lease then only determines how soon the end of this process
+ * is noticed. All such jobs of a queue handle share one thread, which blocks all signals, and one
+ * extra connection. A forked process renews nothing. Has no effect on a worker's job, or on the
+ * memory store. Returns 0, JOBQ_ELEASE or another error code. @since 0.1 */
+JOBQ_API int jobq_job_keep_alive(jobq_job *job);
 /* Returns true if the job's lease was lost, so that its outcome will be rejected. @since 0.1 */
 JOBQ_API bool jobq_job_is_lost(const jobq_job *job);
 /* Returns true if the job was cancelled or its lease was lost. A cancelled job still completes if

@@ -9,11 +9,11 @@
 #include <pthread.h>
 #include <time.h>
 
+#include "core/heartbeat_thread.h"
 #include "util/platform.h"
 #include "worker/common/event.h"
 #include "worker/common/memory.h"
 #include "worker/common/sd_notify.h"
-#include "worker/inline/heartbeat_thread.h"
 #include "worker/scheduler/inflight.h"
 #include "worker/scheduler/scheduler.h"
 
@@ -25,8 +25,8 @@ struct jobq__inline {
     jobq__delivery deliveries[JOBQ__INLINE_MAX_INFLIGHT];
     jobq__inflight *current; /* the running job, or NULL */
     int64_t started_us, deadline_ms, drain_at_ms;
-    uint64_t tag;                      /* marks the current job's subprocesses */
-    jobq__heartbeat_thread *heartbeat; /* while a job without a timeout runs, otherwise NULL */
+    uint64_t tag;               /* marks the current job's subprocesses */
+    jobq__heartbeat *heartbeat; /* while a job without a timeout runs, otherwise NULL */
     int stop_signals;
     bool timeout_received, stop_received; /* the handler has received that interrupt */
     int64_t notify_at_ms;

@@ -173,7 +173,7 @@ void jobq__inline_end_current(struct jobq__inline *state, jobq_outcome outcome, 
 
     set_timer(state, 0);
     stop_if_unsafe(state, outcome);
-    jobq__heartbeat_thread_stop(state->heartbeat);
+    jobq__heartbeat_stop(state->heartbeat);
     state->heartbeat = NULL;
     state->current = NULL;
     scheduler->now_ms = jobq__clock_mono_ms();
@@ -234,7 +234,7 @@ static bool is_lease_lost(const jobq_job *job)
     struct jobq__inline *state = state_of(job);
 
     return state && state->current &&
-           (state->current->lost || jobq__heartbeat_thread_lost_lease(state->heartbeat));
+           (state->current->lost || jobq__heartbeat_lost_lease(state->heartbeat));
 }
 
 static int extend_job(jobq_job *job)
@@ -384,12 +384,10 @@ static void start_heartbeat(struct jobq__inline *state, const jobq__delivery *de
 {
     const jobq__scheduler *scheduler = state->scheduler;
 
-    if (delivery->policy.timeout_ms > 0 ||
-        !(jobq__store_driver(scheduler->store)->features & JOBQ_FEATURE_SHARED))
+    if (delivery->policy.timeout_ms > 0)
         return;
-    state->heartbeat = jobq__heartbeat_thread_start(scheduler->worker->queue, scheduler->id,
-                                                    delivery->token, scheduler->settings->lease_ms);
-    if (!state->heartbeat)
+    if (jobq__heartbeat_start(scheduler->worker->queue, scheduler->id, delivery->token,
+                              scheduler->settings->lease_ms, &state->heartbeat) < 0)
         jobq__logger_error(scheduler->logger,
                            "cannot start a thread to renew the lease of job %s; it may run "
                            "twice unless its handler calls extend()",

@@ -2,7 +2,7 @@
  *
  * The heartbeat registers the worker in the store, renews its lease three times per lease period,
  * and reports its running jobs. While a handler without a timeout runs in the worker's own process
- * (an inline worker), inline/heartbeat_thread.c takes over.
+ * (an inline worker), core/heartbeat_thread.c takes over.
  */
 #ifndef JOBQ_WORKER_SCHEDULER_HEARTBEAT_H
 #define JOBQ_WORKER_SCHEDULER_HEARTBEAT_H

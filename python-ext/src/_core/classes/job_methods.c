@@ -420,6 +420,13 @@ static PyObject *job_extend(core_job *self, PyObject *Py_UNUSED(args))
     return core_none_or_raise(self->state, rc);
 }
 
+static PyObject *job_keep_alive(core_job *self, PyObject *Py_UNUSED(args))
+{
+    int rc = 0;
+    JOB_CALL(self, /* always_lock */ false, rc, jobq_job_keep_alive(self->job));
+    return core_none_or_raise(self->state, rc);
+}
+
 /* Returns 1, 0, or -1 after raising. May query the store, unless this is a pool's child process. */
 static int poll_cancelled(core_job *self)
 {
@@ -559,6 +566,12 @@ PyMethodDef core_job_methods[] = {
      "extend($self, /)\n--\n\n"
      "Renews the lease of a job that runs inline (processes=0) or came from\n"
      "Queue.reserve(). In a pool it only checks the lease. Raises LeaseLost if it was lost."},
+    {"keep_alive", METHOD(job_keep_alive), METH_NOARGS,
+     "keep_alive($self, /)\n--\n\n"
+     "Renews the lease of a job from Queue.reserve() in the background, until you first try\n"
+     "to record its outcome or this object is freed. The jobs of a Queue share one thread and\n"
+     "one extra connection. It has no effect in a handler. Raises LeaseLost if the lease was\n"
+     "lost."},
     {"is_cancelled", METHOD(job_is_cancelled), METH_NOARGS,
      "is_cancelled($self, /)\n--\n\n"
      "Returns whether the job was cancelled or its lease was lost."},
