@@ -102,6 +102,10 @@ static void run_job(jobq_job *job, jobq_handler handler, void *user_data)
     current.job = job;
     outcome = jobq_job_resolve_outcome(job, outcome_of_return(job, handler(job, user_data)));
     current.job = NULL;
+    if (!jobq__worker_is_forked(current.worker) && current.worker->role == JOBQ_ROLE_CHILD) {
+        jobq__signals_reset_timers_and_mask();
+        jobq__signals_reset_handlers(/* all */ false);
+    }
     flush_output();
     if (!job->settled)
         jobq_job_settle(job, outcome, outcome == JOBQ_OUTCOME_RELEASED ? 0 : -1);

@@ -443,6 +443,14 @@ void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n)
         jobq__child_retire(worker, text, n);
 }
 
+void jobq_worker_reset_signals(jobq_worker *worker)
+{
+    if (jobq__worker_is_forked(worker) || (!worker->child && !worker->inline_state))
+        return;
+    jobq__signals_reset_timers_and_mask();
+    jobq__signals_reset_handlers(/* all */ true);
+}
+
 void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n)
 {
     if (jobq__worker_is_forked(worker))

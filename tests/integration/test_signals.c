@@ -15,6 +15,7 @@
 #include "harness/stores.h"
 #include "integration/pool.h"
 
+#include <sys/time.h>
 #include <sys/wait.h>
 
 #include "util/clock.h"
@@ -260,6 +261,39 @@ static void test_signal_handlers_are_restored(void **state)
     sigprocmask(SIG_SETMASK, &mask, NULL);
 }
 
+/* Rule D7: a job's timers, handlers, mask and pending signals are undone, and earlier ones stay. */
+static void test_signal_state_is_reset_to_the_baseline(void **state)
+{
+    const struct itimerval hour = {.it_value.tv_sec = 3600}, stopped = {0};
+    struct itimerval timer;
+    sigset_t mask;
+
+    (void)state;
+    assert_ok(jobq__signals_install(/* pool */ false));
+    signal(SIGWINCH, record_signal);
+    setitimer(ITIMER_PROF, &hour, NULL);
+    jobq__signals_reset_timers_and_mask();
+
+    signal(SIGWINCH, SIG_IGN);
+    signal(SIGTERM, SIG_DFL);
+    alarm(3600);
+    setitimer(ITIMER_VIRTUAL, &hour, NULL);
+    sigfillset(&mask);
+    sigprocmask(SIG_BLOCK, &mask, NULL);
+    raise(SIGALRM);
+    raise(SIGTERM);
+    jobq__signals_reset_timers_and_mask();
+
+    assert_int_equal(jobq__signals_next(), SIGTERM);
+    assert_true(signal(SIGWINCH, SIG_DFL) == record_signal);
+    assert_int_equal(alarm(0), 0);
+    getitimer(ITIMER_VIRTUAL, &timer);
+    assert_int_equal(timer.it_value.tv_sec, 0);
+    setitimer(ITIMER_PROF, &stopped, &timer);
+    assert_true(timer.it_value.tv_sec > 0);
+    jobq__signals_restore();
+}
+
 /* Rule D7: signals have their default effect in a process forked by a handler. */
 static void test_forked_process_has_default_signals(void **state)
 {
@@ -294,6 +328,7 @@ int main(void)
     /* These tests do not depend on the store. */
     const struct CMUnitTest store_independent[] = {
         cmocka_unit_test(test_signal_handlers_are_restored),
+        cmocka_unit_test(test_signal_state_is_reset_to_the_baseline),
         cmocka_unit_test(test_forked_process_has_default_signals),
     };
     const int failed =

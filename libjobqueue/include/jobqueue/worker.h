@@ -195,6 +195,14 @@ JOBQ_API void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n
  * replaced, so that later jobs neither commit that transaction nor lose their writes in it. Outside
  * a child it does nothing. @since 0.1 */
 JOBQ_API void jobq_worker_abandon_transaction(jobq_worker *worker);
+/* Restores the signal state that this process had at its first step: cancels alarms and interval
+ * timers that were started since, and restores the signal mask and the handlers.
+ *
+ * Each step does this by itself when no job is running, but a child restores the handlers at most
+ * every 5 ms. So if a job has changed a handler, call this function, then restore the language's
+ * own table of handlers, and call it again to undo that table's effect on the worker's handlers.
+ * Do not call it before the first step, or while other jobs are running. @since 0.1 */
+JOBQ_API void jobq_worker_reset_signals(jobq_worker *worker);
 /* Reports a fatal error that is about to end this process. `text` becomes the crash message of the
  * running job. An inline worker settles the job as crashed immediately. */
 JOBQ_API void jobq_worker_fatal(jobq_worker *worker, const char *text, size_t n);

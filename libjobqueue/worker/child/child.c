@@ -343,6 +343,8 @@ static int end_step(jobq_worker *worker)
         return jobq__error_set(JOBQ_EINVAL, "job %s must be settled before the next step",
                                worker->job.id);
     jobq__hook_close(worker);
+    if (child->running == 0)
+        jobq__signals_reset_timers_and_mask();
     if (child->has_message && child->message_is_event)
         skip_message(worker); /* an event has no result to wake the dispatcher */
     else

@@ -53,7 +53,7 @@ struct jobq__child {
     bool has_message, message_has_overflow, message_is_event;
     bool polled; /* the last step was JOBQ_STEP_WAIT */
     int64_t started_ms;
-    int64_t armed_us; /* when the signal handler was last reinstalled */
+    int64_t handlers_reset_us; /* when the signal handlers were last restored */
     jobq__memory_gauge memory;
     jobq__buf job_error, result_data;
     jobq__child_connection connection;

@@ -308,19 +308,16 @@ static int fail_out_of_memory(jobq_worker *worker)
     return jobq__error_nomem();
 }
 
-enum { REARM_INTERVAL_US = 5000, BACKLOG_BYTES = 1024 };
+enum { HANDLER_RESET_INTERVAL_US = 5000 };
 
-/* The previous job may have replaced the handler for SIGURG, the signal that interrupts a job, so
- * the handler is reinstalled before each job. That takes two system calls. While more than
- * BACKLOG_BYTES of messages wait in the ring, it is therefore done only once per
- * REARM_INTERVAL_US. */
-static void reinstall_signal_handler(struct jobq__child *child, int64_t now_us)
+/* Restoring the signal handlers takes longer than a short job, so a binding that sees a change calls
+ * jobq_worker_reset_signals. This periodic reset covers the changes that it cannot see. */
+static void reset_signal_handlers(struct jobq__child *child, int64_t now_us)
 {
-    if (now_us - child->armed_us < REARM_INTERVAL_US &&
-        atomic_load(&child->slot->jobs.head) - child->cursor > BACKLOG_BYTES)
+    if (child->running > 1 || now_us - child->handlers_reset_us < HANDLER_RESET_INTERVAL_US)
         return;
-    child->armed_us = now_us;
-    jobq__signals_rearm();
+    child->handlers_reset_us = now_us;
+    jobq__signals_reset_handlers(/* all */ false);
 }
 
 static jobq_job *job_of_attempt(jobq_worker *worker, uint32_t i)
@@ -378,7 +375,7 @@ int jobq__child_open_job(jobq_worker *worker, const jobq__job_message *message, 
     atomic_store(&run->started_ms, now_ms);
     atomic_store(&run->deadline_ms, timeout_ms ? now_ms + timeout_ms : 0);
     atomic_store(&run->grace_ms, message->policy.timeout_grace_ms);
-    reinstall_signal_handler(child, now_us);
+    reset_signal_handlers(child, now_us);
     tag_subprocesses(child, &child->attempts[i]);
     jobq__child_check_recycle_due(worker);
     if (!fill_attempt(worker, message, i, now_ms)) /* may release `message` */

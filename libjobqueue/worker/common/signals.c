@@ -7,6 +7,8 @@
  * Children install no-op handlers, because a service manager may signal every process of the
  * service. Unlike SIG_IGN, these handlers are reset by exec. In a process forked by a job they
  * perform the default action.
+ *
+ * The signal state before a worker's first step is its baseline, which is restored between jobs.
  */
 #include "worker/common/signals.h"
 
@@ -15,6 +17,7 @@
 #include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include "util/error.h"
@@ -42,6 +45,23 @@ static struct {
     bool has_sigurg;
     sigset_t old_mask;
 } installed = {.pipe = {-1, -1}};
+
+static const int timers[] = {ITIMER_REAL, ITIMER_VIRTUAL, ITIMER_PROF};
+enum { TIMERS = sizeof(timers) / sizeof(timers[0]) };
+
+/* The signals for faults and the real-time signals are missing, because a runtime that a job loads,
+ * such as a JVM, installs handlers for them once and depends on them. */
+static const int restored[] = {SIGHUP,  SIGINT,  SIGQUIT, SIGUSR1, SIGUSR2,   SIGPIPE, SIGALRM,
+                               SIGTERM, SIGCHLD, SIGCONT, SIGTSTP, SIGTTIN,   SIGTTOU, SIGURG,
+                               SIGXCPU, SIGXFSZ, SIGPROF, SIGIO,   SIGVTALRM, SIGWINCH};
+enum { RESTORED = sizeof(restored) / sizeof(restored[0]) };
+
+static struct {
+    bool saved;
+    bool timer_running[TIMERS];
+    struct sigaction actions[RESTORED];
+    sigset_t mask;
+} baseline;
 
 /* Set while a wakeup byte is in the pipe, so that repeated wakeups cannot fill it. */
 static atomic_bool wakeup_pending;
@@ -120,6 +140,7 @@ int jobq__signals_install(bool pool)
     if (jobq__fd_pipe(installed.pipe) != 0)
         return jobq__error_set(JOBQ_EIO, "cannot create the signal pipe: %s", strerror(errno));
     installed.mode = pool ? POOL : INLINE;
+    baseline.saved = false;
     atomic_store(&wakeup_pending, false);
     installed.owner = getpid();
     sigemptyset(&unblock);
@@ -205,8 +226,8 @@ void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data)
     pthread_sigmask(SIG_SETMASK, &mask, NULL);
 }
 
-/* The previous job may have replaced the signal handlers or blocked the signals. */
-void jobq__signals_rearm(void)
+/* A child.started listener may have replaced the worker's handlers or blocked their signals. */
+static void reinstall_own_handlers(void)
 {
     sigset_t unblock;
 
@@ -225,6 +246,82 @@ void jobq__signals_rearm(void)
         sigaddset(&unblock, watched[i].signal_number);
     }
     pthread_sigmask(SIG_UNBLOCK, &unblock, NULL);
+}
+
+static void save_baseline(void)
+{
+    struct itimerval timer;
+
+    reinstall_own_handlers();
+    for (size_t i = 0; i < TIMERS; i++)
+        baseline.timer_running[i] =
+            getitimer(timers[i], &timer) == 0 && (timer.it_value.tv_sec || timer.it_value.tv_usec);
+    for (size_t i = 0; i < RESTORED; i++)
+        sigaction(restored[i], NULL, &baseline.actions[i]);
+    sigemptyset(&baseline.mask);
+    pthread_sigmask(SIG_SETMASK, NULL, &baseline.mask);
+    baseline.saved = true;
+}
+
+static bool is_own_signal(int signal_number)
+{
+    for (size_t i = 0; i < WATCHED; i++)
+        if (watched[i].signal_number == signal_number)
+            return is_handled_in_mode(i);
+    return false;
+}
+
+/* A signal that a job has blocked and left pending is discarded, because it could kill the process.
+ * Only an inline worker's own signals are delivered. */
+static void restore_mask(void)
+{
+    sigset_t pending;
+    struct sigaction old;
+
+    sigpending(&pending);
+    for (int signal_number = 1; signal_number <= SIGRTMAX; signal_number++) {
+        if (sigismember(&pending, signal_number) != 1 ||
+            sigismember(&baseline.mask, signal_number) || is_own_signal(signal_number))
+            continue;
+        set_handler(signal_number, SIG_IGN, 0, &old);
+        sigaction(signal_number, &old, NULL);
+    }
+    jobq__signals_reset_handlers(/* all */ false);
+    pthread_sigmask(SIG_SETMASK, &baseline.mask, NULL);
+}
+
+void jobq__signals_reset_timers_and_mask(void)
+{
+    static const struct itimerval stopped;
+    sigset_t mask;
+
+    if (!baseline.saved) {
+        save_baseline();
+        return;
+    }
+    for (size_t i = 0; i < TIMERS; i++)
+        if (!baseline.timer_running[i])
+            setitimer(timers[i], &stopped, NULL);
+    mask = baseline.mask; /* the kernel writes only a part of the set */
+    pthread_sigmask(SIG_SETMASK, NULL, &mask);
+    if (memcmp(&mask, &baseline.mask, sizeof(mask)) != 0)
+        restore_mask();
+}
+
+/* An event loop such as libuv installs a SIGCHLD handler once, for its first subprocess. */
+static bool has_sigchld_handler(void)
+{
+    struct sigaction current;
+
+    return sigaction(SIGCHLD, NULL, &current) == 0 && current.sa_handler != SIG_DFL &&
+           current.sa_handler != SIG_IGN;
+}
+
+void jobq__signals_reset_handlers(bool all)
+{
+    for (size_t i = 0; baseline.saved && i < RESTORED; i++)
+        if (all || restored[i] != SIGCHLD || !has_sigchld_handler())
+            sigaction(restored[i], &baseline.actions[i], NULL);
 }
 
 void jobq__signals_dispatcher(void)

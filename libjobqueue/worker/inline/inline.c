@@ -213,6 +213,8 @@ int jobq__inline_next(jobq_worker *worker, jobq_job **job_out, jobq_event **even
         return jobq__error_set(JOBQ_EINVAL, "job %s must be settled before the next step",
                                worker->job.id);
     jobq__hook_close(worker);
+    jobq__signals_reset_timers_and_mask();
+    jobq__signals_reset_handlers(/* all */ false);
     for (;;) {
         if (state->scheduler->events->first && (rc = next_event(worker, event_out)) != 0)
             return rc;

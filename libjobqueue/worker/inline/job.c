@@ -408,7 +408,6 @@ void jobq__inline_start_job(jobq_worker *worker, jobq__inflight *inflight)
                              ? state->started_us / 1000 + inflight->delivery->policy.timeout_ms
                              : 0;
     start_heartbeat(state, inflight->delivery);
-    jobq__signals_rearm();
     set_timer(state, next_interrupt(state));
     atomic_store(&scheduler->control_block->registered, 1);
     jobq__ready_set(scheduler->worker, true); /* the handler may query readiness */
