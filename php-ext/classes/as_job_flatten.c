@@ -84,9 +84,10 @@ static zend_result flatten_value(const php_jobq_declared *declared, zval *value,
     }
     zend_class_entry *ce = php_jobq_class_for_object(declared, Z_OBJ_P(value));
     if (!ce) {
-        return php_jobq_reject_type(declared, value, location,
-                                    ", which the worker cannot rebuild; declare the exact class of "
-                                    "an enum or value object, or implement JobQueue\\PayloadValue");
+        return php_jobq_reject_type(
+            declared, value, location,
+            ", which the worker cannot rebuild; declare the exact class of "
+            "a date, enum or value object, or implement JobQueue\\PayloadValue");
     }
     php_jobq_class_kind kind = php_jobq_class_kind_of(ce);
     if (kind == PHP_JOBQ_CLASS_BUILT_IN) {

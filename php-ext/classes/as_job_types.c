@@ -38,16 +38,27 @@ static bool has_from_payload(const zend_class_entry *ce)
     return !(method->common.fn_flags & ZEND_ACC_ABSTRACT);
 }
 
+static bool is_concrete(const zend_class_entry *ce)
+{
+    return !(ce->ce_flags & (ZEND_ACC_INTERFACE | ZEND_ACC_TRAIT |
+                             ZEND_ACC_IMPLICIT_ABSTRACT_CLASS | ZEND_ACC_EXPLICIT_ABSTRACT_CLASS));
+}
+
+/* A date arrives as a DateTimeImmutable. Any other abstract type leaves no class to build. */
+static bool is_date_class(const zend_class_entry *ce)
+{
+    return ce == php_date_get_interface_ce() ||
+           (is_concrete(ce) && instanceof_function(ce, php_date_get_interface_ce()));
+}
+
 /* A class that extends an internal one has state that its properties do not show. */
 static bool is_value_object_class(const zend_class_entry *ce)
 {
-    const uint32_t abstract = ZEND_ACC_INTERFACE | ZEND_ACC_TRAIT |
-                              ZEND_ACC_IMPLICIT_ABSTRACT_CLASS | ZEND_ACC_EXPLICIT_ABSTRACT_CLASS;
     const zend_class_entry *root = ce;
     while (root->parent) {
         root = root->parent;
     }
-    return root->type == ZEND_USER_CLASS && !(ce->ce_flags & abstract);
+    return root->type == ZEND_USER_CLASS && is_concrete(ce);
 }
 
 php_jobq_class_kind php_jobq_class_kind_of(const zend_class_entry *ce)
@@ -59,7 +70,7 @@ php_jobq_class_kind php_jobq_class_kind_of(const zend_class_entry *ce)
         return PHP_JOBQ_CLASS_ENUM;
     }
     if (ce == zend_standard_class_def || ce == php_jobq_ce_bigint || ce == php_jobq_ce_bytes ||
-        instanceof_function(ce, php_date_get_interface_ce())) {
+        is_date_class(ce)) {
         return PHP_JOBQ_CLASS_BUILT_IN;
     }
     return is_value_object_class(ce) ? PHP_JOBQ_CLASS_VALUE_OBJECT : PHP_JOBQ_CLASS_UNSUPPORTED;
