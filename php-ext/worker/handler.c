@@ -8,6 +8,8 @@
  */
 #include "php_jobqueue.h"
 
+#include <zend_closures.h>
+
 /* ---- the resolver ---------------------------------------------------------------------------- */
 
 static zend_result call_method(zval *object, const char *method, size_t n, zval *argument,
@@ -23,10 +25,31 @@ static zend_result call_method(zval *object, const char *method, size_t n, zval 
     return EG(exception) ? FAILURE : SUCCESS;
 }
 
-/* Queries the resolver, a callable or PSR-11 container. Sets `out` to null for an unknown name. */
-static zend_result call_resolver(php_jobq_worker *worker, zend_string *id, zval *out)
+static zend_result container_has(php_jobq_worker *worker, zval *id, bool *known_out)
 {
-    zval name, has;
+    zval has;
+    ZVAL_UNDEF(&has);
+    zend_result result = call_method(&worker->resolver, ZEND_STRL("has"), id, &has);
+    *known_out = result == SUCCESS && zend_is_true(&has);
+    zval_ptr_dtor(&has);
+    return result;
+}
+
+static void report_undeclared(const zend_string *name)
+{
+    php_jobq_report(
+        "jobqueue: the job name \"%s\" does not resolve to a class with #[JobQueue\\AsJob]; "
+        "add the attribute, or register a handler with Worker::handle()",
+        ZSTR_VAL(name));
+}
+
+/* Queries the resolver, a callable or PSR-11 container. Sets `out` to null for an unknown name. An
+ * autowiring container builds any class, so it is given a job's name only if that is a job class. */
+static zend_result call_resolver(php_jobq_worker *worker, zend_string *id, bool is_job_name,
+                                 zval *out)
+{
+    zval name;
+    bool known = false;
     ZVAL_NULL(out);
     ZVAL_STR(&name, id);
     if (Z_TYPE(worker->resolver) == IS_UNDEF) {
@@ -35,13 +58,14 @@ static zend_result call_resolver(php_jobq_worker *worker, zend_string *id, zval 
     if (zend_is_callable(&worker->resolver, 0, NULL)) {
         return php_jobq_call(&worker->resolver, 1, &name, out);
     }
-    ZVAL_UNDEF(&has);
-    if (call_method(&worker->resolver, ZEND_STRL("has"), &name, &has) == FAILURE) {
-        return FAILURE;
+    if (container_has(worker, &name, &known) == FAILURE || !known) {
+        return EG(exception) ? FAILURE : SUCCESS;
     }
-    bool known = zend_is_true(&has);
-    zval_ptr_dtor(&has);
-    return known ? call_method(&worker->resolver, ZEND_STRL("get"), &name, out) : SUCCESS;
+    if (is_job_name && !php_jobq_is_job_class(zend_lookup_class(id))) {
+        report_undeclared(id);
+        return EG(exception) ? FAILURE : SUCCESS;
+    }
+    return call_method(&worker->resolver, ZEND_STRL("get"), &name, out);
 }
 
 /* ---- finding --------------------------------------------------------------------------------- */
@@ -68,6 +92,25 @@ static zend_class_entry *class_of(zval *handler)
         handler = zend_hash_index_find(Z_ARRVAL_P(handler), 0);
     }
     return handler && Z_TYPE_P(handler) == IS_OBJECT ? Z_OBJCE_P(handler) : NULL;
+}
+
+/* Returns whether a resolver's result may run. A resolver that passes the job's name on, as a string
+ * or to a container, would let the sender choose any code. So a class or function that is given by
+ * its name, and an object whose type is the job's name, must be declared as a job. */
+static bool is_declared(zval *handler, zend_string *job_name)
+{
+    const zval *target =
+        Z_TYPE_P(handler) == IS_ARRAY ? zend_hash_index_find(Z_ARRVAL_P(handler), 0) : handler;
+    if (php_jobq_is_job_class(class_of(handler))) {
+        return true;
+    }
+    if (!target || Z_TYPE_P(target) != IS_OBJECT) {
+        return !target || Z_TYPE_P(target) != IS_STRING; /* other types fail when they are built */
+    }
+    const zend_class_entry *named =
+        zend_lookup_class_ex(job_name, NULL, ZEND_FETCH_CLASS_NO_AUTOLOAD);
+    return !named || Z_OBJCE_P(target) == zend_ce_closure ||
+           !instanceof_function(Z_OBJCE_P(target), named);
 }
 
 /* Passes the #[AsJob] options of the resolver's handler to the library, and sets a->has_handler if
@@ -115,9 +158,14 @@ zend_result php_jobq_handler_find(php_jobq_attempt *a)
     size_t n;
     const char *name = jobq_job_name(a->job, &n);
     zend_string *id = zend_string_init(name, n, 0);
-    zend_result result = call_resolver(worker, id, &a->spec);
+    zend_result result = call_resolver(worker, id, /* is_job_name */ true, &a->spec);
+    if (result == SUCCESS && !is_declared(&a->spec, id)) {
+        report_undeclared(id);
+        zval_ptr_dtor(&a->spec);
+        ZVAL_NULL(&a->spec);
+    }
     zend_string_release(id);
-    if (result == FAILURE) {
+    if (result == FAILURE || EG(exception)) {
         return FAILURE;
     }
     if (Z_TYPE(a->spec) != IS_NULL) {
@@ -171,7 +219,7 @@ static zend_result callable_of(zval *object, zval *out)
 static zend_result build_named(php_jobq_attempt *a)
 {
     zval object;
-    if (call_resolver(a->worker, Z_STR(a->spec), &object) == FAILURE) {
+    if (call_resolver(a->worker, Z_STR(a->spec), /* is_job_name */ false, &object) == FAILURE) {
         return FAILURE;
     }
     if (Z_TYPE(object) != IS_OBJECT) {

@@ -38,7 +38,7 @@ foreach ([0, 1] as $processes) {
     work((new Worker($queue, processes: $processes))
         ->handle('wrapped', fn () => lazy())
         ->handle('deferred', fn ($job) => $job->defer('lazy'))
-        ->resolver(fn ($name) => $name === 'resolved' ? 'lazy' : fn () => null)
+        ->resolver(fn ($name) => $name === 'resolved' ? lazy(...) : fn () => null)
         ->middleware(fn ($job, $payload, $next) => $job->name === 'middleware' ? lazy() : $next($job, $payload))
         ->on('job.processing', fn ($event) => $event->job->name === 'listener' ? lazy() : null));
     echo implode(' ', array_map(fn ($id) => $queue->find($id)?->lastError['class'] ?? 'acknowledged', $ids)), "\n";

@@ -12,6 +12,7 @@ require __DIR__ . '/../_util/util.inc';
 use JobQueue\{Job, Queue, Worker};
 
 class WithHandle { private int $calls = 0; public function handle(Job $job, $payload) { echo 'handle ', ++$this->calls, " $payload\n"; } }
+#[JobQueue\AsJob('two')] class Declared { public function handle() { echo "declared two\n"; } }
 class WithInvoke { public function __invoke(Job $job, $payload) { echo "invoke $payload\n"; } }
 class Statics { public static function run(Job $job, $payload) { echo "static $payload\n"; } public function method(Job $job) { echo "method\n"; } }
 class WithDependency { public function __construct(private string $dependency) {} public function handle() { echo "dependency $this->dependency\n"; } }
@@ -32,17 +33,17 @@ var_dump($queue->stats('default')->backlog);
 
 $worker = (new Worker($queue))->resolver(function (string $name) {
     echo "resolving $name\n";
-    return ['one' => fn ($job, $payload) => print("closure $payload\n"), 'two' => 'WithInvoke', 'three' => new WithHandle][$name] ?? null;
+    return ['one' => fn ($job, $payload) => print("closure $payload\n"), 'two' => 'Declared', 'three' => new WithHandle][$name] ?? null;
 });
 foreach (['one', 'two', 'three'] as $name) {
-    $queue->push($name, $name, queue: 'resolved');
+    $queue->push($name, $name === 'two' ? [] : $name, queue: 'resolved');
 }
 $id = $queue->push('four', null, queue: 'resolved');
 while ($worker->runNext('resolved'));
 echo job_summary($queue->find($id)), "\n";
 
 $worker = (new Worker($queue))->resolver(new Container)->handle('registered', WithDependency::class)->handle('service', 'from.container');
-foreach (['from.container', 'registered', 'service'] as $name) {
+foreach (['registered', 'service'] as $name) {
     $queue->push($name, null, queue: 'container');
 }
 while ($worker->runNext('container'));
@@ -75,13 +76,12 @@ resolving one
 resolving one
 closure one
 resolving two
-%Ainvoke two
+%Adeclared two
 resolving three
 resolving three
 handle 1 three
 resolving four
 four delayed - %s failures=0 crashes=0 releases=0
-dependency container from.container
 dependency container WithDependency
 dependency container from.container
 ValueError: %s
