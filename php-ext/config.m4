@@ -93,7 +93,7 @@ if test "$PHP_JOBQUEUE" != "no"; then
     worker/attempt.c worker/callback.c worker/cwd.c worker/events.c worker/failure_hook.c \
     worker/database.c worker/database_list.c \
     worker/handler.c worker/job_error.c worker/output.c worker/process.c worker/reload.c \
-    worker/run.c"
+    worker/run.c worker/sentry.c worker/signals.c worker/transaction.c"
   jobqueue_cflags="-std=gnu11 -fvisibility=hidden -Wall -Wno-unused-parameter -Wno-maybe-uninitialized -DZEND_ENABLE_STATIC_TSRMLS_CACHE=1"
 
   if test "$PHP_LIBJOBQUEUE" != "no"; then

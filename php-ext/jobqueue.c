@@ -21,14 +21,23 @@ static void interrupt_vm(zend_execute_data *execute_data)
     if (previous_interrupt) {
         previous_interrupt(execute_data);
     }
-    if (!JQG(attempt)) {
+    zend_object *thrown = EG(exception); /* by a signal handler of the application */
+    if (!JQG(attempt) ||
+        (thrown && (zend_is_unwind_exit(thrown) || zend_is_graceful_exit(thrown)))) {
         return;
     }
-    if (EG(exception)) {
-        zend_atomic_bool_store_ex(&EG(vm_interrupt), true);
-        return;
-    }
+    const zend_op *thrown_at = EG(opline_before_exception);
+    EG(exception) = NULL;
     php_jobq_attempt_interrupt(JQG(attempt));
+    if (!thrown) {
+        return;
+    }
+    EG(opline_before_exception) = thrown_at;
+    if (EG(exception)) {
+        zend_exception_set_previous(EG(exception), thrown);
+    } else {
+        EG(exception) = thrown;
+    }
 }
 
 static zend_internal_function *built_in_function(const char *name)
@@ -99,6 +108,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
     php_jobq_databases_startup();
     php_jobq_fork_startup();
     php_jobq_cwd_startup();
+    php_jobq_signals_startup();
     previous_interrupt = zend_interrupt_function;
     zend_interrupt_function = interrupt_vm;
     return SUCCESS;
@@ -107,6 +117,7 @@ static PHP_MINIT_FUNCTION(jobqueue)
 static PHP_MSHUTDOWN_FUNCTION(jobqueue)
 {
     php_jobq_cwd_shutdown();
+    php_jobq_signals_shutdown();
     php_jobq_databases_shutdown();
     if (zend_interrupt_function == interrupt_vm) {
         zend_interrupt_function = previous_interrupt;
@@ -144,6 +155,8 @@ static PHP_RINIT_FUNCTION(jobqueue)
     JQG(attempt) = NULL;
     JQG(queues) = NULL;
     JQG(worker_running) = false;
+    JQG(saves_signals) = false;
+    JQG(saved_signals) = NULL;
     zend_hash_clean(&JQG(database_handles));
     return SUCCESS;
 }

@@ -49,6 +49,8 @@ bool worker_running;                /* only one worker may run per process */
 HashTable *as_jobs;                 /* cache: class name -> parsed #[AsJob] */
 uint32_t files_reported;            /* included files already reported to `work --reload` */
 HashTable database_handles;         /* object handles; see worker/database_list.c */
+bool saves_signals;                 /* a job or event is being processed */
+HashTable *saved_signals;           /* what it has replaced, or NULL; see worker/signals.c */
 ZEND_END_MODULE_GLOBALS(jobqueue)
 ZEND_EXTERN_MODULE_GLOBALS(jobqueue)
 #define JQG(v) ZEND_MODULE_GLOBALS_ACCESSOR(jobqueue, v)
@@ -81,7 +83,8 @@ void php_jobq_register_as_job(void);
 void php_jobq_register_as_job_types(void);
 void php_jobq_register_state(void);
 void php_jobq_register_transactions(void);
-/* Returns the message of an UncommittedTransaction. */
+/* Initialize an UncommittedTransaction, or return its message. */
+void php_jobq_uncommitted_init(zend_object *exception, const zend_string *connection);
 zend_string *php_jobq_uncommitted_message(const zend_string *connection);
 
 typedef struct php_jobq_queue {
@@ -114,6 +117,8 @@ typedef struct {
     int exit_status; /* status that user code passed to exit() in inline mode */
     bool child;      /* this process is a child of the master */
     bool started;    /* an inline run has fired child.started */
+    /* The set of connections that have not been idle since the run began, or NULL. */
+    HashTable *foreign_databases;
     zend_object std;
 } php_jobq_worker;
 
@@ -489,15 +494,18 @@ static inline zval *php_jobq_listeners(zval *listeners, const char *name, size_t
     return Z_TYPE_P(listeners) == IS_ARRAY ? zend_hash_str_find(Z_ARRVAL_P(listeners), name, n)
                                            : NULL;
 }
-/* Calls an event's listeners in order. With stop_on_error, the first exception ends the calls and
- * stays pending. Otherwise exceptions are logged. */
-php_jobq_call_status php_jobq_fire(zval *listeners, const char *name, zval *job, const char *queue,
-                                   size_t queue_n, const char *connection, zval *data,
+/* Calls an event's listeners in order, and rolls back the transactions that each has left open.
+ * With stop_on_error, the first exception ends the calls and stays pending. Otherwise exceptions
+ * are logged. */
+php_jobq_call_status php_jobq_fire(php_jobq_worker *worker, const char *name, zval *job,
+                                   const char *queue, size_t queue_n, zval *data,
                                    bool stop_on_error, int *status_out);
-
 /* Calls the listeners of `looping`, and sets *vetoed_out if one returned false. */
-php_jobq_call_status php_jobq_fire_vetoable(zval *listeners, const char *name,
-                                            const char *connection, bool *vetoed_out,
+php_jobq_call_status php_jobq_fire_looping(php_jobq_worker *worker, bool *vetoed_out,
+                                           int *status_out);
+/* Calls the listeners of a Queue's event, and logs their exceptions. */
+php_jobq_call_status php_jobq_fire_producer(php_jobq_queue *producer, const char *name,
+                                            const char *queue, size_t queue_n, zval *data,
                                             int *status_out);
 
 /* ---- worker/handler.c, attempt.c, failure_hook.c, job_error.c, cwd.c ------------------------- */
@@ -571,6 +579,35 @@ void php_jobq_cwd_restore(php_jobq_attempt *a);
 void php_jobq_databases_startup(void);
 void php_jobq_databases_shutdown(void);
 
+/* ---- worker/transaction.c -------------------------------------------------------------------- */
+
+/* Notes the transactions that are open already, such as a test's. They are never rolled back. */
+void php_jobq_transactions_begin_run(php_jobq_worker *worker);
+/* Rolls back all other transactions, and gives up the process if that fails. Returns the name of a
+ * connection that has lost writes, or NULL. Sets *unusable_out (optional) if a connection without a
+ * transaction is lost or busy. Runs no user code. */
+zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool *unusable_out);
+/* Logs and releases the result of the function above. The line starts with `source` and `name`. */
+void php_jobq_transactions_report(zend_string *connection, const char *source, const char *name);
+
+/* ---- worker/signals.c, sentry.c -------------------------------------------------------------- */
+
+void php_jobq_signals_startup(void);
+void php_jobq_signals_shutdown(void);
+/* restore undoes the calls of pcntl_signal() and pcntl_async_signals() since save. It may run user
+ * code. */
+void php_jobq_signals_save(void);
+void php_jobq_signals_restore(jobq_worker *worker);
+
+typedef struct {
+    zval hub;       /* undefined if no scope was pushed */
+    uint32_t depth; /* the hub's number of scopes before */
+} php_jobq_sentry_scope;
+
+/* Both run user code. The scope must be zeroed before the push. */
+void php_jobq_sentry_push(php_jobq_sentry_scope *scope);
+void php_jobq_sentry_pop(php_jobq_sentry_scope *scope);
+
 /* ---- worker/output.c ------------------------------------------------------------------------- */
 
 /* Copies the `output` option to `out` if it is a stream or callable; otherwise `out` is
@@ -607,10 +644,6 @@ void php_jobq_process_find_connection(void *user_data, char *client, size_t size
 /* In a forked child: prevents inherited shutdown functions, destructors and buffered log records
  * from running or being written a second time. */
 void php_jobq_process_disown_inherited(void);
-/* Whether a PDO or pgsql connection is in a transaction. mysqli and SQLite3 do not expose this. */
-bool php_jobq_process_in_transaction(void);
-/* Rolls back the transaction of every SQLite connection. */
-void php_jobq_process_roll_back(void);
 /* Before a child exits: runs its shutdown functions and destructors, and flushes its logs. */
 void php_jobq_process_shut_down(bool interrupted);
 /* Before a child exits after a fatal error: runs the shutdown functions inherited from the master,

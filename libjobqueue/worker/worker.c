@@ -443,6 +443,17 @@ void jobq_worker_retire(jobq_worker *worker, const char *text, size_t n)
         jobq__child_retire(worker, text, n);
 }
 
+void jobq_worker_abandon_transaction(jobq_worker *worker)
+{
+    if (jobq__worker_is_forked(worker) || (!worker->child && !worker->inline_state))
+        return;
+    worker->abandoned_transaction = true;
+    if (worker->child)
+        jobq__child_recycle(worker, "a database transaction could not be rolled back");
+    else
+        jobq__inline_abandon_transaction(worker);
+}
+
 void jobq_worker_reset_signals(jobq_worker *worker)
 {
     if (jobq__worker_is_forked(worker) || (!worker->child && !worker->inline_state))

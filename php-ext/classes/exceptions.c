@@ -58,16 +58,21 @@ zend_string *php_jobq_uncommitted_message(const zend_string *connection)
                            ZSTR_VAL(connection));
 }
 
+void php_jobq_uncommitted_init(zend_object *exception, const zend_string *connection)
+{
+    zend_string *message = php_jobq_uncommitted_message(connection);
+    zend_update_property_str(zend_ce_exception, exception, ZEND_STRL("message"), message);
+    zend_string_release(message);
+    php_jobq_set_error_code(exception, "uncommitted_transaction");
+}
+
 ZEND_METHOD(JobQueue_UncommittedTransaction, __construct)
 {
     zend_string *connection;
     ZEND_PARSE_PARAMETERS_START(1, 1)
         Z_PARAM_STR(connection)
     ZEND_PARSE_PARAMETERS_END();
-    zend_string *message = php_jobq_uncommitted_message(connection);
-    zend_update_property_str(zend_ce_exception, Z_OBJ_P(ZEND_THIS), ZEND_STRL("message"), message);
-    zend_string_release(message);
-    php_jobq_set_error_code(Z_OBJ_P(ZEND_THIS), "uncommitted_transaction");
+    php_jobq_uncommitted_init(Z_OBJ_P(ZEND_THIS), connection);
 }
 
 /* Sets the property to null if `string` is NULL. */

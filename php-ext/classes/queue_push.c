@@ -57,9 +57,8 @@ static zend_result add_context(jobq_message *m, HashTable *context)
 static void fire(php_jobq_queue *queue, const char *queue_name, zval *data)
 {
     int status = 0;
-    php_jobq_call_status call_status = php_jobq_fire(
-        &queue->listeners, "job.pushed", NULL, queue_name, strlen(queue_name),
-        jobq_queue_connection(queue->queue), data, /* stop_on_error */ false, &status);
+    php_jobq_call_status call_status =
+        php_jobq_fire_producer(queue, "job.pushed", queue_name, strlen(queue_name), data, &status);
     zval_ptr_dtor(data);
     if (call_status == PHP_JOBQ_FATAL) {
         zend_bailout();

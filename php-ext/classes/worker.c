@@ -35,6 +35,9 @@ static void free_worker(zend_object *object)
     if (worker->handlers) {
         efree(worker->handlers);
     }
+    if (worker->foreign_databases) {
+        zend_array_destroy(worker->foreign_databases);
+    }
     zval_ptr_dtor(&worker->resolver);
     zval_ptr_dtor(&worker->middleware);
     zval_ptr_dtor(&worker->listeners);

@@ -50,7 +50,10 @@ final class Worker
      * Sets the resolver, which supplies instances of handler classes and handlers for unregistered
      * job names. It is a callable or a PSR-11 container.
      *
-     * @phpstan-param (callable(string): (callable|object|null))|\Psr\Container\ContainerInterface $resolver
+     * A job's name can select only a class that has #[AsJob]. This applies to a container, to a class
+     * name that the callable returns, and to an object of the class that the job names.
+     *
+     * @phpstan-param (callable(string): (callable|object|class-string|null))|\Psr\Container\ContainerInterface $resolver
      */
     public function resolver(callable|object $resolver): static {}
 
@@ -79,6 +82,7 @@ final class Worker
      * @param array|string $queues in priority order; defaults to the connection's queue
      * @phpstan-param list<string>|string $queues
      * @param mixed $options worker options that override the constructor's
+     * @throws \LogicException a worker is already running in this process, or the caller is inside a Fiber
      */
     public function run(array|string $queues = [], mixed ...$options): int {}
 

@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: 27106ad05b21dee425b979bc16ada4e27bb15f70 */
+ * Stub hash: ebc828663a2d57ffb697dd0a9889b94180c7cb41 */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Worker___construct, 0, 0, 1)
 	ZEND_ARG_OBJ_INFO(0, queue, JobQueue\\Queue, 0)

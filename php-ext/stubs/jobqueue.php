@@ -1323,7 +1323,10 @@ final class Worker
      * Sets the resolver, which supplies instances of handler classes and handlers for unregistered
      * job names. It is a callable or a PSR-11 container.
      *
-     * @phpstan-param (callable(string): (callable|object|null))|\Psr\Container\ContainerInterface $resolver
+     * A job's name can select only a class that has #[AsJob]. This applies to a container, to a class
+     * name that the callable returns, and to an object of the class that the job names.
+     *
+     * @phpstan-param (callable(string): (callable|object|class-string|null))|\Psr\Container\ContainerInterface $resolver
      */
     public function resolver(callable|object $resolver): static {}
 
@@ -1400,6 +1403,7 @@ final class Worker
      * @param ?bool $checkConnections refuse to fork while the application has a database connection open (default true)
      * @param ?string $sharedSockets write-only connections that stay open in forked children
      * @param ?string $readyFile file that exists only while the worker accepts jobs, for readiness probes
+     * @throws \LogicException a worker is already running in this process, or the caller is inside a Fiber
      */
     public function run(array|string $queues = [], ?int $tries = null, int|float|null $timeout = null, int|float|array|string|null $backoff = null, ?int $maxCrashes = null, ?int $maxExceptions = null, ?int $maxReleases = null, array|string|null $dontRetry = null, ?bool $failOnTimeout = null, int|float|null $keepDone = null, int|float|null $deadRetention = null, int|float|null $jitter = null, ?int $processes = null, ?int $maxProcesses = null, int|float|null $scaleDownAfter = null, array|string|null $weights = null, int|float|null $timeoutGrace = null, int|float|null $lease = null, int|float|null $sleep = null, int|float|null $rest = null, ?int $maxJobs = null, int|float|null $maxTime = null, ?int $memory = null, ?int $recycleJobs = null, int|float|null $recycleTime = null, ?bool $stopWhenEmpty = null, int|float|null $stopWhenEmptyFor = null, ?bool $once = null, int|float|null $drain = null, ?bool $rollingRestart = null, ?int $maxReserveFailures = null, int|float|null $unknownHandlerTimeout = null, ?string $errors = null, ?string $name = null, ?bool $forwardSignals = null, ?bool $force = null, int|string|null $prefetch = null, ?bool $recordStarts = null, mixed $output = null, ?bool $verbose = null, ?bool $preload = null, ?bool $checkConnections = null, ?string $sharedSockets = null, ?string $readyFile = null): int {}
 

@@ -8,7 +8,7 @@
  * Each step that can run user code is a protected call, which catches exit() and fatal errors
  * (callback.c). php_jobq_attempt_apply_status() turns the result of such a call into the job's
  * outcome. Cleanups are the callbacks of Job::defer(). To settle the job is to report its outcome
- * to the store.
+ * to the store. Open transactions are rolled back after the handler and after each later step.
  */
 #include "php_jobqueue.h"
 
@@ -154,6 +154,33 @@ bool php_jobq_attempt_call(php_jobq_attempt *a, void (*body)(void *argument), vo
     return php_jobq_attempt_apply_status(a, call_status, status);
 }
 
+/* Rolls back the transactions that the last step has left open. If that loses writes, a job that
+ * would be done fails permanently, because a retry would repeat the work that it has committed.
+ * Returns whether a connection without a transaction is lost or busy. */
+static bool end_transactions(php_jobq_attempt *a)
+{
+    bool unusable = false;
+    zval exception;
+    zend_string *connection = php_jobq_transactions_roll_back(a->worker, &unusable);
+    const bool is_hook = connection && jobq_worker_dead_job(a->worker->worker);
+    if (!connection || is_hook || a->outcome != JOBQ_OUTCOME_DONE) {
+        php_jobq_transactions_report(connection, is_hook ? "failure hook" : "job",
+                                     jobq_job_id(a->job));
+        return unusable;
+    }
+    object_init_ex(&exception, php_jobq_ce_uncommitted);
+    php_jobq_uncommitted_init(Z_OBJ(exception), connection);
+    zend_string_release(connection);
+    php_jobq_record_exception(a->job, Z_OBJ(exception));
+    set_outcome(a, JOBQ_OUTCOME_NOT_RETRYABLE, PHP_JOBQ_NO_DELAY);
+    a->decided = false;
+    if (Z_ISUNDEF(a->exception)) {
+        ZVAL_COPY(&a->exception, &exception);
+    }
+    zval_ptr_dtor(&exception);
+    return unusable;
+}
+
 /* ---- steps ----------------------------------------------------------------------------------- */
 
 static void call_decoder(void *argument)
@@ -196,8 +223,7 @@ static php_jobq_call_status fire(php_jobq_attempt *a, const char *name, zval *da
 {
     size_t n;
     const char *queue = jobq_job_queue(a->job, &n);
-    return php_jobq_fire(&a->worker->listeners, name, &a->object, queue, n,
-                         php_jobq_connection_name(a->worker), data, stop_on_error, status);
+    return php_jobq_fire(a->worker, name, &a->object, queue, n, data, stop_on_error, status);
 }
 
 static void call_handler(void *argument)
@@ -316,6 +342,7 @@ static void run_cleanups(php_jobq_attempt *a)
             handle_cleanup_failure(a, call_status, status);
         }
         zval_ptr_dtor(&cleanup);
+        end_transactions(a);
     }
 }
 
@@ -387,11 +414,13 @@ void php_jobq_attempt_begin(php_jobq_attempt *a, php_jobq_worker *worker, jobq_j
 
 php_jobq_call_status php_jobq_attempt_finish(php_jobq_attempt *a)
 {
-    const bool threw = Z_TYPE(a->exception) == IS_OBJECT && a->interrupt == JOBQ_INTERRUPT_NONE;
     free_values(a);
-    if (threw && a->worker->child && php_jobq_process_in_transaction()) {
-        jobq_worker_abandon_transaction(a->worker->worker);
+    if (end_transactions(a)) {
+        jobq_worker_retire(a->worker->worker,
+                           ZEND_STRL("a database connection is lost or has unread results"));
     }
+    zval_ptr_dtor(&a->exception); /* only end_transactions() can have set it again */
+    ZVAL_UNDEF(&a->exception);
     restore_time_limit(a->time_limit);
     php_jobq_cwd_restore(a);
     php_jobq_output_reopen();
@@ -409,6 +438,7 @@ php_jobq_call_status php_jobq_attempt_run(php_jobq_worker *worker, jobq_job *job
     if (decode(&a) && php_jobq_attempt_find_handler(&a)) {
         run_handler(&a);
         php_jobq_attempt_resolve(&a);
+        end_transactions(&a);
         finalize_outcome(&a);
         fire_outcome_event(&a);
         run_cleanups(&a);

@@ -86,9 +86,11 @@ static void call_listener(void *argument)
     zval_ptr_dtor(&result);
 }
 
-/* Takes ownership of `event`. Sets *vetoed_out (optional) if a listener returned false. */
-static php_jobq_call_status call_all(zval *found, zval *event, const char *name, bool stop_on_error,
-                                     bool *vetoed_out, int *status_out)
+/* Takes ownership of `event`. `worker` is NULL for a Queue's event. Sets *vetoed_out (optional) if a
+ * listener returned false. */
+static php_jobq_call_status call_all(php_jobq_worker *worker, zval *found, zval *event,
+                                     const char *name, bool stop_on_error, bool *vetoed_out,
+                                     int *status_out)
 {
     zval list, *callable;
     php_jobq_call_status call_status = PHP_JOBQ_RETURNED;
@@ -98,6 +100,10 @@ static php_jobq_call_status call_all(zval *found, zval *event, const char *name,
         call_status = php_jobq_protected_call(call_listener, &c, status_out);
         if (vetoed_out && c.vetoed) {
             *vetoed_out = true;
+        }
+        if (worker && call_status != PHP_JOBQ_FATAL) {
+            php_jobq_transactions_report(php_jobq_transactions_roll_back(worker, NULL),
+                                         "a listener of", name);
         }
         if (call_status == PHP_JOBQ_THREW && !stop_on_error) {
             zend_string *source = strpprintf(0, "a listener of %s", name);
@@ -120,26 +126,39 @@ static php_jobq_call_status call_all(zval *found, zval *event, const char *name,
     return call_status;
 }
 
-php_jobq_call_status php_jobq_fire(zval *listeners, const char *name, zval *job, const char *queue,
-                                   size_t queue_n, const char *connection, zval *data,
+php_jobq_call_status php_jobq_fire(php_jobq_worker *worker, const char *name, zval *job,
+                                   const char *queue, size_t queue_n, zval *data,
                                    bool stop_on_error, int *status_out)
 {
-    zval *found = php_jobq_listeners(listeners, name, strlen(name)), event;
+    zval *found = php_jobq_listeners(&worker->listeners, name, strlen(name)), event;
     if (!found) {
         return PHP_JOBQ_RETURNED;
     }
-    php_jobq_event_make(&event, name, job, queue, queue_n, connection, data);
-    return call_all(found, &event, name, stop_on_error, NULL, status_out);
+    php_jobq_event_make(&event, name, job, queue, queue_n, php_jobq_connection_name(worker), data);
+    return call_all(worker, found, &event, name, stop_on_error, NULL, status_out);
 }
 
-php_jobq_call_status php_jobq_fire_vetoable(zval *listeners, const char *name,
-                                            const char *connection, bool *vetoed_out,
-                                            int *status_out)
+php_jobq_call_status php_jobq_fire_looping(php_jobq_worker *worker, bool *vetoed_out,
+                                           int *status_out)
 {
-    zval *found = php_jobq_listeners(listeners, name, strlen(name)), event;
+    zval *found = php_jobq_listeners(&worker->listeners, ZEND_STRL("looping")), event;
     if (!found) {
         return PHP_JOBQ_RETURNED;
     }
-    php_jobq_event_make(&event, name, NULL, NULL, 0, connection, NULL);
-    return call_all(found, &event, name, /* stop_on_error */ false, vetoed_out, status_out);
+    php_jobq_event_make(&event, "looping", NULL, NULL, 0, php_jobq_connection_name(worker), NULL);
+    return call_all(worker, found, &event, "looping", /* stop_on_error */ false, vetoed_out,
+                    status_out);
+}
+
+php_jobq_call_status php_jobq_fire_producer(php_jobq_queue *producer, const char *name,
+                                            const char *queue, size_t queue_n, zval *data,
+                                            int *status_out)
+{
+    zval *found = php_jobq_listeners(&producer->listeners, name, strlen(name)), event;
+    if (!found) {
+        return PHP_JOBQ_RETURNED;
+    }
+    php_jobq_event_make(&event, name, NULL, queue, queue_n, jobq_queue_connection(producer->queue),
+                        data);
+    return call_all(NULL, found, &event, name, /* stop_on_error */ false, NULL, status_out);
 }

@@ -51,7 +51,6 @@ static bool fire_job_failed(hook *h)
     size_t queue_n;
     int status = 0;
     const char *queue = jobq_info_text(h->dead, JOBQ_INFO_QUEUE, &queue_n);
-    const char *connection = php_jobq_connection_name(worker);
     zval data;
     if (!php_jobq_listeners(&worker->listeners, ZEND_STRL("job.failed"))) {
         return true;
@@ -64,7 +63,7 @@ static bool fire_job_failed(hook *h)
     Z_TRY_ADDREF(h->exception);
     add_assoc_zval(&data, "exception", &h->exception);
     php_jobq_call_status call_status =
-        php_jobq_fire(&worker->listeners, "job.failed", NULL, queue, queue_n, connection, &data,
+        php_jobq_fire(worker, "job.failed", NULL, queue, queue_n, &data,
                       /* stop_on_error */ false, &status);
     zval_ptr_dtor(&data);
     return php_jobq_attempt_apply_status(&h->attempt, call_status, status);

@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 enum { PDO_ATTRIBUTE_DRIVER_NAME = 16 }; /* PDO::ATTR_DRIVER_NAME; PDO is not a dependency */
-enum { PGSQL_TRANSACTION_IDLE = 0 };
 
 static HashTable *inherited_shutdown_functions;
 
@@ -115,46 +114,6 @@ void php_jobq_process_find_connection(void *user_data, char *client, size_t size
     } else if (has_open_instance("pgsql\\connection", "pg_connection_status")) {
         snprintf(client, size, "pgsql");
     }
-}
-
-bool php_jobq_process_in_transaction(void)
-{
-    zend_class_entry *pdo = loaded_class("pdo"), *pgsql = loaded_class("pgsql\\connection");
-    zend_object *object;
-    zval connection, result;
-    for (uint32_t handle = 0; (object = next_instance(pdo, &handle));) {
-        call_quietly(&pdo->function_table, "intransaction", object, NULL, &result);
-        if (Z_TYPE(result) == IS_TRUE) {
-            return true;
-        }
-    }
-    for (uint32_t handle = 0; (object = next_instance(pgsql, &handle));) {
-        ZVAL_OBJ(&connection, object);
-        call_quietly(EG(function_table), "pg_transaction_status", NULL, &connection, &result);
-        if (Z_TYPE(result) == IS_LONG && Z_LVAL(result) != PGSQL_TRANSACTION_IDLE) {
-            return true;
-        }
-    }
-    return false;
-}
-
-void php_jobq_process_roll_back(void)
-{
-    zend_class_entry *pdo = loaded_class("pdo"), *sqlite3 = loaded_class("sqlite3");
-    zend_object *object;
-    zval statement, result;
-    char driver[32];
-    ZVAL_STRING(&statement, "ROLLBACK");
-    for (uint32_t handle = 0; (object = next_instance(pdo, &handle));) {
-        get_pdo_driver(object, driver, sizeof(driver));
-        if (strcmp(driver, "sqlite") == 0) {
-            call_quietly(&pdo->function_table, "exec", object, &statement, &result);
-        }
-    }
-    for (uint32_t handle = 0; (object = next_instance(sqlite3, &handle));) {
-        call_quietly(&sqlite3->function_table, "exec", object, &statement, &result);
-    }
-    zval_ptr_dtor(&statement);
 }
 
 /* ---- start and exit of a child --------------------------------------------------------------- */

@@ -78,16 +78,14 @@ static bool fire(php_jobq_worker *worker, const char *name, zval *data)
 {
     int status = 0;
     php_jobq_call_status call_status =
-        php_jobq_fire(&worker->listeners, name, NULL, NULL, 0, php_jobq_connection_name(worker),
-                      data, /* stop_on_error */ false, &status);
+        php_jobq_fire(worker, name, NULL, NULL, 0, data, /* stop_on_error */ false, &status);
     if (call_status == PHP_JOBQ_FATAL) {
         php_jobq_fatal(worker);
     }
     return call_status == PHP_JOBQ_EXITED;
 }
 
-/* The event is skipped after an interrupted job, because a listener could commit the transaction
- * that the job left open. */
+/* The event is skipped after an interrupted job, which may have left objects half updated. */
 static void fire_child_stopping(php_jobq_worker *worker)
 {
     if (!jobq_worker_is_interrupted(worker->worker)) {
@@ -161,9 +159,7 @@ static void fire_looping(php_jobq_worker *worker)
 {
     bool vetoed = false;
     int status = 0;
-    handle_listener_status(worker, php_jobq_fire_vetoable(&worker->listeners, "looping",
-                                                          php_jobq_connection_name(worker), &vetoed,
-                                                          &status));
+    handle_listener_status(worker, php_jobq_fire_looping(worker, &vetoed, &status));
     if (vetoed) {
         jobq_worker_veto(worker->worker);
     }
@@ -186,8 +182,7 @@ static void deliver_event(php_jobq_worker *worker, jobq_event *event)
     queue = jobq_event_queue(event, &queue_n);
     event_data(event, &data);
     event_job(job, &object);
-    handle_listener_status(worker, php_jobq_fire(&worker->listeners, name, &object, queue, queue_n,
-                                                 php_jobq_connection_name(worker), &data,
+    handle_listener_status(worker, php_jobq_fire(worker, name, &object, queue, queue_n, &data,
                                                  /* stop_on_error */ false, &status));
     if (Z_TYPE(object) == IS_OBJECT) {
         php_jobq_job_detach(php_jobq_job_from(Z_OBJ(object)));
@@ -196,7 +191,54 @@ static void deliver_event(php_jobq_worker *worker, jobq_event *event)
     zval_ptr_dtor(&data);
 }
 
+/* ---- state that must not carry over ---------------------------------------------------------- */
+
+/* A step is a job, a failure hook or an event. */
+typedef struct {
+    php_jobq_worker *worker;
+    php_jobq_sentry_scope sentry;
+} step_state;
+
+static void enter_step(void *argument)
+{
+    step_state *state = argument;
+    php_jobq_signals_save();
+    php_jobq_sentry_push(&state->sentry);
+}
+
+static void leave_step(void *argument)
+{
+    step_state *state = argument;
+    php_jobq_sentry_pop(&state->sentry);
+    php_jobq_report_exception("Sentry");
+    php_jobq_signals_restore(state->worker->worker);
+}
+
+static void call_between_steps(void (*body)(void *), step_state *state)
+{
+    const php_jobq_call_status call_status = php_jobq_protected_call(body, state, NULL);
+    php_jobq_report_exception("Sentry or a signal handler");
+    handle_listener_status(state->worker, call_status);
+}
+
 /* ---- the loop -------------------------------------------------------------------------------- */
+
+/* Returns true if a job or failure hook called exit(). */
+static bool run_step(php_jobq_worker *worker, int step, jobq_job *job, jobq_event *event)
+{
+    step_state state = {.worker = worker};
+    php_jobq_call_status call_status = PHP_JOBQ_RETURNED;
+    call_between_steps(enter_step, &state);
+    if (step == JOBQ_STEP_EVENT) {
+        deliver_event(worker, event);
+    } else {
+        call_status = step == JOBQ_STEP_JOB ? php_jobq_attempt_run(worker, job)
+                                            : php_jobq_failure_hook_run(worker, job);
+        php_jobq_reload_report();
+    }
+    call_between_steps(leave_step, &state);
+    return call_status == PHP_JOBQ_EXITED;
+}
 
 /* Returns a negative code on a library error. In inline mode, exit() in user code ends the loop and
  * sets *exited_out. */
@@ -209,19 +251,11 @@ static int loop(php_jobq_worker *worker, bool *exited_out, int64_t *jobs_out)
         if (worker->output_fatal) {
             php_jobq_fatal(worker);
         }
-        if (step == JOBQ_STEP_EVENT) {
-            deliver_event(worker, event);
-            continue;
-        }
-        if (step != JOBQ_STEP_JOB && step != JOBQ_STEP_HOOK) {
+        if (step != JOBQ_STEP_JOB && step != JOBQ_STEP_HOOK && step != JOBQ_STEP_EVENT) {
             return step;
         }
         *jobs_out += step == JOBQ_STEP_JOB;
-        php_jobq_call_status call_status = step == JOBQ_STEP_JOB
-                                               ? php_jobq_attempt_run(worker, job)
-                                               : php_jobq_failure_hook_run(worker, job);
-        php_jobq_reload_report();
-        if (call_status == PHP_JOBQ_EXITED && !worker->child) {
+        if (run_step(worker, step, job, event) && !worker->child) {
             *exited_out = true;
             return 0;
         }
@@ -241,9 +275,6 @@ static void run_child(php_jobq_worker *worker)
     php_jobq_reload_report();
     loop(worker, &exited, &jobs);
     const bool interrupted = jobq_worker_begin_exit(worker->worker);
-    if (interrupted) {
-        php_jobq_process_roll_back();
-    }
     fire_child_stopping(worker);
     php_jobq_process_shut_down(interrupted);
 }
@@ -344,6 +375,12 @@ static bool check_can_run(void)
         php_jobq_throw_logic("a worker is already running in this process");
         return false;
     }
+    /* A handler that suspends would leave the worker's loop, and a child would run the caller's code. */
+    if (EG(active_fiber)) {
+        php_jobq_throw_logic("a worker cannot run inside a Fiber; start it from the main program, "
+                             "outside the event loop (handlers may use fibers)");
+        return false;
+    }
     return true;
 }
 
@@ -381,6 +418,7 @@ static int run_with_output(php_jobq_worker *worker, const char *const *queues, s
 {
     int code = 0, status = EG(exit_status);
     JQG(worker_running) = true;
+    php_jobq_transactions_begin_run(worker);
     if (!jobq_worker_is_spawned() && fire(worker, "worker.starting", NULL)) {
         JQG(worker_running) = false;
         return rethrow_exit(EG(exit_status));
@@ -430,6 +468,7 @@ int php_jobq_run_next(php_jobq_worker *worker, const char *const *queues, size_t
         return -1;
     }
     JQG(worker_running) = true;
+    php_jobq_transactions_begin_run(worker);
     const bool saved_ignore_abort = PG(ignore_user_abort);
     PG(ignore_user_abort) = true; /* or PHP aborts a handler whose output pipe is closed */
     int code = run_inline(worker, /* single_job */ true, &jobs);

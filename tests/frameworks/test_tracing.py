@@ -219,6 +219,18 @@ def test_php_failures_reach_sentry(peers, processes):
     assert exceptions == ["DomainException", "JobQueue\\JobTimeout"]
 
 
+@pytest.mark.parametrize("processes", ["0", "1"])
+def test_php_jobs_do_not_share_a_sentry_scope(peers, processes):
+    with Queue(peers.dsn, queue="mail") as queue:
+        queue.push_many([("tags",), ("throws",)])
+    peers.run("php", "work", processes)
+    events = [event for event in peers.all("sentry") if event["exceptions"]]
+    assert [(event["user"], event["tags"], event["breadcrumbs"]) for event in events] == [
+        (7, {"role": "worker", "tenant": "acme"}, 1),
+        (None, {"role": "worker"}, 0),
+    ]
+
+
 def test_the_composer_package_passes_phpstan(php, tmp_path):
     executable, vendor = php[0], php[-1]
     command = [executable, f"-dsys_temp_dir={tmp_path}", vendor / "bin/phpstan", "analyse"]

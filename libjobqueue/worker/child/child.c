@@ -395,14 +395,6 @@ int jobq__child_fd(const jobq_worker *worker)
     return shared->slot_wakeups[worker->slot][0];
 }
 
-void jobq_worker_abandon_transaction(jobq_worker *worker)
-{
-    if (worker->role != JOBQ_ROLE_CHILD || jobq__worker_is_forked(worker))
-        return;
-    worker->abandoned_transaction = true;
-    jobq__child_recycle(worker, "a failed job left a database transaction open");
-}
-
 bool jobq_worker_begin_exit(jobq_worker *worker)
 {
     const bool roll_back = worker->interrupted || worker->abandoned_transaction;

@@ -328,6 +328,10 @@ static void settle_remaining(struct jobq__inline *state)
 
 int jobq__inline_restart_error(const jobq_worker *worker)
 {
+    if (worker->abandoned_transaction)
+        return jobq__error_set(JOBQ_ERESTART,
+                               "a database transaction could not be rolled back in this process; "
+                               "restart the process before running another job");
     return jobq__error_set(
         JOBQ_ERESTART,
         "job %s timed out or was stopped in this process and may have left a transaction or lock "

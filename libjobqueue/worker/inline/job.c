@@ -138,6 +138,12 @@ static void stop_interrupted(const struct jobq__inline *state, uint32_t reason)
     jobq__control_block_set_exit_code(control_block, JOBQ_EXIT_INTERRUPTED);
 }
 
+void jobq__inline_abandon_transaction(jobq_worker *worker)
+{
+    worker->interrupted = true;
+    stop_interrupted(worker->inline_state, JOBQ__STOP_TRANSACTION);
+}
+
 /* An inline worker cannot replace its process, so it stops and leaves that to its supervisor. */
 static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcome)
 {
@@ -145,7 +151,8 @@ static void stop_if_unsafe(const struct jobq__inline *state, jobq_outcome outcom
 
     if (jobq__worker_is_forked(worker))
         return; /* forked by the handler: the tagged processes include the worker itself */
-    worker->interrupted = jobq__worker_needs_restart(&worker->job, state->tag, state->tag);
+    worker->interrupted = worker->abandoned_transaction ||
+                          jobq__worker_needs_restart(&worker->job, state->tag, state->tag);
     jobq__subprocess_untag();
     if (worker->interrupted || outcome == JOBQ_OUTCOME_CRASHED)
         jobq__subprocess_kill(state->tag, state->tag);

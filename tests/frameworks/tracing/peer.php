@@ -13,7 +13,7 @@ final class Transport implements Sentry\Transport\TransportInterface
     public function send(Sentry\Event $event): Sentry\Transport\Result
     {
         $classes = array_map(fn ($exception) => $exception->getType(), $event->getExceptions());
-        write(['name' => 'sentry', 'exceptions' => $classes]);
+        write(['name' => 'sentry', 'exceptions' => $classes, 'tags' => (object) $event->getTags(), 'user' => $event->getUser()?->getId(), 'breadcrumbs' => count($event->getBreadcrumbs())]);
         return $this->close();
     }
 
@@ -57,6 +57,13 @@ $worker->handle('throws', fn () => throw new DomainException('no stock'));
 $worker->handle('fails', fn (Job $job) => $job->fail('no stock'));
 $worker->handle('sleeps', fn () => sleep(60), timeout: 1);
 $worker->handle('fatal', fn () => eval('final abstract class Invalid {}'));
+$worker->handle('tags', function (): void {
+    Sentry\configureScope(fn ($scope) => $scope->setUser(['id' => 7])->setTag('tenant', 'acme'));
+    Sentry\addBreadcrumb('order');
+    Sentry\SentrySdk::getCurrentHub()->pushScope();
+    throw new DomainException('no stock');
+});
+$worker->on('child.started', fn () => Sentry\configureScope(fn ($scope) => $scope->setTag('role', 'worker')));
 Sentry\init(['dsn' => 'http://key@localhost/1', 'transport' => new Transport(), 'default_integrations' => false]);
 FailureLogger::attach($worker, new Monolog\Logger('jobs', [new Sentry\Monolog\Handler(Sentry\SentrySdk::getCurrentHub(), Monolog\Level::Error)]));
 WorkerTracing::attach($worker)->run(stopWhenEmpty: true);
