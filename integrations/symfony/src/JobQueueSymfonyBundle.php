@@ -5,46 +5,23 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use Doctrine\DBAL\Driver\Middleware;
+use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\Pool\DisconnectCheck;
+use JobQueue\Symfony\Pool\StopWorkersListener;
 use JobQueue\Symfony\Pool\WorkerMode;
-use Symfony\Component\DependencyInjection\Compiler\CompilerPassInterface;
+use Symfony\Component\Console\ConsoleEvents;
 use Symfony\Component\DependencyInjection\ContainerBuilder;
-use Symfony\Component\DependencyInjection\Definition;
 use Symfony\Component\DependencyInjection\Loader\Configurator\ContainerConfigurator;
-use Symfony\Component\DependencyInjection\Reference;
-use Symfony\Component\DependencyInjection\ServiceLocator;
 use Symfony\Component\HttpKernel\Bundle\AbstractBundle;
-use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
-use Symfony\Component\Messenger\Event\WorkerMessageHandledEvent;
-use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
 
 use function Symfony\Component\DependencyInjection\Loader\Configurator\service;
 
 /** Registers the `jobqueue:` Messenger transport and the jobqueue:work and jobqueue:serve commands. It has no configuration. */
-final class JobQueueSymfonyBundle extends AbstractBundle implements CompilerPassInterface
+final class JobQueueSymfonyBundle extends AbstractBundle
 {
     public function build(ContainerBuilder $container): void
     {
-        $container->addCompilerPass(new MiddlewarePass(), priority: 100);
-        // The low priority runs it after Messenger's own pass, which sets the arguments of its commands.
-        $container->addCompilerPass($this, priority: -100);
-    }
-
-    /** Wraps the failure transports where Messenger adds or removes messages. These services exist only if there are any. */
-    public function process(ContainerBuilder $container): void
-    {
-        $sender = 'messenger.failure.send_failed_message_to_failure_transport_listener';
-        foreach ([$sender => 0, 'console.command.messenger_failed_messages_remove' => 1] as $id => $argument) {
-            if ($container->hasDefinition($id)) {
-                $definition = $container->getDefinition($id);
-                $definition->replaceArgument($argument, (new Definition(ServiceLocator::class))
-                    ->setFactory([FailureTransport::class, 'wrapAll'])
-                    ->setArguments([$definition->getArgument($argument), new Reference('messenger.receiver_locator')]));
-            }
-        }
-        if ($container->hasDefinition($sender)) {
-            $container->getDefinition('jobqueue.failure_listener')->setArgument(1, $container->getDefinition($sender)->getArgument(0));
-        }
+        $container->addCompilerPass(new CompilerPass(), priority: 100);
     }
 
     /** @param array<array-key, mixed> $config */
@@ -52,27 +29,29 @@ final class JobQueueSymfonyBundle extends AbstractBundle implements CompilerPass
     {
         $container->services()
             ->set('jobqueue.transport_factory', TransportFactory::class)
-                ->args([service('logger')])
+                ->args([service('logger'), service('jobqueue.transports')])
                 ->tag('messenger.transport_factory')
                 ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.tracing_middleware', TracingMiddleware::class)
-            ->set('jobqueue.transaction_middleware', TransactionMiddleware::class)
-                ->args([service('jobqueue.doctrine_connections')])
-                ->tag('kernel.event_listener', ['event' => WorkerMessageHandledEvent::class, 'method' => 'afterListeners', 'priority' => -4096])
-                ->tag('kernel.event_listener', ['event' => WorkerMessageFailedEvent::class, 'method' => 'afterListeners', 'priority' => -4096])
-            ->set('jobqueue.doctrine_connections', DoctrineConnections::class)
-                ->args([service('doctrine')->nullOnInvalid(), service('logger')])
+            ->set('jobqueue.transaction_guard', TransactionGuard::class)
+                ->args([service('jobqueue.connections'), service('jobqueue.transports'), service('jobqueue.worker_mode'), service('logger')])
+                ->tag('kernel.event_subscriber')
                 ->tag('monolog.logger', ['channel' => 'messenger'])
-            ->set('jobqueue.failure_listener', FailureListener::class)
-                ->args([service('messenger.receiver_locator')])
-                // These run after the listeners that decide whether the message is retried or handled.
-                ->tag('kernel.event_listener', ['event' => WorkerMessageFailedEvent::class, 'method' => 'onFailed', 'priority' => -200])
-                ->tag('kernel.event_listener', ['event' => WorkerMessageReceivedEvent::class, 'method' => 'onReceived', 'priority' => -200])
+            ->set('jobqueue.connections', Connections::class)
+                ->args([service('doctrine')->nullOnInvalid()])
+            ->set('jobqueue.outcome_listener', OutcomeListener::class)
+                ->args([service('jobqueue.transports'), service('logger')])
+                ->tag('kernel.event_subscriber')
+                ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.transports', Transports::class)
                 ->args([service('messenger.receiver_locator')])
             ->set('jobqueue.serve_command', ServeCommand::class)
                 ->args([service('jobqueue.transports')])
                 ->tag('console.command')
+            ->set('jobqueue.stop_workers_listener', StopWorkersListener::class)
+                ->args([service('jobqueue.transports'), service('logger')])
+                ->tag('kernel.event_listener', ['event' => ConsoleEvents::TERMINATE])
+                ->tag('monolog.logger', ['channel' => 'messenger'])
             ->set('jobqueue.worker_mode', WorkerMode::class)
             ->set('jobqueue.work_command', WorkCommand::class)
                 ->args([
@@ -82,7 +61,7 @@ final class JobQueueSymfonyBundle extends AbstractBundle implements CompilerPass
                     service('logger'),
                     service('messenger.listener.reset_services'),
                     service('cache.messenger.restart_workers_signal'),
-                    service('jobqueue.doctrine_connections'),
+                    service('jobqueue.connections'),
                     service('jobqueue.worker_mode'),
                     service('messenger.rate_limiter_locator')->nullOnInvalid(),
                 ])

@@ -10,21 +10,23 @@ use Symfony\Component\Messenger\Stamp\NonSendableStampInterface;
 /** Links a received envelope to its job in the store. Middleware and event listeners can read it. */
 final class JobStamp implements NonSendableStampInterface
 {
-    /** @internal whether the transport has acknowledged or rejected the message */
+    /** @internal whether the outcome is decided, so that ack() and reject() have nothing left to do */
     public bool $settled = false;
 
-    /** @internal the error with which a rejected message becomes a dead job (see FailureListener) */
+    /** @internal the error with which a rejected message becomes a dead job instead of being deleted */
     public ?\Throwable $failure = null;
 
-    /** @internal the id that the failure transport has given to its copy of the message */
-    public mixed $copyId = null;
-
     /**
+     * @param Transport $transport the transport whose queue holds the job
      * @param Job|null $job for progress(), isCancelled() and the like; do not call its release(), delete() or fail().
      *     It is null if the envelope comes from all() or find(), which do not reserve the job.
-     * @param bool $tracing the transport's option of that name
+     * @param bool $dead whether the envelope comes from a failure transport and stands for a dead job
      */
-    public function __construct(public readonly string $id, public readonly ?Job $job = null, public readonly bool $tracing = false)
-    {
+    public function __construct(
+        public readonly Transport $transport,
+        public readonly string $id,
+        public readonly ?Job $job = null,
+        public readonly bool $dead = false,
+    ) {
     }
 }

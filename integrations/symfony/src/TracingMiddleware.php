@@ -25,7 +25,7 @@ final class TracingMiddleware implements MiddlewareInterface
         $next = static fn () => $stack->next()->handle($envelope, $stack);
 
         // To flush a batch handler, Messenger dispatches the batch's last message again.
-        return $stamp?->job && $stamp->tracing && ! $envelope->last(FlushBatchHandlersStamp::class)
+        return $stamp?->job && $stamp->transport->tracing && ! $envelope->last(FlushBatchHandlersStamp::class)
             ? WorkerTracing::run($stamp->job, RedeliveryStamp::getRetryCountFromEnvelope($envelope) + 1, $next, HandlerFailedException::class)
             : $next();
     }

@@ -12,14 +12,18 @@ use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue;
 use JobQueue\QueueException;
 use JobQueue\State;
+use JobQueue\Stats;
 use Psr\Log\LoggerInterface;
 use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\Exception\HandlerFailedException;
 use Symfony\Component\Messenger\Exception\LogicException;
 use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
 use Symfony\Component\Messenger\Exception\TransportException;
 use Symfony\Component\Messenger\Stamp\DelayStamp;
+use Symfony\Component\Messenger\Stamp\HandledStamp;
+use Symfony\Component\Messenger\Stamp\MessageDecodingFailedStamp;
+use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
 use Symfony\Component\Messenger\Stamp\TransportMessageIdStamp;
-use Symfony\Component\Messenger\Transport\Receiver\KeepaliveReceiverInterface;
 use Symfony\Component\Messenger\Transport\Receiver\ListableReceiverInterface;
 use Symfony\Component\Messenger\Transport\Receiver\MessageCountAwareInterface;
 use Symfony\Component\Messenger\Transport\Serialization\SerializerInterface;
@@ -32,15 +36,13 @@ use Symfony\Component\Messenger\Transport\TransportInterface;
  *
  * Every method throws TransportException if the store fails. A forked process can keep using the object.
  */
-final class Transport implements
-    TransportInterface,
-    KeepaliveReceiverInterface,
-    ListableReceiverInterface,
-    MessageCountAwareInterface,
-    SetupableTransportInterface
+final class Transport implements TransportInterface, ListableReceiverInterface, MessageCountAwareInterface, SetupableTransportInterface
 {
     /** Job names are this prefix and the message's class, such as symfony:App\Message\SendInvoice. */
     public const PREFIX = 'symfony:';
+
+    /** @internal begins a progress note that lists the handlers that have succeeded, one on each line */
+    public const HANDLED_BY = "Handled by:\n";
 
     private const PAGE_SIZE = 100;
 
@@ -49,7 +51,7 @@ final class Transport implements
     /**
      * @internal use TransportFactory
      * @param string $storeKey equal for transports that have the same DSN and connection options
-     * @param float $redeliverTimeout seconds until a message that was neither acknowledged nor rejected is delivered again
+     * @param float $redeliverTimeout seconds until the message of a dead consumer, or one that a listener skipped, is delivered again
      * @param bool $tracing whether sending and handling a message create OpenTelemetry spans
      */
     public function __construct(
@@ -84,79 +86,89 @@ final class Transport implements
         return $envelope->with(new TransportMessageIdStamp($id));
     }
 
-    /** @return list<Envelope> at most one */
+    /** @return list<Envelope> at most one. It stays reserved until it is acknowledged or rejected, or the envelope is destroyed. */
     public function get(): array
     {
-        $job = $this->call(fn () => $this->store->reserve($this->queue, $this->redeliverTimeout));
+        return $this->call(function (): array {
+            while ($job = $this->store->reserve($this->queue, $this->redeliverTimeout)) {
+                $job->keepAlive();
+                if ($envelope = $this->receive($job)) {
+                    return [$envelope];
+                }
+            }
 
-        return $job ? [$this->receive($job)] : [];
+            return [];
+        });
     }
 
     /**
-     * Returns the envelope of a reserved job.
+     * Returns the envelope of a reserved job. If it cannot be decoded, makes the job dead and returns null.
      *
      * @internal
-     * @throws MessageDecodingFailedException the job is then dead, so `jobqueue retry` can requeue it once the cause is fixed
      */
-    public function receive(Job $job): Envelope
+    public function receive(Job $job): ?Envelope
     {
         try {
-            return $this->decode($job);
-        } catch (MessageDecodingFailedException $e) {
-            $this->call(fn () => $job->fail($e));
+            $envelope = $this->decode($job)->with(new JobStamp($this, $job->id, $job));
+        } catch (\Throwable $e) {
+            $this->logger->critical('Cannot decode message {id}: {error}', ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e]);
+            $job->fail($e);
 
-            throw $e;
+            return null;
         }
+        // Retrying a dead job resets its deliveries, but not its fence. The message gets all of its retries again.
+        if ($requeued = $job->fence > $job->deliveries) {
+            $envelope = $envelope->with(new RedeliveryStamp(0));
+        }
+        $note = $requeued || $job->failures ? $this->info($job->id)->progress['note'] ?? '' : '';
+        $handlers = str_starts_with($note, self::HANDLED_BY) ? array_slice(explode("\n", $note), 1) : [];
+        $known = array_map(static fn (HandledStamp $handled) => $handled->getHandlerName(), $envelope->all(HandledStamp::class));
+
+        return $envelope->with(...array_map(static fn (string $name) => new HandledStamp(null, $name), array_diff($handlers, $known)));
     }
 
     public function ack(Envelope $envelope): void
     {
         $stamp = self::stampOf($envelope);
-        if ($stamp->settled) {
-            return;
-        }
-        $this->call(function () use ($stamp): void {
-            try {
-                match (true) {
-                    $stamp->job === null => $this->deleteWaiting($stamp->id),
-                    $stamp->failure === null => $stamp->job->delete(),
-                    default => $stamp->job->fail($stamp->failure),
-                };
-            } catch (LeaseLost) {
-                $this->logger->warning('Message {id} ran longer than redeliver_timeout and was delivered again.', ['id' => $stamp->id]);
-            }
+        // The handler's own exception has the useful class and stack trace.
+        $failure = $stamp->failure instanceof HandlerFailedException ? $stamp->failure->getPrevious() ?? $stamp->failure : $stamp->failure;
+        $this->settle($stamp, fn () => match (true) {
+            $failure !== null => $stamp->job?->fail($failure), // A job that is not reserved stays where it is.
+            $stamp->job !== null => $stamp->job->delete(),
+            $stamp->dead => $this->store->forget($stamp->id),
+            // The store deletes only dead jobs by id, and cancelling a waiting job makes it dead.
+            default => $this->store->cancel($stamp->id) && $this->store->forget($stamp->id),
         });
-        $stamp->settled = true;
     }
 
-    /** Deletes a message whose copy Messenger has sent for a retry. A message that has failed for good becomes a dead job. */
+    /** Deletes a message of which Messenger has sent a copy. A message that has failed for good without one becomes a dead job. */
     public function reject(Envelope $envelope): void
     {
         $this->ack($envelope);
     }
 
-    /** Restarts the message's redeliver_timeout. */
-    public function keepalive(Envelope $envelope, ?int $seconds = null): void
+    /** @internal Gives back a message that a listener has skipped. */
+    public function postpone(JobStamp $stamp): void
     {
-        if ($seconds > $this->redeliverTimeout) {
-            throw new TransportException(
-                "The redeliver_timeout ($this->redeliverTimeout s) must not be shorter than the keepalive interval ($seconds s).");
-        }
-        $stamp = self::stampOf($envelope);
-        try {
-            if (! $stamp->settled) {
-                $stamp->job?->extend();
+        $this->settle($stamp, fn () => $stamp->job?->release($this->redeliverTimeout));
+    }
+
+    /** @internal Requeues a dead job. Returns false if another client has requeued or deleted it. */
+    public function requeue(string $id): bool
+    {
+        return $this->call(function () use ($id): bool {
+            try {
+                return $this->store->retry($id) > 0;
+            } catch (NotFound) {
+                return false;
             }
-        } catch (QueueException $e) {
-            // Messenger calls this from a signal handler, so an exception would surface at an arbitrary line of the message handler.
-            $this->logger->warning('Cannot keep message {id} alive: {error}', ['id' => $stamp->id, 'error' => $e->getMessage()]);
-        }
+        });
     }
 
     /** Counts the messages that can be received now, as the Doctrine transport does. */
     public function getMessageCount(): int
     {
-        $stats = $this->call(fn () => $this->store->stats($this->queue, minutes: 0));
+        $stats = $this->stats();
 
         return $stats->ready + $stats->blocked;
     }
@@ -168,19 +180,34 @@ final class Transport implements
      */
     public function all(?int $limit = null): \Generator
     {
-        $remaining = $limit ?? PHP_INT_MAX;
-        $after = null;
-        while ($remaining > 0
-            && $page = $this->call(fn () => $this->store->jobs($this->queue, State::Ready, min($remaining, self::PAGE_SIZE), $after))) {
-            foreach ($page as $info) {
-                yield $this->decode($info);
-                $after = $info->cursor;
-                $remaining--;
+        foreach ($this->jobs(State::Ready) as $index => $info) {
+            if ($index >= ($limit ?? PHP_INT_MAX)) {
+                return;
             }
+            yield $this->inspect($info);
         }
     }
 
     public function find(mixed $id): ?Envelope
+    {
+        $info = $this->info($id);
+
+        return $info && ! in_array($info->state, [State::Done, State::Dead], true) ? $this->inspect($info) : null;
+    }
+
+    public function setup(): void
+    {
+        $this->call($this->store->migrate(...));
+    }
+
+    /** @internal */
+    public function stats(): Stats
+    {
+        return $this->call(fn () => $this->store->stats($this->queue, minutes: 0));
+    }
+
+    /** @internal Returns the job with this id if it is in this transport's queue. */
+    public function info(mixed $id): ?JobInfo
     {
         try {
             $info = is_string($id) ? $this->call(fn () => $this->store->find($id)) : null;
@@ -188,12 +215,36 @@ final class Transport implements
             return null; // No job can have such an id.
         }
 
-        return $info?->queue === $this->queue && ! in_array($info->state, [State::Done, State::Dead], true) ? $this->decode($info) : null;
+        return $info?->queue === $this->queue ? $info : null;
     }
 
-    public function setup(): void
+    /**
+     * @internal
+     * @return \Generator<int, JobInfo>
+     */
+    public function jobs(State $state): \Generator
     {
-        $this->call($this->store->migrate(...));
+        $after = null;
+        // Messenger's interactive commands start a new listing for each message, so the first page is small.
+        while ($page = $this->call(fn () => $this->store->jobs($this->queue, $state, $after === null ? 2 : self::PAGE_SIZE, $after))) {
+            foreach ($page as $info) {
+                yield $info;
+                $after = $info->cursor;
+            }
+        }
+    }
+
+    /** @internal Returns the envelope of a job that is not reserved, even if the job cannot be decoded. */
+    public function inspect(JobInfo $info): Envelope
+    {
+        try {
+            $envelope = $this->decode($info);
+        } catch (\Throwable $e) {
+            $message = new UndecodableMessage($info->name, $e->getMessage());
+            $envelope = new Envelope($message, [new MessageDecodingFailedStamp(), new TransportMessageIdStamp($info->id)]);
+        }
+
+        return $envelope->with(new JobStamp($this, $info->id, dead: $info->state === State::Dead));
     }
 
     private function decode(Job|JobInfo $job): Envelope
@@ -204,23 +255,34 @@ final class Transport implements
         }
 
         /** @var array{body: string, headers?: array<string, string>} $payload */
-        return $this->serializer->decode($payload)
-            ->withoutAll(TransportMessageIdStamp::class)
-            ->with(new TransportMessageIdStamp($job->id), new JobStamp($job->id, $job instanceof Job ? $job : null, $this->tracing));
+        return $this->serializer->decode($payload)->withoutAll(TransportMessageIdStamp::class)->with(new TransportMessageIdStamp($job->id));
     }
 
-    /** The store deletes only dead jobs by id, and cancelling a waiting job makes it dead. */
-    private function deleteWaiting(string $id): void
+    /** Waits for a store that is down for as long as the lease lasts, because giving up would run the message again. */
+    private function settle(JobStamp $stamp, \Closure $operation): void
     {
-        try {
-            $this->store->cancel($id);
-            $this->store->forget($id);
-        } catch (NotFound) {
-            // Another process has received or deleted the message in the meantime.
+        $deadline = microtime(true) + ($stamp->job ? $this->redeliverTimeout : 0);
+        while (! $stamp->settled) {
+            try {
+                $operation();
+            } catch (NotFound) {
+                // Another client has received, requeued or deleted the job in the meantime.
+            } catch (LeaseLost) {
+                $this->logger->warning('Message {id} was delivered again, because its lease could not be renewed.', ['id' => $stamp->id]);
+            } catch (QueueException $e) {
+                if (! $e->isRetryable() || microtime(true) > $deadline) {
+                    throw new TransportException($e->getMessage(), 0, $e);
+                }
+                $this->logger->error('Cannot store the outcome of message {id} yet: {error}', ['id' => $stamp->id, 'error' => $e->getMessage()]);
+                sleep(1);
+                continue;
+            }
+            $stamp->settled = true;
         }
     }
 
-    private static function stampOf(Envelope $envelope): JobStamp
+    /** @internal */
+    public static function stampOf(Envelope $envelope): JobStamp
     {
         return $envelope->last(JobStamp::class) ?? throw new LogicException('The envelope was not received from a jobqueue transport.');
     }

@@ -16,7 +16,7 @@ use Symfony\Component\Messenger\Transport\TransportFactoryInterface;
 /**
  * Creates a transport from `jobqueue:` followed by the DSN of a store, such as `jobqueue:redis://localhost`.
  *
- * @implements TransportFactoryInterface<Transport>
+ * @implements TransportFactoryInterface<Transport|FailureView>
  */
 final class TransportFactory implements TransportFactoryInterface
 {
@@ -28,7 +28,7 @@ final class TransportFactory implements TransportFactoryInterface
     /** The longest lease that the library supports. */
     private const MAX_REDELIVER_SECONDS = 86400;
 
-    public function __construct(private readonly LoggerInterface $logger = new NullLogger())
+    public function __construct(private readonly LoggerInterface $logger = new NullLogger(), private readonly ?Transports $transports = null)
     {
     }
 
@@ -41,11 +41,11 @@ final class TransportFactory implements TransportFactoryInterface
     /**
      * Does not connect. Options in the DSN's query string take precedence, as in Messenger's own transports.
      *
-     * @param array<mixed> $options `queue` (default: the transport's name), `redeliver_timeout` (seconds, default 3600),
+     * @param array<mixed> $options `queue` (default: the transport's name), `redeliver_timeout` (seconds, default 30),
      *     `tracing` (default false), and the library's connection options, such as `prefix`
      * @throws InvalidArgumentException if the DSN or an option is invalid
      */
-    public function createTransport(#[\SensitiveParameter] string $dsn, array $options, SerializerInterface $serializer): Transport
+    public function createTransport(#[\SensitiveParameter] string $dsn, array $options, SerializerInterface $serializer): Transport|FailureView
     {
         [$address, $query] = explode('?', substr($dsn, strlen(self::SCHEME)), 2) + [1 => ''];
         if ($address === '') {
@@ -59,7 +59,7 @@ final class TransportFactory implements TransportFactoryInterface
         if (! is_string($queue)) {
             throw new InvalidArgumentException(sprintf('The option "queue" must be a string, got %s.', get_debug_type($queue)));
         }
-        $timeout = $own['redeliver_timeout'] ?? 3600;
+        $timeout = $own['redeliver_timeout'] ?? 30;
         if (! is_numeric($timeout) || $timeout < 1 || $timeout > self::MAX_REDELIVER_SECONDS) {
             throw new InvalidArgumentException(sprintf(
                 'The option "redeliver_timeout" must be 1 to %d seconds, got %s.', self::MAX_REDELIVER_SECONDS, json_encode($timeout)));
@@ -83,8 +83,9 @@ final class TransportFactory implements TransportFactoryInterface
             throw new InvalidArgumentException("Invalid jobqueue transport: {$e->getMessage()}", 0, $e);
         }
         $storeKey = hash('sha256', serialize([$storeDsn, $storeOptions]));
+        $transport = new Transport($store, $storeKey, $queue, (float) $timeout, $serializer, $this->logger, $tracing);
 
-        return new Transport($store, $storeKey, $queue, (float) $timeout, $serializer, $this->logger, $tracing);
+        return $this->transports && is_string($name = $options['transport_name'] ?? null) ? $this->transports->add($name, $transport) : $transport;
     }
 
     /**

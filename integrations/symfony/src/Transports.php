@@ -8,32 +8,102 @@ use Symfony\Component\Console\Exception\InvalidArgumentException;
 use Symfony\Contracts\Service\ServiceProviderInterface;
 
 /**
- * Finds the jobqueue transport that the argument of a command names.
+ * Finds the application's jobqueue transports, and knows which failure transport serves which transport.
  *
  * @internal
  */
 final class Transports
 {
-    /** @param ServiceProviderInterface<object> $receivers */
-    public function __construct(private readonly ServiceProviderInterface $receivers)
+    /** @var array<string, Transport> by name. The application may decorate the services, so their class does not identify them. */
+    private array $created = [];
+
+    /** @var array<string, FailureView> by name */
+    private array $views = [];
+
+    /**
+     * @param ServiceProviderInterface<object> $receivers
+     * @param list<string> $failureNames the names of the failure transports
+     * @param ServiceProviderInterface<object>|null $failureTransports by the name of the transport that they serve
+     */
+    public function __construct(
+        private readonly ServiceProviderInterface $receivers,
+        private readonly array $failureNames = [],
+        private readonly ?ServiceProviderInterface $failureTransports = null,
+    ) {
+    }
+
+    /** Records a new transport, and returns the object that Messenger uses for it. */
+    public function add(string $name, Transport $transport): Transport|FailureView
     {
+        $this->created[$name] = $transport;
+
+        return in_array($name, $this->failureNames, true)
+            ? $this->views[$name] = new FailureView($transport, fn () => $this->servedBy($name))
+            : $transport;
+    }
+
+    /** @return array<string> the names of all transports, of any kind */
+    public function names(): array
+    {
+        // The locator also lists each transport under its service id.
+        return array_filter(array_keys($this->receivers->getProvidedServices()), static fn (string $id) => ! str_starts_with($id, 'messenger.transport.'));
+    }
+
+    /** Returns null if there is no such transport, or if it is of another kind. */
+    public function find(string $name): ?Transport
+    {
+        if ($this->receivers->has($name)) {
+            $this->receivers->get($name);
+        }
+
+        return $this->created[$name] ?? null;
     }
 
     /** @throws InvalidArgumentException if there is no such transport, or if it is of another kind */
     public function get(string $name): Transport
     {
         if (! $this->receivers->has($name)) {
-            // The locator also lists each transport under its service id.
-            $known = array_filter(
-                array_keys($this->receivers->getProvidedServices()),
-                static fn (string $id) => ! str_starts_with($id, 'messenger.transport.'),
-            );
-
-            throw new InvalidArgumentException(sprintf('The transport "%s" does not exist. Use: %s.', $name, implode(', ', $known)));
+            throw new InvalidArgumentException(sprintf('The transport "%s" does not exist. Use: %s.', $name, implode(', ', $this->names())));
         }
-        $transport = $this->receivers->get($name);
 
-        return $transport instanceof Transport ? $transport : throw new InvalidArgumentException(
+        return $this->find($name) ?? throw new InvalidArgumentException(
             "The DSN of the transport \"$name\" does not start with \"jobqueue:\". Use messenger:consume to consume it.");
+    }
+
+    public function view(string $name): ?FailureView
+    {
+        return $this->views[$name] ?? null;
+    }
+
+    /** Returns whether the transport has a failure transport of another kind, which stores a copy of each failed message. */
+    public function copiesFailuresOf(string $name): bool
+    {
+        $failureName = $this->failureNameOf($name);
+
+        return $failureName !== null && ! $this->find($failureName);
+    }
+
+    /** @return array<string, Transport> by name, one for each queue, including that of the failure transport itself */
+    private function servedBy(string $failureName): array
+    {
+        $sources = $queues = [];
+        foreach ([...array_keys($this->failureTransports?->getProvidedServices() ?? []), $failureName] as $name) {
+            if (($name === $failureName || $this->failureNameOf($name) === $failureName) && $source = $this->find($name)) {
+                $sources[$queues[$source->storeKey][$source->queue] ??= $name] ??= $source;
+            }
+        }
+
+        return $sources;
+    }
+
+    private function failureNameOf(string $name): ?string
+    {
+        foreach ($this->failureTransports?->has($name) ? $this->failureNames : [] as $failureName) {
+            if ($this->receivers->get($failureName) === $this->failureTransports?->get($name)) {
+                return $failureName;
+            }
+        }
+
+        return null;
     }
 }

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use JobQueue\Event;
+use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\Pool\Pool;
 use JobQueue\Symfony\Pool\SteppedWorker;
 use JobQueue\Symfony\Pool\WorkerMode;
@@ -19,7 +20,6 @@ use Symfony\Component\Console\Style\SymfonyStyle;
 use Symfony\Component\EventDispatcher\EventDispatcherInterface;
 use Symfony\Component\Messenger\EventListener\ResetServicesListener;
 use Symfony\Component\Messenger\EventListener\StopWorkerOnFailureLimitListener;
-use Symfony\Component\Messenger\EventListener\StopWorkerOnRestartSignalListener;
 use Symfony\Component\Messenger\RoutableMessageBus;
 use Symfony\Component\RateLimiter\RateLimiterFactoryInterface;
 use Symfony\Contracts\Service\ServiceProviderInterface;
@@ -36,7 +36,7 @@ final class WorkCommand
         private readonly LoggerInterface $logger,
         private readonly ResetServicesListener $resetServices,
         private readonly CacheItemPoolInterface $restartSignalCache,
-        private readonly DoctrineConnections $connections,
+        private readonly Connections $connections,
         private readonly WorkerMode $mode,
         private readonly ?ServiceProviderInterface $rateLimiters,
     ) {
@@ -51,9 +51,9 @@ final class WorkCommand
         #[Option('Idle seconds after which an added child process is removed')] float $scaleDownAfter = 30,
         #[Option('One weight per transport, such as 3,1, to take messages in that ratio instead of in strict order')] ?string $weights = null,
         #[Option('Seconds that one message may take; 0 is unlimited')] float $timeout = 0,
-        #[Option('Stop after this many messages; 0 is unlimited', shortcut: 'l')] int $limit = 0,
+        #[Option('Replace a child after this many messages; 0 is unlimited', shortcut: 'l')] int $limit = 0,
         #[Option('Stop after this many failures in one child; 0 is unlimited', shortcut: 'f')] int $failureLimit = 0,
-        #[Option('Stop after this many seconds; 0 is unlimited', shortcut: 't')] float $timeLimit = 0,
+        #[Option('Replace a child after this many seconds; 0 is unlimited', shortcut: 't')] float $timeLimit = 0,
         #[Option('Replace a child that uses more memory than this; 0 is unlimited', shortcut: 'm')] string $memoryLimit = '128M',
         #[Option('Stop when no message is ready, without waiting for delayed ones')] bool $stopWhenEmpty = false,
         #[Option('Seconds between the events of an idle worker, and between polls if the store needs them')] float $sleep = 1,
@@ -62,10 +62,12 @@ final class WorkCommand
         #[Option('Reset the container\'s services after each message')] bool $reset = true,
         #[Option('Boot the application once and fork it, instead of booting it in each child')] bool $preload = true,
         #[Option('A file that exists while the worker accepts messages, for readiness probes')] ?string $readyFile = null,
+        #[Option('After messenger:stop-workers, start the new code at once while running messages finish')] bool $rollingRestart = false,
     ): int {
         if ($processes < 1) {
             throw new InvalidOptionException("--processes must be at least 1, got $processes. To avoid forking, use messenger:consume.");
         }
+        $this->mode->pool = true;
         $this->mode->killsChildren = $timeout > 0 || $drain > 0;
         $transports = $this->transports($receivers);
         $messenger = new SteppedWorker(
@@ -74,7 +76,6 @@ final class WorkCommand
             $this->events,
             $this->logger,
             $this->rateLimitersOf($receivers),
-            $this->connections,
         );
         if ($reset) {
             $this->events->addSubscriber($this->resetServices);
@@ -88,19 +89,19 @@ final class WorkCommand
             'scaleDownAfter' => $scaleDownAfter,
             'weights' => $weights,
             'timeout' => $timeout,
-            'maxJobs' => $limit,
-            'maxTime' => $timeLimit,
+            'recycleJobs' => $limit,
+            'recycleTime' => $timeLimit,
             'memory' => self::megabytes($memoryLimit),
             'stopWhenEmpty' => $stopWhenEmpty,
             'sleep' => $sleep,
             'drain' => $drain,
             'preload' => $preload,
             'readyFile' => $readyFile,
+            'rollingRestart' => $rollingRestart,
         ];
 
         try {
-            $restartSignal = new StopWorkerOnRestartSignalListener($this->restartSignalCache, $this->logger);
-            $pool = new Pool($transports, $messenger, $restartSignal, $this->logger, $options);
+            $pool = new Pool($transports, $messenger, $this->restartSignalCache, $this->connections, $this->logger, $options);
             $io->getErrorStyle()->writeln(sprintf('Consuming messages from "%s". Use -vv to log them.', implode('", "', $receivers)));
             if ($preload) {
                 $this->connections->closeBeforeFork();

@@ -6,8 +6,13 @@ are reported to the test through a journal file (app/src/Journal.php).
 """
 import json
 import os
+import sqlite3
 import subprocess
 import time
+import uuid
+from contextlib import closing, contextmanager
+
+import pytest
 
 PHP = os.environ.get("TEST_PHP_EXECUTABLE", "php")
 DEADLINE_SECONDS = 90
@@ -47,10 +52,12 @@ def php_string(text):
 
 
 class Command(subprocess.Popen):
-    def __init__(self, arguments, log, **options):
+    def __init__(self, arguments, log, stdin, **options):
         self.log = log
         with log.open("w") as out:
-            super().__init__(arguments, stdin=subprocess.DEVNULL, stdout=out, stderr=out, **options)
+            super().__init__(
+                arguments, stdin=stdin or subprocess.DEVNULL, stdout=out, stderr=out, **options
+            )
 
     def output(self, status=0):
         """Waits for the command to end, and returns its output with whitespace collapsed."""
@@ -65,6 +72,8 @@ class Application:
         self.commands = []
         self.store = f"sqlite:{directory}/queue.db"
         self.env = {**os.environ, "TEST_DIRECTORY": str(directory), "COLUMNS": "300"}
+        self.env["TEST_DATABASE_URL"] = f"sqlite:///{directory}/app.db"
+        self.drop_database = None
         self.configure(redeliver_timeout=3600)
 
     def __enter__(self):
@@ -75,20 +84,50 @@ class Application:
             command.kill()
             command.wait()
             print(command.args[3:], command.log.read_text())
+        if self.drop_database:
+            self.drop_database()
+
+    def use_database(self, kind, as_store=False, query=""):
+        """Gives the application an empty database on SQLite or a test server, which can also hold the store."""
+        store = f"sqlite:{self.directory}/app.db"
+        if kind != "sqlite":
+            server = os.environ.get(f"JOBQUEUE_TEST_{kind.upper()}") or pytest.skip(f"needs {kind}")
+            name = f"symfony_{uuid.uuid4().hex}"
+
+            def on_server(sql):
+                self.env["TEST_DATABASE_URL"] = server
+                self.run(f"$this->db->executeStatement('{sql}')")
+
+            on_server(f"CREATE DATABASE {name}")
+            force = " WITH (FORCE)" if kind == "postgres" else ""
+            self.drop_database = lambda: on_server(f"DROP DATABASE {name}{force}")
+            store = self.env["TEST_DATABASE_URL"] = f"{server.rpartition('/')[0]}/{name}"
+        if as_store:
+            self.store = store + query
+            self.configure(redeliver_timeout=3600)
+
+    @contextmanager
+    def locked_store(self):
+        with closing(sqlite3.connect(self.directory / "queue.db", timeout=60)) as connection:
+            connection.execute("BEGIN IMMEDIATE")
+            yield
 
     def configure(self, redeliver_timeout):
         """Sets the DSN, to which the application appends each transport's queue."""
         stock = self.worker == STOCK
         dsn = "doctrine://messages" if stock else f"jobqueue:{self.store}"
         option = "queue_name" if stock else "queue"
-        self.env["TEST_DSN"] = f"{dsn}?redeliver_timeout={redeliver_timeout}&{option}="
+        separator = "&" if "?" in dsn else "?"
+        self.env["TEST_DSN"] = f"{dsn}{separator}redeliver_timeout={redeliver_timeout}&{option}="
         self.env["TEST_FAILURE_DSN"] = self.env["TEST_DSN"] + "failed"
 
-    def console(self, *arguments, on_boot=""):
+    def console(self, *arguments, on_boot="", stdin=None):
+        interaction = [] if stdin else ["--no-interaction"]
         extension = f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"
         command = Command(
-            [PHP, extension, self.project / "bin/console", "--no-interaction", *arguments],
+            [PHP, extension, self.project / "bin/console", *interaction, *arguments],
             self.directory / f"{len(self.commands)}.log",
+            stdin,
             env={**self.env, "TEST_ON_BOOT": on_boot},
         )
         self.commands.append(command)
@@ -107,9 +146,21 @@ class Application:
                 [{", ".join(map(php_string, handlers))}])"""
         )
 
-    def work(self, *arguments, on_boot=""):
+    def work(self, *arguments, on_boot="", stop_after=0):
+        """Starts the worker. `stop_after` is a number of messages in one process."""
+        if stop_after:
+            on_boot += f"""; $this->events->addSubscriber(
+                new Symfony\\Component\\Messenger\\EventListener\\StopWorkerOnMessageLimitListener({stop_after}))"""
         name = "jobqueue:work" if self.worker == POOL else "messenger:consume"
         return self.console(name, "--sleep=0.1", *arguments, on_boot=on_boot)
+
+    def work_until_empty(self, *arguments, on_boot=""):
+        """Runs the worker until no message is ready, and returns its output."""
+        if self.worker == POOL:
+            return self.work(*arguments, "--stop-when-empty", on_boot=on_boot).output()
+        stop = """$this->events->addListener(Event\\WorkerRunningEvent::class,
+            fn ($event) => $event->isWorkerIdle() && $event->getWorker()->stop())"""
+        return self.work(*arguments, on_boot=f"{on_boot}; {stop}").output()
 
     def count(self, transport):
         return self.run(f"return $this->transports->get('{transport}')->getMessageCount()")

@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: MIT
-"""A failed message is both in the failure transport and a dead job, and a retry of either runs it once."""
+"""A failed message has one record: a dead job, which a jobqueue failure transport lists, or a copy in another failure transport."""
+import subprocess
+
 import pytest
 from symfony_app import POOL, TRANSPORT, wait_until
 
@@ -9,181 +11,145 @@ FAIL_ONCE = f"if ($this->first()) {FAIL}; $this->note('retried')"
 STORE = "$this->transports->get('async')->store"
 RETRY_IN_STORE = f"{STORE}->retry(all: true)"
 
-slow = pytest.mark.slow
 
-
-@pytest.fixture(
-    params=[
-        (TRANSPORT, "doctrine"),
-        pytest.param((POOL, "doctrine"), marks=slow),
-        pytest.param((TRANSPORT, "jobqueue"), marks=slow),
-        pytest.param((POOL, "jobqueue"), marks=slow),
-    ],
-    ids="-".join,
-)
+@pytest.fixture(params=[TRANSPORT, pytest.param(POOL, marks=pytest.mark.slow)])
 def app(make_app, request):
-    """Runs a test once for each combination of worker command and failure transport."""
-    worker, failure_transport = request.param
-    with make_app(worker) as app:
-        if failure_transport == "doctrine":
-            app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
+    with make_app(request.param) as app:
         yield app
 
 
-def fail(app, handler=FAIL_ONCE):
-    app.send(handler)
-    app.work("async", "--limit=1").output()
+def fail(app, *handlers):
+    ids = app.send(*handlers)
+    app.work_until_empty("async")
+    return ids
+
+
+def retry(app, *ids, **options):
+    return app.console("messenger:failed:retry", "--force", *ids, **options)
 
 
 def assert_nothing_is_left(app):
     assert (app.count("async"), app.count("failed"), app.dead_reasons()) == (0, 0, [])
 
 
-def test_a_failure_is_a_dead_job_that_can_be_retried_in_the_store(app):
-    fail(app)
+def test_the_failure_transport_lists_the_dead_job(app):
+    [id] = fail(app, FAIL)
     [error] = app.run(f"return array_column({STORE}->dead(name: 'symfony:App\\Run'), 'lastError')")
     assert error["class"].endswith("\\UnrecoverableMessageHandlingException")
     assert error["message"] == "boom"
     assert "Script" in error["trace"]
-    assert app.count("failed") == 1
-    app.run(RETRY_IN_STORE)
-    app.work("async", "--limit=1").output()
+    assert app.run(f"return {STORE}->queues()") == ["async"]
+    output = app.console("messenger:failed:show", id).output()
+    assert "1 message pending" in output and "Error boom" in output and "Transport async" in output
+    app.run(f"{STORE}->forget('{id}')")
+    assert app.failed_ids() == []
+
+
+@pytest.mark.parametrize("where", ["store", "command", "consumer"])
+def test_a_retried_message_runs_once(app, where):
+    ids = fail(app, FAIL_ONCE)
+    if where == "store":
+        app.run(RETRY_IN_STORE)
+    elif where == "command":
+        retry(app, *ids).output()
+    else:
+        app.console("messenger:consume", "failed", "--limit=1").output()
+    assert app.failed_ids() == []
+    app.work_until_empty("async")
     assert app.notes() == ["retried"]
     assert_nothing_is_left(app)
 
 
-@slow
-def test_messenger_skips_a_message_that_was_retried_in_the_store(app):
-    fail(app)
-    app.run(RETRY_IN_STORE)
-    app.console("messenger:failed:retry", "--force", *app.failed_ids()).output()
-    assert app.notes() == []
-    app.work("async", "--limit=1").output()
-    assert app.notes() == ["retried"]
-    assert_nothing_is_left(app)
-
-
-@slow
-@pytest.mark.parametrize("command, notes", [("retry", ["retried"]), ("remove", [])])
-def test_messengers_commands_delete_the_dead_job(app, command, notes):
-    fail(app)
-    assert app.dead_reasons() == ["failed_by_handler"]
-    app.console(f"messenger:failed:{command}", "--force", *app.failed_ids()).output()
-    assert app.notes() == notes
-    assert_nothing_is_left(app)
-
-
-@slow
-def test_a_message_whose_dead_job_was_deleted_can_still_be_consumed(app):
-    fail(app)
-    assert app.run(f"return {STORE}->flush()") == 1
-    app.console("messenger:consume", "failed", "--limit=1").output()
-    assert app.notes() == ["retried"]
-    assert_nothing_is_left(app)
-
-
-@slow
-def test_a_retried_job_gets_all_its_retries_and_fails_into_both_places_again(app):
-    app.send("throw new RuntimeException()")
-    app.work("async", "--limit=3").output()
-    [first_id] = app.failed_ids()
-    app.run(RETRY_IN_STORE)
-    app.work("async", "--limit=3").output()
+def test_a_failed_retry_gets_all_its_tries_and_keeps_its_record(app):
+    fail(app, "throw new RuntimeException()")
+    retry(app, *app.failed_ids()).output()
+    app.work_until_empty("async")
     assert [will_retry for _, _, will_retry, _ in app.events("Failed")] == [True, True, False] * 2
-    [second_id] = app.failed_ids()
-    assert second_id != first_id
-    assert app.dead_reasons() == ["failed_by_handler"]
+    assert (app.count("failed"), app.dead_reasons()) == (1, ["failed_by_handler"])
 
 
-@slow
 def test_a_handler_that_succeeded_in_the_last_attempt_does_not_run_again(app):
     app.send(
         "$this->note('handled'); $this->state['second handler throws'] = true",
         stamps="new Stamp\\RedeliveryStamp(2)",
     )
-    app.work("async", "--limit=1").output()
-    app.run(RETRY_IN_STORE)
-    app.work("async", "--limit=1").output()
+    app.work_until_empty("async")
+    retry(app, *app.failed_ids()).output()
+    app.work_until_empty("async")
     assert app.notes() == ["handled"]
     assert_nothing_is_left(app)
 
 
-@slow
-def test_a_failure_transport_that_cannot_find_messages_keeps_the_only_record(make_app):
-    with make_app(TRANSPORT) as app:
-        app.env["TEST_FAILURE_DSN"] = "in-memory://"
-        fail(app)
-        assert app.dead_reasons() == []
+def test_a_retry_that_races_the_dashboard_runs_once(pool):
+    pause = """$this->events->addListener(Event\\WorkerMessageReceivedEvent::class,
+        function () { $this->note('received'); $this->await(); })"""
+    command = retry(pool, *fail(pool, FAIL_ONCE), on_boot=pause)
+    wait_until(pool.notes)
+    pool.run(RETRY_IN_STORE)
+    pool.work_until_empty("async")
+    pool.proceed()
+    command.output()
+    assert pool.notes() == ["received", "retried"]
+    assert_nothing_is_left(pool)
 
 
-@pytest.mark.parametrize("worker", [TRANSPORT, pytest.param(POOL, marks=slow)])
-def test_without_a_failure_transport_the_last_failure_is_a_dead_job(make_app, worker):
-    """The application has a failure transport, so the test adds a listener that knows of none."""
-    listen = r"""$this->events->addListener(Event\WorkerMessageFailedEvent::class,
-        (new JobQueue\Symfony\FailureListener($this->transports))->onFailed(...), -200)"""
-    with make_app(worker) as app:
-        app.env["TEST_FAILURE_DSN"] = "in-memory://"
-        app.send("throw new RuntimeException('boom')")
-        app.work("async", "--limit=3", on_boot=listen).output()
-        [error] = app.run(f"return array_column({STORE}->dead(), 'lastError')")
-        assert (error["class"], error["message"]) == ("RuntimeException", "boom")
+def test_the_interactive_retry_offers_each_message_once(pool):
+    ids = fail(pool, FAIL, FAIL, FAIL)
+    command = pool.console("messenger:failed:retry", stdin=subprocess.PIPE)
+    command.communicate(b"skip\ndelete\nretry\n", timeout=60)
+    assert command.output().count("Failed Message Details") == 3
+    [skipped] = pool.failed_ids()
+    assert skipped in ids and pool.count("async") == 1
 
 
-# Each of these listeners runs between the moment at which Messenger reads the copy and the moment at which it handles it.
-ON_RECEIVED = "$this->events->addListener(Event\\WorkerMessageReceivedEvent::class, function ($event) {{ {} }})"
-PAUSE = ON_RECEIVED.format("$this->note('received'); $this->await();")
-# This is what the choice "skip" of messenger:failed:retry does.
-SKIP = ON_RECEIVED.format(
-    """$this->events->dispatch(new Event\\WorkerMessageSkipEvent($event->getEnvelope(), 'async'));
-    $event->shouldHandle(false);
-    $this->transports->get('failed')->reject($event->getEnvelope());"""
-)
+def test_a_consumer_of_the_failure_transport_requeues_a_job_once_unless_it_was_cancelled(pool):
+    fail(pool, f"$this->note('ran'); {FAIL}")
+    [cancelled] = pool.send("$this->note('cancelled')")
+    pool.run(f"{STORE}->cancel('{cancelled}')")
+    pool.console("messenger:consume", "async", "failed", "--sleep=0.1", "--time-limit=1").output()
+    assert (pool.notes(), pool.count("failed")) == (["ran", "ran"], 2)
 
 
-def retry_in_store_while_the_copy_is_consumed(app):
-    consumer = app.console("messenger:consume", "failed", "--limit=1", on_boot=PAUSE)
-    wait_until(lambda: "received" in app.notes())
-    app.run(RETRY_IN_STORE)
-    app.work("async", "--limit=1").output()
-    app.proceed()
-    consumer.output()
-
-
-@slow
-def test_a_consumer_drops_its_copy_if_the_job_has_run_in_the_meantime(app):
-    fail(app)
-    retry_in_store_while_the_copy_is_consumed(app)
-    assert app.notes() == ["received", "retried"]
-    assert_nothing_is_left(app)
-
-
-@slow
-def test_a_consumer_drops_its_copy_if_the_job_has_failed_again_in_the_meantime(app):
-    fail(app, f"$this->note('ran'); {FAIL}")
-    retry_in_store_while_the_copy_is_consumed(app)
-    assert app.notes() == ["ran", "received", "ran"]
-    assert (app.count("failed"), app.dead_reasons()) == (1, ["failed_by_handler"])
-
-
-@slow
-@pytest.mark.parametrize("before, copies", [("", 1), (RETRY_IN_STORE, 0)], ids=["dead", "retried"])
-def test_skipping_keeps_a_message_unless_it_was_retried_in_the_store(app, before, copies):
-    fail(app)
-    app.run(before)
-    app.console("messenger:failed:retry", "--force", *app.failed_ids(), on_boot=SKIP).output()
-    assert (app.count("async"), app.count("failed")) == (1 - copies, copies)
-    assert app.dead_reasons() == []
-
-
-@slow
-def test_a_successful_handler_does_not_run_again_after_messenger_has_dropped_the_copy(app):
-    app.send(
-        "$this->note('handled'); $this->state['second handler throws'] = true",
-        stamps="new Stamp\\RedeliveryStamp(2)",
+def test_jobs_that_crashed_or_cannot_be_decoded_are_listed_and_removed(app):
+    app.run(
+        f"""$store = {STORE};
+        foreach (['async', 'failed'] as $queue) {{
+            $store->push('foreign', 7, queue: $queue);
+            $store->push('symfony:Gone', ['body' => 'O:4:"Gone":0:{{}}'], queue: $queue);
+            $store->push('symfony:Garbage', ['body' => 'not a message}}'], queue: $queue);
+        }}
+        $store->push('foreign', 7, queue: 'of another application');
+        $store->reserve('of another application')->fail('unrelated')"""
     )
-    app.work("async", "--limit=1").output()
-    app.run(RETRY_IN_STORE)
-    app.console("messenger:failed:retry", "--force", *app.failed_ids()).output()
-    app.work("async", "--limit=1").output()
-    assert app.notes() == ["handled"]
+    app.send("$this->note('next')")
+    assert "Cannot decode message" in app.work_until_empty("async")
+    assert app.notes() == ["next"]
+    [crashed] = app.send("posix_kill(getmypid(), SIGKILL)")
+    worker = app.console("jobqueue:work", "async")
+    wait_until(lambda: worker.log.read_text().count(") crashed.") == 3)
+    output = app.console("messenger:failed:show").output()
+    assert "7 messages pending" in output and crashed in output
+    output = app.console("messenger:failed:remove", "--all", "--force").output()
+    assert "7 messages were removed" in output
+    assert (app.count("failed"), len(app.dead_reasons())) == (0, 1)
+
+
+def test_a_message_of_another_kind_of_transport_is_kept_until_it_succeeds(pool):
+    pool.send(f"$this->note('ran'); if (! getenv('FIXED')) {FAIL}", to="doctrine")
+    pool.console("messenger:consume", "doctrine", "--limit=1").output()
+    retry(pool, stdin=subprocess.PIPE).output()
+    pool.console("messenger:consume", "failed", "--limit=1").output()
+    assert (pool.notes(), pool.count("failed")) == (["ran"] * 3, 1)
+    pool.env["FIXED"] = "1"
+    pool.console("messenger:consume", "failed", "--limit=2").output()
+    assert pool.notes() == ["ran"] * 4
+    assert_nothing_is_left(pool)
+
+
+def test_with_another_failure_transport_its_copy_is_the_only_record(app):
+    app.env["TEST_FAILURE_DSN"] = "doctrine://messages?queue_name=failed"
+    fail(app, FAIL_ONCE)
+    assert (app.count("failed"), app.dead_reasons()) == (1, [])
+    retry(app, *app.failed_ids()).output()
+    assert app.notes() == ["retried"]
     assert_nothing_is_left(app)

@@ -30,7 +30,7 @@ def blocks(language):
     return re.findall(rf"^```{language}\b[^\n]*\n(.*?)^```", GUIDE, re.S | re.M)
 
 
-def test_the_example_runs(project, tmp_path):
+def run_example(project, tmp_path, edit=lambda text: text):
     files = {
         "bin/console": "<?php require dirname(__DIR__).'/console.php';",
         "console.php": CONSOLE,
@@ -41,13 +41,32 @@ def test_the_example_runs(project, tmp_path):
     }
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
-        (tmp_path / name).write_text(text)
+        (tmp_path / name).write_text(edit(text))
     php = f'php() {{ {shutil.which(PHP)} -d extension="$JOBQUEUE_EXTENSION" "$@"; }}\n'
-    output = subprocess.check_output(
+    return subprocess.check_output(
         ["bash", "-ec", php + blocks("sh")[1]],
         cwd=tmp_path,
         env={**os.environ, "AUTOLOAD": str(project / "vendor/autoload.php")},
         timeout=DEADLINE_SECONDS,
         text=True,
     )
-    assert output == "sending invoice 7\n"
+
+
+def test_the_example_runs(project, tmp_path):
+    assert run_example(project, tmp_path) == "sending invoice 7\n"
+
+
+def test_without_a_failure_transport_the_last_failure_is_a_dead_job(project, tmp_path):
+    throw = (
+        r"throw new \Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException("
+    )
+    run_example(
+        project,
+        tmp_path,
+        lambda text: text.replace("failure_transport: failed", "")
+        .replace('echo "sending', throw + '"sending')
+        .replace('\\n";', '");'),
+    )
+    dead = f"echo (new JobQueue\\Queue('sqlite:{tmp_path}/var/queue.db'))->dead()[0]->lastError['message'];"
+    extension = f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"
+    assert subprocess.check_output([PHP, extension, "-r", dead], text=True) == "sending invoice 7"

@@ -14,7 +14,7 @@ FAIL_FOR_GOOD = "throw new Exception\\UnrecoverableMessageHandlingException('boo
 def test_transports_are_consumed_in_priority_order(app):
     app.send("$this->note(1)", "$this->note(2)")
     app.send("$this->note('high')", to="high")
-    app.work("high", "async", "--limit=3").output()
+    app.work("high", "async", stop_after=3).output()
     assert app.notes() == ["high", 1, 2]
     assert app.count("async") == 0
 
@@ -22,31 +22,24 @@ def test_transports_are_consumed_in_priority_order(app):
 @differential
 def test_a_failing_message_is_retried_and_then_sent_to_the_failure_transport(app):
     app.send(FAIL)
-    app.work("async", "--limit=3").output()
+    app.work("async", stop_after=3).output()
     assert [will_retry for _, _, will_retry, _ in app.events("Failed")] == [True, True, False]
     assert "boom" in app.console("messenger:failed:show").output()
 
 
-@differential
-def test_failed_messages_can_be_retried_and_removed(app):
-    app.send(f"if ($this->first()) {FAIL_FOR_GOOD}; $this->note('retried')", FAIL_FOR_GOOD)
-    app.work("async", "--failure-limit=2").output()
-    first, second = app.failed_ids()
-    app.console("messenger:failed:retry", "--force", first).output()
-    app.console("messenger:failed:remove", "--force", second).output()
-    assert app.notes() == ["retried"]
-    assert app.count("failed") == 0
-    assert app.worker == STOCK or app.dead_reasons() == []
-
-
-@pytest.mark.slow
-@differential
-def test_a_failed_message_that_fails_again_is_listed_after_its_delay(app):
-    app.send(f"if ($this->first()) {FAIL_FOR_GOOD}; {FAIL}")
-    app.work("async", "--limit=1").output()
-    app.console("messenger:failed:retry", "--force", *app.failed_ids()).output()
-    wait_until(lambda: app.count("failed") == 1)
-    assert "boom" in app.console("messenger:failed:show").output()
+@pytest.mark.parametrize("worker", [STOCK, TRANSPORT, POOL])
+def test_failed_messages_can_be_retried_and_removed(make_app, worker):
+    with make_app(worker) as app:
+        app.send(f"if ($this->first()) {FAIL_FOR_GOOD}; $this->note('retried')")
+        app.work("async", "--failure-limit=1").output()
+        [first] = app.failed_ids()
+        app.send(FAIL_FOR_GOOD)
+        app.work("async", "--failure-limit=1").output()
+        [second] = set(app.failed_ids()) - {first}
+        app.console("messenger:failed:remove", "--force", second).output()
+        app.console("messenger:failed:retry", "--force", first).output()
+        app.work_until_empty("async")
+        assert (app.notes(), app.count("failed")) == (["retried"], 0)
 
 
 @differential
@@ -69,15 +62,15 @@ def test_count_list_and_find(app):
 def test_a_delayed_message_waits(app):
     due = time.time() + 2
     app.send(f"$this->note(microtime(true) > {due} - 1)", stamps="new Stamp\\DelayStamp(2000)")
-    app.work("async", "--limit=1").output()
+    app.work("async", stop_after=1).output()
     assert app.notes() == [True]
 
 
 @differential
 def test_services_are_reset_between_messages(app):
     app.send(*["$this->state[] = 1; $this->note(count($this->state))"] * 4)
-    app.work("async", "--limit=2").output()
-    app.work("async", "--limit=2", "--no-reset").output()
+    app.work("async", stop_after=2).output()
+    app.work("async", "--no-reset", stop_after=2).output()
     assert app.notes() == [1, 1, 1, 2]
 
 
@@ -112,23 +105,20 @@ def test_sigterm_lets_the_running_message_finish(app):
 @differential
 def test_the_rate_limiter_of_a_transport_applies(app):
     app.send(*["$this->note(1)"] * 2, to="limited")
-    app.work("limited", "--limit=2").output()
+    app.work("limited", stop_after=2).output()
     assert app.notes() == [1, 1]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("worker", [STOCK, TRANSPORT, POOL])
-@pytest.mark.parametrize(
-    "action, status", [("$event->shouldHandle(false)", 0), ("throw new LogicException()", 1)]
-)
-def test_a_message_that_a_listener_interrupts_is_delivered_again(make_app, worker, action, status):
+def test_a_message_that_a_listener_skips_is_delivered_again(make_app, worker):
+    """The first worker keeps running. Four skips are more than the limit on crashes."""
+    listen = """$this->events->addListener(Event\\WorkerMessageReceivedEvent::class,
+        fn ($event) => $event->shouldHandle(($GLOBALS['skips'] = ($GLOBALS['skips'] ?? 0) + 1) > 4))"""
     with make_app(worker) as app:
         app.configure(redeliver_timeout=1)
         app.send("$this->note('handled')")
-        listen = f"$this->events->addListener(Event\\WorkerMessageReceivedEvent::class, fn ($event) => {action})"
-        app.work("async", "--limit=1", on_boot=listen).output(status)
-        assert app.notes() == []
-        app.work("async", "--limit=1").output()
+        app.work("async", on_boot=listen, stop_after=5).output()
         assert app.notes() == ["handled"]
 
 
@@ -147,28 +137,30 @@ def test_a_message_is_redelivered_after_a_crash(make_app, worker):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("worker", [STOCK, TRANSPORT, POOL])
-def test_keepalive_prevents_the_redelivery_of_a_long_message(make_app, worker):
+@pytest.mark.parametrize(
+    "worker, options", [(TRANSPORT, []), (TRANSPORT, ["--keepalive=1"]), (POOL, [])]
+)
+def test_a_long_message_is_not_delivered_again(make_app, worker, options):
     with make_app(worker) as app:
-        app.configure(redeliver_timeout=5)
-        app.send("$this->note('started'); $this->await()")
-        first = app.work("async", "--limit=1", *([] if worker == POOL else ["--keepalive=1"]))
+        app.configure(redeliver_timeout=2)
+        app.send("$this->note('started'); if ($this->first()) $this->await()")
+        first = app.work("async", *options, stop_after=1)
         wait_until(app.notes)
-        app.work("async", "--time-limit=8").output()
+        app.console("messenger:consume", "async", "--time-limit=6").output()
         app.proceed()
         first.output()
-        assert app.notes() == ["started"]
+        assert (app.notes(), app.dead_reasons()) == (["started"], [])
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("worker", [STOCK, TRANSPORT])
-def test_without_keepalive_a_long_message_is_redelivered(make_app, worker):
-    with make_app(worker) as app:
-        app.configure(redeliver_timeout=1)
-        app.send("$slow = $this->first(); $this->note($slow); if ($slow) $this->await()")
-        first = app.work("async", "--limit=1")
+def test_a_message_that_a_batch_handler_holds_is_not_delivered_again(make_app):
+    with make_app(TRANSPORT) as app:
+        app.configure(redeliver_timeout=2)
+        app.run("foreach (['a', 'b'] as $note) $this->bus->dispatch(new Batched($note))")
+        app.send("$this->note('started'); if ($this->first()) $this->await()")
+        first = app.work("async", stop_after=3)
         wait_until(app.notes)
-        app.work("async", "--limit=1").output()
+        app.work("async", "--time-limit=6").output()
         app.proceed()
         first.output()
-        assert app.notes() == [True, False]
+        assert app.notes() == ["started", "a", "b"]

@@ -17,7 +17,7 @@ CONNECT = "$this->db->executeStatement('CREATE TABLE IF NOT EXISTS pids (pid INT
 def test_children_run_in_parallel_with_their_own_doctrine_connections(pool, preload):
     insert = "$this->db->insert('pids', ['pid' => getmypid()]); $this->note(1); $this->await()"
     pool.send(insert, insert)
-    worker = pool.work("async", "--processes=2", "--limit=2", preload, on_boot=CONNECT)
+    worker = pool.work("async", "--processes=2", "--stop-when-empty", preload, on_boot=CONNECT)
     wait_until(lambda: len(pool.notes()) == 2)
     pool.proceed()
     worker.output()
@@ -28,18 +28,20 @@ def test_children_run_in_parallel_with_their_own_doctrine_connections(pool, prel
 def test_weights_share_the_pool_among_transports(pool):
     pool.send(*["$this->note('high')"] * 20, to="high")
     pool.send(*["$this->note('async')"] * 20)
-    pool.work("high", "async", "--weights=3,1", "--limit=16").output()
+    pool.work("high", "async", "--weights=3,1", stop_after=16).output()
     assert len(pool.notes()) == 16
     assert 2 <= pool.notes().count("async") <= 6
 
 
 def test_the_pool_keeps_working_after_it_has_grown_and_shrunk(pool):
     pool.send(*["$this->note(1); $this->await()"] * 2)
-    worker = pool.work("async", "--max-processes=2", "--scale-down-after=2", "--limit=3")
+    worker = pool.work("async", "--max-processes=2", "--scale-down-after=2")
     wait_until(lambda: len(pool.notes()) == 2)
     pool.proceed()
     wait_until(lambda: len(pool.events("Stopped")) == 1)
     pool.send("$this->note(2)")
+    wait_until(lambda: len(pool.notes()) == 3)
+    worker.terminate()
     output = worker.output()
     assert pool.notes() == [1, 1, 2]
     assert "Scaling up to 2 processes: jobs are waiting" in output
@@ -51,57 +53,14 @@ def test_the_worker_does_not_fork_during_a_transaction(pool):
     assert 'transaction on the connection "default"' in output
 
 
-@pytest.mark.parametrize(
-    "ending",
-    [
-        "throw new Exception\\UnrecoverableMessageHandlingException()",
-        "$this->db->beginTransaction()",
-        "$this->db->getNativeConnection()->rollBack()",
-    ],
-    ids=["throw", "nested", "rollback-fails"],
-)
-def test_a_transaction_left_open_does_not_swallow_later_writes(pool, ending):
-    """The listener stands in for a failure transport that uses the same connection."""
-    listen = """$this->events->addListener(Event\\WorkerMessageFailedEvent::class,
-        fn () => $this->db->insert('pids', ['pid' => 2]))"""
-    pool.send(
-        f"""if (! $this->first()) return;
-        $this->db->beginTransaction(); $this->db->insert('pids', ['pid' => 1]); {ending}""",
-        "$this->db->insert('pids', ['pid' => 3])",
-    )
-    output = pool.work("async", "--stop-when-empty", on_boot=f"{CONNECT}; {listen}").output()
-    rows = pool.run("return $this->db->fetchFirstColumn('SELECT pid FROM pids')")
-    assert rows == [2, 3]
-    assert output.count('left open on the Doctrine connection "default"') == 1
-
-
-def test_a_handler_that_returns_inside_a_transaction_fails(pool):
-    pool.send("$this->db->beginTransaction(); $this->db->insert('pids', ['pid' => 1])")
-    pool.work("async", "--stop-when-empty", on_boot=CONNECT).output()
-    assert (pool.events("Handled"), len(pool.events("Failed"))) == ([], 3)
-    error = 'returned inside a transaction on the Doctrine connection "default"'
-    assert error in pool.console("messenger:failed:show").output()
-
-
-def test_a_retry_repeats_a_successful_handler_whose_writes_were_rolled_back(pool):
-    pool.send(
-        """$this->db->beginTransaction();
-        $this->db->insert('pids', ['pid' => 1]);
-        if ($this->first()) $this->state['second handler throws'] = true; else $this->db->commit()"""
-    )
-    pool.work("async", "--stop-when-empty", on_boot=CONNECT).output()
-    assert pool.events("Handled") == [["async", 1]]
-    assert pool.run("return $this->db->fetchFirstColumn('SELECT pid FROM pids')") == [1]
-
-
-def test_a_transaction_that_listeners_manage_is_left_to_them(pool):
-    listen = """foreach (['Received' => 'beginTransaction', 'Handled' => 'commit'] as $event => $call)
-        $this->events->addListener(Event::class."\\\\WorkerMessage{$event}Event", fn () => $this->db->$call())"""
-    pool.send("$this->db->insert('pids', ['pid' => $this->db->getTransactionNestingLevel()])")
-    assert (
-        "left open" not in pool.work("async", "--limit=1", on_boot=f"{CONNECT}; {listen}").output()
-    )
-    assert pool.run("return $this->db->fetchFirstColumn('SELECT pid FROM pids')") == [1]
+def test_the_limits_replace_a_child_without_stopping_the_pool(pool):
+    pool.send(*["$this->note(getmypid()); usleep(200_000)"] * 6)
+    pool.work_until_empty("async", "--limit=1")
+    assert len(pool.notes()) == 6 and len(set(pool.notes())) > 1
+    started = len(pool.events("Started"))
+    worker = pool.work("async", "--time-limit=0.2")
+    wait_until(lambda: len(pool.events("Started")) > started + 2)
+    assert worker.poll() is None
 
 
 def test_a_timeout_is_logged_even_if_the_message_is_retried(pool):
@@ -177,7 +136,7 @@ def test_a_message_interrupted_by_a_shutdown_is_requeued_without_failing(pool):
     wait_until(lambda: (pool.directory / "first").exists())
     worker.send_signal(signal.SIGTERM)
     worker.output(13)
-    pool.work("async", "--limit=1").output()
+    pool.work("async", stop_after=1).output()
     assert pool.events("Handled") == [["async", 0]]
 
 
@@ -211,18 +170,6 @@ def test_a_batch_handler_gets_one_message_at_a_time(pool):
     pool.work("async", "--stop-when-empty").output()
     assert pool.notes() == ["a", "b"]
     assert len(pool.events("Handled")) == 2
-
-
-def test_an_undecodable_message_is_kept_as_a_dead_job(pool):
-    pool.run(
-        """$store = $this->transports->get('async')->store;
-        $store->push('foreign', 7);
-        $store->push('symfony:Gone', ['body' => 'O:4:"Gone":0:{}'])"""
-    )
-    pool.send("$this->note('next')")
-    assert "Cannot decode message" in pool.work("async", "--stop-when-empty").output()
-    assert pool.notes() == ["next"]
-    assert len(pool.dead_reasons()) == 2
 
 
 def test_the_queue_is_named_after_the_transport_and_accepts_large_messages(pool):

@@ -18,7 +18,7 @@ final class Inbox implements ReceiverInterface
     /** @var list<Envelope>|null the result of the next get(), or null to end the turn (see SteppedWorker) */
     public ?array $envelopes = null;
 
-    public function __construct(private readonly Transport $transport)
+    public function __construct(private readonly Transport $transport, private readonly IsolatingDispatcher $events)
     {
     }
 
@@ -38,6 +38,8 @@ final class Inbox implements ReceiverInterface
 
     public function reject(Envelope $envelope): void
     {
-        $this->transport->reject($envelope);
+        if (! $this->events->retryError) {
+            $this->transport->reject($envelope);
+        }
     }
 }

@@ -8,25 +8,26 @@ use JobQueue\Event;
 use JobQueue\Job;
 use JobQueue\OpenTelemetry\WorkerTracing;
 use JobQueue\Symfony\AttemptAbortedException;
-use JobQueue\Symfony\JobStamp;
+use JobQueue\Symfony\Doctrine\Connections;
 use JobQueue\Symfony\Transport;
 use JobQueue\Worker as NativeWorker;
+use Psr\Cache\CacheItemPoolInterface;
 use Psr\Log\LoggerInterface;
-use Symfony\Component\Messenger\Event\WorkerRunningEvent;
 use Symfony\Component\Messenger\EventListener\StopWorkerOnRestartSignalListener;
-use Symfony\Component\Messenger\Exception\MessageDecodingFailedException;
+use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
 
 /**
  * Connects the extension's process pool (JobQueue\Worker) to Messenger's worker.
  *
  * The process that calls run() becomes the master. It forks and supervises the children, each of which has its own copy of this
- * object. Messenger decides whether a failed message is retried. The pool itself redelivers only messages whose process ended.
+ * object. Messenger decides whether a failed message is retried. The pool itself redelivers a message only if its process ended,
+ * or if Messenger could not finish it, for example because the store was down when it sent the retry.
  *
  * @internal
  */
 final class Pool
 {
-    /** Seconds before the first, second, ... redelivery of a message whose process ended. */
+    /** Seconds before the first, second, ... redelivery of a message. */
     private const REDELIVERY_BACKOFF = [0, 1, 5, 15, 60];
 
     private const SIGKILL = 9;
@@ -36,23 +37,30 @@ final class Pool
     /** @var array<string, string> transport names by queue, highest priority first */
     private readonly array $transportNames;
 
+    /** When the application was booted. A child that replaces another runs the same code. */
+    private readonly float $startedAt;
+
     /** Whether this child has had no message since the pool last called beforeNextJob(). */
     private bool $waiting = false;
 
     /**
      * @param non-empty-array<string, Transport> $transports by name, highest priority first; different queues of one store
-     * @param array{processes: int, maxProcesses: int, scaleDownAfter: float, weights: ?string, timeout: float, maxJobs: int,
-     *     maxTime: float, memory: int, stopWhenEmpty: bool, sleep: float, drain: float, preload: bool, readyFile: ?string} $options options of JobQueue\Worker
+     * @param array{processes: int, maxProcesses: int, scaleDownAfter: float, weights: ?string, timeout: float, recycleJobs: int,
+     *     recycleTime: float, memory: int, stopWhenEmpty: bool, sleep: float, drain: float, preload: bool, readyFile: ?string,
+     *     rollingRestart: bool} $options options of JobQueue\Worker
      * @throws \ValueError if an option is invalid
      */
     public function __construct(
         private readonly array $transports,
         private readonly SteppedWorker $messenger,
-        private readonly StopWorkerOnRestartSignalListener $restartSignal,
+        private readonly CacheItemPoolInterface $restartSignal,
+        private readonly Connections $connections,
         private readonly LoggerInterface $logger,
         array $options,
     ) {
         $this->transportNames = array_combine(array_column($transports, 'queue'), array_keys($transports));
+        $this->startedAt = microtime(true);
+        $options += $options['rollingRestart'] ? ['name' => StopWorkersListener::WORKER_NAME] : [];
         $options += ['tries' => 0, 'backoff' => self::REDELIVERY_BACKOFF, 'output' => 'quiet'];
         $this->native = new NativeWorker(reset($transports)->store, ...$options);
     }
@@ -67,11 +75,10 @@ final class Pool
         if (in_array(true, array_column($this->transports, 'tracing'), true)) {
             WorkerTracing::flushWith($this->native);
         }
-        $this->restartSignal->onWorkerStarted();
 
         return $this->native
             ->resolver(fn () => $this->handleJob(...))
-            ->on('child.started', fn () => $this->step($this->startChild(...)))
+            ->on('child.started', $this->startChild(...))
             ->on('looping', $this->beforeNextJob(...))
             ->on('child.stopping', $this->messenger->stop(...))
             ->on('worker.scaled', $onScaled)
@@ -83,10 +90,15 @@ final class Pool
 
     private function startChild(): void
     {
-        // A child that replaces another still runs the code that the master loaded. It must
-        // therefore stop if messenger:stop-workers was run at any time since the master started.
-        $this->restartSignal->onWorkerRunning(new WorkerRunningEvent($this->messenger->worker, true));
-        $this->messenger->start();
+        try {
+            $this->restartRequested() && $this->messenger->worker->stop();
+            $this->step($this->messenger->start(...));
+        } catch (\Throwable $e) {
+            // This error concerns no message, and also ends messenger:consume.
+            $this->messenger->stopped = true;
+            $this->native->stop(1);
+            $this->logger->critical('Stopping jobqueue:work after an error: {error}', ['error' => $e->getMessage(), 'exception' => $e]);
+        }
     }
 
     /** The pool calls this before each job, and periodically while idle. Returns whether this child may start a job. */
@@ -94,6 +106,10 @@ final class Pool
     {
         if ($this->waiting && ! $this->messenger->stopped) {
             $this->step($this->messenger->idle(...));
+        }
+        if ($this->connections->broken) {
+            $this->messenger->stop();
+            exit; // The master starts another child.
         }
         $this->waiting = true;
 
@@ -108,22 +124,19 @@ final class Pool
         $name = $this->transportNames[$job->queue];
         $transport = $this->transports[$name];
         try {
-            $envelope = $transport->receive($job);
-        } catch (MessageDecodingFailedException $e) {
-            $this->logger->critical('Cannot decode message {id}: {error}', ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e]);
-
-            return;
+            if (! $envelope = $transport->receive($job)) {
+                return;
+            }
+            $abort = $job->failures ? self::abortOf($transport, $job) : null;
+            // Earlier deliveries of this job count against Messenger's retry strategy, or it might never end.
+            if ($retries = $job->failures - ($abort ? 1 : 0)) {
+                $envelope = $envelope->with(new RedeliveryStamp(RedeliveryStamp::getRetryCountFromEnvelope($envelope) + $retries));
+            }
+            $this->step(fn () => $this->messenger->handle($name, $envelope, $abort));
         } catch (\Throwable $e) {
-            $this->stopOnError($e);
-            $job->release($transport->redeliverTimeout);
+            $this->logger->error('Message {id} will be delivered again: {error}', ['id' => $job->id, 'error' => $e->getMessage(), 'exception' => $e]);
 
-            return;
-        }
-
-        $this->step(fn () => $this->messenger->handle($name, $envelope, $this->previousFailure($transport, $job)));
-        if (! $envelope->last(JobStamp::class)?->settled) {
-            // A listener skipped the message or threw. Returning without this call would complete the job.
-            $job->release($transport->redeliverTimeout);
+            throw $e;
         }
     }
 
@@ -132,37 +145,30 @@ final class Pool
      * delivery, this returns the error with which the message fails instead of being handled, so
      * that Messenger's retry strategy applies.
      */
-    private function previousFailure(Transport $transport, Job $job): ?AttemptAbortedException
+    private static function abortOf(Transport $transport, Job $job): ?AttemptAbortedException
     {
-        if ($job->failures === 0) {
-            return null;
-        }
-        $outcomes = array_column($transport->store->find($job->id)->history ?? [], 'outcome');
+        $failures = array_intersect(array_column($transport->info($job->id)->history ?? [], 'outcome'), ['failed', 'timed_out', 'exited']);
 
-        return new AttemptAbortedException(in_array('timed_out', $outcomes, true)
-            ? 'The handler exceeded the timeout of jobqueue:work.'
-            : 'The handler ended its process, for example with exit().');
+        return match (end($failures)) {
+            'timed_out' => new AttemptAbortedException('The handler exceeded the timeout of jobqueue:work.'),
+            'exited' => new AttemptAbortedException('The handler ended its process, for example with exit().'),
+            default => null,
+        };
     }
 
     /** Runs a turn of Messenger's worker, and stops the whole pool if that worker stops. */
     private function step(\Closure $turn): void
     {
-        try {
-            $turn();
-        } catch (\Throwable $e) {
-            $this->stopOnError($e);
-        }
+        $turn();
         if ($this->messenger->stopped) {
-            $this->native->stop();
+            $this->restartRequested() ? $this->native->restart() : $this->native->stop();
         }
     }
 
-    /** An exception outside a handler also ends messenger:consume with an error. */
-    private function stopOnError(\Throwable $e): void
+    /** Returns whether messenger:stop-workers was run after the application was booted. */
+    private function restartRequested(): bool
     {
-        $this->messenger->stopped = true;
-        $this->native->stop(1);
-        $this->logger->critical('Stopping jobqueue:work after an error: {error}', ['error' => $e->getMessage(), 'exception' => $e]);
+        return $this->restartSignal->getItem(StopWorkerOnRestartSignalListener::RESTART_REQUESTED_TIMESTAMP_KEY)->get() > $this->startedAt;
     }
 
     /** The pool hides a crash from the process supervisor, so the application's log has to show it. */

@@ -4,10 +4,9 @@ declare(strict_types=1);
 
 namespace JobQueue\Symfony\Pool;
 
-use JobQueue\Symfony\DoctrineConnections;
 use JobQueue\Symfony\Transport;
-use Psr\EventDispatcher\EventDispatcherInterface;
 use Psr\Log\LoggerInterface;
+use Symfony\Component\EventDispatcher\EventDispatcherInterface;
 use Symfony\Component\Messenger\Envelope;
 use Symfony\Component\Messenger\MessageBusInterface;
 use Symfony\Component\Messenger\Worker;
@@ -25,12 +24,13 @@ final class SteppedWorker
 {
     public readonly Worker $worker;
 
-    /** Whether the worker has left its loop, because stop() was called on it or it threw. */
+    /** Whether the worker has left its loop, because stop() was called on it. */
     public bool $stopped = false;
 
     /** @var array<string, Inbox> by transport name */
     private readonly array $inboxes;
     private readonly SingleMessageBus $bus;
+    private readonly IsolatingDispatcher $events;
 
     /**
      * @param array<string, Transport> $transports by name
@@ -42,11 +42,11 @@ final class SteppedWorker
         EventDispatcherInterface $events,
         LoggerInterface $logger,
         array $rateLimiters,
-        private readonly DoctrineConnections $connections,
     ) {
-        $this->inboxes = array_map(static fn (Transport $transport) => new Inbox($transport), $transports);
         $this->bus = new SingleMessageBus($bus);
-        $this->worker = new Worker($this->inboxes, $this->bus, new StartOnceDispatcher($events), $logger, $rateLimiters);
+        $this->events = new IsolatingDispatcher($events, $this->bus, $logger);
+        $this->inboxes = array_map(fn (Transport $transport) => new Inbox($transport, $this->events), $transports);
+        $this->worker = new Worker($this->inboxes, $this->bus, $this->events, $logger, $rateLimiters);
     }
 
     /** Dispatches WorkerStartedEvent. */
@@ -55,11 +55,21 @@ final class SteppedWorker
         $this->turn(null);
     }
 
-    /** @param \Throwable|null $failure makes the message fail with this error instead of being handled */
+    /**
+     * @param \Throwable|null $failure makes the message fail with this error instead of being handled
+     * @throws \Throwable if Messenger has neither finished the message nor sent it for a retry
+     */
     public function handle(string $transportName, Envelope $envelope, ?\Throwable $failure): void
     {
         $this->bus->failure = $failure;
-        $this->turn([$transportName => [$envelope]]);
+        try {
+            $this->turn([$transportName => [$envelope]]);
+            if ($this->events->retryError) {
+                throw $this->events->retryError;
+            }
+        } finally {
+            $this->events->retryError = null;
+        }
     }
 
     /** Dispatches the WorkerRunningEvent of an idle worker. */
@@ -83,13 +93,10 @@ final class SteppedWorker
         foreach ($this->inboxes as $name => $inbox) {
             $inbox->envelopes = $envelopes === null ? null : $envelopes[$name] ?? [];
         }
-        $this->stopped = true;
         try {
             $this->worker->run(['sleep' => 0]);
+            $this->stopped = true;
         } catch (EndOfTurn) {
-            $this->stopped = false;
-        } finally {
-            $this->connections->rollBackAbandoned(); // Listeners can leave transactions open too.
         }
     }
 }

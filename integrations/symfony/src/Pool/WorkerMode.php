@@ -5,12 +5,15 @@ declare(strict_types=1);
 namespace JobQueue\Symfony\Pool;
 
 /**
- * Tells DisconnectCheck, which is part of every process of the application, how this process was started.
+ * Tells the services that are part of every process of the application how this process was started.
  *
  * @internal
  */
 final class WorkerMode
 {
+    /** Whether this is jobqueue:work. */
+    public bool $pool = false;
+
     /** Whether this is jobqueue:work with --timeout or --drain. */
     public bool $killsChildren = false;
 }

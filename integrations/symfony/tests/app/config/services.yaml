@@ -2,16 +2,23 @@
 services:
     App\:
         resource: ../src/
-        exclude: ../src/{Kernel,Run,Batched}.php
+        exclude: ../src/{Kernel,Run,Batched,Entry,Misbehaving}.php
         autowire: true
         autoconfigure: true
 
 doctrine:
     dbal:
         connections:
-            default: { driver: pdo_sqlite, path: '%env(TEST_DIRECTORY)%/app.db' }
+            default: { url: '%env(TEST_DATABASE_URL)%', charset: utf8, schema_filter: '~^(?!(public\.)?legacy_)~' }
             messages: { driver: pdo_sqlite, path: '%env(TEST_DIRECTORY)%/messages.db' }
             postgres: { driver: pdo_pgsql, charset: utf8, url: '%env(default::JOBQUEUE_TEST_POSTGRES)%' }
+    orm:
+        controller_resolver: { auto_mapping: false }
+        mappings:
+            App: { type: attribute, dir: '%kernel.project_dir%/src', prefix: App }
+
+doctrine_migrations:
+    migrations_paths: { Migrations: '%env(TEST_DIRECTORY)%' }
 
 framework:
     secret: test
@@ -21,6 +28,8 @@ framework:
         slow: { policy: fixed_window, limit: 1, interval: 3 seconds, lock_factory: null }
     messenger:
         failure_transport: failed
+        buses:
+            messenger.bus.default: { middleware: [App\Steps] }
         transports:
             async:
                 dsn: '%env(TEST_DSN)%async'
@@ -31,7 +40,9 @@ framework:
                 dsn: '%env(TEST_FAILURE_DSN)%'
                 retry_strategy: { delay: 2000, jitter: 0 }
             plain: 'jobqueue:sqlite:%env(TEST_DIRECTORY)%/plain.db'
+            doctrine: 'doctrine://messages?queue_name=other'
             sync: 'sync://'
         routing:
             App\Run: async
             App\Batched: async
+            App\Misbehaving: async

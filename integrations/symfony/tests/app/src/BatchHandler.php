@@ -30,6 +30,7 @@ final class BatchHandler implements BatchHandlerInterface
         foreach ($jobs as [$message, $ack]) {
             if ($message->leavesTransactionOpen) {
                 $this->db->beginTransaction();
+                $this->db->insert('entries', ['id' => $message->note, 'label' => $message->note]);
             }
             Journal::write('note', $message->note);
             $ack->ack();

@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace App;
 
 use Doctrine\Bundle\DoctrineBundle\DoctrineBundle;
+use Doctrine\Bundle\MigrationsBundle\DoctrineMigrationsBundle;
 use JobQueue\Symfony\JobQueueSymfonyBundle;
 use Symfony\Bundle\FrameworkBundle\FrameworkBundle;
 use Symfony\Bundle\FrameworkBundle\Kernel\MicroKernelTrait;
@@ -16,7 +17,7 @@ final class Kernel extends \Symfony\Component\HttpKernel\Kernel
 
     public function registerBundles(): iterable
     {
-        return [new FrameworkBundle(), new DoctrineBundle(), new JobQueueSymfonyBundle()];
+        return [new FrameworkBundle(), new DoctrineBundle(), new DoctrineMigrationsBundle(), new JobQueueSymfonyBundle()];
     }
 
     public function boot(): void

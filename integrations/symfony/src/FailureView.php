@@ -1,0 +1,139 @@
+<?php
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use JobQueue\JobInfo;
+use JobQueue\State;
+use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\Stamp\ErrorDetailsStamp;
+use Symfony\Component\Messenger\Stamp\RedeliveryStamp;
+use Symfony\Component\Messenger\Stamp\SentToFailureTransportStamp;
+use Symfony\Component\Messenger\Transport\Receiver\ListableReceiverInterface;
+use Symfony\Component\Messenger\Transport\Receiver\MessageCountAwareInterface;
+use Symfony\Component\Messenger\Transport\SetupableTransportInterface;
+use Symfony\Component\Messenger\Transport\TransportInterface;
+
+/**
+ * A jobqueue transport that is configured as a failure transport. It lists the dead jobs of the transports that it serves, and stores
+ * no copy of them. Messages from other kinds of transport have no dead job, so they wait in its own queue.
+ */
+final class FailureView implements TransportInterface, ListableReceiverInterface, MessageCountAwareInterface, SetupableTransportInterface
+{
+    /** @var array<string, true> The jobs that this process has retried or skipped. If it listed them again, retrying all would never end. */
+    private array $visited = [];
+
+    /**
+     * @internal use TransportFactory
+     * @param \Closure(): array<string, Transport> $sources the transports whose dead jobs it lists, by name
+     */
+    public function __construct(private readonly Transport $own, private readonly \Closure $sources)
+    {
+    }
+
+    public function send(Envelope $envelope): Envelope
+    {
+        $stamp = $envelope->last(JobStamp::class);
+        if ($stamp?->dead) {
+            $this->visit($stamp); // This is the choice "skip" of messenger:failed:retry, which goes on to reject the message.
+        }
+
+        return $stamp?->dead || $stamp?->failure ? $envelope : $this->own->send($envelope);
+    }
+
+    /** @return list<Envelope> at most one. A dead job is not reserved: OutcomeListener requeues it. */
+    public function get(): array
+    {
+        if ($envelopes = $this->own->get()) {
+            return $envelopes;
+        }
+        foreach ($this->deadJobs() as $name => [$source, $info]) {
+            if ($info->reason !== 'cancelled') {
+                return [self::envelopeOf($name, $source, $info)];
+            }
+        }
+
+        return [];
+    }
+
+    /** @internal */
+    public function visit(JobStamp $stamp): void
+    {
+        $stamp->settled = $this->visited[$stamp->id] = true;
+    }
+
+    public function ack(Envelope $envelope): void
+    {
+        $stamp = Transport::stampOf($envelope);
+        $stamp->transport->ack($envelope);
+        if ($stamp->failure) {
+            $this->visit($stamp);
+        }
+    }
+
+    public function reject(Envelope $envelope): void
+    {
+        $this->ack($envelope);
+    }
+
+    /** @return iterable<Envelope> */
+    public function all(?int $limit = null): iterable
+    {
+        $envelopes = function (): \Generator {
+            foreach ($this->own->jobs(State::Ready) as $info) {
+                if (! isset($this->visited[$info->id])) {
+                    yield $this->own->inspect($info);
+                }
+            }
+            foreach ($this->deadJobs() as $name => [$source, $info]) {
+                yield self::envelopeOf($name, $source, $info);
+            }
+        };
+
+        return $limit === 0 ? [] : new \LimitIterator($envelopes(), 0, $limit ?? -1);
+    }
+
+    public function find(mixed $id): ?Envelope
+    {
+        foreach (($this->sources)() as $name => $source) {
+            if (($info = $source->info($id))?->state === State::Dead) {
+                return self::envelopeOf($name, $source, $info);
+            }
+        }
+
+        return $this->own->find($id);
+    }
+
+    public function getMessageCount(): int
+    {
+        return $this->own->getMessageCount() + array_sum(array_map(static fn (Transport $source) => $source->stats()->dead, ($this->sources)()));
+    }
+
+    public function setup(): void
+    {
+        $this->own->setup();
+    }
+
+    /** @return \Generator<string, array{Transport, JobInfo}> keyed by transport name */
+    private function deadJobs(): \Generator
+    {
+        foreach (($this->sources)() as $name => $source) {
+            foreach ($source->jobs(State::Dead) as $info) {
+                if (! isset($this->visited[$info->id])) {
+                    yield $name => [$source, $info];
+                }
+            }
+        }
+    }
+
+    /** Adds the stamps from which Messenger's commands take the transport, the time and the error. */
+    private static function envelopeOf(string $name, Transport $source, JobInfo $info): Envelope
+    {
+        return $source->inspect($info)->with(
+            new SentToFailureTransportStamp($name),
+            new RedeliveryStamp(0, $info->diedAt),
+            new ErrorDetailsStamp($info->lastError['class'] ?? (string) $info->reason, 0, $info->lastError['message'] ?? (string) $info->reason),
+        );
+    }
+}

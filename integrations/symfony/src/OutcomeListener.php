@@ -1,0 +1,76 @@
+<?php
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use JobQueue\LeaseLost;
+use Psr\Log\LoggerInterface;
+use Symfony\Component\EventDispatcher\EventSubscriberInterface;
+use Symfony\Component\Messenger\Event\AbstractWorkerMessageEvent;
+use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
+use Symfony\Component\Messenger\Event\WorkerMessageHandledEvent;
+use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
+use Symfony\Component\Messenger\Event\WorkerMessageRetriedEvent;
+use Symfony\Component\Messenger\Stamp\HandledStamp;
+
+/**
+ * Turns what Messenger's worker does with a message into the outcome of its job.
+ *
+ * @internal
+ */
+final class OutcomeListener implements EventSubscriberInterface
+{
+    public function __construct(private readonly Transports $transports, private readonly LoggerInterface $logger)
+    {
+    }
+
+    public static function getSubscribedEvents(): array
+    {
+        return [
+            WorkerMessageReceivedEvent::class => ['onReceived', PHP_INT_MIN],
+            WorkerMessageHandledEvent::class => ['acknowledge', PHP_INT_MAX],
+            WorkerMessageRetriedEvent::class => ['acknowledge', PHP_INT_MAX],
+            WorkerMessageFailedEvent::class => ['onFailed', -99], // Messenger sends the message to the failure transport at -100.
+        ];
+    }
+
+    public function onReceived(WorkerMessageReceivedEvent $event): void
+    {
+        $stamp = $event->getEnvelope()->last(JobStamp::class);
+        if ($stamp?->dead) {
+            // Only one client can requeue a dead job. Handling it in this process could repeat a retry from the dashboard.
+            if ($event->shouldHandle() && $stamp->transport->requeue($stamp->id)) {
+                $this->logger->warning('Message {id} is back in the queue "{queue}", where a worker will handle it.', ['id' => $stamp->id, 'queue' => $stamp->transport->queue]);
+            }
+            $event->shouldHandle(false);
+            $this->transports->view($event->getReceiverName())?->visit($stamp);
+        } elseif ($stamp && ! $event->shouldHandle()) {
+            $stamp->transport->postpone($stamp);
+        }
+    }
+
+    /** Runs before the application's listeners, so that one that throws or crashes does not make the message run again. */
+    public function acknowledge(AbstractWorkerMessageEvent $event): void
+    {
+        $event->getEnvelope()->last(JobStamp::class)?->transport->ack($event->getEnvelope());
+    }
+
+    public function onFailed(WorkerMessageFailedEvent $event): void
+    {
+        $stamp = $event->getEnvelope()->last(JobStamp::class);
+        if (! $stamp || $stamp->settled) {
+            return;
+        }
+        if (! $event->willRetry() && ! $this->transports->copiesFailuresOf($event->getReceiverName())) {
+            $stamp->failure = $event->getThrowable();
+        }
+        // The job's payload cannot change, and its next attempt has to know which handlers to skip. See Transport::receive().
+        $handlers = array_map(static fn (HandledStamp $handled) => $handled->getHandlerName(), $event->getEnvelope()->all(HandledStamp::class));
+        try {
+            $handlers && $stamp->job?->progress(0, Transport::HANDLED_BY.implode("\n", $handlers));
+        } catch (LeaseLost) {
+            // Another worker has the job now. The transport logs that when it rejects the message.
+        }
+    }
+}

@@ -1,0 +1,66 @@
+<?php
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony\Pool;
+
+use JobQueue\Symfony\JobStamp;
+use Psr\EventDispatcher\EventDispatcherInterface;
+use Psr\Log\LoggerInterface;
+use Symfony\Component\EventDispatcher\EventDispatcherInterface as Listeners;
+use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
+use Symfony\Component\Messenger\Event\WorkerMessageReceivedEvent;
+use Symfony\Component\Messenger\Event\WorkerStartedEvent;
+use Symfony\Component\Messenger\EventListener\SendFailedMessageForRetryListener;
+use Symfony\Component\Messenger\EventListener\SendFailedMessageToFailureTransportListener;
+
+/**
+ * The event dispatcher of a SteppedWorker. An exception in a listener affects neither the other listeners nor other messages.
+ *
+ * @internal
+ */
+final class IsolatingDispatcher implements EventDispatcherInterface
+{
+    /** Why Messenger could not send the current message for its retry. */
+    public ?\Throwable $retryError = null;
+
+    private bool $started = false;
+
+    public function __construct(private readonly Listeners $events, private readonly SingleMessageBus $bus, private readonly LoggerInterface $logger)
+    {
+    }
+
+    public function dispatch(object $event): object
+    {
+        if ($event instanceof WorkerStartedEvent) {
+            // Messenger's worker dispatches this in every turn.
+            [$first, $this->started] = [! $this->started, true];
+
+            return $first ? $this->events->dispatch($event) : $event;
+        }
+        /** @var callable $listener */
+        foreach ($this->events->getListeners($event::class) as $listener) {
+            try {
+                $listener($event, $event::class, $this->events);
+            } catch (\Throwable $e) {
+                $this->logger->error('A listener of {event} failed: {error}', ['event' => $event::class, 'error' => $e->getMessage(), 'exception' => $e]);
+                $this->recover($event, is_array($listener) ? $listener[0] : $listener, $e);
+            }
+        }
+
+        return $event;
+    }
+
+    private function recover(object $event, mixed $listener, \Throwable $e): void
+    {
+        if ($event instanceof WorkerMessageReceivedEvent) {
+            $this->bus->failure ??= $e; // The handlers may depend on what the listener prepares, such as the tenant.
+        }
+        $stamp = $event instanceof WorkerMessageFailedEvent ? $event->getEnvelope()->last(JobStamp::class) : null;
+        if ($stamp && $listener instanceof SendFailedMessageToFailureTransportListener) {
+            $stamp->failure = $event->getThrowable();
+        } elseif ($stamp && ! $stamp->settled && $listener instanceof SendFailedMessageForRetryListener) {
+            $event->willRetry() ? $this->retryError = $e : $stamp->failure = $event->getThrowable();
+        }
+    }
+}

@@ -1,0 +1,154 @@
+<?php
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Symfony;
+
+use JobQueue\Symfony\Doctrine\Connections;
+use JobQueue\Symfony\Pool\WorkerMode;
+use JobQueue\UncommittedTransaction;
+use Psr\Log\LoggerInterface;
+use Symfony\Component\EventDispatcher\EventSubscriberInterface;
+use Symfony\Component\Messenger\Envelope;
+use Symfony\Component\Messenger\Event\WorkerMessageFailedEvent;
+use Symfony\Component\Messenger\Event\WorkerMessageHandledEvent;
+use Symfony\Component\Messenger\Event\WorkerRunningEvent;
+use Symfony\Component\Messenger\Event\WorkerStartedEvent;
+use Symfony\Component\Messenger\Exception\HandlerFailedException;
+use Symfony\Component\Messenger\Exception\RuntimeException;
+use Symfony\Component\Messenger\Exception\UnrecoverableMessageHandlingException;
+use Symfony\Component\Messenger\Middleware\MiddlewareInterface;
+use Symfony\Component\Messenger\Middleware\StackInterface;
+use Symfony\Component\Messenger\Stamp\AckStamp;
+use Symfony\Component\Messenger\Stamp\ConsumedByWorkerStamp;
+use Symfony\Component\Messenger\Stamp\HandledStamp;
+use Symfony\Component\Messenger\Worker;
+
+/**
+ * Rolls back the transactions that handlers and listeners leave open, in every worker that consumes a jobqueue transport.
+ *
+ * @internal
+ */
+final class TransactionGuard implements MiddlewareInterface, EventSubscriberInterface
+{
+    private ?Worker $worker = null;
+
+    /** @var list<array{AckStamp, Envelope, ?\Throwable}>|null what batch handlers have acknowledged; null unless a handler is running */
+    private ?array $heldAcks = null;
+
+    public function __construct(
+        private readonly Connections $connections,
+        private readonly Transports $transports,
+        private readonly WorkerMode $mode,
+        private readonly LoggerInterface $logger,
+    ) {
+    }
+
+    public static function getSubscribedEvents(): array
+    {
+        return [
+            WorkerStartedEvent::class => [['onStarted', PHP_INT_MAX], ['afterListeners', PHP_INT_MIN]],
+            WorkerRunningEvent::class => ['afterListeners', PHP_INT_MIN],
+            WorkerMessageHandledEvent::class => ['afterListeners', PHP_INT_MIN],
+            // Messenger sends the message to the failure transport at -100, which may use the same connection.
+            WorkerMessageFailedEvent::class => [['afterListeners', -99], ['afterFailureTransport', -101], ['afterListeners', PHP_INT_MIN]],
+        ];
+    }
+
+    public function onStarted(WorkerStartedEvent $event): void
+    {
+        /** @var list<string> $names */
+        $names = $event->getWorker()->getMetadata()->getTransportNames();
+        if ($this->worker = array_filter($names, fn (string $name) => $this->transports->find($name) !== null) ? $event->getWorker() : null) {
+            $this->connections->ignoreOpenTransactions();
+        }
+    }
+
+    /** Returns whether writes were rolled back. */
+    public function afterListeners(object $event): bool
+    {
+        // After a message, a batch handler may still hold objects that it has not flushed.
+        return $this->worker && $this->rollBack(clear: ! $event instanceof WorkerRunningEvent || $event->isWorkerIdle());
+    }
+
+    /** A rollback may discard the copy in the failure transport, so the message then stays as a dead job. */
+    public function afterFailureTransport(WorkerMessageFailedEvent $event): void
+    {
+        if ($this->afterListeners($event) && ! $event->willRetry() && $stamp = $event->getEnvelope()->last(JobStamp::class)) {
+            $stamp->failure = $event->getThrowable();
+        }
+    }
+
+    public function handle(Envelope $envelope, StackInterface $stack): Envelope
+    {
+        if (! $this->worker || $this->heldAcks !== null || ! $envelope->last(ConsumedByWorkerStamp::class)) {
+            return $stack->next()->handle($envelope, $stack);
+        }
+        $this->heldAcks = [];
+        try {
+            return $this->runHandlers($envelope, $stack);
+        } finally {
+            $this->heldAcks = null;
+        }
+    }
+
+    private function runHandlers(Envelope $envelope, StackInterface $stack): Envelope
+    {
+        try {
+            $result = $stack->next()->handle($this->holdAcks($envelope), $stack);
+        } catch (\Throwable $e) {
+            $rolledBack = $this->rollBack(clear: true);
+            $this->releaseAcks($rolledBack ? new RuntimeException("The batch was rolled back: {$e->getMessage()}", 0, $e) : null);
+
+            // A retry skips the handlers that have a HandledStamp, but the rollback may have undone the writes of this attempt's.
+            throw $rolledBack && $e instanceof HandlerFailedException ? new HandlerFailedException($envelope, $e->getWrappedExceptions()) : $e;
+        }
+        $cause = $this->rollBack(clear: false);
+        $error = $cause ? new UnrecoverableMessageHandlingException($cause->getMessage(), 0, $cause) : null;
+        // A batch handler has reported the outcome of its messages already, so throwing would fail one of them twice.
+        if (! $this->releaseAcks($error) && $error) {
+            throw $error;
+        }
+
+        return $result;
+    }
+
+    /** @param bool $clear whether the entity managers are cleared even if no writes were rolled back */
+    private function rollBack(bool $clear): ?UncommittedTransaction
+    {
+        $names = $this->connections->rollBack();
+        $this->connections->resetManagers($clear || $names);
+        if ($this->connections->broken && ! $this->mode->pool) {
+            $this->worker?->stop(); // This would stop a whole pool, which replaces the child instead.
+        }
+        foreach ($names as $name) {
+            $this->logger->error('Rolled back a transaction that was left open on the connection "{connection}".', ['connection' => $name]);
+        }
+
+        return $names ? new UncommittedTransaction(implode(', ', $names)) : null;
+    }
+
+    /** A batch handler acknowledges messages while it runs, possibly before it commits. */
+    private function holdAcks(Envelope $envelope): Envelope
+    {
+        $stamp = $envelope->last(AckStamp::class);
+
+        return ! $stamp ? $envelope : $envelope->with(new AckStamp(function (Envelope $acked, ?\Throwable $e = null) use ($stamp): void {
+            if ($this->heldAcks === null) {
+                $stamp->ack($acked, $e);
+            } else {
+                $this->heldAcks[] = [$stamp, $acked, $e];
+            }
+        }));
+    }
+
+    /** Passes the held acknowledgements to the worker, and returns whether there were any. An error turns them into failures. */
+    private function releaseAcks(?\Throwable $error): bool
+    {
+        foreach ($this->heldAcks ?? [] as [$stamp, $envelope, $e]) {
+            $stamp->ack($error ? $envelope->withoutAll(HandledStamp::class) : $envelope, $e ?? $error);
+        }
+
+        return (bool) $this->heldAcks;
+    }
+}
