@@ -5,6 +5,7 @@ declare(strict_types=1);
 namespace JobQueue\Symfony;
 
 use Doctrine\DBAL\Logging\Middleware as LoggingMiddleware;
+use JobQueue\Symfony\Doctrine\SchemaFilter;
 use JobQueue\Symfony\Doctrine\WriteTracker;
 use Symfony\Component\DependencyInjection\Compiler\CompilerPassInterface;
 use Symfony\Component\DependencyInjection\ContainerBuilder;
@@ -45,6 +46,9 @@ final class CompilerPass implements CompilerPassInterface
     {
         $trackers = [];
         foreach (array_keys($container->hasParameter('doctrine.connections') ? (array) $container->getParameter('doctrine.connections') : []) as $name) {
+            $container->register("jobqueue.schema_filter.$name", SchemaFilter::class)
+                ->setArguments([new Reference('doctrine'), $name])
+                ->addTag('doctrine.dbal.schema_filter', ['connection' => $name]);
             $container->register("jobqueue.write_tracker.$name", WriteTracker::class);
             $container->register("jobqueue.write_tracker_middleware.$name", LoggingMiddleware::class)
                 ->addArgument($trackers[$name] = new Reference("jobqueue.write_tracker.$name"))

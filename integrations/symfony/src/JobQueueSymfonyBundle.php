@@ -6,6 +6,8 @@ namespace JobQueue\Symfony;
 
 use Doctrine\DBAL\Driver\Middleware;
 use JobQueue\Symfony\Doctrine\Connections;
+use JobQueue\Symfony\Doctrine\SchemaCommands;
+use JobQueue\Symfony\Doctrine\SearchPath;
 use JobQueue\Symfony\Pool\DisconnectCheck;
 use JobQueue\Symfony\Pool\StopWorkersListener;
 use JobQueue\Symfony\Pool\WorkerMode;
@@ -72,6 +74,12 @@ final class JobQueueSymfonyBundle extends AbstractBundle
             $container->services()
                 ->set('jobqueue.disconnect_check', DisconnectCheck::class)
                     ->args([service('jobqueue.worker_mode')])
+                    ->tag('doctrine.middleware')
+                ->set('jobqueue.schema_commands', SchemaCommands::class)
+                    ->tag('kernel.event_listener', ['event' => ConsoleEvents::COMMAND, 'method' => 'onCommand'])
+                    ->tag('doctrine.event_listener', ['event' => 'postGenerateSchema'])
+                ->set('jobqueue.search_path', SearchPath::class)
+                    ->args([service('jobqueue.schema_commands')])
                     ->tag('doctrine.middleware');
         }
     }
