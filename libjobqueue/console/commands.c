@@ -23,7 +23,8 @@ static const jobq__command commands[] = {
         .scope = JOBQ_SCOPE_WORKER,
         .max_args = 1,
         .exit_codes = "0 normal shutdown, 1 unrecoverable store failure, 12 an inline worker "
-                      "exceeded its memory limit, 13 a job was interrupted",
+                      "exceeded its memory limit, 13 a job was interrupted, 130 a second "
+                      "Ctrl-C interrupted a job",
         .run = jobq__cmd_work,
     },
     {

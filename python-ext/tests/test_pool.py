@@ -484,7 +484,7 @@ def test_a_second_stop_raises_job_stop(program: Program) -> None:
     process.send_signal(signal.SIGTERM)
     process.send_signal(signal.SIGINT)
     run = program.wait(process)
-    assert run.code == 13, run.err
+    assert run.code == 130, run.err
     assert len(run.records()) == 3 and "stopped: the worker is stopping" in run.records()[2]
     for name in ("plain", "awaits"):
         job = next(j for j in run.queue.jobs("default", "ready") if j.name == name)

@@ -98,6 +98,20 @@ END
     assert_job a '"reason":"timed_out"' 'exceeded its timeout of '
 }
 
+@test "a second Ctrl-C exits with 130, in a pool and inline (rule H1)" {
+    write_interruptible_script handler
+    push a
+    for processes in 1 0; do
+        rm -f started
+        start_jobqueue work --exec=./handler --processes=$processes
+        wait_until test -e started
+        kill -INT "$PID"
+        wait_for_log 'Waiting for 1 running job'
+        kill -INT "$PID"
+        wait_for_exit 130
+    done
+}
+
 @test "a second SIGTERM stops the program and requeues the job (rule H1)" {
     write_interruptible_script handler
     push a --id=a

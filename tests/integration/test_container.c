@@ -109,7 +109,7 @@ static void test_h1_pid1_second_signal_interrupts(void **state)
     master = master_pid(p);
     kill(master, SIGTERM);
     kill(master, SIGINT);
-    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
+    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_SIGINT);
     pool_assert_job(p, id, "ready failures=0 crashes=0 ");
 }
 
@@ -160,7 +160,7 @@ static void test_b056_oom_prefers_children(void **state)
     }
     pool_signal(p, SIGTERM);
     pool_signal(p, SIGINT); /* two identical signals could be merged */
-    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
+    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_SIGINT);
 }
 
 /* A job that is killed on every attempt is buried despite unlimited tries. Other jobs still run. */

@@ -100,7 +100,7 @@ static void test_second_signal_interrupts(void **state)
     pool_signal(p, SIGTERM);
     wait_until(pool_stat(p, JOBQ_STAT_RESERVED) == 2, 10);
     pool_signal(p, SIGINT);
-    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
+    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_SIGINT);
     pool_assert_job(p, sleeping, "ready failures=0 crashes=0 ");
     pool_assert_job(p, unresponsive, "ready failures=0 crashes=0 ");
 }

@@ -163,8 +163,9 @@ JOBQ_API int jobq_worker_fd(const jobq_worker *worker);
  * The step's jobq_job represents the hook itself and is settled like any job. It has the dead job's
  * name, queue and timeout, gets three tries, and is excluded from statistics. @since 0.1 */
 JOBQ_API const jobq_info *jobq_worker_dead_job(const jobq_worker *worker);
-/* The exit code of a worker that stopped a running job, and of an inline worker after a timeout. */
-enum { JOBQ_EXIT_INTERRUPTED = 13 };
+/* The exit code of a worker that stopped a running job, and of an inline worker after a timeout. If
+ * a second SIGINT (Ctrl-C) stopped the job, the code is JOBQ_EXIT_SIGINT, as shells expect. */
+enum { JOBQ_EXIT_INTERRUPTED = 13, JOBQ_EXIT_SIGINT = 130 };
 /* Whether a job was interrupted in this process, which must then run no more application code than
  * necessary. Starting such a worker again fails with JOBQ_ERESTART. */
 JOBQ_API bool jobq_worker_is_interrupted(const jobq_worker *worker);

@@ -59,12 +59,8 @@ static void begin_drain(struct jobq__inline *state)
 
 static void request_stop(struct jobq__inline *state, int signal_number)
 {
-    bool repeated =
-        state->stop_signals++ > 0 && (signal_number == SIGTERM || signal_number == SIGINT);
-
-    jobq__control_block_stop(state->scheduler->control_block,
-                             repeated ? JOBQ__SHUTDOWN_HARD : JOBQ__SHUTDOWN_DRAIN,
-                             JOBQ__STOP_SIGNAL, 0);
+    jobq__control_block_stop_by_signal(state->scheduler->control_block, signal_number,
+                                       /* is_first */ state->stop_signals++ == 0);
     if (state->stop_signals == 1)
         jobq__logger_draining(state->scheduler->logger, state->current != NULL);
 }
@@ -135,7 +131,7 @@ static void stop_interrupted(const struct jobq__inline *state, uint32_t reason)
 
     jobq__control_block_stop(control_block, JOBQ__SHUTDOWN_DRAIN, reason, 0);
     atomic_store(&control_block->stop_requested, 1);
-    jobq__control_block_set_exit_code(control_block, JOBQ_EXIT_INTERRUPTED);
+    jobq__control_block_set_interrupted(control_block);
 }
 
 void jobq__inline_abandon_transaction(jobq_worker *worker)

@@ -5,6 +5,8 @@
  */
 #include "worker/ipc/control_block.h"
 
+#include <jobqueue/worker.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -24,6 +26,29 @@ bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level
         if (atomic_compare_exchange_weak(&control_block->stop, &current, level))
             return true;
     return false;
+}
+
+void jobq__control_block_stop_by_signal(jobq__control_block *control_block, int signal_number,
+                                        bool is_first)
+{
+    const bool hard = !is_first && (signal_number == SIGTERM || signal_number == SIGINT);
+
+    if (signal_number == SIGINT)
+        atomic_store(&control_block->got_sigint, 1);
+    if (hard)
+        atomic_store(&control_block->got_second_signal, 1);
+    jobq__control_block_stop(control_block, hard ? JOBQ__SHUTDOWN_HARD : JOBQ__SHUTDOWN_DRAIN,
+                             JOBQ__STOP_SIGNAL, 0);
+}
+
+void jobq__control_block_set_interrupted(jobq__control_block *control_block)
+{
+    /* Either signal may be the SIGINT, because pending signals arrive in no particular order. */
+    const bool by_user =
+        atomic_load(&control_block->got_sigint) && atomic_load(&control_block->got_second_signal);
+
+    jobq__control_block_set_exit_code(control_block,
+                                      by_user ? JOBQ_EXIT_SIGINT : JOBQ_EXIT_INTERRUPTED);
 }
 
 void jobq__control_block_set_exit_code(jobq__control_block *control_block, int32_t code)

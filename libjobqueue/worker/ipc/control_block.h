@@ -43,6 +43,7 @@ typedef struct {
     jobq__atomic_u32 stop; /* JOBQ__SHUTDOWN_* */
     /* Set by a signal or by stop(), even if a limit was reached first. */
     jobq__atomic_u32 stop_requested;
+    jobq__atomic_u32 got_sigint, got_second_signal;
     jobq__atomic_u32 stop_reason; /* JOBQ__STOP_* */
     jobq__atomic_i64 stop_number; /* the %lld of the reason */
     jobq__atomic_u32 paused;      /* master: set by SIGUSR2, cleared by SIGCONT */
@@ -75,6 +76,11 @@ typedef struct {
 /* Requests a shutdown. Returns true if this call raised the level. */
 bool jobq__control_block_stop(jobq__control_block *control_block, uint32_t level, uint32_t reason,
                               int64_t number);
+/* Applies a stop signal. The first one drains, and a later TERM or INT ends running handlers. */
+void jobq__control_block_stop_by_signal(jobq__control_block *control_block, int signal_number,
+                                        bool is_first);
+/* Sets the exit code of a worker that has interrupted a job. */
+void jobq__control_block_set_interrupted(jobq__control_block *control_block);
 /* Does nothing if an exit code has been set already. */
 void jobq__control_block_set_exit_code(jobq__control_block *control_block, int32_t code);
 /* Formats the stop reason, for example "ran 12 jobs". */

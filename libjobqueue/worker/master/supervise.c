@@ -26,14 +26,12 @@ static uint32_t count_running(const jobq__master *master)
     return n;
 }
 
-/* The first stop request drains; a second TERM or INT ends running handlers. */
 static void request_stop(jobq__master *master, int signal_number)
 {
-    const bool repeated =
-        master->stop_signals++ > 0 && (signal_number == SIGTERM || signal_number == SIGINT);
-
-    jobq__master_stop(master, repeated ? JOBQ__SHUTDOWN_HARD : JOBQ__SHUTDOWN_DRAIN,
-                      JOBQ__STOP_SIGNAL);
+    jobq__control_block_stop_by_signal(master->control_block, signal_number,
+                                       /* is_first */ master->stop_signals++ == 0);
+    jobq__master_wake_dispatcher(master);
+    jobq__master_wake_by(master, master->now_ms);
     if (master->stop_signals == 1)
         jobq__logger_draining(master->logger, count_running(master));
 }

@@ -124,7 +124,7 @@ static void enforce_timeout(jobq__master *master, uint32_t i, jobq__run *run, bo
     switch (decision.action) {
     case JOBQ__TIMEOUT_INTERRUPT:
         if (hard_stop && decision.kind == JOBQ_INTERRUPT_STOP)
-            jobq__control_block_set_exit_code(master->control_block, JOBQ_EXIT_INTERRUPTED);
+            jobq__control_block_set_interrupted(master->control_block);
         interrupt_child(master, i, run, &input, decision.kind);
         break;
     case JOBQ__TIMEOUT_REPEAT:
