@@ -274,9 +274,11 @@ static const jobq__command commands[] = {
     {
         .name = "restart",
         .arguments = "",
-        .summary = "ask all workers to finish their running jobs and exit",
-        .details = "Run this after a deployment. A process manager such as systemd or Supervisor "
-                   "must start the workers again.",
+        .summary = "ask workers to restart; running jobs finish",
+        .details = "Run this after a deployment. A worker with --rolling-restart starts the new "
+                   "code at once. Other workers exit after their running jobs, and a process "
+                   "manager such as systemd or Supervisor must start them again.",
+        .options = JOBQ__OPTS_WORKERS,
         .if_missing = JOBQ__IF_MISSING_WARN,
         .run = jobq__cmd_restart,
     },

@@ -32,7 +32,8 @@ enum {
     JOBQ__OPTS_AUDIT = 1 << 20,
     JOBQ__OPTS_REMOVE_LIMIT = 1 << 21,
     JOBQ__OPTS_SCHEDULE = 1 << 22,
-    JOBQ__OPTS_SERVE = 1 << 23
+    JOBQ__OPTS_SERVE = 1 << 23,
+    JOBQ__OPTS_WORKERS = 1 << 24 /* --queue and --name, which select workers */
 };
 
 typedef struct jobq__command {

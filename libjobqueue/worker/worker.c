@@ -38,9 +38,9 @@ static int check_scope(const jobq_conf *conf, int scope, const char *operation)
     return 0;
 }
 
-/* Records the generation (the store's number of restart requests), so that any later request stops
- * this worker. If the store is unreachable, the number is read when the run begins. */
-static void read_generation(jobq_worker *worker)
+/* Records the restart mark, so that any later request restarts this worker. If the store is
+ * unreachable, the mark is read when the run begins. */
+static void read_restart_mark(jobq_worker *worker)
 {
     jobq_control params = {.action = JOBQ_CONTROL_READ, .out = &worker->queue->batch};
     const char *file = jobq__store_file(worker->queue->store);
@@ -48,19 +48,20 @@ static void read_generation(jobq_worker *worker)
     /* The queue has no explicit DSN (base_conf is set), so `work CONNECTION` may still select
      * another store. Do not create the default database file by reading from it. */
     if (worker->queue->base_conf && file && access(file, F_OK) != 0 && errno == ENOENT) {
-        worker->generation = 0;
+        worker->restart_mark = (jobq_restart_mark){0, 0};
         return;
     }
     jobq__batch_reset(params.out);
-    worker->generation = jobq__store_control(worker->queue->store, &params) < 0
-                             ? JOBQ__GENERATION_UNKNOWN
-                             : params.generation;
+    worker->restart_mark =
+        jobq__store_control(worker->queue->store, &params) < 0
+            ? (jobq_restart_mark){JOBQ__RESTART_MARK_UNKNOWN, JOBQ__RESTART_MARK_UNKNOWN}
+            : (jobq_restart_mark){params.generation, params.control_version};
     jobq__error_clear();
 }
 
-void jobq_worker_set_generation(jobq_worker *worker, int64_t generation)
+void jobq_worker_set_restart_mark(jobq_worker *worker, jobq_restart_mark mark)
 {
-    worker->generation = generation < 0 ? JOBQ__GENERATION_UNKNOWN : generation;
+    worker->restart_mark = mark;
 }
 
 int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **worker_out)
@@ -85,7 +86,7 @@ int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **work
         jobq_worker_free(worker);
         return jobq__error_nomem();
     }
-    read_generation(worker);
+    read_restart_mark(worker);
     *worker_out = worker;
     return 0;
 }

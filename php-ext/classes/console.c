@@ -89,19 +89,18 @@ static int load_worker(const char *bootstrap_file, zval *out)
 typedef struct {
     const char *requested_dsn; /* DSN from the command line, or NULL */
     zend_string *masked_dsn;   /* DSN without its password, or NULL if unknown */
-    int64_t generation;        /* restart generation; negative if unknown */
+    jobq_restart_mark mark;    /* valid if masked_dsn is set */
 } store_snapshot;
 
-/* Reads the generation (a number that grows with each `restart` command) before the application
- * loads, so that a restart requested during loading is not missed. Connection errors are left for
- * the worker to handle.
+/* Reads the restart mark before the application loads, so that a restart requested during loading
+ * is not missed. Connection errors are left for the worker to handle.
  * Also makes the DSN of "work CONNECTION" the default for `new Queue()` in the bootstrap file.
  * Returns 0 or a negative library error code. */
 static int snapshot_store(const char *dsn, store_snapshot *snapshot)
 {
     jobq_conf *conf = jobq_conf_new(JOBQ_SCOPE_CONNECTION, JOBQ_STYLE_CAMEL);
     jobq_queue *queue = NULL;
-    *snapshot = (store_snapshot){.requested_dsn = dsn, .generation = -1};
+    *snapshot = (store_snapshot){.requested_dsn = dsn};
     int rc = conf ? jobq_conf_set(conf, "migrate", ZEND_STRL("false")) : JOBQ_ENOMEM;
     rc = rc < 0 ? rc : jobq_queue_new(dsn, conf, &queue);
     jobq_conf_free(conf);
@@ -111,7 +110,7 @@ static int snapshot_store(const char *dsn, store_snapshot *snapshot)
     if (queue) {
         const char *masked_dsn = jobq_queue_dsn(queue);
         snapshot->masked_dsn = zend_string_init(masked_dsn, strlen(masked_dsn), 0);
-        snapshot->generation = jobq_queue_generation(queue);
+        snapshot->mark = jobq_queue_restart_mark(queue);
         jobq_queue_free(queue);
     }
     if (dsn) {
@@ -126,8 +125,8 @@ static int check_same_store(php_jobq_worker *worker, const store_snapshot *snaps
     jobq_queue *queue = php_jobq_queue_from(Z_OBJ(worker->queue))->queue;
     bool same =
         snapshot->masked_dsn && strcmp(jobq_queue_dsn(queue), ZSTR_VAL(snapshot->masked_dsn)) == 0;
-    if (same && snapshot->generation >= 0) {
-        jobq_worker_set_generation(worker->worker, snapshot->generation);
+    if (same && snapshot->mark.generation >= 0) {
+        jobq_worker_set_restart_mark(worker->worker, snapshot->mark);
     } else if (!same && snapshot->requested_dsn) {
         return usage_error(
             "error: work CONNECTION: the worker from --bootstrap uses a different connection, %s\n",

@@ -404,10 +404,12 @@ final class Queue
     public function resume(?string $queue = null): void {}
 
     /**
-     * Makes all running workers finish their jobs and exit with code 0, so that their process
-     * manager restarts them.
+     * Asks the running workers to restart. They finish their jobs and exit with code 0, so that their
+     * process manager starts them again. A worker with rollingRestart starts the new code itself.
+     *
+     * $queue and $name limit the request to the workers that serve that queue and have that name.
      */
-    public function restartWorkers(): void {}
+    public function restartWorkers(?string $queue = null, ?string $name = null): void {}
 
     /**
      * Returns the store's live workers. lease is in seconds.

@@ -39,12 +39,19 @@ ZEND_METHOD(JobQueue_Queue, resume)
 
 ZEND_METHOD(JobQueue_Queue, restartWorkers)
 {
-    ZEND_PARSE_PARAMETERS_NONE();
+    zend_string *served = NULL, *name = NULL;
+    ZEND_PARSE_PARAMETERS_START(0, 2)
+        Z_PARAM_OPTIONAL
+        Z_PARAM_STR_OR_NULL(served)
+        Z_PARAM_STR_OR_NULL(name)
+    ZEND_PARSE_PARAMETERS_END();
     php_jobq_queue *queue = php_jobq_queue_get(ZEND_THIS);
     if (!queue) {
         RETURN_THROWS();
     }
-    php_jobq_check(jobq_queue_restart_workers(queue->queue));
+    php_jobq_check(jobq_queue_restart_selected(
+        queue->queue, served ? ZSTR_VAL(served) : NULL, served ? ZSTR_LEN(served) : 0,
+        name ? ZSTR_VAL(name) : NULL, name ? ZSTR_LEN(name) : 0));
 }
 
 ZEND_METHOD(JobQueue_Queue, cancel)

@@ -464,9 +464,14 @@ def test_pause_restart_cancel_clear_and_prune(queue: Queue) -> None:
     assert not queue.stats("default").paused
     with pytest.raises(ValueError):
         queue.pause(ttl=-1)
-    before = queue._generation()  # the number of restarts requested so far
+    before = queue._restart_mark()[0]  # the number of restarts requested so far
     queue.restart_workers()
-    assert queue._generation() == before + 1
+    assert queue._restart_mark()[0] == before + 1
+    for selection, restarts in [({"name": "other"}, False), ({"queue": "idle", "name": "a"}, True)]:
+        worker = Worker(queue, name="a", processes=0, output="quiet")
+        queue.restart_workers(**selection)
+        worker.run("idle", stop_when_empty=True)
+        assert (worker._core.stop_summary()[0] == "restart requested") == restarts
     waiting = queue.push("b", delay=60)
     assert queue.cancel(waiting) is True and queue.cancel("unknown") is False
     found = queue.find(waiting)

@@ -86,6 +86,38 @@ load helpers
     assert_silent
 }
 
+# assert_restarts EXPECTED OPTION...: runs `restart` while three workers are idle. EXPECTED has the
+# numbers (from 0) of the workers that must restart.
+assert_restarts() {
+    local worker pids=() stopped=
+    for worker in "a/$QUEUE" "b/$QUEUE-2,$QUEUE" "b/$QUEUE-3"; do
+        "$JOBQUEUE_BIN" work --exec=true --name="${worker%/*}$QUEUE" --queue="${worker#*/}" \
+            --ready-file="ready${#pids[@]}" --processes=$((${#pids[@]} % 2)) >"log${#pids[@]}" 2>&1 3>&- &
+        pids+=($!)
+    done
+    wait_until test -e ready0 -a -e ready1 -a -e ready2
+    run_jobqueue 0 restart "${@:2}"
+    # A worker that has noticed this later pause has noticed the request too.
+    jobqueue pause "$QUEUE,$QUEUE-2,$QUEUE-3" --quiet
+    wait_until test ! -e ready0 -a ! -e ready1 -a ! -e ready2
+    kill "${pids[@]}" 2>/dev/null || true
+    wait "${pids[@]}" || true
+    jobqueue resume "$QUEUE,$QUEUE-2,$QUEUE-3" --quiet
+    stopped=$(grep -l 'restart requested' log? | tr -dc 0-9)
+    [ "$stopped" = "$1" ] || fail "restarted: $stopped"
+}
+
+@test "restart selects workers by queue and name, and later workers are unaffected (rule L2)" {
+    local driver
+    for driver in sqlite redis postgresql mysql; do
+        use_store $driver
+        assert_restarts 01 --queue="$QUEUE"
+        assert_restarts 12 --name="b$QUEUE"
+        assert_restarts 1 --name="b$QUEUE" --queue="other,$QUEUE-2"
+    done
+    assert_usage_error 'name must be 1 to 255 bytes' restart --name=$'a\001'
+}
+
 @test "cancel marks waiting jobs dead and reports other ids (rule L3)" {
     push a --id=a
     push b --id=b --delay=60 --unique=k

@@ -588,7 +588,8 @@ static void test_restart_stops_worker(void **state)
     jobq_worker_stop(f->worker);
     assert_worker_stops(f, 0);
     assert_string_equal(jobq_worker_stop_reason(f->worker), "shutdown requested");
-    jobq_worker_set_generation(f->worker, 0); /* as if read before the restart request */
+    /* as if read before the restart request */
+    jobq_worker_set_restart_mark(f->worker, (jobq_restart_mark){0, 0});
     start(f);
     assert_worker_stops(f, 0);
     assert_string_equal(jobq_worker_stop_reason(f->worker), "restart requested");
@@ -602,7 +603,7 @@ static void test_restart_is_detected_after_store_wipe(void **state)
 
     push(f, "a", "");
     make_worker(f, "a");
-    jobq_worker_set_generation(f->worker, 1000);
+    jobq_worker_set_restart_mark(f->worker, (jobq_restart_mark){1000, 1000});
     start(f);
     assert_ok(jobq_job_done(next_job(f)));
     assert_ok(jobq_queue_restart_workers(f->queue));

@@ -136,16 +136,27 @@ int jobq__cmd_resume(jobq__cli *cli)
 
 /* ---- restart --------------------------------------------------------------------------------- */
 
-/* The generation is a number that grows with each restart request. Workers exit when it changes. */
+static int restart_selected(jobq__cli *cli, const char *queue)
+{
+    const char *name = cli->parsed.name;
+
+    return jobq_queue_restart_selected(cli->queue, queue, queue ? strlen(queue) : 0, name,
+                                       name ? strlen(name) : 0);
+}
+
+/* The generation is the number of requests to restart all workers. */
 int jobq__cmd_restart(jobq__cli *cli)
 {
     int code = jobq__cli_open(cli);
     int64_t generation;
+    int rc;
 
     if (code)
         return code;
-    if (jobq_queue_restart_workers(cli->queue) < 0 ||
-        (generation = jobq_queue_generation(cli->queue)) < 0)
+    rc = cli->parsed.queues.count ? 0 : restart_selected(cli, NULL);
+    for (size_t i = 0; i < cli->parsed.queues.count && rc >= 0; i++)
+        rc = restart_selected(cli, cli->parsed.queues.items[i]);
+    if (rc < 0 || (generation = jobq_queue_generation(cli->queue)) < 0)
         return jobq__cli_fail(cli);
     if (jobq__cli_prints_json(cli)) {
         jobq__json j = jobq__json_begin(stdout);
@@ -154,8 +165,8 @@ int jobq__cmd_restart(jobq__cli *cli)
         jobq__json_close(&j, '}');
     }
     if (jobq__cli_prints_text(cli))
-        puts("restart requested: workers will finish their jobs and exit, and their process "
-             "manager must start them again");
+        puts("restart requested: workers will finish their jobs; without --rolling-restart, their "
+             "process manager must start them again");
     return JOBQ__EXIT_OK;
 }
 

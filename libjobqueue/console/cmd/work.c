@@ -28,9 +28,8 @@ static int select_connection(jobq__cli *cli, const char **dsn_out)
             return 0;
         if (jobq_queue_select(worker->queue, parsed->args.items[0]) < 0)
             return jobq__cli_fail(cli);
-        /* A worker exits when the store's restart counter (the generation) changes. Start from the
-         * new store's value, so that earlier restart requests there do not stop this worker. */
-        jobq_worker_set_generation(worker, jobq_queue_generation(worker->queue));
+        /* Earlier restart requests in the new store must not stop this worker. */
+        jobq_worker_set_restart_mark(worker, jobq_queue_restart_mark(worker->queue));
     }
     *dsn_out = parsed->args.count ? parsed->args.items[0] : parsed->dsn;
     return 0;

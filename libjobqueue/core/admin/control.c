@@ -1,12 +1,13 @@
 /* SPDX-License-Identifier: MIT
  *
- * Pause, resume, restart, cancel and clear. Each is one atomic store operation, except that clear
- * works in pages and can safely be repeated after an interruption.
+ * Pause, resume, restart, cancel and clear. Each is one atomic store operation, except for clear
+ * and a restart of selected workers. Those can safely be repeated after an interruption.
  */
 #include <jobqueue/control.h>
 
 #include "core/admin/flows.h"
 #include "core/admin/list.h"
+#include "core/admin/restarts.h"
 #include "core/job/cancel.h"
 #include "core/pauses.h"
 #include "core/queue.h"
@@ -67,6 +68,36 @@ int jobq_queue_restart_workers(jobq_queue *queue)
     jobq_control c = {.action = JOBQ_CONTROL_RESTART};
 
     return send_control(queue, &c);
+}
+
+int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_t queue_n,
+                                const char *worker_name, size_t worker_n)
+{
+    const jobq_slice any = jobq__slice_text("");
+    int rc;
+
+    jobq__error_clear();
+    if (!queue_name && !worker_name)
+        return jobq_queue_restart_workers(queue);
+    if (queue_name && (rc = jobq__check_queue(queue_name, queue_n)) < 0)
+        return rc;
+    if (worker_name && jobq__check_label(worker_name, worker_n) < 0)
+        return jobq__error_invalid("name",
+                                   "name must be 1 to 255 bytes of UTF-8 without control "
+                                   "characters, got \"%.*s\"",
+                                   (int)(worker_n < 64 ? worker_n : 64), worker_name);
+    rc = jobq__restart_request(queue->store, queue_name ? jobq__slice(queue_name, queue_n) : any,
+                               worker_name ? jobq__slice(worker_name, worker_n) : any);
+    return jobq__count_if_failed(queue, rc);
+}
+
+jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue)
+{
+    jobq_control c = {.action = JOBQ_CONTROL_READ};
+
+    if (send_control(queue, &c) < 0)
+        return (jobq_restart_mark){-1, -1};
+    return (jobq_restart_mark){c.generation, c.control_version};
 }
 
 int64_t jobq_queue_generation(jobq_queue *queue)

@@ -20,6 +20,7 @@
 typedef enum {
     JOBQ__KEY_TIMER = 't',          /* txn/timers.c */
     JOBQ__KEY_ARRIVAL_CURSOR = 'a', /* coordinator/round.c */
+    JOBQ__KEY_RESTART = 'w',        /* admin/restarts.c; only in the index (txn/index.h) */
     /* limits/ */
     JOBQ__KEY_GROUP = 'g',
     JOBQ__KEY_RUNNABLE = 'r',

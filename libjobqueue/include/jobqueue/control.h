@@ -28,12 +28,25 @@ JOBQ_API int jobq_queue_resume(jobq_queue *queue, const char *name, size_t n);
 JOBQ_API int jobq_queue_is_paused(jobq_queue *queue, const char *name, size_t n,
                                   int64_t *until_ms_out);
 
-/* Asks all existing workers to finish their running jobs and exit with code 0, so that a process
- * manager can restart them. Returns 0 or an error code. @since 0.1 */
+/* Asks all existing workers to restart. They finish their running jobs and exit with code 0, so that
+ * a process manager can start them again. A worker with the option `rolling_restart` starts the new
+ * code itself. Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_queue_restart_workers(jobq_queue *queue);
-/* Returns the generation: the number of restarts requested so far, or an error code. A worker exits
- * when this number has increased since its creation. @since 0.1 */
+/* Like jobq_queue_restart_workers, but only for the workers that serve the queue `queue_name` and
+ * whose option `name` is `worker_name`. NULL matches any queue or name. @since 0.1 */
+JOBQ_API int jobq_queue_restart_selected(jobq_queue *queue, const char *queue_name, size_t queue_n,
+                                         const char *worker_name, size_t worker_n);
+/* Returns the generation: how often all workers were asked to restart, or an error code.
+ * @since 0.1 */
 JOBQ_API int64_t jobq_queue_generation(jobq_queue *queue);
+
+/* A position in the store's sequence of restart requests. A worker has the mark of its creation and
+ * obeys the requests after it. Both numbers are -1 if the mark is unknown. */
+typedef struct {
+    int64_t generation, control_version;
+} jobq_restart_mark;
+/* Returns the current mark, or the unknown mark if the store is unavailable. @since 0.1 */
+JOBQ_API jobq_restart_mark jobq_queue_restart_mark(jobq_queue *queue);
 
 enum { JOBQ_CANCELLED = 0, JOBQ_CANCEL_PENDING = 1 };
 /* Cancels the job `id`. With `hard`, a running handler is interrupted and then killed, as after a

@@ -18,6 +18,7 @@
 #ifndef JOBQUEUE_WORKER_H
 #define JOBQUEUE_WORKER_H
 
+#include <jobqueue/control.h>
 #include <jobqueue/events.h>
 #include <jobqueue/inspect.h>
 #include <jobqueue/queue.h>
@@ -29,15 +30,14 @@ typedef struct jobq_worker jobq_worker;
 /* Creates a worker. Free *worker_out with jobq_worker_free. `queue` must outlive the worker. `conf`
  * has worker scope, may be NULL and is copied.
  *
- * Reads the generation (the store's count of restart requests) to detect later restart requests. If
- * the store is unavailable, the generation is read when the worker starts. Returns 0 or an error
- * code. @since 0.1 */
+ * Reads the restart mark (control.h) to detect later restart requests. If the store is unavailable,
+ * the mark is read when the worker starts. Returns 0 or an error code. @since 0.1 */
 JOBQ_API int jobq_worker_new(jobq_queue *queue, const jobq_conf *conf, jobq_worker **worker_out);
 JOBQ_API void jobq_worker_free(jobq_worker *worker);
 
-/* Sets a restart generation that was read before the application was loaded, so that a restart
- * requested during loading is not missed. With -1, it is read when the worker starts. @since 0.1 */
-JOBQ_API void jobq_worker_set_generation(jobq_worker *worker, int64_t generation);
+/* Sets a restart mark that was read before the application was loaded, so that a restart requested
+ * during loading is not missed. An unknown mark is read when the worker starts. @since 0.1 */
+JOBQ_API void jobq_worker_set_restart_mark(jobq_worker *worker, jobq_restart_mark mark);
 
 /* Registers a handler for a job name and version. `conf` has handler scope, may be NULL and is
  * copied. Returns JOBQ_EINVAL if the handler is already registered or the worker has started. */

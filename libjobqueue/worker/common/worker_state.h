@@ -61,8 +61,7 @@ struct jobq_worker {
     uint32_t slot;       /* child: the index of its area in the shared memory */
     jobq_job job;        /* child and inline: the current job */
     int64_t started_mono_ms;
-    /* The store's restart counter at creation, or JOBQ__GENERATION_UNKNOWN. */
-    int64_t generation;
+    jobq_restart_mark restart_mark;    /* at creation */
     int64_t fork_generation;           /* jobq__fork_generation() in the owning process */
     pid_t master_pid;                  /* pool mode only */
     struct jobq__inline *inline_state; /* set while an inline worker runs */

@@ -293,7 +293,7 @@ int jobq__inline_begin(jobq_worker *worker, bool single_job)
     if (rc < 0)
         return rc;
     memcpy(worker->shared.control_block->worker_id, worker->id, sizeof(worker->id));
-    atomic_store(&worker->shared.control_block->generation, worker->generation);
+    jobq__shared_mark_set(&worker->shared.control_block->restart_mark, worker->restart_mark);
     worker->inline_state = jobq__zalloc(sizeof(*worker->inline_state));
     if (!worker->inline_state)
         return jobq__error_nomem();

@@ -7,6 +7,8 @@
 #ifndef JOBQ_WORKER_IPC_CONTROL_BLOCK_H
 #define JOBQ_WORKER_IPC_CONTROL_BLOCK_H
 
+#include <jobqueue/control.h>
+
 #include "core/queue.h"
 #include "worker/ipc/ring.h"
 
@@ -35,8 +37,23 @@ enum {
 #define JOBQ__STOP_ENUM(name, format) JOBQ__STOP_##name,
 enum { JOBQ__STOP_LIST(JOBQ__STOP_ENUM) JOBQ__STOPS };
 
-/* The generation is the store's count of restart requests. It is unknown until it has been read. */
-enum { JOBQ__GENERATION_UNKNOWN = -1 };
+/* A jobq_restart_mark (control.h) in shared memory. It is unknown until it has been read. */
+typedef struct {
+    jobq__atomic_i64 generation, control_version;
+} jobq__shared_mark;
+enum { JOBQ__RESTART_MARK_UNKNOWN = -1 };
+
+static inline void jobq__shared_mark_set(jobq__shared_mark *shared, jobq_restart_mark mark)
+{
+    atomic_store(&shared->generation, mark.generation);
+    atomic_store(&shared->control_version, mark.control_version);
+}
+
+static inline jobq_restart_mark jobq__shared_mark_get(const jobq__shared_mark *shared)
+{
+    return (jobq_restart_mark){atomic_load(&shared->generation),
+                               atomic_load(&shared->control_version)};
+}
 
 typedef struct {
     /* master, signals, handlers (jobq_worker_stop): compare-and-swap upwards only */
@@ -47,13 +64,13 @@ typedef struct {
     jobq__atomic_u32 stop_reason; /* JOBQ__STOP_* */
     jobq__atomic_i64 stop_number; /* the %lld of the reason */
     jobq__atomic_u32 paused;      /* master: set by SIGUSR2, cleared by SIGCONT */
-    jobq__atomic_i64 generation;  /* at startup; the worker exits when the store's is higher */
     /* dispatcher */
-    jobq__atomic_u32 ready;      /* serving: connected, not draining, not paused */
-    jobq__atomic_u32 registered; /* the worker has registered in the store */
-    char stop_detail[384];       /* suffix for the stop message, written before stop_reason */
-    jobq__atomic_u32 settled;    /* all outcomes are stored or given up; children may exit */
-    _Atomic int32_t exit_code;   /* the first non-zero code is kept */
+    jobq__shared_mark restart_mark; /* later requests restart the worker */
+    jobq__atomic_u32 ready;         /* serving: connected, not draining, not paused */
+    jobq__atomic_u32 registered;    /* the worker has registered in the store */
+    char stop_detail[384];          /* suffix for the stop message, written before stop_reason */
+    jobq__atomic_u32 settled;       /* all outcomes are stored or given up; children may exit */
+    _Atomic int32_t exit_code;      /* the first non-zero code is kept */
     /* The dispatcher counts as hung after this monotonic time. It is extended before blocking
      * calls. */
     jobq__atomic_i64 watchdog_deadline_ms;

@@ -114,7 +114,7 @@ static int fill_shared(jobq__shared *shared, uint32_t processes, uint32_t concur
     atomic_store(&shared->control_block->processes, processes);
     shared->control_block->slot_count = slots;
     atomic_store(&shared->control_block->next_delivery, 1);
-    atomic_store(&shared->control_block->generation, JOBQ__GENERATION_UNKNOWN);
+    atomic_store(&shared->control_block->restart_mark.generation, JOBQ__RESTART_MARK_UNKNOWN);
     if ((rc = open_wakeup(shared->dispatcher_wakeup, &shared->dispatcher_wakeup_id)) < 0 ||
         (rc = open_wakeup(shared->master_wakeup, &shared->master_wakeup_id)) < 0)
         return rc;

@@ -322,7 +322,7 @@ void jobq__logger_check_queues(jobq__logger *logger)
     if (!is_enabled(logger) || !logger->worker->run_conf->check_queue_names)
         return;
     /* The store was unreachable when the worker was created. Do not wait for it again. */
-    if (logger->worker->generation == JOBQ__GENERATION_UNKNOWN)
+    if (logger->worker->restart_mark.generation == JOBQ__RESTART_MARK_UNKNOWN)
         return;
     jobq__queue_warn_unknown(logger->worker->queue, (const char *const *)logger->worker->queues,
                              logger->worker->queue_count, log_unknown_queue, logger);

@@ -317,7 +317,7 @@ static int prepare(jobq__master *master)
     master->shared = &worker->shared;
     master->control_block = worker->shared.control_block;
     memcpy(master->control_block->worker_id, worker->id, sizeof(worker->id));
-    atomic_store(&master->control_block->generation, worker->generation);
+    jobq__shared_mark_set(&master->control_block->restart_mark, worker->restart_mark);
     atomic_store(&master->control_block->processes, (uint32_t)worker->run_conf->s.processes);
     master->children = jobq__zalloc(master->control_block->slot_count * sizeof(*master->children));
     if (!master->children)

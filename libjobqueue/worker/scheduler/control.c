@@ -8,6 +8,7 @@
 
 #include <stdio.h>
 
+#include "core/admin/restarts.h"
 #include "core/pauses.h"
 #include "util/alloc.h"
 #include "util/clock.h"
@@ -221,17 +222,38 @@ void jobq__control_describe_pauses(const jobq__scheduler *scheduler, char *out, 
 
 /* ---- restart --------------------------------------------------------------------------------- */
 
-/* The generation is the store's count of restart requests, so a value above the known one means
- * that this worker must restart. A value below it means that the store was replaced or emptied. The
- * worker then adopts the lower value, or it would miss the next restart request. */
-static void compare_generation(jobq__scheduler *scheduler, int64_t generation)
+/* Returns the control version of the latest restart request that selects this worker. */
+static int64_t read_selected_restart(jobq__scheduler *scheduler)
 {
-    const int64_t known = atomic_load(&scheduler->control_block->generation);
+    const char *name = scheduler->settings->name;
 
-    if (known == JOBQ__GENERATION_UNKNOWN || generation < known)
-        atomic_store(&scheduler->control_block->generation, generation);
-    else if (generation > known && !scheduler->control->single_job)
+    jobq__scheduler_extend_watchdog(scheduler, /* wait_ms */ 0);
+    return jobq__restart_latest(scheduler->store, scheduler->queues, scheduler->worker->queue_count,
+                                jobq__slice_text(name ? name : ""));
+}
+
+/* Looks for restart requests after the worker's mark. Counters below the mark mean that the store
+ * was replaced or emptied. The worker then adopts them, or it would miss the next request. */
+static int check_restart(jobq__scheduler *scheduler, const jobq_control *current)
+{
+    jobq__shared_mark *shared = &scheduler->control_block->restart_mark;
+    jobq_restart_mark mark = jobq__shared_mark_get(shared);
+    int64_t selected = 0;
+
+    if (scheduler->control->single_job)
+        return 0;
+    if (mark.generation == JOBQ__RESTART_MARK_UNKNOWN || current->generation < mark.generation)
+        mark.generation = current->generation;
+    if (mark.control_version < 0 || current->control_version < mark.control_version)
+        mark.control_version = current->control_version;
+    jobq__shared_mark_set(shared, mark);
+    if (current->control_version != mark.control_version &&
+        current->control_version != scheduler->control->pauses_version &&
+        (selected = read_selected_restart(scheduler)) < 0)
+        return (int)selected;
+    if (current->generation > mark.generation || selected > mark.control_version)
         scheduler->input.restart = true;
+    return 0;
 }
 
 /* ---- cancellation ---------------------------------------------------------------------------- */
@@ -313,7 +335,7 @@ int jobq__control_read(jobq__scheduler *scheduler)
     jobq_control params;
     int rc = read_control(scheduler, &params);
 
-    if (rc < 0)
+    if (rc < 0 || (rc = check_restart(scheduler, &params)) < 0)
         return jobq__outage_record_failure(scheduler, rc);
     if (params.now_ms)
         jobq__scheduler_set_clock(scheduler, params.now_ms);
@@ -322,7 +344,6 @@ int jobq__control_read(jobq__scheduler *scheduler)
         control->changed_ms = scheduler->now_ms;
     control->pauses_version = params.control_version;
     control->change_reported = false;
-    compare_generation(scheduler, params.generation);
     for (size_t i = 0; i < scheduler->worker->queue_count; i++)
         control->until_ms[i] =
             jobq__pause_until(params.pauses, scheduler->queues[i], scheduler->settings->force);

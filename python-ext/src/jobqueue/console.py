@@ -49,15 +49,15 @@ def _load(source: str | None) -> Worker | int:
 class _SelectedStore:
     """The store that the command line or the environment selects.
 
-    Its restart generation (the number of worker restarts requested so far) is read before the
-    application is loaded, so that a restart requested during loading is not missed.
+    Its restart mark is read before the application is loaded, so that a restart requested during
+    loading is not missed.
     The schema is not created here, and connection errors are left for the worker to handle.
     """
 
     def __init__(self, dsn: str | None) -> None:
         self.explicit = dsn is not None
         self.masked_dsn: str | None = None
-        self.generation = -1  # unknown
+        self.mark = (-1, -1)  # unknown
         try:
             queue = Queue(dsn, migrate=False)
         except ValueError:
@@ -65,15 +65,15 @@ class _SelectedStore:
                 raise
         else:
             self.masked_dsn = queue.dsn
-            self.generation = queue._generation()
+            self.mark = queue._restart_mark()
         if dsn is not None:  # becomes the default for Queue() in the application
             os.environ["JOBQUEUE_DSN"] = dsn
 
     def apply_to(self, worker: Worker) -> int:
-        """Passes the generation to the worker. Returns an exit code if it uses another store."""
+        """Passes the mark to the worker. Returns an exit code if it uses another store."""
         if self.masked_dsn == worker.queue.dsn:
-            if self.generation >= 0:
-                worker._core.set_generation(self.generation)
+            if self.mark[0] >= 0:
+                worker._core.set_restart_mark(self.mark)
         elif self.explicit:
             return _usage_error(
                 "work: the connection on the command line differs from the one that the "

@@ -185,10 +185,10 @@ static void test_creation_with_unreachable_store(void **state)
     (void)state;
     assert_ok(jobq_queue_new("sqlite:/no/such/directory/q.db", NULL, &queue));
     assert_ok(jobq_worker_new(queue, NULL, &worker));
-    assert_int_equal(worker->generation, -1);
+    assert_int_equal(worker->restart_mark.generation, -1);
     assert_int_equal(jobq_error_code(jobq_error_last()), 0);
-    jobq_worker_set_generation(worker, 7);
-    assert_int_equal(worker->generation, 7);
+    jobq_worker_set_restart_mark(worker, (jobq_restart_mark){7, 9});
+    assert_int_equal(worker->restart_mark.generation, 7);
     jobq_worker_free(worker);
     jobq_queue_free(queue);
 }

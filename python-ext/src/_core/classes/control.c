@@ -37,20 +37,29 @@ PyObject *core_queue_resume(core_queue *self, PyObject *args, PyObject *kwargs)
     return core_none_or_raise(self->state, rc);
 }
 
-PyObject *core_queue_restart_workers(core_queue *self, PyObject *Py_UNUSED(args))
+PyObject *core_queue_restart_workers(core_queue *self, PyObject *args, PyObject *kwargs)
 {
+    static char *keys[] = {"queue", "name", NULL};
+    core_str_arg served = {.name = "queue", .optional = true};
+    core_str_arg name = {.name = "name", .optional = true};
     int rc = 0;
-    CORE_CALL(self, rc, jobq_queue_restart_workers(self->queue));
+    if (!PyArg_ParseTupleAndKeywords(args, kwargs, "|O&O&:restart_workers", keys, core_str_arg_read,
+                                     &served, core_str_arg_read, &name)) {
+        return NULL;
+    }
+    CORE_CALL(self, rc,
+              jobq_queue_restart_selected(self->queue, served.p, served.n, name.p, name.n));
     return core_none_or_raise(self->state, rc);
 }
 
-/* Returns the restart generation (the number of worker restarts requested so far), or -1 if the
- * store is unavailable. */
-PyObject *core_queue_generation(core_queue *self, PyObject *Py_UNUSED(args))
+/* Returns the two numbers of a jobq_restart_mark, which are -1 if the store is unavailable. */
+PyObject *core_queue_restart_mark(core_queue *self, PyObject *Py_UNUSED(args))
 {
-    int64_t generation = -1;
-    CORE_CALL(self, generation, jobq_queue_generation(self->queue));
-    return PyErr_Occurred() ? NULL : PyLong_FromLongLong(generation < 0 ? -1 : generation);
+    jobq_restart_mark mark = {-1, -1};
+    CORE_CALL(self, mark, jobq_queue_restart_mark(self->queue));
+    return PyErr_Occurred()
+               ? NULL
+               : Py_BuildValue("LL", (long long)mark.generation, (long long)mark.control_version);
 }
 
 PyObject *core_queue_cancel(core_queue *self, PyObject *args, PyObject *kwargs)

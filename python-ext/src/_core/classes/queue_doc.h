@@ -146,10 +146,11 @@
 #define DOC_RESUME                         \
     "resume($self, /, queue=None)\n--\n\n" \
     "Ends the pause of one queue, or the global pause if queue is None."
-#define DOC_RESTART_WORKERS                                                             \
-    "restart_workers($self, /)\n--\n\n"                                                 \
-    "Makes all running workers finish their jobs and exit with code 0, so that their\n" \
-    "process manager restarts them."
+#define DOC_RESTART_WORKERS                                                                      \
+    "restart_workers($self, /, queue=None, name=None)\n--\n\n"                                   \
+    "Asks the running workers to restart: all, or those that serve `queue` and have `name`.\n\n" \
+    "They finish their jobs and exit with code 0, so that their process manager starts them\n"   \
+    "again. A worker with rolling_restart starts the new code itself."
 #define DOC_CANCEL                                                                          \
     "cancel($self, /, id, hard=False)\n--\n\n"                                              \
     "Cancels a job. Returns False if no waiting or running job has this id.\n\n"            \

@@ -136,15 +136,14 @@ static PyObject *worker_set_resolved_options(core_worker *self, PyObject *option
     return ok ? PyBool_FromLong(rc == 0) : NULL;
 }
 
-/* Sets the restart generation (the number of restarts requested so far) as it was before the
- * application was loaded. The worker exits when the store's generation is higher. */
-static PyObject *worker_set_generation(core_worker *self, PyObject *generation)
+/* Sets the restart mark as it was before the application was loaded. */
+static PyObject *worker_set_restart_mark(core_worker *self, PyObject *args)
 {
-    const long long value = PyLong_AsLongLong(generation);
-    if (PyErr_Occurred()) {
+    long long generation, control_version;
+    if (!PyArg_ParseTuple(args, "(LL)", &generation, &control_version)) {
         return NULL;
     }
-    jobq_worker_set_generation(self->worker, value);
+    jobq_worker_set_restart_mark(self->worker, (jobq_restart_mark){generation, control_version});
     Py_RETURN_NONE;
 }
 
@@ -292,7 +291,7 @@ static PyMethodDef methods[] = {
     {"schedule", METHOD(core_worker_schedule), METH_VARARGS, NULL},
     {"store_schedules", METHOD(core_worker_store_schedules), METH_NOARGS, NULL},
     {"enable_resolver", METHOD(worker_enable_resolver), METH_NOARGS, NULL},
-    {"set_generation", METHOD(worker_set_generation), METH_O, NULL},
+    {"set_restart_mark", METHOD(worker_set_restart_mark), METH_VARARGS, NULL},
     {"listen", METHOD(worker_listen), METH_O, NULL},
     {"dont_retry", METHOD(worker_dont_retry), METH_VARARGS, NULL},
     {"start", METHOD(core_worker_start), METH_VARARGS, NULL},
