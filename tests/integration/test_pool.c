@@ -168,6 +168,22 @@ static void test_g1_recycle_jobs_is_exact(void **state)
     }
 }
 
+/* Rule G7: children that run long jobs are due too, but must not keep the others from working. */
+static void test_g7_recycling_continues_beside_long_jobs(void **state)
+{
+    pool *p = *state;
+
+    pool_push_many(p, "sleep", 60000, NULL, 2);
+    pool_start(p, "processes=3 recycle_jobs=2 recycle_time=0.3 drain=0.1");
+    wait_until(pool_ledger_count(p, "begin sleep") == 2, 20);
+    wait_until(pool_output_contains(p, "it reached the recycle_time limit"), 20);
+    pool_push_many(p, "noop", 0, NULL, 20);
+    wait_until(pool_ledger_count(p, "end noop") == 20, 20);
+    assert_int_equal(pool_ledger_count(p, "begin sleep"), 2);
+    pool_signal(p, SIGTERM);
+    assert_int_equal(pool_wait(p, 20), JOBQ_EXIT_INTERRUPTED);
+}
+
 /* Rules G1, G7: recycle_time also applies to idle children. */
 static void test_g1_recycle_time_replaces_idle_child(void **state)
 {
@@ -402,6 +418,7 @@ int main(void)
         STORE_TEST(test_g7_replacement_starts_early),
         STORE_TEST(test_g1_recycle_jobs_is_exact),
         STORE_TEST(test_g1_recycle_time_replaces_idle_child),
+        STORE_TEST(test_g7_recycling_continues_beside_long_jobs),
         STORE_TEST(test_recycle_time_replaces_children),
         STORE_TEST(test_memory_limit_replaces_child),
         STORE_TEST(test_bodies_arrive_unchanged),
