@@ -1,6 +1,6 @@
 /* SPDX-License-Identifier: MIT
  *
- * Reads the process's descriptors, threads and command line from /proc/self. For other systems,
+ * Reads the process's descriptors, threads and title from /proc/self. For other systems,
  * platform_posix.c has the functions that need /proc.
  */
 #include "util/process.h"
@@ -15,7 +15,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "util/alloc.h"
 #include "util/fd.h"
 #include "util/platform.h"
 
@@ -136,60 +135,3 @@ const char *jobq__process_executable(char *path, size_t size)
 }
 
 #endif
-
-static char command_line[128 * 1024]; /* each argument is followed by a NUL */
-static size_t command_line_size;
-static char initial_directory[PATH_MAX];
-
-#if JOBQ__LINUX
-__attribute__((constructor)) static void record_command_line(void)
-{
-    const int fd = open("/proc/self/cmdline", O_RDONLY | O_CLOEXEC);
-    const ssize_t n = fd < 0 ? -1 : read(fd, command_line, sizeof(command_line));
-
-    if (fd >= 0)
-        close(fd);
-    if (n > 0 && (size_t)n < sizeof(command_line))
-        command_line_size = (size_t)n;
-}
-#elif defined(__APPLE__) || defined(__FreeBSD__) || defined(__GLIBC__)
-/* These systems pass the program's arguments to constructors. */
-__attribute__((constructor)) static void record_command_line(int argc, char **argv)
-{
-    size_t size = 0;
-
-    for (int i = 0; i < argc && argv[i]; i++) {
-        const size_t n = strlen(argv[i]) + 1;
-
-        if (n >= sizeof(command_line) - size)
-            return;
-        memcpy(command_line + size, argv[i], n);
-        size += n;
-    }
-    command_line_size = size;
-}
-#endif
-
-__attribute__((constructor)) static void record_directory(void)
-{
-    if (!getcwd(initial_directory, sizeof(initial_directory)))
-        memcpy(initial_directory, ".", 2);
-}
-
-char **jobq__process_arguments(void)
-{
-    size_t count = 0;
-    char **arguments;
-
-    for (size_t i = 0; i < command_line_size; i += strlen(command_line + i) + 1)
-        count++;
-    arguments = count ? jobq__zalloc((count + 1) * sizeof(*arguments)) : NULL;
-    for (size_t i = 0, k = 0; arguments && k < count; i += strlen(command_line + i) + 1)
-        arguments[k++] = command_line + i;
-    return arguments;
-}
-
-const char *jobq__process_initial_directory(void)
-{
-    return initial_directory;
-}

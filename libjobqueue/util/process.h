@@ -25,10 +25,6 @@ char jobq__process_state(int id);
  * Inherited descriptors share one position, so a read in one process would move it for all. */
 void jobq__process_unshare_file_positions(void);
 
-/* The command line and the working directory at the time the library was loaded; applications
- * change both later. Free the NULL-terminated array with jobq__free. NULL if it is not known. */
-char **jobq__process_arguments(void);
-const char *jobq__process_initial_directory(void);
 /* The writable memory that `ps` shows: NUL-separated arguments. Its size is 0 if unknown. */
 char *jobq__process_title(size_t *size_out);
 /* The executable's path (stored in `path`), or "/proc/self/exe" if the file has been replaced. */

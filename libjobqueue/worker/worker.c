@@ -364,6 +364,20 @@ int jobq__worker_prepare(jobq_worker *worker, const char *const *queues, size_t 
     return jobq_worker_is_spawned() ? 0 : jobq__ready_begin(worker); /* the master owns the file */
 }
 
+/* While its job runs, an inline worker cannot act on a restart request or for a successor. */
+static int check_inline(const jobq_conf *conf)
+{
+    char rolling[JOBQ__OPTION_NAME_SIZE], processes[JOBQ__OPTION_NAME_SIZE];
+
+    if (!conf->s.rolling_restart && !jobq__is_successor())
+        return 0;
+    return jobq__error_set_subject(
+        JOBQ_EINVAL, "rolling_restart", strlen("rolling_restart"),
+        "%s needs a pool: %s must be at least 1, on a store other than memory",
+        jobq__conf_format_merged_name(conf, "rolling_restart", rolling, sizeof(rolling)),
+        jobq__conf_format_merged_name(conf, "processes", processes, sizeof(processes)));
+}
+
 int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t count,
                       const jobq_conf *overrides, int *code_out)
 {
@@ -374,7 +388,8 @@ int jobq_worker_start(jobq_worker *worker, const char *const *queues, size_t cou
     if ((rc = jobq__worker_prepare(worker, queues, count, overrides)) < 0)
         return rc;
     pool = worker->run_conf->s.processes > 0;
-    if ((rc = jobq__signals_install(pool)) < 0)
+    if ((!pool && (rc = check_inline(worker->run_conf)) < 0) ||
+        (rc = jobq__signals_install(pool)) < 0)
         return rc;
     if (pool && jobq_worker_is_spawned())
         rc = jobq__child_join(worker);

@@ -18,6 +18,15 @@ setup() {
     sed 's/^case .* in$/&\nslow.job) echo "slow.job started"; until [ -e finish ]; do sleep 0.05; done ;;/' \
         "$DEPLOY/handle-job" >handle-job
     chmod +x handle-job
+    deploy_release 1
+}
+
+# deploy_release NAME: points the link "current" to a new release, whose jobs print its directory.
+deploy_release() {
+    mkdir -p "releases/$1"
+    sed 's/^set -eu$/&\necho "$JOBQUEUE_NAME runs in $(pwd -P)"/' handle-job >"releases/$1/handle-job"
+    chmod +x "releases/$1/handle-job"
+    ln -sfn "releases/$1" current
 }
 
 teardown() {
@@ -137,20 +146,28 @@ END
     retry_until worker_is RUNNING
 }
 
-@test "supervisord: jobqueue restart lets running jobs finish, then the worker is restarted (rule L2)" {
+@test "supervisord: after a restart, the new release takes jobs while an old job finishes (rule L4)" {
     start_supervisord
-    ./jobqueue push mail.send '{"by":"supervisord"}'
-    retry_until grep -q 'sending {"by":"supervisord"}' log
-
     pid=$(supervisorctl pid jobqueue)
     ./jobqueue push slow.job --id=slow-1 --queue=high
     retry_until grep -q 'slow.job started' log
+
+    deploy_release 2
     ./jobqueue restart
+    ./jobqueue push mail.send
+    retry_until grep -q 'mail.send runs in .*/releases/2' log
+    deploy_release 3
+    supervisorctl signal HUP jobqueue
+    retry_until grep -q '^Stopping: restart requested' log
+    ./jobqueue push mail.send
+    retry_until grep -q 'mail.send runs in .*/releases/3' log
+
+    touch releases/1/finish
+    retry_until grep -q 'Processed: slow.job slow-1' log
     [ "$(supervisorctl pid jobqueue)" = "$pid" ]
-    touch finish
-    retry_until worker_replaced "$pid"
-    grep -q '^Stopping: restart requested' log
-    grep -q 'Processed: slow.job slow-1' log
+    supervisorctl stop jobqueue
+    grep -q 'stopped: jobqueue (exit status 0)' supervisord.log
+    run ! grep -E 'warning|error' log
 }
 
 @test "supervisord: restart, reload and stop shut the worker down gracefully (rule H1)" {

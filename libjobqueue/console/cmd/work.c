@@ -90,6 +90,9 @@ int jobq__cmd_work(jobq__cli *cli)
         jobq__cli_notice(cli, "--daemon is ignored: a worker always runs until it is stopped");
     if (parsed->reload && !jobq__reload_is_child())
         return jobq__reload_run(cli);
+    /* The watcher restarts the worker, and stops it with SIGHUP too. */
+    if (parsed->reload && jobq_conf_set_bool(cli->conf, "rolling-restart", false) < 0)
+        return jobq__cli_fail(cli);
     cli->conf->check_queue_names = parsed->queues.count > 0;
     fflush(stdout);
     code = binding->work(binding->user_data, parsed->source, dsn, parsed->queues.items,

@@ -9,17 +9,16 @@
 #include <limits.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "console/reload/reload.h"
-#include "util/alloc.h"
 #include "util/fd.h"
+#include "util/launch.h"
 #include "util/platform.h"
-#include "util/process.h"
+#include "worker/common/spawn.h"
 
 static const char reload_env[] = "JOBQUEUE_RELOAD"; /* set to FD:PARENT_PID */
 
@@ -91,62 +90,11 @@ void jobq_console_loaded(const char *path, size_t n)
 
 /* ---- in the parent --------------------------------------------------------------------------- */
 
-/* The child runs in a background process group, so it must not read from the terminal. */
-static int set_files(posix_spawn_file_actions_t *actions, int pipe_fd)
-{
-    int rc = posix_spawn_file_actions_adddup2(actions, pipe_fd, pipe_fd); /* survives the exec */
-
-    if (rc == 0 && isatty(STDIN_FILENO) == 1)
-        rc = posix_spawn_file_actions_addopen(actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-    return rc;
-}
-
-/* With a separate process group, terminal signals reach only the parent, which forwards them.
- * Otherwise the child would receive each one twice. */
-static int set_attributes(posix_spawnattr_t *attr)
-{
-    sigset_t none;
-
-    sigemptyset(&none);
-    posix_spawnattr_setpgroup(attr, 0);
-    posix_spawnattr_setsigmask(attr, &none);
-    return posix_spawnattr_setflags(attr, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
-}
-
-static int spawn(char *const *argv, int pipe_fd, pid_t *pid_out)
-{
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attr;
-    char path[PATH_MAX];
-    int rc = posix_spawn_file_actions_init(&actions);
-
-    if (rc)
-        return rc;
-    rc = posix_spawnattr_init(&attr);
-    if (rc == 0) {
-        rc = set_files(&actions, pipe_fd);
-        rc = rc ? rc : set_attributes(&attr);
-        rc = rc ? rc
-                : posix_spawn(pid_out, jobq__process_executable(path, sizeof(path)), &actions,
-                              &attr, argv, environ);
-        posix_spawnattr_destroy(&attr);
-    }
-    posix_spawn_file_actions_destroy(&actions);
-    return rc;
-}
-
 pid_t jobq__reload_spawn(int pipe_fd)
 {
-    char value[64];
-    pid_t pid = -1;
-    char **argv = jobq__process_arguments();
-    int rc = ENOENT; /* if /proc is not mounted */
+    char variable[64];
+    const jobq__spawn_request request = {jobq__launch_directory(), variable, pipe_fd, SIGTERM};
 
-    snprintf(value, sizeof(value), "%d:%ld", pipe_fd, (long)getpid());
-    if (argv)
-        rc = setenv(reload_env, value, 1) == 0 ? spawn(argv, pipe_fd, &pid) : errno;
-    unsetenv(reload_env);
-    jobq__free(argv);
-    errno = rc;
-    return rc == 0 ? pid : -1;
+    snprintf(variable, sizeof(variable), "%s=%d:%ld", reload_env, pipe_fd, (long)getpid());
+    return jobq__spawn_worker(&request);
 }

@@ -60,9 +60,9 @@ static int open_pipe(int fds_out[2])
     return fds_out[1] < 0 ? -1 : 0;
 }
 
-static int report_spawn_error(const reloader *r)
+static int report_spawn_error(const reloader *r, const char *cause)
 {
-    jobq__cli_error(r->cli, "--reload: cannot start the worker: %s", strerror(errno));
+    jobq__cli_error(r->cli, "--reload: cannot start the worker: %s", cause);
     return JOBQ__EXIT_FAILED;
 }
 
@@ -72,7 +72,7 @@ static int start_child(reloader *r)
     int fds[2];
 
     if (open_pipe(fds) != 0)
-        return report_spawn_error(r);
+        return report_spawn_error(r, strerror(errno));
     jobq__watch_list_poll(&r->files, &path); /* earlier changes need no further restart */
     r->changed = r->loaded = r->restarting = false;
     r->received_n = 0;
@@ -82,7 +82,7 @@ static int start_child(reloader *r)
     if (r->child_pid < 0) {
         r->child_pid = 0;
         close(fds[0]);
-        return report_spawn_error(r);
+        return report_spawn_error(r, jobq_error_message(jobq_error_last()));
     }
     r->pipe_fd = fds[0];
     return 0;

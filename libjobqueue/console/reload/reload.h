@@ -30,7 +30,7 @@ void jobq__watch_list_free(jobq__watch_list *files);
  * from JOBQUEUE_RELOAD and removes that variable from the environment. */
 bool jobq__reload_is_child(void);
 /* Runs this process's command line in a new process group. `pipe_fd` is the child's end of the
- * pipe. Returns the child's pid, or -1 with errno set. */
+ * pipe. Returns the child's pid, or -1 after setting the error. */
 pid_t jobq__reload_spawn(int pipe_fd);
 
 /* ---- reload.c -------------------------------------------------------------------------------- */

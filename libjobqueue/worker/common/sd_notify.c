@@ -58,25 +58,33 @@ void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms)
     notifier->alive_at_ms = now_ms + notifier->watchdog_ms;
 }
 
-int64_t jobq__notify_tick(jobq__notifier *notifier, const jobq__control_block *control_block,
-                          int64_t now_ms)
+int64_t jobq__notify_report(jobq__notifier *notifier, jobq__service_state state, int64_t now_ms)
 {
     if (!notifier->socket)
         return INT64_MAX;
-    if (!notifier->ready &&
-        atomic_load(&control_block->registered)) { /* a paused worker has started too */
+    if (!notifier->ready && state.registered) { /* a paused worker has started too */
         notifier->ready = true;
         send_state(notifier, "READY=1");
     }
-    if (!notifier->stopping && atomic_load(&control_block->stop) != JOBQ__SHUTDOWN_NONE) {
+    if (!notifier->stopping && state.stopping) {
         notifier->stopping = true;
         send_state(notifier, "STOPPING=1");
     }
-    if (!notifier->watchdog_ms)
+    if (!notifier->watchdog_ms || state.hung)
         return INT64_MAX;
     if (now_ms >= notifier->alive_at_ms) {
         notifier->alive_at_ms = now_ms + notifier->watchdog_ms;
         send_state(notifier, "WATCHDOG=1");
     }
     return notifier->alive_at_ms;
+}
+
+int64_t jobq__notify_tick(jobq__notifier *notifier, const jobq__control_block *control_block,
+                          int64_t now_ms)
+{
+    const jobq__service_state state = {.registered = atomic_load(&control_block->registered),
+                                       .stopping = atomic_load(&control_block->stop) !=
+                                                   JOBQ__SHUTDOWN_NONE};
+
+    return jobq__notify_report(notifier, state, now_ms);
 }

@@ -15,8 +15,15 @@ typedef struct {
     bool ready, stopping; /* already sent */
 } jobq__notifier;
 
+typedef struct {
+    bool registered, stopping; /* registered: the worker has reached the store */
+    bool hung;                 /* withholds the keep-alives */
+} jobq__service_state;
+
 void jobq__notify_begin(jobq__notifier *notifier, int64_t now_ms);
 /* Sends pending notifications. Returns the deadline for the next call, or INT64_MAX. */
+int64_t jobq__notify_report(jobq__notifier *notifier, jobq__service_state state, int64_t now_ms);
+/* The same, with the state from a control block. */
 int64_t jobq__notify_tick(jobq__notifier *notifier, const jobq__control_block *control_block,
                           int64_t now_ms);
 

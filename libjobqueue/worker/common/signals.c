@@ -330,6 +330,19 @@ void jobq__signals_dispatcher(void)
     pthread_sigmask(SIG_SETMASK, &installed.old_mask, NULL);
 }
 
+void jobq__signals_reset_for_exec(void)
+{
+    struct sigaction hangup;
+    sigset_t none;
+
+    sigaction(SIGHUP, NULL, &hangup);
+    for (int signal_number = 1; signal_number < NSIG; signal_number++)
+        if (signal_number != SIGHUP || hangup.sa_handler != SIG_IGN)
+            set_handler(signal_number, SIG_DFL, 0, NULL);
+    sigemptyset(&none);
+    pthread_sigmask(SIG_SETMASK, &none, NULL);
+}
+
 int jobq__signals_fd(void)
 {
     return installed.pipe[0];

@@ -21,7 +21,9 @@ void jobq__signals_reset_timers_and_mask(void);
  * about twenty system calls. */
 void jobq__signals_reset_handlers(bool all);
 void jobq__signals_dispatcher(void); /* ignores the signals that the master handles */
-int jobq__signals_fd(void);          /* readable when a signal is pending */
+/* After a fork: restores the default actions, except for an ignored SIGHUP, and unblocks all. */
+void jobq__signals_reset_for_exec(void);
+int jobq__signals_fd(void); /* readable when a signal is pending */
 /* Returns the next pending signal, or 0. */
 int jobq__signals_next(void);
 /* Inline: makes the signal descriptor readable. Thread-safe. */

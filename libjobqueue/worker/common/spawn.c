@@ -1,9 +1,10 @@
 /* SPDX-License-Identifier: MIT
  *
- * The option preload=false: starts each child by executing the worker's command line again. The
- * child maps the pool's shared memory (ipc/shm.h) from an inherited memory file. That file contains
- * a one-page header, the control block with one slot per child, the buffers for large bodies, and
- * those for large results.
+ * Executes the worker's command line again, as a new worker or as a child (preload=false).
+ *
+ * Such a child maps the pool's shared memory (ipc/shm.h) from an inherited memory file. That file
+ * contains a one-page header, the control block with one slot per child, the buffers for large
+ * bodies, and those for large results.
  */
 #include "worker/common/spawn.h"
 
@@ -15,12 +16,101 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "util/alloc.h"
 #include "util/error.h"
+#include "util/launch.h"
 #include "util/platform.h"
 #include "util/process.h"
+#include "worker/common/signals.h"
+
+/* ---- a new worker ---------------------------------------------------------------------------- */
+
+static void close_other_fds(int keep, int keep_too)
+{
+    int last = keep > keep_too ? keep : keep_too;
+
+    last = last > JOBQ__LAUNCH_FD_LIMIT ? last : JOBQ__LAUNCH_FD_LIMIT;
+    for (int fd = STDERR_FILENO + 1; fd <= last; fd++)
+        if (fd != keep && fd != keep_too && !jobq__launch_inherited(fd))
+            close(fd);
+    jobq__os_close_range((unsigned)last + 1, ~0U);
+}
+
+/* In its own process group, the new worker gets a terminal's signals only once, from its parent.
+ * As a background group it must not read from the terminal. */
+static void leave_terminal(void)
+{
+    const int null = isatty(STDIN_FILENO) == 1 ? open("/dev/null", O_RDONLY) : -1;
+
+    setpgid(0, 0);
+    if (null >= 0)
+        dup2(null, STDIN_FILENO);
+}
+
+typedef struct {
+    const char *program;
+    char **arguments, **environment;
+    pid_t parent;
+    int errors[2]; /* carries errno to the parent; a successful exec closes it */
+} launch;
+
+/* Runs after a fork of a process that may have threads, so it allocates nothing. */
+static _Noreturn void execute(const jobq__spawn_request *request, const launch *l)
+{
+    leave_terminal();
+    close_other_fds(request->fd, l->errors[1]);
+    fcntl(request->fd, F_SETFD, 0);
+    if (JOBQ__LINUX) /* the fallback would not survive exec */
+        jobq__os_signal_on_parent_exit(request->parent_exit_signal);
+    jobq__signals_reset_for_exec();
+    environ = l->environment;
+    if (getppid() == l->parent && chdir(request->directory) == 0)
+        execvp(l->program, l->arguments);
+    _exit(write(l->errors[1], &errno, sizeof(errno)) < 0 ? 1 : 127);
+}
+
+static pid_t fork_and_execute(const jobq__spawn_request *request, launch *l)
+{
+    sigset_t all, before;
+    int error = 0;
+    pid_t pid;
+
+    if (jobq__os_socket_pair(l->errors) != 0)
+        return -1;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    if ((pid = fork()) == 0)
+        execute(request, l);
+    error = pid < 0 ? errno : 0;
+    close(l->errors[1]);
+    if (pid > 0 && read(l->errors[0], &error, sizeof(error)) > 0)
+        waitpid(pid, NULL, 0);
+    close(l->errors[0]);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    errno = error;
+    return error ? -1 : pid;
+}
+
+pid_t jobq__spawn_worker(const jobq__spawn_request *request)
+{
+    launch l = {.environment = jobq__launch_environment(request->variable), .parent = getpid()};
+    pid_t pid = -1;
+
+    l.arguments = jobq__launch_command(&l.program);
+    if (!l.arguments || !l.environment)
+        jobq__error_set(JOBQ_EIO, "the command line of this process is not known");
+    else if ((pid = fork_and_execute(request, &l)) < 0)
+        jobq__error_set(JOBQ_EIO, "cannot execute %s in %s: %s", l.program, request->directory,
+                        strerror(errno));
+    jobq__free(l.arguments);
+    jobq__free(l.environment);
+    return pid;
+}
+
+/* ---- a child (preload=false) ----------------------------------------------------------------- */
 
 /* The value of this environment variable is the following numbers, separated by spaces. The pid
  * distinguishes the child from programs that the application starts while it loads, which inherit
@@ -124,7 +214,7 @@ void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot)
 {
     const jobq__shared *shared = &worker->shared;
     const int *wake = shared->slot_wakeups ? shared->slot_wakeups[slot] : NULL;
-    char **arguments = jobq__process_arguments();
+    char **arguments = jobq__launch_arguments();
     char value[80], path[PATH_MAX];
 
     snprintf(value, sizeof(value), "%d %d %u %d %d", (int)getpid(), memory_fd, slot,
@@ -132,8 +222,7 @@ void jobq__spawn_exec(const jobq_worker *worker, int memory_fd, uint32_t slot)
     fcntl(memory_fd, F_SETFD, 0);
     set_pipe_flags(shared, slot, 0);
     errno = ENOENT;
-    if (arguments && setenv(variable, value, 1) == 0 &&
-        chdir(jobq__process_initial_directory()) == 0)
+    if (arguments && setenv(variable, value, 1) == 0 && chdir(jobq__launch_directory()) == 0)
         execv(jobq__process_executable(path, sizeof(path)), arguments);
     jobq__free(arguments);
 }

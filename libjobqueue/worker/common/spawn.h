@@ -1,12 +1,26 @@
 /* SPDX-License-Identifier: MIT
  *
- * The option preload=false: each child executes the worker's command line again and loads the
- * application itself. When that program starts its worker, it joins the existing pool as a child.
+ * Executes the worker's command line again.
  */
 #ifndef JOBQ_WORKER_COMMON_SPAWN_H
 #define JOBQ_WORKER_COMMON_SPAWN_H
 
 #include "worker/common/worker_state.h"
+
+typedef struct {
+    const char *directory;
+    char *variable;         /* "NAME=value", added to the environment */
+    int fd;                 /* stays open */
+    int parent_exit_signal; /* sent to the new process if this one dies; Linux only */
+} jobq__spawn_request;
+
+/* Starts a new worker as a subprocess in its own process group. It gets the command, environment
+ * and descriptors that this process was started with (util/launch.h), and default signal handling.
+ * Returns its pid, or -1 after setting the error. */
+pid_t jobq__spawn_worker(const jobq__spawn_request *request);
+
+/* The other functions implement the option preload=false: each child loads the application itself.
+ * When that program starts its worker, it joins the existing pool as a child. */
 
 /* In the master (the supervising process), before the first fork: moves the memory that children
  * use into a file, so that they can map it again after exec. Returns the file's descriptor or an

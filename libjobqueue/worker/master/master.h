@@ -19,6 +19,8 @@ typedef struct {
     bool seen_started, killed;
 } jobq__child_process;
 
+typedef struct jobq__rolling jobq__rolling;
+
 typedef struct {
     jobq_worker *worker;
     jobq__shared *shared;
@@ -30,7 +32,8 @@ typedef struct {
     int64_t now_ms;                /* of this round */
     int64_t wake_ms;               /* latest start of the next round */
     int spawn_fd; /* the shared memory file with preload=false, otherwise negative */
-    int stop_signals;
+    /* Counted apart, because a service manager may signal the first master and its successors. */
+    int stop_signals, passed_stop_signals;
     int64_t stopping_since_ms, exit_requested_ms; /* 0 = not yet */
     /* Consecutive children that died during startup. */
     int failed_starts;
@@ -45,7 +48,15 @@ typedef struct {
     /* consecutive deaths before the first watchdog update */
     int dispatcher_failures;
     int64_t watchdog_resumes_ms; /* no watchdog until then, as the master was suspended */
+    /* rolling restart (rolling.h) */
+    jobq__rolling *rolling; /* in the first master if the option is on, otherwise NULL */
+    pid_t first_master;     /* in a successor, otherwise 0 */
+    int first_master_fd;
+    int64_t reported_flags, reported_ms;
 } jobq__master;
+
+/* Whether a rolling restart started this process. */
+bool jobq__is_successor(void);
 
 /* Runs the pool. Returns JOBQ_ROLE_CHILD in a new child, and JOBQ_ROLE_MASTER after shutdown. */
 int jobq__master_run(jobq_worker *worker, int *code_out);

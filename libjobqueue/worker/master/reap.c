@@ -16,7 +16,7 @@
 #include "util/str.h"
 #include "worker/common/readiness.h"
 #include "worker/common/subprocess.h"
-#include "worker/master/master.h"
+#include "worker/master/rolling.h"
 
 enum { BACKOFF_FIRST_MS = 50, BACKOFF_MAX_MS = 5000, MAX_FAILED_STARTS = 5, EARLY_EXIT_MS = 1000 };
 
@@ -220,7 +220,8 @@ static void reap_orphans(const jobq__master *master)
 
     while (getpid() == 1 && waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
            info.si_pid) {
-        is_ours = info.si_pid == master->dispatcher;
+        is_ours = info.si_pid == master->dispatcher ||
+                  (master->rolling && jobq__rolling_has_pid(master->rolling, info.si_pid));
         for (uint32_t i = 0; i < master->control_block->slot_count; i++)
             is_ours = is_ours || info.si_pid == master->children[i].pid;
         if (is_ours)

@@ -11,7 +11,7 @@
 
 #include "util/str.h"
 #include "worker/common/signals.h"
-#include "worker/master/master.h"
+#include "worker/master/rolling.h"
 
 enum { MIN_EXIT_TIMEOUT_MS = 1000, DISPATCHER_EXIT_TIMEOUT_MS = 5000, RECYCLE_LEAD_MS = 1000 };
 
@@ -26,13 +26,13 @@ static uint32_t count_running(const jobq__master *master)
     return n;
 }
 
-static void request_stop(jobq__master *master, int signal_number)
+static void request_stop(jobq__master *master, int signal_number, int *count)
 {
     jobq__control_block_stop_by_signal(master->control_block, signal_number,
-                                       /* is_first */ master->stop_signals++ == 0);
+                                       /* is_first */ (*count)++ == 0);
     jobq__master_wake_dispatcher(master);
     jobq__master_wake_by(master, master->now_ms);
-    if (master->stop_signals == 1)
+    if (master->stop_signals + master->passed_stop_signals == 1)
         jobq__logger_draining(master->logger, count_running(master));
 }
 
@@ -117,6 +117,8 @@ static void log_status(const jobq__master *master)
     const uint32_t out = atomic_load(&master->control_block->assigned);
     const long long ran = (long long)atomic_load(&master->control_block->jobs_run);
 
+    if (atomic_load(&master->control_block->settled))
+        return;
     jobq__logger_info(master->logger, "dispatcher %d: %s, %u job%s in children, %lld job%s run",
                       (int)master->dispatcher, describe_readiness(master->control_block), out,
                       jobq__plural(out), ran, jobq__plural(ran));
@@ -135,22 +137,33 @@ static void forward_signal(const jobq__master *master, int signal_number)
             kill(master->children[i].pid, signal_number);
 }
 
-/* SIGCHLD only wakes the loop. */
+static void handle_signal(jobq__master *master, int signal_number, int *stop_count)
+{
+    if (signal_number == SIGUSR1)
+        log_status(master);
+    else if (signal_number == SIGUSR2 || signal_number == SIGCONT)
+        set_paused(master, signal_number == SIGUSR2);
+    else if (signal_number == SIGHUP && (master->rolling || master->first_master))
+        jobq__master_step_down(master);
+    else if (signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT ||
+             signal_number == SIGHUP)
+        request_stop(master, signal_number, stop_count);
+    else
+        return; /* SIGCHLD only wakes the loop */
+    if (master->worker->run_conf->s.forward_signals)
+        forward_signal(master, signal_number);
+    if (master->rolling)
+        jobq__rolling_signal(master, signal_number);
+}
+
 void jobq__master_handle_signals(jobq__master *master)
 {
     int signal_number;
 
-    while ((signal_number = jobq__signals_next()) != 0) {
-        if (signal_number == SIGUSR1)
-            log_status(master);
-        else if (signal_number == SIGUSR2 || signal_number == SIGCONT)
-            set_paused(master, signal_number == SIGUSR2);
-        else if (signal_number == SIGTERM || signal_number == SIGINT || signal_number == SIGQUIT ||
-                 signal_number == SIGHUP)
-            request_stop(master, signal_number);
-        if (master->worker->run_conf->s.forward_signals)
-            forward_signal(master, signal_number);
-    }
+    while ((signal_number = jobq__signals_next()) != 0)
+        handle_signal(master, signal_number, &master->stop_signals);
+    while ((signal_number = jobq__successor_next_signal(master)) != 0)
+        handle_signal(master, signal_number, &master->passed_stop_signals);
 }
 
 /* ---- limits ---------------------------------------------------------------------------------- */
@@ -179,13 +192,15 @@ static void check_age(jobq__master *master, uint32_t i)
         atomic_store(&jobq__master_slot(master, i)->recycle_due, 1);
 }
 
-/* Escalates to a hard stop when the shutdown timeout (the option `drain`) has expired. */
+/* Escalates to a hard stop when the shutdown timeout (the option `drain`) has expired. A rolling
+ * restart makes nobody wait for the running jobs, so the timeout starts only at a stop request. */
 static void check_drain_timeout(jobq__master *master)
 {
     const int64_t drain_ms = master->worker->run_conf->s.drain_ms;
     const uint32_t stop = atomic_load(&master->control_block->stop);
 
-    if (stop == JOBQ__SHUTDOWN_NONE)
+    if (stop == JOBQ__SHUTDOWN_NONE ||
+        (jobq__master_is_replaced(master) && !atomic_load(&master->control_block->stop_requested)))
         return;
     if (!master->stopping_since_ms)
         master->stopping_since_ms = master->now_ms;

@@ -238,7 +238,7 @@ static int check_restart(jobq__scheduler *scheduler, const jobq_control *current
 {
     jobq__shared_mark *shared = &scheduler->control_block->restart_mark;
     jobq_restart_mark mark = jobq__shared_mark_get(shared);
-    int64_t selected = 0;
+    int64_t selected = scheduler->control->selected_restart;
 
     if (scheduler->control->single_job)
         return 0;
@@ -247,12 +247,17 @@ static int check_restart(jobq__scheduler *scheduler, const jobq_control *current
     if (mark.control_version < 0 || current->control_version < mark.control_version)
         mark.control_version = current->control_version;
     jobq__shared_mark_set(shared, mark);
-    if (current->control_version != mark.control_version &&
-        current->control_version != scheduler->control->pauses_version &&
-        (selected = read_selected_restart(scheduler)) < 0)
+    if (current->control_version == mark.control_version)
+        selected = 0;
+    else if (current->control_version != scheduler->control->pauses_version &&
+             (selected = read_selected_restart(scheduler)) < 0)
         return (int)selected;
+    scheduler->control->selected_restart = selected;
     if (current->generation > mark.generation || selected > mark.control_version)
         scheduler->input.restart = true;
+    mark.generation = current->generation;
+    mark.control_version = selected > mark.control_version ? selected : mark.control_version;
+    jobq__shared_mark_set(&scheduler->control_block->seen_mark, mark);
     return 0;
 }
 

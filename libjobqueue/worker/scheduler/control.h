@@ -17,6 +17,7 @@ typedef struct jobq__control {
     bool change_reported;        /* a wait on the store reported a change */
     bool silent;                 /* the previous dispatcher already logged the current pauses */
     bool single_job;             /* run_next, which ignores restart requests */
+    int64_t selected_restart;    /* version of the latest request for this queue or name, or 0 */
     /* Per queue: the end of its pause on the store's clock; 0 = until resumed. */
     int64_t *until_ms;
     bool *paused;

@@ -28,7 +28,9 @@ void jobq__declarations_store(jobq__scheduler *scheduler)
     jobq__declarations *state = scheduler->declarations;
     const size_t count = jobq__worker_schedule_count(scheduler->worker);
 
-    if (scheduler->input.store_failures > 0)
+    /* After a restart request, the new code may have stored other declarations already. */
+    if (scheduler->input.store_failures > 0 ||
+        atomic_load(&scheduler->control_block->stop_reason) == JOBQ__STOP_RESTART)
         return;
     /* Many schedules on a slow store must not delay the renewal of the worker's lease. */
     while (state->stored_count < count && scheduler->now_ms >= state->retry_at_ms &&

@@ -1,0 +1,171 @@
+/* SPDX-License-Identifier: MIT
+ *
+ * Records how this process was started (launch.h). On Linux, /proc has the original environment
+ * even if the application has changed variables before it loads the library.
+ */
+#include "util/launch.h"
+
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "util/alloc.h"
+#include "util/fd.h"
+#include "util/platform.h"
+
+#if JOBQ__LINUX
+#include <sys/auxv.h>
+#endif
+
+/* Strings that are each followed by a NUL. The unused pages of `text` occupy no memory. */
+typedef struct {
+    bool known;
+    size_t size;
+    char text[1024 * 1024];
+} string_list;
+
+static string_list arguments, environment;
+static char program[PATH_MAX], directory[PATH_MAX], pwd[PATH_MAX];
+static jobq__fd_identity inherited[JOBQ__LAUNCH_FD_LIMIT];
+
+/* ---- recording ------------------------------------------------------------------------------- */
+
+static void copy_list(string_list *list, char *const *strings)
+{
+    for (size_t i = 0; strings && strings[i]; i++) {
+        const size_t n = strlen(strings[i]) + 1;
+
+        if (n >= sizeof(list->text) - list->size)
+            return;
+        memcpy(list->text + list->size, strings[i], n);
+        list->size += n;
+    }
+    list->known = true;
+}
+
+#if JOBQ__LINUX
+static bool read_list(string_list *list, const char *path)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    const ssize_t n = fd < 0 ? -1 : read(fd, list->text, sizeof(list->text));
+
+    if (fd >= 0)
+        close(fd);
+    list->known = n >= 0 && (size_t)n < sizeof(list->text);
+    list->size = list->known ? (size_t)n : 0;
+    return list->known;
+}
+
+__attribute__((constructor)) static void record_command(void)
+{
+    /* NOLINTNEXTLINE(performance-no-int-to-ptr) */
+    const char *path = (const char *)getauxval(AT_EXECFN);
+
+    read_list(&arguments, "/proc/self/cmdline");
+    if (!read_list(&environment, "/proc/self/environ"))
+        copy_list(&environment, environ);
+    if (path && strncmp(path, "/dev/fd/", strlen("/dev/fd/")) != 0) /* not from fexecve */
+        snprintf(program, sizeof(program), "%s", path);
+}
+#elif defined(__APPLE__) || defined(__FreeBSD__) || defined(__GLIBC__)
+/* These systems pass the program's arguments to constructors. */
+__attribute__((constructor)) static void record_command(int argc, char **argv)
+{
+    if (argc > 0)
+        copy_list(&arguments, argv);
+    copy_list(&environment, environ);
+}
+#endif
+
+__attribute__((constructor)) static void record_files(void)
+{
+    const char *value = getenv("PWD");
+    struct stat named, actual;
+
+    if (!getcwd(directory, sizeof(directory)))
+        memcpy(directory, ".", 2);
+    if (value && value[0] == '/' && stat(value, &named) == 0 && stat(".", &actual) == 0 &&
+        named.st_dev == actual.st_dev && named.st_ino == actual.st_ino)
+        snprintf(pwd, sizeof(pwd), "%s", value);
+    for (int fd = STDERR_FILENO + 1; fd < JOBQ__LAUNCH_FD_LIMIT; fd++)
+        if (fcntl(fd, F_GETFD) == 0)
+            jobq__fd_identify(fd, &inherited[fd]);
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* The array has room for one more string. */
+static char **to_array(string_list *list)
+{
+    size_t count = 0;
+    char **array;
+
+    for (size_t i = 0; i < list->size; i += strlen(list->text + i) + 1)
+        count++;
+    array = list->known ? jobq__zalloc((count + 2) * sizeof(*array)) : NULL;
+    for (size_t i = 0, k = 0; array && k < count; i += strlen(list->text + i) + 1)
+        array[k++] = list->text + i;
+    return array;
+}
+
+char **jobq__launch_arguments(void)
+{
+    return arguments.size ? to_array(&arguments) : NULL;
+}
+
+/* The kernel starts a script as "INTERPRETER [OPTION] SCRIPT ARGUMENT...". The #! line of the next
+ * release may name another interpreter, such as that of its own virtualenv. */
+static size_t count_interpreter_words(char *const *words)
+{
+    for (size_t i = 0; i <= 2 && words[i] && program[0]; i++)
+        if (strcmp(words[i], program) == 0)
+            return i;
+    return 0;
+}
+
+char **jobq__launch_command(const char **program_out)
+{
+    char **words = jobq__launch_arguments();
+    size_t skipped;
+
+    if (!words)
+        return NULL;
+    skipped = count_interpreter_words(words);
+    for (size_t i = 0; (words[i] = words[i + skipped]) != NULL; i++)
+        ;
+    *program_out = program[0] ? program : words[0];
+    return words;
+}
+
+char **jobq__launch_environment(char *entry)
+{
+    const size_t prefix = strcspn(entry, "=") + 1;
+    char **entries = to_array(&environment);
+    size_t i = 0;
+
+    if (!entries)
+        return NULL;
+    while (entries[i] && strncmp(entries[i], entry, prefix) != 0)
+        i++;
+    entries[i] = entry;
+    return entries;
+}
+
+const char *jobq__launch_directory(void)
+{
+    return directory;
+}
+
+const char *jobq__launch_pwd(void)
+{
+    return pwd[0] ? pwd : NULL;
+}
+
+bool jobq__launch_inherited(int fd)
+{
+    return fd < JOBQ__LAUNCH_FD_LIMIT && jobq__fd_is(fd, &inherited[fd]);
+}

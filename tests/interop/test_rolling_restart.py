@@ -1,0 +1,463 @@
+# SPDX-License-Identifier: MIT
+"""The rolling restart of C, PHP and Python workers (rule L4 in doc/reference/behaviour.md).
+
+Each test deploys releases into releases/N and switches the symbolic link `current`. A job appends
+"RELEASE NAME" to a ledger. The job "long" then waits for the file "gate", and adds "RELEASE end".
+"""
+import os
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import jobqueue
+import pytest
+
+HANDLER = """#!/bin/sh
+echo "@RELEASE@ $JOBQUEUE_NAME" >>$SITE/ledger
+[ $JOBQUEUE_NAME = long ] || exit 0
+until [ -e $SITE/gate ]; do sleep 0.05; done
+echo "@RELEASE@ end" >>$SITE/ledger
+"""
+# Like dotenv libraries, both applications set a variable only if it is not set already.
+PHP_APP = """<?php
+getenv('RELEASE') || putenv('RELEASE=@RELEASE@');
+chdir('/');
+$record = fn ($text) =>
+    file_put_contents(getenv('SITE') . '/ledger', getenv('RELEASE') . " $text\\n", FILE_APPEND);
+$worker = new JobQueue\\Worker(new JobQueue\\Queue());
+$worker->handle('short', fn () => $record('short'));
+$worker->handle('restart', fn () => $worker->restart());
+$worker->handle('long', function () use ($record) {
+    $record('long');
+    while (!file_exists(getenv('SITE') . '/gate')) usleep(50000);
+    $record('end');
+});
+exit(JobQueue\\Console::run($argv, $worker));
+"""
+PYTHON_APP = """import os, sys, time
+os.environ.setdefault("RELEASE", "@RELEASE@")
+site = os.environ["SITE"]
+import jobqueue.console
+os.chdir("/")
+
+def record(text):
+    with open(f"{site}/ledger", "a") as ledger:
+        print(os.environ["RELEASE"], text, file=ledger)
+
+def wait_for(name):
+    while not os.path.exists(f"{site}/{name}"):
+        time.sleep(0.05)
+
+@BOOT@
+worker = jobqueue.Worker(jobqueue.Queue())
+worker.handle("short", lambda job, _: record("short"))
+worker.handle("long", lambda job, _: (record("long"), wait_for("gate"), record("end")))
+worker.handle("restart", lambda job, _: worker.restart())
+worker.handle("stop", lambda job, _: worker.stop())
+sys.exit(jobqueue.console.run(sys.argv, worker))
+"""
+SLOW_BOOT = 'record("loading"); wait_for("loaded")'
+PHP = [os.environ["TEST_PHP_EXECUTABLE"], f"-dextension={os.environ['JOBQUEUE_EXTENSION']}"]
+COMMANDS = {
+    "c": [os.environ["JOBQUEUE_BIN"], "work", "--exec=./handler"],
+    "php": [*PHP, "app.php", "work"],
+    "python": [sys.executable, "app.py", "work"],
+}
+
+
+class Site:
+    def __init__(self, root):
+        self.root, self.current, self.ready = root, root / "current", root / "ready"
+        # "hunter2" looks like a password, so it is masked in the command line that `ps` shows.
+        self.dsn = f"sqlite://{root}/user:hunter2@host.db"
+        self.queue = jobqueue.Queue(self.dsn)
+        self.queue.migrate()
+        self.releases, self.process = 0, None
+        (root / "ledger").touch()
+        self.deploy()
+
+    def deploy(self, boot=""):
+        self.releases += 1
+        release = self.root / f"releases/{self.releases}"
+        release.mkdir(parents=True)
+        for name, text in {"handler": HANDLER, "app.php": PHP_APP, "app.py": PYTHON_APP}.items():
+            text = text.replace("@RELEASE@", str(self.releases)).replace("@BOOT@", boot)
+            (release / name).write_text(text)
+            (release / name).chmod(0o755)
+        (self.root / "next").symlink_to(release)
+        (self.root / "next").rename(self.current)
+        return release
+
+    def launch(self, *options, command=COMMANDS["python"], cwd=None, env={}, **popen):
+        """Starts the worker as a supervisor does, without PWD."""
+        inherited = {name: value for name, value in os.environ.items() if name != "PWD"}
+        with open(self.root / "log", "w") as log:
+            self.process = subprocess.Popen(
+                [*command, self.dsn, "--rolling-restart", f"--ready-file={self.ready}", *options],
+                cwd=cwd or self.current,
+                env={**inherited, "SITE": str(self.root), **env},
+                stdout=log,
+                stderr=log,
+                **popen,
+            )
+
+    def start(self, *options, **arguments):
+        """Starts the worker and occupies its only child."""
+        self.launch(*options, **arguments)
+        self.run("long")
+
+    def run(self, name):
+        """Pushes a job and waits until the newest release has started it."""
+        count = len(self.ledger())
+        self.queue.push(name)
+        self.wait_until(lambda: len(self.ledger()) > count)
+        assert self.ledger()[count:] == [f"{self.releases} {name}"], self.log()
+
+    def roll(self, name="short"):
+        self.deploy()
+        self.queue.restart_workers()
+        self.run(name)
+
+    def ledger(self):
+        return (self.root / "ledger").read_text().splitlines()
+
+    def log(self):
+        return (self.root / "log").read_text()
+
+    def wait_until(self, condition):
+        deadline = time.monotonic() + 40
+        while not condition():
+            assert time.monotonic() < deadline, self.log()
+            time.sleep(0.02)
+
+    def wait_for_log(self, text, count=1):
+        self.wait_until(lambda: self.log().count(text) >= count)
+
+    def open_gate(self):
+        (self.root / "gate").touch()
+
+    def pids(self):
+        """Returns the live processes that were started for this site."""
+        found = []
+        for path in Path("/proc").glob("[0-9]*/environ"):
+            try:
+                if f"SITE={self.root}".encode() in path.read_bytes().split(b"\0"):
+                    found.append(int(path.parent.name))
+            except OSError:
+                pass
+        return found
+
+    def successor(self):
+        return int(self.log().rsplit("Restarting: process ", 1)[1].split()[0])
+
+    def finish(self):
+        self.open_gate()
+        self.process.terminate()
+        assert self.process.wait(60) == 0, self.log()
+        assert not self.ready.exists()
+
+
+@pytest.fixture
+def site(tmp_path):
+    site = Site(tmp_path.resolve())
+    yield site
+    site.open_gate()
+    site.process.kill()
+    site.process.wait()
+
+
+@pytest.mark.parametrize(
+    "language, preload", [("c", True), ("php", True), ("php", False), ("python", False)]
+)
+def test_new_code_takes_jobs_while_old_jobs_finish(site, language, preload):
+    """Also shows that `drain` does not apply, and that the environment is the original one."""
+    site.start("--drain=0.1", f"--preload={str(preload).lower()}", command=COMMANDS[language])
+    site.roll("long")
+    site.deploy()
+    site.process.send_signal(signal.SIGHUP)
+    site.wait_for_log("Restarting", 2)
+    site.run("short")
+    site.wait_until(site.ready.exists)
+    assert "hunter2" not in Path(f"/proc/{site.successor()}/cmdline").read_text()
+
+    site.open_gate()
+    site.wait_for_log("Stopping: restart requested", 2)
+    assert sorted(site.ledger()[3:]) == ["1 end", "2 end"]
+    shutil.rmtree(site.root / "releases/1")
+    assert site.ready.exists()
+    site.roll()
+    parent = Path(f"/proc/{site.successor()}/stat").read_text().split()[3]
+    assert int(parent) == site.process.pid
+    site.finish()
+    assert site.log().count("Restarting") == 3
+
+
+@pytest.mark.parametrize("language", ["php", "python"])
+def test_handler_restarts_its_worker(site, language):
+    site.start("--processes=2", command=COMMANDS[language])
+    site.deploy()
+    site.queue.push("restart")
+    site.wait_for_log("Restarting")
+    site.run("short")
+    site.finish()
+
+
+@pytest.mark.parametrize("language", ["php", "python"])
+def test_restart_without_the_option_stops_the_worker(site, language):
+    site.launch("--rolling-restart=false", command=COMMANDS[language])
+    site.queue.push("restart")
+    assert site.process.wait(60) == 0 and "Stopping: restart requested" in site.log()
+
+
+def test_selected_restart_happens_once(site):
+    site.start("--name=shop")
+    for _ in range(2):
+        site.deploy()
+        site.queue.restart_workers(name="shop")
+        site.run("short")
+    site.finish()
+    assert site.log().count("Restarting") == 2
+
+
+def test_inline_worker_is_refused(site):
+    site.launch("--processes=0", command=COMMANDS["c"])
+    assert site.process.wait(60) == 2 and "--rolling-restart needs a pool" in site.log()
+
+
+# ---- finding the new release ---------------------------------------------------------------------
+
+
+def test_absolute_path_through_the_link(site):
+    site.start(command=[*PHP, f"{site.current}/app.php", "work"], cwd="/")
+    site.roll()
+    assert "warning" not in site.log()
+
+
+def test_pwd_names_a_link_that_is_elsewhere(site):
+    (site.root / "www").mkdir()
+    site.current = site.root / "www/shop"
+    site.deploy()
+    site.start(env={"PWD": str(site.current)})
+    site.roll()
+
+
+def test_link_that_cannot_be_found_is_reported(site):
+    (site.root / "www").mkdir()
+    site.current = site.root / "www/shop"
+    site.deploy()
+    site.start()
+    site.queue.restart_workers()
+    site.wait_for_log("not followed. Set PWD")
+
+
+def test_path_of_the_old_release_is_reported(site):
+    site.start(command=[*PHP, f"{site.current.resolve()}/app.php", "work"])
+    site.deploy()
+    site.queue.restart_workers()
+    site.wait_for_log("the command line names the old release")
+
+
+def test_two_links_to_the_release_are_refused(site):
+    (site.root / "previous").symlink_to(site.current.resolve())
+    site.launch(command=COMMANDS["c"])
+    assert site.process.wait(60) == 2 and "which symbolic link to follow" in site.log()
+
+
+@pytest.mark.parametrize("words", [["venv/bin/python", "app.py"], ["venv/bin/app"]])
+def test_virtualenv_of_the_new_release_is_used(site, words):
+    def install(release):
+        venv = release / "venv"
+        subprocess.run([sys.executable, "-m", "venv", "--without-pip", venv], check=True)
+        # pip writes the resolved path of the interpreter into scripts.
+        (venv / "bin/app").write_text(f"#!{venv}/bin/python\n{(release / 'app.py').read_text()}")
+        (venv / "bin/app").chmod(0o755)
+
+    boot = 'os.environ["RELEASE"] = os.path.realpath(sys.prefix).split("/")[-2]'
+    install(site.deploy(boot))
+    site.start(command=[*(f"{site.current}/{word}" for word in words), "work"], cwd="/")
+    install(site.deploy(boot))
+    site.queue.restart_workers()
+    site.run("short")
+
+
+def test_signal_state_and_descriptors_are_the_original_ones(site):
+    boot = """import signal
+own = os.environ.get("JOBQUEUE_SUCCESSOR", "0").split()[0]
+fds = [fd for fd in range(3, 101) if str(fd) != own and os.path.exists(f"/proc/self/fd/{fd}")]
+blocked = signal.pthread_sigmask(signal.SIG_BLOCK, [])
+print("state", fds, int(signal.getsignal(signal.SIGALRM)), blocked, flush=True)
+os.dup2(os.open("/dev/null", os.O_RDONLY), 100)
+signal.signal(signal.SIGALRM, signal.SIG_IGN)
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGWINCH])
+"""
+    site.deploy(boot)
+    site.start(command=["sh", "-c", 'exec "$@" 9</dev/null', "sh", *COMMANDS["python"]])
+    site.deploy(boot)
+    site.queue.restart_workers()
+    site.run("short")
+    states = [line for line in site.log().splitlines() if line.startswith("state")]
+    assert states == ["state [9] 0 set()"] * 2
+
+
+# ---- new code that does not start ----------------------------------------------------------------
+
+
+@pytest.mark.parametrize("boot", ["sys.exit(2)", "sys.exit(0)"])
+def test_failed_start_is_logged_and_retried_while_old_jobs_run(site, boot):
+    site.start()
+    site.deploy(boot)
+    site.queue.restart_workers()
+    site.wait_for_log("before it started; no new jobs are taken. Trying again")
+    assert not site.ready.exists()
+    site.deploy()
+    site.run("short")
+    site.finish()
+    assert site.ledger()[-1] == "1 end"
+
+
+def test_failed_start_ends_the_worker_after_the_old_jobs(site):
+    site.start()
+    site.deploy("sys.exit(2)")
+    site.queue.restart_workers()
+    site.wait_for_log("exited with code 2 before it started")
+    site.open_gate()
+    assert site.process.wait(60) == 2 and site.ledger() == ["1 long", "1 end"]
+
+
+def test_missing_release_is_reported(site):
+    site.start()
+    site.current.unlink()
+    site.queue.restart_workers()
+    site.wait_for_log(f"in {site.current}: No such file or directory; no new jobs are taken")
+    site.deploy()
+    site.run("short")
+
+
+@pytest.mark.parametrize("by", ["store", "signal"])
+def test_restart_during_loading_is_not_lost(site, by):
+    site.start()
+    site.deploy(SLOW_BOOT)
+    site.queue.restart_workers()
+    site.wait_until(lambda: "2 loading" in site.ledger())
+    site.deploy()
+    if by == "store":
+        site.queue.restart_workers()
+        (site.root / "loaded").touch()
+    else:  # also replaces a worker that would never finish loading
+        site.process.send_signal(signal.SIGHUP)
+    site.run("short")
+    site.finish()
+
+
+def test_stop_during_loading(site):
+    site.start()
+    site.deploy(SLOW_BOOT)
+    site.queue.restart_workers()
+    site.wait_until(lambda: "2 loading" in site.ledger())
+    site.finish()
+    assert site.ledger()[-1] == "1 end"
+
+
+def test_exit_of_the_new_worker_does_not_wait_for_old_jobs(site):
+    site.start()
+    site.roll()
+    os.kill(site.successor(), signal.SIGKILL)
+    site.wait_for_log("exited with code 137")
+    site.run("short")
+    site.queue.push("stop")  # unlike a crash, this is final
+    site.wait_for_log("Stopping: shutdown requested")
+    site.open_gate()
+    assert site.process.wait(60) == 0
+
+
+# ---- signals and service managers ----------------------------------------------------------------
+
+
+def test_first_term_lets_all_jobs_finish_even_if_every_process_gets_it(site):
+    site.start()
+    site.roll("long")
+    os.kill(site.successor(), signal.SIGTERM)
+    site.process.terminate()
+    site.wait_for_log("Waiting for 1 running job", 2)
+    site.process.send_signal(signal.SIGUSR1)
+    site.wait_for_log(": running long", 2)
+    site.open_gate()
+    assert site.process.wait(60) == 0 and sorted(site.ledger()[2:]) == ["1 end", "2 end"]
+
+
+@pytest.mark.parametrize("second, code", [(signal.SIGTERM, 13), (signal.SIGINT, 130), (None, 13)])
+def test_second_signal_or_drain_requeues_the_jobs_of_every_pool(site, second, code):
+    site.start("--drain=0" if second else "--drain=0.2")
+    site.roll("long")
+    site.process.terminate()
+    site.wait_for_log("Waiting for 1 running job", 2)
+    if second:
+        site.process.send_signal(second)
+    assert site.process.wait(60) == code and site.queue.stats("default").ready == 2
+
+
+def test_nothing_survives_the_supervised_process(site):
+    site.start()
+    site.roll("long")
+    site.deploy(SLOW_BOOT)
+    site.queue.restart_workers()
+    site.wait_until(lambda: "3 loading" in site.ledger())
+    site.process.kill()
+    site.wait_until(lambda: not site.pids())
+
+
+def test_pause_by_signal_outlasts_a_restart(site):
+    site.start()
+    site.process.send_signal(signal.SIGUSR2)
+    site.wait_for_log("Paused")
+    site.deploy()
+    site.queue.push("short")
+    site.queue.restart_workers()
+    site.wait_until(lambda: len(site.queue.workers()) == 2)
+    site.process.send_signal(signal.SIGUSR1)
+    site.wait_for_log("paused by USR2")
+    assert site.ledger() == ["1 long"]
+    site.process.send_signal(signal.SIGCONT)
+    site.wait_until(lambda: site.ledger() == ["1 long", "2 short"])
+
+
+def test_systemd_sees_one_service_and_a_hung_successor(site):
+    def received(seconds):
+        listener.settimeout(seconds)
+        try:
+            return listener.recv(100).decode()
+        except (TimeoutError, BlockingIOError):
+            return None
+
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as listener:
+        listener.bind(f"\0jobqueue-test-{os.getpid()}")
+        address = f"@jobqueue-test-{os.getpid()}"
+        site.start(env={"NOTIFY_SOCKET": address, "WATCHDOG_USEC": "2000000"})
+        site.roll()
+        site.open_gate()
+        site.wait_for_log("Stopping: restart requested")
+        messages = list(iter(lambda: received(0), None))
+        assert [message for message in messages if message != "WATCHDOG=1"] == ["READY=1"]
+        assert received(30) == "WATCHDOG=1"
+        os.kill(site.successor(), signal.SIGSTOP)
+        site.wait_until(lambda: received(2) is None)
+        os.kill(site.successor(), signal.SIGCONT)
+        assert received(30) == "WATCHDOG=1"
+        site.finish()
+        assert "STOPPING=1" in iter(lambda: received(0), None)
+
+
+def test_worker_as_pid_1_passes_on_the_exit_code(site):
+    unshare = ["unshare", "--pid", "--kill-child", "--mount-proc"]
+    if subprocess.run([*unshare, "true"]).returncode:
+        pytest.skip("cannot create a PID namespace")
+    site.start(command=[*unshare, *COMMANDS["python"]])
+    site.roll()
+    site.open_gate()
+    site.deploy("sys.exit(7)")
+    site.queue.restart_workers()
+    assert site.process.wait(60) == 7
