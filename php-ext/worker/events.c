@@ -86,8 +86,8 @@ static void call_listener(void *argument)
     zval_ptr_dtor(&result);
 }
 
-/* Takes ownership of `event`. `worker` is NULL for a Queue's event. Sets *vetoed_out (optional) if a
- * listener returned false. */
+/* Takes ownership of `event`. `worker` is NULL for a Queue's event. Sets *vetoed_out (optional) if
+ * a listener returned false. */
 static php_jobq_call_status call_all(php_jobq_worker *worker, zval *found, zval *event,
                                      const char *name, bool stop_on_error, bool *vetoed_out,
                                      int *status_out)

@@ -44,7 +44,7 @@ static void report_undeclared(const zend_string *name)
 }
 
 /* Queries the resolver, a callable or PSR-11 container. Sets `out` to null for an unknown name. An
- * autowiring container builds any class, so it is given a job's name only if that is a job class. */
+ * autowiring container builds any class, so it gets a job's name only if that is a job class. */
 static zend_result call_resolver(php_jobq_worker *worker, zend_string *id, bool is_job_name,
                                  zval *out)
 {
@@ -94,9 +94,9 @@ static zend_class_entry *class_of(zval *handler)
     return handler && Z_TYPE_P(handler) == IS_OBJECT ? Z_OBJCE_P(handler) : NULL;
 }
 
-/* Returns whether a resolver's result may run. A resolver that passes the job's name on, as a string
- * or to a container, would let the sender choose any code. So a class or function that is given by
- * its name, and an object whose type is the job's name, must be declared as a job. */
+/* Returns whether a resolver's result may run. A resolver that passes the job's name on, as a
+ * string or to a container, would let the sender choose any code. So a class or function that is
+ * given by its name, and an object whose type is the job's name, must be declared as a job. */
 static bool is_declared(zval *handler, zend_string *job_name)
 {
     const zval *target =

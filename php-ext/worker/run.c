@@ -375,7 +375,7 @@ static bool check_can_run(void)
         php_jobq_throw_logic("a worker is already running in this process");
         return false;
     }
-    /* A handler that suspends would leave the worker's loop, and a child would run the caller's code. */
+    /* A handler could suspend the worker's loop, and a child would then run the caller's code. */
     if (EG(active_fiber)) {
         php_jobq_throw_logic("a worker cannot run inside a Fiber; start it from the main program, "
                              "outside the event loop (handlers may use fibers)");

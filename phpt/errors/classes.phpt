@@ -6,7 +6,7 @@ jobqueue
 <?php
 require __DIR__ . '/../_util/util.inc';
 
-foreach (['StoreException', 'OutcomeUnknown', 'DuplicateJob', 'QueueFull', 'GuardFailed', 'JobDead', 'WaitTimeout', 'LeaseLost', 'PayloadException', 'NotFound', 'JobTimeout', 'JobStop', 'RetryAfter'] as $name) {
+foreach (['StoreException', 'OutcomeUnknown', 'DuplicateJob', 'QueueFull', 'GuardFailed', 'JobDead', 'WaitTimeout', 'LeaseLost', 'PayloadException', 'NotFound', 'JobTimeout', 'JobStop', 'RetryAfter', 'UncommittedTransaction'] as $name) {
     $class = "JobQueue\\$name";
     echo $name, ' ', is_subclass_of($class, JobQueue\QueueException::class) && is_subclass_of($class, RuntimeException::class)
         && is_subclass_of($class, JobQueue\ExceptionInterface::class) ? 'ok' : 'no', "\n";
@@ -43,6 +43,7 @@ NotFound ok
 JobTimeout ok
 JobStop ok
 RetryAfter ok
+UncommittedTransaction ok
 float(2.5)
 string(5) "later"
 string(3) "why"

@@ -310,8 +310,8 @@ static int fail_out_of_memory(jobq_worker *worker)
 
 enum { HANDLER_RESET_INTERVAL_US = 5000 };
 
-/* Restoring the signal handlers takes longer than a short job, so a binding that sees a change calls
- * jobq_worker_reset_signals. This periodic reset covers the changes that it cannot see. */
+/* Restoring the signal handlers takes longer than a short job, so a binding that sees a change
+ * calls jobq_worker_reset_signals. This periodic reset covers the changes that it cannot see. */
 static void reset_signal_handlers(struct jobq__child *child, int64_t now_us)
 {
     if (child->running > 1 || now_us - child->handlers_reset_us < HANDLER_RESET_INTERVAL_US)

@@ -14,8 +14,8 @@ void jobq__signals_restore(void);
 void jobq__signals_child(void (*interrupt)(void *user_data), void *user_data);
 /* Inline, after install: calls `interrupt` on SIGURG and on stop signals. */
 void jobq__signals_inline(void (*interrupt)(void *user_data), void *user_data);
-/* Cancels the interval timers that were started since the baseline, and restores its mask. The first
- * call after jobq__signals_install saves the baseline instead. Takes four system calls. */
+/* Cancels the interval timers that were started since the baseline, and restores its mask. The
+ * first call after jobq__signals_install saves the baseline instead. Takes four system calls. */
 void jobq__signals_reset_timers_and_mask(void);
 /* Restores the baseline's handlers. Without `all`, a function that handles SIGCHLD stays. Takes
  * about twenty system calls. */
