@@ -63,6 +63,27 @@ def test_the_limits_replace_a_child_without_stopping_the_pool(pool):
     assert worker.poll() is None
 
 
+@pytest.mark.parametrize("processes", [1, 2], ids=["all-busy", "one-idle"])
+def test_a_rolling_restart_starts_new_code_while_a_long_message_finishes(pool, processes):
+    release = pool.directory / "release"
+    release.write_text("old")
+    note = "$this->note(RELEASE)"
+    pool.send(f"{note}; $this->await(); {note}")
+    boot = f"define('RELEASE', file_get_contents('{release}'))"
+    worker = pool.work("async", "--rolling-restart", f"--processes={processes}", on_boot=boot)
+    wait_until(pool.notes)
+    release.write_text("new")
+    pool.console("messenger:stop-workers").output()
+    wait_until(lambda: len(pool.events("Started")) >= 2 * processes)
+    pool.send(note)
+    wait_until(lambda: len(pool.notes()) == 2)
+    pool.proceed()
+    wait_until(lambda: len(pool.events("Handled")) == 2)
+    assert (pool.notes(), worker.poll()) == (["old", "new", "old"], None)
+    worker.terminate()
+    worker.output()
+
+
 def test_a_timeout_is_logged_even_if_the_message_is_retried(pool):
     [message] = pool.send("if ($this->first()) $this->await()")
     worker = pool.work("async", "--timeout=2")

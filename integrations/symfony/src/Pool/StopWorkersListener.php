@@ -9,8 +9,8 @@ use Psr\Log\LoggerInterface;
 use Symfony\Component\Console\Event\ConsoleTerminateEvent;
 
 /**
- * Passes messenger:stop-workers on to the stores that have a pool with --rolling-restart. Messenger's own signal is a cache entry,
- * which a pool reads only when a child is free.
+ * Sends messenger:stop-workers through the stores to the pools with --rolling-restart. Messenger's own signal is a cache entry, which
+ * a pool reads only when a child is free, and which a new release may keep in another directory.
  *
  * @internal
  */
@@ -28,13 +28,9 @@ final class StopWorkersListener
         $restarted = [];
         foreach ($event->getCommand()?->getName() === 'messenger:stop-workers' ? $this->transports->names() : [] as $name) {
             try {
-                $transport = $this->transports->find($name);
-                foreach ($transport?->store->workers() ?? [] as $worker) {
-                    if (! isset($restarted[$transport->storeKey])
-                        && $worker['name'] === self::WORKER_NAME && in_array($transport->queue, $worker['queues'], true)) {
-                        $transport->store->restartWorkers();
-                        $restarted[$transport->storeKey] = true;
-                    }
+                if (($transport = $this->transports->find($name)) && ! isset($restarted[$transport->storeKey])) {
+                    $restarted[$transport->storeKey] = true;
+                    $transport->store->restartWorkers(name: self::WORKER_NAME);
                 }
             } catch (\Exception $e) {
                 $this->logger->warning('Cannot restart the workers of the transport "{name}" through its store: {error}', ['name' => $name, 'error' => $e->getMessage()]);
