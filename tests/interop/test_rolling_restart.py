@@ -5,6 +5,7 @@ Each test deploys releases into releases/N and switches the symbolic link `curre
 "RELEASE NAME" to a ledger. The job "long" then waits for the file "gate", and adds "RELEASE end".
 """
 import os
+import re
 import shutil
 import signal
 import socket
@@ -52,8 +53,9 @@ def wait_for(name):
     while not os.path.exists(f"{site}/{name}"):
         time.sleep(0.05)
 
+tasks = []
 @BOOT@
-worker = jobqueue.Worker(jobqueue.Queue())
+worker = jobqueue.Worker(jobqueue.Queue(), tasks=tasks)
 worker.handle("short", lambda job, _: record("short"))
 worker.handle("long", lambda job, _: (record("long"), wait_for("gate"), record("end")))
 worker.handle("restart", lambda job, _: worker.restart())
@@ -223,6 +225,25 @@ def test_selected_restart_happens_once(site):
     assert site.log().count("Restarting") == 2
 
 
+def test_old_pool_does_not_restore_its_declared_schedules(site):
+    def old_dispatcher():
+        site.process.send_signal(signal.SIGUSR1)
+        pid = re.findall(r"dispatcher (\d+): stopping", site.log())
+        return int(pid[-1]) if pid else 0
+
+    declare = 'tasks = [jobqueue.task("report", cron="0 {} 1 1 *")(lambda: None)]'
+    site.deploy(declare.format(1))
+    site.start()
+    site.deploy(declare.format(2))
+    site.queue.restart_workers()
+    site.run("short")
+    site.wait_until(old_dispatcher)
+    os.kill(old_dispatcher(), signal.SIGKILL)  # a new dispatcher normally stores the declarations
+    site.open_gate()
+    site.wait_for_log("Stopping: restart requested")
+    assert [schedule["cron"] for schedule in site.queue.schedules()] == ["0 2 1 1 *"]
+
+
 def test_inline_worker_is_refused(site):
     site.launch("--processes=0", command=COMMANDS["c"])
     assert site.process.wait(60) == 2 and "--rolling-restart needs a pool" in site.log()
@@ -265,6 +286,14 @@ def test_two_links_to_the_release_are_refused(site):
     (site.root / "previous").symlink_to(site.current.resolve())
     site.launch(command=COMMANDS["c"])
     assert site.process.wait(60) == 2 and "which symbolic link to follow" in site.log()
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can create another user's link")
+def test_link_of_another_user_is_not_followed(site):
+    (site.root / "planted").symlink_to(site.current.resolve())
+    os.lchown(site.root / "planted", 65534, 65534)
+    site.start()
+    site.roll()
 
 
 @pytest.mark.parametrize("words", [["venv/bin/python", "app.py"], ["venv/bin/app"]])
