@@ -80,7 +80,9 @@ final class Laravel extends Benchmark
         $this->evaluate("for (\$i = 0; \$i < $jobs; \$i += 100)
             Queue::connection('$connection')->bulk(array_fill(0, 100, new Fixtures\\EmptyJob));");
         [$start, $cpu] = [hrtime(true), Proc::exitedCpu()];
-        $this->execute($this->artisan($command, $connection, "--max-jobs=$jobs", '--quiet'));
+        // queue:work sleeps before it stops at an empty queue, and in jobqueue:work --max-jobs only replaces a child.
+        $limit = $command === 'queue:work' ? "--max-jobs=$jobs" : '--stop-when-empty';
+        $this->execute($this->artisan($command, $connection, $limit, '--quiet'));
         $this->record("laravel_{$connection}_rate", $jobs / ((hrtime(true) - $start) / 1e9));
         $this->record("laravel_{$connection}_cpu", (Proc::exitedCpu() - $cpu) * 1000 / $jobs);
         if ($this->evaluate("echo Queue::connection('$connection')->size();") !== '0')

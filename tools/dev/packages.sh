@@ -9,7 +9,7 @@ declare -A PACKAGES=(
     [test]='bats curl libcmocka-dev locales sqlite3 psmisc php-sqlite3 php-pgsql php-mysql universal-ctags pmccabe
         python3-venv python3-pip python3-pytest python3-pytest-asyncio python3-mypy python3-msgpack python3-psycopg python3-pymysql
         python3-croniter prometheus python3-jsonschema tzdata python3-django python3-numpy python3-sentry-sdk php-fpm php-monolog php-redis phpunit'
-    [servers]='redis-server redis-sentinel postgresql mariadb-server-core mariadb-client-core pgbouncer openssl'
+    [servers]='redis-server redis-sentinel postgresql mariadb-server-core mariadb-client pgbouncer openssl'
     [cli]='zsh bash-completion mandoc supervisor systemd tmux python3-yaml'
     [docs]='mkdocs mkdocs-material python3-pymdownx'
     [package]='php-pear composer php-mbstring php-xml unzip php-redis python3-wheel-whl'

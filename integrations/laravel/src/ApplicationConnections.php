@@ -9,29 +9,52 @@ use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\Connection;
 use Illuminate\Database\Events\ConnectionEstablished;
 use Illuminate\Mail\Mailer;
-use Illuminate\Redis\Connections\PhpRedisConnection;
 use Symfony\Component\Mailer\Transport\Smtp\SmtpTransport;
 
 /**
  * Closes the connections that the application opened while booting, so that forked children do not share them.
  *
- * The connection objects are kept. Cache stores and other singletons hold references to them, so DB::purge() is not safe: when
+ * The connection objects and Redis clients are kept. Cache stores and other singletons hold references to them, so DB::purge() is not safe: when
  * a purged connection reconnects, it resets the connection that replaced it, even in the middle of a transaction.
  *
  * @internal
  */
 final class ApplicationConnections
 {
-    public function __construct(private readonly Application $app)
-    {
-    }
+    private bool $closed = false;
+
+    /** @var list<array{\Redis, int, ?string}> each phpredis client with its database and name, which it forgets when it is closed */
+    private array $redisClients = [];
 
     /** @throws \ValueError if closing would discard a transaction */
-    public function closeBeforeFork(): void
+    public function __construct(private readonly Application $app)
     {
         foreach ($this->databases() as $name => $connection) {
             if ($connection->transactionLevel() > 0) {
                 throw new \ValueError("jobqueue:work cannot fork during a transaction on [$name]. Commit it, or use --processes=0.");
+            }
+        }
+    }
+
+    /** Makes the connections that are not open yet non-persistent. A persistent one cannot be closed, and a worker does not need it. */
+    public function disablePersistence(): void
+    {
+        foreach ($this->app['config']['database.connections'] ?? [] as $name => $config) {
+            if (! empty($config['options'][\PDO::ATTR_PERSISTENT])) {
+                $this->app['config']["database.connections.$name.options.".\PDO::ATTR_PERSISTENT] = false;
+                if (($this->databases()[$name] ?? null)?->getRawPdo() instanceof \Closure) {
+                    $this->app['db']->reconnect($name);
+                }
+            }
+        }
+    }
+
+    public function closeBeforeFork(): void
+    {
+        $this->closed = true;
+        foreach ($this->resolved('redis', 'connections') as $connection) {
+            if (($client = $connection->client()) instanceof \Redis && $client->isConnected()) {
+                $this->redisClients[] = [$client, $client->getDbNum(), (fn () => $this->config['name'] ?? null)->call($connection)];
             }
         }
         foreach ([...array_values($this->databases()), ...array_values($this->resolved('redis', 'connections'))] as $connection) {
@@ -53,6 +76,9 @@ final class ApplicationConnections
     /** Makes the closed connections usable in this process. Predis, Memcached and SMTP reconnect without help. */
     public function restore(): void
     {
+        if (! $this->closed) {
+            return; // This child has booted the application itself.
+        }
         foreach ($this->databases() as $name => $connection) {
             try {
                 $this->app['db']->reconnect($name);
@@ -62,10 +88,10 @@ final class ApplicationConnections
                 $this->app['events']->dispatch(new ConnectionEstablished($connection));
             }
         }
-        foreach ($this->resolved('redis', 'connections') as $connection) {
-            if ($connection instanceof PhpRedisConnection) {
-                // The automatic reconnect of phpredis does not always select the configured database again.
-                (fn () => $this->client = $this->connector ? ($this->connector)() : $this->client)->call($connection);
+        foreach ($this->redisClients as [$client, $database, $name]) {
+            $client->select($database);
+            if ($name) {
+                $client->client('SETNAME', $name);
             }
         }
     }

@@ -12,8 +12,11 @@ use JobQueue\JobInfo;
 /** Adapts a job that jobqueue has marked as dead (permanently failed or cancelled) for Laravel's failed-job handling. */
 final class DeadJob extends Base implements JobContract
 {
-    public function __construct(Container $container, private readonly JobInfo $info, string $connection)
+    public readonly \RuntimeException $error;
+
+    public function __construct(Container $container, private readonly JobInfo $info, string $connection, ?\Throwable $cause)
     {
+        $this->error = new \RuntimeException("The job was removed from its queue: $info->reason.", 0, $cause);
         $this->container = $container;
         $this->connectionName = $connection;
         $this->queue = $info->queue;
@@ -23,12 +26,6 @@ final class DeadJob extends Base implements JobContract
     public function attempts(): int
     {
         return $this->info->failures + $this->info->crashes + $this->info->releases + 1;
-    }
-
-    /** False if the job was cancelled before a worker had reserved it. */
-    public function wasDelivered(): bool
-    {
-        return $this->info->deliveries > 0;
     }
 
     public function getJobId(): string

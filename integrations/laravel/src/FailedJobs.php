@@ -5,171 +5,128 @@ declare(strict_types=1);
 namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Foundation\Application;
-use Illuminate\Contracts\Queue\Job as JobContract;
-use Illuminate\Queue\Failed\CountableFailedJobProvider;
-use Illuminate\Queue\Failed\DatabaseFailedJobProvider;
-use Illuminate\Queue\Failed\FailedJobProviderInterface;
-use Illuminate\Queue\Failed\PrunableFailedJobProvider;
+use Illuminate\Queue\Failed\DatabaseUuidFailedJobProvider;
+use Illuminate\Support\Facades\Date;
+use Illuminate\Support\LazyCollection;
+use Illuminate\Support\Str;
+use JobQueue\JobInfo;
 use JobQueue\NotFound;
-use JobQueue\Queue as Native;
 use JobQueue\State;
 
 /**
- * Wraps the application's failed-job provider. A failed job has two records: a row in that provider, and a dead job in the store,
- * which the dashboard shows. The row's payload contains the id of the dead job.
- *
- * The dead job decides which retry runs, because only one client can retry or delete it. queue:retry deletes it before it pushes
- * the row's payload. A retry in the store requeues it, and the worker deletes the row before it runs the job.
+ * The `jobqueue` failed-job driver: a view of the dead Laravel jobs of all jobqueue connections.
+ * Jobs of other connections cannot become dead jobs, so their failures are kept in the failed_jobs table.
  *
  * @internal
  */
-final class FailedJobs implements FailedJobProviderInterface, CountableFailedJobProvider, PrunableFailedJobProvider
+final class FailedJobs extends DatabaseUuidFailedJobProvider
 {
-    private const ID_KEY = 'deadJobId';
-
-    private Job|DeadJob|null $failing = null;
-
-    public function __construct(private readonly FailedJobProviderInterface $rows, private readonly Application $app)
+    public function __construct(private readonly Application $app)
     {
+        parent::__construct($app['db'], $app['config']['queue.failed.database'], $app['config']['queue.failed.table'] ?? 'failed_jobs');
     }
 
-    /** Notes the job that is about to be logged, because Laravel passes only its payload to log(). */
-    public function expect(JobContract $job): void
+    public static function isConfigured(\ArrayAccess $app): bool
     {
-        if ($job instanceof Job || $job instanceof DeadJob) {
-            $this->failing = $job;
-        }
+        return $app['config']['queue.failed.driver'] === 'jobqueue';
     }
 
+    /** Job::delete() has recorded the failure of a jobqueue job already. */
     public function log($connection, $queue, $payload, $exception)
     {
-        $job = $this->failing;
-        if ($job?->getRawBody() !== $payload || ! ($fields = json_decode($payload)) instanceof \stdClass) {
-            return $this->rows->log($connection, $queue, $payload, $exception);
-        }
-        if ($job instanceof DeadJob && ! $job->wasDelivered()) {
-            // If this job is retried in the store, the worker cannot tell it from a new job (see Job::wasDead()).
-            // A row would therefore stay, and queue:retry would run the job again.
-            return null;
-        }
-        $fields->{self::ID_KEY} = $job->getJobId();
-        $id = $this->rows->log($connection, $queue, json_encode($fields, JSON_UNESCAPED_UNICODE | JSON_PRESERVE_ZERO_FRACTION), $exception);
-        if ($job instanceof Job && $job->isNoLongerDead()) {
-            $this->forgetRowOf($job); // The worker that runs the retry may have looked for the row too early.
-        }
-
-        return $id;
-    }
-
-    /** A job that is waiting or running is not found, so that queue:retry skips it. */
-    public function find($id)
-    {
-        $row = $this->rows->find($id);
-        [$store, $jobId] = $this->deadJobOf($row);
-
-        return in_array($store?->find($jobId)?->state, [null, State::Dead], true) ? $row : null;
-    }
-
-    public function forget($id)
-    {
-        $this->deleteDeadJob(...$this->deadJobOf($this->rows->find($id)));
-
-        return $this->rows->forget($id);
-    }
-
-    public function flush($hours = null)
-    {
-        $this->deleteWithDeadJobs(fn () => $this->rows->flush($hours));
-    }
-
-    public function prune(\DateTimeInterface $before)
-    {
-        if (! $this->rows instanceof PrunableFailedJobProvider) {
-            throw new \LogicException('The ['.class_basename($this->rows).'] failed job storage driver does not support pruning.');
-        }
-
-        return $this->deleteWithDeadJobs(fn () => $this->rows->prune($before));
+        return Queue::of($this->app, $connection) ? json_decode($payload)->uuid ?? null : parent::log(...func_get_args());
     }
 
     public function ids($queue = null)
     {
-        return $this->rows->ids($queue);
+        return [...array_unique($this->dead($queue)->pluck('id')->all()), ...$this->hasTable() ? parent::ids($queue) : []];
     }
 
     public function all()
     {
-        return $this->rows->all();
+        return $this->dead()->groupBy('id')->map->first()->concat($this->hasTable() ? parent::all() : [])->sortByDesc('failed_at')->values()->all();
     }
 
     public function count($connection = null, $queue = null)
     {
-        return $this->rows instanceof CountableFailedJobProvider
-            ? $this->rows->count($connection, $queue)
-            : collect($this->all())->filter(fn ($row) => $row->connection === ($connection ?? $row->connection)
-                && $row->queue === ($queue ?? $row->queue))->count();
+        return count(array_unique($this->dead($queue)->when($connection, fn ($rows) => $rows->where('connection', $connection))->pluck('id')->all()))
+            + ($this->hasTable() ? parent::count($connection, $queue) : 0);
     }
 
-    public function __call(string $method, array $arguments): mixed
+    public function find($id)
     {
-        return $this->rows->$method(...$arguments);
-    }
-
-    /**
-     * Deletes the dead job of a row that queue:retry is about to push. A row whose dead job was deleted earlier can still be retried.
-     *
-     * @throws \RuntimeException if the job was retried in the store after find() had returned the row
-     */
-    public function claim(object $row): void
-    {
-        [$store, $jobId] = $this->deadJobOf($row);
-        // A retried job that has already finished is missing from the store, but then its worker has deleted the row.
-        if ($store && ! $this->deleteDeadJob($store, $jobId) && ($store->find($jobId) || ! $this->rows->find($row->id))) {
-            throw new \RuntimeException("The failed job [$row->id] has just been retried elsewhere. Run the command again for the others.");
-        }
-    }
-
-    /** Deletes the row of a job that was retried in the store. */
-    public function forgetRowOf(Job $job): void
-    {
-        if ($this->rows instanceof DatabaseFailedJobProvider) {
-            // This provider numbers its rows. The others identify a row by the job's UUID.
-            ['database' => $database, 'table' => $table] = $this->app['config']['queue.failed'];
-            $this->app['db']->connection($database)->table($table)->where('payload', 'like', "%\"{$job->getJobId()}\"%")->delete();
-        } elseif ($job->uuid() !== null) {
-            $this->rows->forget($job->uuid());
-        }
-    }
-
-    /** Comparing the ids before and after the deletion works with every provider, whatever its rule for the age of a row. */
-    private function deleteWithDeadJobs(\Closure $deleteRows): mixed
-    {
-        $deadJobs = [];
-        foreach ($this->ids() as $id) {
-            $deadJobs[$id] = $this->deadJobOf($this->rows->find($id));
-        }
-        $result = $deleteRows();
-        foreach (array_diff_key($deadJobs, array_flip($this->ids())) as $deadJob) {
-            $this->deleteDeadJob(...$deadJob);
+        foreach (Str::isUuid($id) ? Queue::all($this->app) : [] as $driver) {
+            $info = $driver->native()->find($id);
+            if ($info?->state === State::Dead && str_starts_with($info->name, Queue::PREFIX)) {
+                return self::row($driver, $info);
+            }
         }
 
-        return $result;
+        return $this->hasTable() ? parent::find($id) : null;
     }
 
-    /** @return array{Native, string}|array{null, null} the store and the job id; nulls for a row of another driver */
-    private function deadJobOf(?object $row): array
+    public function forget($id)
     {
-        $jobId = json_decode($row->payload ?? '', true)[self::ID_KEY] ?? null;
-        $driver = $jobId === null ? null : Queue::of($this->app, $row->connection);
-
-        return $driver ? [$driver->native(), $jobId] : [null, null];
-    }
-
-    private function deleteDeadJob(?Native $store, ?string $jobId): bool
-    {
+        $row = $this->find($id);
         try {
-            return (bool) $store?->forget($jobId);
+            return isset($row->reason) ? Queue::of($this->app, $row->connection)->native()->forget($id) > 0 : $row && parent::forget($id);
         } catch (NotFound) {
             return false;
         }
+    }
+
+    public function flush($hours = null, $queue = null)
+    {
+        $this->deleteDead($hours ? $hours * 3600 : null, $queue);
+        $this->hasTable() && parent::flush($hours, $queue);
+    }
+
+    public function prune(\DateTimeInterface $before)
+    {
+        return $this->deleteDead(max(0, Date::now()->getTimestamp() - $before->getTimestamp()), null)
+            + ($this->hasTable() ? parent::prune($before) : 0);
+    }
+
+    /** Deletes by filter, so that a job that is retried and fails again meanwhile keeps its new record. */
+    private function deleteDead(int|float|null $olderThan, ?string $queue): int
+    {
+        $deleted = 0;
+        foreach (Queue::all($this->app) as $driver) {
+            foreach ($driver->deadJobs($queue, $olderThan)->pluck('name')->unique(strict: true) as $name) {
+                $deleted += $driver->native()->forget(queue: $queue, name: $name, olderThan: $olderThan);
+            }
+        }
+
+        return $deleted;
+    }
+
+    /** Connections that share a store yield the same jobs. */
+    private function dead(?string $queue = null): LazyCollection
+    {
+        return LazyCollection::make(Queue::all($this->app))->flatMap(fn ($driver) => $driver->deadJobs($queue)->map(fn ($info) => self::row($driver, $info)));
+    }
+
+    /** The columns of failed_jobs, in the order that queue:failed expects, and `reason`, which only a dead job has. */
+    private static function row(Queue $driver, JobInfo $info): object
+    {
+        $error = $info->lastError;
+
+        return (object) [
+            'id' => $info->id,
+            'connection' => $driver->getConnectionName(),
+            'queue' => $info->queue,
+            'payload' => is_string($info->payload) ? $info->payload : '{}',
+            'exception' => isset($error['class'])
+                ? "{$error['class']}: {$error['message']} in {$error['location']}\nStack trace:\n{$error['trace']}"
+                : $error['message'] ?? $info->reason,
+            'failed_at' => Date::instance($info->diedAt)->setTimezone(date_default_timezone_get())->toDateTimeString(),
+            'reason' => $info->reason,
+        ];
+    }
+
+    /** An application that uses only jobqueue connections needs no table. */
+    private function hasTable(): bool
+    {
+        return $this->resolver->connection($this->database)->getSchemaBuilder()->hasTable($this->table);
     }
 }

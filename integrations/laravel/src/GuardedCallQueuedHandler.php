@@ -16,6 +16,18 @@ final class GuardedCallQueuedHandler extends CallQueuedHandler
 {
     protected function dispatchThroughMiddleware(JobContract $job, $command)
     {
-        return (new TransactionGuard($this->container))->run(fn () => parent::dispatchThroughMiddleware($job, $command));
+        $result = parent::dispatchThroughMiddleware($job, $command);
+        $job->checkTransactions();
+
+        return $result;
+    }
+
+    /** The job has counted as successful when the batch's callbacks run, so they cannot fail it. */
+    protected function ensureSuccessfulBatchJobIsRecorded($command)
+    {
+        parent::ensureSuccessfulBatchJobIsRecorded($command);
+        if (isset($command->batchId)) {
+            $this->container->make(TransactionGuard::class)->rollBackAndReport();
+        }
     }
 }

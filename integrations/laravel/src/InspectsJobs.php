@@ -6,6 +6,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Queue\Jobs\InspectedJob;
 use Illuminate\Support\Collection;
+use Illuminate\Support\LazyCollection;
 use JobQueue\State;
 
 /**
@@ -92,6 +93,21 @@ trait InspectsJobs
     public function allReservedJobs(): Collection
     {
         return $this->inspect($this->native->queues(), State::Reserved);
+    }
+
+    /**
+     * The dead jobs that Laravel pushed, newest first. They are read page by page.
+     *
+     * @internal
+     * @return LazyCollection<int, \JobQueue\JobInfo>
+     */
+    public function deadJobs(?string $queue, int|float|null $olderThan = null): LazyCollection
+    {
+        return LazyCollection::make(function () use ($queue, $olderThan) {
+            for ($after = null; $page = $this->native->dead($queue, olderThan: $olderThan, after: $after); $after = last($page)->cursor) {
+                yield from $page;
+            }
+        })->filter(static fn ($info) => str_starts_with($info->name, self::PREFIX))->values();
     }
 
     /**

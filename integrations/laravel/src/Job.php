@@ -8,41 +8,34 @@ use Illuminate\Container\Container;
 use Illuminate\Contracts\Queue\Job as JobContract;
 use Illuminate\Queue\CallQueuedHandler;
 use Illuminate\Queue\Jobs\Job as Base;
+use Illuminate\Queue\ManuallyFailedException;
 use Illuminate\Queue\TimeoutExceededException;
 use JobQueue\Job as Native;
 use JobQueue\LeaseLost;
 use JobQueue\OpenTelemetry\WorkerTracing;
-use JobQueue\State;
+use JobQueue\UncommittedTransaction;
 
 /** A reserved job. The first call of release(), delete() or fail() settles it: that outcome is stored, and later ones are ignored. */
 final class Job extends Base implements JobContract
 {
+    /** The cache key prefix of a deadline that queue:retry has renewed. A retry in the store cannot change the payload. */
+    public const RETRY_UNTIL_KEY = 'jobqueue:retry-until:';
+
     private readonly int $reservedAtNs;
+    private readonly TransactionGuard $transactions;
+    private bool $running = false;
     private bool $settled = false;
+    private bool $previousAttempt = false;
 
-    /** Whether this attempt has left a dead job that only a retry or a deletion can remove. */
-    private bool $leftDeadJob = false;
-
-    /** Set while the job runs, until it times out. */
-    private ?TransactionGuard $guard = null;
-
-    /** The call of fail() that the job has made inside a transaction. It runs when the job has ended. */
-    private ?\Closure $postponedFailure = null;
+    /** The call of release() or fail() that the job has made inside a transaction. It runs when the job has ended. */
+    private ?\Closure $postponed = null;
 
     private ?\Throwable $failure = null;
     private ?array $decoded = null;
 
-    /**
-     * @param bool $previousAttempt true if this object stands for the job's previous attempt, whose timeout is being reported late
-     * @param bool $settlesAtOnce false in jobqueue:work, which stores the outcome when the job has ended
-     */
-    public function __construct(
-        Container $container,
-        private readonly Queue $driver,
-        private readonly Native $native,
-        private readonly bool $previousAttempt = false,
-        private readonly bool $settlesAtOnce = false,
-    ) {
+    public function __construct(Container $container, private readonly Queue $driver, private readonly Native $native)
+    {
+        $this->transactions = $container->make(TransactionGuard::class);
         $this->container = $container;
         $this->connectionName = $driver->getConnectionName();
         $this->queue = $native->queue;
@@ -60,48 +53,74 @@ final class Job extends Base implements JobContract
         $this->driver->tracing ? WorkerTracing::run($this->native, $this->attempts(), $this->fireGuarded(...)) : $this->fireGuarded();
     }
 
-    private function fireGuarded(): void
+    /**
+     * Rolls back the transactions that the job has left open, and fails it if they held writes.
+     *
+     * @internal
+     * @throws UncommittedTransaction
+     */
+    public function checkTransactions(): void
     {
-        $this->guard = new TransactionGuard($this->container);
-        try {
-            $this->guard->run(parent::fire(...));
-        } catch (\Throwable $e) {
-            // If delete() was rolled back with its transaction, Laravel has to retry or fail the job.
-            $this->deleted = $this->settled && $this->deleted;
-
-            throw $e;
-        } finally {
-            $this->stopGuarding();
+        if (! $error = $this->transactions->rollBack()) {
+            return;
         }
+        if ($this->released || $this->failed) {
+            report($error);
+
+            return;
+        }
+        $this->deleted = false; // Laravel does not fail a job that it takes for deleted.
+        $this->fail($error);
+
+        throw $error;
     }
 
     public function release($delay = 0)
     {
         parent::release($delay);
-        $this->settle(fn () => $this->native->release(max(0, $this->secondsUntil($delay))));
+        $release = fn () => $this->settle(fn () => $this->native->release(max(0, $this->secondsUntil($delay))));
+        $this->isInTransaction() ? $this->postponed ??= $release : $release();
     }
 
-    /** Inside a transaction this waits for the end of the job, because a rollback would erase the row in failed_jobs. */
+    /** Inside a transaction this waits for the end of the job, because a rollback would undo failed() and the row in failed_jobs. */
     public function fail($e = null)
     {
         if ($e instanceof TimeoutExceededException) {
-            $this->stopGuarding(); // The process is about to be killed, so the job will not end.
-        } elseif (! $this->settled && $this->guard?->isInTransaction()) {
+            $this->endRun(); // The process is about to be killed, so the job will not end.
+        } elseif ($this->isInTransaction()) {
             $this->failed = $this->deleted = true;
-            $this->postponedFailure ??= fn () => $this->fail($e);
+            $this->postponed ??= fn () => $this->fail($e);
 
             return;
         }
-        $this->deleted = $this->settled && $this->deleted; // Laravel does not fail a job that it takes for deleted.
-        $this->failure = $e instanceof \Throwable ? $e : null;
-        parent::fail($e);
+        $this->failure = $e instanceof \Throwable ? $e : new ManuallyFailedException('The job was failed manually.');
+        try {
+            parent::fail($e);
+        } finally {
+            $this->transactions->afterRecordingFailure();
+        }
     }
 
-    /** A failed job stays in the store as a dead job. FailedJobs ties it to its row in failed_jobs. */
+    /** Inside a transaction this takes effect with the commit, as with the database driver, or else when the job has returned. */
     public function delete()
     {
         parent::delete();
-        $this->settleAfterCommit(fn () => $this->hasFailed() ? $this->failInStore() : $this->native->delete());
+        if ($this->isInTransaction()) {
+            $this->container->make('db.transactions')->addCallback(fn () => $this->isInTransaction() || $this->delete());
+        } elseif ($this->failed && FailedJobs::isConfigured($this->container)) {
+            $this->settle(fn () => $this->native->fail($this->failure ?? 'The job was marked as failed.'));
+        } else {
+            $this->settle($this->native->delete(...));
+        }
+    }
+
+    public function retryUntil()
+    {
+        $deadline = parent::retryUntil();
+
+        return $deadline && $deadline <= $this->currentTime()
+            ? (int) $this->container->make('cache.store')->get(self::RETRY_UNTIL_KEY.$this->native->id, $deadline)
+            : $deadline;
     }
 
     /**
@@ -113,28 +132,21 @@ final class Job extends Base implements JobContract
      */
     public function abandon(): void
     {
+        $this->running && $this->endRun();
         $elapsed = (hrtime(true) - $this->reservedAtNs) / 1e9;
         $this->settle(fn () => $this->native->release(max(0, $this->driver->retryAfter - $elapsed)));
     }
 
     /**
-     * Whether the job was dead and has been retried in the store. That resets its deliveries, but not its fence.
+     * Calls $callback while this object stands for the job's previous attempt, whose timeout is being reported late.
      *
      * @internal
      */
-    public function wasDead(): bool
+    public function asPreviousAttempt(\Closure $callback): void
     {
-        return $this->native->fence > $this->native->deliveries;
-    }
-
-    /**
-     * Whether the dead job of this attempt has been retried or deleted in the store already. That can happen while failed() runs.
-     *
-     * @internal
-     */
-    public function isNoLongerDead(): bool
-    {
-        return $this->leftDeadJob && $this->driver->native()->find($this->native->id)?->state !== State::Dead;
+        $this->previousAttempt = true;
+        rescue($callback);
+        $this->previousAttempt = false;
     }
 
     /** Unlike the store, Laravel counts a release as an attempt. */
@@ -167,41 +179,45 @@ final class Job extends Base implements JobContract
         return parent::resolve($isStockHandler ? GuardedCallQueuedHandler::class : $class);
     }
 
-    private function failInStore(): void
+    private function fireGuarded(): void
     {
-        $this->native->fail($this->failure ?? 'The job was failed manually.');
-        // An error of this lookup must not keep Laravel from calling failed() and writing the row.
-        $info = $this->settlesAtOnce ? rescue(fn () => $this->driver->native()->find($this->native->id)) : null;
-        $this->leftDeadJob = $info !== null && $info->keptUntil === null;
-    }
-
-    private function stopGuarding(): void
-    {
-        $this->guard = null;
-        if ($fail = $this->postponedFailure) {
-            $this->postponedFailure = null;
-            $fail();
+        $this->running = true;
+        try {
+            parent::fire();
+            $this->checkTransactions();
+            if ($this->deleted) {
+                $this->delete();
+            }
+        } finally {
+            $this->endRun();
         }
     }
 
-    /** As with the database driver, a rollback of the job's transaction undoes the operation. */
-    private function settleAfterCommit(\Closure $operation): void
+    private function endRun(): void
     {
-        $settle = fn () => $this->settle($operation);
-        $this->guard ? $this->guard->afterCommit($settle) : $settle();
+        [$postponed, $this->postponed, $this->running] = [$this->postponed, null, false];
+        $this->transactions->rollBack();
+        // If delete() was rolled back with its transaction, Laravel has to retry or fail the job.
+        $this->deleted = $this->deleted && $this->settled;
+        $postponed?->__invoke();
+    }
+
+    private function isInTransaction(): bool
+    {
+        return $this->running && $this->transactions->isOpen();
     }
 
     private function settle(\Closure $operation): void
     {
-        if ($this->settled || $this->postponedFailure) {
+        if ($this->settled || $this->postponed) {
             return;
         }
+        $this->settled = true; // If the store is down, the job is delivered again. It must not be failed as well.
         try {
             $operation();
         } catch (LeaseLost $e) {
             // Another worker has the job now. Throwing would make Laravel treat finished work as a failed attempt.
             report($e);
         }
-        $this->settled = true;
     }
 }

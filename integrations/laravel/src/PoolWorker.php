@@ -42,14 +42,14 @@ final class PoolWorker extends Worker
     private NativeWorker $pool;
     private ControlFlags $flags;
     private string $connectionName;
-    private bool $singleProcess;
     private mixed $lastRestart;
-    private int $startedAtNs;
+    private ?int $childStartedAtNs = null;
     private int $preparedUntilNs = 0;
+    private bool $restartRequested = false;
     private bool $awaitingJob = false;
     private ?Job $runningJob = null;
 
-    /** @var array{int, ?string}|null the exit status and WorkerStopReason value, once this child has decided to stop */
+    /** @var array{int, ?string}|null the exit status and WorkerStopReason value, once this child is to be replaced */
     private ?array $stopCause = null;
 
     /** @param string $queueNames comma-separated, highest priority first */
@@ -81,35 +81,34 @@ final class PoolWorker extends Worker
         if (isset(static::$popCallbacks[$this->name])) {
             throw new \ValueError("jobqueue:work cannot apply the popUsing() callback of the [$this->name] worker. Use queue:work.");
         }
-        $this->singleProcess = (int) $poolOptions['processes'] === 1 && (int) ($poolOptions['maxProcesses'] ?? 0) <= 1;
-        $this->startedAtNs = hrtime(true);
+        $connections = new ApplicationConnections($this->app);
+        $connections->disablePersistence();
         // Read before forking: a replacement child runs code that is as old as the master's.
         $this->lastRestart = $this->getTimestampOfLastQueueRestart();
 
-        $connections = $poolOptions['preload'] ? new ApplicationConnections($this->app) : null;
         $handler = new Handler($this->handleJob(...), $this->handleDeadJob(...));
         $this->pool = (new NativeWorker($this->driver->native(), ...$this->nativeOptions($poolOptions)))
             ->resolver(static fn (string $name) => str_starts_with($name, Queue::PREFIX) ? $handler : null)
-            ->on('child.started', fn () => $this->stopOnError(fn () => $this->startChild($connections)))
-            ->on('idle', fn () => $this->stopOnError($this->prepareForJob(...)))
-            ->on('looping', fn () => $this->stopOnError($this->prepareForJob(...)))
+            ->on('worker.starting', $connections->closeBeforeFork(...))
+            ->on('child.started', fn () => $this->betweenJobs(fn () => $this->startChild($connections)))
+            ->on('idle', fn () => $this->betweenJobs($this->prepareForJob(...)))
+            ->on('looping', fn () => $this->betweenJobs($this->prepareForJob(...)))
             ->on('worker.scaled', $onScaled)
             ->on('job.crashed', $this->reportCrash(...))
-            ->on('child.stopping', fn () => $this->stopOnError($this->stopChild(...)));
+            ->on('child.stopping', fn () => $this->betweenJobs($this->stopChild(...)));
         if ($this->driver->tracing) {
             WorkerTracing::flushWith($this->pool);
         }
-        $connections?->closeBeforeFork();
 
         try {
             return $this->pool->run(array_map($this->driver->getQueue(...), explode(',', $this->queueNames)));
         } finally {
-            $connections?->restore();
+            rescue($connections->restore(...));
         }
     }
 
     /**
-     * Laravel's timeout handler calls this last, to end the process. When failedByEarlierTimeout()
+     * Laravel's timeout handler calls this last, to end the process. When reportEarlierTimeout()
      * runs that handler, the process that timed out is already gone. No job is running in this
      * process, so it is not killed.
      */
@@ -119,6 +118,23 @@ final class PoolWorker extends Worker
             $this->runningJob->abandon();
             parent::kill(...func_get_args());
         }
+    }
+
+    /**
+     * Laravel calls this right after JobProcessing, in which packages restore a job's tenant and context. Failures that happened
+     * outside the job's process are reported here, so that they have the same events as a job that has used up its tries.
+     */
+    protected function markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries)
+    {
+        if ($job instanceof DeadJob) {
+            $job->fail($job->error);
+
+            throw $job->error;
+        }
+        if ($job instanceof Job) {
+            $this->reportEarlierTimeout($job);
+        }
+        parent::markJobAsFailedIfAlreadyExceedsMaxAttempts($connectionName, $job, $maxTries);
     }
 
     protected function queueShouldRestart($lastRestart)
@@ -143,12 +159,10 @@ final class PoolWorker extends Worker
         $options = $this->workerOptions;
 
         return array_filter($poolOptions + [
-            'name' => $options->name,
+            'name' => Queue::PREFIX.$options->name,
             'timeout' => max($options->timeout, 0),
             'sleep' => $options->sleep,
             'rest' => $options->rest,
-            'maxJobs' => $options->maxJobs,
-            'maxTime' => $options->maxTime,
             'stopWhenEmpty' => (bool) $options->stopWhenEmpty,
             'stopWhenEmptyFor' => $options->stopWhenEmpty ? 0 : $options->stopWhenEmptyFor ?? 0,
             'lease' => min($this->driver->retryAfter, 30),
@@ -165,14 +179,16 @@ final class PoolWorker extends Worker
         ], static fn ($value) => $value !== null);
     }
 
-    private function startChild(?ApplicationConnections $connections): void
+    private function startChild(ApplicationConnections $connections): void
     {
-        $connections?->restore();
+        $connections->restore();
+        $this->app->make(TransactionGuard::class)->workerStarted();
         $this->app->instance('queue.worker', $this);
         $this->callInherited('listenForSignals');
         if (class_exists(WorkerStarting::class)) {
             $this->events->dispatch(new WorkerStarting($this->connectionName, $this->queueNames, $this->workerOptions));
         }
+        $this->childStartedAtNs = hrtime(true);
     }
 
     /**
@@ -182,7 +198,10 @@ final class PoolWorker extends Worker
     private function prepareForJob(): bool
     {
         if ($this->stopCause ??= $this->findStopCause()) {
-            $this->requestStop();
+            exit; // In a listener this makes the pool replace the child, unless the pool is stopping.
+        }
+        if (! $this->restartRequested && $this->restartRequested = $this->queueShouldRestart($this->lastRestart)) {
+            $this->pool->restart();
 
             return false;
         }
@@ -216,10 +235,6 @@ final class PoolWorker extends Worker
         $native->onInterrupt($this->interruptJob(...));
         $this->awaitingJob = false;
         $this->preparedUntilNs = 0;
-        if ($this->failedByEarlierTimeout($native)) {
-            return;
-        }
-
         $this->runningJob = $job = new Job($this->app, $this->driver, $native);
         $this->jobsProcessed++;
         try {
@@ -267,35 +282,42 @@ final class PoolWorker extends Worker
 
     /**
      * A job that times out inside a blocking call is killed before any PHP code can run. Laravel learns of that timeout here,
-     * at the next delivery. Returns whether it has failed the job.
+     * at the next delivery.
+     *
+     * @throws TimeoutExceededException if the timeout has failed the job
      */
-    private function failedByEarlierTimeout(NativeJob $native): bool
+    private function reportEarlierTimeout(Job $job): void
     {
-        if ($native->failures === 0) {
-            return false;
+        if (($native = $job->native())->failures === 0) {
+            return;
         }
         $previous = last($this->driver->native()->find($native->id)->history ?? []);
         // A release adds no history entry, so later deliveries see the same timeout. The cache key prevents a second report.
         // It contains the time, because retrying a dead job resets its counters.
         if (($previous['outcome'] ?? null) !== 'timed_out'
             || ! $this->cache->add("jobqueue:timeout:$native->id:{$previous['ended']->format('Uv')}", true, self::TIMEOUT_MARKER_SECONDS)) {
-            return false;
+            return;
         }
-        $job = new Job($this->app, $this->driver, $native, previousAttempt: true);
-        rescue(fn () => $this->runTimeoutHandler($job));
-
-        return $job->hasFailed();
+        $this->runningJob = null;
+        $job->asPreviousAttempt(fn () => $this->runTimeoutHandler($job));
+        $this->runningJob = $job;
+        if ($job->hasFailed()) {
+            throw $this->timeoutExceededException($job);
+        }
     }
 
     /** Fails a job that jobqueue rather than Laravel gave up on, such as a cancelled one, so that its batch and locks are updated. */
     private function handleDeadJob(JobInfo $info, ?\Throwable $cause): void
     {
-        if ($info->state !== State::Dead || $info->reason === 'failed_by_handler' || ! is_string($info->payload)) {
+        $last = last($info->history);
+        // The reason is `cancelled` also if Laravel failed the job after the cancel request. Other attempts store no exception.
+        $failedByLaravel = $info->reason === 'failed_by_handler' || ($info->failures > 0 && ($last['outcome'] ?? null) === 'failed' && $last['class']);
+        if ($info->state !== State::Dead || $failedByLaravel || ! is_string($info->payload)) {
             return;
         }
         $this->preparedUntilNs = 0;
-        $job = new DeadJob($this->app, $info, $this->connectionName);
-        rescue(fn () => $job->fail(new \RuntimeException("The job was removed from its queue: $info->reason.", 0, $cause)));
+        ($this->resetScope ?? static fn () => null)();
+        $this->runJob(new DeadJob($this->app, $info, $this->connectionName, $cause), $this->connectionName, $this->workerOptions);
     }
 
     /** The pool hides a crash from the process supervisor, so the application's log has to show it. */
@@ -304,43 +326,32 @@ final class PoolWorker extends Worker
         $this->app['log']->error("The process running job {$event->job->name} ({$event->job->id}) crashed.", $event->data);
     }
 
-    /** @return array{int, string}|null */
+    /** @return array{int, ?string}|null */
     private function findStopCause(): ?array
     {
+        $options = $this->workerOptions;
+
         return match (true) {
+            $this->childStartedAtNs === null => [self::EXIT_ERROR, null],
             $this->lostConnection ?? false => [self::EXIT_SUCCESS, 'lost_connection'],
             $this->shouldQuit => [self::EXIT_SUCCESS, 'interrupted'],
-            $this->jobsProcessed > 0 && $this->memoryExceeded($this->workerOptions->memory)
+            $this->jobsProcessed > 0 && $this->memoryExceeded($options->memory)
                 => [static::$memoryExceededExitCode ?? self::EXIT_MEMORY_LIMIT, 'memory'],
-            $this->queueShouldRestart($this->lastRestart) => [self::EXIT_SUCCESS, 'restart_signal'],
+            $options->maxTime > 0 && (hrtime(true) - $this->childStartedAtNs) / 1e9 >= $options->maxTime => [self::EXIT_SUCCESS, 'max_time'],
+            $options->maxJobs > 0 && $this->jobsProcessed >= $options->maxJobs => [self::EXIT_SUCCESS, 'max_jobs'],
             default => null,
         };
     }
 
-    /**
-     * A memory limit or a lost connection concerns one child, so only that child is replaced. A
-     * pool with a single child stops for these causes too, as queue:work does.
-     */
-    private function stopsWholePool(): bool
-    {
-        return $this->singleProcess || ! in_array($this->stopCause[1], ['memory', 'lost_connection'], true);
-    }
-
-    private function requestStop(): void
-    {
-        if (! $this->stopsWholePool()) {
-            exit; // In a listener this makes the pool replace the child.
-        }
-        $this->pool->stop($this->stopCause[0]);
-    }
-
     private function stopChild(): void
     {
-        if (($this->stopCause ??= $this->findStopCause()) && $this->stopsWholePool()) {
-            $this->requestStop();
-        }
         $this->raiseIdleEvent();
-        [$status, $reason] = $this->stopCause ?? [self::EXIT_SUCCESS, $this->poolStopReason()];
+        [$status, $reason] = $this->stopCause ?? $this->findStopCause() ?? [self::EXIT_SUCCESS, match (true) {
+            $this->restartRequested || rescue(fn () => parent::queueShouldRestart($this->lastRestart)) => 'restart_signal',
+            (bool) $this->workerOptions->stopWhenEmpty => 'empty',
+            ($this->workerOptions->stopWhenEmptyFor ?? 0) > 0 => 'empty_for',
+            default => null,
+        }];
         $this->callInherited('stop', [
             'status' => $status,
             'reason' => $reason && enum_exists(WorkerStopReason::class) ? WorkerStopReason::tryFrom($reason) : null,
@@ -348,35 +359,21 @@ final class PoolWorker extends Worker
         $this->app->terminate();
     }
 
-    /** The WorkerStopReason value for the limits that the pool enforces. */
-    private function poolStopReason(): ?string
-    {
-        $options = $this->workerOptions;
-
-        return match (true) {
-            $options->maxTime > 0 && (hrtime(true) - $this->startedAtNs) / 1e9 >= $options->maxTime => 'max_time',
-            $options->maxJobs > 0 && $this->pool->statistics()['received'] >= $options->maxJobs => 'max_jobs',
-            (bool) $options->stopWhenEmpty => 'empty',
-            ($options->stopWhenEmptyFor ?? 0) > 0 => 'empty_for',
-            default => null,
-        };
-    }
-
     /**
-     * Runs a step between jobs, and stops the pool with status 1 if the step throws, as queue:work
-     * does. Otherwise the pool would only log the exception, and would start the next job although
-     * prepareForJob() had not finished.
+     * Runs a step between jobs. If it throws, for example during an outage of the cache, this child starts no job until the step
+     * succeeds. A child that has run jobs is replaced, because one of them may have caused the error.
      */
-    private function stopOnError(\Closure $step): mixed
+    private function betweenJobs(\Closure $step): mixed
     {
         try {
             return $step();
         } catch (\Throwable $e) {
-            $this->stopCause = [self::EXIT_ERROR, null];
-            $this->requestStop();
-            $this->exceptions->report($e);
+            $this->stopCause ??= $this->jobsProcessed > 0 ? [self::EXIT_ERROR, null] : null;
+            rescue(fn () => $this->exceptions->report($e), report: false);
 
-            throw $e;
+            return false;
+        } finally {
+            $this->app->make(TransactionGuard::class)->rollBackAndReport();
         }
     }
 

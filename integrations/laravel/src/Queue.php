@@ -9,6 +9,8 @@ use Illuminate\Contracts\Queue\ClearableQueue;
 use Illuminate\Contracts\Queue\Queue as QueueContract;
 use Illuminate\Queue\Attributes\Delay;
 use Illuminate\Queue\Queue as Base;
+use Illuminate\Support\Str;
+use JobQueue\DuplicateJob;
 use JobQueue\OpenTelemetry\TracedQueue;
 use JobQueue\Queue as Native;
 
@@ -55,6 +57,15 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return $driver instanceof self ? $driver : null;
     }
 
+    /**
+     * @internal
+     * @return array<string, self> the drivers of all jobqueue connections
+     */
+    public static function all(Application $app): array
+    {
+        return collect($app['config']['queue.connections'])->map(fn ($config, $name) => self::of($app, (string) $name))->filter()->all();
+    }
+
     /** The extension's connection to the store. */
     public function native(): Native
     {
@@ -78,13 +89,13 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function pushRaw($payload, $queue = null, array $options = [])
     {
-        return $this->producer->push(...$this->message($payload, $queue, delay: 0));
+        return $this->store($payload, $queue, delay: 0);
     }
 
     public function later($delay, $job, $data = '', $queue = null)
     {
         return $this->enqueueUsing($job, $this->createPayload($job, $this->getQueue($queue), $data, $delay), $queue, $delay,
-            fn ($payload, $queue, $delay) => $this->producer->push(...$this->message($payload, $queue, $this->secondsUntil($delay))));
+            fn ($payload, $queue, $delay) => $this->store($payload, $queue, $this->secondsUntil($delay)));
     }
 
     /** Pushes the jobs in chunks. A job that is delayed or waits for a commit is pushed separately. */
@@ -103,7 +114,9 @@ final class Queue extends Base implements QueueContract, ClearableQueue
             }
         }
         foreach ($this->producer->pushMany($this->items($immediate, $queue)) as $i => $id) {
-            if ($id instanceof \Throwable) {
+            if ($id instanceof DuplicateJob) {
+                $id = $this->pushRaw($immediate[$i][1], $queue);
+            } elseif ($id instanceof \Throwable) {
                 throw $id;
             }
             $this->raiseJobQueuedEvent($queue, $id, $immediate[$i][0], $immediate[$i][1], null);
@@ -112,9 +125,11 @@ final class Queue extends Base implements QueueContract, ClearableQueue
 
     public function pop($queue = null)
     {
+        $this->container->make(TransactionGuard::class)->noteOuterTransactions();
         $job = $this->native->reserve($this->getQueue($queue), $this->retryAfter);
+        $job?->keepAlive();
 
-        return $job ? new Job($this->container, $this, $job, settlesAtOnce: true) : null;
+        return $job ? new Job($this->container, $this, $job) : null;
     }
 
     public function clear($queue = null): int
@@ -138,6 +153,18 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $this->native->resume($queue);
     }
 
+    /**
+     * Passes queue:restart on to the pools. Their children read Laravel's flag only between jobs, and all of them may be busy.
+     *
+     * @internal
+     */
+    public function restartPools(): void
+    {
+        foreach (array_unique(array_column($this->native->workers(), 'name')) as $name) {
+            str_starts_with((string) $name, self::PREFIX) && $this->native->restartWorkers(name: $name);
+        }
+    }
+
     /** Adds the group that onGroup() or messageGroup() sets. It is part of the payload so that queue:retry keeps it. */
     protected function createObjectPayload($job, $queue)
     {
@@ -146,6 +173,17 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         $group = (string) ($group instanceof \UnitEnum ? $group->value ?? $group->name : $group);
 
         return $group === '' ? $payload : $payload + ['messageGroup' => $group];
+    }
+
+    /** Laravel's own drivers accept the same payload twice. The second job then gets a new id. */
+    private function store(string $payload, mixed $queue, int|float $delay): string
+    {
+        $message = $this->message($payload, $queue, $delay);
+        try {
+            return $this->producer->push(...$message);
+        } catch (DuplicateJob) {
+            return $this->producer->push(...['id' => null] + $message);
+        }
     }
 
     private function delayOf(mixed $job): mixed
@@ -174,6 +212,7 @@ final class Queue extends Base implements QueueContract, ClearableQueue
         return [
             'job' => self::name($fields['displayName'] ?? null),
             'payload' => $payload,
+            'id' => Str::isUuid($fields['uuid'] ?? null) ? $fields['uuid'] : null, // A batch knows its failed jobs by this UUID.
             'queue' => $this->getQueue($queue),
             'group' => $fields['messageGroup'] ?? null,
             'delay' => $delay > 0 ? $delay : null,

@@ -4,29 +4,31 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
-use Illuminate\Queue\Events\JobFailed;
-use Illuminate\Queue\Events\JobProcessing;
-use Illuminate\Queue\Events\JobRetryRequested;
+use Illuminate\Console\Events\CommandFinished;
+use Illuminate\Console\Events\CommandStarting;
+use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\QueuePaused;
 use Illuminate\Queue\Events\QueueResumed;
-use Illuminate\Queue\Failed\NullFailedJobProvider;
 use Illuminate\Queue\QueueManager;
+use Illuminate\Queue\Worker;
 use Illuminate\Support\ServiceProvider as Base;
 
-/** Registers the `jobqueue` queue driver and the jobqueue:work and jobqueue:serve commands. */
+/** Registers the `jobqueue` queue driver and failed-job driver, and the jobqueue:work and jobqueue:serve commands. */
 final class ServiceProvider extends Base
 {
-    private ?FailedJobs $failedJobs = null;
-
     public function register(): void
     {
         $this->callAfterResolving('queue', static function (QueueManager $manager): void {
             $manager->addConnector('jobqueue', static fn (): Connector => new Connector());
         });
         $this->app->singleton(WorkCommand::class, static fn ($app) => new WorkCommand($app['queue.worker'], $app['cache.store']));
-        $this->app->extend('queue.failer', fn ($provider, $app) => $provider instanceof NullFailedJobProvider
-            ? $provider
-            : $this->failedJobs = new FailedJobs($provider, $app));
+        $this->app->extend('queue.failer', static fn ($stock, $app) => FailedJobs::isConfigured($app) ? new FailedJobs($app) : $stock);
+        $this->app->extend(StockRetryCommand::class, static fn ($stock, $app) => FailedJobs::isConfigured($app) ? new RetryCommand() : $stock);
+        $this->app->singleton(TransactionGuard::class);
+        $this->app->make(TransactionGuard::class)->listen();
+        if ($this->app->runningInConsole()) {
+            $this->passForQueueWork();
+        }
     }
 
     public function boot(): void
@@ -38,11 +40,9 @@ final class ServiceProvider extends Base
         $this->app['events']->listen(QueueResumed::class,
             fn (QueueResumed $event) => Queue::of($this->app, $event->connection)?->resumeInStore($event->queue));
 
-        $this->app['events']->listen(JobFailed::class, fn (JobFailed $event) => $this->failedJobs()?->expect($event->job));
-        $this->app['events']->listen(JobRetryRequested::class, fn (JobRetryRequested $event) => $this->failedJobs()?->claim($event->job));
-        $this->app['events']->listen(JobProcessing::class, function (JobProcessing $event): void {
-            if ($event->job instanceof Job && $event->job->wasDead()) {
-                $this->failedJobs()?->forgetRowOf($event->job);
+        $this->app['events']->listen(function (CommandFinished $event): void {
+            if ($event->command === 'queue:restart' && (Worker::$restartable ?? true)) {
+                rescue(fn () => collect(Queue::all($this->app))->each->restartPools());
             }
         });
 
@@ -51,12 +51,14 @@ final class ServiceProvider extends Base
         }
     }
 
-    /** Returns null if Laravel keeps no failed jobs. */
-    private function failedJobs(): ?FailedJobs
+    /** Telescope recognises a worker by a list in its configuration, and Nightwatch by the name in these events. */
+    private function passForQueueWork(): void
     {
-        // Resolving the provider creates the wrapper. It is not the result if another package wraps it in turn.
-        $this->app->make('queue.failer');
-
-        return $this->failedJobs;
+        $this->app->booting(fn () => $this->app['config']->push('telescope.ignore_commands', 'jobqueue:work'));
+        $this->app['events']->listen([CommandStarting::class, CommandFinished::class], static function (object $event): void {
+            if ($event->command === 'jobqueue:work') {
+                $event->command = 'queue:work';
+            }
+        });
     }
 }

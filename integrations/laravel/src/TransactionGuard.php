@@ -4,119 +4,210 @@ declare(strict_types=1);
 
 namespace JobQueue\Laravel;
 
-use Illuminate\Contracts\Container\Container;
+use Illuminate\Contracts\Foundation\Application;
 use Illuminate\Database\Connection;
+use Illuminate\Database\Events\ConnectionEstablished;
+use Illuminate\Database\Events\QueryExecuted;
 use Illuminate\Database\MySqlConnection;
+use Illuminate\Queue\Events;
+use JobQueue\QueueException;
+use JobQueue\Transactions;
+use JobQueue\UncommittedTransaction;
 
 /**
- * Fails a job that leaves a database transaction open. Its writes, and those of later jobs, would never be committed.
- *
- * Without autocommit, any query begins a transaction. The guard commits that one if the job returns, and otherwise rolls it back.
+ * Rolls back the transactions that application code leaves open in a worker, and resets Laravel's record of them.
+ * See "Transactions left open" in doc/guides/forking.md.
  *
  * @internal
  */
 final class TransactionGuard
 {
-    /** @var array<string, int>|null the depth of nested transactions before the work, by connection name; null unless it is running */
-    private ?array $depths = null;
+    private const READ = '/^[\s(]*(select|show|with(?!.*\b(update|delete)\b))\b/is';
 
-    /** @var list<\Closure> */
-    private array $onSuccess = [];
+    private bool $inWorker = false;
 
-    public function __construct(private readonly Container $container)
+    /** @var array<int, int> the transactions of the worker's caller, such as a test: Laravel's depth by the client's object id */
+    private array $outer = [];
+
+    /** @var \WeakMap<Connection, bool> whether Laravel has executed only reads since the transaction began */
+    private \WeakMap $onlyRead;
+
+    /** The connection that is executing a statement in a written transaction that Laravel did not begin. */
+    private ?Connection $executingAfterWrite = null;
+
+    /** @var list<string> the names of the connections that were lost in a transaction and have been reopened */
+    private array $lost = [];
+
+    /** The connection of failed_jobs, while autocommit is turned on for Laravel's own INSERT. */
+    private ?Connection $recording = null;
+
+    public function __construct(private readonly Application $app)
     {
+        $this->onlyRead = new \WeakMap();
     }
 
-    /**
-     * Returns the result of $work, and rolls back the transactions that it left open. Older transactions stay open.
-     *
-     * @throws \LogicException if $work returned and a transaction was rolled back
-     */
-    public function run(\Closure $work): mixed
+    /** The listeners that are added in booted() run after the application's, and before the one that records a failure. */
+    public function listen(): void
     {
-        $this->commitWithoutAutocommit(); // A rollback must not include the worker's own writes, such as those to failed_jobs.
-        $this->depths = array_map(self::depthOf(...), $this->connections());
-        try {
-            $result = $work();
-            $this->commitWithoutAutocommit();
-        } finally {
-            $open = $this->openConnections();
-            array_walk($open, $this->rollBack(...));
-            $this->depths = null;
-        }
-        if ($open) {
-            throw new \LogicException(sprintf(
-                'The job returned inside a transaction on [%s], so its writes were rolled back. Call commit() or rollBack() before returning.',
-                implode(', ', array_keys($open)),
-            ));
-        }
-        foreach ($this->onSuccess as $callback) {
-            $callback();
-        }
-
-        return $result;
+        $listen = fn (array $events, \Closure $step) => $this->app['events']->listen($events, function (object $event) use ($step): void {
+            if (isset($event->job) ? $event->job instanceof Job || $event->job instanceof DeadJob : Queue::of($this->app, $event->connectionName)) {
+                $step($event);
+            }
+        });
+        $listen([Events\WorkerStarting::class, Events\Looping::class], $this->workerStarted(...));
+        $listen([Events\JobFailed::class], $this->rollBackAndReport(...));
+        $this->app->booted(function () use ($listen): void {
+            $listen([Events\JobPopping::class], $this->noteOuterTransactions(...));
+            $listen([Events\JobPopping::class, Events\JobPopped::class, Events\JobProcessed::class, Events\JobExceptionOccurred::class,
+                Events\JobFailed::class, Events\JobAttempted::class], $this->rollBackAndReport(...));
+            $listen([Events\JobFailed::class], $this->beforeRecordingFailure(...));
+        });
+        $this->app['events']->listen(Events\WorkerStopping::class, function (): void {
+            $this->inWorker = false;
+        });
+        $this->app['events']->listen(ConnectionEstablished::class, fn ($event) => $this->watchStatements($event->connection));
+        $this->app['events']->listen(QueryExecuted::class, function (): void {
+            $this->executingAfterWrite = null;
+        });
     }
 
-    /** Whether the running work has begun a transaction and not ended it. */
-    public function isInTransaction(): bool
+    public function workerStarted(): void
     {
-        return $this->openConnections() !== [];
+        $this->noteOuterTransactions();
+        $this->inWorker = true;
     }
 
-    /**
-     * Calls $callback when the work's transaction is committed, or now if there is none. Laravel does not report the commit of a
-     * transaction that was begun through PDO, so the callback then runs if the work succeeds.
-     */
-    public function afterCommit(\Closure $callback): void
+    /** Outside a worker's loop, the transactions that are open now belong to the caller. */
+    public function noteOuterTransactions(): void
     {
-        if ($this->isInTransaction()) {
-            $this->container->make('db.transactions')
-                ->addCallback(fn () => $this->isInTransaction() ? $this->onSuccess[] = $callback : $callback());
-        } else {
-            $callback();
-        }
-    }
-
-    private function commitWithoutAutocommit(): void
-    {
-        foreach ($this->connections() as $connection) {
-            if ($connection instanceof MySqlConnection && $connection->transactionLevel() === 0 && self::depthOf($connection) > 0
-                && ! $connection->getPdo()->query('SELECT @@autocommit')->fetchColumn()) {
-                $connection->getPdo()->commit();
+        if (! $this->inWorker) {
+            $this->outer = [];
+            foreach (Transactions::open() as $client) {
+                if (! self::lacksAutocommit($connection = $this->connectionOf($client))) {
+                    $this->outer[spl_object_id($client)] = $connection?->transactionLevel() ?? 0;
+                }
             }
         }
     }
 
-    private function rollBack(Connection $connection, string|int $name): void
+    public function isOpen(): bool
     {
-        try {
-            $connection->transactionLevel() > 0 ? $connection->rollBack($this->depths[$name] ?? 0) : $connection->getPdo()->rollBack();
-        } catch (\Exception) {
-            $connection->disconnect(); // The database discards the transaction, if it still exists.
+        return $this->openClients() || $this->nestedConnections();
+    }
+
+    /** Returns the error for a job if one of the transactions counts as written. */
+    public function rollBack(): ?UncommittedTransaction
+    {
+        $written = array_filter([...$this->lost, ...array_map($this->rollBackClient(...), $this->openClients())]);
+        [$this->lost, $this->executingAfterWrite] = [[], null];
+        foreach ($this->nestedConnections() as $connection) {
+            if ($depth = $this->outerDepth($connection)) {
+                $written[] = $connection->getName(); // No database tells whether there were writes since a savepoint.
+            }
+            rescue(fn () => $connection->rollBack($depth), fn () => rescue($connection->disconnect(...)));
+        }
+
+        return $written ? new UncommittedTransaction(implode(', ', $written)) : null;
+    }
+
+    /** For code that runs when no job can be failed. */
+    public function rollBackAndReport(): void
+    {
+        transform($this->rollBack(), report(...));
+    }
+
+    public function afterRecordingFailure(): void
+    {
+        [$connection, $this->recording] = [$this->recording, null];
+        $connection?->unprepared('SET autocommit = 0');
+    }
+
+    /** Without autocommit, nothing would commit the row in failed_jobs. No transaction is open at this point. */
+    private function beforeRecordingFailure(Events\JobFailed $event): void
+    {
+        if ($event->job instanceof Job && str_starts_with((string) $this->app['config']['queue.failed.driver'], 'database')
+            && self::lacksAutocommit($connection = $this->app['db']->connection($this->app['config']['queue.failed.database']))) {
+            $connection->unprepared('SET autocommit = 1');
+            $this->recording = $connection;
         }
     }
 
-    /** @return array<string, Connection> */
-    private function openConnections(): array
+    /** Returns the name of the connection if its transaction counts as written. */
+    private function rollBackClient(object $client): ?string
     {
-        return $this->depths === null ? [] : array_filter(
-            $this->connections(),
-            fn (Connection $connection, $name) => self::depthOf($connection) > ($this->depths[$name] ?? 0),
-            ARRAY_FILTER_USE_BOTH,
-        );
+        $connection = $this->connectionOf($client);
+        $name = $connection?->getName() ?? $client::class;
+        $isReadReplica = $client !== $connection?->getRawPdo();
+        $onlyRead = $connection && ($isReadReplica || ($this->onlyRead[$connection] ?? false)) && self::lacksAutocommit($connection);
+        try {
+            return Transactions::rollBack($client) && ! $onlyRead ? $name : null;
+        } catch (QueueException) {
+            // Laravel reconnects on the next query. Any other connection needs a new process.
+            $connection ? rescue($connection->disconnect(...)) : $this->app['queue.worker']->shouldQuit = true;
+
+            return $name;
+        } finally {
+            if (isset($connection, $this->onlyRead[$connection])) {
+                $this->onlyRead[$connection] = false;
+            }
+        }
     }
 
-    /** Also counts a transaction that was begun without Laravel's knowledge. */
-    private static function depthOf(Connection $connection): int
+    /**
+     * Without autocommit, a correct job that ends with a SELECT leaves a transaction, and MySQL cannot tell that it only read.
+     * Also, Laravel silently reconnects when it loses a connection in a transaction that it did not begin.
+     */
+    private function watchStatements(Connection $connection): void
     {
-        $pdo = $connection->getRawPdo();
+        if ($this->executingAfterWrite === $connection) {
+            $this->lost[] = $connection->getName();
+        }
+        if (! isset($this->onlyRead[$connection]) && $this->app->runningInConsole()) {
+            $this->onlyRead[$connection] = false;
+            $connection->beforeExecuting(function (string $sql, array $bindings, Connection $connection): void {
+                $written = ($pdo = $connection->getRawPdo()) instanceof \PDO && $pdo->inTransaction() && ! $this->onlyRead[$connection];
+                $this->onlyRead[$connection] = ! $written && preg_match(self::READ, $sql);
+                $this->executingAfterWrite = $written && $connection->transactionLevel() === 0 ? $connection : null;
+            });
+        }
+    }
 
-        return $connection->transactionLevel() ?: (int) ($pdo instanceof \PDO && $pdo->inTransaction());
+    /** False inside DB::beginTransaction(), because the transaction is then an explicit one. */
+    private static function lacksAutocommit(?Connection $connection): bool
+    {
+        return $connection instanceof MySqlConnection && $connection->transactionLevel() === 0
+            && rescue(fn () => ! $connection->scalar('SELECT @@autocommit', useReadPdo: false), false, report: false);
+    }
+
+    /** @return list<object> */
+    private function openClients(): array
+    {
+        $open = Transactions::open();
+        $open = array_combine(array_map(spl_object_id(...), $open), $open);
+        $this->outer = array_intersect_key($this->outer, $open);
+
+        return array_values(array_diff_key($open, $this->outer));
+    }
+
+    /** @return array<Connection> */
+    private function nestedConnections(): array
+    {
+        return array_filter($this->connections(), fn (Connection $connection) => $connection->transactionLevel() > $this->outerDepth($connection));
+    }
+
+    private function outerDepth(Connection $connection): int
+    {
+        return $this->outer[spl_object_id($connection->getRawPdo() ?? $connection)] ?? 0;
+    }
+
+    private function connectionOf(object $client): ?Connection
+    {
+        return collect($this->connections())->first(fn (Connection $db) => $db->getRawPdo() === $client || $db->getRawReadPdo() === $client);
     }
 
     /** @return array<string, Connection> */
     private function connections(): array
     {
-        return $this->container->resolved('db') ? $this->container->make('db')->getConnections() : [];
+        return $this->app->resolved('db') ? $this->app['db']->getConnections() : [];
     }
 }

@@ -6,6 +6,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Contracts\Cache\Repository as Cache;
 use Illuminate\Queue\Console\WorkCommand as Base;
+use Illuminate\Queue\Events\JobFailed;
 use Illuminate\Queue\Worker;
 use Illuminate\Support\Str;
 use JobQueue\Event;
@@ -23,6 +24,7 @@ final class WorkCommand extends Base
         {--preload=true : Boot the application once and fork it (false boots it in each child)}
         {--grace=30 : The number of seconds that failed() and listeners may take after a timeout}
         {--drain=0 : The number of seconds that running jobs may continue after a stop request (0 is unlimited)}
+        {--rolling-restart : After queue:restart, start new code at once while the running jobs finish}
         {--ready-file= : A file that exists while the worker accepts jobs}';
 
     protected $description = 'Process the jobs of a jobqueue connection in a pool of processes';
@@ -71,12 +73,21 @@ final class WorkCommand extends Base
                     ?? throw new \ValueError("--preload must be true or false, [{$this->option('preload')}] given."),
                 'timeoutGrace' => $this->option('grace'),
                 'drain' => $this->option('drain'),
+                'rollingRestart' => $this->option('rolling-restart'),
                 'readyFile' => $this->option('ready-file'),
             ], $this->writeScaling(...));
         } catch (\ValueError $e) {
             $this->components->error($e->getMessage());
 
             return self::INVALID;
+        }
+    }
+
+    /** A job that jobqueue has given up on is recorded as a dead job already. */
+    protected function logFailedJob(JobFailed $event)
+    {
+        if (! $event->job instanceof DeadJob) {
+            parent::logFailedJob($event);
         }
     }
 

@@ -13,6 +13,8 @@ import time
 import uuid
 from contextlib import closing
 
+import pytest
+
 VERSION = int(os.environ.get("LARAVEL_VERSION", 12))
 STORE = os.environ.get("LARAVEL_STORE", "sqlite")
 DEADLINE_SECONDS = 90
@@ -109,6 +111,28 @@ class Application:
         self.config.update(settings)
         (self.storage / "config.json").write_text(json.dumps(self.config))
 
+    def use_database(self, database):
+        """Makes a database both the application's and the store. On a server, the tables get a unique prefix."""
+        dsn = f"sqlite:{self.storage}/app.db"
+        if database != "sqlite":
+            dsn = os.environ.get(f"JOBQUEUE_TEST_{database.upper()}") or pytest.skip(
+                f"needs {database}"
+            )
+            self.configure(
+                {
+                    "database.default": "server",
+                    "database.connections.server": {
+                        "url": dsn,
+                        "prefix": f"t{self.queue[-8:]}_",
+                        "prefix_indexes": True,
+                    },
+                    "queue.failed.database": "server",
+                    "queue.batching.database": "server",
+                }
+            )
+            self.artisan("migrate")
+        self.configure({"queue.connections.tested.dsn": dsn})
+
     def redeliver_soon(self):
         self.configure({"queue.connections.tested.retry_after": 3})
 
@@ -182,6 +206,10 @@ class Application:
     def query(self, sql):
         with closing(sqlite3.connect(self.storage / "app.db", timeout=DEADLINE_SECONDS)) as db:
             return [row[0] for row in db.execute(sql)]
+
+    def log(self):
+        path = self.storage / "logs/laravel.log"
+        return path.read_text() if path.exists() else ""
 
     def entries(self):
         return self.query("SELECT value FROM entries")

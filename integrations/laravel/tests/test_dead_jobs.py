@@ -1,116 +1,185 @@
 # SPDX-License-Identifier: MIT
-"""A failed job is both a row of failed_jobs and a dead job, and a retry of either runs it once."""
+"""A failure has one record: a dead job with the `jobqueue` failed-job driver, and Laravel's own with any other."""
 import json
 
 import pytest
-from application import DRIVER, POOL
+from application import DRIVER, POOL, VERSION
 
 # The job fails until the test calls open_gate().
-DISPATCH = "dispatch(job('a', fn () => throw_unless(is_file(storage_path('gate')), new DomainException('boom'))));"
-FAILED = ["a 1", "a failed: DomainException"]
+FLAKY = "fn () => throw_unless(is_file(storage_path('gate')), new DomainException('boom'))"
+DISPATCH = f"dispatch(job('a', {FLAKY}));\n"
 STORE = "Queue::connection()->native()"
 # The dashboard's buttons make the same calls.
 RETRY_IN_STORE = f"{STORE}->retry(queue: Queue::getQueue());"
 DELETE_IN_STORE = f"{STORE}->forget(queue: Queue::getQueue());"
 
 
-def fail_a_job(app):
-    app.php(DISPATCH)
+def use_view(app):
+    """The commands act on a whole store, so the test needs one of its own."""
+    dsn = f"sqlite:{app.storage}/queue.db"
+    app.configure({"queue.failed.driver": "jobqueue", "queue.connections.tested.dsn": dsn})
+    return app
+
+
+@pytest.fixture
+def view(pool):
+    return use_view(pool)
+
+
+def fail_jobs(app, count=1):
+    app.php(DISPATCH * count)
     app.work()
 
 
 def dead_jobs(app):
-    jobs = f"{STORE}->dead(Queue::getQueue())"
-    return json.loads(app.php(f"echo json_encode(array_column({jobs}, 'lastError', 'id'));")) or {}
+    return json.loads(
+        app.php(f"echo json_encode(array_column({STORE}->dead(Queue::getQueue()), 'id'));")
+    )
 
 
-def assert_runs_once_more(app):
+def listed(app):
+    return json.loads(app.php("echo json_encode(app('queue.failer')->all());"))
+
+
+def succeed(app):
+    """Returns the notes of the jobs that were waiting."""
+    before = len(app.notes())
     app.open_gate()
     app.work()
-    assert app.notes()[-3:] == [*FAILED, "a 1"]
-    assert app.failed_jobs() == []
-    assert dead_jobs(app) == {}
+    return app.notes()[before:]
 
 
-@pytest.mark.parametrize("worker", [DRIVER, pytest.param(POOL, marks=pytest.mark.slow)])
-def test_a_failure_is_a_dead_job_that_can_be_retried_in_the_store(make_app, worker):
+@pytest.mark.parametrize("worker", [DRIVER, POOL])
+def test_the_commands_show_and_retry_the_dead_job(make_app, worker):
     with make_app(worker) as app:
-        fail_a_job(app)
-        [error] = dead_jobs(app).values()
-        assert (error["class"], error["message"]) == ("DomainException", "boom")
-        assert "TestJob->handle()" in error["trace"]
-        app.php(RETRY_IN_STORE)
-        app.work()
-        assert app.notes() == FAILED * 2
-        assert app.failed_jobs() == ["DomainException"]
-        app.php(RETRY_IN_STORE)
-        assert "Unable to find" in app.artisan("queue:retry", "all")
-        assert_runs_once_more(app)
+        fail_jobs(use_view(app))
+        [row] = listed(app)
+        assert ([row["id"]], app.failed_jobs()) == (dead_jobs(app), [])
+        assert row["exception"].startswith("DomainException: boom in ")
+        assert "TestJob->handle()" in row["exception"]
+        assert f"tested@{app.queue}" in app.artisan("queue:failed")
+        app.artisan("queue:retry", row["id"])
+        assert "Unable to find" in app.artisan("queue:retry", row["id"])
+        assert (succeed(app), listed(app)) == (["a 1"], [])
+
+
+@pytest.mark.parametrize("worker", [DRIVER, POOL])
+def test_another_failed_job_driver_is_not_wrapped_and_leaves_no_dead_job(make_app, worker):
+    with make_app(worker) as app:
+        fail_jobs(app)
+        assert (app.failed_jobs(), dead_jobs(app)) == (["DomainException"], [])
+        assert (
+            app.php("echo class_basename(app('queue.failer'));") == "DatabaseUuidFailedJobProvider"
+        )
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("before", ["", DELETE_IN_STORE], ids=["dead", "deleted"])
-def test_queue_retry_deletes_the_dead_job(pool, before):
-    fail_a_job(pool)
-    pool.php(before)
-    pool.artisan("queue:retry", "all")
-    assert dead_jobs(pool) == {}
-    assert_runs_once_more(pool)
+def test_a_job_that_was_deleted_in_the_store_cannot_be_retried(view):
+    fail_jobs(view)
+    view.php(DELETE_IN_STORE)
+    assert "No retryable jobs" in view.artisan("queue:retry", "all")
+    assert succeed(view) == []
 
 
 @pytest.mark.slow
-def test_queue_retry_loses_a_race_with_a_retry_in_the_store(pool):
-    fail_a_job(pool)
-    output = pool.php(
-        f"""$row = app('queue.failer')->all()[0];
-        {RETRY_IN_STORE}
-        rescue(fn () => event(new Illuminate\\Queue\\Events\\JobRetryRequested($row)), fn ($e) => print $e->getMessage());"""
+def test_queue_retry_skips_the_jobs_that_are_retried_in_the_store_meanwhile(view):
+    fail_jobs(view, 3)
+    view.on_boot(
+        rf"""Event::listen(function (Illuminate\Queue\Events\JobRetryRequested $event) {{
+            @mkdir(storage_path('first')) && {STORE}->retry($event->job->id);
+        }});"""
     )
-    assert "has just been retried elsewhere" in output
-    assert_runs_once_more(pool)
+    assert view.artisan("queue:retry", "all").count("Unable to find") == 1
+    assert (succeed(view), listed(view)) == (["a 1"] * 3, [])
 
 
 @pytest.mark.slow
-def test_another_package_can_wrap_the_provider(pool):
-    pool.on_boot(
-        """app()->extend('queue.failer', fn ($inner) => new class($inner) {
-            function __construct(private $inner) {}
-            function __call($method, $arguments) { return $this->inner->$method(...$arguments); }
-        });"""
+def test_queue_retry_renews_retry_until(view):
+    view.on_boot(
+        r"""class Timed extends Fixtures\TestJob {
+            function retryUntil() { return now()->addHours(is_file(storage_path('gate')) ? 1 : -1); }
+        }"""
     )
-    fail_a_job(pool)
-    pool.php(RETRY_IN_STORE)
-    assert_runs_once_more(pool)
+    view.php("dispatch(job('a', class: 'Timed'));")
+    view.work()
+    view.open_gate()
+    view.artisan("queue:retry", "all")
+    assert succeed(view) == ["a 1"]
 
 
 @pytest.mark.slow
-def test_forget_prune_and_flush_delete_the_dead_jobs_of_their_rows(pool):
-    pool.php(f"{DISPATCH}\n" * 3)
-    pool.work()
-    [forgotten] = pool.query("SELECT uuid FROM failed_jobs WHERE id = 1")
-    pool.artisan("queue:forget", forgotten)
-    assert len(dead_jobs(pool)) == 2
-    pool.php("DB::table('failed_jobs')->where('id', 2)->update(['failed_at' => '2020-01-01']);")
-    assert "1 entries deleted" in pool.artisan("queue:prune-failed")
-    [remaining] = dead_jobs(pool)
-    assert remaining in pool.query("SELECT payload FROM failed_jobs")[0]
-    pool.artisan("queue:flush")
-    assert dead_jobs(pool) == {}
+def test_queue_retry_batch_completes_the_batch(view):
+    batch = view.php(
+        f"""$job = job('a', {FLAKY});
+        echo Bus::batch([$job])->allowFailures()->then(fn () => record('then'))->dispatch()->id;"""
+    )
+    view.work()
+    view.artisan("queue:retry-batch", batch)
+    assert (succeed(view), listed(view)) == (["a 1", "then"], [])
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("provider", ["database", "file", "null"])
-def test_other_failed_job_providers(pool, provider):
-    pool.query("ALTER TABLE failed_jobs RENAME uuid TO unused")
-    pool.query("DROP INDEX failed_jobs_uuid_unique")
-    pool.query("ALTER TABLE failed_jobs DROP unused")
-    pool.configure({"queue.failed.driver": provider})
-    count = "echo app('queue.failer')->count();"
-    fail_a_job(pool)
-    assert pool.php(count) == ("0" if provider == "null" else "1")
-    pool.php(RETRY_IN_STORE)
-    assert_runs_once_more(pool)
-    assert pool.php(count) == "0"
+def test_forget_prune_and_flush_delete_only_the_selected_laravel_jobs(view):
+    view.php(
+        f"""Queue::bulk(array_fill(0, 120, job('a', {FLAKY})));
+        {STORE}->cancel({STORE}->push('not from Laravel', queue: Queue::getQueue()));"""
+    )
+    view.work()
+    view.artisan("queue:forget", listed(view)[0]["id"])
+    view.artisan("queue:flush", "--hours=1")
+    assert " 0 entries deleted" in view.artisan("queue:prune-failed")
+    assert view.php("echo app('queue.failer')->count();") == "119"
+    assert "119 entries deleted" in view.artisan("queue:prune-failed", "--hours=0")
+    fail_jobs(view)
+    view.artisan("queue:flush")
+    assert (listed(view), len(dead_jobs(view))) == ([], 1)
+
+
+@pytest.mark.skipif(VERSION < 13, reason="added in Laravel 13")
+@pytest.mark.parametrize("driver", ["jobqueue", "database-uuids"])
+def test_flush_of_one_queue_keeps_the_others(view, driver):
+    view.configure({"queue.failed.driver": driver})
+    view.php(f"foreach (['mail', 'payments'] as $queue) Queue::pushOn($queue, job('a', {FLAKY}));")
+    view.work("--queue=mail,payments")
+    view.artisan("queue:flush", "--queue=mail")
+    assert [row["queue"] for row in listed(view)] == ["payments"]
+
+
+@pytest.mark.slow
+def test_failures_of_other_connections_are_kept_in_the_table(view):
+    view.configure(
+        {
+            "queue.connections.same_store": {
+                "driver": "jobqueue",
+                "dsn": f"sqlite:{view.storage}/queue.db",
+            }
+        }
+    )
+    fail_jobs(view)
+    view.php(f"dispatch(job('b', {FLAKY}))->onConnection('database');")
+    view.artisan("queue:work", "database", "--once")
+    assert sorted(row["connection"] for row in listed(view)) == ["database", "tested"]
+    view.artisan("queue:retry", "all")
+    assert (succeed(view), listed(view)) == (["a 1"], [])
+    view.artisan("queue:work", "database", "--once")
+    assert view.notes()[-1] == "b 1"
+
+
+@pytest.mark.slow
+def test_the_view_needs_no_table(view):
+    view.query("DROP TABLE failed_jobs")
+    fail_jobs(view)
+    view.artisan("queue:retry", "all")
+    assert succeed(view) == ["a 1"]
+
+
+@pytest.mark.slow
+def test_a_payload_can_be_pushed_again_while_its_job_is_dead(view):
+    fail_jobs(view)
+    view.php(
+        "[$row] = app('queue.failer')->all(); Queue::pushRaw($row->payload); app('queue.failer')->forget($row->id);"
+    )
+    assert (succeed(view), listed(view)) == (["a 1"], [])
 
 
 @pytest.mark.slow
@@ -118,43 +187,34 @@ def test_a_job_that_was_cancelled_and_then_retried_in_the_store_runs_once(pool):
     pool.php(f"{STORE}->cancel(Queue::push(job('a')));")
     pool.work()
     pool.php(RETRY_IN_STORE)
-    pool.work()
     pool.artisan("queue:retry", "all")
     pool.work()
     assert pool.notes() == ["a failed: RuntimeException", "a 1"]
 
 
 @pytest.mark.slow
-def test_a_job_that_is_retried_before_its_row_is_written_leaves_no_row(make_app):
-    with make_app(DRIVER) as app:
-        app.on_boot("Queue::failing(function () { record('failing'); wait_for_gate(); });")
-        app.php("dispatch(job('a', fn () => throw_if(@mkdir(storage_path('first')))));")
-        failing = app.start_worker("--once")
-        app.wait_for("failing")
-        app.php(RETRY_IN_STORE)
-        app.work()
-        app.open_gate()
-        failing.output()
-        assert app.notes() == ["a 1", "a failed: RuntimeException", "failing", "a 1"]
-        assert app.failed_jobs() == []
+def test_a_cancelled_job_that_throws_fails_once(view):
+    job_id = view.php(
+        """echo Queue::push(job('a', function ($job) {
+            while (! $job->job->native()->isCancelled()) {
+                usleep(20_000);
+            }
+            throw new DomainException;
+        }));"""
+    )
+    worker = view.start_worker("--stop-when-empty")
+    view.wait_for("a 1")
+    view.php(f"{STORE}->cancel('{job_id}');")
+    worker.output()
+    assert (view.notes(), dead_jobs(view)) == (["a 1", "a failed: DomainException"], [job_id])
 
 
 @pytest.mark.slow
-def test_the_row_outlives_a_dead_job_whose_retention_has_ended(make_app):
-    with make_app(DRIVER) as app:
-        app.configure({"queue.connections.tested.options": {"deadRetention": 600}})
-        # Deleting the dead job stands in for the end of its retention.
-        app.on_boot(f"Queue::failing(function () {{ {DELETE_IN_STORE} }});")
-        fail_a_job(app)
-        assert (app.failed_jobs(), dead_jobs(app)) == (["DomainException"], {})
-
-
-@pytest.mark.slow
-def test_fail_on_timeout_applies_again_after_a_retry_in_the_store(pool):
-    pool.php(
+def test_fail_on_timeout_applies_again_after_a_retry_in_the_store(view):
+    view.php(
         "dispatch(job('a', fn () => exec('sleep 60'), timeout: 2, tries: 3, failOnTimeout: true));"
     )
-    pool.supervise()
-    pool.php(RETRY_IN_STORE)
-    pool.supervise()
-    assert pool.notes() == ["a 1", "a failed: TimeoutExceededException"] * 2
+    view.supervise()
+    view.php(RETRY_IN_STORE)
+    view.supervise()
+    assert view.notes() == ["a 1", "a failed: TimeoutExceededException"] * 2

@@ -135,28 +135,14 @@ def test_redis_used_during_boot_keeps_its_database(app):
     app.configure({"database.redis.default": {"url": os.environ["JOBQUEUE_TEST_REDIS"] + "/5"}})
     app.on_boot(
         f"app()->instance('connection', app('redis')->connection())->setex('{app.queue}', 600, 'found');"
+        "app()->instance('client', app('connection')->client());"
     )
-    app.php(f"dispatch(job('read', fn () => record(app('connection')->get('{app.queue}'))));")
+    read = (
+        f"record(app('client')->get('{app.queue}')), record(app('connection')->get('{app.queue}'))"
+    )
+    app.php(f"dispatch(job('read', fn () => [{read}]));")
     app.work()
-    assert app.notes() == ["read 1", "found"]
-
-
-@differential
-def test_looping_listener_can_roll_back_a_leaked_transaction(app):
-    app.on_boot(
-        r"""
-        Queue::after(function () { DB::beginTransaction(); insert('leaked'); });
-        Queue::looping(function () { DB::rollBack(0); });
-        """
-    )
-    app.php(
-        r"""
-        dispatch(job('first'));
-        dispatch(job('next', fn () => insert('kept')));
-        """
-    )
-    app.work()
-    assert app.entries() == ["kept"]
+    assert app.notes() == ["read 1", "found", "found"]
 
 
 @pytest.mark.parametrize("worker", [DRIVER, POOL])

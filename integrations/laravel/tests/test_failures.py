@@ -6,8 +6,7 @@ jobqueue:work, and requires the same results. In the PHP code, job('a', body) cr
 adds "a ATTEMPT" to app.notes() and then calls the body. record() adds any other note.
 wait_for_gate() blocks forever here. app.supervise() restarts the worker until no job is left.
 """
-import pytest
-from application import DRIVER, POOL, differential
+from application import differential
 
 
 @differential
@@ -77,23 +76,3 @@ def test_queue_retry_resets_attempts(app):
     app.artisan("queue:retry", "all")
     app.work()
     assert app.notes() == ["a 1", "a failed: DomainException"] * 2
-
-
-@pytest.mark.parametrize("worker", [DRIVER, POOL])
-def test_a_job_that_leaves_a_transaction_open_fails(make_app, worker):
-    with make_app(worker) as app:
-        app.php(
-            r"""
-            $returns = job('returns', function () { DB::beginTransaction(); insert('lost'); });
-            dispatch($returns->chain([job('chained')]));
-            dispatch(job('throws', function () { DB::beginTransaction(); throw new DomainException; }));
-            dispatch(job('next', fn () => insert('kept')));
-            """
-        )
-        app.work()
-        assert app.failed_jobs() == ["LogicException", "DomainException"]
-        assert (
-            "inside a transaction on [sqlite]" in app.query("SELECT exception FROM failed_jobs")[0]
-        )
-        assert app.entries() == ["kept"]
-        assert "chained 1" not in app.notes()

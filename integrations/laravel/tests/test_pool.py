@@ -8,10 +8,12 @@ blocks until the test calls open_gate().
 """
 import os
 import signal
+import subprocess
+import tempfile
 from pathlib import Path
 
 import pytest
-from application import wait_until
+from application import VERSION, wait_until
 
 
 def dead_jobs(app):
@@ -70,10 +72,76 @@ def test_raw_connection_opened_during_boot_needs_preload_false(pool):
     assert pool.notes() == ["a 1", True]
 
 
-def test_memory_limit_replaces_one_child_of_several(pool):
-    pool.php("Queue::bulk(array_fill(0, 6, job('a', fn () => insert(getmypid()))));")
-    pool.work("--processes=2", "--memory=1")
-    assert len(set(pool.entries())) == 6
+@pytest.mark.parametrize(
+    "option, body, reason",
+    [
+        ("--memory=1", "null", "memory"),
+        ("--max-jobs=1", "null", "max_jobs"),
+        ("--max-time=1", "sleep(1)", "max_time"),
+        ("--tries=1", "throw new PDOException('Lost connection')", "lost_connection"),
+    ],
+)
+def test_a_limit_or_lost_connection_replaces_one_child(pool, option, body, reason):
+    pool.on_boot("Queue::stopping(fn ($event) => record($event->reason->value ?? null));")
+    pool.php(
+        f"""dispatch(job('long', fn () => wait_for_gate()));
+        Queue::bulk(array_fill(0, 3, job('short', fn () => [insert(getmypid()), {body}])));"""
+    )
+    worker = pool.start_worker("--processes=2", option)
+    wait_until(lambda: len(set(pool.entries())) == 3, "three children to run the short jobs")
+    assert worker.poll() is None
+    assert VERSION < 12 or reason in pool.notes()
+
+
+def test_an_error_between_jobs_only_delays_the_next_job(pool):
+    pool.on_boot(
+        "Queue::looping(function () { clearstatcache(); throw_if(is_dir(storage_path('outage'))); });"
+    )
+    pool.php("dispatch(job('a', fn () => mkdir(storage_path('outage')))); dispatch(job('b'));")
+    pool.start_worker()
+    wait_until(lambda: pool.log().count("ERROR") >= 3, "repeated errors")
+    assert pool.notes() == ["a 1"]
+    (pool.storage / "outage").rmdir()
+    pool.wait_for("b 1")
+
+
+@pytest.mark.slow
+def test_rolling_restart_takes_jobs_while_an_old_job_finishes(pool):
+    pool.on_boot("define('RELEASE', 'old');")
+    job = (
+        "job('a', fn () => [record(RELEASE), RELEASE === 'old' && wait_for_gate(), record('end')])"
+    )
+    pool.php(f"dispatch({job});")
+    worker = pool.start_worker("--rolling-restart")
+    pool.wait_for("old")
+    pool.on_boot("define('RELEASE', 'new');")
+    pool.artisan("queue:restart")
+    pool.php(f"dispatch({job});")
+    pool.wait_for("end")
+    pool.open_gate()
+    wait_until(lambda: pool.notes().count("end") == 2, "the old job")
+    assert pool.notes() == ["a 1", "old", "a 1", "new", "end", "end"]
+    worker.terminate()
+    assert worker.status() == 0
+
+
+@pytest.mark.parametrize("preload", ["true", "false"])
+def test_persistent_pdo_on_sqlite(pool, preload):
+    pool.use_database("sqlite")
+    pool.configure({"database.connections.sqlite.options": {"12": True}})  # ATTR_PERSISTENT
+    pool.php("dispatch(job('a', fn () => insert('a')));")
+    pool.work(f"--preload={preload}")
+    assert pool.entries() == ["a"]
+
+
+def test_telescope_and_nightwatch_recognise_the_worker(pool):
+    pool.configure({"telescope.ignore_commands": ["own"]})
+    pool.on_boot(
+        r"""record(config('telescope.ignore_commands'));
+        Event::listen(fn (Illuminate\Console\Events\CommandStarting $event) => record($event->command));"""
+    )
+    pool.work()
+    assert pool.notes() == [["own", "jobqueue:work"], "queue:work"]
 
 
 def test_pool_survives_and_logs_a_crash(pool):
@@ -116,7 +184,7 @@ def test_cancelled_job_fails_in_laravel(pool):
     pool.php(f"Queue::native()->cancel('{job_id}', hard: true);")
     assert worker.status() == 0
     assert pool.notes() == ["a 1", "a failed: RuntimeException"]
-    assert (len(pool.failed_jobs()), dead_jobs(pool)) == (1, 1)
+    assert (len(pool.failed_jobs()), dead_jobs(pool)) == (0, 1)
 
 
 def test_zero_processes_keeps_the_callers_transaction(pool):
@@ -128,6 +196,62 @@ def test_zero_processes_keeps_the_callers_transaction(pool):
         """
     )
     assert pool.notes() == ["a 1", 1]
+
+
+def test_a_feature_test_can_advance_the_clock_of_a_memory_store(pool):
+    pool.configure({"queue.connections.tested.dsn": "memory:"})
+    pool.php(
+        r"""
+        DB::beginTransaction();
+        insert('of the test');
+        dispatch(job('a', fn () => insert('of the job')))->delay(3600);
+        dispatch(job('b', fn () => [DB::beginTransaction(), insert('left open')]))->delay(3600);
+        Queue::connection()->native()->advanceTime(7200);
+        Artisan::call('queue:work', ['--once' => true]);
+        rescue(fn () => Queue::pop()->fire());
+        record(DB::table('entries')->pluck('value'));
+        """
+    )
+    assert pool.notes() == [
+        "a 1",
+        "b 1",
+        "b failed: UncommittedTransaction",
+        ["of the test", "of the job"],
+    ]
+
+
+@pytest.mark.slow
+def test_an_outage_of_the_store_and_the_cache_does_not_stop_the_pool(pool):
+    server = [Path(__file__).resolve().parents[3] / "tools/server"]
+    with tempfile.TemporaryDirectory() as parent:
+        os.chmod(parent, 0o755)
+        directory = f"{parent}/redis"
+        start = [*server, "start", "redis", directory, "--owner", str(os.getpid()), "--durable"]
+        dsn = subprocess.check_output(start, text=True).strip()
+        pool.configure(
+            {
+                "queue.connections.tested.dsn": dsn,
+                "cache.default": "redis",
+                "database.redis.cache": {"url": dsn},
+            }
+        )
+        pool.on_boot("rescue(fn () => Cache::get('settings'));")
+        pool.php(
+            "dispatch(job('a', function ($job) { wait_for_gate(); throw_if($job->attempts() === 1); }, tries: 2));"
+        )
+        worker = pool.start_worker("--processes=2")
+        pool.wait_for("a 1")
+        subprocess.check_call([*server, "stop", directory])
+        pool.open_gate()
+        wait_until(
+            lambda: pool.events().count("WorkerStopping") >= 3, "new children to fail as well"
+        )
+        subprocess.check_call([*server, "restart", directory], stdout=subprocess.DEVNULL)
+        pool.php("dispatch(job('b'));")
+        wait_until(lambda: {"a 2", "b 1"} <= set(pool.notes()), "both jobs")
+        worker.terminate()
+        assert worker.status() == 0
+        subprocess.check_call([*server, "remove", directory])
 
 
 def test_pool_refuses_to_discard_the_callers_transaction(pool):
@@ -169,9 +293,8 @@ def test_weights_share_the_pool_among_queues(pool):
         Queue::bulk(array_fill(0, 20, job('low')), '', '{low}');
         """
     )
-    pool.work(f"--queue={high},{low}", "--weights=3,1", "--max-jobs=16")
-    assert len(pool.notes()) == 16
-    assert 2 <= pool.notes().count("low 1") <= 6
+    pool.work(f"--queue={high},{low}", "--weights=3,1")
+    assert 2 <= pool.notes()[:16].count("low 1") <= 6
     assert "--once" in pool.start_worker("--once", "--weights=1").output(status=2)
 
 

@@ -6,7 +6,8 @@ jobqueue:work, and requires the same results. In the PHP code, job('a', body) cr
 adds "a ATTEMPT" to app.notes() and then calls the body. record() adds any other note.
 wait_for_gate() blocks forever here. app.supervise() restarts the worker until no job is left.
 """
-from application import differential
+import pytest
+from application import DRIVER, differential
 
 
 @differential
@@ -64,13 +65,54 @@ def test_fail_on_timeout_counts_once_in_a_batch(app):
     assert app.notes()[-2:] == ["other 1", "1 failed"]
 
 
-@differential
-def test_timeout_inside_a_blocking_call(app):
-    app.php(
-        "dispatch(job('stuck', fn () => exec('sleep 6'), timeout: 2, tries: 3, failOnTimeout: true));"
+def test_late_failures_run_in_the_context_of_their_job(pool):
+    """The job that times out in a blocking call, and the cancelled one, are failed by another process."""
+    pool.on_boot(
+        r"""
+        config(['database.connections.sqlite.prefix' => '']);
+        Fixtures\Tenancy::boot();
+        class Aware extends Fixtures\TestJob {
+            function failed(?Throwable $e): void { record([class_basename($e), Fixtures\Tenancy::$tenant, Context::get('order')]); }
+        }
+        Queue::stopping(fn () => record(Fixtures\Tenancy::$tenant ?? 'central'));
+        """
     )
-    app.supervise()
-    assert app.notes() == ["stuck 1", "stuck failed: TimeoutExceededException"]
+    pool.configure({"cache.stores.database.connection": "sqlite"})
+    pool.php(
+        r"""
+        $push = function ($tenant, $job) { Fixtures\Tenancy::switchTo($tenant); Context::add('order', "of $tenant"); return Queue::push($job); };
+        $push('a', job('stuck', fn () => exec('sleep 60'), 'Aware', timeout: 2, tries: 3, failOnTimeout: true));
+        Queue::native()->cancel($push('b', job('cancelled', class: 'Aware')));
+        $push('c', job('other'));
+        """
+    )
+    pool.work("--processes=2")
+    assert sorted(note for note in pool.notes() if isinstance(note, list)) == [
+        ["RuntimeException", "b", "of b"],
+        ["TimeoutExceededException", "a", "of a"],
+    ]
+    assert {note for note in pool.notes() if isinstance(note, str)} == {
+        "stuck 1",
+        "other 1",
+        "central",
+    }
+    count = pool.events().count
+    assert (count("JobProcessing"), count("JobAttempted"), count("JobTimedOut")) == (4, 3, 1)
+    assert pool.failed_jobs() == ["TimeoutExceededException"]
+
+
+@pytest.mark.slow
+def test_queue_work_keeps_a_job_that_outlasts_retry_after(make_app):
+    with make_app(DRIVER) as app:
+        app.redeliver_soon()
+        app.php("dispatch(job('slow', fn () => wait_for_gate(), tries: 2));")
+        first = app.start_worker("--once")
+        app.wait_for("slow 1")
+        app.start_worker("--max-time=15").output()
+        app.open_gate()
+        first.output()
+        assert (app.notes(), app.failed_jobs()) == (["slow 1"], [])
+        assert app.php("echo Queue::size();") == "0"
 
 
 @differential

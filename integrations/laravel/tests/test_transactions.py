@@ -4,9 +4,7 @@
 In the PHP code, job('a', body) creates a job that adds "a ATTEMPT" to app.notes() and then calls the
 body. insert() adds a row to app.entries().
 """
-import os
-import uuid
-from urllib.parse import urlsplit
+import json
 
 import pytest
 from application import DRIVER, POOL, STOCK
@@ -35,8 +33,8 @@ def test_any_job_that_returns_inside_a_transaction_fails(make_app, worker):
             dispatch(job('commits', function ($job) { DB::getPdo()->beginTransaction(); insert('kept'); $job->delete(); DB::getPdo()->commit(); }));
             """
         )
-        app.work()
-        assert app.failed_jobs() == ["LogicException"] * 4
+        app.work("--tries=2")
+        assert app.failed_jobs() == ["UncommittedTransaction"] * 4
         assert app.entries() == ["kept"]
         assert app.php("echo Queue::size();") == "0"
 
@@ -52,12 +50,11 @@ def test_delete_takes_effect_with_the_commit(make_app, worker):
             $write = function ($job, $value) { DB::beginTransaction(); insert($value); $job->delete(); };
             dispatch(job('commits', function ($job) use ($write) { $write($job, 'kept'); DB::commit(); throw new DomainException; }));
             dispatch(job('throws', function ($job) use ($write) { $write($job, 'lost'); DB::rollBack(); throw new DomainException; }));
-            dispatch(job('returns', function ($job) use ($write) { $write($job, 'lost'); DB::rollBack(); }));
             """
         )
         app.work("--tries=2", "--backoff=600")
-        assert app.notes() == ["commits 1", "throws 1", "returns 1"]
-        assert (app.entries(), app.php("echo Queue::size();")) == (["kept"], "2")
+        assert app.notes() == ["commits 1", "throws 1"]
+        assert (app.entries(), app.php("echo Queue::size();")) == (["kept"], "1")
 
 
 @both_workers
@@ -74,19 +71,108 @@ def test_a_rollback_does_not_erase_the_record_of_a_failure(make_app, worker):
         assert len(app.notes()) == 4 and app.php("echo Queue::size();") == "0"
 
 
-@pytest.mark.skipif("JOBQUEUE_TEST_MARIADB" not in os.environ, reason="needs MariaDB")
-def test_without_autocommit_each_attempt_is_a_transaction(pool):
-    url, table = urlsplit(os.environ["JOBQUEUE_TEST_MARIADB"]), f"t{uuid.uuid4().hex}"
-    settings = {"driver": "mysql", "url": url.geturl(), "options": {"0": False}}  # ATTR_AUTOCOMMIT
-    pool.configure({"database.connections.manual": settings})
-    rows = f"DB::connection('manual')->table('{table}')"
+@both_workers
+def test_an_uncommitted_job_does_not_continue_its_chain_or_succeed_in_its_batch(make_app, worker):
+    with make_app(worker) as app:
+        app.php(
+            r"""
+            $open = function () { DB::beginTransaction(); insert('lost'); dispatch(job('after commit'))->afterCommit(); };
+            dispatch(job('first', $open)->chain([job('chained')]));
+            Bus::batch([job('member', $open)])
+                ->then(fn () => record('then'))
+                ->catch(fn () => insert('catch'))
+                ->dispatch();
+            dispatch(job('next', fn () => DB::transaction(fn () => insert('next'))));
+            """
+        )
+        app.work("--tries=2")
+        failed = "failed: UncommittedTransaction"
+        assert app.notes() == [
+            "first 1",
+            f"first {failed}",
+            "member 1",
+            f"member {failed}",
+            "next 1",
+        ]
+        assert app.entries() == ["catch", "next"]
+        assert 'connection "sqlite"' in app.query("SELECT exception FROM failed_jobs")[0]
+
+
+@both_workers
+def test_transactions_that_cannot_fail_a_job_are_rolled_back_and_reported(make_app, worker):
+    with make_app(worker) as app:
+        app.on_boot("Queue::failing(function () { DB::beginTransaction(); insert('listener'); });")
+        app.php(
+            r"""
+            $open = function () { DB::beginTransaction(); insert('lost'); };
+            Bus::batch([job('member')])->then($open)->dispatch();
+            dispatch(job('defers', fn () => defer($open)));
+            dispatch(job('releases', function ($job) use ($open) { $open(); $job->release(600); }));
+            dispatch(job('throws', fn () => throw new DomainException));
+            dispatch(job('reads', function ($job) { DB::beginTransaction(); DB::table('entries')->count(); $job->delete(); }));
+            dispatch(job('next', fn () => insert('next')));
+            """
+        )
+        app.work()
+        assert (app.failed_jobs(), app.entries()) == (["DomainException"], ["next"])
+        assert app.log().count("ERROR: a transaction was left open") == 4
+        assert app.php("echo Queue::size();") == "1"
+
+
+@both_workers
+def test_a_connection_that_laravel_does_not_know_counts_too(make_app, worker):
+    with make_app(worker) as app:
+        app.php(
+            r"""
+            dispatch(job('a', function () {
+                app()->instance('raw', new PDO('sqlite:'.storage_path('app.db')))->exec("BEGIN; INSERT INTO entries VALUES ('lost')");
+            }));
+            dispatch(job('b', fn () => app('raw')->exec("INSERT INTO entries VALUES ('kept')")));
+            """
+        )
+        app.work()
+        assert (app.failed_jobs(), app.entries()) == (["UncommittedTransaction"], ["kept"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("database", ["postgres", "mariadb"])
+def test_a_reconnect_does_not_hide_a_lost_transaction(pool, database):
+    pool.use_database(database)
     pool.php(
-        f"""
-        DB::connection('manual')->statement('CREATE TABLE {table} (n INT)');
-        dispatch(job('throws', function () {{ {rows}->insert(['n' => 1]); throw new DomainException; }}));
-        dispatch(job('returns', fn () => {rows}->insert(['n' => 2])));
+        r"""
+        Schema::create('entries', fn ($table) => $table->text('value'));
+        foreach (['raw_begin insert kill_session select', 'write kill_session write'] as $steps) {
+            dispatch(new Fixtures\StepsJob(['label' => $steps, 'steps' => $steps, 'cleanup' => '', 'on_failure' => '']));
+        }
         """
     )
     pool.work()
-    drop = f"DB::connection('manual')->statement('DROP TABLE {table}');"
-    assert pool.php(f"echo {rows}->pluck('n'); {drop}") == "[2]"
+    [failure] = json.loads(pool.php("echo DB::table('failed_jobs')->get();"))
+    assert "raw_begin" in failure["payload"] and "UncommittedTransaction" in failure["exception"]
+
+
+@pytest.mark.slow
+@both_workers
+def test_without_autocommit_only_a_job_with_uncommitted_writes_fails(make_app, worker):
+    with make_app(worker) as app:
+        app.use_database("mariadb")
+        app.configure({"database.connections.server.options": {"0": False}})  # ATTR_AUTOCOMMIT
+        app.php(
+            r"""
+            Schema::create('entries', fn ($table) => $table->text('value'));
+            dispatch(job('reads', fn () => DB::table('entries')->count()));
+            dispatch(job('forgets', fn () => [insert('lost'), DB::table('entries')->count()]));
+            dispatch(job('bypasses', fn () => DB::getPdo()->exec('INSERT INTO '.DB::getTablePrefix()."entries VALUES ('lost')")));
+            dispatch(job('commits', fn () => [insert('kept'), DB::getPdo()->commit(), DB::table('entries')->count()]));
+            """
+        )
+        app.work()
+        assert [note.split()[0] for note in app.notes() if "failed" in note] == [
+            "forgets",
+            "bypasses",
+        ]
+        assert app.log().count("ERROR") == 2
+        assert (
+            app.php("echo DB::table('entries')->pluck('value'), DB::table('failed_jobs')->count();")
+            == '["kept"]2'
+        )

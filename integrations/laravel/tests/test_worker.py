@@ -17,20 +17,22 @@ RECORD_STOP = "Queue::stopping(fn ($event) => record([$event->status, $event->re
 
 
 @differential
-def test_limits_and_stop_reasons(app):
+def test_once_and_stop_when_empty(app):
     app.on_boot(RECORD_STOP)
     app.php("Queue::bulk(array_map('job', range('a', 'e')));")
-    limits = "--once", "--max-jobs=2", "--memory=1", "--stop-when-empty", "--max-time=1"
-    # 12 is Laravel's exit status for the memory limit.
-    assert [app.start_worker(limit).status() for limit in limits] == [0, 0, 12, 0, 0]
+    app.start_worker("--once").output()
+    app.work()
 
 
 @differential
 def test_output(app):
-    app.php("Queue::bulk(array_map('job', range('a', 'c')));")
-    assert app.work("--max-jobs=1", "--quiet", "--daemon", "--delay=1", "--rest=0.1") == ""
-    assert re.findall(r"TestJob .* ([A-Z]+)\n", app.work("--max-jobs=1")) == ["RUNNING", "DONE"]
-    lines = [json.loads(line) for line in app.work("--json").splitlines()]
+    def work_on_one_job(*options):
+        app.php("dispatch(job('a'));")
+        return app.work(*options)
+
+    assert work_on_one_job("--quiet", "--daemon", "--delay=1", "--rest=0.1") == ""
+    assert re.findall(r"TestJob .* ([A-Z]+)\n", work_on_one_job()) == ["RUNNING", "DONE"]
+    lines = [json.loads(line) for line in work_on_one_job("--json").splitlines()]
     assert lines[1]["status"] == "success"
     return [sorted(line) for line in lines]
 
@@ -48,24 +50,6 @@ def test_lifecycle_events_and_shutdown_hooks(app):
     app.work()
     assert app.notes() == ["a 1", "terminating", "shutdown"]
     return set(app.events()), app.events().count("WorkerStarting"), app.events()[-1]
-
-
-@differential
-def test_lost_connection_stops_the_worker(app):
-    app.on_boot(RECORD_STOP)
-    app.php(
-        "dispatch(job('a', fn () => throw new PDOException('Lost connection'))); dispatch(job('b'));"
-    )
-    assert app.start_worker().status() == 0
-    assert "b 1" not in app.notes()
-
-
-@differential
-def test_exception_between_jobs_stops_the_worker(app):
-    app.on_boot("Queue::looping(fn () => throw new DomainException);")
-    app.php("dispatch(job('a'));")
-    assert app.start_worker().status() == 1
-    assert app.notes() == []
 
 
 @differential
@@ -91,11 +75,13 @@ def test_restart_leaves_the_next_job_untouched(app):
 def test_pause_of_one_queue_among_several(app):
     app.php(f"dispatch(job('paused')); dispatch(job('other'))->onQueue('{app.queue}-2');")
     app.artisan("queue:pause", f"tested:{app.queue}")
-    worker = app.start_worker(f"--queue={app.queue},{app.queue}-2", "--max-jobs=2")
+    worker = app.start_worker(f"--queue={app.queue},{app.queue}-2")
     app.wait_for("other 1")
     app.wait_for_loops(3)
     assert app.notes() == ["other 1"]
     app.artisan("queue:resume", f"tested:{app.queue}")
+    app.wait_for("paused 1")
+    worker.terminate()
     assert worker.status() == 0
     assert app.notes() == ["other 1", "paused 1"]
 

@@ -1,0 +1,54 @@
+<?php
+/* SPDX-License-Identifier: MIT */
+declare(strict_types=1);
+
+namespace JobQueue\Laravel;
+
+use Illuminate\Queue\Console\RetryCommand as Base;
+use Illuminate\Queue\Events\JobRetryRequested;
+use JobQueue\NotFound;
+use Symfony\Component\Console\Attribute\AsCommand;
+
+/**
+ * queue:retry for the `jobqueue` failed-job driver. Laravel's command pushes a copy and then deletes the record, so a job that is
+ * also retried in the dashboard would run twice. This one requeues the dead job itself, which only one client can do.
+ *
+ * @internal
+ */
+#[AsCommand(name: 'queue:retry')]
+final class RetryCommand extends Base
+{
+    public function handle()
+    {
+        $failer = $this->laravel['queue.failer'];
+        $ids = $this->getJobIds();
+        $this->components->info($ids ? 'Pushing failed queue jobs back onto the queue.' : 'No retryable jobs found.');
+        foreach ($ids as $id) {
+            if (! ($row = $failer->find($id)) || ! $this->retry($row)) {
+                $this->components->error("Unable to find failed job with ID [$id].");
+            } else {
+                $this->components->task((string) $id);
+            }
+        }
+    }
+
+    /** Returns false if another client has retried or deleted the job meanwhile. */
+    private function retry(object $row): bool
+    {
+        $this->laravel['events']->dispatch(new JobRetryRequested($row));
+        if (! isset($row->reason)) { // a row of the table
+            $this->retryJob($row);
+            $this->laravel['queue.failer']->forget($row->id);
+
+            return true;
+        }
+        if (isset(json_decode($row->payload)->retryUntil) && $deadline = json_decode($this->refreshRetryUntil($row->payload))->retryUntil) {
+            $this->laravel['cache.store']->put(Job::RETRY_UNTIL_KEY.$row->id, $deadline, $deadline - now()->getTimestamp() + 1);
+        }
+        try {
+            return (bool) Queue::of($this->laravel, $row->connection)->native()->retry($row->id);
+        } catch (NotFound) {
+            return false;
+        }
+    }
+}
