@@ -148,6 +148,7 @@ run_suites() {
     locked configure_tree
     build_for_suites "$@"
     [[ " $* " != *' frameworks '* ]] || conda_environment "$ROOT/build/frameworks" --file="$ROOT/tests/frameworks/environment.yml"
+    [[ " $* " != *' frameworks '* ]] || conda_environment "$BUILD/interpreters/php-8.5" php=8.5
 
     start=$SECONDS PASSED=0 FAILED=0 SKIPPED=0
     servers_for_tests
