@@ -145,7 +145,16 @@ static int run_worker(zval *object, const char *const *queues, size_t count,
     if (!worker || code != 0) {
         return worker ? code : -1;
     }
-    return php_jobq_run(worker, queues, count, overrides, &output);
+    code = php_jobq_run(worker, queues, count, overrides, &output);
+    /* Options that contradict each other are found only when the worker starts. */
+    if (EG(exception) && EG(exception)->ce == zend_ce_value_error) {
+        zval unused;
+        zval *message = zend_read_property(zend_ce_error, EG(exception), ZEND_STRL("message"),
+                                           /* silent */ true, &unused);
+        code = usage_error("error: %s\n", Z_STRVAL_P(message));
+        zend_clear_exception();
+    }
+    return code;
 }
 
 static int work(void *user_data, const char *bootstrap_file, const char *dsn,

@@ -244,8 +244,9 @@ def test_old_pool_does_not_restore_its_declared_schedules(site):
     assert [schedule["cron"] for schedule in site.queue.schedules()] == ["0 2 1 1 *"]
 
 
-def test_inline_worker_is_refused(site):
-    site.launch("--processes=0", command=COMMANDS["c"])
+@pytest.mark.parametrize("language", COMMANDS)
+def test_inline_worker_is_refused(site, language):
+    site.launch("--processes=0", command=COMMANDS[language])
     assert site.process.wait(60) == 2 and "--rolling-restart needs a pool" in site.log()
 
 

@@ -82,6 +82,13 @@ class _SelectedStore:
         return 0
 
 
+def _run_worker(worker: Worker, queues: list[str], overrides: Any) -> int:
+    try:
+        return worker._run(queues, overrides, worker._output)
+    except ValueError as error:  # options that contradict each other are found only now
+        return _usage_error(str(error))
+
+
 def _work(source: str | None, dsn: str | None, queues: list[str], overrides: Any) -> int:
     try:
         store = _SelectedStore(dsn)
@@ -96,7 +103,7 @@ def _work(source: str | None, dsn: str | None, queues: list[str], overrides: Any
         watch_loaded_modules()
     if isinstance(worker, int):
         return worker
-    return store.apply_to(worker) or worker._run(queues, overrides, worker._output)
+    return store.apply_to(worker) or _run_worker(worker, queues, overrides)
 
 
 def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
@@ -116,7 +123,7 @@ def run(argv: list[str] | None = None, worker: Worker | None = None) -> int:
             os.environ["JOBQUEUE_DSN"] = dsn  # for queues that handlers create
             worker.queue.close()  # drops spare connections to the previous store
         watch_loaded_modules()
-        return worker._run(queues, overrides, worker._output)
+        return _run_worker(worker, queues, overrides)
 
     runtime = f"python {platform.python_version()}"
     return _core.console(argv, worker._core if worker is not None else None, work, runtime)
