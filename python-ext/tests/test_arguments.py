@@ -346,3 +346,32 @@ def test_unique_key_uses_the_stored_form(queue: Queue) -> None:
         ...
 
     assert once.push(queue) == once.push(queue, KEY) == queue.push("t", unique=f"t:{KEY_TEXT}")
+
+
+@dataclass
+class Negate:
+    operand: Negate | Square | UUID
+    kind: Literal["negate"]
+
+
+@dataclass
+class Square:
+    operand: Negate | Square | UUID
+    kind: Literal["square"]
+
+
+def test_recursive_union_is_not_converted_in_exponential_time(queue: Queue) -> None:
+    received = []
+
+    @task("evaluate")
+    def evaluate(expression: Negate | Square | UUID) -> None:
+        received.append(expression)
+
+    expression: Any = KEY
+    stored: Any = "invalid"
+    for _ in range(40):
+        expression, stored = Square(expression, "square"), {"operand": stored, "kind": "square"}
+    evaluate.push(queue, expression)
+    queue.push("evaluate", {"expression": stored})
+    Worker(queue, tasks=[evaluate], processes=0, timeout=10).run(stop_when_empty=True)
+    assert received == [expression] and [job.reason for job in queue.dead()] == ["undecodable"]

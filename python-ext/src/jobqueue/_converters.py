@@ -6,6 +6,7 @@ stored forms. A payload never names a class: only annotations determine what is 
 """
 from __future__ import annotations
 
+import contextvars
 import dataclasses
 import decimal
 import functools
@@ -28,6 +29,12 @@ class Mismatch(Exception):
     def __init__(self, expected: str, found: str, path: Iterable[Any] = ()) -> None:
         super().__init__(f"expects {expected}, got {found}")
         self.path = list(path)
+        self._types = expected, found
+
+    def copy(self) -> Mismatch:
+        mismatch = Mismatch(*self._types, self.path)
+        mismatch.__cause__ = self.__cause__
+        return mismatch
 
 
 def type_name(value: Any) -> str:
@@ -458,6 +465,39 @@ class Model(Converter):
             raise Mismatch(f"a valid {self.name}", found, first["loc"]) from None
 
 
+_results: contextvars.ContextVar[dict[Any, Any]] = contextvars.ContextVar("results")
+
+
+def _once(convert: Callable[[Any, Any], Any]) -> Callable[[Any, Any], Any]:
+    """Makes each union convert a container only once during the outermost union's conversion.
+
+    Every member that a union tries converts the nested values again. Without this, the work would
+    double with each level of a recursive type.
+    """
+
+    def convert_once(union: Any, value: Any) -> Any:
+        if not isinstance(value, (dict, list, tuple)):
+            return convert(union, value)
+        if (results := _results.get(None)) is None:
+            token = _results.set({})
+            try:
+                return convert(union, value)
+            finally:
+                _results.reset(token)
+        key = convert, union, id(value)
+        if key not in results:  # the entry keeps the value alive, so that its id is not reused
+            try:
+                results[key] = convert(union, value), None, value
+            except Mismatch as mismatch:
+                results[key] = None, mismatch, value
+        result, error, _ = results[key]
+        if error is not None:
+            raise error.copy()
+        return result
+
+    return convert_once
+
+
 class Union(Converter):
     """One of several types. The payload does not say which, so the first that fits is used."""
 
@@ -474,6 +514,7 @@ class Union(Converter):
             members += member._members if isinstance(member, Union) else [member]
         return sorted(members, key=lambda member: member.cls is not NoneType)
 
+    @_once
     def encode(self, value: Any) -> Any:
         failures = []
         for member in sorted(self._members, key=lambda member: member.cls is not type(value)):
@@ -487,6 +528,7 @@ class Union(Converter):
                 return stored
         raise failures[0] if len(failures) == 1 else self.mismatch(value)
 
+    @_once
     def decode(self, value: Any) -> Any:
         failures = []
         for member in self._decoding_order(value):
