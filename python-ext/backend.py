@@ -9,6 +9,8 @@ import sys
 def missing_prerequisite():
     if sys.version_info < (3, 11):
         return "Python 3.11 or later is required, found %d.%d" % sys.version_info[:2]
+    if "t" in getattr(sys, "abiflags", ""):
+        return "free-threaded Python is not supported; use a build with the GIL"
     try:
         import setuptools
     except ImportError:

@@ -123,3 +123,9 @@ def test_public_api_has_docstrings() -> None:
 
 def test_module_uses_the_stable_abi() -> None:
     assert _core.__file__ and _core.__file__.endswith(".abi3.so")
+
+
+def test_free_threaded_python_is_refused() -> None:
+    command = [sys.executable, "-c", "import sys; sys.abiflags = 't'; import jobqueue"]
+    error = subprocess.run(command, capture_output=True, text=True, check=False).stderr
+    assert "ImportError: jobqueue does not support free-threaded Python" in error

@@ -47,6 +47,7 @@ sysconfig.get_path = lambda name, *a, **k: "/nowhere" if name == "include" else 
 }
 
 @test "Python is too old" { backend_fails 'Python 3\.11 or later.* 3\.9' 'sys.version_info = (3, 9, 2)'; }
+@test "free-threaded Python" { backend_fails 'free-threaded Python is not supported' 'sys.abiflags = "t"'; }
 @test "no setuptools" { backend_fails 'setuptools is missing .*python3-setuptools' 'sys.modules["setuptools"] = None'; }
 
 @test "no wheel" {

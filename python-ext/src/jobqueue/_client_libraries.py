@@ -1,7 +1,11 @@
 # SPDX-License-Identifier: MIT
-"""Names the package to install when the extension cannot load a client library. This happens when a
-wheel was built on another machine."""
+"""Explains why the extension cannot be loaded: the interpreter is free-threaded, or a client library
+is missing because the wheel was built on another machine."""
 import re
+import sys
+
+if "t" in sys.abiflags:
+    raise ImportError("jobqueue does not support free-threaded Python; use a build with the GIL")
 
 try:
     from . import _core  # noqa: F401
