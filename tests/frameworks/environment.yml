@@ -6,6 +6,14 @@ dependencies:
   - python=3.14
   - django=6.0
   - psycopg
+  - psycopg-pool
+  - psycopg2
+  - pymysql
+  - aiosqlite
+  - sqlalchemy
+  - greenlet
+  - flask-sqlalchemy
+  - alembic
   - pydantic
   - fastapi
   - httpx

@@ -444,7 +444,7 @@ def test_a_task_that_returns_inside_a_transaction_fails(project, processes):
         write_without_autocommit.enqueue(commit=True)
         work("--processes={processes}")
         errors = [str(job.last_error) for job in backend.queue.dead()]
-        assert len(errors) == 5 and all("inside a transaction" in e for e in errors), errors
+        assert len(errors) == 5 and all("transaction open on the Django" in e for e in errors), errors
         for result in results:
             assert [status for _, status in signals_of(result)] == ["READY", "RUNNING", "FAILED"]
         assert notes() == ["commit=True"]
@@ -453,13 +453,18 @@ def test_a_task_that_returns_inside_a_transaction_fails(project, processes):
 
 
 @pytest.mark.parametrize("processes", [0, 1])
-def test_without_autocommit_each_attempt_is_a_transaction(project, processes):
-    project.run('write_and_fail.enqueue(), note.enqueue("sync"), anote.enqueue("async")')
+def test_without_autocommit_a_task_must_commit(project, processes):
+    project.run(
+        """
+        write_and_fail.enqueue(), note.enqueue("sync"), anote.enqueue("async")
+        write_without_autocommit.enqueue(commit=True)
+        """
+    )
     database = project.database
     project.database = {**database, "AUTOCOMMIT": False, "CONN_MAX_AGE": 600}
     project.manage("jobqueue", "work", "--stop-when-empty", "--tries=1", f"--processes={processes}")
     project.database = database
-    project.run('assert sorted(notes()) == ["async", "sync"], notes()')
+    project.run('assert notes() == ["commit=True"] and len(backend.queue.dead()) == 3, notes()')
 
 
 def test_native_async_tasks_use_the_orm_concurrently(project):
@@ -473,10 +478,52 @@ def test_native_async_tasks_use_the_orm_concurrently(project):
     )
 
 
-def test_the_test_runner_does_not_touch_the_real_database(project):
+@pytest.mark.parametrize("options", [[], ["--parallel=2"]], ids=["serial", "parallel"])
+def test_tests_share_no_jobs_with_each_other_or_the_real_database(project, options):
     project.run("")
-    assert "Ran 1 test" in project.manage("test", "shop", "--noinput")
+    assert "Ran 6 tests" in project.manage("test", "shop", "--noinput", *options)
     project.run("assert backend.queue.queues() == [] and notes() == []")
+
+
+@on_sqlite
+def test_tests_share_no_jobs_in_a_sqlite_file(project):
+    project.database["TEST"] = {"NAME": "test.db"}
+    assert "Ran 4 tests" in project.manage("test", "shop", "--noinput", "--exclude-tag=delay")
+
+
+def test_flush_keeps_the_jobs(project):
+    project.run("note.enqueue('a')")
+    project.manage("flush", "--noinput")
+    project.run("assert backend.queue.stats('default').ready == 1")
+
+
+def test_a_stored_result_equals_the_enqueued_one(project):
+    project.run("result = echo.enqueue(1); assert echo.get_result(result.id) == result")
+
+
+@on_sqlite
+def test_without_a_list_of_queues_all_declared_ones_are_served(project):
+    project.run(
+        """
+        backend = jobqueue.django.Backend("default", {"QUEUES": []})
+        result = echo.enqueue()
+        backend.create_worker().run(stop_when_empty=True, processes=0)
+        assert refreshed(result).status == "SUCCESSFUL"
+        """
+    )
+
+
+@on_sqlite
+def test_a_middleware_may_wrap_tasks_in_a_transaction(project):
+    project.run(
+        """
+        result = note.enqueue("a")
+        worker = backend.create_worker()
+        worker.middleware(transaction.atomic(lambda job, payload, call_next: call_next()))
+        worker.run_next()
+        assert notes() == ["a"] and signals_of(result)[-1] == ["task_finished", "SUCCESSFUL"]
+        """
+    )
 
 
 @on_sqlite

@@ -28,6 +28,7 @@ from .errors import (
     RecordedError,
     RetryAfter,
     StoreError,
+    UncommittedTransaction,
     WaitTimeout,
 )
 from .queue import Queue
@@ -59,6 +60,7 @@ __all__ = [
     "Stats",
     "StoreError",
     "Task",
+    "UncommittedTransaction",
     "WaitTimeout",
     "Worker",
     "__version__",

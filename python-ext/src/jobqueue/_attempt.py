@@ -3,6 +3,7 @@
 
     find handler -> job.processing -> middleware, handler -> outcome event -> cleanups -> settle
 
+The transactions that the handler, the listeners or the cleanups leave open are rolled back at once.
 To settle is to record the outcome in the store. Application code runs through core.call(), which
 returns (ok, result or exception). An interrupt (a timeout or a hard stop) is raised only inside
 such a call. Attempt._handle_result turns the result of a call into the job's outcome.
@@ -21,7 +22,16 @@ from ._callbacks import await_result, check_result, is_awaitable
 from ._core import Job
 from ._reporting import class_name, exception_chain, log, log_exception, log_failed_attempt
 from ._runner import Callback, is_loop_running
-from .errors import JobStop, JobTimeout, NotRetryable, PayloadError, RecordedError, RetryAfter
+from ._transactions import Scope
+from .errors import (
+    JobStop,
+    JobTimeout,
+    NotRetryable,
+    PayloadError,
+    RecordedError,
+    RetryAfter,
+    UncommittedTransaction,
+)
 from .records import Event, JobInfo
 from .tasks import Task, as_handler, split_options
 
@@ -58,6 +68,7 @@ class Attempt:
         self.explicit_outcome = False  # set by release(), fail() or delete()
         self.exit_status: int | None = None  # the status passed to sys.exit()
         self.finished = False
+        self.scope = Scope(worker._is_child)
         self.call_next_coroutines: tuple[Coroutine[Any, Any, Any], ...] = ()
 
     def run(self) -> None:
@@ -65,14 +76,18 @@ class Attempt:
         worker = self.worker
         if _core.interrupt_handler() is not _core.interrupt:  # a handler replaced it
             signal.signal(signal.SIGURG, _core.interrupt)
-        _process.close_old_django_connections(worker._is_child)
-        if self._can_run() and self._find_handler():
-            self._run_handler()
-            self._freeze_outcome()
-            if worker._listeners:
-                self._fire_outcome_event()
-            self._run_cleanups()
-        failed = self.error is not None or self.runner.cancelled
+        with self.scope, _process.sentry_scope():
+            _process.close_old_django_connections()
+            if self._can_run() and self._find_handler():
+                self._run_handler()
+                self._freeze_outcome()
+                self._end_transactions()
+                if worker._listeners:
+                    self._fire_outcome_event()
+                    self._end_transactions()
+                self._run_cleanups()
+            _process.close_old_django_connections()
+            self._end_transactions()  # of the resolver, or of Django's health check
         if self.runner.cancelled:
             self.runner.cancelled = False
             self.runner.allow_reuse(self.job)
@@ -80,13 +95,27 @@ class Attempt:
         if worker._on_attempt_end is not None:
             worker._on_attempt_end(self)
         self.error = self.handler = None  # run finalizers before the job is settled
-        if failed:
-            _process.roll_back_django_writes()
-        if failed and worker._is_child and _process.in_transaction():
-            self.core.abandon_transaction()
-        _process.close_old_django_connections(worker._is_child)
         worker._restore_directory()
+        worker._restore_signal_handlers()
         self._settle()
+
+    def _end_transactions(self) -> None:
+        if found := self.scope.open_transactions():
+            self._handle_rollback(*self.runner.roll_back(self.scope, found))
+
+    def _handle_rollback(self, connection: str | None, is_own: bool) -> None:
+        """Fails a job that would be done without its writes. A retry would repeat its commits."""
+        if connection and is_own and self.outcome == _core.OUTCOME_DONE:
+            self.error = UncommittedTransaction(
+                f"the job left a transaction open on {connection}, so its writes were rolled "
+                "back; commit or roll back before returning"
+            )
+            self.explicit_outcome = False
+            self.job._set_error(self.error)
+            self._set_outcome(_core.OUTCOME_NOT_RETRYABLE)
+            self._log_failure(self.error)
+            connection = None
+        self.worker._after_rollback(self.scope, None if self.error and is_own else connection)
 
     # ---- outcome -----------------------------------------------------------------------------
 
@@ -267,17 +296,12 @@ class Attempt:
                 return
             if self._interrupt()[0]:  # a listener swallowed the interrupt
                 return
-        depths = _process.django_atomic_depths()
         context = contextvars.copy_context()
         ok, value = self.core.call(context.run, self._entry_point())
         try:
             if value is not None and ok:
                 ok, value = self.runner.complete(value, context)
-            if ok:
-                try:
-                    _process.end_django_transactions(depths)
-                except Exception as error:
-                    ok, value = False, error
+            self.worker._restore_signal_handlers()  # one could raise in the code that follows
             self._finish_handler(ok, value)
         finally:
             del value  # avoids a reference cycle through an exception's traceback
@@ -370,6 +394,7 @@ class Attempt:
             ok, error = self.runner.call(cleanup)
             if not ok:
                 self._handle_cleanup_error(error)
+            self._end_transactions()
 
     def _handle_cleanup_error(self, error: BaseException) -> None:
         """Fails the job after a cleanup error, unless it already has a more severe outcome."""

@@ -16,10 +16,13 @@ import asyncio
 import signal
 from typing import TYPE_CHECKING, Any
 
-from . import _core
+from . import _core, _signals
 from ._attempt import Attempt
+from ._callbacks import await_result
+from ._process import sentry_scope
 from ._reload import watch_loaded_modules
 from ._reporting import log_exception
+from ._transactions import Scope
 
 if TYPE_CHECKING:
     from .worker import Worker
@@ -36,21 +39,29 @@ class ConcurrentAttempt(Attempt):
 
     async def arun(self) -> None:
         """The async equivalent of run()."""
-        if self._can_run() and self._find_handler():
-            await self._arun_handler()
-            self._freeze_outcome()
-            self._uncancel()
-            listeners, event = self._outcome_event()
-            if event is not None:
-                self._handle_listener_exit(await self.runner.afire(listeners, event))
-            while (cleanup := self.job._pop_cleanup()) is not None:
-                ok, error = await self.runner.acall(cleanup)
-                if not ok:
-                    self._handle_cleanup_error(error)
+        with self.scope, sentry_scope():
+            if self._can_run() and self._find_handler():
+                await self._arun_handler()
+                self._freeze_outcome()
+                self._uncancel()
+                await self._aend_transactions()
+                listeners, event = self._outcome_event()
+                if event is not None:
+                    self._handle_listener_exit(await self.runner.afire(listeners, event))
+                    await self._aend_transactions()
+                while (cleanup := self.job._pop_cleanup()) is not None:
+                    ok, error = await self.runner.acall(cleanup)
+                    if not ok:
+                        self._handle_cleanup_error(error)
+                    await self._aend_transactions()
         self.runner.allow_reuse(self.job)
         self.finished = True
         self.error = self.handler = None
         self._settle()
+
+    async def _aend_transactions(self) -> None:
+        if found := self.scope.open_transactions():
+            self._handle_rollback(*await self.scope.roll_back(found, await_result))
 
     def cancel_if_interrupted(self) -> None:
         """Cancels the task if the job has timed out or must stop."""
@@ -99,6 +110,7 @@ class ConcurrentLoop:
         self._signal_handler: Any = None  # the SIGURG handler that the event loop installed
 
     def run(self) -> None:
+        self.worker._signal_handlers = _signals.handlers()
         while (attempt := self._run_event_loop()) is not None:
             attempt.run()
             watch_loaded_modules()
@@ -113,10 +125,10 @@ class ConcurrentLoop:
             while True:
                 try:
                     return loop.run_until_complete(task)
-                except (SystemExit, KeyboardInterrupt) as error:  # from a background task
-                    if task.done():
+                except BaseException as error:
+                    if task.done() or loop.is_closed():
                         raise
-                    log_exception("a background task", error)
+                    log_exception("a background task or a signal handler", error)
                     self.core.retire("")
         finally:
             if not loop.is_closed():
@@ -139,7 +151,7 @@ class ConcurrentLoop:
                     await asyncio.wait([a.task for a in self.running if a.task is not None])
                 return None
             if step[0] == _core.STEP_EVENT:
-                worker._retire_on_exit(await worker._runner.afire(*worker._step_event(*step[1:])))
+                await self._fire(*step[1:])
             elif step[0] == _core.STEP_WAIT:
                 await self._wait_for_wakeup()
             elif step[0] == _core.STEP_JOB and self._is_concurrent(step[2]):
@@ -149,6 +161,13 @@ class ConcurrentLoop:
                 await asyncio.sleep(0)
             else:
                 return worker._step_attempt(*step)
+
+    async def _fire(self, *step: Any) -> None:
+        worker = self.worker
+        with Scope(is_child=True) as scope:
+            worker._retire_on_exit(await worker._runner.afire(*worker._step_event(*step)))
+            if found := scope.open_transactions():
+                worker._after_rollback(scope, (await scope.roll_back(found, await_result))[0])
 
     def _is_concurrent(self, handler_index: int) -> bool:
         return handler_index >= 0 and self.worker._handlers[handler_index].concurrent
@@ -166,6 +185,8 @@ class ConcurrentLoop:
     def _on_task_done(self, attempt: ConcurrentAttempt, task: asyncio.Task[None]) -> None:
         self.running.discard(attempt)
         attempt.task = None
+        if not self.running:
+            self.worker._restore_signal_handlers()
         if not task.cancelled() and (error := task.exception()) is not None:
             log_exception("the worker loop", error)
         watch_loaded_modules()

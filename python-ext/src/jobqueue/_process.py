@@ -17,7 +17,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from typing import Any, NoReturn
 
 from ._reporting import log_exception
@@ -30,19 +30,14 @@ _DATABASE_CLIENTS: list[tuple[str, str, Callable[[Any], Any]]] = [
     ("pymysql.connections", "Connection", lambda connection: connection.open),
     ("MySQLdb.connections", "Connection", lambda connection: connection.open),
     ("asyncpg", "Connection", lambda connection: not connection.is_closed()),
+    # An open pool needs its threads, even if it has no connection yet.
+    ("psycopg_pool.base", "BasePool", lambda pool: not pool.closed and pool.max_size),
 ]
-# (module, connection class, test for an unfinished transaction or query).
-_TRANSACTION_TESTS: list[tuple[str, str, Callable[[Any], Any]]] = [
-    ("sqlite3", "Connection", lambda db: db.in_transaction),
-    ("psycopg", "BaseConnection", lambda db: not db.closed and db.info.transaction_status),
-    ("psycopg2.extensions", "connection", lambda db: not db.closed and db.info.transaction_status),
-    ("pymysql.connections", "Connection", lambda db: db.open and db.server_status & _IN_TRANS),
-    ("asyncpg", "Connection", lambda db: not db.is_closed() and db.is_in_transaction()),
-]
-_IN_TRANS = 1  # SERVER_STATUS_IN_TRANS in the MySQL protocol
 _FILE_TYPES = (io.TextIOWrapper, io.BufferedWriter)
 # A child ignores these signals because they are meant for the master.
-_MASTER_SIGNALS = ("SIGTERM", "SIGINT", "SIGQUIT", "SIGHUP", "SIGUSR1", "SIGUSR2", "SIGCONT")
+MASTER_SIGNALS: set[int] = {
+    getattr(signal, f"SIG{name}") for name in "TERM INT QUIT HUP USR1 USR2 CONT".split()
+}
 
 # Collected once in the master. Scanning all objects in each child would touch, and so copy, every
 # copy-on-write page.
@@ -56,7 +51,7 @@ def _loaded(module: str, name: str) -> Any:
     return getattr(sys.modules.get(module), name, None)
 
 
-def _instances(cls: Any) -> list[Any]:
+def instances(cls: Any) -> list[Any]:
     """Live instances of `cls`, which may be None. In a child, inherited ones are excluded."""
     # isinstance() would evaluate lazy proxies through their __class__ attribute.
     return [item for item in gc.get_objects() if issubclass(type(item), cls)] if cls else []
@@ -113,13 +108,13 @@ def prepare_pool() -> str:
     """Called before the first fork. Returns the name of a connected database client, or ""."""
     with _logging_errors("closing Django's database connections"):
         _close_django_connections()
-    _files.update(_instances(_FILE_TYPES))
-    _log_listeners.update(_instances(_loaded("logging.handlers", "QueueListener")))
-    _executors.update(_instances(_loaded("concurrent.futures", "Executor")))
+    _files.update(instances(_FILE_TYPES))
+    _log_listeners.update(instances(_loaded("logging.handlers", "QueueListener")))
+    _executors.update(instances(_loaded("concurrent.futures", "Executor")))
     _flush_files()
     gc.collect()  # closes connections that are no longer reachable
     for module, name, is_open in _DATABASE_CLIENTS:
-        for connection in _instances(_loaded(module, name)):
+        for connection in instances(_loaded(module, name)):
             with suppress(AttributeError):  # its constructor failed
                 if is_open(connection):
                     return module.partition(".")[0]
@@ -282,7 +277,7 @@ def enable_line_buffering() -> None:
 def restore_signals() -> None:
     """Undoes the child's signal setup, so that multiprocessing can terminate the new process."""
     signal.signal(signal.SIGURG, signal.SIG_DFL)
-    for signal_number in (getattr(signal, name) for name in _MASTER_SIGNALS):
+    for signal_number in MASTER_SIGNALS:
         handler = signal.getsignal(signal_number)
         if handler is not None:
             signal.signal(signal_number, handler)
@@ -304,101 +299,27 @@ def exit_fork(error: BaseException | None) -> NoReturn:
 # ---- around a job ----------------------------------------------------------------------------
 
 
-def close_old_django_connections(is_child: bool) -> None:
+def close_old_django_connections() -> None:
     """Closes broken and expired connections, as Django does before and after each request."""
     if "django.db" not in sys.modules:
         return
     with _logging_errors("closing Django's database connections"):
         for connection in _django_connections():
             connection.queries_log.clear()
-            if not connection.in_atomic_block:
+            if not connection.in_atomic_block:  # which belongs to the caller of an inline worker
                 connection.close_if_unusable_or_obsolete()
-            elif is_child:  # in an inline worker, the transaction may belong to the caller
-                # A job has left atomic() open, so the writes of later jobs would never commit.
-                del _loaded("django.db", "connections")[connection.alias]
-                connection.close()
 
 
-def django_atomic_depths() -> dict[str, int]:
-    """The depth of nested atomic() blocks on this thread's connections, by alias."""
-    return {connection.alias: _atomic_depth(connection) for connection in _django_connections()}
-
-
-def end_django_transactions(depths: dict[str, int]) -> None:
-    """Rolls back the transactions that a handler left open, and raises RuntimeError if it did.
-
-    `depths` is the result of django_atomic_depths() before the handler. Those blocks stay open.
-    With the setting AUTOCOMMIT=False, any query begins a transaction. That one is committed instead.
-    """
-    aliases = []
-    for connection in _django_connections():
-        depth = depths.get(connection.alias, 0)
-        if _atomic_depth(connection) > depth:
-            aliases.append(connection.alias)
-            atomic = _loaded("django.db.transaction", "atomic")(connection.alias)
-            while _atomic_depth(connection) > depth:
-                atomic.__exit__(RuntimeError, None, None)
-        if connection.settings_dict["AUTOCOMMIT"] and in_manual_django_transaction(connection):
-            aliases.append(connection.alias)
-            connection.rollback()
-    if aliases:
-        raise RuntimeError(
-            f'the handler returned inside a transaction on the Django database "{aliases[0]}", so '
-            "its writes were rolled back; commit or roll back before returning"
-        )
-    for connection in _django_connections_without_autocommit():
-        connection.commit()
-
-
-def roll_back_django_writes() -> None:
-    """Keeps the next job from committing a failed job's writes, if AUTOCOMMIT is False."""
-    with _logging_errors("rolling back Django's transaction"):
-        for connection in _django_connections_without_autocommit():
-            connection.rollback()
-
-
-def _django_connections_without_autocommit() -> list[Any]:
-    return [
-        connection
-        for connection in _django_connections()
-        if not connection.settings_dict["AUTOCOMMIT"] and in_manual_django_transaction(connection)
-    ]
-
-
-def _atomic_depth(connection: Any) -> int:
-    return 1 + len(connection.savepoint_ids) if connection.in_atomic_block else 0
-
-
-def in_manual_django_transaction(connection: Any) -> bool:
-    """Whether autocommit is off and a transaction is open outside of atomic()."""
-    if connection.autocommit or connection.in_atomic_block or connection.connection is None:
-        return False
-    if connection.vendor == "mysql":
-        return _in_mysql_transaction(connection.connection)
-    return any(
-        isinstance(connection.connection, _loaded(module, name) or ())
-        and test(connection.connection)
-        for module, name, test in _TRANSACTION_TESTS
-    )
-
-
-def _in_mysql_transaction(db: Any) -> bool:
-    """mysqlclient does not report the status, but this statement fails during a transaction."""
-    try:
-        db.cursor().execute("SET TRANSACTION READ WRITE")
-    except db.Error:  # a lost connection may have had a transaction too
-        return True
-    return False
-
-
-def in_transaction() -> bool:
-    """Whether a database connection is in a transaction. Too slow to call after every job."""
-    for module, name, test in _TRANSACTION_TESTS:
-        for connection in _instances(_loaded(module, name)):
-            with suppress(Exception):  # closed, or its constructor failed
-                if test(connection):
-                    return True
-    return False
+def sentry_scope() -> AbstractContextManager[Any]:
+    """Keeps the Sentry user, tags and breadcrumbs that a job sets from reaching other jobs."""
+    scope: AbstractContextManager[Any] = nullcontext()
+    if "sentry_sdk" in sys.modules:
+        if isolation_scope := _loaded("sentry_sdk", "isolation_scope"):
+            scope = isolation_scope()
+        elif _sentry_client():  # before version 2
+            hub = _loaded("sentry_sdk", "Hub")
+            scope = hub(hub.current)
+    return scope
 
 
 def reopen_standard_streams() -> None:
@@ -423,7 +344,7 @@ def reopen_standard_streams() -> None:
 
 def roll_back_sqlite() -> None:
     """Keeps exit handlers from committing the transaction of an interrupted job."""
-    for connection in _instances(_loaded("sqlite3", "Connection")):
+    for connection in instances(_loaded("sqlite3", "Connection")):
         with suppress(Exception):  # closed, not in a transaction, or owned by another thread
             connection.execute("ROLLBACK")
 
@@ -452,7 +373,7 @@ def _flush_logs() -> None:
         with _logging_errors("flushing a log handler"), suppress(OSError, ValueError):
             if getattr(handler, "flushOnClose", True):
                 handler.flush()
-    _files.update(_instances(_FILE_TYPES))
+    _files.update(instances(_FILE_TYPES))
     _flush_files()
     with _logging_errors("flushing Sentry"):
         if client := _sentry_client():

@@ -4,20 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import functools
 import inspect
 import os
-import selectors
 import warnings
 import weakref
 from collections.abc import Awaitable, Callable, Generator, Sequence
 from contextlib import suppress
-from typing import Any, no_type_check
+from typing import Any
 
 from . import _core
 from ._callbacks import await_result, check_result, generator_error, is_awaitable
 from ._core import Job
 from ._process import exit_fork
 from ._reporting import log_exception
+from ._transactions import Scope, Tracked, current_scope
 from .records import Event
 
 Callback = Callable[..., Any]
@@ -43,20 +44,23 @@ def _close_quietly(loop: asyncio.AbstractEventLoop, pid: int) -> None:
         loop.close()
 
 
-class _EventLoop(asyncio.SelectorEventLoop):
-    """Notices when a task is cancelled while it waits for a thread, which then keeps running."""
+def _run_in_executor(
+    runner: Callable[[], Runner | None], run: Callback, executor: Any, func: Callback, *args: Any
+) -> Any:
+    """Notes which calls in other threads have not returned. A cancelled call keeps running."""
+    scope = current_scope.get()
 
-    abandoned_thread = False
+    def done(future: asyncio.Future[Any]) -> None:
+        if future.cancelled() and (owner := runner()):
+            owner._abandoned_thread = True
+        elif scope:
+            scope.thread_calls -= 1
 
-    # The inherited signature needs TypeVarTuple, which the mypy of Debian 12 does not support.
-    @no_type_check
-    def run_in_executor(self, executor: Any, func: Callback, *args: Any) -> asyncio.Future[Any]:
-        future = super().run_in_executor(executor, func, *args)
-        future.add_done_callback(self._executor_call_done)
-        return future
-
-    def _executor_call_done(self, future: asyncio.Future[Any]) -> None:
-        self.abandoned_thread |= future.cancelled()
+    future = run(executor, func, *args)
+    future.add_done_callback(done)
+    if scope:
+        scope.thread_calls += 1
+    return future
 
 
 class Runner:
@@ -66,8 +70,8 @@ class Runner:
         self._core = core
         self.cancelled = False  # the current job was interrupted by cancelling its task
         self.blocks_caller_loop = False  # a coroutine called run_next(), so nothing can be awaited
-        self._loop: _EventLoop | None = None
-        self._selector: selectors.BaseSelector | None = None
+        self._loop: Any = None
+        self._abandoned_thread = False  # a task was cancelled while it waited for a thread
 
     def call(self, function: Callback, *args: Any) -> tuple[bool, Any]:
         """Returns (True, result) or (False, exception), after awaiting an async function."""
@@ -106,6 +110,10 @@ class Runner:
             return self._core.call(loop.run_until_complete, (task,))
         finally:
             self._core.set_cancel_callback(None)
+            # If a signal handler has raised in the loop's own code, the task would otherwise
+            # continue during the next job.
+            if task.cancel():
+                self._core.call(loop.run_until_complete, (task,))
 
     def _cancel(self, task: asyncio.Task[Any]) -> None:
         self.cancelled = True
@@ -116,27 +124,47 @@ class Runner:
 
         Does nothing if a task was cancelled while it waited for a thread, which may still run.
         """
-        if self._loop is not None and not self._loop.abandoned_thread:
+        if self._loop is not None and not self._abandoned_thread:
             job._set_cooperative()
 
     def event_loop(self) -> asyncio.AbstractEventLoop:
         """Returns the private loop, which is replaced if a handler has broken it."""
         if self._loop is None or self._loop.is_closed() or not self._is_selector_intact():
-            self._selector = selectors.DefaultSelector()
-            self._loop = _EventLoop(self._selector)
-            asyncio.set_event_loop(self._loop)
-            weakref.finalize(self, _close_quietly, self._loop, os.getpid())
-        return self._loop
+            loop = self._loop = asyncio.new_event_loop()  # follows the policy, such as uvloop's
+            run = functools.partial(_run_in_executor, weakref.ref(self), loop.run_in_executor)
+            vars(loop)["run_in_executor"] = run
+            asyncio.set_event_loop(loop)
+            weakref.finalize(self, _close_quietly, loop, os.getpid())
+        return self._loop  # type: ignore[no-any-return]
 
     def _is_selector_intact(self) -> bool:
         """Checks that no handler has closed or replaced the loop's epoll or kqueue descriptor."""
-        if self._selector is None:
-            return False
         try:
-            self._selector.select(0)  # consumes nothing, because events are level-triggered
+            if isinstance(self._loop, asyncio.SelectorEventLoop):
+                # This consumes nothing, because events are level-triggered.
+                vars(self._loop)["_selector"].select(0)
         except (OSError, ValueError):
             return False
         return True
+
+    def roll_back(self, scope: Scope, found: list[Tracked]) -> tuple[str | None, bool]:
+        """Scope.roll_back() outside the event loop, which is started only for async clients."""
+
+        async def wait(awaitable: Awaitable[Any]) -> Any:
+            ok, value = self.wait(awaitable)
+            if not ok:
+                raise value
+            return value
+
+        try:
+            scope.roll_back(found, wait).send(None)
+        except StopIteration as end:
+            result: tuple[str | None, bool] = end.value
+        return result
+
+    def forget_loop(self) -> None:
+        """Keeps a forked child from using the master's loop, whose descriptors it would share."""
+        self._loop = None
 
     def close(self) -> None:
         """Cancels the remaining tasks and closes the loop."""

@@ -10,7 +10,7 @@ import signal
 import sys
 from typing import Any
 
-from . import _core
+from . import _core, _databases
 from ._reload import watch_loaded_modules, watch_traceback
 from .queue import Queue
 from .worker import Worker
@@ -94,6 +94,7 @@ def _work(source: str | None, dsn: str | None, queues: list[str], overrides: Any
         store = _SelectedStore(dsn)
     except ValueError as error:
         return _usage_error(str(error))
+    _databases.watch()  # to learn which threads own the connections that the application opens
     try:
         worker = _load(source)
     except BaseException as error:

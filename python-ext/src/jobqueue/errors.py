@@ -125,3 +125,9 @@ class RetryAfter(QueueError):
 
 class NotRetryable(Exception):
     """Base class for exceptions that make the job dead, without retries, when a handler raises."""
+
+
+class UncommittedTransaction(QueueError, NotRetryable):
+    """The error of a job that returned with uncommitted writes, which the worker rolled back."""
+
+    error_code = "uncommitted_transaction"

@@ -17,14 +17,15 @@ from contextlib import contextmanager
 from itertools import chain
 from typing import Any, NamedTuple, NoReturn
 
-from . import _core, _process
+from . import _core, _databases, _process, _signals
 from ._attempt import Attempt, FailureHookAttempt
 from ._callbacks import check_listener, is_async, reject_generator, synchronous
 from ._concurrent import ConcurrentLoop
 from ._core import Job
 from ._reload import watch_loaded_modules
-from ._reporting import log_exception, log_killed_attempt
+from ._reporting import log, log_exception, log_killed_attempt
 from ._runner import Runner, is_loop_running
+from ._transactions import Scope, forget_inherited
 from .queue import Listener, Message, Queue
 from .records import Event
 from .tasks import Task, as_handler, split_options
@@ -67,6 +68,7 @@ class Worker:
         self._listeners: dict[str, list[Listener]] = {}
         self._resolver: Callable[[str], Any] | None = None
         self._directory: str | None = None  # the working directory in which each job starts
+        self._signal_handlers: list[Any] = []  # with which each job starts
         self._stopped = False  # by stop() in this process, not by a signal
         self._is_child = False
         self._on_attempt_end: Callable[[Attempt], None] | None = None  # set by JobTester
@@ -290,10 +292,35 @@ class Worker:
             listeners, Event(name, connection=self.queue.connection, data=data or {})
         )
 
+    @contextmanager
+    def _listener_scope(self) -> Iterator[None]:
+        """Rolls back the transactions that listeners leave open between jobs."""
+        with Scope(self._is_child) as scope:
+            yield
+            if found := scope.open_transactions():
+                self._after_rollback(scope, self._runner.roll_back(scope, found)[0])
+
+    def _after_rollback(self, scope: Scope, connection: str | None) -> None:
+        """`connection` names a connection with lost writes that no job's error reports."""
+        if connection:
+            log.error("a transaction was left open on %s; its writes were rolled back", connection)
+        if not scope.is_clean:
+            self._core.abandon_transaction()
+            if not self._is_child:
+                self.stop()
+
+    def _fire_child_started(self) -> BaseException | None:
+        with self._listener_scope():
+            return self._fire("child.started")
+
+    def _restore_signal_handlers(self) -> None:
+        _signals.restore(self._core, self._signal_handlers)
+
     def _fire_child_stopping(self) -> None:
         # After an interruption a listener could commit the transaction that the job left open.
         if not self._core.needs_restart():
-            self._fire("child.stopping")
+            with self._listener_scope():
+                self._fire("child.stopping")
 
     def _fire_or_exit(self, name: str, data: dict[str, Any] | None = None) -> None:
         error = self._fire(name, data)
@@ -305,12 +332,15 @@ class Worker:
     def _loop(self) -> tuple[int, int | None]:
         """Returns the number of jobs run and, if an inline job called sys.exit(), its status."""
         jobs = 0
+        self._signal_handlers = _signals.handlers()
         while True:
             step = self._core.next()
             if step[0] == _core.STEP_STOP:
                 return jobs, None
             if step[0] == _core.STEP_EVENT:
-                self._retire_on_exit(self._runner.fire(*self._step_event(*step[1:])))
+                with self._listener_scope():
+                    self._retire_on_exit(self._runner.fire(*self._step_event(*step[1:])))
+                self._restore_signal_handlers()
                 continue
             jobs += step[0] == _core.STEP_JOB
             attempt = self._step_attempt(*step)
@@ -366,7 +396,7 @@ class Worker:
         try:
             if not single_job or not self._started:
                 self._started = True
-                error = self._fire("child.started")
+                error = self._fire_child_started()
             if isinstance(error, SystemExit):
                 exit_status = _process.exit_status(error)
             else:
@@ -385,11 +415,15 @@ class Worker:
         try:
             if not self._core.is_spawned():  # forked, rather than started with preload=False
                 gc.freeze()  # the collector would copy the memory pages shared with the master
+                forget_inherited()
+                self._runner.forget_loop()
                 _process.reset_after_fork(self._core.finish)
             os.register_at_fork(after_in_child=_process.restore_signals)
             _process.enable_line_buffering()
             self._save_directory()
-            error = self._fire("child.started")
+            inherited = _signals.handlers()
+            error = self._fire_child_started()
+            _signals.guard(self._core, inherited, _process.MASTER_SIGNALS)
             if isinstance(error, SystemExit):
                 self._core.retire("a listener of child.started called sys.exit()")
             if self._has_concurrent_handlers():
@@ -426,6 +460,7 @@ def _running_worker(allow_loop: bool = False) -> Iterator[None]:
         )
     if _running:
         raise RuntimeError("another worker is already running in this process")
+    _databases.watch()
     previous = signal.signal(signal.SIGURG, _core.interrupt)
     _running = True
     try:

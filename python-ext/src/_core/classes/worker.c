@@ -186,11 +186,23 @@ static PyObject *worker_retire(core_worker *self, PyObject *reason)
     Py_RETURN_NONE;
 }
 
-/* Reports that a failed job left a database transaction open, so the child must be replaced. */
+/* Reports that a database transaction could not be rolled back, so the child must be replaced. */
 static PyObject *worker_abandon_transaction(core_worker *self, PyObject *Py_UNUSED(args))
 {
     jobq_worker_abandon_transaction(self->worker);
     Py_RETURN_NONE;
+}
+
+static PyObject *worker_reset_signals(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    jobq_worker_reset_signals(self->worker);
+    Py_RETURN_NONE;
+}
+
+/* Returns whether application code is running through call(). */
+static PyObject *worker_is_in_call(core_worker *self, PyObject *Py_UNUSED(args))
+{
+    return PyBool_FromLong(self->state->protected_depth > 0);
 }
 
 /* Called when a listener of `looping` (the event before each job) returns False. Keeps this process
@@ -307,6 +319,8 @@ static PyMethodDef methods[] = {
     {"is_spawned", METHOD(worker_is_spawned), METH_NOARGS, NULL},
     {"finish", METHOD(core_worker_finish), METH_NOARGS, NULL},
     {"set_output", METHOD(core_worker_set_output), METH_O, NULL},
+    {"reset_signals", METHOD(worker_reset_signals), METH_NOARGS, NULL},
+    {"is_in_call", METHOD(worker_is_in_call), METH_NOARGS, NULL},
     {"abandon_transaction", METHOD(worker_abandon_transaction), METH_NOARGS, NULL},
     {"retire", METHOD(worker_retire), METH_O, NULL},
     {"veto", METHOD(worker_veto), METH_NOARGS, NULL},

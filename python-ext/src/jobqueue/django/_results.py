@@ -7,9 +7,10 @@ priority (Django's, from -100 to 100) and run_after.
 """
 from __future__ import annotations
 
+import re
 from bisect import bisect_right
 from copy import copy
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from typing import Any
 
 from django.conf import settings
@@ -24,6 +25,7 @@ from ..tasks import _mismatch
 # priority that becomes 1, 2, ... 9. Values near zero are the most common, so their ranges are the
 # narrowest.
 _PRIORITY_STEPS = (-49, -9, -4, 0, 1, 5, 10, 50, 100)
+ENQUEUED_MS = "django.enqueued_ms"  # a key of the job's context
 _STATUSES = {
     State.READY: "READY",
     State.DELAYED: "READY",
@@ -105,6 +107,8 @@ def result_of_job(task: Any, job: Any, payload: Any, alias: str) -> Any:
         result = new_result(task, job.id, args, kwargs, alias)
     except (TypeError, ValueError) as error:
         raise _mismatch(f"the arguments of a Django task must be JSON values: {error}") from None
+    if re.fullmatch("[0-9]{1,14}", enqueued_ms := str(job.context.get(ENQUEUED_MS))):
+        return update(result, enqueued_at=time_of_ms(int(enqueued_ms)))
     return update(result, enqueued_at=_django_time(job.enqueued_at))
 
 
@@ -148,6 +152,10 @@ def _class_path(name: str | None) -> str:
     if not name:  # there was no exception, for example after a crash
         return "jobqueue.RecordedError"
     return name if "." in name else f"builtins.{name}"
+
+
+def time_of_ms(unix_ms: int) -> datetime | None:
+    return _django_time(datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=unix_ms))
 
 
 def _django_time(time: Any) -> datetime | None:

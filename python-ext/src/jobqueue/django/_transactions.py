@@ -10,7 +10,7 @@ from asgiref.sync import sync_to_async
 from django.db import connections, transaction
 
 from .. import _core
-from .._process import in_manual_django_transaction
+from .._databases import in_manual_django_transaction
 from ..queue import Queue, _Flow
 
 

@@ -9,21 +9,23 @@ _with_own_connections() closes.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from asgiref.sync import ThreadSensitiveContext, sync_to_async
 from django.core.exceptions import ImproperlyConfigured
 from django.db import Error, connections
 from django.db.backends.signals import connection_created
-from django.tasks import TaskContext, TaskResultStatus
+from django.tasks import DEFAULT_TASK_QUEUE_NAME, TaskContext, TaskResultStatus
 from django.tasks.signals import task_finished, task_started
 from django.utils import timezone
 from django.utils.json import normalize_json
 
 from .._callbacks import is_async
 from .._core import Job
-from .._process import django_atomic_depths, end_django_transactions
-from ..records import JobInfo
+from .._runner import is_loop_running
+from .._transactions import current_scope
+from ..records import Event, JobInfo
 from ..worker import Worker
 from ._discovery import declared, discover
 from ._results import result_of_info, result_of_job, update
@@ -45,8 +47,11 @@ class DjangoWorker(Worker):
 
     def __init__(self, backend: Backend) -> None:
         super().__init__(backend.queue, **backend.options.get("WORKER", {}))
-        self._backend = backend
         native = discover(backend.options.get("IMPORTS", ()))
+        # An empty QUEUES setting allows any name.
+        named = {task.queue_name for task in declared.values()}
+        named |= {task.push_options.get("queue", DEFAULT_TASK_QUEUE_NAME) for task in native}
+        self._queues = backend.queue_order or sorted({DEFAULT_TASK_QUEUE_NAME, *named})
         overrides = backend.options.get("TASK_OPTIONS", {})
         names = declared.keys() | {task.name for task in native}
         if unknown := overrides.keys() - names:
@@ -55,6 +60,8 @@ class DjangoWorker(Worker):
                 f"{', '.join(sorted(names))}"
             )
         handler: Callable[..., Any]
+        successes: dict[Job, Any] = {}
+        self.on("job.processed", partial(_report_success, type(backend), successes))
         for task in native:
             handler = task.run
             if is_async(task.function):
@@ -65,7 +72,7 @@ class DjangoWorker(Worker):
             self.handle(task.name, handler, task.version, **options)
             self._declare_schedule(task, task.name, task.version)
         for name, django_task in declared.items():
-            runner = _TaskRunner(django_task, backend, self._core.id)
+            runner = _TaskRunner(django_task, backend, self._core.id, successes)
             handler = runner.run
             if is_async(django_task.func):
                 handler = _with_own_connections(runner.arun)
@@ -79,7 +86,7 @@ class DjangoWorker(Worker):
         for connection in connections.all(initialized_only=True):  # opened during an import
             if connection.connection is not None and connection.get_autocommit():
                 _enable_connection_check(connection)
-        return super()._run(queues or self._backend.queue_order, overrides, output)
+        return super()._run(queues or self._queues, overrides, output)
 
 
 def _enable_connection_check(connection: Any, **kwargs: Any) -> None:
@@ -105,13 +112,27 @@ def _with_own_connections(function: Callable[..., Any]) -> Callable[..., Any]:
     async def call(*args: Any) -> Any:
         async with ThreadSensitiveContext():
             try:
-                value = await function(*args)
-                await sync_to_async(end_django_transactions)({})
-                return value
+                return await function(*args)
             finally:
-                await sync_to_async(connections.close_all)()
+                await sync_to_async(_close_after_job)()
 
     return call
+
+
+def _close_after_job() -> None:
+    """Closing this thread's connections now would hide a transaction that the job left open."""
+    scope = current_scope.get()
+    assert scope is not None
+    # Unlike close(), _close() may be called from the worker's thread and its event loop.
+    scope.at_end += [connection._close for connection in connections.all(initialized_only=True)]
+
+
+def _report_success(sender: type, successes: dict[Job, Any], event: Event) -> Any:
+    """Listens to job.processed, because a task that has returned can still fail."""
+    if event.job not in successes:
+        return None
+    send = partial(task_finished.send_robust, sender, task_result=successes[event.job])
+    return _with_own_connections(sync_to_async(send))() if is_loop_running() else send()
 
 
 class _TaskRunner:
@@ -120,7 +141,10 @@ class _TaskRunner:
     Errors in signal receivers are only logged, because they must not repeat a finished task.
     """
 
-    def __init__(self, task: Any, backend: Backend, worker_id: Callable[[], str]) -> None:
+    def __init__(
+        self, task: Any, backend: Backend, worker_id: Callable[[], str], successes: dict[Job, Any]
+    ) -> None:
+        self.successes = successes  # the TaskResults of the running jobs that have returned
         self.task = task
         self.alias = backend.alias
         self.sender = type(backend)
@@ -129,16 +153,11 @@ class _TaskRunner:
 
     def run(self, job: Job, payload: Any) -> Any:
         result, args = self._start(job, payload)
-        depths = django_atomic_depths()
-        value = self.task.func(*args, **result.kwargs)
-        end_django_transactions(depths)  # before task_finished reports a success
-        return self._finish(job, result, value)
+        return self._finish(job, result, self.task.func(*args, **result.kwargs))
 
     async def arun(self, job: Job, payload: Any) -> Any:
         result, args = await sync_to_async(self._start)(job, payload)
-        value = await self.task.func(*args, **result.kwargs)
-        await sync_to_async(end_django_transactions)({})
-        return await sync_to_async(self._finish)(job, result, value)
+        return self._finish(job, result, await self.task.func(*args, **result.kwargs))
 
     def failed(self, info: JobInfo, error: BaseException | None) -> None:
         """Reports a dead job. Unlike an exception handler, this also sees crashes."""
@@ -168,11 +187,11 @@ class _TaskRunner:
         except (TypeError, ValueError) as error:
             job.fail(error)  # a retry would repeat the task's work and fail in the same way
             return None
-        update(
+        self.successes[job] = update(
             result,
             status=TaskResultStatus.SUCCESSFUL,
             finished_at=timezone.now(),
             _return_value=value,
         )
-        task_finished.send_robust(self.sender, task_result=result)
+        job.defer(lambda: self.successes.pop(job, None))
         return value

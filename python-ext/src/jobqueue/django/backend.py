@@ -3,6 +3,7 @@
 """The backend for django.tasks: its settings, enqueueing, results and system checks."""
 from __future__ import annotations
 
+import time
 import uuid
 from collections.abc import Callable
 from typing import Any
@@ -15,7 +16,6 @@ from django.tasks import DEFAULT_TASK_QUEUE_NAME
 from django.tasks.backends.base import BaseTaskBackend
 from django.tasks.exceptions import TaskResultDoesNotExist
 from django.tasks.signals import task_enqueued
-from django.utils import timezone
 
 from .. import _core
 from ..errors import DuplicateJob, QueueFull
@@ -23,8 +23,9 @@ from ..queue import Queue
 from ..worker import Worker
 from ._discovery import declare, declared, discover
 from ._dsn import dsn_of
-from ._results import message_of, new_result, result_of_info, update
+from ._results import ENQUEUED_MS, message_of, new_result, result_of_info, time_of_ms, update
 from ._task_options import group_of
+from ._testing import empty_after_test
 from ._transactions import TransactionAwareQueue, must_wait_for_commit
 from ._worker import DjangoWorker
 
@@ -66,7 +67,7 @@ class Backend(BaseTaskBackend):
             raise ImproperlyConfigured(
                 f'TASKS["{alias}"]: unknown option "{min(unknown)}"; expected {", ".join(_OPTIONS)}'
             )
-        self.queue_order: list[str] = list(params.get("QUEUES") or [DEFAULT_TASK_QUEUE_NAME])
+        self.queue_order: list[str] = list(params.get("QUEUES", [DEFAULT_TASK_QUEUE_NAME]))
         self.database: str = self.options.get("DATABASE", DEFAULT_DB_ALIAS)
         default_mode = "on_commit" if self.options.get("DSN") else "in_transaction"
         self._mode: str = self.options.get("ENQUEUE", default_mode)
@@ -85,10 +86,12 @@ class Backend(BaseTaskBackend):
         """
         dsn = self.options.get("DSN") or dsn_of(connections[self.database])
         database = None if self._mode == "immediately" else self.database
-        if queue := _queues.get((dsn, database)):
-            return queue
-        queue = Queue(dsn) if database is None else TransactionAwareQueue(dsn, database)
-        return _queues.setdefault((dsn, database), queue)
+        if (queue := _queues.get((dsn, database))) is None:
+            queue = Queue(dsn) if database is None else TransactionAwareQueue(dsn, database)
+            queue = _queues.setdefault((dsn, database), queue)
+        if not self.options.get("DSN") or queue.driver == "memory":
+            empty_after_test(queue, self.database)
+        return queue
 
     @property
     def in_transaction(self) -> bool:
@@ -114,12 +117,16 @@ class Backend(BaseTaskBackend):
         self.validate_task(task)
         result = new_result(task, str(uuid.uuid4()), args, kwargs, self.alias)
 
+        # The store's own timestamp is not known here, so get_result() reads this one.
+        enqueued_ms = time.time_ns() // 1_000_000
+
         def stored() -> None:
-            update(result, enqueued_at=timezone.now())
+            update(result, enqueued_at=time_of_ms(enqueued_ms))
             task_enqueued.send(type(self), task_result=result)
 
         name, payload, options = self._message_of(result)
-        self._push(name, payload, {**options, "id": result.id, "track": True}, stored)
+        options |= {"id": result.id, "track": True, "context": {ENQUEUED_MS: str(enqueued_ms)}}
+        self._push(name, payload, options, stored)
         return result
 
     def message(self, task: Any, /, *args: Any, **kwargs: Any) -> tuple[str, Any, dict[str, Any]]:

@@ -1,7 +1,6 @@
-# SPDX-License-Identifier: MIT
-"""Run by `manage.py test`, to show that jobs go to the test database."""
-from django.tasks import default_task_backend
-from django.test import TransactionTestCase
+"""Run by `manage.py test`, to show that each test starts with an empty store of its own."""
+from django.tasks import default_task_backend as backend
+from django.test import TestCase, TransactionTestCase, tag
 
 from .models import notes
 from .tasks import native_note, note
@@ -9,10 +8,32 @@ from .tasks import native_note, note
 
 class TaskTest(TransactionTestCase):
     def test_jobs_run(self):
-        self.addCleanup(default_task_backend.queue.close)
+        self.assertEqual((backend.queue.stats("default").backlog, backend.queue.limits()), (0, []))
         note.enqueue("django")
         native_note.delay(text="native")
-        worker = default_task_backend.create_worker()
+        worker = backend.create_worker()
         while worker.run_next():
             pass
         self.assertEqual(notes(), ["django", "native"])
+        note.enqueue("left over")
+        backend.queue.limit("default", concurrency=1)
+
+    test_jobs_run_again = test_jobs_run
+
+
+class EnqueueTest(TestCase):
+    def test_enqueue(self):
+        note.enqueue("rolled back")
+
+    test_enqueue_again = test_enqueue
+
+
+@tag("delay")
+class DelayTest(TestCase):
+    def test_job_runs_inside_the_transaction_of_the_test(self):
+        self.assertEqual((backend.queue.stats("default").backlog, notes()), (0, []))
+        native_note.delay(text="run"), native_note.delay(text="left over")
+        backend.create_worker().run_next()
+        self.assertEqual(notes(), ["run"])
+
+    test_job_runs_again = test_job_runs_inside_the_transaction_of_the_test

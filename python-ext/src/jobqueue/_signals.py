@@ -1,0 +1,59 @@
+# SPDX-License-Identifier: MIT
+"""Keeps a job's signal handlers from affecting other jobs (rule D7).
+
+The library restores timers, the signal mask and the handlers that the kernel knows. Python has its
+own table of handlers, which is restored here.
+"""
+from __future__ import annotations
+
+import functools
+import signal
+import sys
+from typing import Any
+
+from . import _core
+from ._reporting import log_exception
+
+# SIGURG interrupts jobs, so the code that runs them manages its handler.
+_SIGNALS = sorted(signal.valid_signals() - {signal.SIGURG})
+_getsignal = sys.modules["_signal"].getsignal  # signal.getsignal() is 20 times slower
+
+
+def handlers() -> list[Any]:
+    return list(map(_getsignal, _SIGNALS))
+
+
+def restore(core: _core.Worker, saved: list[Any]) -> None:
+    """Reinstalls the handlers that handlers() returned. No other job may be running."""
+    if (current := handlers()) == saved:
+        return
+    core.reset_signals()  # first, so that a pending alarm cannot kill the process
+    for index, number in enumerate(_SIGNALS):
+        if current[index] is not saved[index]:
+            if not callable(saved[index]):  # until the library has reinstalled its own handler
+                signal.pthread_sigmask(signal.SIG_BLOCK, [number])
+            signal.signal(number, saved[index] or signal.SIG_DFL)
+            saved[index] = _getsignal(number)
+    core.reset_signals()
+
+
+def guard(core: _core.Worker, inherited: list[Any], ignored: set[int]) -> None:
+    """Lets the signal handlers of a child raise only in application code.
+
+    Elsewhere, an exception would lose the job that the child is starting or settling. The
+    `inherited` handlers of the signals in `ignored` are not in effect, and must stay that way.
+    """
+    for number, before, handler in zip(_SIGNALS, inherited, handlers(), strict=True):
+        if callable(handler) and not (number in ignored and handler is before):
+            signal.signal(number, functools.partial(_call_handler, core, handler))
+
+
+def _call_handler(core: _core.Worker, handler: Any, number: int, frame: Any) -> None:
+    try:
+        handler(number, frame)
+    except BaseException as error:
+        if core.is_in_call():
+            raise
+        log_exception("a signal handler", error)
+        if isinstance(error, SystemExit):
+            core.retire("")
