@@ -8,6 +8,7 @@ import asyncio
 import importlib
 import inspect
 import json
+import os
 import signal
 import sys
 import time
@@ -295,9 +296,7 @@ worker.on("job.failed", lambda e: run(label_of(e.data["info"]), "on_failure"))
 # The jobs share a connection, so a limit makes them run one after the other.
 if MODE == "concurrent":
     worker.queue.limit("default", concurrency=1)
-for label in JOBS:
-    worker.queue.push(name, {"args": [label]})
-options = dict(processes=int(MODE != "inline"), tries=2, backoff=0, output="jobs")
-while worker.queue.stats("default").backlog:  # an inline worker stops if a connection is lost
-    worker.run(stop_when_empty=True, **options)
-    vars(steps).pop("db", None)
+if not os.path.exists("runs"):
+    worker.queue.push_many((name, {"args": [label]}) for label in JOBS)
+processes = int(MODE != "inline")
+sys.exit(worker.run(processes=processes, tries=2, backoff=0, stop_when_empty=True, output="jobs"))

@@ -527,6 +527,27 @@ def test_a_middleware_may_wrap_tasks_in_a_transaction(project):
 
 
 @on_sqlite
+def test_new_code_takes_jobs_during_a_rolling_restart(project):
+    project.run(
+        """
+        command = [sys.executable, sys.argv[0], "jobqueue"]
+        worker = subprocess.Popen([*command, "work", "--rolling-restart", "--prefetch=0"])
+        try:
+            long = wait_for_note.enqueue("new")
+            while refreshed(long).status == "READY":
+                time.sleep(0.05)
+            subprocess.run([*command, "restart"], check=True)
+            note.enqueue("new")
+            backend.queue.wait(long.id, 50)
+            assert refreshed(long).attempts == 1 and worker.poll() is None
+        finally:
+            worker.terminate()
+        assert worker.wait() == 0
+        """
+    )
+
+
+@on_sqlite
 def test_command_line(project):
     project.manage("jobqueue", "push", "shop.tasks.note", "--settings=settings", "--queue=mail")
     assert "mail" in project.manage("jobqueue", "stats", "--json", "--backend", "default")

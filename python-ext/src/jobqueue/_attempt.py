@@ -84,7 +84,7 @@ class Attempt:
                 self._end_transactions()
                 if worker._listeners:
                     self._fire_outcome_event()
-                    self._end_transactions()
+                    worker._end_listener_transactions(self.scope)
                 self._run_cleanups()
             _process.close_old_django_connections()
             self._end_transactions()  # of the resolver, or of Django's health check
@@ -467,3 +467,6 @@ class FailureHookAttempt(Attempt):
 
     def _fire_outcome_event(self) -> None:
         """Failure hooks have no outcome event."""
+
+    def _handle_rollback(self, connection: str | None, is_own: bool) -> None:
+        self.worker._after_rollback(self.scope, connection)

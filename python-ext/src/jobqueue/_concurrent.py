@@ -31,6 +31,11 @@ _POLL_SECONDS = 1.0  # needed to notice that the parent process has died, which 
 _FALLBACK_POLL_SECONDS = 0.02  # after a handler has closed the wakeup descriptor
 
 
+async def _end_listener_transactions(worker: Worker, scope: Scope) -> None:
+    if found := scope.open_transactions():
+        worker._after_rollback(scope, (await scope.roll_back(found, await_result))[0])
+
+
 class ConcurrentAttempt(Attempt):
     """An attempt that runs concurrently with others."""
 
@@ -48,7 +53,7 @@ class ConcurrentAttempt(Attempt):
                 listeners, event = self._outcome_event()
                 if event is not None:
                     self._handle_listener_exit(await self.runner.afire(listeners, event))
-                    await self._aend_transactions()
+                    await _end_listener_transactions(self.worker, self.scope)
                 while (cleanup := self.job._pop_cleanup()) is not None:
                     ok, error = await self.runner.acall(cleanup)
                     if not ok:
@@ -166,8 +171,7 @@ class ConcurrentLoop:
         worker = self.worker
         with Scope(is_child=True) as scope:
             worker._retire_on_exit(await worker._runner.afire(*worker._step_event(*step)))
-            if found := scope.open_transactions():
-                worker._after_rollback(scope, (await scope.roll_back(found, await_result))[0])
+            await _end_listener_transactions(worker, scope)
 
     def _is_concurrent(self, handler_index: int) -> bool:
         return handler_index >= 0 and self.worker._handlers[handler_index].concurrent

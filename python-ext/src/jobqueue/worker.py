@@ -297,8 +297,11 @@ class Worker:
         """Rolls back the transactions that listeners leave open between jobs."""
         with Scope(self._is_child) as scope:
             yield
-            if found := scope.open_transactions():
-                self._after_rollback(scope, self._runner.roll_back(scope, found)[0])
+            self._end_listener_transactions(scope)
+
+    def _end_listener_transactions(self, scope: Scope) -> None:
+        if found := scope.open_transactions():
+            self._after_rollback(scope, self._runner.roll_back(scope, found)[0])
 
     def _after_rollback(self, scope: Scope, connection: str | None) -> None:
         """`connection` names a connection with lost writes that no job's error reports."""
@@ -306,8 +309,6 @@ class Worker:
             log.error("a transaction was left open on %s; its writes were rolled back", connection)
         if not scope.is_clean:
             self._core.abandon_transaction()
-            if not self._is_child:
-                self.stop()
 
     def _fire_child_started(self) -> BaseException | None:
         with self._listener_scope():

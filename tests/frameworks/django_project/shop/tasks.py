@@ -93,6 +93,12 @@ def hang():
 
 
 @task
+def wait_for_note(text):
+    while not Note.objects.filter(text=text).exists():
+        time.sleep(0.05)
+
+
+@task
 async def ahang():
     await asyncio.sleep(600)
 
