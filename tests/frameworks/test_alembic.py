@@ -30,7 +30,9 @@ DRIVERS = {"sqlite:": "sqlite:/", "postgresql:": "postgresql+psycopg:", "mysql:"
     [
         ("sqlite", "", sys.executable),
         ("mariadb", "", SYSTEM_PYTHON),
-        ("postgres", "?schema=Jobs", sys.executable),
+        ("postgres", "", sys.executable),  # in the search path, because the role has its name
+        ("postgres", "?schema=jobqueue_2", sys.executable),
+        ("postgres", "?schema=public", sys.executable),
     ],
 )
 def test_autogenerate_sees_only_the_tables_of_the_application(tmp_path, kind, option, python):
@@ -44,7 +46,7 @@ def test_autogenerate_sees_only_the_tables_of_the_application(tmp_path, kind, op
         query(url, "CREATE TABLE jobqueue_notes (id integer NOT NULL PRIMARY KEY)")
         alembic("init", "migrations")
         engine_url = re.sub(r"^\w+:", lambda scheme: DRIVERS[scheme[0]], url)
-        env = ENV.format(url=engine_url, all_schemas=kind == "postgres")
+        env = ENV.format(url=engine_url, all_schemas="schema" in option)
         (tmp_path / "migrations/env.py").write_text(env)
         alembic("revision", "--autogenerate")
         [revision] = (tmp_path / "migrations/versions").glob("*.py")

@@ -12,10 +12,9 @@ from django.db import connections
 from ..queue import Queue
 
 _SQLITE_TABLES = "SELECT name FROM sqlite_master WHERE type = 'table' AND name GLOB 'jobqueue_*'"
-_POSTGRESQL_TABLES = """
-    SELECT format('%I.%I', schemaname, tablename) FROM pg_tables
-    WHERE schemaname = 'jobqueue' AND tablename ~ '^jobqueue_(?!schema_version)'
-"""
+_POSTGRESQL_TABLES = (
+    "SELECT format('jobqueue.%I', tablename) FROM pg_tables WHERE schemaname = 'jobqueue'"
+)
 
 _used: dict[Queue, str] = {}  # since the last test, with the alias of their database
 
