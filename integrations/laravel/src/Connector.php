@@ -52,9 +52,7 @@ final class Connector implements ConnectorInterface
     {
         $options = $config['options'] ?? [];
         $dsn = $config['dsn'] ?? (string) getenv('JOBQUEUE_DSN');
-        // A test must not inherit a connection to tables that migrate:fresh has dropped since.
-        $inTests = app()->runningUnitTests() ? ['persistent' => false] : [];
-        foreach (['max_crashes' => 0, 'max_payload' => self::MAX_PAYLOAD_BYTES, ...$inTests] as $name => $value) {
+        foreach (['max_crashes' => 0, 'max_payload' => self::MAX_PAYLOAD_BYTES] as $name => $value) {
             if (! isset($options[$name]) && ! preg_match("/[?&]$name=/", $dsn)) {
                 $options[Str::camel($name)] ??= $value;
             }

@@ -103,7 +103,8 @@ final class FailedJobs extends DatabaseUuidFailedJobProvider
     /** Connections that share a store yield the same jobs. */
     private function dead(?string $queue = null): LazyCollection
     {
-        return LazyCollection::make(Queue::all($this->app))->flatMap(fn ($driver) => $driver->deadJobs($queue)->map(fn ($info) => self::row($driver, $info)));
+        return LazyCollection::make(Queue::all($this->app))
+            ->flatMap(fn ($driver) => $driver->deadJobs($queue)->map(fn ($info) => self::row($driver, $info)));
     }
 
     /** The columns of failed_jobs, in the order that queue:failed expects, and `reason`, which only a dead job has. */

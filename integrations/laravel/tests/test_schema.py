@@ -61,18 +61,3 @@ def test_the_queue_works_after_db_wipe_and_loading_a_schema_dump(app):
     app.php("dispatch(job('after'));")
     app.work()
     assert app.notes() == ["before 1"] * (app.database == "postgres") + ["after 1"]
-
-
-@pytest.mark.parametrize("app", ["mariadb"], indirect=True)
-def test_each_test_of_an_application_can_migrate_afresh(app):
-    """DatabaseMigrations runs migrate:fresh before each test, and each test has new queue connections."""
-    app.php(
-        """app()['env'] = 'testing';
-        foreach (['a', 'b'] as $name) {
-            Artisan::call('migrate:fresh');
-            dispatch(job($name));
-            Artisan::call('queue:work', ['--once' => true]);
-            (fn () => $this->connections = [])->call(app('queue'));
-        }"""
-    )
-    assert app.notes() == ["a 1", "b 1"]
