@@ -52,13 +52,31 @@ UNCOMMITTED = "jobqueue.UncommittedTransaction"
 def test_transaction_of_another_thread_is_left_alone(program: Program, processes: int) -> None:
     source = """
         from concurrent.futures import ThreadPoolExecutor
-        db, thread = functools.cache(connect), ThreadPoolExecutor(1)
+        db, step, executor = functools.cache(connect), threading.Barrier(2), ThreadPoolExecutor(1)
+        def write(): insert(db(), 1), step.wait(), step.wait(), db().commit(), step.wait()
         on("open")(lambda *_: db().commit())
-        on("begin")(lambda *_: thread.submit(insert, db(), 1).result() and None)
-        on("commit")(lambda *_: thread.submit(db().commit).result() or record(rows()))
+        on("thread")(lambda *_: threading.Thread(target=write).start() or step.wait())
+        on("submit")(lambda *_: executor.submit(write) and step.wait())
+        on("commit")(lambda *_: (step.wait(), step.wait(), record(rows())))
         """
-    result = run(program, "open begin commit", source, POSTGRESQL, processes=processes)
-    assert result.records() == [[1]] and not dead(result)
+    jobs = "open thread commit submit commit"
+    result = run(program, jobs, source, POSTGRESQL, processes=processes)
+    assert result.records() == [[1], [1, 1]] and not dead(result)
+
+
+@needs_postgresql
+def test_transaction_left_in_an_executor_belongs_to_the_job(program: Program) -> None:
+    source = """
+        from concurrent.futures import ThreadPoolExecutor
+        db, executor = functools.cache(connect), ThreadPoolExecutor(1)
+        on("submit")(lambda *_: executor.submit(insert, db(), 1).result() and None)
+        @on("loop")
+        async def loop(*_): await asyncio.get_running_loop().run_in_executor(None, insert, db(), 2)
+        on("commit")(lambda *_: executor.submit(db().commit).result() or record(rows()))
+        """
+    result = run(program, "submit commit loop commit", source, POSTGRESQL)
+    assert result.records() == [[], []]
+    assert dead(result) == dict.fromkeys(["submit", "loop"], UNCOMMITTED)
 
 
 @needs_postgresql

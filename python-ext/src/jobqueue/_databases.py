@@ -19,7 +19,7 @@ from typing import Any
 
 from ._process import instances
 from ._reporting import log_exception
-from ._transactions import Tracked
+from ._transactions import Tracked, current_scope
 
 _WRITTEN_IN_POSTGRESQL = "SELECT txid_current_if_assigned()"
 _IDLE, _IN_TRANSACTION = 0, 2  # libpq's PQTRANS_IDLE and PQTRANS_INTRANS
@@ -541,7 +541,33 @@ class _Session(Tracked):
 
 # ---- installation ----------------------------------------------------------------------------
 
+
+def _follow_executor_calls(module: Any) -> None:
+    """Runs each call of a ThreadPoolExecutor in the scope that submitted it.
+
+    The threads outlive the job, so a transaction left in one would swallow later jobs' writes.
+    """
+
+    def create(method: Any, call: Any, /, *args: Any, **kwargs: Any) -> None:
+        method(call, *args, **kwargs)
+        call.jobqueue_scope = scope = current_scope.get()
+        if scope:
+            scope.thread_calls.add(call.future)
+            call.future.add_done_callback(scope.thread_calls.discard)
+
+    def run(method: Any, call: Any, /, *args: Any) -> None:
+        token = current_scope.set(getattr(call, "jobqueue_scope", None))
+        try:
+            method(call, *args)
+        finally:
+            current_scope.reset(token)
+
+    _wrap(module._WorkItem, "__init__", create)
+    _wrap(module._WorkItem, "run", run)
+
+
 _pending: dict[str, Callable[[Any], None]] = {
+    "concurrent.futures.thread": _follow_executor_calls,
     "sqlite3": _Sqlite.install,
     "psycopg": _Psycopg.install,
     "psycopg2": _Psycopg2.install,

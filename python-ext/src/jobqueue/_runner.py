@@ -18,7 +18,7 @@ from ._callbacks import await_result, check_result, generator_error, is_awaitabl
 from ._core import Job
 from ._process import exit_fork
 from ._reporting import log_exception
-from ._transactions import Scope, Tracked, current_scope
+from ._transactions import Scope, Tracked
 from .records import Event
 
 Callback = Callable[..., Any]
@@ -47,19 +47,14 @@ def _close_quietly(loop: asyncio.AbstractEventLoop, pid: int) -> None:
 def _run_in_executor(
     runner: Callable[[], Runner | None], run: Callback, executor: Any, func: Callback, *args: Any
 ) -> Any:
-    """Notes which calls in other threads have not returned. A cancelled call keeps running."""
-    scope = current_scope.get()
+    """Notes a cancelled call, which keeps running in its thread."""
 
     def done(future: asyncio.Future[Any]) -> None:
         if future.cancelled() and (owner := runner()):
             owner._abandoned_thread = True
-        elif scope:
-            scope.thread_calls -= 1
 
     future = run(executor, func, *args)
     future.add_done_callback(done)
-    if scope:
-        scope.thread_calls += 1
     return future
 
 

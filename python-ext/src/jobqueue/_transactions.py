@@ -14,6 +14,7 @@ import inspect
 import threading
 import weakref
 from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
 from typing import Any, TypeVar
 
 from ._reporting import log_exception
@@ -130,12 +131,12 @@ def forget_inherited() -> None:
 class Scope:
     """One attempt of a job, or the listeners of one event, as a context manager.
 
-    It includes the tasks and threads that inherit its context variables.
+    It includes its executor calls, and the tasks and threads that inherit its context variables.
     """
 
     def __init__(self, is_child: bool) -> None:
         self.used: set[Tracked] = set()
-        self.thread_calls = 0  # calls through the event loop's executors that have not returned
+        self.thread_calls: set[Future[Any]] = set()  # submitted to a ThreadPoolExecutor
         self.at_end: list[Callable[[], Any]] = []
         self.is_clean = True  # False after a rollback has failed
         self._is_child = is_child
@@ -186,7 +187,8 @@ class Scope:
         if not isinstance(actor, threading.Thread):
             return not actor.done() and actor is not asyncio.current_task(actor.get_loop())
         if scope is not None:
-            return scope.thread_calls > 0 and actor is not scope._thread
+            is_calling = not all(call.done() for call in list(scope.thread_calls))
+            return is_calling and actor is not scope._thread
         # The code that started an inline worker continues afterwards. A child never returns.
         return actor.is_alive() and not (self._is_child and actor is self._thread)
 
