@@ -105,6 +105,29 @@ def test_sqlalchemy_transaction_of_a_test_is_left_alone(tmp_path):
     run_script(tmp_path, source)
 
 
+def test_django_transaction_of_a_test_is_left_alone(tmp_path):
+    """Django's and pytest-django's test cases replace ensure_connection(), and later restore it."""
+    source = """
+        import os, django, jobqueue, psycopg
+        from django.conf import settings
+        server = psycopg.conninfo.conninfo_to_dict(os.environ["JOBQUEUE_TEST_POSTGRES"])
+        database = dict(ENGINE="django.db.backends.postgresql", NAME=server.pop("dbname"))
+        settings.configure(DATABASES={"default": dict(database, OPTIONS=server)})
+        django.setup()
+        from django.db import connection, transaction
+        from django.test import SimpleTestCase
+        queue = jobqueue.Queue("memory:")
+        worker = jobqueue.Worker(queue)
+        worker.handle("a", lambda *_: connection.cursor().execute("CREATE TEMP TABLE t ()") and None)
+        SimpleTestCase.setUpClass(), worker.run_next(), SimpleTestCase.doClassCleanups()
+        with transaction.atomic():
+            queue.push("a"), worker.run_next()
+            assert not queue.dead()
+            connection.cursor().execute("SELECT * FROM t")
+        """
+    run_script(tmp_path, source)
+
+
 def test_each_job_has_its_own_scope_in_the_current_sentry(tmp_path):
     source = """
         import jobqueue, sentry_sdk

@@ -352,13 +352,16 @@ class _Django(Tracked):
 
     @classmethod
     def install(cls, module: Any) -> None:
-        def ensure_connection(method: Any, db: Any) -> None:
+        def use(method: Any, db: Any, /, *args: Any, **kwargs: Any) -> Any:
             tracked = cls.use(db)
-            method(db)
+            result = method(db, *args, **kwargs)
             if driver := _driver_of(db.connection):
                 driver.use(db.connection).peers = (tracked,)
+            return result
 
-        _wrap(module.BaseDatabaseWrapper, "ensure_connection", ensure_connection)
+        # These all call ensure_connection(), but test runners would remove a wrapper of that.
+        for name in ("_cursor", "get_autocommit", "set_autocommit"):
+            _wrap(module.BaseDatabaseWrapper, name, use)
 
     def name(self, db: Any) -> str:
         return f'the Django database "{db.alias}"'
