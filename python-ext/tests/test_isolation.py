@@ -244,6 +244,26 @@ def test_clean_jobs_neither_scan_nor_keep_objects(program: Program) -> None:
     assert len(set(result.records())) == 1 and not dead(result) and "raised" not in result.err
 
 
+def test_sqlite_connections_are_found_without_an_audit_hook(program: Program) -> None:
+    """Any audit hook slows id(), and with it copy.deepcopy() by half."""
+    source = """
+        import sqlite3
+        from sqlite3 import connect
+        del sys.addaudithook
+        class Subclass(sqlite3.Connection): pass
+        kept = []
+        def leave_open(create):
+            def handler(*_):
+                kept.append(create(":memory:"))
+                kept[-1].executescript("BEGIN; CREATE TABLE t (n)")
+            return handler
+        for create in connect, sqlite3.Connection, Subclass:
+            on(create.__name__)(leave_open(create))
+        """
+    result = run(program, "connect Connection Subclass", source)
+    assert dead(result) == dict.fromkeys(["connect", "Connection", "Subclass"], UNCOMMITTED)
+
+
 def test_sqlalchemy_session_is_reset(program: Program) -> None:
     source = """
         import sqlalchemy as sa, sqlalchemy.orm as orm

@@ -14,12 +14,12 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import closing, suppress
 from typing import Any
 
 from ._process import instances
 from ._reporting import log_exception
-from ._transactions import Tracked, current_scope
+from ._transactions import Tracked, _tracked, current_scope
 
 _WRITTEN_IN_POSTGRESQL = "SELECT txid_current_if_assigned()"
 _IDLE, _IN_TRANSACTION = 0, 2  # libpq's PQTRANS_IDLE and PQTRANS_INTRANS
@@ -102,24 +102,39 @@ class _Sqlite(_Driver):
 
     @classmethod
     def install(cls, module: Any) -> None:
-        def audit(event: str, args: Any) -> None:
-            if event == "sqlite3.connect/handle":
-                cls.opened(args[0])
+        """Each connection creates a statement cache with lru_cache(), which reveals the connection.
+
+        A wrapper of connect() would miss `from sqlite3 import connect` and subclasses. An audit
+        hook would slow every id() call, and copy.deepcopy() by half.
+        """
+
+        def update_wrapper(function: Any, /, *args: Any, **kwargs: Any) -> Any:
+            wrapper = function(*args, **kwargs)
+            if len(args) == 2 and issubclass(type(args[1]), module.Connection):
+                cls.of(cls.opened(args[1]))._refer_through(wrapper)
+            return wrapper
 
         _drivers[module.Connection] = cls
-        sys.addaudithook(audit)
+        _wrap(functools, "update_wrapper", update_wrapper)
+        with closing(module.connect(":memory:")) as probe:
+            if id(probe) not in _tracked:
+                raise RuntimeError("this version of Python does not reveal new connections")
         for db in instances(module.Connection):
             with suppress(module.Error):  # closed, or bound to another thread
                 module.Connection.cursor(db)
                 cls.of(db)
 
     def _reference(self, db: Any) -> Callable[[], Any]:
-        """A connection cannot be weakly referenced, but its statement cache, which wraps it, can."""
         for cache in gc.get_referents(db):
             if getattr(cache, "__wrapped__", None) is db:
-                reference = weakref.ref(cache, self.forget)
-                return lambda: getattr(reference(), "__wrapped__", None)
+                return self._refer_through(cache)
         return lambda: db
+
+    def _refer_through(self, cache: Any) -> Callable[[], Any]:
+        """A connection cannot be weakly referenced, but its statement cache, which wraps it, can."""
+        reference = weakref.ref(cache, self.forget)
+        self.get = lambda: getattr(reference(), "__wrapped__", None)
+        return self.get
 
     def is_open(self, db: Any) -> bool:
         sqlite3 = sys.modules["sqlite3"]
