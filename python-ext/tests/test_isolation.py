@@ -80,6 +80,20 @@ def test_transaction_left_in_an_executor_belongs_to_the_job(program: Program) ->
 
 
 @needs_postgresql
+def test_unfinished_stream_does_not_block_the_rollback(program: Program) -> None:
+    source = """
+        db = functools.cache(connect)
+        @on("stream", timeout=5)
+        def stream(*_):
+            results = db().cursor().stream("SELECT generate_series(1, 100000)")
+            next(results), 1 / 0
+        on("write")(lambda *_: insert(db(), 1) and db().commit() or record(rows()))
+        """
+    result = run(program, "stream write", source, POSTGRESQL)
+    assert result.records() == [[1]] and dead(result) == {"stream": "ZeroDivisionError"}
+
+
+@needs_postgresql
 def test_transactions_of_finished_threads_and_tasks_belong_to_the_job(program: Program) -> None:
     source = """
         db = functools.cache(connect)

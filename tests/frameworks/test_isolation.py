@@ -128,6 +128,23 @@ def test_django_transaction_of_a_test_is_left_alone(tmp_path):
     run_script(tmp_path, source)
 
 
+def test_text_in_a_mysql_query_is_not_taken_for_a_write(tmp_path):
+    source = """
+        import os, jobqueue, pymysql
+        from urllib.parse import urlsplit
+        url = urlsplit(os.environ["JOBQUEUE_TEST_MARIADB"])
+        db = pymysql.connect(host=url.hostname, port=url.port, user=url.username, db=url.path[1:])
+        db.cursor().execute("CREATE TEMPORARY TABLE t (n text)"), db.commit()
+        queue, text = jobqueue.Queue("memory:"), "it's late; delete it"
+        worker = jobqueue.Worker(queue).handle("a", lambda _, sql: db.cursor().execute(sql, [text]))
+        write = "/* it's */ INSERT INTO t VALUES (%s)"
+        for sql in "SELECT %s FROM t", "WITH a AS (SELECT %s `update` FROM t) SELECT * FROM a", write:
+            queue.push("a", sql), worker.run_next()
+        assert [job.payload for job in queue.dead()] == [write]
+        """
+    run_script(tmp_path, source)
+
+
 def test_each_job_has_its_own_scope_in_the_current_sentry(tmp_path):
     source = """
         import jobqueue, sentry_sdk

@@ -22,9 +22,12 @@ from ._reporting import log_exception
 from ._transactions import Tracked, _tracked, current_scope
 
 _WRITTEN_IN_POSTGRESQL = "SELECT txid_current_if_assigned()"
-_IDLE, _IN_TRANSACTION = 0, 2  # libpq's PQTRANS_IDLE and PQTRANS_INTRANS
+_IDLE, _ACTIVE, _IN_TRANSACTION = 0, 1, 2  # libpq's PGTransactionStatusType
 
 _FIRST_WORD = re.compile(r"(?:[\s(]|/\*.*?\*/|(?:--|#)[^\n]*\n)*+(\w*)", re.DOTALL)
+_QUOTED = re.compile(
+    r"""'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+"|`[^`]*`|/\*.*?\*/|(?:--|#)[^\n]*""", re.DOTALL
+)
 _READS = {"select", "show", "explain", "describe", "set", "pragma", "savepoint", "release"}
 _READS |= {"begin", "start", "commit", "rollback", "with"}
 _WRITE = r"(?<!for )\b(insert|update|delete|merge|replace|call)\b(?!\()"
@@ -36,7 +39,10 @@ def _classify(sql: str | bytes) -> tuple[str, bool]:
     text = sql if isinstance(sql, str) else bytes(sql).decode("latin-1")
     word = _FIRST_WORD.match(text)[1].lower()  # type: ignore[index]
     hidden_write = _WRITE_ANYWHERE if word == "with" else _SECOND_WRITE
-    return word, word not in _READS or hidden_write.search(text) is not None
+    writes = word not in _READS or (
+        hidden_write.search(text) and hidden_write.search(_QUOTED.sub(" ", text))
+    )
+    return word, bool(writes)
 
 
 def _wrap(owner: Any, name: str, wrapper: Callable[..., Any]) -> None:
@@ -210,6 +216,8 @@ class _Psycopg(_Driver):
         return result.ntuples != 1 or result.get_value(0, 0) is not None
 
     def roll_back(self, db: Any) -> Any:
+        if db.pgconn.transaction_status == _ACTIVE:  # rollback() would wait forever for its lock
+            raise RuntimeError("a stream() or copy() is unfinished")
         return db.rollback()
 
 
