@@ -6,6 +6,7 @@ namespace JobQueue\Laravel;
 
 use Illuminate\Console\Events\CommandFinished;
 use Illuminate\Console\Events\CommandStarting;
+use Illuminate\Database\Console\WipeCommand as StockWipeCommand;
 use Illuminate\Queue\Console\RetryCommand as StockRetryCommand;
 use Illuminate\Queue\Events\QueuePaused;
 use Illuminate\Queue\Events\QueueResumed;
@@ -24,6 +25,7 @@ final class ServiceProvider extends Base
         $this->app->singleton(WorkCommand::class, static fn ($app) => new WorkCommand($app['queue.worker'], $app['cache.store']));
         $this->app->extend('queue.failer', static fn ($stock, $app) => FailedJobs::isConfigured($app) ? new FailedJobs($app) : $stock);
         $this->app->extend(StockRetryCommand::class, static fn ($stock, $app) => FailedJobs::isConfigured($app) ? new RetryCommand() : $stock);
+        $this->app->extend(StockWipeCommand::class, static fn ($stock) => $stock::class === StockWipeCommand::class ? new WipeCommand() : $stock);
         $this->app->singleton(TransactionGuard::class);
         $this->app->make(TransactionGuard::class)->listen();
         if ($this->app->runningInConsole()) {

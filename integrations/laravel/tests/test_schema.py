@@ -38,18 +38,23 @@ def app(request, pool):
 
 
 def test_migrate_fresh_empties_the_store_except_on_postgresql(app):
-    if (
-        app.database != "sqlite"
-    ):  # Laravel truncates the SQLite file, so no process may have it open.
-        app.start_worker()
-        app.wait_for_loops(1)
-    app.php("Queue::later(3600, job('delayed'));")
+    worker = app.start_worker()
+    app.php("Queue::later(3600, job('delayed')); dispatch(job('before'));")
+    app.wait_for("before 1")
     app.artisan("migrate:fresh")
     assert app.php("echo Queue::size();") == str(int(app.database == "postgres"))
     app.php("dispatch(job('after'));")
-    if app.database == "sqlite":
-        app.work()
     app.wait_for("after 1")
+    worker.terminate()
+    assert "corrupt" not in worker.output()
+
+
+def test_db_wipe_does_not_truncate_an_sqlite_file_that_holds_the_store(pool):
+    pool.use_database("sqlite")
+    pool.php("dispatch(job('a')); DB::statement('CREATE VIEW recent AS SELECT * FROM entries');")
+    pool.artisan("db:wipe")
+    assert pool.query("SELECT name FROM sqlite_master WHERE name != 'sqlite_sequence'") == []
+    assert pool.query("PRAGMA journal_mode") == ["wal"]
 
 
 def test_the_queue_works_after_db_wipe_and_loading_a_schema_dump(app):
