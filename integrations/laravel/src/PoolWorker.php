@@ -159,7 +159,7 @@ final class PoolWorker extends Worker
         $options = $this->workerOptions;
 
         return array_filter($poolOptions + [
-            'name' => Queue::PREFIX.$options->name,
+            'name' => $this->driver->poolName($options->name),
             'timeout' => max($options->timeout, 0),
             'sleep' => $options->sleep,
             'rest' => $options->rest,

@@ -161,8 +161,18 @@ final class Queue extends Base implements QueueContract, ClearableQueue
     public function restartPools(): void
     {
         foreach (array_unique(array_column($this->native->workers(), 'name')) as $name) {
-            str_starts_with((string) $name, self::PREFIX) && $this->native->restartWorkers(name: $name);
+            str_starts_with((string) $name, $this->poolName('')) && $this->native->restartWorkers(name: $name);
         }
+    }
+
+    /**
+     * The name of a pool in the store. It contains the application's name, because applications may share a store.
+     *
+     * @internal
+     */
+    public function poolName(string $name): string
+    {
+        return self::PREFIX.Str::slug((string) $this->container['config']['app.name'], language: null).":$name";
     }
 
     /** Adds the group that onGroup() or messageGroup() sets. It is part of the payload so that queue:retry keeps it. */

@@ -125,6 +125,16 @@ def test_rolling_restart_takes_jobs_while_an_old_job_finishes(pool):
     assert worker.status() == 0
 
 
+def test_queue_restart_leaves_the_pool_of_another_application_running(pool):
+    pool.configure({"app.name": "Shop", "cache.prefix": "shop"})
+    worker = pool.start_worker()
+    pool.wait_for_loops(1)
+    pool.configure({"app.name": "Blog", "cache.prefix": "blog"})
+    pool.artisan("queue:restart")
+    with pytest.raises(subprocess.TimeoutExpired):
+        worker.wait(2)
+
+
 @pytest.mark.parametrize("preload", ["true", "false"])
 def test_persistent_pdo_on_sqlite(pool, preload):
     pool.use_database("sqlite")
