@@ -35,7 +35,7 @@ final class TransactionGuard
     /** The connection that is executing a statement in a written transaction that Laravel did not begin. */
     private ?Connection $executingAfterWrite = null;
 
-    /** @var list<string> the names of the connections that were lost in a transaction and have been reopened */
+    /** @var list<string> the connections whose written transaction has ended without a commit, until rollBack() reports them */
     private array $lost = [];
 
     /** The connection of failed_jobs, while autocommit is turned on for Laravel's own INSERT. */
@@ -80,32 +80,37 @@ final class TransactionGuard
     /** Outside a worker's loop, the transactions that are open now belong to the caller. */
     public function noteOuterTransactions(): void
     {
-        if (! $this->inWorker) {
-            $this->outer = [];
-            foreach (Transactions::open() as $client) {
-                if (! self::lacksAutocommit($connection = $this->connectionOf($client))) {
-                    $this->outer[spl_object_id($client)] = $connection?->transactionLevel() ?? 0;
-                }
+        $this->outer = $this->inWorker ? $this->outer : $this->explicitTransactions();
+    }
+
+    /**
+     * Calls a job's handle(). What it leaves open is rolled back before the middleware continues, which may release a lock in the
+     * database. A transaction that a middleware has begun is checked later. The job is the caller of any worker that it starts.
+     */
+    public function aroundHandle(\Closure $handle): mixed
+    {
+        [$outer, $inWorker, $this->inWorker] = [$this->outer, $this->inWorker, false];
+        $wasOpen = $this->isOpen();
+        try {
+            return $handle();
+        } finally {
+            [$this->outer, $this->inWorker] = [$outer, $inWorker];
+            if (! $wasOpen && $this->explicitTransactions() !== $outer) {
+                $this->rollBackAll();
             }
         }
     }
 
     public function isOpen(): bool
     {
-        return $this->openClients() || $this->nestedConnections();
+        return $this->lost || $this->openClients() || $this->nestedConnections();
     }
 
     /** Returns the error for a job if one of the transactions counts as written. */
     public function rollBack(): ?UncommittedTransaction
     {
-        $written = array_filter([...$this->lost, ...array_map($this->rollBackClient(...), $this->openClients())]);
-        [$this->lost, $this->executingAfterWrite] = [[], null];
-        foreach ($this->nestedConnections() as $connection) {
-            if ($depth = $this->outerDepth($connection)) {
-                $written[] = $connection->getName(); // No database tells whether there were writes since a savepoint.
-            }
-            rescue(fn () => $connection->rollBack($depth), fn () => rescue($connection->disconnect(...)));
-        }
+        $this->rollBackAll();
+        [$written, $this->lost] = [$this->lost, []];
 
         return $written ? new UncommittedTransaction(implode(', ', $written)) : null;
     }
@@ -129,6 +134,18 @@ final class TransactionGuard
             && self::lacksAutocommit($connection = $this->app['db']->connection($this->app['config']['queue.failed.database']))) {
             $connection->unprepared('SET autocommit = 1');
             $this->recording = $connection;
+        }
+    }
+
+    private function rollBackAll(): void
+    {
+        array_push($this->lost, ...array_filter(array_map($this->rollBackClient(...), $this->openClients())));
+        $this->executingAfterWrite = null;
+        foreach ($this->nestedConnections() as $connection) {
+            if ($depth = $this->outerDepth($connection)) {
+                $this->lost[] = $connection->getName(); // No database tells whether there were writes since a savepoint.
+            }
+            rescue(fn () => $connection->rollBack($depth), fn () => rescue($connection->disconnect(...)));
         }
     }
 
@@ -177,6 +194,13 @@ final class TransactionGuard
     {
         return $connection instanceof MySqlConnection && $connection->transactionLevel() === 0
             && rescue(fn () => ! $connection->scalar('SELECT @@autocommit', useReadPdo: false), false, report: false);
+    }
+
+    /** @return array<int, int> the open transactions in the form of $outer, except those that exist only because autocommit is off */
+    private function explicitTransactions(): array
+    {
+        return collect(Transactions::open())->keyBy(fn ($client) => spl_object_id($client))->map($this->connectionOf(...))
+            ->reject(self::lacksAutocommit(...))->map(fn (?Connection $connection) => $connection?->transactionLevel() ?? 0)->all();
     }
 
     /** @return list<object> */

@@ -120,6 +120,49 @@ def test_transactions_that_cannot_fail_a_job_are_rolled_back_and_reported(make_a
 
 
 @both_workers
+def test_an_open_transaction_does_not_swallow_the_release_of_a_middleware_lock(make_app, worker):
+    with make_app(worker) as app:
+        app.php(
+            r"""
+            $lock = [new Illuminate\Queue\Middleware\WithoutOverlapping('key')];
+            dispatch(job('returns', fn () => [DB::beginTransaction(), insert('lost')])->through($lock));
+            dispatch(job('throws', fn () => [DB::beginTransaction(), throw new DomainException])->through($lock));
+            dispatch(job('next', fn () => insert('next'))->through($lock));
+            """
+        )
+        app.work()
+        assert app.failed_jobs() == ["UncommittedTransaction", "DomainException"]
+        assert app.entries() == ["next"]
+
+
+@both_workers
+def test_a_middleware_may_wrap_a_job_in_a_transaction(make_app, worker):
+    with make_app(worker) as app:
+        app.on_boot(
+            "class Atomic { function handle($job, $next) { DB::transaction(fn () => $next($job)); } }"
+        )
+        app.php("dispatch(job('a', fn () => insert('kept'))->through([new Atomic]));")
+        app.work()
+        assert (app.failed_jobs(), app.entries()) == ([], ["kept"])
+
+
+@both_workers
+def test_a_worker_that_a_job_starts_leaves_the_transaction_of_that_job(make_app, worker):
+    with make_app(worker) as app:
+        app.php(
+            r"""
+            $work = fn () => Artisan::call('queue:work', ['--once' => true, '--queue' => Queue::getQueue().'-inner']);
+            Queue::bulk([job('inner'), job('inner')], queue: Queue::getQueue().'-inner');
+            dispatch(job('commits', fn () => [DB::beginTransaction(), insert('kept'), $work(), DB::commit()]));
+            dispatch(job('forgets', fn () => [DB::beginTransaction(), insert('lost'), $work()]));
+            """
+        )
+        app.work()
+        assert app.notes().count("inner 1") == 2
+        assert (app.failed_jobs(), app.entries()) == (["UncommittedTransaction"], ["kept"])
+
+
+@both_workers
 def test_a_connection_that_laravel_does_not_know_counts_too(make_app, worker):
     with make_app(worker) as app:
         app.php(
@@ -157,6 +200,9 @@ def test_without_autocommit_only_a_job_with_uncommitted_writes_fails(make_app, w
     with make_app(worker) as app:
         app.use_database("mariadb")
         app.configure({"database.connections.server.options": {"0": False}})  # ATTR_AUTOCOMMIT
+        app.on_boot(
+            "class Commits { function handle($job, $next) { $next($job); DB::getPdo()->commit(); } }"
+        )
         app.php(
             r"""
             Schema::create('entries', fn ($table) => $table->text('value'));
@@ -164,6 +210,7 @@ def test_without_autocommit_only_a_job_with_uncommitted_writes_fails(make_app, w
             dispatch(job('forgets', fn () => [insert('lost'), DB::table('entries')->count()]));
             dispatch(job('bypasses', fn () => DB::getPdo()->exec('INSERT INTO '.DB::getTablePrefix()."entries VALUES ('lost')")));
             dispatch(job('commits', fn () => [insert('kept'), DB::getPdo()->commit(), DB::table('entries')->count()]));
+            dispatch(job('delegates', fn () => insert('too'))->through([new Commits]));
             """
         )
         app.work()
@@ -174,5 +221,5 @@ def test_without_autocommit_only_a_job_with_uncommitted_writes_fails(make_app, w
         assert app.log().count("ERROR") == 2
         assert (
             app.php("echo DB::table('entries')->pluck('value'), DB::table('failed_jobs')->count();")
-            == '["kept"]2'
+            == '["kept","too"]2'
         )
