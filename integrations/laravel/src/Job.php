@@ -21,11 +21,13 @@ final class Job extends Base implements JobContract
     /** The cache key prefix of a deadline that queue:retry has renewed. A retry in the store cannot change the payload. */
     public const RETRY_UNTIL_KEY = 'jobqueue:retry-until:';
 
+    /** @internal Whether this object stands for the job's previous attempt, whose timeout is being reported late. */
+    public bool $previousAttempt = false;
+
     private readonly int $reservedAtNs;
     private readonly TransactionGuard $transactions;
     private bool $running = false;
     private bool $settled = false;
-    private bool $previousAttempt = false;
 
     /** The call of release() or fail() that the job has made inside a transaction. It runs when the job has ended. */
     private ?\Closure $postponed = null;
@@ -135,18 +137,6 @@ final class Job extends Base implements JobContract
         $this->running && $this->endRun();
         $elapsed = (hrtime(true) - $this->reservedAtNs) / 1e9;
         $this->settle(fn () => $this->native->release(max(0, $this->driver->retryAfter - $elapsed)));
-    }
-
-    /**
-     * Calls $callback while this object stands for the job's previous attempt, whose timeout is being reported late.
-     *
-     * @internal
-     */
-    public function asPreviousAttempt(\Closure $callback): void
-    {
-        $this->previousAttempt = true;
-        rescue($callback);
-        $this->previousAttempt = false;
     }
 
     /** Unlike the store, Laravel counts a release as an attempt. */

@@ -298,9 +298,9 @@ final class PoolWorker extends Worker
             || ! $this->cache->add("jobqueue:timeout:$native->id:{$previous['ended']->format('Uv')}", true, self::TIMEOUT_MARKER_SECONDS)) {
             return;
         }
-        $this->runningJob = null;
-        $job->asPreviousAttempt(fn () => $this->runTimeoutHandler($job));
-        $this->runningJob = $job;
+        [$this->runningJob, $job->previousAttempt] = [null, true];
+        rescue(fn () => $this->runTimeoutHandler($job));
+        [$this->runningJob, $job->previousAttempt] = [$job, false];
         if ($job->hasFailed()) {
             throw $this->timeoutExceededException($job);
         }

@@ -139,7 +139,11 @@ final class TransactionGuard
 
     private function rollBackAll(): void
     {
-        array_push($this->lost, ...array_filter(array_map($this->rollBackClient(...), $this->openClients())));
+        foreach ($this->openClients() as $client) {
+            if ($this->rollBackClient($client, $connection = $this->connectionOf($client))) {
+                $this->lost[] = $connection?->getName() ?? $client::class;
+            }
+        }
         $this->executingAfterWrite = null;
         foreach ($this->nestedConnections() as $connection) {
             if ($depth = $this->outerDepth($connection)) {
@@ -149,24 +153,21 @@ final class TransactionGuard
         }
     }
 
-    /** Returns the name of the connection if its transaction counts as written. */
-    private function rollBackClient(object $client): ?string
+    /** Returns whether the transaction counts as written. */
+    private function rollBackClient(object $client, ?Connection $connection): bool
     {
-        $connection = $this->connectionOf($client);
-        $name = $connection?->getName() ?? $client::class;
         $isReadReplica = $client !== $connection?->getRawPdo();
         $onlyRead = $connection && ($isReadReplica || ($this->onlyRead[$connection] ?? false)) && self::lacksAutocommit($connection);
+        if (isset($connection, $this->onlyRead[$connection])) {
+            $this->onlyRead[$connection] = false;
+        }
         try {
-            return Transactions::rollBack($client) && ! $onlyRead ? $name : null;
+            return Transactions::rollBack($client) && ! $onlyRead;
         } catch (QueueException) {
             // Laravel reconnects on the next query. Any other connection needs a new process.
             $connection ? rescue($connection->disconnect(...)) : $this->app['queue.worker']->shouldQuit = true;
 
-            return $name;
-        } finally {
-            if (isset($connection, $this->onlyRead[$connection])) {
-                $this->onlyRead[$connection] = false;
-            }
+            return true;
         }
     }
 
