@@ -101,7 +101,9 @@ static void warn_about_old_paths(const char *old, jobq__logger *logger)
     const char *word = NULL;
     char **words = jobq__launch_command(&word);
 
-    for (size_t i = 1; words && word; word = words[i++]) {
+    if (!words)
+        return;
+    for (size_t i = 1; word; word = words[i++]) {
         const char *value = strchr(word, '=');
 
         if (is_within(word, old) || (value && is_within(value + 1, old))) {
