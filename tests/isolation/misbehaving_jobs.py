@@ -38,7 +38,9 @@ class Job:
     steps: str
     outcome: str = DONE
     rows: int = 0  # committed by all its runs
-    cleanup: str = ""  # steps after the handler, but before the outcome is stored: defer() or a middleware
+    cleanup: str = (
+        ""  # steps after the handler, but before the outcome is stored: defer() or a middleware
+    )
     listener: str = ""  # steps in a listener for the job's success
     on_failure: str = ""  # steps in the failure hook, or in a listener for the final failure
     databases: tuple = DATABASES
@@ -51,15 +53,36 @@ MISBEHAVING = [
     Job("returns in a native transaction", "native_begin insert", UNCOMMITTED),
     Job("commits and then returns in a transaction", "write begin insert", UNCOMMITTED, rows=1),
     Job("only reads in a transaction", "begin select", databases=("sqlite", "postgres")),
-    Job("only reads after a raw BEGIN", "write raw_begin select", rows=1, databases=("sqlite", "postgres")),
+    Job(
+        "only reads after a raw BEGIN",
+        "write raw_begin select",
+        rows=1,
+        databases=("sqlite", "postgres"),
+    ),
     Job("reads after its commit", "write select", rows=1),
-    Job("returns in an aborted transaction", "begin caught_error", UNCOMMITTED, databases=("postgres",)),
+    Job(
+        "returns in an aborted transaction",
+        "begin caught_error",
+        UNCOMMITTED,
+        databases=("postgres",),
+    ),
     Job("catches an error after a write", "begin insert caught_error", UNCOMMITTED),
-    Job("loses its connection in a transaction", "begin insert kill_session", UNCOMMITTED, databases=SERVERS),
+    Job(
+        "loses its connection in a transaction",
+        "begin insert kill_session",
+        UNCOMMITTED,
+        databases=SERVERS,
+    ),
     Job("throws in a transaction", "begin insert throw", RETRIED),
     Job("throws after a raw BEGIN", "raw_begin insert throw", RETRIED),
     Job("fails in a transaction", "begin insert fail", FAILED),
-    Job("leaves a transaction in a cleanup", "write", UNCOMMITTED, rows=1, cleanup="raw_begin insert"),
+    Job(
+        "leaves a transaction in a cleanup",
+        "write",
+        UNCOMMITTED,
+        rows=1,
+        cleanup="raw_begin insert",
+    ),
     Job("leaves a transaction in a listener", "write", rows=1, listener="raw_begin insert"),
     Job("leaves a transaction in a failure hook", "fail", FAILED, on_failure="raw_begin insert"),
     Job("throws with an unflushed object", "add throw", RETRIED, needs="orm"),
@@ -77,7 +100,11 @@ def jobs(database, features):
     for job in MISBEHAVING:
         if database in job.databases and (not job.needs or job.needs in features):
             first = "pause write" if "alarm" in job.steps else "write"
-            result += [job, Job(f"first after: {job.label}", first, rows=1), Job(f"second after: {job.label}", "write", rows=1)]
+            result += [
+                job,
+                Job(f"first after: {job.label}", first, rows=1),
+                Job(f"second after: {job.label}", "write", rows=1),
+            ]
     return result
 
 
@@ -94,6 +121,10 @@ def check(pushed, runs, rows, errors):
         expected = {"runs": RUNS[job.outcome], "rows": job.rows, "failed": job.outcome != DONE}
         if job.listener:  # Some frameworks acknowledge the job before they call the listeners.
             expected["failed"] = seen["failed"]
-        if seen != expected or (job.outcome == UNCOMMITTED and "transaction" not in errors[job.label]):
-            differences.append(f"{job.label}: expected {expected}, saw {seen} with the error {errors.get(job.label)!r}")
+        if seen != expected or (
+            job.outcome == UNCOMMITTED and "transaction" not in errors[job.label]
+        ):
+            differences.append(
+                f"{job.label}: expected {expected}, saw {seen} with the error {errors.get(job.label)!r}"
+            )
     assert not differences, "\n".join(differences)
