@@ -1,5 +1,5 @@
 /* This is a generated file, edit the .stub.php file instead.
- * Stub hash: cabed01f66b6ab077b83e4c54fa391f909952684 */
+ * Stub hash: a857a76b50656e1e61ace178c62cbd675df7f5be */
 
 ZEND_BEGIN_ARG_INFO_EX(arginfo_class_JobQueue_Transactions___construct, 0, 0, 0)
 ZEND_END_ARG_INFO()

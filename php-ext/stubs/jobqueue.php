@@ -1202,6 +1202,9 @@ final class Transactions
      * Returns every PDO, mysqli, PgSql\Connection and SQLite3 object of this process that is in a transaction, including one that
      * is aborted or whose connection was lost. No statement is sent, except once after a MySQL statement has failed.
      *
+     * Once a statement has failed on a lost PostgreSQL connection, libpq no longer reports its transaction. Such a connection is
+     * returned only after PDO::beginTransaction(), but rollBack() always throws for it.
+     *
      * @phpstan-return list<object>
      */
     public static function open(): array {}
@@ -1211,6 +1214,7 @@ final class Transactions
      * read, which MySQL and MariaDB cannot tell. Returns false if there is no transaction.
      *
      * @throws QueueException if the connection is lost or has unread results. Discard it, and count its transaction as written.
+     * @throws \TypeError if the object is not one of the four kinds of connection
      */
     public static function rollBack(object $connection): bool {}
 }
