@@ -119,6 +119,8 @@ typedef struct {
     bool started;    /* an inline run has fired child.started */
     /* The set of connections that have not been idle since the run began, or NULL. */
     HashTable *foreign_databases;
+    /* The set of MySQL connections that had autocommit on at the last check, or NULL. */
+    HashTable *autocommit_databases;
     zend_object std;
 } php_jobq_worker;
 
@@ -584,8 +586,9 @@ void php_jobq_databases_shutdown(void);
 /* Notes the transactions that are open already, such as a test's. They are never rolled back. */
 void php_jobq_transactions_begin_run(php_jobq_worker *worker);
 /* Rolls back all other transactions, and gives up the process if that fails. Returns the name of a
- * connection that has lost writes, or NULL. Sets *unusable_out (optional) if a connection without a
- * transaction is lost or busy. Runs no user code. */
+ * connection that has lost writes, or NULL. Sets *unusable_out if a connection without a
+ * transaction is lost or busy. It is NULL after a listener, which, unlike a job, may turn off
+ * autocommit without ending the child. Runs no user code. */
 zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool *unusable_out);
 /* Logs and releases the result of the function above. The line starts with `source` and `name`. */
 void php_jobq_transactions_report(zend_string *connection, const char *source, const char *name);

@@ -38,6 +38,9 @@ static void free_worker(zend_object *object)
     if (worker->foreign_databases) {
         zend_array_destroy(worker->foreign_databases);
     }
+    if (worker->autocommit_databases) {
+        zend_array_destroy(worker->autocommit_databases);
+    }
     zval_ptr_dtor(&worker->resolver);
     zval_ptr_dtor(&worker->middleware);
     zval_ptr_dtor(&worker->listeners);

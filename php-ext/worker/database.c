@@ -393,6 +393,18 @@ bool php_jobq_database_roll_back(const php_jobq_database *db, bool *written_out)
     return db->client->state(db) == PHP_JOBQ_DATABASE_IDLE;
 }
 
+bool php_jobq_database_autocommit(const php_jobq_database *db, bool *on_out)
+{
+#ifdef WITH_MYSQLND
+    if (db->client == &mysql_client) {
+        const MYSQLND_CONN_DATA *connection = db->handle;
+        *on_out = connection->upsert_status->server_status & SERVER_STATUS_AUTOCOMMIT;
+        return true;
+    }
+#endif
+    return false;
+}
+
 zend_string *php_jobq_database_name(const php_jobq_database *db)
 {
     const char *name = db->client->database_name ? db->client->database_name(db) : NULL;

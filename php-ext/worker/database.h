@@ -36,6 +36,8 @@ php_jobq_database_state php_jobq_database_state_of(const php_jobq_database *db);
 /* Rolls back a connection that is in a transaction, and returns whether it is idle afterwards.
  * *written_out is false only if the transaction is known to have only read. */
 bool php_jobq_database_roll_back(const php_jobq_database *db, bool *written_out);
+/* Returns false if the connection has no such mode. Only MySQL and MariaDB have one. */
+bool php_jobq_database_autocommit(const php_jobq_database *db, bool *on_out);
 /* Returns a name for messages, such as `PDO pgsql (shop)`. It contains no credentials. */
 zend_string *php_jobq_database_name(const php_jobq_database *db);
 

@@ -15,12 +15,17 @@ static void add_handle(HashTable **set, const php_jobq_database *db)
     zend_hash_index_add_empty_element(*set, (zend_ulong)(uintptr_t)db->handle);
 }
 
-static void replace_foreign(php_jobq_worker *worker, HashTable *set)
+static bool has_handle(const HashTable *set, const php_jobq_database *db)
 {
-    if (worker->foreign_databases) {
-        zend_array_destroy(worker->foreign_databases);
+    return set && zend_hash_index_exists(set, (zend_ulong)(uintptr_t)db->handle);
+}
+
+static void replace_set(HashTable **set, HashTable *replacement)
+{
+    if (*set) {
+        zend_array_destroy(*set);
     }
-    worker->foreign_databases = set;
+    *set = replacement;
 }
 
 static void add_unless_idle(const php_jobq_database *db, void *set)
@@ -34,7 +39,7 @@ void php_jobq_transactions_begin_run(php_jobq_worker *worker)
 {
     HashTable *set = NULL;
     php_jobq_database_each(add_unless_idle, &set);
-    replace_foreign(worker, set);
+    replace_set(&worker->foreign_databases, set);
 }
 
 /* ---- rolling back ---------------------------------------------------------------------------- */
@@ -44,24 +49,42 @@ typedef struct {
     HashTable *still_foreign;
     zend_string *written; /* the name of the first connection that lost writes */
     bool unusable;
+    HashTable *with_autocommit;
+    bool autocommit_turned_off;
 } search;
+
+/* A connection that was never seen with autocommit may be configured in this way. Only lost writes
+ * suggest that it is not. */
+static void check_autocommit(search *s, const php_jobq_database *db, bool written)
+{
+    bool on;
+    if (!php_jobq_database_autocommit(db, &on)) {
+        return;
+    }
+    if (on) {
+        add_handle(&s->with_autocommit, db);
+    } else if (written || has_handle(s->worker->autocommit_databases, db)) {
+        s->autocommit_turned_off = true;
+    }
+}
 
 static void roll_back_one(const php_jobq_database *db, void *argument)
 {
     search *s = argument;
-    const HashTable *foreign = s->worker->foreign_databases;
     const php_jobq_database_state state = php_jobq_database_state_of(db);
     bool written = false;
     if (state == PHP_JOBQ_DATABASE_IDLE) {
+        check_autocommit(s, db, false);
         return;
     }
-    if (foreign && zend_hash_index_exists(foreign, (zend_ulong)(uintptr_t)db->handle)) {
+    if (has_handle(s->worker->foreign_databases, db)) {
         add_handle(&s->still_foreign, db);
     } else if (state == PHP_JOBQ_DATABASE_UNUSABLE) {
         s->unusable = true;
     } else if (!php_jobq_database_roll_back(db, &written)) {
         jobq_worker_abandon_transaction(s->worker->worker);
     }
+    check_autocommit(s, db, written);
     if (written && !s->written) {
         s->written = php_jobq_database_name(db);
     }
@@ -74,7 +97,11 @@ zend_string *php_jobq_transactions_roll_back(php_jobq_worker *worker, bool *unus
     EG(exception) = NULL;
     php_jobq_database_each(roll_back_one, &s);
     EG(exception) = pending;
-    replace_foreign(worker, s.still_foreign);
+    replace_set(&worker->foreign_databases, s.still_foreign);
+    replace_set(&worker->autocommit_databases, s.with_autocommit);
+    if (unusable_out && s.autocommit_turned_off) {
+        jobq_worker_retire(worker->worker, ZEND_STRL("a job has left autocommit turned off"));
+    }
     if (unusable_out) {
         *unusable_out = s.unusable;
     }
